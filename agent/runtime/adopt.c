@@ -10,7 +10,10 @@
  *                                                      code 137, and says so; what does not die at
  *                                                      once is taken for running until it has
  *          unreadable                                  nobody knows whose it is, and it will be
- *                                                      replaced -> killed, as the one above */
+ *                                                      replaced -> killed, as the one above
+ *
+ * Of a lasting container only a run is ever removed, never its files: one that is half made, or
+ * that its record does not speak of yet. It is then what it was before, or lost. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -41,7 +44,7 @@ struct found {
     struct container_state_record record;
     struct shim_status status;
     char *failure;
-    bool lost;
+    bool lost, paused;
     bool silent;           /* its shim has not answered yet */
     bool dying;            /* it has no shim, and survives SIGKILL: it waits for a disk, say */
     int control_fd, pidfd; /* -1 = no shim */
@@ -172,10 +175,12 @@ static int read_end(const struct setup_env *env, struct found *f, char **ret_fai
     CLEANUP(freep) char *run = setup_run_dir(env, f->record.id);
     CLEANUP(freep) char *data = setup_data_dir(env, f->record.id);
     struct err e;
-    if (state_read_exit(data, &f->status, ret_failure, &e) == 0)
+    if (state_read_exit(data, f->record.run, &f->status, ret_failure, &e) == 0)
         return 0;
-    int rv = state_read_exit(run, &f->status, ret_failure, &e);
-    if (rv == 0 && state_keep_exit(run, data, &e) < 0)
+    if (!state_is_run(run, f->record.run))
+        return ERR_NOT_FOUND;
+    int rv = state_read_exit(run, 0, &f->status, ret_failure, &e);
+    if (rv == 0 && state_keep_exit(run, data, f->record.run, &e) < 0)
         log_warn("container %s: %s -> a reboot will lose its exit code", f->record.id, e.msg);
     return rv;
 }
@@ -222,10 +227,20 @@ static void remove_half_made(struct adopt *a, const char *id, int shim_pidfd, co
         log_warn("container %s: not fully removed: %s", id, e.msg);
 }
 
+static void remove_half_run(const struct setup_env *env, struct found *f)
+{
+    struct err e;
+    closep(&f->control_fd);
+    free(STEAL(f->failure));
+    if (remove_run(env, f->record.id, f->pidfd, &e) < 0)
+        log_warn("container %s: a half made run is not fully removed: %s", f->record.id, e.msg);
+}
+
 static void look_at(struct adopt *a, const char *id)
 {
     const struct setup_env *env = &a->rt->env;
     CLEANUP(freep) char *data = setup_data_dir(env, id);
+    CLEANUP(freep) char *run = setup_run_dir(env, id);
     struct err e;
     a->rv = check_descriptors(&a->e);
     if (a->rv < 0)
@@ -236,7 +251,7 @@ static void look_at(struct adopt *a, const char *id)
     int rv = state_read(data, &f->record, &e);
     if (rv == 0 && strcmp(f->record.id, id) != 0)
         rv = err_set(&e, ERR_CORRUPT, "its record is that of %s", f->record.id);
-    if (rv == ERR_NOT_FOUND || rv == ERR_CORRUPT) {
+    if ((rv == ERR_NOT_FOUND || rv == ERR_CORRUPT) && !state_is_lasting(data)) {
         remove_half_made(a, id, f->pidfd, &e);
         found_free(f);
         return;
@@ -244,9 +259,15 @@ static void look_at(struct adopt *a, const char *id)
     if (rv < 0) {
         log_error("container %s: %s -> it is killed, for its task will get another; its files stay",
                   id, e.msg);
+        state_record_done(&f->record);
         f->record.id = xstrdup(id);
         f->failure = xasprintf("its record cannot be read: %s", e.msg);
         closep(&f->control_fd);
+    } else if (!state_is_run(run, f->record.run)) {
+        remove_half_run(env, f);
+    } else if (f->control_fd >= 0) {
+        CLEANUP(freep) char *cgroup = setup_cgroup_path(env, id);
+        f->paused = cgroup_is_frozen(env->cgroups, cgroup);
     }
     list_add_tail(&a->found, &f->link);
 }
@@ -269,6 +290,8 @@ static void hear_all(struct adopt *a)
     LIST_FOR_EACH(f, &a->found, struct found, link) {
         if (f->control_fd >= 0 && !hear_shim(f, (int)left_ms(until)))
             closep(&f->control_fd);
+        if (f->control_fd >= 0 && f->status.state < SHIM_STATE_CREATED && f->record.run > 0)
+            remove_half_run(&a->rt->env, f);
         if (f->control_fd < 0) {
             kill_rest(&a->rt->env, f);
         } else if (f->status.state < SHIM_STATE_CREATED) {
@@ -364,6 +387,7 @@ static void take_over(struct runtime *rt, struct found *f)
     c->status = f->status;
     c->failure = STEAL(f->failure);
     c->lost = f->lost;
+    c->paused = c->ever_paused = f->paused;
     if (f->lost)
         c->status.finished_ns = loop_wall_ns(rt->loop);
     if (f->record.id_base != 0 && !idranges_claim(rt->ids, f->record.id_base))

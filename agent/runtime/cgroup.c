@@ -154,8 +154,23 @@ int cgroup_write(const char *mount, const char *path, const char *file, const ch
     return 0;
 }
 
-static int read_text(const char *mount, const char *path, const char *file, char **ret,
-                     struct err *e)
+int cgroup_write_cpus(const char *mount, const char *path, const char *cpus, struct err *e)
+{
+    int rv = cgroup_write(mount, path, "cpuset.cpus", cpus, e);
+    if (rv == 0 || rv == ERR_NOT_FOUND)
+        return rv;
+    return err_set(e, ERR_INVALID,
+                   "the CPUs %s are not available: name some of this host's, as in 0-2,4", cpus);
+}
+
+/* The kernel takes nothing below 1 ms. */
+int64_t cgroup_cpu_quota_us(int64_t nano_cpus)
+{
+    int64_t quota_us = nano_cpus / 10000;
+    return quota_us < 1000 ? 1000 : quota_us;
+}
+
+int cgroup_read(const char *mount, const char *path, const char *file, char **ret, struct err *e)
 {
     CLEANUP(freep) char *name = cgroup_file(mount, path, file);
     struct buf text = {0};
@@ -173,7 +188,7 @@ int cgroup_read_u64(const char *mount, const char *path, const char *file, uint6
                     struct err *e)
 {
     CLEANUP(freep) char *text = NULL;
-    int rv = read_text(mount, path, file, &text, e);
+    int rv = cgroup_read(mount, path, file, &text, e);
     if (rv < 0)
         return rv;
     *ret = strtoull(text, NULL, 10); /* the kernel's own text; "max" gives 0 */
@@ -184,7 +199,7 @@ int cgroup_read_key(const char *mount, const char *path, const char *file, const
                     uint64_t *ret, struct err *e)
 {
     CLEANUP(freep) char *text = NULL;
-    int rv = read_text(mount, path, file, &text, e);
+    int rv = cgroup_read(mount, path, file, &text, e);
     if (rv < 0)
         return rv;
     size_t n = strlen(key);
@@ -220,8 +235,8 @@ static int inherit_cpuset(const struct cgroups *cg, const char *path, struct err
         for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
             CLEANUP(freep) char *has = NULL;
             CLEANUP(freep) char *gets = NULL;
-            if (read_text(t->mount, child, files[i], &has, e) < 0 ||
-                read_text(t->mount, parent, files[i], &gets, e) < 0)
+            if (cgroup_read(t->mount, child, files[i], &has, e) < 0 ||
+                cgroup_read(t->mount, parent, files[i], &gets, e) < 0)
                 return e != NULL ? e->code : ERR_IO;
             if (strcmp(has, "\n") == 0 && cgroup_write(t->mount, child, files[i], gets, e) < 0)
                 return e != NULL ? e->code : ERR_IO;
@@ -237,7 +252,7 @@ bool cgroup_can_limit_pids(const struct cgroups *cg, const char *parent)
     if (!cg->v2_controls)
         return cgroup_v1_tree(cg, "pids") != NULL;
     return cgroup_v2_enable(cg, child, NULL) == 0 &&
-           read_text(cg->v2, parent, "cgroup.subtree_control", &passed_on, NULL) == 0 &&
+           cgroup_read(cg->v2, parent, "cgroup.subtree_control", &passed_on, NULL) == 0 &&
            strstr(passed_on, "pids") != NULL;
 }
 
@@ -324,11 +339,11 @@ void cgroup_fds_close(struct cgroup_fds *fds)
  */
 
 /* Without cgroup.kill (before Linux 5.14, or no v2 tree): until nobody is left to be killed. */
-static int kill_each(const char *mount, const char *path, struct err *e)
+static int kill_each(const struct cgroups *cg, const char *mount, const char *path, struct err *e)
 {
     for (int round = 0; round < 100; round++) {
         CLEANUP(freep) char *pids = NULL;
-        int rv = read_text(mount, path, "cgroup.procs", &pids, e);
+        int rv = cgroup_read(mount, path, "cgroup.procs", &pids, e);
         if (rv == ERR_NOT_FOUND || (rv == 0 && pids[0] == '\0'))
             return 0;
         if (rv < 0)
@@ -339,6 +354,8 @@ static int kill_each(const char *mount, const char *path, struct err *e)
             if (pid > 1)
                 kill((pid_t)pid, SIGKILL);
         }
+        if (cg->v2 == NULL)
+            (void)cgroup_thaw(cg, path, NULL); /* if it fails where needed, they survive */
         usleep(1000);
     }
     return err_set(e, ERR_TIMEOUT, "cgroup %s%s: processes survive SIGKILL", mount, path);
@@ -354,9 +371,9 @@ int cgroup_kill(const struct cgroups *cg, const char *path, struct err *e)
             return 0;
     }
     if (cg->v1_count == 0)
-        return kill_each(cg->v2, path, e);
+        return kill_each(cg, cg->v2, path, e);
     const struct cgroup_tree *t = cgroup_v1_tree(cg, "pids");
-    return kill_each(t != NULL ? t->mount : cg->v1[0].mount, path, e);
+    return kill_each(cg, t != NULL ? t->mount : cg->v1[0].mount, path, e);
 }
 
 /* The v2 tree knows of groups below it, too; without one, cgroup_kill() has waited. */

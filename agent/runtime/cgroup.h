@@ -5,12 +5,12 @@
  *
  *     controllers in v1   cgroup_v1.c   cpu, cpuacct, memory, pids, devices, freezer, cpuset, blkio
  *     controllers in v2   cgroup_v2.c   one tree; devices by a BPF program
- *     both                v1 limits; the v2 tree, though it has no controllers, gives cgroup.kill
- *                         and a directory to be born in
+ *     both                v1 limits; the v2 tree, though it has no controllers, gives cgroup.kill,
+ *                         cgroup.freeze and a directory to be born in
  *
  * No function here writes another process's pid: the child enters by itself (see agent/shim). All
- * of them block on the kernel for microseconds, cgroup_remove(), cgroup_kill() and cgroup_clear()
- * for milliseconds or more: call those in a worker. */
+ * of them block on the kernel for microseconds, but those that remove, kill, clear, freeze or
+ * update for milliseconds or more: call those in a worker. */
 #ifndef AGENT_RUNTIME_CGROUP_H
 #define AGENT_RUNTIME_CGROUP_H
 
@@ -81,7 +81,18 @@ int cgroup_create(const struct cgroups *cg, const char *path, const struct cgrou
 int cgroup_open(const struct cgroups *cg, const char *path, struct cgroup_fds *ret, struct err *e);
 void cgroup_fds_close(struct cgroup_fds *fds);
 
-/* SIGKILL to everything in it. A group that is gone is no error. */
+/* Other limits for a group in use, all of them anew. On failure it has those it had: ERR_INVALID if
+ * the kernel refuses a value. */
+int cgroup_update(const struct cgroups *cg, const char *path, const struct cgroup_limits *limits,
+                  struct err *e);
+
+/* Stops everything in it, and waits until the kernel says so; after `timeout_ms` all goes on again,
+ * with ERR_TIMEOUT. Without a v2 tree what is frozen dies of a SIGKILL only when it is thawed. */
+int cgroup_freeze(const struct cgroups *cg, const char *path, uint32_t timeout_ms, struct err *e);
+int cgroup_thaw(const struct cgroups *cg, const char *path, struct err *e);
+bool cgroup_is_frozen(const struct cgroups *cg, const char *path); /* or on its way there */
+
+/* SIGKILL to everything in it, frozen or not. A group that is gone is no error. */
 int cgroup_kill(const struct cgroups *cg, const char *path, struct err *e);
 
 /* The same, until nobody lives in it any more: who waits for a disk dies after that. ERR_TIMEOUT if

@@ -12,6 +12,10 @@ int cgroup_v1_limit(const struct cgroups *cg, const char *path, const struct cgr
 int cgroup_v1_stats(const struct cgroups *cg, const char *path, struct cgroup_stats *ret,
                     struct err *e);
 
+/* Microseconds of each 100 ms; cpu.weight. */
+int64_t cgroup_cpu_quota_us(int64_t nano_cpus);
+int64_t cgroup_v2_weight(uint64_t shares);
+
 /* Makes controllers available on the way down to `path`, before it is made. */
 int cgroup_v2_enable(const struct cgroups *cg, const char *path, struct err *e);
 int cgroup_v2_limit(const struct cgroups *cg, const char *path, const struct cgroup_limits *l,
@@ -29,6 +33,10 @@ int cgroup_bpf_low_ports(int dir, uint32_t uid, struct err *e);
 char *cgroup_file(const char *mount, const char *path, const char *file);
 int cgroup_write(const char *mount, const char *path, const char *file, const char *value,
                  struct err *e);
+/* A file's text; the caller's to free. */
+int cgroup_read(const char *mount, const char *path, const char *file, char **ret, struct err *e);
+/* Writes cpuset.cpus; ERR_INVALID for CPUs that are not to be had. */
+int cgroup_write_cpus(const char *mount, const char *path, const char *cpus, struct err *e);
 /* A file's number; "max" is 0. */
 int cgroup_read_u64(const char *mount, const char *path, const char *file, uint64_t *ret,
                     struct err *e);

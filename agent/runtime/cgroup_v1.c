@@ -31,17 +31,16 @@ static int limit_cpu(const struct cgroups *cg, const char *path, const struct cg
 {
     int rv = 0;
     if (l->nano_cpus > 0) {
-        int64_t quota_us = l->nano_cpus / (1000000000 / CFS_PERIOD_US);
         rv = set(cg, "cpu", path, "cpu.cfs_period_us", CFS_PERIOD_US, e);
-        if (rv == 0) /* the kernel takes nothing below 1 ms */
-            rv = set(cg, "cpu", path, "cpu.cfs_quota_us", quota_us < 1000 ? 1000 : quota_us, e);
+        if (rv == 0)
+            rv = set(cg, "cpu", path, "cpu.cfs_quota_us", cgroup_cpu_quota_us(l->nano_cpus), e);
     }
     if (rv == 0 && l->cpu_shares > 0)
         rv = set(cg, "cpu", path, "cpu.shares", (int64_t)l->cpu_shares, e);
     if (rv == 0 && l->cpuset_cpus != NULL) {
         const struct cgroup_tree *t = cgroup_v1_tree(cg, "cpuset");
         rv = t == NULL ? err_set(e, ERR_PRECONDITION, "the kernel has no cpuset controller")
-                       : cgroup_write(t->mount, path, "cpuset.cpus", l->cpuset_cpus, e);
+                       : cgroup_write_cpus(t->mount, path, l->cpuset_cpus, e);
     }
     return rv;
 }

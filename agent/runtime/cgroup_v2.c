@@ -12,8 +12,6 @@
 #include "common/fs.h"
 #include "common/mem.h"
 
-#define CPU_PERIOD_US 100000
-
 /* A controller reaches a group only if each group above passes it on. One that the kernel does not
  * have is not missed until a limit needs its file. */
 int cgroup_v2_enable(const struct cgroups *cg, const char *path, struct err *e)
@@ -43,7 +41,7 @@ static int set(const struct cgroups *cg, const char *path, const char *file, con
 
 /* v1's shares (2 to 262144, 1024 usual) onto v2's weight (1 to 10000, 100 usual), as runc and
  * systemd agreed. */
-static int64_t weight_of_shares(uint64_t shares)
+int64_t cgroup_v2_weight(uint64_t shares)
 {
     uint64_t s = shares < 2 ? 2 : shares > 262144 ? 262144 : shares;
     return (int64_t)(1 + (s - 2) * 9999 / 262142);
@@ -53,14 +51,12 @@ int cgroup_v2_limit(const struct cgroups *cg, const char *path, const struct cgr
                     const struct cgroup_device *devices, size_t device_count, struct err *e)
 {
     int rv = 0;
-    if (l->nano_cpus > 0) {
-        int64_t quota = l->nano_cpus / (1000000000 / CPU_PERIOD_US);
-        rv = set(cg, path, "cpu.max", "%" PRId64 " 100000", quota < 1000 ? 1000 : quota, e);
-    }
+    if (l->nano_cpus > 0)
+        rv = set(cg, path, "cpu.max", "%" PRId64 " 100000", cgroup_cpu_quota_us(l->nano_cpus), e);
     if (rv == 0 && l->cpu_shares > 0)
-        rv = set(cg, path, "cpu.weight", "%" PRId64, weight_of_shares(l->cpu_shares), e);
+        rv = set(cg, path, "cpu.weight", "%" PRId64, cgroup_v2_weight(l->cpu_shares), e);
     if (rv == 0 && l->cpuset_cpus != NULL)
-        rv = cgroup_write(cg->v2, path, "cpuset.cpus", l->cpuset_cpus, e);
+        rv = cgroup_write_cpus(cg->v2, path, l->cpuset_cpus, e);
     if (rv == 0 && l->memory_bytes > 0) {
         rv = set(cg, path, "memory.max", "%" PRId64, l->memory_bytes, e);
         struct err swap;

@@ -1,5 +1,4 @@
-/* container.h - one container as the runtime's parts see it. Between runtime.c, create.c, remove.c,
- * reap.c, kill.c, keep.c, adopt.c and exec.c only. */
+/* container.h - one container as the runtime's parts see it. Not for other folders. */
 #ifndef AGENT_RUNTIME_CONTAINER_H
 #define AGENT_RUNTIME_CONTAINER_H
 
@@ -16,7 +15,15 @@
 #include "common/loop.h"
 #include "common/map.h"
 
-enum phase { PHASE_MAKING, PHASE_CREATED, PHASE_RUNNING, PHASE_EXITED, PHASE_REMOVING };
+enum phase {
+    PHASE_MAKING,
+    PHASE_CREATED,
+    PHASE_RUNNING,
+    PHASE_EXITED,
+    PHASE_REMAKING, /* to others still EXITED; the shim is the next run's, all else the last one's
+                     */
+    PHASE_REMOVING,
+};
 
 struct container {
     struct runtime *rt;
@@ -25,8 +32,12 @@ struct container {
     char *run_dir, *data_dir, *cgroup_path, *log_path, *upper_path;
     struct shim_client *shim; /* NULL: it has gone */
     struct shim_status status;
-    char *failure; /* why it never ran, or what is not known of it; NULL = none */
-    bool lost;     /* adopted when neither it nor its shim was there any more */
+    char *failure;    /* why it never ran, or what is not known of it; NULL = none */
+    bool lost;        /* adopted when neither it nor its shim was there any more */
+    char *domainname; /* for runtime_name_address(); NULL = none */
+    bool paused;
+    bool ever_paused, killed; /* asked for in this run, whatever has come of it so far */
+    struct request *removal;  /* waits for the end of PHASE_REMAKING */
 };
 
 struct runtime {
@@ -35,6 +46,7 @@ struct runtime {
     struct runtime_options options; /* strings are not ours any more */
     struct idranges *ids;
     struct map containers; /* by id */
+    struct map jobs;       /* by id: the one that runs, job.h */
     int lock_fd;
 
     void (*on_exit)(void *arg, const struct container_info *info);
@@ -70,11 +82,18 @@ struct container *container_find(const struct runtime *rt, const char *id, struc
 /* The container of a request, living; NULL after the request was answered ("cannot VERB ..."). */
 struct container *container_living(struct request *r, const char *id, const char *verb);
 void container_attach(struct container *c, int control_fd, int pidfd);
+void container_detach(struct container *c); /* forgets its shim, if it has one */
 /* Its shim says how it ended: struct shim_events. `arg` is the container. */
 void container_on_exited(void *arg, const struct shim_reply *reply);
 /* It is over: tells the runtime's owner. */
 void container_set_exited(struct container *c);
 void container_info(const struct container *c, struct container_info *ret);
+
+/* runtime_create() for a lasting container that is EXITED. */
+void remake_begin(struct container *c, const struct container_spec *spec, struct request *r);
+
+/* After a SIGKILL: lets what is frozen die of it, then finishes `r`. */
+void change_thaw(struct request *r, const char *id);
 
 /* Removes everything of a container and forgets it, then finishes `r` (NULL: nobody waits) with
  * `rv`, `e`. */
@@ -89,6 +108,8 @@ void kill_begin(struct container *c);
 /* What remove and adopt do in a worker: kills, removes groups and directories. `shim_pidfd` -1 if
  * there is none. */
 int remove_all(const struct setup_env *env, const char *id, int shim_pidfd, struct err *e);
+/* The same, but for the data directory. */
+int remove_run(const struct setup_env *env, const char *id, int shim_pidfd, struct err *e);
 void trash_empty(struct runtime *rt);
 
 /* One thing less refers to the runtime; the last one closes it. */

@@ -59,6 +59,7 @@ struct container_device {
 struct container_spec {
     const char *id;   /* [0-9a-zA-Z_.-], at most CONTAINER_ID_MAX */
     const char *note; /* the caller's own text: given back by inspect, also after a restart */
+    bool lasting;     /* its files outlast its runs, and a power cut: see runtime_create() */
 
     const char *const *layers; /* directories, uppermost first; at least one */
     bool read_only_root;

@@ -15,12 +15,10 @@ struct create {
     struct container *container;
     const struct setup_env *env;
     const struct container_spec *spec;
-    uint32_t id_base; /* what it was given; the record says what came of it */
     bool may_fall_back;
-    int64_t created_ns;
 
     /* the worker's result */
-    uint32_t used_base;
+    struct container_state_record record; /* the container's strings; the ids that were used */
     struct setup_result made;
     int rv;
     struct err e;
@@ -29,14 +27,13 @@ struct create {
 static void prepare(uv_work_t *w)
 {
     struct create *k = CONTAINER_OF(w, struct create, work);
-    k->used_base = k->id_base;
-    k->rv = setup_container(k->env, k->spec, k->id_base, k->created_ns, &k->made, &k->e);
-    if (k->rv != ERR_UNIMPLEMENTED || k->id_base == 0 || !k->may_fall_back)
+    k->rv = setup_container(k->env, k->spec, &k->record, &k->made, &k->e);
+    if (k->rv != ERR_UNIMPLEMENTED || k->record.id_base == 0 || !k->may_fall_back)
         return;
     log_warn("container %s: %s -> runs with the host's user ids, as allowed", k->spec->id,
              k->e.msg);
-    k->used_base = 0;
-    k->rv = setup_container(k->env, k->spec, 0, k->created_ns, &k->made, &k->e);
+    k->record.id_base = 0;
+    k->rv = setup_container(k->env, k->spec, &k->record, &k->made, &k->e);
 }
 
 static void forget(struct container *c)
@@ -69,9 +66,9 @@ static void on_prepared(uv_work_t *w, int status)
     struct create *k = CONTAINER_OF(w, struct create, work);
     struct container *c = k->container;
     (void)status; /* never canceled: see prepare() */
-    if (k->used_base != c->record.id_base) {
+    if (k->record.id_base != c->record.id_base) {
         idranges_release(c->rt->ids, c->record.id_base);
-        c->record.id_base = k->used_base;
+        c->record.id_base = k->record.id_base;
     }
     if (k->rv < 0) {
         struct request *r = k->request;
@@ -108,7 +105,12 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
     struct err e;
     uint32_t base = 0;
     int rv = spec_check(spec, &e);
-    if (rv == 0 && map_gets(&rt->containers, spec->id) != NULL)
+    struct container *c = rv == 0 ? map_gets(&rt->containers, spec->id) : NULL;
+    if (c != NULL && c->phase == PHASE_EXITED && c->record.run > 0 && spec->lasting) {
+        remake_begin(c, spec, r);
+        return;
+    }
+    if (c != NULL)
         rv = err_set(&e, ERR_EXISTS, "container %s exists already", spec->id);
     if (rv == 0 && wants_userns(rt, spec))
         rv = idranges_take(rt->ids, &base, &e);
@@ -120,15 +122,16 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
     *k = (struct create){.request = r,
                          .env = &rt->env,
                          .spec = spec,
-                         .id_base = base,
-                         .may_fall_back = rt->options.userns_fallback_host,
-                         .created_ns = loop_wall_ns(rt->loop)};
+                         .may_fall_back = rt->options.userns_fallback_host};
     const struct container_state_record record = {.id = (char *)(uintptr_t)spec->id,
                                                   .note = (char *)(uintptr_t)spec->note,
-                                                  .created_ns = k->created_ns,
+                                                  .created_ns = loop_wall_ns(rt->loop),
                                                   .id_base = base,
-                                                  .has_log = spec->log != LOG_NONE};
+                                                  .has_log = spec->log != LOG_NONE,
+                                                  .run = spec->lasting ? 1 : 0};
     k->container = container_new(rt, &record);
     k->container->phase = PHASE_MAKING;
+    k->container->domainname = spec->domainname != NULL ? xstrdup(spec->domainname) : NULL;
+    k->record = k->container->record;
     uv_queue_work(loop_uv(rt->loop), &k->work, prepare, on_prepared);
 }

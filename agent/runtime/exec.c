@@ -106,6 +106,9 @@ static void on_prepared(uv_work_t *w, int status)
     (void)status;
     if (x->rv == 0 && (c == NULL || c->shim == NULL || c->phase != PHASE_RUNNING))
         x->rv = err_set(&x->e, ERR_PRECONDITION, "exec: container %s is not running", x->id);
+    else if (x->rv == 0 && c->paused)
+        x->rv = err_set(&x->e, ERR_PRECONDITION, "exec: container %s is paused: unpause it first",
+                        x->id);
     /* People's only: a health check is one at a time, and never waits for them. */
     if (x->rv == 0 && x->n_fds > 1 && shim_client_open_calls(c->shim) >= SHIM_CALLS_MAX)
         x->rv = err_set(&x->e, ERR_LIMIT,

@@ -17,21 +17,24 @@ struct naming {
     uv_work_t work;
     struct runtime *rt;
     struct request *request;
-    char *data_dir, *ip;
+    char *data_dir, *ip, *domain;
     int rv;
     struct err e;
 };
 
 /* The file is seen in the container by a bind mount: so it is written on, never replaced. */
-static int append(const char *data_dir, const char *ip, struct err *e)
+static int append(const char *data_dir, const char *ip, const char *domain, struct err *e)
 {
     CLEANUP(freep) char *hosts = xasprintf("%s/hosts", data_dir);
     CLEANUP(freep) char *hostname = xasprintf("%s/hostname", data_dir);
     CLEANUP(buf_done) struct buf name = {0};
     if (fs_read_file(AT_FDCWD, hostname, HOSTNAME_FILE_MAX, &name, e) < 0)
         return err_wrap(e, "%s", hostname);
-    /* The name ends with its line. */
-    CLEANUP(freep) char *line = xasprintf("%s\t%s", ip, buf_str(&name));
+    const char *host = buf_str(&name); /* it ends with its line */
+    CLEANUP(freep)
+    char *line = *domain == '\0' ? xasprintf("%s\t%s", ip, host)
+                                 : xasprintf("%s\t%.*s.%s %s", ip, (int)strcspn(host, "\n"), host,
+                                             domain, host);
     CLEANUP(closep) int fd = open(hosts, O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return err_errno(e, errno, "open %s", hosts);
@@ -41,7 +44,7 @@ static int append(const char *data_dir, const char *ip, struct err *e)
 static void run(uv_work_t *w)
 {
     struct naming *n = CONTAINER_OF(w, struct naming, work);
-    n->rv = append(n->data_dir, n->ip, &n->e);
+    n->rv = append(n->data_dir, n->ip, n->domain, &n->e);
 }
 
 static void on_run(uv_work_t *w, int status)
@@ -52,6 +55,7 @@ static void on_run(uv_work_t *w, int status)
     request_finish(n->request, n->rv, n->rv < 0 ? &n->e : NULL);
     free(n->data_dir);
     free(n->ip);
+    free(n->domain);
     free(n);
     runtime_unref(rt);
 }
@@ -71,8 +75,11 @@ void runtime_name_address(struct runtime *rt, const char *id, const char *ip, ru
         return;
     }
     struct naming *n = xcalloc(1, sizeof(*n));
-    *n = (struct naming){
-        .rt = rt, .request = r, .data_dir = xstrdup(c->data_dir), .ip = xstrdup(ip)};
+    *n = (struct naming){.rt = rt,
+                         .request = r,
+                         .data_dir = xstrdup(c->data_dir),
+                         .ip = xstrdup(ip),
+                         .domain = xstrdup(c->domainname != NULL ? c->domainname : "")};
     rt->pending++;
     uv_queue_work(loop_uv(rt->loop), &n->work, run, on_run);
 }

@@ -5,35 +5,32 @@
 #include <stdlib.h>
 
 #include "agent/runtime/container.h"
+#include "agent/runtime/job.h"
 #include "common/log.h"
 #include "common/mem.h"
 
 struct keeping {
-    uv_work_t work;
-    struct runtime *rt;
-    char *id, *run_dir, *data_dir;
+    struct job job;
+    char *run_dir, *data_dir;
+    uint64_t run;
     int rv;
     struct err e;
 };
 
-static void run(uv_work_t *w)
+static void run(struct job *j)
 {
-    struct keeping *k = CONTAINER_OF(w, struct keeping, work);
-    k->rv = state_keep_exit(k->run_dir, k->data_dir, &k->e);
+    struct keeping *k = CONTAINER_OF(j, struct keeping, job);
+    k->rv = state_keep_exit(k->run_dir, k->data_dir, k->run, &k->e);
 }
 
-static void on_run(uv_work_t *w, int status)
+static void on_run(struct job *j, const char *id)
 {
-    struct keeping *k = CONTAINER_OF(w, struct keeping, work);
-    struct runtime *rt = k->rt;
-    (void)status;
-    if (k->rv < 0 && container_find(rt, k->id, NULL) != NULL) /* else it was removed meanwhile */
-        log_warn("container %s: %s -> a reboot will lose its exit code", k->id, k->e.msg);
-    free(k->id);
+    struct keeping *k = CONTAINER_OF(j, struct keeping, job);
+    if (k->rv < 0 && container_find(j->rt, id, NULL) != NULL) /* else it was removed meanwhile */
+        log_warn("container %s: %s -> a reboot will lose its exit code", id, k->e.msg);
     free(k->run_dir);
     free(k->data_dir);
     free(k);
-    runtime_unref(rt);
 }
 
 static void on_reaped(void *arg, int rv, const struct shim_reply *reply, const struct err *e)
@@ -47,11 +44,8 @@ static void on_reaped(void *arg, int rv, const struct shim_reply *reply, const s
 void reap_begin(struct container *c)
 {
     struct keeping *k = xcalloc(1, sizeof(*k));
-    *k = (struct keeping){.rt = c->rt,
-                          .id = xstrdup(c->record.id),
-                          .run_dir = xstrdup(c->run_dir),
-                          .data_dir = xstrdup(c->data_dir)};
-    c->rt->pending++;
-    uv_queue_work(loop_uv(c->rt->loop), &k->work, run, on_run);
+    *k = (struct keeping){
+        .run_dir = xstrdup(c->run_dir), .data_dir = xstrdup(c->data_dir), .run = c->record.run};
+    job_queue(c->rt, c->record.id, &k->job, run, on_run);
     shim_client_call(c->shim, SHIM_REAP, 0, 0, NULL, 0, on_reaped, NULL);
 }

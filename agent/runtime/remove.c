@@ -67,23 +67,39 @@ static void await_end(int pidfd)
     }
 }
 
-int remove_all(const struct setup_env *env, const char *id, int shim_pidfd, struct err *e)
+static int remove_processes(const struct setup_env *env, const char *id, int shim_pidfd,
+                            struct err *e)
 {
     CLEANUP(freep) char *cgroup = setup_cgroup_path(env, id);
-    CLEANUP(freep) char *run = setup_run_dir(env, id);
-    CLEANUP(freep) char *layers = xasprintf("%s/" SETUP_LAYERS_DIR, run);
     /* The shim first: what it would still write is wanted by nobody. What of its container does not
      * die with it dies with the groups. */
     if (shim_pidfd >= 0 && sys_pidfd_send_signal(shim_pidfd, SIGKILL) < 0 && errno != ESRCH)
         return err_errno(e, errno, "kill swarm-shim of %s", id);
     if (shim_pidfd >= 0)
         await_end(shim_pidfd);
-    int rv = remove_groups(env, cgroup, e);
+    return remove_groups(env, cgroup, e);
+}
+
+static int remove_run_dir(const struct setup_env *env, const char *id, struct err *e)
+{
+    CLEANUP(freep) char *run = setup_run_dir(env, id);
+    CLEANUP(freep) char *layers = xasprintf("%s/" SETUP_LAYERS_DIR, run);
+    int rv = rootfs_detach_left(layers, e);
+    return rv == 0 ? fs_remove_tree(AT_FDCWD, run, e) : rv;
+}
+
+int remove_all(const struct setup_env *env, const char *id, int shim_pidfd, struct err *e)
+{
+    int rv = remove_processes(env, id, shim_pidfd, e);
     if (rv == 0)
         rv = move_to_trash(env, id, e);
-    if (rv == 0)
-        rv = rootfs_detach_left(layers, e);
-    return rv == 0 ? fs_remove_tree(AT_FDCWD, run, e) : rv;
+    return rv == 0 ? remove_run_dir(env, id, e) : rv;
+}
+
+int remove_run(const struct setup_env *env, const char *id, int shim_pidfd, struct err *e)
+{
+    int rv = remove_processes(env, id, shim_pidfd, e);
+    return rv == 0 ? remove_run_dir(env, id, e) : rv;
 }
 
 static void empty(uv_work_t *w)
@@ -142,6 +158,8 @@ static void run(uv_work_t *w)
     struct removal *k = CONTAINER_OF(w, struct removal, work);
     k->removed =
         remove_all(&k->container->rt->env, k->container->record.id, k->pidfd, &k->remove_error);
+    if (k->removed == 0 && k->container->record.run > 0) /* no power cut brings it back */
+        k->removed = state_sync_list(k->container->data_dir, &k->remove_error);
 }
 
 static void on_run(uv_work_t *w, int status)
@@ -154,9 +172,7 @@ static void on_run(uv_work_t *w, int status)
     if (k->removed < 0)
         log_warn("container %s: not fully removed: %s -> the next start tries again", c->record.id,
                  k->remove_error.msg);
-    if (c->shim != NULL)
-        shim_client_close(c->shim, runtime_client_closed, rt);
-    c->shim = NULL;
+    container_detach(c);
     map_dels(&rt->containers, c->record.id);
     if (c->record.id_base != 0 && k->removed == 0)
         idranges_release(rt->ids, c->record.id_base);
@@ -192,6 +208,10 @@ void runtime_remove(struct runtime *rt, const char *id, runtime_cb cb, void *arg
     struct container *c = container_find(rt, id, &e);
     if (c == NULL)
         request_finish_soon(r, e.code, &e);
+    else if (c->removal != NULL)
+        request_finish_soon(r, err_set(&e, ERR_NOT_FOUND, "no such container: %s", id), &e);
+    else if (c->phase == PHASE_REMAKING)
+        c->removal = r;
     else
         remove_begin(c, r, 0, NULL);
 }

@@ -50,6 +50,10 @@ static int finish_overlay(int fs, const struct rootfs_overlay *o, int *ret_fd, s
     if (sys_fsconfig(fs, FSCONFIG_SET_STRING, "upperdir", o->upper, 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "workdir", o->work, 0) < 0)
         return fs_error(fs, errno, "overlay: set upper directory", e);
+    /* An index, which some kernels keep unasked, ties the upper directory to the very inodes of its
+     * layers, and refuses it while anybody still has a file of the last mount open. */
+    if (o->lasting && sys_fsconfig(fs, FSCONFIG_SET_STRING, "index", "off", 0) < 0)
+        return fs_error(fs, errno, "overlay: turn the index off", e);
     if (sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
         return fs_error(fs, errno, "overlay: create", e);
     *ret_fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, 0);
@@ -145,7 +149,8 @@ static int path_options(const struct rootfs_overlay *o, const struct held_layers
                            written[i]);
     for (size_t i = 0; i < h->count; i++)
         buf_addf(options, "%s/proc/self/fd/%d", i == 0 ? "lowerdir=" : ":", h->fds[i]);
-    buf_addf(options, ",upperdir=%s,workdir=%s", o->upper, o->work);
+    buf_addf(options, ",upperdir=%s,workdir=%s%s", o->upper, o->work,
+             o->lasting ? ",index=off" : "");
     if (options->len > MOUNT_OPTIONS_MAX)
         return err_set(e, ERR_LIMIT, "too many layers for this kernel's overlayfs");
     return 0;
@@ -216,7 +221,7 @@ int rootfs_mount_overlay(const struct rootfs_overlay *o, int *ret_fd, struct err
     if (n == 0 || n > LAYERS_MAX)
         return err_set(e, ERR_INVALID, "an image has 1 to %d layers, not %zu", LAYERS_MAX, n);
     /* The upper directory's owner is the owner of "/" inside. */
-    if (chown(o->upper, o->id_base, o->id_base) < 0 || chmod(o->upper, 0755) < 0)
+    if (!o->used && (chown(o->upper, o->id_base, o->id_base) < 0 || chmod(o->upper, 0755) < 0))
         return err_errno(e, errno, "own %s", o->upper);
     int rv = o->by_path ? ERR_NOT_FOUND : overlay_by_fd(o, &fd, e);
     if (rv == ERR_NOT_FOUND)
@@ -282,16 +287,37 @@ static int make_dir(int dir, const char *name, uint32_t id, struct err *e)
     return own(dir, name, id, 0755, e);
 }
 
+/* Makes the directories on the way to `name` ("net/tun"); no link of /dev's own is followed. */
+static int make_parents(int dir, const char *name, uint32_t id, struct err *e)
+{
+    for (const char *slash = strchr(name, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        CLEANUP(freep) char *parent = xstrndup(name, (size_t)(slash - name));
+        struct stat st;
+        int rv = 0;
+        if (fstatat(dir, parent, &st, AT_SYMLINK_NOFOLLOW) < 0)
+            rv = make_dir(dir, parent, id, e);
+        else if (!S_ISDIR(st.st_mode))
+            rv = err_set(e, ERR_INVALID, "device /dev/%s: /dev/%s is no directory", name, parent);
+        if (rv < 0)
+            return rv;
+    }
+    return 0;
+}
+
 static int add_host_device(int dir, const struct container_device *d, uint32_t id, struct err *e)
 {
     struct stat st;
     const char *name = strncmp(d->target, "/dev/", 5) == 0 ? d->target + 5 : "";
-    if (*name == '\0' || strchr(name, '/') != NULL || strcmp(name, "..") == 0)
-        return err_set(e, ERR_INVALID, "device %s: must lie directly in /dev", d->target);
+    if (*name == '\0' || *name == '/' || strstr(name, "..") != NULL)
+        return err_set(e, ERR_INVALID, "device %s: must lie below /dev, without ..", d->target);
     if (stat(d->source, &st) < 0)
         return err_errno(e, errno, "device %s", d->source);
     if (!S_ISCHR(st.st_mode) && !S_ISBLK(st.st_mode))
         return err_set(e, ERR_INVALID, "%s is no device", d->source);
+    int rv = make_parents(dir, name, id, e);
+    if (rv < 0)
+        return rv;
+    (void)unlinkat(dir, name, 0); /* it may take the place of a usual one */
     return make_node(dir, name, st.st_mode & S_IFMT, st.st_rdev, st.st_mode & 0777, id, e);
 }
 

@@ -14,13 +14,15 @@
 
 struct rootfs_overlay {
     const char *const *layers; /* uppermost first */
-    const char *upper, *work;  /* empty directories of one file system */
+    const char *upper, *work;  /* directories of one file system; empty unless `used` */
     const char *private_dir;   /* an empty directory: layers are attached below it for a moment if
                                   the kernel wants paths (before 6.13); gone again on return,
                                   but not if we are killed: rootfs_detach_left() */
     int userns_fd;             /* -1 = the host's ids */
     uint32_t id_base;          /* who owns the upper directory */
     bool by_path;              /* do not even try descriptors */
+    bool lasting;              /* `upper` will be mounted again */
+    bool used;                 /* it was before: its owner and mode are the container's affair */
 };
 
 /* The image's layers with a writable one on top. ERR_UNIMPLEMENTED as idmap_clone(). */

@@ -1,11 +1,11 @@
 /* runtime.c - see runtime.h. Here: the runtime itself, what is known of its containers, and the
- * requests that only pass through to a shim. create.c, exec.c, keep.c, remove.c, reap.c, kill.c and
- * adopt.c have the rest. */
+ * requests that only pass through to a shim. README.md says where the rest is. */
 #include "agent/runtime/runtime.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -88,6 +88,7 @@ void container_free(struct container *c)
     free(c->log_path);
     free(c->upper_path);
     free(c->failure);
+    free(c->domainname);
     free(c);
 }
 
@@ -103,7 +104,7 @@ struct container *container_find(const struct runtime *rt, const char *id, struc
 
 void container_info(const struct container *c, struct container_info *ret)
 {
-    bool over = c->phase == PHASE_EXITED;
+    bool over = c->phase == PHASE_EXITED || c->phase == PHASE_REMAKING;
     *ret = (struct container_info){
         .id = c->record.id,
         .note = c->record.note,
@@ -114,6 +115,7 @@ void container_info(const struct container *c, struct container_info *ret)
         .exit_code = c->status.exit_code,
         .exit_signal = c->status.exit_signal,
         .oom_killed = c->status.oom_killed != 0,
+        .paused = c->phase == PHASE_RUNNING && c->paused,
         .never_ran = over && c->status.started_ok == 0,
         .lost = c->lost,
         .error = c->failure,
@@ -147,6 +149,10 @@ void container_set_exited(struct container *c)
 void container_on_exited(void *arg, const struct shim_reply *reply)
 {
     struct container *c = arg;
+    if (c->phase == PHASE_REMAKING) {
+        container_detach(c); /* remake.c misses it */
+        return;
+    }
     c->status = reply->status;
     if (c->phase == PHASE_REMOVING || c->phase == PHASE_MAKING)
         return; /* create.c and remove.c see to it */
@@ -169,7 +175,13 @@ static void on_gone(void *arg)
         kill_begin(c);
         return;
     }
-    shim_client_close(c->shim, runtime_client_closed, c->rt);
+    container_detach(c);
+}
+
+void container_detach(struct container *c)
+{
+    if (c->shim != NULL)
+        shim_client_close(c->shim, runtime_client_closed, c->rt);
     c->shim = NULL;
 }
 
@@ -194,7 +206,7 @@ struct container *container_living(struct request *r, const char *id, const char
 {
     struct err e;
     struct container *c = container_find(r->rt, id, &e);
-    if (c != NULL && (c->shim == NULL || c->phase == PHASE_EXITED)) {
+    if (c != NULL && (c->shim == NULL || c->phase == PHASE_EXITED || c->phase == PHASE_REMAKING)) {
         err_set(&e, ERR_PRECONDITION, "cannot %s container %s: it is not running", verb, id);
         c = NULL;
     }
@@ -203,22 +215,48 @@ struct container *container_living(struct request *r, const char *id, const char
     return c;
 }
 
-void runtime_signal(struct runtime *rt, const char *id, int signo, runtime_cb cb, void *arg)
-{
-    struct request *r = request_new(rt, cb, arg);
-    struct container *c = container_living(r, id, "kill");
-    if (c != NULL)
-        shim_client_call(c->shim, SHIM_SIGNAL, signo, 0, NULL, 0, on_passed, r);
-}
-
-struct start {
+struct passing {
     struct request *request;
     char *id; /* the container may be gone when the answer comes */
 };
 
+static struct passing *passing_new(struct request *r, const char *id)
+{
+    struct passing *p = xcalloc(1, sizeof(*p));
+    *p = (struct passing){.request = r, .id = xstrdup(id)};
+    return p;
+}
+
+/* First the signal, then the thaw: it gets to do nothing more. */
+static void on_frozen_killed(void *arg, int rv, const struct shim_reply *reply, const struct err *e)
+{
+    struct passing *p = arg;
+    (void)reply;
+    if (rv == 0)
+        change_thaw(p->request, p->id);
+    else
+        request_finish(p->request, rv, e);
+    free(p->id);
+    free(p);
+}
+
+void runtime_signal(struct runtime *rt, const char *id, int signo, runtime_cb cb, void *arg)
+{
+    struct request *r = request_new(rt, cb, arg);
+    struct container *c = container_living(r, id, "kill");
+    if (c == NULL)
+        return;
+    c->killed = c->killed || signo == SIGKILL;
+    if (signo == SIGKILL && c->ever_paused)
+        shim_client_call(c->shim, SHIM_SIGNAL, signo, 0, NULL, 0, on_frozen_killed,
+                         passing_new(r, id));
+    else
+        shim_client_call(c->shim, SHIM_SIGNAL, signo, 0, NULL, 0, on_passed, r);
+}
+
 static void on_started(void *arg, int rv, const struct shim_reply *reply, const struct err *e)
 {
-    struct start *s = arg;
+    struct passing *s = arg;
     struct container *c = map_gets(&s->request->rt->containers, s->id);
     if (rv == 0 && c != NULL && c->phase == PHASE_CREATED) {
         c->phase = PHASE_RUNNING;
@@ -241,9 +279,7 @@ void runtime_start(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
         request_finish_soon(r, rv, &e);
         return;
     }
-    struct start *s = xcalloc(1, sizeof(*s));
-    *s = (struct start){.request = r, .id = xstrdup(id)};
-    shim_client_call(c->shim, SHIM_START, 0, 0, NULL, 0, on_started, s);
+    shim_client_call(c->shim, SHIM_START, 0, 0, NULL, 0, on_started, passing_new(r, id));
 }
 
 /* ---- what is known ----------------------------------------------------------------------------
@@ -333,6 +369,7 @@ static void runtime_free(struct runtime *rt)
     free(rt->env.exec_root);
     free(rt->env.cgroup_parent);
     map_done(&rt->containers, NULL);
+    map_done(&rt->jobs, NULL);
     free(rt);
 }
 
@@ -369,6 +406,7 @@ int runtime_new(struct runtime **ret, struct loop *loop, const struct runtime_op
     rt->env.layers_by_path = options->layers_by_path;
     rt->env.seccomp = seccomp_cache_new();
     map_init(&rt->containers, 0);
+    map_init(&rt->jobs, 0);
     int rv = set_up(rt, e);
     if (rv < 0) {
         runtime_free(rt);
@@ -414,11 +452,8 @@ static void on_close(struct defer *d)
     size_t it = 0;
     struct container *c;
     free(closing);
-    while ((c = map_next(&rt->containers, &it, NULL, NULL)) != NULL) {
-        if (c->shim != NULL)
-            shim_client_close(c->shim, runtime_client_closed, rt);
-        c->shim = NULL;
-    }
+    while ((c = map_next(&rt->containers, &it, NULL, NULL)) != NULL)
+        container_detach(c);
     runtime_unref(rt);
 }
 

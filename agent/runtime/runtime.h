@@ -13,7 +13,8 @@
  *     <exec_root>/containers/<id>/   shim.sock, exit, root/ (mount point), layers/ (attached for a
  *                                    moment while it is made)                   gone after a reboot
  *     <data_root>/containers/<id>/   container.json, json.log*, upper/, work/, hosts, hostname,
- *                                    resolv.conf, exit (a copy, once we have heard of the end)
+ *                                    resolv.conf, exit (a copy, once we have heard of the end;
+ *                                    exit.<run> of a lasting one, see state.h)
  *     <data_root>/trash/             removed containers, emptied in the background
  *
  * All directories are 0700. One runtime per pair of roots (it holds a lock). Everything here runs
@@ -54,6 +55,7 @@ struct container_info {
     pid_t pid;                  /* PID 1 of the container in the host's count; 0 once exited */
     int exit_code, exit_signal; /* code 128 + signal if killed */
     bool oom_killed;
+    bool paused;       /* RUNNING, and frozen by runtime_pause() */
     bool never_ran;    /* exec failed, or it was killed before start: `error` says why */
     bool lost;         /* it went down with its host, unseen: exit code and signal are made up */
     const char *error; /* NULL = none */
@@ -87,7 +89,12 @@ void runtime_adopt_all(struct runtime *rt, runtime_cb cb, void *arg);
 
 /* Prepares everything up to, not including, the program's exec. `spec` is borrowed until `cb`.
  * ERR_EXISTS if the id is in use; ERR_INVALID for what the spec or the image gets wrong. On failure
- * nothing of it is left. */
+ * nothing of it is left.
+ *
+ * A container with `spec->lasting` may be made again once it is EXITED: it keeps what it has
+ * written, its log and its user ids, and takes all else from the new spec. If that fails, or swarmd
+ * or the host dies meanwhile, it is EXITED as before, with all its files. Meanwhile it is EXITED to
+ * all other calls; a runtime_remove() makes the create fail with ERR_CANCELED. */
 void runtime_create(struct runtime *rt, const struct container_spec *spec, runtime_cb cb,
                     void *arg);
 
@@ -100,7 +107,38 @@ void runtime_name_address(struct runtime *rt, const char *id, const char *ip, ru
  * directory"); it is EXITED then, with code 127 or 126 as a shell would give. */
 void runtime_start(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
 
+/* SIGKILL ends a paused container, too; other signals wait until it goes on. */
 void runtime_signal(struct runtime *rt, const char *id, int signo, runtime_cb cb, void *arg);
+
+/* Freezes every process of a running container, or lets them go on; done when the kernel says so.
+ * It stays so over restarts of swarmd. Meanwhile runtime_exec() fails with ERR_PRECONDITION. */
+void runtime_pause(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
+void runtime_unpause(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
+
+/* Other limits for a living container, all of them anew. `limits` is borrowed for the call. On
+ * failure it keeps those it had; ERR_INVALID if the kernel refuses one. */
+void runtime_set_limits(struct runtime *rt, const char *id, const struct cgroup_limits *limits,
+                        runtime_cb cb, void *arg);
+
+/* Somebody joined to a container's first process: ends of three pipes, -1 = not wanted. */
+struct runtime_stdio {
+    int in;          /* read: what comes goes to its stdin, if that is open, or to its terminal */
+    int out, err;    /* written: what it says from now on, byte for byte; a terminal's is `out` */
+    bool stdin_once; /* the end of `in` is the end of its stdin; a terminal has none */
+};
+
+/* Joins a created or running container; the descriptors are borrowed for the call. Its shim closes
+ * them when the container has ended and all that it said is in the pipes, which is before that end
+ * is told; or when their other ends are closed. A full pipe holds the container back; the log goes
+ * on as ever. ERR_LIMIT beyond RUNTIME_ATTACHED_MAX at a time, ERR_UNIMPLEMENTED if its swarm-shim
+ * is of a version that cannot. */
+#define RUNTIME_ATTACHED_MAX 8
+void runtime_attach(struct runtime *rt, const char *id, const struct runtime_stdio *stdio,
+                    runtime_cb cb, void *arg);
+
+/* The size of a living container's terminal; without one nothing happens. */
+void runtime_resize(struct runtime *rt, const char *id, uint16_t rows, uint16_t cols, runtime_cb cb,
+                    void *arg);
 
 struct runtime_exec {
     const char *const *args;

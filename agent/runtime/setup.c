@@ -19,6 +19,7 @@
 #include "agent/runtime/plan_mounts.h"
 #include "agent/runtime/plan_writer.h"
 #include "agent/runtime/rootfs.h"
+#include "agent/runtime/setup_files.h"
 #include "agent/runtime/spec_check.h"
 #include "agent/runtime/state.h"
 #include "agent/runtime/user.h"
@@ -29,9 +30,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 
-#define SHIM_BYTES_MAX  (16u << 20)
-#define HOSTS_BYTES_MAX (4u << 20)
-#define PATH_DEFAULT    "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#define SHIM_BYTES_MAX (16u << 20)
+#define PATH_DEFAULT   "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 /* One container in the making; what is set is undone on failure. */
 struct making {
@@ -39,6 +39,7 @@ struct making {
     const struct container_spec *spec;
     uint32_t id_base;
     char *run_dir, *data_dir, *cgroup_path;
+    struct setup_files files;
     int userns_fd;
     bool has_cgroup;
     struct plan_writer w;
@@ -79,76 +80,6 @@ int setup_load_shim(const char *path, int *ret_fd, struct err *e)
     return 0;
 }
 
-/* ---- directories and files --------------------------------------------------------------------
- */
-
-static int make_dir(const char *parent, const char *name, mode_t mode, struct err *e)
-{
-    CLEANUP(freep) char *path = xasprintf("%s/%s", parent, name);
-    return mkdir(path, mode) < 0 ? err_errno(e, errno, "mkdir %s", path) : 0;
-}
-
-static int make_dirs(const struct making *k, struct err *e)
-{
-    if (mkdir(k->data_dir, 0700) < 0)
-        return err_errno(e, errno, "mkdir %s", k->data_dir);
-    if (mkdir(k->run_dir, 0700) < 0)
-        return err_errno(e, errno, "mkdir %s", k->run_dir);
-    int rv = make_dir(k->run_dir, SHIM_ROOT_DIR, 0700, e);
-    if (rv == 0)
-        rv = make_dir(k->run_dir, SETUP_LAYERS_DIR, 0700, e);
-    if (rv == 0)
-        rv = make_dir(k->data_dir, "upper", 0755, e);
-    return rv == 0 ? make_dir(k->data_dir, "work", 0700, e) : rv;
-}
-
-static int write_text(const struct making *k, const char *name, const char *text, struct err *e)
-{
-    CLEANUP(freep) char *path = xasprintf("%s/%s", k->data_dir, name);
-    CLEANUP(closep) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-    if (fd < 0 || fchmod(fd, 0644) < 0)
-        return err_errno(e, errno, "create %s", path);
-    return fs_write_all(fd, text, strlen(text), e) < 0 ? err_wrap(e, "%s", path) : 0;
-}
-
-static char *hostname_of(const struct container_spec *spec)
-{
-    return spec->hostname != NULL && *spec->hostname != '\0' ? xstrdup(spec->hostname)
-                                                             : xstrndup(spec->id, 12);
-}
-
-/* On the host's network the names are the host's. */
-static void put_hosts(const struct container_spec *spec, struct buf *out)
-{
-    if (spec->net != NET_HOST ||
-        fs_read_file(AT_FDCWD, "/etc/hosts", HOSTS_BYTES_MAX, out, NULL) < 0)
-        buf_adds(out, "127.0.0.1\tlocalhost\n"
-                      "::1\tlocalhost ip6-localhost ip6-loopback\n"
-                      "fe00::\tip6-localnet\n"
-                      "ff00::\tip6-mcastprefix\n"
-                      "ff02::1\tip6-allnodes\n"
-                      "ff02::2\tip6-allrouters\n");
-    if (out->len > 0 && out->data[out->len - 1] != '\n')
-        buf_adds(out, "\n");
-    for (const char *const *h = spec->extra_hosts; h != NULL && *h != NULL; h++)
-        buf_addf(out, "%s\n", *h);
-}
-
-static int write_etc(const struct making *k, struct err *e)
-{
-    struct buf hosts = {0};
-    CLEANUP(freep) char *name = hostname_of(k->spec);
-    CLEANUP(freep) char *line = xasprintf("%s\n", name);
-    put_hosts(k->spec, &hosts);
-    int rv = write_text(k, "hosts", buf_str(&hosts), e);
-    buf_done(&hosts);
-    if (rv == 0)
-        rv = write_text(k, "hostname", line, e);
-    return rv == 0 ? write_text(k, "resolv.conf",
-                                k->spec->resolv_conf != NULL ? k->spec->resolv_conf : "", e)
-                   : rv;
-}
-
 /* ---- control groups ---------------------------------------------------------------------------
  */
 
@@ -164,7 +95,7 @@ static int make_cgroups(struct making *k, struct err *e)
         const struct container_device *d = &k->spec->devices[i];
         struct stat st;
         if (stat(d->source, &st) < 0)
-            return err_errno(e, errno, "device %s", d->source);
+            return err_set(e, ERR_INVALID, "device %s: %s", d->source, strerrordesc_np(errno));
         devices[n++] =
             (struct cgroup_device){S_ISBLK(st.st_mode) ? 'b' : 'c', major(st.st_rdev),
                                    minor(st.st_rdev), d->access != NULL ? d->access : "rwm"};
@@ -262,7 +193,7 @@ static int put_process(struct making *k, int root_fd, struct err *e)
                           k->id_base != 0 ? IDRANGE_SIZE : INT32_MAX, e);
     if (rv < 0)
         return rv;
-    CLEANUP(freep) char *hostname = hostname_of(s);
+    CLEANUP(freep) char *hostname = setup_hostname(s);
     p->hostname = plan_put_text(&k->w, hostname);
     p->domainname = plan_put_text(&k->w, s->domainname);
     p->process.args = plan_put_list(&k->w, s->args);
@@ -354,6 +285,8 @@ static int mount_root(struct making *k, int *ret_fd, struct err *e)
         .userns_fd = k->userns_fd,
         .id_base = k->id_base,
         .by_path = k->env->layers_by_path,
+        .lasting = k->spec->lasting,
+        .used = k->files.record->run > 1,
     };
     return rootfs_mount_overlay(&overlay, ret_fd, e);
 }
@@ -467,21 +400,10 @@ static int start_shim(const struct making *k, int memfd, struct setup_result *re
 /* ---- all of it --------------------------------------------------------------------------------
  */
 
-static int make(struct making *k, int64_t created_ns, struct setup_result *ret, struct err *e)
+static int make(struct making *k, struct setup_result *ret, struct err *e)
 {
-    const struct container_state_record record = {
-        .id = (char *)(uintptr_t)k->spec->id,
-        .note = (char *)(uintptr_t)k->spec->note,
-        .created_ns = created_ns,
-        .id_base = k->id_base,
-        .has_log = k->spec->log != LOG_NONE,
-    };
     CLEANUP(closep) int memfd = -1;
-    int rv = make_dirs(k, e);
-    if (rv == 0)
-        rv = state_write(k->data_dir, &record, e);
-    if (rv == 0)
-        rv = write_etc(k, e);
+    int rv = setup_files_make(&k->files, e);
     if (rv == 0)
         rv = make_cgroups(k, e);
     if (rv == 0 && k->id_base != 0)
@@ -497,12 +419,12 @@ static void undo(struct making *k)
 {
     if (k->has_cgroup)
         (void)cgroup_remove(k->env->cgroups, k->cgroup_path, NULL);
-    (void)fs_remove_tree(AT_FDCWD, k->run_dir, NULL);  /* what can't be removed is found at the */
-    (void)fs_remove_tree(AT_FDCWD, k->data_dir, NULL); /* next start */
+    setup_files_undo(&k->files);
 }
 
 int setup_container(const struct setup_env *env, const struct container_spec *spec,
-                    uint32_t id_base, int64_t created_ns, struct setup_result *ret, struct err *e)
+                    const struct container_state_record *record, struct setup_result *ret,
+                    struct err *e)
 {
     int rv = spec_check(spec, e);
     if (rv < 0)
@@ -510,13 +432,15 @@ int setup_container(const struct setup_env *env, const struct container_spec *sp
     struct making *k = xcalloc(1, sizeof(*k)); /* too large for a worker's stack to be sure */
     k->env = env;
     k->spec = spec;
-    k->id_base = id_base;
+    k->id_base = record->id_base;
     k->userns_fd = -1;
     k->run_dir = setup_run_dir(env, spec->id);
     k->data_dir = setup_data_dir(env, spec->id);
     k->cgroup_path = setup_cgroup_path(env, spec->id);
+    k->files = (struct setup_files){
+        .spec = spec, .record = record, .run_dir = k->run_dir, .data_dir = k->data_dir};
     plan_writer_init(&k->w);
-    rv = make(k, created_ns, ret, e);
+    rv = make(k, ret, e);
     plan_writer_done(&k->w);
     closep(&k->userns_fd);
     if (rv < 0)

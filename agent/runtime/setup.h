@@ -10,6 +10,7 @@
 #include "agent/runtime/container_spec.h"
 #include "agent/runtime/runtime.h"
 #include "agent/runtime/seccomp.h"
+#include "agent/runtime/state.h"
 #include "common/err.h"
 
 /* In a run directory: rootfs_overlay.private_dir. */
@@ -38,10 +39,13 @@ char *setup_cgroup_path(const struct setup_env *env, const char *id);
  * from inside it (CVE-2019-5736). */
 int setup_load_shim(const char *path, int *ret_fd, struct err *e);
 
-/* Makes all of it and starts the shim, with its plan already in its socket. `id_base` 0 means the
- * host's ids. `created_ns` goes into the state on disk. On failure everything is gone again. */
+/* Makes all of it and starts the shim, with its plan already in its socket. `record` says
+ * which ids and which run, and goes to the disk unless that run is a later one: then the caller
+ * writes it, and has removed groups and run directory of the one before. On failure everything that
+ * was made is gone again. */
 int setup_container(const struct setup_env *env, const struct container_spec *spec,
-                    uint32_t id_base, int64_t created_ns, struct setup_result *ret, struct err *e);
+                    const struct container_state_record *record, struct setup_result *ret,
+                    struct err *e);
 
 /* A plan for an exec; `root_fd` is the container's root, for names of users. */
 int setup_exec(const struct runtime_exec *exec, int root_fd, uint32_t id_limit, int *ret_memfd,

@@ -108,6 +108,9 @@ int spec_check(const struct container_spec *spec, struct err *e)
     if (spec->hostname != NULL && strlen(spec->hostname) > HOST_NAME_MAX)
         return err_set(e, ERR_INVALID, "the host name %s is longer than %d characters",
                        spec->hostname, HOST_NAME_MAX);
+    if (spec->domainname != NULL && strlen(spec->domainname) > HOST_NAME_MAX)
+        return err_set(e, ERR_INVALID, "the domain name %s is longer than %d characters",
+                       spec->domainname, HOST_NAME_MAX);
     for (size_t i = 0; i < spec->rlimit_count; i++)
         if (spec_rlimit_number(spec->rlimits[i].name) < 0)
             return err_set(e, ERR_INVALID, "invalid ulimit: %s", spec->rlimits[i].name);

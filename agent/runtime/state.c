@@ -7,24 +7,45 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 
 #define STATE_FILE      "container.json"
+#define LASTING_FILE    "lasting"
 #define STATE_BYTES_MAX (12u << 20) /* a spec and an image's config, each of 4 MiB, in base64 */
 #define RECORD_MAX      4096
 #define RECORD_HEAD     "swarm-exit 1\n"
 
-/* No fsync: after a power cut the container is gone as well, and what it left is cleaned up. */
+static int mark(const char *path, struct err *e)
+{
+    if (mknod(path, S_IFREG | 0600, 0) < 0 && errno != EEXIST)
+        return err_errno(e, errno, "create %s", path);
+    return 0;
+}
+
+static int write_lasting(const char *data_dir, const char *path, const char *text, uint64_t run,
+                         struct err *e)
+{
+    CLEANUP(freep) char *lasting = xasprintf("%s/" LASTING_FILE, data_dir);
+    int rv = fs_write_file(AT_FDCWD, path, text, strlen(text), 0600, e);
+    if (rv == 0)
+        rv = mark(lasting, e);
+    return rv == 0 && run == 1 ? state_sync_list(data_dir, e) : rv;
+}
+
+/* No fsync for others than lasting ones: after a power cut such a container is gone as well, and
+ * what it left is cleaned up. */
 int state_write(const char *data_dir, const struct container_state_record *r, struct err *e)
 {
     CLEANUP(freep) char *path = xasprintf("%s/" STATE_FILE, data_dir);
     CLEANUP(json_decrefp)
-    json_t *j = json_pack("{s:i, s:s, s:s*, s:I, s:I, s:b}", "version", 1, "id", r->id, "note",
+    json_t *j = json_pack("{s:i, s:s, s:s*, s:I, s:I, s:b, s:I}", "version", 1, "id", r->id, "note",
                           r->note, "created_ns", (json_int_t)r->created_ns, "id_base",
-                          (json_int_t)r->id_base, "log", r->has_log);
+                          (json_int_t)r->id_base, "log", r->has_log, "run", (json_int_t)r->run);
     if (j == NULL)
         return err_set(e, ERR_INVALID, "the container's note is not UTF-8");
     CLEANUP(freep) char *text = json_text(j);
@@ -34,6 +55,8 @@ int state_write(const char *data_dir, const struct container_state_record *r, st
                        "the container's record of %zu bytes is longer than %u: its labels or its "
                        "environment are too large",
                        len, STATE_BYTES_MAX);
+    if (r->run > 0)
+        return write_lasting(data_dir, path, text, r->run, e);
     CLEANUP(closep) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_errno(e, errno, "create %s", path);
@@ -46,7 +69,7 @@ int state_read(const char *data_dir, struct container_state_record *ret, struct 
     struct buf text = {0};
     const char *id = NULL, *note = NULL;
     int64_t created = 0;
-    uint64_t base = 0;
+    uint64_t base = 0, run = 0;
     bool has_log = true;
     int rv = fs_read_file(AT_FDCWD, path, STATE_BYTES_MAX, &text, e);
     json_t *parsed = rv == 0 ? json_parse(buf_str(&text), text.len, e) : NULL;
@@ -58,7 +81,7 @@ int state_read(const char *data_dir, struct container_state_record *ret, struct 
         json_get_string(j, "note", &note, e) < 0 ||
         json_get_int64(j, "created_ns", &created, e) < 0 ||
         json_get_uint64(j, "id_base", &base, e) < 0 || json_get_bool(j, "log", &has_log, e) < 0 ||
-        id == NULL || base > UINT32_MAX) {
+        json_get_uint64(j, "run", &run, e) < 0 || id == NULL || base > UINT32_MAX) {
         err_set(e, ERR_CORRUPT, "%s makes no sense", path);
         return ERR_CORRUPT;
     }
@@ -66,7 +89,8 @@ int state_read(const char *data_dir, struct container_state_record *ret, struct 
                                            .note = note != NULL ? xstrdup(note) : NULL,
                                            .created_ns = created,
                                            .id_base = (uint32_t)base,
-                                           .has_log = has_log};
+                                           .has_log = has_log,
+                                           .run = run};
     return 0;
 }
 
@@ -77,12 +101,43 @@ void state_record_done(struct container_state_record *r)
     *r = (struct container_state_record){0};
 }
 
-int state_read_exit(const char *dir, struct shim_status *ret, char **ret_failure, struct err *e)
+bool state_is_lasting(const char *data_dir)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/" LASTING_FILE, data_dir);
+    return access(path, F_OK) == 0;
+}
+
+static char *numbered(const char *dir, const char *name, uint64_t run)
+{
+    return run == 0 ? xasprintf("%s/%s", dir, name) : xasprintf("%s/%s.%" PRIu64, dir, name, run);
+}
+
+int state_mark_run(const char *run_dir, uint64_t run, struct err *e)
+{
+    CLEANUP(freep) char *path = numbered(run_dir, "run", run);
+    return run == 0 ? 0 : mark(path, e);
+}
+
+bool state_is_run(const char *run_dir, uint64_t run)
+{
+    CLEANUP(freep) char *path = numbered(run_dir, "run", run);
+    return run == 0 || access(path, F_OK) == 0 || errno != ENOENT;
+}
+
+int state_sync_list(const char *data_dir, struct err *e)
+{
+    CLEANUP(freep) char *path = xstrndup(data_dir, (size_t)(strrchr(data_dir, '/') - data_dir));
+    CLEANUP(closep) int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return dir < 0 ? err_errno(e, errno, "open %s", path) : fs_sync_dir(dir, e);
+}
+
+int state_read_exit(const char *dir, uint64_t run, struct shim_status *ret, char **ret_failure,
+                    struct err *e)
 {
     static const char fields[] =
         "code %" SCNd32 "\nsignal %" SCNd32 "\noom %" SCNu32 "\nran %" SCNu32 "\ncreated %" SCNd64
         "\nstarted %" SCNd64 "\nfinished %" SCNd64 "\nerrno %d\n%n";
-    CLEANUP(freep) char *path = xasprintf("%s/" SHIM_EXIT_RECORD, dir);
+    CLEANUP(freep) char *path = numbered(dir, SHIM_EXIT_RECORD, run);
     struct buf text = {0};
     struct shim_status s = {.state = SHIM_STATE_EXITED};
     int error = 0, at = 0;
@@ -106,14 +161,19 @@ int state_read_exit(const char *dir, struct shim_status *ret, char **ret_failure
     return 0;
 }
 
-int state_keep_exit(const char *run_dir, const char *data_dir, struct err *e)
+int state_keep_exit(const char *run_dir, const char *data_dir, uint64_t run, struct err *e)
 {
     CLEANUP(freep) char *from = xasprintf("%s/" SHIM_EXIT_RECORD, run_dir);
-    CLEANUP(freep) char *to = xasprintf("%s/" SHIM_EXIT_RECORD, data_dir);
+    CLEANUP(freep) char *to = numbered(data_dir, SHIM_EXIT_RECORD, run);
     CLEANUP(buf_done) struct buf record = {0};
     int rv = fs_read_file(AT_FDCWD, from, RECORD_MAX, &record, e);
     if (rv < 0)
         return rv;
+    if (run > 0) {
+        CLEANUP(freep) char *before = numbered(data_dir, SHIM_EXIT_RECORD, run - 1);
+        (void)unlink(before); /* there may be none */
+        return fs_write_file(AT_FDCWD, to, record.data, record.len, 0600, e);
+    }
     CLEANUP(closep) int fd = open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_errno(e, errno, "create %s", to);

@@ -78,7 +78,8 @@ static bool make_pipes(struct shim *s, struct pipes *p)
     /* Only our end of them: the child's must block as any pipe does. */
     return fcntl(s->out.fd, F_SETFL, O_NONBLOCK) == 0 &&
            fcntl(s->err.fd, F_SETFL, O_NONBLOCK) == 0 &&
-           ((flags & PLAN_OPEN_STDIN) == 0 || make_pipe(s, &p->in, &s->stdin_fd));
+           ((flags & PLAN_OPEN_STDIN) == 0 ||
+            (make_pipe(s, &p->in, &s->stdin_fd) && fcntl(s->stdin_fd, F_SETFL, O_NONBLOCK) == 0));
 }
 
 static bool write_proc(pid_t pid, const char *file, const char *value)
@@ -287,24 +288,42 @@ static void write_record(const struct shim *s)
 
 /* Nobody in the container is left to write: what it said lies in the pipe. Somebody outside may
  * hold an end, and write on without pause: nothing behind a whole pipe is the container's. */
-static void drain(struct shim *s, struct log_stream *stream)
+static uint64_t end_of(const struct log_stream *stream)
 {
     int size = fcntl(stream->fd, F_GETPIPE_SZ);
-    uint64_t end = stream->taken + (uint64_t)(size > 0 ? size : TERMINAL_BYTES_MAX);
-    enum log_pumped last = LOG_MORE;
-    while (stream->fd >= 0 && last == LOG_MORE && stream->taken < end)
-        last = log_pump(&s->log, stream);
-    if (last == LOG_ENDED)
-        shim_close(&stream->fd);
+    return stream->taken + (uint64_t)(size > 0 ? size : TERMINAL_BYTES_MAX);
 }
 
 void launch_on_exit(struct shim *s, int wait_status)
 {
-    struct shim_status *st = &s->status;
     if (s->sync >= 0)
         launch_on_report(s); /* its last word may still lie there */
-    drain(s, &s->out);
-    drain(s, &s->err);
+    s->ending = true;
+    s->wait_status = wait_status;
+    s->said_until[RELAY_OUT] = end_of(&s->out);
+    s->said_until[RELAY_ERR] = end_of(&s->err);
+    relay_hurry(&s->relay);
+}
+
+/* False while somebody has yet to take some of it. */
+static bool drain(struct shim *s, const struct log_stream *from, enum relay_stream stream)
+{
+    while (!relay_holds(&s->relay, stream))
+        if (from->fd < 0 || from->taken >= s->said_until[stream] ||
+            relay_pump(s, stream) != LOG_MORE)
+            return true;
+    return false;
+}
+
+void launch_finish(struct shim *s)
+{
+    struct shim_status *st = &s->status;
+    int wait_status = s->wait_status;
+    bool out = drain(s, &s->out, RELAY_OUT), err = drain(s, &s->err, RELAY_ERR);
+    if (!out || !err)
+        return;
+    relay_close(&s->relay);
+    s->ending = false;
     st->state = SHIM_STATE_EXITED;
     st->finished_ns = shim_now_ns();
     st->exit_signal = WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : 0;

@@ -19,7 +19,11 @@ void launch_start(struct shim *s);
 /* Takes in what the child reports. */
 void launch_on_report(struct shim *s);
 
-/* The child has ended with this wait status: writes the exit record, tells everyone. */
+/* The child has ended with this wait status: s->ending. */
 void launch_on_exit(struct shim *s, int wait_status);
+
+/* While s->ending: hands on what the container has said last, as far as it goes. Once all is, which
+ * is nearly always at once, writes the exit record and tells everyone. */
+void launch_finish(struct shim *s);
 
 #endif

@@ -21,6 +21,18 @@ static int open_file(const struct log *l, const char *name, int flags)
                   0640);
 }
 
+/* A power cut may have left half an object: the next must not be taken for its rest. */
+static void end_line(struct log *l)
+{
+    char last = '\n';
+    int fd = openat(l->dir, SHIM_LOG_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd < 0)
+        return;
+    if (pread(fd, &last, 1, (off_t)l->size - 1) == 1 && last != '\n' && write(l->fd, "\n", 1) == 1)
+        l->whole = ++l->size;
+    close(fd);
+}
+
 bool log_open(struct log *l, int dir, uint64_t max_bytes, uint32_t max_files)
 {
     l->dir = dir;
@@ -36,6 +48,8 @@ bool log_open(struct log *l, int dir, uint64_t max_bytes, uint32_t max_files)
     l->fd = open_file(l, SHIM_LOG_FILE, 0);
     if (l->fd >= 0 && fstat(l->fd, &st) == 0)
         l->size = l->whole = (uint64_t)st.st_size;
+    if (l->size > 0)
+        end_line(l);
     return l->fd >= 0;
 }
 
@@ -318,6 +332,8 @@ enum log_pumped log_pump(struct log *l, struct log_stream *s)
         flush(l);
         return LOG_ENDED;
     }
+    if (s->copy != NULL)
+        memcpy(s->copy, s->buf + s->len, (size_t)n);
     s->taken += (uint64_t)n;
     s->len += (size_t)n;
     split(l, s);

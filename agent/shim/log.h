@@ -32,6 +32,7 @@ struct log_stream {
     const char *name; /* "stdout" */
     int fd;           /* where it comes from, -1 = ended */
     uint64_t taken;   /* bytes read so far */
+    char *copy;       /* LOG_LINE_MAX bytes that get each read as it is, or NULL */
     size_t len;       /* bytes of an unfinished line in buf */
     char buf[LOG_LINE_MAX];
 };

@@ -12,6 +12,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
@@ -24,7 +25,7 @@
 #include "agent/shim/shim.h"
 #include "agent/shim/sys.h"
 
-#define POLLED_MAX (2 + SHIM_CONNS_MAX + 3 + SHIM_EXECS_MAX + SHIM_CAPTURES_MAX)
+#define POLLED_MAX (2 + SHIM_CONNS_MAX + 3 + SHIM_EXECS_MAX + SHIM_CAPTURES_MAX + RELAY_POLLED)
 
 int64_t shim_now_ns(void)
 {
@@ -129,6 +130,23 @@ static void on_keep(struct shim *s, int conn, struct control_message *m)
     control_done(s, conn, m->request.tag, 0, "");
 }
 
+static void on_attach(struct shim *s, int conn, struct control_message *m)
+{
+    bool lives = s->status.state >= SHIM_STATE_CREATED && s->status.state < SHIM_STATE_EXITED;
+    int error = lives ? relay_attach(s, (uint32_t)m->request.a, m->fds, m->fd_count) : ESRCH;
+    if (error == 0)
+        m->fd_count = 0;
+    control_close_fds(m, 0);
+    control_done(s, conn, m->request.tag, error, error != 0 ? "attach" : "");
+}
+
+static void on_resize(struct shim *s, int conn, const struct shim_request *r)
+{
+    struct winsize size = {.ws_row = (unsigned short)r->a, .ws_col = (unsigned short)r->b};
+    int error = s->pty >= 0 && ioctl(s->pty, TIOCSWINSZ, &size) < 0 ? errno : 0;
+    control_done(s, conn, r->tag, error, error != 0 ? "resize the terminal" : "");
+}
+
 static void on_message(struct shim *s, int conn, struct control_message *m)
 {
     switch (m->request.type) {
@@ -157,6 +175,12 @@ static void on_message(struct shim *s, int conn, struct control_message *m)
     case SHIM_GIVE:
         control_give(s, conn, m->request.tag);
         break;
+    case SHIM_ATTACH:
+        on_attach(s, conn, m);
+        break;
+    case SHIM_RESIZE:
+        on_resize(s, conn, &m->request);
+        break;
     default:
         control_done(s, conn, m->request.tag, ENOSYS, "unknown request");
     }
@@ -177,19 +201,22 @@ static void on_child_signal(struct shim *s)
         if (s->execs[i].used && s->execs[i].pid == 0 && s->execs[i].sync >= 0)
             exec_on_report(s, &s->execs[i]);
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
-        if (pid == s->status.pid && s->status.state != SHIM_STATE_EXITED)
+        if (pid == s->status.pid && s->status.state != SHIM_STATE_EXITED && !s->ending)
             launch_on_exit(s, status);
         else
             (void)exec_on_exit(s, pid, status); /* else an exec helper or an orphan */
 }
 
-static void pump(struct shim *s, struct log_stream *stream)
+/* -1 while it shall not be read. */
+static int readable(const struct shim *s, const struct log_stream *from, enum relay_stream stream)
 {
-    if (log_pump(&s->log, stream) != LOG_ENDED)
-        return;
-    if (stream->fd == s->pty)
-        s->pty = -1;
-    shim_close(&stream->fd);
+    return s->ending || relay_holds(&s->relay, stream) ? -1 : from->fd;
+}
+
+static int timeout_ms(struct shim *s)
+{
+    int execs = exec_check_deadlines(s), relay = relay_timeout_ms(&s->relay);
+    return execs < 0 || (relay >= 0 && relay < execs) ? relay : execs;
 }
 
 struct polled {
@@ -208,7 +235,8 @@ static void turn(struct shim *s)
 {
     struct polled p = {.n = 0};
     short *signals = watch(&p, s->signals), *listener = watch(&p, s->listener);
-    short *sync = watch(&p, s->sync), *out = watch(&p, s->out.fd), *err = watch(&p, s->err.fd);
+    short *sync = watch(&p, s->sync), *out = watch(&p, readable(s, &s->out, RELAY_OUT));
+    short *err = watch(&p, readable(s, &s->err, RELAY_ERR));
     short *conns[SHIM_CONNS_MAX], *syncs[SHIM_EXECS_MAX], *outs[SHIM_CAPTURES_MAX];
     for (int i = 0; i < SHIM_CONNS_MAX; i++)
         conns[i] = watch(&p, s->conns[i]);
@@ -216,12 +244,15 @@ static void turn(struct shim *s)
         syncs[i] = watch(&p, s->execs[i].used ? s->execs[i].sync : -1);
     for (int i = 0; i < SHIM_CAPTURES_MAX; i++)
         outs[i] = watch(&p, s->execs[i].used ? s->execs[i].out : -1);
-    if (poll(p.fds, p.n, exec_check_deadlines(s)) < 0)
+    struct pollfd *relay = &p.fds[p.n];
+    relay_watch(s, relay);
+    if (poll(p.fds, p.n + RELAY_POLLED, timeout_ms(s)) < 0)
         return;
+    relay_turn(s, relay);
     if (*out != 0)
-        pump(s, &s->out);
+        (void)relay_pump(s, RELAY_OUT);
     if (*err != 0)
-        pump(s, &s->err);
+        (void)relay_pump(s, RELAY_ERR);
     for (int i = 0; i < SHIM_CAPTURES_MAX; i++)
         if (*outs[i] != 0)
             exec_on_output(&s->execs[i]);
@@ -239,6 +270,8 @@ static void turn(struct shim *s)
         control_accept(s);
     if (*signals != 0)
         on_child_signal(s);
+    if (s->ending)
+        launch_finish(s);
 }
 
 static bool is_connected(const struct shim *s)
@@ -255,6 +288,7 @@ static bool begin(struct shim *s)
     s->listener = s->sync = s->pidfd = s->pty = s->stdin_fd = -1;
     s->out.fd = s->err.fd = s->cgroup_fd = s->oom_fd = s->waiting_conn = -1;
     s->log.dir = s->log.fd = -1;
+    relay_init(&s->relay);
     s->out.name = "stdout";
     s->err.name = "stderr";
     for (int i = 0; i < PLAN_TASKS_MAX; i++)

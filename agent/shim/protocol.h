@@ -19,6 +19,8 @@
  *       | KEEP + descriptors  ----------->  | holds them until the container ends
  *       | GIVE  ------------------------->  |
  *       | <--- DONE + their duplicates      | a restarted swarmd goes on with them
+ *       | ATTACH + pipes, RESIZE  -------->  | relays the first process's stdio
+ *       | <------------------------- DONE   |
  *       | <------------------------- EXIT   | to everyone connected, when the container has ended
  *       | REAP  ------------------------->  | the shim ends; the exit record stays on disk
  *
@@ -38,6 +40,7 @@
 #define SHIM_CAPTURES_MAX     8  /* of SHIM_EXEC at a time */
 #define SHIM_RUNS_MAX         64 /* of SHIM_RUN: people's never take a health check's place */
 #define SHIM_KEPT_MAX         2
+#define SHIM_PARTIES_MAX      8 /* of SHIM_ATTACH */
 #define SHIM_CONTROL_FD       3 /* the shim's end of the socketpair at its start */
 
 enum shim_request_type {
@@ -52,6 +55,16 @@ enum shim_request_type {
     SHIM_RUN = 10, /* an exec with a plan and its stdio, three descriptors; or, where the plan says
                       PLAN_TTY, a socket that its terminal's far end is sent to (as a report, before
                       BEGUN), of b >> 16 rows and b & 0xffff columns, 0 = none said */
+    SHIM_ATTACH = 11, /* a = enum shim_attach_flag, with the pipes that it names, in that order.
+                         EUSERS if all places are taken */
+    SHIM_RESIZE = 12, /* the first process's terminal: a rows, b columns */
+};
+
+enum shim_attach_flag {
+    SHIM_ATTACH_IN = 1,
+    SHIM_ATTACH_OUT = 2,
+    SHIM_ATTACH_ERR = 4,
+    SHIM_ATTACH_ONCE = 8, /* the end of this input is the end of the container's */
 };
 
 struct shim_request {

@@ -12,6 +12,7 @@
 #include "agent/shim/log.h"
 #include "agent/shim/plan.h"
 #include "agent/shim/protocol.h"
+#include "agent/shim/relay.h"
 #include "agent/shim/report.h"
 
 #define SHIM_CONNS_MAX 4
@@ -56,9 +57,15 @@ struct shim {
     uint32_t kept_count;
     struct report failure; /* kind REPORT_FAILED if the container never ran */
 
+    /* The first process has ended, and what it said last is on its way. */
+    bool ending;
+    int wait_status;
+    uint64_t said_until[2]; /* log_stream.taken, by enum relay_stream */
+
     struct log log;
     struct log_stream out, err;
     struct exec_slot execs[SHIM_EXECS_MAX]; /* the captured ones first */
+    struct relay relay;
     char texts[SHIM_CAPTURES_MAX][SHIM_TEXT_MAX];
 };
 

@@ -299,6 +299,26 @@ static inline struct outcome rig_sh(struct rig *r, const char *script)
     return rig_run(r, &spec);
 }
 
+/* The same script, not run yet. */
+static inline struct container_spec rig_script(struct rig *r, const char *script)
+{
+    const char **args = rig_keep(r, xcalloc(4, sizeof(*args)));
+    args[0] = "/bin/sh";
+    args[1] = "-c";
+    args[2] = script;
+    return rig_spec(r, args);
+}
+
+/* The next swarmd, after rig_close(). */
+static inline void rig_adopt(struct rig *r)
+{
+    struct answer a = {0};
+    rig_open(r);
+    runtime_adopt_all(r->rt, rig_on_answer, &a);
+    rig_run_until(r, &a.done);
+    ok(a);
+}
+
 struct rig_ids {
     char *id[256];
     size_t count;

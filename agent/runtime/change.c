@@ -1,0 +1,109 @@
+/* change.c - the control groups of a living container: runtime_pause(), runtime_unpause(),
+ * runtime_set_limits(). They are jobs of the container's: the last one asked for holds. */
+#include "agent/runtime/container.h"
+#include "agent/runtime/job.h"
+#include "common/mem.h"
+
+#define FREEZE_MS   5000 /* who waits for a disk is frozen after that */
+#define WAITING_MAX 64
+
+enum change_kind { CHANGE_FREEZE, CHANGE_THAW, CHANGE_LIMITS };
+
+struct change {
+    struct job job;
+    struct request *request;
+    enum change_kind kind;
+    struct cgroup_limits limits; /* owns cpuset_cpus */
+    int rv;
+    struct err e;
+};
+
+static void run(struct job *j)
+{
+    struct change *k = CONTAINER_OF(j, struct change, job);
+    const struct cgroups *cg = j->rt->env.cgroups;
+    CLEANUP(freep) char *path = setup_cgroup_path(&j->rt->env, j->id);
+    if (k->kind == CHANGE_FREEZE)
+        k->rv = cgroup_freeze(cg, path, FREEZE_MS, &k->e);
+    else if (k->kind == CHANGE_THAW)
+        k->rv = cgroup_thaw(cg, path, &k->e);
+    else
+        k->rv = cgroup_update(cg, path, &k->limits, &k->e);
+}
+
+static void on_run(struct job *j, const char *id)
+{
+    struct change *k = CONTAINER_OF(j, struct change, job);
+    struct container *c = map_gets(&j->rt->containers, id);
+    bool runs = c != NULL && c->phase == PHASE_RUNNING;
+    if (runs && k->rv == 0 && k->kind != CHANGE_LIMITS)
+        c->paused = k->kind == CHANGE_FREEZE;
+    else if (!runs && k->kind == CHANGE_FREEZE)
+        k->rv = err_set(&k->e, ERR_PRECONDITION, "cannot pause container %s: it has ended", id);
+    else if (!runs && k->kind == CHANGE_THAW)
+        k->rv = 0; /* its groups may be gone: nothing of it is frozen */
+    request_finish(k->request, k->rv, k->rv < 0 ? &k->e : NULL);
+    free(k->limits.cpuset_cpus);
+    free(k);
+}
+
+static void begin(struct request *r, const char *id, enum change_kind kind,
+                  const struct cgroup_limits *limits)
+{
+    struct change *k = xcalloc(1, sizeof(*k));
+    *k = (struct change){.request = r, .kind = kind};
+    if (limits != NULL)
+        k->limits = *limits;
+    if (k->limits.cpuset_cpus != NULL)
+        k->limits.cpuset_cpus = xstrdup(k->limits.cpuset_cpus);
+    job_queue(r->rt, id, &k->job, run, on_run);
+}
+
+/* As container_living(), and with room for one more change. */
+static struct container *container_ready(struct request *r, const char *id, const char *verb)
+{
+    struct err e;
+    struct container *c = container_living(r, id, verb);
+    if (c == NULL || job_count(r->rt, id) < WAITING_MAX)
+        return c;
+    int rv = err_set(&e, ERR_LIMIT, "cannot %s container %s: %d changes wait for it, try again",
+                     verb, id, WAITING_MAX);
+    request_finish_soon(r, rv, &e);
+    return NULL;
+}
+
+void runtime_pause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
+{
+    struct err e;
+    struct request *r = request_new(rt, cb, arg);
+    struct container *c = container_ready(r, id, "pause");
+    if (c == NULL)
+        return;
+    if (c->phase != PHASE_RUNNING || c->killed) { /* v1 would freeze it on its way out */
+        int rv = err_set(&e, ERR_PRECONDITION, "cannot pause container %s: it is not running", id);
+        request_finish_soon(r, rv, &e);
+        return;
+    }
+    c->ever_paused = true;
+    begin(r, id, CHANGE_FREEZE, NULL);
+}
+
+void runtime_unpause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
+{
+    struct request *r = request_new(rt, cb, arg);
+    if (container_ready(r, id, "unpause") != NULL)
+        begin(r, id, CHANGE_THAW, NULL);
+}
+
+void change_thaw(struct request *r, const char *id)
+{
+    begin(r, id, CHANGE_THAW, NULL);
+}
+
+void runtime_set_limits(struct runtime *rt, const char *id, const struct cgroup_limits *limits,
+                        runtime_cb cb, void *arg)
+{
+    struct request *r = request_new(rt, cb, arg);
+    if (container_ready(r, id, "update") != NULL)
+        begin(r, id, CHANGE_LIMITS, limits);
+}
