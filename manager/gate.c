@@ -136,6 +136,9 @@ static void on_node_call(struct peer *p, uint16_t method, uint64_t call_id, cons
                !guest_may_begin_session(&p->place, loop_now_ms(g->loop))) {
         rpc_fail(p->conn, call_id, ERR_LIMIT,
                  "this node has begun many sessions a moment ago: try again in a second");
+    } else if (method == METHOD__ATTACH && !guest_may_attach(&p->place, loop_now_ms(g->loop))) {
+        rpc_fail(p->conn, call_id, ERR_LIMIT,
+                 "this node has attached many containers a moment ago: try again in a second");
     } else {
         if (method == METHOD__SESSION && !p->has_session) {
             p->has_session = true;

@@ -17,9 +17,9 @@
  *
  * What one caller can take of us: strangers and the refused get one answer, in frames of some KiB,
  * and share GATE_STRANGERS_MAX places, GATE_STRANGERS_OF_ONE for an address. A node has
- * GUEST_CONNECTIONS_MAX places, and its renewals and sessions are counted (guests.h). A connection
- * over which no SESSION is called ends soon. Streams of swarm-api are not counted here: a manager
- * forwards as many requests as it is asked (manager/api limits them).
+ * GUEST_CONNECTIONS_MAX places, and its renewals, sessions and attachments are counted (guests.h).
+ * A connection over which no SESSION is called ends soon. Streams of swarm-api are not counted
+ * here: a manager forwards as many requests as it is asked (manager/api limits them).
  *
  * Lives as long as the manager, on its loop. */
 #ifndef MANAGER_GATE_H

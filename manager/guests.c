@@ -96,3 +96,9 @@ bool guest_may_begin_session(struct guest_connection *c, uint64_t now_ms)
     return c->guest != NULL &&
            allowance_take(&c->guest->sessions, GUEST_SESSIONS_MAX, GUEST_SESSION_MS, now_ms);
 }
+
+bool guest_may_attach(struct guest_connection *c, uint64_t now_ms)
+{
+    return c->guest != NULL &&
+           allowance_take(&c->guest->attaches, GUEST_ATTACHES_MAX, GUEST_ATTACH_MS, now_ms);
+}

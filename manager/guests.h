@@ -1,6 +1,6 @@
 /* guests.h - what the gate remembers of each node that knocks: how many connections it has, and how
- * often it came for a certificate or a session. A node alone takes neither all places nor all of
- * our time.
+ * often it came for a certificate, a session or addresses. A node alone takes neither all places
+ * nor all of our time.
  *
  * A guest is there from its first connection until it has none and its node is gone from the store:
  * what it has used up is not forgotten because it hung up. So there are at most as many as nodes.
@@ -29,6 +29,10 @@
 /* The same of sessions. An agent whose line keeps breaking begins one every second or so. */
 #define GUEST_SESSIONS_MAX 16
 #define GUEST_SESSION_MS   500
+/* The same of ATTACH, which is a commit, and its DETACH another: a host that comes back starts all
+ * its containers at once. */
+#define GUEST_ATTACHES_MAX 1024
+#define GUEST_ATTACH_MS    20
 
 /* Of what may be had so many times at once, and once more each time a while has passed. */
 struct allowance {
@@ -40,7 +44,7 @@ struct guest {
     struct id node;
     struct list connections; /* struct guest_connection, the oldest first */
     size_t n_connections;
-    struct allowance renewals, sessions;
+    struct allowance renewals, sessions, attaches;
     struct throttle lost; /* the gate's lines about connections that broke */
 };
 
@@ -66,8 +70,10 @@ void guests_leave(struct guest_connection *c);
 /* The node is gone from the store, and will not be back. */
 void guests_forget(struct guests *gs, struct id node);
 
-/* May the node of this connection have a certificate, or a session, now? Yes uses one up. */
+/* May the node of this connection have a certificate, a session, an attachment now? Yes uses one
+ * up. */
 bool guest_may_renew(struct guest_connection *c, uint64_t now_ms);
 bool guest_may_begin_session(struct guest_connection *c, uint64_t now_ms);
+bool guest_may_attach(struct guest_connection *c, uint64_t now_ms);
 
 #endif

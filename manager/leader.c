@@ -166,10 +166,23 @@ void leader_free(struct leader *l)
     free(l);
 }
 
+static void answer(void *conn, uint64_t call_id, int rv, const char *why)
+{
+    if (rv < 0)
+        wire_rpc.fail(conn, call_id, rv, why);
+    else
+        wire_rpc.reply(conn, call_id, NULL, 0);
+}
+
 void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t method,
                     uint64_t call_id, const uint8_t *p, size_t n)
 {
-    dispatcher_on_call(l->dispatcher, &wire_rpc, conn, node, method, call_id, p, n);
+    const struct allocator_call call = {node, method, conn, call_id, answer};
+    bool is_for_addresses = method == METHOD__ATTACH || method == METHOD__DETACH;
+    if (is_for_addresses && dispatcher_has_session(l->dispatcher, conn, node))
+        allocator_on_call(l->allocator, &call, p, n);
+    else /* which refuses who has no session */
+        dispatcher_on_call(l->dispatcher, &wire_rpc, conn, node, method, call_id, p, n);
 }
 
 void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t method,
@@ -187,6 +200,7 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
 
 void leader_on_closed(struct leader *l, struct rpc *conn, struct id node)
 {
+    allocator_on_closed(l->allocator, conn);
     dispatcher_on_closed(l->dispatcher, conn, node);
 }
 

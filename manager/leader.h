@@ -1,7 +1,7 @@
 /* leader.h - the modules that only the leader has, made and ended together.
  *
  * Made when leadership is gained, on a store in which everything committed before is applied; freed
- * when it is lost. Calls and notes of nodes are led on to the dispatcher and the log broker. */
+ * when it is lost. Calls and notes of nodes are led on to the module that they are for. */
 #ifndef MANAGER_LEADER_H
 #define MANAGER_LEADER_H
 

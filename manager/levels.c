@@ -44,8 +44,9 @@ static void raise_level(struct levels *l)
 {
     Cluster *o = cluster_copy(store_cluster(l->store));
     log_info("all managers know feature level %u -> it is the swarm's", STORE_FEATURE_LEVEL);
+    if (o->feature_level < STORE_LEVEL_NETWORKS) /* services before it are on no network */
+        o->level_raised_at = store_index(l->store);
     o->feature_level = STORE_FEATURE_LEVEL;
-    o->level_raised_at = store_index(l->store);
     Change *c = change_new(loop_wall_ns(l->loop));
     change_require_version(c, OBJECT_KIND__OBJECT_CLUSTER, field_id(o->id), o->version);
     change_put_cluster(c, o);
@@ -58,9 +59,13 @@ static void tell(struct levels *l, char *missing)
 {
     bool is_same = l->missing != NULL && strcmp(l->missing, missing) == 0;
     if (is_same && !l->is_told)
-        log_warn("the swarm stays at feature level %u, without networks of its own: %s -> upgrade "
-                 "them, or remove them",
-                 store_feature_level(l->store), missing);
+        log_warn(
+            "the swarm stays at feature level %u, without %s: %s -> upgrade them, or remove them",
+            store_feature_level(l->store),
+            store_has_level(l->store, STORE_LEVEL_NETWORKS)
+                ? "standalone containers on its networks"
+                : "networks of its own",
+            missing);
     l->is_told = is_same;
     free(l->missing);
     l->missing = missing;

@@ -185,3 +185,12 @@ void message_wipe_free(void *message)
     message_wipe(message);
     protobuf_c_message_free_unpacked(message, NULL);
 }
+
+void field_set(char **field, const char *value)
+{
+    char *old = *field;
+    *field = value == NULL || value[0] == '\0' ? (char *)(uintptr_t)protobuf_c_empty_string
+                                               : xstrdup(value);
+    if (old != protobuf_c_empty_string)
+        free(old);
+}

@@ -38,4 +38,7 @@ void message_wipe(ProtobufCMessage *m);
 /* For a message of the heap that holds keys, tokens or passwords. NULL is fine. */
 void message_wipe_free(void *message);
 
+/* Replaces a text of a message on the heap by a copy of `value`; NULL is "". */
+void field_set(char **field, const char *value);
+
 #endif

@@ -108,15 +108,26 @@ static bool has_ipv6(const Network *n, uint32_t number)
            (prefix <= 96 || number >> (128 - prefix) == 0);
 }
 
+/* `number` is the address `at` of the subnet `s`, which may be NULL. */
+static bool is_reserved(const Network *n, uint32_t number, const Subnet *s, uint32_t at)
+{
+    return s == NULL || at == 0 || at == subnet_size(s) - 1 || s->address + at == s->gateway ||
+           (n->ipv6_base.len != 0 && !has_ipv6(n, number));
+}
+
 bool network_address_is_usable(const Network *n, uint32_t number)
 {
     uint32_t at = 0;
     const Subnet *s = subnet_of(n, number, &at);
-    if (s == NULL || at == 0 || at == subnet_size(s) - 1)
-        return false;
-    uint32_t address = s->address + at;
-    return address != s->gateway && is_within(address, s->range_base, s->range_prefix) &&
-           (n->ipv6_base.len == 0 || has_ipv6(n, number));
+    return !is_reserved(n, number, s, at) &&
+           is_within(s->address + at, s->range_base, s->range_prefix);
+}
+
+bool network_address_can_be_owned(const Network *n, uint32_t number)
+{
+    uint32_t at = 0;
+    const Subnet *s = subnet_of(n, number, &at);
+    return !is_reserved(n, number, s, at);
 }
 
 static struct cidr address_ipv6(const Network *n, uint32_t number)

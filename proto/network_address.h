@@ -38,6 +38,8 @@ uint32_t network_address_count(const Network *n);
 /* It may be given out: within the range of its subnet, and neither its lowest nor its highest
  * address nor its gateway's. In a network with IPv6 it has such an address too. */
 bool network_address_is_usable(const Network *n, uint32_t number);
+/* The same, within the range or not: what is left out of it is for those who ask for an address. */
+bool network_address_can_be_owned(const Network *n, uint32_t number);
 
 /* AF_INET or AF_INET6, with the length of its subnet's prefix; ip.family is 0 if the network has no
  * such address. */

@@ -65,14 +65,14 @@ void address_set_extend(struct address_set *a, const Network *n)
     a->usable = count_usable(n);
 }
 
-static bool is_held(const struct address_set *a, uint32_t number)
+bool address_set_is_held(const struct address_set *a, uint32_t number)
 {
     return number / 64 < a->n_words && (a->words[number / 64] >> (number % 64) & 1) != 0;
 }
 
 void address_set_hold(struct address_set *a, uint32_t number)
 {
-    if (is_held(a, number) || !network_address_is_usable(a->network, number))
+    if (address_set_is_held(a, number) || !network_address_can_be_owned(a->network, number))
         return;
     if (number / 64 >= a->n_words) {
         size_t n = 2 * (number / 64) + 4;
@@ -81,15 +81,15 @@ void address_set_hold(struct address_set *a, uint32_t number)
         a->n_words = n;
     }
     a->words[number / 64] |= UINT64_C(1) << (number % 64);
-    a->used++;
+    a->used += network_address_is_usable(a->network, number);
 }
 
 void address_set_release(struct address_set *a, uint32_t number)
 {
-    if (!is_held(a, number))
+    if (!address_set_is_held(a, number))
         return;
     a->words[number / 64] &= ~(UINT64_C(1) << (number % 64));
-    a->used--;
+    a->used -= network_address_is_usable(a->network, number);
 }
 
 /* The first number from `at` on that nobody has. */

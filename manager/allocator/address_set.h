@@ -6,6 +6,7 @@
 #ifndef MANAGER_ALLOCATOR_ADDRESS_SET_H
 #define MANAGER_ALLOCATOR_ADDRESS_SET_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -32,8 +33,9 @@ static inline uint32_t address_set_room(const struct address_set *a)
 
 /* A free address, which is in use from now on; 0: there is none. */
 uint32_t address_set_take(struct address_set *a);
-/* Somebody has it, or has it no more, whoever said so before. What the network does not have, or
- * does not give out, is passed over. */
+bool address_set_is_held(const struct address_set *a, uint32_t number);
+/* Somebody has it, or has it no more, whoever said so before. What nobody can own is passed over;
+ * what is outside the range that is given out is remembered, and does not count as `used`. */
 void address_set_hold(struct address_set *a, uint32_t number);
 void address_set_release(struct address_set *a, uint32_t number);
 

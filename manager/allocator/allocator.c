@@ -3,6 +3,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/allocator/calls.h"
 #include "manager/allocator/ingress.h"
 #include "manager/allocator/networks.h"
 #include "manager/allocator/ports.h"
@@ -35,6 +36,8 @@ struct allocator {
     struct waiting waiting; /* tasks */
     bool nodes_wait;        /* the ingress network is full */
     bool retry;             /* something changed that may help those who wait */
+    struct calls calls;
+    bool calls_were_last;          /* the change before was theirs */
     allocator_each_port each_port; /* NULL: nobody knows */
     void *each_port_arg;
 };
@@ -402,6 +405,16 @@ static void allocate_tasks(struct allocator *a, Change *c)
 
 /* ---------------------------------------------------------------- the whole */
 
+/* Calls have a change of their own, every other one at most: people wait for them, but no stream of
+ * them holds up the rest. */
+static bool allocate_calls(struct allocator *a, Change *c)
+{
+    if (!a->calls_were_last && calls_wait(&a->calls))
+        calls_decide(&a->calls, &a->networks, a->loop, c);
+    a->calls_were_last = !change_is_empty(c);
+    return a->calls_were_last;
+}
+
 /* Services first, in a change of their own: what their tasks need is then there. */
 static bool decide(struct pass *p, Change *c)
 {
@@ -410,11 +423,16 @@ static bool decide(struct pass *p, Change *c)
         return true;
     networks_settle(&a->networks);
     retry(a);
-    if (allocate_services(a, c))
+    if (allocate_calls(a, c) || allocate_services(a, c))
         return true;
     allocate_nodes(a, c);
     allocate_tasks(a, c);
-    return a->nodes || a->tasks.n > 0 || a->retry;
+    return a->nodes || a->tasks.n > 0 || a->retry || calls_wait(&a->calls);
+}
+
+static void on_verdict(struct pass *p, int rv, const struct err *e)
+{
+    calls_on_verdict(&CONTAINER_OF(p, struct allocator, pass)->calls, rv, e);
 }
 
 static void failed(struct pass *p)
@@ -432,6 +450,8 @@ struct allocator *allocator_new(struct loop *loop, struct store *store)
     map_init(&a->services, 0);
     map_init(&a->refused, 0);
     pass_init(&a->pass, loop, store, "allocator", decide, failed);
+    a->pass.on_verdict = on_verdict;
+    calls_init(&a->calls);
     a->watcher =
         (struct store_watcher){.on_freed = on_freed, .on_event = on_event, .on_reset = on_reset};
     store_watch(store, &a->watcher);
@@ -445,12 +465,25 @@ void allocator_ask_ports(struct allocator *a, allocator_each_port each_port, voi
     a->each_port_arg = arg;
 }
 
+void allocator_on_call(struct allocator *a, const struct allocator_call *call, const uint8_t *p,
+                       size_t n)
+{
+    calls_add(&a->calls, call, p, n);
+    pass_mark(&a->pass);
+}
+
+void allocator_on_closed(struct allocator *a, const void *conn)
+{
+    calls_on_closed(&a->calls, conn);
+}
+
 void allocator_free(struct allocator *a)
 {
     if (a == NULL)
         return;
     store_unwatch(a->store, &a->watcher);
     pass_done(&a->pass);
+    calls_done(&a->calls);
     networks_done(&a->networks);
     waiting_done(&a->waiting);
     map_done(&a->services, NULL);

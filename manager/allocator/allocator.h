@@ -4,16 +4,19 @@
  *               an address on each network of its tasks that leads to them all: Service.vips
  *     task      an address on each of its networks: NEW -> PENDING; then the scheduler takes it
  *     node      an address on the ingress network
+ *     container of a node that calls ATTACH: an address on each network, at once or not at all
  *
  * Nothing is given twice. A task waits in NEW until its service has all it needs and none of its
  * networks is full; its status says what is missing and what helps, and it goes on by itself when
  * there is room again.
  *
- * Lives on the leader only; talks to nothing but the store, and asks which ports programs have. */
+ * Lives on the leader only; talks to nothing but the store, asks which ports programs have, and
+ * answers the calls that it is handed. */
 #ifndef MANAGER_ALLOCATOR_ALLOCATOR_H
 #define MANAGER_ALLOCATOR_ALLOCATOR_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/id.h"
@@ -34,6 +37,22 @@ typedef void (*allocator_each_port)(void *arg,
                                                  uint32_t port),
                                     void *each_arg);
 void allocator_ask_ports(struct allocator *a, allocator_each_port each_port, void *arg);
+
+/* An ATTACH or DETACH (proto/node.proto) of a node that has a session. */
+struct allocator_call {
+    struct id node;
+    uint16_t method;
+    void *conn;
+    uint64_t id;
+    /* Once, perhaps from inside allocator_on_call(); never after allocator_on_closed() or
+     * allocator_free(). rv 0: it is committed. Else the errors of attach.h, or raft's. It must not
+     * call the allocator. */
+    void (*answer)(void *conn, uint64_t id, int rv, const char *why);
+};
+/* Borrows all for the call, and call->conn until allocator_on_closed(). */
+void allocator_on_call(struct allocator *a, const struct allocator_call *call, const uint8_t *p,
+                       size_t n);
+void allocator_on_closed(struct allocator *a, const void *conn);
 
 /* Stops deciding, at once; NULL is fine. A change in flight may still be applied. Not from inside a
  * store callback. */

@@ -179,6 +179,15 @@ void networks_on_event(struct networks *n, const struct store_event *e)
 
 /* ---------------------------------------------------------------- giving */
 
+static void add_grant(struct networks *n, struct grant g)
+{
+    if (n->n_grants == n->cap_grants) {
+        n->cap_grants = n->cap_grants == 0 ? 64 : 2 * n->cap_grants;
+        n->grants = xreallocarray(n->grants, n->cap_grants, sizeof(*n->grants));
+    }
+    n->grants[n->n_grants++] = g;
+}
+
 uint32_t networks_take(struct networks *n, struct id network, struct id owner)
 {
     assert(n->is_read);
@@ -188,19 +197,34 @@ uint32_t networks_take(struct networks *n, struct id network, struct id owner)
         return 0;
     if (v->addresses.used <= v->addresses.usable / 2)
         v->is_told = false;
-    if (n->n_grants == n->cap_grants) {
-        n->cap_grants = n->cap_grants == 0 ? 64 : 2 * n->cap_grants;
-        n->grants = xreallocarray(n->grants, n->cap_grants, sizeof(*n->grants));
-    }
-    n->grants[n->n_grants++] = (struct grant){network, owner, number};
+    add_grant(n, (struct grant){.network = network, .owner = owner, .number = number});
     return number;
+}
+
+bool networks_take_this(struct networks *n, struct id network, uint32_t number, struct id owner)
+{
+    assert(n->is_read);
+    struct network_view *v = networks_get(n, network);
+    if (v == NULL || address_set_is_held(&v->addresses, number))
+        return false;
+    address_set_hold(&v->addresses, number);
+    add_grant(n, (struct grant){.network = network, .owner = owner, .number = number});
+    return true;
+}
+
+void networks_pass_on(struct networks *n, struct id network, uint32_t number, struct id former,
+                      struct id owner)
+{
+    add_grant(
+        n, (struct grant){.network = network, .owner = owner, .former = former, .number = number});
 }
 
 void networks_undo(struct networks *n, size_t mark)
 {
     while (n->n_grants > mark) {
         const struct grant *g = &n->grants[--n->n_grants];
-        release(n, g->network, g->number);
+        if (id_is_none(g->former))
+            release(n, g->network, g->number);
     }
 }
 
@@ -235,11 +259,22 @@ static bool is_given(const struct store *s, const struct grant *g)
     return node != NULL && node->o->ingress_address == g->number;
 }
 
+static bool is_kept(const struct store *s, const struct grant *g)
+{
+    const struct task *t = id_is_none(g->former) ? NULL : store_task(s, g->former);
+    return t != NULL && task_has(t, g);
+}
+
+/* Of an address that was passed on the store has said that it is free. */
 void networks_settle(struct networks *n)
 {
-    for (size_t i = 0; i < n->n_grants; i++)
-        if (!is_given(n->store, &n->grants[i]))
-            release(n, n->grants[i].network, n->grants[i].number);
+    for (size_t i = 0; i < n->n_grants; i++) {
+        const struct grant *g = &n->grants[i];
+        if (is_given(n->store, g) || is_kept(n->store, g))
+            hold(n, g->network, g->number);
+        else
+            release(n, g->network, g->number);
+    }
     n->n_grants = 0;
 }
 

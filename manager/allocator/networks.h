@@ -32,6 +32,7 @@ struct network_view {
 /* An address that a change is to give. */
 struct grant {
     struct id network, owner;
+    struct id former; /* the task that has it until then; none: it is free */
     uint32_t number;
 };
 
@@ -60,6 +61,11 @@ struct network_view *networks_get(const struct networks *n, struct id id); /* NU
 /* An address for the task, service or node `owner`, which the change under way gives it; 0: the
  * network is full, or gone. */
 uint32_t networks_take(struct networks *n, struct id network, struct id owner);
+/* This one, which can be owned (proto/network_address.h); false: somebody has it, or is to. */
+bool networks_take_this(struct networks *n, struct id network, uint32_t number, struct id owner);
+/* The change removes the task `former`, and gives its address to `owner`: it is never free. */
+void networks_pass_on(struct networks *n, struct id network, uint32_t number, struct id former,
+                      struct id owner);
 /* Those taken since n->n_grants was `mark` are not given after all. */
 void networks_undo(struct networks *n, size_t mark);
 void networks_settle(struct networks *n);

@@ -7,6 +7,7 @@
 
 #include "common/mem.h"
 #include "manager/api/encode.h"
+#include "manager/store/attachment.h"
 
 /* Words of Docker's; static texts. */
 struct remembered {
@@ -56,7 +57,8 @@ void event_memory_reset(struct event_memory *m, const struct store *s)
         note_node(m, n);
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))
-        note_service(m, svc);
+        if (!service_is_attachment(svc)) /* it has no events: none would say that it is gone */
+            note_service(m, svc);
 }
 
 void event_memory_note(struct event_memory *m, const struct store *s, const struct store_event *e)

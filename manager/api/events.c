@@ -1,6 +1,7 @@
 /* events.c - see events.h. */
 #include "manager/api/events.h"
 #include "common/clock.h"
+#include "manager/store/attachment.h"
 #include "proto/filters.h"
 
 #include <assert.h>
@@ -239,7 +240,7 @@ static const char *type_of(const struct store_event *e)
     static const char *const resources[] = {"network", "secret", "config"};
     switch (e->kind) {
     case OBJECT_KIND__OBJECT_SERVICE:
-        return "service";
+        return attachment_is_name(e->name) ? NULL : "service";
     case OBJECT_KIND__OBJECT_NODE:
         return "node";
     case OBJECT_KIND__OBJECT_RESOURCE:

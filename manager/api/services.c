@@ -13,6 +13,7 @@
 #include "manager/api/service_name.h"
 #include "manager/api/shape.h"
 #include "manager/api/spec.h"
+#include "manager/store/attachment.h"
 #include "manager/store/shared.h"
 #include "proto/filters.h"
 
@@ -23,7 +24,8 @@
 static bool is_wanted(const struct service *svc, const struct filters *f)
 {
     const ServiceSpec *spec = svc->o->spec;
-    return !service_is_deleted(svc) && filters_match_prefix(f, "id", id_text(svc->id).s) &&
+    return !service_is_deleted(svc) && !service_is_attachment(svc) &&
+           filters_match_prefix(f, "id", id_text(svc->id).s) &&
            filters_match_prefix(f, "name", spec->name) &&
            filters_match_labels(f, "label", spec->labels, spec->n_labels) &&
            filters_match(f, "mode", service_mode_name(spec->mode)) &&

@@ -12,13 +12,11 @@
 
 #include "common/err.h"
 #include "proto/network_address.h"
-#include "proto/objects.pb-c.h"
+#include "proto/spec_json.h"
 
-#define SPEC_MEMORY_BYTES_MIN (INT64_C(4) << 20)
-#define SPEC_NANO_CPUS_MIN    INT64_C(1000000)
-#define SPEC_REPLICAS_MAX     UINT64_C(1000000)
-#define SPEC_NAME_CHARS_MAX   63
-#define SPEC_NETWORKS_MAX     (TASK_NETWORKS_MAX - 1) /* the ingress network may join them */
+#define SPEC_REPLICAS_MAX   UINT64_C(1000000)
+#define SPEC_NAME_CHARS_MAX 63
+#define SPEC_NETWORKS_MAX   (TASK_NETWORKS_MAX - 1) /* the ingress network may join them */
 
 /* Reads a spec whose keys are normalised (shape.h) and trimmed (spec_trim). The text is kept whole
  * in `json`. The caller's: service_spec__free_unpacked(). */
@@ -39,29 +37,9 @@ int spec_read_networks(const json_t *j, TaskSpec *o, struct err *e);
 
 /* ---- what they share */
 
-/* An object member read with `read` into a new message; nothing if it is absent. */
-#define SPEC_HEAP(type, prefix)                                                                    \
-    ({                                                                                             \
-        type *heap_ = xmalloc(sizeof(*heap_));                                                     \
-        prefix##__init(heap_);                                                                     \
-        heap_;                                                                                     \
-    })
-int spec_text(const json_t *j, const char *key, char **field, struct err *e);
-int spec_texts(const json_t *j, const char *key, size_t *n, char ***field, struct err *e);
-/* {"a":"1"} sorted by key. */
-int spec_values(const json_t *j, const char *key, size_t *n, KeyValue ***field, struct err *e);
-/* A duration in nanoseconds that must not be negative; `what` says in words which one. */
-int spec_duration(const json_t *j, const char *key, int64_t *field, const char *what,
-                  struct err *e);
-/* The index of the word, in any case, in `words` (NULL at the end); `ret` unchanged if it is absent
- * or "". */
-int spec_word(const json_t *j, const char *key, const char *const *words, const char *what,
-              int *ret, struct err *e);
 /* "node.labels.zone == a" is well-formed, and its key names something that nodes have. */
 int spec_check_constraint(const char *text, struct err *e);
 /* A DNS name component of at most 63 characters. */
 int spec_check_name(const char *name, struct err *e);
-/* Docker's port lists, also of other objects. */
-extern const char *const spec_protocols[4]; /* by PortConfig.Protocol; NULL at the end */
 
 #endif

@@ -9,145 +9,6 @@
 #include "manager/api/spec.h"
 #include "manager/store/change.h"
 
-#define HEALTH_NS_MIN INT64_C(1000000) /* 1 ms */
-
-static int read_health_duration(const json_t *j, const char *key, int64_t *field, struct err *e)
-{
-    int rv = json_get_int64(j, key, field, e);
-    if (rv == 0 && *field != 0 && *field < HEALTH_NS_MIN)
-        return err_set(e, ERR_INVALID, "ContainerSpec: %s in HealthConfig cannot be less than 1ms",
-                       key);
-    return rv;
-}
-
-static int read_health(const json_t *j, HealthConfig *o, struct err *e)
-{
-    uint64_t retries = 0;
-    if (spec_texts(j, "Test", &o->n_test, &o->test, e) < 0 ||
-        read_health_duration(j, "Interval", &o->interval_ns, e) < 0 ||
-        read_health_duration(j, "Timeout", &o->timeout_ns, e) < 0 ||
-        read_health_duration(j, "StartPeriod", &o->start_period_ns, e) < 0 ||
-        read_health_duration(j, "StartInterval", &o->start_interval_ns, e) < 0)
-        return e->code;
-    if (json_get_uint64(j, "Retries", &retries, NULL) < 0 || retries > UINT32_MAX)
-        return err_set(e, ERR_INVALID, "ContainerSpec: Retries in HealthConfig cannot be negative");
-    o->retries = (uint32_t)retries;
-    return 0;
-}
-
-static int read_bind_options(const json_t *j, Mount *o, struct err *e)
-{
-    static const char *const known[] = {"rprivate", "private", "rshared", "shared",
-                                        "rslave",   "slave",   NULL};
-    json_t *opt = NULL;
-    int propagation = 0;
-    bool non_recursive = false, create = false;
-    if (json_get_object(j, "BindOptions", &opt, e) < 0 || opt == NULL)
-        return e->code;
-    if (spec_word(opt, "Propagation", known, "invalid MountPropagation", &propagation, e) < 0 ||
-        spec_text(opt, "Propagation", &o->propagation, e) < 0 ||
-        json_get_bool(opt, "NonRecursive", &non_recursive, e) < 0 ||
-        json_get_bool(opt, "CreateMountpoint", &create, e) < 0)
-        return e->code;
-    o->non_recursive = non_recursive;
-    o->create_source = create;
-    return 0;
-}
-
-static int read_volume_options(const json_t *j, Mount *o, struct err *e)
-{
-    json_t *opt = NULL, *driver = NULL;
-    bool no_copy = false;
-    if (json_get_object(j, "VolumeOptions", &opt, e) < 0 || opt == NULL)
-        return e->code;
-    if (json_get_bool(opt, "NoCopy", &no_copy, e) < 0 ||
-        spec_text(opt, "Subpath", &o->subpath, e) < 0 ||
-        spec_values(opt, "Labels", &o->n_labels, &o->labels, e) < 0 ||
-        json_get_object(opt, "DriverConfig", &driver, e) < 0)
-        return e->code;
-    o->no_copy = no_copy;
-    if (driver == NULL)
-        return 0;
-    if (spec_text(driver, "Name", &o->driver, e) < 0 ||
-        spec_values(driver, "Options", &o->n_driver_options, &o->driver_options, e) < 0)
-        return e->code;
-    return 0;
-}
-
-static int read_tmpfs_options(const json_t *j, Mount *o, struct err *e)
-{
-    json_t *opt = NULL;
-    uint64_t mode = 0;
-    if (json_get_object(j, "TmpfsOptions", &opt, e) < 0 || opt == NULL)
-        return e->code;
-    if (json_get_int64(opt, "SizeBytes", &o->tmpfs_size_bytes, e) < 0 ||
-        json_get_uint64(opt, "Mode", &mode, e) < 0)
-        return e->code;
-    if (o->tmpfs_size_bytes < 0 || mode > 07777)
-        return err_set(e, ERR_INVALID, "invalid tmpfs options for mount target %s", o->target);
-    o->tmpfs_mode = (uint32_t)mode;
-    return 0;
-}
-
-static int check_mount(const Mount *o, struct err *e)
-{
-    if (o->target[0] == '\0')
-        return err_set(e, ERR_INVALID,
-                       "invalid mount config for type: field Target must not be empty");
-    if (o->target[0] != '/')
-        return err_set(e, ERR_INVALID, "invalid mount target, must be an absolute path: %s",
-                       o->target);
-    if (o->type == MOUNT__TYPE__BIND && o->source[0] != '/')
-        return err_set(e, ERR_INVALID, "invalid bind mount source, must be an absolute path: %s",
-                       o->source);
-    if (o->type == MOUNT__TYPE__TMPFS && o->source[0] != '\0')
-        return err_set(e, ERR_INVALID, "invalid tmpfs source, source must be empty");
-    if (o->type == MOUNT__TYPE__VOLUME && o->source[0] == '/')
-        return err_set(e, ERR_INVALID,
-                       "invalid volume mount source, must not be an absolute path: %s", o->source);
-    return 0;
-}
-
-static int read_mount(const json_t *j, Mount *o, struct err *e)
-{
-    static const char *const types[] = {"bind", "volume", "tmpfs", NULL};
-    static const char *const later[] = {"image", "npipe", "cluster", NULL};
-    int type = MOUNT__TYPE__VOLUME;
-    bool read_only = false;
-    if (spec_word(j, "Type", later, "", &type, NULL) == 0 && json_get(j, "Type") != NULL &&
-        json_string_length(json_get(j, "Type")) > 0)
-        return err_set(e, ERR_UNIMPLEMENTED, "mounts of type \"%s\" are not supported",
-                       later[type]);
-    if (spec_word(j, "Type", types, "invalid MountType", &type, e) < 0)
-        return e->code;
-    o->type = (Mount__Type)type;
-    if (spec_text(j, "Source", &o->source, e) < 0 || spec_text(j, "Target", &o->target, e) < 0 ||
-        json_get_bool(j, "ReadOnly", &read_only, e) < 0 || read_bind_options(j, o, e) < 0 ||
-        read_volume_options(j, o, e) < 0 || read_tmpfs_options(j, o, e) < 0)
-        return e->code;
-    o->read_only = read_only;
-    return check_mount(o, e);
-}
-
-static int read_mounts(const json_t *j, ContainerSpec *o, struct err *e)
-{
-    json_t *list = NULL;
-    int rv = json_get_array(j, "Mounts", &list, e);
-    if (rv < 0 || json_array_size(list) == 0)
-        return rv;
-    o->mounts = xcalloc(json_array_size(list), sizeof(*o->mounts));
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        Mount *m = o->mounts[o->n_mounts++] = SPEC_HEAP(Mount, mount);
-        if (read_mount(json_array_get(list, i), m, e) < 0)
-            return e->code;
-        for (size_t k = 0; k < i; k++)
-            if (strcmp(o->mounts[k]->target, m->target) == 0)
-                return err_set(e, ERR_INVALID, "ContainerSpec: duplicate mount point: %s",
-                               m->target);
-    }
-    return 0;
-}
-
 /* `kind`: "secret". */
 static int read_file(const json_t *j, const char *kind, FileReference *o, struct err *e)
 {
@@ -199,23 +60,6 @@ static int read_files(const json_t *j, const char *key, const char *kind, size_t
     return 0;
 }
 
-static int read_ulimits(const json_t *j, ContainerSpec *o, struct err *e)
-{
-    json_t *list = NULL;
-    int rv = json_get_array(j, "Ulimits", &list, e);
-    if (rv < 0 || json_array_size(list) == 0)
-        return rv;
-    o->ulimits = xcalloc(json_array_size(list), sizeof(*o->ulimits));
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *v = json_array_get(list, i);
-        Ulimit *u = o->ulimits[o->n_ulimits++] = SPEC_HEAP(Ulimit, ulimit);
-        if (spec_text(v, "Name", &u->name, e) < 0 || json_get_int64(v, "Soft", &u->soft, e) < 0 ||
-            json_get_int64(v, "Hard", &u->hard, e) < 0)
-            return e->code;
-    }
-    return 0;
-}
-
 static int read_dns(const json_t *j, ContainerSpec *o, struct err *e)
 {
     json_t *dns = NULL;
@@ -225,62 +69,6 @@ static int read_dns(const json_t *j, ContainerSpec *o, struct err *e)
         spec_texts(dns, "Search", &o->n_dns_search, &o->dns_search, e) < 0 ||
         spec_texts(dns, "Options", &o->n_dns_options, &o->dns_options, e) < 0)
         return e->code;
-    return 0;
-}
-
-/* Docker's names, with or without CAP_, and ALL. */
-static int check_capabilities(char *const *names, size_t n, struct err *e)
-{
-    static const char *const known[] = {"ALL",
-                                        "AUDIT_CONTROL",
-                                        "AUDIT_READ",
-                                        "AUDIT_WRITE",
-                                        "BLOCK_SUSPEND",
-                                        "BPF",
-                                        "CHECKPOINT_RESTORE",
-                                        "CHOWN",
-                                        "DAC_OVERRIDE",
-                                        "DAC_READ_SEARCH",
-                                        "FOWNER",
-                                        "FSETID",
-                                        "IPC_LOCK",
-                                        "IPC_OWNER",
-                                        "KILL",
-                                        "LEASE",
-                                        "LINUX_IMMUTABLE",
-                                        "MAC_ADMIN",
-                                        "MAC_OVERRIDE",
-                                        "MKNOD",
-                                        "NET_ADMIN",
-                                        "NET_BIND_SERVICE",
-                                        "NET_BROADCAST",
-                                        "NET_RAW",
-                                        "PERFMON",
-                                        "SETFCAP",
-                                        "SETGID",
-                                        "SETPCAP",
-                                        "SETUID",
-                                        "SYSLOG",
-                                        "SYS_ADMIN",
-                                        "SYS_BOOT",
-                                        "SYS_CHROOT",
-                                        "SYS_MODULE",
-                                        "SYS_NICE",
-                                        "SYS_PACCT",
-                                        "SYS_PTRACE",
-                                        "SYS_RAWIO",
-                                        "SYS_RESOURCE",
-                                        "SYS_TIME",
-                                        "SYS_TTY_CONFIG",
-                                        "WAKE_ALARM"};
-    for (size_t i = 0; i < n; i++) {
-        const char *name = names[i] + (strncasecmp(names[i], "CAP_", 4) == 0 ? 4 : 0);
-        size_t k = 0;
-        while (k < ARRAY_SIZE(known) && strcasecmp(known[k], name) != 0)
-            k++;
-        if (k == ARRAY_SIZE(known))
-            return err_set(e, ERR_INVALID, "invalid capability: \"%s\"", names[i]);
-    }
     return 0;
 }
 
@@ -306,25 +94,6 @@ static int read_privileges(const json_t *j, ContainerSpec *o, struct err *e)
     return 0;
 }
 
-/* Ours beyond Docker's services, named as its HostConfig names them. */
-static int read_user_namespace(const json_t *j, ContainerSpec *o, struct err *e)
-{
-    static const char *const known[] = {"private", "host", NULL};
-    int mode = -1;
-    bool privileged = false;
-    if (json_get_bool(j, "Privileged", &privileged, e) < 0 ||
-        spec_word(j, "UsernsMode", known, "invalid UsernsMode", &mode, e) < 0)
-        return e->code;
-    o->privileged = privileged;
-    if (mode >= 0)
-        field_set(&o->userns_mode, known[mode]);
-    return privileged && mode == 0
-               ? err_set(e, ERR_INVALID,
-                         "conflicting options: a privileged container has the host's user ids, "
-                         "not private ones")
-               : 0;
-}
-
 static int read_flags(const json_t *j, ContainerSpec *o, struct err *e)
 {
     bool tty = false, open_stdin = false, read_only = false, init = false;
@@ -346,17 +115,8 @@ static int read_flags(const json_t *j, ContainerSpec *o, struct err *e)
     return 0;
 }
 
-static int check_env(const ContainerSpec *o, struct err *e)
-{
-    for (size_t i = 0; i < o->n_env; i++)
-        if (o->env[i][0] == '=' || o->env[i][0] == '\0')
-            return err_set(e, ERR_INVALID, "invalid environment variable: %s", o->env[i]);
-    return 0;
-}
-
 int spec_read_container(const json_t *j, ContainerSpec *o, struct err *e)
 {
-    json_t *health = NULL;
     if (spec_text(j, "Image", &o->image, e) < 0 ||
         spec_texts(j, "Command", &o->n_command, &o->command, e) < 0 ||
         spec_texts(j, "Args", &o->n_args, &o->args, e) < 0 ||
@@ -368,14 +128,15 @@ int spec_read_container(const json_t *j, ContainerSpec *o, struct err *e)
         spec_text(j, "StopSignal", &o->stop_signal, e) < 0 ||
         spec_duration(j, "StopGracePeriod", &o->stop_grace_period_ns,
                       "ContainerSpec: stop-grace-period", e) < 0 ||
-        json_get_object(j, "Healthcheck", &health, e) < 0 || read_mounts(j, o, e) < 0 ||
+        spec_read_health(j, o, e) < 0 || spec_read_mounts(j, o, e) < 0 ||
         read_files(j, "Secrets", "secret", &o->n_secrets, &o->secrets, e) < 0 ||
         read_files(j, "Configs", "config", &o->n_configs, &o->configs, e) < 0 ||
         spec_texts(j, "Hosts", &o->n_hosts, &o->hosts, e) < 0 || read_dns(j, o, e) < 0 ||
         spec_texts(j, "CapabilityAdd", &o->n_cap_add, &o->cap_add, e) < 0 ||
         spec_texts(j, "CapabilityDrop", &o->n_cap_drop, &o->cap_drop, e) < 0 ||
-        spec_values(j, "Sysctls", &o->n_sysctls, &o->sysctls, e) < 0 || read_ulimits(j, o, e) < 0 ||
-        read_privileges(j, o, e) < 0 || read_user_namespace(j, o, e) < 0)
+        spec_values(j, "Sysctls", &o->n_sysctls, &o->sysctls, e) < 0 ||
+        spec_read_ulimits(j, o, e) < 0 || read_privileges(j, o, e) < 0 ||
+        spec_read_user_namespace(j, o, e) < 0)
         return e->code;
     o->has_stop_grace_period = json_get(j, "StopGracePeriod") != NULL;
     if (o->image[0] == '\0')
@@ -383,13 +144,5 @@ int spec_read_container(const json_t *j, ContainerSpec *o, struct err *e)
     if (!image_name_is_valid(o->image))
         return err_set(e, ERR_INVALID, "ContainerSpec: \"%.200s\" is not a valid repository/tag",
                        o->image);
-    if (health != NULL) {
-        o->health = SPEC_HEAP(HealthConfig, health_config);
-        if (read_health(health, o->health, e) < 0)
-            return e->code;
-    }
-    if (check_env(o, e) < 0 || check_capabilities(o->cap_add, o->n_cap_add, e) < 0 ||
-        check_capabilities(o->cap_drop, o->n_cap_drop, e) < 0)
-        return e->code;
-    return 0;
+    return spec_check_container(o, e);
 }

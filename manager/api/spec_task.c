@@ -5,19 +5,14 @@
 #include "common/mem.h"
 #include "manager/api/spec.h"
 #include "manager/store/change.h"
+#include "proto/dns_name.h"
 
 static int read_resources(const json_t *j, Resources *o, struct err *e)
 {
     if (json_get_int64(j, "NanoCPUs", &o->nano_cpus, e) < 0 ||
         json_get_int64(j, "MemoryBytes", &o->memory_bytes, e) < 0 ||
-        json_get_int64(j, "Pids", &o->pids, e) < 0)
+        json_get_int64(j, "Pids", &o->pids, e) < 0 || spec_check_resources(o, e) < 0)
         return e->code;
-    if (o->nano_cpus != 0 && o->nano_cpus < SPEC_NANO_CPUS_MIN)
-        return err_set(e, ERR_INVALID, "invalid cpu value %g: Must be at least %g",
-                       (double)o->nano_cpus / 1e9, (double)SPEC_NANO_CPUS_MIN / 1e9);
-    if (o->memory_bytes != 0 && o->memory_bytes < SPEC_MEMORY_BYTES_MIN)
-        return err_set(e, ERR_INVALID, "invalid memory value %lld: Must be at least 4MiB",
-                       (long long)o->memory_bytes);
     if (o->pids < 0) /* no limit of its own: then each node's default is it, as with 0 */
         o->pids = 0;
     return 0;
@@ -131,24 +126,6 @@ static int read_log_driver(const json_t *j, TaskSpec *o, struct err *e)
     return 0;
 }
 
-/* Labels of 1 to 63 characters between dots: what is none nobody can ask a name server for. */
-static bool is_name(const char *s)
-{
-    size_t n = strlen(s), label = 0;
-    for (size_t i = 0; i <= n; i++) {
-        if (s[i] != '.' && s[i] != '\0') {
-            if ((unsigned char)s[i] <= ' ' || s[i] == 0x7f)
-                return false;
-            label++;
-        } else if (label == 0 || label > 63) {
-            return false;
-        } else {
-            label = 0;
-        }
-    }
-    return n <= 253;
-}
-
 static int read_network(const json_t *j, NetworkAttachment *n, struct err *e)
 {
     if (spec_text(j, "Target", &n->target, e) < 0 ||
@@ -156,7 +133,7 @@ static int read_network(const json_t *j, NetworkAttachment *n, struct err *e)
         spec_values(j, "DriverOpts", &n->n_driver_options, &n->driver_options, e) < 0)
         return e->code;
     for (size_t i = 0; i < n->n_aliases; i++)
-        if (!is_name(n->aliases[i]))
+        if (!dns_name_is_valid(n->aliases[i]))
             return err_set(e, ERR_INVALID,
                            "alias \"%.100s\" is no name that can be looked up: it has no spaces, "
                            "and 1 to 63 characters between dots",

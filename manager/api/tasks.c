@@ -9,6 +9,7 @@
 #include "manager/api/json_cache.h"
 #include "manager/api/ports.h"
 #include "manager/api/request.h"
+#include "manager/store/attachment.h"
 #include "proto/filters.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
@@ -65,6 +66,8 @@ static bool has_name(const struct wanted *w, const struct task *t, const struct 
 static bool is_wanted(const struct wanted *w, const struct task *t)
 {
     const struct service *svc = store_task_service(w->store, t);
+    if (task_is_attachment(t))
+        return false;
     if (w->desired != 0 && (w->desired & 1u << t->desired) == 0)
         return false;
     if (w->up_to_date && t->spec != svc->spec)

@@ -2,6 +2,7 @@
 #include "manager/dispatcher/assignments.h"
 
 #include "common/mem.h"
+#include "manager/store/attachment.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
 #include "proto/task_state.h"
@@ -67,7 +68,8 @@ static void add_spec(struct draft *d, struct assignments *a, const struct store 
     struct spec_key key = {t->spec->service_id, t->spec->version};
     if (map_get(&a->specs, &key, sizeof(key)) != NULL)
         return;
-    map_set(&a->specs, &key, sizeof(key), YES);
+    if (!task_is_attachment(t)) /* has one task, and a node may make them without end */
+        map_set(&a->specs, &key, sizeof(key), YES);
     const Service *service = store_task_service(store, t)->o;
     AssignedSpec *s = xmalloc(sizeof(*s));
     assigned_spec__init(s);

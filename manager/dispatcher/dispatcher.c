@@ -249,6 +249,12 @@ void dispatcher_on_closed(struct dispatcher *d, void *conn, struct id node)
         peer_end_session(p, "connection closed");
 }
 
+bool dispatcher_has_session(const struct dispatcher *d, const void *conn, struct id node)
+{
+    const struct peer *p = dispatcher_peer(d, node);
+    return p != NULL && p->conn == conn;
+}
+
 int dispatcher_note(struct dispatcher *d, struct id node, uint16_t method, const void *p, size_t n)
 {
     struct peer *peer = dispatcher_peer(d, node);

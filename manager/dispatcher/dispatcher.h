@@ -63,6 +63,9 @@ void dispatcher_on_note(struct dispatcher *d, void *conn, struct id node, uint16
                         const uint8_t *p, size_t n);
 void dispatcher_on_closed(struct dispatcher *d, void *conn, struct id node);
 
+/* The node has a session, over this connection: for calls that others answer. */
+bool dispatcher_has_session(const struct dispatcher *d, const void *conn, struct id node);
+
 /* What material() gives has changed: every node is told again, soon. */
 void dispatcher_tell(struct dispatcher *d);
 

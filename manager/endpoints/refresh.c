@@ -9,6 +9,7 @@
 
 #include "common/mem.h"
 #include "manager/endpoints/readers.h"
+#include "manager/store/attachment.h"
 #include "manager/store/change.h"
 #include "proto/task_state.h"
 
@@ -77,8 +78,17 @@ static struct row *put_service(struct endpoints *e, struct net_table *t, const s
     ServiceRow r = SERVICE_ROW__INIT;
     CLEANUP(freep) char **aliases = aliases_on(svc->o->spec->task, t->network, &r.n_aliases);
     CLEANUP(freep) PortConfig **ports = NULL;
+    CLEANUP(freep) char *short_id = NULL;
+    const Attachment *container = svc->spec->spec->attachment;
     r.id = bytes_of(&svc->id);
     r.name = svc->o->spec->name;
+    if (container != NULL) {
+        short_id = xasprintf("%.*s", ATTACHMENT_SHORT_ID_CHARS, container->container_id);
+        aliases = xreallocarray(aliases, r.n_aliases + 1, sizeof(*aliases));
+        aliases[r.n_aliases++] = short_id;
+        r.name = container->name;
+        r.is_container = true;
+    }
     r.aliases = aliases;
     r.vip = vip_on(svc->o, t->network);
     if (t == e->ingress)

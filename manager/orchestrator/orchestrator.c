@@ -7,6 +7,7 @@
 #include "manager/orchestrator/marks.h"
 #include "manager/orchestrator/replicated.h"
 #include "manager/orchestrator/update.h"
+#include "manager/store/attachment.h"
 #include "manager/store/pass.h"
 #include "manager/store/store.h"
 #include "proto/task_state.h"
@@ -109,6 +110,15 @@ static bool decide_deleted(struct deciding *d, const struct service *svc)
     return deciding_is_full(d);
 }
 
+/* It is its node's to end, also while that is drained or down; nothing takes its place. */
+static void decide_attachment(struct deciding *d, const struct service *svc)
+{
+    const struct task *t = store_service_tasks(d->store, svc);
+    const struct node *n = t != NULL ? store_node(d->store, t->node_id) : NULL;
+    if (n == NULL || n->o->left || !task_is_live(t))
+        attachment_remove(d->change, d->store, svc);
+}
+
 static bool decide_whole(struct deciding *d, const struct service *svc)
 {
     if (service_is_deleted(svc))
@@ -183,7 +193,9 @@ static bool decide(struct pass *p, Change *c)
         const struct service *svc = store_service(o->store, mark->service_id);
         bool more = false;
         d.wake_ns = 0;
-        if (svc != NULL)
+        if (svc != NULL && service_is_attachment(svc))
+            decide_attachment(&d, svc);
+        else if (svc != NULL)
             more = mark->whole ? decide_whole(&d, svc) : decide_cells(&d, svc, mark);
         if (d.wake_ns != 0)
             sleep_until(o, mark->service_id, d.wake_ns);

@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "common/mem.h"
+#include "manager/store/attachment.h"
 #include "manager/store/store.h"
 #include "proto/task_state.h"
 
@@ -132,6 +133,8 @@ static void view_compute(const struct store *s, struct node_view *v, int64_t now
     v->wanted = 0;
     v->n_on_node = v->n_ports = 0;
     for (const struct task *t = store_tasks_on(s, v->id); t != NULL; t = store_next_of_node(s, t)) {
+        if (task_is_attachment(t))
+            continue;
         if (task_state_holds_resources(task_state(t))) {
             hold(v, t->spec->spec);
             if (t->desired <= TASK_STATE__RUNNING) {

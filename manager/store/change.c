@@ -70,6 +70,14 @@ size_t change_bytes(const Change *c)
     return CONTAINER_OF(c, struct draft, c)->bytes;
 }
 
+/* An older manager would apply it, and as the leader take it for a service to be run. */
+static bool is_attachment(const Operation *op)
+{
+    const ServiceSpec *spec =
+        op->op_case == OPERATION__OP_PUT_SERVICE ? op->put_service->spec : NULL;
+    return spec != NULL && spec->task != NULL && spec->task->attachment != NULL;
+}
+
 static bool is_about_networks(const Operation *op)
 {
     switch (op->op_case) {
@@ -87,6 +95,9 @@ static bool is_about_networks(const Operation *op)
 
 uint32_t change_level(const Change *c)
 {
+    for (size_t i = 0; i < c->n_operations; i++)
+        if (is_attachment(c->operations[i]))
+            return STORE_LEVEL_ATTACHMENTS;
     for (size_t i = 0; i < c->n_preconditions; i++)
         if (c->preconditions[i]->kind >= PRECONDITION__KIND__NETWORK_FREE) /* and what followed */
             return STORE_LEVEL_NETWORKS;

@@ -22,6 +22,7 @@
 
 #include "common/id.h"
 #include "proto/change.pb-c.h"
+#include "proto/message.h"
 
 struct loop;
 
@@ -73,7 +74,8 @@ void change_require_another_manager(Change *c, struct id node);
  * done: put one network in a change. */
 void change_require_network_free(Change *c, struct id id, const Network *n);
 /* ERR_PRECONDITION "network web is in use by service db": it is in the service's spec, or tasks of
- * an older one that shall run are on it. A service that is pending_delete holds no network. */
+ * an older one that shall run are on it. A service that is pending_delete holds no network.
+ * Of an attachment: "... by container NAME (ID) on node HOST". */
 void change_require_network_unused(Change *c, struct id network);
 /* ERR_INVALID "secret 'key' is in use by the following service: web"; also of a config. */
 void change_require_file_unused(Change *c, struct id resource);
@@ -158,8 +160,7 @@ Service *service_copy(const Service *o);
 Node *node_copy(const Node *o);
 Cluster *cluster_copy(const Cluster *o);
 ServiceSpec *service_spec_copy(const ServiceSpec *o);
-/* Replaces a string or bytes field. */
-void field_set(char **field, const char *value);
+/* As field_set(), for bytes. */
 void field_set_bytes(ProtobufCBinaryData *field, const void *p, size_t n);
 void field_set_id(ProtobufCBinaryData *field, struct id id); /* empty for none */
 struct id field_id(ProtobufCBinaryData field);               /* none if it is not 16 bytes */

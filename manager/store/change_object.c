@@ -28,15 +28,6 @@ ServiceSpec *service_spec_copy(const ServiceSpec *o)
     return o == NULL ? NULL : message_copy(&o->base);
 }
 
-void field_set(char **field, const char *value)
-{
-    char *old = *field;
-    *field = value == NULL || value[0] == '\0' ? (char *)(uintptr_t)protobuf_c_empty_string
-                                               : xstrdup(value);
-    if (old != protobuf_c_empty_string)
-        free(old);
-}
-
 void field_set_bytes(ProtobufCBinaryData *field, const void *p, size_t n)
 {
     uint8_t *old = field->data;

@@ -1,5 +1,6 @@
 /* check_network.c - may there be such a network, and may one go? See check.h. */
 #include "common/ip.h"
+#include "manager/store/attachment.h"
 #include "manager/store/change.h"
 #include "manager/store/check.h"
 #include "proto/network_address.h"
@@ -62,6 +63,24 @@ static bool has_older_tasks_on(const struct store *s, const struct service *svc,
     return false;
 }
 
+static int used_by(const struct store *s, const char *network, const struct service *svc,
+                   struct err *e)
+{
+    const Attachment *a = svc->spec->spec->attachment;
+    const struct task *t = store_service_tasks(s, svc);
+    if (a == NULL || t == NULL)
+        return err_set(e, ERR_PRECONDITION, "network %s is in use by service %s", network,
+                       svc->o->spec->name);
+    const struct node *n = store_node(s, t->node_id);
+    const char *host = n != NULL && n->o->description != NULL ? n->o->description->hostname : "";
+    bool is_down = n != NULL && n->o->state == NODE__STATE__DOWN;
+    return err_set(
+        e, ERR_PRECONDITION, "network %s is in use by container %s (%.*s) on node %s: %s", network,
+        a->name, ATTACHMENT_SHORT_ID_CHARS, a->container_id,
+        host[0] != '\0' ? host : id_text(t->node_id).s,
+        is_down ? "that node is down; remove it if it will not come back" : "stop it there first");
+}
+
 /* A service that is being deleted does not hold its networks: `stack rm` removes both at once. */
 int check_network_unused(const struct store *s, struct id id, struct err *e)
 {
@@ -70,8 +89,7 @@ int check_network_unused(const struct store *s, struct id id, struct err *e)
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))
         if (!service_is_deleted(svc) && (is_on(svc->spec, id) || has_older_tasks_on(s, svc, id)))
-            return err_set(e, ERR_PRECONDITION, "network %s is in use by service %s",
-                           r != NULL ? r->o->name : text.s, svc->o->spec->name);
+            return used_by(s, r != NULL ? r->o->name : text.s, svc, e);
     return 0;
 }
 

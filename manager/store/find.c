@@ -2,6 +2,7 @@
  * (Docker Engine API 1.47, ServiceInspect: "ID or name of service"). See store.h. */
 #include <assert.h>
 
+#include "manager/store/attachment.h"
 #include "manager/store/state.h"
 
 const struct service *store_service_named(const struct store *s, const char *name)
@@ -57,7 +58,7 @@ static int find_by_prefix(const struct table *t, const char *kind, const char *w
 static bool is_service_there(const void *object, int arg)
 {
     (void)arg;
-    return !service_is_deleted(object);
+    return !service_is_deleted(object) && !service_is_attachment(object);
 }
 
 int store_find_service(const struct store *s, const char *word, const struct service **ret,
@@ -65,9 +66,9 @@ int store_find_service(const struct store *s, const char *word, const struct ser
 {
     struct id id;
     const struct service *svc = id_parse(word, &id) ? store_service(s, id) : NULL;
-    if (svc == NULL || service_is_deleted(svc))
+    if (svc == NULL || !is_service_there(svc, 0))
         svc = store_service_named(s, word);
-    if (svc != NULL) {
+    if (svc != NULL && is_service_there(svc, 0)) {
         *ret = svc;
         return 0;
     }
@@ -137,7 +138,7 @@ int store_find_task(const struct store *s, const char *word, const struct task *
 {
     struct id low, high;
     const struct task *found = id_parse(word, &low) ? store_task(s, low) : NULL;
-    if (found != NULL) {
+    if (found != NULL && !task_is_attachment(found)) {
         *ret = found;
         return 0;
     }
@@ -146,7 +147,8 @@ int store_find_task(const struct store *s, const char *word, const struct task *
     size_t matches = 0;
     for (uint32_t h = 1; h < s->tasks.unused; h++) {
         const struct task *t = tasks_row(&s->tasks, h);
-        if (t->handle == 0 || id_compare(t->id, low) < 0 || id_compare(t->id, high) > 0)
+        if (t->handle == 0 || id_compare(t->id, low) < 0 || id_compare(t->id, high) > 0 ||
+            task_is_attachment(t))
             continue;
         matches++;
         found = t;

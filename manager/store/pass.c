@@ -20,6 +20,8 @@ static void on_verdict(void *arg, int rv, const struct err *e)
     if (p == NULL)
         return;
     p->flight = NULL;
+    if (p->on_verdict != NULL)
+        p->on_verdict(p, rv, e);
     if (rv < 0) {
         throttle_log(&p->failures, loop_now_ms(p->timer.loop), LOG_WARN,
                      "%s: change failed: %s -> decided again", p->name, e->msg);

@@ -13,6 +13,7 @@
 
 #include <stdbool.h>
 
+#include "common/err.h"
 #include "common/loop.h"
 #include "common/throttle.h"
 #include "manager/store/change.h"
@@ -32,6 +33,9 @@ struct pass {
     /* The change was not done: mark it all again. decide() follows PASS_RETRY_MS later. Also for
      * ERR_NOT_LEADER: raft says so while it hands the lead over, and may keep it in the end. */
     void (*failed)(struct pass *p);
+    /* For who has others waiting for the change: its verdict, before failed(). Set after
+     * pass_init(), or NULL. */
+    void (*on_verdict)(struct pass *p, int rv, const struct err *e);
 
     struct throttle failures; /* a full disk lasts, and its log is on it */
     struct timer timer;

@@ -21,8 +21,9 @@
 /* The newest kinds of change this build understands (Cluster.feature_level, Entry.feature_level). A
  * manager that meets a newer one stops, so nothing of a level is proposed (change_level()) before
  * the cluster has it, which manager/levels.h sees to. */
-#define STORE_FEATURE_LEVEL  2
-#define STORE_LEVEL_NETWORKS 2 /* networks of the swarm, and who has what on them */
+#define STORE_FEATURE_LEVEL     3
+#define STORE_LEVEL_NETWORKS    2 /* networks of the swarm, and who has what on them */
+#define STORE_LEVEL_ATTACHMENTS 3 /* standalone containers on them: attachment.h */
 /* An entry larger than this is refused by store_apply() and must not be proposed. */
 #define STORE_ENTRY_BYTES_MAX (4u << 20)
 /* A longer message, error or container id of a task is cut here. */
@@ -74,7 +75,7 @@ const struct resource *store_resource_named(const struct store *s, Resource__Kin
 
 /* ---- as people name things, in Docker's order: the full id, the exact name, a unique prefix of
  * the id. ERR_NOT_FOUND "service X not found"; ERR_INVALID "service X is ambiguous (2 matches
- * found)". Deleted services are not found. */
+ * found)". Deleted services are not found, nor are attachments (attachment.h) and their tasks. */
 
 int store_find_service(const struct store *s, const char *word, const struct service **ret,
                        struct err *e);

@@ -9,6 +9,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "manager/store/attachment.h"
 #include "proto/message.h"
 #include "proto/task_state.h"
 
@@ -44,8 +45,9 @@ struct given *given_new_of_level(uint32_t level)
 void given_level(struct given *g, uint32_t level)
 {
     Cluster *o = cluster_copy(store_cluster(g->store));
+    if (o->feature_level < STORE_LEVEL_NETWORKS)
+        o->level_raised_at = store_index(g->store);
     o->feature_level = level;
-    o->level_raised_at = store_index(g->store);
     Change *c = given_change(g);
     change_put_cluster(c, o);
     given_update(g, c);
@@ -447,4 +449,48 @@ void given_snapshot_is_the_same_state(struct store *s)
     assert(store_digest(twin) == store_digest(s));
     store_free(twin);
     buf_done(&bytes);
+}
+
+void given_attachable(struct given *g, struct id network)
+{
+    Resource *r = message_copy(&store_resource(g->store, network)->o->base);
+    Change *c = given_change(g);
+    r->network->attachable = true;
+    change_put_resource(c, r);
+    given_update(g, c);
+}
+
+struct id change_attach(Change *c, struct loop *loop, const char *name, struct id node,
+                        struct id network, uint32_t address)
+{
+    char *aliases[] = {(char *)"alias"};
+    struct id_text target = id_text(network);
+    CLEANUP(freep) char *container_id = xasprintf("%012x%052d", address, 0);
+    Attachment container = ATTACHMENT__INIT;
+    container.container_id = container_id;
+    container.name = (char *)name;
+    NetworkAttachment on = NETWORK_ATTACHMENT__INIT, *list[] = {&on};
+    on.target = target.s;
+    on.aliases = aliases;
+    on.n_aliases = 1;
+    ContainerSpec nothing = CONTAINER_SPEC__INIT;
+    TaskSpec spec = TASK_SPEC__INIT;
+    spec.container = &nothing;
+    spec.attachment = &container;
+    spec.networks = list;
+    spec.n_networks = 1;
+    struct new_attachment a = {.node = node, .spec = &spec, .addresses = &address};
+    a.service = id_new(loop);
+    a.task = id_new(loop);
+    attachment_create(c, &a);
+    return a.task;
+}
+
+struct id given_attachment(struct given *g, const char *name, const char *hostname,
+                           struct id network, uint32_t address)
+{
+    Change *c = given_change(g);
+    struct id task = change_attach(c, g->loop, name, the_node(g, hostname)->id, network, address);
+    given_update(g, c);
+    return task;
 }

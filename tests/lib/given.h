@@ -86,6 +86,15 @@ struct id given_task(struct given *g, const char *service, uint64_t slot, TaskSt
 void given_report(struct given *g, struct id task, TaskState state);
 void given_desired(struct given *g, struct id task, TaskState desired);
 
+void given_attachable(struct given *g, struct id network);
+/* A standalone container (manager/store/attachment.h) with the alias "alias", whose id begins with
+ * its address's number in 12 hex digits. Returns its task, which is ASSIGNED. */
+struct id given_attachment(struct given *g, const char *name, const char *hostname,
+                           struct id network, uint32_t address);
+/* The same for who has a store of its own. */
+struct id change_attach(Change *c, struct loop *loop, const char *name, struct id node,
+                        struct id network, uint32_t address);
+
 const struct node *the_node(struct given *g, const char *hostname); /* must exist, as below */
 const struct service *the_service(struct given *g, const char *name);
 

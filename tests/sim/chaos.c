@@ -66,6 +66,8 @@ static void on_client(struct sim *sim, void *arg)
         return; /* most clients know who leads */
     if (sv->boot->manager != NULL && roll(c, 4) == 0)
         manager_read(sv);
+    if (sv->boot->manager != NULL && roll(c, 2) == 0)
+        manager_attach(sv);
     uint64_t burst = roll(c, 8) == 0 ? 6 : 1;
     for (uint64_t i = 0; i < burst && sv->up; i++) {
         bool again = c->next_request > 1 && roll(c, 8) == 0; /* an answer got lost */

@@ -295,3 +295,10 @@ void manager_read(struct sim_server *sv)
     *a = (struct asked){.sv = sv, .acked_before = sv->sim->oracle.last_acked};
     store_barrier(manager_store(sv), on_read, a);
 }
+
+void manager_attach(struct sim_server *sv)
+{
+    struct sim_manager *m = sv->boot->manager;
+    if (m->allocator != NULL)
+        containers_call(sv, m->allocator);
+}

@@ -208,7 +208,11 @@ struct sim_server *manager_leader(struct sim *sim);
 struct store *manager_store(const struct sim_server *sv);
 struct raft_node *manager_node(const struct sim_server *sv);
 bool manager_propose(struct sim_server *sv, uint64_t request_id, const struct buf *change);
-void manager_read(struct sim_server *sv); /* linearizable, checked by the oracle */
+void manager_read(struct sim_server *sv);   /* linearizable, checked by the oracle */
+void manager_attach(struct sim_server *sv); /* an agent calls it for a container, if it serves */
+/* containers.c: one random ATTACH or DETACH. */
+struct allocator;
+void containers_call(struct sim_server *sv, struct allocator *allocator);
 /* What raft_disk says to a manager. */
 void manager_set_disk_low(struct sim_server *sv, bool low);
 

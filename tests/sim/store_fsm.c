@@ -103,6 +103,7 @@ static void make_network(Change *c, struct sim_rng *rng, uint64_t era)
     network.subnets = pointers;
     network.n_subnets = 1 + sim_rng_below(rng, 2);
     network.ingress = era == 0 && n == 0;
+    network.attachable = !network.ingress;
     o.id = (ProtobufCBinaryData){ID_BYTES, id.b};
     o.kind = RESOURCE__KIND__NETWORK;
     o.name = name;

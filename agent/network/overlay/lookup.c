@@ -82,15 +82,24 @@ static bool has_names(const struct known_network *n)
     return n != NULL && table_is_whole(n->table) && !n->table->head.network->ingress;
 }
 
-/* The first of its networks that knows the name; their number if none does. */
+/* The first of its networks that knows the name, those where it is a service's before the others;
+ * their number if none does. */
 static size_t find(const struct attachment *a, const char *name, struct names_found *ret)
 {
-    for (size_t i = 0; i < a->container.n; i++) {
+    size_t best = a->container.n;
+    for (size_t i = 0; i < a->container.n && (best == a->container.n || ret->of_containers); i++) {
         const struct known_network *n = overlay_network(a->overlay, a->container.places[i].network);
-        if (has_names(n) && names_find(n->table, name, ret))
-            return i;
+        struct names_found here = {0};
+        if (has_names(n) && names_find(n->table, name, &here) &&
+            (best == a->container.n || !here.of_containers)) {
+            names_found_done(ret);
+            *ret = here;
+            best = i;
+        } else {
+            names_found_done(&here);
+        }
     }
-    return a->container.n;
+    return best;
 }
 
 /* Each time from another one on: clients take the first. */

@@ -18,27 +18,40 @@ static void push_tasks(struct names_found *f, const struct row_service *s)
             numbers_push(&f->tasks, t->address);
 }
 
-static bool find_service(const struct table *t, const char *name, struct names_found *ret)
+enum meaning {
+    SERVICES,   /* their virtual addresses, where they have one */
+    TASKS,      /* of services */
+    CONTAINERS, /* standalone ones */
+};
+
+static bool find_bearers(const struct table *t, const char *name, enum meaning what,
+                         struct names_found *ret)
 {
     const struct row_bearers *b = rows_bearers(&t->rows, name);
+    bool is_found = false;
     for (size_t i = 0; b != NULL && i < b->n; i++) {
-        if (b->list[i]->row->vip != 0)
-            numbers_push(&ret->services, b->list[i]->row->vip);
+        const ServiceRow *row = b->list[i]->row;
+        if ((row->is_container != 0) != (what == CONTAINERS))
+            continue;
+        is_found = true;
+        if (what == SERVICES && row->vip != 0)
+            numbers_push(&ret->services, row->vip);
         else
             push_tasks(ret, b->list[i]);
     }
-    return b != NULL;
+    return is_found;
 }
 
 static bool find_tasks(const struct table *t, const char *name, struct names_found *ret)
 {
     static const char prefix[] = "tasks.";
     size_t n = sizeof(prefix) - 1;
-    const struct row_bearers *b =
-        strncmp(name, prefix, n) == 0 ? rows_bearers(&t->rows, name + n) : NULL;
-    for (size_t i = 0; b != NULL && i < b->n; i++)
-        push_tasks(ret, b->list[i]);
-    return b != NULL;
+    return strncmp(name, prefix, n) == 0 && find_bearers(t, name + n, TASKS, ret);
+}
+
+static bool is_container(const struct row_task *t)
+{
+    return t->service->row != NULL && t->service->row->is_container;
 }
 
 /* As the executor calls the task's container; "" for a task without a service. */
@@ -48,7 +61,9 @@ static void task_name(const struct row_task *t, char ret[NAME_BYTES])
     ret[0] = '\0';
     if (service == NULL)
         return;
-    if (t->slot != 0)
+    if (is_container(t))
+        snprintf(ret, NAME_BYTES, "%s", service->name);
+    else if (t->slot != 0)
         snprintf(ret, NAME_BYTES, "%s.%llu.%s", service->name, (unsigned long long)t->slot,
                  id_text(t->id).s);
     else
@@ -64,7 +79,7 @@ static bool find_task(const struct table *t, const char *name, struct names_foun
     if (dot == NULL || !id_parse(dot + 1, &id))
         return false;
     const struct row_task *task = rows_task(&t->rows, id);
-    if (task == NULL)
+    if (task == NULL || is_container(task))
         return false;
     task_name(task, own);
     if (strcasecmp(own, name) != 0)
@@ -73,24 +88,34 @@ static bool find_task(const struct table *t, const char *name, struct names_foun
     return true;
 }
 
-static bool find(const struct table *t, const char *name, struct names_found *ret)
+static bool find_of_services(const struct table *t, const char *name, struct names_found *ret)
 {
-    return find_service(t, name, ret) || find_tasks(t, name, ret) || find_task(t, name, ret);
+    return find_bearers(t, name, SERVICES, ret) || find_tasks(t, name, ret) ||
+           find_task(t, name, ret);
+}
+
+/* False: ".NETWORK" is not behind it. */
+static bool cut_network(const struct table *t, const char *name, char ret[NAME_BYTES])
+{
+    size_t n = strlen(name), suffix = strlen(t->head.name) + 1;
+    if (n <= suffix || n >= NAME_BYTES || name[n - suffix] != '.' ||
+        strcasecmp(name + n - suffix + 1, t->head.name) != 0)
+        return false;
+    memcpy(ret, name, n - suffix);
+    ret[n - suffix] = '\0';
+    return true;
 }
 
 bool names_find(const struct table *t, const char *name, struct names_found *ret)
 {
     char shorter[NAME_BYTES];
-    size_t n = strlen(name), suffix = strlen(t->head.name) + 1;
+    bool is_cut = cut_network(t, name, shorter);
     *ret = (struct names_found){0};
-    if (find(t, name, ret))
+    if (find_of_services(t, name, ret) || (is_cut && find_of_services(t, shorter, ret)))
         return true;
-    if (n <= suffix || n >= sizeof(shorter) || name[n - suffix] != '.' ||
-        strcmp(name + n - suffix + 1, t->head.name) != 0)
-        return false;
-    memcpy(shorter, name, n - suffix);
-    shorter[n - suffix] = '\0';
-    return find(t, shorter, ret);
+    ret->of_containers = find_bearers(t, name, CONTAINERS, ret) ||
+                         (is_cut && find_bearers(t, shorter, CONTAINERS, ret));
+    return ret->of_containers;
 }
 
 void names_of(const struct table *t, uint32_t number, char ret[NAME_BYTES])

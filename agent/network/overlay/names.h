@@ -4,8 +4,11 @@
  *     tasks.web        the tasks of it that serve
  *     web.1.<task id>  one task, as its container is called; of a global service with the node's id
  *                      for the slot
+ *     box              the standalone containers that serve, by name, alias or short id
  *
- * and each with ".NETWORK" behind. Names in lower case, without a dot at the end. Pure. */
+ * and each with ".NETWORK" behind. Any node may call its containers what it likes: so a name is
+ * theirs only if it means none of the first three, with the network's name or without. Names in
+ * lower case, without a dot at the end. Pure. */
 #ifndef AGENT_NETWORK_OVERLAY_NAMES_H
 #define AGENT_NETWORK_OVERLAY_NAMES_H
 
@@ -17,13 +20,15 @@
 struct names_found {
     struct numbers services; /* virtual ones */
     struct numbers tasks;
+    bool of_containers; /* standalone ones: a service on another network has the better right */
 };
 void names_found_done(struct names_found *f);
 
 /* False: nothing here has the name. True and empty: it has, and nobody serves. */
 bool names_find(const struct table *t, const char *name, struct names_found *ret);
 
-/* "web.1.<task id>.NETWORK", "web.NETWORK" for a virtual address; "" if nobody has it. */
+/* "web.1.<task id>.NETWORK", "web.NETWORK" for a virtual address, "box.NETWORK"; "" if nobody has
+ * it. */
 void names_of(const struct table *t, uint32_t number, char ret[NAME_BYTES]);
 
 #endif

@@ -71,7 +71,7 @@ const struct row_task *rows_task_at(const struct rows *r, uint32_t number);
 const struct row_service *rows_service_at(const struct rows *r, uint32_t number);
 const struct row_node *rows_node_at(const struct rows *r, uint32_t number);
 
-/* The services that have a name or an alias. */
+/* The services and standalone containers that have a name or an alias. */
 struct row_bearers {
     size_t n;
     const struct row_service **list;

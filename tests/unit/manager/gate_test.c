@@ -378,6 +378,29 @@ START_TEST(a_node_that_begins_session_after_session_must_wait)
 }
 END_TEST
 
+START_TEST(a_node_that_attaches_container_after_container_must_wait)
+{
+    setup();
+    struct paper one = given_worker("one");
+    struct caller c;
+    dial(&c, "swarm-rpc", &one);
+    n_calls = 0;
+    do
+        call(&c, METHOD__ATTACH);
+    while (c.rv == 0 && n_calls < 4 * GUEST_ATTACHES_MAX);
+    ck_assert_int_eq(c.rv, ERR_LIMIT);
+    ck_assert_uint_ge(n_calls, GUEST_ATTACHES_MAX);
+    call(&c, METHOD__DETACH);
+    ck_assert_int_eq(c.rv, 0);
+    run_for(GUEST_ATTACH_MS + 10);
+    call(&c, METHOD__ATTACH);
+    ck_assert_int_eq(c.rv, 0);
+    hang_up(&c);
+    paper_done(&one);
+    teardown();
+}
+END_TEST
+
 UNIT_MAIN("manager/gate", each_protocol_lets_in_whom_it_should,
           wrong_ca_expired_and_unknown_each_hear_their_own_words,
           a_stranger_that_hangs_up_is_heard_of, a_removed_node_loses_its_connection,
@@ -389,4 +412,5 @@ UNIT_MAIN("manager/gate", each_protocol_lets_in_whom_it_should,
           those_without_a_certificate_take_no_places_of_nodes,
           a_node_has_a_few_connections_and_its_latest_counts, who_has_nothing_to_say_must_go,
           a_node_that_renews_again_and_again_must_wait,
-          a_node_that_begins_session_after_session_must_wait)
+          a_node_that_begins_session_after_session_must_wait,
+          a_node_that_attaches_container_after_container_must_wait)

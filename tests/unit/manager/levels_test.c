@@ -62,14 +62,14 @@ START_TEST(the_level_rises_when_the_last_manager_is_upgraded)
     then_level(1);
     then_level(1);
     ck_assert_uint_eq(log_count_end(), 1); /* who is missing, once */
-    say(2, 2);
+    say(2, STORE_FEATURE_LEVEL);
     say(3, 0);
     then_level(1);
-    say(3, 2);
-    then_level(2);
+    say(3, STORE_FEATURE_LEVEL);
+    then_level(STORE_FEATURE_LEVEL);
     ck_assert_uint_gt(store_cluster(g->store)->level_raised_at, 0);
     size_t before = loopback_proposed(g->loopback);
-    then_level(2);
+    then_level(STORE_FEATURE_LEVEL);
     ck_assert_uint_eq(loopback_proposed(g->loopback), before);
     end();
 }
@@ -78,13 +78,13 @@ END_TEST
 START_TEST(or_when_it_is_no_manager_any_more)
 {
     begin();
-    say(2, 2);
+    say(2, STORE_FEATURE_LEVEL);
     say(3, 0);
     then_level(1);
     Change *c = given_change(g);
     change_remove_node(c, the_node(g, "h3")->id);
     given_update(g, c);
-    then_level(2);
+    then_level(STORE_FEATURE_LEVEL);
     end();
 }
 END_TEST
@@ -93,11 +93,11 @@ START_TEST(only_a_leader_raises_it)
 {
     begin();
     levels_lead(levels, false);
-    say(2, 2);
-    say(3, 2);
+    say(2, STORE_FEATURE_LEVEL);
+    say(3, STORE_FEATURE_LEVEL);
     then_level(1);
     levels_lead(levels, true);
-    then_level(2);
+    then_level(STORE_FEATURE_LEVEL);
     end();
 }
 END_TEST
@@ -105,9 +105,9 @@ END_TEST
 START_TEST(an_older_manager_does_not_come_into_a_newer_swarm)
 {
     begin();
-    say(2, 2);
-    say(3, 2);
-    then_level(2);
+    say(2, STORE_FEATURE_LEVEL);
+    say(3, STORE_FEATURE_LEVEL);
+    then_level(STORE_FEATURE_LEVEL);
     struct err e = {0};
     ck_assert_int_eq(levels_check(levels, 4, 0, &e), ERR_PRECONDITION);
     ck_assert_ptr_nonnull(strstr(e.msg, "upgrade it"));
@@ -115,6 +115,22 @@ START_TEST(an_older_manager_does_not_come_into_a_newer_swarm)
 }
 END_TEST
 
+START_TEST(a_later_level_waits_for_all_too_and_makes_no_service_older_than_networks)
+{
+    begin();
+    given_level(g, STORE_LEVEL_NETWORKS);
+    uint64_t networks_came_at = store_cluster(g->store)->level_raised_at;
+    say(2, STORE_FEATURE_LEVEL);
+    say(3, STORE_LEVEL_NETWORKS);
+    then_level(STORE_LEVEL_NETWORKS);
+    say(3, STORE_FEATURE_LEVEL);
+    then_level(STORE_FEATURE_LEVEL);
+    ck_assert_uint_eq(store_cluster(g->store)->level_raised_at, networks_came_at);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/levels", the_level_rises_when_the_last_manager_is_upgraded,
           or_when_it_is_no_manager_any_more, an_older_manager_does_not_come_into_a_newer_swarm,
-          only_a_leader_raises_it)
+          only_a_leader_raises_it,
+          a_later_level_waits_for_all_too_and_makes_no_service_older_than_networks)

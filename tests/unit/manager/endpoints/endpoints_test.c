@@ -405,6 +405,31 @@ START_TEST(a_swarm_without_networks_is_told_nothing)
 }
 END_TEST
 
+START_TEST(a_container_serves_while_it_runs_and_keeps_its_row_when_its_node_is_down)
+{
+    begin(2);
+    struct id net = given_network(g, "front", "10.0.1.0/24");
+    const char *host = store_node(g->store, agents[0].node)->o->description->hostname;
+    CLEANUP(freep) char *first = xstrdup(host);
+    struct id box = given_attachment(g, "box", first, net, 9);
+    struct id web = service_on("web", &net, 1);
+    task_at("web", 1, 5, 1, TASK_STATE__RUNNING);
+    pass_ms(200);
+    ck_assert(!task_row(1, net, box)->serving);
+    ck_assert(service_row(1, net, store_task(g->store, box)->spec->service_id)->is_container);
+    ck_assert(!service_row(1, net, web)->is_container);
+    given_report(g, box, TASK_STATE__RUNNING);
+    pass_ms(200);
+    ck_assert(task_row(1, net, box)->serving);
+    then_all_have(net, 2);
+    given_node_state(g, first, NODE__STATE__DOWN);
+    pass_ms(200);
+    ck_assert(!task_row(1, net, box)->serving);
+    ck_assert_uint_eq(task_row(1, net, box)->address, 9);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/endpoints", a_task_is_known_where_its_network_is_and_serves_while_it_runs,
           who_has_no_task_on_the_network_any_more_is_told_so_after_a_moment,
           a_task_on_two_networks_is_on_both_with_its_address_there,
@@ -415,4 +440,5 @@ UNIT_MAIN("manager/endpoints", a_task_is_known_where_its_network_is_and_serves_w
           an_agent_beside_the_leader_is_where_its_manager_is, nothing_leads_to_a_host_that_is_lost,
           a_network_that_is_extended_is_told_again,
           every_node_is_a_way_in_while_something_is_published,
-          a_swarm_without_networks_is_told_nothing)
+          a_swarm_without_networks_is_told_nothing,
+          a_container_serves_while_it_runs_and_keeps_its_row_when_its_node_is_down)

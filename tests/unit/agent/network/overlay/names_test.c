@@ -9,6 +9,28 @@
 static struct leader leader;
 static struct table *table;
 
+/* Its task has the number of its address. */
+static ServiceRow *container(const char *name, uint8_t address)
+{
+    ServiceRow *row = leader_service(&leader, 100u + address, name, 0);
+    row->is_container = true;
+    leader_task(&leader, address, 100u + address, THERE, address);
+    return row;
+}
+
+static void given_containers(void)
+{
+    static char *aliases[] = {(char *)"www", (char *)"0123456789ab", (char *)"idle"};
+    ServiceRow *box = container("My_Box.1", 20);
+    box->aliases = aliases;
+    box->n_aliases = 3;
+    container("twin", 21);
+    container("twin", 22);
+    container("db", 23);
+    container("web.net", 24);
+    container("tasks.web", 25);
+}
+
 static void given(void)
 {
     static char *web_aliases[] = {(char *)"www", (char *)"front.end"};
@@ -29,6 +51,7 @@ static void given(void)
     leader_task(&leader, 13, 3, THERE, 7);
     leader_task(&leader, 14, 3, THERE, 8);
     leader_task(&leader, 15, 3, THERE, 9)->slot = 0;
+    given_containers();
     table = table_new(id_of(1000));
     ck_assert_msg(table_take(table, leader_send(&leader, FULL), &change, &e) == 0, "%s", e.msg);
     table_change_done(&change);
@@ -104,5 +127,32 @@ START_TEST(addresses_have_names)
 }
 END_TEST
 
+START_TEST(containers_answer_to_names_that_mean_no_service)
+{
+    char name[NAME_BYTES];
+    struct names_found f;
+    given();
+    then("my_box.1", "t20 ");
+    then("my_box.1.net", "t20 ");
+    then("0123456789ab", "t20 ");
+    then("twin", "t21 t22 ");
+    then("tasks.twin", "-");
+    then("www", "s2 s3 ");
+    then("db", "t7 t8 t9 ");
+    then("tasks.db", "t7 t8 t9 ");
+    then("idle", ""); /* a service's, though nobody serves */
+    then("web.net", "s2 ");
+    then("tasks.web", "t5 ");
+    ck_assert(names_find(table, "twin", &f) && f.of_containers);
+    names_found_done(&f);
+    ck_assert(names_find(table, "db", &f) && !f.of_containers);
+    names_found_done(&f);
+    names_of(table, 20, name);
+    ck_assert_str_eq(name, "My_Box.1.net");
+    table_free(table);
+}
+END_TEST
+
 UNIT_MAIN("agent/network/overlay/names", services_are_found_by_name_and_alias,
-          tasks_are_found_if_they_serve_and_each_by_its_container, addresses_have_names)
+          tasks_are_found_if_they_serve_and_each_by_its_container, addresses_have_names,
+          containers_answer_to_names_that_mean_no_service)

@@ -1,0 +1,50 @@
+/* spec_json.h - reads those parts of a client's JSON that services and standalone containers spell
+ * alike (Docker Engine API 1.47) into messages of objects.proto. Pure.
+ *
+ * What is read lies on the heap, protobuf-c's way, also after a failure: the caller frees the whole
+ * message. What is absent leaves a field alone. Errors are ERR_INVALID and ERR_UNIMPLEMENTED, in
+ * Docker's words; `e` must not be NULL, and its code 0. */
+#ifndef PROTO_SPEC_JSON_H
+#define PROTO_SPEC_JSON_H
+
+#include <jansson.h>
+
+#include "common/err.h"
+#include "common/mem.h"
+#include "proto/objects.pb-c.h"
+
+#define SPEC_MEMORY_BYTES_MIN (INT64_C(4) << 20)
+#define SPEC_NANO_CPUS_MIN    INT64_C(1000000)
+
+/* A new, empty message. */
+#define SPEC_HEAP(type, prefix)                                                                    \
+    ({                                                                                             \
+        type *heap_ = xmalloc(sizeof(*heap_));                                                     \
+        prefix##__init(heap_);                                                                     \
+        heap_;                                                                                     \
+    })
+int spec_text(const json_t *j, const char *key, char **field, struct err *e);
+int spec_texts(const json_t *j, const char *key, size_t *n, char ***field, struct err *e);
+/* {"a":"1"} sorted by key. */
+int spec_values(const json_t *j, const char *key, size_t *n, KeyValue ***field, struct err *e);
+/* A duration in nanoseconds that must not be negative; `what` says in words which one. */
+int spec_duration(const json_t *j, const char *key, int64_t *field, const char *what,
+                  struct err *e);
+/* The index of the word, in any case, in `words` (NULL at the end); `ret` unchanged if it is absent
+ * or "". */
+int spec_word(const json_t *j, const char *key, const char *const *words, const char *what,
+              int *ret, struct err *e);
+/* Docker's port lists, also of other objects. */
+extern const char *const spec_protocols[4]; /* by PortConfig.Protocol; NULL at the end */
+
+/* ---- members of `j` by their names: Healthcheck; Mounts; Ulimits; Privileged and UsernsMode */
+
+int spec_read_health(const json_t *j, ContainerSpec *o, struct err *e);
+int spec_read_mounts(const json_t *j, ContainerSpec *o, struct err *e);
+int spec_read_ulimits(const json_t *j, ContainerSpec *o, struct err *e);
+int spec_read_user_namespace(const json_t *j, ContainerSpec *o, struct err *e);
+
+int spec_check_container(const ContainerSpec *o, struct err *e); /* environment, capabilities */
+int spec_check_resources(const Resources *o, struct err *e);
+
+#endif
