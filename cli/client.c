@@ -40,7 +40,8 @@ struct reader {
     struct buf name, value;
     size_t header_bytes;
     bool in_value, complete, any_bytes, is_hijack;
-    int failed; /* a code from a callback */
+    bool head_is_enough; /* unless it tells of a failure */
+    int failed;          /* a code from a callback */
 };
 
 int client_new(struct client **ret, const char *host, struct err *e)
@@ -187,6 +188,12 @@ static int wait_readable(const struct client *c, int fd, struct err *e)
     }
 }
 
+static bool has_enough(const struct reader *rd)
+{
+    int status = rd->response->status;
+    return rd->complete || (rd->head_is_enough && status != 0 && status < HTTP_FIRST_FAILURE);
+}
+
 /* Reads until the answer is complete. */
 static int read_response(const struct client *c, int fd, struct reader *rd, struct err *e)
 {
@@ -197,7 +204,7 @@ static int read_response(const struct client *c, int fd, struct reader *rd, stru
                                                   .on_message_complete = on_complete};
     char *chunk = xmalloc(READ_BYTES);
     CLEANUP(freep) char *owned = chunk;
-    while (!rd->complete) {
+    while (!has_enough(rd)) {
         if (wait_readable(c, fd, e) < 0)
             return ERR_CANCELED;
         /* What follows the head of a hijack is not ours. */
@@ -427,6 +434,55 @@ int client_hijack(struct client *c, const char *path, const json_t *body, int *r
     *ret_fd = fd;
     fd = -1;
     return 0;
+}
+
+/* ---- an answer in two halves ---- */
+
+struct question {
+    int fd;
+    struct reader reader;
+    struct response response;
+};
+
+int client_ask(struct client *c, const char *path, struct question **ret, struct err *e)
+{
+    const struct request r = {.method = "POST", .path = path};
+    CLEANUP(question_freep) struct question *q = xcalloc(1, sizeof(*q));
+    q->fd = -1;
+    q->reader.head_is_enough = true;
+    reader_init(&q->reader, &q->response, false, e);
+    int rv = client_dial(c, &q->fd, e);
+    if (rv == 0)
+        rv = exchange(c, q->fd, &r, &q->reader, e);
+    if (rv < 0)
+        return rv;
+    if (q->response.status >= HTTP_FIRST_FAILURE)
+        return response_error(&q->response, e);
+    *ret = STEAL(q);
+    return 0;
+}
+
+int client_answer(struct client *c, struct question *q, json_t **ret, struct err *e)
+{
+    q->reader.head_is_enough = false;
+    q->reader.err = e;
+    int rv = read_response(c, q->fd, &q->reader, e);
+    if (rv < 0)
+        return rv;
+    *ret = json_parse(buf_str(&q->response.body), q->response.body.len, e);
+    return *ret != NULL ? 0
+                        : err_set(e, ERR_CORRUPT, "the answer of %s is no JSON", c->address.text);
+}
+
+void question_freep(struct question **q)
+{
+    if (*q == NULL)
+        return;
+    closep(&(*q)->fd);
+    buf_done(&(*q)->reader.name);
+    buf_done(&(*q)->reader.value);
+    response_done(&(*q)->response);
+    free(STEAL(*q));
 }
 
 /* ---- errors ---- */

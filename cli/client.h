@@ -68,6 +68,14 @@ int client_stream(struct client *c, const struct request *r, client_body_cb cb, 
 int client_hijack(struct client *c, const char *path, const json_t *body, int *ret_fd,
                   struct err *e);
 
+/* A POST whose answer comes in two halves, on a connection of its own: client_ask() returns with
+ * the head, when the server has taken the question (`wait`); other requests may follow meanwhile.
+ * client_answer() waits for the JSON, and may be called again after ERR_CANCELED. */
+struct question;
+int client_ask(struct client *c, const char *path, struct question **ret, struct err *e);
+int client_answer(struct client *c, struct question *q, json_t **ret, struct err *e);
+void question_freep(struct question **q);
+
 /* A connection on which nothing was said yet, the caller's. */
 int client_dial(struct client *c, int *ret_fd, struct err *e);
 

@@ -11,9 +11,9 @@
 #include "common/mem.h"
 #include "common/utf8.h"
 
-static const struct command *const tables[] = {swarm_commands, node_commands,      service_commands,
-                                               task_commands,  network_commands,   secret_commands,
-                                               image_commands, container_commands, system_commands};
+static const struct command *const tables[] = {
+    swarm_commands,  node_commands,  service_commands,   task_commands,       network_commands,
+    secret_commands, image_commands, container_commands, standalone_commands, system_commands};
 
 static const struct {
     const char *noun, *help;
@@ -47,6 +47,20 @@ static const struct {
     {"", "ps", "container", "ls"},
     {"", "logs", "container", "logs"},
     {"", "exec", "container", "exec"},
+    {"", "run", "container", "run"},
+    {"", "create", "container", "create"},
+    {"", "start", "container", "start"},
+    {"", "stop", "container", "stop"},
+    {"", "kill", "container", "kill"},
+    {"", "restart", "container", "restart"},
+    {"", "pause", "container", "pause"},
+    {"", "unpause", "container", "unpause"},
+    {"", "rename", "container", "rename"},
+    {"", "wait", "container", "wait"},
+    {"", "attach", "container", "attach"},
+    {"", "rm", "container", "rm"},
+    {"", "port", "container", "port"},
+    {"", "update", "container", "update"}, /* see find_update() */
     {"", "pull", "image", "pull"},
     {"", "push", "image", "push"},
     {"", "load", "image", "load"},
@@ -153,7 +167,8 @@ static void print_usage(const struct app *a, FILE *f)
     (void)fprintf(f,
                   "\nOptions:\n%s\nWithout -H: $SWARM_HOST, else $DOCKER_HOST, else %s\n"
                   "Exit codes: 0 done, 1 error, 2 usage, 3 conflict, 5 image, 6 placement,\n"
-                  "            7 rolled back, 8 update paused, 9 timed out, 11 no manager\n",
+                  "            7 rolled back, 8 update paused, 9 timed out, 11 no manager\n"
+                  "            run, start, stop and their kind end as docker's do\n",
                   buf_str(&b), ADDRESS_DEFAULT);
     buf_done(&b);
 }
@@ -179,13 +194,22 @@ static void print_command_usage(const struct app *a, FILE *f, const struct comma
     buf_done(&b);
 }
 
-static int usage_error(const struct app *a, const struct command *c, const struct err *e)
+static bool ends_as_docker(const struct command *c)
+{
+    for (const struct command *s = standalone_commands; s->noun != NULL; s++)
+        if (s == c)
+            return true;
+    return false;
+}
+
+static int usage_error(const struct app *a, const struct command *c, const struct err *e,
+                       int dockers_code)
 {
     app_report(a, e);
     (void)fputs("See '", a->err);
     print_name(a, a->err, c);
     (void)fputs(" --help'.\n", a->err);
-    return EXIT_USAGE;
+    return ends_as_docker(c) ? dockers_code : EXIT_USAGE;
 }
 
 /* JSON takes no other text. What was left out in silence would be another command: without its
@@ -228,15 +252,16 @@ static int run_command(struct app *a, const struct command *c, int argc, char **
         flags[n] = c->flags[n];
     flags[n] = help_flags;
     if (check_text(argc, argv, &e) < 0 || opts_parse(&o, flags, c->stop_at_arg, argc, argv, &e) < 0)
-        return usage_error(a, c, &e);
+        return usage_error(a, c, &e, EXIT_NOT_RUN);
     int rv;
     if (opts_switch(&o, "help")) {
         print_command_usage(a, a->out, c);
         rv = 0;
     } else if (check_args(c, &o, &e) < 0 || format_check(&o, &e) < 0) {
-        rv = usage_error(a, c, &e);
+        rv = usage_error(a, c, &e, EXIT_ERROR);
     } else if ((rv = client_new(&a->client, a->host, &e)) < 0 || (rv = c->run(a, &o, &e)) < 0) {
-        rv = rv == ERR_INVALID ? usage_error(a, c, &e) : (app_report(a, &e), rv);
+        rv = rv == ERR_INVALID ? usage_error(a, c, &e, EXIT_NOT_RUN) : (app_report(a, &e), rv);
+        rv = rv < 0 && ends_as_docker(c) ? EXIT_ERROR : rv;
     }
     client_free(STEAL(a->client));
     opts_done(&o);
@@ -261,6 +286,18 @@ static const char *default_host(void)
     return host != NULL && host[0] != '\0' ? host : ADDRESS_DEFAULT;
 }
 
+/* `update` alone is two commands. Docker's changes containers; ours does so if the rest of the line
+ * is fit for that, and else changes the swarm. They have no flag in common. */
+static const struct command *find_update(const struct app *a, int argc, char **argv)
+{
+    const struct command *of_containers = find_exact("container", "update");
+    struct opts o;
+    bool fits = argc > 0 && opts_parse(&o, of_containers->flags, false, argc, argv, NULL) == 0;
+    if (fits)
+        opts_done(&o);
+    return fits || strcmp(a->prog, "docker") == 0 ? of_containers : find_exact("swarm", "update");
+}
+
 /* argv without global flags: [noun] verb rest... */
 static int dispatch(struct app *a, int argc, char **argv)
 {
@@ -280,7 +317,9 @@ static int dispatch(struct app *a, int argc, char **argv)
     }
     const char *noun = find_noun(argv[0]);
     if (noun == NULL) {
-        const struct command *c = find_command("", argv[0]);
+        const struct command *c = strcmp(argv[0], "update") == 0
+                                      ? find_update(a, argc - 1, argv + 1)
+                                      : find_command("", argv[0]);
         return c != NULL ? run_command(a, c, argc - 1, argv + 1) : unknown_command(a, "", argv[0]);
     }
     if (argc == 1 || strcmp(argv[1], "--help") == 0) {

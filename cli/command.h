@@ -29,6 +29,8 @@ struct command {
 extern const struct command container_commands[], image_commands[], network_commands[],
     node_commands[], secret_commands[], service_commands[], swarm_commands[], system_commands[],
     task_commands[];
+/* These end with docker's exit codes, not with ours: see cli/README.md. */
+extern const struct command standalone_commands[];
 
 /* Parses the whole command line, runs the command, reports its error, and returns the exit code. */
 int command_main(struct app *a, int argc, char **argv);

@@ -72,12 +72,12 @@ static int end_transfer(struct app *a, int rv, const char *name, struct err *e)
     return EXIT_IMAGE;
 }
 
-static int image_pull(struct app *a, const struct opts *o, struct err *e)
+int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e)
 {
     struct query q;
     CLEANUP(freep) char *repo = NULL, *tag = NULL;
-    CLEANUP(freep) char *auth = service_registry_auth(o->args[0]);
-    split_reference(o->args[0], &repo, &tag);
+    CLEANUP(freep) char *auth = service_registry_auth(image);
+    split_reference(image, &repo, &tag);
     query_init(&q, "/images/create", NULL);
     query_add(&q, "fromImage", repo);
     query_add(&q, "tag", tag);
@@ -86,6 +86,14 @@ static int image_pull(struct app *a, const struct opts *o, struct err *e)
     struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
     int rv = run_stream(a, &r, opts_switch(o, "quiet"), e);
     query_done(&q);
+    return rv;
+}
+
+static int image_pull(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(freep) char *repo = NULL, *tag = NULL;
+    int rv = image_fetch(a, o->args[0], o, e);
+    split_reference(o->args[0], &repo, &tag);
     CLEANUP(freep)
     char *name = xasprintf("%s%s%s", repo, strncmp(tag, "sha256:", 7) == 0 ? "@" : ":", tag);
     return end_transfer(a, rv, name, e);

@@ -1,4 +1,4 @@
-/* image.h - the lists of the noun `image`. */
+/* image.h - what the files of the noun `image` share, and a pull for others. */
 #ifndef CLI_IMAGE_H
 #define CLI_IMAGE_H
 
@@ -10,5 +10,8 @@ struct app;
 extern const struct flag image_ls_flags[], image_history_flags[];
 int image_ls(struct app *a, const struct opts *o, struct err *e);
 int image_history(struct app *a, const struct opts *o, struct err *e);
+
+/* Pulls `image`, as the command's --platform and --quiet say; progress goes to a->out. */
+int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e);
 
 #endif

@@ -16,9 +16,12 @@
 #include "cli/app.h"
 #include "cli/client.h"
 #include "cli/frames.h"
+#include "cli/relay.h"
 #include "common/mem.h"
 
 #define CHUNK_BYTES 65536
+#define CTRL_P      0x10
+#define CTRL_Q      0x11
 
 struct pump {
     struct app *app;
@@ -27,7 +30,8 @@ struct pump {
     char in[CHUNK_BYTES]; /* for the process: in[sent..len) */
     size_t len, sent;
     bool in_open; /* there may be more */
-    int windows;  /* a signalfd for changes of our window; -1 = none */
+    bool hears_keys, holds_ctrl_p, has_left;
+    int windows; /* a signalfd for changes of our window; -1 = none */
 };
 
 bool joined_window(uint16_t *ret_rows, uint16_t *ret_cols)
@@ -65,7 +69,7 @@ static void tell_window(struct pump *p)
 {
     struct signalfd_siginfo info;
     uint16_t rows, cols;
-    (void)!read(p->windows, &info, sizeof(info)); /* it was asked for by poll() */
+    (void)!read(p->windows, &info, sizeof(info)); /* if there was a change */
     if (!joined_window(&rows, &cols))
         return;
     CLEANUP(freep) char *path = xasprintf("%s?h=%u&w=%u", p->j->sizes, rows, cols);
@@ -102,16 +106,29 @@ static int take_output(struct pump *p, struct err *e)
     return 1;
 }
 
+/* A ctrl-p at the end is kept back: the next key tells what it meant. */
+static void hear_keys(struct pump *p)
+{
+    const char *keys = memmem(p->in, p->len, (char[]){CTRL_P, CTRL_Q}, 2);
+    p->has_left = keys != NULL;
+    p->holds_ctrl_p = keys == NULL && p->in[p->len - 1] == CTRL_P;
+    p->len = keys != NULL ? (size_t)(keys - p->in) : p->len - p->holds_ctrl_p;
+}
+
 static void take_input(struct pump *p)
 {
-    ssize_t n = read(STDIN_FILENO, p->in, sizeof(p->in));
+    size_t held = p->holds_ctrl_p;
+    p->in[0] = CTRL_P;
+    ssize_t n = read(STDIN_FILENO, p->in + held, sizeof(p->in) - held);
     if (n < 0 && (errno == EINTR || errno == EAGAIN))
         return;
     p->sent = 0;
-    p->len = n > 0 ? (size_t)n : 0;
+    p->len = n > 0 ? held + (size_t)n : 0;
     p->in_open = n > 0;
     if (!p->in_open)
         (void)shutdown(p->j->fd, SHUT_WR);
+    else if (p->hears_keys)
+        hear_keys(p);
 }
 
 static void give_input(struct pump *p)
@@ -134,18 +151,23 @@ static int pump(struct pump *p, struct err *e)
             {.fd = p->j->fd, .events = (short)(POLLIN | (waits ? POLLOUT : 0))},
             {.fd = p->in_open && !waits ? STDIN_FILENO : -1, .events = POLLIN},
             {.fd = p->windows, .events = POLLIN},
+            {.fd = p->j->relay != NULL ? p->j->relay->fd : -1, .events = POLLIN},
         };
         if (poll(fds, ARRAY_SIZE(fds), -1) < 0) {
             if (errno == EINTR)
                 continue;
             return err_errno(e, errno, "poll");
         }
+        if (fds[3].revents != 0)
+            relay_pass_on(p->j->relay);
         if (fds[2].revents != 0)
             tell_window(p);
         if (fds[1].revents != 0)
             take_input(p);
-        if ((fds[0].revents & POLLOUT) != 0)
+        if ((fds[0].revents & POLLOUT) != 0 || p->has_left)
             give_input(p);
+        if (p->has_left)
+            return JOINED_LEFT;
         if ((fds[0].revents & ~POLLOUT) != 0)
             more = take_output(p, e);
     }
@@ -160,7 +182,10 @@ int joined_run(struct app *a, const struct joined *j, struct err *e)
     frames_init(&p->frames, on_payload, p);
     if (j->tty)
         p->windows = watch_windows();
+    if (j->tty && j->tells_size)
+        tell_window(p);
     bool is_raw = j->tty && j->with_stdin && make_raw(&was);
+    p->hears_keys = is_raw && j->may_leave;
     int rv = pump(p, e);
     if (is_raw)
         (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &was);

@@ -8,15 +8,22 @@
 #include "common/err.h"
 
 struct app;
+struct relay;
 
 struct joined {
     int fd;          /* of client_hijack(); borrowed */
     bool tty;        /* raw bytes, no frames; and our own terminal, if stdin is one, becomes raw */
     bool with_stdin; /* what we are told goes there, and its end */
-    const char *sizes; /* path that hears "?h=ROWS&w=COLS" when our window changes; with tty */
+    const char *sizes;   /* path that hears "?h=ROWS&w=COLS" when our window changes; with tty */
+    bool tells_size;     /* `sizes` hears it at the beginning, too */
+    bool may_leave;      /* ctrl-p ctrl-q, on a raw terminal, ends our side */
+    struct relay *relay; /* passes our signals on; borrowed. NULL: they are ours */
 };
 
-/* Until the other side ends the connection. The terminal is as before then. */
+#define JOINED_LEFT 1
+
+/* Until the other side ends the connection (0), or we leave (JOINED_LEFT). The terminal is as
+ * before then. */
 int joined_run(struct app *a, const struct joined *j, struct err *e);
 
 /* The size of our terminal; false if stdout is none. */

@@ -12,7 +12,7 @@
 
 const struct flag network_create_flags[] = {
     /* clang-format off */
-    {"attachable", 0, FLAG_SWITCH, NULL, "For containers that are no service's; there are none yet", NULL},
+    {"attachable", 0, FLAG_SWITCH, NULL, "Containers that are no service's may join it", NULL},
     {"aux-address", 0, FLAG_LIST, "map", "Addresses that others have: NAME=IP (this version's managers refuse them)", NULL},
     {"config-from", 0, FLAG_TEXT, "string", "A network to take the options from (refused, too)", NULL},
     {"config-only", 0, FLAG_SWITCH, NULL, "Make such a network (refused, too)", NULL},

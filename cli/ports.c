@@ -17,10 +17,6 @@ static const struct limit {
 } limits[] = {{"allow_from", "AllowFrom"}, {"listen", "Listen"}};
 #define LIMITS ARRAY_SIZE(limits)
 
-struct range {
-    uint64_t first, last;
-};
-
 static int bad_port(const char *text, struct err *e)
 {
     return err_wrap(e,
@@ -29,7 +25,7 @@ static int bad_port(const char *text, struct err *e)
                     text);
 }
 
-static int parse_range(const char *s, size_t n, struct range *ret, struct err *e)
+int ports_parse_range(const char *s, size_t n, struct port_range *ret, struct err *e)
 {
     const char *dash = memchr(s, '-', n);
     size_t first_len = dash != NULL ? (size_t)(dash - s) : n;
@@ -46,7 +42,7 @@ static int parse_range(const char *s, size_t n, struct range *ret, struct err *e
     return 0;
 }
 
-static int check_protocol(const char *s, struct err *e)
+int ports_check_protocol(const char *s, struct err *e)
 {
     if (strcmp(s, "tcp") == 0 || strcmp(s, "udp") == 0 || strcmp(s, "sctp") == 0)
         return 0;
@@ -69,8 +65,8 @@ static void add_port(json_t *ret, const char *protocol, uint64_t target, uint64_
 }
 
 /* A published range must be as long as the target's. */
-static int add_ranges(json_t *ret, const char *protocol, const struct range *target,
-                      const struct range *published, const char *mode, char *const *limited,
+static int add_ranges(json_t *ret, const char *protocol, const struct port_range *target,
+                      const struct port_range *published, const char *mode, char *const *limited,
                       struct err *e)
 {
     if (published != NULL && published->last - published->first != target->last - target->first)
@@ -83,11 +79,11 @@ static int add_ranges(json_t *ret, const char *protocol, const struct range *tar
 
 static int parse_short(const char *text, json_t *ret, struct err *e)
 {
-    struct range target, published;
+    struct port_range target, published;
     const char *slash = strchr(text, '/');
     size_t n = slash != NULL ? (size_t)(slash - text) : strlen(text);
     const char *protocol = slash != NULL ? slash + 1 : "tcp";
-    if (check_protocol(protocol, e) < 0)
+    if (ports_check_protocol(protocol, e) < 0)
         return ERR_INVALID;
     const char *colon = memchr(text, ':', n);
     if (colon != NULL && memchr(colon + 1, ':', n - (size_t)(colon + 1 - text)) != NULL)
@@ -95,16 +91,16 @@ static int parse_short(const char *text, json_t *ret, struct err *e)
                        "an address before the port is not supported: a service "
                        "listens on every node");
     const char *target_text = colon != NULL ? colon + 1 : text;
-    if (parse_range(target_text, n - (size_t)(target_text - text), &target, e) < 0)
+    if (ports_parse_range(target_text, n - (size_t)(target_text - text), &target, e) < 0)
         return ERR_INVALID;
-    if (colon != NULL && parse_range(text, (size_t)(colon - text), &published, e) < 0)
+    if (colon != NULL && ports_parse_range(text, (size_t)(colon - text), &published, e) < 0)
         return ERR_INVALID;
     return add_ranges(ret, protocol, &target, colon != NULL ? &published : NULL, "ingress", NULL,
                       e);
 }
 
 struct long_form {
-    struct range target, published;
+    struct port_range target, published;
     bool has_target, has_published;
     const char *protocol, *mode;
     char *limited[LIMITS]; /* "10.0.0.0/8,fd00::/8", or NULL */
@@ -136,17 +132,17 @@ static int take_field(void *arg, const char *key, const char *value, struct err 
         return err_set(e, ERR_INVALID, "\"%s\" has no value", key);
     if (strcmp(key, "target") == 0) {
         p->has_target = true;
-        return parse_range(value, strlen(value), &p->target, e);
+        return ports_parse_range(value, strlen(value), &p->target, e);
     }
     if (strcmp(key, "published") == 0) {
         p->has_published = true;
-        return parse_range(value, strlen(value), &p->published, e);
+        return ports_parse_range(value, strlen(value), &p->published, e);
     }
     if (strcmp(key, "protocol") == 0) {
         p->protocol = strcmp(value, "udp") == 0    ? "udp"
                       : strcmp(value, "sctp") == 0 ? "sctp"
                                                    : "tcp";
-        return check_protocol(value, e);
+        return ports_check_protocol(value, e);
     }
     if (strcmp(key, "mode") == 0) {
         p->mode = strcmp(value, "host") == 0 ? "host" : "ingress";

@@ -9,8 +9,17 @@
 #define CLI_PORTS_H
 
 #include <jansson.h>
+#include <stdint.h>
 
 #include "common/err.h"
+
+struct port_range {
+    uint64_t first, last;
+};
+
+/* "80" or "80-89", in the `n` bytes at `s`. */
+int ports_parse_range(const char *s, size_t n, struct port_range *ret, struct err *e);
+int ports_check_protocol(const char *s, struct err *e);
 
 /* Appends one object per port to `ret`. ERR_INVALID says what is wrong and what is allowed. */
 int ports_parse(const char *text, json_t *ret, struct err *e);

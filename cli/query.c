@@ -20,7 +20,7 @@ static void add_escaped(struct buf *b, const char *s, const char *also_plain)
 
 void query_init(struct query *q, const char *fmt, const char *name)
 {
-    *q = (struct query){0};
+    *q = (struct query){.has_params = strchr(fmt, '?') != NULL};
     for (const char *p = fmt; *p != '\0'; p++) {
         if (p[0] == '%' && (p[1] == 's' || p[1] == 'i')) {
             add_escaped(&q->path, name, p[1] == 'i' ? "/:@" : "");

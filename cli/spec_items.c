@@ -46,13 +46,24 @@ static int word_matches(const char *text, const json_t *item, const struct spec_
 const struct item_kind item_word = {
     .parse = parse_word, .same = same_value, .matches = word_matches};
 
+int item_read_address(const char *text, char **ret, struct err *e)
+{
+    unsigned char address[sizeof(struct in6_addr)];
+    size_t n = strlen(text);
+    CLEANUP(freep)
+    char *bare = text[0] == '[' && text[n - 1] == ']' ? xstrndup(text + 1, n - 2) : xstrdup(text);
+    if (inet_pton(AF_INET, bare, address) != 1 && inet_pton(AF_INET6, bare, address) != 1)
+        return err_set(e, ERR_INVALID, "\"%s\" is not an IP address", text);
+    *ret = STEAL(bare);
+    return 0;
+}
+
 static int parse_address(const char *text, json_t *items, const struct spec_names *names,
                          struct err *e)
 {
-    unsigned char address[sizeof(struct in6_addr)];
-    if (inet_pton(AF_INET, text, address) != 1 && inet_pton(AF_INET6, text, address) != 1)
-        return err_set(e, ERR_INVALID, "\"%s\" is not an IP address", text);
-    return parse_word(text, items, names, e);
+    CLEANUP(freep) char *address = NULL;
+    int rv = item_read_address(text, &address, e);
+    return rv < 0 ? rv : parse_word(address, items, names, e);
 }
 
 const struct item_kind item_address = {

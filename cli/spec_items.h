@@ -25,6 +25,9 @@ extern const struct item_kind item_pair, item_env, item_word, item_address, item
     item_host, item_mount, item_port, item_ulimit, item_preference, item_resource, item_network,
     item_secret, item_config;
 
+/* An IP address, which may stand in [brackets]; *ret is without them, the caller's. */
+int item_read_address(const char *text, char **ret, struct err *e);
+
 /* The lines of a file that are neither empty nor a comment; strv_free(). */
 int item_read_env_file(const char *path, char ***ret, struct err *e);
 

@@ -1,6 +1,8 @@
 /* spec_lists.c - the flags that come several times: --env on create, --env-add and --env-rm on
  * update. One table says where each list lives, how an item is read, and which items are the same
  * thing (so that adding replaces). Removing comes before adding. */
+#include "cli/spec_lists.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -76,11 +78,7 @@ const struct flag spec_update_flags[] = {
     /* clang-format on */
 };
 
-static const struct list {
-    const char *flag; /* without -add and -rm */
-    const char *path;
-    const struct item_kind *kind;
-} lists[] = {
+static const struct spec_list lists[] = {
     /* clang-format off */
     {"label",            "Labels",                    &item_pair},
     {"container-label",  C "Labels",                  &item_pair},
@@ -146,8 +144,9 @@ static int add_items(json_t *items, const struct item_kind *kind, const char *te
 typedef int (*list_edit)(json_t *items, const struct item_kind *kind, const char *text,
                          const struct spec_names *names, struct err *e);
 
-static int edit_list(json_t *spec, const struct opts *o, const struct list *l, const char *flag,
-                     list_edit edit, const struct spec_names *names, struct err *e)
+static int edit_list(json_t *spec, const struct opts *o, const struct spec_list *l,
+                     const char *flag, list_edit edit, const struct spec_names *names,
+                     struct err *e)
 {
     size_t it = 0;
     const char *text;
@@ -162,7 +161,7 @@ static int edit_list(json_t *spec, const struct opts *o, const struct list *l, c
     return 0;
 }
 
-static int apply_list(json_t *spec, const struct opts *o, const struct list *l,
+static int apply_list(json_t *spec, const struct opts *o, const struct spec_list *l,
                       const struct spec_names *names, struct err *e)
 {
     if (opts_has_flag(o, "env")) /* create */
@@ -185,9 +184,8 @@ static char *capability_name(const char *text)
     return s;
 }
 
-/* What is added is no longer dropped, and the other way round. */
-static void apply_capabilities(json_t *spec, const struct opts *o, const char *flag,
-                               const char *path, const char *opposite)
+void spec_lists_capabilities(json_t *spec, const struct opts *o, const char *flag, const char *path,
+                             const char *opposite)
 {
     size_t it = 0;
     const char *text;
@@ -207,7 +205,7 @@ static void apply_capabilities(json_t *spec, const struct opts *o, const char *f
     }
 }
 
-static int apply_env_files(json_t *spec, const struct opts *o, struct err *e)
+int spec_lists_env_files(json_t *spec, const struct opts *o, const char *env, struct err *e)
 {
     size_t it = 0;
     const char *path;
@@ -215,7 +213,7 @@ static int apply_env_files(json_t *spec, const struct opts *o, struct err *e)
         char **lines = NULL;
         int rv = item_read_env_file(path, &lines, e);
         for (char **l = lines; rv == 0 && *l != NULL; l++)
-            rv = add_items(spec_array(spec, C "Env"), &item_env, *l, NULL, e);
+            rv = add_items(spec_array(spec, env), &item_env, *l, NULL, e);
         strv_free(lines);
         if (rv < 0)
             return err_wrap(e, "--env-file %s", path);
@@ -223,10 +221,19 @@ static int apply_env_files(json_t *spec, const struct opts *o, struct err *e)
     return 0;
 }
 
+int spec_lists_add(json_t *spec, const struct opts *o, const struct spec_list *table, size_t n,
+                   struct err *e)
+{
+    int rv = 0;
+    for (size_t i = 0; i < n && rv == 0; i++)
+        rv = edit_list(spec, o, &table[i], table[i].flag, add_items, NULL, e);
+    return rv;
+}
+
 int spec_apply_lists(json_t *spec, const struct opts *o, const struct spec_names *names,
                      struct err *e)
 {
-    int rv = apply_env_files(spec, o, e);
+    int rv = spec_lists_env_files(spec, o, C "Env", e);
     for (size_t i = 0; i < ARRAY_SIZE(lists) && rv == 0; i++)
         rv = apply_list(spec, o, &lists[i], names, e);
     if (rv < 0)
@@ -234,8 +241,8 @@ int spec_apply_lists(json_t *spec, const struct opts *o, const struct spec_names
     ports_label(spec);
     if (opts_has_flag(o, "publish-rm") && opts_is_set(o, "publish-rm"))
         ports_unlabel(spec);
-    apply_capabilities(spec, o, "cap-add", C "CapabilityAdd", C "CapabilityDrop");
-    apply_capabilities(spec, o, "cap-drop", C "CapabilityDrop", C "CapabilityAdd");
-    static const struct list log_options = {"log-opt", T "LogDriver.Options", &item_pair};
+    spec_lists_capabilities(spec, o, "cap-add", C "CapabilityAdd", C "CapabilityDrop");
+    spec_lists_capabilities(spec, o, "cap-drop", C "CapabilityDrop", C "CapabilityAdd");
+    static const struct spec_list log_options = {"log-opt", T "LogDriver.Options", &item_pair};
     return edit_list(spec, o, &log_options, "log-opt", add_items, names, e);
 }

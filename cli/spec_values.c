@@ -1,4 +1,6 @@
 /* spec_values.c - the flags that set one value of a service's spec: a table from flag to path. */
+#include "cli/spec_values.h"
+
 #include <string.h>
 
 #include "cli/fields.h"
@@ -70,28 +72,7 @@ const struct flag spec_flags[] = {
     /* clang-format on */
 };
 
-enum kind {
-    K_TEXT,
-    K_CHOICE,
-    K_DURATION,
-    K_SIZE,
-    K_CPUS,
-    K_UINT,
-    K_INT,
-    K_LIMIT,
-    K_RATIO,
-    K_SWITCH,
-    K_SWITCH_KEPT,
-    K_WORDS
-};
-
-/* K_SWITCH goes away when it is false, as the API's encoder does it; K_SWITCH_KEPT does not. */
-static const struct value {
-    const char *flag;
-    const char *path;
-    enum kind kind;
-    const char *choices;
-} values[] = {
+static const struct spec_value values[] = {
     /* clang-format off */
     {"entrypoint",                 C "Command",                        K_WORDS,    NULL},
     {"hostname",                   C "Hostname",                       K_TEXT,     NULL},
@@ -192,7 +173,7 @@ static int words_value(const char *text, json_t **ret, struct err *e)
 }
 
 /* *ret is NULL if the value is to be removed. */
-static int make_value(const struct value *v, const char *text, json_t **ret, struct err *e)
+static int make_value(const struct spec_value *v, const char *text, json_t **ret, struct err *e)
 {
     int64_t i = 0;
     uint64_t u = 0;
@@ -244,7 +225,8 @@ static int make_value(const struct value *v, const char *text, json_t **ret, str
     return rv;
 }
 
-static int apply_value(json_t *spec, const struct opts *o, const struct value *v, struct err *e)
+static int apply_value(json_t *spec, const struct opts *o, const struct spec_value *v,
+                       struct err *e)
 {
     json_t *json;
     const char *text = v->kind == K_SWITCH || v->kind == K_SWITCH_KEPT
@@ -261,8 +243,9 @@ static int apply_value(json_t *spec, const struct opts *o, const struct value *v
     return 0;
 }
 
-static int apply_health(json_t *spec, const struct opts *o, struct err *e)
+int spec_values_health(json_t *spec, const struct opts *o, const char *path, struct err *e)
 {
+    CLEANUP(freep) char *test_path = xasprintf("%s.Test", path);
     static const char *const others[] = {"health-cmd",          "health-interval",
                                          "health-retries",      "health-timeout",
                                          "health-start-period", "health-start-interval"};
@@ -270,21 +253,21 @@ static int apply_health(json_t *spec, const struct opts *o, struct err *e)
         for (size_t i = 0; i < ARRAY_SIZE(others); i++)
             if (opts_is_set(o, others[i]))
                 return err_set(e, ERR_INVALID, "--no-healthcheck conflicts with --%s", others[i]);
-        spec_set(spec, C "Healthcheck", json_pack("{s[s]}", "Test", "NONE"));
+        spec_set(spec, path, json_pack("{s[s]}", "Test", "NONE"));
         return 0;
     }
-    const json_t *test = json_array_get(spec_get(spec, C "Healthcheck.Test"), 0);
+    const json_t *test = json_array_get(spec_get(spec, test_path), 0);
     if (json_is_string(test) && strcmp(json_string_value(test), "NONE") == 0)
         for (size_t i = 0; i < ARRAY_SIZE(others); i++)
             if (opts_is_set(o, others[i]))
-                spec_remove(spec, C "Healthcheck.Test"); /* the image's own check is on again */
+                spec_remove(spec, test_path); /* the image's own check is on again */
     if (!opts_is_set(o, "health-cmd"))
         return 0;
     const char *cmd = opts_text(o, "health-cmd");
     if (cmd[0] != '\0')
-        spec_set(spec, C "Healthcheck.Test", json_pack("[ss]", "CMD-SHELL", cmd));
+        spec_set(spec, test_path, json_pack("[ss]", "CMD-SHELL", cmd));
     else
-        spec_remove(spec, C "Healthcheck.Test");
+        spec_remove(spec, test_path);
     return 0;
 }
 
@@ -315,15 +298,20 @@ static int apply_replicas(json_t *spec, const struct opts *o, struct err *e)
     return rv < 0 ? rv : apply_count(spec, o, "replicas", "Mode.ReplicatedJob.TotalCompletions", e);
 }
 
+int spec_values_set(json_t *spec, const struct opts *o, const struct spec_value *table, size_t n,
+                    struct err *e)
+{
+    int rv = 0;
+    for (size_t i = 0; i < n && rv == 0; i++)
+        if (opts_is_set(o, table[i].flag))
+            rv = apply_value(spec, o, &table[i], e);
+    return rv;
+}
+
 int spec_apply_values(json_t *spec, const struct opts *o, struct err *e)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(values); i++) {
-        if (!opts_is_set(o, values[i].flag))
-            continue;
-        int rv = apply_value(spec, o, &values[i], e);
-        if (rv < 0)
-            return rv;
-    }
-    int rv = apply_health(spec, o, e);
+    int rv = spec_values_set(spec, o, values, ARRAY_SIZE(values), e);
+    if (rv == 0)
+        rv = spec_values_health(spec, o, C "Healthcheck", e);
     return rv < 0 ? rv : apply_replicas(spec, o, e);
 }
