@@ -236,15 +236,18 @@ static int open_parts(struct agent *g, struct err *e)
     if (volumes_open(&g->volumes, volumes, e) < 0)
         return err_wrap(e, "volumes");
     g->secrets = secrets_new();
-    g->runner = runner_new(g->loop, &(struct runner_options){.runtime = g->runtime,
-                                                             .network = g->network,
-                                                             .overlay = g->overlay,
-                                                             .resolver = g->resolver,
-                                                             .volumes = g->volumes,
-                                                             .secrets = g->secrets,
-                                                             .data_root = o->data_root,
-                                                             .bridge = o->bridge,
-                                                             .limits = possible_limits(g)});
+    g->runner =
+        runner_new(g->loop, &(struct runner_options){.runtime = g->runtime,
+                                                     .network = g->network,
+                                                     .overlay = g->overlay,
+                                                     .resolver = g->resolver,
+                                                     .volumes = g->volumes,
+                                                     .secrets = g->secrets,
+                                                     .data_root = o->data_root,
+                                                     .bridge = o->bridge,
+                                                     .call_leader = agent_call_for_container,
+                                                     .call_leader_arg = g,
+                                                     .limits = possible_limits(g)});
     if (open_images(g, e) < 0)
         return err_wrap(e, "images");
     runner_set_images(g->runner, g->images);
@@ -258,6 +261,7 @@ static int open_parts(struct agent *g, struct err *e)
                                            .ops_arg = g,
                                            .images = g->images,
                                            .volumes = g->volumes,
+                                           .runner = g->runner,
                                            .host = g->host});
     runner_on_event(g->runner, agent_on_container_event, g);
     return 0;

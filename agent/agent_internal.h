@@ -75,6 +75,8 @@ extern const struct overlay_ops agent_overlay_ops;
 extern const struct resolver_ops agent_resolver_ops;
 void agent_on_listeners(void *arg);
 int agent_send_logs(void *arg, const void *p, size_t n);
+void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
+                              uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg);
 void agent_on_container_event(void *arg, const struct container_view *v, const char *action);
 
 #endif

@@ -457,7 +457,25 @@ const struct api_ops agent_api_ops = {
     .network_mtu = network_mtu,
 };
 
-/* ---- the runner tells ---- */
+/* ---- the runner asks, and tells ---- */
+
+void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
+                              uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg)
+{
+    struct agent *g = arg;
+    struct err e;
+    if (g->session == NULL || g->node == NULL)
+        cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping"), NULL, 0, &e);
+    else if (node_state(g->node) == NODE_INACTIVE)
+        cb(cb_arg,
+           err_set(
+               &e, ERR_NOT_FOUND,
+               "network not found: this host has bridge, host and none, and is in no swarm that "
+               "could have others"),
+           NULL, 0, &e);
+    else
+        session_call(g->session, method, p, n, timeout_ms, cb, cb_arg);
+}
 
 void agent_on_container_event(void *arg, const struct container_view *v, const char *action)
 {

@@ -23,12 +23,14 @@ struct api *api_new(const struct api_options *o)
     a->ops_arg = o->ops_arg;
     a->images = o->images;
     a->volumes = o->volumes;
+    a->runner = o->runner;
     a->host = o->host;
     a->events = json_array();
     list_init(&a->streams);
     list_init(&a->asks);
     list_init(&a->readers);
     list_init(&a->execs);
+    list_init(&a->joined);
     http_fields_add(&a->headers, "Api-Version", API_VERSION);
     http_fields_add(&a->headers, "Docker-Experimental", "false");
     http_fields_add(&a->headers, "Ostype", "linux");

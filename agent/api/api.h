@@ -79,6 +79,7 @@ struct api_options {
     void *ops_arg;
     struct image_store *images; /* NULL in tests that need none; then no such request may come */
     struct volumes *volumes;    /* likewise */
+    struct runner *runner;      /* likewise: for commands on containers */
     struct api_host host;
 };
 

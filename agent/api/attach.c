@@ -31,7 +31,9 @@ struct attach {
     struct end ends[ENDS];
     bool framed;
     bool is_terminal;
-    int window_fd; /* the terminal once more, for its size; -1 = none */
+    bool is_relayed;
+    bool only_speaks; /* relayed, and wants no output */
+    int window_fd;    /* the terminal once more, for its size; -1 = none */
     struct winsize size;
 
     bool head_read; /* by the client: it may hear more */
@@ -118,6 +120,20 @@ void attach_pipes(struct attach *a, int in, int out, int err)
     open_end(a, OUT, out);
     open_end(a, ERR, err);
     given(a);
+}
+
+void attach_relayed(struct attach *a, int in, int out, int err)
+{
+    a->is_relayed = true;
+    a->only_speaks = out < 0 && err < 0;
+    attach_pipes(a, in, out, err);
+    defer_call(&a->kick);
+}
+
+void attach_look(struct attach *a)
+{
+    if (a->client != NULL && a->client_eof && stream_peer_has_closed(a->client))
+        stream_close(a->client);
 }
 
 void attach_terminal(struct attach *a, int fd)
@@ -207,6 +223,8 @@ static void on_client_eof(struct stream *s, void *arg)
     (void)s;
     a->client_eof = true;
     end_stdin(a);
+    if (a->is_relayed)
+        attach_look(a);
 }
 
 static void resume_ends(struct attach *a)
@@ -275,6 +293,11 @@ static void attach_advance(struct attach *a)
         CLEANUP(freep) char *words = STEAL(a->words);
         (void)tell(a, OUT, words, strlen(words));
     }
+    if (a->is_relayed && a->client == NULL && a->ends[IN].stream == NULL)
+        close_ends(a); /* what it had said is on its way */
+    if (a->is_relayed)
+        a->over |= a->only_speaks ? !has_ends(a)
+                                  : a->ends[OUT].stream == NULL && a->ends[ERR].stream == NULL;
     if (!a->over)
         return;
     if (a->ends[OUT].stream == NULL && a->ends[ERR].stream == NULL) {

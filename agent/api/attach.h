@@ -29,6 +29,11 @@ struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, u
 
 /* Our ends of the process's pipes; -1 = none. Takes them. */
 void attach_pipes(struct attach *a, int in, int out, int err);
+/* The same where a container's shim is at the other ends, and others may be joined too: the attach
+ * is over when the shim has closed them, and closes them when its client has gone. */
+void attach_relayed(struct attach *a, int in, int out, int err);
+/* A client that goes after it has half-closed is not heard going: this sees whether it has. */
+void attach_look(struct attach *a);
 /* The far end of its terminal, which is all three. Takes it. Closing it hangs up. */
 void attach_terminal(struct attach *a, int fd);
 /* How large the client's window is; kept for a terminal that is still to come. 0 changes nothing.

@@ -45,6 +45,10 @@ static bool has_volume(const struct container_view *v, const char *wanted)
 static bool on_network(const struct container_view *v, const char *wanted)
 {
     const char *name = network_json_of_mode(v->network_mode);
+    for (size_t i = 0; i < v->n_networks; i++)
+        if (strcmp(v->networks[i].name, wanted) == 0 ||
+            (wanted[0] != '\0' && strncmp(v->networks[i].id.s, wanted, strlen(wanted)) == 0))
+            return true;
     return strcmp(name, wanted) == 0 ||
            (wanted[0] != '\0' && strncmp(network_json_id(name), wanted, strlen(wanted)) == 0);
 }
@@ -114,7 +118,7 @@ int container_filter_check(struct container_filter *f, struct err *e)
 
 bool container_filter_matches(const struct container_filter *f, const struct container_view *v)
 {
-    if (!f->all && v->state != CONTAINER_RUNNING)
+    if (!f->all && v->state != CONTAINER_RUNNING && !v->restarting)
         return false;
     if ((f->before_ns != 0 && v->created_ns >= f->before_ns) ||
         (f->since_ns != 0 && v->created_ns <= f->since_ns))

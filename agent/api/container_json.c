@@ -47,6 +47,10 @@ void container_duration(struct buf *out, int64_t ns)
 
 const char *container_state_word(const struct container_view *v)
 {
+    if (v->paused)
+        return "paused";
+    if (v->restarting)
+        return "restarting";
     switch (v->state) {
     case CONTAINER_CREATED:
         return "created";
@@ -63,13 +67,15 @@ void container_status(struct buf *out, const struct container_view *v, int64_t n
     if (v->state == CONTAINER_CREATED) {
         buf_adds(out, "Created");
     } else if (v->state == CONTAINER_EXITED) {
-        buf_addf(out, "Exited (%d) ", v->exit_code);
+        buf_addf(out, "%s (%d) ", v->restarting ? "Restarting" : "Exited", v->exit_code);
         container_duration(out, now_ns - v->finished_ns);
         buf_adds(out, " ago");
     } else {
         buf_adds(out, "Up ");
         container_duration(out, now_ns - v->started_ns);
-        if (v->health == HEALTH_STARTING)
+        if (v->paused)
+            buf_adds(out, " (Paused)");
+        else if (v->health == HEALTH_STARTING)
             buf_adds(out, " (health: starting)");
         else if (v->health != HEALTH_NONE)
             buf_addf(out, " (%s)", health_state_name(v->health));
@@ -119,6 +125,22 @@ static json_t *endpoint_json(const struct container_view *v, const struct endpoi
         "GlobalIPv6Address", p->ip6, "GlobalIPv6PrefixLen", (int)p->ip6_prefix, "DNSNames");
 }
 
+/* The networks that a standalone container will be on when it runs. */
+static void add_asked_for(json_t *j, const struct container_view *v)
+{
+    const TaskSpec *t = v->standalone->spec;
+    for (size_t i = 0; i < t->n_networks; i++) {
+        const NetworkAttachment *n = t->networks[i];
+        const struct endpoint p = {.network_id = "",
+                                   .ip = "",
+                                   .ip6 = "",
+                                   .gateway = "",
+                                   .mac = "",
+                                   .aliases = host_config_texts(n->aliases, n->n_aliases)};
+        json_object_set_new(j, n->target, endpoint_json(v, &p));
+    }
+}
+
 /* Who is on networks of the swarm is on the bridge only for its way out, which Docker shows as none
  * of its networks. */
 static json_t *endpoints_json(const struct container_view *v)
@@ -136,7 +158,9 @@ static json_t *endpoints_json(const struct container_view *v)
                                    .aliases = host_config_texts(n->aliases, n->n_aliases)};
         json_object_set_new(j, n->name, endpoint_json(v, &p));
     }
-    if (v->n_networks > 0)
+    if (v->n_networks == 0 && v->standalone != NULL && v->state != CONTAINER_RUNNING)
+        add_asked_for(j, v);
+    if (json_object_size(j) > 0)
         return j;
     const char *name = network_json_of_mode(v->network_mode);
     const struct endpoint p = {.network_id = network_json_id(name),
@@ -175,10 +199,11 @@ json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
     container_status(&status, v, now_ns);
     json_t *ports = json_array();
     for (size_t i = 0; i < v->n_ports && v->state == CONTAINER_RUNNING; i++)
-        json_array_append_new(ports, json_pack("{s:s s:I s:I s:s}", "IP", "0.0.0.0", "PrivatePort",
-                                               (json_int_t)v->ports[i]->target_port, "PublicPort",
-                                               (json_int_t)v->ports[i]->published_port, "Type",
-                                               host_config_protocol(v->ports[i])));
+        json_array_append_new(
+            ports, json_pack("{s:o s:I s:I s:s}", "IP", host_config_address(v->ports[i], "0.0.0.0"),
+                             "PrivatePort", (json_int_t)v->ports[i]->target_port, "PublicPort",
+                             (json_int_t)v->ports[i]->published_port, "Type",
+                             host_config_protocol(v->ports[i])));
     json_t *j = json_pack(
         "{s:s s:[s] s:s s:s s:s s:I s:o s:o s:s s:s s:{s:s} s:{s:o} s:o}", "Id", v->id, "Names",
         slashed, "Image", v->image, "ImageID", v->image_id, "Command", command, "Created",
@@ -196,9 +221,10 @@ static json_t *state_json(const struct container_view *v)
 {
     json_t *j = json_pack(
         "{s:s s:b s:b s:b s:b s:b s:i s:i s:s s:o s:o}", "Status", container_state_word(v),
-        "Running", v->state == CONTAINER_RUNNING, "Paused", false, "Restarting", false, "OOMKilled",
-        v->oom_killed, "Dead", false, "Pid", (int)v->pid, "ExitCode", v->exit_code, "Error",
-        v->error, "StartedAt", time_json(v->started_ns), "FinishedAt", time_json(v->finished_ns));
+        "Running", v->state == CONTAINER_RUNNING || v->restarting, "Paused", v->paused,
+        "Restarting", v->restarting, "OOMKilled", v->oom_killed, "Dead", false, "Pid", (int)v->pid,
+        "ExitCode", v->exit_code, "Error", v->error, "StartedAt", time_json(v->started_ns),
+        "FinishedAt", time_json(v->finished_ns));
     if (v->health == HEALTH_NONE)
         return j;
     json_t *log = json_array();
@@ -245,13 +271,14 @@ static json_t *config_json(const struct container_view *v)
         json_decref(entrypoint);
         entrypoint = json_null();
     }
-    json_t *j = json_pack(
-        "{s:s s:s s:s s:b s:b s:b s:b s:b s:b s:o s:o s:s s:n s:s s:o s:n s:o}", "Hostname",
-        hostname, "Domainname", "", "User", v->user, "AttachStdin", false, "AttachStdout", false,
-        "AttachStderr", false, "Tty", v->tty, "OpenStdin", v->open_stdin, "StdinOnce", false, "Env",
-        json_strings(v->env), "Cmd", json_strings(v->args != NULL ? v->args + n_entrypoint : NULL),
-        "Image", v->image, "Volumes", "WorkingDir", v->cwd, "Entrypoint", entrypoint, "OnBuild",
-        "Labels", host_config_pairs(v->labels, v->n_labels));
+    json_t *j = json_pack("{s:s s:s s:s s:b s:b s:b s:b s:b s:b s:o s:o s:s s:n s:s s:o s:n s:o}",
+                          "Hostname", hostname, "Domainname", v->task->container->domainname,
+                          "User", v->user, "AttachStdin", false, "AttachStdout", false,
+                          "AttachStderr", false, "Tty", v->tty, "OpenStdin", v->open_stdin,
+                          "StdinOnce", false, "Env", json_strings(v->env), "Cmd",
+                          json_strings(v->args != NULL ? v->args + n_entrypoint : NULL), "Image",
+                          v->image, "Volumes", "WorkingDir", v->cwd, "Entrypoint", entrypoint,
+                          "OnBuild", "Labels", host_config_pairs(v->labels, v->n_labels));
     if (v->stop_signal[0] != '\0')
         json_object_set_new(j, "StopSignal", json_string(v->stop_signal));
     const ContainerSpec *c = v->task->container;
@@ -275,18 +302,36 @@ static json_t *network_settings_json(const struct container_view *v)
                      endpoints_json(v));
 }
 
+static void add_standalone(json_t *j, const Standalone *o)
+{
+    static const char *const policies[] = {"no", "always", "unless-stopped", "on-failure"};
+    CLEANUP(json_decrefp) json_t *asked = json_parse(o->json, strlen(o->json), NULL);
+    json_t *host = json_object_get(j, "HostConfig");
+    json_object_update(json_object_get(j, "Config"), json_object_get(asked, "Config"));
+    json_object_update(host, json_object_get(asked, "HostConfig"));
+    json_object_set_new(host, "AutoRemove", json_boolean(o->auto_remove));
+    json_object_set_new(host, "RestartPolicy",
+                        json_pack("{s:s s:I}", "Name",
+                                  policies[(unsigned)o->restart % ARRAY_SIZE(policies)],
+                                  "MaximumRetryCount", (json_int_t)o->max_restarts));
+    json_object_set_new(j, "RestartCount", json_integer(o->restarts));
+}
+
 json_t *container_inspect_json(const struct container_view *v)
 {
     CLEANUP(freep) char *slashed = xasprintf("/%s", v->name);
     const char *path = v->args != NULL && v->args[0] != NULL ? v->args[0] : "";
-    return json_pack("{s:s s:o s:s s:o s:o s:s s:s s:s s:i s:s s:s s:s s:n s:o s:o s:o s:o s:s s:s "
-                     "s:{s:s s:{s:s}}}",
-                     "Id", v->id, "Created", time_json(v->created_ns), "Path", path, "Args",
-                     json_strings(path[0] != '\0' ? v->args + 1 : NULL), "State", state_json(v),
-                     "Image", v->image_id, "LogPath", v->log_path != NULL ? v->log_path : "",
-                     "Name", slashed, "RestartCount", 0, "Driver", "overlay2", "Platform", "linux",
-                     "MountLabel", "", "ExecIDs", "HostConfig", host_config_json(v), "Mounts",
-                     mounts_json(v), "Config", config_json(v), "NetworkSettings",
-                     network_settings_json(v), "ProcessLabel", "", "AppArmorProfile", "",
-                     "GraphDriver", "Name", "overlay2", "Data", "UpperDir", v->upper_path);
+    json_t *j = json_pack(
+        "{s:s s:o s:s s:o s:o s:s s:s s:s s:i s:s s:s s:s s:n s:o s:o s:o s:o s:s s:s "
+        "s:{s:s s:{s:s}}}",
+        "Id", v->id, "Created", time_json(v->created_ns), "Path", path, "Args",
+        json_strings(path[0] != '\0' ? v->args + 1 : NULL), "State", state_json(v), "Image",
+        v->image_id, "LogPath", v->log_path != NULL ? v->log_path : "", "Name", slashed,
+        "RestartCount", 0, "Driver", "overlay2", "Platform", "linux", "MountLabel", "", "ExecIDs",
+        "HostConfig", host_config_json(v), "Mounts", mounts_json(v), "Config", config_json(v),
+        "NetworkSettings", network_settings_json(v), "ProcessLabel", "", "AppArmorProfile", "",
+        "GraphDriver", "Name", "overlay2", "Data", "UpperDir", v->upper_path);
+    if (v->standalone != NULL)
+        add_standalone(j, v->standalone);
+    return j;
 }

@@ -1,4 +1,4 @@
-/* containers.c - the containers of this host, which are those of tasks: list, inspect. */
+/* containers.c - the containers of this host: list, inspect. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -67,11 +67,4 @@ void api_container_inspect(struct api *a, struct http_request *r, const char *na
         api_reply_err(r, &e);
     else
         api_reply_json(r, 200, container_inspect_json(&v));
-}
-
-/* Containers of tasks are the swarm's to remove: there are never others. */
-void api_container_prune(struct api *a, struct http_request *r, const char *name)
-{
-    (void)a, (void)name;
-    api_reply_json(r, 200, json_pack("{s:n s:i}", "ContainersDeleted", "SpaceReclaimed", 0));
 }

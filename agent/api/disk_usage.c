@@ -72,9 +72,7 @@ static void add_images(struct usage *u)
 
 /* ---- volumes: in the worker ---- */
 
-/* The blocks of all files below `path`, on its file system alone; hard links count as often as they
- * are there. What vanishes meanwhile is left out. */
-static int64_t tree_bytes(const char *path)
+int64_t api_tree_bytes(const char *path)
 {
     char *const paths[] = {(char *)path, NULL};
     FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
@@ -98,7 +96,8 @@ static void work(void *arg)
         const char *name = json_string_value(json_object_get(volume, "Name"));
         const char *path = json_string_value(json_object_get(volume, "Mountpoint"));
         json_object_set_new(volume, "UsageData",
-                            json_pack("{s:I s:I}", "Size", (json_int_t)tree_bytes(path), "RefCount",
+                            json_pack("{s:I s:I}", "Size", (json_int_t)api_tree_bytes(path),
+                                      "RefCount",
                                       (json_int_t)count_users(u->containers, "Mounts", name)));
     }
 }

@@ -65,6 +65,8 @@ static bool find_running(struct api *a, struct http_request *r, const char *name
         api_reply_err(r, &e);
     else if (ret->state != CONTAINER_RUNNING)
         reply_text(r, 409, "container ", ret->id, " is not running");
+    else if (ret->paused)
+        reply_text(r, 409, "Container ", ret->id, " is paused, unpause the container before exec");
     else
         return true;
     return false;
@@ -296,24 +298,11 @@ void api_exec_inspect(struct api *a, struct http_request *r, const char *id)
         api_reply_json(r, 200, exec_json(x));
 }
 
-static bool read_length(struct http_request *r, const char *name, uint16_t *ret)
-{
-    const char *text = http_param_get(&r->query, name);
-    char *end = NULL;
-    unsigned long n = text != NULL ? strtoul(text, &end, 10) : 0;
-    if (text == NULL || end == text || *end != '\0' || n > UINT16_MAX) {
-        reply_text(r, 400, "invalid size of a terminal: ", text != NULL ? text : "none", "");
-        return false;
-    }
-    *ret = (uint16_t)n;
-    return true;
-}
-
 void api_exec_resize(struct api *a, struct http_request *r, const char *id)
 {
     struct exec *x = find(a, r, id);
     uint16_t rows, cols;
-    if (x == NULL || !read_length(r, "h", &rows) || !read_length(r, "w", &cols))
+    if (x == NULL || !api_terminal_size(r, &rows, &cols))
         return;
     if (x->attach != NULL)
         attach_resize(x->attach, rows, cols); /* one that has ended needs no size any more */

@@ -18,7 +18,16 @@ api_handler api_image_create, api_image_load, api_image_push, api_distribution, 
 /* save.c */
 api_handler api_image_save;
 /* containers.c */
-api_handler api_container_list, api_container_inspect, api_container_prune;
+api_handler api_container_list, api_container_inspect;
+/* container_life.c */
+api_handler api_container_create, api_container_start, api_container_stop, api_container_restart,
+    api_container_kill, api_container_wait, api_container_remove, api_container_pause,
+    api_container_unpause, api_container_rename, api_container_update, api_network_connect,
+    api_network_disconnect;
+/* container_attach.c */
+api_handler api_container_attach, api_container_resize;
+/* container_prune.c */
+api_handler api_container_prune;
 /* logs.c */
 api_handler api_container_logs;
 /* stats.c */

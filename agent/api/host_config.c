@@ -37,6 +37,14 @@ char *host_config_port(const PortConfig *p)
     return xasprintf("%u/%s", p->target_port, host_config_protocol(p));
 }
 
+json_t *host_config_address(const PortConfig *p, const char *otherwise)
+{
+    const char *slash = strchr(p->listen, '/');
+    return slash != NULL && strcmp(slash, "/32") == 0
+               ? json_stringn(p->listen, (size_t)(slash - p->listen))
+               : json_string(otherwise);
+}
+
 json_t *host_config_ports(PortConfig *const *ports, size_t n, const char *host_ip)
 {
     json_t *j = json_object();
@@ -48,8 +56,9 @@ json_t *host_config_ports(PortConfig *const *ports, size_t n, const char *host_i
         json_t *bound = json_object_get(j, inside);
         if (bound == NULL)
             json_object_set_new(j, inside, bound = json_array());
-        json_array_append_new(bound,
-                              json_pack("{s:s s:s}", "HostIp", host_ip, "HostPort", outside));
+        json_array_append_new(bound, json_pack("{s:o s:s}", "HostIp",
+                                               host_config_address(ports[i], host_ip), "HostPort",
+                                               outside));
     }
     return j;
 }
@@ -117,9 +126,9 @@ static void add_limits(json_t *j, const TaskSpec *t)
         "{s:I s:I s:I s:I s:I s:s s:s s:n s:b s:i s:o}", "NanoCpus", (json_int_t)l->nano_cpus,
         "Memory", (json_int_t)l->memory_bytes, "MemoryReservation", (json_int_t)r->memory_bytes,
         "MemorySwap", (json_int_t)l->memory_bytes, /* of both together: nothing swaps */
-        "CpuShares", (json_int_t)0, "CpusetCpus", "", "CpusetMems", "", "MemorySwappiness",
-        "OomKillDisable", 0, "OomScoreAdj", (int)t->container->oom_score_adj, "Ulimits",
-        ulimits_json(t->container));
+        "CpuShares", (json_int_t)t->container->cpu_shares, "CpusetCpus", t->container->cpuset_cpus,
+        "CpusetMems", "", "MemorySwappiness", "OomKillDisable", 0, "OomScoreAdj",
+        (int)t->container->oom_score_adj, "Ulimits", ulimits_json(t->container));
     json_object_update(j, more);
     json_decref(more);
     json_object_set_new(j, "PidsLimit",
@@ -168,7 +177,7 @@ static json_t *log_json(const struct container_view *v)
 json_t *host_config_json(const struct container_view *v)
 {
     const ContainerSpec *c = v->task->container;
-    /* Who starts it again is the swarm, never this host: as Docker has it for tasks. */
+    /* Who starts a task's again is the swarm, never this host: as Docker has it for tasks. */
     json_t *j = json_pack(
         "{s:s s:o s:{s:s s:i} s:b s:n s:o s:o s:b s:o s:o s:o s:o s:s s:I s:n s:[]}", "NetworkMode",
         network_json_of_mode(v->network_mode), "LogConfig", log_json(v), "RestartPolicy", "Name",
@@ -178,7 +187,7 @@ json_t *host_config_json(const struct container_view *v)
         "DnsSearch", host_config_texts(c->dns_search, c->n_dns_search), "DnsOptions",
         host_config_texts(c->dns_options, c->n_dns_options), "ExtraHosts",
         host_config_texts(c->hosts, c->n_hosts), "Runtime", "swarm-shim", "ShmSize",
-        (json_int_t)SHM_BYTES, "VolumesFrom", "Devices");
+        (json_int_t)(c->shm_bytes != 0 ? c->shm_bytes : SHM_BYTES), "VolumesFrom", "Devices");
     if (c->init != CONTAINER_SPEC__TRISTATE__UNSET)
         json_object_set_new(j, "Init", json_boolean(c->init == CONTAINER_SPEC__TRISTATE__YES));
     add_limits(j, v->task);

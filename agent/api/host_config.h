@@ -1,4 +1,4 @@
-/* host_config.h - what a task's container may use and is kept from, as `docker inspect` reads it
+/* host_config.h - what a container may use and is kept from, as `docker inspect` reads it
  * under HostConfig. Pure. */
 #ifndef AGENT_API_HOST_CONFIG_H
 #define AGENT_API_HOST_CONFIG_H
@@ -15,6 +15,9 @@ const char *host_config_protocol(const PortConfig *p); /* "tcp" */
 
 /* "bind"; of a kind that this version does not know: "unknown". */
 const char *host_config_mount_type(const Mount *m);
+
+/* The one address at which it is published, if it is one. */
+json_t *host_config_address(const PortConfig *p, const char *otherwise);
 
 /* {"80/tcp": [{"HostIp": .., "HostPort": "8080"}]} */
 json_t *host_config_ports(PortConfig *const *ports, size_t n, const char *host_ip);

@@ -177,8 +177,8 @@ json_t *info_json(const struct info_input *in)
 {
     json_t *j = json_pack(
         "{s:I s:I s:I s:I s:I}", "Containers", (json_int_t)in->containers, "ContainersRunning",
-        (json_int_t)in->running, "ContainersPaused", (json_int_t)0, "ContainersStopped",
-        (json_int_t)(in->containers - in->running), "Images", (json_int_t)in->images);
+        (json_int_t)in->running, "ContainersPaused", (json_int_t)in->paused, "ContainersStopped",
+        (json_int_t)(in->containers - in->running - in->paused), "Images", (json_int_t)in->images);
     add_host(j, in);
     add_abilities(j, in);
     add_runtime(j, in);

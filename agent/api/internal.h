@@ -24,6 +24,7 @@ struct api {
     void *ops_arg;
     struct image_store *images;
     struct volumes *volumes;
+    struct runner *runner;
     struct api_host host;
 
     struct http_fields headers; /* on every response */
@@ -44,6 +45,7 @@ struct api {
     json_t *events;        /* the last ones, oldest first */
     struct list execs;     /* of docker exec (execs.h), oldest first */
     size_t n_execs;
+    struct list joined; /* clients of containers (container_attach.c) */
 
     size_t pending; /* work in libuv's pool, and listeners and servers that close */
     bool closing;
@@ -72,6 +74,8 @@ json_t *api_body(struct http_request *r);
 
 /* A moment of the query (time_parse_query()), left alone if it is not there; false: answered. */
 bool api_time(struct http_request *r, const char *name, int64_t *ret);
+/* The query's `h` and `w`; false: answered. */
+bool api_terminal_size(struct http_request *r, uint16_t *ret_rows, uint16_t *ret_cols);
 /* The query's `filters` (filters_parse()); false: answered. The caller's. */
 bool api_filters(struct http_request *r, const char *const *known, struct filters *ret);
 
@@ -91,6 +95,12 @@ void api_proxy(struct api *a, struct http_request *r);
 
 /* Why there is no manager to ask, in Docker's words. */
 void api_no_manager(const struct node_info *info, struct err *ret);
+
+/* ---- disk_usage.c ---- */
+
+/* The blocks of all files below `path`, on its file system alone; hard links count as often as they
+ * are there. What vanishes meanwhile is left out. Blocks: in a worker. */
+int64_t api_tree_bytes(const char *path);
 
 /* ---- events.c ---- */
 

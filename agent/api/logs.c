@@ -95,12 +95,18 @@ static void on_api_stops(struct api_stream *stream)
     stream_end(s);
 }
 
+/* A task's container that is created is about to run; a standalone one may never. */
+static bool has_ended(const struct container_view *v)
+{
+    return v->state == CONTAINER_EXITED || (v->state == CONTAINER_CREATED && v->standalone != NULL);
+}
+
 static void on_look(struct timer *t)
 {
     struct follower *s = CONTAINER_OF(t, struct follower, look);
     struct container_view v;
     if (s->api->ops->find_container(s->api->ops_arg, s->container_id, &v, NULL) < 0 ||
-        v.state == CONTAINER_EXITED)
+        has_ended(&v))
         log_reader_writer_gone(s->reader);
     else
         timer_start(&s->look, LOOK_AGAIN_MS);
@@ -140,6 +146,10 @@ void api_container_logs(struct api *a, struct http_request *r, const char *name)
         http_reply_error(r, 501, "configured logging driver does not support reading");
         return;
     }
+    if (v.log_path[0] == '\0') {
+        http_reply(r, 200, "application/vnd.docker.raw-stream", "", 0);
+        return;
+    }
     struct follower *s = xcalloc(1, sizeof(*s));
     s->api = a;
     s->r = r;
@@ -160,5 +170,5 @@ void api_container_logs(struct api *a, struct http_request *r, const char *name)
     opt.path = v.log_path;
     s->reader = log_reader_new(a->loop, &opt, on_record, on_end, s);
     if (opt.follow)
-        timer_start(&s->look, v.state == CONTAINER_EXITED ? 0 : LOOK_AGAIN_MS);
+        timer_start(&s->look, has_ended(&v) ? 0 : LOOK_AGAIN_MS);
 }

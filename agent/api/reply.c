@@ -83,6 +83,26 @@ bool api_time(struct http_request *r, const char *name, int64_t *ret)
     return false;
 }
 
+static bool read_length(struct http_request *r, const char *name, uint16_t *ret)
+{
+    const char *text = http_param_get(&r->query, name);
+    char *end = NULL;
+    unsigned long n = text != NULL ? strtoul(text, &end, 10) : 0;
+    if (text == NULL || end == text || *end != '\0' || n > UINT16_MAX) {
+        CLEANUP(freep)
+        char *why = xasprintf("invalid size of a terminal: %.100s", text != NULL ? text : "none");
+        http_reply_error(r, 400, why);
+        return false;
+    }
+    *ret = (uint16_t)n;
+    return true;
+}
+
+bool api_terminal_size(struct http_request *r, uint16_t *ret_rows, uint16_t *ret_cols)
+{
+    return read_length(r, "h", ret_rows) && read_length(r, "w", ret_cols);
+}
+
 bool api_filters(struct http_request *r, const char *const *known, struct filters *ret)
 {
     struct err e;

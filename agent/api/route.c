@@ -6,9 +6,7 @@
 #include "agent/api/handlers.h"
 #include "common/mem.h"
 
-#define NO_RUN                                                                                     \
-    "this daemon runs containers as tasks of services; single ones cannot be made or changed yet " \
-    "(docker service create)"
+#define NO_FILES "reaching a container's files from outside is not built yet: use exec with tar"
 #define NO_BUILD "building images is not built yet: build elsewhere, then push or docker load"
 
 /* Docker's own order does not matter: no two lines fit the same request, but where a literal is
@@ -52,13 +50,26 @@ static const struct route routes[] = {
     {"GET",    "/containers/*/stats",    ROUTE_LOCAL, api_container_stats,   NULL},
     {"GET",    "/containers/*/top",      ROUTE_LOCAL, api_container_top,     NULL},
     {"POST",   "/containers/prune",      ROUTE_LOCAL, api_container_prune,   NULL},
-    {"POST",   "/containers/create",     ROUTE_LATER, NULL, NO_RUN},
+    {"POST",   "/containers/create",     ROUTE_LOCAL, api_container_create,  NULL},
+    {"POST",   "/containers/*/start",    ROUTE_LOCAL, api_container_start,   NULL},
+    {"POST",   "/containers/*/stop",     ROUTE_LOCAL, api_container_stop,    NULL},
+    {"POST",   "/containers/*/restart",  ROUTE_LOCAL, api_container_restart, NULL},
+    {"POST",   "/containers/*/kill",     ROUTE_LOCAL, api_container_kill,    NULL},
+    {"POST",   "/containers/*/wait",     ROUTE_LOCAL, api_container_wait,    NULL},
+    {"POST",   "/containers/*/pause",    ROUTE_LOCAL, api_container_pause,   NULL},
+    {"POST",   "/containers/*/unpause",  ROUTE_LOCAL, api_container_unpause, NULL},
+    {"POST",   "/containers/*/rename",   ROUTE_LOCAL, api_container_rename,  NULL},
+    {"POST",   "/containers/*/update",   ROUTE_LOCAL, api_container_update,  NULL},
+    {"POST",   "/containers/*/attach",   ROUTE_LOCAL, api_container_attach,  NULL},
+    {"POST",   "/containers/*/resize",   ROUTE_LOCAL, api_container_resize,  NULL},
+    {"DELETE", "/containers/*",          ROUTE_LOCAL, api_container_remove,  NULL},
     {"POST",   "/containers/*/exec",     ROUTE_LOCAL, api_exec_create,       NULL},
     {"POST",   "/exec/*/start",          ROUTE_LOCAL, api_exec_start,        NULL},
     {"GET",    "/exec/*/json",           ROUTE_LOCAL, api_exec_inspect,      NULL},
     {"POST",   "/exec/*/resize",         ROUTE_LOCAL, api_exec_resize,       NULL},
-    {"*",      "/containers/*/*",        ROUTE_LATER, NULL, NO_RUN},
-    {"DELETE", "/containers/*",          ROUTE_LATER, NULL, NO_RUN},
+    {"*",      "/containers/*/archive",  ROUTE_LATER, NULL, NO_FILES},
+    {"GET",    "/containers/*/changes",  ROUTE_LATER, NULL, NO_FILES},
+    {"GET",    "/containers/*/export",   ROUTE_LATER, NULL, NO_FILES},
 
     {"GET",    "/volumes",               ROUTE_LOCAL, api_volume_list,       NULL},
     {"POST",   "/volumes/create",        ROUTE_LOCAL, api_volume_create,     NULL},
@@ -71,8 +82,8 @@ static const struct route routes[] = {
     {"POST",   "/networks/prune",        ROUTE_HEAD,  api_network_prune,     NULL},
     {"GET",    "/networks/*",            ROUTE_LOCAL, api_network_inspect,   NULL},
     {"DELETE", "/networks/*",            ROUTE_HEAD,  api_network_remove,    NULL},
-    {"POST",   "/networks/*/connect",    ROUTE_LATER, NULL, NO_RUN},
-    {"POST",   "/networks/*/disconnect", ROUTE_LATER, NULL, NO_RUN},
+    {"POST",   "/networks/*/connect",    ROUTE_LOCAL, api_network_connect,   NULL},
+    {"POST",   "/networks/*/disconnect", ROUTE_LOCAL, api_network_disconnect, NULL},
 
     {"*",      "/swarm",                 ROUTE_CLUSTER, NULL, NULL},
     {"*",      "/swarm/*",               ROUTE_CLUSTER, NULL, NULL},

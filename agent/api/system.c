@@ -42,14 +42,15 @@ struct info_call {
 };
 
 struct counts {
-    size_t all, running;
+    size_t all, running, paused;
 };
 
 static void count(void *arg, const struct container_view *v)
 {
     struct counts *c = arg;
     c->all++;
-    c->running += v->state == CONTAINER_RUNNING;
+    c->running += v->state == CONTAINER_RUNNING && !v->paused;
+    c->paused += v->paused;
 }
 
 static size_t count_open_files(void)
@@ -121,6 +122,7 @@ static void on_swarm_info(void *arg, const json_t *answer)
                             .swarm = answer,
                             .containers = counts.all,
                             .running = counts.running,
+                            .paused = counts.paused,
                             .images = json_array_size(images),
                             .event_readers = a->n_readers,
                             .open_files = count_open_files(),

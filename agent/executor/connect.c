@@ -19,7 +19,7 @@ static void advance(struct unit *u);
 static void fail(struct unit *u, int rv, const struct err *e)
 {
     u->connecting = CONNECT_NOT;
-    prepare_connected(u, rv, e);
+    u->step_done(u, rv, e);
 }
 
 /* Its network namespace, for as long as the call. */
@@ -211,14 +211,15 @@ static void advance(struct unit *u)
         return;
     case CONNECT_NAME:
         u->connecting = CONNECT_NOT;
-        prepare_connected(u, 0, NULL);
+        u->step_done(u, 0, NULL);
         return;
     }
 }
 
-void connect_begin(struct unit *u)
+void connect_begin(struct unit *u, unit_cb *done)
 {
     assert(u->connecting == CONNECT_NOT);
+    u->step_done = done;
     advance(u);
 }
 
@@ -335,16 +336,34 @@ static void on_off(void *arg, int rv, const struct err *e)
     free(p);
 }
 
+static struct parting *parting_new(struct unit *u, void (*done)(struct unit *u))
+{
+    struct parting *p = xcalloc(1, sizeof(*p));
+    *p = (struct parting){.unit = unit_ref(u), .done = done};
+    return p;
+}
+
+static void leave_overlay(struct parting *p)
+{
+    struct unit *u = p->unit;
+    u->on_overlay = false;
+    p->left++;
+    resolver_remove(u->runner->resolver, u->id);
+    overlay_detach(u->runner->overlay, u->id, on_off, p);
+}
+
 void disconnect(struct unit *u, void (*done)(struct unit *u))
 {
-    struct runner *r = u->runner;
-    struct parting *p = xcalloc(1, sizeof(*p));
-    *p = (struct parting){.unit = unit_ref(u), .done = done, .left = 1};
-    if (u->on_overlay) {
-        u->on_overlay = false;
-        p->left++;
-        resolver_remove(r->resolver, u->id);
-        overlay_detach(r->overlay, u->id, on_off, p);
-    }
-    network_detach(r->network, u->id, on_off, p);
+    struct parting *p = parting_new(u, done);
+    p->left = 1;
+    if (u->on_overlay)
+        leave_overlay(p);
+    network_detach(u->runner->network, u->id, on_off, p);
+}
+
+void disconnect_overlay(struct unit *u)
+{
+    unit_set_networks(u, NULL, 0);
+    if (u->on_overlay)
+        leave_overlay(parting_new(u, NULL));
 }

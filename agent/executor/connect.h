@@ -9,9 +9,9 @@
 
 #include "agent/executor/unit.h"
 
-/* For a container that was made and not started. prepare_connected() hears how it ended; what was
+/* For a container that was made and not started. `done` hears how it ended; what was
  * done until a failure is disconnect()'s to undo. */
-void connect_begin(struct unit *u);
+void connect_begin(struct unit *u, unit_cb *done);
 /* What it waits for may take long: ends that, with ERR_CANCELED. */
 void connect_cancel(struct unit *u);
 
@@ -22,5 +22,7 @@ void connect_again(struct unit *u, void (*done)(struct runner *r));
 /* Takes it off all of them: addresses and ports are free for the next one. `done` once, from the
  * loop, also if the unit is dead by then; NULL: nobody waits. Failures are in the log. */
 void disconnect(struct unit *u, void (*done)(struct unit *u));
+/* Off those of the swarm alone; it runs on. */
+void disconnect_overlay(struct unit *u);
 
 #endif

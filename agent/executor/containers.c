@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "agent/executor/unit.h"
+#include "agent/executor/standalone.h"
 #include "common/mem.h"
 
 static const char *network_mode(const struct unit *u)
@@ -52,8 +52,33 @@ static void make_vectors(struct unit *u)
     u->view_env = xcalloc(c->n_env + 1, sizeof(char *));
     for (size_t i = 0; i < c->n_env; i++)
         u->view_env[i] = c->env[i];
+    if (u->standalone != NULL)
+        return;
     u->view_task = id_text(u->record.task_id);
     u->view_service = id_text(u->record.service_id);
+}
+
+/* The runtime knows of the present run, if there is one; of the others its own record tells. */
+static void fill_standalone(struct container_view *v, const struct unit *u)
+{
+    const struct standalone *s = u->standalone;
+    const Standalone *o = v->standalone = s->o;
+    const LogDriver *log = o->spec->log_driver;
+    v->created_ns = o->created_ns;
+    v->finished_ns = v->finished_ns != 0 ? v->finished_ns : o->finished_ns;
+    if (v->log_path == NULL && (log == NULL || strcmp(log->name, "none") != 0))
+        v->log_path = "";
+    if (v->state == CONTAINER_RUNNING ||
+        (v->state == CONTAINER_EXITED && s->stage == STAGE_RUNNING))
+        return;
+    v->state = o->finished_ns != 0 ? CONTAINER_EXITED : CONTAINER_CREATED;
+    v->restarting = o->is_wanted && v->state == CONTAINER_EXITED;
+    v->finished_ns = o->finished_ns;
+    v->pid = 0;
+    v->started_ns = o->started_ns;
+    v->exit_code = o->exit_code;
+    v->oom_killed = o->oom_killed;
+    v->error = o->error;
 }
 
 static struct container_view view(struct unit *u, const struct container_info *info)
@@ -65,6 +90,7 @@ static struct container_view view(struct unit *u, const struct container_info *i
                                .task_id = u->view_task.s,
                                .service_id = u->view_service.s,
                                .state = info->state,
+                               .paused = info->paused,
                                .pid = info->pid,
                                .exit_code = info->exit_code,
                                .oom_killed = info->oom_killed,
@@ -89,20 +115,21 @@ static struct container_view view(struct unit *u, const struct container_info *i
                                .task = u->record.spec->spec,
                                .mount_sources = unit_mount_sources(u),
                                .id_base = info->id_base,
-                               .upper_path = info->upper_path};
+                               .upper_path = info->upper_path != NULL ? info->upper_path : ""};
     fill_spec(&v, u);
+    if (u->standalone != NULL)
+        fill_standalone(&v, u);
     return v;
 }
 
 /* False while it is still being made: nobody sees it yet. */
-static bool view_of(struct unit *u, struct container_view *v)
+static bool is_seen(const struct unit *u)
 {
     struct container_info info;
-    if (u->phase < UNIT_NETWORK || u->phase == UNIT_UNDOING || u->phase == UNIT_GONE ||
-        runtime_inspect(u->runner->runtime, u->id, &info, NULL) < 0)
-        return false;
-    *v = view(u, &info);
-    return true;
+    if (u->standalone != NULL)
+        return u->standalone->was_made;
+    return u->phase >= UNIT_NETWORK && u->phase != UNIT_UNDOING && u->phase != UNIT_GONE &&
+           runtime_inspect(u->runner->runtime, u->id, &info, NULL) == 0;
 }
 
 struct container_view unit_view(struct unit *u)
@@ -116,13 +143,15 @@ void containers_each(struct runner *r, void (*each)(void *arg, const struct cont
                      void *arg)
 {
     for (struct list *l = r->units.prev; l != &r->units; l = l->prev) {
-        struct container_view v;
-        if (view_of(LIST_ENTRY(l, struct unit, link), &v))
-            each(arg, &v);
+        struct unit *u = LIST_ENTRY(l, struct unit, link);
+        if (!is_seen(u))
+            continue;
+        const struct container_view v = unit_view(u);
+        each(arg, &v);
     }
 }
 
-int containers_find(struct runner *r, const char *ref, struct container_view *ret, struct err *e)
+struct unit *unit_by_ref(struct runner *r, const char *ref, struct err *e)
 {
     struct unit *found = NULL;
     size_t len = strlen(ref), matches = 0;
@@ -139,9 +168,21 @@ int containers_find(struct runner *r, const char *ref, struct container_view *re
         }
     }
     if (matches > 1)
-        return err_set(e, ERR_INVALID, "Multiple IDs found with provided prefix: %s", ref);
-    if (found == NULL || !view_of(found, ret))
-        return err_set(e, ERR_NOT_FOUND, "No such container: %s", ref);
+        err_set(e, ERR_INVALID, "Multiple IDs found with provided prefix: %s", ref);
+    else if (found == NULL || !is_seen(found))
+        err_set(e, ERR_NOT_FOUND, "No such container: %s", ref);
+    else
+        return found;
+    return NULL;
+}
+
+int containers_find(struct runner *r, const char *ref, struct container_view *ret, struct err *e)
+{
+    struct err why;
+    struct unit *u = unit_by_ref(r, ref, &why);
+    if (u == NULL)
+        return err_set(e, why.code, "%s", why.msg);
+    *ret = unit_view(u);
     return 0;
 }
 

@@ -16,7 +16,7 @@
 #include "common/err.h"
 #include "common/id.h"
 #include "common/ip.h"
-#include "proto/objects.pb-c.h"
+#include "proto/standalone.pb-c.h"
 
 struct runner;
 
@@ -40,7 +40,11 @@ struct container_view {
     const char *image_id; /* "sha256:..." */
     const char *task_id, *service_id, *service_name; /* texts; "" = none */
 
+    const Standalone *standalone; /* NULL: it is a task's */
+
     enum container_state state;
+    bool paused;     /* RUNNING */
+    bool restarting; /* EXITED, and about to run again */
     pid_t pid;
     int exit_code;
     bool oom_killed;
@@ -71,7 +75,7 @@ struct container_view {
     size_t n_health_log;
     int failing_streak;
 
-    const char *log_path; /* NULL: none is kept */
+    const char *log_path; /* NULL: none is kept; "": there is none yet */
 
     const TaskSpec *task;       /* all that was asked for, gaps filled; never NULL */
     char *const *mount_sources; /* for each mount where on the host its data lies, "" = nowhere */

@@ -9,15 +9,20 @@
 #include "common/mem.h"
 #include "proto/network_address.h"
 
-enum container_net launch_net(const AssignedSpec *spec)
+enum container_net launch_net_of(const TaskSpec *t)
 {
-    for (size_t i = 0; i < spec->spec->n_networks; i++) {
-        if (strcmp(spec->spec->networks[i]->target, "host") == 0)
+    for (size_t i = 0; i < t->n_networks; i++) {
+        if (strcmp(t->networks[i]->target, "host") == 0)
             return NET_HOST;
-        if (strcmp(spec->spec->networks[i]->target, "none") == 0)
+        if (strcmp(t->networks[i]->target, "none") == 0)
             return NET_NONE;
     }
     return NET_PRIVATE;
+}
+
+enum container_net launch_net(const AssignedSpec *spec)
+{
+    return launch_net_of(spec->spec);
 }
 
 static int check_networks(const AssignedSpec *s, struct err *e)
@@ -64,6 +69,7 @@ static int make_mount(struct container_mount *to, const Mount *m, const char *so
                                    .target = m->target,
                                    .read_only = m->read_only,
                                    .non_recursive = m->non_recursive,
+                                   .no_exec = m->no_exec,
                                    .tmpfs_bytes = (uint64_t)m->tmpfs_size_bytes,
                                    .tmpfs_mode = m->tmpfs_mode};
     if (strstr(m->propagation, "shared") != NULL)
@@ -117,6 +123,16 @@ static void make_rlimits(struct launch *l, const ContainerSpec *c)
     l->spec.rlimit_count = c->n_ulimits;
 }
 
+static void make_devices(struct launch *l, const ContainerSpec *c)
+{
+    l->devices = xcalloc(c->n_devices + 1, sizeof(*l->devices));
+    for (size_t i = 0; i < c->n_devices; i++)
+        l->devices[i] = (struct container_device){c->devices[i]->source, c->devices[i]->target,
+                                                  c->devices[i]->access};
+    l->spec.devices = l->devices;
+    l->spec.device_count = c->n_devices;
+}
+
 static void make_sysctls(struct launch *l, const ContainerSpec *c)
 {
     l->sysctls = xcalloc(2 * c->n_sysctls + 1, sizeof(*l->sysctls));
@@ -162,6 +178,7 @@ static int make_log(struct container_spec *s, const LogDriver *d, struct limits 
 static void make_security(struct container_spec *s, const ContainerSpec *c)
 {
     s->privileged = c->privileged;
+    s->unmask_paths = c->unmask_paths;
     s->no_new_privs = !c->allow_new_privileges && !c->privileged;
     s->userns = strcmp(c->userns_mode, "host") == 0 ? USERNS_HOST : USERNS_DEFAULT;
     if (strcmp(c->seccomp, "unconfined") == 0) {
@@ -172,17 +189,33 @@ static void make_security(struct container_spec *s, const ContainerSpec *c)
     }
 }
 
-static void make_limits(struct container_spec *s, const TaskSpec *t, const struct limits *otherwise)
+struct cgroup_limits launch_limits(const TaskSpec *t, const struct limits *otherwise)
 {
-    s->limits.pids = otherwise->pids;
+    const ContainerSpec *c = t->container;
+    struct cgroup_limits l = {.pids = otherwise->pids,
+                              .cpu_shares = c->cpu_shares,
+                              .cpuset_cpus = c->cpuset_cpus[0] != '\0' ? c->cpuset_cpus : NULL};
     if (t->limits != NULL) {
-        s->limits.nano_cpus = t->limits->nano_cpus;
-        s->limits.memory_bytes = t->limits->memory_bytes;
+        l.nano_cpus = t->limits->nano_cpus;
+        l.memory_bytes = t->limits->memory_bytes;
         if (t->limits->pids != 0)
-            s->limits.pids = t->limits->pids;
+            l.pids = t->limits->pids > 0 ? t->limits->pids : 0;
     }
     if (t->reservations != NULL)
-        s->limits.memory_reservation = t->reservations->memory_bytes;
+        l.memory_reservation = t->reservations->memory_bytes;
+    return l;
+}
+
+int launch_check(const TaskSpec *t, struct err *e)
+{
+    struct container_spec ignored = {0};
+    if (t->n_networks > TASK_NETWORKS_MAX)
+        return err_set(e, ERR_INVALID, "%zu networks: a container can be on %d", t->n_networks,
+                       TASK_NETWORKS_MAX);
+    if (t->n_networks > 1 && launch_net_of(t) != NET_PRIVATE)
+        return err_set(e, ERR_INVALID,
+                       "a container on the network host or none cannot be on another one");
+    return make_log(&ignored, t->log_driver, (struct limits){0}, e);
 }
 
 static const char *or_null(const char *text)
@@ -220,6 +253,8 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
                                       .open_stdin = c->open_stdin,
                                       .init = c->init == CONTAINER_SPEC__TRISTATE__YES,
                                       .hostname = or_null(c->hostname),
+                                      .domainname = or_null(c->domainname),
+                                      .shm_bytes = (uint64_t)c->shm_bytes,
                                       .cap_add = (const char *const *)add,
                                       .cap_drop = (const char *const *)drop,
                                       .net = launch_net(r->spec),
@@ -230,7 +265,8 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
     make_rlimits(l, c);
     make_sysctls(l, c);
     make_security(&l->spec, c);
-    make_limits(&l->spec, r->spec->spec, limits);
+    make_devices(l, c);
+    l->spec.limits = launch_limits(r->spec->spec, limits);
     rv = make_log(&l->spec, r->spec->spec->log_driver, *limits, e);
     if (rv == 0)
         rv = make_mounts(l, c, mount_sources, files, e);
@@ -252,6 +288,7 @@ void launch_done(struct launch *l)
     free(l->extra_hosts);
     free(l->mounts);
     free(l->rlimits);
+    free(l->devices);
     free(l->resolv_conf);
     *l = (struct launch){0};
 }

@@ -15,6 +15,7 @@ struct launch {
     char **args, **env, **groups, **cap_add, **cap_drop, **extra_hosts, **sysctls;
     struct container_mount *mounts;
     struct container_rlimit *rlimits;
+    struct container_device *devices;
     char *resolv_conf;
 };
 
@@ -28,6 +29,13 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
 void launch_done(struct launch *l);
 
 enum container_net launch_net(const AssignedSpec *spec);
+enum container_net launch_net_of(const TaskSpec *t);
+
+/* What of a standalone container's spec no start could ever carry out. */
+int launch_check(const TaskSpec *t, struct err *e);
+
+/* Borrows from `t`. A limit of processes below 0 means none, whatever the node's default is. */
+struct cgroup_limits launch_limits(const TaskSpec *t, const struct limits *otherwise);
 
 /* The host-mode ports, for network_attach(), with the addresses that this host has now; the array
  * is the caller's to free. ERR_INVALID for SCTP, for ports out of range, and where the host has no

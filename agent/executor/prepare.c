@@ -175,7 +175,7 @@ char *prepare_read_resolv(void)
 static void on_work(uv_work_t *w)
 {
     struct unit *u = CONTAINER_OF(w, struct unit, work);
-    const ContainerSpec *c = u->record.spec->spec->container;
+    const ContainerSpec *c = u->mounted;
     int rv = 0;
     for (size_t i = 0; i < c->n_mounts && rv == 0; i++) {
         Mount *m = c->mounts[i];
@@ -189,10 +189,10 @@ static void on_work(uv_work_t *w)
                                   .layers = (const char *const *)u->layers,
                                   .volume = m->source,
                                   .target = m->target};
-        if (rv == 0 && !m->no_copy)
+        if (rv == 0 && !m->no_copy && u->volumes_mode == VOLUMES_FILL)
             rv = fill_volume(u->runner->volumes, &fill, &u->error);
     }
-    if (rv == 0)
+    if (rv == 0 && u->standalone == NULL)
         rv = files_fill(&u->files, u->task, &u->node, c, &u->error);
     if (rv == 0)
         u->error = (struct err){0}; /* a failure that somebody below could live with */
@@ -206,16 +206,16 @@ static void on_worked(uv_work_t *w, int status)
     runner_work_done(u->runner);
     if (!unit_is_dead(u)) {
         struct err e = u->error;
-        if (e.code != 0)
-            undo(u, e.code, &e);
-        else
-            advance(u);
+        u->step_done(u, e.code, &e);
     }
     unit_unref(u);
 }
 
-static void get_volumes(struct unit *u)
+void prepare_volumes(struct unit *u, enum volumes_mode mode, unit_cb *done)
 {
+    u->mounted = u->record.spec->spec->container;
+    u->volumes_mode = mode;
+    u->step_done = done;
     u->error = (struct err){0};
     u->node = u->runner->node;
     unit_ref(u);
@@ -286,7 +286,7 @@ static void advance(struct unit *u)
         if (!get_files(u))
             return;
         u->phase = UNIT_VOLUMES;
-        get_volumes(u);
+        prepare_volumes(u, VOLUMES_FILL, prepare_on_step);
         return;
     case UNIT_VOLUMES:
         u->phase = UNIT_CREATING;
@@ -296,7 +296,7 @@ static void advance(struct unit *u)
         u->phase = UNIT_NETWORK;
         unit_event(u, "create"); /* from here on it can be looked at: the event has its names */
         if (launch_net(u->record.spec) == NET_PRIVATE) {
-            connect_begin(u);
+            connect_begin(u, prepare_on_step);
             return;
         }
         /* fall through */
@@ -310,7 +310,7 @@ static void advance(struct unit *u)
     }
 }
 
-void prepare_connected(struct unit *u, int rv, const struct err *e)
+void prepare_on_step(struct unit *u, int rv, const struct err *e)
 {
     struct err ended;
     if (rv == 0 && u->phase == UNIT_ENDED) { /* killed while it waited to be let go */

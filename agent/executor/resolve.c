@@ -74,6 +74,10 @@ static void default_text(char **at, const char *otherwise)
 static int resolve_command(ContainerSpec *c, const struct image_config *image, struct err *e)
 {
     bool replaced = c->n_command > 0;
+    if (c->n_command == 1 && c->command[0][0] == '\0') { /* --entrypoint "" */
+        field_set(&c->command[0], NULL);
+        c->n_command = 0;
+    }
     if (!replaced)
         add_all(&c->command, &c->n_command, image->entrypoint);
     if (!replaced && c->n_args == 0)
@@ -136,14 +140,17 @@ static void set_label(ContainerSpec *c, const char *key, size_t key_len, const c
     c->labels[c->n_labels++] = new_pair(key, key_len, value);
 }
 
-static void resolve_labels(ContainerSpec *c, const struct executor_task *t, struct id node_id,
-                           const struct image_config *image)
+static void resolve_labels(ContainerSpec *c, const struct image_config *image)
 {
-    CLEANUP(freep) char *name = resolve_name(t, node_id);
     for (char *const *l = image->labels; l != NULL && *l != NULL; l++) {
         size_t n = strcspn(*l, "=");
         set_label(c, *l, n, (*l)[n] == '=' ? *l + n + 1 : "", false);
     }
+}
+
+static void label_task(ContainerSpec *c, const struct executor_task *t, struct id node_id)
+{
+    CLEANUP(freep) char *name = resolve_name(t, node_id);
     struct id_text node = id_text(node_id), service = id_text(t->service_id), task = id_text(t->id);
     const struct {
         const char *key, *value;
@@ -247,21 +254,18 @@ static int fill_templates(ContainerSpec *c, const struct executor_task *t,
     return rv;
 }
 
-static int resolve_container(ContainerSpec *c, const struct executor_task *t,
-                             const struct resolve_node *node, const struct image_config *image,
-                             struct err *e)
+int resolve_with_image(TaskSpec *t, const struct resolve_node *node,
+                       const struct image_config *image, struct err *e)
 {
-    int rv = fill_templates(c, t, node, e);
-    if (rv < 0)
-        return rv;
+    ContainerSpec *c = t->container;
     if (resolve_command(c, image, e) < 0)
         return err_wrap(e, "image %s", c->image);
     resolve_env(c, image);
-    resolve_labels(c, t, node->id, image);
+    resolve_labels(c, image);
     resolve_health(c, &image->healthcheck);
     resolve_volumes(c, image);
     resolve_hosts(c, node->gateway);
-    if (launch_net(t->spec) == NET_HOST)
+    if (launch_net_of(t) == NET_HOST)
         default_text(&c->hostname, node->hostname);
     default_text(&c->user, image->user);
     default_text(&c->dir, image->working_dir);
@@ -278,11 +282,14 @@ int resolve_spec(const struct executor_task *t, const struct resolve_node *node,
     public.registry_auth = (char *)"";
     AssignedSpec *s = message_copy(&public.base);
 
-    int rv = resolve_container(s->spec->container, t, node, image, e);
+    int rv = fill_templates(s->spec->container, t, node, e);
+    if (rv == 0)
+        rv = resolve_with_image(s->spec, node, image, e);
     if (rv < 0) {
         assigned_spec__free_unpacked(s, NULL);
         return rv;
     }
+    label_task(s->spec->container, t, node->id);
     *ret = s;
     return 0;
 }

@@ -40,6 +40,10 @@ void resolve_facts_done(struct resolve_facts *f);
 int resolve_spec(const struct executor_task *t, const struct resolve_node *node,
                  const struct image_config *image, AssignedSpec **ret, struct err *e);
 
+/* The part of that which needs no task, in place: no templates, no labels of the swarm. */
+int resolve_with_image(TaskSpec *t, const struct resolve_node *node,
+                       const struct image_config *image, struct err *e);
+
 /* "web.1.<task id>"; of a global service (slot 0) the node's id stands for the slot. The caller's
  * to free. */
 char *resolve_name(const struct executor_task *t, struct id node_id);

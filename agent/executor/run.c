@@ -77,6 +77,8 @@ static void on_health_changed(void *arg, enum health_state state)
 {
     struct unit *u = arg;
     unit_event(u, state == HEALTH_HEALTHY ? "health_status: healthy" : "health_status: unhealthy");
+    if (u->standalone != NULL)
+        return; /* it is only said */
     if (state == HEALTH_HEALTHY && u->step != NULL && !u->waiting) {
         unit_answer(u, &u->step, 0, NULL); /* start */
     } else if (state == HEALTH_UNHEALTHY) {
@@ -173,6 +175,14 @@ static void tell_end(struct unit *u)
     unit_answer(u, &u->end, 0, NULL);
 }
 
+static void tell_people(struct unit *u, unsigned events)
+{
+    if (list_empty(&u->waiters))
+        return;
+    waiters_settle(&u->waiters, events, unit_view(u).exit_code, NULL);
+    waiters_release(&u->waiters);
+}
+
 void run_on_exit(struct unit *u)
 {
     if (u->phase == UNIT_UNDOING || u->phase >= UNIT_ENDED)
@@ -183,6 +193,7 @@ void run_on_exit(struct unit *u)
     health_stop(&u->health);
     /* Its ports and address are free for the next one at once. */
     disconnect(u, NULL);
+    tell_people(u, UNTIL_EXIT);
     if (!ran)
         return; /* start's own answer says why */
     unit_event(u, "die");
@@ -209,7 +220,7 @@ static void on_signalled(void *arg, int rv, const struct err *e)
     unit_unref(u);
 }
 
-static void send_signal(struct unit *u, int signo)
+void run_signal(struct unit *u, int signo)
 {
     runtime_signal(u->runner->runtime, u->id, signo, on_signalled, unit_ref(u));
 }
@@ -219,20 +230,43 @@ void run_on_grace(struct timer *t)
     struct unit *u = CONTAINER_OF(t, struct unit, grace);
     log_info("container %.12s: did not stop in its grace period -> killed", u->id);
     if (u->phase == UNIT_RUNNING)
-        send_signal(u, SIGKILL);
+        run_signal(u, SIGKILL);
+}
+
+int run_stop_signal(const struct unit *u)
+{
+    return resolve_signal(spec_of(u)->stop_signal);
+}
+
+int64_t run_grace_ns(const struct unit *u)
+{
+    const ContainerSpec *c = spec_of(u);
+    return c->has_stop_grace_period ? c->stop_grace_period_ns : GRACE_NS_DEFAULT;
+}
+
+void run_halt(struct unit *u, int signo, int64_t grace_ns)
+{
+    struct container_info info;
+    struct runner *r = u->runner;
+    u->stopping = true;
+    u->halt_signo = signo;
+    u->halt_grace_ns = grace_ns;
+    if (u->phase != UNIT_RUNNING)
+        return;
+    health_stop(&u->health);
+    run_signal(u, signo);
+    if (signo != SIGKILL && runtime_inspect(r->runtime, u->id, &info, NULL) == 0 && info.paused)
+        runtime_unpause(r->runtime, u->id, on_signalled, unit_ref(u)); /* or it hears nothing */
+    uint64_t grace_ms = (uint64_t)(grace_ns / MS_NS);
+    if (grace_ns >= 0 &&
+        (!timer_running(&u->grace) || loop_now_ms(r->loop) + grace_ms < u->grace.due_ms))
+        timer_start(&u->grace, grace_ms);
 }
 
 void run_stop(struct unit *u)
 {
-    const ContainerSpec *c = spec_of(u);
-    if (u->phase != UNIT_RUNNING || u->stopping)
-        return;
-    u->stopping = true;
-    health_stop(&u->health);
-    send_signal(u, resolve_signal(c->stop_signal));
-    int64_t grace_ns = c->has_stop_grace_period ? c->stop_grace_period_ns : GRACE_NS_DEFAULT;
-    if (grace_ns >= 0)
-        timer_start(&u->grace, (uint64_t)(grace_ns / MS_NS));
+    if (u->phase == UNIT_RUNNING && !u->stopping)
+        run_halt(u, run_stop_signal(u), run_grace_ns(u));
 }
 
 /* ---------------------------------------------------------------- remove */
@@ -255,6 +289,7 @@ static void on_torn_down(struct unit *u, int rv, const struct err *e)
         return;
     }
     unit_event(u, "destroy");
+    tell_people(u, UNTIL_EXIT | UNTIL_REMOVED);
     u->phase = UNIT_GONE;
     if (u->stopping && u->step != NULL) {
         rv = err_set(&canceled, ERR_CANCELED, "shut down");

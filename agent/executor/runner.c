@@ -11,7 +11,7 @@
 #include "agent/executor/connect.h"
 #include "agent/executor/fill.h"
 #include "agent/executor/resolve.h"
-#include "agent/executor/unit.h"
+#include "agent/executor/standalone.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/secret/secrets.h"
 #include "agent/volume/volume.h"
@@ -22,7 +22,7 @@
 
 /* ---------------------------------------------------------------- the executor's verbs */
 
-static struct runner *runner_of(struct executor *x)
+struct runner *runner_of(struct executor *x)
 {
     return CONTAINER_OF(x, struct runner, executor);
 }
@@ -162,6 +162,7 @@ static void x_sweep(struct executor *x)
     struct runner *r = runner_of(x);
     LIST_FOR_EACH(u, &r->units, struct unit, link)
         remove_unclaimed(u);
+    attachment_executor.sweep(x);
 }
 
 /* ---------------------------------------------------------------- taking in what is there */
@@ -171,7 +172,10 @@ static void on_exit_event(void *arg, const struct container_info *info)
     struct runner *r = arg;
     LIST_FOR_EACH(u, &r->units, struct unit, link)
         if (strcmp(u->id, info->id) == 0) {
-            run_on_exit(u);
+            if (u->standalone != NULL)
+                standalone_on_exit(u->standalone);
+            else
+                run_on_exit(u);
             return;
         }
 }
@@ -184,11 +188,24 @@ static void on_secrets_come(void *arg)
             prepare_go_on(u);
 }
 
+static void take_in_standalone(struct runner *r, const struct container_info *info)
+{
+    const struct unit *u = unit_by_ref(r, info->id, NULL);
+    if (u != NULL && u->standalone != NULL)
+        standalone_found(u->standalone, info);
+    else
+        log_warn("container %.12s: nothing says what it is -> left alone", info->id);
+}
+
 static void take_in(void *arg, const struct container_info *info)
 {
     struct runner *r = arg;
     struct record rec;
     struct err e = {0};
+    if (info->note != NULL && strcmp(info->note, STANDALONE_NOTE) == 0) {
+        take_in_standalone(r, info);
+        return;
+    }
     if (strlen(info->id) != EXECUTOR_CONTAINER_ID_CHARS || info->note == NULL ||
         record_parse(&rec, info->note, &e) < 0) {
         log_warn("container %.12s: not one of ours (%s) -> left alone", info->id,
@@ -314,6 +331,10 @@ static void on_open_worked(uv_work_t *w, int status)
     runner_work_done(r);
     if (r->closing)
         return;
+    if (r->not_opened.code != 0) {
+        r->opened(r->opened_arg, r->not_opened.code, &r->not_opened);
+        return;
+    }
     r->n_working++;
     int rv = uv_queue_work(loop_uv(r->loop), &r->sweep, on_sweep_work, on_swept);
     assert(rv == 0);
@@ -326,6 +347,9 @@ void runner_open(struct runner *r, void (*done)(void *arg, int rv, const struct 
     assert(list_empty(&r->units));
     r->opened = done;
     r->opened_arg = arg;
+    struct err e;
+    if (standalone_load_all(r, &e) < 0)
+        r->not_opened = e;
     runtime_list(r->runtime, take_in, r);
     r->n_working++;
     int rv = uv_queue_work(loop_uv(r->loop), &r->work, on_open_work, on_open_worked);
@@ -334,9 +358,13 @@ void runner_open(struct runner *r, void (*done)(void *arg, int rv, const struct 
 
 void runner_sweep(struct runner *r)
 {
-    LIST_FOR_EACH(u, &r->units, struct unit, link)
-        if (!has_run(u))
+    r->is_resumed = true;
+    LIST_FOR_EACH(u, &r->units, struct unit, link) {
+        if (u->standalone != NULL)
+            standalone_resume(u->standalone);
+        else if (!has_run(u))
             remove_unclaimed(u);
+    }
 }
 
 /* ---------------------------------------------------------------- the rest of the front door */
@@ -346,6 +374,7 @@ static void on_finish_close(struct defer *d)
     struct runner *r = CONTAINER_OF(d, struct runner, finish_close);
     void (*closed)(void *arg) = r->closed;
     void *arg = r->closed_arg;
+    leader_calls_done(&r->leader_calls);
     unit_drop_all(r);
     runtime_on_exit(r->runtime, NULL, NULL);
     secrets_on_come(r->secrets, NULL, NULL);
@@ -367,7 +396,8 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
                                     .shutdown = x_shutdown,
                                     .remove = x_remove,
                                     .adopt = x_adopt,
-                                    .sweep = x_sweep};
+                                    .sweep = x_sweep,
+                                    .for_attachments = &attachment_executor};
     r->runtime = opt->runtime;
     r->network = opt->network;
     r->overlay = opt->overlay;
@@ -384,6 +414,7 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     r->node.gateway = inet_ntop(AF_INET, &gateway, r->gateway, sizeof(r->gateway));
     r->bridge = xstrdup(opt->bridge != NULL ? opt->bridge : "swarm0");
     r->limits = opt->limits;
+    leader_calls_init(&r->leader_calls, loop, opt->call_leader, opt->call_leader_arg);
     list_init(&r->units);
     list_init(&r->answers);
     defer_init(&r->finish_close, loop, on_finish_close);
@@ -457,6 +488,8 @@ void runner_close(struct runner *r, void (*closed)(void *arg), void *arg)
     LIST_FOR_EACH(u, &r->units, struct unit, link) {
         timer_stop(&u->grace);
         health_stop(&u->health);
+        if (u->standalone != NULL)
+            standalone_stop_timers(u->standalone);
     }
     if (r->n_working == 0)
         defer_call(&r->finish_close);

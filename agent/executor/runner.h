@@ -8,6 +8,8 @@
  *     shutdown  stop signal ─► grace period ─► SIGKILL
  *     remove    container, its anonymous volumes, its place on the network
  *
+ * It runs the containers that people make, too: commands.h.
+ *
  * What it knows of its containers is the note beside each (record.h): runner_open() of the next
  * swarmd reads them again. Lives as long as swarmd, on its loop. */
 #ifndef AGENT_EXECUTOR_RUNNER_H
@@ -18,6 +20,7 @@
 #include "agent/task/executor.h"
 #include "common/err.h"
 #include "common/id.h"
+#include "common/rpc.h"
 
 struct container_view;
 struct loop;
@@ -29,6 +32,10 @@ struct runtime;
 struct secrets;
 struct volumes;
 
+/* As session_call(). `cb` may come within the call; outside of a swarm with ERR_NOT_FOUND. */
+typedef void runner_call(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
+                         rpc_reply_cb cb, void *cb_arg);
+
 struct runner_options {
     struct runtime *runtime; /* all borrowed */
     struct network *network;
@@ -39,6 +46,8 @@ struct runner_options {
     const char *data_root;
     const char *bridge; /* its name, as network mode of containers; NULL: "swarm0" */
     struct limits limits;
+    runner_call *call_leader; /* for standalone containers on networks of the swarm */
+    void *call_leader_arg;
 };
 
 struct runner *runner_new(struct loop *loop, const struct runner_options *opt);
@@ -52,7 +61,8 @@ void runner_set_node(struct runner *r, struct id node_id);
 void runner_open(struct runner *r, void (*done)(void *arg, int rv, const struct err *e), void *arg);
 
 /* After tasks_load(): removes containers that no task asked for with adopt() and that never ran. Of
- * the others the disk may not know the tasks yet: they wait for executor.sweep. */
+ * the others the disk may not know the tasks yet: they wait for executor.sweep. Standalone
+ * containers go on from where they were. */
 void runner_sweep(struct runner *r);
 
 struct executor *runner_executor(struct runner *r);

@@ -13,7 +13,7 @@
 /* Over: the callback may begin the next one, or drop the unit. */
 static void finish(struct unit *u, int rv, const struct err *e)
 {
-    teardown_cb *done = STEAL(u->torn_down);
+    unit_cb *done = STEAL(u->torn_down);
     done(u, rv, e);
 }
 
@@ -38,7 +38,7 @@ static void on_work(uv_work_t *w)
         if (c->mounts[i]->type != MOUNT__TYPE__VOLUME || name[0] == '\0')
             continue; /* no volume, or one that had not been made yet */
         int rv = volume_release(vs, name, u->id, &e);
-        if (rv == 0 && is_anonymous(vs, name))
+        if (rv == 0 && !u->keeps_volumes && is_anonymous(vs, name))
             rv = volume_remove(vs, name, &e);
         if (rv < 0)
             log_warn("container %.12s: %s", u->id, e.msg);
@@ -84,7 +84,7 @@ static void on_disconnected(struct unit *u)
         runtime_remove(u->runner->runtime, u->id, on_removed, unit_ref(u));
 }
 
-void teardown_begin(struct unit *u, enum teardown_mode mode, teardown_cb *done)
+void teardown_begin(struct unit *u, enum teardown_mode mode, unit_cb *done)
 {
     assert(u->torn_down == NULL); /* a second one would queue `work` twice */
     u->teardown_mode = mode;

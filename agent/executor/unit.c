@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#include "agent/executor/standalone.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/volume/volume.h"
 #include "common/json.h"
@@ -15,23 +16,24 @@ struct unit *unit_new(struct runner *r)
     u->refs = 1;
     u->runner = r;
     list_add_tail(&r->units, &u->link);
+    list_init(&u->waiters);
     timer_init(&u->grace, r->loop, run_on_grace);
     health_init(&u->health, r->loop, &run_health_ops, u);
     return u;
 }
 
-static void make_id(struct runner *r, char out[EXECUTOR_CONTAINER_ID_CHARS + 1])
+void unit_make_id(struct runner *r, char ret[EXECUTOR_CONTAINER_ID_CHARS + 1])
 {
     uint8_t b[EXECUTOR_CONTAINER_ID_CHARS / 2];
     loop_random(r->loop, b, sizeof(b));
     for (size_t i = 0; i < sizeof(b); i++)
-        snprintf(out + 2 * i, 3, "%02x", b[i]);
+        snprintf(ret + 2 * i, 3, "%02x", b[i]);
 }
 
 void unit_begin(struct runner *r, const struct executor_task *t, struct executor_req *req)
 {
     struct unit *u = unit_new(r);
-    make_id(r, u->id);
+    unit_make_id(r, u->id);
     u->record.task_id = t->id;
     u->record.service_id = t->service_id;
     u->record.slot = t->slot;
@@ -52,7 +54,7 @@ struct unit *unit_ref(struct unit *u)
 static void free_ports(struct unit *u)
 {
     for (size_t i = 0; i < u->n_ports; i++)
-        free(u->ports[i]);
+        port_config__free_unpacked(u->ports[i], NULL);
     free(u->ports);
     u->ports = NULL;
     u->n_ports = 0;
@@ -77,6 +79,8 @@ void unit_unref(struct unit *u)
     free(u->view_args); /* their texts are the record's */
     free(u->view_env);
     strv_free(u->mount_sources);
+    if (u->standalone != NULL)
+        standalone_free(u->standalone);
     record_done(&u->record);
     free_ports(u);
     free_networks(u);
@@ -85,6 +89,12 @@ void unit_unref(struct unit *u)
 
 void unit_drop(struct unit *u)
 {
+    struct err gone;
+    err_set(&gone, ERR_NOT_FOUND, "No such container: %s", u->id);
+    waiters_settle(&u->waiters, UNTIL_ANY, 0, &gone);
+    waiters_release(&u->waiters);
+    if (u->standalone != NULL)
+        standalone_stop_timers(u->standalone);
     list_remove(&u->link);
     timer_stop(&u->grace);
     health_stop(&u->health);
@@ -100,7 +110,7 @@ bool unit_is_dead(const struct unit *u)
 struct unit *unit_find(struct runner *r, struct id task_id)
 {
     LIST_FOR_EACH(u, &r->units, struct unit, link)
-        if (id_equal(u->record.task_id, task_id))
+        if (u->standalone == NULL && id_equal(u->record.task_id, task_id))
             return u;
     return NULL;
 }
@@ -185,8 +195,19 @@ void unit_set_attachment(struct unit *u, const struct network_attachment *a)
         p->target_port = a->ports[i].container_port;
         p->published_port = a->ports[i].host_port;
         p->mode = PORT_CONFIG__MODE__HOST;
+        if (u->standalone != NULL && a->ports[i].host_ip.s_addr != INADDR_ANY)
+            p->listen =
+                xasprintf("%s/32", ip_text(ip_from_v4(ntohl(a->ports[i].host_ip.s_addr))).s);
         u->ports[u->n_ports++] = p;
     }
+}
+
+void unit_forget_addresses(struct unit *u)
+{
+    free_ports(u);
+    free_networks(u);
+    u->net = (struct network_attachment){0};
+    u->ip_text[0] = u->gateway_text[0] = u->mac_text[0] = '\0';
 }
 
 /* ---------------------------------------------------------------- answers */

@@ -1,8 +1,10 @@
-/* unit.h - one container of one task: what the executor's files share.
+/* unit.h - one container: what the executor's files share.
  *
  *  NEW ─► IMAGE ─► FILES ─► VOLUMES ─► CREATING ─► NETWORK ─► CREATED ─► RUNNING ─► ENDED
  *           └───────┴────────┴───────────┴──────────┴─► UNDOING ─┐ └─────────┴─────────┴─► REMOVING
  *                                                                └─────────► GONE ◄───────────┘
+ *
+ * That is the life of a task's; a standalone container's is in standalone.h.
  *
  * FILES waits for secrets and configs that no manager has sent yet.
  *
@@ -21,9 +23,11 @@
 #include "agent/executor/files.h"
 #include "agent/executor/health.h"
 #include "agent/executor/launch.h"
+#include "agent/executor/leader_calls.h"
 #include "agent/executor/record.h"
 #include "agent/executor/resolve.h"
 #include "agent/executor/runner.h"
+#include "agent/executor/waiter.h"
 #include "agent/network/network.h"
 #include "agent/runtime/runtime.h"
 #include "common/list.h"
@@ -50,9 +54,11 @@ struct overlay;
 struct overlay_interface;
 struct reach;
 struct resolver;
+struct standalone;
 struct unit;
 enum teardown_mode { TEARDOWN_STOP_ON_ERROR, TEARDOWN_GO_ON };
-typedef void teardown_cb(struct unit *u, int rv, const struct err *e);
+enum volumes_mode { VOLUMES_FILL, VOLUMES_AS_THEY_ARE }; /* empty ones, from the image */
+typedef void unit_cb(struct unit *u, int rv, const struct err *e);
 
 struct unit {
     struct list link;
@@ -62,7 +68,10 @@ struct unit {
     struct record record; /* the spec in it NULL until the image is known */
     char **mount_sources; /* unit_mount_sources() */
     enum unit_phase phase;
-    bool claimed; /* a task has asked for it */
+    bool claimed;                  /* a task has asked for it */
+    struct standalone *standalone; /* NULL: it is a task's */
+    struct list waiters;           /* people: commands.h */
+    uint64_t n_relays;
 
     /* The task's requests on their way. */
     const struct executor_task *task; /* while `step` is */
@@ -72,6 +81,8 @@ struct unit {
     bool unhealthy;
     bool waiting; /* `step` is wait */
     struct timer grace;
+    int halt_signo; /* of the last run_halt() */
+    int64_t halt_grace_ns;
 
     /* prepare */
     struct image_request *pull;
@@ -83,10 +94,14 @@ struct unit {
     char *note;
     char *host_resolv;
     uv_work_t work;
-    struct err error; /* of the worker; of what is being undone */
+    const ContainerSpec *mounted; /* whose mounts the worker sees to */
+    enum volumes_mode volumes_mode;
+    unit_cb *step_done; /* of prepare_volumes() or connect_begin() */
+    struct err error;   /* of the worker; of what is being undone */
 
     enum teardown_mode teardown_mode;
-    teardown_cb *torn_down;
+    bool keeps_volumes; /* also the anonymous ones */
+    unit_cb *torn_down;
 
     enum connecting connecting; /* the step of connect.c that is on its way */
     bool on_overlay;            /* it is, or may be, on networks of the swarm */
@@ -120,9 +135,12 @@ struct runner {
     struct resolve_node node; /* its texts are in the next two */
     struct utsname uts;
     char gateway[INET_ADDRSTRLEN];
-    char *host_resolv;   /* the host's resolv.conf when we began */
-    size_t n_again;      /* containers that are not yet taken in on the swarm's networks */
-    struct list units;   /* oldest first */
+    char *host_resolv; /* the host's resolv.conf when we began */
+    size_t n_again;    /* containers that are not yet taken in on the swarm's networks */
+    struct list units; /* oldest first */
+    size_t n_standalones;
+    bool is_resumed; /* all that was there is taken in: standalone containers may move */
+    struct leader_calls leader_calls;
     struct list answers; /* on their way to tasks */
     uv_work_t work;      /* of runner_open() */
     uv_work_t sweep;     /* deletes what removed volumes left; nobody waits for it but the end */
@@ -132,6 +150,7 @@ struct runner {
 
     void (*opened)(void *arg, int rv, const struct err *e);
     void *opened_arg;
+    struct err not_opened;
     bool closing;
     size_t n_working; /* workers that use our volumes; at the start the network, too */
     void (*closed)(void *arg);
@@ -140,6 +159,7 @@ struct runner {
 };
 
 struct unit *unit_new(struct runner *r); /* in the list, with one reference */
+void unit_make_id(struct runner *r, char ret[EXECUTOR_CONTAINER_ID_CHARS + 1]);
 /* The task's new unit begins its prepare. */
 void unit_begin(struct runner *r, const struct executor_task *t, struct executor_req *req);
 struct unit *unit_ref(struct unit *u);
@@ -154,6 +174,7 @@ char *const *unit_mount_sources(struct unit *u);
 void unit_event(struct unit *u, const char *action);
 void unit_set_attachment(struct unit *u, const struct network_attachment *a);
 void unit_set_networks(struct unit *u, const struct overlay_interface *list, size_t n);
+void unit_forget_addresses(struct unit *u); /* it is off its networks */
 /* Answers a request from the loop; the unit's pointer to it is cleared at once. */
 void unit_answer(struct unit *u, struct executor_req **req, int rv, const struct err *e);
 /* The same for a task that has no unit, or where nothing of it is told. */
@@ -164,23 +185,29 @@ void unit_drop_all(struct runner *r);
 /* containers.c: what events tell of it. Of one that the runtime has removed it lacks what only the
  * runtime knew. */
 struct container_view unit_view(struct unit *u);
+/* As containers_find(). */
+struct unit *unit_by_ref(struct runner *r, const char *ref, struct err *e);
 
-/* runner.c: one less of `n_working`. */
+/* runner.c */
+struct runner *runner_of(struct executor *x);
+/* One less of `n_working`. */
 void runner_work_done(struct runner *r);
 
 /* prepare.c */
 void prepare_begin(struct unit *u);
 void prepare_go_on(struct unit *u);  /* in FILES: something has come */
 void prepare_cancel(struct unit *u); /* ends in UNIT_GONE, and the step's ERR_CANCELED */
-void prepare_connected(struct unit *u, int rv, const struct err *e); /* from connect.c */
-void prepare_free_scratch(struct unit *u);                           /* what only making it needs */
+unit_cb prepare_on_step;             /* volumes or networks are done */
+/* Makes, mounts and holds its volumes, in a worker. `done` once, unless the unit died. */
+void prepare_volumes(struct unit *u, enum volumes_mode mode, unit_cb *done);
+void prepare_free_scratch(struct unit *u); /* what only making it needs */
 char *prepare_read_resolv(void); /* the host's resolv.conf, the caller's to free; in a worker */
 
 /* teardown.c: off the network, the container removed, its volumes released and those that were made
  * for it alone removed. `done` once, from the loop, unless the unit died; rv < 0 only with
  * TEARDOWN_STOP_ON_ERROR, if the container could not be removed: nothing behind it was done. Not
  * again before `done`. */
-void teardown_begin(struct unit *u, enum teardown_mode mode, teardown_cb *done);
+void teardown_begin(struct unit *u, enum teardown_mode mode, unit_cb *done);
 
 /* run.c */
 extern const struct health_ops run_health_ops;
@@ -189,6 +216,12 @@ void run_wait(struct unit *u);
 void run_watch(struct unit *u); /* health of one that runs */
 void run_on_exit(struct unit *u);
 void run_stop(struct unit *u); /* stop signal, grace, SIGKILL; idempotent */
+/* The same with these, however often; `grace_ns` below 0: for ever. Of one that is being let go it
+ * is only noted. */
+void run_halt(struct unit *u, int signo, int64_t grace_ns);
+int run_stop_signal(const struct unit *u);
+int64_t run_grace_ns(const struct unit *u);
+void run_signal(struct unit *u, int signo);
 void run_on_grace(struct timer *t);
 void run_remove(struct unit *u); /* answers `end`, then begins the prepare in `step`; idempotent */
 

@@ -207,6 +207,11 @@ static void on_step_done(struct executor_req *req, int rv, const struct err *e);
 static void on_adopted(struct executor_req *req, int rv, const struct err *e);
 static void on_end_done(struct executor_req *req, int rv, const struct err *e);
 
+static const struct executor *verbs_of(const struct task *t)
+{
+    return t->identity.spec->spec->attachment != NULL ? t->executor->for_attachments : t->executor;
+}
+
 static void begin(struct task *t, executor_step *step)
 {
     assert(!t->step_running);
@@ -257,7 +262,7 @@ static void wind_down(struct task *t)
     if (t->end_running || timer_running(&t->timer))
         return;
     if (!t->is_stopped) {
-        begin_end(t, t->executor->shutdown);
+        begin_end(t, verbs_of(t)->shutdown);
         return;
     }
     if (t->step_running)
@@ -267,7 +272,7 @@ static void wind_down(struct task *t)
     if (!t->forgotten)
         return; /* its container stays, for its log */
     if (!t->is_removed)
-        begin_end(t, t->executor->remove);
+        begin_end(t, verbs_of(t)->remove);
     else
         t->ops->on_gone(t->arg, t);
 }
@@ -292,7 +297,7 @@ static void task_advance(struct task *t)
         /* fall through */
     case TASK_STATE__ACCEPTED:
         task_move(t, TASK_STATE__PREPARING, "preparing", "");
-        begin(t, t->executor->prepare);
+        begin(t, verbs_of(t)->prepare);
         return;
     case TASK_STATE__PREPARING: /* prepare() came back */
         task_move(t, TASK_STATE__READY, "prepared", "");
@@ -301,11 +306,11 @@ static void task_advance(struct task *t)
         if (t->desired < TASK_STATE__RUNNING || !is_due(t))
             return; /* a rolling update or a restart delay holds us here */
         task_move(t, TASK_STATE__STARTING, "starting", "");
-        begin(t, t->executor->start);
+        begin(t, verbs_of(t)->start);
         return;
     case TASK_STATE__STARTING: /* start() came back: started and, if it has a check, healthy */
         task_move(t, TASK_STATE__RUNNING, "started", "");
-        begin(t, t->executor->wait);
+        begin(t, verbs_of(t)->wait);
         return;
     case TASK_STATE__RUNNING: { /* wait() came back: the container has ended */
         CLEANUP(freep) char *error = task_exit_error(t->status.exit_code, t->step.oom_killed);
@@ -413,7 +418,7 @@ void task_adopt(struct task *t, const TaskStatus *status)
     assert(!t->step_running);
     t->step_running = true;
     t->step = (struct executor_req){.cb = on_adopted};
-    t->executor->adopt(t->executor, &t->identity, &t->step);
+    verbs_of(t)->adopt(t->executor, &t->identity, &t->step);
 }
 
 /* Which step a task goes on with, by where it was and what is left of it. NULL: it goes on by
@@ -452,7 +457,7 @@ static void on_adopted(struct executor_req *req, int rv, const struct err *e)
         return;
     }
     bool lost;
-    executor_step *step = step_to_repeat(t->executor, t->state, req->found, &lost);
+    executor_step *step = step_to_repeat(verbs_of(t), t->state, req->found, &lost);
     if (rv < 0 && !task_state_is_over(t->state)) {
         task_fail(t, e->msg);
     } else if (lost) {

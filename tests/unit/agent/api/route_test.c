@@ -82,9 +82,7 @@ END_TEST
 
 START_TEST(what_is_not_built_says_so)
 {
-    then_kind("POST", "/containers/create", ROUTE_LATER);
-    then_kind("POST", "/containers/c/start", ROUTE_LATER);
-    then_kind("POST", "/containers/c/attach", ROUTE_LATER);
+    then_kind("PUT", "/containers/c/archive", ROUTE_LATER);
     then_kind("POST", "/build", ROUTE_LATER);
 }
 END_TEST

@@ -130,7 +130,7 @@ static void given(void)
     unit->phase = UNIT_NETWORK;
     prepared.req.cb = ended.req.cb = on_reply;
     unit->step = &prepared.req;
-    connect_begin(unit);
+    connect_begin(unit, prepare_on_step);
 }
 
 static void overlay_says(int rv)

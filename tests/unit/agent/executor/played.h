@@ -112,6 +112,26 @@ void runtime_signal(struct runtime *rt, const char *id, int signo, runtime_cb cb
     ask("signal", cb, arg);
 }
 
+void runtime_unpause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
+{
+    (void)rt, (void)id;
+    ask("unpause", cb, arg);
+}
+
+void runtime_attach(struct runtime *rt, const char *id, const struct runtime_stdio *stdio,
+                    runtime_cb cb, void *arg)
+{
+    (void)rt, (void)id, (void)stdio;
+    ask("attach", cb, arg);
+}
+
+void runtime_resize(struct runtime *rt, const char *id, uint16_t rows, uint16_t cols, runtime_cb cb,
+                    void *arg)
+{
+    (void)rt, (void)id, (void)rows, (void)cols;
+    ask("resize", cb, arg);
+}
+
 void runtime_name_address(struct runtime *rt, const char *id, const char *ip, runtime_cb cb,
                           void *arg)
 {

@@ -1,0 +1,40 @@
+"""A program on a pseudo-terminal, as a person sits at it."""
+import fcntl
+import os
+import pty
+import re
+import select
+import struct
+import termios
+import time
+
+
+class Terminal:
+    """A client on a terminal of ours."""
+
+    def __init__(self, argv, rows=33, cols=99):
+        self.pid, self.fd = pty.fork()
+        if self.pid == 0:
+            time.sleep(0.2)  # until the window has its size
+            os.execvp(argv[0], argv)
+        self.resize(rows, cols)
+        self.said = ""
+
+    def resize(self, rows, cols):
+        fcntl.ioctl(self.fd, termios.TIOCSWINSZ, struct.pack("HHHH", rows, cols, 0, 0))
+
+    def type(self, keys):
+        self.said = ""
+        os.write(self.fd, keys.encode())
+
+    def expect(self, pattern, timeout_s=15):
+        until = time.monotonic() + timeout_s
+        while not re.search(pattern, self.said):
+            if not select.select([self.fd], [], [], max(0, until - time.monotonic()))[0]:
+                raise AssertionError(f"{pattern!r} is not in {self.said!r}")
+            self.said += os.read(self.fd, 65536).decode()
+
+    def exit_code(self):
+        code = os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])
+        os.close(self.fd)
+        return code
