@@ -1,6 +1,5 @@
 """Containers that a person makes on one host, which is in no swarm: docker run and all that follows it."""
 import concurrent.futures
-import gc
 import os
 import socket
 import subprocess
@@ -22,7 +21,9 @@ def host(lab):
     lab.run("registry", "start")
     lab.up(1)
     made = Docker(lab, "h1", lab.image("box:v1", "/www/index.html=from the image"))
-    made.once("true")  # pulls it
+    made("run", "--name", "first", made.image, "true")  # pulls it
+    made("logs", "-f", "first")  # the first who follows a log costs swarmd a descriptor for good
+    made("rm", "first")
     return made
 
 
@@ -109,8 +110,6 @@ def test_docker_py_runs_one(docker):
     client = docker_py.DockerClient(base_url="unix://" + docker.lab.socket("h1"), version="auto")
     assert client.containers.run(docker.image, ["sh", "-c", "echo $A"], environment={"A": "b"}, remove=True) == b"b\n"
     client.close()
-    del client
-    gc.collect()  # its answers hold their connections
 
 
 # ---------------------------------------------------------------- its life
