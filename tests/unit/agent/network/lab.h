@@ -32,6 +32,8 @@
 #define HOST_IP    "10.99.0.1"
 #define OUTSIDE_IP "10.99.0.2"
 
+#define LAB_READY_MS 10000 /* for the kernel's work queues */
+
 struct lab {
     int host_ns, outside_ns;
     char dir[64];
@@ -89,6 +91,27 @@ static inline void lab_up_link(const char *name, const char *addr)
     rtnl_free(r);
 }
 
+/* The kernel takes packets to an IPv6 address, and opens a bridge port, a moment after it was told
+ * to, in work queues that a busy machine runs late. A packet that comes before is lost; and a
+ * connection to one's own address looks for it on the wire, and fails after 3 s. swarmd waits for
+ * both before a container starts: so must a test that makes them itself. */
+static inline void lab_await_address(struct rtnl *r, struct ip address)
+{
+    for (int ms = 0; !rtnl_address_is_ready(r, address); ms++) {
+        ck_assert_msg(ms < LAB_READY_MS, "%s is not taken in", ip_text(address).s);
+        (void)poll(NULL, 0, 1);
+    }
+}
+
+static inline void lab_await_port(struct rtnl *r, const char *name)
+{
+    struct rtnl_link l;
+    for (int ms = 0; rtnl_link_find(r, name, &l, NULL) < 0 || !l.forwarding; ms++) {
+        ck_assert_msg(ms < LAB_READY_MS, "port %s does not forward", name);
+        (void)poll(NULL, 0, 1);
+    }
+}
+
 static inline void lab_veth_to_outside(struct lab *lab)
 {
     struct rtnl *r = NULL;
@@ -115,6 +138,7 @@ static inline void lab_veth_to_outside(struct lab *lab)
     lab_up_link("lo", NULL);
     lab_up_link("eth0", OUTSIDE_IP);
     enter(lab->host_ns);
+    lab_await_port(r, "out");
     ck_assert_int_eq(rtnl_default_route_add(r, ip(OUTSIDE_IP), NULL), 0);
     rtnl_free(r);
 }

@@ -10,10 +10,6 @@
 
 #include "tests/unit/agent/network/lab.h"
 
-#include <linux/rtnetlink.h>
-
-#include "agent/network/netlink.h"
-
 #define BOXES_WAIT_MS 5000 /* for what will come; a test that is right does not wait */
 
 struct boxes {
@@ -54,26 +50,15 @@ static inline void boxes_start(struct boxes *b)
     rtnl_free(r);
 }
 
-/* At once: without IFA_F_NODAD it could not be used for a moment. */
+/* In the namespace in which the thread is; it can be used when this returns. */
 static inline void add_ipv6(const char *ifname, int number)
 {
-    union {
-        struct nlmsghdr align;
-        uint8_t b[256];
-    } out;
-    struct mnl_socket *s = NULL;
-    ck_assert_int_eq(netlink_open(&s, NETLINK_ROUTE, "rtnetlink", NULL), 0);
-    struct nlmsghdr *nlh = mnl_nlmsg_put_header(out.b);
-    nlh->nlmsg_type = RTM_NEWADDR;
-    nlh->nlmsg_flags = NLM_F_REQUEST | NLM_F_CREATE | NLM_F_ACK;
-    struct ifaddrmsg *ifa = mnl_nlmsg_put_extra_header(nlh, sizeof(*ifa));
-    ifa->ifa_family = AF_INET6;
-    ifa->ifa_prefixlen = 64;
-    ifa->ifa_flags = IFA_F_NODAD;
-    ifa->ifa_index = if_nametoindex(ifname);
-    mnl_attr_put(nlh, IFA_LOCAL, 16, address(AF_INET6, number).b);
-    ck_assert_int_eq(netlink_ask(s, nlh, NULL, NULL), 0);
-    mnl_socket_close(s);
+    struct rtnl *r = NULL;
+    struct cidr c = {address(AF_INET6, number), 64};
+    ck_assert_int_eq(rtnl_open(&r, NULL), 0);
+    ck_assert_int_eq(rtnl_address_add(r, if_nametoindex(ifname), c, NULL), 0);
+    lab_await_address(r, c.ip);
+    rtnl_free(r);
 }
 
 /* Its network namespace. */
@@ -92,13 +77,14 @@ static inline int box_new(struct boxes *b, int number)
                           .mtu = 1500};
     ck_assert_int_eq(rtnl_open(&r, NULL), 0);
     ck_assert_int_eq(rtnl_veth_new(r, &v, NULL), 0);
-    rtnl_free(r);
     lab_up_link(name, NULL);
     enter(ns);
     lab_up_link("lo", NULL);
     lab_up_link("eth1", ip_text(address(AF_INET, number)).s);
     add_ipv6("eth1", number);
     enter(b->lab.host_ns);
+    lab_await_port(r, name);
+    rtnl_free(r);
     return ns;
 }
 

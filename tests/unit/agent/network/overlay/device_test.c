@@ -46,8 +46,7 @@ START_TEST(hosts_may_have_ipv6_between_them)
         OK(rtnl_link_find(h->rtnl, "eth0", &link, &e));
         OK(rtnl_address_add(h->rtnl, link.index, address, &e));
         h->ip = address.ip;
-        while (!rtnl_address_is_ready(h->rtnl, h->ip))
-            sched_yield();
+        lab_await_address(h->rtnl, h->ip);
     }
     struct pair p = given_pair(&w, VNI);
     ck_assert_uint_eq(p.d[0].mtu, WIRE_MTU - VXLAN_BYTES - 20);

@@ -56,8 +56,7 @@ static void use_ipv6(struct hosts *w)
         OK(rtnl_link_find(h->rtnl, "eth0", &link, &e));
         OK(rtnl_address_add(h->rtnl, link.index, address, &e));
         h->ip = address.ip;
-        while (!rtnl_address_is_ready(h->rtnl, h->ip))
-            sched_yield();
+        lab_await_address(h->rtnl, h->ip);
     }
 }
 

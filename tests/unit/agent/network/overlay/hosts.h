@@ -88,6 +88,7 @@ static inline void hosts_plug_in(struct hosts *w, struct rtnl *wire, unsigned br
     OK(rtnl_link_find(h->rtnl, "eth0", &link, &e));
     OK(rtnl_address_add(h->rtnl, link.index, a_cidr(address), &e));
     OK(rtnl_link_up(h->rtnl, link.index, &e));
+    lab_await_port(wire, name);
 }
 
 static inline void hosts_start(struct hosts *w)

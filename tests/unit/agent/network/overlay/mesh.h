@@ -140,8 +140,11 @@ static inline void mesh_start(struct mesh *m)
         write_switch(m, h->ns, "/proc/sys/net/ipv4/conf/all/rp_filter", "1");
         OK(rtnl_link_find(h->rtnl, "eth0", &link, &e));
         OK(rtnl_address_add(h->rtnl, link.index, (struct cidr){node_ipv6(i), 64}, &e));
-        if (i != CLIENT)
+        lab_await_address(h->rtnl, node_ipv6(i));
+        if (i != CLIENT) {
             mesh_start_node(m, i);
+            lab_await_address(h->rtnl, home_of(i).v6.ip);
+        }
     }
 }
 
