@@ -52,60 +52,73 @@ def _in(pid):
 
 # --- the wire --------------------------------------------------------------------------------------
 
-WIRE_ROUNDS, WIRE_S, ASKED = 30, 0.4, 2000  # short and many: the machine is never the same for long
+WIRE_ROUNDS, WIRE_S, ASKED = 120, 0.08, 200  # short and many: the machine is never the same for long
 
 
-def _by_hand(swarm, containers):
-    """What `ip` makes of it: a bridge and a VXLAN device on each host, and one more interface in its container."""
+def _bare_container(stack):
+    """The pid of a server in a new network namespace: one without rules, where no flow is followed."""
+    return _server(stack, "unshare", "--net")
+
+
+def _by_hand(swarm, containers, n):
+    """What `ip` makes of it: a bridge and a VXLAN device on each host, and an interface in its container, on the
+    network 192.168.n.0/24."""
     ips = [swarm.hosts.ip(name) for name in swarm.names]
     for i, name in enumerate(swarm.names):
         run([*_in(swarm.hosts.init_pid(name)), "sh", "-ec", f"""
-            ip link add hand0 type bridge
-            ip link add hand1 type vxlan id 77 dstport 4790 local {ips[i]} remote {ips[1 - i]}
-            ip link add hand2 type veth peer name hand netns {containers[i]}
-            for i in hand1 hand2; do ip link set $i mtu 1450 master hand0; done
-            for i in hand0 hand1 hand2; do ip link set $i up; done"""], 10)
+            ip link add hand{n}b type bridge
+            ip link add hand{n}x type vxlan id {n} dstport 4790 local {ips[i]} remote {ips[1 - i]}
+            ip link add hand{n}v type veth peer name hand netns {containers[i]}
+            for i in x v; do ip link set hand{n}$i mtu 1450 master hand{n}b; done
+            for i in b x v; do ip link set hand{n}$i up; done"""], 10)
         run([*_in(containers[i]), "sh", "-ec", f"""
             ip link set hand mtu 1450 up
-            ip addr add 192.168.77.{i + 1}/24 dev hand"""], 10)
+            ip addr add 192.168.{n}.{i + 1}/24 dev hand"""], 10)
+    return f"{containers[0]},192.168.{n}.2"
 
 
-def _server(stack, pid):
-    server = stack.enter_context(process(*_in(pid), *INSIDE, "serve", stdout=subprocess.PIPE))
+def _server(stack, *where):
+    server = stack.enter_context(process(*where, *INSIDE, "serve", stdout=subprocess.PIPE))
     assert server.stdout.readline() == b"ready\n"
+    return server.pid
 
 
 def _address(pid, interface):
     return re.search(r"inet ([0-9.]+)/", run([*_in(pid), "ip", "-4", "-o", "addr", "show", interface], 10))[1]
 
 
-def _measure(pid, *what):
-    return float(run([*_in(pid), *INSIDE, *map(str, what)], 60))
+def _measure(how, *what):
+    return json.loads(run([*INSIDE, how, *map(str, (WIRE_ROUNDS, *what))], 120))
+
+
+def _rate_rows(streams, ways):
+    ours, same, bare = map(Series, _measure("send", WIRE_S, streams, *ways))
+    return [Row(f"container to container over two hosts, TCP, {streams} at a time", "Gbit/s", ours, same,
+                "VXLAN by hand, same namespaces", "≥ 0.97 ×", paired=True),
+            Row("… the same", "Gbit/s", ours, bare, "VXLAN by hand, bare namespaces", "", paired=True)]
+
+
+def _round_trip_row(cpu, where, host_way, ways):
+    """What a way adds is taken within each round."""
+    host, *others = _measure("ask", ASKED, cpu, host_way, *ways)
+    ours, by_hand = (Series(us - host_us for us, host_us in zip(way, host)) for way in others)
+    return Row(f"… round trip of a datagram, over the {Series(host).median:.1f} from host to host, {where}, p50", "µs",
+               ours, by_hand, "VXLAN by hand, bare namespaces", "15")
 
 
 def wire():
-    rate = {(streams, side): [] for streams in (1, 4) for side in ("ours", "by hand")}
-    added = {"ours": [], "by hand": []}
     with _swarm(2) as swarm, contextlib.ExitStack() as stack:
         hosts = [swarm.hosts.init_pid(name) for name in swarm.names]
         containers = [swarm.container_pids(name)[0] for name in swarm.names]
-        _by_hand(swarm, containers)
-        _server(stack, hosts[1])
-        _server(stack, containers[1])
-        sides = [("ours", _address(containers[1], "eth1")), ("by hand", "192.168.77.2")]
-        for _ in range(WIRE_ROUNDS):
-            for streams in (1, 4):
-                for side, to in sides:
-                    rate[streams, side].append(_measure(containers[0], "send", to, streams, WIRE_S))
-            sides.reverse()  # nobody is always the first
-            host = _measure(hosts[0], "ask", swarm.hosts.ip("h2"), ASKED)
-            for side, to in sides:
-                added[side].append(_measure(containers[0], "ask", to, ASKED) - host)
-    return [*(Row(f"container to container over two hosts, TCP, {streams} at a time", "Gbit/s",
-                  Series(rate[streams, "ours"]), Series(rate[streams, "by hand"]), "VXLAN by hand", "≥ 0.97 ×")
-              for streams in (1, 4)),
-            Row("… round trip of a datagram, over that from host to host, p50", "µs", Series(added["ours"]),
-                Series(added["by hand"]), "VXLAN by hand", "15")]
+        bare = [_bare_container(stack) for _ in swarm.names]
+        _server(stack, *_in(hosts[1]))
+        _server(stack, *_in(containers[1]))
+        host_way = f"{hosts[0]},{swarm.hosts.ip('h2')}"
+        ways = [f"{containers[0]},{_address(containers[1], 'eth1')}", _by_hand(swarm, bare, 77)]
+        with_same = [ways[0], _by_hand(swarm, containers, 78), ways[1]]
+        return [*_rate_rows(1, with_same), *_rate_rows(4, with_same),
+                _round_trip_row("same", "both ends on one CPU", host_way, ways),
+                _round_trip_row("other", "on two CPUs", host_way, ways)]
 
 
 # --- services' addresses, and a large network ------------------------------------------------------

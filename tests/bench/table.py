@@ -27,11 +27,12 @@ class Series:
 
 class Row:
     """One line of the table. `ours` and `peer` are Series (peer: None where there is none); `value`
-    is what the ratio is of, the median unless a percentile was asked for."""
+    is what the ratio is of, the median unless a percentile was asked for. Where samples are `paired`,
+    the nth of both taken in the same moment, the ratio is the median of the pairs' ratios."""
 
-    def __init__(self, what, unit, ours, peer, peer_name, asked, percent=None):
+    def __init__(self, what, unit, ours, peer, peer_name, asked, percent=None, paired=False):
         self.what, self.unit, self.ours, self.peer = what, unit, ours, peer
-        self.peer_name, self.asked, self.percent = peer_name, asked, percent
+        self.peer_name, self.asked, self.percent, self.paired = peer_name, asked, percent, paired
         self.load = os.getloadavg()[0]
 
     def _value(self, series):
@@ -44,8 +45,13 @@ class Row:
             return f"p{self.percent} {_figure(self._value(series))}; {series}"
         return str(series)
 
+    def _ratio(self):
+        if self.paired:
+            return statistics.median(a / b for a, b in zip(self.ours.samples, self.peer.samples))
+        return self._value(self.ours) / self._value(self.peer)
+
     def cells(self):
-        ratio = "-" if self.peer is None else f"{_figure(self._value(self.ours) / self._value(self.peer))} ×"
+        ratio = "-" if self.peer is None else f"{_figure(self._ratio())} ×"
         peer = "-" if self.peer is None else f"{self.peer_name} {self._side(self.peer)}"
         return [f"{self.what}, {self.unit}", self._side(self.ours), peer, ratio, self.asked, f"{self.load:.1f}"]
 
