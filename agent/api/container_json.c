@@ -142,7 +142,7 @@ static void add_asked_for(json_t *j, const struct container_view *v)
 }
 
 /* Who is on networks of the swarm is on the bridge only for its way out, which Docker shows as none
- * of its networks. */
+ * of its networks, unless it has asked for it. */
 static json_t *endpoints_json(const struct container_view *v)
 {
     json_t *j = json_object();
@@ -160,7 +160,7 @@ static json_t *endpoints_json(const struct container_view *v)
     }
     if (v->n_networks == 0 && v->standalone != NULL && v->state != CONTAINER_RUNNING)
         add_asked_for(j, v);
-    if (json_object_size(j) > 0)
+    if (json_object_size(j) > 0 && (v->n_networks == 0 || !network_json_names_bridge(v)))
         return j;
     const char *name = network_json_of_mode(v->network_mode);
     const struct endpoint p = {.network_id = network_json_id(name),

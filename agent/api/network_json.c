@@ -74,6 +74,14 @@ static void add_member(json_t *network, const struct container_view *v, const ch
                                   "MacAddress", mac, "IPv4Address", ip, "IPv6Address", ip6));
 }
 
+bool network_json_names_bridge(const struct container_view *v)
+{
+    for (size_t i = 0; v->standalone != NULL && i < v->standalone->spec->n_networks; i++)
+        if (strcmp(v->standalone->spec->networks[i]->target, "bridge") == 0)
+            return true;
+    return false;
+}
+
 void network_json_add_member(json_t *network, const struct container_view *v)
 {
     const char *name = json_string_value(json_object_get(network, "Name"));
@@ -91,6 +99,8 @@ void network_json_add_member(json_t *network, const struct container_view *v)
     const char *of_mode = network_json_of_mode(v->network_mode);
     if (strcmp(of_mode, name) != 0 || strcmp(network_json_id(of_mode), id) != 0)
         return;
+    if (v->standalone != NULL && v->n_networks > 0 && !network_json_names_bridge(v))
+        return; /* there for its way out alone */
     CLEANUP(freep) char *ip = with_prefix(v->ip, v->ip_prefix);
     add_member(network, v, v->mac, ip, "");
 }

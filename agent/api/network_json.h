@@ -19,6 +19,8 @@ const char *network_json_name(size_t i);
 size_t network_json_find(const char *ref);
 /* `ref` is its name or its whole id. */
 bool network_json_is_named(size_t i, const char *ref);
+/* It is a standalone one, and `bridge` is among the networks that it has asked for. */
+bool network_json_names_bridge(const struct container_view *v);
 /* Adds the container to the Containers of a network, one of the swarm too, if it runs there. */
 void network_json_add_member(json_t *network, const struct container_view *v);
 /* Docker's filters: driver, id, label, name (a part), scope, type, dangling. */

@@ -1,12 +1,13 @@
-/* attachment.c - a standalone container's place on networks of the swarm.
+/* attachment.c - a standalone container's places on networks of the swarm: an attachment for each,
+ * so that one comes and goes without a word about the others.
  *
- *     container ── ATTACH ──► leader ── a task, with addresses ──► prepare: they are the
- * container's runs                                               start is done: its names answer
+ *     container ── ATTACH ──► leader ── a task, with an address ──► prepare: the container has it
+ *               runs                                               start is done: names answer
  *               rests ── DETACH ──► leader                         wait is done
  *
  * The task's end alone would do; DETACH is for who removes the network right after the container. A
  * task that no container wants is rejected, and a container whose task the leader has no more is
- * taken off the networks: so whatever is lost on the way, no address stays taken or is used twice.
+ * taken off the network: so whatever is lost on the way, no address stays taken or is used twice.
  * A container keeps its place from one run to the next, for which it needs no manager. */
 #include "agent/executor/connect.h"
 #include "agent/executor/standalone.h"
@@ -18,71 +19,22 @@
 #define TAKEN_MS     2000  /* for an address: who had it may have ended this moment */
 #define ASK_AGAIN_MS 250
 
-static bool is_of_the_swarm(const NetworkAttachment *n)
+static struct claim *claim_of(struct standalone *s, const Place *p)
 {
-    return strcmp(n->target, "bridge") != 0 && strcmp(n->target, "host") != 0 &&
-           strcmp(n->target, "none") != 0;
+    return &s->claims[p->slot - 1];
 }
 
-static size_t wanted_networks(const struct standalone *s, NetworkAttachment *ret[TASK_NETWORKS_MAX])
+static void answer_task(struct standalone *s, struct claim *c)
 {
-    size_t n = 0;
-    for (size_t i = 0; i < s->o->spec->n_networks; i++)
-        if (is_of_the_swarm(s->o->spec->networks[i]))
-            ret[n++] = s->o->spec->networks[i];
-    return n;
+    if (c->step != NULL)
+        unit_answer_none(s->unit->runner, STEAL(c->step), 0, NULL);
 }
 
-bool attachment_is_needed(const struct standalone *s)
+static void forget(struct standalone *s, Place *p)
 {
-    NetworkAttachment *wanted[TASK_NETWORKS_MAX];
-    return s->o->n_addresses != wanted_networks(s, wanted);
-}
-
-void attachment_place(struct standalone *s)
-{
-    const Standalone *o = s->o;
-    struct record *record = &s->unit->record;
-    size_t n = 0, n_placed = 0;
-    for (size_t i = 0; i < o->spec->n_networks; i++) {
-        NetworkAttachment place = *o->spec->networks[i];
-        if (is_of_the_swarm(&place) && n_placed == o->n_network_ids)
-            continue;
-        if (is_of_the_swarm(&place))
-            place.target = o->network_ids[n_placed++];
-        s->places[n] = place;
-        s->place_list[n] = &s->places[n];
-        n++;
-    }
-    s->placed = *o->spec;
-    s->placed.networks = s->place_list;
-    s->placed.n_networks = n;
-    s->assigned = (AssignedSpec)ASSIGNED_SPEC__INIT;
-    s->assigned.spec = &s->placed;
-    record->spec = &s->assigned;
-    free(record->addresses);
-    record->addresses = xmemdup(o->addresses, o->n_addresses * sizeof(*o->addresses));
-    record->n_addresses = o->n_addresses;
-}
-
-static void answer_task(struct standalone *s, int rv, const struct err *e)
-{
-    if (s->task_step != NULL)
-        unit_answer_none(s->unit->runner, STEAL(s->task_step), rv, e);
-}
-
-static void forget(struct standalone *s)
-{
-    Standalone *o = s->o;
-    answer_task(s, 0, NULL);
-    while (o->n_network_ids > 0)
-        free(o->network_ids[--o->n_network_ids]);
-    free(STEAL(o->network_ids));
-    free(STEAL(o->addresses));
-    o->n_addresses = 0;
-    o->attachment_number = 0;
-    s->is_claimed = false;
-    attachment_place(s);
+    answer_task(s, claim_of(s, p));
+    *claim_of(s, p) = (struct claim){0};
+    place_free(s, p);
 }
 
 /* ---------------------------------------------------------------- calls to the leader */
@@ -92,25 +44,22 @@ struct call {
     uint64_t number;
 };
 
-static Attachment attachment_of(const struct standalone *s)
+static Attachment attachment_of(const struct standalone *s, const Place *p)
 {
     Attachment a = ATTACHMENT__INIT;
     a.container_id = s->o->id;
     a.name = s->o->name;
-    a.number = s->o->attachment_number;
+    a.number = p->number;
+    a.slot = p->slot;
     return a;
 }
 
-static void call(struct standalone *s, uint16_t method, const ProtobufCMessage *m, runtime_cb cb)
+static void call(struct standalone *s, const Place *p, uint16_t method, const ProtobufCMessage *m,
+                 runtime_cb cb)
 {
     struct call *c = xcalloc(1, sizeof(*c));
-    *c = (struct call){unit_ref(s->unit), s->o->attachment_number};
+    *c = (struct call){unit_ref(s->unit), p->number};
     leader_calls_add(&s->unit->runner->leader_calls, method, m, cb, c);
-}
-
-static bool is_asking(const struct standalone *s)
-{
-    return s->stage == STAGE_ADDRESSING && s->busy;
 }
 
 static uint64_t asked_for_ms(const struct standalone *s)
@@ -121,6 +70,7 @@ static uint64_t asked_for_ms(const struct standalone *s)
 static void end_asking(struct standalone *s, const struct err *why)
 {
     timer_stop(&s->ask_again);
+    s->asking = NULL;
     standalone_step_done(s, why);
 }
 
@@ -144,29 +94,40 @@ static void on_asked(void *arg, int rv, const struct err *e)
 {
     CLEANUP(freep) struct call *c = arg;
     struct standalone *s = c->unit->standalone;
-    if (!unit_is_dead(c->unit) && is_asking(s) && s->o->attachment_number == c->number)
+    if (!unit_is_dead(c->unit) && s->asking != NULL && s->asking->number == c->number)
         heard(s, rv, e);
     unit_unref(c->unit);
 }
 
 static void ask(struct standalone *s)
 {
-    NetworkAttachment *wanted[TASK_NETWORKS_MAX];
-    Attachment a = attachment_of(s);
+    NetworkAttachment **wanted = s->o->spec->networks;
+    while (strcmp((*wanted)->target, s->asking->target) != 0)
+        wanted++;
+    Attachment a = attachment_of(s, s->asking);
     AttachRequest q = ATTACH_REQUEST__INIT;
     q.attachment = &a;
     q.networks = wanted;
-    q.n_networks = wanted_networks(s, wanted);
+    q.n_networks = 1;
     timer_start(&s->ask_again, PATIENCE_MS - asked_for_ms(s));
-    call(s, METHOD__ATTACH, &q.base, on_asked);
+    call(s, s->asking, METHOD__ATTACH, &q.base, on_asked);
 }
 
-void attachment_ask(struct standalone *s)
+void attachment_ask(struct standalone *s, const NetworkAttachment *to)
 {
     struct loop *loop = s->unit->runner->loop;
-    forget(s);
+    struct err e;
+    Place *p = place_on(s->o, to->target);
+    if (p != NULL) /* asked for in vain */
+        forget(s, p);
     s->busy = true;
-    s->o->attachment_number = 1 + loop_random_below(loop, UINT64_MAX - 1);
+    p = place_new(s, to->target, &e);
+    if (p == NULL) {
+        standalone_step_done(s, &e);
+        return;
+    }
+    p->number = 1 + loop_random_below(loop, UINT64_MAX - 1);
+    s->asking = p;
     s->asked_at_ms = loop_now_ms(loop);
     ask(s);
 }
@@ -188,7 +149,7 @@ void attachment_on_ask_again(struct timer *t)
 
 void attachment_cancel(struct standalone *s)
 {
-    if (is_asking(s))
+    if (s->asking != NULL)
         end_asking(s, NULL);
 }
 
@@ -196,131 +157,148 @@ static void on_released(void *arg, int rv, const struct err *e)
 {
     CLEANUP(freep) struct call *c = arg;
     (void)rv, (void)e; /* if it did not hear us it hears of the task's end */
-    if (!unit_is_dead(c->unit))
+    if (!unit_is_dead(c->unit) && --c->unit->standalone->n_releasing == 0)
         standalone_step_done(c->unit->standalone, NULL);
     unit_unref(c->unit);
 }
 
-void attachment_release(struct standalone *s)
+void attachment_release(struct standalone *s, Place *p)
 {
-    Attachment a = attachment_of(s);
-    if (a.number == 0)
-        return;
+    Attachment a = attachment_of(s, p);
     s->busy = true;
-    call(s, METHOD__DETACH, &a.base, on_released);
-    forget(s);
+    s->n_releasing++;
+    call(s, p, METHOD__DETACH, &a.base, on_released);
+    forget(s, p);
+}
+
+void attachment_release_all(struct standalone *s)
+{
+    while (s->o->n_places > 0)
+        attachment_release(s, s->o->places[0]);
 }
 
 void attachment_on_running(struct standalone *s)
 {
-    if (!s->task_waits)
-        answer_task(s, 0, NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(s->claims); i++)
+        if (!s->claims[i].waits)
+            answer_task(s, &s->claims[i]);
 }
 
-/* The addresses may be another's soon. */
-static void lose(struct standalone *s)
+/* The address may be another's soon. */
+static void lose(struct standalone *s, Place *p)
 {
+    struct unit *u = s->unit;
     struct err e;
-    log_warn("container %.12s: the swarm keeps no addresses for it any more -> off its networks",
-             s->o->id);
-    err_set(&e, ERR_UNAVAILABLE, "the swarm has taken the container's addresses back");
+    struct id network;
+    log_warn("container %.12s: the swarm keeps no address for it on network %s any more -> off it",
+             s->o->id, p->target);
+    err_set(&e, ERR_UNAVAILABLE, "the swarm has taken the container's address back");
+    if (s->asking == p)
+        end_asking(s, &e);
+    if (p->address == 0) {
+        forget(s, p);
+        return;
+    }
     standalone_abort(s, &e);
-    if (s->stage == STAGE_STARTING || s->stage == STAGE_RUNNING)
-        disconnect_overlay(s->unit);
-    forget(s);
+    if ((s->stage == STAGE_STARTING || s->stage == STAGE_RUNNING) &&
+        id_parse(p->network_id, &network)) {
+        s->o->keeps_resolver = u->on_overlay || u->is_taking_in;
+        s->o->keeps_way_out = u->ip_text[0] != '\0';
+        disconnect_network(u, network, NULL);
+    }
+    forget(s, p);
     standalone_save(s);
 }
 
 /* ---------------------------------------------------------------- the task's verbs */
 
-/* Whose it is; NULL: nobody's any more. */
-static struct standalone *claim(struct executor *x, const struct executor_task *t)
+/* Which place it is, and whose; NULL: nobody's any more. */
+static Place *claim(struct executor *x, const struct executor_task *t, struct standalone **ret)
 {
     const Attachment *a = t->spec->spec->attachment;
     LIST_FOR_EACH(u, &runner_of(x)->units, struct unit, link) {
         struct standalone *s = u->standalone;
-        if (s != NULL && a->number != 0 && s->o->attachment_number == a->number &&
-            strcmp(u->id, a->container_id) == 0) {
-            s->is_claimed = true;
-            return s;
+        for (size_t i = 0; s != NULL && i < s->o->n_places; i++) {
+            Place *p = s->o->places[i];
+            if (a->number == 0 || p->number != a->number || strcmp(u->id, a->container_id) != 0)
+                continue;
+            claim_of(s, p)->is_known = true;
+            *ret = s;
+            return p;
         }
     }
     return NULL;
 }
 
-static int take_addresses(struct standalone *s, const struct executor_task *t, struct err *e)
+static int take_address(struct standalone *s, const struct executor_task *t, struct err *e)
 {
-    NetworkAttachment *wanted[TASK_NETWORKS_MAX];
     struct id ids[TASK_NETWORKS_MAX];
-    Standalone *o = s->o;
     size_t n = task_networks(t->spec->spec, ids);
-    if (n != t->n_addresses || n != wanted_networks(s, wanted))
+    if (n != 1 || t->n_addresses != 1 || t->addresses[0] == 0)
         return err_set(e, ERR_CORRUPT, "the leader has given %zu addresses on %zu networks",
                        t->n_addresses, n);
-    o->network_ids = xcalloc(n + 1, sizeof(*o->network_ids));
-    for (size_t i = 0; i < n; i++)
-        o->network_ids[i] = xstrdup(id_text(ids[i]).s);
-    o->addresses = xmemdup(t->addresses, n * sizeof(*t->addresses));
-    o->n_network_ids = o->n_addresses = n;
-    attachment_place(s);
-    standalone_save(s);
-    return 0;
+    return place_set(s, s->asking, ids[0], t->addresses[0], e);
 }
 
 static void x_prepare(struct executor *x, const struct executor_task *t, struct executor_req *req)
 {
-    struct standalone *s = claim(x, t);
+    struct standalone *s = NULL;
+    const Place *p = claim(x, t, &s);
     struct err e = {0};
-    if (s != NULL && is_asking(s))
-        end_asking(s, take_addresses(s, t, &e) < 0 ? &e : NULL);
-    if (s == NULL || s->o->n_addresses == 0)
-        err_set(&e, ERR_NOT_FOUND, "its container wants no addresses any more");
+    if (p != NULL && s->asking == p)
+        end_asking(s, take_address(s, t, &e) < 0 ? &e : NULL);
+    if (p == NULL || p->address == 0)
+        err_set(&e, ERR_NOT_FOUND, "its container wants no address any more");
     unit_answer_none(runner_of(x), req, e.code, &e);
 }
 
 static void x_start(struct executor *x, const struct executor_task *t, struct executor_req *req)
 {
-    struct standalone *s = claim(x, t);
-    if (s == NULL || s->stage == STAGE_RUNNING) {
+    struct standalone *s = NULL;
+    const Place *p = claim(x, t, &s);
+    if (p == NULL || s->stage == STAGE_RUNNING)
         unit_answer_none(runner_of(x), req, 0, NULL);
-        return;
-    }
-    s->task_step = req;
-    s->task_waits = false;
+    else
+        *claim_of(s, p) = (struct claim){.step = req, .is_known = true};
 }
 
 static void x_wait(struct executor *x, const struct executor_task *t, struct executor_req *req)
 {
-    struct standalone *s = claim(x, t);
-    if (s == NULL) {
+    struct standalone *s = NULL;
+    const Place *p = claim(x, t, &s);
+    if (p == NULL)
         unit_answer_none(runner_of(x), req, 0, NULL);
-        return;
-    }
-    s->task_step = req;
-    s->task_waits = true;
+    else
+        *claim_of(s, p) = (struct claim){.step = req, .waits = true, .is_known = true};
 }
 
 /* Shutdown and remove: neither touches the container's process or its files. */
 static void x_end(struct executor *x, const struct executor_task *t, struct executor_req *req)
 {
-    struct standalone *s = claim(x, t);
-    if (s != NULL)
-        lose(s);
+    struct standalone *s = NULL;
+    Place *p = claim(x, t, &s);
+    if (p != NULL)
+        lose(s, p);
     unit_answer_none(runner_of(x), req, 0, NULL);
 }
 
 static void x_adopt(struct executor *x, const struct executor_task *t, struct executor_req *req)
 {
-    req->found = claim(x, t) != NULL ? FOUND_RUNNING : FOUND_NOTHING;
+    struct standalone *s = NULL;
+    req->found = claim(x, t, &s) != NULL ? FOUND_RUNNING : FOUND_NOTHING;
     unit_answer_none(runner_of(x), req, 0, NULL);
 }
 
 static void x_sweep(struct executor *x)
 {
-    LIST_FOR_EACH(u, &runner_of(x)->units, struct unit, link)
-        if (u->standalone != NULL && u->standalone->o->n_addresses > 0 &&
-            !u->standalone->is_claimed)
-            lose(u->standalone);
+    LIST_FOR_EACH(u, &runner_of(x)->units, struct unit, link) {
+        struct standalone *s = u->standalone;
+        for (size_t i = s != NULL ? s->o->n_places : 0; i-- > 0;) {
+            Place *p = s->o->places[i];
+            if (p->address != 0 && !claim_of(s, p)->is_known)
+                lose(s, p);
+        }
+    }
 }
 
 const struct executor attachment_executor = {.prepare = x_prepare,

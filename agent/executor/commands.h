@@ -68,7 +68,8 @@ int command_rename(struct runner *r, const char *ref, const char *name, struct w
 int command_update(struct runner *r, const char *ref, const Standalone *changed, struct waiter *w,
                    struct err *e);
 
-/* One more network for a container that does not run, or one less. `to` is borrowed. */
+/* One more network, or one less; one that runs keeps its other addresses and their connections.
+ * `to` is borrowed. Without any it is on `none`. */
 int command_connect(struct runner *r, const char *ref, const NetworkAttachment *to,
                     struct waiter *w, struct err *e);
 int command_disconnect(struct runner *r, const char *ref, const char *network, struct waiter *w,

@@ -92,64 +92,20 @@ int command_update(struct runner *r, const char *ref, const Standalone *to, stru
 
 /* ---------------------------------------------------------------- networks */
 
-static struct standalone *find_at_rest(struct runner *r, const char *ref, const char *verb,
-                                       struct err *e)
-{
-    struct standalone *s = command_find(r, ref, verb, e);
-    if (s == NULL || !standalone_is_active(s))
-        return s;
-    err_set(e, ERR_UNIMPLEMENTED,
-            "cannot %s container %s while it runs: stop it first, or name all its networks when it "
-            "is made (run --network A --network B)",
-            verb, s->o->name);
-    return NULL;
-}
-
-static size_t index_of(const TaskSpec *t, const char *network)
-{
-    size_t i = 0;
-    while (i < t->n_networks && strcmp(t->networks[i]->target, network) != 0)
-        i++;
-    return i;
-}
-
 int command_connect(struct runner *r, const char *ref, const NetworkAttachment *to,
                     struct waiter *w, struct err *e)
 {
-    struct standalone *s = find_at_rest(r, ref, "connect", e);
-    if (s == NULL)
-        return e->code;
-    TaskSpec *t = s->o->spec;
-    if (index_of(t, to->target) < t->n_networks)
-        return err_set(e, ERR_DENIED, "endpoint with name %s already exists in network %s",
-                       s->o->name, to->target);
-    if (t->n_networks == 1 && strcmp(t->networks[0]->target, "none") == 0)
-        message_wipe_free(t->networks[--t->n_networks]);
-    t->networks = xreallocarray(t->networks, t->n_networks + 1, sizeof(*t->networks));
-    t->networks[t->n_networks++] = message_copy(&to->base);
-    if (launch_check(t, e) < 0) {
-        message_wipe_free(t->networks[--t->n_networks]);
-        return e->code;
-    }
-    return changed(s, NULL, w);
+    struct standalone *s = command_find(r, ref, "connect", e);
+    return s == NULL ? e->code : rewire_add(s, REWIRE_CONNECT, message_copy(&to->base), w, e);
 }
 
 int command_disconnect(struct runner *r, const char *ref, const char *network, struct waiter *w,
                        struct err *e)
 {
-    struct standalone *s = find_at_rest(r, ref, "disconnect", e);
+    struct standalone *s = command_find(r, ref, "disconnect", e);
     if (s == NULL)
         return e->code;
-    TaskSpec *t = s->o->spec;
-    size_t i = index_of(t, network);
-    if (i == t->n_networks)
-        return err_set(e, ERR_NOT_FOUND, "container %s is not connected to network %.200s",
-                       s->o->id, network);
-    message_wipe_free(t->networks[i]);
-    memmove(&t->networks[i], &t->networks[i + 1], (--t->n_networks - i) * sizeof(*t->networks));
-    if (t->n_networks == 0) { /* naming none would mean the bridge */
-        t->networks[t->n_networks++] = SPEC_HEAP(NetworkAttachment, network_attachment);
-        field_set(&t->networks[0]->target, "none");
-    }
-    return changed(s, NULL, w);
+    NetworkAttachment *from = SPEC_HEAP(NetworkAttachment, network_attachment);
+    field_set(&from->target, network);
+    return rewire_add(s, REWIRE_DISCONNECT, from, w, e);
 }

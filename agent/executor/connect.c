@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/executor/resolv_conf.h"
+#include "agent/executor/standalone.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/resolver/resolver.h"
 #include "common/log.h"
@@ -38,9 +39,10 @@ static int open_netns(const struct unit *u, struct err *e)
 /* ---------------------------------------------------------------- networks of the swarm */
 
 /* Where it is to be; how many networks that are. */
-static int places_of(const struct record *r, struct overlay_place ret[TASK_NETWORKS_MAX],
+static int places_of(const struct unit *u, struct overlay_place ret[TASK_NETWORKS_MAX],
                      struct err *e)
 {
+    const struct record *r = &u->record;
     struct id ids[TASK_NETWORKS_MAX];
     size_t n = task_networks(r->spec->spec, ids);
     if (n != r->n_addresses)
@@ -49,8 +51,30 @@ static int places_of(const struct record *r, struct overlay_place ret[TASK_NETWO
                        "of an earlier version than this node",
                        n, r->n_addresses);
     for (size_t i = 0; i < n; i++)
-        ret[i] = (struct overlay_place){ids[i], r->addresses[i]};
+        ret[i] = (struct overlay_place){ids[i], r->addresses[i], u->slots[i]};
     return (int)n;
+}
+
+static bool has_way_out(const struct unit *u)
+{
+    const TaskSpec *t = u->record.spec->spec;
+    if (launch_net_of(t) != NET_PRIVATE)
+        return false;
+    for (size_t i = 0; i < t->n_networks; i++)
+        if (strcmp(t->networks[i]->target, "bridge") == 0)
+            return true;
+    return !u->on_overlay || (u->standalone != NULL && u->standalone->o->keeps_way_out) ||
+           (u->n_networks > 0 && !overlay_is_internal(u->runner->overlay, u->id));
+}
+
+static const char *host_resolv(const struct unit *u)
+{
+    return u->host_resolv != NULL ? u->host_resolv : u->runner->host_resolv;
+}
+
+static size_t servers_of(const struct unit *u, struct ip ret[RESOLVER_SERVERS_MAX])
+{
+    return has_way_out(u) ? resolv_conf_servers(u->record.spec, host_resolv(u), ret) : 0;
 }
 
 static void on_kept(void *arg, int rv, const struct err *e)
@@ -67,10 +91,7 @@ static int give_names(struct unit *u, int udp_fd, int tcp_fd, struct err *e)
 {
     struct runner *r = u->runner;
     struct ip servers[RESOLVER_SERVERS_MAX];
-    size_t n = 0;
-    if (!overlay_is_internal(r->overlay, u->id))
-        n = resolv_conf_servers(u->record.spec,
-                                u->host_resolv != NULL ? u->host_resolv : r->host_resolv, servers);
+    size_t n = servers_of(u, servers);
     runtime_keep(r->runtime, u->id, (const int[]){udp_fd, tcp_fd}, 2, on_kept, unit_ref(u));
     const struct resolver_client c = {.container_id = u->id,
                                       .udp_fd = udp_fd,
@@ -101,6 +122,7 @@ static void on_overlay(void *arg, int rv, const struct overlay_interface *interf
         rv = give_names(u, dns_udp_fd, dns_tcp_fd, &why);
     } else {
         why = *e;
+        u->on_overlay = u->on_overlay && u->connecting != CONNECT_FIRST; /* it has undone all */
     }
     if (rv < 0)
         fail(u, rv, &why);
@@ -114,7 +136,7 @@ static bool join_overlay(struct unit *u)
 {
     struct overlay_place places[TASK_NETWORKS_MAX];
     struct err e = {0};
-    int n = places_of(&u->record, places, &e);
+    int n = places_of(u, places, &e);
     if (n == 0)
         return true;
     CLEANUP(closep) int fd = n < 0 ? n : open_netns(u, &e);
@@ -157,7 +179,7 @@ static bool join_bridge(struct unit *u)
     struct err e = {0};
     size_t n = 0;
     int rv = launch_ports(u->record.spec, &ports, &n, &e);
-    bool is_internal = u->on_overlay && overlay_is_internal(u->runner->overlay, u->id);
+    bool is_internal = !has_way_out(u);
     if (rv == 0 && n > 0 && is_internal)
         rv = err_set(&e, ERR_INVALID,
                      "a port published with mode=host would be a way out of an internal network: "
@@ -189,6 +211,12 @@ static void on_named(void *arg, int rv, const struct err *e)
     unit_unref(u);
 }
 
+static void write_resolv_conf(struct unit *u)
+{
+    CLEANUP(freep) char *text = resolv_conf_text(u->record.spec, host_resolv(u));
+    runtime_set_resolv_conf(u->runner->runtime, u->id, text, on_named, unit_ref(u));
+}
+
 static void advance(struct unit *u)
 {
     switch (u->stopping ? CONNECT_NAME : u->connecting) {
@@ -208,6 +236,10 @@ static void advance(struct unit *u)
         runtime_name_address(u->runner->runtime, u->id,
                              u->n_networks > 0 ? u->networks[0].ip.s : u->ip_text, on_named,
                              unit_ref(u));
+        return;
+    case CONNECT_FIRST: /* of a container that runs */
+        u->connecting = CONNECT_NAME;
+        write_resolv_conf(u);
         return;
     case CONNECT_NAME:
         u->connecting = CONNECT_NOT;
@@ -243,8 +275,11 @@ struct again {
 
 static void finish_again(struct again *a)
 {
+    a->unit->is_taking_in = false;
     if (!unit_is_dead(a->unit))
         a->done(a->unit->runner);
+    if (!unit_is_dead(a->unit) && a->unit->standalone != NULL)
+        standalone_advance(a->unit->standalone); /* who wants to connect it has waited */
     unit_unref(a->unit);
     free(a);
 }
@@ -271,7 +306,7 @@ static void attach_again(struct again *a, int dns_udp_fd, int dns_tcp_fd)
     struct unit *u = a->unit;
     struct overlay_place places[TASK_NETWORKS_MAX];
     struct err e = {0};
-    int n = places_of(&u->record, places, &e);
+    int n = places_of(u, places, &e);
     CLEANUP(closep) int fd = n < 0 ? n : open_netns(u, &e);
     if (fd < 0) {
         log_error("container %.12s: not taken in on its networks: %s", u->id, e.msg);
@@ -311,6 +346,7 @@ void connect_again(struct unit *u, void (*done)(struct runner *r))
     struct again *a = xcalloc(1, sizeof(*a));
     a->unit = unit_ref(u);
     a->done = done;
+    u->is_taking_in = true;
     runtime_kept(u->runner->runtime, u->id, on_kept_sockets, a);
 }
 
@@ -366,4 +402,56 @@ void disconnect_overlay(struct unit *u)
     unit_set_networks(u, NULL, 0);
     if (u->on_overlay)
         leave_overlay(parting_new(u, NULL));
+}
+
+/* ---------------------------------------------------------------- while it runs */
+
+static void on_joined(void *arg, int rv, const struct overlay_interface *interfaces, size_t n,
+                      int dns_udp_fd, int dns_tcp_fd, const struct err *e)
+{
+    struct unit *u = arg;
+    (void)n, (void)dns_udp_fd, (void)dns_tcp_fd; /* one, and none */
+    if (rv == 0 && !unit_is_dead(u))
+        unit_add_network(u, interfaces);
+    on_named(u, rv, e);
+}
+
+void connect_network(struct unit *u, struct id network, unit_cb *done)
+{
+    struct overlay_place places[TASK_NETWORKS_MAX];
+    int n = places_of(u, places, NULL), i = 0;
+    while (i < n && !id_equal(places[i].network, network))
+        i++;
+    assert(i < n && u->connecting == CONNECT_NOT);
+    u->step_done = done;
+    u->connecting = u->on_overlay ? CONNECT_NAME : CONNECT_FIRST;
+    if (u->on_overlay)
+        overlay_join(u->runner->overlay, u->id, &places[i], on_joined, unit_ref(u));
+    else
+        (void)join_overlay(u); /* it has a place */
+}
+
+void disconnect_network(struct unit *u, struct id network, void (*done)(struct unit *u))
+{
+    struct parting *p = parting_new(u, done);
+    p->left = 1;
+    unit_forget_network(u, id_text(network).s);
+    overlay_part(u->runner->overlay, u->id, network, on_off, p);
+}
+
+bool connect_way_out(struct unit *u, unit_cb *done)
+{
+    struct ip servers[RESOLVER_SERVERS_MAX];
+    bool has_bridge = u->ip_text[0] != '\0';
+    if (u->on_overlay)
+        resolver_set_servers(u->runner->resolver, u->id, servers, servers_of(u, servers));
+    if (has_bridge == has_way_out(u))
+        return true;
+    u->step_done = done;
+    u->connecting = CONNECT_NAME; /* the last step */
+    if (!has_bridge)
+        return join_bridge(u);
+    unit_forget_bridge(u);
+    network_detach(u->runner->network, u->id, on_named, unit_ref(u));
+    return false;
 }

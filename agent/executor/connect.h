@@ -2,8 +2,8 @@
  *
  *     the swarm's networks (eth1, eth2, ..) ─► its name server ─► the bridge (eth0) ─► /etc/hosts
  *
- * The bridge is the way out, and where ports of this host lead: who is on internal networks alone,
- * and publishes none, has none. */
+ * The bridge is the way out, and where ports of this host lead: who is on internal networks alone
+ * has none, unless it names the bridge as one of its networks. */
 #ifndef AGENT_EXECUTOR_CONNECT_H
 #define AGENT_EXECUTOR_CONNECT_H
 
@@ -22,7 +22,16 @@ void connect_again(struct unit *u, void (*done)(struct runner *r));
 /* Takes it off all of them: addresses and ports are free for the next one. `done` once, from the
  * loop, also if the unit is dead by then; NULL: nobody waits. Failures are in the log. */
 void disconnect(struct unit *u, void (*done)(struct unit *u));
-/* Off those of the swarm alone; it runs on. */
+/* Off all but the bridge; what connect_network() waits for ends with ERR_CANCELED. */
 void disconnect_overlay(struct unit *u);
+
+/* ---- while it runs: the rest of it notices nothing. `done` as for connect_begin() ---- */
+
+/* To one that its record has now. With the first come its name server and the resolv.conf. */
+void connect_network(struct unit *u, struct id network, unit_cb *done);
+/* `done` NULL: nobody waits. Its name server stays, for programs remember where they ask. */
+void disconnect_network(struct unit *u, struct id network, void (*done)(struct unit *u));
+/* On the bridge or off it, as its networks say now. True: it is so, and `done` does not come. */
+bool connect_way_out(struct unit *u, unit_cb *done);
 
 #endif

@@ -229,8 +229,9 @@ static void on_taken_in(struct runner *r)
 static bool is_on_overlay(const struct unit *u)
 {
     struct id ids[TASK_NETWORKS_MAX];
-    return u->phase < UNIT_ENDED && launch_net(u->record.spec) == NET_PRIVATE &&
-           task_networks(u->record.spec->spec, ids) > 0;
+    return u->phase < UNIT_ENDED && ((u->standalone != NULL && u->standalone->o->keeps_resolver) ||
+                                     (launch_net(u->record.spec) == NET_PRIVATE &&
+                                      task_networks(u->record.spec->spec, ids) > 0));
 }
 
 /* Nobody waits for it: they work meanwhile, and what they ask their name server waits there. */

@@ -39,6 +39,7 @@ struct standalone *standalone_new(struct runner *r, Standalone *o)
     s->stage = STAGE_IDLE;
     s->rows = (uint16_t)o->rows;
     s->cols = (uint16_t)o->cols;
+    list_init(&s->rewirings);
     defer_init(&s->kick, r->loop, on_kick);
     timer_init(&s->delay, r->loop, on_delay);
     timer_init(&s->ask_again, r->loop, attachment_on_ask_again);
@@ -66,6 +67,7 @@ void standalone_free(struct standalone *s)
 {
     standalone_stop_timers(s);
     standalone_drop_joiners(s);
+    rewire_free_all(s);
     s->unit->record.spec = NULL; /* it was ours */
     message_wipe_free(s->o);     /* people put passwords into the environment */
     free(s);
@@ -87,12 +89,14 @@ static void note_failure(struct standalone *s, const struct err *failure)
 void standalone_step_done(struct standalone *s, const struct err *failure)
 {
     s->busy = false;
-    note_failure(s, failure);
+    if (failure != NULL && !rewire_fail(s, failure))
+        note_failure(s, failure);
     standalone_advance(s);
 }
 
 void standalone_abort(struct standalone *s, const struct err *why)
 {
+    rewire_abort(s, why);
     if (s->stage < STAGE_ADDRESSING || s->stage > STAGE_CONNECTING)
         return;
     note_failure(s, why);
@@ -349,9 +353,9 @@ static void advance_new(struct standalone *s)
 static void advance_idle(struct standalone *s)
 {
     struct unit *u = s->unit;
-    if (!s->o->is_wanted && s->o->attachment_number != 0) { /* stopped between two runs */
-        s->stage = STAGE_RELEASING;
-        attachment_release(s);
+    if (!s->o->is_wanted && s->o->n_places > 0) { /* stopped between two runs */
+        enter(s, STAGE_RELEASING);
+        attachment_release_all(s);
     } else if (s->must_remove && !s->is_saving) {
         s->stage = STAGE_REMOVING;
         s->busy = true;
@@ -364,8 +368,6 @@ static void advance_idle(struct standalone *s)
     } else if (!timer_running(&s->delay)) {
         s->began_ns = loop_wall_ns(u->runner->loop);
         enter(s, STAGE_ADDRESSING);
-        if (attachment_is_needed(s))
-            attachment_ask(s);
     }
 }
 
@@ -374,6 +376,10 @@ static void advance_up(struct standalone *s)
     struct unit *u = s->unit;
     switch (s->stage) {
     case STAGE_ADDRESSING:
+        if (places_missing(s) != NULL) {
+            attachment_ask(s, places_missing(s));
+            return;
+        }
         s->stage = STAGE_MOUNTING;
         get_volumes(s, VOLUMES_AS_THEY_ARE);
         return;
@@ -418,9 +424,10 @@ static void advance_down(struct standalone *s)
         return;
     case STAGE_CLEARING:
         unit_forget_addresses(u);
+        s->o->keeps_resolver = s->o->keeps_way_out = false;
         enter(s, STAGE_RELEASING);
         if (!s->o->is_wanted)
-            attachment_release(s);
+            attachment_release_all(s);
         return;
     default:
         assert(s->stage == STAGE_RELEASING);
@@ -436,7 +443,7 @@ static void advance_down(struct standalone *s)
 static void advance(struct standalone *s)
 {
     struct unit *u = unit_ref(s->unit);
-    if (s->busy) {
+    if (s->busy || rewire_advance(s)) {
         /* only answers may go out */
     } else if (s->stage == STAGE_NEW) {
         advance_new(s);
@@ -492,7 +499,8 @@ void standalone_resume(struct standalone *s)
     }
     if (is_wanted)
         log_info("container %.12s: does not run -> started, as its restart policy says", o->id);
-    s->is_dirty |= is_wanted != (bool)o->is_wanted;
+    s->is_dirty |= is_wanted != (bool)o->is_wanted || o->keeps_resolver || o->keeps_way_out;
+    o->keeps_resolver = o->keeps_way_out = false;
     o->is_wanted = is_wanted;
     o->was_stopped &= !is_wanted;
     if (s->is_dirty)

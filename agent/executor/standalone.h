@@ -31,6 +31,13 @@ enum stage {
     STAGE_REMOVING,
 };
 
+/* The task of a Place's attachment. */
+struct claim {
+    struct executor_req *step; /* start or wait */
+    bool waits;                /* it is wait */
+    bool is_known;             /* to the leader */
+};
+
 struct standalone {
     struct unit *unit; /* which owns us */
     Standalone *o;     /* as on disk, or about to be */
@@ -56,11 +63,14 @@ struct standalone {
     NetworkAttachment places[TASK_NETWORKS_MAX], *place_list[TASK_NETWORKS_MAX];
 
     /* attachment.c */
-    struct executor_req *task_step; /* of the attachment's task: start or wait */
-    bool task_waits;                /* it is wait */
-    bool is_claimed;                /* the leader knows of the attachment */
+    struct claim claims[TASK_NETWORKS_MAX]; /* by Place.slot - 1 */
+    Place *asking;                          /* of o->places: the leader is asked for it */
+    unsigned n_releasing;
     struct timer ask_again;
     uint64_t asked_at_ms;
+
+    /* rewire.c */
+    struct list rewirings; /* in their order; the first may have begun */
 
     /* standalone_file.c */
     bool is_dirty, is_saving;
@@ -102,14 +112,37 @@ void standalone_delete_file(struct standalone *s); /* a step */
 int standalone_check_name(struct runner *r, const char *name, struct err *e);
 char *standalone_make_name(struct runner *r); /* "brisk_heron"; the caller's to free */
 
-/* attachment.c: its place on networks of the swarm (Attachment of proto/objects.proto) */
-bool attachment_is_needed(const struct standalone *s); /* and it has none */
-void attachment_place(struct standalone *s);           /* unit->record, after `o` has changed */
-void attachment_ask(struct standalone *s);             /* a step */
-void attachment_cancel(struct standalone *s);          /* ends that step, if it is on its way */
+/* places.c: o->places, and what its unit sees of them */
+bool places_make_sense(const Standalone *o);
+bool places_are_for(const char *target);                  /* it is not bridge, host or none */
+Place *place_on(const Standalone *o, const char *target); /* or NULL */
+/* The first of its networks on which it has no address yet; NULL: none. */
+const NetworkAttachment *places_missing(const struct standalone *s);
+/* In a free slot, and nothing known of it; NULL: there is none. */
+Place *place_new(struct standalone *s, const char *target, struct err *e);
+/* Saves. ERR_DENIED: it is on that network already, under another of its names. */
+int place_set(struct standalone *s, Place *p, struct id network, uint32_t address, struct err *e);
+void place_free(struct standalone *s, Place *p);
+void attachment_place(struct standalone *s); /* unit->record, after `o` has changed */
+
+/* rewire.c: `network connect` and `disconnect`, one after the other, between runs or within one */
+/* Takes `which`. The waiter is answered. ERR_LIMIT: too many wait. */
+enum rewire { REWIRE_CONNECT, REWIRE_DISCONNECT };
+int rewire_add(struct standalone *s, enum rewire what, NetworkAttachment *which, struct waiter *w,
+               struct err *e);
+bool rewire_advance(struct standalone *s); /* false: there is nothing to do now */
+/* False: the step that has failed was not its. */
+bool rewire_fail(struct standalone *s, const struct err *why);
+void rewire_abort(struct standalone *s, const struct err *why); /* it waits no longer for others */
+void rewire_free_all(struct standalone *s);
+
+/* attachment.c: its places on networks of the swarm (Attachment of proto/objects.proto) */
+void attachment_ask(struct standalone *s, const NetworkAttachment *to); /* a step */
+void attachment_cancel(struct standalone *s); /* ends that step, if it is on its way */
 void attachment_on_ask_again(struct timer *t);
 void attachment_on_running(struct standalone *s);
-void attachment_release(struct standalone *s); /* a step; at once if there is none */
+void attachment_release(struct standalone *s, Place *p); /* a step, or done at once */
+void attachment_release_all(struct standalone *s);       /* likewise */
 /* The verbs for the tasks that attachments are. */
 extern const struct executor attachment_executor;
 

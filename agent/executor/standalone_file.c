@@ -25,8 +25,8 @@ static char *dir_of(const struct runner *r)
 static bool makes_sense(const Standalone *o, const char *id)
 {
     return o != NULL && strcmp(o->id, id) == 0 && o->spec != NULL && o->spec->container != NULL &&
-           o->spec->n_networks <= TASK_NETWORKS_MAX && o->n_network_ids <= o->spec->n_networks &&
-           o->n_network_ids == o->n_addresses && strlen(o->image_id) > strlen("sha256:");
+           o->spec->n_networks <= TASK_NETWORKS_MAX && places_make_sense(o) &&
+           strlen(o->image_id) > strlen("sha256:");
 }
 
 static int by_age(const void *a, const void *b)

@@ -154,26 +154,40 @@ static const NetworkAttachment *attachment_to(const struct unit *u, const char *
     return NULL;
 }
 
+void unit_add_network(struct unit *u, const struct overlay_interface *from)
+{
+    u->networks = xreallocarray(u->networks, u->n_networks + 1, sizeof(*u->networks));
+    struct container_network *to = &u->networks[u->n_networks++];
+    *to = (struct container_network){.name = xstrdup(from->network_name),
+                                     .id = id_text(from->network),
+                                     .ip = ip_text(from->v4.ip),
+                                     .ip6 = ip_text(from->v6.ip),
+                                     .gateway = ip_text(from->gateway),
+                                     .ip_prefix = from->v4.bits,
+                                     .ip6_prefix = from->v6.bits};
+    write_mac(to->mac, from->mac);
+    const NetworkAttachment *asked = attachment_to(u, to->id.s);
+    if (asked != NULL) {
+        to->aliases = asked->aliases;
+        to->n_aliases = asked->n_aliases;
+    }
+}
+
 void unit_set_networks(struct unit *u, const struct overlay_interface *list, size_t n)
 {
     free_networks(u);
-    u->networks = xcalloc(n + 1, sizeof(*u->networks));
-    for (; u->n_networks < n; u->n_networks++) {
-        const struct overlay_interface *from = &list[u->n_networks];
-        struct container_network *to = &u->networks[u->n_networks];
-        *to = (struct container_network){.name = xstrdup(from->network_name),
-                                         .id = id_text(from->network),
-                                         .ip = ip_text(from->v4.ip),
-                                         .ip6 = ip_text(from->v6.ip),
-                                         .gateway = ip_text(from->gateway),
-                                         .ip_prefix = from->v4.bits,
-                                         .ip6_prefix = from->v6.bits};
-        write_mac(to->mac, from->mac);
-        const NetworkAttachment *asked = attachment_to(u, to->id.s);
-        if (asked != NULL) {
-            to->aliases = asked->aliases;
-            to->n_aliases = asked->n_aliases;
-        }
+    for (size_t i = 0; i < n; i++)
+        unit_add_network(u, &list[i]);
+}
+
+void unit_forget_network(struct unit *u, const char *network_id)
+{
+    for (size_t i = 0; i < u->n_networks; i++) {
+        if (strcmp(u->networks[i].id.s, network_id) != 0)
+            continue;
+        free(u->networks[i].name);
+        memmove(&u->networks[i], &u->networks[i + 1], (--u->n_networks - i) * sizeof(*u->networks));
+        return;
     }
 }
 
@@ -204,8 +218,13 @@ void unit_set_attachment(struct unit *u, const struct network_attachment *a)
 
 void unit_forget_addresses(struct unit *u)
 {
-    free_ports(u);
     free_networks(u);
+    unit_forget_bridge(u);
+}
+
+void unit_forget_bridge(struct unit *u)
+{
+    free_ports(u);
     u->net = (struct network_attachment){0};
     u->ip_text[0] = u->gateway_text[0] = u->mac_text[0] = '\0';
 }

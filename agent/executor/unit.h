@@ -32,6 +32,7 @@
 #include "agent/runtime/runtime.h"
 #include "common/list.h"
 #include "common/loop.h"
+#include "proto/network_address.h"
 
 enum unit_phase {
     UNIT_NEW,
@@ -48,7 +49,7 @@ enum unit_phase {
     UNIT_GONE,
 };
 
-enum connecting { CONNECT_NOT, CONNECT_OVERLAY, CONNECT_BRIDGE, CONNECT_NAME };
+enum connecting { CONNECT_NOT, CONNECT_OVERLAY, CONNECT_BRIDGE, CONNECT_FIRST, CONNECT_NAME };
 
 struct overlay;
 struct overlay_interface;
@@ -103,8 +104,10 @@ struct unit {
     bool keeps_volumes; /* also the anonymous ones */
     unit_cb *torn_down;
 
-    enum connecting connecting; /* the step of connect.c that is on its way */
-    bool on_overlay;            /* it is, or may be, on networks of the swarm */
+    enum connecting connecting;       /* the step of connect.c that is on its way */
+    bool on_overlay;                  /* it is, or may be, on networks of the swarm */
+    bool is_taking_in;                /* connect_again() is on its way */
+    uint8_t slots[TASK_NETWORKS_MAX]; /* overlay_place.slot, for each of record.addresses */
     struct container_network *networks;
     size_t n_networks;
     struct network_attachment net; /* on the bridge; ports NULL */
@@ -174,6 +177,9 @@ char *const *unit_mount_sources(struct unit *u);
 void unit_event(struct unit *u, const char *action);
 void unit_set_attachment(struct unit *u, const struct network_attachment *a);
 void unit_set_networks(struct unit *u, const struct overlay_interface *list, size_t n);
+void unit_add_network(struct unit *u, const struct overlay_interface *interface);
+void unit_forget_network(struct unit *u, const char *network_id); /* unknown: no error */
+void unit_forget_bridge(struct unit *u);
 void unit_forget_addresses(struct unit *u); /* it is off its networks */
 /* Answers a request from the loop; the unit's pointer to it is cleared at once. */
 void unit_answer(struct unit *u, struct executor_req **req, int rv, const struct err *e);

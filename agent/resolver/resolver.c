@@ -64,6 +64,17 @@ int resolver_add(struct resolver *r, const struct resolver_client *spec, struct 
     return rv;
 }
 
+void resolver_set_servers(struct resolver *r, const char *container_id, const struct ip *servers,
+                          size_t n)
+{
+    struct client *c = map_gets(&r->clients, container_id);
+    if (c == NULL)
+        return;
+    c->n_servers = n < RESOLVER_SERVERS_MAX ? n : RESOLVER_SERVERS_MAX;
+    for (size_t i = 0; i < c->n_servers; i++)
+        c->servers[i] = servers[i];
+}
+
 void resolver_remove(struct resolver *r, const char *container_id)
 {
     struct client *c = map_dels(&r->clients, container_id);

@@ -55,6 +55,9 @@ struct resolver_client {
 /* One that is there already is replaced. The sockets keep the network namespace alive: whoever
  * removes a container removes it here. */
 int resolver_add(struct resolver *r, const struct resolver_client *c, struct err *e);
+/* Other servers outside, from its next question on; an unknown container is no error. */
+void resolver_set_servers(struct resolver *r, const char *container_id, const struct ip *servers,
+                          size_t n);
 void resolver_remove(struct resolver *r, const char *container_id); /* unknown: no error */
 
 /* Closes all sockets, waits for the lookups that are not done, then frees and calls `closed`: what

@@ -1,4 +1,5 @@
-/* hosts.c - runtime_name_address(): the container's own line in its /etc/hosts. */
+/* hosts.c - runtime_name_address(): the container's own line in its /etc/hosts; and its
+ * /etc/resolv.conf anew. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -18,6 +19,7 @@ struct naming {
     struct runtime *rt;
     struct request *request;
     char *data_dir, *ip, *domain;
+    char *resolv_conf; /* in place of the last two */
     int rv;
     struct err e;
 };
@@ -41,10 +43,24 @@ static int append(const char *data_dir, const char *ip, const char *domain, stru
     return fs_write_all(fd, line, strlen(line), e) < 0 ? err_wrap(e, "%s", hosts) : 0;
 }
 
+/* Likewise; and never empty in between. The container may hold a lease on it: that is not waited
+ * for. */
+static int overwrite(const char *data_dir, const char *text, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/resolv.conf", data_dir);
+    CLEANUP(closep) int fd = open(path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return err_errno(e, errno, "open %s", path);
+    if (fs_write_all(fd, text, strlen(text), e) < 0)
+        return err_wrap(e, "%s", path);
+    return ftruncate(fd, (off_t)strlen(text)) < 0 ? err_errno(e, errno, "cut %s", path) : 0;
+}
+
 static void run(uv_work_t *w)
 {
     struct naming *n = CONTAINER_OF(w, struct naming, work);
-    n->rv = append(n->data_dir, n->ip, n->domain, &n->e);
+    n->rv = n->resolv_conf != NULL ? overwrite(n->data_dir, n->resolv_conf, &n->e)
+                                   : append(n->data_dir, n->ip, n->domain, &n->e);
 }
 
 static void on_run(uv_work_t *w, int status)
@@ -56,6 +72,7 @@ static void on_run(uv_work_t *w, int status)
     free(n->data_dir);
     free(n->ip);
     free(n->domain);
+    free(n->resolv_conf);
     free(n);
     runtime_unref(rt);
 }
@@ -80,6 +97,23 @@ void runtime_name_address(struct runtime *rt, const char *id, const char *ip, ru
                          .data_dir = xstrdup(c->data_dir),
                          .ip = xstrdup(ip),
                          .domain = xstrdup(c->domainname != NULL ? c->domainname : "")};
+    rt->pending++;
+    uv_queue_work(loop_uv(rt->loop), &n->work, run, on_run);
+}
+
+void runtime_set_resolv_conf(struct runtime *rt, const char *id, const char *text, runtime_cb cb,
+                             void *arg)
+{
+    struct err e;
+    struct request *r = request_new(rt, cb, arg);
+    const struct container *c = container_find(rt, id, &e);
+    if (c == NULL) {
+        request_finish_soon(r, e.code, &e);
+        return;
+    }
+    struct naming *n = xcalloc(1, sizeof(*n));
+    *n = (struct naming){
+        .rt = rt, .request = r, .data_dir = xstrdup(c->data_dir), .resolv_conf = xstrdup(text)};
     rt->pending++;
     uv_queue_work(loop_uv(rt->loop), &n->work, run, on_run);
 }

@@ -103,6 +103,10 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
 void runtime_name_address(struct runtime *rt, const char *id, const char *ip, runtime_cb cb,
                           void *arg);
 
+/* Its /etc/resolv.conf says `text` (copied) from now on, also while it runs. */
+void runtime_set_resolv_conf(struct runtime *rt, const char *id, const char *text, runtime_cb cb,
+                             void *arg);
+
 /* Lets a created container go. Fails with the step's own words ("exec /bin/nope: No such file or
  * directory"); it is EXITED then, with code 127 or 126 as a shell would give. */
 void runtime_start(struct runtime *rt, const char *id, runtime_cb cb, void *arg);

@@ -119,10 +119,11 @@ static int check_node(const struct store *s, const struct node *node, bool repla
     if (node == NULL || node->o->left)
         return err_set(e, ERR_PRECONDITION, "this node has left the swarm: join it again");
     if (!replaces && count_attachments(s, node) >= ATTACH_OF_NODE_MAX)
-        return err_set(e, ERR_LIMIT,
-                       "this node has %d containers on networks of the swarm, and can have no "
-                       "more: stop some",
-                       ATTACH_OF_NODE_MAX);
+        return err_set(
+            e, ERR_LIMIT,
+            "containers of this node have %d places on networks of the swarm, and can have no "
+            "more: stop some",
+            ATTACH_OF_NODE_MAX);
     return 0;
 }
 
@@ -263,7 +264,7 @@ int attach_decide(struct networks *networks, struct loop *loop, Change *c, struc
 {
     const struct store *s = networks->store;
     const struct node *node = store_node(s, node_id);
-    const struct service *earlier = attachment_find(s, node_id, q->attachment->container_id);
+    const struct service *earlier = attachment_find(s, node_id, q->attachment);
     if (has_number(earlier, q->attachment))
         return 0;
 
@@ -295,7 +296,7 @@ int attach_decide(struct networks *networks, struct loop *loop, Change *c, struc
 void attach_decide_end(const struct networks *networks, Change *c, struct id node,
                        const Attachment *which)
 {
-    const struct service *svc = attachment_find(networks->store, node, which->container_id);
+    const struct service *svc = attachment_find(networks->store, node, which);
     if (has_number(svc, which))
         attachment_remove(c, networks->store, svc);
 }

@@ -17,14 +17,14 @@ struct networks;
 #define ATTACH_BYTES_MAX   8192 /* of a request: the store keeps it */
 #define ATTACH_FIELDS_MAX  1024
 #define ATTACH_ALIASES_MAX 64   /* on one network */
-#define ATTACH_OF_NODE_MAX 1024 /* containers of one node */
+#define ATTACH_OF_NODE_MAX 1024 /* attachments of one node */
 
 /* The bytes of an ATTACH or a DETACH; of the second there is `attachment` alone, and its name does
  * not count. On the heap. NULL and ERR_CORRUPT, ERR_LIMIT or ERR_INVALID. */
 AttachRequest *attach_read(uint16_t method, const uint8_t *p, size_t n, struct err *e);
 
-/* Puts into `c` the attachment, in the place of the container's earlier one; nothing if that has
- * the same number. Nothing else about `node` may be in `c`. Ids are drawn from `loop`.
+/* Puts into `c` the attachment, in the place of the container's earlier one in that slot; nothing
+ * if that has the same number. Nothing else about `node` may be in `c`. Ids are drawn from `loop`.
  *
  *     ERR_NOT_FOUND      no such network          ERR_EXISTS  the address is somebody's
  *     ERR_DENIED         it is not attachable     ERR_LIMIT   it is full, or the node has too many

@@ -10,9 +10,10 @@
 #define PREFIX "container:"
 
 /* The node is in it: no node can name what is another's. */
-static char *name_of(struct id node, const char *container_id)
+static char *name_of(struct id node, const Attachment *a)
 {
-    return xasprintf(PREFIX "%s:%s", id_text(node).s, container_id);
+    return a->slot == 0 ? xasprintf(PREFIX "%s:%s", id_text(node).s, a->container_id)
+                        : xasprintf(PREFIX "%s:%s:%u", id_text(node).s, a->container_id, a->slot);
 }
 
 bool attachment_is_name(const char *service_name)
@@ -21,16 +22,16 @@ bool attachment_is_name(const char *service_name)
 }
 
 const struct service *attachment_find(const struct store *s, struct id node,
-                                      const char *container_id)
+                                      const Attachment *which)
 {
-    CLEANUP(freep) char *name = name_of(node, container_id);
+    CLEANUP(freep) char *name = name_of(node, which);
     return store_service_named(s, name);
 }
 
 void attachment_create(Change *c, const struct new_attachment *a)
 {
     assert(a->spec->attachment != NULL);
-    CLEANUP(freep) char *name = name_of(a->node, a->spec->attachment->container_id);
+    CLEANUP(freep) char *name = name_of(a->node, a->spec->attachment);
     ServiceSpec spec = SERVICE_SPEC__INIT;
     spec.name = name;
     spec.replicas = 1;

@@ -1,7 +1,7 @@
 /* attachment.h - a standalone container (`docker run`) on networks of the swarm, as the store has
  * it: a service that nobody is shown, with one task on the container's node.
  *
- *     service  "container:NODE:CONTAINER"   no VIP; TaskSpec.attachment says whose it is
+ *     service  "container:NODE:ID:SLOT"     no VIP; TaskSpec.attachment says whose it is
  *     task     slot 1                       ASSIGNED from its first moment, with its addresses
  *
  * So it owns addresses, has rows in endpoint tables and holds its networks as any task does. The
@@ -27,9 +27,9 @@ static inline bool task_is_attachment(const struct task *t)
 /* For events, whose service may be gone. */
 bool attachment_is_name(const char *service_name);
 
-/* That of a container of this node; NULL: it has none. */
+/* That of a container of this node in that slot, whatever its number; NULL: it has none. */
 const struct service *attachment_find(const struct store *s, struct id node,
-                                      const char *container_id);
+                                      const Attachment *which);
 
 struct new_attachment {
     struct id service, task, node;
@@ -37,7 +37,7 @@ struct new_attachment {
     const uint32_t *addresses; /* one on each; that nobody else has them is up to the proposer */
 };
 
-/* Requires that node and networks are there. An earlier one of the container must have been removed
+/* Requires that node and networks are there. An earlier one in the slot must have been removed
  * before, in this change or another. Borrows all. */
 void attachment_create(Change *c, const struct new_attachment *a);
 /* Service and task go at once, whatever its state: nothing has to be stopped. */

@@ -57,7 +57,9 @@ static void on_answer(void *conn, uint64_t id, int rv, const char *why)
              attaches ? "attaches" : "detaches", rv == 0 ? "done" : why);
     if (rv < 0)
         return;
-    const struct service *svc = attachment_find(s, call->node, call->container_id);
+    Attachment which = ATTACHMENT__INIT;
+    which.container_id = (char *)call->container_id;
+    const struct service *svc = attachment_find(s, call->node, &which);
     bool is_there = svc != NULL && svc->spec->spec->attachment->number == call->number;
     if (is_there != attaches)
         sim_end(call->sv->sim, SIM_UNSAFE, "a container was told that it is %s, and is not",

@@ -26,6 +26,7 @@ static void attachment_free(struct attachment *a)
     free((struct overlay_place *)a->container.places);
     free((char *)a->container.id);
     free(a->told);
+    free(a->joins);
     free(a);
 }
 
@@ -61,6 +62,23 @@ static void leave_networks(struct attachment *a)
     a->uses_networks = false;
 }
 
+static void drop_place(struct attachment *a, size_t i)
+{
+    struct overlay_place *places = (struct overlay_place *)a->container.places;
+    size_t behind = --a->container.n - i;
+    if (a->uses_networks && !a->overlay->closing)
+        overlay_network_leave(a->overlay, places[i].network);
+    map_done(&a->told[i], NULL);
+    memmove(&places[i], &places[i + 1], behind * sizeof(*places));
+    memmove(&a->told[i], &a->told[i + 1], behind * sizeof(*a->told));
+}
+
+/* Under which a place that is joined goes its own way, until it is connected. */
+static char *joiner_id(const char *container_id)
+{
+    return xasprintf("%s+", container_id);
+}
+
 /* ---------------------------------------------------------------- connecting */
 
 struct attach_job {
@@ -72,7 +90,10 @@ struct attach_job {
 static int run_attach(struct fabric *f, struct overlay_job *j, struct err *e)
 {
     struct attach_job *a = CONTAINER_OF(j, struct attach_job, job);
-    return fabric_attach(f, &a->attachment->container, a->interfaces, e);
+    struct overlay_container *c = &a->attachment->container;
+    return a->attachment->joins != NULL
+               ? fabric_join(f, a->attachment->joins, c->places, a->interfaces, e)
+               : fabric_attach(f, c, a->interfaces, e);
 }
 
 static struct ip gateway_of(const Network *n, struct ip ip)
@@ -85,6 +106,22 @@ static struct ip gateway_of(const Network *n, struct ip ip)
     return (struct ip){0};
 }
 
+/* The container takes the place over, and with it the use of the network. */
+static void joined(struct attachment *a, const struct overlay_interface *interface)
+{
+    struct attachment *to = map_gets(&a->overlay->containers, a->joins);
+    size_t n = to->container.n++;
+    struct overlay_place *places =
+        xreallocarray((struct overlay_place *)to->container.places, n + 1, sizeof(*places));
+    places[n] = a->container.places[0];
+    to->container.places = places;
+    to->told = xreallocarray(to->told, n + 1, sizeof(*to->told));
+    to->told[n] = (struct map){0};
+    map_dels(&a->overlay->containers, a->container.id);
+    a->cb(a->arg, 0, interface, 1, -1, -1, NULL);
+    attachment_free(a);
+}
+
 static void connected(struct attachment *a, struct overlay_interface *interfaces)
 {
     struct overlay_container *c = &a->container;
@@ -94,16 +131,32 @@ static void connected(struct attachment *a, struct overlay_interface *interfaces
         interfaces[i].network_name = t->head.name;
         interfaces[i].gateway = gateway_of(t->head.network, interfaces[i].v4.ip);
     }
+    if (a->joins != NULL) {
+        joined(a, interfaces);
+        return;
+    }
     a->state = ATTACHMENT_CONNECTED;
     closep(&c->netns_fd);
     c->dns_udp_fd = c->dns_tcp_fd = -1; /* the callee's */
     a->cb(a->arg, 0, interfaces, c->n, udp, tcp, NULL);
 }
 
+static void drop_parted(struct attachment *a, struct overlay_interface *interfaces)
+{
+    for (size_t i = a->container.n; i-- > 0;) {
+        if ((a->parted >> i & 1) == 0)
+            continue;
+        drop_place(a, i);
+        memmove(&interfaces[i], &interfaces[i + 1], (a->container.n - i) * sizeof(*interfaces));
+    }
+    a->parted = 0;
+}
+
 static void on_attached(struct overlay *o, struct overlay_job *job)
 {
     struct attach_job *j = CONTAINER_OF(job, struct attach_job, job);
     struct attachment *a = j->attachment;
+    drop_parted(a, j->interfaces);
     if (a->is_detached) {
         cancel(a);
     } else if (job->rv == 0) {
@@ -217,29 +270,58 @@ static void on_impatient(struct timer *t)
     fail(a, e.code, &e);
 }
 
-void overlay_attach(struct overlay *o, const struct overlay_container *c, overlay_attach_cb cb,
-                    void *arg)
+static struct attachment *attachment_new(struct overlay *o, const struct overlay_container *c,
+                                         overlay_attach_cb cb, void *arg)
 {
-    struct err e;
     struct attachment *a = xcalloc(1, sizeof(*a));
+    struct overlay_place *places = xmemdup(c->places, c->n * sizeof(*c->places));
+    for (size_t i = 0; i < c->n; i++)
+        places[i].slot = places[i].slot != 0 ? places[i].slot : (unsigned)i + 1;
     a->overlay = o;
     a->container = *c;
     a->container.id = xstrdup(c->id);
-    a->container.places = xmemdup(c->places, c->n * sizeof(*c->places));
-    a->container.netns_fd = fcntl(c->netns_fd, F_DUPFD_CLOEXEC, 0);
+    a->container.places = places;
     a->told = xcalloc(c->n + 1, sizeof(*a->told));
     a->cb = cb;
     a->arg = arg;
     timer_init(&a->patience, o->loop, on_impatient);
     void *before = map_sets(&o->containers, a->container.id, a);
     assert(before == NULL);
+    if (!c->was_connected)
+        timer_start(&a->patience, OVERLAY_TABLE_WAIT_MS);
+    return a;
+}
+
+void overlay_attach(struct overlay *o, const struct overlay_container *c, overlay_attach_cb cb,
+                    void *arg)
+{
+    struct err e;
+    struct attachment *a = attachment_new(o, c, cb, arg);
+    a->container.netns_fd = fcntl(c->netns_fd, F_DUPFD_CLOEXEC, 0);
     if (a->container.netns_fd < 0) {
         err_errno(&e, errno, "the container's network namespace");
         fail_soon(a, &e);
         return;
     }
-    if (!c->was_connected)
-        timer_start(&a->patience, OVERLAY_TABLE_WAIT_MS);
+    advance(a);
+}
+
+void overlay_join(struct overlay *o, const char *container_id, const struct overlay_place *place,
+                  overlay_attach_cb cb, void *arg)
+{
+    const struct attachment *to = map_gets(&o->containers, container_id);
+    CLEANUP(freep) char *id = joiner_id(container_id);
+    const struct overlay_container c = {
+        .id = id, .netns_fd = -1, .places = place, .n = 1, .dns_udp_fd = -1, .dns_tcp_fd = -1};
+    struct err e;
+    assert(place->slot != 0);
+    struct attachment *a = attachment_new(o, &c, cb, arg);
+    a->joins = xstrdup(container_id);
+    if (to == NULL || to->state != ATTACHMENT_CONNECTED) {
+        err_set(&e, ERR_UNAVAILABLE, "the container is not on its other networks: restart it");
+        fail_soon(a, &e);
+        return;
+    }
     advance(a);
 }
 
@@ -266,6 +348,7 @@ void attach_cancel_all(struct overlay *o)
 struct detach_job {
     struct overlay_job job;
     char *id;
+    struct id network;           /* overlay_part() */
     struct attachment *canceled; /* it waited still: told before */
     overlay_done_cb cb;
     void *arg;
@@ -312,7 +395,7 @@ static void on_detached(struct overlay *o, struct overlay_job *job)
     free(j);
 }
 
-void overlay_detach(struct overlay *o, const char *container_id, overlay_done_cb cb, void *arg)
+static void detach(struct overlay *o, const char *container_id, overlay_done_cb cb, void *arg)
 {
     struct attachment *a = map_dels(&o->containers, container_id);
     struct detach_job *j = xcalloc(1, sizeof(*j));
@@ -332,6 +415,49 @@ void overlay_detach(struct overlay *o, const char *container_id, overlay_done_cb
         a->is_detached = true;
     else
         attachment_free(a);
+}
+
+static void on_joiner_gone(void *arg, int rv, const struct err *e)
+{
+    (void)arg, (void)rv, (void)e; /* who waited for it has heard */
+}
+
+void overlay_detach(struct overlay *o, const char *container_id, overlay_done_cb cb, void *arg)
+{
+    CLEANUP(freep) char *joiner = joiner_id(container_id);
+    detach(o, container_id, cb, arg);
+    if (map_gets(&o->containers, joiner) != NULL) /* second: its seat has gone with the others */
+        detach(o, joiner, on_joiner_gone, NULL);
+}
+
+static int run_part(struct fabric *f, struct overlay_job *job, struct err *e)
+{
+    const struct detach_job *j = CONTAINER_OF(job, struct detach_job, job);
+    return fabric_part(f, j->id, j->network, e);
+}
+
+void overlay_part(struct overlay *o, const char *container_id, struct id network,
+                  overlay_done_cb cb, void *arg)
+{
+    struct attachment *a = map_gets(&o->containers, container_id);
+    struct detach_job *j = xcalloc(1, sizeof(*j));
+    *j = (struct detach_job){.job = {.run = run_part, .done = on_detached},
+                             .id = xstrdup(container_id),
+                             .network = network,
+                             .cb = cb,
+                             .arg = arg};
+    overlay_submit(o, &j->job);
+    for (size_t i = 0; a != NULL && i < a->container.n; i++) {
+        if (!id_equal(a->container.places[i].network, network))
+            continue;
+        if (a->state == ATTACHMENT_CONNECTING) { /* the thread reads its places */
+            a->parted |= 1u << i;
+            return;
+        }
+        drop_place(a, i);
+        advance(a); /* it may have waited for that one alone */
+        return;
+    }
 }
 
 static int run_sweep(struct fabric *f, struct overlay_job *j, struct err *e)

@@ -10,6 +10,7 @@
 #include "agent/network/nft.h"
 #include "agent/network/overlay/dns_sockets.h"
 #include "agent/network/overlay/esp.h"
+#include "agent/network/overlay/fabric_internal.h"
 #include "agent/network/overlay/guard.h"
 #include "agent/network/overlay/ifname.h"
 #include "agent/network/overlay/publish.h"
@@ -20,18 +21,6 @@
 #include "common/mem.h"
 
 #define SYNC_REST 100 /* times as long as it took */
-
-struct fabric {
-    int home_fd; /* our own network namespace */
-    struct rtnl *rtnl;
-    struct nft *nft;
-    struct ingress *ingress;
-    struct esp *esp;
-    struct map wires;  /* by network id */
-    struct map guests; /* by container id */
-    bool is_swept;     /* what is here and unknown to us is nobody's any more ... */
-    bool has_strays;   /* ... but for containers that could not be taken in */
-};
 
 int fabric_open(struct fabric **ret, const struct overlay_options *opt, struct err *e)
 {
@@ -218,7 +207,6 @@ static void lead_all(struct wire *w, const struct fabric_change *c, const struct
 }
 
 static int recall(const struct guest *g, struct err *e);
-static int set_all(const struct guest *g, struct err *e);
 
 /* What an earlier swarmd has set counts no more where it differs. */
 static int end_keeping(struct fabric *f, struct wire *w, struct err *e)
@@ -230,7 +218,7 @@ static int end_keeping(struct fabric *f, struct wire *w, struct err *e)
     note(&failure, raise_wire(f, w, &mended, &why), &why);
     LIST_FOR_EACH(s, &w->seats, struct seat, link) {
         note(&failure, recall(s->guest, &why), &why);
-        note(&failure, set_all(s->guest, &why), &why);
+        note(&failure, guest_lead_all(s->guest, &why), &why);
     }
     return tell(&failure, e);
 }
@@ -307,18 +295,18 @@ int fabric_tell(struct fabric *f, const char *container_id, struct id network_id
 
 /* ---------------------------------------------------------------- containers */
 
-static int take_seat(struct fabric *f, struct guest *g, size_t i, const struct overlay_container *c,
-                     struct overlay_interface *ret, struct err *e)
+int guest_take_seat(struct fabric *f, struct guest *g, size_t i, const struct overlay_place *place,
+                    struct overlay_interface *ret, struct err *e)
 {
     struct seat *s = &g->seats[i];
-    struct wire *w = find_wire(f, c->places[i].network);
+    struct wire *w = find_wire(f, place->network);
     size_t mended = 0;
     assert(w != NULL); /* it came with a change before this */
     if (w->device.bridge_index == 0 && raise_wire(f, w, &mended, e) < 0)
         return e->code; /* it failed before: this container hears why */
     s->wire = w;
     s->guest = g;
-    s->member = wire_member(w, c->places[i].address, i + 1);
+    s->member = wire_member(w, place->address, place->slot != 0 ? place->slot : i + 1);
     list_add_tail(&w->seats, &s->link);
     *ret = (struct overlay_interface){
         .network = w->id, .v4 = s->member.v4, .v6 = s->member.v6, .mtu = w->device.mtu};
@@ -338,7 +326,7 @@ static int open_balancer(struct fabric *f, struct guest *g, struct overlay_conta
                                   dns_sockets_port(c->dns_udp_fd), e);
 }
 
-static int set_all(const struct guest *g, struct err *e)
+int guest_lead_all(const struct guest *g, struct err *e)
 {
     struct leads l = {0};
     leads_of(&l, g);
@@ -374,7 +362,7 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_
     struct guest *g = xcalloc(1, sizeof(*g));
     g->id = xstrdup(c->id);
     g->netns_fd = fcntl(c->netns_fd, F_DUPFD_CLOEXEC, 0);
-    g->seats = xcalloc(c->n, sizeof(*g->seats));
+    g->seats = xcalloc(c->n + 1, sizeof(*g->seats));
     g->n = c->n;
     map_sets(&f->guests, g->id, g);
     if (rv == 0 && g->netns_fd < 0)
@@ -382,11 +370,11 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_
     if (rv == 0)
         rv = open_balancer(f, g, c, e);
     for (size_t i = 0; rv == 0 && i < c->n; i++)
-        rv = take_seat(f, g, i, c, &ret[i], e);
+        rv = guest_take_seat(f, g, i, &c->places[i], &ret[i], e);
     if (rv == 0)
         rv = recall(g, e);
     if (rv == 0)
-        rv = set_all(g, e);
+        rv = guest_lead_all(g, e);
     f->has_strays |= rv < 0 && c->was_connected;
     if (rv < 0 && c->was_connected)
         guest_free(map_dels(&f->guests, c->id)); /* it lives with what it has */
@@ -447,7 +435,7 @@ static int check_balancer(const struct guest *g, struct err *e)
     log_warn("overlay: container %.12s had lost the way to its services -> made anew", g->id);
     for (size_t i = 0; i < g->n; i++)
         numbers_done(&g->seats[i].kept);
-    return set_all(g, e);
+    return guest_lead_all(g, e);
 }
 
 int fabric_check(struct fabric *f, struct id network_id, struct err *e)

@@ -82,6 +82,11 @@ int fabric_remove(struct fabric *f, struct id network_id, struct err *e);
 int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_interface *ret,
                   struct err *e);
 int fabric_detach(struct fabric *f, const char *container_id, struct err *e); /* unknown: 0 */
+/* One network more for a container that is attached, and one less (unknown: 0). Its other
+ * interfaces and their flows are not touched. */
+int fabric_join(struct fabric *f, const char *container_id, const struct overlay_place *place,
+                struct overlay_interface *ret, struct err *e);
+int fabric_part(struct fabric *f, const char *container_id, struct id network_id, struct err *e);
 /* It has got another interface: see overlay_look_again(). */
 int fabric_look_again(struct fabric *f, const char *container_id, struct err *e);
 /* After some were detached, here or elsewhere: their interfaces go together, for that takes 20 ms,

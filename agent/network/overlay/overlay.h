@@ -79,6 +79,7 @@ void overlay_clear(struct overlay *o);
 struct overlay_place {
     struct id network;
     uint32_t address; /* number */
+    unsigned slot;    /* it is eth<slot>; 0: the first place is eth1, and so on */
 };
 
 struct overlay_container {
@@ -113,6 +114,14 @@ typedef void (*overlay_done_cb)(void *arg, int rv, const struct err *e);
  * ERR_TIMEOUT: a table did not come. ERR_CANCELED: detached or closed before. */
 void overlay_attach(struct overlay *o, const struct overlay_container *c, overlay_attach_cb cb,
                     void *arg);
+/* One more network for a container that is attached, even if to none; its others notice nothing.
+ * As overlay_attach(), with one interface and no sockets. One at a time. */
+void overlay_join(struct overlay *o, const char *container_id, const struct overlay_place *place,
+                  overlay_attach_cb cb, void *arg);
+/* One less, likewise; after the last it is attached still, and has its name server. An unknown
+ * container or network is no error. */
+void overlay_part(struct overlay *o, const char *container_id, struct id network,
+                  overlay_done_cb cb, void *arg);
 /* The container has got another interface, on a network that is not ours: from there it answers the
  * UDP clients of ports that it publishes. */
 void overlay_look_again(struct overlay *o, const char *container_id);

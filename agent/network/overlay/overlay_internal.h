@@ -104,6 +104,8 @@ struct attachment {
     struct overlay *overlay;
     struct overlay_container container; /* all ours; descriptors until they are handed on */
     enum attachment_state state;
+    char *joins;        /* overlay_join(): whose it becomes; `container` has that place alone */
+    uint32_t parted;    /* bits of places that overlay_part() has named while it was CONNECTING */
     bool uses_networks; /* overlay_network_use() */
     bool is_detached;   /* only its job knows it still */
     struct map *told;   /* for each place of a large network: VIP number -> the job that told it */

@@ -2,6 +2,10 @@
 import json
 import subprocess
 
+from .wait import wait_until
+
+SERVE = "hostname >/www/index.html; exec httpd -f -p 80 -h /www"
+
 
 class Docker:
     """docker("ps", "-q") gives what it printed, stripped, and fails with its words."""
@@ -39,6 +43,32 @@ class Docker:
     def state(self, name):
         return self.inspect(name)["State"]
 
+    def networks(self, name):
+        return self.inspect(name)["NetworkSettings"]["Networks"]
+
+    def fetch(self, container, where):
+        """Who SERVEs at `where`, asked from within a container; "" if nobody."""
+        return self.attempt("exec", container, "timeout", 2, "wget", "-q", "-O", "-", f"http://{where}/").stdout.decode().strip()
+
     def remove_all(self):
         for container in self("ps", "-aq", "--filter", "is-task=false").split():
             self("rm", "-fv", container)
+
+
+class Line:
+    """One TCP connection between two containers, which is never made again: check() sends a word over it."""
+
+    def __init__(self, docker, container, far_docker, far_container, address):
+        self.near, self.far, self.words = (docker, container), (far_docker, far_container), 0
+        far_docker("exec", "-d", far_container, "nc", "-l", "-p", 7000, "-e", "sh", "-c", "cat >/heard")
+        wait_until(lambda: ":7000 " in far_docker("exec", far_container, "netstat", "-ltn"), 10, "it listens")
+        docker("exec", container, "mkfifo", "/said")
+        docker("exec", "-d", container, "sh", "-c", f"exec nc {address} 7000 <>/said")
+        self.check()
+
+    def check(self):
+        self.words += 1
+        word = f"word{self.words}"
+        self.near[0]("exec", self.near[1], "timeout", 10, "sh", "-c", f"echo {word} >/said")
+        wait_until(lambda: word.encode() in self.far[0].attempt("exec", self.far[1], "cat", "/heard").stdout, 10,
+                   "the connection lives")

@@ -39,6 +39,20 @@ void overlay_detach(struct overlay *o, const char *container_id, overlay_done_cb
     ask("off", cb, arg);
 }
 
+void overlay_join(struct overlay *o, const char *container_id, const struct overlay_place *p,
+                  overlay_attach_cb cb, void *arg)
+{
+    (void)o, (void)container_id, (void)p, (void)cb, (void)arg;
+    ck_abort_msg("a task's networks never change");
+}
+
+void overlay_part(struct overlay *o, const char *container_id, struct id network,
+                  overlay_done_cb cb, void *arg)
+{
+    (void)o, (void)container_id, (void)network, (void)cb, (void)arg;
+    ck_abort_msg("a task's networks never change");
+}
+
 void overlay_look_again(struct overlay *o, const char *container_id)
 {
     (void)o, (void)container_id;
@@ -62,6 +76,13 @@ int resolver_add(struct resolver *r, const struct resolver_client *c, struct err
     n_servers = c->n_servers;
     n_clients++;
     return 0;
+}
+
+void resolver_set_servers(struct resolver *r, const char *container_id, const struct ip *servers,
+                          size_t n)
+{
+    (void)r, (void)container_id, (void)servers;
+    n_servers = n;
 }
 
 void resolver_remove(struct resolver *r, const char *container_id)

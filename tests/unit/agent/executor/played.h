@@ -132,6 +132,13 @@ void runtime_resize(struct runtime *rt, const char *id, uint16_t rows, uint16_t 
     ask("resize", cb, arg);
 }
 
+void runtime_set_resolv_conf(struct runtime *rt, const char *id, const char *text, runtime_cb cb,
+                             void *arg)
+{
+    (void)rt, (void)id, (void)text;
+    ask("resolv.conf", cb, arg);
+}
+
 void runtime_name_address(struct runtime *rt, const char *id, const char *ip, runtime_cb cb,
                           void *arg)
 {

@@ -134,7 +134,9 @@ static inline int detach(const char *node, unsigned container, uint64_t number)
 static inline const struct task *task_of(const char *node, unsigned container) /* or NULL */
 {
     CLEANUP(freep) char *id = xasprintf("%064x", container);
-    const struct service *svc = attachment_find(g->store, the_node(g, node)->id, id);
+    Attachment which = ATTACHMENT__INIT;
+    which.container_id = id;
+    const struct service *svc = attachment_find(g->store, the_node(g, node)->id, &which);
     return svc != NULL ? store_service_tasks(g->store, svc) : NULL;
 }
 

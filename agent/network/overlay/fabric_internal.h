@@ -1,0 +1,25 @@
+/* fabric_internal.h - what fabric.c and fabric_seats.c share. */
+#ifndef AGENT_NETWORK_OVERLAY_FABRIC_INTERNAL_H
+#define AGENT_NETWORK_OVERLAY_FABRIC_INTERNAL_H
+
+#include "agent/network/overlay/wire.h"
+
+struct fabric {
+    int home_fd; /* our own network namespace */
+    struct rtnl *rtnl;
+    struct nft *nft;
+    struct ingress *ingress;
+    struct esp *esp;
+    struct map wires;  /* by network id */
+    struct map guests; /* by container id */
+    bool is_swept;     /* what is here and unknown to us is nobody's any more ... */
+    bool has_strays;   /* ... but for containers that could not be taken in */
+};
+
+/* Connects g->seats[i], which is empty. After a failure it has its wire if anything is to undo. */
+int guest_take_seat(struct fabric *f, struct guest *g, size_t i, const struct overlay_place *place,
+                    struct overlay_interface *ret, struct err *e);
+/* All that it is to know are set. */
+int guest_lead_all(const struct guest *g, struct err *e);
+
+#endif
