@@ -264,6 +264,7 @@ static int open_parts(struct agent *g, struct err *e)
                                            .runner = g->runner,
                                            .host = g->host});
     runner_on_event(g->runner, agent_on_container_event, g);
+    runner_on_network_event(g->runner, agent_on_network_event, g);
     return 0;
 }
 

@@ -468,10 +468,9 @@ void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t 
         cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping"), NULL, 0, &e);
     else if (node_state(g->node) == NODE_INACTIVE)
         cb(cb_arg,
-           err_set(
-               &e, ERR_NOT_FOUND,
-               "network not found: this host has bridge, host and none, and is in no swarm that "
-               "could have others"),
+           err_set(&e, ERR_NOT_FOUND,
+                   "network not found: this host has none of that name (network ls), and is in no "
+                   "swarm that could have it"),
            NULL, 0, &e);
     else
         session_call(g->session, method, p, n, timeout_ms, cb, cb_arg);
@@ -500,4 +499,14 @@ void agent_on_container_event(void *arg, const struct container_view *v, const c
         attributes[n++] = exit_code;
     }
     api_event(g->api, "container", action, v->id, attributes);
+}
+
+void agent_on_network_event(void *arg, const struct network_event *n)
+{
+    struct agent *g = arg;
+    const char *const attributes[] = {
+        "name",          n->name, "type", n->driver, n->container_id != NULL ? "container" : NULL,
+        n->container_id, NULL};
+    if (!g->closing)
+        api_event(g->api, "network", n->action, n->id, attributes);
 }

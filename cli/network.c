@@ -117,7 +117,7 @@ static int network_prune(struct app *a, const struct opts *o, struct err *e)
     query_init(&q, "/networks/prune", NULL);
     int rv = query_filters(&q, o, "filter", e);
     if (rv == 0 && (opts_switch(o, "force") ||
-                    app_confirm(a, "all networks of the swarm that no service uses")))
+                    app_confirm(a, "all networks that no service and no running container uses")))
         rv = client_json(a->client, "POST", query_path(&q), NULL, &answer, e);
     query_done(&q);
     size_t i;
@@ -167,12 +167,12 @@ static const struct flag *const verify_flags[] = {format_flags, NULL};
 
 const struct command network_commands[] = {
     /* clang-format off */
-    {"network", "create", "NETWORK", 1, 1, false, create_flags, network_create, "Make a network of the swarm"},
+    {"network", "create", "NETWORK", 1, 1, false, create_flags, network_create, "Make a network of the swarm, or of this host"},
     {"network", "extend", "NETWORK", 1, 1, false, extend_flags, network_extend, "Give a network another subnet (not in docker)"},
     {"network", "inspect", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, inspect_flags, network_inspect, "Show all that is known of networks"},
     {"network", "ls", "", 0, 0, false, ls_flags, network_ls, "List networks, and how many of their addresses are in use"},
     {"network", "probe", "[NETWORK]", 0, 1, false, probe_flags, network_probe, "Measure the way between nodes, and say which side is wrong; ESP, for encrypted networks, is not measured (not in docker)"},
-    {"network", "prune", "", 0, 0, false, prune_flags, network_prune, "Remove networks that no service uses"},
+    {"network", "prune", "", 0, 0, false, prune_flags, network_prune, "Remove networks that nothing uses"},
     {"network", "rm", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, rm_flags, network_rm, "Remove networks"},
     {"network", "verify", "[NETWORK]", 0, 1, false, verify_flags, network_verify, "Compare what every node has in its kernel with what it should have (not in docker)"},
     {0},

@@ -16,7 +16,7 @@ const struct flag network_create_flags[] = {
     {"aux-address", 0, FLAG_LIST, "map", "Addresses that others have: NAME=IP (this version's managers refuse them)", NULL},
     {"config-from", 0, FLAG_TEXT, "string", "A network to take the options from (refused, too)", NULL},
     {"config-only", 0, FLAG_SWITCH, NULL, "Make such a network (refused, too)", NULL},
-    {"driver", 'd', FLAG_TEXT, "string", "There is one: overlay, a network over all hosts", "overlay"},
+    {"driver", 'd', FLAG_TEXT, "string", "overlay: a network over all hosts; bridge: of this host alone, for single containers", "overlay"},
     {"ingress", 0, FLAG_SWITCH, NULL, "Make the network that published ports use", NULL},
     {"internal", 0, FLAG_SWITCH, NULL, "No way out of it", NULL},
     {"ipam-driver", 0, FLAG_TEXT, "string", "Who chooses addresses: default, the managers", "default"},
@@ -25,7 +25,7 @@ const struct flag network_create_flags[] = {
     {"ipv6", 0, FLAG_SWITCH, NULL, "IPv6 addresses, too", NULL},
     {"label", 0, FLAG_LIST, "list", "Labels of the network", NULL},
     {"opt", 'o', FLAG_LIST, "map", "encrypted; com.docker.network.driver.mtu=1400; com.docker.network.driver.overlay.vxlanid_list=4200", NULL},
-    {"scope", 0, FLAG_TEXT, "string", "swarm, which it always is", ""},
+    {"scope", 0, FLAG_TEXT, "string", "Follows from the driver: swarm or local", ""},
     {0},
     /* clang-format on */
 };

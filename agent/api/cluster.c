@@ -36,7 +36,7 @@ void api_no_manager(const struct node_info *info, struct err *ret)
 }
 
 /* Who asks: the kernel's word for a unix socket, the address for TCP. */
-static void set_caller(struct http_request *r)
+void api_set_caller(struct http_request *r)
 {
     (void)http_header_del(&r->headers, API_CALLER_HEADER);
     struct stream *s = http_request_stream(r);
@@ -62,6 +62,6 @@ void api_proxy(struct api *a, struct http_request *r)
         api_reply_err(r, &e);
         return;
     }
-    set_caller(r);
+    api_set_caller(r);
     http_proxy(r, stream_connect_unix(a->loop, socket, NULL, NULL, NULL), NULL, NULL);
 }

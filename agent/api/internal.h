@@ -92,6 +92,8 @@ void api_unref(struct api *a);
 
 /* Passes the request on to the manager, from on_head() on; answers 503 where none is. */
 void api_proxy(struct api *a, struct http_request *r);
+/* Its API_CALLER_HEADER says who asks, whatever the client has sent. */
+void api_set_caller(struct http_request *r);
 
 /* Why there is no manager to ask, in Docker's words. */
 void api_no_manager(const struct node_info *info, struct err *ret);

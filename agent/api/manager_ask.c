@@ -93,7 +93,8 @@ static void on_too_late(struct timer *t)
     give_up(q);
 }
 
-void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg)
+static void ask(struct api *a, const char *method, const char *target, const char *caller,
+                manager_ask_cb cb, void *arg)
 {
     struct ask *q = xcalloc(1, sizeof(*q));
     const char *socket = a->closing ? NULL : a->ops->manager_socket(a->ops_arg);
@@ -110,12 +111,23 @@ void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg
     }
     list_add_tail(&a->asks, &q->link);
     struct http_fields headers = {0};
-    http_fields_add(&headers, API_CALLER_HEADER, "swarmd");
+    http_fields_add(&headers, API_CALLER_HEADER, caller);
     q->client = http_client_new(stream_connect_unix(a->loop, socket, NULL, NULL, NULL));
-    struct http_client_request get = {.method = "GET", .target = target, .headers = &headers};
+    struct http_client_request get = {.method = method, .target = target, .headers = &headers};
     http_client_request(q->client, &get, &client_ops, q);
     http_fields_done(&headers);
     timer_start(&q->too_late, API_MERGE_MS);
+}
+
+void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg)
+{
+    ask(a, "GET", target, "swarmd", cb, arg);
+}
+
+void manager_pass_on(struct api *a, struct http_request *r, manager_ask_cb cb, void *arg)
+{
+    api_set_caller(r);
+    ask(a, r->method, r->target, http_header_get(&r->headers, API_CALLER_HEADER), cb, arg);
 }
 
 void manager_ask_cancel_all(struct api *a)

@@ -8,12 +8,16 @@
 #include <jansson.h>
 
 struct api;
+struct http_request;
 
 /* `answer` is borrowed for the call, and NULL if there is none. */
 typedef void (*manager_ask_cb)(void *arg, const json_t *answer);
 
 /* The callback comes from the loop, once, also when the api closes. */
 void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg);
+
+/* The same with a client's request that has no body, in the client's name. */
+void manager_pass_on(struct api *a, struct http_request *r, manager_ask_cb cb, void *arg);
 
 /* Ends all questions, soon, without an answer. */
 void manager_ask_cancel_all(struct api *a);

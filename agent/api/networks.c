@@ -1,15 +1,33 @@
-/* networks.c - the networks of this host, which nobody makes or removes (bridge, host, none),
- * beside those of the swarm, which are the manager's: of them this host knows its own containers.
- */
+/* networks.c - the networks of this host: three that nobody makes or removes (bridge, host, none)
+ * and those that people have made; beside those of the swarm, which are the manager's: of them this
+ * host knows its own containers. */
 #include <string.h>
 
+#include "agent/api/call.h"
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
+#include "agent/api/local_network_json.h"
 #include "agent/api/manager_ask.h"
 #include "agent/api/network_json.h"
+#include "agent/executor/local_networks.h"
 #include "common/api_version.h"
+#include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "proto/message.h"
+
+#define CREATE_BYTES_MAX (64u << 10) /* all networks are one file */
+
+/* Those that people have made on this host; NULL: none. */
+static const LocalNetwork *made_at(const struct api *a, size_t i)
+{
+    return a->runner != NULL ? local_network_at(a->runner, i) : NULL;
+}
+
+static const LocalNetwork *find_made(const struct api *a, const char *ref)
+{
+    return a->runner != NULL ? local_network_find(a->runner, ref) : NULL;
+}
 
 /* ---- list ---- */
 
@@ -40,6 +58,13 @@ static void on_swarm_networks(void *arg, const json_t *answer)
         CLEANUP(json_decrefp) json_t *j = local_network(c->api, i, false);
         if (network_json_matches(j, &c->filters))
             json_array_append(list, j);
+    }
+    const LocalNetwork *made;
+    for (size_t i = 0; (made = made_at(c->api, i)) != NULL; i++) {
+        bool is_used = filters_has(&c->filters, "dangling") &&
+                       local_network_user(c->api->runner, made) != NULL;
+        if (local_network_json_matches(made, is_used, &c->filters))
+            json_array_append_new(list, local_network_json(made));
     }
     size_t i;
     json_t *theirs;
@@ -133,6 +158,13 @@ void api_network_inspect(struct api *a, struct http_request *r, const char *name
         api_reply_json(r, 200, local_network(a, i, true));
         return;
     }
+    const LocalNetwork *made = wants_swarm(r) ? NULL : find_made(a, name);
+    if (made != NULL) {
+        json_t *j = local_network_json(made);
+        a->ops->each_container(a->ops_arg, each_member, j);
+        api_reply_json(r, 200, j);
+        return;
+    }
     struct inspect_call *c = xcalloc(1, sizeof(*c));
     *c = (struct inspect_call){.api = a, .r = r, .name = xstrdup(name), .ours = i};
     manager_ask(a, r->target, on_swarm_network, c);
@@ -142,6 +174,14 @@ void api_network_remove(struct api *a, struct http_request *r, const char *name)
 {
     size_t i = network_json_find(name);
     bool has_manager = a->ops->manager_socket(a->ops_arg) != NULL;
+    const LocalNetwork *made = find_made(a, name);
+    if (made != NULL) {
+        struct err e;
+        struct call *c = call_new(a, r, 204);
+        int rv = local_network_remove(a->runner, made, &e);
+        call_begun(c, rv < 0 ? rv : local_networks_await(a->runner, &c->waiter), &e);
+        return;
+    }
     if (i == NETWORK_JSON_COUNT || (has_manager && !network_json_is_named(i, name))) {
         proxy_or_not_found(a, r, name);
         return;
@@ -152,40 +192,173 @@ void api_network_remove(struct api *a, struct http_request *r, const char *name)
     http_reply_error(r, 403, why);
 }
 
-/* Where a manager runs it says what is wrong. Elsewhere who wants a network of this host alone (the
- * docker CLI's default) is not helped by becoming a manager. */
-void api_network_create(struct api *a, struct http_request *r, const char *name)
+/* ---- create ---- */
+
+struct create_call {
+    struct api *api;
+    struct http_request *r;
+    LocalNetwork *asked;
+    struct buf warning;
+};
+
+static bool is_among(const json_t *networks, const char *name)
 {
-    (void)name;
-    struct node_info info;
+    size_t i;
+    json_t *n;
+    json_array_foreach(networks, i, n) {
+        const char *its = json_string_value(json_object_get(n, "Name"));
+        if (its != NULL && strcmp(its, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void on_swarm_names(void *arg, const json_t *answer)
+{
+    CLEANUP(freep) struct create_call *q = arg;
+    struct call *c = call_new(q->api, q->r, 201);
+    struct id_text id = {""};
     struct err e;
-    if (a->ops->manager_socket(a->ops_arg) != NULL) {
-        api_proxy(a, r);
+    int rv;
+    if (q->api->closing)
+        rv = err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping");
+    else if (is_among(answer, q->asked->name))
+        rv = err_set(&e, ERR_EXISTS, "network with name %s already exists", q->asked->name);
+    else
+        rv = local_network_create(q->api->runner, STEAL(q->asked), &id, &c->waiter, &e);
+    c->body = json_pack("{s:s s:s}", "Id", id.s, "Warning", buf_str(&q->warning));
+    message_wipe_free(q->asked);
+    buf_done(&q->warning);
+    call_begun(c, rv, &e);
+}
+
+static void create_here(struct api *a, struct http_request *r, const json_t *body)
+{
+    struct create_call q = {.api = a, .r = r};
+    struct err e;
+    if (r->body.len > CREATE_BYTES_MAX) {
+        http_reply_error(r, 413, "a network's configuration is larger than 64 KiB");
         return;
     }
+    if (local_network_json_read(body, loop_random_below(a->loop, UINT64_MAX), &q.asked, &q.warning,
+                                &e) < 0) {
+        buf_done(&q.warning);
+        api_reply_err(r, &e);
+        return;
+    }
+    CLEANUP(freep)
+    char *target =
+        xasprintf("/networks?filters=%%7B%%22name%%22:%%5B%%22%s%%22%%5D%%7D", q.asked->name);
+    manager_ask(a, target, on_swarm_names, xmemdup(&q, sizeof(q)));
+}
+
+void api_network_create(struct api *a, struct http_request *r, const char *name)
+{
+    struct node_info info;
+    struct err e;
     CLEANUP(json_decrefp) json_t *body = api_body(r);
     if (body == NULL)
         return;
     const char *driver = json_string_value(json_get(body, "Driver"));
-    if (driver != NULL && driver[0] != '\0' && strcmp(driver, "overlay") != 0) {
+    name = json_string_value(json_get(body, "Name"));
+    const LocalNetwork *made = name != NULL ? find_made(a, name) : NULL;
+    if (local_network_json_is_asked(body)) {
+        create_here(a, r, body);
+    } else if (made != NULL && strcmp(made->name, name) == 0) {
+        err_set(&e, ERR_EXISTS, "network with name %s already exists", name);
+        api_reply_err(r, &e);
+    } else if (a->ops->manager_socket(a->ops_arg) != NULL) {
+        api_proxy(a, r);
+    } else if (driver != NULL && driver[0] != '\0' && strcmp(driver, "overlay") != 0) {
         err_set(&e, ERR_UNIMPLEMENTED,
-                "driver \"%.100s\" is not supported: containers of one host that are on no network "
-                "share its bridge, which is always there. Networks of the swarm are made on a "
-                "manager, with the driver overlay (network create --driver overlay)",
+                "driver \"%.100s\" is not supported: a network of this host alone has the driver "
+                "bridge and the scope local. Networks of the swarm are made on a manager, with the "
+                "driver overlay (network create --driver overlay)",
                 driver);
         api_reply_err(r, &e);
+    } else {
+        a->ops->node_info(a->ops_arg, &info);
+        api_no_manager(&info, &e);
+        http_reply_error(r, 403, e.msg); /* not 503, for networks alone: Docker's choice */
+    }
+}
+
+/* ---- prune ---- */
+
+struct prune_call {
+    struct api *api;
+    struct http_request *r;
+    json_t *deleted;
+};
+
+static void on_swarm_pruned(void *arg, const json_t *answer)
+{
+    CLEANUP(freep) struct prune_call *c = arg;
+    json_array_extend(c->deleted, json_object_get(answer, "NetworksDeleted")); /* it may be null */
+    if (answer == NULL && c->api->ops->manager_socket(c->api->ops_arg) != NULL)
+        http_reply_header(c->r, API_WARNING_HEADER,
+                          "the manager on this node does not answer: networks of the swarm may be "
+                          "left");
+    api_reply_json(c->r, 200, json_pack("{s:o}", "NetworksDeleted", c->deleted));
+}
+
+static void answer_prune(struct call *c, int rv, const struct err *e)
+{
+    const struct prune_call p = {c->api, c->r, c->body};
+    if (rv < 0) {
+        api_reply_err(c->r, e);
         return;
     }
-    a->ops->node_info(a->ops_arg, &info);
-    api_no_manager(&info, &e);
-    http_reply_error(r, 403, e.msg); /* not 503, for networks alone: Docker's choice */
+    c->body = NULL;
+    manager_pass_on(c->api, c->r, on_swarm_pruned, xmemdup(&p, sizeof(p)));
+}
+
+static bool is_to_prune(const LocalNetwork *n, const struct filters *f, int64_t until_ns)
+{
+    const char *label;
+    for (size_t i = 0; (label = filters_next(f, "label!", &i)) != NULL;)
+        if (filters_is_label(label, n->labels, n->n_labels))
+            return false;
+    return (until_ns == 0 || n->created_ns < until_ns) &&
+           filters_match_labels(f, "label", n->labels, n->n_labels);
+}
+
+/* The names of those that went. */
+static json_t *prune_here(struct api *a, const struct filters *f, int64_t until_ns)
+{
+    json_t *deleted = json_array();
+    const LocalNetwork *n;
+    for (size_t i = 0; (n = made_at(a, i)) != NULL;) {
+        CLEANUP(json_decrefp) json_t *name = json_string(n->name);
+        if (is_to_prune(n, f, until_ns) && local_network_remove(a->runner, n, NULL) == 0)
+            json_array_append(deleted, name);
+        else
+            i++;
+    }
+    return deleted;
 }
 
 void api_network_prune(struct api *a, struct http_request *r, const char *name)
 {
+    static const char *const known[] = {"label", "label!", "until", NULL};
     (void)name;
-    if (a->ops->manager_socket(a->ops_arg) != NULL)
+    CLEANUP(filters_done) struct filters filters = {0};
+    int64_t until_ns = 0;
+    if (!api_filters(r, known, &filters))
+        return;
+    if (!time_parse_until(filters_first(&filters, "until"), loop_wall_ns(a->loop), &until_ns)) {
+        http_reply_error(r, 400, "invalid filter 'until': say a time, or how long ago: 24h");
+        return;
+    }
+    CLEANUP(json_decrefp) json_t *deleted = prune_here(a, &filters, until_ns);
+    if (json_array_size(deleted) > 0) {
+        struct call *c = call_new(a, r, 200);
+        c->body = STEAL(deleted);
+        c->answer = answer_prune;
+        call_begun(c, local_networks_await(a->runner, &c->waiter), NULL);
+    } else if (a->ops->manager_socket(a->ops_arg) != NULL) {
         api_proxy(a, r);
-    else
+    } else {
         api_reply_json(r, 200, json_pack("{s:n}", "NetworksDeleted"));
+    }
 }

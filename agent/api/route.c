@@ -79,9 +79,9 @@ static const struct route routes[] = {
 
     {"GET",    "/networks",              ROUTE_LOCAL, api_network_list,      NULL},
     {"POST",   "/networks/create",       ROUTE_LOCAL, api_network_create,    NULL},
-    {"POST",   "/networks/prune",        ROUTE_HEAD,  api_network_prune,     NULL},
+    {"POST",   "/networks/prune",        ROUTE_LOCAL, api_network_prune,     NULL},
     {"GET",    "/networks/*",            ROUTE_LOCAL, api_network_inspect,   NULL},
-    {"DELETE", "/networks/*",            ROUTE_HEAD,  api_network_remove,    NULL},
+    {"DELETE", "/networks/*",            ROUTE_LOCAL, api_network_remove,    NULL},
     {"POST",   "/networks/*/connect",    ROUTE_LOCAL, api_network_connect,   NULL},
     {"POST",   "/networks/*/disconnect", ROUTE_LOCAL, api_network_disconnect, NULL},
 

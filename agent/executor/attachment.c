@@ -10,6 +10,7 @@
  * taken off the network: so whatever is lost on the way, no address stays taken or is used twice.
  * A container keeps its place from one run to the next, for which it needs no manager. */
 #include "agent/executor/connect.h"
+#include "agent/executor/local_networks.h"
 #include "agent/executor/standalone.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -122,8 +123,10 @@ void attachment_ask(struct standalone *s, const NetworkAttachment *to)
         forget(s, p);
     s->busy = true;
     p = place_new(s, to->target, &e);
-    if (p == NULL) {
-        standalone_step_done(s, &e);
+    const LocalNetwork *local = local_network_find(s->unit->runner, to->target);
+    if (p == NULL || local != NULL) {
+        bool has_it = p != NULL && local_place_take(s, p, local, to, &e) == 0;
+        standalone_step_done(s, has_it ? NULL : &e);
         return;
     }
     p->number = 1 + loop_random_below(loop, UINT64_MAX - 1);
@@ -165,6 +168,10 @@ static void on_released(void *arg, int rv, const struct err *e)
 void attachment_release(struct standalone *s, Place *p)
 {
     Attachment a = attachment_of(s, p);
+    if (p->number == 0) {
+        local_place_release(s, p);
+        return;
+    }
     s->busy = true;
     s->n_releasing++;
     call(s, p, METHOD__DETACH, &a.base, on_released);
@@ -295,7 +302,7 @@ static void x_sweep(struct executor *x)
         struct standalone *s = u->standalone;
         for (size_t i = s != NULL ? s->o->n_places : 0; i-- > 0;) {
             Place *p = s->o->places[i];
-            if (p->address != 0 && !claim_of(s, p)->is_known)
+            if (p->number != 0 && p->address != 0 && !claim_of(s, p)->is_known)
                 lose(s, p);
         }
     }

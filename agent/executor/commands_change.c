@@ -28,6 +28,7 @@ int command_rename(struct runner *r, const char *ref, const char *name, struct w
     field_set(&s->o->name, name);
     free(s->unit->record.name);
     s->unit->record.name = xstrdup(name);
+    local_place_renamed(s);
     return changed(s, "rename", w);
 }
 

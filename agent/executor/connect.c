@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/executor/local_networks.h"
 #include "agent/executor/resolv_conf.h"
 #include "agent/executor/standalone.h"
 #include "agent/network/overlay/overlay.h"
@@ -77,6 +78,18 @@ static size_t servers_of(const struct unit *u, struct ip ret[RESOLVER_SERVERS_MA
     return has_way_out(u) ? resolv_conf_servers(u->record.spec, host_resolv(u), ret) : 0;
 }
 
+/* Of its networks from the `first` on; with `id`, of that one alone. */
+static void tell(struct unit *u, const char *action, size_t first, const char *id)
+{
+    for (size_t i = first; u->standalone != NULL && i < u->n_networks; i++) {
+        const struct container_network *n = &u->networks[i];
+        const char *driver = local_network_find(u->runner, n->id.s) != NULL ? "bridge" : "overlay";
+        if (id == NULL || strcmp(id, n->id.s) == 0)
+            runner_network_event(u->runner,
+                                 &(struct network_event){action, n->id.s, n->name, driver, u->id});
+    }
+}
+
 static void on_kept(void *arg, int rv, const struct err *e)
 {
     struct unit *u = arg;
@@ -119,6 +132,7 @@ static void on_overlay(void *arg, int rv, const struct overlay_interface *interf
     }
     if (rv == 0) {
         unit_set_networks(u, interfaces, n);
+        tell(u, "connect", 0, NULL);
         rv = give_names(u, dns_udp_fd, dns_tcp_fd, &why);
     } else {
         why = *e;
@@ -392,6 +406,7 @@ void disconnect(struct unit *u, void (*done)(struct unit *u))
 {
     struct parting *p = parting_new(u, done);
     p->left = 1;
+    tell(u, "disconnect", 0, NULL);
     if (u->on_overlay)
         leave_overlay(p);
     network_detach(u->runner->network, u->id, on_off, p);
@@ -399,6 +414,7 @@ void disconnect(struct unit *u, void (*done)(struct unit *u))
 
 void disconnect_overlay(struct unit *u)
 {
+    tell(u, "disconnect", 0, NULL);
     unit_set_networks(u, NULL, 0);
     if (u->on_overlay)
         leave_overlay(parting_new(u, NULL));
@@ -411,8 +427,10 @@ static void on_joined(void *arg, int rv, const struct overlay_interface *interfa
 {
     struct unit *u = arg;
     (void)n, (void)dns_udp_fd, (void)dns_tcp_fd; /* one, and none */
-    if (rv == 0 && !unit_is_dead(u))
+    if (rv == 0 && !unit_is_dead(u)) {
         unit_add_network(u, interfaces);
+        tell(u, "connect", u->n_networks - 1, NULL);
+    }
     on_named(u, rv, e);
 }
 
@@ -435,6 +453,7 @@ void disconnect_network(struct unit *u, struct id network, void (*done)(struct u
 {
     struct parting *p = parting_new(u, done);
     p->left = 1;
+    tell(u, "disconnect", 0, id_text(network).s);
     unit_forget_network(u, id_text(network).s);
     overlay_part(u->runner->overlay, u->id, network, on_off, p);
 }

@@ -9,13 +9,13 @@
  * that does not run is given its address and gives it back: so it hears now, and not at its next
  * start, of a network that is not there or not for it. */
 #include "agent/executor/connect.h"
+#include "agent/executor/local_networks.h"
 #include "agent/executor/standalone.h"
 #include "common/mem.h"
 #include "proto/message.h"
 #include "proto/spec_json.h"
 
-#define WAITING_MAX  (2 * TASK_NETWORKS_MAX)
-#define SHORT_ID_MIN 12
+#define WAITING_MAX (2 * TASK_NETWORKS_MAX)
 
 enum step { NEW, ASKING, JOINING, WAY_OUT, PARTING, WAY_BACK, RELEASING };
 
@@ -84,9 +84,13 @@ static size_t index_of(const struct standalone *s, const char *ref)
     for (size_t i = 0; i < t->n_networks; i++)
         if (strcmp(t->networks[i]->target, ref) == 0)
             return i;
+    const LocalNetwork *local = local_network_find(u->runner, ref);
+    for (size_t i = 0; local != NULL && i < t->n_networks; i++)
+        if (local_network_find(u->runner, t->networks[i]->target) == local)
+            return i;
     for (size_t i = 0; i < u->n_networks; i++)
         ref = strcmp(u->networks[i].name, ref) == 0 ? u->networks[i].id.s : ref;
-    for (size_t i = 0; i < t->n_networks && strlen(ref) >= SHORT_ID_MIN; i++) {
+    for (size_t i = 0; i < t->n_networks && strlen(ref) >= PLACE_SHORT_ID_CHARS; i++) {
         const Place *p = place_on(s->o, t->networks[i]->target);
         if (p != NULL && strncmp(p->network_id, ref, strlen(ref)) == 0)
             return i;

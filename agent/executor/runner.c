@@ -349,9 +349,10 @@ void runner_open(struct runner *r, void (*done)(void *arg, int rv, const struct 
     r->opened = done;
     r->opened_arg = arg;
     struct err e;
-    if (standalone_load_all(r, &e) < 0)
+    if (locals_load(r, &e) < 0 || standalone_load_all(r, &e) < 0)
         r->not_opened = e;
     runtime_list(r->runtime, take_in, r);
+    local_place_take_in(r);
     r->n_working++;
     int rv = uv_queue_work(loop_uv(r->loop), &r->work, on_open_work, on_open_worked);
     assert(rv == 0);
@@ -377,6 +378,7 @@ static void on_finish_close(struct defer *d)
     void *arg = r->closed_arg;
     leader_calls_done(&r->leader_calls);
     unit_drop_all(r);
+    locals_done(r);
     runtime_on_exit(r->runtime, NULL, NULL);
     secrets_on_come(r->secrets, NULL, NULL);
     reach_free(r->reach);
@@ -418,6 +420,7 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     leader_calls_init(&r->leader_calls, loop, opt->call_leader, opt->call_leader_arg);
     list_init(&r->units);
     list_init(&r->answers);
+    list_init(&r->locals.waiters);
     defer_init(&r->finish_close, loop, on_finish_close);
     runtime_on_exit(r->runtime, on_exit_event, r);
     secrets_on_come(r->secrets, on_secrets_come, r);
@@ -462,6 +465,19 @@ void runner_on_event(struct runner *r,
 {
     r->on_event = cb;
     r->on_event_arg = arg;
+}
+
+void runner_on_network_event(struct runner *r,
+                             void (*cb)(void *arg, const struct network_event *event), void *arg)
+{
+    r->on_network_event = cb;
+    r->on_network_event_arg = arg;
+}
+
+void runner_network_event(struct runner *r, const struct network_event *event)
+{
+    if (r->on_network_event != NULL && !r->closing)
+        r->on_network_event(r->on_network_event_arg, event);
 }
 
 const char *runner_log_path(struct runner *r, struct id task_id, bool *ret_ended, struct err *e)

@@ -77,6 +77,15 @@ void runner_on_event(struct runner *r,
                      void (*cb)(void *arg, const struct container_view *v, const char *action),
                      void *arg);
 
+/* A network of this host was made or removed (create, destroy); a standalone container has come to
+ * a network other than bridge, host and none, or left it (connect, disconnect). All borrowed. */
+struct network_event {
+    const char *action, *id, *name, *driver;
+    const char *container_id; /* NULL: none */
+};
+void runner_on_network_event(struct runner *r,
+                             void (*cb)(void *arg, const struct network_event *event), void *arg);
+
 /* Where the log of a task's container is: NULL and `e` if there is none. Borrowed until the loop
  * turns. `ret_ended`: it grows no more. */
 const char *runner_log_path(struct runner *r, struct id task_id, bool *ret_ended, struct err *e);

@@ -14,7 +14,8 @@
 #include "proto/network_address.h"
 #include "proto/standalone.pb-c.h"
 
-#define STANDALONE_NOTE "standalone" /* what the runtime keeps; all else is in our own file */
+#define PLACE_SHORT_ID_CHARS 12           /* of a network or a container, as people see it */
+#define STANDALONE_NOTE      "standalone" /* what the runtime keeps; all else is in our own file */
 
 enum stage {
     STAGE_NEW,        /* its volumes are made, its file written: nobody sees it yet */
@@ -125,6 +126,20 @@ int place_set(struct standalone *s, Place *p, struct id network, uint32_t addres
 void place_free(struct standalone *s, Place *p);
 void attachment_place(struct standalone *s); /* unit->record, after `o` has changed */
 
+/* local_networks.c */
+int locals_load(struct runner *r, struct err *e); /* blocks: at the start */
+void locals_done(struct runner *r);
+
+/* local_place.c: its places on networks of this host (local_networks.h), which have no `number` */
+int local_place_take(struct standalone *s, Place *p, const LocalNetwork *n,
+                     const NetworkAttachment *to, struct err *e);
+void local_place_release(struct standalone *s, Place *p);
+void local_place_renamed(struct standalone *s);
+void local_place_take_in(struct runner *r); /* at the start, once it is known who runs */
+/* The overlay hears of the network and who is on it; that it is gone. */
+void local_place_publish(struct runner *r, const LocalNetwork *n);
+void local_place_withdraw(struct runner *r, const LocalNetwork *n);
+
 /* rewire.c: `network connect` and `disconnect`, one after the other, between runs or within one */
 /* Takes `which`. The waiter is answered. ERR_LIMIT: too many wait. */
 enum rewire { REWIRE_CONNECT, REWIRE_DISCONNECT };
@@ -136,7 +151,8 @@ bool rewire_fail(struct standalone *s, const struct err *why);
 void rewire_abort(struct standalone *s, const struct err *why); /* it waits no longer for others */
 void rewire_free_all(struct standalone *s);
 
-/* attachment.c: its places on networks of the swarm (Attachment of proto/objects.proto) */
+/* attachment.c: its places on networks of the swarm (Attachment of proto/objects.proto);
+ * those on networks of this host it passes on */
 void attachment_ask(struct standalone *s, const NetworkAttachment *to); /* a step */
 void attachment_cancel(struct standalone *s); /* ends that step, if it is on its way */
 void attachment_on_ask_again(struct timer *t);

@@ -33,6 +33,7 @@
 #include "common/list.h"
 #include "common/loop.h"
 #include "proto/network_address.h"
+#include "proto/standalone.pb-c.h"
 
 enum unit_phase {
     UNIT_NEW,
@@ -122,6 +123,15 @@ struct unit {
     struct id_text view_task, view_service;
 };
 
+/* local_networks.c */
+struct locals {
+    LocalNetwork **all; /* oldest first */
+    size_t n, n_made;   /* those behind `n_made` are not on disk yet: nobody sees them */
+    struct list waiters;
+    uint64_t n_writes;
+    bool is_saving, is_dirty;
+};
+
 struct runner {
     struct loop *loop;
     struct executor executor;
@@ -144,12 +154,15 @@ struct runner {
     size_t n_standalones;
     bool is_resumed; /* all that was there is taken in: standalone containers may move */
     struct leader_calls leader_calls;
+    struct locals locals;
     struct list answers; /* on their way to tasks */
     uv_work_t work;      /* of runner_open() */
     uv_work_t sweep;     /* deletes what removed volumes left; nobody waits for it but the end */
 
     void (*on_event)(void *arg, const struct container_view *v, const char *action);
     void *on_event_arg;
+    void (*on_network_event)(void *arg, const struct network_event *event);
+    void *on_network_event_arg;
 
     void (*opened)(void *arg, int rv, const struct err *e);
     void *opened_arg;
@@ -196,6 +209,7 @@ struct unit *unit_by_ref(struct runner *r, const char *ref, struct err *e);
 
 /* runner.c */
 struct runner *runner_of(struct executor *x);
+void runner_network_event(struct runner *r, const struct network_event *event);
 /* One less of `n_working`. */
 void runner_work_done(struct runner *r);
 

@@ -118,7 +118,7 @@ static void on_extended(struct request *q)
 static int add_subnet(const json_t *j, Network *n, struct err *e)
 {
     if (json_get(j, "Subnet") != NULL)
-        return network_spec_read_subnet(j, n, e);
+        return network_ipam_read_subnet(j, n, e);
     if (json_get(j, "IPRange") != NULL || json_get(j, "Gateway") != NULL)
         return err_set(e, ERR_INVALID, "a range or a gateway needs its subnet");
     Subnet *s = xmalloc(sizeof(*s));

@@ -11,19 +11,16 @@
 #include <stdbool.h>
 
 #include "common/err.h"
+#include "proto/network_ipam.h"
 #include "proto/objects.pb-c.h"
 
-/* Options of an overlay network that mean something. */
+/* Options of an overlay network that mean something, beside NETWORK_OPTION_MTU. */
 #define NETWORK_OPTION_ENCRYPTED "encrypted"
-#define NETWORK_OPTION_MTU       "com.docker.network.driver.mtu"
 #define NETWORK_OPTION_VXLAN_IDS "com.docker.network.driver.overlay.vxlanid_list"
 
 /* Reads a body whose keys are normalised (network_shape); the text is kept whole in `json`. The
  * result is the caller's: object_free(). */
 int network_spec_read(const json_t *j, Resource **ret, bool *ret_wants_ipv6, struct err *e);
-
-/* Appends the IPv4 subnet that one of IPAM.Config (subnet_shape) asks for. */
-int network_spec_read_subnet(const json_t *config, Network *n, struct err *e);
 
 /* What is kept and shown, but means nothing here; "" if all does. The caller's. */
 char *network_spec_warning(const Resource *o);

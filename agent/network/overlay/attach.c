@@ -202,7 +202,8 @@ static void fail_soon(struct attachment *a, const struct err *e)
 static bool is_ready(const struct attachment *a, const struct overlay_place *p)
 {
     const struct known_network *n = overlay_network(a->overlay, p->network);
-    return n != NULL && table_is_whole(n->table) && !ip_is_none(a->overlay->local) &&
+    return n != NULL && table_is_whole(n->table) &&
+           (n->is_local || !ip_is_none(a->overlay->local)) &&
            !ip_is_none(network_address(n->table->head.network, p->address, AF_INET).ip) &&
            (!n->table->head.network->encrypted || a->container.was_connected ||
             a->overlay->sealed.life == 0 || sealed_has_keys(a->overlay));

@@ -118,7 +118,7 @@ static void on_changed(struct overlay *o, struct overlay_job *job)
         n->is_broken |= o->sealed.has_failed;
     } else if (check ? n->is_broken : !n->is_broken) {
         n->is_broken = false;
-        if (!j->change.only_adds)
+        if (!j->change.only_adds && !n->is_local)
             acknowledge(n, j->version, j->checksum);
     }
     free_change(j);
@@ -300,7 +300,7 @@ void change_on_check(struct timer *t)
         return;
     }
     sealed_check(o);
-    bool trusted = o->trusts_disk;
+    bool trusted = o->trusts_disk, has_vxlan = false;
     o->trusts_disk = loop_now_ms(o->loop) >= o->opened_ms + CHECK_MS;
     for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;) {
         if (n->n_containers == 0)
@@ -311,9 +311,10 @@ void change_on_check(struct timer *t)
         struct change_job *j = change_new(n);
         j->job.run = run_check;
         o->n_checks++;
+        has_vxlan |= !n->is_local;
         overlay_submit(o, &j->job);
     }
-    if (o->n_checks == 0) /* containers are kept from the others' VXLAN port all the same */
+    if (!has_vxlan) /* containers are kept from the others' VXLAN port all the same */
         overlay_set_port(o, o->port);
 }
 

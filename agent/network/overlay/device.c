@@ -190,9 +190,26 @@ static int ensure_vxlan(struct rtnl *r, struct nft *n, const struct rtnl_vxlan *
     return rv;
 }
 
+static int ensure_local(struct rtnl *r, struct nft *n, const struct device_spec *spec,
+                        struct device *ret, struct err *e)
+{
+    struct device d = {.vni = spec->vni, .mtu = spec->mtu > 0 ? spec->mtu : MTU_LOOPBACK};
+    int rv = host_leave_bridged_frames(e);
+    if (rv == 0)
+        rv = guard_ensure(n, 0, GUARD_PORT, e);
+    if (rv == 0)
+        rv = ensure_bridge(r, NULL, &d, e);
+    if (rv < 0)
+        return err_wrap(e, "bridge %s", ifname_bridge(spec->vni).s);
+    *ret = d;
+    return 0;
+}
+
 int device_ensure(struct rtnl *r, struct nft *n, const struct device_spec *spec, struct device *ret,
                   struct err *e)
 {
+    if (ifname_is_local(spec->vni))
+        return ensure_local(r, n, spec, ret, e);
     assert(spec->vni <= IFNAME_NUMBER_MAX && !ip_is_none(spec->local));
     struct device d = {.vni = spec->vni, .family = spec->local.family};
     struct rtnl_vxlan v = {.vni = spec->vni, .port = spec->port, .answers = true};

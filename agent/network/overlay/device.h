@@ -15,6 +15,9 @@
  * nobody. What a container sends under a MAC or an address that is not its own is dropped at its
  * port, and so are router advertisements and DHCP answers (guard.h).
  *
+ * A network of this host alone (IFNAME_LOCAL in its VNI) is the bridge and its guarded ports: no
+ * VXLAN, no rows. There containers hear broadcasts and multicasts, and answer ARP themselves.
+ *
  * Blocks for round trips to the kernel; overlay thread only. `r` and `n`, which is from
  * nft_open_bridge(), speak of the host's own network namespace, in which the thread is. Nothing is
  * remembered here: every call looks at what the kernel has, and changes only what is not as it

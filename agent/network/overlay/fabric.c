@@ -132,7 +132,7 @@ static int sync_rows(struct fabric *f, struct wire *w, size_t *ret_mended, struc
 {
     size_t n = 0;
     uint64_t began = uv_hrtime();
-    if (!w->device.emptied && !w->is_doubted && began < w->next_sync_ns)
+    if (w->network->local || (!w->device.emptied && !w->is_doubted && began < w->next_sync_ns))
         return 0;
     CLEANUP(freep) struct device_row *rows = wire_rows(w, &n);
     int rv = w->only_adds ? device_rows_add(f->rtnl, &w->device, rows, n, e)
@@ -304,6 +304,8 @@ int guest_take_seat(struct fabric *f, struct guest *g, size_t i, const struct ov
     assert(w != NULL); /* it came with a change before this */
     if (w->device.bridge_index == 0 && raise_wire(f, w, &mended, e) < 0)
         return e->code; /* it failed before: this container hears why */
+    if (guest_check_room(g, w, e) < 0)
+        return e->code;
     s->wire = w;
     s->guest = g;
     s->member = wire_member(w, place->address, place->slot != 0 ? place->slot : i + 1);

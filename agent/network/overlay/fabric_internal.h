@@ -19,6 +19,9 @@ struct fabric {
 /* Connects g->seats[i], which is empty. After a failure it has its wire if anything is to undo. */
 int guest_take_seat(struct fabric *f, struct guest *g, size_t i, const struct overlay_place *place,
                     struct overlay_interface *ret, struct err *e);
+/* ERR_INVALID: a network that it is on has addresses of this one. The swarm's never have among
+ * each other, but it knows nothing of a host's own. */
+int guest_check_room(const struct guest *g, const struct wire *w, struct err *e);
 /* All that it is to know are set. */
 int guest_lead_all(const struct guest *g, struct err *e);
 

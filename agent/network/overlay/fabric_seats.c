@@ -4,6 +4,29 @@
 #include "common/mem.h"
 #include "proto/network_address.h"
 
+static int check_apart(const struct wire *a, const struct wire *b, struct err *e)
+{
+    for (size_t i = 0; i < a->network->n_subnets; i++)
+        for (size_t k = 0; k < b->network->n_subnets; k++)
+            if (cidr_overlaps(a->subnets[i], b->subnets[k]))
+                return err_set(
+                    e, ERR_INVALID,
+                    "a container cannot be on both %s and %s, which overlap: make one of "
+                    "the networks with another --subnet",
+                    cidr_text(a->subnets[i]).s, cidr_text(b->subnets[k]).s);
+    return 0;
+}
+
+int guest_check_room(const struct guest *g, const struct wire *w, struct err *e)
+{
+    for (size_t i = 0; i < g->n; i++) {
+        const struct wire *has = g->seats[i].wire;
+        if (has != NULL && has->network->local != w->network->local && check_apart(has, w, e) < 0)
+            return e->code;
+    }
+    return 0;
+}
+
 /* Its seats but for the one at `without`, in a new array with room for one more. Wires' lists point
  * into it. */
 static void move_seats(struct guest *g, size_t without)

@@ -185,12 +185,14 @@ static int open_port(struct rtnl *r, struct nft *n, const struct device *d, cons
 {
     struct rtnl_entry entry = bridge_entry_of(m), neighbours[2];
     size_t n_neighbours = neighbours_of(m, neighbours);
+    bool is_local = ifname_is_local(d->vni);
     int rv = guard_admit(n, port->name, m, e);
     if (rv == 0)
-        rv = rtnl_port_set(r, port->index, d->bridge_index, RTNL_PORT_QUIET, e);
+        rv = rtnl_port_set(r, port->index, d->bridge_index,
+                           is_local ? RTNL_PORT_ANSWERS : RTNL_PORT_QUIET, e);
     if (rv == 0)
         rv = rtnl_entries_put(r, port->index, &entry, 1, e);
-    if (rv == 0)
+    if (rv == 0 && !is_local)
         rv = rtnl_entries_put(r, d->vxlan_index, neighbours, n_neighbours, e);
     if (rv == 0 && !port->up)
         rv = rtnl_link_up(r, port->index, e);
@@ -242,7 +244,7 @@ static int delete_neighbours(struct rtnl *r, const struct device *d, const struc
                              struct err *e)
 {
     struct rtnl_entry all[2];
-    size_t n = neighbours_of(m, all);
+    size_t n = ifname_is_local(d->vni) ? 0 : neighbours_of(m, all);
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < n; i++) {
         uint8_t owner;
@@ -258,7 +260,7 @@ int member_disconnect(struct rtnl *r, struct nft *n, const struct device *d, con
 {
     struct ifname name = ifname_member(d->vni, m->number);
     struct rtnl_link port;
-    if (d->vxlan_index == 0)
+    if (d->bridge_index == 0)
         return 0; /* the network never came to be */
     int rv = rtnl_link_find(r, name.s, &port, e);
     if (rv == 0)

@@ -71,6 +71,8 @@ static void on_save(struct timer *t)
 void overlay_network_save(struct known_network *n)
 {
     bool is_first = n->bytes == 0 && is_in_kernel(n);
+    if (n->is_local)
+        return;
     n->is_saved = false;
     if (is_first || !timer_running(&n->save))
         timer_start(&n->save, is_first ? 0 : SAVE_MS + n->bytes / 1024);
@@ -103,7 +105,8 @@ static void forget_if_unwanted(struct known_network *n)
     struct overlay *o = n->overlay;
     if (!n->is_unwanted || n->n_containers > 0)
         return;
-    table_files_remove(o->files, n->table->network_id);
+    if (!n->is_local)
+        table_files_remove(o->files, n->table->network_id);
     map_del(&o->networks, n->table->network_id.b, ID_BYTES);
     network_free(n);
 }
@@ -250,6 +253,7 @@ int overlay_take(struct overlay *o, const Endpoints *m, struct err *e)
     int rv = table_take(n->table, m, &c, e);
     if (rv == 0 && !(m->full && m->more)) {
         n->is_unwanted = false;
+        n->is_local = n->table->head.network->local;
         set_local(o, own_host_now(o, n->table, &c));
         sealed_look(n, &c);
         n->is_from_disk = false;
@@ -332,7 +336,7 @@ void overlay_clear(struct overlay *o)
 {
     struct known_network *n;
     for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;) {
-        n->is_unwanted = true; /* what still has a container goes with it */
+        n->is_unwanted = !n->is_local; /* what still has a container goes with it */
         stop_using(n);
     }
     sealed_clear(o);

@@ -62,7 +62,8 @@ void overlay_set_node(struct overlay *o, struct id node_id);
 void overlay_set_port(struct overlay *o, uint16_t port);
 
 /* From the leader. ERR_CORRUPT, ERR_PRECONDITION: it does not fit on what we have; the caller makes
- * a new session. */
+ * a new session. A network of this host alone (Network.local) is told in the same way, by whoever
+ * keeps it, and again after each start: it needs no swarm, and no leader hears of it. */
 int overlay_take(struct overlay *o, const Endpoints *m, struct err *e);
 /* For SessionRequest.endpoints: what is in the kernel, one per network; borrowed until the loop
  * turns. */

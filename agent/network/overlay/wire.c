@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/network/host.h"
+#include "agent/network/overlay/ifname.h"
 #include "agent/network/overlay/way_back.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -253,7 +254,7 @@ static void take_head(struct wire *w, const struct fabric_change *c)
     if (w->network != NULL)
         network__free_unpacked(w->network, NULL);
     w->network = message_copy(&n->base);
-    w->spec = (struct device_spec){.vni = n->vni,
+    w->spec = (struct device_spec){.vni = n->vni | (n->local ? IFNAME_LOCAL : 0),
                                    .port = (uint16_t)(c->port + (n->encrypted ? 1 : 0)), /* esp.h */
                                    .local = c->local,
                                    .mtu = n->mtu,

@@ -373,10 +373,10 @@ END_TEST
     "POST /networks/create HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"              \
     "Content-Length: "
 
-START_TEST(who_wants_a_network_of_one_host_hears_what_there_is)
+START_TEST(who_wants_a_network_of_another_kind_hears_what_there_is)
 {
     given_api();
-    say(POST_NETWORK "30\r\n\r\n{\"Name\":\"n\",\"Driver\":\"bridge\"}");
+    say(POST_NETWORK "30\r\n\r\n{\"Name\":\"n\",\"Driver\":\"ipvlan\"}");
     run_until(heard("network create --driver overlay"));
     ck_assert(heard("HTTP/1.1 501 ") && !heard("swarm init"));
     say(POST_NETWORK "31\r\n\r\n{\"Name\":\"n\",\"Driver\":\"overlay\"}");
@@ -503,7 +503,7 @@ UNIT_MAIN("agent/api", a_ping_says_who_we_are, a_head_ping_has_no_body,
           info_says_on_what_it_runs_and_what_to_beware_of, a_worker_that_knows_no_manager_says_so,
           networks_are_ours_and_the_swarms_each_once,
           a_network_that_is_named_so_goes_before_one_whose_id_begins_so,
-          who_wants_a_network_of_one_host_hears_what_there_is,
+          who_wants_a_network_of_another_kind_hears_what_there_is,
           a_network_is_shown_with_the_mtu_that_it_has_here,
           networks_without_a_managers_answer_say_that_some_are_missing,
           a_manager_that_is_not_there_leaves_info_whole, init_answers_with_the_nodes_id,

@@ -53,6 +53,12 @@ void overlay_part(struct overlay *o, const char *container_id, struct id network
     ck_abort_msg("a task's networks never change");
 }
 
+int overlay_take(struct overlay *o, const Endpoints *m, struct err *e)
+{
+    (void)o, (void)m;
+    return err_set(e, ERR_INVALID, "this host has no networks of its own");
+}
+
 void overlay_look_again(struct overlay *o, const char *container_id)
 {
     (void)o, (void)container_id;

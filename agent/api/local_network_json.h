@@ -1,0 +1,27 @@
+/* local_network_json.h - a network of this host alone, as clients ask for it and as they are shown
+ * it. Pure. */
+#ifndef AGENT_API_LOCAL_NETWORK_JSON_H
+#define AGENT_API_LOCAL_NETWORK_JSON_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "common/buf.h"
+#include "common/err.h"
+#include "proto/filters.h"
+#include "proto/standalone.pb-c.h"
+
+/* The body of POST /networks/create asks for one: by the driver bridge, or by none. */
+bool local_network_json_is_asked(const json_t *body);
+
+/* For local_network_create(); the caller's. `chance` makes an IPv6 subnet where one is wanted and
+ * none named. `warning` gets words for options that mean nothing here; those that would restrict
+ * something are refused. */
+int local_network_json_read(const json_t *body, uint64_t chance, LocalNetwork **ret,
+                            struct buf *warning, struct err *e);
+
+json_t *local_network_json(const LocalNetwork *n); /* without members */
+/* Docker's filters, as network_json_matches(). */
+bool local_network_json_matches(const LocalNetwork *n, bool is_used, const struct filters *filters);
+
+#endif

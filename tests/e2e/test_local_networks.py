@@ -1,0 +1,148 @@
+"""Networks of one host (`docker network create`), on a host that is in no swarm, and at last in one."""
+import concurrent.futures
+import json
+import time
+
+import pytest
+
+from lib.standalone import SERVE, Docker, Line
+from lib.wait import wait_until
+
+
+@pytest.fixture(scope="module")
+def hosts(lab):
+    lab.run("registry", "start")
+    lab.up(2)
+    image = lab.image("box:v1", "/www/index.html=x")
+    h1, h2 = (Docker(lab, host, image) for host in ("h1", "h2"))
+    h2.start("outside", SERVE, "-p", "8081:80", "-h", "outside")
+    return h1, h2
+
+
+@pytest.fixture
+def docker(hosts):
+    yield hosts[0]
+    hosts[0].remove_all()
+    hosts[0]("network", "prune", "-f")
+
+
+def names(docker, *filters):
+    return sorted(docker("network", "ls", "--format", "{{.Name}}", *(f"--filter={f}" for f in filters)).split())
+
+
+def address(docker, container, network):
+    return docker.networks(container)[network]["IPAddress"]
+
+
+def test_it_is_made_shown_and_removed(docker):
+    began = time.time()
+    made = docker("network", "create", "--subnet", "10.5.0.0/24", "--gateway", "10.5.0.254", "--label", "a=b", "app")
+    docker.lab.swarm("h1", "network", "create", "--driver", "bridge", "spare")
+    docker("network", "create", "--label", "keep", "kept")
+    box = docker.start("box", SERVE, "--network", made[:12])
+    shown = json.loads(docker("network", "inspect", "app"))[0]
+    assert (shown["Id"], shown["Driver"], shown["Scope"], shown["Labels"]) == (made, "bridge", "local", {"a": "b"})
+    assert shown["IPAM"]["Config"] == [{"Subnet": "10.5.0.0/24", "Gateway": "10.5.0.254"}]
+    assert shown["Containers"][box]["IPv4Address"] == "10.5.0.1/24"
+    assert names(docker, "label=a=b") == ["app"] and names(docker, "dangling=true") == ["kept", "spare"]
+    for args, why in ((["create", "app"], "already exists"), (["create", "--subnet", "10.5.0.0/16", "x"], "overlaps"),
+                      (["create", "--subnet", "10.77.0.0/24", "x"], "overlaps"), (["rm", "app"], "active endpoints"),
+                      (["connect", "nowhere", "box"], "not found"), (["connect", "app", "box"], "already exists")):
+        assert why in docker.refusal("network", *args)
+    assert docker("network", "prune", "-f", "--filter", "label!=keep").split()[2:] == ["spare"]
+    docker("stop", "box")
+    docker("network", "rm", "app")
+    assert "not found" in docker.refusal("start", "box")
+    assert names(docker, "type=custom") == ["kept"]
+    assert docker("events", "--since", began, "--until", time.time(), "--filter", "network=app", "--format",
+                  "{{.Action}}").split() == ["create", "connect", "disconnect", "destroy"]
+    wait_until(lambda: "slb" not in docker.lab.exec("h1", "ip", "link"), 5, "nothing is left in the kernel")
+
+
+def test_who_is_on_it_meet_and_nobody_else(docker, hosts):
+    docker("network", "create", "--ipv6", "--subnet", "10.5.0.0/24", "app")
+    docker("network", "create", "other")
+    docker("network", "create", "--internal", "shut")
+    docker.start("Web", SERVE, "--network", "app", "--network-alias", "www", "--ip", "10.5.0.80", "-h", "web", "-p", "8080:80")
+    for name, network in (("client", "app"), ("stranger", "other"), ("inmate", "shut"), ("plain", "bridge")):
+        docker.start(name, SERVE, "--network", network, "-h", name)
+    for name in ("web", "www", "web.app", "10.5.0.80", f"[{docker.networks('Web')['app']['GlobalIPv6Address']}]"):
+        assert docker.fetch("client", name) == "web", name
+    assert docker.fetch("client", "10.77.0.2:8081") == "outside" and hosts[1].fetch("outside", "10.77.0.1:8080") == "web"
+    assert "10.5.0.80" in docker.refusal("run", "--rm", "--network", "app", "--ip", "10.5.0.80", docker.image, "true")
+    docker("rename", "Web", "site")
+    assert docker.fetch("client", "site") == "web"
+
+    docker.lab.exec("h2", "ip", "route", "add", "10.5.0.0/24", "via", "10.77.0.1")
+    closed = [(docker, "stranger", "10.5.0.80"), (docker, "stranger", "www"), (docker, "plain", "10.5.0.80"),
+              (docker, "client", address(docker, "stranger", "other")), (docker, "client", address(docker, "plain", "bridge")),
+              (docker, "client", address(docker, "inmate", "shut")), (docker, "inmate", "10.77.0.2:8081"),
+              (hosts[1], "outside", "10.5.0.80")]
+    with concurrent.futures.ThreadPoolExecutor(len(closed)) as pool:
+        assert list(pool.map(lambda c: c[0].fetch(*c[1:]), closed)) == [""] * len(closed)
+    assert ":4789" not in docker.lab.exec("h1", "ss", "-lun")
+
+
+def test_a_container_that_runs_comes_and_goes(docker):
+    docker("network", "create", "app")
+    docker("network", "create", "db")
+    docker.start("web", SERVE, "--network", "app", "-h", "web")
+    docker.start("store", SERVE, "--network", "db", "-h", "store")
+    docker.start("box", SERVE, "-h", "box")
+    docker("network", "connect", "app", "box")
+    line = Line(docker, "box", docker, "web", "web")
+    for _ in range(2):
+        docker("network", "connect", "--alias", "reader", "db", "box")
+        assert docker.fetch("box", "store") == "store" and docker.fetch("store", "reader") == "box"
+        docker("network", "disconnect", "db", "box")
+        assert docker.attempt("exec", "store", "timeout", 1, "nslookup", "-type=a", "reader.db").returncode != 0
+        line.check()
+    docker("network", "disconnect", "bridge", "box")
+    line.check()
+    assert list(docker.networks("box")) == ["app"]
+
+
+def test_it_outlives_swarmd_and_the_host_and_what_others_break_is_mended(docker):
+    lab = docker.lab
+    docker("network", "create", "app")
+    docker.start("web", SERVE, "--network", "app", "-h", "web", "--restart", "always")
+    docker.start("client", SERVE, "--network", "app", "--restart", "always")
+    docker.start("former", SERVE, "--network", "app")
+    line, free = Line(docker, "client", docker, "web", "web"), address(docker, "former", "app")
+    docker("stop", "former")
+    lab.daemon("h1", "stop")
+    lab.daemon("h1", "start")
+    line.check()
+    docker.start("heir", SERVE, "--network", "app", "-h", "heir")
+    assert address(docker, "heir", "app") == free
+    wait_until(lambda: docker.fetch("client", "heir") == "heir", 10)
+
+    lab.exec("h1", "ip", "link", "del", "slb000001")
+    lab.exec("h1", "nft", "flush", "ruleset")
+    wait_until(lambda: docker.fetch("client", "web") == "web", 15, "the bridge is back")
+    assert "sl000001-" in lab.exec("h1", "nft", "list", "table", "bridge", "swarm")
+    lab.restart("h1")
+    wait_until(lambda: docker.fetch("client", "web") == "web", 30, "both run again")
+
+
+def test_a_swarm_comes_and_goes_beside_it(docker):
+    docker("network", "create", "--subnet", "10.5.0.0/24", "app")
+    docker("network", "create", "spare")
+    docker.start("web", SERVE, "--network", "app", "-h", "web")
+    docker.start("box", SERVE, "--network", "app")
+    line = Line(docker, "box", docker, "web", "web")
+    docker("swarm", "init", "--advertise-addr", "10.77.0.1")
+    overlay = ("network", "create", "-d", "overlay", "--attachable")
+    docker(*overlay, "front")
+    docker(*overlay, "--subnet", "10.5.0.0/24", "twin")
+    assert "already exists" in docker.refusal(*overlay, "app") and "already exists" in docker.refusal("network", "create", "front")
+    docker.start("peer", SERVE, "--network", "front", "-h", "peer")
+    docker("network", "connect", "front", "box")
+    wait_until(lambda: docker.fetch("box", "peer") == "peer", 10)
+    assert "overlap" in docker.refusal("network", "connect", "twin", "box")
+    docker.lab.swarm("h1", "net", "verify")
+    assert sorted(docker("network", "prune", "-f").split()[2:]) == ["spare", "twin"]
+    docker("swarm", "leave", "--force")
+    wait_until(lambda: list(docker.networks("box")) == ["app"], 10, "it is off the swarm's network")
+    line.check()
+    assert docker.fetch("box", "web") == "web"
