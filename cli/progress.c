@@ -22,7 +22,7 @@ static void clear_slots(struct progress *p)
     }
     free(p->slots);
     p->slots = NULL;
-    p->n_slots = p->n_done = 0;
+    p->n_slots = p->n_done = p->n_given_up = 0;
 }
 
 void progress_done(struct progress *p)
@@ -60,16 +60,25 @@ static const json_t *find_node(const json_t *nodes, const char *id)
     return NULL;
 }
 
+/* Of a job's task: the leader has stopped it, or has seen that it failed. */
+static bool is_dismissed(const json_t *task)
+{
+    static const char *const desired[] = {"shutdown", "remove", NULL};
+    return is_one_of(spec_text(task, "DesiredState"), desired);
+}
+
 /* Whether the task still counts: not about to be replaced, and not on a node that is down. */
 static bool is_current(const json_t *task, const json_t *nodes, bool job)
 {
     const char *node_id = spec_text(task, "NodeID");
     const json_t *node = node_id[0] != '\0' ? find_node(nodes, node_id) : NULL;
+    const char *state = spec_text(task, "Status.State");
+    if (job && strcmp(state, "complete") == 0) /* whatever has become of its node since */
+        return true;
     if (node != NULL && strcmp(spec_text(node, "Status.State"), "down") == 0)
         return false;
-    if (job) /* a task of a job is meant to end */
-        return !is_over(spec_text(task, "Status.State")) ||
-               strcmp(spec_text(task, "Status.State"), "complete") == 0;
+    if (job)
+        return !is_over(state) && !is_dismissed(task);
     return !is_over(spec_text(task, "DesiredState"));
 }
 
@@ -101,7 +110,17 @@ struct slot_view {
     const json_t *current; /* the task that counts, or NULL */
     const char *why;       /* the newest error of any task in the slot */
     size_t image_failures;
+    const json_t *newest;
+    bool has_undismissed;
 };
+
+/* A failed task of a job is dismissed in the change that makes its successor, if it gets one. */
+static bool is_given_up(const struct slot_view *v)
+{
+    static const char *const failed[] = {"failed", "rejected", NULL};
+    return v->current == NULL && !v->has_undismissed &&
+           is_one_of(spec_text(v->newest, "Status.State"), failed);
+}
 
 static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, int64_t number,
                                      const char *node_id, bool job)
@@ -116,6 +135,9 @@ static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, i
         const char *why = spec_text(t, "Status.Err");
         if (is_current(t, nodes, job) && (v.current == NULL || is_newer(t, v.current)))
             v.current = t;
+        if (v.newest == NULL || is_newer(t, v.newest))
+            v.newest = t;
+        v.has_undismissed = v.has_undismissed || !is_dismissed(t);
         if (why[0] != '\0' && (newest_error == NULL || is_newer(t, newest_error))) {
             newest_error = t;
             v.why = why;
@@ -129,7 +151,8 @@ static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, i
 
 static void add_slot(struct progress *p, char *name, const struct slot_view *v)
 {
-    const char *state = v->current != NULL ? spec_text(v->current, "Status.State") : "";
+    bool given_up = p->job && is_given_up(v);
+    const char *state = spec_text(given_up ? v->newest : v->current, "Status.State");
     bool done = strcmp(state, p->job ? "complete" : "running") == 0;
     p->slots = xreallocarray(p->slots, p->n_slots + 1, sizeof(*p->slots));
     p->slots[p->n_slots++] =
@@ -138,11 +161,13 @@ static void add_slot(struct progress *p, char *name, const struct slot_view *v)
                                .why = !done && v->why[0] != '\0' ? xstrdup(v->why) : NULL,
                                .done = done};
     p->n_done += done;
+    p->n_given_up += given_up;
 }
 
 struct refusals {
     size_t image_failures; /* the most of any slot */
     bool unplaced;
+    bool is_at_work; /* some task has a node, and is not over */
     const char *image_why, *unplaced_why;
 };
 
@@ -152,7 +177,10 @@ static void note_refusals(struct refusals *r, const struct slot_view *v)
         r->image_failures = v->image_failures;
         r->image_why = v->why;
     }
-    if (v->current != NULL && strcmp(spec_text(v->current, "Status.State"), "pending") == 0 &&
+    const char *state = spec_text(v->current, "Status.State");
+    if (v->current != NULL && !is_over(state) && strcmp(state, "pending") != 0)
+        r->is_at_work = true;
+    if (strcmp(state, "pending") == 0 &&
         strstr(spec_text(v->current, "Status.Err"), "no suitable node") != NULL) {
         r->unplaced = true;
         r->unplaced_why = spec_text(v->current, "Status.Err");
@@ -162,8 +190,8 @@ static void note_refusals(struct refusals *r, const struct slot_view *v)
 static void look_at_replicas(struct progress *p, int64_t count, const json_t *tasks,
                              const json_t *nodes, struct refusals *r)
 {
-    for (int64_t n = 1; n <= count; n++) {
-        struct slot_view v = look_at_slot(tasks, nodes, n, NULL, p->job);
+    for (int64_t n = 1; n <= count; n++) { /* the slots of a job are counted from 0 */
+        struct slot_view v = look_at_slot(tasks, nodes, p->job ? n - 1 : n, NULL, p->job);
         add_slot(p, xasprintf("%lld", (long long)n), &v);
         note_refusals(r, &v);
     }
@@ -179,6 +207,8 @@ static void look_at_nodes(struct progress *p, const json_t *tasks, const json_t 
         struct slot_view v = look_at_slot(tasks, nodes, 0, spec_text(node, "ID"), p->job);
         if (v.current == NULL && v.why[0] == '\0')
             continue;
+        if (p->job && v.current == NULL && !v.has_undismissed && !is_given_up(&v))
+            continue; /* stopped, for the node is down or drained */
         const char *name = spec_text(node, "Description.Hostname");
         add_slot(p, xstrdup(name[0] != '\0' ? name : spec_text(node, "ID")), &v);
         note_refusals(r, &v);
@@ -228,7 +258,7 @@ static enum progress_verdict judge_refusals(struct progress *p, int64_t now_ms,
         set_message(p, r->image_why);
         return PROGRESS_IMAGE;
     }
-    if (!r->unplaced) {
+    if (!r->unplaced || (p->job && r->is_at_work)) { /* which will make room */
         p->unplaced_since_ms = -1;
         return PROGRESS_WAIT;
     }
@@ -238,6 +268,29 @@ static enum progress_verdict judge_refusals(struct progress *p, int64_t now_ms,
         return PROGRESS_WAIT;
     set_message(p, r->unplaced_why);
     return PROGRESS_PLACEMENT;
+}
+
+/* Has a job that is not complete come to its end? A long list of tasks is not of one moment, and
+ * may lack a successor: so it must seem so twice. */
+static bool has_job_failed(struct progress *p, const json_t *service)
+{
+    const json_t *concurrent = spec_get(service, "Spec.Mode.ReplicatedJob.MaxConcurrent");
+    if (concurrent != NULL && json_integer_value(concurrent) == 0) {
+        set_message(p, "none of its tasks may run: update it with --max-concurrent 1 or more");
+        return true;
+    }
+    bool seemed = p->seemed_failed;
+    p->seemed_failed = p->n_given_up > 0 && p->n_done + p->n_given_up == p->n_slots;
+    if (!seemed || !p->seemed_failed)
+        return false;
+    const struct progress_slot *s = p->slots;
+    while (s->done)
+        s++;
+    CLEANUP(freep)
+    char *text = xasprintf("%zu of %zu tasks failed and are not restarted: %s", p->n_given_up,
+                           p->n_slots, s->why != NULL ? s->why : s->state);
+    set_message(p, text);
+    return true;
 }
 
 enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const json_t *service,
@@ -265,6 +318,8 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
         return verdict;
     if (!all_done) {
         p->converged_since_ms = -1;
+        if (p->job && has_job_failed(p, service))
+            return PROGRESS_JOB_FAILED;
         return judge_refusals(p, now_ms, &refusals);
     }
     if (p->converged_since_ms < 0)

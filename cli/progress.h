@@ -31,6 +31,7 @@ enum progress_verdict {
     PROGRESS_PAUSED,      /* the update, or the rollback, stopped half-way */
     PROGRESS_IMAGE,
     PROGRESS_PLACEMENT,
+    PROGRESS_JOB_FAILED, /* nothing more will run, and not all has completed */
 };
 
 struct progress_slot {
@@ -43,7 +44,9 @@ struct progress_slot {
 struct progress {
     struct progress_slot *slots;
     size_t n_slots, n_done;
+    size_t n_given_up; /* slots of a job whose last task failed, and is not restarted */
     bool rolling_back, job;
+    bool seemed_failed;                            /* the job, at the look before */
     char *message;                                 /* what explains the verdict, or NULL */
     int64_t converged_since_ms, unplaced_since_ms; /* -1: it is not so */
     char *last_text;                               /* rendered last */

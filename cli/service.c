@@ -49,13 +49,17 @@ static const char *mode_text(const json_t *service)
 static char *replicas_text(const json_t *service)
 {
     long long max = number_at(service, "Spec.TaskTemplate.Placement.MaxReplicas");
+    long long completed = number_at(service, "ServiceStatus.CompletedTasks");
     struct buf b = {0};
     buf_addf(&b, "%lld/%lld", number_at(service, "ServiceStatus.RunningTasks"),
              number_at(service, "ServiceStatus.DesiredTasks"));
     if (spec_get(service, "Spec.Mode.ReplicatedJob") != NULL)
-        buf_addf(&b, " (%lld/%lld completed)", number_at(service, "ServiceStatus.CompletedTasks"),
+        buf_addf(&b, " (%lld/%lld completed)", completed,
                  number_at(service, "Spec.Mode.ReplicatedJob.TotalCompletions"));
-    else if (max > 0)
+    else if (spec_get(service, "Spec.Mode.GlobalJob") != NULL)
+        buf_addf(&b, " (%lld/%lld completed)", completed,
+                 completed + number_at(service, "ServiceStatus.DesiredTasks"));
+    if (max > 0)
         buf_addf(&b, " (max %lld per node)", max);
     return buf_steal_str(&b);
 }

@@ -111,6 +111,7 @@ static const struct {
     {PROGRESS_PAUSED, EXIT_DEGRADED, "paused", "the update is paused"},
     {PROGRESS_IMAGE, EXIT_IMAGE, "no image", "the nodes cannot get the image"},
     {PROGRESS_PLACEMENT, EXIT_PLACEMENT, "no place", "no node can run it"},
+    {PROGRESS_JOB_FAILED, EXIT_JOB_FAILED, "failed", "the job did not complete"},
 };
 
 /* One service looked on at. */
@@ -165,9 +166,10 @@ static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct pr
         if (w->deadline_ms >= 0 && monotonic_ms() >= w->deadline_ms) {
             w->outcome = "timed out";
             return err_set(e, ERR_TIMEOUT,
-                           "service %s: %zu of %zu tasks are running after the "
+                           "service %s: %zu of %zu tasks %s after the "
                            "time that --timeout gave; it goes on in the background",
-                           w->name, p->n_done, p->n_slots);
+                           w->name, p->n_done, p->n_slots,
+                           p->job ? "have completed" : "are running");
         }
         (void)sleep_or_interrupt(interrupt_fd); /* look() notices the interrupt */
     }

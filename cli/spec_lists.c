@@ -37,7 +37,7 @@ const struct flag spec_create_flags[] = {
     {"group", 0, FLAG_LIST, "list", "Supplementary groups", NULL},
     {"host", 0, FLAG_LIST, "list", "Lines of /etc/hosts: NAME:IP", NULL},
     {"label", 'l', FLAG_LIST, "list", "Service labels", NULL},
-    {"mode", 0, FLAG_TEXT, "string", "replicated or global (default replicated); this version's managers refuse replicated-job and global-job", "replicated"},
+    {"mode", 0, FLAG_TEXT, "string", "replicated, global, replicated-job or global-job (default replicated)", "replicated"},
     {"mount", 0, FLAG_LIST, "mount", "Mounts: type=bind|volume|tmpfs,source=,target=,...", NULL},
     {"name", 0, FLAG_TEXT, "string", "Service name", NULL},
     {"network", 0, FLAG_LIST, "network", "Networks: NAME or name=NAME,alias=...", NULL},

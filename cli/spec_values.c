@@ -35,7 +35,7 @@ const struct flag spec_flags[] = {
     {"limit-pids", 0, FLAG_TEXT, "int", "At most so many processes (0 or -1 = as each node has it by default)", NULL},
     {"log-driver", 0, FLAG_TEXT, "string", "Logging driver", NULL},
     {"log-opt", 0, FLAG_LIST, "list", "Logging driver's options", NULL},
-    {"max-concurrent", 0, FLAG_TEXT, "uint", "Tasks of a job that run at the same time", NULL},
+    {"max-concurrent", 0, FLAG_TEXT, "uint", "Tasks of a job that run at the same time (default: as many as --replicas)", NULL},
     {"no-healthcheck", 0, FLAG_SWITCH, NULL, "Turn the image's HEALTHCHECK off", NULL},
     {"no-resolve-image", 0, FLAG_SWITCH, NULL, "Do not ask the registry for the image's digest", NULL},
     {"oom-score-adj", 0, FLAG_TEXT, "int", "Out-of-memory preference (-1000 to 1000)", NULL},

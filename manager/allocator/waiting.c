@@ -45,7 +45,7 @@ void waiting_done(struct waiting *w)
 
 bool waiting_is_wanted(const struct task *t)
 {
-    return t != NULL && t->state == TASK_STATE__NEW && t->desired <= TASK_STATE__RUNNING;
+    return t != NULL && t->state == TASK_STATE__NEW && t->desired <= TASK_STATE__COMPLETE;
 }
 
 /* A list grows only with those who still wait: services that come and go leave nothing behind. */

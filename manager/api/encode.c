@@ -11,6 +11,7 @@
 #include "manager/api/spec.h"
 #include "manager/api/swarm_spec.h"
 #include "manager/store/change.h"
+#include "manager/store/job.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
 
@@ -112,6 +113,25 @@ const char *service_mode_name(ServiceSpec__Mode m)
     return ENCODE_WORD(names, m);
 }
 
+/* Docker leaves out an Index of 0. */
+static void encode_iteration(struct json_writer *w, const JobRun *run)
+{
+    jw_key_object(w, "JobIteration");
+    if (run->iteration != 0)
+        jw_key_uint(w, "Index", run->iteration);
+    jw_end(w, '}');
+}
+
+static void encode_job_status(struct json_writer *w, const JobRun *run)
+{
+    if (run == NULL)
+        return;
+    jw_key_object(w, "JobStatus");
+    encode_iteration(w, run);
+    jw_key_time(w, "LastExecution", run->began_at_ns);
+    jw_end(w, '}');
+}
+
 void encode_service_open(struct json_writer *w, const struct store *s, const struct service *svc,
                          bool insert_defaults)
 {
@@ -123,15 +143,24 @@ void encode_service_open(struct json_writer *w, const struct store *s, const str
         key_json(w, "PreviousSpec", spec_json(o->previous_spec, insert_defaults));
     encode_endpoint(w, s, o);
     encode_update_status(w, o->update_status);
+    encode_job_status(w, svc->spec->spec->job);
 }
 
-void encode_service_status(struct json_writer *w, const struct service *svc)
+void encode_service_status(struct json_writer *w, const struct store *s, const struct service *svc)
 {
-    bool global = svc->o->spec->mode == SERVICE_SPEC__MODE__GLOBAL;
+    const ServiceSpec *spec = svc->o->spec;
+    uint64_t running = svc->tasks_running, completed = 0;
+    uint64_t desired = spec_is_global(spec) ? svc->tasks_wanted : spec->replicas;
+    if (spec_is_job(spec)) { /* of a global one, clients take desired + completed for the whole */
+        struct job_count n = job_count(s, svc);
+        running = n.running;
+        completed = n.completed;
+        desired = spec_is_global(spec) ? n.begun - n.completed : spec->max_concurrent;
+    }
     jw_key_object(w, "ServiceStatus");
-    jw_key_uint(w, "RunningTasks", svc->tasks_running);
-    jw_key_uint(w, "DesiredTasks", global ? svc->tasks_wanted : svc->o->spec->replicas);
-    jw_key_uint(w, "CompletedTasks", svc->tasks_in_state[TASK_STATE__COMPLETE]);
+    jw_key_uint(w, "RunningTasks", running);
+    jw_key_uint(w, "DesiredTasks", desired);
+    jw_key_uint(w, "CompletedTasks", completed);
     jw_end(w, '}');
 }
 
@@ -167,12 +196,14 @@ void encode_task_open(struct json_writer *w, const struct task *t, const char *s
     jw_key_raw(w, "Labels", "{}");
     jw_key_raw(w, "Spec", spec_text);
     jw_key_string(w, "ServiceID", id_text(t->spec->service_id).s);
-    if (t->slot != 0)
-        jw_key_uint(w, "Slot", t->slot);
+    if (task_slot_shown(t) != 0)
+        jw_key_uint(w, "Slot", task_slot_shown(t));
     if (!id_is_none(t->node_id))
         jw_key_string(w, "NodeID", id_text(t->node_id).s);
     encode_task_status(w, t, trouble);
     jw_key_string(w, "DesiredState", task_state_name(task_desired(t)));
+    if (t->spec->spec->job != NULL)
+        encode_iteration(w, t->spec->spec->job);
     jw_key_raw(w, "Volumes", "null");
 }
 

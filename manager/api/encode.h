@@ -16,7 +16,7 @@ void encode_task_spec(struct json_writer *w, const TaskSpec *spec);
  * the networks that it has virtual addresses on. */
 void encode_service_open(struct json_writer *w, const struct store *s, const struct service *svc,
                          bool insert_defaults);
-void encode_service_status(struct json_writer *w, const struct service *svc);
+void encode_service_status(struct json_writer *w, const struct store *s, const struct service *svc);
 
 /* A task from '{' up to its last '}', without its networks. `spec_json`: what it was made from.
  * `trouble`: what is wrong although it runs, or NULL. */

@@ -10,6 +10,7 @@
 #include "manager/api/encode.h"
 #include "manager/api/handlers.h"
 #include "manager/api/request.h"
+#include "manager/store/job.h"
 #include "manager/store/shared.h"
 #include "proto/task_state.h"
 
@@ -46,7 +47,7 @@ static void add_waiting(struct json_writer *w, const struct task *t)
 {
     jw_begin(w, '{');
     jw_key_string(w, "ID", id_text(t->id).s);
-    jw_key_uint(w, "Slot", t->slot);
+    jw_key_uint(w, "Slot", task_slot_shown(t));
     jw_key_string(w, "NodeID", id_is_none(t->node_id) ? "" : id_text(t->node_id).s);
     jw_key_string(w, "State", task_state_name(task_state(t)));
     jw_key_time(w, "Since", t->status_at_ns);
@@ -60,7 +61,7 @@ static void add_all_waiting(struct json_writer *w, const struct store *s, const 
     jw_key_array(w, "Waiting");
     for (const struct task *t = store_service_tasks(s, svc); t != NULL && n < WAITING_SHOWN;
          t = store_next_of_service(s, t)) {
-        if (t->desired > TASK_STATE__RUNNING || t->state >= TASK_STATE__RUNNING)
+        if (t->desired > TASK_STATE__COMPLETE || t->state >= TASK_STATE__RUNNING)
             continue;
         add_waiting(w, t);
         n++;
@@ -81,6 +82,15 @@ static char *full_network(const struct api *api, const TaskSpec *t)
                              usable);
     }
     return NULL;
+}
+
+/* Those of a job are still wanted as they are when they have completed. */
+static uint64_t tasks_to_run(const struct store *s, const struct service *svc)
+{
+    if (!spec_is_job(svc->o->spec))
+        return svc->tasks_wanted;
+    struct job_count n = job_count(s, svc);
+    return n.begun - n.completed;
 }
 
 void services_explain(struct request *q)
@@ -104,7 +114,7 @@ void services_explain(struct request *q)
     jw_key_string(&a.w, "ID", id_text(svc->id).s);
     jw_key_string(&a.w, "Name", svc->o->spec->name);
     jw_key_string(&a.w, "Mode", service_mode_name(svc->o->spec->mode));
-    jw_key_uint(&a.w, "Wanted", svc->tasks_wanted);
+    jw_key_uint(&a.w, "Wanted", tasks_to_run(api->store, svc));
     jw_key_uint(&a.w, "Running", svc->tasks_running);
     add_all_waiting(&a.w, api->store, svc);
     jw_key_array(&a.w, "Nodes");

@@ -14,6 +14,7 @@
 #include "common/mem.h"
 #include "manager/api/handlers.h"
 #include "manager/api/request.h"
+#include "manager/store/job.h"
 
 enum { FRAME_STDOUT = 1, FRAME_STDERR = 2 };
 
@@ -95,8 +96,9 @@ static char *task_words(const struct store *s, struct id task, struct id node)
     if (t == NULL)
         return xasprintf("task %s@%s", id_text(task).s, host);
     const char *service = store_task_service(s, t)->o->spec->name;
-    return t->slot != 0 ? xasprintf("%s.%llu@%s", service, (unsigned long long)t->slot, host)
-                        : xasprintf("%s@%s", service, host);
+    return task_slot_shown(t) != 0
+               ? xasprintf("%s.%llu@%s", service, (unsigned long long)task_slot_shown(t), host)
+               : xasprintf("%s@%s", service, host);
 }
 
 static void on_source_error(void *sink_arg, struct id task, struct id node, const char *why)

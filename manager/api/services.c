@@ -14,6 +14,7 @@
 #include "manager/api/shape.h"
 #include "manager/api/spec.h"
 #include "manager/store/attachment.h"
+#include "manager/store/job.h"
 #include "manager/store/shared.h"
 #include "proto/filters.h"
 
@@ -46,7 +47,7 @@ static void add_service(struct request *q, const void *wanted, struct id id, str
         return;
     jw_raw(w, json_cache_service(q->api->cache, svc));
     if (what->with_status)
-        encode_service_status(w, svc);
+        encode_service_status(w, q->api->store, svc);
     jw_end(w, '}');
 }
 
@@ -122,6 +123,10 @@ static int check_files(const struct store *s, Resource__Kind kind, FileReference
 static int check_spec(const struct store *s, const ServiceSpec *spec, struct err *e)
 {
     const ContainerSpec *c = spec->task->container;
+    if (spec_is_job(spec) && !store_has_level(s, STORE_LEVEL_JOBS))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "not every manager of this swarm can run jobs yet: upgrade them all (the "
+                       "leader's log names those that are missing)");
     int rv = check_files(s, RESOURCE__KIND__SECRET, c->secrets, c->n_secrets, e);
     return rv < 0 ? rv : check_files(s, RESOURCE__KIND__CONFIG, c->configs, c->n_configs, e);
 }
@@ -225,6 +230,8 @@ void services_create(struct request *q)
     service__init(o);
     field_set_id(&o->id, q->id);
     o->spec = spec;
+    if (spec_is_job(spec))
+        job_begin_run(spec, NULL, loop_wall_ns(q->api->loop));
     if (auth != NULL)
         field_set(&o->registry_auth, auth);
     change_put_service(c, o);
@@ -343,7 +350,10 @@ void services_update(struct request *q)
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, version);
     change_require_spec(c, svc->id, spec);
     Service *o = replace_spec(q, svc, spec, auth, is_rollback);
-    begin_update_status(q, o, is_rollback);
+    if (spec_is_job(spec)) /* whatever has changed, or nothing; also by a rollback */
+        job_begin_run(spec, o->previous_spec, loop_wall_ns(q->api->loop));
+    else
+        begin_update_status(q, o, is_rollback);
     change_put_service(c, o);
     propose(q, c, on_updated);
 }

@@ -6,8 +6,10 @@
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "manager/api/encode.h"
 #include "manager/api/ports.h"
 #include "manager/store/change.h"
+#include "manager/store/job.h"
 #include "proto/message.h"
 #include "proto/port.h"
 #include "proto/task_template.h"
@@ -16,19 +18,32 @@
 
 /* ---------------------------------------------------------------- reading */
 
-static int read_replicas(const json_t *mode, ServiceSpec *o, struct err *e)
+/* `*count` is the default, and stays if `key` is not there. */
+static int read_count(const json_t *j, const char *key, const char *what, uint64_t *count,
+                      struct err *e)
 {
-    const json_t *replicated = json_get(mode, "Replicated");
-    int64_t replicas = 1;
-    if (json_get_int64(replicated, "Replicas", &replicas, e) < 0)
+    int64_t n = (int64_t)*count;
+    if (json_get_int64(j, key, &n, e) < 0)
         return e->code;
-    if (replicas < 0)
-        return err_set(e, ERR_INVALID, "Number of replicas must be non-negative");
-    if ((uint64_t)replicas > SPEC_REPLICAS_MAX)
-        return err_set(e, ERR_INVALID, "Number of replicas must be at most %llu",
+    if (n < 0)
+        return err_set(e, ERR_INVALID, "%s must be non-negative", what);
+    if ((uint64_t)n > SPEC_REPLICAS_MAX)
+        return err_set(e, ERR_INVALID, "%s must be at most %llu", what,
                        (unsigned long long)SPEC_REPLICAS_MAX);
-    o->replicas = (uint64_t)replicas;
+    *count = (uint64_t)n;
     return 0;
+}
+
+static int read_replicated_job(const json_t *mode, ServiceSpec *o, struct err *e)
+{
+    json_t *job = NULL;
+    o->mode = SERVICE_SPEC__MODE__REPLICATED_JOB;
+    o->max_concurrent = 1;
+    if (json_get_object(mode, "ReplicatedJob", &job, e) < 0 ||
+        read_count(job, "MaxConcurrent", "Maximum concurrent jobs", &o->max_concurrent, e) < 0)
+        return e->code;
+    o->total_completions = o->max_concurrent;
+    return read_count(job, "TotalCompletions", "Total completed jobs", &o->total_completions, e);
 }
 
 static int read_mode(const json_t *j, ServiceSpec *o, struct err *e)
@@ -36,17 +51,21 @@ static int read_mode(const json_t *j, ServiceSpec *o, struct err *e)
     json_t *mode = NULL;
     if (json_get_object(j, "Mode", &mode, e) < 0)
         return e->code;
+    const json_t *replicated = json_get(mode, "Replicated");
     bool global = json_get(mode, "Global") != NULL;
-    bool job = json_get(mode, "ReplicatedJob") != NULL || json_get(mode, "GlobalJob") != NULL;
-    bool replicated = json_get(mode, "Replicated") != NULL;
-    if (global + job + replicated > 1)
+    bool replicated_job = json_get(mode, "ReplicatedJob") != NULL;
+    bool global_job = json_get(mode, "GlobalJob") != NULL;
+    if ((replicated != NULL) + global + replicated_job + global_job > 1)
         return err_set(e, ERR_INVALID, "must specify only one service mode");
-    if (job)
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "jobs (replicated-job, global-job) are not built yet: run it as a "
-                       "service with the restart condition none");
-    o->mode = global ? SERVICE_SPEC__MODE__GLOBAL : SERVICE_SPEC__MODE__REPLICATED;
-    return global ? 0 : read_replicas(mode, o, e);
+    if (replicated_job)
+        return read_replicated_job(mode, o, e);
+    if (global || global_job) {
+        o->mode = global ? SERVICE_SPEC__MODE__GLOBAL : SERVICE_SPEC__MODE__GLOBAL_JOB;
+        return 0;
+    }
+    o->mode = SERVICE_SPEC__MODE__REPLICATED;
+    o->replicas = 1;
+    return read_count(replicated, "Replicas", "Number of replicas", &o->replicas, e);
 }
 
 static int read_update(const json_t *j, const char *key, UpdateConfig **ret, struct err *e)
@@ -206,8 +225,9 @@ static int read_service(const json_t *j, ServiceSpec *o, struct err *e)
         read_update(j, "RollbackConfig", &o->rollback, e) < 0 || read_endpoint(j, o, e) < 0 ||
         ports_read_labels(o, e) < 0 || check_templates(o, e) < 0)
         return e->code;
-    if (o->mode == SERVICE_SPEC__MODE__GLOBAL && o->task->placement != NULL &&
-        o->task->placement->max_replicas > 0)
+    if (spec_is_job(o) && o->update != NULL)
+        return err_set(e, ERR_INVALID, "Jobs may not have an update config");
+    if (spec_is_global(o) && o->task->placement != NULL && o->task->placement->max_replicas > 0)
         return err_set(e, ERR_INVALID,
                        "replicas-max-per-node can only be used with replicated mode");
     copy_host_ports(o);
@@ -283,7 +303,7 @@ static void fill_update(json_t *spec, const char *key)
 }
 
 /* Docker Engine API 1.47, ServiceInspect: what its insertDefaults fills in. */
-static void insert_defaults(json_t *spec)
+static void insert_defaults(json_t *spec, const ServiceSpec *o)
 {
     json_t *task = json_inside(spec, "TaskTemplate");
     json_fill(json_inside(task, "ContainerSpec"), "StopGracePeriod", json_integer(10 * SECOND_NS));
@@ -295,8 +315,10 @@ static void insert_defaults(json_t *spec)
     json_fill(restart, "Delay", json_integer(5 * SECOND_NS));
     json_fill(restart, "MaxAttempts", json_integer(0));
     json_inside(task, "Placement");
-    fill_update(spec, "UpdateConfig");
-    fill_update(spec, "RollbackConfig");
+    if (!spec_is_job(o)) { /* Docker does so for jobs too, and then refuses what it has given */
+        fill_update(spec, "UpdateConfig");
+        fill_update(spec, "RollbackConfig");
+    }
     json_fill(json_inside(spec, "EndpointSpec"), "Mode", json_string("vip"));
 }
 
@@ -311,8 +333,8 @@ static json_t *bare_spec(const ServiceSpec *o)
     if (o->task != NULL && o->task->container != NULL)
         json_object_set_new(json_inside(task, "ContainerSpec"), "Image",
                             json_string(o->task->container->image));
-    json_inside(json_inside(j, "Mode"),
-                o->mode == SERVICE_SPEC__MODE__GLOBAL ? "Global" : "Replicated");
+    static const char *const modes[] = {"Replicated", "Global", "ReplicatedJob", "GlobalJob"};
+    json_inside(json_inside(j, "Mode"), ENCODE_WORD(modes, o->mode));
     return j;
 }
 
@@ -330,7 +352,11 @@ json_t *spec_json(const ServiceSpec *spec, bool with_defaults)
     if (spec->mode == SERVICE_SPEC__MODE__REPLICATED)
         json_object_set_new(json_inside(mode, "Replicated"), "Replicas",
                             json_integer((json_int_t)spec->replicas));
+    if (spec->mode == SERVICE_SPEC__MODE__REPLICATED_JOB)
+        json_object_set_new(mode, "ReplicatedJob",
+                            json_pack("{sIsI}", "MaxConcurrent", (json_int_t)spec->max_concurrent,
+                                      "TotalCompletions", (json_int_t)spec->total_completions));
     if (with_defaults)
-        insert_defaults(j);
+        insert_defaults(j, spec);
     return j;
 }

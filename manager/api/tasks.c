@@ -10,6 +10,7 @@
 #include "manager/api/ports.h"
 #include "manager/api/request.h"
 #include "manager/store/attachment.h"
+#include "manager/store/job.h"
 #include "proto/filters.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
@@ -53,8 +54,8 @@ static bool has_name(const struct wanted *w, const struct task *t, const struct 
     if (!filters_has(&w->f, "name"))
         return true;
     struct buf name = {0};
-    if (t->slot != 0)
-        buf_addf(&name, "%s.%llu.%s", svc->o->spec->name, (unsigned long long)t->slot,
+    if (task_slot_shown(t) != 0)
+        buf_addf(&name, "%s.%llu.%s", svc->o->spec->name, (unsigned long long)task_slot_shown(t),
                  id_text(t->id).s);
     else
         buf_addf(&name, "%s.%s.%s", svc->o->spec->name, id_text(t->node_id).s, id_text(t->id).s);

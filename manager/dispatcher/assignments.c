@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/store/attachment.h"
+#include "manager/store/job.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
 #include "proto/task_state.h"
@@ -112,7 +113,7 @@ static void add_task(struct draft *d, struct assignments *a, const struct store 
     x->id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->id.b};
     x->service_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->spec->service_id.b};
     x->spec_version = t->spec->version;
-    x->slot = t->slot;
+    x->slot = task_slot_shown(t);
     x->desired = wanted(a, t);
     x->not_before_ns = t->not_before_ns;
     x->addresses = (uint32_t *)task_addresses(t, &x->n_addresses);

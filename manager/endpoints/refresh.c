@@ -11,6 +11,7 @@
 #include "manager/endpoints/readers.h"
 #include "manager/store/attachment.h"
 #include "manager/store/change.h"
+#include "manager/store/job.h"
 #include "proto/task_state.h"
 
 /* A new leader tells agents that ended tasks are gone if that was so short a while ago: they may
@@ -189,7 +190,7 @@ static void put_task(struct endpoints *e, struct net_table *t, const struct task
     TaskRow r = TASK_ROW__INIT;
     r.id = bytes_of(&task->id);
     r.service_id = bytes_of(&task->spec->service_id);
-    r.slot = task->slot;
+    r.slot = task_slot_shown(task);
     r.node_id = bytes_of(&h->id);
     r.address = address;
     r.host = bytes_of_ip(&h->ip);

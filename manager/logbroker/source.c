@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/logbroker/broker.h"
 #include "manager/logbroker/subscription.h"
+#include "manager/store/job.h"
 
 #define ERROR_BYTES_MAX 1024 /* of a worker's words on why it cannot go on */
 
@@ -62,7 +63,7 @@ struct source *source_new(struct log_subscription *sub, const struct task *t)
     s->task = t->id;
     s->node = t->node_id;
     s->service = t->spec->service_id;
-    s->slot = t->slot;
+    s->slot = task_slot_shown(t);
     s->at.number = ++sub->made;
     list_init(&s->owing);
     list_init(&s->messages);

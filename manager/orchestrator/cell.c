@@ -12,6 +12,7 @@
 #include "manager/orchestrator/restart.h"
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update.h"
+#include "manager/store/job.h"
 #include "proto/task_state.h"
 
 void cell_add(struct cell *cell, const struct task *t)
@@ -36,13 +37,14 @@ void cell_done(struct cell *cell)
 
 bool task_is_live(const struct task *t)
 {
-    return t->desired <= TASK_STATE__RUNNING && !task_state_is_over(task_state(t));
+    return t->desired <= TASK_STATE__COMPLETE && !task_state_is_over(task_state(t));
 }
 
 const char *cell_name(const struct service *svc, struct cell_key key, char buf[CELL_NAME_BYTES])
 {
     if (key.slot != 0)
-        snprintf(buf, CELL_NAME_BYTES, "%s.%" PRIu64, svc->o->spec->name, key.slot);
+        snprintf(buf, CELL_NAME_BYTES, "%s.%" PRIu64, svc->o->spec->name,
+                 spec_is_job(svc->o->spec) ? key.slot - 1 : key.slot); /* task_slot_shown() */
     else
         snprintf(buf, CELL_NAME_BYTES, "%s@%s", svc->o->spec->name, id_text(key.node_id).s);
     return buf;
@@ -136,7 +138,7 @@ static void replace(struct deciding *d, const struct cell *cell, enum node_fit l
         r = restart_decide(newest, cell->svc->o->spec->task);
         if (!r.allowed) {
             v->finished = true;
-            if (newest->desired <= TASK_STATE__RUNNING)
+            if (newest->desired <= TASK_STATE__COMPLETE)
                 log_info("%s: %s -> not restarted", name, task_state_name(task_state(newest)));
             return;
         }
@@ -152,7 +154,7 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
                              const char *why)
 {
     struct cell_view v = {0};
-    reaper_decide(d, cell);
+    reaper_decide(d, cell, NULL);
     if (want == CELL_REMOVED || want == CELL_STOPPED) {
         desire_all(d, cell, want == CELL_REMOVED ? TASK_STATE__REMOVE : TASK_STATE__SHUTDOWN, why);
         return v;
@@ -161,7 +163,7 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
     struct live live = {0};
     for (size_t i = 0; i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
-        if (t->desired > TASK_STATE__RUNNING)
+        if (t->desired > TASK_STATE__COMPLETE)
             continue;
         enum node_fit fit = task_is_live(t) ? fit_of(d, cell, t) : NODE_FITS;
         if (task_is_live(t) && fit < NODE_UNFIT) {

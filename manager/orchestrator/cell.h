@@ -1,6 +1,6 @@
 /* cell.h - one place of a service where one task belongs (marks.h), and the decision about it.
  *
- * A cell has at most one live task: one that is wanted (desired <= RUNNING) and not over. The only
+ * A cell has at most one live task: one that is wanted (desired <= COMPLETE) and not over. The only
  * exception is a start-first update, which has the old and the new one side by side until the new
  * one runs. Whoever stops a task of ours puts its successor into the same change; so if a cell that
  * should have a live task has none, its newest record tells why: it ended by itself and the

@@ -2,8 +2,10 @@
 #include "manager/orchestrator/global.h"
 
 #include "common/mem.h"
+#include "manager/orchestrator/job.h"
 #include "manager/orchestrator/node_fit.h"
 #include "manager/orchestrator/update.h"
+#include "manager/store/job.h"
 
 static enum cell_want want_of(enum node_fit fit)
 {
@@ -39,6 +41,10 @@ static void decide_cell(struct deciding *d, const struct cell *cell, struct upda
     const struct service *svc = cell->svc;
     enum node_fit fit = node_fit(store_node(d->store, cell->key.node_id), svc->o->spec->task);
     enum cell_want want = service_is_deleted(svc) ? CELL_REMOVED : want_of(fit);
+    if (spec_is_job(svc->o->spec) && want != CELL_REMOVED) {
+        job_decide_node(d, cell, fit);
+        return;
+    }
     struct cell_view v = cell_decide(d, cell, want, node_fit_text(fit));
     if (fit == NODE_FITS && u != NULL)
         update_count(d, u, cell, &v);
@@ -100,7 +106,8 @@ bool global_decide(struct deciding *d, const struct service *svc)
             n = store_next_node(d->store, n);
         decide_cell(d, &cell, &update);
     }
-    size_t replaced = deciding_is_full(d) ? 0 : update_decide(d, &update);
+    bool may_roll = !deciding_is_full(d) && !spec_is_job(svc->o->spec);
+    size_t replaced = may_roll ? update_decide(d, &update) : 0;
     for (size_t i = 0; i < replaced && !deciding_is_full(d); i++) {
         gather_node(d->store, svc, update.outdated[i].node_id, &cell);
         update_replace(d, &cell);

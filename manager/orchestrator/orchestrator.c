@@ -4,10 +4,12 @@
 #include "common/mem.h"
 #include "manager/orchestrator/cell.h"
 #include "manager/orchestrator/global.h"
+#include "manager/orchestrator/job.h"
 #include "manager/orchestrator/marks.h"
 #include "manager/orchestrator/replicated.h"
 #include "manager/orchestrator/update.h"
 #include "manager/store/attachment.h"
+#include "manager/store/job.h"
 #include "manager/store/pass.h"
 #include "manager/store/store.h"
 #include "proto/task_state.h"
@@ -23,11 +25,6 @@ struct orchestrator {
     uint64_t wake_ms; /* when it is due */
 };
 
-static bool is_global(const struct service *svc)
-{
-    return svc->o->spec->mode == SERVICE_SPEC__MODE__GLOBAL;
-}
-
 static void mark_service(struct orchestrator *o, struct id service_id)
 {
     marks_service(&o->marks, service_id);
@@ -35,14 +32,16 @@ static void mark_service(struct orchestrator *o, struct id service_id)
 }
 
 /* The cell that a task of the service is in; all of the service while it is being updated, for the
- * update goes by what is true of all its cells. */
+ * update goes by what is true of all its cells, and so does whose turn it is in a replicated job.
+ */
 static void mark_cell(struct orchestrator *o, struct id service_id, uint64_t slot,
                       struct id node_id)
 {
     const struct service *svc = store_service(o->store, service_id);
     if (svc == NULL)
         return;
-    if (!service_is_deleted(svc) && update_is_under_way(svc))
+    bool takes_turns = svc->o->spec->mode == SERVICE_SPEC__MODE__REPLICATED_JOB;
+    if (!service_is_deleted(svc) && (takes_turns || update_is_under_way(svc)))
         marks_service(&o->marks, service_id);
     else
         marks_cell(&o->marks, service_id, slot, slot == 0 ? node_id : (struct id){0});
@@ -75,7 +74,7 @@ static void on_node_event(struct orchestrator *o, const struct store_event *e)
         mark_cell(o, t->spec->service_id, t->slot, t->node_id);
     for (const struct service *svc = store_next_service(o->store, NULL); svc != NULL;
          svc = store_next_service(o->store, svc))
-        if (is_global(svc))
+        if (spec_is_global(svc->o->spec))
             mark_cell(o, svc->id, 0, e->id);
 }
 
@@ -127,8 +126,11 @@ static bool decide_whole(struct deciding *d, const struct service *svc)
     case SERVICE_SPEC__MODE__REPLICATED:
         return replicated_decide(d, svc);
     case SERVICE_SPEC__MODE__GLOBAL:
+    case SERVICE_SPEC__MODE__GLOBAL_JOB:
         return global_decide(d, svc);
-    default: /* jobs are refused by the API */
+    case SERVICE_SPEC__MODE__REPLICATED_JOB:
+        return job_decide_replicated(d, svc);
+    default:
         return false;
     }
 }
@@ -138,7 +140,7 @@ static void decide_cell(struct deciding *d, const struct service *svc, const str
 {
     if (key->slot != 0)
         replicated_decide_slot(d, svc, key->slot);
-    else if (is_global(svc))
+    else if (spec_is_global(svc->o->spec))
         global_decide_node(d, svc, key->node_id);
 }
 

@@ -23,7 +23,7 @@ static void end_abandoned(struct deciding *d, const struct task *t)
         return;
     if (node_is_gone(d, t))
         change_advance_task(d->change, t->id, TASK_STATE__ORPHANED, "node was removed", t->error);
-    else if (t->state < TASK_STATE__ASSIGNED && t->desired > TASK_STATE__RUNNING)
+    else if (t->state < TASK_STATE__ASSIGNED && t->desired > TASK_STATE__COMPLETE)
         change_advance_task(d->change, t->id, TASK_STATE__SHUTDOWN, "stopped before it had a node",
                             t->error);
 }
@@ -38,7 +38,7 @@ static uint64_t history_limit(const struct deciding *d, const struct service *sv
     return updating && d->history_limit < 2 ? 2 : d->history_limit;
 }
 
-void reaper_decide(struct deciding *d, const struct cell *cell)
+void reaper_decide(struct deciding *d, const struct cell *cell, const struct task *spared)
 {
     uint64_t kept = 0;
     bool any_live = false;
@@ -56,7 +56,8 @@ void reaper_decide(struct deciding *d, const struct cell *cell)
     for (size_t i = 0; i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
         bool forget = is_to_forget(d, t);
-        if (t->desired != TASK_STATE__REMOVE && task_state_is_over(task_state(t)) && excess > 0) {
+        if (t->desired != TASK_STATE__REMOVE && task_state_is_over(task_state(t)) && excess > 0 &&
+            t != spared) {
             excess--;
             forget = true;
         }

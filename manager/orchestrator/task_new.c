@@ -10,6 +10,8 @@ void task_new(struct deciding *d, const struct service *svc, struct cell_key key
                          .node_id = key.node_id,
                          .state = TASK_STATE__NEW,
                          .desired = desired,
+                         /* What was decided for one run of a job is not for the next. */
+                         .spec_version = svc->spec->spec->job != NULL ? svc->spec->version : 0,
                          .attempt = r != NULL ? r->attempt : 0,
                          .not_before_ns = r != NULL ? r->not_before_ns : 0,
                          .message = "created"};

@@ -6,7 +6,8 @@
 #include "manager/orchestrator/marks.h"
 #include "manager/orchestrator/restart.h"
 
-/* A task of the service's current spec. `desired`: RUNNING, or READY to be held there. */
+/* A task of the service's current spec. `desired`: RUNNING, READY to be held there, or a job's
+ * COMPLETE. */
 void task_new(struct deciding *d, const struct service *svc, struct cell_key key, TaskState desired,
               const struct restart *r);
 

@@ -5,6 +5,7 @@
 #include "manager/scheduler/filter.h"
 #include "manager/scheduler/nodeset.h"
 #include "manager/scheduler/pick.h"
+#include "manager/store/job.h"
 
 /* The node that the next task would get: the picker's own choice, taken back. */
 static struct id next_node(struct nodeset *set, const struct wish *wish)
@@ -38,7 +39,7 @@ void explain_service(struct nodeset *set, const struct service *svc,
 {
     struct wish wish;
     wish_init(&wish, set->store, svc, svc->spec);
-    bool is_global = svc->o->spec->mode == SERVICE_SPEC__MODE__GLOBAL;
+    bool is_global = spec_is_global(svc->o->spec);
     struct node_verdict *verdicts = xcalloc(set->n + 1, sizeof(*verdicts));
     struct buf *figures = xcalloc(set->n + 1, sizeof(*figures));
     for (size_t i = 0; i < set->n; i++) /* before next_node() places one */

@@ -137,7 +137,7 @@ static void view_compute(const struct store *s, struct node_view *v, int64_t now
             continue;
         if (task_state_holds_resources(task_state(t))) {
             hold(v, t->spec->spec);
-            if (t->desired <= TASK_STATE__RUNNING) {
+            if (t->desired <= TASK_STATE__COMPLETE) {
                 on_node_of(v, t->spec)->wanted++;
                 v->wanted++;
             }

@@ -23,7 +23,7 @@ struct store;
 struct on_node {
     struct id service_id;
     uint64_t spec_version;
-    uint32_t wanted; /* desired <= RUNNING and not over */
+    uint32_t wanted; /* desired <= COMPLETE and not over */
     uint32_t failures;
 };
 

@@ -10,6 +10,7 @@
 #include "manager/scheduler/filter.h"
 #include "manager/scheduler/nodeset.h"
 #include "manager/scheduler/pick.h"
+#include "manager/store/job.h"
 #include "manager/store/pass.h"
 #include "manager/store/store.h"
 #include "proto/task_state.h"
@@ -35,7 +36,7 @@ struct scheduler {
 
 static bool is_waiting(const struct task *t)
 {
-    return t->state == TASK_STATE__PENDING && t->desired <= TASK_STATE__RUNNING;
+    return t->state == TASK_STATE__PENDING && t->desired <= TASK_STATE__COMPLETE;
 }
 
 static void queue(struct scheduler *s, const struct task *t)
@@ -168,7 +169,8 @@ static bool place_group(struct scheduler *s, Change *c, struct group *g, const s
             change_assign(c, t->id, v->id);
             placed++;
             if (n <= LOG_EACH_MAX)
-                log_info("%s.%" PRIu64 " -> %s", svc->o->spec->name, t->slot, node_name(v));
+                log_info("%s.%" PRIu64 " -> %s", svc->o->spec->name, task_slot_shown(t),
+                         node_name(v));
             continue;
         }
         if (error == NULL)

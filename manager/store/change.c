@@ -9,6 +9,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/store/columns.h"
+#include "manager/store/job.h"
 #include "manager/store/store.h"
 #include "manager/store/text.h"
 #include "proto/message.h"
@@ -70,6 +71,13 @@ size_t change_bytes(const Change *c)
     return CONTAINER_OF(c, struct draft, c)->bytes;
 }
 
+/* An older manager would apply it, but as the leader run nothing, and assign none of its tasks. */
+static bool is_job(const Operation *op)
+{
+    return op->op_case == OPERATION__OP_PUT_SERVICE && op->put_service->spec != NULL &&
+           spec_is_job(op->put_service->spec);
+}
+
 /* An older manager would apply it, and as the leader take it for a service to be run. */
 static bool is_attachment(const Operation *op)
 {
@@ -95,6 +103,9 @@ static bool is_about_networks(const Operation *op)
 
 uint32_t change_level(const Change *c)
 {
+    for (size_t i = 0; i < c->n_operations; i++)
+        if (is_job(c->operations[i]))
+            return STORE_LEVEL_JOBS;
     for (size_t i = 0; i < c->n_operations; i++)
         if (is_attachment(c->operations[i]))
             return STORE_LEVEL_ATTACHMENTS;

@@ -127,7 +127,7 @@ struct new_task {
 /* Skipped if the service is gone or pending_delete, has no such spec version, or the id is taken.
  */
 void change_create_task(Change *c, const struct new_task *t);
-/* Skipped if the task is gone, has a node, is over, is not wanted to run (desired > RUNNING), or
+/* Skipped if the task is gone, has a node, is over, is not wanted to run (desired > COMPLETE), or
  * the node is gone. State becomes ASSIGNED, message "scheduler assigned task to node". */
 void change_assign(Change *c, struct id task, struct id node);
 /* Skipped where the desired state would not grow. `message` (may be NULL) is kept as the task's

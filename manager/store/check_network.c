@@ -57,7 +57,7 @@ static bool has_older_tasks_on(const struct store *s, const struct service *svc,
         had = had || is_on(v, network);
     for (const struct task *t = had ? store_service_tasks(s, svc) : NULL; t != NULL;
          t = store_next_of_service(s, t))
-        if (t->desired <= TASK_STATE__RUNNING && !task_state_is_over(task_state(t)) &&
+        if (t->desired <= TASK_STATE__COMPLETE && !task_state_is_over(task_state(t)) &&
             is_on(t->spec, network))
             return true;
     return false;

@@ -107,8 +107,8 @@ struct service {
     uint64_t generation;
 
     uint32_t tasks_in_state[TASK_STATES];
-    uint32_t tasks_wanted;  /* desired <= RUNNING */
-    uint32_t tasks_running; /* desired <= RUNNING and state == RUNNING */
+    uint32_t tasks_wanted;  /* desired <= COMPLETE */
+    uint32_t tasks_running; /* desired <= COMPLETE and state == RUNNING */
 
     /* the store's own */
     struct order tasks;         /* by slot, then age */

@@ -13,7 +13,7 @@
 
 static void count(struct service *svc, const struct task *t, int by)
 {
-    bool wanted = t->desired <= TASK_STATE__RUNNING;
+    bool wanted = t->desired <= TASK_STATE__COMPLETE;
     svc->tasks_in_state[t->state] += (uint32_t)by;
     svc->tasks_wanted += wanted ? (uint32_t)by : 0;
     svc->tasks_running += wanted && t->state == TASK_STATE__RUNNING ? (uint32_t)by : 0;
@@ -208,7 +208,7 @@ void assign_tasks(struct store *s, struct moment now, const AssignTasks *a)
         const struct task *t = task_at(s, a->task_ids, i);
         struct id node_id = field_id(a->nodes[a->node_index[i]]);
         if (t == NULL || !id_is_none(t->node_id) || t->state > TASK_STATE__ASSIGNED ||
-            t->desired > TASK_STATE__RUNNING || store_node(s, node_id) == NULL)
+            t->desired > TASK_STATE__COMPLETE || store_node(s, node_id) == NULL)
             continue;
         struct touched x = touch(s, t);
         x.t->node_id = node_id;

@@ -83,9 +83,9 @@ def test_why_a_task_waits_is_explained_in_figures(host):
     host.swarm("h1", "service", "rm", "big")
 
 
-def test_what_is_not_built_is_refused_with_words(host):
-    code, words = said(host, "service", "create", "--mode", "replicated-job", "--name", "job", host.web)
-    assert code == 1 and "jobs (replicated-job, global-job) are not built yet" in words
+def test_what_cannot_be_is_refused_with_words(host):
+    code, words = said(host, "service", "create", "--mode", "replicated-job", "--update-delay", "1s", host.web)
+    assert code == 1 and "Jobs may not have an update config" in words
     code, words = said(host, "service", "create", "--name", "odd", "X:Y:Z")
     assert code == 1 and 'ContainerSpec: "X:Y:Z" is not a valid repository/tag' in words
 

@@ -161,7 +161,69 @@ START_TEST(no_line_is_wider_than_the_terminal_and_the_picture_no_taller)
 }
 END_TEST
 
-UNIT_MAIN("cli/progress", no_line_is_wider_than_the_terminal_and_the_picture_no_taller,
+static const char job_of_two[] =
+    "{\"Spec\":{\"Mode\":{\"ReplicatedJob\":{\"MaxConcurrent\":2,\"TotalCompletions\":2}}}}";
+
+#define OF_JOB(slot, node, desired, state, err)                                                    \
+    "{\"Slot\":" #slot ",\"NodeID\":\"" node "\",\"DesiredState\":\"" desired "\",\"Status\":"     \
+    "{\"State\":\"" state "\",\"Err\":\"" err "\"}}"
+#define FIRST_DONE "[" OF_JOB(0, "n2", "complete", "complete", "") ","
+
+/* What is said of a job whose tasks stay like this for a minute. */
+static enum progress_verdict in_the_end(const char *service, const char *tasks)
+{
+    struct progress p;
+    progress_init(&p);
+    (void)step(&p, 0, service, tasks, false);
+    enum progress_verdict verdict = step(&p, 60000, service, tasks, false);
+    progress_done(&p);
+    return verdict;
+}
+
+START_TEST(a_job_is_done_when_all_completed_also_on_nodes_that_are_down_by_now)
+{
+    ck_assert_int_eq(
+        in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "complete", "running", "") "]"),
+        PROGRESS_WAIT);
+    ck_assert_int_eq(
+        in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "complete", "complete", "") "]"),
+        PROGRESS_CONVERGED);
+}
+END_TEST
+
+START_TEST(a_job_has_failed_when_the_leader_gave_up_and_nothing_else_runs)
+{
+    ck_assert_int_eq(
+        in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "complete", "failed", "x") "]"),
+        PROGRESS_WAIT);
+    ck_assert_int_eq(
+        in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "shutdown", "shutdown", "") "]"),
+        PROGRESS_WAIT);
+    ck_assert_int_eq(in_the_end(job_of_two, "[" OF_JOB(0, "n1", "shutdown", "failed", "x") "]"),
+                     PROGRESS_WAIT);
+    ck_assert_int_eq(
+        in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "shutdown", "failed", "x") "]"),
+        PROGRESS_JOB_FAILED);
+    ck_assert_int_eq(in_the_end("{\"Spec\":{\"Mode\":{\"GlobalJob\":{}}}}",
+                                FIRST_DONE OF_JOB(0, "n1", "shutdown", "failed", "x") "]"),
+                     PROGRESS_JOB_FAILED);
+}
+END_TEST
+
+START_TEST(a_task_of_a_job_may_wait_for_the_room_that_another_takes)
+{
+#define NO_ROOM OF_JOB(1, "", "complete", "pending", "no suitable node") "]"
+    ck_assert_int_eq(
+        in_the_end(job_of_two, "[" OF_JOB(0, "n1", "complete", "running", "") "," NO_ROOM),
+        PROGRESS_WAIT);
+    ck_assert_int_eq(in_the_end(job_of_two, FIRST_DONE NO_ROOM), PROGRESS_PLACEMENT);
+}
+END_TEST
+
+UNIT_MAIN("cli/progress", a_job_is_done_when_all_completed_also_on_nodes_that_are_down_by_now,
+          a_job_has_failed_when_the_leader_gave_up_and_nothing_else_runs,
+          a_task_of_a_job_may_wait_for_the_room_that_another_takes,
+          no_line_is_wider_than_the_terminal_and_the_picture_no_taller,
           a_service_has_converged_when_all_tasks_ran_for_a_while,
           a_task_that_stops_starts_the_wait_again, a_task_on_a_node_that_is_down_does_not_count,
           an_image_that_failed_three_times_in_a_slot_is_given_up,

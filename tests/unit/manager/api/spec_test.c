@@ -291,8 +291,40 @@ START_TEST(defaults_are_inserted_only_where_nothing_was_said)
 }
 END_TEST
 
-UNIT_MAIN("manager/api/spec", keys_of_any_case_become_dockers,
-          a_replicated_service_has_one_replica_if_none_are_named,
+static void then_job_is(const char *members, uint64_t concurrent, uint64_t total)
+{
+    CLEANUP(freep)
+    char *text =
+        xasprintf("{\"Name\":\"job\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"nginx\"}},"
+                  "\"Mode\":{\"ReplicatedJob\":{%s}}}",
+                  members);
+    ServiceSpec *spec = must_read(text);
+    CLEANUP(json_decrefp) json_t *shown = spec_json(spec, true);
+    const json_t *job = json_get(json_get(shown, "Mode"), "ReplicatedJob");
+    ck_assert_int_eq(json_integer_value(json_get(job, "MaxConcurrent")), (json_int_t)concurrent);
+    ck_assert_int_eq(json_integer_value(json_get(job, "TotalCompletions")), (json_int_t)total);
+    ck_assert_ptr_null(json_get(shown, "UpdateConfig")); /* it could not be sent back */
+    service_spec__free_unpacked(spec, NULL);
+}
+
+START_TEST(a_job_has_dockers_defaults_and_limits)
+{
+    then_job_is("", 1, 1);
+    then_job_is("\"MaxConcurrent\":3", 3, 3);
+    then_job_is("\"TotalCompletions\":4", 1, 4);
+    then_service_refused("\"Mode\":{\"GlobalJob\":{}},\"UpdateConfig\":{}", ERR_INVALID,
+                         "Jobs may not have an update config");
+    then_service_refused("\"Mode\":{\"GlobalJob\":{},\"ReplicatedJob\":{}}", ERR_INVALID,
+                         "must specify only one service mode");
+    then_service_refused("\"Mode\":{\"ReplicatedJob\":{\"MaxConcurrent\":-1}}", ERR_INVALID,
+                         "Maximum concurrent jobs must be non-negative");
+    then_service_refused("\"Mode\":{\"ReplicatedJob\":{\"TotalCompletions\":1000001}}", ERR_INVALID,
+                         "Total completed jobs must be at most 1000000");
+}
+END_TEST
+
+UNIT_MAIN("manager/api/spec", a_job_has_dockers_defaults_and_limits,
+          keys_of_any_case_become_dockers, a_replicated_service_has_one_replica_if_none_are_named,
           what_is_wrong_is_said_in_dockers_words, limits_below_the_minimum_are_refused,
           constraints_are_read_as_swarmkit_reads_them, mounts_are_checked_by_their_type,
           a_template_that_no_task_can_fill_in_is_refused, whose_user_ids_is_said_in_known_words,

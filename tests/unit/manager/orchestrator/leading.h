@@ -47,7 +47,7 @@ static inline TaskState agent_goes_to(struct given *g, const struct task *t)
     if (t->state < TASK_STATE__ASSIGNED || task_state_is_over(task_state(t)) || n == NULL ||
         n->o->state != NODE__STATE__READY)
         return task_state(t);
-    if (t->desired > TASK_STATE__RUNNING)
+    if (t->desired > TASK_STATE__COMPLETE)
         return TASK_STATE__SHUTDOWN;
     if (t->desired == TASK_STATE__READY)
         return TASK_STATE__READY;

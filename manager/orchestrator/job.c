@@ -1,0 +1,162 @@
+/* job.c - see job.h. */
+#include "manager/orchestrator/job.h"
+
+#include "common/log.h"
+#include "manager/orchestrator/reaper.h"
+#include "manager/orchestrator/restart.h"
+#include "manager/orchestrator/task_new.h"
+#include "proto/task_state.h"
+
+/* OCCUPIED: FRESH, as soon as a task of an earlier run is over. */
+enum standing { FRESH, OCCUPIED, BUSY, SETTLED };
+
+/* What the records of a cell say. The tasks are of the present run, or NULL. */
+struct records {
+    const struct task *newest, *completed, *live;
+    bool is_occupied; /* one that is not wanted any more, of any run, may still be at work */
+};
+
+static enum node_fit fit_of(const struct deciding *d, const struct task *t)
+{
+    return id_is_none(t->node_id) ? NODE_FITS
+                                  : node_fit(store_node(d->store, t->node_id), t->spec->spec);
+}
+
+static bool may_be_at_work(const struct deciding *d, const struct task *t)
+{
+    return task_state_holds_resources(task_state(t)) && fit_of(d, t) < NODE_DOWN;
+}
+
+/* Why a live task must stop; NULL if it may go on. */
+static const char *why_stop(const struct deciding *d, const struct cell *cell, const struct task *t)
+{
+    if (t->spec != cell->svc->spec)
+        return "the job was started anew";
+    enum node_fit fit = fit_of(d, t);
+    return fit >= NODE_UNFIT ? node_fit_text(fit) : NULL;
+}
+
+/* Stops what may not go on, and tells what is there then. */
+static struct records go_through(struct deciding *d, const struct cell *cell)
+{
+    struct records r = {0};
+    for (size_t i = 0; i < cell->n; i++) {
+        const struct task *t = cell->tasks[i];
+        const char *why = task_is_live(t) ? why_stop(d, cell, t) : NULL;
+        if (why != NULL)
+            change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, why);
+        if (task_is_live(t) && why == NULL)
+            r.live = t;
+        else if (may_be_at_work(d, t))
+            r.is_occupied = true;
+        if (t->spec != cell->svc->spec || t->desired == TASK_STATE__REMOVE)
+            continue;
+        /* One that we have not dealt with yet is the newest, whatever the leaders' clocks said. */
+        if (r.newest == NULL || r.newest->desired > TASK_STATE__COMPLETE ||
+            t->desired <= TASK_STATE__COMPLETE)
+            r.newest = t;
+        if (t->state == TASK_STATE__COMPLETE)
+            r.completed = t;
+    }
+    return r;
+}
+
+/* Nothing works in the cell and nothing has completed: `last` failed, or we stopped it. */
+static enum standing try_again(struct deciding *d, const struct cell *cell, const struct task *last)
+{
+    char name[CELL_NAME_BYTES];
+    struct restart r = {.allowed = true, .attempt = last->attempt};
+    if (restart_ended_by_itself(last))
+        r = restart_decide(last, cell->svc->o->spec->task);
+    if (r.allowed || last->desired <= TASK_STATE__COMPLETE) {
+        log_info("%s: %s%s%s -> %s", cell_name(cell->svc, cell->key, name),
+                 restart_ended_by_itself(last) ? task_state_name(task_state(last)) : "cut short",
+                 last->error[0] != '\0' ? ": " : "", last->error,
+                 r.allowed ? "tried again" : "given up");
+        change_desire(d->change, last->id, TASK_STATE__SHUTDOWN, NULL);
+    }
+    if (!r.allowed)
+        return SETTLED;
+    task_new(d, cell->svc, cell->key, TASK_STATE__COMPLETE, &r);
+    return BUSY;
+}
+
+/* All but the first task of a FRESH cell, which waits for its turn. `want`: CELL_WANTED, or
+ * CELL_KEPT where no task can be made now. */
+static enum standing decide_cell(struct deciding *d, const struct cell *cell, enum cell_want want)
+{
+    struct records r = go_through(d, cell);
+    reaper_decide(d, cell, r.completed != NULL ? r.completed : r.newest);
+    if (r.live != NULL && r.live->desired < TASK_STATE__COMPLETE && !r.is_occupied)
+        change_desire(d->change, r.live->id, TASK_STATE__COMPLETE, NULL);
+    if (r.newest == NULL)
+        return r.is_occupied ? OCCUPIED : FRESH;
+    if (r.live != NULL || r.is_occupied)
+        return BUSY;
+    if (r.completed != NULL)
+        return SETTLED;
+    return want == CELL_WANTED ? try_again(d, cell, r.newest) : BUSY;
+}
+
+void job_decide_node(struct deciding *d, const struct cell *cell, enum node_fit fit)
+{
+    enum standing s = decide_cell(d, cell, fit == NODE_FITS ? CELL_WANTED : CELL_KEPT);
+    /* Clients take the nodes that have a task at their first look for all that there are to wait
+     * for: so it is made at once, and held at READY while it must wait. */
+    if (fit == NODE_FITS && (s == FRESH || s == OCCUPIED))
+        task_new(d, cell->svc, cell->key, s == FRESH ? TASK_STATE__COMPLETE : TASK_STATE__READY,
+                 NULL);
+}
+
+/* A slot that only an earlier, larger run had. */
+static enum standing give_up_slot(struct deciding *d, const struct cell *cell)
+{
+    (void)cell_decide(d, cell, CELL_REMOVED, NULL);
+    for (size_t i = 0; i < cell->n; i++)
+        if (may_be_at_work(d, cell->tasks[i]))
+            return OCCUPIED;
+    return SETTLED;
+}
+
+/* Decides about every slot that has records; returns how many are busy. */
+static uint64_t decide_slots(struct deciding *d, const struct service *svc)
+{
+    uint64_t busy = 0;
+    struct cell cell = {.svc = svc};
+    const struct task *t = store_service_tasks(d->store, svc);
+    while (t != NULL && !deciding_is_full(d)) {
+        cell_clear(&cell);
+        cell.key = (struct cell_key){.slot = t->slot};
+        for (; t != NULL && t->slot == cell.key.slot; t = store_next_of_service(d->store, t))
+            cell_add(&cell, t);
+        bool is_wanted = cell.key.slot <= svc->o->spec->total_completions;
+        enum standing s = is_wanted ? decide_cell(d, &cell, CELL_WANTED) : give_up_slot(d, &cell);
+        busy += s == BUSY || s == OCCUPIED;
+    }
+    cell_done(&cell);
+    return busy;
+}
+
+/* Gives up to `room` FRESH slots their first task. */
+static void begin_slots(struct deciding *d, const struct service *svc, uint64_t room)
+{
+    const struct task *t = store_service_tasks(d->store, svc);
+    for (uint64_t slot = 1;
+         slot <= svc->o->spec->total_completions && room > 0 && !deciding_is_full(d); slot++) {
+        bool is_fresh = true;
+        for (; t != NULL && t->slot <= slot; t = store_next_of_service(d->store, t))
+            is_fresh = is_fresh && t->spec != svc->spec && !may_be_at_work(d, t);
+        if (!is_fresh)
+            continue;
+        task_new(d, svc, (struct cell_key){.slot = slot}, TASK_STATE__COMPLETE, NULL);
+        room--;
+    }
+}
+
+bool job_decide_replicated(struct deciding *d, const struct service *svc)
+{
+    uint64_t busy = decide_slots(d, svc), busy_max = svc->o->spec->max_concurrent;
+    if (busy < busy_max)
+        begin_slots(d, svc, busy_max - busy);
+    return deciding_is_full(d);
+}
