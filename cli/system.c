@@ -1,13 +1,11 @@
 /* system.c - the noun `system`, and commands about the daemon: events, info, version, ping. */
-#include <errno.h>
-#include <poll.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "cli/app.h"
 #include "cli/client.h"
 #include "cli/command.h"
+#include "cli/dial_stdio.h"
 #include "cli/format.h"
 #include "cli/json_stream.h"
 #include "cli/query.h"
@@ -18,8 +16,6 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-
-#define COPY_BYTES 65536
 
 /* ---- events ---- */
 
@@ -243,48 +239,12 @@ static int system_ping(struct app *a, const struct opts *o, struct err *e)
 
 /* ---- dial-stdio ---- */
 
-/* Moves what `from` has to `to`. 1: moved, 0: `from` has ended. */
-static int pump(int from, int to, char *chunk, struct err *e)
-{
-    ssize_t n = read(from, chunk, COPY_BYTES);
-    if (n < 0)
-        return errno == EINTR ? 1 : err_errno(e, errno, "read");
-    if (n == 0)
-        return 0;
-    int rv = fs_write_all(to, chunk, (size_t)n, e);
-    return rv < 0 ? rv : 1;
-}
-
-/* stdin -> socket, socket -> stdout. The end of stdin becomes a half-close; the end of the socket
- * ends us. This is what `docker -H ssh://` starts on the far side. */
 static int system_dial_stdio(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(closep) int sock = -1;
-    CLEANUP(freep) char *chunk = xmalloc(COPY_BYTES);
     (void)o;
     int rv = client_dial(a->client, &sock, e);
-    if (rv < 0)
-        return rv;
-    struct pollfd fds[2] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = sock, .events = POLLIN}};
-    for (;;) {
-        if (poll(fds, 2, -1) < 0 && errno != EINTR)
-            return err_errno(e, errno, "poll");
-        if (fds[1].revents != 0) {
-            rv = pump(sock, STDOUT_FILENO, chunk, e);
-            if (rv <= 0)
-                return rv;
-        }
-        if (fds[0].revents == 0)
-            continue;
-        rv = pump(STDIN_FILENO, sock, chunk, e);
-        if (rv < 0)
-            return rv;
-        if (rv == 0) {
-            (void)shutdown(sock, SHUT_WR);
-            fds[0].fd = -1;
-            fds[0].revents = 0;
-        }
-    }
+    return rv < 0 ? rv : dial_stdio(STDIN_FILENO, STDOUT_FILENO, sock, e);
 }
 
 static const struct flag events_own[] = {
