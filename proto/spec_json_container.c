@@ -92,6 +92,18 @@ static int read_tmpfs_options(const json_t *j, Mount *o, struct err *e)
     if (o->tmpfs_size_bytes < 0 || mode > 07777)
         return err_set(e, ERR_INVALID, "invalid tmpfs options for mount target %s", o->target);
     o->tmpfs_mode = (uint32_t)mode;
+    json_t *options = NULL, *option; /* [["noexec"], ...] */
+    size_t i;
+    if (json_get_array(opt, "Options", &options, e) < 0)
+        return e->code;
+    json_array_foreach(options, i, option) {
+        const char *word = json_string_value(json_array_get(option, 0));
+        if (word == NULL || (strcmp(word, "exec") != 0 && strcmp(word, "noexec") != 0))
+            return err_set(e, ERR_INVALID,
+                           "invalid tmpfs option for mount target %s: there are exec and noexec",
+                           o->target);
+        o->no_exec = word[0] == 'n';
+    }
     return 0;
 }
 

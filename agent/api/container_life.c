@@ -28,8 +28,18 @@ static const char *name_param(const struct http_request *r)
 
 /* ---- create ---- */
 
-static int read_new(struct api *a, const json_t *body, Standalone **ret, json_t *warnings,
-                    struct err *e)
+/* "linux/amd64", with a variant or without; "amd64"; "linux"; "". */
+static bool is_for(const struct image_config *image, const char *platform)
+{
+    CLEANUP(freep) char *own = xasprintf("%s/%s", image->os, image->architecture);
+    size_t n = strlen(own);
+    return platform[0] == '\0' || strcmp(platform, image->os) == 0 ||
+           strcmp(platform, image->architecture) == 0 ||
+           (strncmp(platform, own, n) == 0 && (platform[n] == '\0' || platform[n] == '/'));
+}
+
+static int read_new(struct api *a, const json_t *body, const char *platform, Standalone **ret,
+                    json_t *warnings, struct err *e)
 {
     const char *reference = "";
     if (json_get_string(body, "Image", &reference, e) < 0)
@@ -39,6 +49,12 @@ static int read_new(struct api *a, const json_t *body, Standalone **ret, json_t 
     const struct image *image = image_resolve(a->images, reference, e);
     if (image == NULL)
         return e->code;
+    if (!is_for(image->config, platform))
+        return err_set(
+            e, ERR_NOT_FOUND,
+            "image with reference %.200s was found but does not match the specified platform: "
+            "wanted %.60s, actual: %s/%s",
+            reference, platform, image->config->os, image->config->architecture);
     *e = (struct err){0};
     if (container_request_read(body, image->config->exposed_ports, ret, warnings, e) < 0)
         return e->code;
@@ -61,7 +77,7 @@ void api_container_create(struct api *a, struct http_request *r, const char *nam
         return;
     struct call *c = call_new(a, r, 201);
     c->body = json_pack("{s:s s:[]}", "Id", "", "Warnings");
-    int rv = read_new(a, body, &o, json_object_get(c->body, "Warnings"), &e);
+    int rv = read_new(a, body, param(r, "platform"), &o, json_object_get(c->body, "Warnings"), &e);
     if (rv == 0) {
         field_set(&o->name, name_param(r));
         rv = command_create(a->runner, o, id, &c->waiter, &e);

@@ -3,13 +3,16 @@
 
 #include <string.h>
 
+#include "agent/api/host_config.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "proto/message.h"
 #include "proto/spec_json.h"
 
 #define SECOND_NS          INT64_C(1000000000)
-#define CPU_PERIOD_DEFAULT 100000 /* µs */
+#define CPU_PERIOD_DEFAULT 100000 /* µs, as the next two */
+#define CPU_PERIOD_MAX     1000000
+#define CPU_US_MIN         1000
 
 /* ---------------------------------------------------------------- what is not done here */
 
@@ -38,6 +41,8 @@ static int refuse_unknown(const json_t *host, struct err *e)
         {"VolumeDriver",         "--volume-driver",      {"local"}},
         {"DeviceRequests",       "--gpus",               {0}},
         {"DeviceCgroupRules",    "--device-cgroup-rule", {0}},
+        {"MaskedPaths",          "MaskedPaths of one's own",   {0}},
+        {"ReadonlyPaths",        "ReadonlyPaths of one's own", {0}},
         {"StorageOpt",           "--storage-opt",        {0}},
     };
     // clang-format on
@@ -58,11 +63,14 @@ static void warn_of_the_ignored(const json_t *j, json_t *warnings)
     static const char *const keys[] = {
         "BlkioWeight",         "BlkioWeightDevice",    "BlkioDeviceReadBps", "BlkioDeviceWriteBps",
         "BlkioDeviceReadIOps", "BlkioDeviceWriteIOps", "CpuRealtimePeriod",  "CpuRealtimeRuntime",
-        "CpusetMems",          "KernelMemory",         "OomKillDisable"};
+        "CpusetMems",          "KernelMemory",         "Annotations",        "OomKillDisable"};
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         if (is_said(json_get(j, keys[i])))
             json_array_append_new(warnings,
                                   json_sprintf("%s is not supported: discarded", keys[i]));
+    if (json_integer_value(json_get(j, "MemorySwappiness")) > 0)
+        json_array_append_new(warnings,
+                              json_string("MemorySwappiness is not supported: discarded"));
     const json_t *swap = json_get(j, "MemorySwap");
     if (is_said(swap) && !json_equal(swap, json_get(j, "Memory")))
         json_array_append_new(warnings,
@@ -93,8 +101,12 @@ static int read_cpus(const json_t *j, TaskSpec *t, struct err *e)
         read_amount(j, "CpuShares", &shares, e) < 0 ||
         json_get_string(j, "CpusetCpus", &cpuset, e) < 0)
         return e->code;
-    if (quota > INT32_MAX)
-        return err_set(e, ERR_INVALID, "invalid CpuQuota: %lld µs", (long long)quota);
+    if (period < CPU_US_MIN || period > CPU_PERIOD_MAX || quota > INT32_MAX ||
+        (quota > 0 && quota < CPU_US_MIN))
+        return err_set(
+            e, ERR_INVALID,
+            "invalid CPU quota %lld µs of %lld: a period has 1 ms to 1 s, a quota 1 ms at least",
+            (long long)quota, (long long)period);
     if (cpuset[strspn(cpuset, "0123456789,-")] != '\0')
         return err_set(e, ERR_INVALID, "Invalid value %.100s for cpuset cpus", cpuset);
     if (quota != 0)
@@ -181,6 +193,8 @@ static int read_process(const json_t *j, ContainerSpec *c, struct err *e)
         return e->code;
     c->has_stop_grace_period = json_get(j, "StopTimeout") != NULL;
     c->stop_grace_period_ns = grace_s < 0 || grace_s > INT32_MAX ? -SECOND_NS : grace_s * SECOND_NS;
+    if (strpbrk(c->hostname, " \t\r\n") != NULL || strpbrk(c->domainname, " \t\r\n") != NULL)
+        return err_set(e, ERR_INVALID, "invalid hostname or domain name: it has white space in it");
     if (c->dir[0] != '\0' && c->dir[0] != '/')
         return err_set(e, ERR_INVALID,
                        "the working directory '%.200s' is invalid, it needs to be an absolute path",
@@ -305,8 +319,10 @@ static int keep_for_inspect(const json_t *body, const json_t *host, Standalone *
     const char *key;
     json_object_foreach(json_get(body, "ExposedPorts"), key, v)
         json_object_set_new(json_inside(config, "ExposedPorts"), key, json_object());
-    json_t *mounts = json_get(host, "Mounts");
-    json_object_set(asked, "Mounts", mounts != NULL ? mounts : json_null());
+    json_t *mounts = json_array(); /* as they were understood: those of Mounts come first */
+    for (size_t i = 0; i < json_array_size(json_get(host, "Mounts")); i++)
+        json_array_append_new(mounts, host_config_mount(o->spec->container->mounts[i]));
+    json_object_set_new(asked, "Mounts", mounts);
     CLEANUP(json_decrefp) json_t *j = json_pack("{s:o s:o}", "Config", config, "HostConfig", asked);
     o->json = json_text(j);
     return 0;

@@ -6,6 +6,7 @@
 #include "agent/network/network.h"
 #include "common/ip.h"
 #include "common/json.h"
+#include "common/utf8.h"
 #include "proto/message.h"
 #include "proto/network_address.h"
 #include "proto/spec_json.h"
@@ -38,6 +39,13 @@ static int read_endpoint(const json_t *endpoint, NetworkAttachment *n, struct er
         return err_set(e, ERR_UNIMPLEMENTED,
                        "a container's IPv6 and MAC addresses follow from its IPv4 address: choose "
                        "that with --ip");
+    if (n->n_driver_options > 0 || json_array_size(json_get(ipam, "LinkLocalIPs")) > 0 ||
+        json_array_size(json_get(endpoint, "Links")) > 0 ||
+        json_integer_value(json_get(endpoint, "GwPriority")) != 0)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "network %.200s: driver options, links, link-local addresses and priorities "
+                       "of a container's interface are not supported",
+                       n->target);
     if (is_ours && n->n_aliases > 0)
         return err_set(e, ERR_INVALID,
                        "network-scoped aliases are only supported for user-defined networks");
@@ -56,6 +64,8 @@ int container_request_network(const char *name, const json_t *endpoint, NetworkA
         return err_set(e, ERR_UNIMPLEMENTED,
                        "--network container:NAME is not supported: put both containers on an "
                        "overlay network");
+    if (!utf8_is_whole(name))
+        return err_set(e, ERR_INVALID, "the name of a network is not UTF-8");
     NetworkAttachment *n = SPEC_HEAP(NetworkAttachment, network_attachment);
     field_set(&n->target, container_request_network_name(name));
     if (read_endpoint(endpoint, n, e) < 0) {
@@ -89,6 +99,13 @@ static int read_networks(const json_t *body, TaskSpec *t, struct err *e)
         json_get_object(body, "NetworkingConfig", &config, e) < 0 ||
         json_get_object(config, "EndpointsConfig", &endpoints, e) < 0)
         return e->code;
+    if (json_is_true(json_get(body, "NetworkDisabled"))) {
+        mode = "none";
+        endpoints = NULL;
+    }
+    if (json_string_length(json_get(body, "MacAddress")) > 0)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "a container's MAC address follows from its IPv4 address");
     if (json_object_size(endpoints) > 0 && (mode[0] == '\0' || strcmp(mode, "default") == 0))
         mode = json_object_iter_key(json_object_iter(endpoints));
     json_object_foreach(endpoints, name, endpoint)
@@ -137,6 +154,8 @@ static int read_binding(const json_t *j, PortConfig p, TaskSpec *t, struct err *
 {
     const char *address = "", *port = "", *rest = "";
     struct ip ip;
+    if (!json_is_object(j))
+        return err_set(e, ERR_INVALID, "invalid JSON: a port's binding must be an object");
     if (json_get_string(j, "HostIp", &address, e) < 0 ||
         json_get_string(j, "HostPort", &port, e) < 0)
         return e->code;

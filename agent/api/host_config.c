@@ -73,7 +73,7 @@ const char *host_config_mount_type(const Mount *m)
     return (unsigned)m->type < ARRAY_SIZE(types) ? types[m->type] : "unknown";
 }
 
-static json_t *mount_json(const Mount *m)
+json_t *host_config_mount(const Mount *m)
 {
     json_t *j = json_pack("{s:s s:s}", "Type", host_config_mount_type(m), "Target", m->target);
     if (m->source[0] != '\0')
@@ -101,7 +101,7 @@ static json_t *mounts_json(const ContainerSpec *c)
 {
     json_t *j = json_array();
     for (size_t i = 0; i < c->n_mounts; i++)
-        json_array_append_new(j, mount_json(c->mounts[i]));
+        json_array_append_new(j, host_config_mount(c->mounts[i]));
     return j;
 }
 

@@ -74,7 +74,6 @@ static void answer_task(struct standalone *s, int rv, const struct err *e)
 static void forget(struct standalone *s)
 {
     Standalone *o = s->o;
-    answer_task(s, 0, NULL);
     while (o->n_network_ids > 0)
         free(o->network_ids[--o->n_network_ids]);
     free(STEAL(o->network_ids));
@@ -164,6 +163,7 @@ static void ask(struct standalone *s)
 void attachment_ask(struct standalone *s)
 {
     struct loop *loop = s->unit->runner->loop;
+    answer_task(s, 0, NULL);
     forget(s);
     s->busy = true;
     s->o->attachment_number = 1 + loop_random_below(loop, UINT64_MAX - 1);
@@ -203,12 +203,21 @@ static void on_released(void *arg, int rv, const struct err *e)
 
 void attachment_release(struct standalone *s)
 {
-    Attachment a = attachment_of(s);
-    if (a.number == 0)
+    s->released_number = s->o->attachment_number;
+    if (s->released_number == 0)
         return;
+    forget(s);
+    standalone_save(s);
+}
+
+void attachment_tell_released(struct standalone *s)
+{
+    Attachment a = attachment_of(s);
+    a.number = s->released_number;
+    s->released_number = 0;
     s->busy = true;
     call(s, METHOD__DETACH, &a.base, on_released);
-    forget(s);
+    answer_task(s, 0, NULL);
 }
 
 void attachment_on_running(struct standalone *s)
@@ -221,8 +230,11 @@ void attachment_on_running(struct standalone *s)
 static void lose(struct standalone *s)
 {
     struct err e;
-    log_warn("container %.12s: the swarm keeps no addresses for it any more -> off its networks",
-             s->o->id);
+    answer_task(s, 0, NULL);
+    if (s->o->n_addresses > 0)
+        log_warn(
+            "container %.12s: the swarm keeps no addresses for it any more -> off its networks",
+            s->o->id);
     err_set(&e, ERR_UNAVAILABLE, "the swarm has taken the container's addresses back");
     standalone_abort(s, &e);
     if (s->stage == STAGE_STARTING || s->stage == STAGE_RUNNING)

@@ -135,7 +135,14 @@ int command_start(struct runner *r, const char *ref, struct waiter *w, struct er
         return e->code;
     if (is_paused(s->unit))
         return err_set(e, ERR_EXISTS, "cannot start a paused container, try unpause instead");
-    return s->unit->phase == UNIT_RUNNING ? 1 : want_running(s, w);
+    if (s->unit->phase != UNIT_RUNNING || s->unit->stopping)
+        return want_running(s, w);
+    if (!s->o->is_wanted) { /* it has outlived its stop signal: its restart policy holds again */
+        s->o->is_wanted = true;
+        s->o->was_stopped = false;
+        standalone_save(s);
+    }
+    return 1;
 }
 
 /* ---------------------------------------------------------------- stop, kill, remove */
@@ -172,12 +179,12 @@ static int stop(struct unit *u, struct halt how, struct waiter *w)
     struct standalone *s = u->standalone;
     if (s == NULL ? u->phase != UNIT_RUNNING : !standalone_is_active(s))
         return 1;
-    if (s != NULL) {
+    if (s != NULL)
         want_rest(s);
-        standalone_save(s);
-    }
     if (s == NULL || has_process(s))
         halt(u, how);
+    if (s != NULL)
+        standalone_save(s);
     return command_await(u, w, UNTIL_EXIT | UNTIL_AT_REST);
 }
 
@@ -256,9 +263,13 @@ int command_wait(struct runner *r, const char *ref, enum wait_for what, struct w
     struct unit *u = unit_by_ref(r, ref, e);
     if (u == NULL)
         return e->code;
+    const struct standalone *s = u->standalone;
+    if (what == WAIT_NEXT_EXIT && s != NULL && u->phase == UNIT_ENDED &&
+        s->stage >= STAGE_RUNNING && s->stage <= STAGE_RELEASING)
+        return command_await(u, w, UNTIL_LATER_EXIT);
     if (what != WAIT_NOT_RUNNING)
         return command_await(u, w, what == WAIT_REMOVED ? UNTIL_REMOVED : UNTIL_EXIT);
-    if (u->standalone != NULL ? standalone_is_active(u->standalone) : u->phase == UNIT_RUNNING)
+    if (s != NULL ? standalone_is_active(s) : u->phase == UNIT_RUNNING)
         return command_await(u, w, UNTIL_EXIT | UNTIL_AT_REST);
     w->exit_code = unit_view(u).exit_code;
     return command_await(u, w, 0);

@@ -59,7 +59,7 @@ int command_wait(struct runner *r, const char *ref, enum wait_for what, struct w
 int command_pause(struct runner *r, const char *ref, struct waiter *w, struct err *e);
 int command_unpause(struct runner *r, const char *ref, struct waiter *w, struct err *e);
 
-/* On networks of the swarm it bears the new name from its next start on. */
+/* Not while it is on networks of the swarm. */
 int command_rename(struct runner *r, const char *ref, const char *name, struct waiter *w,
                    struct err *e);
 

@@ -25,6 +25,12 @@ int command_rename(struct runner *r, const char *ref, const char *name, struct w
                        "Renaming a container with the same name as its current name");
     if (standalone_check_name(r, name, e) < 0)
         return e->code;
+    if (s->o->attachment_number != 0)
+        return err_set(
+            e, ERR_EXISTS,
+            "cannot rename container %s while others on networks of the swarm know it by "
+            "that name: stop it first",
+            s->o->name);
     field_set(&s->o->name, name);
     free(s->unit->record.name);
     s->unit->record.name = xstrdup(name);
@@ -123,6 +129,10 @@ int command_connect(struct runner *r, const char *ref, const NetworkAttachment *
     if (index_of(t, to->target) < t->n_networks)
         return err_set(e, ERR_DENIED, "endpoint with name %s already exists in network %s",
                        s->o->name, to->target);
+    if (strcmp(to->target, "host") == 0)
+        return err_set(
+            e, ERR_DENIED,
+            "container cannot be disconnected from host network or connected to host network");
     if (t->n_networks == 1 && strcmp(t->networks[0]->target, "none") == 0)
         message_wipe_free(t->networks[--t->n_networks]);
     t->networks = xreallocarray(t->networks, t->n_networks + 1, sizeof(*t->networks));

@@ -153,19 +153,21 @@ void containers_each(struct runner *r, void (*each)(void *arg, const struct cont
 
 struct unit *unit_by_ref(struct runner *r, const char *ref, struct err *e)
 {
-    struct unit *found = NULL;
+    struct unit *found = NULL, *named = NULL;
     size_t len = strlen(ref), matches = 0;
     const char *name = ref[0] == '/' ? ref + 1 : ref;
     LIST_FOR_EACH(u, &r->units, struct unit, link) {
-        if (strcmp(u->id, ref) == 0 || strcmp(u->record.name, name) == 0) {
-            found = u;
-            matches = 1;
-            break;
-        }
+        if (strcmp(u->record.name, name) == 0)
+            named = u;
         if (len > 0 && strncmp(u->id, ref, len) == 0) {
             found = u;
             matches++;
         }
+    }
+    bool is_whole_id = found != NULL && len == EXECUTOR_CONTAINER_ID_CHARS;
+    if (named != NULL && !is_whole_id) { /* a name may look like another's id */
+        found = named;
+        matches = 1;
     }
     if (matches > 1)
         err_set(e, ERR_INVALID, "Multiple IDs found with provided prefix: %s", ref);

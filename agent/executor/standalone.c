@@ -350,7 +350,7 @@ static void advance_idle(struct standalone *s)
 {
     struct unit *u = s->unit;
     if (!s->o->is_wanted && s->o->attachment_number != 0) { /* stopped between two runs */
-        s->stage = STAGE_RELEASING;
+        enter(s, STAGE_RELEASING);
         attachment_release(s);
     } else if (s->must_remove && !s->is_saving) {
         s->stage = STAGE_REMOVING;
@@ -424,8 +424,15 @@ static void advance_down(struct standalone *s)
         return;
     default:
         assert(s->stage == STAGE_RELEASING);
+        if (s->released_number != 0) {
+            if (!s->is_saving)
+                attachment_tell_released(s);
+            return;
+        }
         come_to_rest(s);
         waiters_settle(&u->waiters, UNTIL_EXIT, s->o->exit_code, NULL);
+        LIST_FOR_EACH(w, &u->waiters, struct waiter, link)
+            w->until = w->until == UNTIL_LATER_EXIT ? UNTIL_EXIT : w->until;
         if (!s->must_remove)
             standalone_save(s);
         enter(s, STAGE_IDLE);
@@ -483,16 +490,19 @@ void standalone_resume(struct standalone *s)
 {
     Standalone *o = s->o;
     standalone_advance(s);
+    s->by_command = o->is_restarting;
+    if (s->stage == STAGE_RUNNING && o->is_halting)
+        run_halt(s->unit, run_stop_signal(s->unit), run_grace_ns(s->unit));
     if (s->stage != STAGE_IDLE)
         return;
-    bool is_wanted = restart_with_daemon(o);
-    if (o->auto_remove && o->finished_ns != 0) {
+    bool is_wanted = s->by_command || restart_with_daemon(o);
+    if (o->auto_remove && o->finished_ns != 0 && !is_wanted) {
         s->must_remove = true;
         s->unit->keeps_volumes = false;
     }
     if (is_wanted)
         log_info("container %.12s: does not run -> started, as its restart policy says", o->id);
-    s->is_dirty |= is_wanted != (bool)o->is_wanted;
+    s->is_dirty |= is_wanted != (bool)o->is_wanted || o->is_halting;
     o->is_wanted = is_wanted;
     o->was_stopped &= !is_wanted;
     if (s->is_dirty)

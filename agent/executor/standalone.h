@@ -61,6 +61,7 @@ struct standalone {
     bool is_claimed;                /* the leader knows of the attachment */
     struct timer ask_again;
     uint64_t asked_at_ms;
+    uint64_t released_number; /* of which the leader has not been told; 0: none */
 
     /* standalone_file.c */
     bool is_dirty, is_saving;
@@ -90,7 +91,8 @@ void standalone_join_all(struct standalone *s); /* to the container that is abou
 void standalone_drop_joiners(struct standalone *s);
 
 /* standalone_file.c: <data_root>/standalone/<id>, one packed Standalone each */
-/* Makes a unit of each. Blocks: at the start. What makes no sense is logged and left there. */
+/* Makes a unit of each. Blocks: at the start. For a file that makes no sense there is one that can
+ * only be removed. */
 int standalone_load_all(struct runner *r, struct err *e);
 /* `o` has changed; standalone_advance() comes when that is on disk, or has failed to. */
 void standalone_save(struct standalone *s);
@@ -109,7 +111,10 @@ void attachment_ask(struct standalone *s);             /* a step */
 void attachment_cancel(struct standalone *s);          /* ends that step, if it is on its way */
 void attachment_on_ask_again(struct timer *t);
 void attachment_on_running(struct standalone *s);
-void attachment_release(struct standalone *s); /* a step; at once if there is none */
+/* Forgets its addresses. Only when the disk has that, and if `released_number` is set, the leader
+ * is told, which is a step: the next swarmd must not use what is another's by then. */
+void attachment_release(struct standalone *s);
+void attachment_tell_released(struct standalone *s);
 /* The verbs for the tasks that attachments are. */
 extern const struct executor attachment_executor;
 

@@ -11,6 +11,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
+#include "proto/spec_json.h"
 
 #define FILE_BYTES_MAX (32u << 20) /* a request and an image's config, with room to spare */
 #define SAVE_AGAIN_MS  5000
@@ -35,7 +36,18 @@ static int by_age(const void *a, const void *b)
     return (x->created_ns > y->created_ns) - (x->created_ns < y->created_ns);
 }
 
-/* *ret NULL: it is of no use. */
+/* So that what it runs and has written can still be seen, stopped and removed. */
+static Standalone *stand_in(const char *id)
+{
+    Standalone *o = SPEC_HEAP(Standalone, standalone);
+    o->id = xstrdup(id);
+    o->name = xasprintf("damaged_%.12s", id);
+    o->image_id = xasprintf("sha256:%064d", 0);
+    o->spec = SPEC_HEAP(TaskSpec, task_spec);
+    o->spec->container = SPEC_HEAP(ContainerSpec, container_spec);
+    return o;
+}
+
 static int load(int dir, const char *id, Standalone **ret, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf bytes = {0};
@@ -45,8 +57,12 @@ static int load(int dir, const char *id, Standalone **ret, struct err *e)
     *ret = rv == 0 ? standalone__unpack(NULL, bytes.len, bytes.data) : NULL;
     if (makes_sense(*ret, id))
         return 0;
-    log_error("container %.12s: its file standalone/%s makes no sense -> left alone", id, id);
-    message_wipe_free(STEAL(*ret));
+    message_wipe_free(*ret);
+    *ret = stand_in(id);
+    log_error(
+        "container %.12s: its file standalone/%s makes no sense -> it is called %s, and cannot be "
+        "started again; its volumes count as unused",
+        id, id, (*ret)->name);
     return 0;
 }
 
@@ -65,7 +81,7 @@ int standalone_load_all(struct runner *r, struct err *e)
             continue;
         all = xreallocarray(all, n + 1, sizeof(*all));
         rv = load(dirfd(dir), d->d_name, &all[n], e);
-        n += rv == 0 && all[n] != NULL;
+        n += rv == 0;
     }
     closedir(dir);
     if (n > 0)
@@ -154,6 +170,8 @@ void standalone_save(struct standalone *s)
     if (s->is_saving || s->stage == STAGE_REMOVING)
         return;
     struct writing *w = xcalloc(1, sizeof(*w));
+    s->o->is_halting = s->unit->stopping;
+    s->o->is_restarting = s->unit->stopping && s->by_command;
     w->bytes.len =
         standalone__pack(s->o, buf_reserve(&w->bytes, standalone__get_packed_size(s->o)));
     s->is_saving = true;

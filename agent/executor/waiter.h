@@ -19,8 +19,9 @@ enum waiter_event {
     UNTIL_EXIT = 4,    /* a run is over, or failed to begin */
     UNTIL_AT_REST = 8, /* and no other follows */
     UNTIL_REMOVED = 16,
-    UNTIL_ANSWERED = 32, /* by the runtime: told by its number */
-    UNTIL_ANY = 63,
+    UNTIL_ANSWERED = 32,   /* by the runtime: told by its number */
+    UNTIL_LATER_EXIT = 64, /* not that of the run which has ended, and is being cleared away */
+    UNTIL_ANY = 127,
 };
 
 struct waiter {

@@ -285,10 +285,14 @@ char *networks_why_none(struct networks *n, struct id network)
     if (v == NULL || r == NULL)
         return xasprintf("network %s does not exist any more -> update the service",
                          id_text(network).s);
+    const char *containers =
+        r->o->network->attachable
+            ? ", or fewer standalone containers (`ps --filter network=...` on each node shows them)"
+            : "";
     char *why =
         xasprintf("network %s is full: %u of %u addresses are in use -> add a subnet (swarm "
-                  "network extend %s), or run fewer tasks",
-                  r->o->name, v->addresses.used, v->addresses.usable, r->o->name);
+                  "network extend %s), or run fewer tasks%s",
+                  r->o->name, v->addresses.used, v->addresses.usable, r->o->name, containers);
     if (!v->is_told)
         log_warn("%s", why);
     v->is_told = true;

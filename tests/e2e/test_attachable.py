@@ -1,13 +1,15 @@
 """Containers that a person runs on a network of the swarm: one manager, two workers, a service beside them."""
 import concurrent.futures
 import json
+import subprocess
+import time
 
 import pytest
 
 from lib.standalone import Docker
 from lib.wait import never, wait_until
 
-NET = ("--network", "front")
+NET = ("--network", "front", "--dns", "127.0.0.1")  # names that are not ours are asked of nobody
 SERVE = "hostname >/www/index.html; exec httpd -f -p 80 -h /www"
 
 
@@ -75,6 +77,15 @@ def test_a_container_cannot_take_a_service_s_name(hosts):
     assert fetch(h3, "on-both", "web") == "task"
 
 
+def test_a_container_cannot_lead_a_service_s_calls_outside_to_itself(hosts):
+    h1, h2, h3 = hosts
+    h2.start("box", SERVE, *NET, "-h", "impostor", "--network-alias", "bank.invalid")
+    h3.start("client", SERVE, *NET)
+    task = h1("ps", "-q")
+    wait_until(lambda: fetch(h3, "client", "bank.invalid") == fetch(h1, task, "bank.invalid.front") == "impostor", 5)
+    assert fetch(h1, task, "bank.invalid") == ""
+
+
 def test_an_address_that_is_asked_for_has_one_owner(hosts):
     _, h2, h3 = hosts
     h2.start("fixed", SERVE, *NET, "--ip", "10.9.0.200")
@@ -138,6 +149,22 @@ def test_they_need_neither_swarmd_nor_a_manager_to_go_on(hosts):
     wait_until(lambda: fetch(h3, "client", "server") == "a", 10)
     never(lambda: fetch(h3, "client", "server") != "a", 6, "the leader takes it for nobody's", 0.5)
     assert address(h2, "server") == before
+
+
+def test_addresses_that_were_given_back_are_not_used_again(hosts):
+    h1, h2, h3 = hosts
+    h2.start("server", SERVE, *NET, "-h", "a", "--restart", "always")
+    h3.start("client", SERVE, *NET)
+    h1.lab.cut("h1")
+    try:
+        with subprocess.Popen(h2.argv("stop", "server"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+            wait_until(lambda: not h2.state("server")["Running"], 10)
+            time.sleep(0.3)  # well into its wait for the leader
+            h1.lab.daemon("h2", "kill9")
+    finally:
+        h1.lab.heal("h1")
+    h1.lab.daemon("h2", "start")
+    wait_until(lambda: fetch(h3, "client", "server") == "a", 30, "its policy has started it, on the network")
 
 
 def test_it_is_back_with_its_host_and_drain_leaves_it_alone(hosts):

@@ -76,8 +76,16 @@ def test_what_cannot_run_says_why_with_docker_s_exit_code(docker):
 def test_a_shell_feels_like_one_and_can_be_left_and_joined_again(docker):
     shell = Terminal(docker.argv("run", "-it", "--name", "shell", docker.image, "sh"))
     shell.expect("# ")
-    shell.resize(40, 120)
-    wait_until(lambda: shell.type("stty size\r") or shell.expect("40 120", 1) or True, 10, "the new size")
+
+    def follows_the_window():
+        """the new size; docker's CLI misses a change in its first moments"""
+        shell.resize(41, 121)
+        shell.resize(40, 120)
+        shell.type("stty size\r")
+        shell.expect("40 120", 1)
+        return True
+
+    wait_until(follows_the_window, 20)
     shell.type("word=kept; echo set$?\r")
     shell.expect("set0")
     shell.type("\x10\x11")
@@ -109,6 +117,7 @@ def test_many_run_at_once(docker):
 def test_docker_py_runs_one(docker):
     client = docker_py.DockerClient(base_url="unix://" + docker.lab.socket("h1"), version="auto")
     assert client.containers.run(docker.image, ["sh", "-c", "echo $A"], environment={"A": "b"}, remove=True) == b"b\n"
+    assert client.containers.run(docker.image, "ls /sys/class/net", network_disabled=True, remove=True) == b"lo\n"
     client.close()
 
 
@@ -176,6 +185,8 @@ def test_names(docker):
     assert "already in use" in docker.refusal("rename", other, "one")
     docker("rename", other, "two")
     assert docker.inspect("two")["Id"] == other
+    docker("rename", "one", other)  # an id goes before a name that looks like it
+    assert docker.inspect(other)["Name"] == "/two"
 
 
 def test_events_tell_its_life(docker):
@@ -249,6 +260,8 @@ def test_it_is_confined_as_a_task_is(docker):
     {"Cmd": 5}, {"Env": ["=x"]}, {"HostConfig": []}, {"HostConfig": {"Binds": ["a:b:c:d"]}}, {"WorkingDir": "x"},
     {"HostConfig": {"PortBindings": {"80/tcp": [{"HostPort": "99999"}]}}}, {"HostConfig": {"Memory": 5}},
     {"HostConfig": {"AutoRemove": True, "RestartPolicy": {"Name": "always"}}}, {"StopSignal": "NOPE"},
+    {"HostConfig": {"PortBindings": {"80/tcp": [5]}}}, {"Domainname": "a\n6.6.6.6 b"},
+    {"HostConfig": {"CpuQuota": 1000, "CpuPeriod": 2**60}},
     {"HostConfig": {"Binds": ["/a:/x", "/b:/x/"]}}, {"HostConfig": {"Binds": ["no good:/x"]}},
     {"HostConfig": {"NetworkMode": "host"}, "NetworkingConfig": {"EndpointsConfig": {"front": {}}}}], ids=str)
 def test_a_bad_request_makes_nothing(host, body):
@@ -279,7 +292,7 @@ def test_it_outlives_swarmd(docker):
 
 
 def test_swarmd_stops_while_people_wait(docker):
-    docker("run", "-d", "--name", "deaf", docker.image, "sleep", 1000)
+    docker("run", "-d", "--name", "deaf", "--stop-timeout", 1, docker.image, "sleep", 1000)
     clients = [subprocess.Popen(docker.argv(*words), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
                for words in (["wait", "deaf"], ["attach", "--no-stdin", "deaf"], ["stop", "-t", 1000, "deaf"])]
     wait_until(lambda: "kill" in docker("events", "--since", 1, "--until", f"{time.time():.6f}", "--filter",
@@ -287,7 +300,26 @@ def test_swarmd_stops_while_people_wait(docker):
     docker.lab.daemon("h1", "restart")
     for client in clients:
         client.wait(10)
-    assert docker.state("deaf")["Running"]
+    assert docker("wait", "deaf") == "137"  # the next swarmd sees the stop through
+
+
+def test_a_restart_is_seen_through_by_the_next_swarmd(docker):
+    docker.start("slow", "trap 'echo told; sleep 1; exit' TERM; echo up; sleep 1000 & wait")
+    wait_until(lambda: docker("logs", "slow") == "up", 5)
+    with subprocess.Popen(docker.argv("restart", "slow"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+        wait_until(lambda: "told" in docker("logs", "slow"), 5)
+        docker.lab.daemon("h1", "restart")
+    wait_until(lambda: docker("logs", "slow").count("up") == 2 and docker.state("slow")["Running"], 15)
+
+
+def test_one_whose_record_is_damaged_can_be_seen_and_removed(docker):
+    container = docker.start("box", FOR_EVER)
+    docker.lab.daemon("h1", "stop")
+    docker.lab.exec("h1", "truncate", "-s", 20, f"{docker.lab.dir}/h1/data/standalone/{container}")
+    docker.lab.daemon("h1", "start")
+    assert docker("ps", "--format", "{{.Names}}") == "damaged_" + container[:12]
+    docker("stop", container)
+    assert "No such image" in docker.refusal("start", container)
 
 
 def test_after_a_power_cut_those_run_again_that_shall(docker):

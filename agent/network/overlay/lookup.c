@@ -91,6 +91,7 @@ static size_t find(const struct attachment *a, const char *name, struct names_fo
         const struct known_network *n = overlay_network(a->overlay, a->container.places[i].network);
         struct names_found here = {0};
         if (has_names(n) && names_find(n->table, name, &here) &&
+            (!here.is_foreign || names_is_container(n->table, a->container.places[i].address)) &&
             (best == a->container.n || !here.of_containers)) {
             names_found_done(ret);
             *ret = here;

@@ -115,7 +115,14 @@ bool names_find(const struct table *t, const char *name, struct names_found *ret
         return true;
     ret->of_containers = find_bearers(t, name, CONTAINERS, ret) ||
                          (is_cut && find_bearers(t, shorter, CONTAINERS, ret));
+    ret->is_foreign = ret->of_containers && !is_cut && strchr(name, '.') != NULL;
     return ret->of_containers;
+}
+
+bool names_is_container(const struct table *t, uint32_t number)
+{
+    const struct row_task *task = rows_task_at(&t->rows, number);
+    return task != NULL && is_container(task);
 }
 
 void names_of(const struct table *t, uint32_t number, char ret[NAME_BYTES])

@@ -21,11 +21,17 @@ struct names_found {
     struct numbers services; /* virtual ones */
     struct numbers tasks;
     bool of_containers; /* standalone ones: a service on another network has the better right */
+    /* Theirs, and with a dot, but not below the network's name: "api.example.com". That is told to
+     * standalone containers alone, or any node could lead services' calls outside to itself. */
+    bool is_foreign;
 };
 void names_found_done(struct names_found *f);
 
 /* False: nothing here has the name. True and empty: it has, and nobody serves. */
 bool names_find(const struct table *t, const char *name, struct names_found *ret);
+
+/* Is it a standalone container that has this address? */
+bool names_is_container(const struct table *t, uint32_t number);
 
 /* "web.1.<task id>.NETWORK", "web.NETWORK" for a virtual address, "box.NETWORK"; "" if nobody has
  * it. */
