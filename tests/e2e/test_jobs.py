@@ -101,7 +101,7 @@ services:
   db: {{image: "{swarm.image('db:v1', '/www/index.html=open sesame')}"}}
   migrate:
     image: {swarm.box}
-    command: [sh, -c, "wget -qO- -T2 db | cmp - /run/secrets/word"]
+    command: [sh, -c, "timeout 2 wget -qO- db | cmp - /run/secrets/word"]
     secrets: [word]
     deploy: {{mode: replicated-job, restart_policy: {{delay: 200ms}}}}
 """)

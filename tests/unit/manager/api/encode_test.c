@@ -31,7 +31,8 @@ START_TEST(a_task_with_ports_of_no_protocol_is_shown)
     PortConfig port = PORT_CONFIG__INIT, *ports[] = {&port};
     TaskPorts all = TASK_PORTS__INIT;
     struct bound_ports bound = {.refs = 1, .o = &all};
-    struct spec_version spec = {0};
+    TaskSpec made_from = TASK_SPEC__INIT;
+    struct spec_version spec = {.spec = &made_from};
     struct task t = {
         .spec = &spec, .ports = &bound, .message = "", .error = "", .container_id = ""};
     all.ports = ports;
