@@ -19,6 +19,7 @@
 #include "agent/secret/secrets.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
+#include "agent/used_ports.h"
 #include "common/id.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -141,12 +142,14 @@ static void send_statuses(void *arg, StatusUpdate **updates, size_t n)
 /* A leader that knows no such note takes none. */
 static void tell_ports(struct agent *g)
 {
-    const HostPorts *ports = g->listeners != NULL ? listeners_now(g->listeners) : NULL;
-    if (ports == NULL || g->session == NULL)
+    const HostPorts *of_programs = g->listeners != NULL ? listeners_now(g->listeners) : NULL;
+    if (of_programs == NULL || g->session == NULL)
         return;
+    HostPorts *ports = used_ports(of_programs, g->runner);
     size_t n = host_ports__get_packed_size(ports);
     CLEANUP(freep) uint8_t *packed = xmalloc(n + 1);
     host_ports__pack(ports, packed);
+    host_ports__free_unpacked(ports, NULL);
     (void)session_note(g->session, METHOD__HOST_PORTS, packed, n); /* or when it is attached */
 }
 
@@ -484,6 +487,8 @@ void agent_on_container_event(void *arg, const struct container_view *v, const c
         return;
     if (strcmp(action, "die") == 0)
         log_server_writer_gone(g->log_server, v->id);
+    if (v->standalone != NULL && v->task->n_host_ports > 0)
+        agent_on_listeners(g); /* it may have taken them, or let them go */
     CLEANUP(freep) char *exit_code = xasprintf("%d", v->exit_code);
     size_t n = 0, max = 2 * (v->n_labels + 3) + 1;
     CLEANUP(freep) const char **attributes = xcalloc(max, sizeof(*attributes));

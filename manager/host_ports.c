@@ -14,7 +14,7 @@
 #include "proto/port.h"
 
 #define FIELDS_MAX    (8 * HOST_PORTS_MAX)
-#define PROGRAM_CHARS 15
+#define PROGRAM_CHARS 60
 
 /* A port of one node. */
 struct taken {

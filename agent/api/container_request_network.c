@@ -9,6 +9,7 @@
 #include "common/utf8.h"
 #include "proto/message.h"
 #include "proto/network_address.h"
+#include "proto/port.h"
 #include "proto/spec_json.h"
 
 /* ---------------------------------------------------------------- networks */
@@ -163,6 +164,9 @@ static int read_binding(const json_t *j, PortConfig p, TaskSpec *t, struct err *
         return err_set(e, ERR_INVALID,
                        "invalid port of the host \"%.100s\": name one, or none to have one chosen",
                        port);
+    if (p.published_port == SWARM_PORT && p.protocol == PORT_CONFIG__PROTOCOL__TCP)
+        return err_set(e, ERR_INVALID,
+                       "port %d/tcp is left to the managers: any host may become one", SWARM_PORT);
     bool is_any = address[0] == '\0' || strcmp(address, "0.0.0.0") == 0;
     if (!is_any && (!ip_parse(address, &ip) || ip.family != AF_INET))
         return err_set(

@@ -159,9 +159,13 @@ static bool join_bridge(struct unit *u)
     int rv = launch_ports(u->record.spec, &ports, &n, &e);
     bool is_internal = u->on_overlay && overlay_is_internal(u->runner->overlay, u->id);
     if (rv == 0 && n > 0 && is_internal)
-        rv = err_set(&e, ERR_INVALID,
-                     "a port published with mode=host would be a way out of an internal network: "
-                     "publish it without");
+        rv = err_set(
+            &e, ERR_INVALID,
+            u->standalone != NULL
+                ? "a container that is on internal networks alone publishes no port: put it on "
+                  "another one too"
+                : "a port published with mode=host would be a way out of an internal network: "
+                  "publish it without");
     if (rv == 0 && is_internal) {
         free(ports);
         return true;

@@ -2,8 +2,8 @@
  *
  *     the swarm's networks (eth1, eth2, ..) ─► its name server ─► the bridge (eth0) ─► /etc/hosts
  *
- * The bridge is the way out, and where ports of this host lead: who is on internal networks alone,
- * and publishes none, has none. */
+ * The bridge is the way out, and where ports of this host lead: who is on internal networks alone
+ * has none, and can publish no port there. */
 #ifndef AGENT_EXECUTOR_CONNECT_H
 #define AGENT_EXECUTOR_CONNECT_H
 

@@ -196,6 +196,20 @@ static int check_services(const struct store *s, const PortConfig *p, const stru
     return 0;
 }
 
+/* VXLAN's, and the next, which is that of encrypted networks. */
+static int check_data_path(const struct store *s, const PortConfig *p, struct err *e)
+{
+    const Cluster *c = store_cluster(s);
+    uint32_t first = c != NULL ? c->data_path_port : 0;
+    if (p->protocol != PORT_CONFIG__PROTOCOL__UDP || first == 0 ||
+        (p->published_port != first && p->published_port != first + 1))
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "port %u/udp carries the swarm's networks between its nodes: choose another "
+                   "published port",
+                   p->published_port);
+}
+
 int ports_check_free(const struct request *q, const ServiceSpec *spec, const struct service *old,
                      struct err *e)
 {
@@ -203,7 +217,8 @@ int ports_check_free(const struct request *q, const ServiceSpec *spec, const str
         const PortConfig *p = spec->ports[i];
         if (p->published_port == 0 || is_in(p, old != NULL ? old->o->spec : NULL))
             continue;
-        if (check_services(q->api->store, p, old, e) < 0)
+        if (check_data_path(q->api->store, p, e) < 0 ||
+            check_services(q->api->store, p, old, e) < 0)
             return e->code;
         bool refuses = true;
         CLEANUP(freep)

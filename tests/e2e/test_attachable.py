@@ -151,7 +151,7 @@ def test_they_need_neither_swarmd_nor_a_manager_to_go_on(hosts):
     assert address(h2, "server") == before
 
 
-def test_addresses_that_were_given_back_are_not_used_again(hosts):
+def test_killed_while_it_gives_addresses_back_swarmd_asks_for_new_ones(hosts):
     h1, h2, h3 = hosts
     h2.start("server", SERVE, *NET, "-h", "a", "--restart", "always")
     h3.start("client", SERVE, *NET)

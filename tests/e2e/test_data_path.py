@@ -1,4 +1,7 @@
-"""Networks' packets over an interface of their own (--data-path-addr eth1), whose address changes."""
+"""Networks' packets over an interface of their own (--data-path-addr eth1), whose address changes; with a port and a
+pool of addresses of one's own."""
+import re
+
 from lib.services import create, running, service_spec, tasks_of
 from lib.wait import wait_until
 
@@ -6,7 +9,8 @@ from lib.wait import wait_until
 def test_packets_follow_the_interface_to_its_new_address(lab):
     lab.up(2, "--second-net")
     lab.run("registry", "start")
-    lab.swarm("h1", "init", "--advertise-addr", "eth0", "--data-path-addr", "eth1")
+    lab.swarm("h1", "init", "--advertise-addr", "eth0", "--data-path-addr", "eth1", "--data-path-port", 5789,
+              "--default-addr-pool", "10.44.0.0/16", "--default-addr-pool-mask-length", 26)
     token = lab.swarm("h1", "join-token", "-q", "worker").stdout.strip()
     lab.swarm("h2", "join", "--token", token, "--data-path-addr", "eth1", lab.ip("h1"))
     lab.swarm("h1", "network", "create", "front")
@@ -27,6 +31,8 @@ def test_packets_follow_the_interface_to_its_new_address(lab):
         return f"dst {address} " in lab.exec("h1", "bridge", "fdb", "show").stdout
 
     wait_until(is_reached, 10, "web is reached")
+    assert "dstport 5789" in lab.exec("h1", "ip", "-d", "link", "show", "type", "vxlan").stdout
+    assert re.search(r"inet 10\.44\.\d+\.\d+/26", lab.exec("h1", "nsenter", "-t", client, "-n", "ip", "addr").stdout)
     old = lab.exec("h2", "ip", "-4", "-o", "addr", "show", "eth1").stdout.split()[3]
     new = old.replace(".2/", ".77/")
     assert new != old and packets(old.split("/", maxsplit=1)[0])

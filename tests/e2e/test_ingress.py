@@ -36,6 +36,20 @@ while not select.select([sys.stdin], [], [], 0)[0]:
         done += 1
 print(done, failed)
 """
+# Calls likewise until a call has failed, and then none for a second; how long it was from the first to the last failure.
+OUTAGE = """
+import socket, sys, time
+failures, until = [], time.monotonic() + 30
+print("calling", flush=True)
+while time.monotonic() < (failures[-1] + 1 if failures else until) and time.monotonic() < until:
+    for host in sys.argv[2:]:
+        try:
+            socket.create_connection((host, int(sys.argv[1])), 0.3).close()
+        except OSError:
+            failures.append(time.monotonic())
+        time.sleep(0.005)
+print(failures[-1] - failures[0])
+"""
 
 
 class Story:
@@ -158,6 +172,19 @@ def test_a_port_that_a_program_has_is_refused_with_its_name(story):
     wait_until(lambda: refused("ingress") is None, 10, "the port is free again")
 
 
+def test_so_is_that_of_a_standalone_container_and_of_the_data_path(story):
+    def refused(port, protocol="tcp"):
+        spec = service_spec("late", story.image, 1, ["sleep", "1000"])
+        spec["EndpointSpec"] = {"Ports": [{"PublishedPort": port, "TargetPort": 80, "Protocol": protocol}]}
+        return refusal(story.lab, "h1", spec)
+
+    story.lab.docker("h2", "run", "-d", "--name", "mine", "-p", "8086:80", story.image, "sleep", 1000)
+    assert "in use on node h2 by container mine" in wait_until(lambda: refused(8086), 10, "a refusal")
+    story.lab.docker("h2", "rm", "-f", "mine")
+    wait_until(lambda: refused(8086) is None, 10, "the port is free again")
+    assert "carries the swarm's networks" in refused(4789, "udp") and refused(4790, "udp")
+
+
 def test_a_port_that_a_user_of_one_node_has_is_published_with_a_warning(story):
     lab = story.lab
     spec = service_spec("late", story.image, 1, ["sleep", "1000"])
@@ -259,8 +286,12 @@ def test_swarmd_restarts_and_ports_answer_meanwhile(story):
 def test_when_a_node_dies_the_others_go_on(story):
     lab = story.lab
     host = next(h for h, _ in story.place("web") if h != "h1") if story.place("web") else "h3"
-    lab.kill(host)
     rest = [n for n in NODES if n != host]
+    load = lab.popen("exec", CLIENT, "/usr/bin/python3", "-c", OUTAGE, PORT, *map(lab.ip, rest), stdin=-1, stdout=-1)
+    assert load.stdout.readline() == "calling\n"
+    lab.kill(host)
+    outage_s = float(load.communicate(timeout=40)[0])
+    assert outage_s < 10  # the node is found out in 2.4 s, and one that led has to be replaced first
     wait_until(lambda: all(story.ask(CLIENT, lab.ip(n)) for n in rest for _ in range(4)), 10, "only answers")
     wait_until(lambda: len(story.place("web")) == 3, 30, "three tasks of web again")
     for node in rest:

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from lib.services import create, node_id, nodes_of, running, service_spec, tasks_of
-from lib.wait import wait_until
+from lib.wait import never, wait_until
 
 HOSTS = ("h1", "h2", "h3")
 NET = "front"
@@ -142,6 +142,29 @@ def test_a_flood_of_unknown_names_leaves_others_served(story):
     assert story.lab.api("h1").delete("/v1.47/services/flood").status == 200
 
 
+def test_an_unhealthy_task_is_in_no_answer(story):
+    story.lab.swarm("h1", "service", "create", "-d", "--name", "checked", "--network", NET, "--restart-condition", "none",
+                    "--constraint", "node.hostname==h2", "--health-cmd", "test -e /well", "--health-interval", "100ms",
+                    "--health-start-period", "5m", "--health-start-interval", "100ms", "--stop-grace-period", "1s",
+                    "--entrypoint", "sleep", story.image, 100000)
+    container = wait_until(lambda: story.lab.docker("h2", "ps", "-q", "--filter", "name=checked").stdout.strip(), 20)
+    never(lambda: story.addresses("tasks.checked", "client"), 1, "an answer before it is healthy")
+    story.lab.docker("h2", "exec", container, "touch", "/well")
+    wait_until(lambda: story.addresses("tasks.checked", "client"), 10, "an answer")
+    story.lab.docker("h2", "exec", container, "rm", "/well")
+    wait_until(lambda: not story.addresses("tasks.checked", "client"), 10, "none any more")
+    assert story.lab.api("h1").delete("/v1.47/services/checked").status == 200
+
+
+def test_an_idle_flow_has_the_kernel_s_own_time(story):
+    host, _, pid = story.task("client")
+    script = ("import socket; s = socket.create_connection(('%s', 80)); port = f'sport={s.getsockname()[1]} '\n"
+              "print(next(l for l in open('/proc/net/nf_conntrack') if port in l).split()[4])")
+    left_s = story.lab.exec(host, "nsenter", "-t", pid, "-n", "/usr/bin/python3", "-c",
+                            script % story.addresses("web", "client")[0]).stdout
+    assert int(left_s) > 4 * 24 * 3600  # of five days
+
+
 def test_a_container_shows_its_network(story):
     host, container, _ = story.task("client")
     settings = story.lab.api(host).get(f"/v1.47/containers/{container}/json").json["NetworkSettings"]
@@ -185,7 +208,8 @@ def test_swarmd_restarts_under_load_and_no_packet_is_lost(story):
     time.sleep(1)  # it is up, and killed without a goodbye
     story.lab.daemon(host, "kill9")
     story.lab.daemon(host, "start")
-    assert " 0% packet loss" in ping.communicate(timeout=20)[0]
+    sent, back = map(int, re.search(r"(\d+) packets transmitted, (\d+)", ping.communicate(timeout=20)[0]).groups())
+    assert sent > 100 and sent - back <= 1  # the last may have been on its way
     assert names.communicate(timeout=20)[0].split() == ["ended"]
     story.scale("web", 3)  # and what changes afterwards is heard of
     wait_until(lambda: len(story.addresses("tasks.web", "client")) == 3, 20, "three tasks of web")

@@ -260,7 +260,8 @@ def test_it_is_confined_as_a_task_is(docker):
     {"Cmd": 5}, {"Env": ["=x"]}, {"HostConfig": []}, {"HostConfig": {"Binds": ["a:b:c:d"]}}, {"WorkingDir": "x"},
     {"HostConfig": {"PortBindings": {"80/tcp": [{"HostPort": "99999"}]}}}, {"HostConfig": {"Memory": 5}},
     {"HostConfig": {"AutoRemove": True, "RestartPolicy": {"Name": "always"}}}, {"StopSignal": "NOPE"},
-    {"HostConfig": {"PortBindings": {"80/tcp": [5]}}}, {"Domainname": "a\n6.6.6.6 b"},
+    {"HostConfig": {"PortBindings": {"80/tcp": [5]}}}, {"HostConfig": {"PortBindings": {"80/tcp": [{"HostPort": "2377"}]}}},
+    {"Domainname": "a\n6.6.6.6 b"},
     {"HostConfig": {"CpuQuota": 1000, "CpuPeriod": 2**60}},
     {"HostConfig": {"Binds": ["/a:/x", "/b:/x/"]}}, {"HostConfig": {"Binds": ["no good:/x"]}},
     {"HostConfig": {"NetworkMode": "host"}, "NetworkingConfig": {"EndpointsConfig": {"front": {}}}}], ids=str)

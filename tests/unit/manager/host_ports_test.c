@@ -73,7 +73,9 @@ static PortConfig published(uint32_t port)
 START_TEST(a_port_has_the_name_of_who_uses_it_until_he_ends)
 {
     struct story s = given_story();
-    HostPort ports[] = {a_port(TCP, 22, "sshd"), a_port(UDP, 53, "a\x1b\xff name that is long")};
+    HostPort ports[] = {
+        a_port(TCP, 22, "sshd"),
+        a_port(UDP, 53, "a\x1b\xff name that is long, longer than any program or container has")};
     PortConfig ssh = published(22), dns = published(53);
     const struct id any = {0};
     say(&s, s.a, ports, 2);
@@ -82,7 +84,9 @@ START_TEST(a_port_has_the_name_of_who_uses_it_until_he_ends)
     then_user(&s, s.b, &ssh, NULL);
     then_user(&s, any, &dns, NULL); /* TCP is free */
     dns.protocol = UDP;
-    then_user(&s, any, &dns, "port 53/udp is in use on node h1 by a?? name that i (pid 812)");
+    then_user(&s, any, &dns,
+              "port 53/udp is in use on node h1 by a?? name that is long, longer than any program "
+              "or container  (pid 812)");
 
     say(&s, s.b, ports, 1);
     say(&s, s.a, ports, 0);
