@@ -167,15 +167,30 @@ static void on_released(void *arg, int rv, const struct err *e)
 
 void attachment_release(struct standalone *s, Place *p)
 {
-    Attachment a = attachment_of(s, p);
-    if (p->number == 0) {
+    claim_of(s, p)->released = p->number;
+    if (p->number == 0)
         local_place_release(s, p);
-        return;
+    else
+        place_free(s, p);
+    standalone_save(s);
+}
+
+bool attachment_tell_released(struct standalone *s)
+{
+    for (uint32_t i = 0; i < ARRAY_SIZE(s->claims); i++) {
+        const Place was = {.slot = i + 1, .number = s->claims[i].released};
+        Attachment a = attachment_of(s, &was);
+        if (was.number == 0)
+            continue;
+        if (s->is_saving)
+            return false;
+        s->busy = true;
+        s->n_releasing++;
+        call(s, &was, METHOD__DETACH, &a.base, on_released);
+        answer_task(s, &s->claims[i]);
+        s->claims[i] = (struct claim){0};
     }
-    s->busy = true;
-    s->n_releasing++;
-    call(s, p, METHOD__DETACH, &a.base, on_released);
-    forget(s, p);
+    return s->n_releasing == 0;
 }
 
 void attachment_release_all(struct standalone *s)
@@ -197,8 +212,6 @@ static void lose(struct standalone *s, Place *p)
     struct unit *u = s->unit;
     struct err e;
     struct id network;
-    log_warn("container %.12s: the swarm keeps no address for it on network %s any more -> off it",
-             s->o->id, p->target);
     err_set(&e, ERR_UNAVAILABLE, "the swarm has taken the container's address back");
     if (s->asking == p)
         end_asking(s, &e);
@@ -206,6 +219,8 @@ static void lose(struct standalone *s, Place *p)
         forget(s, p);
         return;
     }
+    log_warn("container %.12s: the swarm keeps no address for it on network %s any more -> off it",
+             s->o->id, p->target);
     standalone_abort(s, &e);
     if ((s->stage == STAGE_STARTING || s->stage == STAGE_RUNNING) &&
         id_parse(p->network_id, &network)) {

@@ -14,6 +14,14 @@ static int changed(struct standalone *s, const char *action, struct waiter *w)
     return command_await(s->unit, w, 0);
 }
 
+static bool is_known_to_the_swarm(const Standalone *o)
+{
+    for (size_t i = 0; i < o->n_places; i++)
+        if (o->places[i]->number != 0)
+            return true;
+    return false;
+}
+
 int command_rename(struct runner *r, const char *ref, const char *name, struct waiter *w,
                    struct err *e)
 {
@@ -25,6 +33,12 @@ int command_rename(struct runner *r, const char *ref, const char *name, struct w
                        "Renaming a container with the same name as its current name");
     if (standalone_check_name(r, name, e) < 0)
         return e->code;
+    if (is_known_to_the_swarm(s->o))
+        return err_set(
+            e, ERR_EXISTS,
+            "cannot rename container %s while others on networks of the swarm know it by "
+            "that name: stop it first, or disconnect it from them",
+            s->o->name);
     field_set(&s->o->name, name);
     free(s->unit->record.name);
     s->unit->record.name = xstrdup(name);

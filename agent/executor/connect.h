@@ -3,7 +3,7 @@
  *     the swarm's networks (eth1, eth2, ..) ─► its name server ─► the bridge (eth0) ─► /etc/hosts
  *
  * The bridge is the way out, and where ports of this host lead: who is on internal networks alone
- * has none, unless it names the bridge as one of its networks. */
+ * has none, and can publish no port there, unless it names the bridge as one of its networks. */
 #ifndef AGENT_EXECUTOR_CONNECT_H
 #define AGENT_EXECUTOR_CONNECT_H
 

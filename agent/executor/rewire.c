@@ -209,10 +209,11 @@ static int begin(struct standalone *s, struct rewiring *r, struct err *e)
 {
     const TaskSpec *t = s->o->spec;
     const char *target = r->which->target;
-    if (runs(s) && (strcmp(target, "host") == 0 || launch_net_of(t) == NET_HOST))
+    if ((r->what == REWIRE_CONNECT && strcmp(target, "host") == 0) ||
+        (runs(s) && launch_net_of(t) == NET_HOST))
         return err_set(e, ERR_DENIED,
                        "container cannot be disconnected from host network or connected to host "
-                       "network while it runs, nor from there to another one");
+                       "network");
     if (r->what == REWIRE_CONNECT) {
         if (add_to_spec(s, r->which, e) < 0)
             return e->code;
@@ -290,6 +291,8 @@ bool rewire_advance(struct standalone *s)
         return false;
     if (r->step == ASKING && s->is_saving)
         return true; /* the next swarmd must know of the address */
+    if (r->step == RELEASING && !attachment_tell_released(s))
+        return true;
     if (r->failure.code != 0 && r->step < PARTING)
         part(s, r);
     else

@@ -431,8 +431,12 @@ static void advance_down(struct standalone *s)
         return;
     default:
         assert(s->stage == STAGE_RELEASING);
+        if (!attachment_tell_released(s))
+            return;
         come_to_rest(s);
         waiters_settle(&u->waiters, UNTIL_EXIT, s->o->exit_code, NULL);
+        LIST_FOR_EACH(w, &u->waiters, struct waiter, link)
+            w->until = w->until == UNTIL_LATER_EXIT ? UNTIL_EXIT : w->until;
         if (!s->must_remove)
             standalone_save(s);
         enter(s, STAGE_IDLE);
@@ -490,16 +494,20 @@ void standalone_resume(struct standalone *s)
 {
     Standalone *o = s->o;
     standalone_advance(s);
+    s->by_command = o->is_restarting;
+    if (s->stage == STAGE_RUNNING && o->is_halting)
+        run_halt(s->unit, run_stop_signal(s->unit), run_grace_ns(s->unit));
     if (s->stage != STAGE_IDLE)
         return;
-    bool is_wanted = restart_with_daemon(o);
-    if (o->auto_remove && o->finished_ns != 0) {
+    bool is_wanted = s->by_command || restart_with_daemon(o);
+    if (o->auto_remove && o->finished_ns != 0 && !is_wanted) {
         s->must_remove = true;
         s->unit->keeps_volumes = false;
     }
     if (is_wanted)
         log_info("container %.12s: does not run -> started, as its restart policy says", o->id);
-    s->is_dirty |= is_wanted != (bool)o->is_wanted || o->keeps_resolver || o->keeps_way_out;
+    s->is_dirty |=
+        is_wanted != (bool)o->is_wanted || o->is_halting || o->keeps_resolver || o->keeps_way_out;
     o->keeps_resolver = o->keeps_way_out = false;
     o->is_wanted = is_wanted;
     o->was_stopped &= !is_wanted;

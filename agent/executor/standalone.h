@@ -37,6 +37,7 @@ struct claim {
     struct executor_req *step; /* start or wait */
     bool waits;                /* it is wait */
     bool is_known;             /* to the leader */
+    uint64_t released;         /* its number, while the leader has not been told; 0: none */
 };
 
 struct standalone {
@@ -101,7 +102,8 @@ void standalone_join_all(struct standalone *s); /* to the container that is abou
 void standalone_drop_joiners(struct standalone *s);
 
 /* standalone_file.c: <data_root>/standalone/<id>, one packed Standalone each */
-/* Makes a unit of each. Blocks: at the start. What makes no sense is logged and left there. */
+/* Makes a unit of each. Blocks: at the start. For a file that makes no sense there is one that can
+ * only be removed. */
 int standalone_load_all(struct runner *r, struct err *e);
 /* `o` has changed; standalone_advance() comes when that is on disk, or has failed to. */
 void standalone_save(struct standalone *s);
@@ -157,8 +159,12 @@ void attachment_ask(struct standalone *s, const NetworkAttachment *to); /* a ste
 void attachment_cancel(struct standalone *s); /* ends that step, if it is on its way */
 void attachment_on_ask_again(struct timer *t);
 void attachment_on_running(struct standalone *s);
-void attachment_release(struct standalone *s, Place *p); /* a step, or done at once */
-void attachment_release_all(struct standalone *s);       /* likewise */
+/* Forgets the address, or all. Only when the disk has that is the leader told, which is a step: the
+ * next swarmd must not use what is another's by then. True: nothing is left to tell; else ask again
+ * with the next standalone_advance(), and before any attachment_ask(). */
+void attachment_release(struct standalone *s, Place *p);
+void attachment_release_all(struct standalone *s);
+bool attachment_tell_released(struct standalone *s);
 /* The verbs for the tasks that attachments are. */
 extern const struct executor attachment_executor;
 
