@@ -56,7 +56,7 @@ def test_it_is_made_shown_and_removed(docker):
     assert names(docker, "type=custom") == ["kept"]
     assert docker("events", "--since", began, "--until", time.time(), "--filter", "network=app", "--format",
                   "{{.Action}}").split() == ["create", "connect", "disconnect", "destroy"]
-    wait_until(lambda: "slb" not in docker.lab.exec("h1", "ip", "link"), 5, "nothing is left in the kernel")
+    wait_until(lambda: "slb" not in docker.lab.exec("h1", "ip", "link").stdout, 5, "nothing is left in the kernel")
 
 
 def test_who_is_on_it_meet_and_nobody_else(docker, hosts):
@@ -80,7 +80,7 @@ def test_who_is_on_it_meet_and_nobody_else(docker, hosts):
               (hosts[1], "outside", "10.5.0.80")]
     with concurrent.futures.ThreadPoolExecutor(len(closed)) as pool:
         assert list(pool.map(lambda c: c[0].fetch(*c[1:]), closed)) == [""] * len(closed)
-    assert ":4789" not in docker.lab.exec("h1", "ss", "-lun")
+    assert ":4789" not in docker.lab.exec("h1", "ss", "-lun").stdout
 
 
 def test_a_container_that_runs_comes_and_goes(docker):
@@ -120,7 +120,7 @@ def test_it_outlives_swarmd_and_the_host_and_what_others_break_is_mended(docker)
     lab.exec("h1", "ip", "link", "del", "slb000001")
     lab.exec("h1", "nft", "flush", "ruleset")
     wait_until(lambda: docker.fetch("client", "web") == "web", 15, "the bridge is back")
-    assert "sl000001-" in lab.exec("h1", "nft", "list", "table", "bridge", "swarm")
+    assert "sl000001-" in lab.exec("h1", "nft", "list", "table", "bridge", "swarm").stdout
     lab.restart("h1")
     wait_until(lambda: docker.fetch("client", "web") == "web", 30, "both run again")
 

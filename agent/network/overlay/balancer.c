@@ -203,6 +203,14 @@ int balancer_reset(struct balancer *b, const struct ip *gone, size_t n, struct e
     return rv < 0 ? err_wrap(e, "reset the flows of a container to %zu addresses", n) : 0;
 }
 
+size_t balancer_inherited(struct balancer *b, struct ip **ret)
+{
+    size_t n = b->table.n_refused;
+    *ret = STEAL(b->table.refused);
+    b->table.n_refused = 0;
+    return n;
+}
+
 int balancer_welcome(struct balancer *b, const struct ip *addresses, size_t n, struct err *e)
 {
     int rv = refuse_in_doubt(b, e);

@@ -59,6 +59,9 @@ size_t balancer_services(const struct balancer *b, struct ip **ret);
 /* These addresses are nobody's any more: resets the flows to them and from them. First take them
  * out of the services, or clients come back to them. */
 int balancer_reset(struct balancer *b, const struct ip *gone, size_t n, struct err *e);
+/* Those that an earlier agent has reset, and nobody has welcomed since. Told once; the array is the
+ * caller's to free. */
+size_t balancer_inherited(struct balancer *b, struct ip **ret);
 /* They are somebody's again. */
 int balancer_welcome(struct balancer *b, const struct ip *addresses, size_t n, struct err *e);
 

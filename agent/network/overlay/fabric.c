@@ -374,6 +374,8 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_
     for (size_t i = 0; rv == 0 && i < c->n; i++)
         rv = guest_take_seat(f, g, i, &c->places[i], &ret[i], e);
     if (rv == 0)
+        rv = guest_recall_gone(g, e);
+    if (rv == 0)
         rv = recall(g, e);
     if (rv == 0)
         rv = guest_lead_all(g, e);

@@ -22,6 +22,9 @@ int guest_take_seat(struct fabric *f, struct guest *g, size_t i, const struct ov
 /* ERR_INVALID: a network that it is on has addresses of this one. The swarm's never have among
  * each other, but it knows nothing of a host's own. */
 int guest_check_room(const struct guest *g, const struct wire *w, struct err *e);
+/* Addresses that an earlier swarmd has found to be nobody's: its wires know of them again, or the
+ * container would refuse them for hours after somebody has got one. */
+int guest_recall_gone(const struct guest *g, struct err *e);
 /* All that it is to know are set. */
 int guest_lead_all(const struct guest *g, struct err *e);
 

@@ -1,5 +1,5 @@
-/* fabric_seats.c - see fabric.h: a container that is attached comes to one more network, or leaves
- * one. */
+/* fabric_seats.c - see fabric.h: what a container's seats need beyond being connected: room beside
+ * each other, what was known of them before a restart, and one more or less while it runs. */
 #include "agent/network/overlay/fabric_internal.h"
 #include "common/mem.h"
 #include "proto/network_address.h"
@@ -25,6 +25,40 @@ int guest_check_room(const struct guest *g, const struct wire *w, struct err *e)
             return e->code;
     }
     return 0;
+}
+
+static bool is_somebodys(const struct wire *w, uint32_t number)
+{
+    LIST_FOR_EACH(s, (struct list *)&w->seats, struct seat, link)
+        if (s->member.number == number)
+            return true;
+    return map_get(&w->hosts, &number, sizeof(number)) != NULL;
+}
+
+/* False: nobody will tell the container when it is somebody's again. */
+static bool keep_gone(const struct guest *g, struct ip ip)
+{
+    for (size_t i = 0; i < g->n; i++) {
+        struct wire *w = g->seats[i].wire;
+        uint32_t number = network_address_number(w->network, ip);
+        if (number == 0)
+            continue;
+        if (numbers_has(&w->gone[0], number) || numbers_has(&w->gone[1], number))
+            return true;
+        return !is_somebodys(w, number) && w->gone[1].n < FABRIC_GONE_MAX / 2 &&
+               numbers_add(&w->gone[1], number);
+    }
+    return false;
+}
+
+int guest_recall_gone(const struct guest *g, struct err *e)
+{
+    CLEANUP(freep) struct ip *ips = NULL;
+    size_t all = balancer_inherited(g->balancer, &ips), n = 0;
+    for (size_t i = 0; i < all; i++)
+        if (!keep_gone(g, ips[i]))
+            ips[n++] = ips[i];
+    return n > 0 ? balancer_welcome(g->balancer, ips, n, e) : 0;
 }
 
 /* Its seats but for the one at `without`, in a new array with room for one more. Wires' lists point

@@ -25,6 +25,16 @@ static struct ip ip_from_bytes(const void *bytes, uint32_t n)
     return ip;
 }
 
+static void note_refused(struct vip_table *t, struct ip ip)
+{
+    t->refuses = true;
+    if (t->n_refused == VIP_REFUSED_MAX)
+        return;
+    if (t->n_refused % 256 == 0)
+        t->refused = xreallocarray(t->refused, t->n_refused + 256, sizeof(*t->refused));
+    t->refused[t->n_refused++] = ip;
+}
+
 /* True if it leads to none of the services' chains. */
 static bool read_other_way(struct reading *r, const struct nft_entry *en)
 {
@@ -34,7 +44,7 @@ static bool read_other_way(struct reading *r, const struct nft_entry *en)
         return true;
     }
     if (strcmp(en->chain, VIP_REFUSE) == 0) {
-        r->table.refuses = true;
+        note_refused(&r->table, ip_from_bytes(en->key, en->key_bytes));
         return true;
     }
     if (sscanf(en->chain, "dns_%5u", &port) == 1) {

@@ -52,6 +52,8 @@ void vip_table_init(struct vip_table *t)
 void vip_table_done(struct vip_table *t)
 {
     map_done(&t->services, free);
+    free(STEAL(t->refused));
+    t->n_refused = 0;
 }
 
 static struct vip_service *find(const struct vip_table *t, struct ip vip4)

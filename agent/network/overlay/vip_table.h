@@ -49,6 +49,7 @@
 #define VIP_TABLE       "swarm_vip"
 #define VIP_TAILS       "tails"
 #define VIP_DNS_ADDRESS 0x7f00000bU /* 127.0.0.11 */
+#define VIP_REFUSED_MAX 65536
 #define VIP_REFUSED_S   10800 /* longer than a connection is idle before its keep-alive asks: 2 h */
 
 struct balancer_service;
@@ -67,6 +68,8 @@ struct vip_table {
     uint16_t dns_port;   /* 0: none */
     bool refuses;        /* there may be addresses that are nobody's any more */
     /* Only as it was read: */
+    struct ip *refused; /* which addresses those are, up to VIP_REFUSED_MAX */
+    size_t n_refused;
     size_t rules;
     uint32_t generation; /* see nft_read.h */
 };

@@ -31,8 +31,9 @@ static bool only_added;  /* it was device_rows_add() */
 static uint32_t left[4]; /* VNIs that an earlier swarmd has left */
 static size_t n_left;
 static const char *left_services[] = {"10.0.1.2", "10.0.1.99"};
-static size_t n_left_services; /* of those */
-static uint32_t kernel_life;   /* of its ESP; 0: it has none */
+static size_t n_left_services;   /* of those */
+static const char *left_gone[2]; /* addresses that it has reset */
+static uint32_t kernel_life;     /* of its ESP; 0: it has none */
 
 /* ---- the thread ---- */
 
@@ -306,6 +307,16 @@ int balancer_reset(struct balancer *b, const struct ip *gone, size_t n, struct e
     for (size_t i = 0; i < n; i++)
         buf_addf(&story, "%d: reset %s; ", b->number, ip_text(gone[i]).s);
     return refuse_if_told(e);
+}
+
+size_t balancer_inherited(struct balancer *b, struct ip **ret)
+{
+    size_t n = 0;
+    (void)b;
+    *ret = xcalloc(ARRAY_SIZE(left_gone), sizeof(**ret));
+    for (; n < ARRAY_SIZE(left_gone) && left_gone[n] != NULL; n++)
+        ck_assert(ip_parse(left_gone[n], &(*ret)[n]));
+    return n;
 }
 
 int balancer_welcome(struct balancer *b, const struct ip *addresses, size_t n, struct err *e)

@@ -74,7 +74,7 @@ static void change_done(struct fabric_change *c)
 
 static void begin(struct world *t)
 {
-    const struct overlay_place places[] = {{network_id(0), 5}, {network_id(1), 5}};
+    const struct overlay_place places[] = {{network_id(0), 5, 0}, {network_id(1), 5, 0}};
     struct overlay_interface interfaces[2];
     *t = (struct world){.dir = "/tmp/swarm-survey-test-XXXXXX"};
     ck_assert_ptr_nonnull(mkdtemp(t->dir));
