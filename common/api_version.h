@@ -17,6 +17,19 @@
  * each other. What a client sends by this name is dropped. */
 #define API_CALLER_HEADER "X-Swarm-Caller"
 
+/* The digest of the key, in hex, of a client that came with a certificate of the swarm; likewise.
+ */
+#define API_CLIENT_HEADER "X-Swarm-Client"
+
+/* Name and id of what a request was about: set by the leader on its answer, for the audit log. */
+#define API_OBJECT_HEADER    "X-Swarm-Object"
+#define API_OBJECT_ID_HEADER "X-Swarm-Object-Id"
+
+/* Where swarmd asks the leader who may come from afar (manager/api/clients.h). */
+#define API_ACCESS_PATH      "/swarm.v1/access"
+#define API_ACCESS_WAIT_MS   3000
+#define API_SERVER_NAMES_MAX 96
+
 /* What an answer lacks, in words for people: set by swarmd. */
 #define API_WARNING_HEADER "x-swarm-warning"
 

@@ -60,6 +60,7 @@ static struct request *request_new(struct conn *c, struct err *e)
 
 void request_free(struct request *q)
 {
+    request_tell_observer(q, 0, NULL, 0);
     defer_cancel(&q->tell);
     free(q->pub.target);
     free(q->pub.path);

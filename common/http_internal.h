@@ -52,6 +52,9 @@ struct request {
     void *watch_arg;
     bool aborted, abort_told;
 
+    http_outcome_cb observer;
+    void *observer_arg;
+
     enum reply_state reply;
     bool chunked, bodyless, drop;
     bool close_after;
@@ -82,6 +85,7 @@ void request_free(struct request *q);
 void request_on_tell(struct defer *d);
 
 /* http_reply.c */
+void request_tell_observer(struct request *q, int status, const void *body, size_t n);
 /* An error of the server's own, for a request that no handler owns, or none at all (q NULL); the
  * connection ends after it. */
 void conn_refuse(struct conn *c, int status, const char *message);

@@ -47,6 +47,20 @@ void http_watch(struct http_request *r, const struct http_watch *w, void *arg)
         defer_call(&q->tell);
 }
 
+void http_observe(struct http_request *r, http_outcome_cb cb, void *arg)
+{
+    REQUEST_OF(r)->observer = cb;
+    REQUEST_OF(r)->observer_arg = arg;
+}
+
+void request_tell_observer(struct request *q, int status, const void *body, size_t n)
+{
+    const struct http_outcome o = {status, &q->reply_headers, body, n};
+    http_outcome_cb cb = STEAL(q->observer);
+    if (cb != NULL)
+        cb(q->observer_arg, &o);
+}
+
 /* ---- The head of the answer ---- */
 
 void http_reply_header(struct http_request *r, const char *name, const char *value)
@@ -140,6 +154,7 @@ void http_reply(struct http_request *r, int status, const char *content_type, co
     struct request *q = REQUEST_OF(r);
     struct buf out = {0};
     assert(q->reply == REPLY_NONE);
+    request_tell_observer(q, status, body, n);
     if (content_type != NULL)
         http_reply_header(r, "Content-Type", content_type);
     add_head(&out, q->server, status, &q->reply_headers);
@@ -181,6 +196,7 @@ bool http_reply_begin(struct http_request *r, int status, const char *content_ty
     assert(q->reply == REPLY_NONE);
     q->owned = true;
     q->reply = REPLY_BEGUN;
+    request_tell_observer(q, status, NULL, 0);
     if (content_type != NULL)
         http_reply_header(r, "Content-Type", content_type);
     const char *length = http_header_get(&q->reply_headers, "Content-Length");
@@ -240,6 +256,7 @@ struct stream *http_hijack(struct http_request *r, int status, const char *conte
     struct conn *c = q->conn;
     assert(q->reply == REPLY_NONE);
     assert(q->body_done || c == NULL);
+    request_tell_observer(q, status, NULL, 0);
     if (c == NULL || c->stream == NULL || c->finishing) {
         ended(q);
         return NULL;

@@ -107,6 +107,18 @@ void http_body_stream(struct http_request *r, const struct http_body_ops *ops, v
 void http_body_pause(struct http_request *r);
 void http_body_resume(struct http_request *r);
 
+/* How a request was answered; all borrowed for the call. */
+struct http_outcome {
+    int status; /* 0: it ended without an answer of its handler */
+    const struct http_fields *headers;
+    const void *body; /* of a whole answer; none of one in pieces */
+    size_t body_len;
+};
+typedef void (*http_outcome_cb)(void *arg, const struct http_outcome *o);
+/* For one who looks on and does not own the request: `cb` comes once, from inside the call that
+ * makes the head of the answer, also for a client that has gone; or when the request is freed. */
+void http_observe(struct http_request *r, http_outcome_cb cb, void *arg);
+
 /* ---- The answer ---- */
 
 /* A header of the answer; a second call with the same name replaces the first. Content-Length,

@@ -156,6 +156,17 @@ const char *stream_alpn(const struct stream *s)
     return s->tls != NULL ? tls_session_alpn(s->tls) : "";
 }
 
+void stream_set_tag(struct stream *s, void *tag, void (*gone)(void *tag))
+{
+    s->tag = tag;
+    s->tag_gone = gone;
+}
+
+void *stream_tag(const struct stream *s)
+{
+    return s->tag;
+}
+
 struct loop *stream_loop(const struct stream *s)
 {
     return s->loop;
@@ -367,6 +378,8 @@ static void bury(struct stream *s)
     (void)err_set(&e, s->rv, "%s", s->why);
     if (s->ops->on_closed != NULL)
         s->ops->on_closed(s, s->arg, s->rv, &e);
+    if (s->tag_gone != NULL)
+        s->tag_gone(s->tag);
     void (*on_freed)(void *) = s->on_freed;
     void *on_freed_arg = s->on_freed_arg;
     defer_cancel(&s->kick);

@@ -131,6 +131,10 @@ int stream_peer_cred(const struct stream *s, struct ucred *ret, struct err *e);
 X509 *stream_peer_certificate(const struct stream *s);
 /* The protocol that ALPN chose, "" if none. */
 const char *stream_alpn(const struct stream *s);
+/* For one who is not the owner and follows the stream through all its owners: `gone` is called
+ * once, after on_closed(). There is room for one; NULL, NULL takes it away. */
+void stream_set_tag(struct stream *s, void *tag, void (*gone)(void *tag));
+void *stream_tag(const struct stream *s); /* NULL: none */
 struct loop *stream_loop(const struct stream *s);
 
 #endif

@@ -75,6 +75,9 @@ struct stream {
     bool shut_wanted, shut_started, shut_done;
     uv_shutdown_t shutdown;
 
+    void *tag;
+    void (*tag_gone)(void *tag);
+
     /* told when the stream is freed: a listener's count */
     void (*on_freed)(void *arg);
     void *on_freed_arg;

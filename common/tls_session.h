@@ -3,8 +3,9 @@
  *     network --feed--> [ session ] --read--> application
  *     network <--take_output-- [ session ] <--write-- application
  *
- * Only stream*.c drives these; a session belongs to one thread at a time. After any failure the
- * session may still have output (an alert that tells the peer why), and is good for nothing else.
+ * stream*.c drives these, and the CLI, which has no loop; a session belongs to one thread at a
+ * time. After any failure the session may still have output (an alert that tells the peer why), and
+ * is good for nothing else.
  */
 #ifndef COMMON_TLS_SESSION_H
 #define COMMON_TLS_SESSION_H

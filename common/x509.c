@@ -11,6 +11,8 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+#include "common/buf.h"
+#include "common/ip.h"
 #include "common/mem.h"
 
 #define SECOND_NS INT64_C(1000000000)
@@ -206,6 +208,37 @@ int x509_csr_id(const uint8_t *csr_der, size_t csr_len, struct id *ret, struct e
     return rv;
 }
 
+bool x509_is_server_name(const char *name)
+{
+    static const char fit[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
+    struct ip ip;
+    const char *rest = name + (strncmp(name, "*.", 2) == 0 ? 2 : 0);
+    size_t n = strlen(rest);
+    return ip_parse(name, &ip) || (n > 0 && n < 250 && strspn(rest, fit) == n);
+}
+
+/* subjectAltName as OpenSSL reads it; NULL in *ret: there is none. */
+static int other_names(const struct x509_grant *grant, char **ret, struct err *e)
+{
+    struct buf b = {0};
+    struct ip ip;
+    if (grant->use == X509_FOR_NODE)
+        buf_addf(&b, "DNS:%s", grant->common_name);
+    for (const char *const *n = grant->server_names; n != NULL && *n != NULL; n++) {
+        if (!x509_is_server_name(*n)) {
+            buf_done(&b);
+            return err_set(e, ERR_INVALID, "\"%.100s\" is no name that a server can have", *n);
+        }
+        buf_addf(&b, "%s%s:%s", b.len > 0 ? "," : "", ip_parse(*n, &ip) ? "IP" : "DNS", *n);
+    }
+    *ret = b.len > 0 ? buf_steal_str(&b) : NULL;
+    return 0;
+}
+
+static const char *const key_uses[] = {[X509_FOR_NODE] = "serverAuth,clientAuth",
+                                       [X509_FOR_CLIENT] = "clientAuth",
+                                       [X509_FOR_SERVER] = "serverAuth"};
+
 int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *csr_der,
                size_t csr_len, const struct x509_grant *grant, char **ret_pem, struct err *e)
 {
@@ -220,7 +253,9 @@ int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *cs
     CLEANUP(pkey_freep) EVP_PKEY *root_key = load_key(root_key_pem, e);
     if (root == NULL || root_key == NULL)
         return ERR_INVALID;
-    CLEANUP(freep) char *san = xasprintf("DNS:%s", grant->common_name);
+    CLEANUP(freep) char *san = NULL;
+    if (other_names(grant, &san, e) < 0)
+        return ERR_INVALID;
     CLEANUP(x509_freep) X509 *c = X509_new();
     bool ok = c != NULL && X509_set_version(c, X509_VERSION_3) == 1 &&
               ASN1_INTEGER_set_uint64(X509_get_serialNumber(c), grant->serial) == 1 &&
@@ -232,8 +267,8 @@ int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *cs
               X509_set_pubkey(c, key) == 1 &&
               add_extension(c, root, NID_basic_constraints, "critical,CA:FALSE") &&
               add_extension(c, root, NID_key_usage, "critical,digitalSignature") &&
-              add_extension(c, root, NID_ext_key_usage, "serverAuth,clientAuth") &&
-              add_extension(c, root, NID_subject_alt_name, san) &&
+              add_extension(c, root, NID_ext_key_usage, key_uses[grant->use]) &&
+              (san == NULL || add_extension(c, root, NID_subject_alt_name, san)) &&
               add_extension(c, root, NID_authority_key_identifier, "keyid") &&
               X509_sign(c, root_key, EVP_sha256()) > 0;
     return ok ? to_pem(c, ret_pem, e) : ssl_error(e, ERR_INTERNAL, "issue a certificate");
@@ -273,13 +308,21 @@ int x509_facts(X509 *c, struct x509_facts *ret, struct err *e)
     return 0;
 }
 
+int x509_key_digest(X509 *c, uint8_t ret[X509_DIGEST_BYTES], struct err *e)
+{
+    return key_digest(X509_get_X509_PUBKEY(c), ret, e);
+}
+
 int x509_node_id(X509 *c, struct id *ret, struct err *e)
 {
-    char name[X509_NAME_BYTES];
+    char name[X509_NAME_BYTES], unit[X509_NAME_BYTES];
     struct id id;
     uint8_t digest[32];
     get_name(X509_get_subject_name(c), NID_commonName, name);
-    if (!id_parse(name, &id))
+    get_name(X509_get_subject_name(c), NID_organizationalUnitName, unit);
+    /* A client chooses its name, and may choose the id that its key would make. */
+    if (!id_parse(name, &id) || strcmp(unit, X509_UNIT_CLIENT) == 0 ||
+        strcmp(unit, X509_UNIT_API) == 0)
         return err_set(e, ERR_UNAUTHENTICATED, "the certificate names no node");
     if (key_digest(X509_get_X509_PUBKEY(c), digest, e) < 0)
         return ERR_UNAUTHENTICATED;

@@ -7,13 +7,15 @@
 #define COMMON_X509_H
 
 #include <openssl/types.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include "common/err.h"
 #include "common/id.h"
 
-#define X509_NAME_BYTES 128
+#define X509_NAME_BYTES   128
+#define X509_DIGEST_BYTES 32
 
 /* A node that was off for so long after its certificate ended may still come back and renew: for
  * that TLS lets it in, and for nothing else whoever leads (manager/ca/ca.h). */
@@ -30,6 +32,9 @@
 /* The unit (OU) of a node's certificate: how those who have no store tell a manager. */
 #define X509_UNIT_NODE    "swarm-node"
 #define X509_UNIT_MANAGER "swarm-manager"
+/* And of the two ends of the API over TLS, which are no nodes. */
+#define X509_UNIT_CLIENT "swarm-client"
+#define X509_UNIT_API    "swarm-api"
 
 /* A new private key, PEM (PKCS 8). */
 int x509_key_new(char **ret_pem, struct err *e);
@@ -47,15 +52,26 @@ int x509_csr_id(const uint8_t *csr_der, size_t csr_len, struct id *ret, struct e
 int x509_root_new(const char *key_pem, const char *common_name, int64_t not_before_ns,
                   int64_t not_after_ns, char **ret_pem, struct err *e);
 
+enum x509_use {
+    X509_FOR_NODE,   /* either end of a connection */
+    X509_FOR_CLIENT, /* the calling end alone; has no DNS name */
+    X509_FOR_SERVER, /* the called end alone, under server_names */
+};
+
 struct x509_grant {
-    const char *common_name;  /* CN and a DNS name of the certificate */
+    const char *common_name;  /* CN, and a node's DNS name */
     const char *organization; /* O */
     const char *unit;         /* OU */
     uint64_t serial;          /* not 0 */
     int64_t not_before_ns, not_after_ns;
+    enum x509_use use;
+    const char *const *server_names; /* NULL-terminated: each as x509_is_server_name() */
 };
 
-/* A certificate for the key in the request, good for client and server. ERR_INVALID for a request
+/* An IP address, or a DNS name whose first label may be a star. */
+bool x509_is_server_name(const char *name);
+
+/* A certificate for the key in the request. ERR_INVALID for a request
  * that is broken, not signed by its own key, or for a key that is not P-256. */
 int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *csr_der,
                size_t csr_len, const struct x509_grant *grant, char **ret_pem, struct err *e);
@@ -71,10 +87,13 @@ struct x509_facts {
 int x509_facts(X509 *c, struct x509_facts *ret, struct err *e);
 int x509_facts_pem(const char *pem, struct x509_facts *ret, struct err *e);
 
+/* SHA-256 of the certificate's key, as x509_csr_digest(). */
+int x509_key_digest(X509 *c, uint8_t ret[X509_DIGEST_BYTES], struct err *e);
+
 /* The node that a certificate names (CN), if the certificate is for that node's key (as
  * x509_csr_id()). So a name is worth something also against those who can sign: whoever was a
  * manager knows the root's key, and still can make no certificate for the id of another node.
- * ERR_UNAUTHENTICATED if it names none, or is for another key. */
+ * ERR_UNAUTHENTICATED if it names none, is for another key, or for an end of the API. */
 int x509_node_id(X509 *c, struct id *ret, struct err *e);
 
 /* True if the key belongs to the certificate. */

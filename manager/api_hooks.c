@@ -80,6 +80,13 @@ static char *new_token(void *arg, NodeSpec__Role role)
     return c != NULL && c->ca != NULL ? ca_new_token(m->loop, c->ca) : xstrdup("");
 }
 
+static int certify(void *arg, const void *csr_der, size_t csr_len, const struct x509_grant *grant,
+                   char **ret_pem, struct err *e)
+{
+    struct manager *m = arg;
+    return ca_certify(store_cluster(m->store), m->loop, csr_der, csr_len, grant, ret_pem, e);
+}
+
 static bool would_lose_quorum(void *arg, const struct node *n)
 {
     struct manager *m = arg;
@@ -289,6 +296,7 @@ const struct api_ops manager_api_ops = {
     .is_manager = is_manager,
     .dial_leader = dial_leader,
     .new_token = new_token,
+    .certify = certify,
     .would_lose_quorum = would_lose_quorum,
     .is_reachable = is_reachable,
     .explain = explain,

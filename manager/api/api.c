@@ -8,6 +8,7 @@
 #include "common/listener.h"
 #include "common/mem.h"
 #include "common/stream.h"
+#include "manager/api/clients.h"
 #include "manager/api/events.h"
 #include "manager/api/json_cache.h"
 #include "manager/api/logs.h"
@@ -66,6 +67,7 @@ struct api *api_new(struct loop *loop, struct store *store, const struct api_ops
     listings_init(&a->listings, loop);
     a->cache = json_cache_new(store);
     a->events = events_new(a);
+    clients_follow(a);
     a->doors[0] = door_new(a, false);
     a->doors[1] = door_new(a, true);
     return a;
@@ -142,6 +144,7 @@ void api_free(struct api *a)
         return;
     assert(list_empty(&a->requests));
     listings_done(&a->listings);
+    store_unwatch(a->store, &a->clients_watcher);
     events_free(a->events);
     json_cache_free(a->cache);
     for (size_t i = 0; i < ARRAY_SIZE(a->doors); i++)

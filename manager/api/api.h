@@ -27,6 +27,7 @@ struct loop;
 struct store;
 struct stream;
 struct stream_ops;
+struct x509_grant;
 
 /* Whose logs, and which lines of them. Exactly one of the two ids is given. */
 struct logs_query {
@@ -89,6 +90,9 @@ struct api_ops {
      * on followers only. NULL: no leader is known. */
     struct stream *(*dial_leader)(void *arg, const struct stream_ops *ops, void *ops_arg);
     char *(*new_token)(void *arg, NodeSpec__Role role); /* a join token, the caller's to free */
+    /* As ca_certify(), with this cluster's root. May be NULL (then that answers 501). */
+    int (*certify)(void *arg, const void *csr_der, size_t csr_len, const struct x509_grant *grant,
+                   char **ret_pem, struct err *e);
     /* The managers that answer would be no majority any more without this one. */
     bool (*would_lose_quorum)(void *arg, const struct node *n);
     bool (*is_reachable)(void *arg, const struct node *n); /* a manager, as raft sees it */

@@ -13,6 +13,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/stream.h"
+#include "manager/api/clients.h"
+#include "manager/api/subject.h"
 
 #define RETRY_MS        100 /* what the leader refused is tried again */
 #define LOOK_MS         20  /* where nobody leads: is there somebody now? */
@@ -118,13 +120,19 @@ static void try_again(struct request *q)
         timer_start(&q->retry, q->api->ops->is_leader(q->api->arg) ? RETRY_MS : LOOK_MS);
 }
 
+static void handle_as_leader(struct request *q)
+{
+    if (clients_admit(q))
+        q->route->handle(q);
+}
+
 static void on_barrier(void *arg, int rv, const struct err *e)
 {
     struct request *q = arg;
     (void)e; /* whatever it was: ask again, or say that nobody leads */
     q->waits_for_barrier = false;
     if (rv == 0)
-        q->route->handle(q);
+        handle_as_leader(q);
     else
         try_again(q);
 }
@@ -228,7 +236,7 @@ static void request_advance(struct request *q)
         give_up(q);
     } else if (a->ops->is_leader(a->arg) && store_cluster(a->store) != NULL && !a->closing) {
         if (q->route->kind == ROUTE_WRITE) {
-            q->route->handle(q);
+            handle_as_leader(q);
             return;
         }
         q->waits_for_barrier = true;
@@ -298,6 +306,7 @@ static void on_verdict(void *arg, int rv, const struct err *e)
 
 static void send_change(struct request *q, Change *take, void (*done)(struct request *q))
 {
+    subject_of_change(q, take);
     change_request_id(take, id_of_choice(q).b);
     q->done = done;
     q->in_flight = true;
@@ -324,6 +333,15 @@ bool request_wait(struct request *q)
     if (now_ms >= q->wait_until_ms || q->api->closing)
         return false;
     look_again(q, RETRY_MS);
+    return true;
+}
+
+bool request_rest(struct request *q, uint64_t ms)
+{
+    if (q->wait_until_ms != 0 || q->api->closing)
+        return false;
+    q->wait_until_ms = loop_now_ms(q->api->loop) + ms;
+    look_again(q, ms);
     return true;
 }
 

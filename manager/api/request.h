@@ -24,6 +24,7 @@
 #include "common/id.h"
 #include "common/list.h"
 #include "common/loop.h"
+#include "common/role.h"
 #include "manager/api/api.h"
 #include "manager/api/json_write.h"
 #include "manager/api/listing.h"
@@ -56,6 +57,7 @@ struct api {
     struct listener *listener;
     struct list requests; /* struct request.link */
     struct events *events;
+    struct store_watcher clients_watcher;
     struct list log_streams;
     struct listings listings;
     struct json_cache *cache; /* JSON kept per generation */
@@ -77,6 +79,7 @@ struct request {
     unsigned minor; /* of the API version the client speaks */
     char *word;     /* what stood for the route's '*'; "" if it has none */
     struct id id;
+    enum role role; /* of who asks; not known in a ROUTE_LOCAL */
     bool waits_for_barrier, in_flight;
     bool tried;       /* it was proposed, here or elsewhere, and the verdict was lost */
     bool forwarded;   /* by a follower, which waits for the next leader if that is not us */
@@ -124,6 +127,9 @@ void propose_choice(struct request *q, Change *take, void (*done)(struct request
  * waited for REQUEST_WAIT_MS in all, or we are closing; then it must go on as things are. */
 bool request_wait(struct request *q);
 #define REQUEST_WAIT_MS 30000
+/* Lets the handler run again after `ms`, or when somebody moves q->retry. False: it has done so
+ * before, or we are closing. */
+bool request_rest(struct request *q, uint64_t ms);
 
 /* ---- api.c's */
 
@@ -139,8 +145,8 @@ void request_advance_waiting(struct api *a);
  * stood for '*', the caller's. */
 const struct route *route_find(const char *method, const char *path, char **ret_word);
 
-/* The one place that sees every request before its handler. Nobody is refused: who may use the
- * socket may do everything. What changes something goes into the log with its caller's name (NULL:
+/* The one place that sees every request before its handler. Nobody is refused here: swarmd
+ * has judged the route. What changes something goes into the log with its caller's name (NULL:
  * the request has none). */
 void api_note_caller(const struct route *route, const char *caller);
 

@@ -2,8 +2,10 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "common/api_version.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/api/clients.h"
 #include "manager/api/handlers.h"
 #include "manager/api/request.h"
 
@@ -19,6 +21,11 @@ static const struct route routes[] = {
     {"GET",    "/swarm.v1/networks/*/verify", ROUTE_READ, networks_verify},
     {"GET",    "/swarm.v1/networks/probe", ROUTE_READ, networks_probe},
     {"GET",    "/swarm.v1/networks/*/probe", ROUTE_READ, networks_probe},
+
+    {"GET",    "/swarm.v1/client-certs", ROUTE_READ,  clients_list},
+    {"POST",   "/swarm.v1/client-certs/create", ROUTE_WRITE, clients_create},
+    {"DELETE", "/swarm.v1/client-certs/*", ROUTE_WRITE, clients_revoke},
+    {"GET",    API_ACCESS_PATH,          ROUTE_READ,  clients_watch},
 
     {"GET",    "/nodes",                 ROUTE_READ,  nodes_list},
     {"GET",    "/nodes/*",               ROUTE_READ,  nodes_inspect},

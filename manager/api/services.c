@@ -5,6 +5,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/attachments.h"
+#include "manager/api/confine.h"
 #include "manager/api/encode.h"
 #include "manager/api/handlers.h"
 #include "manager/api/json_cache.h"
@@ -13,6 +14,7 @@
 #include "manager/api/service_name.h"
 #include "manager/api/shape.h"
 #include "manager/api/spec.h"
+#include "manager/api/subject.h"
 #include "manager/store/attachment.h"
 #include "manager/store/shared.h"
 #include "proto/filters.h"
@@ -174,6 +176,23 @@ static ServiceSpec *take_spec(struct request *q, bool is_new)
     return spec;
 }
 
+/* May who asks have to do with the service as it is, and as it shall be? Either may be NULL. False
+ * after answering, and freeing the spec. */
+static bool check_role(struct request *q, ServiceSpec *spec, const struct service *old)
+{
+    struct err e = {0};
+    if (q->role == ROLE_ADMIN || ((spec == NULL || confine_check(spec, &e) == 0) &&
+                                  (old == NULL || confine_check(old->o->spec, &e) == 0)))
+        return true;
+    if (old != NULL)
+        subject_set(q, old->o->spec->name, old->o->id);
+    else
+        subject_set(q, spec->name, (ProtobufCBinaryData){0});
+    object_free(spec);
+    reply_error(q, &e);
+    return false;
+}
+
 /* Of its ports those that `old` has not; false after answering, and freeing the spec. */
 static bool check_ports(struct request *q, ServiceSpec *spec, const struct service *old)
 {
@@ -216,7 +235,7 @@ void services_create(struct request *q)
     if (!take_registry_auth(q, &auth))
         return;
     ServiceSpec *spec = take_spec(q, true);
-    if (spec == NULL || !check_ports(q, spec, NULL))
+    if (spec == NULL || !check_role(q, spec, NULL) || !check_ports(q, spec, NULL))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_name_free(c, OBJECT_KIND__OBJECT_SERVICE, q->id, spec->name);
@@ -337,12 +356,14 @@ void services_update(struct request *q)
         reply_verdict(q, e.code, e.msg);
         return;
     }
-    if (!check_ports(q, spec, svc))
+    if (!check_role(q, spec, svc) || !check_ports(q, spec, svc))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, version);
     change_require_spec(c, svc->id, spec);
     Service *o = replace_spec(q, svc, spec, auth, is_rollback);
+    if (q->role != ROLE_ADMIN && auth == NULL)
+        confine_login(o, svc->o);
     begin_update_status(q, o, is_rollback);
     change_put_service(c, o);
     propose(q, c, on_updated);
@@ -358,7 +379,7 @@ static void on_deleted(struct request *q)
 void services_delete(struct request *q)
 {
     const struct service *svc = find_service(q);
-    if (svc == NULL)
+    if (svc == NULL || !check_role(q, NULL, svc))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_exists(c, OBJECT_KIND__OBJECT_SERVICE, svc->id);

@@ -1,6 +1,7 @@
 /* ca.c - see ca.h. */
 #include "manager/ca/ca.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #include "common/clock.h"
@@ -83,6 +84,16 @@ int64_t ca_life_ns(const Cluster *cluster)
                                               : CA_CERTIFICATE_DAYS * DAY_NS;
 }
 
+static int sign(const Cluster *cluster, const void *csr_der, size_t csr_len,
+                const struct x509_grant *grant, char **ret_pem, struct err *e)
+{
+    CLEANUP(freep) char *root = bytes_text(&cluster->ca->certificate_pem);
+    char *key = bytes_text(&cluster->ca->key_pem);
+    int rv = x509_issue(root, key, csr_der, csr_len, grant, ret_pem, e);
+    x509_wipe_free(key);
+    return rv;
+}
+
 int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, const void *csr_der,
              size_t csr_len, uint64_t serial, int64_t now_ns, char **ret_pem, struct err *e)
 {
@@ -103,11 +114,22 @@ int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, con
         .not_before_ns = now_ns - CA_BACKDATE_NS,
         .not_after_ns = now_ns + ca_life_ns(cluster),
     };
-    CLEANUP(freep) char *root = bytes_text(&cluster->ca->certificate_pem);
-    char *key = bytes_text(&cluster->ca->key_pem);
-    int rv = x509_issue(root, key, csr_der, csr_len, &grant, ret_pem, e);
-    x509_wipe_free(key);
-    return rv;
+    return sign(cluster, csr_der, csr_len, &grant, ret_pem, e);
+}
+
+int ca_certify(const Cluster *cluster, struct loop *loop, const void *csr_der, size_t csr_len,
+               const struct x509_grant *grant, char **ret_pem, struct err *e)
+{
+    struct id cluster_id;
+    assert(grant->use != X509_FOR_NODE);
+    if (cluster->ca == NULL || !id_from_bytes(cluster->id.data, cluster->id.len, &cluster_id))
+        return err_set(e, ERR_INTERNAL, "the cluster has no root");
+    struct id_text organization = id_text(cluster_id);
+    struct x509_grant whole = *grant;
+    whole.organization = organization.s;
+    whole.serial = (UINT64_C(1) << 62) + loop_random_below(loop, UINT64_C(1) << 62);
+    whole.not_before_ns = loop_wall_ns(loop) - CA_BACKDATE_NS;
+    return sign(cluster, csr_der, csr_len, &whole, ret_pem, e);
 }
 
 /* Removed nodes stay on the list until their last certificate would have ended. */

@@ -29,6 +29,7 @@
 struct loop;
 struct node;
 struct store;
+struct x509_grant;
 
 #define CA_ROOT_YEARS       20
 #define CA_CERTIFICATE_DAYS 90 /* unless the swarm's spec says otherwise */
@@ -53,6 +54,11 @@ int64_t ca_life_ns(const Cluster *cluster);
  */
 int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, const void *csr_der,
              size_t csr_len, uint64_t serial, int64_t now_ns, char **ret_pem, struct err *e);
+
+/* A certificate for an end of the API over TLS (manager/api/clients.h), as `grant` says but for the
+ * organization, the serial and the beginning, which are filled in here. */
+int ca_certify(const Cluster *cluster, struct loop *loop, const void *csr_der, size_t csr_len,
+               const struct x509_grant *grant, char **ret_pem, struct err *e);
 
 /* Who shows this certificate (its chain is verified by TLS already): the node, borrowed from the
  * store. ERR_UNAUTHENTICATED: no certificate, one that is not of this cluster, for another key than

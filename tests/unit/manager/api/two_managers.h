@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "common/api_version.h"
 #include "common/buf.h"
 #include "common/http_client.h"
 #include "common/http_server.h"
@@ -16,6 +17,7 @@
 #include "common/mem.h"
 #include "common/stream.h"
 #include "manager/api/api.h"
+#include "manager/ca/ca.h"
 #include "manager/store/change.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
@@ -51,7 +53,8 @@ struct world {
     bool is_full;   /* every network; and any node would take a task */
     bool is_user_s; /* that program */
 
-    const char *auth; /* X-Registry-Auth of the next requests; NULL: none */
+    const char *auth;       /* X-Registry-Auth of the next requests; NULL: none */
+    const char *client_key; /* and their API_CLIENT_HEADER */
     int status;
     struct buf body;
     bool done;
@@ -106,6 +109,13 @@ static char *new_token(void *arg, NodeSpec__Role role)
     (void)arg;
     (void)role;
     return xstrdup("token");
+}
+
+static int certify(void *arg, const void *csr, size_t csr_len, const struct x509_grant *grant,
+                   char **ret_pem, struct err *e)
+{
+    const struct world *w = ((const struct manager *)arg)->world;
+    return ca_certify(store_cluster(w->store), w->loop, csr, csr_len, grant, ret_pem, e);
 }
 
 static bool is_never(void *arg, const struct node *n)
@@ -213,6 +223,7 @@ static const struct api_ops ops = {.is_leader = is_leader,
                                    .node_id = no_id,
                                    .dial_leader = dial_leader,
                                    .new_token = new_token,
+                                   .certify = certify,
                                    .would_lose_quorum = is_never,
                                    .explain = explain,
                                    .allocate_network = allocate_network,
@@ -325,6 +336,8 @@ static void ask(struct world *w, int i, const char *method, const char *target, 
     http_fields_add(&headers, "X-Swarm-Forwarded", "1");
     if (w->auth != NULL)
         http_fields_add(&headers, "X-Registry-Auth", w->auth);
+    if (w->client_key != NULL)
+        http_fields_add(&headers, API_CLIENT_HEADER, w->client_key);
     struct http_client_request q = {.method = method,
                                     .target = target,
                                     .headers = &headers,

@@ -2,7 +2,7 @@
 #include "manager/ca/ca.h"
 
 #include <openssl/pem.h>
-#include <openssl/x509.h>
+#include <openssl/x509v3.h>
 #include <string.h>
 
 #include "common/loop.h"
@@ -219,7 +219,34 @@ START_TEST(a_removed_and_revoked_node_hears_that_it_was_removed)
 }
 END_TEST
 
-UNIT_MAIN("manager/ca", each_token_grants_its_role_and_a_wrong_one_nothing,
+/* The worst case: the key is a node's, and the client has chosen that node's id as its name. */
+START_TEST(a_certificate_for_the_api_is_no_nodes)
+{
+    setup();
+    struct id_text name = id_text(given_node_of_key());
+    const struct x509_grant grants[] = {{.common_name = name.s,
+                                         .unit = X509_UNIT_CLIENT,
+                                         .use = X509_FOR_CLIENT,
+                                         .not_after_ns = 2 * GIVEN_WALL_NS},
+                                        {.common_name = name.s,
+                                         .unit = X509_UNIT_API,
+                                         .use = X509_FOR_SERVER,
+                                         .not_after_ns = 2 * GIVEN_WALL_NS}};
+    for (size_t i = 0; i < ARRAY_SIZE(grants); i++) {
+        char *pem = NULL;
+        const struct node *node;
+        ck_assert_int_eq(ca_certify(cluster, g->loop, csr, csr_len, &grants[i], &pem, NULL), 0);
+        X509 *c = read_certificate(pem);
+        ck_assert_int_eq(ca_identify_of_any_age(g->store, c, &node, NULL), ERR_UNAUTHENTICATED);
+        ck_assert_uint_eq(X509_get_extended_key_usage(c), i == 0 ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
+        X509_free(c);
+    }
+    teardown();
+}
+END_TEST
+
+UNIT_MAIN("manager/ca", a_certificate_for_the_api_is_no_nodes,
+          each_token_grants_its_role_and_a_wrong_one_nothing,
           a_certificate_names_its_node_and_the_store_says_whether_it_counts,
           an_ended_certificate_still_says_who_but_counts_for_nothing_else,
           the_root_key_alone_makes_nobody_a_manager, a_certificate_of_another_cluster_is_not_ours,

@@ -1,0 +1,13 @@
+/* hex.h - bytes as text, two digits each. Pure. */
+#ifndef COMMON_HEX_H
+#define COMMON_HEX_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+char *hex_text(const void *p, size_t n); /* lower case; the caller's to free */
+/* False for what is NULL, empty, no hex, or more than `cap` bytes. */
+bool hex_parse(const char *text, uint8_t *out, size_t cap, size_t *ret_n);
+
+#endif

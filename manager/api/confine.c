@@ -1,0 +1,79 @@
+/* confine.c - see confine.h. */
+#include "manager/api/confine.h"
+
+#include <stdbool.h>
+#include <strings.h>
+
+#include "common/mem.h"
+#include "proto/message.h"
+
+/* What a container has anyway: who drops ALL adds some of these again. */
+static bool is_ordinary(const char *capability)
+{
+    static const char *const ordinary[] = {
+        "AUDIT_WRITE",      "CHOWN",   "DAC_OVERRIDE", "FOWNER", "FSETID",  "KILL",   "MKNOD",
+        "NET_BIND_SERVICE", "NET_RAW", "SETFCAP",      "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"};
+    const char *name = capability + (strncasecmp(capability, "CAP_", 4) == 0 ? 4 : 0);
+    for (size_t i = 0; i < ARRAY_SIZE(ordinary); i++)
+        if (strcasecmp(ordinary[i], name) == 0)
+            return true;
+    return false;
+}
+
+/* In words; NULL: there is none. */
+static const char *way_to_host(const TaskSpec *t)
+{
+    const ContainerSpec *c = t->container;
+    for (size_t i = 0; i < t->n_networks; i++)
+        if (strcmp(t->networks[i]->target, "host") == 0)
+            return "the host's network";
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        if (c->mounts[i]->type == MOUNT__TYPE__BIND)
+            return "a bind mount";
+        if (c->mounts[i]->n_driver_options > 0)
+            return "a volume with driver options, which can name a path of the host";
+    }
+    for (size_t i = 0; i < c->n_cap_add; i++)
+        if (!is_ordinary(c->cap_add[i]))
+            return "capabilities beyond the default ones";
+    if (c->privileged)
+        return "privileged containers";
+    if (strcmp(c->userns_mode, "host") == 0)
+        return "the host's user ids";
+    if (c->n_devices > 0)
+        return "devices of the host";
+    if (c->unmask_paths || (c->seccomp[0] != '\0' && strcmp(c->seccomp, "default") != 0))
+        return "containers that are not confined as others are";
+    return c->oom_score_adj < 0 ? "a negative oom score adjustment" : NULL;
+}
+
+int confine_check(const ServiceSpec *spec, struct err *e)
+{
+    const char *way = way_to_host(spec->task);
+    if (way == NULL)
+        return 0;
+    return err_set(e, ERR_DENIED,
+                   "service %s has %s: the role deploy may not make, change or remove a service "
+                   "that reaches into its hosts; ask an admin",
+                   spec->name, way);
+}
+
+/* By what stands before the first slash, which may also be an account at Docker Hub. */
+static bool is_same_place(const ServiceSpec *a, const ServiceSpec *b)
+{
+    const char *x = a->task->container->image, *y = b->task->container->image;
+    if (strchr(x, '/') == NULL)
+        return strchr(y, '/') == NULL;
+    return strncmp(x, y, strcspn(x, "/") + 1) == 0;
+}
+
+void confine_login(Service *next, const Service *old)
+{
+    if (strcmp(next->registry_auth, old->registry_auth) == 0 &&
+        is_same_place(next->spec, old->spec))
+        return;
+    if (strcmp(next->registry_auth, old->previous_registry_auth) == 0 &&
+        old->previous_spec != NULL && is_same_place(next->spec, old->previous_spec))
+        return;
+    field_set(&next->registry_auth, "");
+}

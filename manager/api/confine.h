@@ -1,0 +1,17 @@
+/* confine.h - what keeps the role `deploy` from being root on the hosts: its services stay inside
+ * their containers. Pure. */
+#ifndef MANAGER_API_CONFINE_H
+#define MANAGER_API_CONFINE_H
+
+#include "common/err.h"
+#include "proto/objects.pb-c.h"
+
+/* ERR_DENIED, and by what, if tasks of this spec reach into their host. A field of ContainerSpec
+ * that opens a way there must be named in confine.c. */
+int confine_check(const ServiceSpec *spec, struct err *e);
+
+/* `next` is `old` after an update that brought no registry login. The one it has inherited is taken
+ * away if the image is now somewhere else: that registry would be told the password. */
+void confine_login(Service *next, const Service *old);
+
+#endif

@@ -1,0 +1,15 @@
+/* subject.h - tells swarmd's audit log which object a request is about. A client names it by an id
+ * or a part of one, or in a body that swarmd does not read. */
+#ifndef MANAGER_API_SUBJECT_H
+#define MANAGER_API_SUBJECT_H
+
+#include "proto/change.pb-c.h"
+
+struct request;
+
+/* Puts API_OBJECT_HEADER and API_OBJECT_ID_HEADER on the answer; `id` may be empty. */
+void subject_set(struct request *q, const char *name, ProtobufCBinaryData id);
+/* The same for the first service, node or resource that `c` puts or removes, if any. */
+void subject_of_change(struct request *q, const Change *c);
+
+#endif
