@@ -224,6 +224,7 @@ static int open_parts(struct agent *g, struct err *e)
     CLEANUP(freep) char *volumes = below(o->data_root, "volumes");
     CLEANUP(freep) char *tasks = below(o->data_root, "agent/tasks");
     CLEANUP(freep) char *agent = below(o->data_root, "agent");
+    CLEANUP(freep) char *audit = below(o->data_root, "audit");
     if (open_runtime(g, e) < 0)
         return err_wrap(e, "runtime");
     if (open_network(g, e) < 0)
@@ -262,6 +263,7 @@ static int open_parts(struct agent *g, struct err *e)
                                            .images = g->images,
                                            .volumes = g->volumes,
                                            .runner = g->runner,
+                                           .audit_dir = audit,
                                            .host = g->host});
     runner_on_event(g->runner, agent_on_container_event, g);
     return 0;
@@ -329,18 +331,26 @@ static int listen_unix(struct agent *g, const char *path, gid_t group, struct er
     return api_listen_unix(g->api, path, group, e);
 }
 
+static int listen_tcp(struct agent *g, const struct options_host *host, struct err *e)
+{
+    const struct options *o = g->options;
+    const struct api_tls tls = {o->tlscacert, o->tlscert, o->tlskey, o->tls_names};
+    if (o->tlsverify)
+        return api_listen_tls(g->api, host->host, host->port, &tls, e);
+    log_warn("tcp://%s:%u has no TLS -> whoever reaches it is root on this host", host->host,
+             host->port);
+    return api_listen_tcp(g->api, host->host, host->port, e);
+}
+
 static int listen_all(struct agent *g, struct err *e)
 {
     gid_t group = api_group();
     struct options_host host;
     for (char **h = g->options->hosts; *h != NULL; h++) {
-        int rv = options_host_parse(*h, &host, e);
+        int rv = options_host_parse(g->options, *h, &host, e);
         assert(rv == 0); /* options_check() has accepted it */
-        if (host.is_unix ? listen_unix(g, host.path, group, e) < 0
-                         : api_listen_tcp(g->api, host.host, host.port, e) < 0)
+        if (host.is_unix ? listen_unix(g, host.path, group, e) < 0 : listen_tcp(g, &host, e) < 0)
             return e->code;
-        if (!host.is_unix)
-            log_warn("%s has no TLS -> whoever reaches it is root on this host", *h);
     }
     return 0;
 }

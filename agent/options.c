@@ -15,7 +15,6 @@
 
 #define CONFIG_BYTES_MAX (1024 * 1024)
 #define LIST_MAX         256
-#define TCP_PORT         2375
 #define LOG_BYTES        (20u << 20)
 #define LOG_FILES        5
 #define FIRST_LONG       256 /* getopt's values: FIRST_LONG + line of the table */
@@ -52,7 +51,11 @@ static const struct option_line {
     {"default-address-pool", 0, "default-address-pools", LIST, AT(address_pools), "base=CIDR,size=BITS: the bridge's addresses"},
     {"bridge", 'b', "bridge", TEXT, AT(bridge), "name of the containers' bridge (swarm0)"},
     {"bip", 0, "bip", TEXT, AT(bip), "CIDR: the bridge's network"},
-    {"tlsverify", 0, "tlsverify", FLAG, AT(tlsverify), "TLS with client certificates on tcp:// (not built yet)"},
+    {"tlsverify", 0, "tlsverify", FLAG, AT(tlsverify), "TLS on tcp://, for clients with a certificate (swarm client-cert create)"},
+    {"tls-san", 0, "tls-sans", LIST, AT(tls_names), "a further name or address under which clients reach this host (repeatable)"},
+    {"tlscacert", 0, "tlscacert", TEXT, AT(tlscacert), "a CA of your own instead of the swarm's: all whom it has signed are admins"},
+    {"tlscert", 0, "tlscert", TEXT, AT(tlscert), "with it: this host's certificate"},
+    {"tlskey", 0, "tlskey", TEXT, AT(tlskey), "and its key"},
     {"insecure-plain-tcp", 0, "insecure-plain-tcp", FLAG, AT(insecure_plain_tcp), "allow tcp:// without TLS: whoever reaches it is root here"},
     {"userns-fallback-host", 0, "userns-fallback-host", FLAG, AT(userns_fallback_host), "use the host's user ids where a file system cannot map them"},
     {"validate", 0, NULL, FLAG, AT(validate), "check flags and file, and leave"},
@@ -125,9 +128,6 @@ static const struct option_line {
     {"storage-opt", 0, "storage-opts", DEAD_TEXT, 0, NULL},
     {"swarm-default-advertise-addr", 0, "swarm-default-advertise-addr", DEAD_TEXT, 0, NULL},
     {"tls", 0, "tls", DEAD_FLAG, 0, NULL},
-    {"tlscacert", 0, "tlscacert", DEAD_TEXT, 0, NULL},
-    {"tlscert", 0, "tlscert", DEAD_TEXT, 0, NULL},
-    {"tlskey", 0, "tlskey", DEAD_TEXT, 0, NULL},
     {"userland-proxy", 0, "userland-proxy", DEAD_FLAG, 0, NULL},
     {"userland-proxy-path", 0, "userland-proxy-path", DEAD_TEXT, 0, NULL},
     {"userns-remap", 0, "userns-remap", DEAD_TEXT, 0, NULL},
@@ -355,46 +355,6 @@ int options_merge_file(struct options *o, const bool *set, const char *path, con
 
 /* ---- checks ---- */
 
-int options_host_parse(const char *text, struct options_host *ret, struct err *e)
-{
-    *ret = (struct options_host){0};
-    if (strncmp(text, "unix://", 7) == 0) {
-        ret->is_unix = true;
-        ret->path = text + 7;
-        if (ret->path[0] != '/')
-            return err_set(e, ERR_INVALID, "-H %.200s: an absolute path is needed", text);
-        return 0;
-    }
-    if (strncmp(text, "tcp://", 6) != 0)
-        return err_set(e, ERR_INVALID, "-H %.200s: must begin with unix:// or tcp://", text);
-    if (host_port_parse(text + 6, TCP_PORT, ret->host, &ret->port, e) < 0)
-        return err_wrap(e, "-H %.200s", text);
-    struct ip ip;
-    if (!ip_parse(ret->host, &ip))
-        return err_set(e, ERR_INVALID, "-H %.200s: a numeric address is needed", text);
-    return 0;
-}
-
-static int check_hosts(struct options *o, struct err *e)
-{
-    struct options_host host;
-    for (char **h = o->hosts; *h != NULL; h++) {
-        if (options_host_parse(*h, &host, e) < 0)
-            return e->code;
-        if (host.is_unix || o->insecure_plain_tcp)
-            continue;
-        return o->tlsverify ? err_set(e, ERR_INVALID,
-                                      "-H %.200s: TLS on the API is not built yet: use ssh "
-                                      "(DOCKER_HOST=ssh://...)",
-                                      *h)
-                            : err_set(e, ERR_INVALID,
-                                      "-H %.200s: whoever reaches it would be root here. Use ssh "
-                                      "(DOCKER_HOST=ssh://...), or say --insecure-plain-tcp",
-                                      *h);
-    }
-    return 0;
-}
-
 /* What follows http:// or https://; NULL if `url` begins with neither. */
 static const char *behind_scheme(const char *url)
 {
@@ -522,7 +482,7 @@ int options_check(struct options *o, struct err *e)
     int rv = check_values(o, e);
     if (rv == 0)
         rv = check_registries(o, e);
-    return rv < 0 ? rv : check_hosts(o, e);
+    return rv < 0 ? rv : options_check_hosts(o, e);
 }
 
 char *options_subnet(const struct options *o)

@@ -28,7 +28,9 @@ struct options {
     char **labels, **insecure_registries, **registry_mirrors;
     char **address_pools; /* "base=10.0.0.0/8,size=24" */
     char *pids_limit;
-    char **log_opts; /* "max-size=20m" */
+    char **log_opts;                    /* "max-size=20m" */
+    char *tlscacert, *tlscert, *tlskey; /* these are NULL unless given */
+    char **tls_names;
     bool debug, tlsverify, insecure_plain_tcp, userns_fallback_host;
     bool validate, version, help;
 
@@ -61,6 +63,9 @@ struct options_host {
     char host[256];
     unsigned short port;
 };
-int options_host_parse(const char *text, struct options_host *ret, struct err *e);
+/* Without a port: 2376 with --tlsverify, else 2375. */
+int options_host_parse(const struct options *o, const char *text, struct options_host *ret,
+                       struct err *e);
+int options_check_hosts(const struct options *o, struct err *e); /* a part of options_check() */
 
 #endif

@@ -43,6 +43,7 @@ static int parse_tcp(const char *s, struct address *ret, struct err *e)
     if (colon != NULL && (bracket == NULL || colon > bracket)) {
         host_len = (size_t)(colon - s);
         port = colon + 1;
+        ret->port_is_given = true;
         port_len = n - host_len - 1;
     }
     if (host_len > 2 && s[0] == '[' && s[host_len - 1] == ']') {

@@ -2,6 +2,8 @@
 #ifndef CLI_ADDRESS_H
 #define CLI_ADDRESS_H
 
+#include <stdbool.h>
+
 #include "common/err.h"
 
 #define ADDRESS_DEFAULT  "unix:///run/swarm/swarm.sock"
@@ -12,6 +14,7 @@ struct address {
     char path[108];              /* unix socket; "" for tcp */
     char host[ADDRESS_TEXT_MAX];
     char port[8];
+    bool port_is_given;
 };
 
 int address_parse(const char *s, struct address *ret, struct err *e);

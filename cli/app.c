@@ -70,6 +70,8 @@ static const struct {
     {"participating as a manager", "`%s node demote` this one first, then `%w leave`"},
     {"is in use by service", "take it away from there first: `%s service update --network-rm`, or "
                              "`%s service rm`"},
+    {"no manager of a swarm here", "ask a manager: only they have a certificate for the API"},
+    {"has the wrong name", "use a name or address of that host, or give its swarmd --tls-san NAME"},
     {"client version", "this daemon is older or newer than this program; use the `%s` that came "
                        "with it"},
 };

@@ -31,8 +31,9 @@ enum exit_code {
 };
 
 struct app {
-    const char *prog; /* "swarm" or "docker", for messages */
-    const char *host; /* what -H or the environment says */
+    const char *prog;          /* "swarm" or "docker", for messages */
+    const char *host;          /* what -H or the environment says */
+    const struct opts *global; /* the flags before the command */
     FILE *out, *err;
     bool out_is_tty, err_is_tty;
     struct client *client; /* made by command_main() before a command runs */

@@ -12,10 +12,12 @@
 #include <unistd.h>
 
 #include "cli/address.h"
+#include "cli/tunnel.h"
 #include "common/api_version.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/tls.h"
 
 #define READ_BYTES         65536
 #define HEADER_BYTES_MAX   65536 /* all names and values of one answer */
@@ -24,9 +26,10 @@
 
 struct client {
     struct address address;
-    int fd;           /* the kept connection, -1 if none */
-    int interrupt_fd; /* -1 if none */
-    char *warning;    /* of the last answer, NULL */
+    struct tls_ctx *tls; /* NULL: plain */
+    int fd;              /* the kept connection, -1 if none */
+    int interrupt_fd;    /* -1 if none */
+    char *warning;       /* of the last answer, NULL */
 };
 
 /* One answer being read. */
@@ -57,11 +60,30 @@ int client_new(struct client **ret, const char *host, struct err *e)
     return 0;
 }
 
+int client_use_tls(struct client *c, const struct opts *global, struct err *e)
+{
+    if (c->address.path[0] != '\0' || !tunnel_is_wanted(global))
+        return 0;
+    if (!c->address.port_is_given)
+        (void)snprintf(c->address.port, sizeof(c->address.port), "2376");
+    return tunnel_papers(global, &c->tls, e);
+}
+
+struct client *client_twin(const struct client *c)
+{
+    struct client *twin = xcalloc(1, sizeof(*twin));
+    twin->fd = twin->interrupt_fd = -1;
+    twin->address = c->address;
+    twin->tls = c->tls != NULL ? tls_ctx_ref(c->tls) : NULL;
+    return twin;
+}
+
 void client_free(struct client *c)
 {
     if (c == NULL)
         return;
     closep(&c->fd);
+    tls_ctx_unref(c->tls);
     free(c->warning);
     free(c);
 }
@@ -83,7 +105,16 @@ void client_set_interrupt(struct client *c, int fd)
 
 int client_dial(struct client *c, int *ret_fd, struct err *e)
 {
-    return address_connect(&c->address, ret_fd, e);
+    struct err why; /* `e` may be NULL */
+    int fd, rv = address_connect(&c->address, &fd, e);
+    if (rv < 0)
+        return rv;
+    if (c->tls != NULL && tunnel_open(c->tls, c->address.host, &fd, &why) < 0) {
+        closep(&fd);
+        return err_set(e, why.code, "cannot connect to %s: %s", c->address.text, why.msg);
+    }
+    *ret_fd = fd;
+    return 0;
 }
 
 void response_done(struct response *r)
@@ -336,7 +367,7 @@ static int run(struct client *c, const struct request *r, struct reader *rd, str
     }
     closep(&c->fd);
     if (fd < 0) {
-        int rv = address_connect(&c->address, &fd, e);
+        int rv = client_dial(c, &fd, e);
         if (rv < 0)
             return rv;
     }

@@ -18,6 +18,7 @@
 #define CLIENT_BODY_BYTES_MAX ((size_t)1 << 30)
 
 struct client;
+struct opts;
 
 /* Called with pieces of a streamed body. A negative answer ends the request with that code. */
 typedef int (*client_body_cb)(void *arg, const char *p, size_t n, struct err *e);
@@ -40,6 +41,11 @@ struct response {
 
 /* Connects with the first request. `host` as -H takes it. */
 int client_new(struct client **ret, const char *host, struct err *e);
+/* Speaks TLS from now on if the address is TCP and `global`, which has tunnel_flags, or the
+ * environment asks for it; the port is 2376 then, unless one was given. */
+int client_use_tls(struct client *c, const struct opts *global, struct err *e);
+/* Another one to the same server, with the same certificate. */
+struct client *client_twin(const struct client *c);
 void client_free(struct client *c);
 const char *client_host(const struct client *c);
 

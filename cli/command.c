@@ -8,12 +8,14 @@
 #include "cli/app.h"
 #include "cli/client.h"
 #include "cli/format.h"
+#include "cli/tunnel.h"
 #include "common/mem.h"
 #include "common/utf8.h"
 
 static const struct command *const tables[] = {
-    swarm_commands,  node_commands,  service_commands,   task_commands,       network_commands,
-    secret_commands, image_commands, container_commands, standalone_commands, system_commands};
+    swarm_commands,      node_commands,   service_commands,     task_commands,
+    network_commands,    secret_commands, image_commands,       container_commands,
+    standalone_commands, system_commands, client_cert_commands, audit_commands};
 
 static const struct {
     const char *noun, *help;
@@ -28,6 +30,7 @@ static const struct {
     {"config", "settings of services: a file in their containers", NULL},
     {"image", "images in this node's store", NULL},
     {"container", "containers on this node", NULL},
+    {"client-cert", "who may use the API from afar, over TLS", NULL},
     {"system", "the daemon", NULL},
 };
 
@@ -152,7 +155,7 @@ static void print_noun_usage(const struct app *a, FILE *f, const char *noun)
 
 static void print_usage(const struct app *a, FILE *f)
 {
-    static const struct flag *const flags[] = {global_flags, NULL};
+    static const struct flag *const flags[] = {global_flags, tunnel_flags, NULL};
     struct buf b = {0};
     (void)fprintf(f, "\nUsage:  %s [-H ADDRESS] COMMAND\n\nNouns:\n", a->prog);
     for (size_t i = 0; i < ARRAY_SIZE(nouns); i++)
@@ -259,7 +262,9 @@ static int run_command(struct app *a, const struct command *c, int argc, char **
         rv = 0;
     } else if (check_args(c, &o, &e) < 0 || format_check(&o, &e) < 0) {
         rv = usage_error(a, c, &e, EXIT_ERROR);
-    } else if ((rv = client_new(&a->client, a->host, &e)) < 0 || (rv = c->run(a, &o, &e)) < 0) {
+    } else if ((rv = client_new(&a->client, a->host, &e)) < 0 ||
+               (rv = client_use_tls(a->client, a->global, &e)) < 0 ||
+               (rv = c->run(a, &o, &e)) < 0) {
         rv = rv == ERR_INVALID ? usage_error(a, c, &e, EXIT_NOT_RUN) : (app_report(a, &e), rv);
         rv = rv < 0 && ends_as_docker(c) ? EXIT_ERROR : rv;
     }
@@ -332,7 +337,7 @@ static int dispatch(struct app *a, int argc, char **argv)
 
 int command_main(struct app *a, int argc, char **argv)
 {
-    static const struct flag *const flags[] = {global_flags, NULL};
+    static const struct flag *const flags[] = {global_flags, tunnel_flags, NULL};
     struct err e = {0};
     struct opts o;
     if (opts_parse(&o, flags, true, argc - 1, argv + 1, &e) < 0) {
@@ -345,25 +350,19 @@ int command_main(struct app *a, int argc, char **argv)
         a->host = default_host();
     CLEANUP(freep) char *host = xstrdup(a->host); /* outlives the options it came from */
     a->host = host;
+    a->global = &o;
     int rv;
-    const char *tls = getenv("DOCKER_TLS_VERIFY");
     if (opts_switch(&o, "version")) {
         (void)fprintf(a->out, "%s version %s\n", a->prog, SWARM_VERSION);
         rv = EXIT_DONE;
     } else if (opts_switch(&o, "help")) {
         print_usage(a, a->out);
         rv = EXIT_DONE;
-    } else if (tls != NULL && tls[0] != '\0' && strncmp(host, "tcp://", 6) == 0) {
-        (void)err_set(&e, ERR_UNIMPLEMENTED,
-                      "$DOCKER_TLS_VERIFY is set, but this program cannot speak TLS; use a unix "
-                      "socket or ssh, it will not send plain text to %s",
-                      host);
-        app_report(a, &e);
-        rv = EXIT_ERROR;
     } else {
         rv = dispatch(a, o.n_args, o.args);
     }
     a->host = NULL;
+    a->global = NULL;
     opts_done(&o);
     return rv;
 }

@@ -186,14 +186,11 @@ static int on_body(void *arg, const char *p, size_t n, struct err *e)
 
 static int read_logs(struct log_reader *r, const char *path, struct err *e)
 {
-    struct client *streaming;
     /* Its own connection: while it streams, names are asked for on the other. */
-    int rv = client_new(&streaming, client_host(r->app->client), e);
-    if (rv < 0)
-        return rv;
+    struct client *streaming = client_twin(r->app->client);
     struct request req = {.method = "GET", .path = path};
     frames_init(&r->frames, on_payload, r);
-    rv = client_stream(streaming, &req, on_body, r, &r->headers, e);
+    int rv = client_stream(streaming, &req, on_body, r, &r->headers, e);
     if (rv == 0)
         rv = frames_end(&r->frames, e);
     for (int i = 0; i < STREAMS; i++) { /* a last line without its end */

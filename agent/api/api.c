@@ -4,8 +4,10 @@
 #include <assert.h>
 #include <string.h>
 
+#include "agent/api/audit.h"
 #include "agent/api/internal.h"
 #include "agent/api/manager_ask.h"
+#include "agent/api/remote.h"
 #include "agent/api/route.h"
 #include "common/api_version.h"
 #include "common/log.h"
@@ -25,6 +27,7 @@ struct api *api_new(const struct api_options *o)
     a->volumes = o->volumes;
     a->runner = o->runner;
     a->host = o->host;
+    a->audit = o->audit_dir != NULL ? audit_new(a, o->audit_dir) : NULL;
     a->events = json_array();
     list_init(&a->streams);
     list_init(&a->asks);
@@ -109,14 +112,23 @@ static const struct route *find(struct http_request *r, char **ret_name)
     return NULL;
 }
 
+/* Below admin only the swarm's networks are made and removed, never one of this host. */
+static bool is_for_the_swarm_alone(const struct http_request *r, const struct route *route,
+                                   enum role role)
+{
+    return role != ROLE_ADMIN && strcmp(r->method, "GET") != 0 &&
+           strncmp(route->pattern, "/networks", 9) == 0;
+}
+
 static void on_head(struct http_request *r, void *arg)
 {
     struct api *a = arg;
     CLEANUP(freep) char *name = NULL;
-    const struct route *route = find(r, &name);
+    enum role role;
+    const struct route *route = api_admit(a, r, &role) ? find(r, &name) : NULL;
     if (route == NULL)
         return;
-    if (route->kind == ROUTE_CLUSTER)
+    if (route->kind == ROUTE_CLUSTER || is_for_the_swarm_alone(r, route, role))
         api_proxy(a, r);
     else if (route->kind == ROUTE_HEAD)
         route->handler(a, r, name);
@@ -139,6 +151,8 @@ void api_unref(struct api *a)
     void (*closed)(void *arg) = a->closed;
     void *arg = a->closed_arg;
     api_events_done(a);
+    remote_free(a->remote);
+    audit_free(a->audit);
     http_fields_done(&a->headers);
     for (size_t i = 0; i < a->n_plain; i++)
         free(a->plain[i]);
@@ -164,6 +178,7 @@ void api_close(struct api *a, void (*closed)(void *arg), void *arg)
         list_remove(&s->link);
         s->stop(s);
     }
+    remote_close(a->remote);
     api_execs_close(a);
     manager_ask_cancel_all(a);
     http_server_close(a->server, on_part_closed, a);

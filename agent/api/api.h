@@ -80,6 +80,7 @@ struct api_options {
     struct image_store *images; /* NULL in tests that need none; then no such request may come */
     struct volumes *volumes;    /* likewise */
     struct runner *runner;      /* likewise: for commands on containers */
+    const char *audit_dir;      /* copied; NULL in tests that need no audit log */
     struct api_host host;
 };
 
@@ -92,6 +93,17 @@ int api_listen_unix(struct api *a, const char *path, gid_t group, struct err *e)
 
 /* Serves on plain TCP, to everybody who can reach it. */
 int api_listen_tcp(struct api *a, const char *host, uint16_t port, struct err *e);
+
+/* Whose certificates count on TLS. */
+struct api_tls {
+    const char *ca_path, *certificate_path, *key_path; /* all NULL: the swarm's */
+    char *const *names; /* for the swarm's: ours beside this host's own; borrowed, or NULL */
+};
+
+/* Serves on TCP with TLS, to those who have a certificate, by their roles (remote.h, rights.h). May
+ * be called several times, with the same `tls`, but not again after a failure. */
+int api_listen_tls(struct api *a, const char *host, uint16_t port, const struct api_tls *tls,
+                   struct err *e);
 
 /* Serves one open stream (which it takes). */
 void api_add(struct api *a, struct stream *s);

@@ -9,6 +9,7 @@
 #include "common/http_server.h"
 #include "common/list.h"
 #include "common/loop.h"
+#include "common/role.h"
 
 #define API_EVENTS_KEPT 256
 #define API_LISTENERS   16
@@ -33,6 +34,8 @@ struct api {
     size_t n_listeners;
     char *plain[API_LISTENERS + 1]; /* "host:port" of those on TCP; NULL-terminated */
     size_t n_plain;
+    struct remote *remote; /* NULL: no TLS */
+    struct audit *audit;
 
     struct list streams; /* api_stream: answers that go on until somebody ends them */
     struct list asks;    /* questions to the manager on their way (manager_ask.h) */
@@ -87,6 +90,11 @@ char *api_registry_auth(const struct http_request *r);
 void api_work(struct api *a, void (*work)(void *arg), void (*done)(void *arg), void *arg);
 /* One thing less that api_close() waits for. */
 void api_unref(struct api *a);
+
+/* ---- admit.c ---- */
+
+/* First of all in on_head(). False: refused, and answered. */
+bool api_admit(struct api *a, struct http_request *r, enum role *ret_role);
 
 /* ---- cluster.c ---- */
 

@@ -19,7 +19,7 @@ struct ask {
     struct defer soon;
     struct buf body;
     int status;
-    bool failed;
+    bool failed, is_quiet;
     manager_ask_cb cb;
     void *arg;
 };
@@ -89,15 +89,18 @@ static void give_up(struct ask *q)
 static void on_too_late(struct timer *t)
 {
     struct ask *q = CONTAINER_OF(t, struct ask, too_late);
-    log_warn("the manager has not answered within %d ms -> answering without it", API_MERGE_MS);
+    if (!q->is_quiet)
+        log_warn("the manager has not answered within %d ms -> answering without it", API_MERGE_MS);
     give_up(q);
 }
 
-void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg)
+static void ask(struct api *a, const char *target, unsigned timeout_ms, bool is_quiet,
+                manager_ask_cb cb, void *arg)
 {
     struct ask *q = xcalloc(1, sizeof(*q));
     const char *socket = a->closing ? NULL : a->ops->manager_socket(a->ops_arg);
     q->api = a;
+    q->is_quiet = is_quiet;
     q->cb = cb;
     q->arg = arg;
     list_init(&q->link);
@@ -115,7 +118,18 @@ void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg
     struct http_client_request get = {.method = "GET", .target = target, .headers = &headers};
     http_client_request(q->client, &get, &client_ops, q);
     http_fields_done(&headers);
-    timer_start(&q->too_late, API_MERGE_MS);
+    timer_start(&q->too_late, timeout_ms);
+}
+
+void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg)
+{
+    ask(a, target, API_MERGE_MS, false, cb, arg);
+}
+
+void manager_ask_within(struct api *a, const char *target, unsigned timeout_ms, manager_ask_cb cb,
+                        void *arg)
+{
+    ask(a, target, timeout_ms, true, cb, arg);
 }
 
 void manager_ask_cancel_all(struct api *a)

@@ -15,6 +15,10 @@ typedef void (*manager_ask_cb)(void *arg, const json_t *answer);
 /* The callback comes from the loop, once, also when the api closes. */
 void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg);
 
+/* The same with a time of its own, whose end is no news for the log. */
+void manager_ask_within(struct api *a, const char *target, unsigned timeout_ms, manager_ask_cb cb,
+                        void *arg);
+
 /* Ends all questions, soon, without an answer. */
 void manager_ask_cancel_all(struct api *a);
 

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "agent/api/audit.h"
 #include "agent/api/handlers.h"
 #include "common/mem.h"
 
@@ -10,7 +11,8 @@
 #define NO_BUILD "building images is not built yet: build elsewhere, then push or docker load"
 
 /* Docker's own order does not matter: no two lines fit the same request, but where a literal is
- * meant to win over a star; it stands first then. */
+ * meant to win over a star; it stands first then. A new route is closed over TLS until rights.c has
+ * a line for it. */
 // clang-format off
 static const struct route routes[] = {
     {"GET",    "/_ping",                 ROUTE_LOCAL, api_ping,              NULL},
@@ -25,6 +27,7 @@ static const struct route routes[] = {
     {"POST",   "/swarm/join",            ROUTE_LOCAL, api_swarm_join,        NULL},
     {"POST",   "/swarm/leave",           ROUTE_LOCAL, api_swarm_leave,       NULL},
     {"POST",   "/swarm/unlock",          ROUTE_LOCAL, api_swarm_unlock,      NULL},
+    {"GET",    "/swarm.v1/audit",        ROUTE_LOCAL, api_audit,             NULL},
 
     {"GET",    "/images/json",           ROUTE_LOCAL, api_image_list,        NULL},
     {"POST",   "/images/create",         ROUTE_HEAD,  api_image_create,      NULL},

@@ -214,9 +214,34 @@ START_TEST(plain_tcp_needs_to_be_asked_for)
     ck_assert_int_eq(parse("-H", "tcp://127.0.0.1", "--insecure-plain-tcp"), 0);
     ck_assert_int_eq(options_check(&o, &e), 0);
     struct options_host h;
-    ck_assert_int_eq(options_host_parse(o.hosts[0], &h, &e), 0);
+    ck_assert_int_eq(options_host_parse(&o, o.hosts[0], &h, &e), 0);
     ck_assert_uint_eq(h.port, 2375);
     options_done(&o);
+}
+END_TEST
+
+static int checked(int parsed)
+{
+    ck_assert_int_eq(parsed, 0);
+    int rv = options_check(&o, &e);
+    options_done(&o);
+    return rv;
+}
+
+START_TEST(tls_is_whole_or_refused)
+{
+    struct options_host h;
+    ck_assert_int_eq(parse("-H", "tcp://0.0.0.0", "--tlsverify", "--tls-san", "*.lan"), 0);
+    ck_assert_int_eq(options_host_parse(&o, o.hosts[0], &h, &e), 0);
+    ck_assert_uint_eq(h.port, 2376);
+    ck_assert_int_eq(checked(0), 0);
+    ck_assert_int_eq(checked(parse("-H", "tcp://0.0.0.0", "--tls")), ERR_INVALID);
+    ck_assert_int_eq(checked(parse("-H", "tcp://0.0.0.0", "--tlsverify", "--tlscert=c")),
+                     ERR_INVALID);
+    ck_assert_int_eq(checked(parse("-H", "tcp://0.0.0.0", "--tlsverify", "--tls-san=a,URI:b")),
+                     ERR_INVALID);
+    ck_assert_int_eq(checked(parse("-H", "tcp://0.0.0.0", "--tlscert=c", "--insecure-plain-tcp")),
+                     ERR_INVALID);
 }
 END_TEST
 
@@ -236,5 +261,5 @@ UNIT_MAIN("agent/options", a_list_flag_is_repeatable_and_both_spellings_count,
           an_unknown_flag_is_an_error, the_file_fills_in_what_no_flag_said,
           what_stands_in_both_places_is_an_error, an_unknown_key_or_a_wrong_type_is_an_error,
           values_that_cannot_be_are_refused, an_insecure_registry_is_one_without_its_scheme,
-          a_number_is_one_in_the_file_too, plain_tcp_needs_to_be_asked_for,
+          a_number_is_one_in_the_file_too, plain_tcp_needs_to_be_asked_for, tls_is_whole_or_refused,
           log_options_limit_the_logs_of_containers, the_bridges_own_network_wins_over_a_pool)

@@ -1,0 +1,27 @@
+/* journal.h - lines of JSON on disk, of which the oldest go: NAME.log, NAME.log.1, ...
+ *
+ * Nothing is synced: a power cut takes what the kernel had not written, and may leave half a line,
+ * which readers pass over. All of it blocks: in a worker, and one call at a time. */
+#ifndef AGENT_API_JOURNAL_H
+#define AGENT_API_JOURNAL_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/err.h"
+
+struct journal {
+    const char *dir, *name;
+    size_t file_bytes; /* a file ends before it would be larger, unless one append is */
+    unsigned files;    /* so many are kept */
+};
+
+/* Whole lines. Makes the directory (0700) and the file (0600). */
+int journal_append(const struct journal *j, const void *lines, size_t n, struct err *e);
+
+/* Appends to the array `into` the newest `max` objects that are wanted, the newest first. */
+int journal_search(const struct journal *j, bool (*is_wanted)(void *arg, const json_t *entry),
+                   void *arg, size_t max, json_t *into, struct err *e);
+
+#endif
