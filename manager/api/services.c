@@ -16,6 +16,7 @@
 #include "manager/api/spec.h"
 #include "manager/api/subject.h"
 #include "manager/store/attachment.h"
+#include "manager/store/job.h"
 #include "manager/store/shared.h"
 #include "proto/filters.h"
 
@@ -48,7 +49,7 @@ static void add_service(struct request *q, const void *wanted, struct id id, str
         return;
     jw_raw(w, json_cache_service(q->api->cache, svc));
     if (what->with_status)
-        encode_service_status(w, svc);
+        encode_service_status(w, q->api->store, svc);
     jw_end(w, '}');
 }
 
@@ -124,6 +125,10 @@ static int check_files(const struct store *s, Resource__Kind kind, FileReference
 static int check_spec(const struct store *s, const ServiceSpec *spec, struct err *e)
 {
     const ContainerSpec *c = spec->task->container;
+    if (spec_is_job(spec) && !store_has_level(s, STORE_LEVEL_JOBS))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "not every manager of this swarm can run jobs yet: upgrade them all (the "
+                       "leader's log names those that are missing)");
     int rv = check_files(s, RESOURCE__KIND__SECRET, c->secrets, c->n_secrets, e);
     return rv < 0 ? rv : check_files(s, RESOURCE__KIND__CONFIG, c->configs, c->n_configs, e);
 }
@@ -244,6 +249,8 @@ void services_create(struct request *q)
     service__init(o);
     field_set_id(&o->id, q->id);
     o->spec = spec;
+    if (spec_is_job(spec))
+        job_begin_run(spec, NULL, loop_wall_ns(q->api->loop));
     if (auth != NULL)
         field_set(&o->registry_auth, auth);
     change_put_service(c, o);
@@ -364,7 +371,10 @@ void services_update(struct request *q)
     Service *o = replace_spec(q, svc, spec, auth, is_rollback);
     if (q->role != ROLE_ADMIN && auth == NULL)
         confine_login(o, svc->o);
-    begin_update_status(q, o, is_rollback);
+    if (spec_is_job(spec)) /* whatever has changed, or nothing; also by a rollback */
+        job_begin_run(spec, o->previous_spec, loop_wall_ns(q->api->loop));
+    else
+        begin_update_status(q, o, is_rollback);
     change_put_service(c, o);
     propose(q, c, on_updated);
 }
