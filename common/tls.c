@@ -33,6 +33,9 @@ int tls_ctx_new(struct tls_ctx **ret, const struct tls_options *opt, struct err 
     c->ssl = SSL_CTX_new(opt->server ? TLS_server_method() : TLS_client_method());
     if (c->ssl == NULL || SSL_CTX_set_min_proto_version(c->ssl, TLS1_3_VERSION) != 1)
         return tls_err(e, "make a TLS context");
+    if (opt->also_1_2 && (SSL_CTX_set_min_proto_version(c->ssl, TLS1_2_VERSION) != 1 ||
+                          SSL_CTX_set_cipher_list(c->ssl, "ECDHE+AESGCM:ECDHE+CHACHA20") != 1))
+        return tls_err(e, "allow TLS 1.2");
     SSL_CTX_set_mode(c->ssl, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_clear_mode(c->ssl, SSL_MODE_AUTO_RETRY); /* see tls_session_read() */
     /* Plain text is wiped when it was read: it may be a secret. */

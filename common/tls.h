@@ -1,5 +1,5 @@
 /* tls.h - what we show to a TLS peer and what we demand of it: keys, roots, protocols. TLS 1.3
- * only.
+ * only, unless asked.
  *
  * A context is made once from PEM texts in memory and never changes; at a certificate's renewal a
  * new one takes its place for new streams, and open streams keep theirs. It is reference counted
@@ -31,6 +31,7 @@ struct tls_options {
     const char *key_pem;
     const char *roots_pem; /* whom we trust: one or more roots; NULL: nobody, unless root_digest */
     enum tls_verify verify;
+    bool also_1_2; /* TLS 1.2 too, with ECDHE and AEAD alone: for programs that are not ours */
 
     /* Trust on a digest alone, as a joining node has it from the token: the peer's chain must
      * carry a self-signed root whose DER has this SHA-256 (TLS_DIGEST_BYTES), and verify against

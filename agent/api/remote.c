@@ -91,7 +91,8 @@ static int server_tls(struct tls_ctx **ret, const char *chain, const char *key, 
                                     .chain_pem = chain,
                                     .key_pem = key,
                                     .roots_pem = roots,
-                                    .verify = TLS_VERIFY_REQUIRE};
+                                    .verify = TLS_VERIFY_REQUIRE,
+                                    .also_1_2 = true /* docker-py before 7 speaks no other */};
     return tls_ctx_new(ret, &opt, e);
 }
 

@@ -1,6 +1,6 @@
 """The API from afar: TLS, roles, revocation and the audit log, with the docker CLI and ours.
 
-h1 and h2 manage (h1 leads), h3 is the CI machine: it is in no swarm, and its own swarmd has a CA of its own.
+h1 and h2 manage (h1 leads), h3 is the CI machine and in no swarm.
 """
 import json
 import os
@@ -55,7 +55,8 @@ def certificate(lab, name, role):
 def command(lab, papers, program, *args, to="h2"):
     """What h3 runs to ask `to`, which is a follower unless said otherwise."""
     program = "/run/lab-bin/swarm" if program == "swarm" else shutil.which(program) or program
-    return ("exec", "h3", "env", "-u", "SWARM_HOST", f"DOCKER_HOST=tcp://{lab.ip(to)}:2376", "DOCKER_TLS_VERIFY=1",
+    unset = ("-uSWARM_HOST", "-uREQUESTS_CA_BUNDLE", "-uCURL_CA_BUNDLE")  # docker-py would prefer these to ca.pem
+    return ("exec", "h3", "env", *unset, f"DOCKER_HOST=tcp://{lab.ip(to)}:2376", "DOCKER_TLS_VERIFY=1",
             f"DOCKER_CERT_PATH={papers}", program, *args)
 
 
@@ -124,14 +125,16 @@ def test_ci_deploys_updates_and_rolls_back_and_is_not_root(swarm):
 
 def curl(lab, papers, path, *args):
     """The status; 000 if TLS said no."""
-    return lab.exec("h3", "curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "--cacert", f"{lab.admin}/ca.pem",
-                    *(("--cert", papers[0], "--key", papers[1]) if papers else ()), *args,
-                    f"https://{lab.ip('h2')}:2376{path}", check=False).stdout
+    return lab.exec("h3", "curl", "-s", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}",
+                    "--cacert", f"{lab.admin}/ca.pem", *(("--cert", papers[0], "--key", papers[1]) if papers else ()),
+                    *args, f"https://{lab.ip('h2')}:2376{path}", check=False).stdout
 
 
 def test_read_looks_and_changes_nothing(swarm):
     eye = certificate(swarm, "eye", "read")
     assert "h1" in afar(swarm, eye, "docker", "node", "ls").stdout
+    assert afar(swarm, eye, "/usr/bin/python3", "-c",  # docker-py 5 insists on TLS 1.2
+                "import docker; print(len(docker.from_env(version='auto').nodes.list()))").stdout == "2\n"
     assert "the role read may not POST /services/create" in refusal(
         swarm, eye, "docker", "service", "create", "-d", "--no-resolve-image", swarm.box)
     papers = (f"{eye}/cert.pem", f"{eye}/key.pem")
@@ -144,7 +147,7 @@ def test_read_looks_and_changes_nothing(swarm):
 def test_neither_a_node_nor_a_stranger_is_a_client(swarm):
     node = f"{swarm.dir}/h1/data/agent/node"
     assert curl(swarm, (f"{node}.crt", f"{node}.key"), "/_ping") == "403"
-    assert curl(swarm, None, "/_ping") == "000"
+    assert curl(swarm, None, "/_ping") == curl(swarm, None, "/_ping", "--tls-max", "1.2") == "000"
     os.mkdir(stranger := f"{swarm.dir}/h3/stranger")
     shutil.copy(f"{swarm.admin}/ca.pem", stranger)
     assert "certificate required" in refusal(swarm, stranger, "swarm", "node", "ls")
