@@ -60,7 +60,7 @@ START_TEST(the_cluster_half_is_the_managers)
     then_kind("POST", "/services/web/update", ROUTE_CLUSTER);
     then_kind("GET", "/services/web/logs", ROUTE_CLUSTER);
     then_kind("DELETE", "/secrets/s", ROUTE_CLUSTER);
-    then_kind("GET", "/swarm.v1/audit", ROUTE_CLUSTER);
+    then_kind("GET", "/swarm.v1/client-certs", ROUTE_CLUSTER);
 }
 END_TEST
 
