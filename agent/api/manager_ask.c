@@ -19,7 +19,7 @@ struct ask {
     struct defer soon;
     struct buf body;
     int status;
-    bool failed;
+    bool failed, is_quiet;
     manager_ask_cb cb;
     void *arg;
 };
@@ -89,16 +89,18 @@ static void give_up(struct ask *q)
 static void on_too_late(struct timer *t)
 {
     struct ask *q = CONTAINER_OF(t, struct ask, too_late);
-    log_warn("the manager has not answered within %d ms -> answering without it", API_MERGE_MS);
+    if (!q->is_quiet)
+        log_warn("the manager has not answered within %d ms -> answering without it", API_MERGE_MS);
     give_up(q);
 }
 
 static void ask(struct api *a, const char *method, const char *target, const char *caller,
-                manager_ask_cb cb, void *arg)
+                unsigned timeout_ms, bool is_quiet, manager_ask_cb cb, void *arg)
 {
     struct ask *q = xcalloc(1, sizeof(*q));
     const char *socket = a->closing ? NULL : a->ops->manager_socket(a->ops_arg);
     q->api = a;
+    q->is_quiet = is_quiet;
     q->cb = cb;
     q->arg = arg;
     list_init(&q->link);
@@ -116,18 +118,25 @@ static void ask(struct api *a, const char *method, const char *target, const cha
     struct http_client_request get = {.method = method, .target = target, .headers = &headers};
     http_client_request(q->client, &get, &client_ops, q);
     http_fields_done(&headers);
-    timer_start(&q->too_late, API_MERGE_MS);
+    timer_start(&q->too_late, timeout_ms);
 }
 
 void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg)
 {
-    ask(a, "GET", target, "swarmd", cb, arg);
+    ask(a, "GET", target, "swarmd", API_MERGE_MS, false, cb, arg);
+}
+
+void manager_ask_within(struct api *a, const char *target, unsigned timeout_ms, manager_ask_cb cb,
+                        void *arg)
+{
+    ask(a, "GET", target, "swarmd", timeout_ms, true, cb, arg);
 }
 
 void manager_pass_on(struct api *a, struct http_request *r, manager_ask_cb cb, void *arg)
 {
     api_set_caller(r);
-    ask(a, r->method, r->target, http_header_get(&r->headers, API_CALLER_HEADER), cb, arg);
+    const char *caller = http_header_get(&r->headers, API_CALLER_HEADER); /* NULL: it has gone */
+    ask(a, r->method, r->target, caller != NULL ? caller : "swarmd", API_MERGE_MS, false, cb, arg);
 }
 
 void manager_ask_cancel_all(struct api *a)
