@@ -9,6 +9,8 @@
 #include "manager/api/spec.h"
 #include "manager/store/change.h"
 
+#define ALLOW_LABEL "swarm.allow-new-privileges"
+
 /* `kind`: "secret". */
 static int read_file(const json_t *j, const char *kind, FileReference *o, struct err *e)
 {
@@ -72,13 +74,29 @@ static int read_dns(const json_t *j, ContainerSpec *o, struct err *e)
     return 0;
 }
 
+/* `NoNewPrivileges: false` asks for nothing: clients in Go cannot leave it out, and send it with
+ * every stack. As in Docker, it means the daemon's default, which here is to forbid. To allow takes
+ * a label of the container, which every client can set and none drops in an update. */
+static int read_new_privileges(const json_t *j, ContainerSpec *o, struct err *e)
+{
+    const char *allow = json_string_value(json_object_get(json_get(j, "Labels"), ALLOW_LABEL));
+    if (allow == NULL || strcmp(allow, "false") == 0)
+        return 0;
+    if (strcmp(allow, "true") != 0)
+        return err_set(e, ERR_INVALID, "label " ALLOW_LABEL ": \"%.50s\" is neither true nor false",
+                       allow);
+    if (json_is_true(json_get(json_get(j, "Privileges"), "NoNewPrivileges")))
+        return err_set(e, ERR_INVALID,
+                       "label " ALLOW_LABEL " contradicts NoNewPrivileges: leave one out");
+    o->allow_new_privileges = true;
+    return 0;
+}
+
 static int read_privileges(const json_t *j, ContainerSpec *o, struct err *e)
 {
     json_t *privileges = NULL, *seccomp = NULL;
     if (json_get_object(j, "Privileges", &privileges, e) < 0 || privileges == NULL)
         return e->code;
-    const json_t *no_new = json_get(privileges, "NoNewPrivileges");
-    o->allow_new_privileges = json_is_false(no_new);
     const char *mode = "", *profile = "";
     if (json_get_object(privileges, "Seccomp", &seccomp, e) < 0 || seccomp == NULL)
         return e->code;
@@ -136,7 +154,7 @@ int spec_read_container(const json_t *j, ContainerSpec *o, struct err *e)
         spec_texts(j, "CapabilityDrop", &o->n_cap_drop, &o->cap_drop, e) < 0 ||
         spec_values(j, "Sysctls", &o->n_sysctls, &o->sysctls, e) < 0 ||
         spec_read_ulimits(j, o, e) < 0 || read_privileges(j, o, e) < 0 ||
-        spec_read_user_namespace(j, o, e) < 0)
+        read_new_privileges(j, o, e) < 0 || spec_read_user_namespace(j, o, e) < 0)
         return e->code;
     o->has_stop_grace_period = json_get(j, "StopGracePeriod") != NULL;
     if (o->image[0] == '\0')

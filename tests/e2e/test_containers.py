@@ -138,7 +138,7 @@ def test_capabilities_are_added_and_dropped(boxes):
 
 def test_seccomp_can_be_turned_off_and_privileges_allowed(boxes):
     boxes.create("loose", "for k in Seccomp NoNewPrivs; do echo $k=$(grep ^$k: /proc/self/status | cut -f2); done; "
-                 + HOLD, Privileges={"NoNewPrivileges": False, "Seccomp": {"Mode": "unconfined"}})
+                 + HOLD, Privileges={"Seccomp": {"Mode": "unconfined"}}, Labels={"swarm.allow-new-privileges": "true"})
     facts = boxes.facts("loose")
     assert (facts["Seccomp"], facts["NoNewPrivs"]) == ("0", "0")
     boxes.remove("loose")

@@ -219,7 +219,8 @@ END_TEST
 
 /* Everything that TaskSpec holds, with no member left out that the encoder always writes. */
 static const char whole_template[] =
-    "{\"ContainerSpec\":{\"Image\":\"nginx\",\"Labels\":{\"a\":\"b\"},\"Command\":[\"c\"],"
+    "{\"ContainerSpec\":{\"Image\":\"nginx\","
+    "\"Labels\":{\"swarm.allow-new-privileges\":\"true\"},\"Command\":[\"c\"],"
     "\"Args\":[\"d\"],\"Hostname\":\"h\",\"Env\":[\"A=b\"],\"Dir\":\"/d\",\"User\":\"1\","
     "\"Groups\":[\"g\"],\"Privileges\":{\"NoNewPrivileges\":false,\"Seccomp\":{\"Mode\":"
     "\"unconfined\"}},\"Privileged\":true,\"UsernsMode\":\"host\",\"Init\":true,\"StopSignal\":"
@@ -291,6 +292,22 @@ START_TEST(defaults_are_inserted_only_where_nothing_was_said)
 }
 END_TEST
 
+START_TEST(only_a_label_allows_new_privileges)
+{
+    ServiceSpec *spec =
+        must_read("{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":"
+                  "\"a\",\"Privileges\":{\"NoNewPrivileges\":false}}}}");
+    ck_assert(!spec->task->container->allow_new_privileges);
+    service_spec__free_unpacked(spec, NULL);
+    then_container_refused("\"Labels\":{\"swarm.allow-new-privileges\":\"1\"}", ERR_INVALID,
+                           "label swarm.allow-new-privileges: \"1\" is neither true nor false");
+    then_container_refused(
+        "\"Labels\":{\"swarm.allow-new-privileges\":\"true\"},"
+        "\"Privileges\":{\"NoNewPrivileges\":true}",
+        ERR_INVALID, "label swarm.allow-new-privileges contradicts NoNewPrivileges: leave one out");
+}
+END_TEST
+
 UNIT_MAIN("manager/api/spec", keys_of_any_case_become_dockers,
           a_replicated_service_has_one_replica_if_none_are_named,
           what_is_wrong_is_said_in_dockers_words, limits_below_the_minimum_are_refused,
@@ -298,4 +315,4 @@ UNIT_MAIN("manager/api/spec", keys_of_any_case_become_dockers,
           a_template_that_no_task_can_fill_in_is_refused, whose_user_ids_is_said_in_known_words,
           old_clients_cannot_say_what_they_do_not_know,
           a_template_comes_back_from_the_task_spec_as_it_was, host_ports_belong_to_the_task,
-          defaults_are_inserted_only_where_nothing_was_said)
+          defaults_are_inserted_only_where_nothing_was_said, only_a_label_allows_new_privileges)
