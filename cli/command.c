@@ -12,8 +12,9 @@
 #include "common/utf8.h"
 
 static const struct command *const tables[] = {
-    swarm_commands,  node_commands,  service_commands,   task_commands,       network_commands,
-    secret_commands, image_commands, container_commands, standalone_commands, system_commands};
+    swarm_commands,      node_commands,   service_commands, task_commands,
+    network_commands,    secret_commands, image_commands,   container_commands,
+    standalone_commands, system_commands, stack_commands};
 
 static const struct {
     const char *noun, *help;
@@ -22,6 +23,7 @@ static const struct {
     {"swarm", "the swarm itself: init, join, leave", NULL},
     {"node", "the hosts of the swarm", NULL},
     {"service", "what the swarm keeps running", NULL},
+    {"stack", "the services, networks and secrets of a compose file, as one", NULL},
     {"task", "one run of one container of a service", NULL},
     {"network", "what services reach each other over (or `net`)", "net"},
     {"secret", "what services must know and nobody else: a file in their containers", NULL},
@@ -73,6 +75,8 @@ static const struct {
     {"", "events", "system", "events"},
     {"", "info", "system", "info"},
     {"container", "ps", "container", "ls"},
+    {"stack", "up", "stack", "deploy"},
+    {"stack", "down", "stack", "rm"},
     /* clang-format on */
 };
 

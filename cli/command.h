@@ -29,6 +29,7 @@ struct command {
 extern const struct command container_commands[], image_commands[], network_commands[],
     node_commands[], secret_commands[], service_commands[], swarm_commands[], system_commands[],
     task_commands[];
+extern const struct command stack_commands[];
 /* These end with docker's exit codes, not with ours: see cli/README.md. */
 extern const struct command standalone_commands[];
 

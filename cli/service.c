@@ -98,21 +98,25 @@ static int compare_names(const void *pa, const void *pb)
                       spec_text(*(json_t *const *)pb, "Spec.Name"));
 }
 
-static int service_ls(struct app *a, const struct opts *o, struct err *e)
+int service_print_list(struct app *a, const struct opts *o, const json_t *services, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *services = NULL, *rows = json_array();
-    struct query q;
-    query_init(&q, "/services", NULL);
-    query_add(&q, "status", "true");
-    int rv = app_get_list(a, &q, o, &services, e);
-    if (rv < 0)
-        return rv;
+    CLEANUP(json_decrefp) json_t *rows = json_array();
     CLEANUP(json_decrefp) json_t *in_order = format_sorted(services, compare_names);
     size_t i;
     json_t *s;
     json_array_foreach(in_order, i, s)
         json_array_append_new(rows, service_row(s));
     return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+}
+
+static int service_ls(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *services = NULL;
+    struct query q;
+    query_init(&q, "/services", NULL);
+    query_add(&q, "status", "true");
+    int rv = app_get_list(a, &q, o, &services, e);
+    return rv < 0 ? rv : service_print_list(a, o, services, e);
 }
 
 /* ---- ps ---- */

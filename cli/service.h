@@ -19,6 +19,9 @@ int service_logs(struct app *a, const struct opts *o, struct err *e);
 int service_explain(struct app *a, const struct opts *o, struct err *e);
 int service_inspect(struct app *a, const struct opts *o, struct err *e);
 
+/* The table of `service ls`, for services that were asked for with their status. */
+int service_print_list(struct app *a, const struct opts *o, const json_t *services, struct err *e);
+
 /* --detach, --quiet, --timeout, --format, --json: what every command that waits has. */
 extern const struct flag service_wait_flags[];
 

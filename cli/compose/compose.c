@@ -1,0 +1,155 @@
+/* compose.c - see compose.h. */
+#include "cli/compose/compose.h"
+
+#include <ctype.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/compose/merge.h"
+#include "cli/compose/reading.h"
+#include "cli/compose/variables.h"
+#include "cli/compose/yaml.h"
+#include "common/fs.h"
+#include "common/mem.h"
+#include "common/utf8.h"
+
+#define NAME_BYTES_MAX 255
+
+static int read_file(const char *path, size_t bytes_max, struct buf *ret, struct err *e)
+{
+    return fs_read_file(AT_FDCWD, path, bytes_max, ret, e);
+}
+
+void compose_init(struct compose *c, const char *dir, char *const *environment)
+{
+    *c = (struct compose){.dir = xstrdup(dir),
+                          .variables = json_object(),
+                          .read_file = read_file,
+                          .model = json_object(),
+                          .notes = json_array(),
+                          .places = json_object(),
+                          .room_bytes = COMPOSE_ROOM_BYTES};
+    for (; *environment != NULL; environment++) {
+        const char *equals = strchr(*environment, '=');
+        if (equals != NULL && utf8_is_whole(*environment))
+            json_object_setn_new(c->variables, *environment, (size_t)(equals - *environment),
+                                 json_string(equals + 1));
+    }
+}
+
+void compose_done(struct compose *c)
+{
+    free(c->dir);
+    json_decref(c->variables);
+    json_decref(c->model);
+    json_decref(c->notes);
+    json_decref(c->places);
+}
+
+int compose_read_dotenv(struct compose *c, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/.env", c->dir);
+    CLEANUP(buf_wipe) struct buf text = {0};
+    struct stat st;
+    if (stat(path, &st) < 0 || S_ISDIR(st.st_mode)) /* Python's environments have this name, too */
+        return 0;
+    int rv = c->read_file(path, COMPOSE_FILE_BYTES_MAX, &text, e);
+    return rv < 0 ? rv : variables_read_dotenv(c->variables, path, buf_str(&text), e);
+}
+
+int compose_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e)
+{
+    CLEANUP(yaml_freep) struct yaml *root = NULL;
+    CLEANUP(json_decrefp) json_t *model = NULL;
+    if (!utf8_is_whole(c->dir))
+        return err_set(e, ERR_INVALID, "the path of the directory of %s is no UTF-8", file);
+    if (yaml_parse(file, text, len, &root, e) < 0 || reading_model(c, file, root, &model, e) < 0)
+        return e->code;
+    merge_models(c->model, model);
+    return 0;
+}
+
+/* A copy in whose strings every $ is $$. */
+static json_t *with_dollars_escaped(json_t *value)
+{
+    size_t i;
+    const char *key;
+    json_t *part;
+    if (json_is_string(value)) {
+        CLEANUP(buf_done) struct buf b = {0};
+        for (const char *s = json_string_value(value); *s != '\0'; s++)
+            buf_add(&b, *s == '$' ? "$$" : s, *s == '$' ? 2 : 1);
+        return json_string(buf_str(&b));
+    }
+    json_t *copy = json_copy(value);
+    json_object_foreach(value, key, part)
+        json_object_set_new(copy, key, with_dollars_escaped(part));
+    json_array_foreach(value, i, part)
+        json_array_set_new(copy, i, with_dollars_escaped(part));
+    return copy;
+}
+
+void compose_write(const struct compose *c, struct buf *out)
+{
+    CLEANUP(json_decrefp)
+    json_t *shown = c->keep_variables ? json_incref(c->model) : with_dollars_escaped(c->model);
+    yaml_write(out, shown);
+}
+
+int compose_blame(const struct compose *c, const char *section, const char *name, const char *key,
+                  struct err *e)
+{
+    CLEANUP(freep) char *whole = xasprintf("%s.%s", section, name);
+    CLEANUP(freep) char *part = xasprintf("%s.%s", whole, key != NULL ? key : "");
+    const json_t *place = json_object_get(c->places, part);
+    place = place != NULL ? place : json_object_get(c->places, whole);
+    (void)err_wrap(e, "%s", place != NULL ? json_string_value(place) : whole);
+    return e->code = ERR_INVALID;
+}
+
+bool compose_is_name(const char *s)
+{
+    size_t n = 0;
+    while (isalnum((unsigned char)s[n]) || s[n] == '.' || s[n] == '_' || s[n] == '-')
+        n++;
+    return n > 0 && n <= NAME_BYTES_MAX && s[n] == '\0';
+}
+
+int compose_charge(size_t *room_bytes, size_t bytes, struct err *e)
+{
+    if (bytes > *room_bytes)
+        return err_set(e, ERR_INVALID, "written out, the stack is larger than %zu MiB",
+                       COMPOSE_ROOM_BYTES >> 20);
+    *room_bytes -= bytes;
+    return 0;
+}
+
+struct sorted {
+    json_t *item;
+    const json_t *by;
+    size_t index;
+};
+
+static int compare_sorted(const void *pa, const void *pb)
+{
+    const struct sorted *a = pa, *b = pb;
+    json_int_t na = json_integer_value(a->by), nb = json_integer_value(b->by);
+    int rv = json_is_string(a->by) && json_is_string(b->by)
+                 ? strcmp(json_string_value(a->by), json_string_value(b->by))
+                 : (na > nb) - (na < nb);
+    return rv != 0 ? rv : (a->index > b->index) - (a->index < b->index);
+}
+
+void compose_sort(json_t *array, const char *member)
+{
+    size_t n = json_array_size(array);
+    CLEANUP(freep) struct sorted *all = xcalloc(n + 1, sizeof(*all));
+    for (size_t i = 0; i < n; i++) {
+        json_t *item = json_incref(json_array_get(array, i));
+        all[i] = (struct sorted){item, member != NULL ? json_object_get(item, member) : item, i};
+    }
+    qsort(all, n, sizeof(*all), compare_sorted);
+    for (size_t i = 0; i < n; i++)
+        json_array_set_new(array, i, all[i].item);
+}

@@ -1,0 +1,58 @@
+/* compose.h - compose files, read into one model.
+ *
+ * The model is a compose file itself, as JSON: variables filled in, every short form made long,
+ * paths absolute, env_file read, extensions and ignored keys gone (schema.h has the types).
+ * wanted.h makes requests of it. Nothing here talks to a daemon. */
+#ifndef CLI_COMPOSE_COMPOSE_H
+#define CLI_COMPOSE_COMPOSE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "common/buf.h"
+#include "common/err.h"
+
+#define COMPOSE_FILE_BYTES_MAX ((size_t)1 << 20)
+#define COMPOSE_ROOM_BYTES     ((size_t)32 << 20) /* of a model; and again of its requests */
+
+struct compose {
+    char *dir;         /* absolute: where relative paths begin */
+    json_t *variables; /* name -> string */
+    /* May be changed before the first file is added. */
+    bool keep_variables; /* they are not filled in: the model can be shown, but not deployed */
+    int (*read_file)(const char *path, size_t bytes_max, struct buf *ret, struct err *e);
+
+    json_t *model;
+    json_t *notes;  /* for the user, also after a failure: "file:line:column: key: what happens" */
+    json_t *places; /* "services.web.image" -> how a message about it begins */
+    size_t room_bytes;
+};
+
+/* `environment` is like `environ`; what in it is no UTF-8 counts as not set. */
+void compose_init(struct compose *c, const char *dir, char *const *environment);
+void compose_done(struct compose *c);
+
+/* Adds the variables of `.env` in the directory, if there is one; the environment's win. */
+int compose_read_dotenv(struct compose *c, struct err *e);
+
+/* Reads one file's text and lays it over those before it. `file` is for messages. ERR_INVALID names
+ * file, line, column and key. `e` must not be NULL, here and in wanted.h. */
+int compose_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e);
+
+/* Appends the model as a file that, read again, gives the same model. */
+void compose_write(const struct compose *c, struct buf *out);
+
+/* Puts the place of a key ("services", "web", "networks"; the last may be NULL) before the message
+ * in `e`. Returns ERR_INVALID. */
+int compose_blame(const struct compose *c, const char *section, const char *name, const char *key,
+                  struct err *e);
+
+/* ---- shared by the files of this folder ---- */
+
+bool compose_is_name(const char *s); /* of a stack, a service, a network, ... */
+/* Takes `bytes` from *room_bytes; ERR_INVALID if they are not there. */
+int compose_charge(size_t *room_bytes, size_t bytes, struct err *e);
+/* Sorts strings (`member` NULL) or objects by a string or integer; equal ones keep their order. */
+void compose_sort(json_t *array, const char *member);
+
+#endif

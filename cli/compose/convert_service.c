@@ -1,0 +1,277 @@
+/* convert_service.c - a service of the model as a ServiceSpec. See convert.h.
+ *
+ * What docker sorts is sorted, and what it sends empty is sent empty: a spec that differed in that
+ * would restart every task of a stack that docker deployed last. */
+#include <ctype.h>
+#include <string.h>
+
+#include "cli/compose/compose.h"
+#include "cli/compose/convert.h"
+#include "cli/compose/wanted.h"
+#include "cli/spec.h"
+#include "cli/units.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+/* clang-format off */
+static const struct member of_container[] = {
+    {"entrypoint",                 "Command",                            MEMBER_UNLESS_ZERO},
+    {"command",                    "Args",                               MEMBER_UNLESS_ZERO},
+    {"hostname",                   "Hostname",                           MEMBER_UNLESS_ZERO},
+    {"working_dir",                "Dir",                                MEMBER_UNLESS_ZERO},
+    {"user",                       "User",                               MEMBER_UNLESS_ZERO},
+    {"init",                       "Init",                               MEMBER_ALWAYS},
+    {"tty",                        "TTY",                                MEMBER_UNLESS_ZERO},
+    {"stdin_open",                 "OpenStdin",                          MEMBER_UNLESS_ZERO},
+    {"read_only",                  "ReadOnly",                           MEMBER_UNLESS_ZERO},
+    {"stop_signal",                "StopSignal",                         MEMBER_UNLESS_ZERO},
+    {"stop_grace_period",          "StopGracePeriod",                    MEMBER_DURATION},
+    {"isolation",                  "Isolation",                          MEMBER_UNLESS_ZERO},
+    {"sysctls",                    "Sysctls",                            MEMBER_PAIRS},
+    {"oom_score_adj",              "OomScoreAdj",                        MEMBER_UNLESS_ZERO},
+    {"dns",                        "DNSConfig.Nameservers",              MEMBER_UNLESS_ZERO},
+    {"dns_search",                 "DNSConfig.Search",                   MEMBER_UNLESS_ZERO},
+    {"healthcheck.test",           "Healthcheck.Test",                   MEMBER_UNLESS_ZERO},
+    {"healthcheck.interval",       "Healthcheck.Interval",               MEMBER_DURATION_UNLESS_ZERO},
+    {"healthcheck.timeout",        "Healthcheck.Timeout",                MEMBER_DURATION_UNLESS_ZERO},
+    {"healthcheck.start_period",   "Healthcheck.StartPeriod",            MEMBER_DURATION_UNLESS_ZERO},
+    {"healthcheck.start_interval", "Healthcheck.StartInterval",          MEMBER_DURATION_UNLESS_ZERO},
+    {"healthcheck.retries",        "Healthcheck.Retries",                MEMBER_UNLESS_ZERO},
+    {"credential_spec.file",       "Privileges.CredentialSpec.File",     MEMBER_UNLESS_ZERO},
+    {"credential_spec.registry",   "Privileges.CredentialSpec.Registry", MEMBER_UNLESS_ZERO},
+    {0}};
+static const struct member of_task[] = {
+    {"logging.driver",                         "LogDriver.Name",                     MEMBER_UNLESS_ZERO},
+    {"logging.options",                        "LogDriver.Options",                  MEMBER_PAIRS},
+    {"deploy.resources.limits.cpus",           "Resources.Limits.NanoCPUs",          MEMBER_CPUS},
+    {"deploy.resources.limits.memory",         "Resources.Limits.MemoryBytes",       MEMBER_UNLESS_ZERO},
+    {"deploy.resources.limits.pids",           "Resources.Limits.Pids",              MEMBER_UNLESS_ZERO},
+    {"deploy.resources.reservations.cpus",     "Resources.Reservations.NanoCPUs",    MEMBER_CPUS},
+    {"deploy.resources.reservations.memory",   "Resources.Reservations.MemoryBytes", MEMBER_UNLESS_ZERO},
+    {"deploy.restart_policy.condition",        "RestartPolicy.Condition",            MEMBER_UNLESS_ZERO},
+    {"deploy.restart_policy.delay",            "RestartPolicy.Delay",                MEMBER_DURATION},
+    {"deploy.restart_policy.max_attempts",     "RestartPolicy.MaxAttempts",          MEMBER_ALWAYS},
+    {"deploy.restart_policy.window",           "RestartPolicy.Window",               MEMBER_DURATION},
+    {"deploy.placement.constraints",           "Placement.Constraints",              MEMBER_UNLESS_ZERO},
+    {"deploy.placement.max_replicas_per_node", "Placement.MaxReplicas",              MEMBER_UNLESS_ZERO},
+    {0}};
+static const struct member of_update[] = {
+    {"parallelism",       "Parallelism",     MEMBER_ALWAYS},
+    {"delay",             "Delay",           MEMBER_DURATION_UNLESS_ZERO},
+    {"monitor",           "Monitor",         MEMBER_DURATION_UNLESS_ZERO},
+    {"failure_action",    "FailureAction",   MEMBER_UNLESS_ZERO},
+    {"max_failure_ratio", "MaxFailureRatio", MEMBER_ALWAYS},
+    {"order",             "Order",           MEMBER_ALWAYS},
+    {0}};
+static const struct member of_port[] = {
+    {"protocol",  "Protocol",      MEMBER_UNLESS_ZERO},
+    {"target",    "TargetPort",    MEMBER_UNLESS_ZERO},
+    {"published", "PublishedPort", MEMBER_UNLESS_ZERO},
+    {"mode",      "PublishMode",   MEMBER_UNLESS_ZERO},
+    {0}};
+static const struct member of_generic[] = {
+    {"discrete_resource_spec.kind",  "DiscreteResourceSpec.Kind",  MEMBER_UNLESS_ZERO},
+    {"discrete_resource_spec.value", "DiscreteResourceSpec.Value", MEMBER_UNLESS_ZERO},
+    {0}};
+static const struct member of_preference[] = {{"spread", "Spread.SpreadDescriptor", MEMBER_ALWAYS}, {0}};
+static const struct member of_endpoint[] = {{"deploy.endpoint_mode", "EndpointSpec.Mode", MEMBER_UNLESS_ZERO}, {0}};
+
+/* What is there in the spec, if only empty, when it is there in the model. */
+static const struct {
+    const char *from, *to, *with; /* JSON */
+} frames[] = {
+    {"dns",                           "TaskTemplate.ContainerSpec.DNSConfig",   "{}"},
+    {"dns_search",                    "TaskTemplate.ContainerSpec.DNSConfig",   "{}"},
+    {"healthcheck",                   "TaskTemplate.ContainerSpec.Healthcheck", "{}"},
+    {"credential_spec",               "TaskTemplate.ContainerSpec.Privileges.CredentialSpec",
+                                      "{\"Config\":\"\",\"File\":\"\",\"Registry\":\"\"}"},
+    {"logging",                       "TaskTemplate.LogDriver",                 "{}"},
+    {"deploy.resources.limits",       "TaskTemplate.Resources.Limits",          "{}"},
+    {"deploy.resources.reservations", "TaskTemplate.Resources.Reservations",    "{}"},
+    {"deploy.restart_policy",         "TaskTemplate.RestartPolicy",             "{}"},
+    {"deploy.update_config",          "UpdateConfig",   "{\"Parallelism\":1,\"MaxFailureRatio\":0,\"Order\":\"\"}"},
+    {"deploy.rollback_config",        "RollbackConfig", "{\"Parallelism\":1,\"MaxFailureRatio\":0,\"Order\":\"\"}"},
+};
+/* clang-format on */
+
+/* As docker's client spells an image: without Docker Hub's own name, and with a tag. */
+static json_t *image_of(const char *image)
+{
+    static const char *const hub[] = {"docker.io/", "index.docker.io/"}, library[] = "library/";
+    for (size_t i = 0; i < ARRAY_SIZE(hub); i++)
+        if (strncmp(image, hub[i], strlen(hub[i])) == 0)
+            image += strlen(hub[i]);
+    if (strncmp(image, library, strlen(library)) == 0 &&
+        strchr(image + strlen(library), '/') == NULL)
+        image += strlen(library);
+    CLEANUP(freep) char *tagged = spec_image_with_tag(image);
+    return json_string(tagged);
+}
+
+static void add_list(const struct member *table, const json_t *items, json_t *to, const char *path)
+{
+    size_t i;
+    json_t *item;
+    json_array_foreach(items, i, item) {
+        json_t *made = json_object();
+        convert_members(table, item, made);
+        json_array_append_new(spec_array(to, path), made);
+    }
+}
+
+/* The set of a cap_add or a cap_drop, in the API's spelling. */
+static json_t *capabilities_of(const json_t *list)
+{
+    json_t *set = json_object(), *item;
+    size_t i;
+    json_array_foreach(list, i, item) {
+        CLEANUP(freep) char *name = xstrdup(json_string_value(item));
+        for (char *s = name; *s != '\0'; s++)
+            *s = (char)toupper((unsigned char)*s);
+        bool whole = strcmp(name, "ALL") == 0 || strncmp(name, "CAP_", strlen("CAP_")) == 0;
+        CLEANUP(freep) char *full = xasprintf("%s%s", whole ? "" : "CAP_", name);
+        json_object_set_new(set, full, json_true());
+    }
+    if (json_object_get(set, "ALL") != NULL) {
+        json_object_clear(set);
+        json_object_set_new(set, "ALL", json_true());
+    }
+    return set;
+}
+
+static void add_capabilities(const json_t *service, json_t *container)
+{
+    CLEANUP(json_decrefp) json_t *add = capabilities_of(json_get(service, "cap_add"));
+    CLEANUP(json_decrefp) json_t *drop = capabilities_of(json_get(service, "cap_drop"));
+    const char *name;
+    json_t *unused;
+    json_object_foreach(add, name, unused)
+        json_array_append_new(spec_array(container, "CapabilityAdd"), json_string(name));
+    json_object_foreach(drop, name, unused)
+        if (json_object_get(add, name) == NULL)
+            json_array_append_new(spec_array(container, "CapabilityDrop"), json_string(name));
+    compose_sort(json_get(container, "CapabilityAdd"), NULL);
+    compose_sort(json_get(container, "CapabilityDrop"), NULL);
+}
+
+static void add_container_lists(const json_t *service, json_t *container)
+{
+    size_t i;
+    const char *name;
+    json_t *v;
+    json_object_foreach(json_get(service, "environment"), name, v)
+        json_array_append_new(spec_array(container, "Env"),
+                              json_is_null(v) ? json_string(name)
+                                              : json_sprintf("%s=%s", name, json_string_value(v)));
+    compose_sort(json_get(container, "Env"), NULL);
+    json_object_foreach(json_get(service, "ulimits"), name, v)
+        json_array_append_new(spec_array(container, "Ulimits"),
+                              json_pack("{ss sO sO}", "Name", name, "Soft", json_get(v, "soft"),
+                                        "Hard", json_get(v, "hard")));
+    compose_sort(json_get(container, "Ulimits"), "Name");
+    json_array_foreach(json_get(service, "extra_hosts"), i, v) {
+        const char *host = json_string_value(v);
+        int n = (int)strcspn(host, ":=");
+        json_array_append_new(spec_array(container, "Hosts"),
+                              json_sprintf("%s %.*s", host + n + 1, n, host));
+    }
+    add_capabilities(service, container);
+}
+
+static int set_health(const json_t *service, json_t *container, struct err *e)
+{
+    if (!json_is_true(spec_get(service, "healthcheck.disable")))
+        return 0;
+    if (json_array_size(spec_get(service, "healthcheck.test")) > 0)
+        return err_set(e, ERR_INVALID,
+                       "has a `test` and is disabled; to switch off the test of an earlier file, "
+                       "say test: [NONE]");
+    spec_set(container, "Healthcheck", json_pack("{s[s]}", "Test", "NONE"));
+    return 0;
+}
+
+static int set_mode(const json_t *service, json_t *spec, struct err *e)
+{
+    const char *mode = spec_text(service, "deploy.mode");
+    json_t *replicas = spec_get(service, "deploy.replicas");
+    bool job = strstr(mode, "-job") != NULL, global = strstr(mode, "global") != NULL;
+    if (global && replicas != NULL)
+        return err_set(e, ERR_INVALID, "mode %s has one task on each node: leave `replicas` out",
+                       mode);
+    if (global)
+        spec_set(spec, job ? "Mode.GlobalJob" : "Mode.Global", json_object());
+    else if (job)
+        spec_set(spec, "Mode.ReplicatedJob",
+                 json_pack("{sO* sO*}", "MaxConcurrent", replicas, "TotalCompletions", replicas));
+    else
+        spec_set(spec, "Mode.Replicated", json_pack("{sO*}", "Replicas", replicas));
+    return 0;
+}
+
+/* Docker says that it ignores `restart`, and does not. */
+static int set_restart(const json_t *service, json_t *task, struct err *e)
+{
+    static const char with_count[] = "on-failure:";
+    const char *restart = spec_text(service, "restart");
+    uint64_t attempts = 0;
+    if (json_get(task, "RestartPolicy") != NULL || restart[0] == '\0' || strcmp(restart, "no") == 0)
+        return 0;
+    if (strcmp(restart, "always") == 0 || strcmp(restart, "unless-stopped") == 0) {
+        spec_set(task, "RestartPolicy.Condition", json_string("any"));
+        return 0;
+    }
+    if (strcmp(restart, "on-failure") != 0 &&
+        (strncmp(restart, with_count, strlen(with_count)) != 0 ||
+         units_parse_uint(restart + strlen(with_count), INT32_MAX, &attempts, NULL) < 0))
+        return err_set(e, ERR_INVALID,
+                       "\"%s\" is not one of no, always, unless-stopped, on-failure[:COUNT]",
+                       restart);
+    spec_set(task, "RestartPolicy",
+             json_pack("{ss si}", "Condition", "on-failure", "MaxAttempts", (int)attempts));
+    return 0;
+}
+
+int convert_service(struct convert *v, const char *name, const json_t *service, json_t *spec,
+                    struct err *e)
+{
+    const char *image = spec_text(service, "image");
+    if (image[0] == '\0') {
+        (void)err_set(e, ERR_INVALID, "no image specified");
+        return compose_blame(v->compose, "services", name, "image", e);
+    }
+    spec_set(spec, "Name", json_sprintf("%s_%s", v->stack, name));
+    spec_set(spec, "Labels", convert_labels(v, spec_get(service, "deploy.labels")));
+    json_object_set_new(json_get(spec, "Labels"), STACK_IMAGE_LABEL, json_string(image));
+    spec_set(spec, "TaskTemplate",
+             json_pack("{s{so so s{sb}} s{} s{} si}", "ContainerSpec", "Image", image_of(image),
+                       "Labels", convert_labels(v, json_get(service, "labels")), "Privileges",
+                       "NoNewPrivileges", 0, "Resources", "Placement", "ForceUpdate", 0));
+    spec_set(spec, "EndpointSpec", json_object());
+    for (size_t i = 0; i < ARRAY_SIZE(frames); i++)
+        if (spec_get(service, frames[i].from) != NULL)
+            spec_set(spec, frames[i].to, json_loads(frames[i].with, 0, NULL));
+
+    json_t *task = json_get(spec, "TaskTemplate"), *container = json_get(task, "ContainerSpec");
+    convert_members(of_container, service, container);
+    convert_members(of_task, service, task);
+    convert_members(of_endpoint, service, spec);
+    convert_members(of_update, spec_get(service, "deploy.update_config"),
+                    json_get(spec, "UpdateConfig"));
+    convert_members(of_update, spec_get(service, "deploy.rollback_config"),
+                    json_get(spec, "RollbackConfig"));
+    add_container_lists(service, container);
+    add_list(of_preference, spec_get(service, "deploy.placement.preferences"), task,
+             "Placement.Preferences");
+    add_list(of_generic, spec_get(service, "deploy.resources.reservations.generic_resources"), task,
+             "Resources.Reservations.GenericResources");
+    add_list(of_port, json_get(service, "ports"), spec, "EndpointSpec.Ports");
+    compose_sort(spec_get(spec, "EndpointSpec.Ports"), "PublishedPort");
+
+    const char *wrong = set_health(service, container, e) < 0 ? "healthcheck"
+                        : set_mode(service, spec, e) < 0      ? "deploy"
+                        : set_restart(service, task, e) < 0   ? "restart"
+                                                              : NULL;
+    if (wrong != NULL)
+        return compose_blame(v->compose, "services", name, wrong, e);
+    return convert_references(v, name, service, spec, e);
+}

@@ -1,0 +1,315 @@
+/* forms.c - see forms.h. */
+#include "cli/compose/forms.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "cli/compose/compose.h"
+#include "cli/compose/reading.h"
+#include "cli/fields.h"
+#include "cli/ports.h"
+#include "cli/spec.h"
+#include "cli/units.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/utf8.h"
+
+#define PORT_MAX           65535
+#define PORT_WEIGHT        256 /* about what one takes in a model */
+#define WORD_WEIGHT        64
+#define ENV_FILE_BYTES_MAX ((size_t)1 << 20)
+
+int forms_words(struct reading *r, const char *text, json_t *items, struct err *e)
+{
+    char **words;
+    if (fields_split_words(text, &words, e) < 0)
+        return ERR_INVALID;
+    int rv = reading_charge(r, strv_len(words) * WORD_WEIGHT, e);
+    for (size_t i = 0; rv == 0 && words[i] != NULL; i++)
+        json_array_append_new(items, json_string(words[i]));
+    strv_free(words);
+    return rv;
+}
+
+int forms_shell_test(struct reading *r, const char *text, json_t *items, struct err *e)
+{
+    (void)r, (void)e;
+    json_array_append_new(items, json_string("CMD-SHELL"));
+    json_array_append_new(items, json_string(text));
+    return 0;
+}
+
+/* Cuts `s` at the last `c`; what was behind it, or NULL. */
+static char *cut_last(char *s, char c)
+{
+    char *at = strrchr(s, c);
+    if (at != NULL)
+        *at++ = '\0';
+    return at;
+}
+
+/* `n` ports, in docker's order: that of their targets as texts. `published` 0: none is. */
+static void add_ports(json_t *items, const char *protocol, struct port_range target,
+                      uint64_t published, uint64_t n)
+{
+    CLEANUP(json_decrefp) json_t *range = json_array();
+    size_t i;
+    json_t *port;
+    for (i = 0; i < n; i++) {
+        json_int_t inner = (json_int_t)(target.first + (target.last > target.first ? i : 0));
+        port = json_pack("{ss sI ss so}", "mode", "ingress", "target", inner, "protocol", protocol,
+                         "order", json_sprintf("%lld", inner));
+        if (published != 0)
+            spec_set(port, "published", json_integer((json_int_t)(published + i)));
+        json_array_append_new(range, port);
+    }
+    compose_sort(range, "order");
+    json_array_foreach(range, i, port)
+        spec_remove(port, "order");
+    json_array_extend(items, range);
+}
+
+int forms_port(struct reading *r, const char *text, json_t *items, struct err *e)
+{
+    CLEANUP(freep) char *copy = xstrdup(text);
+    for (char *s = copy; *s != '\0'; s++)
+        *s = (char)tolower((unsigned char)*s);
+    const char *protocol = cut_last(copy, '/'), *inner = cut_last(copy, ':');
+    const char *behind_address = inner != NULL ? cut_last(copy, ':') : NULL;
+    const char *outer = behind_address != NULL ? behind_address : inner != NULL ? copy : "";
+    struct port_range target, published = {0};
+    inner = inner != NULL ? inner : copy;
+    protocol = protocol != NULL ? protocol : "tcp";
+    if (ports_check_protocol(protocol, e) < 0 ||
+        ports_parse_range(inner, strlen(inner), &target, e) < 0 ||
+        (outer[0] != '\0' && strcmp(outer, "0") != 0 &&
+         ports_parse_range(outer, strlen(outer), &published, e) < 0))
+        return err_wrap(e, "\"%s\" is no port like 8080:80 or 53:53/udp", text);
+
+    uint64_t targets = target.last - target.first + 1, n = published.last - published.first + 1;
+    if (published.first != 0 && targets > 1 && targets != n)
+        return err_set(e, ERR_INVALID, "the two ranges of \"%s\" differ in length", text);
+    if (behind_address != NULL && copy[0] != '\0' && strcmp(copy, "0.0.0.0") != 0)
+        reading_note(r,
+                     "the address %s is ignored: the service listens on ALL addresses, unless the "
+                     "label swarm.port.PORT/PROTOCOL.listen says where",
+                     copy);
+    n = n > targets ? n : targets;
+    if (reading_charge(r, n * PORT_WEIGHT, e) < 0)
+        return ERR_INVALID;
+    add_ports(items, protocol, target, published.first, n);
+    return 0;
+}
+
+static void mount_option(struct reading *r, json_t *mount, const char *option)
+{
+    const char *mode = option + (option[0] == 'r');
+    if (strcmp(option, "ro") == 0 || strcmp(option, "rw") == 0)
+        spec_set(mount, "read_only", json_boolean(option[1] == 'o'));
+    else if (strcmp(option, "nocopy") == 0)
+        spec_set(mount, "volume.nocopy", json_true());
+    else if (strcmp(mode, "private") == 0 || strcmp(mode, "shared") == 0 ||
+             strcmp(mode, "slave") == 0)
+        spec_set(mount, "bind.propagation", json_string(option));
+    else
+        reading_note(r, "the option \"%s\" is ignored: ro, rw, nocopy and a propagation count",
+                     option);
+}
+
+int forms_mount(struct reading *r, const char *text, json_t *items, struct err *e)
+{
+    CLEANUP(freep) char *copy = xstrdup(text);
+    char *rest = copy;
+    const char *source = strsep(&rest, ":"), *target = strsep(&rest, ":");
+    if (source[0] == '\0' || (rest != NULL && strchr(rest, ':') != NULL))
+        return err_set(e, ERR_INVALID, "\"%s\" is not [SOURCE:]TARGET[:OPTIONS]", text);
+    bool is_path = target != NULL && strchr("./~", source[0]) != NULL;
+    json_t *mount =
+        json_pack("{ss ss* ss}", "type", is_path ? "bind" : "volume", "source",
+                  target != NULL ? source : NULL, "target", target != NULL ? target : source);
+    json_array_append_new(items, mount);
+    for (const char *option; (option = strsep(&rest, ",")) != NULL;)
+        mount_option(r, mount, option);
+    return 0;
+}
+
+int forms_reference(struct reading *r, const char *text, json_t *items, struct err *e)
+{
+    (void)r, (void)e;
+    json_array_append_new(items, json_pack("{ss}", "source", text));
+    return 0;
+}
+
+int forms_ulimit(struct reading *r, const char *text, json_t *items, struct err *e)
+{
+    (void)r;
+    int64_t n;
+    if (units_parse_int(text, -1, INT64_MAX, &n, e) < 0)
+        return ERR_INVALID;
+    json_array_append_new(items,
+                          json_pack("{sI sI}", "soft", (json_int_t)n, "hard", (json_int_t)n));
+    return 0;
+}
+
+int forms_external(struct reading *r, const char *text, json_t *items, struct err *e)
+{
+    (void)r;
+    bool external;
+    if (reading_bool(text, &external, e) < 0)
+        return ERR_INVALID;
+    if (external)
+        json_array_append_new(items, json_object());
+    return 0;
+}
+
+static int require(const json_t *object, const char *key, struct err *e)
+{
+    const json_t *value = json_object_get(object, key);
+    if (value == NULL || (json_is_string(value) && json_string_length(value) == 0))
+        return err_set(e, ERR_INVALID, "`%s` is missing", key);
+    return 0;
+}
+
+int forms_finish_port(struct reading *r, json_t *port, struct err *e)
+{
+    (void)r;
+    if (json_integer_value(json_get(port, "target")) > PORT_MAX ||
+        json_integer_value(json_get(port, "published")) > PORT_MAX)
+        return err_set(e, ERR_INVALID, "ports end at %d", PORT_MAX);
+    return require(port, "target", e);
+}
+
+int forms_finish_mount(struct reading *r, json_t *mount, struct err *e)
+{
+    static const char *const with_options[] = {"bind", "volume", "tmpfs", "image"};
+    const char *type = spec_text(mount, "type"), *source = spec_text(mount, "source");
+    CLEANUP(freep) char *path = NULL;
+    if (require(mount, "type", e) < 0 || require(mount, "target", e) < 0)
+        return ERR_INVALID;
+    if (strchr(type, '$') != NULL && r->compose->keep_variables)
+        return 0;
+    for (size_t i = 0; i < ARRAY_SIZE(with_options); i++)
+        if (json_get(mount, with_options[i]) != NULL && strcmp(type, with_options[i]) != 0)
+            return err_set(e, ERR_INVALID, "a mount of type %s has no %s options", type,
+                           with_options[i]);
+    if (strcmp(type, "tmpfs") == 0)
+        return source[0] == '\0' ? 0 : err_set(e, ERR_INVALID, "a tmpfs has no source");
+    if (strcmp(type, "volume") != 0 && require(mount, "source", e) < 0)
+        return ERR_INVALID;
+    if (strcmp(type, "bind") != 0 || (source[0] == '$' && r->compose->keep_variables))
+        return 0;
+    if (reading_path(r, source, &path, e) < 0)
+        return ERR_INVALID;
+    spec_set(mount, "source", json_string(path));
+    return 0;
+}
+
+int forms_finish_reference(struct reading *r, json_t *reference, struct err *e)
+{
+    (void)r;
+    return require(reference, "source", e);
+}
+
+int forms_finish_ulimit(struct reading *r, json_t *ulimit, struct err *e)
+{
+    (void)r;
+    return require(ulimit, "soft", e) < 0 ? ERR_INVALID : require(ulimit, "hard", e);
+}
+
+/* As `docker run --env-file` reads it: quotes and dollars are letters like any other. */
+static int add_env_lines(struct reading *r, char *text, json_t *environment, struct err *e)
+{
+    static const char byte_order_mark[] = "\xef\xbb\xbf";
+    if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0)
+        text += strlen(byte_order_mark);
+    char *line;
+    for (int number = 1; (line = strsep(&text, "\n")) != NULL; number++) {
+        line += strspn(line, " \t\r");
+        if (line[0] == '\0' || line[0] == '#')
+            continue;
+        if (line[strlen(line) - 1] == '\r')
+            line[strlen(line) - 1] = '\0';
+        bool whole = utf8_is_whole(line);
+        const char *name = strsep(&line, "=");
+        if (!whole || name[0] == '\0' || strpbrk(name, " \t") != NULL)
+            return err_set(e, ERR_INVALID, "line %d is not NAME=VALUE in UTF-8", number);
+        if (reading_charge(r, WORD_WEIGHT, e) < 0)
+            return ERR_INVALID;
+        if (line != NULL || json_object_get(r->compose->variables, name) != NULL)
+            json_object_set_new(environment, name, line != NULL ? json_string(line) : json_null());
+    }
+    return 0;
+}
+
+static int add_env_file(struct reading *r, const char *name, json_t *environment, struct err *e)
+{
+    CLEANUP(freep) char *path = NULL;
+    CLEANUP(buf_wipe) struct buf text = {0};
+    if (reading_path(r, name, &path, e) < 0 ||
+        r->compose->read_file(path, ENV_FILE_BYTES_MAX, &text, e) < 0 ||
+        reading_charge(r, text.len, e) < 0 ||
+        add_env_lines(r, (char *)buf_str(&text), environment, e) < 0)
+        return err_wrap(e, "env_file %s", name);
+    return 0;
+}
+
+int forms_finish_service(struct reading *r, json_t *service, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *environment = json_object();
+    size_t i;
+    const char *name;
+    json_t *value;
+    if (r->compose->keep_variables)
+        return 0;
+    json_array_foreach(json_get(service, "env_file"), i, value)
+        if (add_env_file(r, json_string_value(value), environment, e) < 0)
+            return ERR_INVALID;
+    spec_remove(service, "env_file");
+    if (json_get(service, "environment") != NULL)
+        json_object_update(environment, json_get(service, "environment"));
+    json_object_foreach(environment, name, value) {
+        json_t *ours = json_object_get(r->compose->variables, name);
+        if (ours == NULL || json_string_length(value) > 0) /* to docker, empty is no value either */
+            continue;
+        if (reading_charge(r, json_string_length(ours), e) < 0)
+            return ERR_INVALID;
+        json_object_set(environment, name, ours);
+    }
+    if (json_object_size(environment) > 0)
+        json_object_set(service, "environment", environment);
+    return 0;
+}
+
+int forms_finish_object(struct reading *r, json_t *object, struct err *e)
+{
+    (void)r;
+    json_t *external = json_get(object, "external"), *name = json_get(external, "name");
+    if (!json_is_object(external))
+        return 0;
+    if (name != NULL && json_get(object, "name") != NULL)
+        return err_set(e, ERR_INVALID, "has `name` and `external.name`: keep the first");
+    if (name != NULL)
+        json_object_set(object, "name", name);
+    spec_set(object, "external", json_true());
+    return 0;
+}
+
+char *forms_port_identity(const json_t *port)
+{
+    json_int_t published = json_integer_value(json_get(port, "published"));
+    const char *protocol = spec_text(port, "protocol");
+    return xasprintf("%05lld %05lld %s%s%s", published,
+                     published != 0 ? 0 : json_integer_value(json_get(port, "target")),
+                     protocol[0] != '\0' ? protocol : "tcp", spec_text(port, "published"),
+                     spec_text(port, "target")); /* the last two: variables not filled in */
+}
+
+char *forms_target(const json_t *item)
+{
+    return xstrdup(spec_text(item, "target"));
+}
+
+char *forms_source(const json_t *item)
+{
+    return xstrdup(spec_text(item, "source"));
+}

@@ -1,0 +1,40 @@
+/* forms.h - what the schema's tables point to: short forms made long, and the rules that concern
+ * more than one key. How each kind of function is called: `struct key` in schema.h. */
+#ifndef CLI_COMPOSE_FORMS_H
+#define CLI_COMPOSE_FORMS_H
+
+#include <jansson.h>
+
+#include "common/err.h"
+
+struct reading;
+
+/* echo "a b" */
+int forms_words(struct reading *r, const char *text, json_t *items, struct err *e);
+/* curl -f localhost || exit 1 */
+int forms_shell_test(struct reading *r, const char *text, json_t *items, struct err *e);
+/* [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL], with ranges */
+int forms_port(struct reading *r, const char *text, json_t *items, struct err *e);
+/* [SOURCE:]TARGET[:OPTION,...] */
+int forms_mount(struct reading *r, const char *text, json_t *items, struct err *e);
+/* the name of a secret or a config */
+int forms_reference(struct reading *r, const char *text, json_t *items, struct err *e);
+/* one number for soft and hard */
+int forms_ulimit(struct reading *r, const char *text, json_t *items, struct err *e);
+/* true or false */
+int forms_external(struct reading *r, const char *text, json_t *items, struct err *e);
+
+int forms_finish_port(struct reading *r, json_t *port, struct err *e);
+int forms_finish_mount(struct reading *r, json_t *mount, struct err *e);
+int forms_finish_reference(struct reading *r, json_t *reference, struct err *e);
+int forms_finish_ulimit(struct reading *r, json_t *ulimit, struct err *e);
+/* Reads `env_file` into `environment`, and gives values to the variables that have none. */
+int forms_finish_service(struct reading *r, json_t *service, struct err *e);
+/* A network, volume, secret or config: `external` becomes true, its name becomes `name`. */
+int forms_finish_object(struct reading *r, json_t *object, struct err *e);
+
+char *forms_port_identity(const json_t *port);
+char *forms_target(const json_t *item);
+char *forms_source(const json_t *item);
+
+#endif

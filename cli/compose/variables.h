@@ -1,0 +1,29 @@
+/* variables.h - the variables of a compose file: how they are filled in, and what `.env` sets.
+ * Pure.
+ *
+ *     $V  ${V}             its value; nothing if it is not set         $$  a dollar
+ *     ${V:-d}  ${V-d}      d, if V is not set (with the colon: or empty)
+ *     ${V:?m}  ${V?m}      an error that says m, if V is not set (or empty)
+ *     ${V:+r}  ${V+r}      r, if V is set (and not empty); else nothing
+ *
+ * d, m and r may have variables in them; a variable's value is never looked into.
+ * `variables` is an object of strings. */
+#ifndef CLI_COMPOSE_VARIABLES_H
+#define CLI_COMPOSE_VARIABLES_H
+
+#include <jansson.h>
+#include <stddef.h>
+
+#include "common/err.h"
+
+/* *ret is the caller's, at most `bytes_max` long. ERR_INVALID if it would be longer. The names of
+ * those that were taken as nothing because they are not set become keys of `unset`, unless NULL. */
+int variables_fill(const char *text, const json_t *variables, size_t bytes_max, json_t *unset,
+                   char **ret, struct err *e);
+
+/* Adds what the text of a `.env` sets and `variables` has not: lines of NAME=VALUE, perhaps behind
+ * `export`; a value may be "quoted", or 'quoted' and then without variables. `file` is for
+ * messages, which never show a value. */
+int variables_read_dotenv(json_t *variables, const char *file, const char *text, struct err *e);
+
+#endif

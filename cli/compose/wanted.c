@@ -1,0 +1,207 @@
+/* wanted.c - see wanted.h: networks, secrets and configs, and the helpers of convert.h. */
+#include "cli/compose/wanted.h"
+
+#include <string.h>
+
+#include "cli/base64.h"
+#include "cli/compose/compose.h"
+#include "cli/compose/convert.h"
+#include "cli/spec.h"
+#include "cli/units.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define DATA_BYTES_MAX ((size_t)2 << 20) /* more than a manager takes: it says its own limit */
+
+static bool is_zero(const json_t *v)
+{
+    return !json_is_true(v) && json_number_value(v) == 0 && json_string_length(v) == 0 &&
+           json_array_size(v) == 0 && json_object_size(v) == 0;
+}
+
+static json_t *pairs_of(const json_t *pairs)
+{
+    json_t *copy = json_object(), *value;
+    const char *key;
+    json_object_foreach((json_t *)pairs, key, value)
+        json_object_set_new(copy, key, json_is_null(value) ? json_string("") : json_incref(value));
+    return copy;
+}
+
+void convert_members(const struct member *table, const json_t *from, json_t *to)
+{
+    for (const struct member *m = table; m->from != NULL; m++) {
+        const json_t *have = spec_get(from, m->from);
+        CLEANUP(json_decrefp) json_t *value = NULL;
+        int64_t n = 0;
+        if (have == NULL)
+            continue;
+        if (m->how == MEMBER_UNLESS_ZERO || m->how == MEMBER_ALWAYS) {
+            value = json_deep_copy(have);
+        } else if (m->how == MEMBER_PAIRS) {
+            value = pairs_of(have);
+        } else { /* neither fails: the text was tried when it was read */
+            (void)(m->how == MEMBER_CPUS ? units_parse_cpus
+                                         : units_parse_duration)(json_string_value(have), &n, NULL);
+            value = json_integer(n);
+        }
+        if (m->how == MEMBER_ALWAYS || m->how == MEMBER_DURATION || !is_zero(value))
+            spec_set(to, m->to, STEAL(value));
+    }
+}
+
+json_t *convert_labels(const struct convert *v, const json_t *pairs)
+{
+    json_t *labels = pairs_of(pairs);
+    json_object_set_new(labels, STACK_LABEL, json_string(v->stack));
+    return labels;
+}
+
+json_t *convert_declared(const struct convert *v, const char *section, const char *key,
+                         struct err *e)
+{
+    json_t *entry = json_object_get(json_get(v->compose->model, section), key);
+    if (entry == NULL)
+        (void)err_set(e, ERR_INVALID, "\"%s\" is not declared: add it to the file's own `%s`", key,
+                      section);
+    return entry;
+}
+
+json_t *convert_name(const struct convert *v, const char *section, const char *key)
+{
+    const json_t *entry = convert_declared(v, section, key, NULL);
+    if (spec_text(entry, "name")[0] != '\0')
+        return json_incref(json_get(entry, "name"));
+    return json_get(entry, "external") != NULL ? json_string(key)
+                                               : json_sprintf("%s_%s", v->stack, key);
+}
+
+int convert_charge(struct convert *v, const json_t *value, struct err *e)
+{
+    return compose_charge(&v->room_bytes, json_dumpb(value, NULL, 0, JSON_ENCODE_ANY), e);
+}
+
+static json_t *network_body(const struct convert *v, const json_t *network, json_t *name)
+{
+    static const struct member members[] = {{"driver", "Driver", MEMBER_UNLESS_ZERO},
+                                            {"driver_opts", "Options", MEMBER_PAIRS},
+                                            {"internal", "Internal", MEMBER_ALWAYS},
+                                            {"attachable", "Attachable", MEMBER_ALWAYS},
+                                            {"enable_ipv6", "EnableIPv6", MEMBER_ALWAYS},
+                                            {"ipam.driver", "IPAM.Driver", MEMBER_UNLESS_ZERO},
+                                            {0}};
+    static const struct member of_pool[] = {{"subnet", "Subnet", MEMBER_UNLESS_ZERO},
+                                            {"gateway", "Gateway", MEMBER_UNLESS_ZERO},
+                                            {"ip_range", "IPRange", MEMBER_UNLESS_ZERO},
+                                            {"aux_addresses", "AuxiliaryAddresses", MEMBER_PAIRS},
+                                            {0}};
+    json_t *body =
+        json_pack("{sO ss ss sb sb sb sb so}", "Name", name, "Driver", "overlay", "Scope", "",
+                  "Internal", 0, "Attachable", 0, "Ingress", 0, "ConfigOnly", 0, "Labels",
+                  convert_labels(v, json_get(network, "labels")));
+    size_t i;
+    json_t *pool;
+    convert_members(members, network, body);
+    json_array_foreach(spec_get(network, "ipam.config"), i, pool) {
+        json_t *config = json_object();
+        convert_members(of_pool, pool, config);
+        json_array_append_new(spec_array(body, "IPAM.Config"), config);
+        json_fill(json_get(body, "IPAM"), "Driver", json_string(""));
+    }
+    return body;
+}
+
+int convert_use_network(struct convert *v, const char *key, struct err *e)
+{
+    const json_t *network = convert_declared(v, "networks", key, NULL);
+    if (network == NULL && strcmp(key, "default") != 0 &&
+        convert_declared(v, "networks", key, e) == NULL)
+        return ERR_INVALID;
+    CLEANUP(json_decrefp) json_t *name = convert_name(v, "networks", key);
+    const char *text = json_string_value(name);
+    if (json_get(network, "external") != NULL)
+        json_object_set_new(v->wanted->external_networks, text, json_true());
+    else if (json_object_get(v->wanted->networks, text) == NULL)
+        json_object_set_new(v->wanted->networks, text, network_body(v, network, name));
+    return 0;
+}
+
+/* Of a secret or a config. */
+static int add_data(struct convert *v, const json_t *entry, json_t *body, struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf data = {0};
+    const char *path = spec_text(entry, "file");
+    if (json_get(body, "Driver") != NULL)
+        return 0;
+    if (path[0] == '\0')
+        return err_set(e, ERR_INVALID, "has no `file` and is not `external`");
+    if (v->compose->read_file(path, DATA_BYTES_MAX, &data, e) < 0 ||
+        compose_charge(&v->room_bytes, data.len, e) < 0)
+        return ERR_INVALID;
+    if (data.len == 0)
+        return err_set(e, ERR_INVALID, "%s is empty", path);
+    CLEANUP(freep) char *text = base64_encode(data.data, data.len);
+    spec_set(body, "Data", json_string(text));
+    mem_wipe(text, strlen(text));
+    return 0;
+}
+
+static int add_secrets(struct convert *v, const char *section, json_t *bodies, struct err *e)
+{
+    static const struct member members[] = {
+        {"driver", "Driver.Name", MEMBER_UNLESS_ZERO},
+        {"template_driver", "Templating.Name", MEMBER_UNLESS_ZERO},
+        {0}};
+    static const struct member of_driver[] = {{"driver_opts", "Driver.Options", MEMBER_PAIRS}, {0}};
+    const char *key;
+    json_t *entry;
+    json_object_foreach(json_get(v->compose->model, section), key, entry) {
+        if (json_get(entry, "external") != NULL)
+            continue;
+        json_t *body = json_pack("{so so}", "Name", convert_name(v, section, key), "Labels",
+                                 convert_labels(v, json_get(entry, "labels")));
+        json_object_set_new(bodies, spec_text(body, "Name"), body);
+        convert_members(members, entry, body);
+        if (json_get(body, "Driver") != NULL)
+            convert_members(of_driver, entry, body);
+        if (add_data(v, entry, body, e) < 0)
+            return compose_blame(v->compose, section, key, "file", e);
+    }
+    return 0;
+}
+
+int wanted_init(struct wanted *w, const struct compose *c, const char *stack, struct err *e)
+{
+    struct convert v = {
+        .compose = c, .stack = stack, .wanted = w, .room_bytes = COMPOSE_ROOM_BYTES};
+    const char *name;
+    json_t *service;
+    *w = (struct wanted){json_object(), json_object(), json_object(), json_object(),
+                         json_object(), json_object(), json_object()};
+    if (!compose_is_name(stack))
+        return err_set(e, ERR_INVALID,
+                       "\"%s\" is no name for a stack: letters, digits and . _ - are allowed",
+                       stack);
+    json_object_foreach(json_get(c->model, "services"), name, service) {
+        json_t *spec = json_object();
+        json_object_set_new(w->services, name, spec);
+        if (convert_service(&v, name, service, spec, e) < 0)
+            return ERR_INVALID;
+    }
+    if (add_secrets(&v, "secrets", w->secrets, e) < 0)
+        return ERR_INVALID;
+    return add_secrets(&v, "configs", w->configs, e);
+}
+
+void wanted_done(struct wanted *w)
+{
+    json_t *all[] = {w->networks,         w->secrets,          w->configs, w->external_networks,
+                     w->external_secrets, w->external_configs, w->services};
+    for (size_t i = 0; i < ARRAY_SIZE(all); i++)
+        json_decref(all[i]);
+}
+
+bool wanted_is_node_network(const char *name)
+{
+    return strcmp(name, "host") == 0 || strcmp(name, "bridge") == 0 || strcmp(name, "none") == 0;
+}

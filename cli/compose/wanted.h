@@ -1,0 +1,33 @@
+/* wanted.h - what a model wants of a swarm: the bodies of the requests, member for member as docker
+ * makes them. It depends on the files alone; whatever a swarm must be asked for (ids of secrets and
+ * configs, digests, what exists already) is left to whoever deploys it. */
+#ifndef CLI_COMPOSE_WANTED_H
+#define CLI_COMPOSE_WANTED_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "common/err.h"
+
+#define STACK_LABEL       "com.docker.stack.namespace"
+#define STACK_IMAGE_LABEL "com.docker.stack.image" /* the image as the file spells it */
+
+struct compose;
+
+/* Each is an object, in the order of the files. */
+struct wanted {
+    json_t *networks, *secrets, *configs; /* name in the swarm -> the body that makes it */
+    /* Name in the swarm -> true: those that services use and that must be there already. */
+    json_t *external_networks, *external_secrets, *external_configs;
+    json_t *services; /* name in the model, which has its depends_on -> ServiceSpec */
+};
+
+/* Reads the files of secrets and configs. ERR_INVALID, with the place, for what does not fit
+ * together: a service without image, a volume that is not declared. wanted_done() in any case. */
+int wanted_init(struct wanted *w, const struct compose *c, const char *stack, struct err *e);
+void wanted_done(struct wanted *w);
+
+/* host, bridge and none: every node has its own, and nobody has a name on them. */
+bool wanted_is_node_network(const char *name);
+
+#endif

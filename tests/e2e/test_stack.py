@@ -1,0 +1,139 @@
+"""A stack's life under our own command line, on a real swarm; and in turns with docker's two."""
+import os
+import subprocess
+
+import pytest
+
+from lib.services import tasks_of
+from lib.wait import wait_until
+from test_cli_differential import SWARM
+
+DOCKERS = [path for path in ("/usr/bin/docker", "/usr/local/bin/docker") if os.path.exists(path)]
+SHOP = """
+name: shop
+x-box: &box
+  image: ${IMAGE:?}
+  stop_grace_period: 1s  # it hears no SIGTERM: its tasks outlive the service
+services:
+  web:
+    <<: *box
+    command: [sh, -c, "mkdir -p /tmp/www; cat /run/secrets/word /greeting >/tmp/www/index.html; exec httpd -f -h /tmp/www"]
+    ports: ["8080:80"]
+    secrets: [word]
+    configs: [greeting]
+    networks: [back]
+    deploy: {replicas: 2, update_config: {monitor: 100ms, parallelism: 0}}
+  client:
+    <<: *box
+    command: sh -c 'until timeout 2 wget -q -O - web; do sleep 0.1; done; exec sleep 1000'
+    networks: [back]
+    deploy: {update_config: {monitor: 100ms}}
+networks:
+  back:
+secrets:
+  word: {file: word}
+configs:
+  greeting: {file: greeting}
+"""
+
+
+class Project:
+    """A directory with compose files, and a swarm to deploy them to."""
+
+    def __init__(self, boxes, path):
+        self.boxes, self.lab, self.path = boxes, boxes.lab, path
+
+    def write(self, name, text):
+        (self.path / name).write_text(text)
+
+    def run(self, *args, program=SWARM, code=0):
+        done = subprocess.run([program, "-H", "unix://" + self.lab.socket("h1"), *args], cwd=self.path, text=True,
+                              env={"HOME": "/nonexistent"}, capture_output=True, timeout=90, check=False)
+        assert done.returncode == code, (args, done.stdout, done.stderr)
+        return done.stdout + done.stderr
+
+    def parts(self, stack):
+        return [name for kind in ("service", "network", "secret", "config") for name in self.run(
+            kind, "ls", "--filter", "label=com.docker.stack.namespace=" + stack, "--format", "{{.Name}}").split()]
+
+    def hears(self, service, words):
+        def said():
+            log = self.run("service", "logs", "--raw", service)
+            assert words in log, (log[-500:], self.run("task", "ls", "--no-trunc"))
+            return True
+        wait_until(said, 30, f"{service} says {words}")
+
+
+@pytest.fixture
+def project(boxes, tmp_path):
+    made = Project(boxes, tmp_path)
+    made.write(".env", f"IMAGE={boxes.image}\n")
+    return made
+
+
+def test_a_stack_is_deployed_removed_and_at_once_deployed_again(project):
+    for name, text in (("shop.yml", SHOP), ("word", "first "), ("greeting", "hello\n")):
+        project.write(name, text)
+    project.run("stack", "deploy", "-c", "shop.yml")
+    project.hears("shop_client", "first hello")
+    assert project.run("stack", "ls").split() == ["NAME", "SERVICES", "shop", "2"]
+    wait_until(lambda: project.run("stack", "services", "shop", "--format", "{{.Name}} {{.Replicas}}") ==
+               "shop_client 1/1\nshop_web 2/2\n", 30, "all replicas")
+    assert project.run("stack", "ps", "shop", "--format", "{{.Name}}").split() == \
+        ["shop_client.1", "shop_web.1", "shop_web.2"]
+
+    project.write("word", "second ")
+    assert "give it another `name`" in project.run("stack", "deploy", "-c", "shop.yml", code=1)
+    project.run("stack", "rm", "shop")
+    assert "service shop_web converged" in project.run("stack", "deploy", "--detach=false", "-c", "shop.yml")
+    project.hears("shop_client", "second hello")
+    page = f"http://{project.lab.ip('h1')}:8080/"
+    wait_until(lambda: project.lab.exec("h1", "curl", "-s", "-m", 2, page, check=False).stdout == "second hello\n", 30)
+
+    project.run("stack", "rm", "--detach=false", "shop")
+    assert project.parts("shop") == []
+    assert "nothing found in stack: shop" in project.run("stack", "ps", "shop", code=1)
+    assert "nothing found in stack: shop" in project.run("stack", "rm", "shop")
+
+
+def test_every_client_gets_the_same_confinement_and_restarts_nothing(project):
+    script = "[sh, -c, 'grep NoNewPrivs /proc/self/status; exec sleep 1000']"
+    project.write("a.yml", f"""
+        version: "3.8"
+        services:
+          tight: &box {{image: "{project.boxes.image}", command: {script}, stop_grace_period: 0s}}
+          loose: {{<<: *box, labels: [swarm.allow-new-privileges=true]}}
+        """)
+
+    def tasks():
+        return sorted((t["ID"], t["DesiredState"]) for s in ("turns_tight", "turns_loose")
+                      for t in tasks_of(project.lab, "h1", s, desired=None))
+
+    project.run("stack", "deploy", "-c", "a.yml", "turns", program=DOCKERS[-1])
+    project.hears("turns_tight", "NoNewPrivs:\t1")
+    project.hears("turns_loose", "NoNewPrivs:\t0")
+    before = tasks()
+    for program in DOCKERS:
+        project.run("stack", "deploy", "-c", "a.yml", "turns", program=program)
+    project.run("stack", "deploy", "--detach=false", "-c", "a.yml", "turns")
+    assert tasks() == before
+    project.run("stack", "rm", "turns")
+
+
+def test_what_is_wrong_is_said_before_anything_is_made(project):
+    project.write("keys.yml", "services:\n  web:\n    image: a\n    build: .\n    mem_limit: 1g\n    imagine: b\n")
+    said = project.run("stack", "deploy", "-c", "keys.yml", "wrong", code=2).splitlines()
+    assert [line.split(": ")[:3] for line in said[:3]] == [
+        ["keys.yml:4:5", "services.web.build", "ignored"], ["keys.yml:5:5", "services.web.mem_limit", "refused"],
+        ["keys.yml:6:5", "services.web.imagine", "refused"]]
+    project.write("lacks.yml", "services: {web: {image: '${IMAGE:?}', secrets: [s]}}\nsecrets: {s: {external: true}}")
+    assert "secret not found: s" in project.run("stack", "deploy", "-c", "lacks.yml", "wrong", code=1)
+    assert "required variable IMAGE" in project.run("stack", "deploy", "--no-dotenv", "-c", "lacks.yml", "wrong", code=2)
+    assert "has no name" in project.run("stack", "deploy", "-c", "lacks.yml", code=2)
+    assert project.parts("wrong") == []
+
+
+def test_waiting_for_a_stack_that_cannot_run_ends_with_the_reason(project):
+    project.write("a.yml", "services: {web: {image: $IMAGE, deploy: {placement: {constraints: [node.role==worker]}}}}")
+    assert "0 of 1 tasks" in project.run("stack", "deploy", "--timeout", "1s", "-c", "a.yml", "nowhere", code=9)
+    project.run("stack", "rm", "nowhere")

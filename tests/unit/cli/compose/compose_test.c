@@ -1,0 +1,143 @@
+/* compose_test.c - files that are wrong, and what we do otherwise than docker. That the rest is as
+ * docker has it is shown by tests/e2e/test_stack_differential.py. */
+#include "cli/compose/compose.h"
+
+#include <string.h>
+
+#include "cli/compose/wanted.h"
+#include "cli/spec.h"
+#include "common/mem.h"
+#include "tests/lib/unit.h"
+
+static char *const environment[] = {"SET=v", "BINARY=\xff", NULL};
+
+static void given_file(struct compose *c, const char *text)
+{
+    struct err e = {0};
+    ck_assert_msg(compose_add(c, "f", text, strlen(text), &e) == 0, "%s", e.msg);
+}
+
+static void then_refused(const char *text, const char *words)
+{
+    CLEANUP(compose_done) struct compose c;
+    CLEANUP(wanted_done) struct wanted w = {0};
+    struct err e = {0};
+    compose_init(&c, "/nonexistent", environment);
+    int rv = compose_add(&c, "f", text, strlen(text), &e);
+    ck_assert_int_eq(rv == 0 ? wanted_init(&w, &c, "s", &e) : rv, ERR_INVALID);
+    ck_assert_msg(strstr(e.msg, words) != NULL, "%s", e.msg);
+}
+
+static void then_is(const json_t *root, const char *path, const char *expected)
+{
+    CLEANUP(freep) char *text = json_dumps(spec_get(root, path), JSON_COMPACT | JSON_ENCODE_ANY);
+    ck_assert_pstr_eq(text, expected);
+}
+
+START_TEST(a_wrong_value_is_named_with_place_and_key)
+{
+    static const char *const cases[][2] = {
+        {"tty: perhaps", "f:4:10: services.w.tty: \"perhaps\" is neither"},
+        {"deploy: {replicas: -1}", "f:4:24: services.w.deploy.replicas: \"-1\" is no whole number"},
+        {"deploy: {mode: all}", "is not one of replicated, global"},
+        {"deploy: {mode: global, replicas: 1}", "f:4:5: services.w.deploy: mode global"},
+        {"stop_grace_period: 5", "services.w.stop_grace_period: "},
+        {"user: ${BINARY:?}", "f:4:11: services.w.user: required variable BINARY"},
+        {"ports: 80", "must be a list, and is a single value"},
+        {"ports: [80, '1-2:1-3']", "f:4:18: services.w.ports: the two ranges"},
+        {"ports: [{published: 1}]", "`target` is missing"},
+        {"ports: [{target: 65536}]", "ports end at"},
+        {"volumes: ['a:b:c:d']", "is not [SOURCE:]TARGET"},
+        {"volumes: ['/a:/b:nocopy']", "has no volume options"},
+        {"volumes: ['~/a:/b']", "HOME"},
+        {"volumes: ['v:/b']", "f:4:5: services.w.volumes: \"v\" is not declared"},
+        {"networks: [n]", "f:4:5: services.w.networks: \"n\" is not declared"},
+        {"secrets: [s]", "\"s\" is not declared"},
+        {"command: a 'b", "a quote is not closed"},
+        {"extra_hosts: [a]", "is not NAME:ADDRESS"},
+        {"env_file: a.env", "/nonexistent/a.env"},
+        {"restart: often", "services.w.restart: \"often\""},
+        {"healthcheck: {test: a, disable: true}", "is disabled"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        CLEANUP(freep)
+        char *text = xasprintf("services:\n  w:\n    image: a\n    %s\n", cases[i][0]);
+        then_refused(text, cases[i][1]);
+    }
+    then_refused("", "f:1:1: must be a mapping");
+    then_refused("version: '2.4'", "version: \"2.4\" is not one of 3, 3.0");
+    then_refused("services:\n  w:\n", "f:2:3: services.w: no image specified");
+    then_refused("services: {a/b: {}}", "is no name");
+    then_refused("secrets:\n  s:\n    file: /dev/zero", "f:3:5: secrets.s.file: ");
+}
+END_TEST
+
+START_TEST(all_keys_that_are_not_deployed_are_named)
+{
+    CLEANUP(compose_done) struct compose c;
+    struct err e = {0};
+    const char *text = "x-a: &a {extends: b}\nservices:\n  w:\n    <<: *a\n    pid: host\n    usr: "
+                       "c\n    user: $NOBODY\n";
+    static const char *const notes[] = {
+        "f:5:5: services.w.pid: ignored: ", "f:6:5: services.w.usr: refused: ",
+        "f:7:11: services.w.user: NOBODY is not set", "f:1:10: services.w.extends: refused: "};
+    compose_init(&c, "/", environment);
+    ck_assert_int_eq(compose_add(&c, "f", text, strlen(text), &e), ERR_INVALID);
+    ck_assert_str_eq(e.msg, "f: 2 of its keys are refused");
+    ck_assert_uint_eq(json_array_size(c.notes), ARRAY_SIZE(notes));
+    for (size_t i = 0; i < ARRAY_SIZE(notes); i++)
+        ck_assert_mem_eq(json_string_value(json_array_get(c.notes, i)), notes[i], strlen(notes[i]));
+}
+END_TEST
+
+START_TEST(a_later_file_has_the_last_word_and_loses_no_port)
+{
+    CLEANUP(compose_done) struct compose c;
+    CLEANUP(wanted_done) struct wanted w = {0};
+    struct err e = {0};
+    compose_init(&c, "/", environment);
+    given_file(&c, "services: {w: {image: a, tty: true, healthcheck: {test: a}, ports: ['53:53', "
+                   "1, 2], depends_on: [x]}}");
+    given_file(
+        &c, "version: 3.0\nservices: {w: {tty: no, healthcheck: {test: [NONE]}, oom_score_adj: -5,"
+            " ports: ['53:53/udp'], depends_on: {y: {condition: service_healthy}}}}");
+    ck_assert_int_eq(wanted_init(&w, &c, "s", &e), 0);
+    then_is(w.services, "w.TaskTemplate.ContainerSpec.TTY", NULL);
+    then_is(w.services, "w.TaskTemplate.ContainerSpec.Healthcheck.Test", "[\"NONE\"]");
+    then_is(w.services, "w.TaskTemplate.ContainerSpec.OomScoreAdj", "-5");
+    ck_assert_uint_eq(json_array_size(spec_get(w.services, "w.EndpointSpec.Ports")), 4);
+    then_is(c.model, "services.w.depends_on",
+            "{\"x\":{},\"y\":{\"condition\":\"service_healthy\"}}");
+}
+END_TEST
+
+START_TEST(variables_that_are_kept_stay_as_they_are_written)
+{
+    CLEANUP(compose_done) struct compose c;
+    compose_init(&c, "/", environment);
+    c.keep_variables = true;
+    given_file(&c, "services: {w: {ports: ['$P:80'], tty: $T, command: $C, env_file: $F}}");
+    given_file(&c, "services: {w: {ports: ['$Q:80']}}");
+    then_is(c.model, "services.w",
+            "{\"ports\":[\"$P:80\",\"$Q:80\"],\"tty\":\"$T\",\"command\":\"$C\",\"env_file\":[\"$"
+            "F\"]}");
+}
+END_TEST
+
+START_TEST(few_lines_cannot_ask_for_much_memory)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    then_refused("services: {w: {ports: [1-65535, 1-65535, 1-65535]}}", "larger than 32 MiB");
+    buf_addf(&text, "volumes: {v: {labels: {a: a%0100000d}}}\nservices: {w: {image: a, volumes: [",
+             0);
+    for (int i = 0; i < 1000; i++)
+        buf_adds(&text, "'v:/v', ");
+    buf_adds(&text, "]}}");
+    then_refused(buf_str(&text), "larger than 32 MiB");
+}
+END_TEST
+
+UNIT_MAIN("cli/compose/compose", a_wrong_value_is_named_with_place_and_key,
+          all_keys_that_are_not_deployed_are_named,
+          a_later_file_has_the_last_word_and_loses_no_port,
+          variables_that_are_kept_stay_as_they_are_written, few_lines_cannot_ask_for_much_memory)

@@ -1,0 +1,79 @@
+/* variables_test.c - ${...} in all its forms, and .env. */
+#include "cli/compose/variables.h"
+
+#include <string.h>
+
+#include "common/mem.h"
+#include "tests/lib/unit.h"
+
+static json_t *given(void)
+{
+    return json_pack("{ss ss ss}", "SET", "v", "EMPTY", "", "TRICKY", "${SET}");
+}
+
+START_TEST(variables_are_filled_in_as_a_shell_would)
+{
+    static const char *const cases[][2] = {
+        {"$SET ${SET}x $SET-x $UNSET. $$SET $$$SET }", "v vx v-x . $SET $v }"},
+        {"${SET:-d} ${EMPTY:-d} ${UNSET:-d}", "v d d"},
+        {"${SET-d} ${EMPTY-d} ${UNSET-d}", "v  d"},
+        {"${SET:+r} ${EMPTY:+r} ${UNSET:+r}", "r  "},
+        {"${SET+r} ${EMPTY+r} ${UNSET+r}", "r r "},
+        {"${SET:?m}${EMPTY?m}", "v"},
+        {"${UNSET:-${EMPTY:-<$SET>}}", "<v>"},
+        {"${SET:-${UNSET:?never asked}}", "v"},
+        {"$TRICKY", "${SET}"},
+    };
+    CLEANUP(json_decrefp) json_t *variables = given();
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        CLEANUP(freep) char *filled = NULL;
+        ck_assert_int_eq(variables_fill(cases[i][0], variables, 100, NULL, &filled, NULL), 0);
+        ck_assert_str_eq(filled, cases[i][1]);
+    }
+}
+END_TEST
+
+START_TEST(what_is_missing_malformed_or_too_much_is_refused)
+{
+    static const char *const cases[][2] = {
+        {"${EMPTY:?say $SET}", "EMPTY is missing a value: say v"},
+        {"${UNSET?}", "UNSET is missing a value"},
+        {"5$", "$$ for a dollar"},
+        {"${}", "$$ for a dollar"},
+        {"${SET", "$$ for a dollar"},
+        {"${SET:", "$$ for a dollar"},
+        {"${SET/a/b}", "$$ for a dollar"},
+        {"${SET:-a", "lacks its }"},
+        {"$TRICKY$TRICKY", "too large"},
+        {"${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-", "nested"},
+    };
+    CLEANUP(json_decrefp) json_t *variables = given();
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct err e = {0};
+        char *filled;
+        ck_assert_int_eq(variables_fill(cases[i][0], variables, 10, NULL, &filled, &e),
+                         ERR_INVALID);
+        ck_assert_msg(strstr(e.msg, cases[i][1]) != NULL, "%s: %s", cases[i][0], e.msg);
+    }
+}
+END_TEST
+
+START_TEST(a_dotenv_adds_to_the_environment_and_never_overrules_it)
+{
+    CLEANUP(json_decrefp) json_t *variables = given(), *expected = given();
+    const char *text = "# comment\r\n\nSET=lost\nexport A = a b # why\r\nB='$A \\n' # too\n"
+                       "C=\"$A\\n\\$A\n\\\"\"\nD=x#y\nE=\nBARE\nD=${D}z";
+    ck_assert_int_eq(variables_read_dotenv(variables, ".env", text, NULL), 0);
+    json_object_update_new(expected, json_pack("{ss ss ss ss ss}", "A", "a b", "B", "$A \\n", "C",
+                                               "a b\n$A\n\"", "D", "x#yz", "E", ""));
+    ck_assert(json_equal(variables, expected));
+
+    struct err e = {0};
+    ck_assert_int_eq(variables_read_dotenv(variables, ".env", "\n\nX='secret", &e), ERR_INVALID);
+    ck_assert_str_eq(e.msg, ".env:3: a quote does not end");
+}
+END_TEST
+
+UNIT_MAIN("cli/compose/variables", variables_are_filled_in_as_a_shell_would,
+          what_is_missing_malformed_or_too_much_is_refused,
+          a_dotenv_adds_to_the_environment_and_never_overrules_it)
