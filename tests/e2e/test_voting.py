@@ -1,5 +1,5 @@
-"""The voting app (deploy/stacks/voting), deployed on three hosts by Debian's docker CLI: no vote is lost,
-and voters are seen as who they are."""
+"""The voting app (deploy/stacks/voting), deployed on three hosts by `swarm stack deploy` and looked at with Debian's
+docker CLI: no vote is lost, and voters are seen as who they are."""
 import collections
 import json
 import os

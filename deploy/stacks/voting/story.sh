@@ -8,7 +8,7 @@ lost=h3 # not the one that keeps the votes
 
 # True if all replicas of the stack's five services run and are healthy, as host h1 tells.
 voting_runs() {
-    lab docker h1 stack services voting --format '{{.Replicas}}' 2>/dev/null |
+    lab swarm h1 stack services voting --format '{{.Replicas}}' 2>/dev/null |
         awk -F '[/ ]' '$1 == $2 { whole++ } END { exit whole != 5 }'
 }
 
@@ -33,10 +33,10 @@ run "$here/lab" exec registry "$app/images" "$(lab registry url)"
 
 step "one command deploys it: five services, two networks, two volumes"
 run env REGISTRY="$(lab registry address)" DATA_HOST=h1 \
-    "$here/lab" docker h1 stack deploy -c "$app/voting.yml" voting
+    "$here/lab" swarm h1 stack deploy -c "$app/voting.yml" voting
 await 90 voting_runs
-run "$here/lab" docker h1 stack services voting
-run "$here/lab" docker h1 stack ps voting --format 'table {{.Name}}\t{{.Node}}\t{{.CurrentState}}'
+run "$here/lab" swarm h1 stack services voting
+run "$here/lab" swarm h1 stack ps voting --format 'table {{.Name}}\t{{.Node}}\t{{.CurrentState}}'
 
 step "votes by every host"
 await 10 vote h2 Tea h1
@@ -47,7 +47,7 @@ run "$here/lab" exec h2 curl -s http://h2:5001/votes.json
 echo
 
 step "the access log has the voters' own addresses"
-lab docker h1 service logs --raw voting_vote 2>&1 | grep POST | sed 's/^/    /'
+lab swarm h1 service logs --raw voting_vote 2>&1 | grep POST | sed 's/^/    /'
 
 step "$lost loses power; who votes by the others does not care"
 run "$here/lab" kill "$lost"

@@ -3,7 +3,7 @@
 #     voter ─► vote ─► queue ─► worker ─► database ─► result ─► you
 #              └── network front ──┘└──── network back ────┘
 #
-#     REGISTRY=registry.lan:5000 DATA_HOST=host1 docker stack deploy -c voting.yml voting
+#     REGISTRY=registry.lan:5000 DATA_HOST=host1 swarm stack deploy -c voting.yml voting
 #
 # Volumes belong to a host and do not move. So the two services that keep votes stay on DATA_HOST:
 # while it is away nobody can vote, and when it is back every vote is there. Elsewhere they would
@@ -19,7 +19,7 @@ x-healthy-page: &healthy-page
   test: [CMD, busybox, wget, -q, -O, /dev/null, "http://127.0.0.1:8080/healthy"]
 x-data-host: &data-host
   placement:
-    constraints: ["node.hostname == ${DATA_HOST:?the host that keeps the votes, as docker node ls names it}"]
+    constraints: ["node.hostname == ${DATA_HOST:?the host that keeps the votes, as swarm node ls names it}"]
 
 services:
   vote:
