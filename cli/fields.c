@@ -61,17 +61,18 @@ int fields_parse(const char *text,
     }
 }
 
+#define BLANKS " \t\r\n"
+
 /* One word into `word`; returns behind it, or NULL if a quote stays open. */
 static const char *read_word(const char *p, struct buf *word)
 {
     char quote = 0;
-    for (; *p != '\0' && (quote != 0 || !isspace((unsigned char)*p)); p++) {
+    for (; *p != '\0' && (quote != 0 || strchr(BLANKS, *p) == NULL); p++) {
         if (quote == 0 && (*p == '\'' || *p == '"')) {
             quote = *p;
         } else if (*p == quote) {
             quote = 0;
-        } else if (*p == '\\' && quote != '\'' && p[1] != '\0' &&
-                   (quote == 0 || strchr("\\\"$`", p[1]) != NULL)) {
+        } else if (*p == '\\' && quote != '\'' && p[1] != '\0') {
             buf_add(word, ++p, 1);
         } else {
             buf_add(word, p, 1);
@@ -85,7 +86,11 @@ int fields_split_words(const char *text, char ***ret, struct err *e)
     char **words = xcalloc(1, sizeof(*words));
     size_t n = 0;
     for (const char *p = text;;) {
-        p += strspn(p, " \t\n");
+        p += strspn(p, BLANKS);
+        if (*p == '#') {
+            p += strcspn(p, "\n");
+            continue;
+        }
         if (*p == '\0')
             break;
         struct buf word = {0};

@@ -11,7 +11,8 @@ int fields_parse(const char *text,
                  int (*take)(void *arg, const char *key, const char *value, struct err *e),
                  void *arg, struct err *e);
 
-/* A command line as a shell would split it: words, '...', "..." and backslashes, no expansion.
+/* A command line as docker splits it, nearly as a shell: words, '...', "...", # comments, no
+ * expansion; a backslash goes and leaves the next letter as it is, except in '...'.
  * NULL-terminated, for strv_free(). */
 int fields_split_words(const char *text, char ***ret, struct err *e);
 
