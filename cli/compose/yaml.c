@@ -11,8 +11,11 @@
 #include "common/mem.h"
 #include "common/utf8.h"
 
+#define REPEATS_MAX 200 /* see check_bytes() */
+
 struct parse {
-    const char *file;
+    const char *file, *text;
+    size_t len;
     struct fy_parser *parser;
     struct fy_diag *diag;
     struct fy_event *event; /* the one looked at */
@@ -54,7 +57,7 @@ static char *token_text(struct fy_token *token, bool *ret_whole)
     const char *text = token != NULL ? fy_token_get_text(token, &len) : NULL;
     char *copy = text != NULL ? xstrndup(text, len) : xstrdup("");
     if (ret_whole != NULL)
-        *ret_whole = (text == NULL || strlen(copy) == len) && utf8_is_whole(copy);
+        *ret_whole = text == NULL || strlen(copy) == len;
     return copy;
 }
 
@@ -101,16 +104,102 @@ static int read_tag(struct parse *p, struct yaml *node, struct err *e)
     return 0;
 }
 
+/* The first place from `at` on, and before `end`, whose byte is none of `these`. */
+static size_t skip(const struct parse *p, size_t at, size_t end, const char *these)
+{
+    while (at < end && strchr(these, p->text[at]) != NULL)
+        at++;
+    return at;
+}
+
+static size_t column_of(const struct parse *p, size_t at)
+{
+    const char *end_of_last = memrchr(p->text, '\n', at);
+    return end_of_last != NULL ? (size_t)(p->text + at - end_of_last) - 1 : at;
+}
+
+/* Two mistakes of libfyaml 0.7 with | and >: a block that ends with the file gets a line's end that
+ * the file has not; and an empty one takes the keys or items that follow it for its text. */
+static int mend_block(struct parse *p, struct fy_token *token, char *text, struct err *e)
+{
+    size_t begin = fy_token_start_mark(token)->input_pos, end = fy_token_end_mark(token)->input_pos;
+    size_t first = end <= p->len ? skip(p, begin, end, " \r\n") : end, n = strlen(text);
+    if (first >= end || begin == 0)
+        return 0;
+    if (end == p->len && !isspace((unsigned char)p->text[end - 1]) && n > 0 && text[n - 1] == '\n')
+        text[n - 1] = '\0';
+
+    /* In the line of the | its owner is a key or else the last dash, unless it stands alone. */
+    size_t line = begin - 1 - column_of(p, begin - 1), owner = skip(p, line, begin, " ");
+    size_t rest = owner;
+    while (rest + 1 < begin && p->text[rest] == '-' && p->text[rest + 1] == ' ')
+        owner = rest, rest = skip(p, rest + 1, begin, " ");
+    bool has_key = strchr("|>&!", p->text[rest]) == NULL;
+    if ((!has_key && owner == rest) || column_of(p, first) > (has_key ? rest : owner) - line)
+        return 0;
+    p->line--;
+    return wrong(p, "a | or > without a text below it: write \"\"", "", e);
+}
+
+/* YAML 1.2, 7.3.2. libfyaml 0.7 miscounts quotes that follow each other: 'a''''b' loses its b. */
+static char *single_quoted(const struct parse *p, struct fy_token *token)
+{
+    struct buf b = {0};
+    size_t at = fy_token_start_mark(token)->input_pos, end = fy_token_end_mark(token)->input_pos;
+    while (at < end) {
+        size_t behind = skip(p, at, end, " \t\r\n"), breaks = 0;
+        for (size_t i = at; i < behind; i++)
+            breaks += p->text[i] == '\n' || (p->text[i] == '\r' && p->text[i + 1] != '\n');
+        if (breaks <= 1)
+            buf_add(&b, breaks == 1 ? " " : p->text + at, breaks == 1 ? 1 : behind - at);
+        for (; breaks > 1; breaks--)
+            buf_adds(&b, "\n");
+        if (behind < end)
+            buf_add(&b, p->text + behind, 1);
+        at = behind + (behind < end && p->text[behind] == '\'' ? 2 : 1);
+    }
+    return buf_steal_str(&b);
+}
+
+/* In "...", libfyaml 0.7 miscounts at a line's end that comes behind an escaped blank, behind an
+ * escaped line's end, or not right behind an escaped backslash. */
+static int check_escapes(struct parse *p, struct fy_token *token, struct err *e)
+{
+    size_t end = fy_token_end_mark(token)->input_pos;
+    for (size_t at = fy_token_start_mark(token)->input_pos; at + 1 < end; at++) {
+        if (p->text[at] != '\\' || strchr("\\ \t\r\n", p->text[++at]) == NULL)
+            continue;
+        size_t next = skip(p, at + 1 + (p->text[at] == '\r'), end, " \t");
+        if (p->text[at] == '\\' && next < end && p->text[next] == '\\')
+            next++;
+        else if (p->text[at] == '\\' && next == at + 1)
+            continue;
+        if (next < end && (p->text[next] == '\n' || p->text[next] == '\r'))
+            return wrong(p,
+                         "these escapes before a line's end cannot be read here: write the text in "
+                         "one line, or below a |",
+                         "", e);
+    }
+    return 0;
+}
+
 static int read_scalar(struct parse *p, struct yaml *node, struct err *e)
 {
     static const char *const nulls[] = {"", "~", "null", "Null", "NULL", NULL};
-    bool whole;
+    bool whole = true;
     struct fy_token *token = p->event->scalar.value;
-    node->text = token_text(token, &whole);
-    node->plain = node->plain && (token == NULL || fy_token_scalar_style(token) == FYSS_PLAIN);
+    enum fy_scalar_style style = token != NULL ? fy_token_scalar_style(token) : FYSS_PLAIN;
+    node->text = style == FYSS_SINGLE_QUOTED ? single_quoted(p, token) : token_text(token, &whole);
+    node->plain = node->plain && style == FYSS_PLAIN;
     node->kind = node->plain && is_one_of(node->text, nulls) ? YAML_NULL : YAML_SCALAR;
-    if (!whole)
+    if (style == FYSS_DOUBLE_QUOTED && check_escapes(p, token, e) < 0)
+        return ERR_INVALID;
+    /* Only an escape makes such bytes. The NUL that libfyaml puts behind a block that ends with the
+     * file is its own. */
+    if (!utf8_is_whole(node->text) || (!whole && style == FYSS_DOUBLE_QUOTED))
         return wrong(p, "the text has a NUL in it, or is no UTF-8", "", e);
+    if ((style == FYSS_LITERAL || style == FYSS_FOLDED) && mend_block(p, token, node->text, e) < 0)
+        return ERR_INVALID;
     return charge(p, strlen(node->text), 0, e);
 }
 
@@ -221,26 +310,63 @@ static int read_stream(struct parse *p, struct err *e)
             return 0;
         if (p->event->type != FYET_DOCUMENT_START)
             continue;
-        if (p->nodes != NULL)
-            return wrong(p, "a second document: give each a file and a -c of its own", "", e);
+        bool first = p->nodes == NULL;
         if (advance(p, e) < 0 || read_node(p, 1, &root, e) < 0)
             break;
+        p->line = root->line, p->column = root->column;
+        if (!first && root->kind != YAML_NULL)
+            return wrong(p, "a second document: give each a file and a -c of its own", "", e);
     }
     return ERR_INVALID;
 }
 
-/* libfyaml takes some wrong bytes for the end of the text. */
+/* What libfyaml must not get: it takes some wrong bytes for the end of the text, and its time grows
+ * with the square of the directives, and of the empty lines in a row. */
 static int check_bytes(struct parse *p, const char *text, size_t len, struct err *e)
 {
+    int directives = 0, empty_lines = 0;
     for (size_t i = 0, n; i < len; i += n) {
         n = utf8_char(text + i, len - i);
         if (n == 0 || text[i] == '\0')
             return wrong(p, "a NUL, or a byte that is no UTF-8", "", e);
+        if ((n == 2 && memcmp(text + i, "\xc2\x85", n) == 0) ||
+            (n == 3 && (memcmp(text + i, "\u2028", n) == 0 || memcmp(text + i, "\u2029", n) == 0)))
+            return wrong(p,
+                         "a character that ends a line to some readers only: write \\N, \\L or \\P "
+                         "in \"quotes\"",
+                         "", e);
+        if (text[i] == '%' && (i == 0 || text[i - 1] == '\n' || text[i - 1] == '\r') &&
+            ++directives > REPEATS_MAX)
+            return wrong(p, "more than 200 lines begin with %", "", e);
+        if (text[i] == '\n' || text[i] == '\r')
+            empty_lines += text[i] == '\r' || i == 0 || text[i - 1] != '\r';
+        else if (text[i] != ' ' && text[i] != '\t')
+            empty_lines = 0;
+        if (empty_lines > REPEATS_MAX)
+            return wrong(p, "200 empty lines in a row", "", e);
         p->column++;
         if (text[i] == '\n')
             p->line++, p->column = 1;
     }
     p->line = p->column = 1;
+    return 0;
+}
+
+/* libfyaml 0.7 frees memory twice when it meets a tab behind the colon of an explicit key ("? a").
+ * Only a parser could tell whether those are one: so no text may look as if it had both. */
+static int check_tabs(struct parse *p, struct err *e)
+{
+    bool explicit_key = false;
+    for (size_t i = 0; i + 1 < p->len; i++) {
+        explicit_key |= p->text[i] == '?' && isspace((unsigned char)p->text[i + 1]);
+        size_t behind = explicit_key && p->text[i] == ':' ? skip(p, i + 1, p->len, " ") : p->len;
+        if (behind < p->len && p->text[behind] == '\t') {
+            p->column = (int)column_of(p, behind) + 1;
+            return wrong(p, "a tab behind a colon cannot be read here: use spaces", "", e);
+        }
+        p->line += p->text[i] == '\n';
+    }
+    p->line = 1;
     return 0;
 }
 
@@ -251,8 +377,8 @@ static void say_nothing(struct fy_diag *diag, void *user, const char *text, size
 
 int yaml_parse(const char *file, const char *text, size_t len, struct yaml **ret, struct err *e)
 {
-    struct parse p = {.file = file, .line = 1, .column = 1};
-    if (check_bytes(&p, text, len, e) < 0)
+    struct parse p = {.file = file, .text = text, .len = len, .line = 1, .column = 1};
+    if (check_bytes(&p, text, len, e) < 0 || check_tabs(&p, e) < 0)
         return ERR_INVALID;
     struct fy_diag_cfg quiet = {.output_fn = say_nothing, .level = FYET_ERROR, .module_mask = ~0U};
     p.diag = fy_diag_create(&quiet);

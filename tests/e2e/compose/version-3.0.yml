@@ -8,3 +8,4 @@ services:
   db:
     image: postgres
     deploy: {mode: global}
+---

@@ -23,6 +23,13 @@ START_TEST(mistakes_are_named_with_their_place)
     then_refused("a:\n  <<: 1\n", "f:2:3: << takes a mapping");
     then_refused("a: !reset []\n", "not supported, write the value without it: !reset");
     then_refused("a: 1\n---\nb: 2\n", "a second document");
+    then_refused("a:\n  b: |\n  c: d\n", "f:2:1: a | or > without a text");
+    then_refused("a:\n  - >\n\n  - c\n", "without a text");
+    then_refused("? a@a:\t: -=\n |:\t\n", "f:1:7: a tab behind a colon");
+    then_refused("a:\n  - b: |\n    c: d\n", "without a text");
+    then_refused("a: b\xc2\x85", "ends a line to some readers");
+    then_refused("a: \"b\\\n\n  c\"\n", "escapes before a line's end");
+    then_refused("a: \"b\\\\\\\n  c\"\n", "escapes before a line's end");
     then_refused("[a]: 1\n", "a key must be a text");
     then_refused("a: 1\nb: \xff\n", "f:2:4: a NUL, or a byte that is no UTF-8");
     then_refused("a: \"x\\0y\"\n", "NUL");
@@ -59,6 +66,19 @@ START_TEST(depth_is_bounded_also_through_aliases)
 }
 END_TEST
 
+START_TEST(what_would_keep_libfyaml_busy_for_minutes_is_refused)
+{
+    CLEANUP(buf_done) struct buf tags = {0}, lines = {0};
+    buf_adds(&lines, "a: |");
+    for (int i = 0; i < 1000; i++) {
+        buf_addf(&tags, "%%TAG !a%d! b\n", i);
+        buf_adds(&lines, "\n ");
+    }
+    then_refused(buf_str(&tags), "lines begin with %");
+    then_refused(buf_str(&lines), "empty lines in a row");
+}
+END_TEST
+
 START_TEST(every_string_that_is_written_is_read_back)
 {
     static const char *const strings[] = {"",
@@ -87,4 +107,6 @@ START_TEST(every_string_that_is_written_is_read_back)
 END_TEST
 
 UNIT_MAIN("cli/compose/yaml", mistakes_are_named_with_their_place, aliases_cannot_blow_a_file_up,
-          depth_is_bounded_also_through_aliases, every_string_that_is_written_is_read_back)
+          depth_is_bounded_also_through_aliases,
+          what_would_keep_libfyaml_busy_for_minutes_is_refused,
+          every_string_that_is_written_is_read_back)
