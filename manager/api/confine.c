@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "common/mem.h"
+#include "manager/store/login.h"
 #include "proto/message.h"
 
 /* What a container has anyway: who drops ALL adds some of these again. */
@@ -58,22 +59,14 @@ int confine_check(const ServiceSpec *spec, struct err *e)
                    spec->name, way);
 }
 
-/* By what stands before the first slash, which may also be an account at Docker Hub. */
-static bool is_same_place(const ServiceSpec *a, const ServiceSpec *b)
-{
-    const char *x = a->task->container->image, *y = b->task->container->image;
-    if (strchr(x, '/') == NULL)
-        return strchr(y, '/') == NULL;
-    return strncmp(x, y, strcspn(x, "/") + 1) == 0;
-}
-
 void confine_login(Service *next, const Service *old)
 {
     if (strcmp(next->registry_auth, old->registry_auth) == 0 &&
-        is_same_place(next->spec, old->spec))
+        login_is_same_place(next->spec->task, old->spec->task))
         return;
     if (strcmp(next->registry_auth, old->previous_registry_auth) == 0 &&
-        old->previous_spec != NULL && is_same_place(next->spec, old->previous_spec))
+        old->previous_spec != NULL &&
+        login_is_same_place(next->spec->task, old->previous_spec->task))
         return;
     field_set(&next->registry_auth, "");
 }

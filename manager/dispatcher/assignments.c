@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
+#include "manager/store/login.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
 #include "proto/task_state.h"
@@ -80,7 +81,7 @@ static void add_spec(struct draft *d, struct assignments *a, const struct store 
     s->service_name = service->spec->name;
     s->n_service_labels = service->spec->n_labels;
     s->service_labels = service->spec->labels;
-    s->registry_auth = service->registry_auth;
+    s->registry_auth = (char *)login_for(service, t->spec->spec);
     d->msg.specs = grow(d->msg.specs, d->msg.n_specs, &d->cap_specs, sizeof(*d->msg.specs));
     d->msg.specs[d->msg.n_specs++] = s;
     d->spec_bytes += assigned_spec__get_packed_size(s);

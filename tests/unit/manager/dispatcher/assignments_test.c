@@ -61,6 +61,43 @@ START_TEST(a_slow_agent_gets_one_difference_when_it_has_room_again)
 }
 END_TEST
 
+/* The spec and the login that it has become the previous ones. */
+static void given_image(const char *image, const char *login)
+{
+    Service *o = service_copy(store_service_named(g->store, "web")->o);
+    object_free(o->previous_spec);
+    o->previous_spec = o->spec;
+    o->spec = given_spec("web", 1);
+    field_set(&o->spec->task->container->image, image);
+    field_set(&o->previous_registry_auth, o->registry_auth);
+    field_set(&o->registry_auth, login);
+    Change *c = given_change(g);
+    change_put_service(c, o);
+    given_update(g, c);
+}
+
+START_TEST(a_task_of_an_older_spec_is_not_given_the_login_of_another_registry)
+{
+    static const struct {
+        const char *then[2], *login;
+    } stories[] = {{{"first.lan/a:2", "first.lan/a:3"}, "third"},
+                   {{"first.lan/a:2", "other.lan/a:3"}, "second"},
+                   {{"other.lan/a:2", "other.lan/a:3"}, ""}};
+    for (size_t i = 0; i < ARRAY_SIZE(stories); i++) {
+        begin(1);
+        given_service(g, "web", 1);
+        given_image("first.lan/a:1", "first");
+        given_task(g, "web", 1, TASK_STATE__ASSIGNED, "a");
+        given_image(stories[i].then[0], "second");
+        given_image(stories[i].then[1], "third");
+        attach(0);
+        ck_assert_uint_eq(agents[0].tasks.len, 1);
+        ck_assert_str_eq(agents[0].login, stories[i].login);
+        end();
+    }
+}
+END_TEST
+
 #define MANY 1300 /* tasks of one node: more than two messages take */
 
 static void given_many_tasks(void)
@@ -277,6 +314,7 @@ END_TEST
 
 UNIT_MAIN("manager/dispatcher/assignments", an_agent_hears_the_addresses_of_its_tasks,
           a_running_task_is_stopped_when_the_others_know,
+          a_task_of_an_older_spec_is_not_given_the_login_of_another_registry,
           an_agent_hears_what_to_run_what_to_stop_and_what_to_forget,
           a_slow_agent_gets_one_difference_when_it_has_room_again, a_full_set_comes_in_parts,
           an_older_agent_gets_its_full_set_in_one_message,

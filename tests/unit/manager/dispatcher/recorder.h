@@ -26,6 +26,7 @@ struct agent {
     bool full_after_one;      /* its wire is, after the next message */
     uint32_t addresses[4];    /* of the task that it was told last */
     size_t n_addresses;
+    char login[32]; /* of the spec that it was told last */
     NodeSpec__Role role;
     uint32_t data_path_port;
     const char *address; /* NULL: 10.0.0.9 */
@@ -62,6 +63,8 @@ static inline int wire_note(void *conn, uint16_t method, const void *p, size_t n
     a->full |= a->full_after_one;
     a->parts += m->full ? 1 : 0;
     a->sequence = m->sequence;
+    if (m->n_specs > 0)
+        snprintf(a->login, sizeof(a->login), "%s", m->specs[m->n_specs - 1]->registry_auth);
     for (size_t i = 0; i < m->n_tasks; i++) {
         const AssignedTask *t = m->tasks[i];
         map_set(&a->tasks, t->id.data, ID_BYTES, (void *)(uintptr_t)(t->desired + 1));
