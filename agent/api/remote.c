@@ -14,6 +14,7 @@
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/log.h"
+#include "common/throttle.h"
 #include "common/tls.h"
 
 #define ASK_MS        (API_ACCESS_WAIT_MS + 2000)
@@ -21,6 +22,8 @@
 #define RENEW_MS      60000 /* our certificate: addresses come and go */
 #define STRANGER_MS   10000 /* for who was never let in, to ask and hear why */
 #define STREAMS_MAX   1024  /* of one listener: the unix socket's clients must find room */
+#define WAITING_MAX   256   /* of them before a handshake: see api_listen_tls() */
+#define OF_ONE_MAX    128 /* of a key that is no admin's: each may hold one of the leader's 1024 */
 #define PEM_BYTES_MAX (1u << 20)
 #define NOBODY        "no manager of a swarm here, or it has not reached its leader" /* 64 at most */
 
@@ -30,6 +33,7 @@ struct remote {
     struct listener *listeners[API_LISTENERS]; /* the api's to close */
     size_t n_listeners;
     struct list visitors;
+    struct throttle crowded;
     bool is_foreign; /* the CA is the operator's own: all below is unused */
 
     char *const *names;
@@ -262,6 +266,17 @@ static void on_gone(void *tag)
     free(v);
 }
 
+/* Else who may only read, or not even that, could leave no room for who comes to revoke him. */
+static bool has_too_many(struct remote *t, const struct caller *c)
+{
+    size_t n = 0;
+    if (c->role == ROLE_ADMIN)
+        return false;
+    LIST_FOR_EACH(v, &t->visitors, struct visitor, link)
+        n += v->caller.role != ROLE_ADMIN && strcmp(v->caller.key, c->key) == 0;
+    return n >= OF_ONE_MAX;
+}
+
 static void on_accept(struct listener *ln, void *arg, struct stream *s)
 {
     struct remote *t = arg;
@@ -271,10 +286,19 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
     v->came_ms = loop_now_ms(t->api->loop);
     caller_of_certificate(&v->caller, stream_peer_certificate(s), &v->facts);
     snprintf(v->caller.from, sizeof(v->caller.from), "%s", stream_peer_address(s));
-    list_add_tail(&t->visitors, &v->link);
     stream_set_ops(s, NULL, NULL);
+    bool is_known = judge(t, v, NULL) == 0;
+    if (has_too_many(t, &v->caller)) {
+        throttle_log(&t->crowded, v->came_ms, LOG_WARN,
+                     "API: %s at %s: has %d connections already -> closed", v->caller.who,
+                     v->caller.from, OF_ONE_MAX);
+        stream_close(s);
+        free(v);
+        return;
+    }
+    list_add_tail(&t->visitors, &v->link);
     stream_set_tag(s, v, on_gone);
-    if (judge(t, v, NULL) == 0 || t->is_foreign || strcmp(v->facts.unit, X509_UNIT_CLIENT) != 0)
+    if (is_known || t->is_foreign || strcmp(v->facts.unit, X509_UNIT_CLIENT) != 0)
         serve(t, v);
     else
         check_newcomers(t);
@@ -330,7 +354,10 @@ int api_listen_tls(struct api *a, const char *host, uint16_t port, const struct 
         return e->code;
     struct remote *t = a->remote;
     assert(t->tls != NULL); /* else it would be plain */
-    const struct listener_options opt = {.stream.tls = t->tls, .max_streams = STREAMS_MAX};
+    /* The line must be full long before the listener is: only a full line drops those of the
+     * address that has the most, and a full listener accepts nobody. */
+    const struct listener_options opt = {
+        .stream.tls = t->tls, .max_streams = STREAMS_MAX, .max_waiting = WAITING_MAX};
     struct listener *ln;
     if (a->n_listeners == API_LISTENERS)
         return err_set(e, ERR_LIMIT, "more than %d addresses to listen on", API_LISTENERS);

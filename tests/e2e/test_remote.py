@@ -2,6 +2,7 @@
 
 h1 and h2 manage (h1 leads), h3 is the CI machine and in no swarm.
 """
+import contextlib
 import json
 import os
 import shutil
@@ -152,6 +153,53 @@ def test_neither_a_node_nor_a_stranger_is_a_client(swarm):
     shutil.copy(f"{swarm.admin}/ca.pem", stranger)
     assert "certificate required" in refusal(swarm, stranger, "swarm", "node", "ls")
     assert "no manager of a swarm here" in refusal(swarm, swarm.admin, "swarm", "ping", to="h3")
+
+
+CROWD = """
+import resource, socket, ssl, sys
+host, papers = sys.argv[1:]
+resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
+tls = ssl.create_default_context(cafile=f"{papers}/ca.pem") if papers else None
+if tls:
+    tls.load_cert_chain(f"{papers}/cert.pem", f"{papers}/key.pem")
+held = []
+for _ in range(1100):
+    try:
+        s = socket.create_connection((host, 2376), 5, ("127.0.0.9", 0))
+        if tls:
+            s = tls.wrap_socket(s, server_hostname=host)
+            s.sendall(b"GET /events HTTP/1.1\\r\\nHost: x\\r\\n\\r\\n")
+            if not s.recv(1):
+                break
+        held.append(s)
+    except OSError:
+        break
+print(len(held), flush=True)
+sys.stdin.read()
+"""
+
+
+@contextlib.contextmanager
+def crowd(lab, host, papers=""):
+    """As many connections from one address as `host` takes: silent ones, or with papers readers of events."""
+    process = lab.popen("exec", host, "/usr/bin/python3", "-c", CROWD, lab.ip(host), papers,
+                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    try:
+        yield int(process.stdout.readline())
+    finally:
+        process.communicate("", timeout=30)
+
+
+def test_a_silent_stranger_keeps_nobody_out(swarm):
+    with crowd(swarm, "h2") as count:
+        assert count == 1100
+        assert curl(swarm, (f"{swarm.admin}/cert.pem", f"{swarm.admin}/key.pem"), "/_ping", "-m", "8") == "200"
+
+
+def test_who_may_only_read_cannot_crowd_out_his_own_revocation(swarm):
+    with crowd(swarm, "h1", certificate(swarm, "hog", "read")) as count:
+        swarm.swarm("h1", "client-cert", "revoke", "hog")
+        assert count == 128
 
 
 @pytest.mark.parametrize("program", ["docker", "swarm"])
