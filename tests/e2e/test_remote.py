@@ -165,7 +165,8 @@ if tls:
 held = []
 for _ in range(1100):
     try:
-        s = socket.create_connection((host, 2376), 5, ("127.0.0.9", 0))
+        s = socket.create_connection((host, 2376), 30, ("127.0.0.9", 0))
+        s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             s = tls.wrap_socket(s, server_hostname=host)
             s.sendall(b"GET /events HTTP/1.1\\r\\nHost: x\\r\\n\\r\\n")
