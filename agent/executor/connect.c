@@ -351,6 +351,7 @@ static void on_kept_sockets(void *arg, int rv, const int *fds, size_t n, const s
     if (rv < 0 && rv != ERR_CANCELED)
         log_warn("container %.12s: %s -> its name server gets new sockets", u->id, e->msg);
     if (!unit_is_dead(u) && u->phase < UNIT_ENDED) {
+        u->was_nameless = rv == 0 && !both;
         attach_again(a, both ? fds[0] : -1, both ? fds[1] : -1);
         return;
     }
@@ -460,6 +461,13 @@ void disconnect_network(struct unit *u, struct id network, void (*done)(struct u
     tell(u, "disconnect", 0, id_text(network).s);
     unit_forget_network(u, id_text(network).s);
     overlay_part(u->runner->overlay, u->id, network, on_off, p);
+}
+
+void connect_resolver(struct unit *u, unit_cb *done)
+{
+    u->step_done = done;
+    u->connecting = CONNECT_NAME; /* the last step */
+    write_resolv_conf(u);
 }
 
 bool connect_way_out(struct unit *u, unit_cb *done)

@@ -26,14 +26,16 @@ const LocalNetwork *local_network_at(const struct runner *r, size_t i)
 
 const LocalNetwork *local_network_find(const struct runner *r, const char *ref)
 {
-    const LocalNetwork *n, *by_id = NULL;
+    const LocalNetwork *n, *by_name = NULL, *by_id = NULL;
     for (size_t i = 0; (n = local_network_at(r, i)) != NULL; i++) {
-        if (strcmp(n->name, ref) == 0)
+        if (strcmp(n->id, ref) == 0) /* places say it so: no name may stand in its way */
             return n;
+        if (strcmp(n->name, ref) == 0)
+            by_name = n;
         if (strlen(ref) >= PLACE_SHORT_ID_CHARS && strncmp(n->id, ref, strlen(ref)) == 0)
             by_id = n;
     }
-    return by_id;
+    return by_name != NULL ? by_name : by_id;
 }
 
 static void append(struct locals *l, LocalNetwork *n)
@@ -165,6 +167,21 @@ int local_networks_await(struct runner *r, struct waiter *w)
 
 /* ---------------------------------------------------------------- commands */
 
+/* A worker has nobody to ask for the swarm's names. Who is on one by this name would find itself on
+ * the new network after its next start. */
+static bool is_name_in_use(struct runner *r, const char *name)
+{
+    LIST_FOR_EACH(u, &r->units, struct unit, link) {
+        for (size_t i = 0; i < u->n_networks; i++)
+            if (strcmp(u->networks[i].name, name) == 0)
+                return true;
+        const Place *p = u->standalone != NULL ? place_on(u->standalone->o, name) : NULL;
+        if (p != NULL && p->number != 0)
+            return true;
+    }
+    return false;
+}
+
 static int complete(struct runner *r, LocalNetwork *n, struct err *e)
 {
     const struct locals *l = &r->locals;
@@ -176,6 +193,11 @@ static int complete(struct runner *r, LocalNetwork *n, struct err *e)
     for (size_t i = 0; i < l->n; i++)
         if (strcmp(l->all[i]->name, n->name) == 0)
             return err_set(e, ERR_EXISTS, "network with name %s already exists", n->name);
+    if (is_name_in_use(r, n->name))
+        return err_set(e, ERR_EXISTS,
+                       "network with name %s already exists: it is the swarm's, and containers of "
+                       "this host are on it -> choose another name",
+                       n->name);
     if (ip_local_addresses(&own, &n_own, e) < 0)
         return e->code;
     const struct local_ground ground = {l->all, l->n, own, n_own};

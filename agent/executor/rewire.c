@@ -5,19 +5,22 @@
  *                                      ▼
  *     disconnect   NEW ─────────► PARTING ─► WAY_BACK ─► RELEASING ─► answered
  *
+ *     mend         NEW ─► NAMING ─► MENDING       swarmd may have been killed between any two
+ *
  * Its turn is between two runs or within one, and the container's own story waits meanwhile. One
  * that does not run is given its address and gives it back: so it hears now, and not at its next
  * start, of a network that is not there or not for it. */
 #include "agent/executor/connect.h"
 #include "agent/executor/local_networks.h"
 #include "agent/executor/standalone.h"
+#include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
 #include "proto/spec_json.h"
 
 #define WAITING_MAX (2 * TASK_NETWORKS_MAX)
 
-enum step { NEW, ASKING, JOINING, WAY_OUT, PARTING, WAY_BACK, RELEASING };
+enum step { NEW, ASKING, JOINING, WAY_OUT, PARTING, WAY_BACK, RELEASING, NAMING, MENDING };
 
 struct rewiring {
     struct list link;
@@ -72,6 +75,13 @@ int rewire_add(struct standalone *s, enum rewire what, NetworkAttachment *which,
     w->number = r->number;
     standalone_advance(s);
     return 0;
+}
+
+void rewire_mend(struct standalone *s)
+{
+    struct rewiring *r = xcalloc(1, sizeof(*r));
+    r->what = REWIRE_MEND;
+    list_add_tail(&s->rewirings, &r->link);
 }
 
 /* ---------------------------------------------------------------- its spec */
@@ -248,11 +258,21 @@ static void release(struct standalone *s, struct rewiring *r)
         attachment_release(s, p);
 }
 
+static void mend_names(struct standalone *s, struct rewiring *r)
+{
+    r->step = NAMING;
+    s->busy = runs(s) && s->unit->was_nameless && s->unit->n_networks > 0;
+    if (s->busy)
+        connect_resolver(s->unit, on_step);
+}
+
 static void take_step(struct standalone *s, struct rewiring *r)
 {
     switch (r->step) {
     case NEW:
-        if (begin(s, r, &r->failure) < 0)
+        if (r->what == REWIRE_MEND)
+            mend_names(s, r);
+        else if (begin(s, r, &r->failure) < 0)
             finish(s, r);
         return;
     case ASKING:
@@ -279,6 +299,16 @@ static void take_step(struct standalone *s, struct rewiring *r)
         return;
     case RELEASING:
         finish(s, r);
+        return;
+    case NAMING:
+        r->step = MENDING;
+        if (places_missing(s) == NULL) /* else nobody can say whether that one is internal */
+            mend_way_out(s, r, MENDING);
+        return;
+    case MENDING:
+        if (r->failure.code != 0)
+            log_warn("container %.12s: %s -> restart it", s->o->id, r->failure.msg);
+        rewiring_free(r);
         return;
     }
 }

@@ -497,6 +497,8 @@ void standalone_resume(struct standalone *s)
     s->by_command = o->is_restarting;
     if (s->stage == STAGE_RUNNING && o->is_halting)
         run_halt(s->unit, run_stop_signal(s->unit), run_grace_ns(s->unit));
+    if (s->stage == STAGE_RUNNING)
+        rewire_mend(s);
     if (s->stage != STAGE_IDLE)
         return;
     bool is_wanted = s->by_command || restart_with_daemon(o);

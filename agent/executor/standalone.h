@@ -144,9 +144,11 @@ void local_place_withdraw(struct runner *r, const LocalNetwork *n);
 
 /* rewire.c: `network connect` and `disconnect`, one after the other, between runs or within one */
 /* Takes `which`. The waiter is answered. ERR_LIMIT: too many wait. */
-enum rewire { REWIRE_CONNECT, REWIRE_DISCONNECT };
+enum rewire { REWIRE_CONNECT, REWIRE_DISCONNECT, REWIRE_MEND };
 int rewire_add(struct standalone *s, enum rewire what, NetworkAttachment *which, struct waiter *w,
                struct err *e);
+/* Of one that was found running: what an earlier swarmd has left half done is done to its end. */
+void rewire_mend(struct standalone *s);
 bool rewire_advance(struct standalone *s); /* false: there is nothing to do now */
 /* False: the step that has failed was not its. */
 bool rewire_fail(struct standalone *s, const struct err *why);

@@ -108,6 +108,7 @@ struct unit {
     enum connecting connecting;       /* the step of connect.c that is on its way */
     bool on_overlay;                  /* it is, or may be, on networks of the swarm */
     bool is_taking_in;                /* connect_again() is on its way */
+    bool was_nameless;                /* it found no sockets of a name server kept */
     uint8_t slots[TASK_NETWORKS_MAX]; /* overlay_place.slot, for each of record.addresses */
     struct container_network *networks;
     size_t n_networks;

@@ -106,3 +106,9 @@ def test_what_cannot_be_connected_says_why_and_changes_nothing(hosts):
     assert "host network" in h2.refusal("network", "connect", "host", "box")
     assert list(h2.networks("box")) == ["front"] and list(h2.networks("idle")) == ["bridge"]
     h2("start", "idle")
+
+
+def test_a_workers_own_network_does_not_take_the_name_of_one_in_use(hosts):
+    _, h2 = hosts
+    h2.start("box", SERVE, "--network", "front")
+    assert "already exists" in h2.refusal("network", "create", "front")

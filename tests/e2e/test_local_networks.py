@@ -1,6 +1,7 @@
 """Networks of one host (`docker network create`), on a host that is in no swarm, and at last in one."""
 import concurrent.futures
 import json
+import pathlib
 import time
 
 import pytest
@@ -123,6 +124,37 @@ def test_it_outlives_swarmd_and_the_host_and_what_others_break_is_mended(docker)
     assert "sl000001-" in lab.exec("h1", "nft", "list", "table", "bridge", "swarm").stdout
     lab.restart("h1")
     wait_until(lambda: docker.fetch("client", "web") == "web", 30, "both run again")
+
+
+def test_a_name_does_not_stand_for_anothers_id(docker):
+    made = docker("network", "create", "app")
+    docker("network", "create", made)
+    docker("network", "rm", made)
+    assert names(docker, "type=custom") == [made]
+
+
+def test_a_connect_that_swarmd_was_killed_in_is_done_to_its_end(docker):
+    """A container's file has the address before the kernel hears of it: such files are put back."""
+    lab, files = docker.lab, {}
+    docker("network", "create", "app")
+    docker("network", "create", "--internal", "shut")
+    docker.start("web", SERVE, "--network", "app", "-h", "web")
+    for name, network in (("plain", "bridge"), ("inmate", "shut")):
+        file = pathlib.Path(lab.run("dir", "h1").stdout.strip(), "data/standalone", docker.start(name, SERVE, "--network", network))
+        docker("network", "connect", "app", name)
+        files[file] = file.read_bytes()
+    for name in ("plain", "inmate"):
+        docker("network", "disconnect", "app", name)
+    docker("restart", "plain")
+    docker.start("edited", "echo '# mine' >>/etc/resolv.conf; " + SERVE, "--network", "shut")
+    wait_until(lambda: "# mine" in docker("exec", "edited", "cat", "/etc/resolv.conf"), 10)
+    lab.daemon("h1", "kill9")
+    for file, content in files.items():
+        file.write_bytes(content)
+    lab.daemon("h1", "start")
+    wait_until(lambda: (docker.fetch("plain", "web"), docker.fetch("inmate", "10.77.0.2:8081")) == ("web", "outside"), 15,
+               "one has its names, the other its way out")
+    assert "# mine" in docker("exec", "edited", "cat", "/etc/resolv.conf") and "eth0" not in docker("exec", "edited", "ip", "link")
 
 
 def test_a_swarm_comes_and_goes_beside_it(docker):
