@@ -68,7 +68,7 @@ pkg_check_modules(CAPNG REQUIRED IMPORTED_TARGET libcap-ng)
 pkg_check_modules(MNL REQUIRED IMPORTED_TARGET libmnl)
 pkg_check_modules(NFTNL REQUIRED IMPORTED_TARGET libnftnl)
 pkg_check_modules(LDNS REQUIRED IMPORTED_TARGET ldns)
-pkg_check_modules(FYAML REQUIRED IMPORTED_TARGET libfyaml)
+pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(CHECK REQUIRED IMPORTED_TARGET check)
 find_library(HTTP_PARSER http_parser REQUIRED)
 # The shim in manager/raft touches public fields of struct raft that 0.17 hides, and cures defects

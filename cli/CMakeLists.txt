@@ -1,6 +1,6 @@
 folder(cli ${CMAKE_CURRENT_SOURCE_DIR} LINK common)
 file(GLOB compose_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/compose/*.c)
 target_sources(cli PRIVATE ${compose_sources})
-target_link_libraries(cli PRIVATE PkgConfig::FYAML)
+target_link_libraries(cli PRIVATE PkgConfig::YAML)
 add_executable(swarm main.c)
 target_link_libraries(swarm PRIVATE cli)

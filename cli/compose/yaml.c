@@ -1,26 +1,25 @@
 /* yaml.c - see yaml.h. */
 #include "cli/compose/yaml.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
-#include <libfyaml.h>
 #include <math.h>
 #include <stdint.h>
 #include <string.h>
+#include <yaml.h>
 
 #include "common/mem.h"
 #include "common/utf8.h"
 
-#define REPEATS_MAX 200 /* see check_bytes() */
+#define TAG_DIRECTIVES_MAX 200
 
 struct parse {
     const char *file, *text;
-    size_t len;
-    struct fy_parser *parser;
-    struct fy_diag *diag;
-    struct fy_event *event; /* the one looked at */
-    int line, column;       /* of the last event that had a place */
-    json_t *anchors;        /* name -> the address of its node */
+    yaml_parser_t parser;
+    yaml_event_t event; /* the one looked at */
+    int line, column;   /* what an error is about */
+    json_t *anchors;    /* name -> the address of its node */
     struct yaml *nodes;
     size_t weight;
 };
@@ -33,32 +32,44 @@ static int wrong(const struct parse *p, const char *why, const char *what, struc
     return ERR_INVALID;
 }
 
-static int advance(struct parse *p, struct err *e)
+static void point_at_mark(struct parse *p, yaml_mark_t mark)
 {
-    if (p->event != NULL)
-        fy_parser_event_free(p->parser, p->event);
-    p->event = fy_parser_parse(p->parser);
-    if (p->event == NULL) {
-        void *it = NULL;
-        const struct fy_diag_error *first = fy_diag_errors_iterate(p->diag, &it);
-        if (first != NULL)
-            p->line = first->line, p->column = first->column;
-        return wrong(p, "this is no YAML: ", first != NULL ? first->msg : "it cannot be read", e);
-    }
-    const struct fy_mark *mark = fy_event_start_mark(p->event);
-    if (mark != NULL)
-        p->line = mark->line + 1, p->column = mark->column + 1;
-    return 0;
+    p->line = (int)mark.line + 1, p->column = (int)mark.column + 1;
 }
 
-static char *token_text(struct fy_token *token, bool *ret_whole)
+static void point_at_byte(struct parse *p, size_t offset)
 {
-    size_t len = 0;
-    const char *text = token != NULL ? fy_token_get_text(token, &len) : NULL;
-    char *copy = text != NULL ? xstrndup(text, len) : xstrdup("");
-    if (ret_whole != NULL)
-        *ret_whole = text == NULL || strlen(copy) == len;
-    return copy;
+    p->line = p->column = 1;
+    for (size_t i = 0; i < offset; i++) {
+        if (p->text[i] == '\n')
+            p->line++, p->column = 1;
+        else if (((unsigned char)p->text[i] & 0xc0) != 0x80) /* a character begins */
+            p->column++;
+    }
+}
+
+static int no_yaml(struct parse *p, struct err *e)
+{
+    const yaml_parser_t *y = &p->parser;
+    CLEANUP(buf_done) struct buf why = {0};
+    if (y->error == YAML_READER_ERROR)
+        point_at_byte(p, y->problem_offset);
+    else
+        point_at_mark(p, y->problem_mark);
+    buf_adds(&why, y->problem != NULL ? y->problem : "out of memory");
+    if (y->context != NULL) /* where the quote or the bracket was opened, say */
+        buf_addf(&why, " (%s at %zu:%zu)", y->context, y->context_mark.line + 1,
+                 y->context_mark.column + 1);
+    return wrong(p, "this is no YAML: ", buf_str(&why), e);
+}
+
+static int advance(struct parse *p, struct err *e)
+{
+    yaml_event_delete(&p->event);
+    if (!yaml_parser_parse(&p->parser, &p->event))
+        return no_yaml(p, e);
+    point_at_mark(p, p->event.start_mark);
+    return 0;
 }
 
 static bool is_one_of(const char *text, const char *const *words)
@@ -68,6 +79,8 @@ static bool is_one_of(const char *text, const char *const *words)
     return *words != NULL;
 }
 
+/* libyaml's time grows with the square of the depth of [ and {. It reads at most 1024 characters
+ * ahead of its events, so to stop asking for them here bounds that, too. */
 static int charge(struct parse *p, size_t weight, int depth, struct err *e)
 {
     p->weight += weight;
@@ -80,23 +93,37 @@ static int charge(struct parse *p, size_t weight, int depth, struct err *e)
 
 static int read_alias(struct parse *p, int depth, const struct yaml **ret, struct err *e)
 {
-    CLEANUP(freep) char *name = token_text(p->event->alias.anchor, NULL);
+    const char *name = (const char *)p->event.data.alias.anchor;
     *ret = (const struct yaml *)(intptr_t)json_integer_value(json_object_get(p->anchors, name));
     if (*ret == NULL)
         return wrong(p, "no anchor that ends before this alias has its name: *", name, e);
     return charge(p, (*ret)->weight, depth + (*ret)->height, e);
 }
 
-static int read_tag(struct parse *p, struct yaml *node, struct err *e)
+/* What may stand before a node: "&anchor !tag". Borrowed from the event; NULL where there is none.
+ */
+struct properties {
+    const yaml_char_t *anchor, *tag;
+};
+
+static struct properties properties_of(const yaml_event_t *v)
+{
+    if (v->type == YAML_SCALAR_EVENT)
+        return (struct properties){v->data.scalar.anchor, v->data.scalar.tag};
+    if (v->type == YAML_SEQUENCE_START_EVENT)
+        return (struct properties){v->data.sequence_start.anchor, v->data.sequence_start.tag};
+    assert(v->type == YAML_MAPPING_START_EVENT);
+    return (struct properties){v->data.mapping_start.anchor, v->data.mapping_start.tag};
+}
+
+static int read_tag(struct parse *p, const char *tag, struct yaml *node, struct err *e)
 {
     static const char *const harmless[] = {"map",  "seq",  "int",   "float",
                                            "bool", "null", "merge", NULL};
     static const char core[] = "tag:yaml.org,2002:";
-    struct fy_token *token = fy_event_get_tag_token(p->event);
     node->plain = true;
-    if (token == NULL)
+    if (tag == NULL)
         return 0;
-    CLEANUP(freep) char *tag = token_text(token, NULL);
     const char *name = strncmp(tag, core, strlen(core)) == 0 ? tag + strlen(core) : "";
     node->plain = strcmp(name, "str") != 0;
     if (node->plain && !is_one_of(name, harmless))
@@ -104,102 +131,14 @@ static int read_tag(struct parse *p, struct yaml *node, struct err *e)
     return 0;
 }
 
-/* The first place from `at` on, and before `end`, whose byte is none of `these`. */
-static size_t skip(const struct parse *p, size_t at, size_t end, const char *these)
-{
-    while (at < end && strchr(these, p->text[at]) != NULL)
-        at++;
-    return at;
-}
-
-static size_t column_of(const struct parse *p, size_t at)
-{
-    const char *end_of_last = memrchr(p->text, '\n', at);
-    return end_of_last != NULL ? (size_t)(p->text + at - end_of_last) - 1 : at;
-}
-
-/* Two mistakes of libfyaml 0.7 with | and >: a block that ends with the file gets a line's end that
- * the file has not; and an empty one takes the keys or items that follow it for its text. */
-static int mend_block(struct parse *p, struct fy_token *token, char *text, struct err *e)
-{
-    size_t begin = fy_token_start_mark(token)->input_pos, end = fy_token_end_mark(token)->input_pos;
-    size_t first = end <= p->len ? skip(p, begin, end, " \r\n") : end, n = strlen(text);
-    if (first >= end || begin == 0)
-        return 0;
-    if (end == p->len && !isspace((unsigned char)p->text[end - 1]) && n > 0 && text[n - 1] == '\n')
-        text[n - 1] = '\0';
-
-    /* In the line of the | its owner is a key or else the last dash, unless it stands alone. */
-    size_t line = begin - 1 - column_of(p, begin - 1), owner = skip(p, line, begin, " ");
-    size_t rest = owner;
-    while (rest + 1 < begin && p->text[rest] == '-' && p->text[rest + 1] == ' ')
-        owner = rest, rest = skip(p, rest + 1, begin, " ");
-    bool has_key = strchr("|>&!", p->text[rest]) == NULL;
-    if ((!has_key && owner == rest) || column_of(p, first) > (has_key ? rest : owner) - line)
-        return 0;
-    p->line--;
-    return wrong(p, "a | or > without a text below it: write \"\"", "", e);
-}
-
-/* YAML 1.2, 7.3.2. libfyaml 0.7 miscounts quotes that follow each other: 'a''''b' loses its b. */
-static char *single_quoted(const struct parse *p, struct fy_token *token)
-{
-    struct buf b = {0};
-    size_t at = fy_token_start_mark(token)->input_pos, end = fy_token_end_mark(token)->input_pos;
-    while (at < end) {
-        size_t behind = skip(p, at, end, " \t\r\n"), breaks = 0;
-        for (size_t i = at; i < behind; i++)
-            breaks += p->text[i] == '\n' || (p->text[i] == '\r' && p->text[i + 1] != '\n');
-        if (breaks <= 1)
-            buf_add(&b, breaks == 1 ? " " : p->text + at, breaks == 1 ? 1 : behind - at);
-        for (; breaks > 1; breaks--)
-            buf_adds(&b, "\n");
-        if (behind < end)
-            buf_add(&b, p->text + behind, 1);
-        at = behind + (behind < end && p->text[behind] == '\'' ? 2 : 1);
-    }
-    return buf_steal_str(&b);
-}
-
-/* In "...", libfyaml 0.7 miscounts at a line's end that comes behind an escaped blank, behind an
- * escaped line's end, or not right behind an escaped backslash. */
-static int check_escapes(struct parse *p, struct fy_token *token, struct err *e)
-{
-    size_t end = fy_token_end_mark(token)->input_pos;
-    for (size_t at = fy_token_start_mark(token)->input_pos; at + 1 < end; at++) {
-        if (p->text[at] != '\\' || strchr("\\ \t\r\n", p->text[++at]) == NULL)
-            continue;
-        size_t next = skip(p, at + 1 + (p->text[at] == '\r'), end, " \t");
-        if (p->text[at] == '\\' && next < end && p->text[next] == '\\')
-            next++;
-        else if (p->text[at] == '\\' && next == at + 1)
-            continue;
-        if (next < end && (p->text[next] == '\n' || p->text[next] == '\r'))
-            return wrong(p,
-                         "these escapes before a line's end cannot be read here: write the text in "
-                         "one line, or below a |",
-                         "", e);
-    }
-    return 0;
-}
-
 static int read_scalar(struct parse *p, struct yaml *node, struct err *e)
 {
     static const char *const nulls[] = {"", "~", "null", "Null", "NULL", NULL};
-    bool whole = true;
-    struct fy_token *token = p->event->scalar.value;
-    enum fy_scalar_style style = token != NULL ? fy_token_scalar_style(token) : FYSS_PLAIN;
-    node->text = style == FYSS_SINGLE_QUOTED ? single_quoted(p, token) : token_text(token, &whole);
-    node->plain = node->plain && style == FYSS_PLAIN;
+    node->text = xstrdup((const char *)p->event.data.scalar.value);
+    node->plain = node->plain && p->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
     node->kind = node->plain && is_one_of(node->text, nulls) ? YAML_NULL : YAML_SCALAR;
-    if (style == FYSS_DOUBLE_QUOTED && check_escapes(p, token, e) < 0)
-        return ERR_INVALID;
-    /* Only an escape makes such bytes. The NUL that libfyaml puts behind a block that ends with the
-     * file is its own. */
-    if (!utf8_is_whole(node->text) || (!whole && style == FYSS_DOUBLE_QUOTED))
-        return wrong(p, "the text has a NUL in it, or is no UTF-8", "", e);
-    if ((style == FYSS_LITERAL || style == FYSS_FOLDED) && mend_block(p, token, node->text, e) < 0)
-        return ERR_INVALID;
+    if (strlen(node->text) != p->event.data.scalar.length)
+        return wrong(p, "an escape puts a NUL into this text", "", e);
     return charge(p, strlen(node->text), 0, e);
 }
 
@@ -220,7 +159,7 @@ static int read_list(struct parse *p, struct yaml *list, int depth, struct err *
     list->kind = YAML_LIST;
     while (advance(p, e) == 0) {
         const struct yaml *item;
-        if (p->event->type == FYET_SEQUENCE_END)
+        if (p->event.type == YAML_SEQUENCE_END_EVENT)
             return 0;
         if (read_node(p, depth + 1, &item, e) < 0)
             break;
@@ -257,7 +196,7 @@ static int read_map(struct parse *p, struct yaml *map, int depth, struct err *e)
     map->kind = YAML_MAP;
     while (advance(p, e) == 0) {
         const struct yaml *key, *value;
-        if (p->event->type == FYET_MAPPING_END)
+        if (p->event.type == YAML_MAPPING_END_EVENT)
             return merged != NULL ? merge_into(p, map, seen, merge_key, merged, e) : 0;
         if (read_node(p, depth + 1, &key, e) < 0)
             break;
@@ -279,24 +218,24 @@ static int read_map(struct parse *p, struct yaml *map, int depth, struct err *e)
 /* From the node's first event, which is looked at, to its last. */
 static int read_node(struct parse *p, int depth, const struct yaml **ret, struct err *e)
 {
-    enum fy_event_type type = p->event->type;
-    if (type == FYET_ALIAS)
+    yaml_event_type_t type = p->event.type;
+    if (type == YAML_ALIAS_EVENT)
         return read_alias(p, depth, ret, e);
-    if (type != FYET_SCALAR && type != FYET_SEQUENCE_START && type != FYET_MAPPING_START)
-        return wrong(p, "this is no YAML: a value is missing", "", e);
 
     struct yaml *node = xcalloc(1, sizeof(*node));
     *node = (struct yaml){.line = p->line, .column = p->column, .next = p->nodes};
     p->nodes = node;
     size_t before = p->weight;
-    CLEANUP(freep) char *anchor = token_text(fy_event_get_anchor_token(p->event), NULL);
-    if (charge(p, YAML_NODE_WEIGHT, depth, e) < 0 || read_tag(p, node, e) < 0)
+    struct properties has = properties_of(&p->event);
+    CLEANUP(freep) char *anchor = has.anchor != NULL ? xstrdup((const char *)has.anchor) : NULL;
+    if (charge(p, YAML_NODE_WEIGHT, depth, e) < 0 ||
+        read_tag(p, (const char *)has.tag, node, e) < 0)
         return ERR_INVALID;
-    int rv = type == FYET_SCALAR           ? read_scalar(p, node, e)
-             : type == FYET_SEQUENCE_START ? read_list(p, node, depth, e)
-                                           : read_map(p, node, depth, e);
+    int rv = type == YAML_SCALAR_EVENT           ? read_scalar(p, node, e)
+             : type == YAML_SEQUENCE_START_EVENT ? read_list(p, node, depth, e)
+                                                 : read_map(p, node, depth, e);
     node->weight = p->weight - before;
-    if (anchor[0] != '\0')
+    if (anchor != NULL)
         json_object_set_new(p->anchors, anchor, json_integer((intptr_t)node));
     *ret = node;
     return rv;
@@ -306,9 +245,9 @@ static int read_stream(struct parse *p, struct err *e)
 {
     while (advance(p, e) == 0) {
         const struct yaml *root;
-        if (p->event->type == FYET_STREAM_END)
+        if (p->event.type == YAML_STREAM_END_EVENT)
             return 0;
-        if (p->event->type != FYET_DOCUMENT_START)
+        if (p->event.type != YAML_DOCUMENT_START_EVENT)
             continue;
         bool first = p->nodes == NULL;
         if (advance(p, e) < 0 || read_node(p, 1, &root, e) < 0)
@@ -320,81 +259,41 @@ static int read_stream(struct parse *p, struct err *e)
     return ERR_INVALID;
 }
 
-/* What libfyaml must not get: it takes some wrong bytes for the end of the text, and its time grows
- * with the square of the directives, and of the empty lines in a row. */
-static int check_bytes(struct parse *p, const char *text, size_t len, struct err *e)
+/* libyaml compares each %TAG with all before it, and gives no event until it has read the last: so
+ * they are counted here, wherever a line might begin. That takes UTF-8; libyaml would read UTF-16.
+ */
+static int check_bytes(struct parse *p, size_t len, struct err *e)
 {
-    int directives = 0, empty_lines = 0;
+    static const char directive[] = "%TAG";
+    const char *text = p->text;
+    int directives = 0;
     for (size_t i = 0, n; i < len; i += n) {
         n = utf8_char(text + i, len - i);
-        if (n == 0 || text[i] == '\0')
+        if (n == 0 || text[i] == '\0') {
+            point_at_byte(p, i);
             return wrong(p, "a NUL, or a byte that is no UTF-8", "", e);
-        if ((n == 2 && memcmp(text + i, "\xc2\x85", n) == 0) ||
-            (n == 3 && (memcmp(text + i, "\u2028", n) == 0 || memcmp(text + i, "\u2029", n) == 0)))
-            return wrong(p,
-                         "a character that ends a line to some readers only: write \\N, \\L or \\P "
-                         "in \"quotes\"",
-                         "", e);
-        if (text[i] == '%' && (i == 0 || text[i - 1] == '\n' || text[i - 1] == '\r') &&
-            ++directives > REPEATS_MAX)
-            return wrong(p, "more than 200 lines begin with %", "", e);
-        if (text[i] == '\n' || text[i] == '\r')
-            empty_lines += text[i] == '\r' || i == 0 || text[i - 1] != '\r';
-        else if (text[i] != ' ' && text[i] != '\t')
-            empty_lines = 0;
-        if (empty_lines > REPEATS_MAX)
-            return wrong(p, "200 empty lines in a row", "", e);
-        p->column++;
-        if (text[i] == '\n')
-            p->line++, p->column = 1;
-    }
-    p->line = p->column = 1;
-    return 0;
-}
-
-/* libfyaml 0.7 frees memory twice when it meets a tab behind the colon of an explicit key ("? a").
- * Only a parser could tell whether those are one: so no text may look as if it had both. */
-static int check_tabs(struct parse *p, struct err *e)
-{
-    bool explicit_key = false;
-    for (size_t i = 0; i + 1 < p->len; i++) {
-        explicit_key |= p->text[i] == '?' && isspace((unsigned char)p->text[i + 1]);
-        size_t behind = explicit_key && p->text[i] == ':' ? skip(p, i + 1, p->len, " ") : p->len;
-        if (behind < p->len && p->text[behind] == '\t') {
-            p->column = (int)column_of(p, behind) + 1;
-            return wrong(p, "a tab behind a colon cannot be read here: use spaces", "", e);
         }
-        p->line += p->text[i] == '\n';
+        if (len - i >= strlen(directive) && memcmp(text + i, directive, strlen(directive)) == 0 &&
+            (i == 0 || !isprint((unsigned char)text[i - 1])) && ++directives > TAG_DIRECTIVES_MAX) {
+            point_at_byte(p, i);
+            return wrong(p, "more than 200 lines begin with ", directive, e);
+        }
     }
-    p->line = 1;
     return 0;
-}
-
-static void say_nothing(struct fy_diag *diag, void *user, const char *text, size_t len)
-{
-    (void)diag, (void)user, (void)text, (void)len;
 }
 
 int yaml_parse(const char *file, const char *text, size_t len, struct yaml **ret, struct err *e)
 {
-    struct parse p = {.file = file, .text = text, .len = len, .line = 1, .column = 1};
-    if (check_bytes(&p, text, len, e) < 0 || check_tabs(&p, e) < 0)
+    struct parse p = {.file = file, .text = len > 0 ? text : ""};
+    if (check_bytes(&p, len, e) < 0)
         return ERR_INVALID;
-    struct fy_diag_cfg quiet = {.output_fn = say_nothing, .level = FYET_ERROR, .module_mask = ~0U};
-    p.diag = fy_diag_create(&quiet);
-    fy_diag_set_collect_errors(p.diag, true);
-    /* Docker's reader lets the lines of [...] and {...} begin in any column. */
-    struct fy_parse_cfg cfg = {
-        .flags = FYPCF_QUIET | FYPCF_JSON_NONE | FYPCF_SLOPPY_FLOW_INDENTATION, .diag = p.diag};
-    p.parser = fy_parser_create(&cfg);
+    if (!yaml_parser_initialize(&p.parser))
+        return err_set(e, ERR_INTERNAL, "%s: no memory for a parser", file);
+    yaml_parser_set_input_string(&p.parser, (const unsigned char *)p.text, len);
     p.anchors = json_object();
-    int rv = p.parser != NULL && fy_parser_set_string(p.parser, len > 0 ? text : "", len) == 0
-                 ? read_stream(&p, e)
-                 : err_set(e, ERR_INTERNAL, "%s: libfyaml makes no parser", file);
-    if (p.event != NULL)
-        fy_parser_event_free(p.parser, p.event);
-    fy_parser_destroy(p.parser);
-    fy_diag_destroy(p.diag);
+    int rv = read_stream(&p, e);
+    yaml_event_delete(&p.event);
+    yaml_parser_delete(&p.parser);
     json_decref(p.anchors);
 
     CLEANUP(yaml_freep) struct yaml *root = NULL;

@@ -1,4 +1,4 @@
-/* yaml.h - one YAML document as a tree whose nodes know where they stand. libfyaml parses; anchors,
+/* yaml.h - one YAML document as a tree whose nodes know where they stand. libyaml parses; anchors,
  * aliases and `<<` are resolved here, so that they can be bounded.
  *
  * An alias is the very node it names, and is charged with all that is below it: whoever walks the

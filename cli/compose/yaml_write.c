@@ -7,6 +7,9 @@
 #include "common/mem.h"
 #include "common/utf8.h"
 
+#define SIMPLE_KEY_BYTES_MAX                                                                       \
+    1000 /* as written; a reader looks 1024 characters ahead for the colon */
+
 /* Only what no reader of YAML 1.1 or 1.2 takes for anything but this very string. */
 static bool may_be_plain(const char *s)
 {
@@ -47,6 +50,27 @@ static void write_text(struct buf *out, const char *s)
     buf_adds(out, "\"");
 }
 
+/* Up to its colon. */
+static void write_key(struct buf *out, const char *key, int indent)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    write_text(&text, key);
+    if (text.len > SIMPLE_KEY_BYTES_MAX)
+        buf_addf(out, "? %s\n%*s", buf_str(&text), indent, "");
+    else
+        buf_adds(out, buf_str(&text));
+}
+
+/* A real gets 15 digits, so that 0.1 stays 0.1, unless it takes more to be read back. */
+static char *dump(const json_t *value)
+{
+    char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(15));
+    if (!json_is_real(value) || strtod(text, NULL) == json_real_value(value))
+        return text;
+    free(text);
+    return json_dumps(value, JSON_ENCODE_ANY);
+}
+
 static bool has_parts(const json_t *value)
 {
     return json_object_size(value) > 0 || json_array_size(value) > 0;
@@ -62,12 +86,12 @@ static void write_value(struct buf *out, const json_t *value, int indent)
         write_text(out, json_string_value(value));
         buf_adds(out, "\n");
     } else if (!has_parts(value)) {
-        CLEANUP(freep) char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(15));
+        CLEANUP(freep) char *text = dump(value);
         buf_addf(out, "%s\n", text);
     }
     json_object_foreach((json_t *)value, key, part) {
         buf_addf(out, "%*s", i++ > 0 ? indent : 0, "");
-        write_text(out, key);
+        write_key(out, key, indent);
         buf_addf(out, has_parts(part) ? ":\n%*s" : ":%*s", has_parts(part) ? indent + 2 : 1, "");
         write_value(out, part, indent + 2);
     }

@@ -14,13 +14,6 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 
-/* libfyaml 0.7 loses a few bytes over some texts; in a command line that costs nothing. */
-const char *__lsan_default_suppressions(void);
-const char *__lsan_default_suppressions(void)
-{
-    return "leak:libfyaml\n";
-}
-
 /* No file of this machine is opened. */
 static int read_file(const char *path, size_t bytes_max, struct buf *ret, struct err *e)
 {

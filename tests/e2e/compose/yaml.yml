@@ -30,6 +30,16 @@ services:
         line
       ESCAPES: "a\tb\u00e4\\"
       SINGLE: 'it''s # no comment'
+      QUOTES: 'a''''b'
+      NO_TEXT: |
+      INDENTED: >
+        one
+
+          two
+      JOINED: "a\\\
+        b\
+
+        c"
       PLAIN: goes
         on # a comment
       TAGGED: !!str 1.10

@@ -44,7 +44,7 @@ START_TEST(a_wrong_value_is_named_with_place_and_key)
         {"stop_grace_period: 5", "services.w.stop_grace_period: "},
         {"user: ${BINARY:?}", "f:4:11: services.w.user: required variable BINARY"},
         {"ports: 80", "must be a list, and is a single value"},
-        {"ports: [80, '1-2:1-3']", "f:4:18: services.w.ports: the two ranges"},
+        {"ports: [80, '1-2:1-3']", "f:4:17: services.w.ports: the two ranges"},
         {"ports: [{published: 1}]", "`target` is missing"},
         {"ports: [{target: 65536}]", "ports end at"},
         {"volumes: ['a:b:c:d']", "is not [SOURCE:]TARGET"},

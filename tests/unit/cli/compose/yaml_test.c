@@ -18,21 +18,47 @@ START_TEST(mistakes_are_named_with_their_place)
 {
     then_refused("a: 1\nb: c: d\n", "f:2:");
     then_refused("a: 1\nb: 2\na: 3\n", "f:3:1: this key is there twice: a");
-    then_refused("a:\n  b: *nope\n", "f:2:7: no anchor");
+    then_refused("a:\n  b: *nope\n", "f:2:6: no anchor");
     then_refused("a: &a [*a]\n", "no anchor");
     then_refused("a:\n  <<: 1\n", "f:2:3: << takes a mapping");
     then_refused("a: !reset []\n", "not supported, write the value without it: !reset");
     then_refused("a: 1\n---\nb: 2\n", "a second document");
-    then_refused("a:\n  b: |\n  c: d\n", "f:2:1: a | or > without a text");
-    then_refused("a:\n  - >\n\n  - c\n", "without a text");
-    then_refused("? a@a:\t: -=\n |:\t\n", "f:1:7: a tab behind a colon");
-    then_refused("a:\n  - b: |\n    c: d\n", "without a text");
-    then_refused("a: b\xc2\x85", "ends a line to some readers");
-    then_refused("a: \"b\\\n\n  c\"\n", "escapes before a line's end");
-    then_refused("a: \"b\\\\\\\n  c\"\n", "escapes before a line's end");
+    then_refused("? a@a:\t: -=\n |:\t\n", "this is no YAML");
+    then_refused("a: 'b\nc: d\n", "f:3:1: this is no YAML: found unexpected end of stream (while "
+                                  "scanning a quoted scalar at 1:4)");
+    then_refused("a: 1\nü: \x1b\n", "f:2:4: this is no YAML: control characters");
+    then_refused("a: \"\\ud800\"\n", "invalid Unicode");
     then_refused("[a]: 1\n", "a key must be a text");
     then_refused("a: 1\nb: \xff\n", "f:2:4: a NUL, or a byte that is no UTF-8");
     then_refused("a: \"x\\0y\"\n", "NUL");
+}
+END_TEST
+
+START_TEST(the_odd_corners_of_texts_are_read_right)
+{
+    static const char *const cases[][2] = {
+        {"a: 'a''''b'\n", "a''b"},
+        {"a: |\nc: d\n", ""},
+        {"a: >\n\nc: d\n", ""},
+        {"a: |\n  b", "b"},
+        {"a: >\n  b\n\n    c\n", "b\n\n  c\n"},
+        {"a: \"b\\\n\n  c\"\n", "b\nc"},
+        {"a: \"b\\\\\\\n  c\"\n", "b\\c"},
+        {"a: \"b\\ \n  c\"\n", "b  c"},
+        {"a: b\xc2\x85", "b"},
+        {"a:\tb ? c\nd:\te\n", "b ? c"},
+        {"\xef\xbb\xbf"
+         "a: b\r\nc: d\r\n",
+         "b"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        CLEANUP(yaml_freep) struct yaml *root = NULL;
+        struct err e = {0};
+        ck_assert_msg(yaml_parse("f", cases[i][0], strlen(cases[i][0]), &root, &e) == 0, "%zu: %s",
+                      i, e.msg);
+        ck_assert_str_eq(root->keys[0]->text, "a");
+        ck_assert_str_eq(root->items[0]->text, cases[i][1]);
+    }
 }
 END_TEST
 
@@ -66,16 +92,31 @@ START_TEST(depth_is_bounded_also_through_aliases)
 }
 END_TEST
 
-START_TEST(what_would_keep_libfyaml_busy_for_minutes_is_refused)
+START_TEST(what_would_keep_libyaml_busy_is_refused)
 {
-    CLEANUP(buf_done) struct buf tags = {0}, lines = {0};
-    buf_adds(&lines, "a: |");
-    for (int i = 0; i < 1000; i++) {
-        buf_addf(&tags, "%%TAG !a%d! b\n", i);
-        buf_adds(&lines, "\n ");
+    static const char *const line_ends[] = {"\n", "\r", "\xc2\x85", "\xe2\x80\xa8"};
+    for (size_t k = 0; k < ARRAY_SIZE(line_ends); k++) {
+        CLEANUP(buf_done) struct buf tags = {0};
+        for (int i = 0; i < 1000; i++)
+            buf_addf(&tags, "%%TAG !a%d! b%s", i, line_ends[k]);
+        then_refused(buf_str(&tags), "lines begin with %TAG");
     }
-    then_refused(buf_str(&tags), "lines begin with %");
-    then_refused(buf_str(&lines), "empty lines in a row");
+}
+END_TEST
+
+START_TEST(the_longest_key_and_every_digit_are_read_back)
+{
+    char key[YAML_KEY_BYTES_MAX + 1] = {0};
+    memset(key, '\t', YAML_KEY_BYTES_MAX);
+    CLEANUP(json_decrefp) json_t *object = json_pack("{s[{s[ff]}]}", key, key, 0.1, 0.1 + 0.2);
+    CLEANUP(buf_done) struct buf text = {0};
+    CLEANUP(yaml_freep) struct yaml *root = NULL;
+    yaml_write(&text, object);
+    ck_assert_int_eq(yaml_parse("f", buf_str(&text), text.len, &root, NULL), 0);
+    const struct yaml *inner = root->items[0]->items[0];
+    ck_assert_str_eq(inner->keys[0]->text, key);
+    ck_assert_str_eq(inner->items[0]->items[0]->text, "0.1");
+    ck_assert_str_eq(inner->items[0]->items[1]->text, "0.30000000000000004");
 }
 END_TEST
 
@@ -107,6 +148,6 @@ START_TEST(every_string_that_is_written_is_read_back)
 END_TEST
 
 UNIT_MAIN("cli/compose/yaml", mistakes_are_named_with_their_place, aliases_cannot_blow_a_file_up,
-          depth_is_bounded_also_through_aliases,
-          what_would_keep_libfyaml_busy_for_minutes_is_refused,
+          depth_is_bounded_also_through_aliases, what_would_keep_libyaml_busy_is_refused,
+          the_odd_corners_of_texts_are_read_right, the_longest_key_and_every_digit_are_read_back,
           every_string_that_is_written_is_read_back)
