@@ -41,6 +41,8 @@ static int list_of(struct app *a, const char *stack, const char *list, json_t **
 {
     CLEANUP(json_decrefp) json_t *filters = json_object();
     CLEANUP(query_done) struct query q;
+    if (stack != NULL && stack[0] == '\0') /* to dockerd, "label=" is any stack's */
+        return err_set(e, ERR_INVALID, "the name of the stack is empty");
     filter_stack(filters, stack);
     query_init(&q, list, NULL);
     query_filters_json(&q, filters);

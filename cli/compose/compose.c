@@ -47,6 +47,22 @@ void compose_done(struct compose *c)
     json_decref(c->places);
 }
 
+int compose_read_text(const struct compose *c, const char *path, struct buf *ret, struct err *e)
+{
+    static const char byte_order_mark[] = "\xef\xbb\xbf";
+    CLEANUP(buf_wipe) struct buf bytes = {0};
+    int rv = c->read_file(path, COMPOSE_FILE_BYTES_MAX, &bytes, e);
+    if (rv < 0)
+        return rv;
+    const char *text = buf_str(&bytes);
+    if (strlen(text) != bytes.len)
+        return err_set(e, ERR_INVALID, "%s has a NUL in it: save it as UTF-8 text", path);
+    if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0)
+        text += strlen(byte_order_mark);
+    buf_adds(ret, text);
+    return 0;
+}
+
 int compose_read_dotenv(struct compose *c, struct err *e)
 {
     CLEANUP(freep) char *path = xasprintf("%s/.env", c->dir);
@@ -54,7 +70,7 @@ int compose_read_dotenv(struct compose *c, struct err *e)
     struct stat st;
     if (stat(path, &st) < 0 || S_ISDIR(st.st_mode)) /* Python's environments have this name, too */
         return 0;
-    int rv = c->read_file(path, COMPOSE_FILE_BYTES_MAX, &text, e);
+    int rv = compose_read_text(c, path, &text, e);
     return rv < 0 ? rv : variables_read_dotenv(c->variables, path, buf_str(&text), e);
 }
 

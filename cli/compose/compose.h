@@ -13,7 +13,7 @@
 #include "common/err.h"
 
 #define COMPOSE_FILE_BYTES_MAX ((size_t)1 << 20)
-#define COMPOSE_ROOM_BYTES     ((size_t)32 << 20) /* of a model; and again of its requests */
+#define COMPOSE_ROOM_BYTES     ((size_t)32 << 20) /* of a model and its requests together */
 
 struct compose {
     char *dir;         /* absolute: where relative paths begin */
@@ -50,6 +50,8 @@ int compose_blame(const struct compose *c, const char *section, const char *name
 /* ---- shared by the files of this folder ---- */
 
 bool compose_is_name(const char *s); /* of a stack, a service, a network, ... */
+/* Appends a file of variables, without a byte order mark. ERR_INVALID if it has a NUL. */
+int compose_read_text(const struct compose *c, const char *path, struct buf *ret, struct err *e);
 /* Takes `bytes` from *room_bytes; ERR_INVALID if they are not there. */
 int compose_charge(size_t *room_bytes, size_t bytes, struct err *e);
 /* Sorts strings (`member` NULL) or objects by a string or integer; equal ones keep their order. */

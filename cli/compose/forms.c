@@ -6,6 +6,7 @@
 
 #include "cli/compose/compose.h"
 #include "cli/compose/reading.h"
+#include "cli/compose/yaml.h"
 #include "cli/fields.h"
 #include "cli/ports.h"
 #include "cli/spec.h"
@@ -14,10 +15,9 @@
 #include "common/mem.h"
 #include "common/utf8.h"
 
-#define PORT_MAX           65535
-#define PORT_WEIGHT        256 /* about what one takes in a model */
-#define WORD_WEIGHT        64
-#define ENV_FILE_BYTES_MAX ((size_t)1 << 20)
+#define PORT_MAX    65535
+#define PORT_WEIGHT 256 /* about what one takes in a model */
+#define WORD_WEIGHT 64
 
 int forms_words(struct reading *r, const char *text, json_t *items, struct err *e)
 {
@@ -219,9 +219,6 @@ int forms_finish_ulimit(struct reading *r, json_t *ulimit, struct err *e)
 /* As `docker run --env-file` reads it: quotes and dollars are letters like any other. */
 static int add_env_lines(struct reading *r, char *text, json_t *environment, struct err *e)
 {
-    static const char byte_order_mark[] = "\xef\xbb\xbf";
-    if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0)
-        text += strlen(byte_order_mark);
     char *line;
     for (int number = 1; (line = strsep(&text, "\n")) != NULL; number++) {
         line += strspn(line, " \t\r");
@@ -233,6 +230,9 @@ static int add_env_lines(struct reading *r, char *text, json_t *environment, str
         const char *name = strsep(&line, "=");
         if (!whole || name[0] == '\0' || strpbrk(name, " \t") != NULL)
             return err_set(e, ERR_INVALID, "line %d is not NAME=VALUE in UTF-8", number);
+        if (strlen(name) > YAML_KEY_BYTES_MAX)
+            return err_set(e, ERR_INVALID, "line %d has a name of more than %d bytes", number,
+                           YAML_KEY_BYTES_MAX);
         if (reading_charge(r, WORD_WEIGHT, e) < 0)
             return ERR_INVALID;
         if (line != NULL || json_object_get(r->compose->variables, name) != NULL)
@@ -245,8 +245,7 @@ static int add_env_file(struct reading *r, const char *name, json_t *environment
 {
     CLEANUP(freep) char *path = NULL;
     CLEANUP(buf_wipe) struct buf text = {0};
-    if (reading_path(r, name, &path, e) < 0 ||
-        r->compose->read_file(path, ENV_FILE_BYTES_MAX, &text, e) < 0 ||
+    if (reading_path(r, name, &path, e) < 0 || compose_read_text(r->compose, path, &text, e) < 0 ||
         reading_charge(r, text.len, e) < 0 ||
         add_env_lines(r, (char *)buf_str(&text), environment, e) < 0)
         return err_wrap(e, "env_file %s", name);

@@ -272,6 +272,8 @@ static int read_pairs(struct reading *r, const struct yaml *node, json_t *pairs,
         if (name[0] == '\0' || strlen(name) > YAML_KEY_BYTES_MAX)
             return err_set(e, ERR_INVALID, "NAME=VALUE is expected, with a name of 1 to %d bytes",
                            YAML_KEY_BYTES_MAX);
+        if (node->kind == YAML_MAP && reading_charge(r, strlen(name) + YAML_NODE_WEIGHT, e) < 0)
+            return ERR_INVALID;
     }
     return 0;
 }

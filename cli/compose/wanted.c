@@ -158,22 +158,29 @@ static int add_secrets(struct convert *v, const char *section, json_t *bodies, s
     json_object_foreach(json_get(v->compose->model, section), key, entry) {
         if (json_get(entry, "external") != NULL)
             continue;
+        CLEANUP(json_decrefp)
         json_t *body = json_pack("{so so}", "Name", convert_name(v, section, key), "Labels",
                                  convert_labels(v, json_get(entry, "labels")));
-        json_object_set_new(bodies, spec_text(body, "Name"), body);
         convert_members(members, entry, body);
         if (json_get(body, "Driver") != NULL)
             convert_members(of_driver, entry, body);
         if (add_data(v, entry, body, e) < 0)
             return compose_blame(v->compose, section, key, "file", e);
+        const char *name = spec_text(body, "Name");
+        const json_t *namesake = json_object_get(bodies, name);
+        if (namesake != NULL && !json_equal(json_get(namesake, "Data"), json_get(body, "Data")) &&
+            json_get(body, "Data") != NULL) {
+            (void)err_set(e, ERR_INVALID, "another, with other data, is named %s too", name);
+            return compose_blame(v->compose, section, key, "name", e);
+        }
+        json_object_set(bodies, name, body);
     }
     return 0;
 }
 
 int wanted_init(struct wanted *w, const struct compose *c, const char *stack, struct err *e)
 {
-    struct convert v = {
-        .compose = c, .stack = stack, .wanted = w, .room_bytes = COMPOSE_ROOM_BYTES};
+    struct convert v = {.compose = c, .stack = stack, .wanted = w, .room_bytes = c->room_bytes};
     const char *name;
     json_t *service;
     *w = (struct wanted){json_object(), json_object(), json_object(), json_object(),

@@ -180,3 +180,9 @@ def test_unlike_docker_we_try_again_if_only_the_version_has_moved(daemon):
     assert [request[0].split()[1][-9:] for request in daemon.sent(*deploy)] == ["version=7", "version=8"]
     daemon.meanwhile = [lambda service: service["Spec"].update(Mode={"Global": {}})]
     daemon.run(*deploy, code=3)
+
+
+def test_an_empty_name_removes_nothing(daemon):
+    daemon.empty()
+    daemon.run(SWARM, "rm", "", code=2)
+    assert daemon.seen == []

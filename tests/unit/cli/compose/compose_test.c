@@ -137,7 +137,52 @@ START_TEST(few_lines_cannot_ask_for_much_memory)
 }
 END_TEST
 
+/* A file's name says what is in it. */
+static int read_made_up(const char *path, size_t bytes_max, struct buf *ret, struct err *e)
+{
+    (void)bytes_max, (void)e;
+    if (strcmp(path, "/nul") == 0)
+        buf_add(ret, "A=1\n\0B=2\n", 9);
+    else if (strcmp(path, "/long") == 0)
+        buf_addf(ret, "%01025d=1\n", 0);
+    else
+        buf_addf(ret, "\uFEFFNAME=%s\n", path);
+    return 0;
+}
+
+START_TEST(nothing_of_a_file_that_is_named_is_lost_in_silence)
+{
+    static const char *const cases[][2] = {
+        {"services: {w: {image: a, env_file: nul}}", "/nul has a NUL in it"},
+        {"services: {w: {image: a, env_file: long}}", "line 1 has a name of more than 1024"},
+        {"secrets: {a: {name: n, file: a}, b: {name: n, file: b}}",
+         "secrets.b.name: another, with other data, is named n too"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        CLEANUP(compose_done) struct compose c;
+        CLEANUP(wanted_done) struct wanted w = {0};
+        struct err e = {0};
+        compose_init(&c, "/", environment);
+        c.read_file = read_made_up;
+        int rv = compose_add(&c, "f", cases[i][0], strlen(cases[i][0]), &e);
+        ck_assert_int_eq(rv == 0 ? wanted_init(&w, &c, "s", &e) : rv, ERR_INVALID);
+        ck_assert_msg(strstr(e.msg, cases[i][1]) != NULL, "%s", e.msg);
+    }
+}
+END_TEST
+
+START_TEST(a_byte_order_mark_is_no_part_of_a_name)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    struct compose c = {.read_file = read_made_up};
+    ck_assert_int_eq(compose_read_text(&c, "/.env", &text, NULL), 0);
+    ck_assert_str_eq(buf_str(&text), "NAME=/.env\n");
+}
+END_TEST
+
 UNIT_MAIN("cli/compose/compose", a_wrong_value_is_named_with_place_and_key,
           all_keys_that_are_not_deployed_are_named,
           a_later_file_has_the_last_word_and_loses_no_port,
-          variables_that_are_kept_stay_as_they_are_written, few_lines_cannot_ask_for_much_memory)
+          variables_that_are_kept_stay_as_they_are_written, few_lines_cannot_ask_for_much_memory,
+          nothing_of_a_file_that_is_named_is_lost_in_silence,
+          a_byte_order_mark_is_no_part_of_a_name)
