@@ -39,7 +39,7 @@ struct reader {
     json_t **ret_headers;
     struct buf name, value;
     size_t header_bytes;
-    bool in_value, complete, any_bytes, is_hijack;
+    bool in_value, complete, any_bytes, is_hijack, is_head;
     bool head_is_enough; /* unless it tells of a failure */
     int failed;          /* a code from a callback */
 };
@@ -142,7 +142,7 @@ static int on_headers_complete(http_parser *p)
     rd->response->status = p->status_code;
     if (rd->ret_headers != NULL)
         *rd->ret_headers = rd->response->headers;
-    return 0;
+    return rd->is_head; /* 1: no body follows, whatever the head says */
 }
 
 static int on_body(http_parser *p, const char *at, size_t n)
@@ -274,6 +274,8 @@ static int send_request(int fd, const struct request *r, struct err *e)
     buf_adds(&b, "Host: docker\r\nUser-Agent: Swarm-Client/" SWARM_VERSION "\r\n");
     if (r->registry_auth != NULL)
         buf_addf(&b, "X-Registry-Auth: %s\r\n", r->registry_auth);
+    if (r->registry_config != NULL)
+        buf_addf(&b, "X-Registry-Config: %s\r\n", r->registry_config);
     if (r->hijack)
         buf_adds(&b, "Connection: Upgrade\r\nUpgrade: tcp\r\n");
     if (r->upload)
@@ -304,8 +306,7 @@ static void reader_init(struct reader *rd, struct response *ret, bool head, stru
     rd->err = e;
     http_parser_init(&rd->parser, HTTP_RESPONSE);
     rd->parser.data = rd;
-    if (head)
-        rd->parser.flags |= F_SKIPBODY;
+    rd->is_head = head;
 }
 
 /* Sends and reads on `fd`. A request whose sending failed may have been answered all the same: the

@@ -24,11 +24,12 @@ typedef int (*client_body_cb)(void *arg, const char *p, size_t n, struct err *e)
 
 struct request {
     const char *method;
-    const char *path;          /* from "/", without version */
-    const json_t *body;        /* NULL: none */
-    const char *registry_auth; /* X-Registry-Auth; NULL: none */
-    bool hijack;               /* asks for the connection itself: client_hijack() */
-    bool upload;               /* the body is what upload_fd gives, as a tar */
+    const char *path;            /* from "/", without version */
+    const json_t *body;          /* NULL: none */
+    const char *registry_auth;   /* X-Registry-Auth; NULL: none */
+    const char *registry_config; /* X-Registry-Config; NULL: none */
+    bool hijack;                 /* asks for the connection itself: client_hijack() */
+    bool upload;                 /* the body is what upload_fd gives, as a tar */
     int upload_fd;
 };
 

@@ -61,6 +61,11 @@ static const struct {
     {"", "rm", "container", "rm"},
     {"", "port", "container", "port"},
     {"", "update", "container", "update"}, /* see find_update() */
+    {"", "cp", "container", "cp"},
+    {"", "diff", "container", "diff"},
+    {"", "export", "container", "export"},
+    {"", "commit", "container", "commit"},
+    {"", "build", "image", "build"},
     {"", "pull", "image", "pull"},
     {"", "push", "image", "push"},
     {"", "load", "image", "load"},

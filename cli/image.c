@@ -50,7 +50,7 @@ static void split_reference(const char *image, char **ret_repo, char **ret_tag)
     *ret_repo = xstrdup(tagged);
 }
 
-static int run_stream(struct app *a, const struct request *r, bool quiet, struct err *e)
+int image_run_stream(struct app *a, const struct request *r, bool quiet, struct err *e)
 {
     struct image_progress progress;
     image_progress_init(&progress, a->out, a->out_is_tty, quiet);
@@ -84,7 +84,7 @@ int image_fetch(struct app *a, const char *image, const struct opts *o, struct e
     if (opts_text(o, "platform") != NULL)
         query_add(&q, "platform", opts_text(o, "platform"));
     struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
-    int rv = run_stream(a, &r, opts_switch(o, "quiet"), e);
+    int rv = image_run_stream(a, &r, opts_switch(o, "quiet"), e);
     query_done(&q);
     return rv;
 }
@@ -112,7 +112,7 @@ static int image_push(struct app *a, const struct opts *o, struct err *e)
     if (!all)
         query_add(&q, "tag", tag);
     struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
-    int rv = run_stream(a, &r, opts_switch(o, "quiet"), e);
+    int rv = image_run_stream(a, &r, opts_switch(o, "quiet"), e);
     query_done(&q);
     CLEANUP(freep) char *name = all ? xstrdup(repo) : xasprintf("%s:%s", repo, tag);
     return end_transfer(a, rv, name, e);
@@ -142,7 +142,7 @@ static int image_load(struct app *a, const struct opts *o, struct err *e)
                                                         : "/images/load?quiet=0",
                         .upload = true,
                         .upload_fd = fd};
-    return run_stream(a, &r, false, e);
+    return image_run_stream(a, &r, false, e);
 }
 
 static int image_import(struct app *a, const struct opts *o, struct err *e)
@@ -167,7 +167,7 @@ static int image_import(struct app *a, const struct opts *o, struct err *e)
     while ((change = opts_next(o, "change", &it)) != NULL)
         query_add(&q, "changes", change);
     struct request r = {.method = "POST", .path = query_path(&q), .upload = !url, .upload_fd = fd};
-    int rv = run_stream(a, &r, false, e);
+    int rv = image_run_stream(a, &r, false, e);
     query_done(&q);
     return rv;
 }
@@ -221,24 +221,27 @@ static int archive_close(struct archive *f, int rv, struct err *e)
     return rv;
 }
 
-static int image_save(struct app *a, const struct opts *o, struct err *e)
+int image_download(struct app *a, const char *path, const char *output, struct err *e)
 {
-    struct query q;
     struct archive file;
-    const char *output = opts_text(o, "output");
     if (output == NULL && a->out_is_tty)
         return err_set(e, ERR_INVALID,
                        "cowardly refusing to save to a terminal: use -o FILE or > "
                        "FILE");
-    query_init(&q, "/images/get", NULL);
-    for (int i = 0; i < o->n_args; i++)
-        query_add(&q, "names", o->args[i]);
-    struct request r = {.method = "GET", .path = query_path(&q)};
+    struct request r = {.method = "GET", .path = path};
     int rv = archive_open(&file, output, e);
     if (rv == 0)
         rv = client_stream(a->client, &r, archive_write, &file, NULL, e);
-    query_done(&q);
     return archive_close(&file, rv, e);
+}
+
+static int image_save(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/images/get", NULL);
+    for (int i = 0; i < o->n_args; i++)
+        query_add(&q, "names", o->args[i]);
+    return image_download(a, query_path(&q), opts_text(o, "output"), e);
 }
 
 /* ---- the rest ---- */

@@ -6,6 +6,7 @@
 #include "common/err.h"
 
 struct app;
+struct request;
 
 extern const struct flag image_ls_flags[], image_history_flags[];
 int image_ls(struct app *a, const struct opts *o, struct err *e);
@@ -13,5 +14,10 @@ int image_history(struct app *a, const struct opts *o, struct err *e);
 
 /* Pulls `image`, as the command's --platform and --quiet say; progress goes to a->out. */
 int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e);
+
+/* A request whose answer is lines of progress, which go to a->out. */
+int image_run_stream(struct app *a, const struct request *r, bool quiet, struct err *e);
+/* GETs an archive into the file `output`, whole or not at all; NULL: to stdout. */
+int image_download(struct app *a, const char *path, const char *output, struct err *e);
 
 #endif

@@ -49,6 +49,8 @@ struct spec_names service_names(struct app *a);
 /* The value for X-Registry-Auth from docker's config.json, for `image`; NULL if there is no login.
  * The caller frees. */
 char *service_registry_auth(const char *image);
+/* X-Registry-Config: every login there is. The caller's. */
+char *service_registry_config(void);
 
 /* The same if --with-registry-auth asks for it; says so where there is no login. */
 char *service_auth_for_nodes(struct app *a, const struct opts *o, const char *image);

@@ -104,7 +104,8 @@ static json_t *read_login(const json_t *entry)
     return login;
 }
 
-char *service_registry_auth(const char *image)
+/* NULL if there is none. */
+static json_t *read_config(void)
 {
     const char *dir = getenv("DOCKER_CONFIG"), *home = getenv("HOME");
     if (dir == NULL && home == NULL)
@@ -115,8 +116,27 @@ char *service_registry_auth(const char *image)
     struct buf text = {0};
     if (fs_read_file(AT_FDCWD, path, CONFIG_BYTES_MAX, &text, NULL) < 0)
         return NULL; /* nobody has logged in here */
-    CLEANUP(json_decrefp) json_t *config = json_parse(buf_str(&text), text.len, NULL);
+    json_t *config = json_parse(buf_str(&text), text.len, NULL);
     buf_done(&text);
+    return config;
+}
+
+char *service_registry_config(void)
+{
+    CLEANUP(json_decrefp) json_t *config = read_config();
+    CLEANUP(json_decrefp) json_t *logins = json_object();
+    const char *key;
+    json_t *entry;
+    json_object_foreach(json_get(config, "auths"), key, entry) {
+        (void)json_object_set_new(logins, key, read_login(entry)); /* or it has none */
+    }
+    CLEANUP(freep) char *json = json_dumps(logins, JSON_COMPACT);
+    return base64_encode_url(json);
+}
+
+char *service_registry_auth(const char *image)
+{
+    CLEANUP(json_decrefp) json_t *config = read_config();
     CLEANUP(freep) char *key = registry_key(image);
     CLEANUP(json_decrefp) json_t *login = read_login(json_get(json_get(config, "auths"), key));
     if (login == NULL)

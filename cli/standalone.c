@@ -8,6 +8,7 @@
 #include "cli/command.h"
 #include "cli/container_body.h"
 #include "cli/endpoints.h"
+#include "cli/files.h"
 #include "cli/format.h"
 #include "cli/query.h"
 #include "cli/run.h"
@@ -378,6 +379,11 @@ const struct command standalone_commands[] = {
     {"container", "rm", SOME, 1, ARGS_ANY, false, rm_flags, container_rm, "Remove containers"},
     {"container", "port", "CONTAINER [PORT[/PROTOCOL]]", 1, 2, false, NULL, container_port, "Show where a container's ports are published"},
     {"container", "prune", "", 0, 0, false, prune_flags, container_prune, "Remove all stopped containers"},
+    {"container", "cp", "CONTAINER:PATH PATH|-  or  PATH|- CONTAINER:PATH", 2, 2, false, files_cp_flags, files_cp, "Copy files out of a container or into it; - is a tar"},
+    {"container", "diff", "CONTAINER", 1, 1, false, NULL, files_diff, "Show which files a container has added, changed and deleted"},
+    {"container", "export", "CONTAINER", 1, 1, false, files_export_flags, files_export, "Write a container's files, without its volumes, as a tar"},
+    {"container", "commit", "CONTAINER [REPOSITORY[:TAG]]", 1, 2, false, files_commit_flags, files_commit, "Make an image of a container"},
+    {"image", "build", "PATH|-", 1, 1, false, build_flags, build_image, "Make an image by a Dockerfile; - is a tar of its directory"},
     {"network", "connect", "NETWORK CONTAINER", 2, 2, false, connect_flags, network_connect, "Put a container into a network"},
     {"network", "disconnect", "NETWORK CONTAINER", 2, 2, false, disconnect_flags, network_disconnect, "Take a container out of a network"},
     {0},

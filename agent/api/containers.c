@@ -13,14 +13,19 @@ struct listing {
     json_t *list;
     size_t limit; /* 0: none */
     int64_t now_ns;
+    struct api *sizes; /* NULL: they are not wanted */
 };
 
 static void list_one(void *arg, const struct container_view *v)
 {
     struct listing *l = arg;
-    if (container_filter_matches(&l->filter, v) &&
-        (l->limit == 0 || json_array_size(l->list) < l->limit))
-        json_array_append_new(l->list, container_summary_json(v, l->now_ns));
+    if (!container_filter_matches(&l->filter, v) ||
+        (l->limit != 0 && json_array_size(l->list) >= l->limit))
+        return;
+    json_t *j = container_summary_json(v, l->now_ns);
+    if (l->sizes != NULL)
+        api_size_ask(l->sizes, j, v);
+    json_array_append_new(l->list, j);
 }
 
 /* When the container was made that `before` or `since` names. */
@@ -47,7 +52,8 @@ void api_container_list(struct api *a, struct http_request *r, const char *name)
     struct listing l = {
         .filter = {.given = filters, .all = http_param_bool(&r->query, "all", false) || n > 0},
         .limit = n > 0 ? (size_t)n : 0,
-        .now_ns = loop_wall_ns(a->loop)};
+        .now_ns = loop_wall_ns(a->loop),
+        .sizes = http_param_bool(&r->query, "size", false) ? a : NULL};
     if (container_filter_check(&l.filter, &e) < 0 ||
         read_neighbour(a, filters_first(&filters, "before"), &l.filter.before_ns, &e) < 0 ||
         read_neighbour(a, filters_first(&filters, "since"), &l.filter.since_ns, &e) < 0) {
@@ -56,15 +62,25 @@ void api_container_list(struct api *a, struct http_request *r, const char *name)
     }
     l.list = json_array();
     a->ops->each_container(a->ops_arg, list_one, &l);
-    api_reply_json(r, 200, l.list);
+    if (l.sizes != NULL)
+        api_reply_sized(a, r, l.list);
+    else
+        api_reply_json(r, 200, l.list);
 }
 
 void api_container_inspect(struct api *a, struct http_request *r, const char *name)
 {
     struct container_view v;
     struct err e;
-    if (a->ops->find_container(a->ops_arg, name, &v, &e) < 0)
+    if (a->ops->find_container(a->ops_arg, name, &v, &e) < 0) {
         api_reply_err(r, &e);
-    else
-        api_reply_json(r, 200, container_inspect_json(&v));
+        return;
+    }
+    json_t *j = container_inspect_json(&v);
+    if (!http_param_bool(&r->query, "size", false)) {
+        api_reply_json(r, 200, j);
+        return;
+    }
+    api_size_ask(a, j, &v);
+    api_reply_sized(a, r, j);
 }

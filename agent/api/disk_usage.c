@@ -1,7 +1,7 @@
 /* disk_usage.c - GET /system/df: what images, containers and volumes take.
  *
  * Layers are counted once, however many images have them. A volume's size is what lies in it, added
- * up by a worker; what containers have written themselves is not added up (SizeRw is not sent). */
+ * up by a worker, as is what containers have written themselves. */
 #include <fts.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -26,7 +26,9 @@ struct usage {
 static void add_container(void *arg, const struct container_view *v)
 {
     struct usage *u = arg;
-    json_array_append_new(u->containers, container_summary_json(v, u->now_ns));
+    json_t *j = container_summary_json(v, u->now_ns);
+    api_size_ask(u->api, j, v);
+    json_array_append_new(u->containers, j);
 }
 
 static size_t count_users(const json_t *containers, const char *type_key, const char *wanted)
@@ -91,6 +93,7 @@ static void work(void *arg)
     struct usage *u = arg;
     size_t i;
     json_t *volume;
+    api_sizes_fill(u->containers);
     u->volumes = volume_list(u->api->volumes, NULL);
     json_array_foreach(u->volumes, i, volume) {
         const char *name = json_string_value(json_object_get(volume, "Name"));

@@ -15,6 +15,8 @@ api_handler api_image_list, api_image_inspect, api_image_history, api_image_tag,
     api_image_prune;
 /* transfer.c */
 api_handler api_image_create, api_image_load, api_image_push, api_distribution, api_auth;
+/* build.c */
+api_handler api_build;
 /* save.c */
 api_handler api_image_save;
 /* containers.c */
@@ -26,6 +28,9 @@ api_handler api_container_create, api_container_start, api_container_stop, api_c
     api_network_disconnect;
 /* container_attach.c */
 api_handler api_container_attach, api_container_resize;
+/* container_files.c */
+api_handler api_archive_stat, api_archive_get, api_archive_put, api_container_changes,
+    api_container_export, api_commit;
 /* container_prune.c */
 api_handler api_container_prune;
 /* logs.c */

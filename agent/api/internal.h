@@ -39,6 +39,7 @@ struct api {
     struct list readers; /* of events (events.c) */
     size_t n_readers;
     size_t n_watchers;     /* of what containers use (stats.c) */
+    size_t n_visits;       /* to containers' files (visitor.h), and builds */
     size_t n_tops;         /* processes of ps that run (top.c) */
     uint64_t system_ns;    /* the processors' time, shared by these, */
     uint64_t system_at_ms; /* and when it was read */
@@ -82,6 +83,7 @@ bool api_filters(struct http_request *r, const char *const *known, struct filter
 /* Credentials of X-Registry-Auth as JSON text, the caller's; NULL if there are none or they cannot
  * be read. */
 char *api_registry_auth(const struct http_request *r);
+char *api_base64_header(const struct http_request *r, const char *name); /* likewise */
 
 /* Runs `work` in a worker thread, then `done` on the loop, which frees what it was given. */
 void api_work(struct api *a, void (*work)(void *arg), void (*done)(void *arg), void *arg);
@@ -101,6 +103,15 @@ void api_no_manager(const struct node_info *info, struct err *ret);
 /* The blocks of all files below `path`, on its file system alone; hard links count as often as they
  * are there. What vanishes meanwhile is left out. Blocks: in a worker. */
 int64_t api_tree_bytes(const char *path);
+
+/* ---- container_size.c ---- */
+
+/* Notes in `container`, its JSON of a list or of inspect, what api_sizes_fill() needs. */
+void api_size_ask(struct api *a, json_t *container, const struct container_view *v);
+/* Gives one such, or an array of them, SizeRw and SizeRootFs. Blocks: in a worker. */
+void api_sizes_fill(json_t *containers);
+/* Does that, and answers with them. */
+void api_reply_sized(struct api *a, struct http_request *r, json_t *take);
 
 /* ---- events.c ---- */
 

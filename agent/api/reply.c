@@ -117,7 +117,12 @@ bool api_filters(struct http_request *r, const char *const *known, struct filter
 
 char *api_registry_auth(const struct http_request *r)
 {
-    const char *header = http_header_get(&r->headers, "X-Registry-Auth");
+    return api_base64_header(r, "X-Registry-Auth");
+}
+
+char *api_base64_header(const struct http_request *r, const char *name)
+{
+    const char *header = http_header_get(&r->headers, name);
     size_t n = header != NULL ? strcspn(header, "=") : 0; /* with and without padding */
     if (n == 0 || n > AUTH_CHARS_MAX || n % 4 == 1)
         return NULL;

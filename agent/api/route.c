@@ -6,9 +6,6 @@
 #include "agent/api/handlers.h"
 #include "common/mem.h"
 
-#define NO_FILES "reaching a container's files from outside is not built yet: use exec with tar"
-#define NO_BUILD "building images is not built yet: build elsewhere, then push or docker load"
-
 /* Docker's own order does not matter: no two lines fit the same request, but where a literal is
  * meant to win over a star; it stands first then. */
 // clang-format off
@@ -39,8 +36,8 @@ static const struct route routes[] = {
     {"POST",   "/images/**/push",        ROUTE_HEAD,  api_image_push,        NULL},
     {"DELETE", "/images/**",             ROUTE_LOCAL, api_image_remove,      NULL},
     {"GET",    "/distribution/**/json",  ROUTE_LOCAL, api_distribution,      NULL},
-    {"POST",   "/commit",                ROUTE_LATER, NULL, NO_BUILD},
-    {"POST",   "/build",                 ROUTE_LATER, NULL, NO_BUILD},
+    {"POST",   "/commit",                ROUTE_LOCAL, api_commit,            NULL},
+    {"POST",   "/build",                 ROUTE_HEAD,  api_build,             NULL},
     {"POST",   "/build/prune",           ROUTE_LOCAL, api_build_prune,       NULL},
     {"GET",    "/plugins",               ROUTE_LOCAL, api_plugin_list,       NULL},
 
@@ -67,9 +64,11 @@ static const struct route routes[] = {
     {"POST",   "/exec/*/start",          ROUTE_LOCAL, api_exec_start,        NULL},
     {"GET",    "/exec/*/json",           ROUTE_LOCAL, api_exec_inspect,      NULL},
     {"POST",   "/exec/*/resize",         ROUTE_LOCAL, api_exec_resize,       NULL},
-    {"*",      "/containers/*/archive",  ROUTE_LATER, NULL, NO_FILES},
-    {"GET",    "/containers/*/changes",  ROUTE_LATER, NULL, NO_FILES},
-    {"GET",    "/containers/*/export",   ROUTE_LATER, NULL, NO_FILES},
+    {"HEAD",   "/containers/*/archive",  ROUTE_LOCAL, api_archive_stat,      NULL},
+    {"GET",    "/containers/*/archive",  ROUTE_LOCAL, api_archive_get,       NULL},
+    {"PUT",    "/containers/*/archive",  ROUTE_HEAD,  api_archive_put,       NULL},
+    {"GET",    "/containers/*/changes",  ROUTE_LOCAL, api_container_changes, NULL},
+    {"GET",    "/containers/*/export",   ROUTE_LOCAL, api_container_export,  NULL},
 
     {"GET",    "/volumes",               ROUTE_LOCAL, api_volume_list,       NULL},
     {"POST",   "/volumes/create",        ROUTE_LOCAL, api_volume_create,     NULL},

@@ -8,6 +8,7 @@
 
 #include "agent/executor/connect.h"
 #include "agent/executor/restart_policy.h"
+#include "agent/executor/visit.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/utf8.h"
@@ -361,7 +362,7 @@ static void advance_idle(struct standalone *s)
         teardown_begin(u, TEARDOWN_STOP_ON_ERROR, on_torn_down);
     } else if (!s->o->is_wanted) {
         waiters_settle(&u->waiters, UNTIL_AT_REST, s->o->exit_code, NULL);
-    } else if (!timer_running(&s->delay)) {
+    } else if (!timer_running(&s->delay) && !visits_hold(u)) {
         s->began_ns = loop_wall_ns(u->runner->loop);
         enter(s, STAGE_ADDRESSING);
         if (attachment_is_needed(s))
@@ -455,6 +456,7 @@ static void advance(struct standalone *s)
     }
     if (!s->is_saving)
         waiters_release(&u->waiters);
+    visits_wake(u);
     unit_unref(u);
 }
 

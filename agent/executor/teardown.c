@@ -5,6 +5,7 @@
 
 #include "agent/executor/connect.h"
 #include "agent/executor/unit.h"
+#include "agent/executor/visit.h"
 #include "agent/volume/volume.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -89,5 +90,13 @@ void teardown_begin(struct unit *u, enum teardown_mode mode, unit_cb *done)
     assert(u->torn_down == NULL); /* a second one would queue `work` twice */
     u->teardown_mode = mode;
     u->torn_down = done;
+    u->awaits_visitors = visits_evict(u);
+    if (!u->awaits_visitors)
+        disconnect(u, on_disconnected);
+}
+
+void teardown_go_on(struct unit *u)
+{
+    u->awaits_visitors = false;
     disconnect(u, on_disconnected);
 }

@@ -17,6 +17,7 @@ struct unit *unit_new(struct runner *r)
     u->runner = r;
     list_add_tail(&r->units, &u->link);
     list_init(&u->waiters);
+    list_init(&u->visits);
     timer_init(&u->grace, r->loop, run_on_grace);
     health_init(&u->health, r->loop, &run_health_ops, u);
     return u;

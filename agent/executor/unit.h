@@ -71,6 +71,7 @@ struct unit {
     bool claimed;                  /* a task has asked for it */
     struct standalone *standalone; /* NULL: it is a task's */
     struct list waiters;           /* people: commands.h */
+    struct list visits;            /* visit.h */
     uint64_t n_relays;
 
     /* The task's requests on their way. */
@@ -102,6 +103,7 @@ struct unit {
     enum teardown_mode teardown_mode;
     bool keeps_volumes; /* also the anonymous ones */
     unit_cb *torn_down;
+    bool awaits_visitors; /* its teardown does */
 
     enum connecting connecting; /* the step of connect.c that is on its way */
     bool on_overlay;            /* it is, or may be, on networks of the swarm */
@@ -208,6 +210,7 @@ char *prepare_read_resolv(void); /* the host's resolv.conf, the caller's to free
  * TEARDOWN_STOP_ON_ERROR, if the container could not be removed: nothing behind it was done. Not
  * again before `done`. */
 void teardown_begin(struct unit *u, enum teardown_mode mode, unit_cb *done);
+void teardown_go_on(struct unit *u); /* the last visitor has left */
 
 /* run.c */
 extern const struct health_ops run_health_ops;

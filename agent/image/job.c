@@ -191,24 +191,30 @@ static void add_store_members(json_t *spec, const struct image_store *s, const c
         json_object_set(spec, "limits", s->limits);
 }
 
-static int spawn(struct job *job, const char *verb, enum job_archive archive, struct err *e)
+static int spawn(struct job *job, const char *verb, enum job_archive archive, const int *fds,
+                 size_t n_fds, struct err *e)
 {
     char *args[] = {job->store->swarm_image_path, (char *)verb, NULL};
     static const int archive_flags[] = {[ARCHIVE_NONE] = UV_IGNORE,
                                         [ARCHIVE_IN] = UV_CREATE_PIPE | UV_READABLE_PIPE,
                                         [ARCHIVE_OUT] = UV_CREATE_PIPE | UV_WRITABLE_PIPE};
-    uv_stdio_container_t stdio[4] = {
+    const uv_stdio_container_t own[] = {
         {.flags = (uv_stdio_flags)archive_flags[archive],
          .data.stream = (uv_stream_t *)&job->archive},
         {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&job->out},
         {.flags = UV_INHERIT_FD, .data.fd = 2},
         {.flags = UV_CREATE_PIPE | UV_READABLE_PIPE, .data.stream = (uv_stream_t *)&job->spec},
     };
+    CLEANUP(freep) uv_stdio_container_t *stdio = xcalloc(ARRAY_SIZE(own) + n_fds, sizeof(*stdio));
+    memcpy(stdio, own, sizeof(own));
+    for (size_t i = 0; i < n_fds; i++)
+        stdio[ARRAY_SIZE(own) + i] =
+            (uv_stdio_container_t){.flags = UV_INHERIT_FD, .data.fd = fds[i]};
     uv_process_options_t o = {.exit_cb = on_process_exit,
                               .file = args[0],
                               .args = args,
                               .stdio = stdio,
-                              .stdio_count = 4};
+                              .stdio_count = (int)(ARRAY_SIZE(own) + n_fds)};
     int rv = uv_spawn(loop_uv(job->store->loop), &job->process, &o);
     return rv < 0 ? err_set(e, ERR_IO, "start %s: %s", args[0], uv_strerror(rv)) : 0;
 }
@@ -222,6 +228,12 @@ static void on_stillborn(struct job *job, int rv, const struct err *e)
 
 int job_start(struct job **ret, struct image_store *s, const char *verb, json_t *spec,
               enum job_archive archive, struct err *e)
+{
+    return job_start_with(ret, s, verb, spec, archive, NULL, 0, e);
+}
+
+int job_start_with(struct job **ret, struct image_store *s, const char *verb, json_t *spec,
+                   enum job_archive archive, const int *fds, size_t n_fds, struct err *e)
 {
     struct err local;
     e = e != NULL ? e : &local;
@@ -244,7 +256,7 @@ int job_start(struct job **ret, struct image_store *s, const char *verb, json_t 
     job->archive_ended = archive != ARCHIVE_OUT;
     list_add_tail(&s->jobs, &job->link);
     add_store_members(owned, s, job->tmp);
-    int rv = spawn(job, verb, archive, e);
+    int rv = spawn(job, verb, archive, fds, n_fds, e);
     if (rv < 0) {
         job->on_end = on_stillborn;
         job->exited = job->eof = job->archive_ended = true;
@@ -302,6 +314,16 @@ void job_feed_end(struct job *job)
         free(r);
 }
 
+void job_read_lines(struct job *job, bool on)
+{
+    if (job->eof)
+        return;
+    if (on)
+        uv_read_start((uv_stream_t *)&job->out, on_alloc, on_read);
+    else
+        uv_read_stop((uv_stream_t *)&job->out);
+}
+
 void job_cancel(struct job *job)
 {
     if (job->canceled)
@@ -309,7 +331,8 @@ void job_cancel(struct job *job)
     job->canceled = true;
     if (!job->exited)
         uv_process_kill(&job->process, SIGKILL); /* its children die with it: sandbox.c */
-    job->archive_ended = true;                   /* nobody reads the rest */
+    job_read_lines(job, true);
+    job->archive_ended = true; /* nobody reads the rest */
     close_when_over(job);
 }
 

@@ -37,7 +37,8 @@ struct job {
     void (*on_drained)(struct job *job);
     void (*on_archive)(struct job *job, const void *p, size_t n); /* ARCHIVE_OUT */
     void (*on_end)(struct job *job, int rv, const struct err *e);
-    void *owner;
+    void *owner;               /* request.c's, or */
+    struct image_visit *visit; /* visit.c's */
 };
 
 /* Starts swarm-image; takes `spec`, a JSON object, to which the store's own members are added.
@@ -46,11 +47,16 @@ struct job {
 int job_start(struct job **ret, struct image_store *s, const char *verb, json_t *spec,
               enum job_archive archive, struct err *e);
 
+/* The same; swarm-image has copies of `fds` as 4, 5, ... */
+int job_start_with(struct job **ret, struct image_store *s, const char *verb, json_t *spec,
+                   enum job_archive archive, const int *fds, size_t n_fds, struct err *e);
+
 size_t job_feed(struct job *job, const void *p, size_t n); /* bytes that wait now */
 void job_feed_end(struct job *job);
 
 /* Reads on, or stops reading: then swarm-image waits. */
 void job_read_archive(struct job *job, bool on);
+void job_read_lines(struct job *job, bool on);
 
 /* Kills the process; on_end comes with ERR_CANCELED. */
 void job_cancel(struct job *job);

@@ -6,7 +6,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-static json_t *entry_of(json_t *selection, const struct image *image)
+json_t *selection_entry(json_t *selection, const struct image *image)
 {
     size_t i;
     json_t *entry, *layers = json_array();
@@ -27,7 +27,7 @@ static json_t *entry_of(json_t *selection, const struct image *image)
 static void add_tag(json_t *selection, const struct image *image, const char *tagged)
 {
     size_t i;
-    json_t *had, *tags = json_object_get(entry_of(selection, image), "tags");
+    json_t *had, *tags = json_object_get(selection_entry(selection, image), "tags");
     json_array_foreach(tags, i, had) {
         if (strcmp(json_string_value(had), tagged) == 0)
             return;
@@ -66,7 +66,7 @@ json_t *selection_to_save(const struct records *r, char *const *names, struct er
         }
         const struct image *image = found == 0 ? records_resolve(r, *names, e) : NULL;
         if (image != NULL) {
-            (void)entry_of(selection, image);
+            (void)selection_entry(selection, image);
         } else if (found == 0) {
             json_decref(selection);
             return NULL;

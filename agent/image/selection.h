@@ -20,4 +20,7 @@ json_t *selection_to_push(const struct records *r, const struct reference *ref, 
 char *selection_mount_from(const struct records *r, const json_t *selection,
                            const struct reference *ref);
 
+/* The entry of `image` in a selection, added without tags if it has none; borrowed. */
+json_t *selection_entry(json_t *selection, const struct image *image);
+
 #endif

@@ -89,7 +89,7 @@ static void on_prepared(uv_work_t *w, int status)
     }
 }
 
-static bool wants_userns(const struct runtime *rt, const struct container_spec *spec)
+bool create_wants_userns(const struct runtime *rt, const struct container_spec *spec)
 {
     enum container_userns mode = spec->userns;
     if (spec->privileged)
@@ -112,7 +112,7 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
     }
     if (c != NULL)
         rv = err_set(&e, ERR_EXISTS, "container %s exists already", spec->id);
-    if (rv == 0 && wants_userns(rt, spec))
+    if (rv == 0 && create_wants_userns(rt, spec))
         rv = idranges_take(rt->ids, &base, &e);
     if (rv < 0) {
         request_finish_soon(r, rv, &e);

@@ -160,6 +160,13 @@ static int by_depth(const void *a, const void *b)
     return dx != dy ? (dx < dy ? -1 : 1) : (*x < *y ? -1 : *x > *y);
 }
 
+void plan_order_mounts(const struct container_spec *spec, const struct container_mount **ret)
+{
+    for (size_t i = 0; i < spec->mount_count; i++)
+        ret[i] = &spec->mounts[i];
+    qsort(ret, spec->mount_count, sizeof(ret[0]), by_depth);
+}
+
 /* `ret_files`: for each of the caller's mounts its descriptor in the plan, -1 if it is no file. */
 static int put_memory_files(struct plan_writer *w, const struct plan_mounts *pm, int *ret_files,
                             struct err *e)
@@ -177,9 +184,7 @@ static int put_asked(struct plan_writer *w, const struct plan_mounts *pm, struct
     int made = put_memory_files(w, pm, files, e);
     if (made < 0)
         return made;
-    for (size_t i = 0; i < pm->spec->mount_count; i++)
-        order[i] = &pm->spec->mounts[i];
-    qsort(order, pm->spec->mount_count, sizeof(order[0]), by_depth);
+    plan_order_mounts(pm->spec, order);
     for (size_t i = 0; i < pm->spec->mount_count; i++) {
         const struct container_mount *m = order[i];
         bool is_dir;

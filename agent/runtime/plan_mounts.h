@@ -20,4 +20,7 @@ int plan_put_mounts(struct plan_writer *w, const struct plan_mounts *pm, struct 
 /* Paths of the kernel that a container neither reads nor writes. */
 void plan_put_masks(struct plan_writer *w, const struct container_spec *spec);
 
+/* The spec's mounts in the order in which they are attached; `ret` has room for them. */
+void plan_order_mounts(const struct container_spec *spec, const struct container_mount **ret);
+
 #endif

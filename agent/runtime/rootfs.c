@@ -47,8 +47,8 @@ static int fs_error(int fs, int errno_value, const char *what, struct err *e)
 
 static int finish_overlay(int fs, const struct rootfs_overlay *o, int *ret_fd, struct err *e)
 {
-    if (sys_fsconfig(fs, FSCONFIG_SET_STRING, "upperdir", o->upper, 0) < 0 ||
-        sys_fsconfig(fs, FSCONFIG_SET_STRING, "workdir", o->work, 0) < 0)
+    if (o->upper != NULL && (sys_fsconfig(fs, FSCONFIG_SET_STRING, "upperdir", o->upper, 0) < 0 ||
+                             sys_fsconfig(fs, FSCONFIG_SET_STRING, "workdir", o->work, 0) < 0))
         return fs_error(fs, errno, "overlay: set upper directory", e);
     /* An index, which some kernels keep unasked, ties the upper directory to the very inodes of its
      * layers, and refuses it while anybody still has a file of the last mount open. */
@@ -143,14 +143,15 @@ static int path_options(const struct rootfs_overlay *o, const struct held_layers
                         struct buf *options, struct err *e)
 {
     const char *const written[] = {o->upper, o->work};
-    for (size_t i = 0; i < ARRAY_SIZE(written); i++)
+    for (size_t i = 0; o->upper != NULL && i < ARRAY_SIZE(written); i++)
         if (strpbrk(written[i], ":,\\") != NULL)
             return err_set(e, ERR_INVALID, "%s has a character that overlayfs reserves",
                            written[i]);
     for (size_t i = 0; i < h->count; i++)
         buf_addf(options, "%s/proc/self/fd/%d", i == 0 ? "lowerdir=" : ":", h->fds[i]);
-    buf_addf(options, ",upperdir=%s,workdir=%s%s", o->upper, o->work,
-             o->lasting ? ",index=off" : "");
+    if (o->upper != NULL)
+        buf_addf(options, ",upperdir=%s,workdir=%s%s", o->upper, o->work,
+                 o->lasting ? ",index=off" : "");
     if (options->len > MOUNT_OPTIONS_MAX)
         return err_set(e, ERR_LIMIT, "too many layers for this kernel's overlayfs");
     return 0;
@@ -226,7 +227,7 @@ int rootfs_mount_overlay(const struct rootfs_overlay *o, int *ret_fd, struct err
     int rv = o->by_path ? ERR_NOT_FOUND : overlay_by_fd(o, &fd, e);
     if (rv == ERR_NOT_FOUND)
         rv = overlay_by_path(o, &fd, e);
-    if (rv == 0)
+    if (rv == 0 && o->upper != NULL)
         rv = check_writable(fd, e);
     if (rv < 0)
         closep(&fd);

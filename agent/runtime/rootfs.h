@@ -14,7 +14,8 @@
 
 struct rootfs_overlay {
     const char *const *layers; /* uppermost first */
-    const char *upper, *work;  /* directories of one file system; empty unless `used` */
+    const char *upper, *work;  /* directories of one file system; empty unless `used`. `upper`
+ NULL (and `used`): read-only, of two layers or more */
     const char *private_dir;   /* an empty directory: layers are attached below it for a moment if
                                   the kernel wants paths (before 6.13); gone again on return,
                                   but not if we are killed: rootfs_detach_left() */

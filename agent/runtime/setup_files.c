@@ -32,6 +32,11 @@ static int make_data_dir(struct setup_files *k, struct err *e)
         return err_errno(e, errno, "mkdir %s", k->data_dir);
     k->made_data_dir = true;
     int rv = make_dir(k->data_dir, "upper", 0755, e);
+    /* Before the record: who finds that takes the upper directory as it is. */
+    CLEANUP(freep) char *upper = xasprintf("%s/upper", k->data_dir);
+    if (rv == 0 &&
+        (chown(upper, k->record->id_base, k->record->id_base) < 0 || chmod(upper, 0755) < 0))
+        rv = err_errno(e, errno, "own %s", upper);
     if (rv == 0)
         rv = make_dir(k->data_dir, "work", 0700, e);
     return rv == 0 ? state_write(k->data_dir, k->record, e) : rv;

@@ -243,10 +243,11 @@ static int begin_unpacks(struct assembly *a, struct err *e)
     return 0;
 }
 
-static int step_unpack(struct layer *l, struct err *e)
+static int step_unpack(const struct assembly *a, struct layer *l, struct err *e)
 {
     int rv = unpack_step(&l->unpack, e);
-    show(l, "Extracting", (int64_t)lseek(l->fd, 0, SEEK_CUR), false);
+    if (!a->silent)
+        show(l, "Extracting", (int64_t)lseek(l->fd, 0, SEEK_CUR), false);
     if (rv <= 0)
         return rv < 0 ? err_wrap(e, "failed to register layer sha256:%s", l->blob.digest.hex) : 0;
     closep(&l->fd);
@@ -280,10 +281,10 @@ static int keep(struct assembly *a, size_t i, struct err *e)
         return err_wrap(e, "layer %zu", i);
     json_object_set_new(l->meta, "chain", json_string(digest_text(&l->chain).s));
     unpack_done(&l->unpack);
-    if (a->loading)
-        out_progress(l->label, "Loading layer", l->blob.size, l->blob.size);
-    else
+    if (!a->loading)
         out_progress(l->label, "Pull complete", 0, 0);
+    else if (!a->silent)
+        out_progress(l->label, "Loading layer", l->blob.size, l->blob.size);
     l->state = LAYER_KEPT;
     return 0;
 }
@@ -307,7 +308,7 @@ static int wait_for_news(const struct assembly *a, bool *ret_fetcher, struct err
 static int advance(struct assembly *a, size_t *ret_left, struct err *e)
 {
     for (size_t i = 0; i < a->len; i++)
-        if (a->layers[i].state == LAYER_UNPACK && step_unpack(&a->layers[i], e) < 0)
+        if (a->layers[i].state == LAYER_UNPACK && step_unpack(a, &a->layers[i], e) < 0)
             return e->code;
     for (size_t i = 0; i < a->len && a->layers[i].state >= LAYER_UNPACKED; i++)
         if (a->layers[i].state == LAYER_UNPACKED && keep(a, i, e) < 0)
@@ -353,4 +354,23 @@ json_t *assembly_image(const struct assembly *a, const struct digest *config,
     return json_pack("{s:s, s:s, s:s, s:o}", "id", digest_text(config).s, "manifest",
                      digest_is_none(manifest) ? "" : digest_text(manifest).s, "manifest_type",
                      manifest_type != NULL ? manifest_type : "", "layers", layers);
+}
+
+int assemble_made(const struct job *job, const struct buf *config, const struct descriptor *blobs,
+                  size_t n, struct err *e)
+{
+    struct assembly a = {0};
+    struct digest id, none = {0};
+    int rv = assembly_init(&a, job, config, blobs, n, e);
+    a.loading = a.silent = true;
+    if (rv == 0)
+        rv = blob_write(job, config->data, config->len, &id, e);
+    if (rv == 0)
+        rv = assemble(&a, e);
+    if (rv == 0) {
+        out_line("image", assembly_image(&a, &id, &none, NULL));
+        out_line("result", json_pack("{s:s}", "id", digest_text(&id).s));
+    }
+    assembly_done(&a);
+    return rv;
 }

@@ -33,6 +33,7 @@ struct assembly {
     const struct job *job;
     struct fetcher *fetcher; /* NULL: all blobs are in the store already */
     bool loading;            /* the words of `docker load` instead of `docker pull` */
+    bool silent;             /* and not even those */
     struct layer *layers;
     size_t len;
 };
@@ -50,5 +51,10 @@ int assembly_init(struct assembly *a, const struct job *job, const struct buf *c
  * none. */
 json_t *assembly_image(const struct assembly *a, const struct digest *config,
                        const struct digest *manifest, const char *manifest_type);
+
+/* All of it for an image that was made here, whose blobs are in the store: {"image":...} and
+ * {"result":{"id"}}. */
+int assemble_made(const struct job *job, const struct buf *config, const struct descriptor *blobs,
+                  size_t n, struct err *e);
 
 #endif

@@ -9,6 +9,8 @@
 #include "common/fs.h"
 #include "common/mem.h"
 
+#define BLOCK_BYTES (256 * 1024)
+
 static char *blob_path(const struct job *job, const struct digest *d)
 {
     return xasprintf("%s/blobs/sha256/%s", job->store, d->hex);
@@ -74,4 +76,32 @@ int hash_range(struct hasher *h, int fd, int64_t from, int64_t to, struct err *e
         from += n;
     }
     return 0;
+}
+
+int blob_keep_stream(const struct job *job, int fd, struct digest *ret_digest, int64_t *ret_size,
+                     struct err *e)
+{
+    CLEANUP(freep) char *block = xmalloc(BLOCK_BYTES);
+    CLEANUP(hasher_freep) struct hasher *h = hasher_new();
+    CLEANUP(closep) int to = blob_tmp(job, "blob-stream", e);
+    if (to < 0)
+        return to;
+    *ret_size = 0;
+    for (;;) {
+        ssize_t n = read(fd, block, BLOCK_BYTES);
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            return err_errno(e, errno, "read the archive");
+        if (n == 0)
+            break;
+        *ret_size += n;
+        if (*ret_size > LAYER_BYTES_MAX)
+            return err_set(e, ERR_LIMIT, "the archive is too large");
+        hasher_update(h, block, (size_t)n);
+        if (fs_write_all(to, block, (size_t)n, e) < 0)
+            return err_wrap(e, "keep the archive");
+    }
+    *ret_digest = hasher_finish(h);
+    return blob_keep(job, "blob-stream", ret_digest, e);
 }

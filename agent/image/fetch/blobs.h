@@ -24,6 +24,10 @@ int blob_keep_synced(const struct job *job, const char *name, int fd, const stru
 int blob_write(const struct job *job, const void *p, size_t n, struct digest *ret_digest,
                struct err *e);
 
+/* Takes all that `fd` gives as a blob, as compressed as it comes. */
+int blob_keep_stream(const struct job *job, int fd, struct digest *ret_digest, int64_t *ret_size,
+                     struct err *e);
+
 /* Hashes what `fd` holds in [from, to). */
 int hash_range(struct hasher *h, int fd, int64_t from, int64_t to, struct err *e);
 

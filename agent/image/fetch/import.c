@@ -1,5 +1,4 @@
 /* import.c - `swarm-image import`: one layer of a root file system becomes an image. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -14,35 +13,6 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-
-#define BLOCK_BYTES (256 * 1024)
-
-/* Takes the stream as a blob of its own, as compressed as it comes. */
-static int keep_stdin(const struct job *job, struct descriptor *ret, struct err *e)
-{
-    CLEANUP(freep) char *block = xmalloc(BLOCK_BYTES);
-    CLEANUP(hasher_freep) struct hasher *h = hasher_new();
-    CLEANUP(closep) int to = blob_tmp(job, "blob-import", e);
-    if (to < 0)
-        return to;
-    for (;;) {
-        ssize_t n = read(STDIN_FILENO, block, BLOCK_BYTES);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return err_errno(e, errno, "read the archive");
-        if (n == 0)
-            break;
-        ret->size += n;
-        if (ret->size > LAYER_BYTES_MAX)
-            return err_set(e, ERR_LIMIT, "the archive is too large");
-        hasher_update(h, block, (size_t)n);
-        if (fs_write_all(to, block, (size_t)n, e) < 0)
-            return err_wrap(e, "keep the archive");
-    }
-    ret->digest = hasher_finish(h);
-    return blob_keep(job, "blob-import", &ret->digest, e);
-}
 
 static int make_config(const struct job *job, const struct digest *diff_id, json_t **ret,
                        struct err *e)
@@ -91,7 +61,8 @@ int verb_import(struct job *job, struct err *e)
     /* known to be wrong before a long stream is read */
     CLEANUP(json_decrefp) json_t *probe = NULL;
     struct digest none = {0};
-    if (make_config(job, &none, &probe, e) < 0 || keep_stdin(job, &blob, e) < 0)
+    if (make_config(job, &none, &probe, e) < 0 ||
+        blob_keep_stream(job, STDIN_FILENO, &blob.digest, &blob.size, e) < 0)
         return e->code;
     a.layers = xcalloc(1, sizeof(*a.layers));
     a.len = 1;

@@ -8,7 +8,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define JOB_BYTES_MAX (1u << 20)
+#define JOB_BYTES_MAX (16u << 20) /* a build is told of every image */
 
 static int read_string(const json_t *j, const char *key, char **ret, struct err *e)
 {
@@ -89,6 +89,7 @@ static int parse(struct job *job, const json_t *j, struct err *e)
         read_auth(job, j, e) < 0 || read_limits(&job->limits, j, e) < 0)
         return e->code;
     job->images = json_incref(images);
+    job->details = json_incref(json_get(j, "details"));
     if (job->store == NULL || job->tmp == NULL)
         return err_set(e, ERR_INVALID, "store and tmp must be given");
     if (reference != NULL) {
@@ -144,6 +145,7 @@ void job_done(struct job *j)
     strv_free(j->mirrors);
     strv_free(j->changes);
     json_decref(j->images);
+    json_decref(j->details);
     free(j->mount_from);
     reference_done(&j->ref);
     *j = (struct job){0};

@@ -10,6 +10,7 @@
  *      "limits": {...},                      the names of struct limits
  *      "tag": "docker.io/library/x:1", "changes": ["CMD x"], "message": "",     import
  *      "images": [{"id","manifest" ("" if none),"layers": [blobs],"tags": []}], save, push
+ *      "details": {...},                     of the verbs that verbs.h says so of
  *      "mount_from": "library/other"}   push: a repository there that may have the layers
  *
  * Secrets come this way only: never in arguments or the environment. */
@@ -41,6 +42,7 @@ struct job {
     char **changes;
     json_t *images; /* array, NULL if there is none */
     char *mount_from;
+    json_t *details; /* NULL if there are none */
 };
 
 int job_read(struct job *ret, int fd, struct err *e);

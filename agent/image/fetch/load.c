@@ -29,7 +29,7 @@ struct load {
     size_t images;
 };
 
-static int unpack_archive(const struct job *job, const char *dir, struct err *e)
+int load_unpack_stdin(const struct job *job, const char *dir, struct err *e)
 {
     CLEANUP(freep) char *empty = xasprintf("%s/empty", job->tmp);
     struct unpack u;
@@ -302,7 +302,7 @@ int verb_load(struct job *job, struct err *e)
     struct buf text = {0};
     struct err missing;
     CLEANUP(freep) char *dir = xasprintf("%s/archive", job->tmp);
-    if (unpack_archive(job, dir, e) < 0)
+    if (load_unpack_stdin(job, dir, e) < 0)
         return e->code;
     l.root = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (l.root < 0)

@@ -1,6 +1,7 @@
 /* main.c - swarm-image: brings images into the store and out of it, at arm's length from swarmd.
  *
  *     swarm-image pull | load | import | distribution | save | push | login
+ *     swarm-image stat | get | put | export | diff | commit | build
  *
  * Started by swarmd for one job and gone after it. The job is read from descriptor 3 (job.h), an
  * archive comes or goes by descriptor 0, progress and result go to stdout (out.h). Exit 0: done, 1:
@@ -21,7 +22,10 @@ static const struct {
     {"pull", verb_pull},     {"load", verb_load},
     {"import", verb_import}, {"distribution", verb_distribution},
     {"save", verb_save},     {"push", verb_push},
-    {"login", verb_login},
+    {"login", verb_login},   {"stat", verb_stat},
+    {"get", verb_get},       {"put", verb_put},
+    {"export", verb_export}, {"diff", verb_diff},
+    {"commit", verb_commit}, {"build", verb_build},
 };
 
 int main(int argc, char **argv)

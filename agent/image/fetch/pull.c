@@ -16,6 +16,8 @@ struct pull {
     struct document top, image, config;
     struct manifest top_manifest, image_manifest;
     struct assembly assembly;
+    json_t *pulled; /* assembly_image(), for the caller */
+    struct digest named;
 };
 
 static void pull_done(struct pull *p)
@@ -104,10 +106,8 @@ static int get_image(struct pull *p, struct err *e)
     if (keep_document(p, &p->config, e) < 0 || keep_document(p, &p->top, e) < 0 ||
         (image != &p->top && keep_document(p, image, e) < 0))
         return e->code;
-    out_line("image",
-             assembly_image(&p->assembly, &p->config.digest, &image->digest, m->media_type));
-    out_line("result", json_pack("{s:s, s:s}", "id", digest_text(&p->config.digest).s, "digest",
-                                 digest_text(&p->top.digest).s));
+    p->pulled = assembly_image(&p->assembly, &p->config.digest, &image->digest, m->media_type);
+    p->named = p->top.digest;
     return 0;
 }
 
@@ -117,22 +117,41 @@ static int need_reference(const struct job *job, struct err *e)
 }
 
 /* Does `what` with a fetcher at hand; the secrets go no further than to it. */
-static int with_fetcher(struct job *job, int (*what)(struct pull *p, struct err *e), struct err *e)
+static int with_fetcher(struct pull *p, int (*what)(struct pull *p, struct err *e), struct err *e)
 {
-    struct pull p = {.job = job};
+    struct job *job = p->job;
     if (need_reference(job, e) < 0)
         return e->code;
-    int rv = fetcher_start(&p.fetcher, job, e);
+    int rv = fetcher_start(&p->fetcher, job, e);
     job_wipe_secrets(job);
     if (rv == 0)
-        rv = what(&p, e);
-    pull_done(&p);
+        rv = what(p, e);
+    pull_done(p);
     return rv;
+}
+
+int pull_image(struct job *job, json_t **ret_image, struct digest *ret_digest, struct err *e)
+{
+    struct pull p = {.job = job};
+    int rv = with_fetcher(&p, get_image, e);
+    if (rv < 0)
+        return rv;
+    *ret_image = p.pulled;
+    *ret_digest = p.named;
+    return 0;
 }
 
 int verb_pull(struct job *job, struct err *e)
 {
-    return with_fetcher(job, get_image, e);
+    CLEANUP(json_decrefp) json_t *image = NULL;
+    struct digest digest;
+    int rv = pull_image(job, &image, &digest, e);
+    if (rv < 0)
+        return rv;
+    out_line("image", json_incref(image));
+    out_line("result", json_pack("{s:O, s:s}", "id", json_object_get(image, "id"), "digest",
+                                 digest_text(&digest).s));
+    return 0;
 }
 
 static json_t *platform_json(const struct platform *p)
@@ -178,5 +197,5 @@ static int describe(struct pull *p, struct err *e)
 
 int verb_distribution(struct job *job, struct err *e)
 {
-    return with_fetcher(job, describe, e);
+    return with_fetcher(&(struct pull){.job = job}, describe, e);
 }

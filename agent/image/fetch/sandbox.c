@@ -8,6 +8,7 @@
 #include <grp.h>
 #include <linux/close_range.h>
 #include <linux/landlock.h>
+#include <poll.h>
 #include <sched.h>
 #include <seccomp.h>
 #include <signal.h>
@@ -85,6 +86,17 @@ static int drop_capabilities(enum sandbox kind, struct err *e)
     return 0;
 }
 
+/* Not by libcap-ng, which would read a /proc that is the container's to fake. No bounding set
+ * matters where nothing can be executed. */
+static int drop_capabilities_inside(struct err *e)
+{
+    const uint32_t kept = 1u << CAP_CHOWN | 1u << CAP_DAC_OVERRIDE | 1u << CAP_FOWNER |
+                          1u << CAP_FSETID | 1u << CAP_SETFCAP;
+    struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct sets[2] = {{.effective = kept, .permitted = kept}};
+    return syscall(SYS_capset, &head, sets) < 0 ? err_errno(e, errno, "drop capabilities") : 0;
+}
+
 static int become_nobody(struct err *e)
 {
     if (setgroups(0, NULL) < 0)
@@ -139,6 +151,9 @@ static const int calls_untar[] = {
     NR(fchdir), NR(dup), NR(fcntl), NR(readlinkat), NR(statx),
 };
 
+/* Added for reading them. (qsort() asks how much memory there is.) */
+static const int calls_inside[] = {NR(fstatfs), NR(fgetxattr), NR(sysinfo), NR(renameat), NR(renameat2)};
+
 /* Refused to the fetcher: it needs what a resolver and a TLS library need, which is much and
  * changes with the C library, so that its filter is a list of what it has no business with. */
 static const int calls_not_fetch[] = {
@@ -172,7 +187,9 @@ static int filter_calls(enum sandbox kind, struct err *e)
         rv = add_calls(ctx, SCMP_ACT_ALLOW, calls_inflate, ARRAY_SIZE(calls_inflate));
     else
         rv = add_calls(ctx, SCMP_ACT_ERRNO(EPERM), calls_not_fetch, ARRAY_SIZE(calls_not_fetch));
-    if (rv == 0 && kind == SANDBOX_UNTAR)
+    if (rv == 0 && kind == SANDBOX_INSIDE)
+        rv = add_calls(ctx, SCMP_ACT_ALLOW, calls_inside, ARRAY_SIZE(calls_inside));
+    if (rv == 0 && (kind == SANDBOX_UNTAR || kind == SANDBOX_INSIDE))
         rv = add_calls(ctx, SCMP_ACT_ALLOW, calls_untar, ARRAY_SIZE(calls_untar));
     if (rv == 0)
         rv = seccomp_load(ctx);
@@ -182,13 +199,13 @@ static int filter_calls(enum sandbox kind, struct err *e)
 
 static int confine(enum sandbox kind, const char *root, uint64_t file_bytes_max, struct err *e)
 {
-    if (kind != SANDBOX_FETCH && enter_root(root, e) < 0)
+    if (kind != SANDBOX_FETCH && kind != SANDBOX_INSIDE && enter_root(root, e) < 0)
         return e->code;
     if (set_limits(kind, file_bytes_max, e) < 0)
         return e->code;
-    if (kind == SANDBOX_UNTAR) {
+    if (kind == SANDBOX_UNTAR || kind == SANDBOX_INSIDE) {
         umask(0); /* modes are the archive's */
-        if (drop_capabilities(kind, e) < 0)
+        if ((kind == SANDBOX_UNTAR ? drop_capabilities(kind, e) : drop_capabilities_inside(e)) < 0)
             return e->code;
     } else {
         /* the bounding set first: clearing it needs a capability */
@@ -209,9 +226,9 @@ static int confine(enum sandbox kind, const char *root, uint64_t file_bytes_max,
 /* Moves the descriptors to 3, 4, ... and closes all others but stderr. */
 static int place_fds(const int *fds, size_t n, struct err *e)
 {
-    int high[SANDBOX_FDS_MAX];
+    int high[SANDBOX_FDS_MAX + 1];
     for (size_t i = 0; i < n; i++) {
-        high[i] = fcntl(fds[i], F_DUPFD, SANDBOX_FIRST_FD + SANDBOX_FDS_MAX);
+        high[i] = fcntl(fds[i], F_DUPFD, SANDBOX_FIRST_FD + (int)ARRAY_SIZE(high));
         if (high[i] < 0)
             return err_errno(e, errno, "dup");
     }
@@ -220,6 +237,15 @@ static int place_fds(const int *fds, size_t n, struct err *e)
             return err_errno(e, errno, "dup2");
     if (close_range(SANDBOX_FIRST_FD + (unsigned)n, ~0u, 0) < 0)
         return err_errno(e, errno, "close_range");
+    return 0;
+}
+
+/* Copies `fds` out of the way, for they may be stdin or stdout, which become /dev/null. */
+static int leave_stdio(const int *fds, size_t n, int *ret_fds, struct err *e)
+{
+    for (size_t i = 0; i < n; i++)
+        if ((ret_fds[i] = fcntl(fds[i], F_DUPFD, SANDBOX_FIRST_FD)) < 0)
+            return err_errno(e, errno, "dup");
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     if (null < 0 || dup2(null, 0) < 0 || dup2(null, 1) < 0)
         return err_errno(e, errno, "open /dev/null");
@@ -227,8 +253,9 @@ static int place_fds(const int *fds, size_t n, struct err *e)
     return 0;
 }
 
-pid_t sandbox_spawn(enum sandbox kind, const char *root, const int *fds, size_t n,
-                    uint64_t file_bytes_max, int (*run)(void *arg), void *arg, struct err *e)
+static pid_t spawn(enum sandbox kind, const char *root, const int *fds, size_t n,
+                   uint64_t file_bytes_max, int (*enter)(void *arg), int (*run)(void *arg),
+                   void *arg, struct err *e)
 {
     assert(n <= SANDBOX_FDS_MAX);
     /* A raw clone is a fork into new namespaces, pid included. */
@@ -236,15 +263,37 @@ pid_t sandbox_spawn(enum sandbox kind, const char *root, const int *fds, size_t 
     if (kind != SANDBOX_FETCH)
         flags |= CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWPID |
                  CLONE_NEWCGROUP;
-    pid_t pid = (pid_t)syscall(SYS_clone, flags, NULL, NULL, NULL, 0);
+    CLEANUP(closep) int keeper = (int)syscall(SYS_pidfd_open, getpid(), 0);
+    pid_t pid = keeper < 0 ? -1 : (pid_t)syscall(SYS_clone, flags, NULL, NULL, NULL, 0);
     if (pid < 0)
         return err_errno(e, errno, "start a sandboxed child");
     if (pid > 0)
         return pid;
     struct err child_e = {0};
-    if (place_fds(fds, n, &child_e) < 0 || confine(kind, root, file_bytes_max, &child_e) < 0) {
+    int kept[SANDBOX_FDS_MAX + 1];
+    int rv = leave_stdio(fds, n, kept, &child_e);
+    if (rv == 0 && enter != NULL) {
+        /* Entering takes time, and no signal tells of a keeper that was killed before. */
+        if ((kept[n++] = enter(arg)) < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 ||
+            poll(&(struct pollfd){.fd = keeper, .events = POLLIN}, 1, 0) != 0)
+            _exit(125);
+    }
+    if (rv < 0 || place_fds(kept, n, &child_e) < 0 ||
+        confine(kind, root, file_bytes_max, &child_e) < 0) {
         dprintf(STDERR_FILENO, "swarm-image: sandbox: %s\n", child_e.msg);
         _exit(125);
     }
     _exit(run(arg));
+}
+
+pid_t sandbox_spawn(enum sandbox kind, const char *root, const int *fds, size_t n,
+                    uint64_t file_bytes_max, int (*run)(void *arg), void *arg, struct err *e)
+{
+    return spawn(kind, root, fds, n, file_bytes_max, NULL, run, arg, e);
+}
+
+pid_t sandbox_spawn_inside(const int *fds, size_t n, uint64_t file_bytes_max,
+                           int (*enter)(void *arg), int (*run)(void *arg), void *arg, struct err *e)
+{
+    return spawn(SANDBOX_INSIDE, NULL, fds, n, file_bytes_max, enter, run, arg, e);
 }

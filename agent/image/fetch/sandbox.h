@@ -11,6 +11,8 @@
  *                      capabilities that files with owners and modes need: CHOWN, DAC_OVERRIDE,
  *                      FOWNER, FSETID, SETFCAP. (Not MKNOD: an overlayfs whiteout, device 0:0, may
  *                      be made by anybody; other device nodes are left out.)
+ *     SANDBOX_INSIDE   the same rights, and it may read files too; its root is a container's
+ *                      (inside.h).
  *
  * A child dies with its keeper. If any step of the confinement fails, the child ends before it has
  * read a byte. */
@@ -23,11 +25,11 @@
 
 #include "common/err.h"
 
-enum sandbox { SANDBOX_FETCH, SANDBOX_INFLATE, SANDBOX_UNTAR };
+enum sandbox { SANDBOX_FETCH, SANDBOX_INFLATE, SANDBOX_UNTAR, SANDBOX_INSIDE };
 
 #define SANDBOX_UID 65534 /* nobody */
 
-#define SANDBOX_FDS_MAX  3 /* a child finds its descriptors as 3, 4, 5 */
+#define SANDBOX_FDS_MAX  4 /* a child finds its descriptors as 3, 4, ... */
 #define SANDBOX_FIRST_FD 3
 
 /* Starts a child in its sandbox. It sees `root` (a directory; ignored for SANDBOX_FETCH) as "/",
@@ -36,5 +38,11 @@ enum sandbox { SANDBOX_FETCH, SANDBOX_INFLATE, SANDBOX_UNTAR };
  * caller waits for it. Must be called from a single-threaded process. */
 pid_t sandbox_spawn(enum sandbox kind, const char *root, const int *fds, size_t n,
                     uint64_t file_bytes_max, int (*run)(void *arg), void *arg, struct err *e);
+
+/* The same for SANDBOX_INSIDE. The child finds its root by `enter(arg)`, with all the rights and
+ * descriptors of the keeper: that returns a descriptor which is to stay open, or below 0 to end. */
+pid_t sandbox_spawn_inside(const int *fds, size_t n, uint64_t file_bytes_max,
+                           int (*enter)(void *arg), int (*run)(void *arg), void *arg,
+                           struct err *e);
 
 #endif

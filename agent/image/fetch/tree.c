@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <string.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -12,6 +14,8 @@
 #include "common/mem.h"
 
 #define NOTES_BYTES_MAX (16u << 20)
+#define MQUEUE_MAGIC    0x19800202
+#define CONFIGFS_MAGIC  0x62656570
 
 int tree_open(struct tree *t, struct err *e)
 {
@@ -59,6 +63,8 @@ int tree_clean_path(const char *path, char out[TREE_PATH_MAX], struct err *e)
 static int note(struct tree *t, char kind, const char *path, struct err *e)
 {
     size_t n = strlen(path);
+    if (t->is_in_use)
+        return 0;
     if (t->notes.len + n + 2 > NOTES_BYTES_MAX)
         return err_set(e, ERR_LIMIT, "too many directories that the layer does not describe");
     buf_add(&t->notes, &kind, 1);
@@ -121,7 +127,7 @@ static int open_dir(struct tree *t, const char *path, struct err *e)
         return up;
     at.dirfd = up;
     bool kept = false, was_whiteout = false;
-    if (tree_clear(&at, true, &kept, &was_whiteout, e) < 0)
+    if (!t->is_in_use && tree_clear(&at, true, &kept, &was_whiteout, e) < 0)
         return e->code;
     if (mkdirat(up, name, 0755) < 0)
         return err_errno(e, errno, "mkdir %s", path);
@@ -143,6 +149,10 @@ int tree_place(struct tree *t, const char *path, struct tree_place *ret, struct 
         if (fd < 0)
             return fd;
         t->dirfd = fd;
+        if (t->is_in_use && tree_is_of_kernel(fd)) {
+            forget_dir(t);
+            return err_set(e, ERR_INVALID, "/%s " TREE_OF_KERNEL, t->dir);
+        }
     }
     *ret = (struct tree_place){.dirfd = t->dirfd, .name = slash != NULL ? slash + 1 : path};
     return 0;
@@ -174,4 +184,20 @@ int tree_whiteout(struct tree *t, const char *path, const struct tree_place *at,
     if (mknodat(at->dirfd, at->name, S_IFCHR, makedev(0, 0)) < 0)
         return err_errno(e, errno, "whiteout %s", path);
     return 0;
+}
+
+bool tree_is_of_kernel(int fd)
+{
+    static const uint32_t kinds[] = {
+        PROC_SUPER_MAGIC,   SYSFS_MAGIC,   CGROUP_SUPER_MAGIC, CGROUP2_SUPER_MAGIC,
+        DEVPTS_SUPER_MAGIC, MQUEUE_MAGIC,  DEBUGFS_MAGIC,      TRACEFS_MAGIC,
+        SECURITYFS_MAGIC,   BPF_FS_MAGIC,  BINFMTFS_MAGIC,     EFIVARFS_MAGIC,
+        PSTOREFS_MAGIC,     SELINUX_MAGIC, CONFIGFS_MAGIC,     NSFS_MAGIC};
+    struct statfs fs;
+    if (fstatfs(fd, &fs) < 0)
+        return false; /* none of these fails to say what it is */
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+        if ((uint32_t)fs.f_type == kinds[i])
+            return true;
+    return false;
 }

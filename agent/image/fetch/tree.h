@@ -24,6 +24,8 @@ struct tree {
     /* Notes for the keeper, NUL-terminated each: 'I' path (a directory that the archive did not
      * describe), 'E' path (it did after all), 'O' path (a directory that hides what lies below). */
     struct buf notes;
+    /* A container's, not a layer: nothing is noted, and nothing makes way for a missing parent. */
+    bool is_in_use;
 };
 
 /* Opens "/" as the tree. */
@@ -55,5 +57,9 @@ int tree_note_described(struct tree *t, const char *path, struct err *e);
 
 /* Notes that the directory at clean `path` hides all below it ("" is the root). */
 int tree_note_opaque(struct tree *t, const char *path, struct err *e);
+
+/* Whether it lies in /proc, /sys or the like, where reading and writing are acts. */
+bool tree_is_of_kernel(int fd);
+#define TREE_OF_KERNEL "is the kernel's, not a file of the container: use exec"
 
 #endif

@@ -38,6 +38,19 @@ struct untar {
     char block[BLOCK_BYTES]; /* of the stream, as libarchive reads it */
 };
 
+/* Where a name of the archive is in the tree. */
+static int clean_path(const struct untar *u, const char *name, char out[TREE_PATH_MAX],
+                      struct err *e)
+{
+    if (u->job->into == NULL)
+        return tree_clean_path(name, out, e);
+    CLEANUP(freep) char *path = xasprintf("%s/%s", u->job->into->dir, name);
+    return tree_clean_path(path, out, NULL) < 0
+               ? err_set(e, ERR_INVALID, "\"%.200s\" leads out of the directory, or is too long",
+                         name)
+               : 0;
+}
+
 static mode_t mode_of(struct archive_entry *ae)
 {
     return (mode_t)archive_entry_perm(ae) & 07777;
@@ -64,7 +77,7 @@ static int set_owner_and_mode(int fd, struct archive_entry *ae, const char *path
     return 0;
 }
 
-static bool xattr_allowed(const char *name)
+bool untar_takes_xattr(const char *name)
 {
     return (strncmp(name, "user.", 5) == 0 && strncmp(name, "user.overlay.", 13) != 0) ||
            strcmp(name, "security.capability") == 0;
@@ -81,7 +94,7 @@ static int set_xattrs(struct untar *u, int fd, struct archive_entry *ae, const c
         return err_set(e, ERR_LIMIT, "%s: %d extended attributes, more than %d", path, n,
                        XATTRS_MAX);
     while (archive_entry_xattr_next(ae, &name, &value, &size) == ARCHIVE_OK) {
-        if (name == NULL || !xattr_allowed(name) || size > XATTR_BYTES_MAX) {
+        if (name == NULL || !untar_takes_xattr(name) || size > XATTR_BYTES_MAX) {
             u->skipped++;
             continue;
         }
@@ -208,7 +221,7 @@ static int make_symlink(struct archive_entry *ae, const struct tree_place *at, c
 static int make_hardlink(struct untar *u, const char *target, const char *path, struct err *e)
 {
     char clean[TREE_PATH_MAX];
-    if (tree_clean_path(target, clean, e) < 0)
+    if (clean_path(u, target, clean, e) < 0)
         return err_wrap(e, "%s: hard link", path);
     if (clean[0] == '\0')
         return err_set(e, ERR_INVALID, "%s: hard link to the root", path);
@@ -264,6 +277,35 @@ static int do_whiteout(struct untar *u, const char *path, const char *name, stru
     return tree_whiteout(&u->tree, target, &at, e);
 }
 
+/* Holds an entry to the rules of struct untar_into. 1: it is that directory, which stays as it is.
+ */
+static int fit_in(struct untar *u, struct archive_entry *ae, const char *path, struct err *e)
+{
+    const struct untar_into *into = u->job->into;
+    bool is_dir = archive_entry_filetype(ae) == AE_IFDIR && archive_entry_hardlink(ae) == NULL;
+    struct tree_place at;
+    struct stat st;
+    if (strcmp(path, into->dir + 1) == 0)
+        return is_dir ? 1 : err_set(e, ERR_INVALID, "the archive's root must be a directory");
+    int64_t uid = into->has_owner ? into->uid : archive_entry_uid(ae);
+    int64_t gid = into->has_owner ? into->gid : archive_entry_gid(ae);
+    if (into->has_few_ids && (uid > UINT16_MAX || gid > UINT16_MAX)) /* and runs as nobody else */
+        archive_entry_set_perm(ae, mode_of(ae) & ~(mode_t)(S_ISUID | S_ISGID));
+    archive_entry_set_uid(ae, into->has_few_ids && uid > UINT16_MAX ? 0 : uid);
+    archive_entry_set_gid(ae, into->has_few_ids && gid > UINT16_MAX ? 0 : gid);
+    if (tree_place(&u->tree, path, &at, e) < 0)
+        return e->code;
+    CLEANUP(closep) int fd = openat(at.dirfd, at.name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &st) < 0)
+        return 0;
+    if (tree_is_of_kernel(fd))
+        return is_dir ? 1 : err_set(e, ERR_INVALID, "/%s " TREE_OF_KERNEL, path);
+    if (into->keeps_kinds && S_ISDIR(st.st_mode) != is_dir)
+        return err_set(e, ERR_INVALID, "cannot overwrite %sdirectory \"/%s\" with %sdirectory",
+                       is_dir ? "non-" : "", path, is_dir ? "" : "non-");
+    return 0;
+}
+
 static int do_entry(struct untar *u, struct archive_entry *ae, struct err *e)
 {
     char path[TREE_PATH_MAX];
@@ -275,9 +317,12 @@ static int do_entry(struct untar *u, struct archive_entry *ae, struct err *e)
                        (unsigned long long)u->job->limits.layer_entries);
     if (raw == NULL || raw[0] == '\0')
         return err_set(e, ERR_INVALID, "an entry without a name");
-    if (tree_clean_path(raw, path, e) < 0)
+    if (clean_path(u, raw, path, e) < 0)
         return e->code;
     mode_t type = archive_entry_filetype(ae);
+    int fitted = u->job->into != NULL ? fit_in(u, ae, path, e) : 0;
+    if (fitted != 0)
+        return fitted < 0 ? fitted : 0;
     if (path[0] == '\0') {
         if (hardlink != NULL || type != AE_IFDIR)
             return err_set(e, ERR_INVALID, "the layer's root must be a directory");
@@ -353,7 +398,14 @@ static int unpack(struct untar *u, struct err *e)
     int rv;
     if (tree_open(&u->tree, e) < 0)
         return e->code;
+    u->tree.is_in_use = u->job->into != NULL;
     u->a = archive_read_new();
+    if (u->a != NULL && u->job->into != NULL) { /* by libraries: no program is ever run for it */
+        archive_read_support_filter_gzip(u->a);
+        archive_read_support_filter_bzip2(u->a);
+        archive_read_support_filter_xz(u->a);
+        archive_read_support_filter_zstd(u->a);
+    }
     if (u->a == NULL || archive_read_support_format_tar(u->a) != ARCHIVE_OK ||
         archive_read_support_format_empty(u->a) != ARCHIVE_OK ||
         archive_read_open(u->a, u, NULL, read_stream, NULL) != ARCHIVE_OK)
@@ -381,6 +433,17 @@ static void untar_done(struct untar *u)
     free(u->late);
     archive_read_free(u->a);
     tree_done(&u->tree);
+}
+
+int untar_into(const struct untar_job *job, struct err *e)
+{
+    struct untar u = {.job = job};
+    int rv = unpack(&u, e);
+    untar_done(&u);
+    if (rv != ERR_CORRUPT)
+        return rv;
+    e->code = ERR_INVALID; /* it is the client's, not our disk's */
+    return err_wrap(e, "read the archive");
 }
 
 int untar_run(void *job)

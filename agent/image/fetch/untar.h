@@ -14,17 +14,34 @@
 #define AGENT_IMAGE_FETCH_UNTAR_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "agent/image/fetch/limits.h"
+#include "common/err.h"
 
 #define UNTAR_IN_FD  3
 #define UNTAR_OUT_FD 4
 
+/* An archive that goes among files which are there already (`docker cp`). It may be compressed. */
+struct untar_into {
+    const char *dir;  /* its entries, and what their hard links name, lie below this path */
+    bool keeps_kinds; /* no directory is replaced by something else, nor the other way round */
+    bool has_owner;   /* everything becomes that of `uid` and `gid` */
+    uid_t uid;
+    gid_t gid;
+    bool has_few_ids; /* there are 65,536: what is anybody else's becomes root's */
+};
+
 struct untar_job {
     struct limits limits;
     bool whiteouts; /* a layer; else a plain archive, whose ".wh." names mean nothing */
+    const struct untar_into *into; /* NULL: the tree is new */
 };
 
 int untar_run(void *job); /* for sandbox_spawn() */
+/* The same, but it tells how it ended as any function does. */
+int untar_into(const struct untar_job *job, struct err *e);
+
+bool untar_takes_xattr(const char *name);
 
 #endif

@@ -29,4 +29,35 @@ int verb_login(struct job *job, struct err *e);
 /* {"result":{"Descriptor":{...},"Platforms":[...]}}: what GET /distribution/{name}/json answers. */
 int verb_distribution(struct job *job, struct err *e);
 
+/* ---- at a container's files: job->details as in inside.h, and what is said here ---- */
+
+/* "path", "container" (its name, for errors). Descriptor 0 gets a line: spot_json(). */
+int verb_stat(struct job *job, struct err *e);
+/* The same, and behind the line a tar of what the path names. */
+int verb_get(struct job *job, struct err *e);
+/* Unpacks descriptor 0 into "path". "keep_kinds", "uid" and "gid": struct untar_into. */
+int verb_put(struct job *job, struct err *e);
+/* Descriptor 0 gets a tar of the root file system, without what is mounted on it. */
+int verb_export(struct job *job, struct err *e);
+/* Descriptor 0 gets the answer of GET /containers/{id}/changes. */
+int verb_diff(struct job *job, struct err *e);
+
+/* A new image on job->images[0]. It runs by "config" (the container's), then "asked", then
+ * "changes" (changes.h); "author", "comment" and "created_by" go into its history. {"taken":true}
+ * when the container is needed no more, then {"image":...} and {"result":{"id"}}. */
+int verb_commit(struct job *job, struct err *e);
+
+/* Builds the context on descriptor 0 with buildah, on job->images or what it pulls. Details:
+ * "dockerfile", "target", "platform", "network", "pull", "squash", "hosts", "args", "labels", and
+ * "logins" by registry. {"base":{"image","tag","digest"}} for each image that it has pulled,
+ * {"progress":{"stream"}}, then {"image":...} and {"result":{"id"}}. */
+int verb_build(struct job *job, struct err *e);
+
+/* ---- what a build uses of the others ---- */
+
+/* verb_pull() without its last lines: assembly_image(), and the digest of what the name named. */
+int pull_image(struct job *job, json_t **ret_image, struct digest *ret_digest, struct err *e);
+/* Unpacks descriptor 0, a tar that may be compressed, into the new directory `dir`. */
+int load_unpack_stdin(const struct job *job, const char *dir, struct err *e);
+
 #endif

@@ -82,8 +82,8 @@ END_TEST
 
 START_TEST(what_is_not_built_says_so)
 {
-    then_kind("PUT", "/containers/c/archive", ROUTE_LATER);
-    then_kind("POST", "/build", ROUTE_LATER);
+    then_kind("PUT", "/containers/c/archive", ROUTE_HEAD);
+    then_kind("GET", "/images/search", ROUTE_LATER);
 }
 END_TEST
 

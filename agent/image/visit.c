@@ -1,0 +1,177 @@
+/* visit.c - see visit.h. */
+#include "agent/image/visit.h"
+
+#include "agent/image/job.h"
+#include "agent/image/reference.h"
+#include "agent/image/selection.h"
+#include "agent/image/store.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+static const struct {
+    const char *name;
+    enum job_archive archive;
+} verbs[] = {
+    [IMAGE_STAT] = {"stat", ARCHIVE_OUT},  [IMAGE_GET] = {"get", ARCHIVE_OUT},
+    [IMAGE_PUT] = {"put", ARCHIVE_IN},     [IMAGE_EXPORT] = {"export", ARCHIVE_OUT},
+    [IMAGE_DIFF] = {"diff", ARCHIVE_OUT},  [IMAGE_COMMIT] = {"commit", ARCHIVE_NONE},
+    [IMAGE_BUILD] = {"build", ARCHIVE_IN},
+};
+
+struct image_visit {
+    enum image_verb verb;
+    struct job *job; /* NULL once it has ended */
+    const struct image_visit_ops *ops;
+    void *arg;
+    json_t *tags, *result;
+    bool has_image;
+    struct err failed; /* an announced image that could not be recorded */
+};
+
+static void finish(void *arg, int rv, const struct err *e)
+{
+    struct image_visit *v = arg;
+    v->ops->done(v->arg, rv, e, rv < 0 ? NULL : v->result);
+    json_decref(v->tags);
+    json_decref(v->result);
+    free(v);
+}
+
+/* What a build has pulled stays, with the names that a pull would give it. */
+static void keep_base(struct image_visit *v, struct image_store *s, const json_t *base)
+{
+    const char *tag = json_string_value(json_object_get(base, "tag"));
+    const char *digest = json_string_value(json_object_get(base, "digest"));
+    struct image *image = image_store_commit(s, json_object_get(base, "image"), &v->failed);
+    if (image == NULL)
+        return;
+    if (tag != NULL)
+        records_tag(&s->records, image, tag, loop_wall_ns(s->loop));
+    if (digest != NULL && records_by_digest(&s->records, digest) == NULL)
+        records_add_digest(image, digest);
+    image_store_save(s, NULL, NULL);
+}
+
+static void on_line(struct job *job, const char *key, json_t *value)
+{
+    struct image_visit *v = job->visit;
+    struct image_store *s = job->store;
+    if (strcmp(key, "base") == 0) {
+        keep_base(v, s, value);
+        return;
+    }
+    if (strcmp(key, "image") != 0) {
+        v->ops->line(v->arg, key, value);
+        return;
+    }
+    struct image *image = image_store_commit(s, value, &v->failed);
+    v->has_image = image != NULL;
+    for (size_t i = 0; image != NULL && i < json_array_size(v->tags); i++)
+        records_tag(&s->records, image, json_string_value(json_array_get(v->tags, i)),
+                    loop_wall_ns(s->loop));
+}
+
+static void on_archive(struct job *job, const void *p, size_t n)
+{
+    job->visit->ops->bytes(job->visit->arg, p, n);
+}
+
+static void on_drained(struct job *job)
+{
+    job->visit->ops->drained(job->visit->arg);
+}
+
+static void on_end(struct job *job, int rv, const struct err *e)
+{
+    struct image_visit *v = job->visit;
+    v->job = NULL;
+    v->result = json_incref(job->result);
+    if (rv == 0 && v->failed.code < 0)
+        finish(v, v->failed.code, &v->failed);
+    else if (rv == 0 && v->has_image)
+        image_store_save(job->store, finish, v);
+    else
+        finish(v, rv, e);
+}
+
+static int add_tag(json_t *tags, const char *name, struct err *e)
+{
+    struct reference ref;
+    if (reference_parse(&ref, name, e) < 0)
+        return ERR_INVALID;
+    bool has_digest = ref.digest != NULL;
+    if (!has_digest) {
+        reference_default_tag(&ref);
+        CLEANUP(freep) char *tagged = reference_tagged(&ref);
+        json_array_append_new(tags, json_string(tagged));
+    }
+    reference_done(&ref);
+    return has_digest ? err_set(e, ERR_INVALID, "refusing to create a tag with a digest reference")
+                      : 0;
+}
+
+/* The images that the new one may stand on. */
+static json_t *bases_of(const struct image_store *s, const struct image_visit_args *args)
+{
+    json_t *bases = json_array();
+    for (size_t i = 0; i < s->records.len; i++) {
+        const struct image *image = s->records.images[i];
+        if (args->verb == IMAGE_BUILD
+                ? image->hidden
+                : args->base_id == NULL || strcmp(args->base_id, image->id) != 0)
+            continue;
+        json_t *entry = selection_entry(bases, image);
+        json_object_set_new(entry, "tags", json_strings(image->tags));
+        json_object_set_new(entry, "digests", json_strings(image->digests));
+    }
+    return bases;
+}
+
+struct image_visit *image_visit(struct image_store *s, const struct image_visit_args *args,
+                                const struct image_visit_ops *ops, void *arg, struct err *e)
+{
+    struct job *job;
+    CLEANUP(json_decrefp) json_t *tags = json_array();
+    for (char *const *name = args->names; name != NULL && *name != NULL; name++)
+        if (add_tag(tags, *name, e) < 0)
+            return NULL;
+    json_t *spec = json_pack("{s:O s:o}", "details", args->details, "images", bases_of(s, args));
+    if (job_start_with(&job, s, verbs[args->verb].name, spec, verbs[args->verb].archive, args->fds,
+                       args->n_fds, e) < 0)
+        return NULL;
+    struct image_visit *v = xcalloc(1, sizeof(*v));
+    *v = (struct image_visit){
+        .verb = args->verb, .job = job, .ops = ops, .arg = arg, .tags = STEAL(tags)};
+    job->visit = v;
+    job->on_line = on_line;
+    job->on_archive = on_archive;
+    job->on_drained = on_drained;
+    job->on_end = on_end;
+    job_read_archive(job, true);
+    return v;
+}
+
+size_t image_visit_feed(struct image_visit *v, const void *p, size_t n)
+{
+    return v->job != NULL ? job_feed(v->job, p, n) : 0;
+}
+
+void image_visit_feed_end(struct image_visit *v)
+{
+    if (v->job != NULL)
+        job_feed_end(v->job);
+}
+
+void image_visit_read(struct image_visit *v, bool on)
+{
+    if (v->job != NULL && v->verb == IMAGE_BUILD)
+        job_read_lines(v->job, on);
+    else if (v->job != NULL)
+        job_read_archive(v->job, on);
+}
+
+void image_visit_cancel(struct image_visit *v)
+{
+    if (v->job != NULL)
+        job_cancel(v->job);
+}

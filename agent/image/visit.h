@@ -1,0 +1,48 @@
+/* visit.h - swarm-image at a container's files, or at a Dockerfile's: cp, export, diff, commit,
+ * build. What the verbs want in `details` and what they answer is told in fetch/verbs.h. */
+#ifndef AGENT_IMAGE_VISIT_H
+#define AGENT_IMAGE_VISIT_H
+
+#include "agent/image/image.h"
+
+enum image_verb {
+    IMAGE_STAT,
+    IMAGE_GET,
+    IMAGE_PUT,
+    IMAGE_EXPORT,
+    IMAGE_DIFF,
+    IMAGE_COMMIT,
+    IMAGE_BUILD
+};
+
+#define IMAGE_VISIT_FIRST_FD 4 /* fds[i] is descriptor 4 + i to swarm-image */
+
+struct image_visit;
+
+struct image_visit_args {
+    enum image_verb verb;
+    json_t *details; /* borrowed for the call, as all of these */
+    const int *fds;
+    size_t n_fds;
+    char *const *names;  /* COMMIT, BUILD: of the new image; NULL or NULL-terminated */
+    const char *base_id; /* COMMIT: the container's image */
+};
+
+struct image_visit_ops {
+    image_bytes_cb bytes;       /* STAT, GET, EXPORT, DIFF: the answer, piece by piece */
+    void (*drained)(void *arg); /* PUT, BUILD: as for image_feed() */
+    void (*line)(void *arg, const char *key, const json_t *value); /* others of fetch/out.h */
+    /* Once, when the process has ended, and a new image is on disk: {"id"}. The visit is gone. */
+    image_result_cb done;
+};
+
+/* NULL if it cannot begin: then no callback comes. Borrows `ops`. */
+struct image_visit *image_visit(struct image_store *s, const struct image_visit_args *args,
+                                const struct image_visit_ops *ops, void *arg, struct err *e);
+size_t image_visit_feed(struct image_visit *v, const void *p, size_t n);
+void image_visit_feed_end(struct image_visit *v);
+/* With `on` false no more bytes come (BUILD: no more lines), and swarm-image waits. */
+void image_visit_read(struct image_visit *v, bool on);
+void image_visit_cancel(struct image_visit *v);
+
+#endif

@@ -1,0 +1,258 @@
+/* access.c - see access.h. */
+#include "agent/runtime/access.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+#include "agent/runtime/container.h"
+#include "agent/runtime/idmap.h"
+#include "agent/runtime/plan_mounts.h"
+#include "agent/runtime/rootfs.h"
+#include "agent/runtime/setup_files.h"
+#include "agent/runtime/user.h"
+#include "common/fs.h"
+#include "common/mem.h"
+
+#define CGROUPS_BYTES_MAX 65536
+
+struct opening {
+    uv_work_t work;
+    struct request *request;
+    struct container *container; /* stays: the caller removes nothing meanwhile */
+    const struct container_spec *spec;
+    unsigned wants;
+    pid_t pid; /* 0: it rests */
+    bool is_new, may_fall_back, has_files;
+    struct access *a;
+    int rv;
+    struct err e;
+};
+
+void access_done(struct access *a)
+{
+    int *const fds[] = {&a->mntns, &a->root, &a->userns, &a->lower, &a->upper};
+    for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
+        closep(fds[i]);
+    while (a->n_mounts > 0) {
+        closep(&a->mounts[--a->n_mounts].fd);
+        free(a->mounts[a->n_mounts].target);
+    }
+    free(STEAL(a->mounts));
+}
+
+/* ---------------------------------------------------------------- in a worker */
+
+static bool is_on_disk(const struct container_mount *m)
+{
+    return m->type == MOUNT_BIND || m->type == MOUNT_VOLUME;
+}
+
+/* What a first run finds out by failing. */
+static bool can_map_ids(const struct container_spec *spec, int userns)
+{
+    CLEANUP(closep) int fd = -1;
+    bool is_dir;
+    int rv = idmap_clone(spec->layers[0], userns, IDMAP_READ_ONLY, &fd, NULL);
+    for (size_t i = 0; rv != ERR_UNIMPLEMENTED && i < spec->mount_count; i++) {
+        closep(&fd);
+        if (is_on_disk(&spec->mounts[i]))
+            rv = rootfs_clone_bind(&spec->mounts[i], userns, &fd, &is_dir, NULL);
+    }
+    return rv != ERR_UNIMPLEMENTED;
+}
+
+static int make_files(struct opening *k, struct err *e)
+{
+    const struct container *c = k->container;
+    struct access *a = k->a;
+    if (a->userns >= 0 && k->may_fall_back && !can_map_ids(k->spec, a->userns)) {
+        closep(&a->userns);
+        a->id_base = 0;
+    }
+    struct container_state_record record = c->record;
+    record.id_base = a->id_base;
+    struct setup_files files = {
+        .spec = k->spec, .record = &record, .run_dir = c->run_dir, .data_dir = c->data_dir};
+    int rv = setup_files_make(&files, e);
+    if (rv < 0)
+        setup_files_undo(&files);
+    k->has_files = rv == 0;
+    return rv;
+}
+
+/* The pid may be another process's by now: only that of the container is in its control group. */
+static int open_living(struct opening *k, int *ret_root, struct err *e)
+{
+    struct buf groups = {0};
+    CLEANUP(freep) char *path = xasprintf("/proc/%d", (int)k->pid);
+    CLEANUP(closep) int proc = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    bool is_ours = proc >= 0 &&
+                   fs_read_file(proc, "cgroup", CGROUPS_BYTES_MAX, &groups, NULL) == 0 &&
+                   strstr(buf_str(&groups), k->spec->id) != NULL;
+    buf_done(&groups);
+    if (is_ours && (k->a->mntns = openat(proc, "ns/mnt", O_RDONLY | O_CLOEXEC)) >= 0 &&
+        (*ret_root = openat(proc, "root", O_PATH | O_CLOEXEC)) >= 0)
+        return 0;
+    return err_set(e, ERR_UNAVAILABLE, "the container's first process is ending: try again");
+}
+
+static int add_mount(struct access *a, const struct container_mount *m, struct err *e)
+{
+    bool is_dir;
+    int rv = rootfs_clone_bind(m, a->userns, &a->mounts[a->n_mounts].fd, &is_dir, e);
+    if (rv < 0)
+        return err_wrap(e, "mount %s", m->target);
+    a->mounts[a->n_mounts++].target = xstrdup(m->target);
+    return 0;
+}
+
+static int open_mounts(struct opening *k, struct err *e)
+{
+    static const char *const etc[] = {"hosts", "hostname", "resolv.conf"};
+    const struct container_spec *spec = k->spec;
+    int rv = 0;
+    k->a->mounts = xcalloc(ARRAY_SIZE(etc) + spec->mount_count, sizeof(*k->a->mounts));
+    for (size_t i = 0; rv == 0 && i < ARRAY_SIZE(etc); i++) {
+        CLEANUP(freep) char *target = xasprintf("/etc/%s", etc[i]);
+        CLEANUP(freep) char *source = xasprintf("%s/%s", k->container->data_dir, etc[i]);
+        const struct container_mount m = {.type = MOUNT_VOLUME, .source = source, .target = target};
+        if (access(source, F_OK) == 0) /* a start that failed may have left none */
+            rv = add_mount(k->a, &m, e);
+    }
+    CLEANUP(freep)
+    const struct container_mount **order = xcalloc(spec->mount_count + 1, sizeof(*order));
+    plan_order_mounts(spec, order);
+    for (size_t i = 0; rv == 0 && i < spec->mount_count; i++) {
+        struct container_mount m = *order[i];
+        m.propagation = PROPAGATION_PRIVATE; /* what is attached below it is ours alone */
+        if (is_on_disk(&m))
+            rv = add_mount(k->a, &m, e);
+    }
+    return rv;
+}
+
+/* `upper` NULL: the image alone. */
+static int mount_layers(const struct opening *k, const char *upper, int *ret_fd, struct err *e)
+{
+    const struct container *c = k->container;
+    if (upper == NULL && k->spec->layers[1] == NULL) /* overlayfs wants two */
+        return idmap_clone(k->spec->layers[0], k->a->userns, IDMAP_READ_ONLY, ret_fd, e);
+    CLEANUP(freep) char *work = xasprintf("%s/work", c->data_dir);
+    CLEANUP(freep) char *private_dir = xasprintf("%s/" SETUP_LAYERS_DIR, c->run_dir);
+    const struct rootfs_overlay overlay = {.layers = k->spec->layers,
+                                           .upper = upper,
+                                           .work = work,
+                                           .private_dir = private_dir,
+                                           .userns_fd = k->a->userns,
+                                           .by_path = c->rt->env.layers_by_path,
+                                           .lasting = true,
+                                           .used = true};
+    int rv = fs_mkdirs(private_dir, 0700, e); /* a reboot has taken it */
+    return rv < 0 ? rv : rootfs_mount_overlay(&overlay, ret_fd, e);
+}
+
+static int find_user(const struct opening *k, int root, struct err *e)
+{
+    struct user u;
+    int rv = user_resolve(&u, root, k->spec->user, NULL,
+                          k->a->id_base != 0 ? IDRANGE_SIZE : INT32_MAX, e);
+    if (rv < 0)
+        return rv;
+    k->a->uid = u.uid;
+    k->a->gid = u.gid;
+    user_done(&u);
+    return 0;
+}
+
+static void open_all(uv_work_t *w)
+{
+    struct opening *k = CONTAINER_OF(w, struct opening, work);
+    struct access *a = k->a;
+    struct err *e = &k->e;
+    CLEANUP(closep) int living_root = -1;
+    int rv = a->id_base != 0 ? idmap_open(a->id_base, &a->userns, e) : 0;
+    if (rv == 0 && k->is_new)
+        rv = make_files(k, e);
+    if (rv == 0)
+        rv = k->pid != 0 ? open_living(k, &living_root, e)
+                         : mount_layers(k, k->container->upper_path, &a->root, e);
+    if (rv == 0 && k->pid == 0 && (k->wants & ACCESS_MOUNTS) != 0)
+        rv = open_mounts(k, e);
+    if (rv == 0 && (k->wants & ACCESS_CHANGES) != 0)
+        rv = mount_layers(k, NULL, &a->lower, e);
+    if (rv == 0 && (k->wants & ACCESS_CHANGES) != 0)
+        rv = idmap_clone(k->container->upper_path, -1, IDMAP_READ_ONLY, &a->upper, e);
+    if (rv == 0 && (k->wants & ACCESS_USER) != 0)
+        rv = find_user(k, k->pid != 0 ? living_root : a->root, e);
+    k->rv = rv;
+}
+
+/* ---------------------------------------------------------------- on the loop */
+
+static void take_new(const struct opening *k)
+{
+    struct container *c = k->container;
+    if (c->record.id_base != 0 && (!k->has_files || k->a->id_base == 0))
+        idranges_release(c->rt->ids, c->record.id_base);
+    c->record.id_base = k->a->id_base;
+    c->phase = PHASE_EXITED;
+    if (k->has_files)
+        return;
+    map_dels(&c->rt->containers, c->record.id);
+    container_free(c);
+}
+
+static void on_opened(uv_work_t *w, int status)
+{
+    CLEANUP(freep) struct opening *k = CONTAINER_OF(w, struct opening, work);
+    (void)status; /* never canceled */
+    if (k->is_new)
+        take_new(k);
+    request_finish(k->request, k->rv, k->rv < 0 ? &k->e : NULL);
+}
+
+static struct container *begin_new(struct runtime *rt, const struct container_spec *spec,
+                                   struct err *e)
+{
+    struct container_state_record record = {.id = (char *)(uintptr_t)spec->id,
+                                            .note = (char *)(uintptr_t)spec->note,
+                                            .created_ns = loop_wall_ns(rt->loop),
+                                            .run = 1};
+    if (create_wants_userns(rt, spec) && idranges_take(rt->ids, &record.id_base, e) < 0)
+        return NULL;
+    struct container *c = container_new(rt, &record);
+    c->phase = PHASE_MAKING;
+    return c;
+}
+
+void runtime_access(struct runtime *rt, const struct container_spec *spec, unsigned wants,
+                    struct access *ret, runtime_cb cb, void *arg)
+{
+    struct err e;
+    struct container_info info;
+    struct request *r = request_new(rt, cb, arg);
+    *ret = (struct access){.mntns = -1, .root = -1, .userns = -1, .lower = -1, .upper = -1};
+    bool is_new = spec->lasting && map_gets(&rt->containers, spec->id) == NULL;
+    struct container *c = is_new ? begin_new(rt, spec, &e) : container_find(rt, spec->id, &e);
+    if (c == NULL) {
+        request_finish_soon(r, e.code, &e);
+        return;
+    }
+    container_info(c, &info);
+    if (!is_new && info.state != CONTAINER_EXITED && info.pid == 0) {
+        request_finish_soon(r, err_set(&e, ERR_UNAVAILABLE, "its swarm-shim does not answer"), &e);
+        return;
+    }
+    ret->id_base = c->record.id_base;
+    ret->read_only_root = spec->read_only_root;
+    struct opening *k = xcalloc(1, sizeof(*k));
+    *k = (struct opening){.request = r,
+                          .container = c,
+                          .spec = spec,
+                          .wants = wants,
+                          .pid = info.pid,
+                          .is_new = is_new,
+                          .may_fall_back = rt->options.userns_fallback_host,
+                          .a = ret};
+    uv_queue_work(loop_uv(rt->loop), &k->work, open_all, on_opened);
+}
