@@ -67,6 +67,9 @@ void health_init(struct health *h, struct loop *loop, const struct health_ops *o
 void health_begin(struct health *h, const HealthConfig *c);
 void health_done(struct health *h, int exit_code, const char *output, size_t len);
 void health_stop(struct health *h);
+/* Stops, and says whether it was checking; then health_resume() goes on with the verdict it had. */
+bool health_suspend(struct health *h);
+void health_resume(struct health *h);
 void health_free(struct health *h); /* the results; stops first */
 
 #endif

@@ -23,7 +23,7 @@ struct visit {
     enum visit_step step;
     struct timer kick; /* of advance() */
     bool busy;         /* a step is on its way, and brings us back */
-    bool holds, has_paused, is_told, is_over;
+    bool holds, has_paused, owes_checks, is_told, is_over;
     struct err failure;
 
     char **layers;
@@ -210,6 +210,7 @@ static void advance_in(struct visit *v)
         v->step = PAUSING;
         v->busy = (v->wants & VISIT_PAUSED) != 0 && info.state == CONTAINER_RUNNING && !info.paused;
         if (v->busy) {
+            v->owes_checks = health_suspend(&u->health); /* the frozen cannot answer */
             runtime_pause(u->runner->runtime, u->id, on_paused, v);
             return;
         }
@@ -237,6 +238,8 @@ static void advance_in(struct visit *v)
 static void leave(struct visit *v)
 {
     struct unit *u = v->unit;
+    if (v->owes_checks && u->phase == UNIT_RUNNING && !u->stopping && !info_of(u).paused)
+        health_resume(&u->health);
     visit_yield(v);
     list_remove(&v->link);
     timer_stop(&v->kick);

@@ -48,7 +48,7 @@ def test_stages_on_an_image_of_a_registry_become_an_image_that_runs(docker, cont
     said = docker("build", "-t", "made", "-t", "made:2", "--build-arg", "BASE=" + docker.image,
                   "--build-arg", "WORD=it", "--label", "a=b", path).split("\n")
     image = json.loads(docker("image", "inspect", "made:2"))[0]
-    assert "said-it" in said and "Step 3/5 : RUN rm /gone" in "\n".join(said).replace("/6", "/5")
+    assert "said-it" in said and "Step 3/6 : RUN rm /gone" in said
     assert said[-3:] == ["Successfully built " + image["Id"][7:19], "Successfully tagged made:latest", "Successfully tagged made:2"]
     assert image["Config"]["Labels"] == {"a": "b"} and image["Config"]["Healthcheck"]["Test"] == ["CMD-SHELL", "true"]
     assert docker("run", "--rm", "made").split() == ["Dockerfile", "hello"]

@@ -313,6 +313,28 @@ def test_a_commit_is_an_image_to_run_save_and_push(docker):
     assert docker.state("cc")["Status"] == "paused"
 
 
+def test_a_commit_costs_no_health_and_a_swarmd_that_stops_leaves_nothing_frozen(docker):
+    docker.start("cc", FOR_EVER, "--health-cmd", "true", "--health-interval", "50ms", "--health-retries", 1)
+    wait_until(lambda: docker.state("cc")["Health"]["Status"] == "healthy", 20, "health")
+    docker("exec", "cc", "truncate", "-s", "8G", "/big")
+
+    def commit():
+        client = raw(docker, "POST /commit?container=cc HTTP/1.1\r\nContent-Length: 0")
+        wait_until(lambda: docker.state("cc")["Paused"], 20, "the pause")
+        return client
+    with commit():
+        never(lambda: docker.state("cc")["Health"]["Status"] != "healthy", 0.2, "another verdict")
+        last = docker.state("cc")["Health"]["Log"][-1]
+    wait_until(lambda: docker.state("cc")["Health"]["Log"][-1] != last, 20, "the next check")
+    with raw(docker, "GET /containers/cc/export HTTP/1.1") as stalls:
+        assert b"200 OK" in stalls.recv(100)
+        with commit() as client:
+            docker.lab.daemon("h1", "stop")
+            assert b"swarmd is stopping" in client.recv(4096)
+    docker.lab.daemon("h1", "start")
+    assert docker.state("cc")["Status"] == "running"
+
+
 def test_the_container_of_a_task_is_reached_like_any(host):
     docker = host  # a swarm has descriptors of its own
     docker.lab.form_cluster(managers=("h1",))
