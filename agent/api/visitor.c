@@ -183,6 +183,8 @@ static void on_abort(struct http_request *r, void *arg)
 {
     struct visitor *v = arg;
     (void)r;
+    if (v->api->closing)
+        return; /* on_api_stops() has ended it, with words */
     v->gone = true;
     end(v, NULL);
 }

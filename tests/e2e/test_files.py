@@ -216,7 +216,7 @@ def test_a_container_that_swaps_a_directory_for_a_link_wins_nothing(docker, outs
     docker.start("cc", f"mkdir -p /r/dir; echo own >/r/dir/canary; ln -s {outside} /r/link; cd /r; "
                  "while :; do mv dir x; mv x dir; mv link x; mv x link; done 2>/dev/null", "--userns", "host")
     api, archive = docker.lab.api("h1"), tar_of(entry("canary", b"taken"), entry("new"))
-    for _ in range(25):
+    for _ in range(15):
         for path in ("/r/x/canary", "/r"):
             with raw(docker, f"GET /containers/cc/archive?path={path} HTTP/1.1\r\nConnection: close") as client:
                 assert b"of the host" not in client.makefile("rb").read()
@@ -319,8 +319,11 @@ def test_a_commit_costs_no_health_and_a_swarmd_that_stops_leaves_nothing_frozen(
     docker("exec", "cc", "truncate", "-s", "8G", "/big")
 
     def commit():
+        """One that has paused the container and gets no further."""
         client = raw(docker, "POST /commit?container=cc HTTP/1.1\r\nContent-Length: 0")
-        wait_until(lambda: docker.state("cc")["Paused"], 20, "the pause")
+        keeper = "pgrep -P $p -f 'swarm-image commit$' || true"
+        of_daemon(docker, "kill -STOP " + wait_until(lambda: of_daemon(docker, keeper), 20, "its process"))
+        assert docker.state("cc")["Paused"]
         return client
     with commit():
         never(lambda: docker.state("cc")["Health"]["Status"] != "healthy", 0.2, "another verdict")

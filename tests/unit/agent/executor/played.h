@@ -9,6 +9,7 @@
 
 #include "agent/image/image.h"
 #include "agent/network/network.h"
+#include "agent/runtime/access.h"
 #include "agent/runtime/runtime.h"
 #include "tests/lib/unit.h"
 
@@ -110,6 +111,24 @@ void runtime_signal(struct runtime *rt, const char *id, int signo, runtime_cb cb
 {
     (void)rt, (void)id, (void)signo;
     ask("signal", cb, arg);
+}
+
+void runtime_pause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
+{
+    (void)rt, (void)id, (void)cb, (void)arg;
+    ck_abort_msg("nothing is paused in these stories");
+}
+
+void runtime_access(struct runtime *rt, const struct container_spec *spec, unsigned wants,
+                    struct access *ret, runtime_cb cb, void *arg)
+{
+    (void)rt, (void)spec, (void)wants, (void)ret, (void)cb, (void)arg;
+    ck_abort_msg("nobody visits in these stories");
+}
+
+void access_done(struct access *a)
+{
+    (void)a;
 }
 
 void runtime_unpause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
