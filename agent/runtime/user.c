@@ -189,13 +189,19 @@ static int read_database(int rootfd, const char *path, char **ret, struct err *e
     struct err opened;
     struct stat st;
     struct buf text = {0};
-    CLEANUP(closep) int fd = fs_open_in_root(rootfd, path, O_RDONLY | O_NONBLOCK, 0, &opened);
-    if (fd < 0) {
+    CLEANUP(closep) int found = fs_open_in_root(rootfd, path, O_PATH, 0, &opened);
+    if (found < 0) {
         *ret = xstrdup("");
         return 0;
     }
-    if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
+    if (fstat(found, &st) < 0 || !S_ISREG(st.st_mode))
         return err_set(e, ERR_INVALID, "the image's %s is no regular file", path);
+    /* Only now is it opened. The container chooses what it is, and a device acts on that alone: a
+     * terminal would become swarmd's own, and ^C there its end. */
+    CLEANUP(freep) char *same = xasprintf("/proc/self/fd/%d", found);
+    CLEANUP(closep) int fd = open(same, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return err_errno(e, errno, "open the image's %s", path);
     if (fs_read_fd(fd, FILE_MAX, &text, e) < 0) {
         buf_done(&text);
         return err_wrap(e, "the image's %s", path);

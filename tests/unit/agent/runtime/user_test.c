@@ -2,8 +2,12 @@
  * error (CVE-2026-30892). */
 #include "agent/runtime/user.h"
 
+#include <signal.h>
+#include <sys/wait.h>
+
 #include "common/mem.h"
 #include "tests/lib/unit.h"
+#include "tests/unit/agent/image/fetch/scratch.h"
 
 static const char passwd[] = "root:x:0:0:root:/root:/bin/sh\n"
                              "broken line\n"
@@ -95,5 +99,34 @@ START_TEST(ids_beyond_the_container_s_range_are_refused)
 }
 END_TEST
 
+static bool sleeps(pid_t pid)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    CLEANUP(freep) char *path = xasprintf("/proc/%d/stat", (int)pid);
+    ck_assert_int_eq(fs_read_file(AT_FDCWD, path, 4096, &text, NULL), 0);
+    return strstr(buf_str(&text), ") S ") != NULL;
+}
+
+/* The pipe stands for a terminal or a watchdog: its writer wakes if it is opened. */
+START_TEST(what_is_no_regular_file_is_not_even_opened)
+{
+    CLEANUP(scratch_freep) char *dir = scratch_new("mkdir etc; mkfifo etc/passwd");
+    CLEANUP(closep) int root = open(".", O_PATH);
+    struct user u;
+    struct err e;
+    pid_t writer = fork();
+    if (writer == 0)
+        _exit(open("etc/passwd", O_WRONLY) < 0);
+    while (!sleeps(writer))
+        ;
+    int rv = user_resolve(&u, root, "0", NULL, 65536, &e);
+    bool was_opened = !sleeps(writer);
+    kill(writer, SIGKILL);
+    waitpid(writer, NULL, 0);
+    ck_assert_int_eq(rv, ERR_INVALID);
+    ck_assert(!was_opened);
+}
+END_TEST
+
 UNIT_MAIN("agent/runtime/user", names_and_numbers_are_found, what_is_neither_is_refused,
-          ids_beyond_the_container_s_range_are_refused)
+          ids_beyond_the_container_s_range_are_refused, what_is_no_regular_file_is_not_even_opened)
