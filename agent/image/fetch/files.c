@@ -58,10 +58,7 @@ static int do_get(const struct job *job, struct err *e)
     bool is_dir = S_ISDIR(s.st.st_mode);
     CLEANUP(freep) char *as = xasprintf("%s%s", s.base, is_dir && s.base[0] != '/' ? "/" : "");
     struct pack *p = pack_new(INSIDE_STREAM_FD);
-    int rv = pack_entry(p, s.dir, s.name, &s.st, as, e);
-    if (rv == 0 && is_dir)
-        rv = pack_below(p, s.dir, s.name, as, e);
-    return pack_finish(p, rv, e);
+    return pack_finish(p, pack_tree(p, s.dir, s.name, &s.st, as, e), e);
 }
 
 static int do_put(const struct job *job, struct err *e)
@@ -89,10 +86,9 @@ static int do_put(const struct job *job, struct err *e)
 static int do_export(const struct job *job, struct err *e)
 {
     (void)job;
-    CLEANUP(closep) int root = open("/", O_PATH | O_CLOEXEC);
+    CLEANUP(closep) int root = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct pack *p = pack_new(INSIDE_STREAM_FD);
-    return pack_finish(
-        p, root < 0 ? err_errno(e, errno, "open /") : pack_below(p, root, ".", "", e), e);
+    return pack_finish(p, root < 0 ? err_errno(e, errno, "open /") : pack_below(p, root, "", e), e);
 }
 
 struct changes {

@@ -95,8 +95,9 @@ static int write_content(struct pack *p, int fd, const char *as, struct err *e)
     return 0;
 }
 
-int pack_entry(struct pack *p, int dir, const char *name, const struct stat *seen, const char *as,
-               struct err *e)
+/* *ret_dir: the directory that was written; stays -1 if it was none, or was left out. */
+static int write_entry(struct pack *p, int dir, const char *name, const struct stat *seen,
+                       const char *as, int *ret_dir, struct err *e)
 {
     struct stat st = *seen;
     struct archive_entry *spare = NULL;
@@ -125,22 +126,38 @@ int pack_entry(struct pack *p, int dir, const char *name, const struct stat *see
     }
     if (fd >= 0)
         add_xattrs(p, fd);
+    if (S_ISDIR(st.st_mode)) {
+        *ret_dir = fd;
+        fd = -1;
+    }
     if (!S_ISREG(st.st_mode))
         return write_header(p, e);
     archive_entry_linkify(p->links, &p->entry, &spare); /* a second name has no size then */
     return write_header(p, e) < 0 ? e->code : write_content(p, fd, as, e);
 }
 
-int pack_below(struct pack *p, int dir, const char *name, const char *prefix, struct err *e)
+int pack_entry(struct pack *p, int dir, const char *name, const struct stat *st, const char *as,
+               struct err *e)
 {
-    CLEANUP(closep) int fd = -1;
+    CLEANUP(closep) int written = -1;
+    return write_entry(p, dir, name, st, as, &written, e);
+}
+
+int pack_tree(struct pack *p, int dir, const char *name, const struct stat *st, const char *as,
+              struct err *e)
+{
+    CLEANUP(closep) int written = -1;
+    int rv = write_entry(p, dir, name, st, as, &written, e);
+    return rv < 0 || written < 0 ? rv : pack_below(p, written, as, e);
+}
+
+int pack_below(struct pack *p, int fd, const char *prefix, struct err *e)
+{
     char **names = NULL;
     if (p->depth >= TREE_DEPTH_MAX)
         return err_set(e, ERR_LIMIT, "%.200s...: more than %d directories deep", prefix,
                        TREE_DEPTH_MAX);
-    if (pack_open_dir(dir, name, &fd, e) < 0)
-        return e->code;
-    if (fd < 0 || tree_is_of_kernel(fd))
+    if (tree_is_of_kernel(fd))
         return 0;
     int rv = pack_names(fd, -1, &names, e);
     p->depth++;
@@ -151,9 +168,7 @@ int pack_below(struct pack *p, int dir, const char *name, const char *prefix, st
             continue;
         }
         CLEANUP(freep) char *as = xasprintf("%s%s%s", prefix, *n, S_ISDIR(st.st_mode) ? "/" : "");
-        rv = pack_entry(p, fd, *n, &st, as, e);
-        if (rv == 0 && S_ISDIR(st.st_mode))
-            rv = pack_below(p, fd, *n, as, e);
+        rv = pack_tree(p, fd, *n, &st, as, e);
     }
     p->depth--;
     strv_free(names);

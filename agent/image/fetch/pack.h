@@ -23,8 +23,12 @@ int pack_finish(struct pack *p, int rv, struct err *e);
  */
 int pack_entry(struct pack *p, int dir, const char *name, const struct stat *st, const char *as,
                struct err *e);
-/* All below the directory `name`, each as `prefix` + its path from there. */
-int pack_below(struct pack *p, int dir, const char *name, const char *prefix, struct err *e);
+/* The same, and all below it; `as` of a directory ends in "/". What is below a directory never
+ * comes without it: who unpacks would follow a link that has its name over there. */
+int pack_tree(struct pack *p, int dir, const char *name, const struct stat *st, const char *as,
+              struct err *e);
+/* All below the directory `fd`, open to read, each as `prefix` + its path from there. */
+int pack_below(struct pack *p, int fd, const char *prefix, struct err *e);
 /* The entry that says of a layer: `path` is no more (OCI image-spec, layer.md "Whiteouts"). */
 int pack_whiteout(struct pack *p, const char *path, struct err *e);
 
