@@ -1,12 +1,23 @@
 /* container_size.c - `ps --size`, `inspect --size`: the bytes of the files that a container has
  * written (SizeRw), and those with its image's (SizeRootFs). */
-#include <fts.h>
+#include <dirent.h>
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "agent/api/internal.h"
 #include "agent/image/image.h"
 #include "common/map.h"
 #include "common/mem.h"
+
+#define DEPTH_MAX  256        /* as deep as an export goes; what lies deeper is not counted */
+#define LINKED_MAX (1u << 18) /* files with many names that are remembered; more count by name */
+
+struct tally {
+    struct map linked;
+    size_t n_linked;
+    int64_t sum;
+};
 
 struct sized {
     struct http_request *r;
@@ -23,27 +34,46 @@ void api_size_ask(struct api *a, json_t *container, const struct container_view 
 }
 
 /* As Docker counts: lengths, not blocks; a file with many names once. */
+static void add_file(struct tally *t, const struct stat *st)
+{
+    if (st->st_nlink > 1 && map_get(&t->linked, &st->st_ino, sizeof(st->st_ino)) != NULL)
+        return;
+    if (st->st_nlink > 1 && t->n_linked++ < LINKED_MAX)
+        map_set(&t->linked, &st->st_ino, sizeof(st->st_ino), t);
+    t->sum += st->st_size < INT64_MAX / 2 - t->sum ? st->st_size : 0; /* holes cost nothing */
+}
+
+/* The tree is the container's, and we are the host's root: one name at a time, by descriptors, so
+ * that no link put there meanwhile leads out, and no directory is held in memory. */
+static void add_dir(struct tally *t, int parent, const char *name, unsigned depth)
+{
+    int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    DIR *d = fd >= 0 ? fdopendir(fd) : NULL;
+    if (d == NULL) {
+        closep(&fd);
+        return;
+    }
+    for (const struct dirent *f; (f = readdir(d)) != NULL;) {
+        struct stat st;
+        if (strcmp(f->d_name, ".") == 0 || strcmp(f->d_name, "..") == 0 ||
+            fstatat(fd, f->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+            continue;
+        if (S_ISREG(st.st_mode) || S_ISLNK(st.st_mode))
+            add_file(t, &st);
+        else if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX)
+            add_dir(t, fd, f->d_name, depth + 1);
+    }
+    closedir(d);
+}
+
 static int64_t written_bytes(const char *path)
 {
-    char *const paths[] = {(char *)path, NULL};
-    FTS *tree = path != NULL && path[0] != '\0'
-                    ? fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL)
-                    : NULL;
-    struct map seen;
-    int64_t sum = 0;
-    if (tree == NULL)
-        return 0;
-    map_init(&seen, 0);
-    for (FTSENT *f; (f = fts_read(tree)) != NULL;) {
-        const struct stat *st = f->fts_statp;
-        if ((f->fts_info != FTS_F && f->fts_info != FTS_SL) ||
-            (st->st_nlink > 1 && map_set(&seen, &st->st_ino, sizeof(st->st_ino), &seen) != NULL))
-            continue;
-        sum += st->st_size < INT64_MAX / 2 - sum ? st->st_size : 0; /* holes cost nothing */
-    }
-    map_done(&seen, NULL);
-    fts_close(tree);
-    return sum;
+    struct tally t = {0};
+    map_init(&t.linked, 0);
+    if (path != NULL)
+        add_dir(&t, AT_FDCWD, path, 0);
+    map_done(&t.linked, NULL);
+    return t.sum;
 }
 
 void api_sizes_fill(json_t *containers)
