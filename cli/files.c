@@ -125,6 +125,15 @@ static int write_piece(void *arg, const char *p, size_t n, struct err *e)
     return fs_write_all(*(const int *)arg, p, n, e);
 }
 
+static int refuse_piece(void *arg, const char *p, size_t n, struct err *e)
+{
+    (void)arg;
+    (void)p;
+    (void)n;
+    return err_set(e, ERR_UNAVAILABLE, "the source was not there a moment ago: try again");
+}
+
+/* `fd` -1: only to hear why it cannot be had. */
 static int fetch(struct app *a, const struct side *from, int fd, struct err *e)
 {
     CLEANUP(query_done) struct query q;
@@ -132,7 +141,7 @@ static int fetch(struct app *a, const struct side *from, int fd, struct err *e)
     CLEANUP(freep) char *path = xasprintf("%s%s", from->path, is_whole ? "/." : "");
     archive_query(&q, from, path);
     return client_stream(a->client, &(struct request){.method = "GET", .path = query_path(&q)},
-                         write_piece, &fd, NULL, e);
+                         fd >= 0 ? write_piece : refuse_piece, &fd, NULL, e);
 }
 
 static int upload(struct app *a, const struct opts *o, const struct side *to, const char *dir,
@@ -167,8 +176,10 @@ int files_cp(struct app *a, const struct opts *o, struct err *e)
         return e->code;
     if (!from.is_there && from.container == NULL)
         return err_errno(e, errno, "%s", from.path);
-    if (!from.is_there || strcmp(o->args[1], "-") == 0) /* the former: to hear why not */
+    if (strcmp(o->args[1], "-") == 0)
         return fetch(a, &from, STDOUT_FILENO, e);
+    if (!from.is_there)
+        return fetch(a, &from, -1, e);
     if (look(a, &to, true, e) < 0 || choose_place(&from, name, &to, &dir, &as, e) < 0)
         return e->code;
     bool goes_in = to.container != NULL;
