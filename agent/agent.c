@@ -355,6 +355,16 @@ static int listen_all(struct agent *g, struct err *e)
     return 0;
 }
 
+static int listen_for_metrics(struct agent *g, struct err *e)
+{
+    struct options_host at;
+    if (g->options->metrics_addr[0] == '\0')
+        return 0;
+    if (options_metrics_parse(g->options->metrics_addr, &at, e) < 0)
+        return e->code;
+    return api_listen_metrics(g->api, at.host, at.port, e);
+}
+
 static void on_containers_known(void *arg, int rv, const struct err *e)
 {
     struct agent *g = arg;
@@ -366,7 +376,7 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
         return;
     }
     if (tasks_load(g->tasks, &failure) < 0 || open_node(g, &failure) < 0 ||
-        listen_all(g, &failure) < 0) {
+        listen_for_metrics(g, &failure) < 0 || listen_all(g, &failure) < 0) {
         g->failed(g->failed_arg, &failure);
         return;
     }

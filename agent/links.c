@@ -377,6 +377,12 @@ static size_t api_managers(void *arg, struct session_manager *out, size_t max)
     return g->session != NULL ? session_managers(g->session, out, max) : 0;
 }
 
+static bool api_has_session(void *arg)
+{
+    struct agent *g = arg;
+    return g->session != NULL && session_is_attached(g->session);
+}
+
 static bool is_closing(const struct agent *g, node_cb cb, void *cb_arg)
 {
     struct err e;
@@ -449,6 +455,7 @@ const struct api_ops agent_api_ops = {
     .node_info = api_node_info,
     .manager_socket = api_manager_socket,
     .managers = api_managers,
+    .has_session = api_has_session,
     .init = api_init,
     .join = api_join,
     .leave = api_leave,

@@ -43,6 +43,7 @@ static const struct option_line {
     {"log-level", 'l', "log-level", TEXT, AT(log_level), "debug, info, warn, error (info)"},
     {"log-format", 0, "log-format", TEXT, AT(log_format), "text or json (text)"},
     {"label", 0, "labels", LIST, AT(labels), "K=V: a label of this engine (repeatable)"},
+    {"metrics-addr", 0, "metrics-addr", TEXT, AT(metrics_addr), "IP:PORT that serves /metrics and nothing else, to all who reach it"},
     {"cgroup-parent", 0, "cgroup-parent", TEXT, AT(cgroup_parent), "of containers (/swarm)"},
     {"default-pids-limit", 0, "default-pids-limit", NUMBER, AT(pids_limit), "processes and threads of a container whose service sets no limit (4096); 0: any number"},
     {"log-opt", 0, "log-opts", LIST, AT(log_opts), "max-size=SIZE or max-file=N: of a container's log, where its service says nothing (20m, 5)"},
@@ -112,7 +113,6 @@ static const struct option_line {
     {"max-concurrent-downloads", 0, "max-concurrent-downloads", DEAD_TEXT, 0, NULL},
     {"max-concurrent-uploads", 0, "max-concurrent-uploads", DEAD_TEXT, 0, NULL},
     {"max-download-attempts", 0, "max-download-attempts", DEAD_TEXT, 0, NULL},
-    {"metrics-addr", 0, "metrics-addr", DEAD_TEXT, 0, NULL},
     {"mtu", 0, "mtu", DEAD_TEXT, 0, NULL},
     {"network-control-plane-mtu", 0, "network-control-plane-mtu", DEAD_TEXT, 0, NULL},
     {"no-new-privileges", 0, "no-new-privileges", DEAD_FLAG, 0, NULL},
@@ -476,10 +476,14 @@ int options_check(struct options *o, struct err *e)
     default_text(&o->cgroup_parent, "/swarm");
     default_text(&o->bridge, "swarm0");
     default_text(&o->bip, "");
+    default_text(&o->metrics_addr, "");
     default_text(&o->pids_limit, "4096");
     if (strv_len(o->hosts) == 0)
         (void)list_add(&o->hosts, OPTIONS_DEFAULT_HOST, NULL); /* the first one always fits */
     int rv = check_values(o, e);
+    struct options_host metrics;
+    if (rv == 0 && o->metrics_addr[0] != '\0')
+        rv = options_metrics_parse(o->metrics_addr, &metrics, e);
     if (rv == 0)
         rv = check_registries(o, e);
     return rv < 0 ? rv : options_check_hosts(o, e);

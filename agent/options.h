@@ -24,6 +24,7 @@ struct options {
     char **hosts; /* unix:///path, tcp://host:port */
     char *data_root, *exec_root, *pidfile, *config_file;
     char *log_level, *log_format;
+    char *metrics_addr; /* "": none */
     char *cgroup_parent, *bridge, *bip;
     char **labels, **insecure_registries, **registry_mirrors;
     char **address_pools; /* "base=10.0.0.0/8,size=24" */
@@ -67,5 +68,8 @@ struct options_host {
 int options_host_parse(const struct options *o, const char *text, struct options_host *ret,
                        struct err *e);
 int options_check_hosts(const struct options *o, struct err *e); /* a part of options_check() */
+
+/* Where --metrics-addr points: "10.0.0.1:9323", ":9323", "localhost:9323". */
+int options_metrics_parse(const char *text, struct options_host *ret, struct err *e);
 
 #endif

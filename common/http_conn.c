@@ -5,6 +5,7 @@
 
 #include "common/http_internal.h"
 #include "common/mem.h"
+#include "common/metrics.h"
 
 static const struct stream_ops conn_stream_ops;
 static void on_timer(struct timer *t);
@@ -45,6 +46,7 @@ static struct request *request_new(struct conn *c, struct err *e)
         return NULL;
     }
     q->pub.method = m->method;
+    q->began_ns = metrics_now_ns();
     q->pub.target = buf_steal_str(&m->target);
     q->pub.headers = m->headers;
     m->headers = (struct http_fields){0};

@@ -40,7 +40,8 @@ struct request {
     struct conn *conn; /* NULL: the client has gone */
     struct defer tell; /* on_abort() soon; or, ended and without conn: free it */
 
-    bool owned; /* the handler has it: it is told of an abort, and must end it */
+    uint64_t began_ns; /* metrics_now_ns() at the end of its head */
+    bool owned;        /* the handler has it: it is told of an abort, and must end it */
     bool keep_alive, http_1_0, is_head, expects_100;
     size_t body_limit;
     const struct http_body_ops *body_ops;

@@ -7,6 +7,7 @@
 
 #include "common/http_internal.h"
 #include "common/mem.h"
+#include "common/metrics.h"
 
 /* ---- The body ---- */
 
@@ -99,6 +100,13 @@ static void add_head(struct buf *out, const struct http_server *srv, int status,
     add_date(out, srv->loop);
 }
 
+static void tell_answer(const struct request *q, int status)
+{
+    const struct http_server *srv = q->server;
+    if (srv->ops->on_answer != NULL)
+        srv->ops->on_answer(&q->pub, srv->arg, status, metrics_now_ns() - q->began_ns);
+}
+
 static bool status_has_no_body(int status)
 {
     return status / 100 == 1 || status == 204 || status == 304;
@@ -158,6 +166,7 @@ void http_reply(struct http_request *r, int status, const char *content_type, co
     if (content_type != NULL)
         http_reply_header(r, "Content-Type", content_type);
     add_head(&out, q->server, status, &q->reply_headers);
+    tell_answer(q, status);
     add_framing(q, &out, status, (int64_t)n);
     if (!q->bodyless)
         buf_add(&out, body, n);
@@ -203,6 +212,7 @@ bool http_reply_begin(struct http_request *r, int status, const char *content_ty
     int64_t promised = length != NULL ? strtoll(length, NULL, 10) : -1;
     (void)http_header_del(&q->reply_headers, "Content-Length");
     add_head(&out, q->server, status, &q->reply_headers);
+    tell_answer(q, status);
     add_framing(q, &out, status, promised);
     return send(q, &out);
 }
@@ -272,6 +282,7 @@ struct stream *http_hijack(struct http_request *r, int status, const char *conte
         http_reply_header(r, "Connection", "close");
     }
     add_head(&out, q->server, status, &q->reply_headers);
+    tell_answer(q, status);
     buf_adds(&out, "\r\n");
     (void)send(q, &out);
     struct stream *s = STEAL(c->stream);

@@ -64,6 +64,9 @@ struct http_request {
 struct http_server_ops {
     void (*on_head)(struct http_request *r, void *arg); /* may be NULL */
     void (*on_request)(struct http_request *r, void *arg);
+    /* For counting; may be NULL. From inside the call that makes the head of a handler's answer,
+     * with the time since the request's own head. */
+    void (*on_answer)(const struct http_request *r, void *arg, int status, uint64_t took_ns);
 };
 
 /* Zero or NULL means the default. */

@@ -300,6 +300,7 @@ const struct api_ops manager_api_ops = {
     .would_lose_quorum = would_lose_quorum,
     .is_reachable = is_reachable,
     .explain = explain,
+    .metrics = manager_write_metrics,
     .allocate_network = allocate_network,
     .network_use = network_use,
     .port_user = port_user,

@@ -214,6 +214,11 @@ struct logbroker *leader_logbroker(struct leader *l)
     return l->logbroker;
 }
 
+const struct dispatcher *leader_dispatcher(const struct leader *l)
+{
+    return l->dispatcher;
+}
+
 struct scheduler *leader_scheduler(struct leader *l)
 {
     return l->scheduler;

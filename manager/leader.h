@@ -11,6 +11,7 @@
 #include "common/id.h"
 
 struct allocator;
+struct dispatcher;
 struct endpoints;
 struct host_ports;
 struct keys;
@@ -36,6 +37,7 @@ void leader_tell(struct leader *l);
 
 struct logbroker *leader_logbroker(struct leader *l);
 struct scheduler *leader_scheduler(struct leader *l);
+const struct dispatcher *leader_dispatcher(const struct leader *l);
 struct endpoints *leader_endpoints(struct leader *l);
 const struct host_ports *leader_host_ports(const struct leader *l);
 struct allocator *leader_allocator(struct leader *l);

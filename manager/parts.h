@@ -65,6 +65,8 @@ extern const struct control_ops manager_control_ops;
 void manager_answer_start(struct manager *m, int rv, const struct err *e);
 /* api_hooks.c */
 extern const struct api_ops manager_api_ops;
+/* metrics.c: api_ops.metrics; `arg` is the manager. */
+void manager_write_metrics(void *arg, struct buf *out);
 /* raft_hooks.c */
 extern const struct transport_ops manager_transport_ops;
 

@@ -7,6 +7,7 @@
 #include "agent/api/audit.h"
 #include "agent/api/internal.h"
 #include "agent/api/manager_ask.h"
+#include "agent/api/metrics.h"
 #include "agent/api/remote.h"
 #include "agent/api/route.h"
 #include "common/api_version.h"
@@ -18,7 +19,8 @@ static void on_request(struct http_request *r, void *arg);
 
 struct api *api_new(const struct api_options *o)
 {
-    static const struct http_server_ops ops = {.on_head = on_head, .on_request = on_request};
+    static const struct http_server_ops ops = {
+        .on_head = on_head, .on_request = on_request, .on_answer = api_note_answer};
     struct api *a = xcalloc(1, sizeof(*a));
     a->loop = o->loop;
     a->ops = o->ops;
@@ -38,6 +40,7 @@ struct api *api_new(const struct api_options *o)
     http_fields_add(&a->headers, "Docker-Experimental", "false");
     http_fields_add(&a->headers, "Ostype", "linux");
     http_fields_add(&a->headers, "Server", "Swarm/" SWARM_VERSION " (linux)");
+    a->metrics = metrics_new(a);
     struct http_server_options opt = {.headers = &a->headers, .max_body_bytes = API_BODY_MAX};
     a->server = http_server_new(a->loop, &opt, &ops, a);
     return a;
@@ -156,6 +159,7 @@ void api_unref(struct api *a)
     http_fields_done(&a->headers);
     for (size_t i = 0; i < a->n_plain; i++)
         free(a->plain[i]);
+    metrics_free(a->metrics);
     free(a);
     closed(arg);
 }
@@ -181,5 +185,6 @@ void api_close(struct api *a, void (*closed)(void *arg), void *arg)
     remote_close(a->remote);
     api_execs_close(a);
     manager_ask_cancel_all(a);
+    metrics_close(a->metrics);
     http_server_close(a->server, on_part_closed, a);
 }

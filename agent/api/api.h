@@ -33,6 +33,7 @@ struct api_ops {
     void (*node_info)(void *arg, struct node_info *ret);
     const char *(*manager_socket)(void *arg); /* NULL: no manager answers here */
     size_t (*managers)(void *arg, struct session_manager *out, size_t max);
+    bool (*has_session)(void *arg);
     void (*init)(void *arg, const struct node_init_request *q, node_cb cb, void *cb_arg);
     void (*join)(void *arg, const struct node_join_request *q, node_cb cb, void *cb_arg);
     void (*leave)(void *arg, bool force, node_cb cb, void *cb_arg);
@@ -107,6 +108,9 @@ int api_listen_tls(struct api *a, const char *host, uint16_t port, const struct 
 
 /* Serves one open stream (which it takes). */
 void api_add(struct api *a, struct stream *s);
+
+/* Serves GET /metrics and nothing else, on plain TCP, to everybody who can reach it. Once. */
+int api_listen_metrics(struct api *a, const char *host, uint16_t port, struct err *e);
 
 /* Tells those who read GET /events. `attributes` are NULL-terminated pairs of key and value, or
  * NULL. */

@@ -30,6 +30,7 @@ struct api {
 
     struct http_fields headers; /* on every response */
     struct http_server *server;
+    struct metrics *metrics;
     struct listener *listeners[API_LISTENERS];
     size_t n_listeners;
     char *plain[API_LISTENERS + 1]; /* "host:port" of those on TCP; NULL-terminated */
@@ -118,5 +119,10 @@ void api_events_done(struct api *a);
 
 /* Hangs up on all that run, and forgets the others. */
 void api_execs_close(struct api *a);
+
+/* ---- stats.c ---- */
+
+/* What a container uses now (stats_json.h); zeroed if it does not run. */
+struct stats_sample api_stats_sample(struct api *a, const struct container_view *v);
 
 #endif

@@ -13,6 +13,7 @@ const struct right rights[] = {
     {"GET",    "/version",                       ROLE_READ,   NULL},
     {"GET",    "/info",                          ROLE_READ,   NULL},
     {"GET",    "/events",                        ROLE_READ,   NULL},
+    {"GET",    "/metrics",                       ROLE_READ,   NULL},
     {"GET",    "/system/df",                     ROLE_ADMIN,  NULL},
     {"POST",   "/auth",                          ROLE_DEPLOY, "registry.login"},
     {"GET",    "/distribution/**/json",          ROLE_DEPLOY, NULL},

@@ -5,6 +5,7 @@
 
 #include "agent/api/audit.h"
 #include "agent/api/handlers.h"
+#include "agent/api/metrics.h"
 #include "common/mem.h"
 
 #define NO_FILES "reaching a container's files from outside is not built yet: use exec with tar"
@@ -21,6 +22,7 @@ static const struct route routes[] = {
     {"GET",    "/info",                  ROUTE_LOCAL, api_info,              NULL},
     {"GET",    "/system/df",             ROUTE_LOCAL, api_disk_usage,        NULL},
     {"GET",    "/events",                ROUTE_LOCAL, api_events,            NULL},
+    {"GET",    "/metrics",               ROUTE_LOCAL, api_metrics,           NULL},
     {"POST",   "/auth",                  ROUTE_LOCAL, api_auth,              NULL},
 
     {"POST",   "/swarm/init",            ROUTE_LOCAL, api_swarm_init,        NULL},

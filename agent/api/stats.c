@@ -58,7 +58,7 @@ static uint64_t system_ns(struct api *a)
     return a->system_ns;
 }
 
-static struct stats_sample take(struct api *a, const struct container_view *v)
+struct stats_sample api_stats_sample(struct api *a, const struct container_view *v)
 {
     struct stats_sample s = {0};
     struct buf links = {0};
@@ -130,7 +130,7 @@ static void on_timer(struct timer *t)
     }
     bool there = w->api->ops->find_container(w->api->ops_arg, w->container_id, &v, NULL) == 0;
     if (there) {
-        struct stats_sample now = take(w->api, &v);
+        struct stats_sample now = api_stats_sample(w->api, &v);
         json_t *j = answer(w->api, &v, &now, &w->before);
         CLEANUP(freep) char *dumped = json_dumps(j, JSON_COMPACT);
         CLEANUP(freep) char *text = xasprintf("%s\n", dumped);
@@ -156,7 +156,7 @@ void api_container_stats(struct api *a, struct http_request *r, const char *name
         return;
     }
     bool goes_on = http_param_bool(&r->query, "stream", true);
-    struct stats_sample first = take(a, &v);
+    struct stats_sample first = api_stats_sample(a, &v);
     if (v.state != CONTAINER_RUNNING ||
         (!goes_on && http_param_bool(&r->query, "one-shot", false))) {
         api_reply_json(r, 200, answer(a, &v, &first, &none));

@@ -23,6 +23,7 @@
 #include "proto/node.pb-c.h"
 
 struct api;
+struct buf;
 struct loop;
 struct store;
 struct stream;
@@ -129,6 +130,9 @@ struct api_ops {
     void *(*probe)(void *arg, struct id network, bool all, const struct probe_sink *sink,
                    void *sink_arg);
     void (*probe_stop)(void *arg, void *handle);
+
+    /* Adds this manager's numbers, in Prometheus's text format. May be NULL. */
+    void (*metrics)(void *arg, struct buf *out);
 
     /* Logs; asked on the leader only. logs_open() may be NULL (then logs answer 501), and returns
      * a handle that logs_close() ends, also after on_end(). `sink` is static; `q` is copied. A

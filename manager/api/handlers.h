@@ -27,6 +27,9 @@ void services_delete(struct request *q);
 /* explain.c */
 void services_explain(struct request *q);
 
+/* metrics.c: beyond Docker */
+void metrics_show(struct request *q);
+
 /* tasks.c */
 void tasks_list(struct request *q);
 void tasks_inspect(struct request *q);

@@ -15,6 +15,7 @@ static const struct route routes[] = {
     {"POST",   "/swarm/update",          ROUTE_WRITE, swarm_update},
     {"GET",    "/swarm/unlockkey",       ROUTE_READ,  swarm_unlock_key},
     {"GET",    "/swarm.v1/info-swarm",   ROUTE_LOCAL, swarm_info},
+    {"GET",    "/swarm.v1/metrics",      ROUTE_LOCAL, metrics_show},
     {"GET",    "/swarm.v1/services/*/explain", ROUTE_READ, services_explain},
     {"POST",   "/swarm.v1/networks/*/subnets", ROUTE_WRITE, networks_extend},
     {"GET",    "/swarm.v1/networks/verify", ROUTE_READ, networks_verify},

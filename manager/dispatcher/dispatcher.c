@@ -249,6 +249,14 @@ void dispatcher_on_closed(struct dispatcher *d, void *conn, struct id node)
         peer_end_session(p, "connection closed");
 }
 
+size_t dispatcher_sessions(const struct dispatcher *d)
+{
+    size_t n = 0, it = 0;
+    for (const struct peer *p; (p = map_next(&d->peers, &it, NULL, NULL)) != NULL;)
+        n += p->conn != NULL;
+    return n;
+}
+
 bool dispatcher_has_session(const struct dispatcher *d, const void *conn, struct id node)
 {
     const struct peer *p = dispatcher_peer(d, node);

@@ -66,6 +66,9 @@ void dispatcher_on_closed(struct dispatcher *d, void *conn, struct id node);
 /* The node has a session, over this connection: for calls that others answer. */
 bool dispatcher_has_session(const struct dispatcher *d, const void *conn, struct id node);
 
+/* How many nodes have one. */
+size_t dispatcher_sessions(const struct dispatcher *d);
+
 /* What material() gives has changed: every node is told again, soon. */
 void dispatcher_tell(struct dispatcher *d);
 

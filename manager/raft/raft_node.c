@@ -181,6 +181,17 @@ uint64_t raft_node_applied(const struct raft_node *n)
     return n->raft.last_applied;
 }
 
+struct raft_node_numbers raft_node_numbers(const struct raft_node *n)
+{
+    const struct raft_shim_metrics disk = raft_shim_metrics(n->shim);
+    return (struct raft_node_numbers){.commit_index = n->raft.commit_index,
+                                      .proposals_waiting = n->open_n,
+                                      .appends = disk.appends,
+                                      .append_ms_sum = disk.append_ms_sum,
+                                      .snapshot_failures = disk.snapshot_failures,
+                                      .refuses = n->refusal != NULL};
+}
+
 void raft_node_step_down(struct raft_node *n)
 {
     if (n->raft.state != RAFT_LEADER || n->transferring)

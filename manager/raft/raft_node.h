@@ -82,6 +82,17 @@ bool raft_node_is_leader(const struct raft_node *n);
 uint64_t raft_node_leader(const struct raft_node *n);
 uint64_t raft_node_term(const struct raft_node *n);    /* this and the next for tests, */
 uint64_t raft_node_applied(const struct raft_node *n); /* and for benches */
+
+/* For those who watch; what counts, counts since raft_node_new(). */
+struct raft_node_numbers {
+    uint64_t commit_index;
+    uint64_t proposals_waiting;
+    uint64_t appends, append_ms_sum; /* writes of entries, and how long they took together */
+    uint64_t snapshot_failures;
+    bool refuses; /* raft_node_refuse() */
+};
+struct raft_node_numbers raft_node_numbers(const struct raft_node *n);
+
 /* Fills at most `max`, returns how many there are. */
 size_t raft_node_servers(const struct raft_node *n, struct raft_node_server *ret, size_t max);
 /* May this server be demoted: is there a quorum without it, or somebody to take its place? */

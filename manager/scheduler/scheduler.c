@@ -31,6 +31,7 @@ struct scheduler {
     struct pass pass;
     struct nodeset nodes;
     struct backlog backlog;
+    struct scheduler_numbers numbers;
     bool retry; /* something changed that may help those who wait */
 };
 
@@ -180,6 +181,8 @@ static bool place_group(struct scheduler *s, Change *c, struct group *g, const s
     }
     picker_free(picker);
     bool full = at < g->n;
+    s->numbers.placements += at - kept;
+    s->numbers.refusals += kept;
     memmove(g->tasks + kept, g->tasks + at, (g->n - at) * sizeof(*g->tasks));
     g->n = kept + (g->n - at);
     if (placed > 0 && n > LOG_EACH_MAX)
@@ -216,12 +219,14 @@ static bool decide(struct pass *p, Change *c)
     s->retry = false;
     if (backlog_first(&s->backlog) == NULL)
         return false;
+    uint64_t began_ns = metrics_now_ns();
     nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
     struct group *g;
     for (size_t looks = 0; looks < LOOKS_MAX && (g = backlog_first(&s->backlog)) != NULL;
          looks += s->nodes.n + 1)
         if (decide_group(s, c, g) || change_bytes(c) >= CHANGE_BYTES_GOOD)
             break;
+    histogram_note(&s->numbers.passes, metrics_now_ns() - began_ns);
     return backlog_first(&s->backlog) != NULL;
 }
 
@@ -271,4 +276,9 @@ void scheduler_explain(struct scheduler *s, const struct service *svc,
 {
     nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
     explain_service(&s->nodes, svc, each, arg);
+}
+
+const struct scheduler_numbers *scheduler_numbers(const struct scheduler *s)
+{
+    return &s->numbers;
 }

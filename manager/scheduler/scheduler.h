@@ -11,6 +11,7 @@
 #define MANAGER_SCHEDULER_SCHEDULER_H
 
 #include "common/id.h"
+#include "common/metrics.h"
 #include "proto/objects.pb-c.h"
 
 struct loop;
@@ -38,5 +39,12 @@ void scheduler_free(struct scheduler *s);
  * now (explain.h). Not from inside a store callback. */
 void scheduler_explain(struct scheduler *s, const struct service *svc,
                        void (*each)(void *arg, const struct node_verdict *v), void *arg);
+
+/* What it has done since it was made. A task counts each time that it is tried. */
+struct scheduler_numbers {
+    uint64_t placements, refusals;
+    struct histogram passes;
+};
+const struct scheduler_numbers *scheduler_numbers(const struct scheduler *s);
 
 #endif

@@ -42,6 +42,20 @@ START_TEST(a_list_flag_is_repeatable_and_both_spellings_count)
 }
 END_TEST
 
+START_TEST(the_address_for_metrics_is_numeric_or_refused)
+{
+    struct options_host at;
+    ck_assert_int_eq(options_metrics_parse("localhost:80", &at, &e), 0);
+    ck_assert_str_eq(at.host, "127.0.0.1");
+    ck_assert_int_eq(options_metrics_parse("[::1]:81", &at, &e), 0);
+    ck_assert_uint_eq(at.port, 81);
+    ck_assert_int_eq(parse("--metrics-addr", "example.org:9323"), 0);
+    ck_assert_int_eq(options_check(&o, &e), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(e.msg, "a numeric address is needed"));
+    options_done(&o);
+}
+END_TEST
+
 START_TEST(nothing_said_means_the_defaults)
 {
     ck_assert_int_eq(parse("--debug=false"), 0);
@@ -258,8 +272,9 @@ END_TEST
 
 UNIT_MAIN("agent/options", a_list_flag_is_repeatable_and_both_spellings_count,
           nothing_said_means_the_defaults, a_flag_of_dockerd_without_meaning_is_one_warning,
-          an_unknown_flag_is_an_error, the_file_fills_in_what_no_flag_said,
-          what_stands_in_both_places_is_an_error, an_unknown_key_or_a_wrong_type_is_an_error,
-          values_that_cannot_be_are_refused, an_insecure_registry_is_one_without_its_scheme,
-          a_number_is_one_in_the_file_too, plain_tcp_needs_to_be_asked_for, tls_is_whole_or_refused,
+          the_address_for_metrics_is_numeric_or_refused, an_unknown_flag_is_an_error,
+          the_file_fills_in_what_no_flag_said, what_stands_in_both_places_is_an_error,
+          an_unknown_key_or_a_wrong_type_is_an_error, values_that_cannot_be_are_refused,
+          an_insecure_registry_is_one_without_its_scheme, a_number_is_one_in_the_file_too,
+          plain_tcp_needs_to_be_asked_for, tls_is_whole_or_refused,
           log_options_limit_the_logs_of_containers, the_bridges_own_network_wins_over_a_pool)

@@ -17,6 +17,7 @@ static bool may(enum role role, const char *method, const char *path)
 START_TEST(what_is_not_in_the_table_is_refused_to_all)
 {
     ck_assert(may(ROLE_READ, "GET", "/services/web"));
+    ck_assert(may(ROLE_READ, "GET", "/metrics"));
     ck_assert(!may(ROLE_NONE, "GET", "/_ping"));
     ck_assert(!may(ROLE_ADMIN, "POST", "/services/web/something-new"));
     ck_assert(!may(ROLE_ADMIN, "PUT", "/services/web"));

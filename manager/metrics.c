@@ -1,0 +1,154 @@
+/* metrics.c - the manager's part of GET /metrics (deploy/metrics.md).
+ *
+ * Each manager tells of its raft and its store. The swarm's numbers are told by the leader alone,
+ * so that a sum over all hosts counts nothing twice. No task is looked at: the store counts them
+ * for each service as they change. */
+#include "common/metrics.h"
+#include "common/mem.h"
+#include "manager/dispatcher/dispatcher.h"
+#include "manager/leader.h"
+#include "manager/parts.h"
+#include "manager/raft/membership.h"
+#include "manager/raft/raft_node.h"
+#include "manager/scheduler/scheduler.h"
+#include "manager/store/attachment.h"
+#include "proto/task_state.h"
+
+#define SERVICES_NAMED_MAX 2000 /* so many have series of their own */
+
+static void write_raft(const struct manager *m, struct buf *out)
+{
+    static const struct metric disk = {"swarm_raft_append_seconds_total", METRIC_COUNTER,
+                                       "Time that writes of entries waited for the disk."};
+    const struct raft_node_numbers n = raft_node_numbers(m->raft);
+    metric_single(out, "swarm_raft_is_leader", METRIC_GAUGE, "1 if this manager leads.",
+                  m->leader != NULL);
+    metric_single(out, "swarm_raft_has_leader", METRIC_GAUGE,
+                  "1 if this manager knows of a leader.", raft_node_leader(m->raft) != 0);
+    metric_single(out, "swarm_raft_term", METRIC_GAUGE, "The term: it grows with each election.",
+                  raft_node_term(m->raft));
+    metric_single(out, "swarm_raft_commit_index", METRIC_GAUGE,
+                  "The last entry that is known to be on a majority.", n.commit_index);
+    metric_single(out, "swarm_raft_applied_index", METRIC_GAUGE,
+                  "The last entry that is applied to this manager's store.",
+                  raft_node_applied(m->raft));
+    metric_single(out, "swarm_raft_proposals_waiting", METRIC_GAUGE,
+                  "Changes that wait for their place in the log.", n.proposals_waiting);
+    metric_single(out, "swarm_raft_appends_total", METRIC_COUNTER, "Writes of entries to the log.",
+                  n.appends);
+    metric_begin(out, &disk);
+    metric_add_ns(out, &disk, NULL, n.append_ms_sum * 1000000);
+    metric_single(out, "swarm_raft_snapshot_failures_total", METRIC_COUNTER,
+                  "Snapshots that could not be written.", n.snapshot_failures);
+    metric_single(out, "swarm_raft_disk_low", METRIC_GAUGE,
+                  "1 while this manager takes no changes because its disk is nearly full.",
+                  n.refuses);
+}
+
+static void write_store(const struct store *s, struct buf *out)
+{
+    static const struct metric objects = {
+        "swarm_store_objects", METRIC_GAUGE,
+        "Objects in this manager's store; a resource is a network, a secret or a config."};
+    metric_begin(out, &objects);
+    metric_add(out, &objects, LABELS("kind", "node"), store_node_count(s));
+    metric_add(out, &objects, LABELS("kind", "service"), store_service_count(s));
+    metric_add(out, &objects, LABELS("kind", "task"), store_task_count(s));
+    metric_add(out, &objects, LABELS("kind", "resource"), store_resource_count(s));
+}
+
+static void write_voters(const struct raft_node *raft, struct buf *out)
+{
+    struct raft_node_server servers[RAFT_NODE_SERVERS_MAX];
+    size_t n = raft_node_servers(raft, servers, ARRAY_SIZE(servers)), voters = 0, reachable = 0;
+    for (size_t i = 0; i < n && i < ARRAY_SIZE(servers); i++) {
+        voters += servers[i].role == MEMBER_VOTER;
+        reachable += servers[i].role == MEMBER_VOTER && servers[i].healthy;
+    }
+    metric_single(out, "swarm_raft_voters", METRIC_GAUGE, "Managers that vote.", voters);
+    metric_single(out, "swarm_raft_voters_reachable", METRIC_GAUGE,
+                  "Those of them that the leader hears, itself included.", reachable);
+}
+
+static void write_nodes(const struct store *s, struct buf *out)
+{
+    static const struct metric nodes = {"swarm_nodes", METRIC_GAUGE,
+                                        "Nodes; a suspect one has been silent for a moment."};
+    static const char *const states[] = {[NODE__STATE__UNKNOWN] = "unknown",
+                                         [NODE__STATE__DOWN] = "down",
+                                         [NODE__STATE__READY] = "ready",
+                                         [NODE__STATE__SUSPECT] = "suspect",
+                                         [NODE__STATE__DISCONNECTED] = "disconnected"};
+    uint64_t counts[ARRAY_SIZE(states)][2] = {0};
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        size_t state = (size_t)n->o->state < ARRAY_SIZE(states) ? (size_t)n->o->state : 0;
+        counts[state][n->o->spec->role == NODE_SPEC__ROLE__MANAGER]++;
+    }
+    metric_begin(out, &nodes);
+    for (size_t i = 0; i < ARRAY_SIZE(states); i++) {
+        metric_add(out, &nodes, LABELS("role", "worker", "state", states[i]), counts[i][0]);
+        metric_add(out, &nodes, LABELS("role", "manager", "state", states[i]), counts[i][1]);
+    }
+}
+
+static void write_services(const struct store *s, struct buf *out)
+{
+    static const struct metric tasks = {"swarm_tasks", METRIC_GAUGE,
+                                        "Tasks of services, with the ended ones that are kept."};
+    static const struct metric wanted = {"swarm_service_tasks_wanted", METRIC_GAUGE,
+                                         "Tasks of a service that should run or, of a job, end."};
+    static const struct metric running = {"swarm_service_tasks_running", METRIC_GAUGE,
+                                          "Those of them that run."};
+    CLEANUP(buf_done) struct buf of_running = {0};
+    uint64_t counts[TASK_STATES] = {0}, services = 0;
+    metric_begin(out, &wanted);
+    metric_begin(&of_running, &running);
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc)) {
+        if (service_is_attachment(svc))
+            continue;
+        for (size_t i = 0; i < TASK_STATES; i++)
+            counts[i] += svc->tasks_in_state[i];
+        if (service_is_deleted(svc) || ++services > SERVICES_NAMED_MAX)
+            continue;
+        metric_add(out, &wanted, LABELS("service", svc->o->spec->name), svc->tasks_wanted);
+        metric_add(&of_running, &running, LABELS("service", svc->o->spec->name),
+                   svc->tasks_running);
+    }
+    buf_add(out, of_running.data, of_running.len);
+    metric_single(out, "swarm_services", METRIC_GAUGE,
+                  "Services; the first 2,000 by id have series of their own.", services);
+    metric_begin(out, &tasks);
+    for (size_t i = 0; i < TASK_STATES; i++)
+        metric_add(out, &tasks, LABELS("state", task_state_name((TaskState)i)), counts[i]);
+}
+
+static void write_scheduler(const struct scheduler_numbers *n, struct buf *out)
+{
+    static const struct metric passes = {"swarm_scheduler_pass_duration_seconds", METRIC_HISTOGRAM,
+                                         "Time to decide for the tasks that wait, at one go."};
+    metric_single(out, "swarm_scheduler_placements_total", METRIC_COUNTER,
+                  "Times that a node was found for a task.", n->placements);
+    metric_single(out, "swarm_scheduler_refusals_total", METRIC_COUNTER,
+                  "Times that no node would take a task.", n->refusals);
+    metric_begin(out, &passes);
+    metric_add_histogram(out, &passes, NULL, &n->passes);
+}
+
+void manager_write_metrics(void *arg, struct buf *out)
+{
+    struct manager *m = arg;
+    if (m->raft == NULL) /* it has closed before the API */
+        return;
+    write_raft(m, out);
+    write_store(m->store, out);
+    if (m->leader == NULL)
+        return;
+    const struct dispatcher *d = leader_dispatcher(m->leader);
+    write_voters(m->raft, out);
+    write_nodes(m->store, out);
+    write_services(m->store, out);
+    write_scheduler(scheduler_numbers(leader_scheduler(m->leader)), out);
+    metric_single(out, "swarm_sessions", METRIC_GAUGE, "Nodes that have a session with the leader.",
+                  dispatcher_sessions(d));
+}

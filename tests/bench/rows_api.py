@@ -1,0 +1,147 @@
+"""Rows over what clients ask again and again: lists, `service ls`, events."""
+import os
+import selectors
+import socket
+import subprocess
+import tempfile
+import threading
+import time
+
+from daemons import API, IMAGE, KINDS, elapsed, service_spec, swarms
+from lib.services import quote
+from machine import BUILD, wait_for
+from table import Row, Series
+
+PEER = "Docker Swarm"
+FEW = 10
+MANY = int(os.environ.get("BENCH_OBJECTS", "5000"))
+ROUNDS = int(os.environ.get("BENCH_ROUNDS", "200"))
+
+
+def _row(what, unit, told, asked, **kwargs):
+    return Row(what, unit, Series(told["ours"]), Series(told["docker"]), PEER, asked, **kwargs)
+
+
+def _create_waiting(swarm, name, replicas):
+    """Its tasks fit nowhere: they are in the store, and nothing runs."""
+    spec = service_spec(name, replicas)
+    spec["TaskTemplate"]["Placement"] = {"Constraints": ["node.labels.nowhere==true"]}
+    swarm.client("h1").ok("POST", "/services/create", spec)
+
+
+def _fill(swarm, have, count):
+    """Up to `count` services, as many tasks and as many containers; s0 has FEW of the tasks."""
+    client = swarm.client("h1", 120)
+    for i in range(have, count):
+        _create_waiting(swarm, f"s{i}", FEW if i == 0 else int(i >= FEW))
+        client.ok("POST", f"/containers/create?name=c{i}", {"Image": IMAGE, "HostConfig": {"NetworkMode": "none"}})
+
+    def settled():
+        tasks = client.ok("GET", "/tasks")
+        return len(tasks) == count and all(t["Status"].get("Err") for t in tasks)
+    wait_for(settled, 300, f"{swarm.kind}: {count} tasks that wait", 0.5)
+
+
+def _lists(pair, count):
+    rows = []
+    for what, path, length in (("/services", "/services", count),
+                               (f"/tasks of one service with {FEW}", "/tasks?filters=" + quote({"service": ["s0"]}), FEW),
+                               ("/nodes, which is one", "/nodes", 1),
+                               ("/containers/json", "/containers/json?all=1", count)):
+        told = {kind: [] for kind in KINDS}
+        for swarm in pair.values():  # which warms both up, too
+            there = len(swarm.client("h1").ok("GET", path))
+            if there != length:
+                raise RuntimeError(f"{swarm.kind}: GET {path} has {there}, not {length}")
+        for _ in range(ROUNDS):
+            for kind, swarm in pair.items():
+                told[kind].append(1e3 * elapsed(lambda s=swarm, p=path: s.client("h1").fetch(p)))
+        rows += [_row(f"GET {what}; {count} objects", "ms", told, "0.5 ×"),
+                 _row("… the 99th percentile", "ms", told, "", percent=99)]
+    return rows
+
+
+def _service_ls(pair, count):
+    """The peer of both is docker's own client at dockerd."""
+    ours = os.path.join(BUILD, "bin", "swarm")
+    told = {(program, kind): [] for program, kind in (("docker", "ours"), (ours, "ours"), ("docker", "docker"))}
+    with tempfile.TemporaryDirectory() as home:
+        for _ in range(max(3, ROUNDS // 20)):
+            for (program, kind), samples in told.items():
+                command = [program, "-H", "unix://" + pair[kind].hosts.socket("h1"), "service", "ls"]
+                begin = time.monotonic()
+                said = subprocess.run(command, env={"HOME": home, "PATH": os.environ["PATH"]}, capture_output=True,
+                                      timeout=120, check=True).stdout
+                samples.append(1e3 * (time.monotonic() - begin))
+                if said.count(b"\n") != 1 + count:
+                    raise RuntimeError(f"{kind}: {program} service ls did not show {count} services")
+    return [_row(f"{os.path.basename(program)} service ls; {count} services", "ms",
+                 {"ours": told[program, "ours"], "docker": told["docker", "docker"]}, "")
+            for program in ("docker", ours)]
+
+
+def lists():
+    """One host of each kind, first with few objects and then with many."""
+    rows, have = [], 0
+    with swarms(1) as pair:
+        for count in (FEW, max(FEW, MANY)):
+            for swarm in pair.values():
+                _fill(swarm, have, count)
+            have = count
+            rows += _lists(pair, count) + _service_ls(pair, count)
+    return rows
+
+
+def _listen(swarm):
+    """A connection on which the head of the answer has come. HTTP/1.0: then a line is an event."""
+    s = socket.socket(socket.AF_UNIX)
+    s.settimeout(30)
+    s.connect(swarm.hosts.socket("h1"))
+    s.sendall(f"GET {API}/events?filters={quote({'type': ['config']})} HTTP/1.0\r\n\r\n".encode())
+    head = b""
+    while not head.endswith(b"\r\n\r\n"):
+        byte = s.recv(1)
+        if not byte:
+            raise RuntimeError(f"{swarm.kind}: /events ended with {head!r}")
+        head += byte
+    return s
+
+
+def _events_per_second(swarm, prefix, listeners, count):
+    def make():
+        for i in range(count):
+            swarm.client("h1").ok("POST", "/configs/create", {"Name": f"{prefix}-{i}", "Data": "eA=="})
+
+    missing = {_listen(swarm): count for _ in range(listeners)}
+    maker = threading.Thread(target=make)
+    time.sleep(1)  # the head of the answer does not say that the swarm's events are subscribed to
+    with selectors.DefaultSelector() as selector:
+        for s in missing:
+            selector.register(s, selectors.EVENT_READ)
+        begin = time.monotonic()
+        maker.start()
+        while any(missing.values()):
+            ready = selector.select(30)
+            pieces = [(key.fileobj, key.fileobj.recv(1 << 16)) for key, _ in ready]
+            if not ready or not all(piece for _, piece in pieces):
+                raise RuntimeError(f"{swarm.kind}: {sum(missing.values())} events never came")
+            for s, piece in pieces:
+                missing[s] -= piece.count(b"\n")
+        seconds = time.monotonic() - begin
+    maker.join()
+    for s in missing:
+        s.close()
+    return listeners * count / seconds
+
+
+def events(rounds=3, listeners=100):
+    """One client makes configs, one after the other; until every listener has heard of each."""
+    told = {kind: [] for kind in KINDS}
+    with swarms(1) as pair:
+        for i in range(rounds):
+            for kind, swarm in pair.items():
+                told[kind].append(_events_per_second(swarm, f"r{i}", listeners, max(FEW, MANY // 10)))
+    return [_row(f"events delivered, {listeners} listeners", "1/s", told, "")]
+
+
+ROWS = {"lists": lists, "events": events}
