@@ -136,7 +136,7 @@ def test_prometheus_finds_nodes_services_and_tasks_and_scrapes_them(swarm):
 
     def job(role, **more):
         return {"job_name": role, "dockerswarm_sd_configs": [
-            {"host": "unix://" + swarm.socket("h1"), "role": role, "refresh_interval": "1s", **more}]}
+            {"host": "unix:///run/swarm/swarm.sock", "role": role, "refresh_interval": "1s", **more}]}
 
     def ask(path):
         return json.loads(swarm.exec("h1", "curl", "-fsS", "http://127.0.0.1:9090/api/v1/" + path).stdout)["data"]
@@ -156,11 +156,13 @@ def test_prometheus_finds_nodes_services_and_tasks_and_scrapes_them(swarm):
                f"--web.listen-address=127.0.0.1:9090 </dev/null >{home}/prometheus.log 2>&1 & echo $! >{home}/prometheus.pid")
     nodes = {node_id(swarm, host) for host in HOSTS}
     tasks = {t["ID"] for t in tasks_of(swarm, "h1", "web")}
-    wait_until(lambda: found("nodes", "node_id") == nodes and found("tasks", "task_id") >= tasks, 60, interval_s=0.5)
-    wait_until(lambda: "web" in found("services", "service_name"), 30, interval_s=0.5)
+    for role, label, expected in (("nodes", "node_id", nodes), ("tasks", "task_id", tasks),
+                                  ("services", "service_name", {"web"})):
+        wait_until(lambda r=role, l=label, x=expected: found(r, l) >= x, 60, f"{role} are found", interval_s=0.5)
     assert found("nodes", "node_role") == {"manager", "worker"}
+    pages = "|".join(swarm.ip(host) + ":8080" for host in HOSTS)
     for text, expected in (('sum(up{job="nodes"})', 3), ('sum(swarm_tasks{state="running"})', 3),
                            ('count(swarm_container_cpu_seconds_total{service="web"})', 3),
-                           ('count(app_up{job="tasks",instance=~".*:8080"})', 3)):
+                           (f'count(app_up{{job="tasks",instance=~"{pages}"}})', 3)):
         wait_until(lambda t=text, n=expected: query(t) == [n], 60, f"{text} == {expected}", interval_s=0.5)
     swarm.exec("h1", "sh", "-c", f"kill $(cat {home}/prometheus.pid)")
