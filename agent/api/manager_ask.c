@@ -94,8 +94,8 @@ static void on_too_late(struct timer *t)
     give_up(q);
 }
 
-static void ask(struct api *a, const char *target, unsigned timeout_ms, bool is_quiet,
-                manager_ask_cb cb, void *arg)
+static void ask(struct api *a, const char *method, const char *target, const char *caller,
+                unsigned timeout_ms, bool is_quiet, manager_ask_cb cb, void *arg)
 {
     struct ask *q = xcalloc(1, sizeof(*q));
     const char *socket = a->closing ? NULL : a->ops->manager_socket(a->ops_arg);
@@ -113,9 +113,9 @@ static void ask(struct api *a, const char *target, unsigned timeout_ms, bool is_
     }
     list_add_tail(&a->asks, &q->link);
     struct http_fields headers = {0};
-    http_fields_add(&headers, API_CALLER_HEADER, "swarmd");
+    http_fields_add(&headers, API_CALLER_HEADER, caller);
     q->client = http_client_new(stream_connect_unix(a->loop, socket, NULL, NULL, NULL));
-    struct http_client_request get = {.method = "GET", .target = target, .headers = &headers};
+    struct http_client_request get = {.method = method, .target = target, .headers = &headers};
     http_client_request(q->client, &get, &client_ops, q);
     http_fields_done(&headers);
     timer_start(&q->too_late, timeout_ms);
@@ -123,13 +123,20 @@ static void ask(struct api *a, const char *target, unsigned timeout_ms, bool is_
 
 void manager_ask(struct api *a, const char *target, manager_ask_cb cb, void *arg)
 {
-    ask(a, target, API_MERGE_MS, false, cb, arg);
+    ask(a, "GET", target, "swarmd", API_MERGE_MS, false, cb, arg);
 }
 
 void manager_ask_within(struct api *a, const char *target, unsigned timeout_ms, manager_ask_cb cb,
                         void *arg)
 {
-    ask(a, target, timeout_ms, true, cb, arg);
+    ask(a, "GET", target, "swarmd", timeout_ms, true, cb, arg);
+}
+
+void manager_pass_on(struct api *a, struct http_request *r, manager_ask_cb cb, void *arg)
+{
+    api_set_caller(r);
+    const char *caller = http_header_get(&r->headers, API_CALLER_HEADER); /* NULL: it has gone */
+    ask(a, r->method, r->target, caller != NULL ? caller : "swarmd", API_MERGE_MS, false, cb, arg);
 }
 
 void manager_ask_cancel_all(struct api *a)

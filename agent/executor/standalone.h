@@ -14,7 +14,8 @@
 #include "proto/network_address.h"
 #include "proto/standalone.pb-c.h"
 
-#define STANDALONE_NOTE "standalone" /* what the runtime keeps; all else is in our own file */
+#define PLACE_SHORT_ID_CHARS 12           /* of a network or a container, as people see it */
+#define STANDALONE_NOTE      "standalone" /* what the runtime keeps; all else is in our own file */
 
 enum stage {
     STAGE_NEW,        /* its volumes are made, its file written: nobody sees it yet */
@@ -29,6 +30,14 @@ enum stage {
     STAGE_CLEARING,  /* off its networks */
     STAGE_RELEASING, /* the leader takes the addresses back */
     STAGE_REMOVING,
+};
+
+/* The task of a Place's attachment. */
+struct claim {
+    struct executor_req *step; /* start or wait */
+    bool waits;                /* it is wait */
+    bool is_known;             /* to the leader */
+    uint64_t released;         /* its number, while the leader has not been told; 0: none */
 };
 
 struct standalone {
@@ -56,12 +65,14 @@ struct standalone {
     NetworkAttachment places[TASK_NETWORKS_MAX], *place_list[TASK_NETWORKS_MAX];
 
     /* attachment.c */
-    struct executor_req *task_step; /* of the attachment's task: start or wait */
-    bool task_waits;                /* it is wait */
-    bool is_claimed;                /* the leader knows of the attachment */
+    struct claim claims[TASK_NETWORKS_MAX]; /* by Place.slot - 1 */
+    Place *asking;                          /* of o->places: the leader is asked for it */
+    unsigned n_releasing;
     struct timer ask_again;
     uint64_t asked_at_ms;
-    uint64_t released_number; /* of which the leader has not been told; 0: none */
+
+    /* rewire.c */
+    struct list rewirings; /* in their order; the first may have begun */
 
     /* standalone_file.c */
     bool is_dirty, is_saving;
@@ -104,17 +115,56 @@ void standalone_delete_file(struct standalone *s); /* a step */
 int standalone_check_name(struct runner *r, const char *name, struct err *e);
 char *standalone_make_name(struct runner *r); /* "brisk_heron"; the caller's to free */
 
-/* attachment.c: its place on networks of the swarm (Attachment of proto/objects.proto) */
-bool attachment_is_needed(const struct standalone *s); /* and it has none */
-void attachment_place(struct standalone *s);           /* unit->record, after `o` has changed */
-void attachment_ask(struct standalone *s);             /* a step */
-void attachment_cancel(struct standalone *s);          /* ends that step, if it is on its way */
+/* places.c: o->places, and what its unit sees of them */
+bool places_make_sense(const Standalone *o);
+bool places_are_for(const char *target);                  /* it is not bridge, host or none */
+Place *place_on(const Standalone *o, const char *target); /* or NULL */
+/* The first of its networks on which it has no address yet; NULL: none. */
+const NetworkAttachment *places_missing(const struct standalone *s);
+/* In a free slot, and nothing known of it; NULL: there is none. */
+Place *place_new(struct standalone *s, const char *target, struct err *e);
+/* Saves. ERR_DENIED: it is on that network already, under another of its names. */
+int place_set(struct standalone *s, Place *p, struct id network, uint32_t address, struct err *e);
+void place_free(struct standalone *s, Place *p);
+void attachment_place(struct standalone *s); /* unit->record, after `o` has changed */
+
+/* local_networks.c */
+int locals_load(struct runner *r, struct err *e); /* blocks: at the start */
+void locals_done(struct runner *r);
+
+/* local_place.c: its places on networks of this host (local_networks.h), which have no `number` */
+int local_place_take(struct standalone *s, Place *p, const LocalNetwork *n,
+                     const NetworkAttachment *to, struct err *e);
+void local_place_release(struct standalone *s, Place *p);
+void local_place_renamed(struct standalone *s);
+void local_place_take_in(struct runner *r); /* at the start, once it is known who runs */
+/* The overlay hears of the network and who is on it; that it is gone. */
+void local_place_publish(struct runner *r, const LocalNetwork *n);
+void local_place_withdraw(struct runner *r, const LocalNetwork *n);
+
+/* rewire.c: `network connect` and `disconnect`, one after the other, between runs or within one */
+/* Takes `which`. The waiter is answered. ERR_LIMIT: too many wait. */
+enum rewire { REWIRE_CONNECT, REWIRE_DISCONNECT };
+int rewire_add(struct standalone *s, enum rewire what, NetworkAttachment *which, struct waiter *w,
+               struct err *e);
+bool rewire_advance(struct standalone *s); /* false: there is nothing to do now */
+/* False: the step that has failed was not its. */
+bool rewire_fail(struct standalone *s, const struct err *why);
+void rewire_abort(struct standalone *s, const struct err *why); /* it waits no longer for others */
+void rewire_free_all(struct standalone *s);
+
+/* attachment.c: its places on networks of the swarm (Attachment of proto/objects.proto);
+ * those on networks of this host it passes on */
+void attachment_ask(struct standalone *s, const NetworkAttachment *to); /* a step */
+void attachment_cancel(struct standalone *s); /* ends that step, if it is on its way */
 void attachment_on_ask_again(struct timer *t);
 void attachment_on_running(struct standalone *s);
-/* Forgets its addresses. Only when the disk has that, and if `released_number` is set, the leader
- * is told, which is a step: the next swarmd must not use what is another's by then. */
-void attachment_release(struct standalone *s);
-void attachment_tell_released(struct standalone *s);
+/* Forgets the address, or all. Only when the disk has that is the leader told, which is a step: the
+ * next swarmd must not use what is another's by then. True: nothing is left to tell; else ask again
+ * with the next standalone_advance(), and before any attachment_ask(). */
+void attachment_release(struct standalone *s, Place *p);
+void attachment_release_all(struct standalone *s);
+bool attachment_tell_released(struct standalone *s);
 /* The verbs for the tasks that attachments are. */
 extern const struct executor attachment_executor;
 

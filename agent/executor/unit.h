@@ -32,6 +32,8 @@
 #include "agent/runtime/runtime.h"
 #include "common/list.h"
 #include "common/loop.h"
+#include "proto/network_address.h"
+#include "proto/standalone.pb-c.h"
 
 enum unit_phase {
     UNIT_NEW,
@@ -48,7 +50,7 @@ enum unit_phase {
     UNIT_GONE,
 };
 
-enum connecting { CONNECT_NOT, CONNECT_OVERLAY, CONNECT_BRIDGE, CONNECT_NAME };
+enum connecting { CONNECT_NOT, CONNECT_OVERLAY, CONNECT_BRIDGE, CONNECT_FIRST, CONNECT_NAME };
 
 struct overlay;
 struct overlay_interface;
@@ -103,8 +105,10 @@ struct unit {
     bool keeps_volumes; /* also the anonymous ones */
     unit_cb *torn_down;
 
-    enum connecting connecting; /* the step of connect.c that is on its way */
-    bool on_overlay;            /* it is, or may be, on networks of the swarm */
+    enum connecting connecting;       /* the step of connect.c that is on its way */
+    bool on_overlay;                  /* it is, or may be, on networks of the swarm */
+    bool is_taking_in;                /* connect_again() is on its way */
+    uint8_t slots[TASK_NETWORKS_MAX]; /* overlay_place.slot, for each of record.addresses */
     struct container_network *networks;
     size_t n_networks;
     struct network_attachment net; /* on the bridge; ports NULL */
@@ -117,6 +121,15 @@ struct unit {
     /* For containers.h, made when first looked at. */
     char **view_args, **view_env;
     struct id_text view_task, view_service;
+};
+
+/* local_networks.c */
+struct locals {
+    LocalNetwork **all; /* oldest first */
+    size_t n, n_made;   /* those behind `n_made` are not on disk yet: nobody sees them */
+    struct list waiters;
+    uint64_t n_writes;
+    bool is_saving, is_dirty;
 };
 
 struct runner {
@@ -141,12 +154,15 @@ struct runner {
     size_t n_standalones;
     bool is_resumed; /* all that was there is taken in: standalone containers may move */
     struct leader_calls leader_calls;
+    struct locals locals;
     struct list answers; /* on their way to tasks */
     uv_work_t work;      /* of runner_open() */
     uv_work_t sweep;     /* deletes what removed volumes left; nobody waits for it but the end */
 
     void (*on_event)(void *arg, const struct container_view *v, const char *action);
     void *on_event_arg;
+    void (*on_network_event)(void *arg, const struct network_event *event);
+    void *on_network_event_arg;
 
     void (*opened)(void *arg, int rv, const struct err *e);
     void *opened_arg;
@@ -174,6 +190,9 @@ char *const *unit_mount_sources(struct unit *u);
 void unit_event(struct unit *u, const char *action);
 void unit_set_attachment(struct unit *u, const struct network_attachment *a);
 void unit_set_networks(struct unit *u, const struct overlay_interface *list, size_t n);
+void unit_add_network(struct unit *u, const struct overlay_interface *interface);
+void unit_forget_network(struct unit *u, const char *network_id); /* unknown: no error */
+void unit_forget_bridge(struct unit *u);
 void unit_forget_addresses(struct unit *u); /* it is off its networks */
 /* Answers a request from the loop; the unit's pointer to it is cleared at once. */
 void unit_answer(struct unit *u, struct executor_req **req, int rv, const struct err *e);
@@ -190,6 +209,7 @@ struct unit *unit_by_ref(struct runner *r, const char *ref, struct err *e);
 
 /* runner.c */
 struct runner *runner_of(struct executor *x);
+void runner_network_event(struct runner *r, const struct network_event *event);
 /* One less of `n_working`. */
 void runner_work_done(struct runner *r);
 
