@@ -113,6 +113,19 @@ void health_stop(struct health *h)
     h->probing = false;
 }
 
+bool health_suspend(struct health *h)
+{
+    bool was_checking = h->probing || timer_running(&h->timer);
+    health_stop(h);
+    return was_checking;
+}
+
+void health_resume(struct health *h)
+{
+    if (!h->probing)
+        schedule(h);
+}
+
 void health_free(struct health *h)
 {
     health_stop(h);
