@@ -34,7 +34,7 @@ registry_start() {
         esac
         shift
     done
-    command -v docker-registry >/dev/null || die "not installed: docker-registry. Run deploy/install-deps --test"
+    command -v docker-registry >/dev/null || die "not installed: docker-registry. Run deploy/install-deps --lab"
     make_lab_dir
     lan_start no
     host_running "$REGISTRY_HOST" || host_boot "$REGISTRY_HOST" "$(host_count)"
