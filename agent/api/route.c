@@ -5,6 +5,7 @@
 
 #include "agent/api/audit.h"
 #include "agent/api/handlers.h"
+#include "agent/api/metrics.h"
 #include "common/mem.h"
 
 /* Docker's own order does not matter: no two lines fit the same request, but where a literal is
@@ -18,6 +19,7 @@ static const struct route routes[] = {
     {"GET",    "/info",                  ROUTE_LOCAL, api_info,              NULL},
     {"GET",    "/system/df",             ROUTE_LOCAL, api_disk_usage,        NULL},
     {"GET",    "/events",                ROUTE_LOCAL, api_events,            NULL},
+    {"GET",    "/metrics",               ROUTE_LOCAL, api_metrics,           NULL},
     {"POST",   "/auth",                  ROUTE_LOCAL, api_auth,              NULL},
 
     {"POST",   "/swarm/init",            ROUTE_LOCAL, api_swarm_init,        NULL},
