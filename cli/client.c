@@ -233,8 +233,7 @@ static int read_response(const struct client *c, int fd, struct reader *rd, stru
                                                   .on_headers_complete = on_headers_complete,
                                                   .on_body = on_body,
                                                   .on_message_complete = on_complete};
-    char *chunk = xmalloc(READ_BYTES);
-    CLEANUP(freep) char *owned = chunk;
+    CLEANUP(freep) char *chunk = xmalloc(READ_BYTES);
     while (!has_enough(rd)) {
         if (wait_readable(c, fd, e) < 0)
             return ERR_CANCELED;
