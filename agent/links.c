@@ -494,7 +494,10 @@ void agent_on_container_event(void *arg, const struct container_view *v, const c
     if (strcmp(action, "die") == 0)
         log_server_writer_gone(g->log_server, v->id);
     if (v->standalone != NULL && v->task->n_host_ports > 0)
-        agent_on_listeners(g); /* it may have taken them, or let them go */
+        tell_ports(g); /* it may have taken them, or let them go */
+    if (v->task->n_host_ports > 0 &&
+        (strcmp(action, "stop") == 0 || strcmp(action, "destroy") == 0))
+        overlay_look_at_ports(g->overlay);
     CLEANUP(freep) char *exit_code = xasprintf("%d", v->exit_code);
     size_t n = 0, max = 2 * (v->n_labels + 3) + 1;
     CLEANUP(freep) const char **attributes = xcalloc(max, sizeof(*attributes));

@@ -158,7 +158,8 @@ def test_a_port_that_a_program_has_is_refused_with_its_name(story):
     lab = story.lab
 
     def refused(mode, *constraints):
-        spec = service_spec("late", story.image, 1, ["sleep", "1000"])
+        # One that is taken and gets to run must not keep the port from the next stories for its grace period.
+        spec = service_spec("late", story.image, 1, ["sleep", "1000"], StopSignal="SIGKILL")
         spec["TaskTemplate"]["Placement"] = {"Constraints": constraints}
         spec["EndpointSpec"] = {"Ports": [{"PublishedPort": 8082, "TargetPort": 80, "PublishMode": mode}]}
         return refusal(lab, "h1", spec)
@@ -205,7 +206,7 @@ def test_a_port_that_a_user_of_one_node_has_is_published_with_a_warning(story):
 def test_a_program_that_was_quicker_keeps_its_port_and_service_ps_says_so(story):
     lab = story.lab
     story.create("late", 8082)
-    wait_until(lambda: story.ask(CLIENT, lab.ip("h2"), 8082), 10, "an answer")
+    wait_until(lambda: all(story.ask(CLIENT, lab.ip(node), 8082) for node in NODES), 10, "answers")
     lab.daemon("h2", "stop")
     with program(lab, "h2", 8082):
         lab.daemon("h2", "start")

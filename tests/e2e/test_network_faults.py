@@ -146,6 +146,7 @@ def kernel_of(lab, host):
                     " ip route show table all | grep -v '^multicast'; nft list tables").stdout.splitlines()
 
 
+@pytest.mark.timeout(LOOP_S + 180)
 def test_a_host_that_joins_and_leaves_leaves_nothing_behind(story):
     lab = story.lab
     token = lab.swarm("h1", "join-token", "-q", "worker").stdout.strip()
