@@ -140,6 +140,8 @@ static struct agent agents[8];
 static inline void begin_over(struct given *swarm, int n)
 {
     g = swarm;
+    for (size_t i = 0; i < ARRAY_SIZE(agents); i++)
+        map_done(&agents[i].tasks, NULL); /* of the story before */
     memset(agents, 0, sizeof(agents));
     for (int i = 0; i < n; i++) {
         char name[2] = {(char)('a' + i), '\0'};
