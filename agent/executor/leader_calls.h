@@ -1,6 +1,6 @@
 /* leader_calls.h - the calls that containers make to the leader, in their order and few at a time:
- * a manager takes 8 from one node, and the statuses of its tasks must find room among them. Each
- * container has two open at most, which bounds the queue. */
+ * a manager takes 8 from one node, and the statuses of its tasks must find room among them. A
+ * container waits for its answers before it asks again, which bounds the queue. */
 #ifndef AGENT_EXECUTOR_LEADER_CALLS_H
 #define AGENT_EXECUTOR_LEADER_CALLS_H
 
