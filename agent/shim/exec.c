@@ -336,6 +336,14 @@ static void finish(struct shim *s, struct exec_slot *x, int exit_code)
     free_x(x);
 }
 
+/* No more reports will come: the exec has succeeded, or the process is dead. */
+static void end_reports(struct shim *s, struct exec_slot *x)
+{
+    shim_close(&x->sync);
+    if (x->is_run && x->pid != 0 && !x->failed)
+        control_exec_begun(s, x);
+}
+
 void exec_on_report(struct shim *s, struct exec_slot *x)
 {
     struct report r;
@@ -361,11 +369,8 @@ void exec_on_report(struct shim *s, struct exec_slot *x)
         x->failed = true;
         x->report = r;
     } else {
-        shim_close(&x->sync); /* exec succeeded, or all died */
-        if (x->is_run && x->pid != 0 && !x->failed)
-            control_exec_begun(s, x);
-        if (x->pid ==
-            0) { /* not even a pid: the helper failed; or was killed before it could say */
+        end_reports(s, x);
+        if (x->pid == 0) { /* the helper failed, or was killed before it could say */
             if (!x->failed) {
                 x->failed = true;
                 x->report.error = ECHILD;
@@ -404,6 +409,8 @@ bool exec_on_exit(struct shim *s, pid_t pid, int wait_status)
             if (x->sync >= 0 && x->failed == was)
                 break;
         }
+        if (x->sync >= 0) /* the helper has not ended yet, and holds the other end */
+            end_reports(s, x);
         finish(s, x,
                WIFSIGNALED(wait_status) ? 128 + WTERMSIG(wait_status) : WEXITSTATUS(wait_status));
         return true;

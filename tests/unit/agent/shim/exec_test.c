@@ -3,6 +3,8 @@
  * tests/unit/agent/runtime/runtime_test.c. Needs root. */
 #include "tests/unit/agent/runtime/rig.h"
 
+#include <sys/syscall.h>
+
 #include "agent/runtime/cgroup_driver.h"
 
 static struct rig r;
@@ -279,26 +281,59 @@ START_TEST(a_container_that_divides_its_group_takes_execs)
 }
 END_TEST
 
-/* Whoever may trace in the container can take over a process that has joined it and waits for the
- * shim. A frozen group keeps the helper until the shim is stopped; then nobody says "go on". */
+/* Starts `x` and holds its process where it has joined the container and waits for the shim, which
+ * is left stopped. A frozen group keeps the helper until then; after it nobody says "go on". */
+static pid_t held_before_exec(const char *id, const struct runtime_exec *x, struct answer *a)
+{
+    const struct container_info info = rig_info(&r, id);
+    CLEANUP(freep) char *cgroup = xstrdup(info.cgroup_path);
+    pid_t waits;
+    set_frozen(cgroup, "1");
+    runtime_exec(r.rt, id, x, rig_on_exec, a);
+    while (other_than(info.pid, id) == 0)
+        uv_run(&r.uv, UV_RUN_NOWAIT);
+    pid_t helper = other_than(info.pid, id);
+    ck_assert_int_eq(kill(parent_of(info.pid), SIGSTOP), 0);
+    set_frozen(cgroup, "0");
+    while ((waits = other_than(info.pid, id)) == 0 || waits == helper)
+        usleep(1000);
+    return waits;
+}
+
+/* On a busy machine a short command is over before the helper that made it has ended and let go of
+ * its sockets. Here we hold them in its place. */
+START_TEST(a_run_that_ends_before_its_helper_has_begun_all_the_same)
+{
+    struct container_spec spec = given_container();
+    const char *const args[] = {"echo", "short", NULL};
+    const struct runtime_exec x = {.args = args, .tty = true, .begun = on_begun};
+    struct answer a = {0};
+    pid_t shim = parent_of(rig_info(&r, spec.id).pid);
+    int process = (int)syscall(SYS_pidfd_open, held_before_exec(spec.id, &x, &a), 0), held[256];
+    ck_assert_int_ge(process, 0);
+    for (int fd = 0; fd < (int)ARRAY_SIZE(held); fd++)
+        held[fd] = (int)syscall(SYS_pidfd_getfd, process, fd, 0);
+    ck_assert_int_eq(kill(shim, SIGCONT), 0);
+    rig_run_until(&r, &a.done);
+    ok(a);
+    ck_assert_str_eq(said(begun_terminal), "short\r\n");
+    for (size_t i = 0; i < ARRAY_SIZE(held); i++)
+        closep(&held[i]);
+    close(process);
+    close(begun_terminal);
+    rig_down(&r);
+}
+END_TEST
+
+/* Whoever may trace in the container can take over a process that has joined it. */
 START_TEST(a_process_that_waits_to_exec_has_nothing_of_the_hosts)
 {
     struct container_spec spec = given_container();
     const char *const args[] = {"true", NULL};
     const struct runtime_exec x = {.args = args};
     const struct container_info info = rig_info(&r, spec.id);
-    CLEANUP(freep) char *cgroup = xstrdup(info.cgroup_path);
-    pid_t shim = parent_of(info.pid), waits = 0;
     struct answer a = {0};
-    set_frozen(cgroup, "1");
-    runtime_exec(r.rt, spec.id, &x, rig_on_exec, &a);
-    while (other_than(info.pid, spec.id) == 0)
-        uv_run(&r.uv, UV_RUN_NOWAIT);
-    pid_t helper = other_than(info.pid, spec.id);
-    ck_assert_int_eq(kill(shim, SIGSTOP), 0);
-    set_frozen(cgroup, "0");
-    while ((waits = other_than(info.pid, spec.id)) == 0 || waits == helper)
-        usleep(1000);
+    pid_t shim = parent_of(info.pid), waits = held_before_exec(spec.id, &x, &a);
     usleep(10000);
     has_only_what_is_the_containers(waits);
     uint64_t first = caps_of(info.pid, "CapBnd:"), setup = 1 << 0 | 1 << 6 | 1 << 7 | 1 << 21;
@@ -394,5 +429,6 @@ UNIT_MAIN("agent/shim/exec", a_timeout_holds_before_there_is_a_process,
           more_runs_than_the_shim_takes_do_not_end_the_container,
           a_container_without_rights_takes_execs_all_the_same,
           what_is_no_pipe_is_the_containers_own_null,
+          a_run_that_ends_before_its_helper_has_begun_all_the_same,
           a_process_that_waits_to_exec_has_nothing_of_the_hosts,
           a_container_that_divides_its_group_takes_execs, runs_never_take_a_health_checks_place)
