@@ -2,7 +2,8 @@
  *
  * One entry per raft_apply (n = 1: libraft answers after the first of several), sealed and padded
  * to 8 bytes. Bytes in flight stay small, because libraft's write buffer costs the square of them.
- * Readers that want to be linearizable share one barrier in the same way. */
+ * Readers that want to be linearizable share one barrier in the same way; an only voter needs none.
+ */
 #include <assert.h>
 #include <stdio.h>
 
@@ -246,9 +247,26 @@ static void on_read_barrier(struct raft_barrier *req, int status)
     defer_call(&n->advance);
 }
 
+/* Nobody else can be elected or commit, so what is applied here is all there is: the majority that
+ * a leader must hear from before it reads (Raft dissertation, 6.4) is itself. Not while the
+ * configuration changes: the one before may have had other voters. */
+static bool leads_alone(const struct raft_node *n)
+{
+    const struct raft *r = &n->raft;
+    if (!n->is_leader || !raft_shim_may_change(n->shim) || r->last_applied != r->commit_index)
+        return false;
+    for (unsigned i = 0; i < r->configuration.n; i++)
+        if (r->configuration.servers[i].role == RAFT_VOTER &&
+            r->configuration.servers[i].id != r->id)
+            return false;
+    return true;
+}
+
 /* All readers that came while one barrier was under way share the next. */
 static void readers_advance(struct raft_node *n)
 {
+    if (leads_alone(n))
+        readers_finish(n, &n->readers, 0);
     if (n->reading || list_empty(&n->readers))
         return;
     list_splice(&n->readers_in_flight, &n->readers);

@@ -390,6 +390,40 @@ START_TEST(what_was_acknowledged_is_there_after_a_restart)
 }
 END_TEST
 
+static int read_at(int i)
+{
+    answered = 0;
+    store_barrier(servers[i].store, on_answer, NULL);
+    until(is_answered);
+    return answer_code;
+}
+
+START_TEST(an_only_voter_reads_without_writing)
+{
+    setup();
+    ck_assert_int_eq(server_open(0, true, &(struct err){0}), 0);
+    ck_assert_int_eq(put_node(9, NODE_SPEC__ROLE__WORKER), 0);
+    uint64_t applied = raft_node_applied(servers[0].raft);
+    ck_assert_int_eq(read_at(0), 0);
+    ck_assert_uint_eq(raft_node_applied(servers[0].raft), applied);
+    server_close(0);
+    teardown();
+}
+END_TEST
+
+START_TEST(one_voter_of_three_reads_nothing_by_itself)
+{
+    setup();
+    form_cluster();
+    int l = leader();
+    server_close((l + 1) % SERVERS);
+    server_close((l + 2) % SERVERS);
+    ck_assert_int_eq(read_at(l), ERR_NOT_LEADER);
+    server_close(l);
+    teardown();
+}
+END_TEST
+
 START_TEST(three_managers_become_three_voters_and_survive_their_leader)
 {
     setup();
@@ -590,6 +624,7 @@ START_TEST(a_key_in_use_that_is_not_there_is_a_failure)
 END_TEST
 
 UNIT_MAIN("manager/raft/raft_node", what_was_acknowledged_is_there_after_a_restart,
+          an_only_voter_reads_without_writing, one_voter_of_three_reads_nothing_by_itself,
           three_managers_become_three_voters_and_survive_their_leader,
           a_follower_dials_who_was_restarted_before_it_needs_it, a_demoted_manager_leaves_raft,
           a_manager_with_anothers_paper_gets_nowhere,
