@@ -23,6 +23,7 @@ struct http_client {
     struct http_response resp;
     bool is_head, head_told, paused, ended;
     bool chunked, body_sent; /* of the request */
+    bool keep_alive;         /* by the words of both sides */
 
     bool eof, closing; /* closing: http_client_close() was called */
     int rv;            /* what ended the connection */
@@ -54,6 +55,7 @@ void http_client_request(struct http_client *c, const struct http_client_request
     c->is_head = strcasecmp(q->method, "HEAD") == 0;
     c->chunked = q->stream_body && q->content_length < 0;
     c->body_sent = !q->stream_body;
+    c->keep_alive = q->keep_alive;
     http_parse_start(&c->parse, false, c->is_head, HTTP_CLIENT_MAX_HEAD_BYTES);
     defer_call(&c->kick);
     if (c->stream == NULL)
@@ -73,7 +75,7 @@ void http_client_request(struct http_client *c, const struct http_client_request
         buf_addf(&out, "Content-Length: %zu\r\n", q->body_len);
     if (q->upgrade != NULL)
         buf_addf(&out, "Connection: Upgrade\r\nUpgrade: %s\r\n", q->upgrade);
-    else
+    else if (!q->keep_alive)
         buf_adds(&out, "Connection: close\r\n");
     buf_adds(&out, "\r\n");
     buf_add(&out, q->body, q->body_len);
@@ -122,6 +124,7 @@ static void on_head(struct http_client *c)
         .status = m->status, .headers = m->headers, .until_eof = m->until_eof};
     m->headers = (struct http_fields){0};
     c->head_told = true;
+    c->keep_alive &= m->keep_alive;
     if (c->ops->on_head != NULL)
         c->ops->on_head(c, c->arg, &c->resp);
 }
@@ -237,8 +240,10 @@ static void on_stream_data(struct stream *s, void *arg, const uint8_t *p, size_t
 {
     struct http_client *c = arg;
     (void)s;
-    if (c->ended)
-        return; /* behind the answer: nobody's */
+    if (c->ended) { /* behind the answer: nobody's */
+        c->keep_alive = false;
+        return;
+    }
     buf_add(&c->in, p, n);
     advance(c);
 }
@@ -320,4 +325,17 @@ void http_client_close(struct http_client *c)
     if (c->stream != NULL)
         stream_close(c->stream);
     defer_call(&c->kick);
+}
+
+struct stream *http_client_release(struct http_client *c, const struct stream_ops *ops, void *arg)
+{
+    assert(c->ended && !c->asked);
+    bool is_fit = c->keep_alive && c->body_sent && !c->eof && c->in.len == 0;
+    struct stream *s = is_fit ? STEAL(c->stream) : NULL;
+    if (s != NULL) {
+        stream_set_ops(s, ops, arg);
+        stream_resume_read(s);
+    }
+    http_client_close(c);
+    return s;
 }

@@ -1,4 +1,4 @@
-/* http_client.h - one HTTP/1.1 request over a stream of its own.
+/* http_client.h - one HTTP/1.1 request over a stream that it has to itself meanwhile.
  *
  * Used by swarmd to ask its manager, by http_proxy(), and by tests. (Registries are fetched with
  * libcurl, elsewhere.) */
@@ -44,6 +44,7 @@ struct http_client_request {
     bool stream_body;       /* the body follows by http_client_body(), chunked ... */
     int64_t content_length; /* ... or, if not negative, with this length (only with stream_body) */
     const char *upgrade;    /* NULL, or "tcp": ask for it */
+    bool keep_alive;        /* the stream is wanted back: http_client_release() */
 };
 
 /* Takes `s`, open or connecting. */
@@ -64,6 +65,10 @@ void http_client_resume(struct http_client *c);
 struct stream *http_client_hijack(struct http_client *c, const struct stream_ops *ops, void *arg);
 
 struct stream *http_client_stream(const struct http_client *c); /* NULL once it has closed */
+
+/* From an on_end() with 0, in place of http_client_close(): ends the client and gives its stream to
+ * `ops`. NULL, and closed, if the stream is not fit for another request. */
+struct stream *http_client_release(struct http_client *c, const struct stream_ops *ops, void *arg);
 
 /* Ends the connection; a request in hand gets ERR_CANCELED. `c` must not be used again. */
 void http_client_close(struct http_client *c);

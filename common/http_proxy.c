@@ -3,11 +3,16 @@
 #include "common/http_proxy.h"
 
 #include <assert.h>
+#include <string.h>
 #include <strings.h>
 
 #include "common/http_client.h"
 #include "common/http_internal.h"
 #include "common/mem.h"
+
+/* An answer up to this size that came over the spare connection goes down in one write: its client
+ * wakes once. */
+#define WHOLE_BYTES_MAX (64 * 1024)
 
 /* ---- Two streams that feed each other ---- */
 
@@ -62,6 +67,70 @@ static const struct stream_ops end_ops = {.on_data = on_end_data,
                                           .on_drain = on_end_drain,
                                           .on_closed = on_end_closed};
 
+/* ---- The spare connection ---- */
+
+static const struct stream_ops nobodys_ops = {0};
+
+static void drop_spare(struct http_spare *sp)
+{
+    struct stream *s = STEAL(sp->stream);
+    timer_stop(&sp->unused);
+    if (s == NULL)
+        return;
+    stream_set_ops(s, &nobodys_ops, NULL);
+    stream_close(s);
+}
+
+static void on_spare_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
+{
+    (void)s, (void)p, (void)n; /* nobody has asked: it would be taken for the next answer */
+    drop_spare(arg);
+}
+
+static void on_spare_eof(struct stream *s, void *arg)
+{
+    (void)s;
+    drop_spare(arg);
+}
+
+static void on_spare_closed(struct stream *s, void *arg, int rv, const struct err *e)
+{
+    struct http_spare *sp = arg;
+    (void)s, (void)rv, (void)e; /* the next request makes a new one, and tells what is wrong */
+    sp->stream = NULL;
+    timer_stop(&sp->unused);
+}
+
+static void on_spare_unused(struct timer *t)
+{
+    drop_spare(CONTAINER_OF(t, struct http_spare, unused));
+}
+
+/* Ends `c`, whose answer is whole. */
+static void keep_spare(struct http_spare *sp, struct http_client *c)
+{
+    static const struct stream_ops ops = {
+        .on_data = on_spare_data, .on_eof = on_spare_eof, .on_closed = on_spare_closed};
+    if (sp->closed || sp->stream != NULL) {
+        http_client_close(c);
+        return;
+    }
+    sp->stream = http_client_release(c, &ops, sp);
+    timer_start(&sp->unused, HTTP_SPARE_MS);
+}
+
+void http_spare_init(struct http_spare *sp, struct loop *loop)
+{
+    *sp = (struct http_spare){.loop = loop};
+    timer_init(&sp->unused, loop, on_spare_unused);
+}
+
+void http_spare_close(struct http_spare *sp)
+{
+    sp->closed = true;
+    drop_spare(sp);
+}
+
 /* ---- One request ---- */
 
 struct proxy {
@@ -70,6 +139,9 @@ struct proxy {
     bool streams_body; /* the request's body goes up as it comes */
     bool begun;        /* the head of the answer is on its way down */
     bool refused;      /* by a 421 */
+    int whole_status;  /* not 0: the answer is short, and is gathered in `whole` */
+    struct buf whole;
+    struct http_spare *spare; /* where the connection goes afterwards; NULL: it ends */
     void (*lost)(struct http_request *r, void *arg, enum http_lost how);
     void *lost_arg;
 };
@@ -128,6 +200,7 @@ static void on_abort(struct http_request *r, void *arg)
 {
     struct proxy *x = arg;
     struct stream *up = http_client_stream(x->client);
+    x->spare = NULL;
     if (http_request_stream(r) != NULL && up != NULL && REQUEST_OF(r)->body_done)
         stream_shutdown_write(up);
     else
@@ -192,21 +265,30 @@ static void on_up_head(struct http_client *c, void *arg, const struct http_respo
         return;
     }
     x->begun = true;
-    if (!http_reply_begin(x->r, resp->status, NULL))
+    const char *length = http_header_get(&resp->headers, "Content-Length");
+    if (x->spare != NULL && length != NULL && strtoull(length, NULL, 10) <= WHOLE_BYTES_MAX) {
+        (void)http_header_del(&q->reply_headers, "Content-Length");
+        x->whole_status = resp->status;
+    } else if (!http_reply_begin(x->r, resp->status, NULL)) {
         http_client_pause(x->client);
+    }
 }
 
 static void on_up_data(struct http_client *c, void *arg, const uint8_t *p, size_t n)
 {
     struct proxy *x = arg;
-    if (!http_reply_chunk(x->r, p, n))
+    if (x->whole_status != 0)
+        buf_add(&x->whole, p, n);
+    else if (!http_reply_chunk(x->r, p, n))
         http_client_pause(c);
 }
 
 static void on_up_end(struct http_client *c, void *arg, int rv, const struct err *e)
 {
     struct proxy *x = arg;
-    if (rv == 0) {
+    if (rv == 0 && x->whole_status != 0) {
+        http_reply(x->r, x->whole_status, NULL, x->whole.data, x->whole.len);
+    } else if (rv == 0) {
         http_reply_end(x->r);
     } else if (x->begun) {
         http_drop(x->r);
@@ -217,23 +299,23 @@ static void on_up_end(struct http_client *c, void *arg, int rv, const struct err
         CLEANUP(freep) char *msg = xasprintf("no answer from the manager: %s", e->msg);
         http_reply_error(x->r, 503, msg);
     }
-    if (rv != ERR_CANCELED)
+    if (rv == 0 && x->spare != NULL)
+        keep_spare(x->spare, c);
+    else if (rv != ERR_CANCELED)
         http_client_close(c);
+    buf_wipe(&x->whole);
     free(x);
 }
 
 static const struct http_client_ops client_ops = {
     .on_head = on_up_head, .on_data = on_up_data, .on_end = on_up_end, .on_drain = on_up_drain};
 
-void http_proxy(struct http_request *r, struct stream *upstream,
-                void (*lost)(struct http_request *r, void *arg, enum http_lost how), void *arg)
+/* Takes `x`. */
+static void pass_on(struct proxy *x, struct http_request *r, struct stream *upstream)
 {
     struct request *q = REQUEST_OF(r);
-    struct proxy *x = xcalloc(1, sizeof(*x));
     assert(q->reply == REPLY_NONE);
     x->r = r;
-    x->lost = lost;
-    x->lost_arg = arg;
     x->client = http_client_new(upstream);
 
     struct http_fields headers = {0};
@@ -250,6 +332,7 @@ void http_proxy(struct http_request *r, struct stream *upstream,
         .body = r->body.data,
         .body_len = r->body.len,
         .stream_body = x->streams_body,
+        .keep_alive = x->spare != NULL,
         .content_length = length != NULL ? strtoll(length, NULL, 10) : -1,
         .upgrade = http_wants_upgrade(r) ? http_header_get(&r->headers, "Upgrade") : NULL};
     if (!q->requested)
@@ -257,4 +340,25 @@ void http_proxy(struct http_request *r, struct stream *upstream,
     http_watch(r, &watch, x);
     http_client_request(x->client, &up, &client_ops, x);
     http_fields_done(&headers);
+}
+
+void http_proxy(struct http_request *r, struct stream *upstream,
+                void (*lost)(struct http_request *r, void *arg, enum http_lost how), void *arg)
+{
+    struct proxy *x = xcalloc(1, sizeof(*x));
+    x->lost = lost;
+    x->lost_arg = arg;
+    pass_on(x, r, upstream);
+}
+
+void http_proxy_unix(struct http_request *r, const char *path, struct http_spare *sp)
+{
+    struct proxy *x = xcalloc(1, sizeof(*x));
+    struct stream *s = NULL;
+    if (strcmp(r->method, "GET") == 0 && !r->has_body && !http_wants_upgrade(r)) {
+        x->spare = sp;
+        s = STEAL(sp->stream);
+        timer_stop(&sp->unused);
+    }
+    pass_on(x, r, s != NULL ? s : stream_connect_unix(sp->loop, path, NULL, NULL, NULL));
 }

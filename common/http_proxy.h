@@ -9,8 +9,15 @@
 #ifndef COMMON_HTTP_PROXY_H
 #define COMMON_HTTP_PROXY_H
 
+#include <stdbool.h>
+
+#include "common/loop.h"
+
 struct http_request;
 struct stream;
+
+/* Clients that wait for something ask again well within this. */
+#define HTTP_SPARE_MS 1000
 
 enum http_lost {
     HTTP_LOST_CUT,     /* not reached, or gone before its answer: it may have done what was asked */
@@ -28,5 +35,22 @@ enum http_lost {
  * had been there and the client still is: the request is its again, as it was. */
 void http_proxy(struct http_request *r, struct stream *upstream,
                 void (*lost)(struct http_request *r, void *arg, enum http_lost how), void *arg);
+
+/* A connection that a GET has left, kept for HTTP_SPARE_MS for the next: to make one costs more
+ * than a short answer does. Its members are private. */
+struct http_spare {
+    struct loop *loop;
+    struct stream *stream;
+    struct timer unused;
+    bool closed;
+};
+
+void http_spare_init(struct http_spare *sp, struct loop *loop);
+/* It keeps nothing any more. Its memory must outlive the requests that were passed on with it. */
+void http_spare_close(struct http_spare *sp);
+
+/* As http_proxy(), to the unix socket at `path`, the same for every call with `sp`. Only a GET
+ * without a body uses the spare: a connection that has just died leaves no doubt about it. */
+void http_proxy_unix(struct http_request *r, const char *path, struct http_spare *sp);
 
 #endif

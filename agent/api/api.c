@@ -31,6 +31,7 @@ struct api *api_new(const struct api_options *o)
     a->host = o->host;
     a->audit = o->audit_dir != NULL ? audit_new(a, o->audit_dir) : NULL;
     a->events = json_array();
+    http_spare_init(&a->to_manager, a->loop);
     list_init(&a->streams);
     list_init(&a->asks);
     list_init(&a->readers);
@@ -182,6 +183,7 @@ void api_close(struct api *a, void (*closed)(void *arg), void *arg)
         list_remove(&s->link);
         s->stop(s);
     }
+    http_spare_close(&a->to_manager);
     remote_close(a->remote);
     api_execs_close(a);
     manager_ask_cancel_all(a);

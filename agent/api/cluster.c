@@ -63,5 +63,5 @@ void api_proxy(struct api *a, struct http_request *r)
         return;
     }
     api_set_caller(r);
-    http_proxy(r, stream_connect_unix(a->loop, socket, NULL, NULL, NULL), NULL, NULL);
+    http_proxy_unix(r, socket, &a->to_manager);
 }

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "agent/api/api.h"
+#include "common/http_proxy.h"
 #include "common/http_server.h"
 #include "common/list.h"
 #include "common/loop.h"
@@ -30,6 +31,7 @@ struct api {
 
     struct http_fields headers; /* on every response */
     struct http_server *server;
+    struct http_spare to_manager;
     struct metrics *metrics;
     struct listener *listeners[API_LISTENERS];
     size_t n_listeners;

@@ -67,14 +67,6 @@ class Client:
             raise OSError(f"{method} {path} -> {status} {str(answer)[:300]}")
         return answer
 
-    def fetch(self, path):
-        """A GET whose answer is read and not parsed, for timing it."""
-        self._connection.request("GET", API + path)
-        response = self._connection.getresponse()
-        response.read()
-        if response.status != 200:
-            raise OSError(f"GET {path} -> {response.status}")
-
     def close(self):
         self._connection.close()
 

@@ -42,21 +42,55 @@ def _fill(swarm, have, count):
     wait_for(settled, 300, f"{swarm.kind}: {count} tasks that wait", 0.5)
 
 
-def _lists(pair, count):
+class _Bare:
+    """A kept-alive connection that only looks for the end of an answer: Python's own client takes
+    longer over a short one than a daemon does, and would be most of both figures."""
+
+    def __init__(self, swarm):
+        self._socket = socket.socket(socket.AF_UNIX)
+        self._socket.connect(swarm.hosts.socket("h1"))
+        self._room = memoryview(bytearray(1 << 26))
+
+    def close(self):
+        self._socket.close()
+
+    def _more(self, have):
+        count = self._socket.recv_into(self._room[have:])
+        if count == 0:
+            raise OSError("an answer broke off")
+        return have + count
+
+    def get(self, path):
+        self._socket.sendall(f"GET {API}{path} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
+        room, have = self._room, self._more(0)
+        head, whole, _ = bytes(room[:min(have, 1024)]).partition(b"\r\n\r\n")
+        if not whole or not head.startswith(b"HTTP/1.1 200"):
+            raise OSError(f"GET {path} -> {head!r}")
+        _, is_told, length = head.partition(b"Content-Length: ")
+        end = len(head) + 4 + int(length.split(b"\r")[0]) if is_told else None
+        while have < end if is_told else room[have - 7:have] != b"\r\n0\r\n\r\n":
+            have = self._more(have)
+
+
+def _lists(pair, count, hosts=1):
     rows = []
     for what, path, length in (("/services", "/services", count),
                                (f"/tasks of one service with {FEW}", "/tasks?filters=" + quote({"service": ["s0"]}), FEW),
-                               ("/nodes, which is one", "/nodes", 1),
+                               (f"/nodes, {hosts} in all", "/nodes", hosts),
                                ("/containers/json", "/containers/json?all=1", count)):
         told = {kind: [] for kind in KINDS}
         for swarm in pair.values():  # which warms both up, too
             there = len(swarm.client("h1").ok("GET", path))
             if there != length:
                 raise RuntimeError(f"{swarm.kind}: GET {path} has {there}, not {length}")
+        clients = {kind: _Bare(swarm) for kind, swarm in pair.items()}
         for _ in range(ROUNDS):
-            for kind, swarm in pair.items():
-                told[kind].append(1e3 * elapsed(lambda s=swarm, p=path: s.client("h1").fetch(p)))
-        rows += [_row(f"GET {what}; {count} objects", "ms", told, "0.5 ×"),
+            for kind, client in clients.items():
+                told[kind].append(1e3 * elapsed(lambda c=client, p=path: c.get(p)))
+        for client in clients.values():
+            client.close()
+        among = f", {hosts} managers" if hosts > 1 else ""
+        rows += [_row(f"GET {what}; {count} objects{among}", "ms", told, "0.5 ×"),
                  _row("… the 99th percentile", "ms", told, "", percent=99)]
     return rows
 
@@ -90,6 +124,14 @@ def lists():
             have = count
             rows += _lists(pair, count) + _service_ls(pair, count)
     return rows
+
+
+def lists_of_three():
+    """Where there are others, our leader hears from them before it answers; Docker's does not."""
+    with swarms(3) as pair:
+        for swarm in pair.values():
+            _fill(swarm, 0, FEW)
+        return _lists(pair, FEW, 3)
 
 
 def _listen(swarm):
@@ -144,4 +186,4 @@ def events(rounds=3, listeners=100):
     return [_row(f"events delivered, {listeners} listeners", "1/s", told, "")]
 
 
-ROWS = {"lists": lists, "events": events}
+ROWS = {"lists": lists, "lists3": lists_of_three, "events": events}

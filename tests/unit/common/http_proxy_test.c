@@ -2,6 +2,7 @@
  * to a second server (the one of the fixture, or raw bytes) */
 #include "common/http_proxy.h"
 
+#include "common/listener.h"
 #include "tests/unit/common/http_fixture.h"
 
 static struct http_server *front;
@@ -9,6 +10,9 @@ static struct heard upstream; /* when the upstream is raw */
 static bool raw_upstream, unreachable, proxy_on_request;
 static size_t n_upstreams, n_lost;
 static enum http_lost lost_how;
+static struct http_spare spare;
+static struct listener *listener; /* if there is one, requests go there, with the spare */
+static char listener_path[64];
 
 static struct stream *connect_upstream(void)
 {
@@ -38,7 +42,10 @@ static void pass_on(struct http_request *r, void *arg)
 {
     (void)arg;
     http_header_set(&r->headers, "X-Swarm-Caller", "uid=0");
-    http_proxy(r, connect_upstream(), on_lost, NULL);
+    if (listener != NULL)
+        http_proxy_unix(r, listener_path, &spare);
+    else
+        http_proxy(r, connect_upstream(), on_lost, NULL);
 }
 
 static void on_front_head(struct http_request *r, void *arg)
@@ -362,7 +369,102 @@ START_TEST(head_and_204_pass_through_without_body)
 }
 END_TEST
 
-UNIT_MAIN("common/http_proxy", an_upstream_that_is_the_wrong_one_gives_the_request_back,
+/* ---- with a spare connection ---- */
+
+static void on_accept(struct listener *ln, void *arg, struct stream *s)
+{
+    (void)ln, (void)arg;
+    n_upstreams++;
+    if (!raw_upstream) {
+        http_server_add(server, s);
+        return;
+    }
+    upstream.s = s;
+    stream_set_ops(s, &heard_ops, &upstream);
+    stream_resume_read(s);
+}
+
+static void given_proxy_with_spare(void)
+{
+    struct err e;
+    given_proxy();
+    http_spare_init(&spare, loop);
+    snprintf(listener_path, sizeof(listener_path), "/tmp/swarm-proxy-test-%d", (int)getpid());
+    ck_assert_int_eq(listener_new_unix(&listener, loop, listener_path, NULL, on_accept, NULL, &e),
+                     0);
+}
+
+static void done_with_spare(void)
+{
+    bool closed = false;
+    http_spare_close(&spare);
+    listener_close(listener, net_note_true, &closed);
+    run_until(closed);
+    unlink(listener_path);
+    done();
+}
+
+START_TEST(gets_share_a_connection_and_what_changes_something_has_its_own)
+{
+    given_proxy_with_spare();
+    say("GET /a HTTP/1.1\r\nHost: x\r\n\r\nGET /missing HTTP/1.1\r\nHost: x\r\n\r\n"
+        "GET /b HTTP/1.1\r\nHost: x\r\n\r\n");
+    run_until(answer_has(&client, "GET /b"));
+    ck_assert(answer_has(&client, "GET /a") && answer_has(&client, "HTTP/1.1 404"));
+    ck_assert_uint_eq(n_upstreams, 1);
+    say("POST /c HTTP/1.1\r\nHost: x\r\n\r\n");
+    run_until(answer_has(&client, "POST /c"));
+    ck_assert_uint_eq(n_upstreams, 2);
+    done_with_spare();
+}
+END_TEST
+
+static void check_that_the_next_get_dials_after(const char *answer)
+{
+    raw_upstream = true;
+    given_proxy_with_spare();
+    say("GET /a HTTP/1.1\r\nHost: x\r\n\r\n");
+    run_until(answer_has(&upstream, "\r\n\r\n"));
+    stream_write(upstream.s, answer, strlen(answer));
+    run_until(answer_has(&client, "first"));
+    raw_upstream = false;
+    say("GET /b HTTP/1.1\r\nHost: x\r\n\r\n");
+    run_until(answer_has(&client, "GET /b"));
+    ck_assert_uint_eq(n_upstreams, 2);
+    done_with_spare();
+}
+
+START_TEST(a_connection_that_says_more_than_was_asked_is_not_kept)
+{
+    check_that_the_next_get_dials_after("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nfirst"
+                                        "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
+}
+END_TEST
+
+START_TEST(nor_is_one_that_says_it_ends)
+{
+    check_that_the_next_get_dials_after(
+        "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 5\r\n\r\nfirst");
+}
+END_TEST
+
+START_TEST(a_spare_that_nobody_needs_is_closed)
+{
+    static const char answer[] = "HTTP/1.1 204 No Content\r\n\r\n";
+    raw_upstream = true;
+    given_proxy_with_spare();
+    say("GET /a HTTP/1.1\r\nHost: x\r\n\r\n");
+    run_until(answer_has(&upstream, "\r\n\r\n"));
+    stream_write(upstream.s, answer, sizeof(answer) - 1);
+    run_until(upstream.n_eofs == 1);
+    done_with_spare();
+}
+END_TEST
+
+UNIT_MAIN("common/http_proxy", gets_share_a_connection_and_what_changes_something_has_its_own,
+          a_connection_that_says_more_than_was_asked_is_not_kept, nor_is_one_that_says_it_ends,
+          a_spare_that_nobody_needs_is_closed,
+          an_upstream_that_is_the_wrong_one_gives_the_request_back,
           an_upstream_that_is_lost_before_its_answer_gives_the_request_back,
           a_request_goes_up_and_its_answer_comes_down, a_gathered_body_goes_up_too,
           a_client_cannot_say_who_it_is_nor_take_away_who_it_is, no_second_request_slips_through,
