@@ -11,8 +11,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "cli/units.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define PORT_PLAIN "2375"
 

@@ -4,8 +4,8 @@
 #include "cli/format.h"
 #include "cli/query.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 static const struct column columns[] = {{"Time", "TIME", true},
                                         {"Who", "WHO", true},

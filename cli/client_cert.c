@@ -9,12 +9,12 @@
 #include "cli/format.h"
 #include "cli/query.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/clock.h"
 #include "common/fs.h"
 #include "common/hex.h"
 #include "common/mem.h"
 #include "common/role.h"
+#include "common/units.h"
 #include "common/x509.h"
 
 #define CERTS "/swarm.v1/client-certs"

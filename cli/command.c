@@ -175,12 +175,13 @@ static void print_usage(const struct app *a, FILE *f)
                           find_exact(aliases[i].real_noun, aliases[i].real_verb)->help);
     print_verbs(f, "");
     opts_usage(&b, flags);
-    (void)fprintf(f,
-                  "\nOptions:\n%s\nWithout -H: $SWARM_HOST, else $DOCKER_HOST, else %s\n"
-                  "Exit codes: 0 done, 1 error, 2 usage, 3 conflict, 5 image, 6 placement,\n"
-                  "            7 rolled back, 8 update paused, 9 timed out, 11 no manager,\n"
-                  "            12 job failed; run, start, stop and their kind end as docker's do\n",
-                  buf_str(&b), ADDRESS_DEFAULT);
+    (void)fprintf(
+        f,
+        "\nOptions:\n%s\nWithout -H: $SWARM_HOST, else $DOCKER_HOST, else %s\n"
+        "Exit codes: 0 done, 1 error, 2 usage, 3 conflict, 5 image, 6 placement,\n"
+        "            7 rolled back, 8 update paused, 9 timed out, 10 superseded, 11 no manager,\n"
+        "            12 job failed; run, start, stop and their kind end as docker's do\n",
+        buf_str(&b), ADDRESS_DEFAULT);
     buf_done(&b);
 }
 

@@ -8,9 +8,9 @@
 #include "cli/logs.h"
 #include "cli/query.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define ID_SHOWN      12
 #define COMMAND_SHOWN 20

@@ -10,9 +10,9 @@
 #include "cli/spec_items.h"
 #include "cli/spec_lists.h"
 #include "cli/spec_values.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define H "HostConfig."
 

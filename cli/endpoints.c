@@ -6,9 +6,9 @@
 #include "cli/fields.h"
 #include "cli/spec.h"
 #include "cli/spec_items.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 const struct flag endpoints_create_flags[] = {
     /* clang-format off */

@@ -18,10 +18,10 @@
 #include "cli/query.h"
 #include "cli/service.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 /* nginx -> docker.io/library/nginx, as docker names it to the daemon. The caller's. */
 static char *full_name(const char *name)

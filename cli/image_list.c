@@ -6,9 +6,9 @@
 #include "cli/image.h"
 #include "cli/query.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define NS_PER_S      INT64_C(1000000000)
 #define ID_SHOWN      12

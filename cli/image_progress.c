@@ -6,9 +6,9 @@
 
 #include "cli/app.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 void image_progress_init(struct image_progress *p, FILE *out, bool tty, bool quiet)
 {

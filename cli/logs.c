@@ -11,9 +11,9 @@
 #include "cli/service.h"
 #include "cli/spec.h"
 #include "cli/task_list.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define LINE_BYTES_MAX ((size_t)1 << 20) /* a longer line is cut in two */
 #define ID_SHOWN       12

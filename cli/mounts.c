@@ -6,10 +6,10 @@
 
 #include "cli/fields.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 enum value_kind { V_TEXT, V_TRUE, V_SIZE, V_OCTAL, V_PAIR, V_RECURSIVE };
 

@@ -10,9 +10,9 @@
 #include "cli/format.h"
 #include "cli/query.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define ID_SHOWN 12
 

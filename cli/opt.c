@@ -4,8 +4,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "cli/units.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 struct opt_value {
     const struct flag *flag;

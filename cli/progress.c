@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "cli/app.h"
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -29,6 +28,9 @@ void progress_done(struct progress *p)
 {
     clear_slots(p);
     free(p->message);
+    free(p->update_message);
+    free(p->failed_task);
+    json_decref(p->told);
     free(p->last_text);
     *p = (struct progress){0};
 }
@@ -227,19 +229,58 @@ static void set_message(struct progress *p, const char *text)
     p->message = xstrdup(text);
 }
 
+static void keep_text(char **field, const char *text)
+{
+    free(*field);
+    *field = text[0] != '\0' ? xstrdup(text) : NULL;
+}
+
+/* The error of the task that the update's failure is blamed on; "" if it is not among `tasks`. */
+static const char *error_of_failed(const struct progress *p, const json_t *tasks)
+{
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t)
+        if (p->failed_task != NULL && strcmp(spec_text(t, "ID"), p->failed_task) == 0)
+            return spec_text(t, "Status.Err");
+    return "";
+}
+
+static enum progress_verdict judge_pause(struct progress *p, const json_t *status,
+                                         const json_t *tasks)
+{
+    const char *why = error_of_failed(p, tasks);
+    set_message(p, spec_text(status, "Message"));
+    if (strcmp(spec_text(status, "State"), "paused") != 0)
+        return PROGRESS_PAUSED;
+    return is_image_error(why)                       ? PROGRESS_IMAGE
+           : strstr(why, "no suitable node") != NULL ? PROGRESS_PLACEMENT
+                                                     : PROGRESS_PAUSED;
+}
+
 /* What the server says of the update itself. PROGRESS_WAIT: nothing final. */
 static enum progress_verdict judge_update(struct progress *p, const json_t *service,
-                                          bool want_rollback, bool converged)
+                                          const json_t *tasks, bool want_rollback, bool converged)
 {
-    const char *state = spec_text(service, "UpdateStatus.State");
-    if (strcmp(state, "paused") == 0 || strcmp(state, "rollback_paused") == 0) {
-        set_message(p, spec_text(service, "UpdateStatus.Message"));
-        return PROGRESS_PAUSED;
+    const json_t *status = json_get(service, "UpdateStatus");
+    const char *state = spec_text(status, "State"), *cause = spec_text(status, "RolledBackFor");
+    if (p->replaced_version != 0 &&
+        json_integer_value(json_get(status, "ReplacesVersion")) > p->replaced_version) {
+        set_message(p, "another update of it has begun");
+        return PROGRESS_SUPERSEDED;
+    }
+    keep_text(&p->update_message, spec_text(status, "Message"));
+    keep_text(&p->failed_task, spec_text(status, "FailedTask"));
+    if (strcmp(state, "paused") == 0 || strcmp(state, "rollback_paused") == 0)
+        return judge_pause(p, status, tasks);
+    if (json_is_true(json_get(status, "AwaitsPromotion"))) {
+        set_message(p, spec_text(status, "Message"));
+        return PROGRESS_HELD;
     }
     if (strcmp(state, "rollback_started") == 0)
         p->rolling_back = true;
     if (strcmp(state, "rollback_completed") == 0 && !want_rollback && converged) {
-        set_message(p, spec_text(service, "UpdateStatus.Message"));
+        set_message(p, cause[0] != '\0' ? cause : spec_text(status, "Message"));
         return PROGRESS_ROLLED_BACK;
     }
     return PROGRESS_WAIT;
@@ -313,121 +354,23 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
                                                : 1,
                          tasks, nodes, &refusals);
     bool all_done = p->n_done == p->n_slots && (p->n_slots > 0 || !by_node);
-    enum progress_verdict verdict = judge_update(p, service, want_rollback, all_done);
+    enum progress_verdict verdict = judge_update(p, service, tasks, want_rollback, all_done);
     if (verdict != PROGRESS_WAIT)
         return verdict;
     if (!all_done) {
         p->converged_since_ms = -1;
         if (p->job && has_job_failed(p, service))
             return PROGRESS_JOB_FAILED;
+        /* An update that goes back by itself ends in a state of its own: that is the truth. */
+        if (update_is_running(service) &&
+            strcmp(spec_text(service, "Spec.UpdateConfig.FailureAction"), "rollback") == 0)
+            return PROGRESS_WAIT;
         return judge_refusals(p, now_ms, &refusals);
     }
     if (p->converged_since_ms < 0)
         p->converged_since_ms = now_ms;
-    bool verified =
-        p->job || p->n_slots == 0 || now_ms - p->converged_since_ms >= monitor_ms(service);
+    bool verified = /* what the server has monitored is not watched a second time */
+        spec_get(service, "UpdateStatus.CompletedAt") != NULL || p->job || p->n_slots == 0 ||
+        now_ms - p->converged_since_ms >= monitor_ms(service);
     return verified && !update_is_running(service) ? PROGRESS_CONVERGED : PROGRESS_WAIT;
-}
-
-/* ---- rendering ---- */
-
-static void add_overall(const struct progress *p, struct buf *out)
-{
-    buf_addf(out, "%soverall progress: %zu out of %zu tasks",
-             p->rolling_back ? "rolling back: " : "", p->n_done, p->n_slots);
-}
-
-static void add_slot_line(const struct progress *p, const struct progress_slot *s, struct buf *out)
-{
-    CLEANUP(freep) char *name = app_escaped(s->name);
-    CLEANUP(freep) char *state = app_escaped(s->state[0] != '\0' ? s->state : "waiting");
-    CLEANUP(freep) char *why = s->why != NULL ? app_escaped(s->why) : NULL;
-    bool numbered = name[0] >= '0' && name[0] <= '9' && strlen(name) < 6;
-    if (numbered)
-        buf_addf(out, "%s/%zu: %-10s", name, p->n_slots, state);
-    else
-        buf_addf(out, "%s: %-10s", name, state);
-    if (why != NULL)
-        buf_addf(out, " %s", why);
-}
-
-/* At most so many bytes of `s` as `columns` characters take. */
-static size_t bytes_of_columns(const char *s, size_t columns)
-{
-    size_t n = 0;
-    for (; s[n] != '\0'; n++)
-        if (((unsigned char)s[n] & 0xc0) != 0x80 && columns-- == 0)
-            break;
-    return n;
-}
-
-/* A row of the picture: cleared first, cut where the terminal ends. */
-static void add_row(struct buf *picture, struct buf *line, size_t columns)
-{
-    const char *text = buf_str(line);
-    size_t n = bytes_of_columns(text, columns - 1);
-    bool cut = text[n] != '\0';
-    if (cut)
-        n = bytes_of_columns(text, columns - 2);
-    buf_addf(picture, "\r\x1b[2K%.*s%s\n", (int)n, text, cut ? "…" : "");
-}
-
-/* True if `text`, taken, is news. */
-static bool is_news(struct progress *p, char *text)
-{
-    bool news = p->last_text == NULL || strcmp(p->last_text, text) != 0;
-    free(p->last_text);
-    p->last_text = text;
-    return news;
-}
-
-static void render_tty(struct progress *p, struct progress_screen screen, struct buf *out)
-{
-    struct buf line = {0}, picture = {0};
-    bool each = p->n_slots <= PROGRESS_SLOTS_SHOWN && p->n_slots + 1 < screen.rows;
-    size_t rows = 1 + (each ? p->n_slots : 0), drawn = p->last_rows;
-    add_overall(p, &line);
-    add_row(&picture, &line, screen.columns);
-    for (size_t i = 0; each && i < p->n_slots; i++) {
-        line.len = 0;
-        add_slot_line(p, &p->slots[i], &line);
-        add_row(&picture, &line, screen.columns);
-    }
-    line.len = 0;
-    for (size_t i = rows; i < drawn; i++) /* the picture was taller before */
-        add_row(&picture, &line, screen.columns);
-    p->last_rows = rows > drawn ? rows : drawn;
-    char *text = buf_steal_str(&picture);
-    if (is_news(p, text)) {
-        if (drawn > 0)
-            buf_addf(out, "\x1b[%zuA", drawn);
-        buf_adds(out, text);
-    }
-    buf_done(&line);
-}
-
-/* One line: the count, and the first slot that has a reason not to run. */
-static void render_plain(struct progress *p, struct buf *out)
-{
-    struct buf line = {0};
-    add_overall(p, &line);
-    for (size_t i = 0; i < p->n_slots; i++) {
-        if (p->slots[i].why != NULL) {
-            buf_adds(&line, " (");
-            add_slot_line(p, &p->slots[i], &line);
-            buf_adds(&line, ")");
-            break;
-        }
-    }
-    char *text = buf_steal_str(&line);
-    if (is_news(p, text))
-        buf_addf(out, "%s\n", text);
-}
-
-void progress_render(struct progress *p, struct progress_screen screen, struct buf *out)
-{
-    if (screen.columns > 2)
-        render_tty(p, screen, out);
-    else
-        render_plain(p, out);
 }

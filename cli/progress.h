@@ -32,6 +32,8 @@ enum progress_verdict {
     PROGRESS_IMAGE,
     PROGRESS_PLACEMENT,
     PROGRESS_JOB_FAILED, /* nothing more will run, and not all has completed */
+    PROGRESS_SUPERSEDED, /* somebody else's update has taken the place of ours */
+    PROGRESS_HELD,       /* the update is at a step that somebody has to promote */
 };
 
 struct progress_slot {
@@ -45,9 +47,15 @@ struct progress {
     struct progress_slot *slots;
     size_t n_slots, n_done;
     size_t n_given_up; /* slots of a job whose last task failed, and is not restarted */
+    /* The service's version that our change replaced, for who knows it: set it after
+     * progress_init(). 0: whatever update there is, is ours. */
+    int64_t replaced_version;
     bool rolling_back, job;
-    bool seemed_failed;                            /* the job, at the look before */
-    char *message;                                 /* what explains the verdict, or NULL */
+    bool seemed_failed;   /* the job, at the look before */
+    char *message;        /* what explains the verdict, or NULL */
+    char *update_message; /* the server's last word of the update, or NULL */
+    char *failed_task;    /* the id of one that shows why it failed, or NULL */
+    json_t *told;         /* what progress_events() has said last, by subject */
     int64_t converged_since_ms, unplaced_since_ms; /* -1: it is not so */
     char *last_text;                               /* rendered last */
     size_t last_rows;                              /* drawn last, on a terminal */
@@ -70,5 +78,9 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
  * one before, cut to its width so that no line takes two rows; else one line. Names and errors are
  * escaped. */
 void progress_render(struct progress *p, struct progress_screen screen, struct buf *out);
+
+/* What is news since the call before, for programs: an array, the caller's, of
+ *     {"Event": "update", "Message"} and {"Event": "task", "Slot", "State", "Error"} */
+json_t *progress_events(struct progress *p);
 
 #endif

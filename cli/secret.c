@@ -11,11 +11,11 @@
 #include "cli/query.h"
 #include "cli/sheet.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/clock.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define DATA_BYTES_MAX (1u << 20) /* more than the server takes: it has the words */
 

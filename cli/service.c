@@ -176,23 +176,27 @@ static const struct flag *const create_flags[] = {spec_create_flags, spec_flags,
                                                   NULL};
 static const struct flag *const update_flags[] = {spec_update_flags, spec_flags, service_wait_flags,
                                                   NULL};
-static const struct flag *const explain_flags[] = {format_flags, NULL};
+static const struct flag *const report_flags[] = {format_flags, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, NULL};
-static const struct flag *const rollback_flags[] = {service_wait_flags, NULL};
-static const struct flag *const scale_flags[] = {service_wait_flags, NULL};
+static const struct flag *const wait_flags[] = {service_wait_flags, NULL};
 
 const struct command service_commands[] = {
     /* clang-format off */
+    {"service", "abort", "SERVICE", 1, 1, false, wait_flags, service_abort, "Give an update up, and go back to what served before"},
     {"service", "create", "IMAGE [COMMAND] [ARG...]", 1, ARGS_ANY, true, create_flags, service_create, "Make a service"},
-    {"service", "explain", "SERVICE", 1, 1, false, explain_flags, service_explain, "Say why tasks wait, and which node would take one more"},
+    {"service", "explain", "SERVICE", 1, 1, false, report_flags, service_explain, "Say why tasks wait, and which node would take one more"},
+    {"service", "history", "SERVICE", 1, 1, false, report_flags, service_history, "List who has changed a service, when, and how it ended"},
     {"service", "inspect", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, inspect_flags, service_inspect, "Show all that is known of services"},
     {"service", "logs", "SERVICE|TASK", 1, 1, false, logs_flags, service_logs, "Show what a service's tasks have written"},
     {"service", "ls", "", 0, 0, false, ls_flags, service_ls, "List services"},
+    {"service", "pause", "SERVICE", 1, 1, false, NULL, service_pause, "Hold an update where it is"},
+    {"service", "promote", "SERVICE", 1, 1, false, wait_flags, service_promote, "Let a canary or blue-green update go on from its step"},
     {"service", "ps", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, ps_flags, service_ps, "List the tasks of services"},
+    {"service", "resume", "SERVICE", 1, 1, false, wait_flags, service_resume, "Let a paused update go on"},
     {"service", "rm", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, NULL, service_rm, "Remove services"},
-    {"service", "rollback", "SERVICE", 1, 1, false, rollback_flags, service_rollback, "Go back to a service's previous specification"},
-    {"service", "scale", "SERVICE=REPLICAS [SERVICE=REPLICAS...]", 1, ARGS_ANY, false, scale_flags, service_scale, "Change the number of tasks"},
+    {"service", "rollback", "SERVICE", 1, 1, false, wait_flags, service_rollback, "Go back to a service's previous specification"},
+    {"service", "scale", "SERVICE=REPLICAS [SERVICE=REPLICAS...]", 1, ARGS_ANY, false, wait_flags, service_scale, "Change the number of tasks"},
     {"service", "update", "SERVICE", 1, 1, false, update_flags, service_update, "Change a service"},
     {0},
     /* clang-format on */

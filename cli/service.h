@@ -17,6 +17,11 @@ int service_rollback(struct app *a, const struct opts *o, struct err *e);
 int service_scale(struct app *a, const struct opts *o, struct err *e);
 int service_logs(struct app *a, const struct opts *o, struct err *e);
 int service_explain(struct app *a, const struct opts *o, struct err *e);
+int service_history(struct app *a, const struct opts *o, struct err *e);
+int service_pause(struct app *a, const struct opts *o, struct err *e);
+int service_resume(struct app *a, const struct opts *o, struct err *e);
+int service_promote(struct app *a, const struct opts *o, struct err *e);
+int service_abort(struct app *a, const struct opts *o, struct err *e);
 int service_inspect(struct app *a, const struct opts *o, struct err *e);
 
 /* The table of `service ls`, for services that were asked for with their status. */
@@ -34,6 +39,10 @@ int service_wait_check(const struct opts *o, struct err *e);
  * service_print_outcomes(). */
 int service_wait(struct app *a, const struct opts *o, const char *id, const char *name,
                  bool want_rollback, json_t *rows, struct err *e);
+/* The same after a change of `before`, the service as it was read for that: an update that somebody
+ * begins later ends the waiting with EXIT_SUPERSEDED. */
+int service_wait_changed(struct app *a, const struct opts *o, const json_t *before,
+                         bool want_rollback, json_t *rows, struct err *e);
 
 /* With --format or --json: prints what service_wait() gathered. `rv`, which it was, is kept. */
 int service_print_outcomes(struct app *a, const struct opts *o, const json_t *rows, int rv,

@@ -7,10 +7,10 @@
 #include "cli/opt.h"
 #include "cli/service.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 static const struct column columns[] = {
     {"Node", "NODE", true},

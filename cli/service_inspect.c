@@ -7,9 +7,9 @@
 #include "cli/service.h"
 #include "cli/sheet.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define U "UpdateStatus."
 #define T "Spec.TaskTemplate."

@@ -9,9 +9,9 @@
 #include "cli/query.h"
 #include "cli/service.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 struct update {
     const json_t *service;
@@ -71,8 +71,7 @@ static int finish(struct app *a, const struct opts *o, const char *name, const j
         app_print_escaped(a->out, name);
         (void)fputc('\n', a->out);
     }
-    int rv = service_wait(a, o, json_string_value(json_get(service, "ID")),
-                          spec_text(service, "Spec.Name"), rollback, rows, e);
+    int rv = service_wait_changed(a, o, service, rollback, rows, e);
     return service_print_outcomes(a, o, rows, rv, e);
 }
 
@@ -202,8 +201,7 @@ static int wait_for_all(struct app *a, const struct opts *o, const json_t *servi
     json_t *service;
     int result = 0;
     json_array_foreach((json_t *)services, i, service) {
-        int rv = service_wait(a, o, spec_text(service, "ID"), spec_text(service, "Spec.Name"),
-                              false, rows, e);
+        int rv = service_wait_changed(a, o, service, false, rows, e);
         if (rv != 0)
             result = rv;
         if (rv < 0)

@@ -12,12 +12,16 @@
 #include "cli/app.h"
 #include "cli/client.h"
 #include "cli/format.h"
+#include "cli/last_words.h"
 #include "cli/opt.h"
 #include "cli/progress.h"
 #include "cli/query.h"
 #include "cli/service.h"
-#include "cli/units.h"
+#include "cli/spec.h"
+#include "common/clock.h"
+#include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define POLL_MS 200
 
@@ -26,7 +30,7 @@ const struct flag service_wait_flags[] = {
     {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
     {"timeout", 0, FLAG_TEXT, "duration", "Wait at most so long (exit code 9)", NULL},
     {"format", 0, FLAG_TEXT, "string", "The outcome: table, json or a Go TEMPLATE", NULL},
-    {"json", 0, FLAG_SWITCH, NULL, "The outcome as JSON: ID, Name, Outcome", NULL},
+    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event, and the outcome last", NULL},
     {0},
 };
 
@@ -112,15 +116,40 @@ static const struct {
     {PROGRESS_IMAGE, EXIT_IMAGE, "no image", "the nodes cannot get the image"},
     {PROGRESS_PLACEMENT, EXIT_PLACEMENT, "no place", "no node can run it"},
     {PROGRESS_JOB_FAILED, EXIT_JOB_FAILED, "failed", "the job did not complete"},
+    {PROGRESS_SUPERSEDED, EXIT_SUPERSEDED, "superseded", "this update was superseded"},
+    {PROGRESS_HELD, EXIT_DONE, "held", ""},
 };
 
 /* One service looked on at. */
 struct watch {
     const char *id, *name;
-    bool want_rollback, quiet;
+    int64_t replaced_version; /* as in struct progress */
+    bool want_rollback, quiet, tells_events;
     int64_t deadline_ms; /* -1: none */
     const char *outcome; /* for --json: how it ended */
+    json_t *summary;     /* and what else there is to say of that */
 };
+
+static void tell_events(struct app *a, const struct watch *w, struct progress *p)
+{
+    CLEANUP(json_decrefp) json_t *events = progress_events(p);
+    size_t i;
+    json_t *event;
+    json_array_foreach(events, i, event) {
+        row_set(event, "Time", time_rfc3339(app_now_ns()).s);
+        row_set(event, "Name", w->name);
+        CLEANUP(freep) char *line = json_text(event);
+        (void)fputs(line, a->out);
+    }
+    (void)fflush(a->out);
+}
+
+static const char *verb_to_try(enum progress_verdict verdict)
+{
+    return verdict == PROGRESS_PLACEMENT    ? "explain"
+           : verdict == PROGRESS_SUPERSEDED ? "history"
+                                            : "ps --no-trunc";
+}
 
 /* Says how it ended; the exit code. */
 static int conclude(struct app *a, struct watch *w, enum progress_verdict verdict,
@@ -135,12 +164,23 @@ static int conclude(struct app *a, struct watch *w, enum progress_verdict verdic
             (void)fprintf(a->out, "verify: service %s converged\n", w->name);
         return EXIT_DONE;
     }
+    row_set(w->summary, "Message", p->message != NULL ? p->message : "");
+    if (verdict == PROGRESS_HELD) {
+        (void)fprintf(a->err,
+                      "service %s is held at a step\nnext: `%s service promote %s`, or `abort`\n",
+                      w->name, a->prog, w->name);
+        return EXIT_DONE;
+    }
     struct err e = {0};
     (void)err_set(&e, ERR_UNKNOWN, "service %s: %s: %s", w->name, endings[i].text,
                   p->message != NULL ? p->message : "no reason was given");
     app_report(a, &e);
-    (void)fprintf(a->err, "next: `%s service %s %s`\n", a->prog,
-                  verdict == PROGRESS_PLACEMENT ? "explain" : "ps --no-trunc", w->name);
+    if (p->failed_task != NULL) {
+        json_t *words = last_words_fetch(a, p->failed_task);
+        last_words_print(a, words);
+        json_object_set_new(w->summary, "FailedTask", words);
+    }
+    (void)fprintf(a->err, "next: `%s service %s %s`\n", a->prog, verb_to_try(verdict), w->name);
     return endings[i].exit_code;
 }
 
@@ -161,6 +201,8 @@ static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct pr
         if (rv < 0)
             return rv;
         show(a, p, w->quiet);
+        if (w->tells_events)
+            tell_events(a, w, p);
         if (verdict != PROGRESS_WAIT)
             return conclude(a, w, verdict, p);
         if (w->deadline_ms >= 0 && monotonic_ms() >= w->deadline_ms) {
@@ -181,6 +223,7 @@ static int look_on(struct app *a, struct watch *w, struct err *e)
     struct progress p;
     CLEANUP(closep) int interrupt_fd = open_interrupt(&old);
     progress_init(&p);
+    p.replaced_version = w->replaced_version;
     client_set_interrupt(a->client, interrupt_fd);
     int rv = wait_loop(a, w, interrupt_fd, &p, e);
     client_set_interrupt(a->client, -1);
@@ -219,30 +262,46 @@ int service_wait_check(const struct opts *o, struct err *e)
     return read_timeout(o, &ms, e);
 }
 
-int service_wait(struct app *a, const struct opts *o, const char *id, const char *name,
-                 bool want_rollback, json_t *rows, struct err *e)
+/* Adds the outcome to `rows`. */
+static int wait_as_asked(struct app *a, const struct opts *o, struct watch *w, json_t *rows,
+                         struct err *e)
 {
     int rv = 0;
     int64_t timeout_ms;
-    struct watch w = {.id = id,
-                      .name = name,
-                      .want_rollback = want_rollback,
-                      .quiet = opts_switch(o, "quiet") || format_is_set(o),
-                      .outcome = "detached"};
+    w->quiet = opts_switch(o, "quiet") || format_is_set(o);
+    w->tells_events = opts_switch(o, "json") && !opts_switch(o, "quiet");
+    w->outcome = "detached";
+    w->summary = json_pack("{ss}", "Event", "summary");
     (void)fflush(a->out);
     if (!opts_switch(o, "detach")) {
-        w.outcome = "unknown";
+        w->outcome = "unknown";
         rv = read_timeout(o, &timeout_ms, e);
-        w.deadline_ms = timeout_ms >= 0 ? monotonic_ms() + timeout_ms : -1;
+        w->deadline_ms = timeout_ms >= 0 ? monotonic_ms() + timeout_ms : -1;
         if (rv == 0)
-            rv = look_on(a, &w, e);
+            rv = look_on(a, w, e);
     }
-    json_t *row = json_object();
-    row_set(row, "ID", id);
-    row_set(row, "Name", name);
-    row_set(row, "Outcome", w.outcome);
-    json_array_append_new(rows, row);
+    row_set(w->summary, "ID", w->id);
+    row_set(w->summary, "Name", w->name);
+    row_set(w->summary, "Outcome", w->outcome);
+    json_array_append_new(rows, w->summary);
     return rv;
+}
+
+int service_wait(struct app *a, const struct opts *o, const char *id, const char *name,
+                 bool want_rollback, json_t *rows, struct err *e)
+{
+    struct watch w = {.id = id, .name = name, .want_rollback = want_rollback};
+    return wait_as_asked(a, o, &w, rows, e);
+}
+
+int service_wait_changed(struct app *a, const struct opts *o, const json_t *before,
+                         bool want_rollback, json_t *rows, struct err *e)
+{
+    struct watch w = {.id = spec_text(before, "ID"),
+                      .name = spec_text(before, "Spec.Name"),
+                      .replaced_version = json_integer_value(spec_get(before, "Version.Index")),
+                      .want_rollback = want_rollback};
+    return wait_as_asked(a, o, &w, rows, e);
 }
 
 int service_print_outcomes(struct app *a, const struct opts *o, const json_t *rows, int rv,

@@ -6,10 +6,10 @@
 
 #include "cli/app.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 static bool is_empty(const json_t *v)
 {

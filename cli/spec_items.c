@@ -9,10 +9,10 @@
 
 #include "cli/mounts.h"
 #include "cli/ports.h"
-#include "cli/units.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define ENV_FILE_BYTES_MAX ((size_t)1 << 20)
 

@@ -5,9 +5,9 @@
 
 #include "cli/fields.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define T "TaskTemplate."
 #define C "TaskTemplate.ContainerSpec."

@@ -17,10 +17,10 @@
 #include "cli/service.h"
 #include "cli/spec.h"
 #include "cli/task_list.h"
-#include "cli/units.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define POLL_MS 200
 

@@ -13,9 +13,9 @@
 #include "cli/query.h"
 #include "cli/run.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 static void print_line(const struct app *a, const char *text)
 {

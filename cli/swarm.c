@@ -9,9 +9,9 @@
 #include "cli/command.h"
 #include "cli/query.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define DATA_PATH_PORT 4789LL /* where init names none */
 

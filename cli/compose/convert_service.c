@@ -9,9 +9,9 @@
 #include "cli/compose/convert.h"
 #include "cli/compose/wanted.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 /* clang-format off */
 static const struct member of_container[] = {

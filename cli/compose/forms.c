@@ -10,9 +10,9 @@
 #include "cli/fields.h"
 #include "cli/ports.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 #include "common/utf8.h"
 
 #define PORT_MAX    65535

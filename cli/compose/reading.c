@@ -10,8 +10,8 @@
 #include "cli/compose/schema.h"
 #include "cli/compose/variables.h"
 #include "cli/compose/yaml.h"
-#include "cli/units.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define NOTES_MAX     200
 #define PLACES_LEVELS 3 /* services.web.networks */

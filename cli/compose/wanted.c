@@ -7,9 +7,9 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define DATA_BYTES_MAX ((size_t)2 << 20) /* more than a manager takes: it says its own limit */
 

@@ -35,15 +35,30 @@ static size_t index_of(const Cluster *c, const char *name)
     return i;
 }
 
-bool clients_admit(struct request *q)
+/* The one whose key swarmd names; NULL if it names none, or none of ours. */
+static const ClientCertificate *client_of(const struct request *q)
 {
     const char *text = http_header_get(&q->http->headers, API_CLIENT_HEADER);
     uint8_t key[X509_DIGEST_BYTES] = {0};
     size_t n;
+    return hex_parse(text, key, sizeof(key), &n) ? with_key(store_cluster(q->api->store), key)
+                                                 : NULL;
+}
+
+char *clients_who(const struct request *q)
+{
+    const ClientCertificate *client = client_of(q);
+    const char *caller = http_header_get(&q->http->headers, API_CALLER_HEADER);
+    if (client != NULL)
+        return xstrdup(client->name);
+    return caller != NULL ? xstrndup(caller, strcspn(caller, " ")) : xstrdup("somebody");
+}
+
+bool clients_admit(struct request *q)
+{
+    const ClientCertificate *client = client_of(q);
     struct err e;
-    const ClientCertificate *client =
-        hex_parse(text, key, sizeof(key), &n) ? with_key(store_cluster(q->api->store), key) : NULL;
-    if (text == NULL)
+    if (http_header_get(&q->http->headers, API_CLIENT_HEADER) == NULL)
         q->role = ROLE_ADMIN;
     else if (client != NULL && loop_wall_ns(q->api->loop) <= client->not_after_ns)
         q->role = role_named(client->role);

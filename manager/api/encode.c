@@ -12,6 +12,7 @@
 #include "manager/api/swarm_spec.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
+#include "manager/store/rollout.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
 
@@ -93,8 +94,22 @@ const char *update_state_name(UpdateStatus__State s)
     return ENCODE_WORD(names, s);
 }
 
-static void encode_update_status(struct json_writer *w, const UpdateStatus *u)
+/* What is not Docker's is there only where it says something. */
+static void encode_update_detail(struct json_writer *w, const Service *o)
 {
+    static const char *const causes[] = {"", "task", "deadline", "gate", "hand"};
+    const UpdateStatus *u = o->update_status;
+    jw_opt_int(w, "ReplacesVersion", (int64_t)u->replaces_version);
+    jw_opt_string(w, "Cause", ENCODE_WORD(causes, u->cause));
+    if (u->failed_task.len > 0)
+        jw_key_string(w, "FailedTask", id_text(field_id(u->failed_task)).s);
+    jw_opt_string(w, "RolledBackFor", u->rolled_back_for);
+    jw_opt_true(w, "AwaitsPromotion", rollout_awaits_promotion(o));
+}
+
+static void encode_update_status(struct json_writer *w, const Service *o)
+{
+    const UpdateStatus *u = o->update_status;
     if (u == NULL || u->state == UPDATE_STATUS__STATE__NONE)
         return;
     jw_key_object(w, "UpdateStatus");
@@ -104,6 +119,7 @@ static void encode_update_status(struct json_writer *w, const UpdateStatus *u)
     if (u->completed_at_ns != 0)
         jw_key_time(w, "CompletedAt", u->completed_at_ns);
     jw_key_string(w, "Message", u->message);
+    encode_update_detail(w, o);
     jw_end(w, '}');
 }
 
@@ -142,7 +158,7 @@ void encode_service_open(struct json_writer *w, const struct store *s, const str
     if (o->previous_spec != NULL)
         key_json(w, "PreviousSpec", spec_json(o->previous_spec, insert_defaults));
     encode_endpoint(w, s, o);
-    encode_update_status(w, o->update_status);
+    encode_update_status(w, o);
     encode_job_status(w, svc->spec->spec->job);
 }
 

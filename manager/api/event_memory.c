@@ -13,6 +13,7 @@
 struct remembered {
     const char *availability, *role; /* of a node */
     const char *update_state;        /* of a service; "" while there was no update */
+    uint64_t revision;
 };
 
 void event_memory_init(struct event_memory *m)
@@ -28,6 +29,11 @@ void event_memory_done(struct event_memory *m)
 static const char *update_state_of(const Service *o)
 {
     return o->update_status != NULL ? update_state_name(o->update_status->state) : "";
+}
+
+static uint64_t revision_of(const Service *o)
+{
+    return o->n_revisions > 0 ? o->revisions[o->n_revisions - 1]->number : 0;
 }
 
 static struct remembered *remembered_new(struct event_memory *m, struct id id)
@@ -46,7 +52,9 @@ static void note_node(struct event_memory *m, const struct node *n)
 
 static void note_service(struct event_memory *m, const struct service *svc)
 {
-    remembered_new(m, svc->id)->update_state = update_state_of(svc->o);
+    struct remembered *r = remembered_new(m, svc->id);
+    r->update_state = update_state_of(svc->o);
+    r->revision = revision_of(svc->o);
 }
 
 void event_memory_reset(struct event_memory *m, const struct store *s)
@@ -98,7 +106,9 @@ static void add_service(struct json_writer *w, const struct remembered *was,
     const ServiceSpec *old = svc->o->previous_spec, *new = svc->o->spec;
     if (was != NULL)
         add_change(w, "updatestate", was->update_state, update_state_of(svc->o));
-    if (old == NULL || (changed & CHANGED_SPEC) == 0)
+    if (old == NULL || (changed & CHANGED_SPEC) == 0 ||
+        (was != NULL && was->revision != 0 &&
+         was->revision == revision_of(svc->o))) /* it was steered */
         return;
     CLEANUP(freep) char *replicas_old = xasprintf("%" PRIu64, old->replicas);
     CLEANUP(freep) char *replicas_new = xasprintf("%" PRIu64, new->replicas);

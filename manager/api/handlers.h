@@ -24,6 +24,15 @@ void services_inspect(struct request *q);
 void services_update(struct request *q);
 void services_delete(struct request *q);
 
+/* steer.c */
+void services_pause(struct request *q);
+void services_resume(struct request *q);
+void services_promote(struct request *q);
+void services_abort(struct request *q);
+
+/* history.c */
+void services_history(struct request *q);
+
 /* explain.c */
 void services_explain(struct request *q);
 

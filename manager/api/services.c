@@ -5,19 +5,22 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/attachments.h"
+#include "manager/api/clients.h"
 #include "manager/api/confine.h"
 #include "manager/api/encode.h"
 #include "manager/api/handlers.h"
+#include "manager/api/history.h"
 #include "manager/api/json_cache.h"
 #include "manager/api/ports.h"
 #include "manager/api/request.h"
 #include "manager/api/service_name.h"
+#include "manager/api/services.h"
 #include "manager/api/shape.h"
 #include "manager/api/spec.h"
 #include "manager/api/subject.h"
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
-#include "manager/store/shared.h"
+#include "manager/store/rollout.h"
 #include "proto/filters.h"
 
 #define REGISTRY_AUTH_BYTES_MAX (64 * 1024)
@@ -83,8 +86,7 @@ void services_list(struct request *q)
     listing_send(l);
 }
 
-/* NULL after answering. */
-static const struct service *find_service(struct request *q)
+const struct service *services_find(struct request *q)
 {
     const struct service *svc = NULL;
     struct err e = {0};
@@ -96,7 +98,7 @@ static const struct service *find_service(struct request *q)
 
 void services_inspect(struct request *q)
 {
-    const struct service *svc = find_service(q);
+    const struct service *svc = services_find(q);
     struct json_writer w = {0};
     if (svc == NULL)
         return;
@@ -181,9 +183,7 @@ static ServiceSpec *take_spec(struct request *q, bool is_new)
     return spec;
 }
 
-/* May who asks have to do with the service as it is, and as it shall be? Either may be NULL. False
- * after answering, and freeing the spec. */
-static bool check_role(struct request *q, ServiceSpec *spec, const struct service *old)
+bool services_check_role(struct request *q, ServiceSpec *spec, const struct service *old)
 {
     struct err e = {0};
     if (q->role == ROLE_ADMIN || ((spec == NULL || confine_check(spec, &e) == 0) &&
@@ -240,7 +240,7 @@ void services_create(struct request *q)
     if (!take_registry_auth(q, &auth))
         return;
     ServiceSpec *spec = take_spec(q, true);
-    if (spec == NULL || !check_role(q, spec, NULL) || !check_ports(q, spec, NULL))
+    if (spec == NULL || !services_check_role(q, spec, NULL) || !check_ports(q, spec, NULL))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_name_free(c, OBJECT_KIND__OBJECT_SERVICE, q->id, spec->name);
@@ -253,6 +253,9 @@ void services_create(struct request *q)
         job_begin_run(spec, NULL, loop_wall_ns(q->api->loop));
     if (auth != NULL)
         field_set(&o->registry_auth, auth);
+    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *what = xasprintf("created with image %s", spec->task->container->image);
+    rollout_add_revision(o, who, what, loop_wall_ns(q->api->loop));
     change_put_service(c, o);
     propose(q, c, on_created);
 }
@@ -279,52 +282,40 @@ static int check_update(const ServiceSpec *old, const ServiceSpec *new, struct e
     return 0;
 }
 
-/* Says that an update has begun where one has; the updater goes on from there. A change that needs
- * no new tasks (a scale, a label) takes the old progress away. */
-static void begin_update_status(struct request *q, Service *o, bool is_rollback)
-{
-    object_free(STEAL(o->update_status));
-    bool is_same = task_spec_equal(o->previous_spec->task, o->spec->task);
-    if (is_same && !is_rollback)
-        return;
-    UpdateStatus *u = o->update_status = SPEC_HEAP(UpdateStatus, update_status);
-    u->state =
-        is_rollback ? UPDATE_STATUS__STATE__ROLLBACK_STARTED : UPDATE_STATUS__STATE__UPDATING;
-    u->started_at_ns = loop_wall_ns(q->api->loop);
-    u->message = xstrdup(is_rollback ? "manually requested rollback" : "update in progress");
-}
-
-/* The present spec becomes the previous one. With the new one goes the registry auth of the header,
- * else that of the spec which `registryAuthFrom` names, or which is gone back to. */
+/* With the new spec goes the registry auth of the header, else that of the spec which
+ * `registryAuthFrom` names, or which is gone back to. */
 static Service *replace_spec(struct request *q, const struct service *svc, ServiceSpec *take,
                              const char *auth, bool is_rollback)
 {
-    Service *o = service_copy(svc->o);
     const char *from = request_param(q, "registryAuthFrom");
     bool takes_previous = is_rollback || (from != NULL && strcmp(from, "previous-spec") == 0);
-    CLEANUP(freep) char *present = xstrdup(o->registry_auth);
-    CLEANUP(freep) char *previous = xstrdup(o->previous_registry_auth);
-    field_set(&o->registry_auth, auth != NULL ? auth : takes_previous ? previous : present);
-    field_set(&o->previous_registry_auth, present);
-    object_free(o->previous_spec);
-    o->previous_spec = o->spec;
-    o->spec = take;
+    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *what = history_difference(svc->o->spec, take, is_rollback);
+    const struct rollout_edit edit = {.spec = take,
+                                      .registry_auth = auth != NULL ? auth
+                                                       : takes_previous
+                                                           ? svc->o->previous_registry_auth
+                                                           : svc->o->registry_auth,
+                                      .who = who,
+                                      .what = what,
+                                      .is_rollback = is_rollback,
+                                      .now_ns = loop_wall_ns(q->api->loop)};
+    Service *o = service_copy(svc->o);
+    rollout_replace_spec(o, q->api->store, svc, &edit);
     return o;
 }
 
-/* The spec to go to: the body's, or the previous one of `?rollback=previous`. */
-static ServiceSpec *choose_spec(struct request *q, const struct service *svc, bool is_rollback)
+ServiceSpec *services_former_spec(struct request *q, const struct service *svc,
+                                  const ServiceSpec *former)
 {
     struct err e = {0};
-    if (!is_rollback)
-        return take_spec(q, false);
-    if (svc->o->previous_spec == NULL) {
+    if (former == NULL) {
         err_set(&e, ERR_PRECONDITION, "service %s does not have a previous spec",
                 id_text(svc->id).s);
         reply_verdict(q, e.code, e.msg);
         return NULL;
     }
-    ServiceSpec *spec = service_spec_copy(svc->o->previous_spec);
+    ServiceSpec *spec = service_spec_copy(former);
     if (attachments_complete(q->api->store, spec, &e) == 0 &&
         check_spec(q->api->store, spec, &e) == 0)
         return spec;
@@ -354,8 +345,11 @@ void services_update(struct request *q)
     if (!request_version(q, "service", &version) || !wants_rollback(q, &is_rollback) ||
         !take_registry_auth(q, &auth))
         return;
-    const struct service *svc = find_service(q);
-    ServiceSpec *spec = svc != NULL ? choose_spec(q, svc, is_rollback) : NULL;
+    const struct service *svc = services_find(q);
+    if (svc == NULL)
+        return;
+    ServiceSpec *spec =
+        is_rollback ? services_former_spec(q, svc, svc->o->previous_spec) : take_spec(q, false);
     if (spec == NULL)
         return;
     if (check_update(svc->o->spec, spec, &e) < 0) {
@@ -363,7 +357,7 @@ void services_update(struct request *q)
         reply_verdict(q, e.code, e.msg);
         return;
     }
-    if (!check_role(q, spec, svc) || !check_ports(q, spec, svc))
+    if (!services_check_role(q, spec, svc) || !check_ports(q, spec, svc))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, version);
@@ -373,8 +367,6 @@ void services_update(struct request *q)
         confine_login(o, svc->o);
     if (spec_is_job(spec)) /* whatever has changed, or nothing; also by a rollback */
         job_begin_run(spec, o->previous_spec, loop_wall_ns(q->api->loop));
-    else
-        begin_update_status(q, o, is_rollback);
     change_put_service(c, o);
     propose(q, c, on_updated);
 }
@@ -388,8 +380,8 @@ static void on_deleted(struct request *q)
 
 void services_delete(struct request *q)
 {
-    const struct service *svc = find_service(q);
-    if (svc == NULL || !check_role(q, NULL, svc))
+    const struct service *svc = services_find(q);
+    if (svc == NULL || !services_check_role(q, NULL, svc))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_exists(c, OBJECT_KIND__OBJECT_SERVICE, svc->id);

@@ -7,6 +7,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/encode.h"
+#include "manager/api/labels.h"
 #include "manager/api/ports.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
@@ -231,7 +232,7 @@ static int read_service(const json_t *j, ServiceSpec *o, struct err *e)
         return err_set(e, ERR_INVALID,
                        "replicas-max-per-node can only be used with replicated mode");
     copy_host_ports(o);
-    return 0;
+    return labels_read(o, e);
 }
 
 int spec_read(const json_t *j, ServiceSpec **ret, struct err *e)

@@ -13,6 +13,7 @@
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update.h"
 #include "manager/store/job.h"
+#include "manager/store/rollout.h"
 #include "proto/task_state.h"
 
 void cell_add(struct cell *cell, const struct task *t)
@@ -93,13 +94,14 @@ static void add_live(const struct cell *cell, struct live *live, const struct ta
     live->newest = t;
 }
 
-/* More than one is live: an update's pair that waits for the new one to run, or one too many. */
+/* More than one is live: an update's pair that waits for the new one to run or for the steps to
+ * end, or one too many. */
 static void settle_several(struct deciding *d, const struct cell *cell, const struct live *live,
                            struct cell_view *v)
 {
     if (live->n == 2 && live->newest->spec == cell->svc->spec &&
         live->oldest->spec != cell->svc->spec && update_is_start_first(cell->svc) &&
-        live->newest->state != TASK_STATE__RUNNING) {
+        (live->newest->state != TASK_STATE__RUNNING || rollout_step(cell->svc->o) != NULL)) {
         v->live = live->oldest;
         v->incoming = live->newest;
         return;

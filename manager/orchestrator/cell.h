@@ -2,9 +2,10 @@
  *
  * A cell has at most one live task: one that is wanted (desired <= COMPLETE) and not over. The only
  * exception is a start-first update, which has the old and the new one side by side until the new
- * one runs. Whoever stops a task of ours puts its successor into the same change; so if a cell that
- * should have a live task has none, its newest record tells why: it ended by itself and the
- * restart policy says what follows, or it was lost or stopped and is replaced at once. */
+ * one runs, or its steps are over. Whoever stops a task of ours puts its successor into the same
+ * change; so if a cell that should have a live task has none, its newest record tells why: it ended
+ * by itself and the restart policy says what follows, or it was lost or stopped and is replaced at
+ * once. */
 #ifndef MANAGER_ORCHESTRATOR_CELL_H
 #define MANAGER_ORCHESTRATOR_CELL_H
 

@@ -7,10 +7,10 @@
 #include "manager/orchestrator/job.h"
 #include "manager/orchestrator/marks.h"
 #include "manager/orchestrator/replicated.h"
-#include "manager/orchestrator/update.h"
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
 #include "manager/store/pass.h"
+#include "manager/store/rollout.h"
 #include "manager/store/store.h"
 #include "proto/task_state.h"
 
@@ -41,7 +41,7 @@ static void mark_cell(struct orchestrator *o, struct id service_id, uint64_t slo
     if (svc == NULL)
         return;
     bool takes_turns = svc->o->spec->mode == SERVICE_SPEC__MODE__REPLICATED_JOB;
-    if (!service_is_deleted(svc) && (takes_turns || update_is_under_way(svc)))
+    if (!service_is_deleted(svc) && (takes_turns || rollout_is_under_way(svc->o)))
         marks_service(&o->marks, service_id);
     else
         marks_cell(&o->marks, service_id, slot, slot == 0 ? node_id : (struct id){0});

@@ -1,6 +1,7 @@
 /* reaper.c - see reaper.h. */
 #include "manager/orchestrator/reaper.h"
 
+#include "manager/store/rollout.h"
 #include "proto/task_state.h"
 
 static bool node_is_gone(const struct deciding *d, const struct task *t)
@@ -32,10 +33,7 @@ static void end_abandoned(struct deciding *d, const struct task *t)
  * is updated its failures are counted from the records. */
 static uint64_t history_limit(const struct deciding *d, const struct service *svc)
 {
-    const UpdateStatus *u = svc->o->update_status;
-    bool updating = u != NULL && (u->state == UPDATE_STATUS__STATE__UPDATING ||
-                                  u->state == UPDATE_STATUS__STATE__ROLLBACK_STARTED);
-    return updating && d->history_limit < 2 ? 2 : d->history_limit;
+    return rollout_is_under_way(svc->o) && d->history_limit < 2 ? 2 : d->history_limit;
 }
 
 void reaper_decide(struct deciding *d, const struct cell *cell, const struct task *spared)

@@ -1,48 +1,81 @@
 /* update.c - see update.h. */
 #include "manager/orchestrator/update.h"
 
+#include <inttypes.h>
+#include <string.h>
+
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/units.h"
 #include "manager/orchestrator/restart.h"
+#include "manager/orchestrator/steps.h"
 #include "manager/orchestrator/task_new.h"
-#include "manager/store/check.h"
-#include "proto/network_address.h"
+#include "manager/orchestrator/update_status.h"
+#include "manager/store/rollout.h"
+#include "manager/store/shared.h"
+#include "proto/task_state.h"
 
-static UpdateStatus__State state_of(const struct service *svc)
+#define HEALTH_INTERVAL_NS (INT64_C(30) * 1000000000) /* Docker's defaults */
+#define HEALTH_RETRIES     3
+#define WAIT_NS_MAX        (INT64_C(365) * 86400 * 1000000000) /* keeps sums from overflowing */
+
+static int64_t at_most_a_year(int64_t ns)
 {
-    return svc->o->update_status != NULL ? svc->o->update_status->state
-                                         : UPDATE_STATUS__STATE__NONE;
+    return ns < WAIT_NS_MAX ? ns : WAIT_NS_MAX;
 }
 
-static bool is_rollback(const struct service *svc)
+static int64_t time_to_find_ill_ns(const ContainerSpec *c)
 {
-    return state_of(svc) >= UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+    const HealthConfig *h = c != NULL ? c->health : NULL;
+    if (h == NULL || (h->n_test > 0 && strcmp(h->test[0], "NONE") == 0))
+        return 0;
+    int64_t interval_ns = h->interval_ns != 0 ? h->interval_ns : HEALTH_INTERVAL_NS;
+    int64_t retries = h->retries != 0 ? h->retries : HEALTH_RETRIES;
+    return interval_ns < WAIT_NS_MAX / retries ? interval_ns * retries : WAIT_NS_MAX;
 }
 
-bool update_is_under_way(const struct service *svc)
-{
-    return state_of(svc) == UPDATE_STATUS__STATE__UPDATING ||
-           state_of(svc) == UPDATE_STATUS__STATE__ROLLBACK_STARTED;
-}
-
-/* What an absent config means. */
+/* With what an absent config means. */
 static UpdateConfig config_of(const struct service *svc)
 {
     const ServiceSpec *spec = svc->o->spec;
-    const UpdateConfig *given = is_rollback(svc) ? spec->rollback : spec->update;
+    const UpdateConfig *given = status_is_rollback(svc) ? spec->rollback : spec->update;
     UpdateConfig config = UPDATE_CONFIG__INIT;
     config.parallelism = 1;
     if (given != NULL)
         config = *given;
-    if (config.monitor_ns == 0)
-        config.monitor_ns = UPDATE_MONITOR_NS;
+    if (config.monitor_ns == 0 || config.monitor_ns == UPDATE_MONITOR_NS) { /* clients fill it in */
+        int64_t ill_ns = status_is_rollback(svc) ? 0 : time_to_find_ill_ns(spec->task->container);
+        config.monitor_ns = ill_ns > UPDATE_MONITOR_NS ? ill_ns : UPDATE_MONITOR_NS;
+    }
+    config.monitor_ns = at_most_a_year(config.monitor_ns);
+    config.delay_ns = at_most_a_year(config.delay_ns);
     return config;
 }
 
 bool update_is_start_first(const struct service *svc)
 {
-    return config_of(svc).order == UPDATE_CONFIG__ORDER__START_FIRST;
+    return rollout_step(svc->o) != NULL ||
+           config_of(svc).order == UPDATE_CONFIG__ORDER__START_FIRST;
 }
+
+int64_t update_monitor_ns(const struct service *svc)
+{
+    return config_of(svc).monitor_ns;
+}
+
+const struct spec_version *update_spec_for_others(const struct service *svc)
+{
+    const ServiceSpec *proven = rollout_proven_spec(svc->o);
+    if (proven == NULL ||
+        (rollout_step(svc->o) == NULL && rollout_state(svc->o) != UPDATE_STATUS__STATE__PAUSED))
+        return svc->spec;
+    for (const struct spec_version *v = svc->specs; v != NULL; v = v->next)
+        if (task_spec_equal(v->spec, proven->task))
+            return v;
+    return svc->spec; /* no record of it is left */
+}
+
+/* ---- counting ---- */
 
 void update_init(struct update *u, const struct service *svc)
 {
@@ -55,24 +88,29 @@ void update_done(struct update *u)
     *u = (struct update){0};
 }
 
-static int64_t began_ns(const struct service *svc)
-{
-    return svc->o->update_status != NULL ? svc->o->update_status->started_at_ns : 0;
-}
-
 /* A task that this update made. */
 static bool is_made_by_it(const struct service *svc, const struct task *t)
 {
-    return t->spec == svc->spec && t->created_at_ns >= began_ns(svc);
+    const UpdateStatus *status = svc->o->update_status;
+    return t->spec == svc->spec && (status == NULL || t->created_at_ns >= status->started_at_ns);
 }
 
-/* The newest task of this update that failed in the cell; NULL: none did. */
+/* A server that ends with 0 has failed as well: it is meant to be there. */
+static bool has_failed(const struct task *t)
+{
+    if (t->state == TASK_STATE__COMPLETE)
+        return restart_decide(t, t->spec->spec).allowed;
+    return t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED;
+}
+
+/* The newest task of this update that failed in the cell since it was resumed; NULL: none did. */
 static const struct task *failed_in(const struct cell *cell)
 {
+    const UpdateStatus *status = cell->svc->o->update_status;
     for (size_t i = cell->n; i-- > 0;) {
         const struct task *t = cell->tasks[i];
-        if (is_made_by_it(cell->svc, t) &&
-            (t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED))
+        if (is_made_by_it(cell->svc, t) && has_failed(t) &&
+            (status == NULL || t->status_at_ns >= status->resumed_at_ns))
             return t;
     }
     return NULL;
@@ -82,10 +120,13 @@ static bool is_busy(struct deciding *d, const struct update *u, const struct cel
 {
     if (v->acted || v->incoming != NULL)
         return true;
-    if (v->live == NULL || !is_made_by_it(u->svc, v->live))
+    if (v->live == NULL)
         return false;
-    if (v->live->state < TASK_STATE__RUNNING)
-        return true;
+    bool is_ours = is_made_by_it(u->svc, v->live);
+    if (v->live->state < TASK_STATE__RUNNING) /* what did not run before holds up no rollback */
+        return is_ours || !status_is_rollback(u->svc);
+    if (!is_ours)
+        return false;
     int64_t free_at_ns = v->live->status_at_ns + config_of(u->svc).delay_ns;
     if (free_at_ns <= d->now_ns)
         return false;
@@ -93,124 +134,131 @@ static bool is_busy(struct deciding *d, const struct update *u, const struct cel
     return true;
 }
 
-static void add_outdated(struct update *u, struct cell_key key)
+/* Cells that serve nobody are replaced first: they are missing already. Not one whose task of a
+ * proven spec has no room, for its successor would hold up all others. */
+static bool goes_first(const struct service *svc, const struct task *t)
+{
+    if (t->state == TASK_STATE__PENDING)
+        return status_is_rollback(svc) || svc->o->proven_spec != NULL;
+    return t->state != TASK_STATE__RUNNING;
+}
+
+static void add_outdated(struct update *u, struct cell_key key, bool first)
 {
     if (u->n_outdated == u->cap_outdated) {
         u->cap_outdated = u->cap_outdated == 0 ? 16 : 2 * u->cap_outdated;
         u->outdated = xreallocarray(u->outdated, u->cap_outdated, sizeof(*u->outdated));
     }
-    u->outdated[u->n_outdated++] = key;
+    size_t at = first ? u->n_first++ : u->n_outdated;
+    if (at < u->n_outdated)
+        u->outdated[u->n_outdated] = u->outdated[at];
+    u->outdated[at] = key;
+    u->n_outdated++;
+}
+
+static void count_new(struct update *u, const struct task *t)
+{
+    u->begun++;
+    u->running += t->state == TASK_STATE__RUNNING;
+    if (t->state < TASK_STATE__RUNNING)
+        u->late = t;
+    if (is_made_by_it(u->svc, t) && t->status_at_ns > u->running_since_ns)
+        u->running_since_ns = t->status_at_ns;
 }
 
 void update_count(struct deciding *d, struct update *u, const struct cell *cell,
                   const struct cell_view *v)
 {
-    u->cells++;
-    bool under_way = update_is_under_way(u->svc);
+    bool under_way = rollout_is_under_way(u->svc->o);
     const struct task *failed = under_way ? failed_in(cell) : NULL;
+    const struct task *t = v->finished           ? cell->tasks[cell->n - 1]
+                           : v->incoming != NULL ? v->incoming
+                                                 : v->live;
+    u->cells++;
+    u->changing += v->acted;
+    u->pairs += v->incoming != NULL;
     if (failed != NULL) {
         u->failed++;
         u->failed_task = failed->id;
     }
-    const struct task *t = v->live;
-    if (v->finished)
-        t = cell->tasks[cell->n - 1];
-    if (v->acted || v->incoming != NULL || t == NULL || t->spec == u->svc->spec) {
-        u->busy += under_way && is_busy(d, u, v) ? 1 : 0;
-        if (t != NULL && is_made_by_it(u->svc, t) && t->status_at_ns > u->running_since_ns)
-            u->running_since_ns = t->status_at_ns;
-    } else {
-        add_outdated(u, cell->key);
-    }
+    if (t != NULL && t->spec == u->svc->spec)
+        count_new(u, t);
+    if (v->acted || t == NULL || t->spec == u->svc->spec)
+        u->busy += under_way && is_busy(d, u, v);
+    else
+        add_outdated(u, cell->key, goes_first(u->svc, t));
 }
 
-static void set_status(struct deciding *d, const struct service *svc, UpdateStatus__State state,
-                       const char *message)
+/* ---- deciding ---- */
+
+static void give_up(struct deciding *d, const struct update *u, UpdateStatus__Cause cause,
+                    struct id task, const char *why)
 {
-    UpdateStatus status = UPDATE_STATUS__INIT;
-    bool begins = state == UPDATE_STATUS__STATE__UPDATING;
-    bool ends = state == UPDATE_STATUS__STATE__COMPLETED ||
-                state == UPDATE_STATUS__STATE__ROLLBACK_COMPLETED;
-    status.state = state;
-    status.started_at_ns = begins ? d->now_ns : began_ns(svc);
-    status.completed_at_ns = ends ? d->now_ns : 0;
-    CLEANUP(freep) char *text = xstrdup(message);
-    status.message = text;
-    change_update_status(d->change, svc->id, &status);
-    log_info("%s: %s", svc->o->spec->name, message);
+    bool go_back = config_of(u->svc).failure_action == UPDATE_CONFIG__FAILURE_ACTION__ROLLBACK;
+    status_give_up(d, u->svc, go_back, cause, task, why);
 }
 
-/* Can the spec before come back? Its ports may be another service's by now, and its networks gone.
- */
-static int check_previous(const struct deciding *d, const struct service *svc, struct err *e)
+/* True: too many have, and the update is over. */
+static bool ends_by_failures(struct deciding *d, const struct update *u, const UpdateConfig *config)
 {
-    const ServiceSpec *spec = svc->o->previous_spec;
-    struct id networks[TASK_NETWORKS_MAX];
-    size_t n = task_networks(spec->task, networks);
-    for (size_t i = 0; i < n; i++)
-        if (store_resource(d->store, networks[i]) == NULL)
-            return err_set(e, ERR_NOT_FOUND, "its network %s is gone", id_text(networks[i]).s);
-    Change *c = change_new(d->now_ns);
-    change_require_spec(c, svc->id, spec);
-    int rv = check_change(d->store, c, e);
-    change_free(c);
-    return rv;
+    if ((double)u->failed <= config->max_failure_ratio * (double)u->cells ||
+        config->failure_action == UPDATE_CONFIG__FAILURE_ACTION__CONTINUE)
+        return false;
+    CLEANUP(freep)
+    char *why = xasprintf("failure or early termination of task %s", id_text(u->failed_task).s);
+    give_up(d, u, UPDATE_STATUS__CAUSE__TASK_FAILED, u->failed_task, why);
+    return true;
 }
 
-/* Two that go back in one change could both take a port that is free before it. */
-static bool puts_a_service(const Change *c)
+static char *why_late(const struct update *u, int64_t deadline_ns)
 {
-    for (size_t i = 0; i < c->n_operations; i++)
-        if (c->operations[i]->op_case == OPERATION__OP_PUT_SERVICE)
-            return true;
-    return false;
+    struct buf b = {0};
+    CLEANUP(freep) char *deadline = units_duration_text(deadline_ns);
+    const struct task *t = u->late;
+    buf_addf(&b, "its deadline, %s without progress: %" PRIu64 " of %" PRIu64 " tasks run",
+             deadline, u->running, u->cells);
+    if (u->svc->o->update_status->gate == UPDATE_STATUS__GATE__ASKED)
+        buf_adds(&b, ", and the gate does not answer");
+    else if (!id_is_none(u->failed_task))
+        buf_addf(&b, ", and task %s has failed", id_text(u->failed_task).s);
+    else if (t != NULL)
+        buf_addf(&b, ", and task %s is %s%s%s", id_text(t->id).s, task_state_name(task_state(t)),
+                 t->error[0] != '\0' ? ": " : "", t->error);
+    return buf_steal_str(&b);
 }
 
-/* Back to the spec before; its tasks are then the outdated ones, by the rollback's own config. */
-static void roll_back(struct deciding *d, const struct update *u)
+/* Progress is a cell more that runs the new spec; what the update waits for on purpose is not held
+ * against it. Progress is written down only when the deadline would come without it. True: the
+ * status has been moved. */
+static bool minds_deadline(struct deciding *d, const struct update *u, const UpdateConfig *config)
 {
-    Service *o = service_copy(u->svc->o);
-    object_free(o->spec);
-    o->spec = STEAL(o->previous_spec);
-    field_set(&o->registry_auth, o->previous_registry_auth);
-    field_set(&o->previous_registry_auth, "");
-    object_free(o->update_status);
-    o->update_status = xmalloc(sizeof(*o->update_status));
-    update_status__init(o->update_status);
-    o->update_status->state = UPDATE_STATUS__STATE__ROLLBACK_STARTED;
-    o->update_status->started_at_ns = d->now_ns;
-    o->update_status->message =
-        xasprintf("update rolled back due to failure or early termination of task %s",
-                  id_text(u->failed_task).s);
-    log_info("%s: %s", o->spec->name, o->update_status->message);
-    change_require_version(d->change, OBJECT_KIND__OBJECT_SERVICE, u->svc->id, u->svc->o->version);
-    change_require_spec(d->change, u->svc->id, o->spec);
-    change_put_service(d->change, o);
-}
-
-/* Too many have failed. True: the update goes on all the same. */
-static bool goes_on(struct deciding *d, const struct update *u, const UpdateConfig *config)
-{
-    if (config->failure_action == UPDATE_CONFIG__FAILURE_ACTION__CONTINUE)
-        return true;
-    bool rollback = is_rollback(u->svc);
-    struct err e = {0};
-    if (config->failure_action == UPDATE_CONFIG__FAILURE_ACTION__ROLLBACK && !rollback &&
-        u->svc->o->previous_spec != NULL && check_previous(d, u->svc, &e) == 0) {
-        if (puts_a_service(d->change))
-            deciding_wake_at(d, d->now_ns);
-        else
-            roll_back(d, u);
+    const UpdateStrategy *strategy = u->svc->o->spec->strategy;
+    UpdateStatus status = *u->svc->o->update_status;
+    int64_t deadline_ns =
+        strategy != NULL && strategy->deadline_ns != 0 ? strategy->deadline_ns : UPDATE_DEADLINE_NS;
+    int64_t from_ns = status.progress_at_ns != 0 ? status.progress_at_ns : status.started_at_ns;
+    if (rollout_awaits_promotion(u->svc->o))
+        return false;
+    if (rollout_step(u->svc->o) != NULL)
+        from_ns = steps_pause_end_ns(u->svc) > from_ns ? steps_pause_end_ns(u->svc) : from_ns;
+    else if (u->running > 0)
+        from_ns +=
+            config->delay_ns + (u->n_outdated == 0 && u->late == NULL ? config->monitor_ns : 0);
+    if (d->now_ns < from_ns + deadline_ns) {
+        deciding_wake_at(d, from_ns + deadline_ns);
         return false;
     }
-    CLEANUP(freep)
-    char *message = xasprintf("%s paused due to failure or early termination of task %s%s%s",
-                              rollback ? "rollback" : "update", id_text(u->failed_task).s,
-                              e.code != 0 ? "; it cannot be rolled back: " : "", e.msg);
-    set_status(d, u->svc,
-               rollback ? UPDATE_STATUS__STATE__ROLLBACK_PAUSED : UPDATE_STATUS__STATE__PAUSED,
-               message);
-    return false;
+    if (u->running > status.progress_cells) {
+        status.progress_cells = u->running;
+        status.progress_at_ns = u->running_since_ns > status.progress_at_ns ? u->running_since_ns
+                                                                            : status.progress_at_ns;
+        status_put(d, u->svc, &status);
+        return true;
+    }
+    CLEANUP(freep) char *why = why_late(u, deadline_ns);
+    give_up(d, u, UPDATE_STATUS__CAUSE__DEADLINE,
+            id_is_none(u->failed_task) && u->late != NULL ? u->late->id : u->failed_task, why);
+    return true;
 }
 
 static void complete(struct deciding *d, const struct update *u, const UpdateConfig *config)
@@ -218,34 +266,44 @@ static void complete(struct deciding *d, const struct update *u, const UpdateCon
     int64_t done_at_ns = u->running_since_ns + config->monitor_ns;
     if (u->running_since_ns != 0 && done_at_ns > d->now_ns)
         deciding_wake_at(d, done_at_ns);
-    else if (is_rollback(u->svc))
-        set_status(d, u->svc, UPDATE_STATUS__STATE__ROLLBACK_COMPLETED, "rollback completed");
     else
-        set_status(d, u->svc, UPDATE_STATUS__STATE__COMPLETED, "update completed");
+        status_complete(d, u->svc);
+}
+
+static size_t roll(struct deciding *d, const struct update *u, const UpdateConfig *config)
+{
+    if (status_has_gate(u->svc) && (u->busy > 0 || !status_passes_gate(d, u->svc, u->running)))
+        return 0;
+    if (u->n_outdated == 0 && u->busy == 0) {
+        complete(d, u, config);
+        return 0;
+    }
+    uint64_t room = config->parallelism == 0        ? UINT64_MAX
+                    : config->parallelism > u->busy ? config->parallelism - u->busy
+                                                    : 0;
+    return room < u->n_outdated ? (size_t)room : u->n_outdated;
 }
 
 size_t update_decide(struct deciding *d, struct update *u)
 {
-    UpdateStatus__State state = state_of(u->svc);
-    if (state == UPDATE_STATUS__STATE__PAUSED || state == UPDATE_STATUS__STATE__ROLLBACK_PAUSED)
-        return 0;
-    if (!update_is_under_way(u->svc)) {
-        if (u->n_outdated > 0)
-            set_status(d, u->svc, UPDATE_STATUS__STATE__UPDATING, "update in progress");
+    const Service *o = u->svc->o;
+    if (!rollout_is_under_way(o)) {
+        if (u->n_outdated > 0 && !rollout_is_paused(o))
+            status_begin(d, u->svc);
         return 0;
     }
     UpdateConfig config = config_of(u->svc);
-    if (u->failed > 0 && (double)u->failed > config.max_failure_ratio * (double)u->cells &&
-        !goes_on(d, u, &config))
+    if (ends_by_failures(d, u, &config))
         return 0;
-    if (u->n_outdated == 0 && u->busy == 0) {
-        complete(d, u, &config);
+    if (o->update_status->gate == UPDATE_STATUS__GATE__FAILED) {
+        CLEANUP(freep) char *why = xasprintf("its gate: %s", o->update_status->gate_message);
+        give_up(d, u, UPDATE_STATUS__CAUSE__GATE_FAILED, field_id(o->update_status->failed_task),
+                why);
         return 0;
     }
-    uint64_t room = config.parallelism == 0        ? UINT64_MAX
-                    : config.parallelism > u->busy ? config.parallelism - u->busy
-                                                   : 0;
-    return room < u->n_outdated ? (size_t)room : u->n_outdated;
+    if (minds_deadline(d, u, &config))
+        return 0;
+    return rollout_step(o) != NULL ? steps_decide(d, u) : roll(d, u, &config);
 }
 
 void update_replace(struct deciding *d, const struct cell *cell)
@@ -266,6 +324,6 @@ void update_replace(struct deciding *d, const struct cell *cell)
         r = restart_decide(failed, cell->svc->o->spec->task);
     char name[CELL_NAME_BYTES];
     log_info("%s: has an older spec -> updated", cell_name(cell->svc, cell->key, name));
-    task_new(d, cell->svc, cell->key,
-             any_live && !start_first ? TASK_STATE__READY : TASK_STATE__RUNNING, &r);
+    task_new_of(d, cell->svc->spec, cell->key,
+                any_live && !start_first ? TASK_STATE__READY : TASK_STATE__RUNNING, &r);
 }

@@ -1,30 +1,39 @@
-/* update.h - a rolling update: replaces tasks of an older spec, a few cells at a time.
+/* update.h - an update: replaces tasks of an older spec, a few cells at a time.
  *
  *     (none) ──cells of an older spec──► UPDATING ──all run, monitored──► COMPLETED
- *                                           │ too many failed
- *                                           ├─► PAUSED             until somebody updates again
- *                                           └─► ROLLBACK_STARTED ─► ROLLBACK_COMPLETED | _PAUSED
- *                                               (PAUSED, in words, if somebody has the old spec's
- *                                               ports by now, or its networks are gone)
+ *                                           │ too many failed, the gate did, or the deadline came
+ *                                           ├─► PAUSED             until somebody resumes or
+ * updates └─► ROLLBACK_STARTED ─► ROLLBACK_COMPLETED | _PAUSED (PAUSED, in words, if somebody has
+ * the old spec's ports by now, or its networks are gone)
  *
- * All it knows is in the store: the status of the service, and the tasks themselves. A cell is busy
- * while its new task is not running yet, and for the configured delay after; as many cells are busy
- * as the parallelism allows. A cell counts as failed if a task of the new spec, made since the
- * update began, failed. */
+ * UPDATING begins with the steps of a canary or blue-green strategy, if there is one (steps.h), in
+ * which no old task is stopped. Then cells are replaced: one is busy while its new task is not
+ * running yet, and for the configured delay after; as many are busy as the parallelism allows. With
+ * a gate they go in batches, and it is asked after each. A cell counts as failed if a task of the
+ * new spec, made since the update began or was resumed, failed.
+ *
+ * All it knows is in the store, the service's status (store/rollout.h) and the tasks themselves: a
+ * new leader goes on. */
 #ifndef MANAGER_ORCHESTRATOR_UPDATE_H
 #define MANAGER_ORCHESTRATOR_UPDATE_H
 
 #include "manager/orchestrator/cell.h"
 
-#define UPDATE_MONITOR_NS INT64_C(5000000000) /* Docker's default */
+#define UPDATE_MONITOR_NS  INT64_C(5000000000) /* Docker's default */
+#define UPDATE_DEADLINE_NS (INT64_C(600) * 1000000000)
 
+/* A service's cells, counted. */
 struct update {
     const struct service *svc;
     uint64_t cells, busy, failed;
-    struct id failed_task;
-    int64_t running_since_ns; /* the newest of the new tasks */
-    struct cell_key *outdated;
-    size_t n_outdated, cap_outdated;
+    uint64_t changing;       /* something about them is in the change: what they are is not known */
+    uint64_t begun, running; /* have a task of the new spec; and that runs */
+    uint64_t pairs;          /* have an old one beside it */
+    struct id failed_task;   /* one of them; may be none, */
+    const struct task *late; /* and one that does not run yet; may be NULL */
+    int64_t running_since_ns;  /* the newest of the new tasks */
+    struct cell_key *outdated; /* in the order in which they are to be replaced */
+    size_t n_outdated, cap_outdated, n_first;
 };
 
 void update_init(struct update *u, const struct service *svc);
@@ -38,8 +47,13 @@ size_t update_decide(struct deciding *d, struct update *u);
 /* Replaces what is in the cell, in the order of the update's config. */
 void update_replace(struct deciding *d, const struct cell *cell);
 
-/* Is an update or a rollback under way? */
-bool update_is_under_way(const struct service *svc);
+/* Does a cell's new task come before its old one goes? */
 bool update_is_start_first(const struct service *svc);
+/* How long new tasks are watched: as configured; left at Docker's default, no shorter than their
+ * health check needs to find one ill. */
+int64_t update_monitor_ns(const struct service *svc);
+/* The spec of a task that the update does not make itself (a restart, a scale): while it is in a
+ * step or paused, the proven one, so that what is not proven spreads no further. */
+const struct spec_version *update_spec_for_others(const struct service *svc);
 
 #endif

@@ -22,5 +22,7 @@ const char *login_for(const Service *service, const TaskSpec *task)
         return service->registry_auth;
     if (service->previous_spec != NULL && login_is_same_place(task, service->previous_spec->task))
         return service->previous_registry_auth;
+    if (service->proven_spec != NULL && login_is_same_place(task, service->proven_spec->task))
+        return service->proven_registry_auth;
     return "";
 }

@@ -10,6 +10,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/store/attachment.h"
+#include "manager/store/rollout.h"
 #include "proto/message.h"
 #include "proto/task_state.h"
 
@@ -263,10 +264,14 @@ struct id given_global_service(struct given *g, const char *name)
 
 void given_update_service(struct given *g, ServiceSpec *take)
 {
-    Service *svc = service_copy(the_service(g, take->name)->o);
-    object_free(svc->previous_spec);
-    svc->previous_spec = svc->spec;
-    svc->spec = take;
+    const struct service *old = the_service(g, take->name);
+    const struct rollout_edit edit = {.spec = take,
+                                      .registry_auth = old->o->registry_auth,
+                                      .who = "test",
+                                      .what = "",
+                                      .now_ns = loop_wall_ns(g->loop)};
+    Service *svc = service_copy(old->o);
+    rollout_replace_spec(svc, g->store, old, &edit);
     Change *c = given_change(g);
     change_put_service(c, svc);
     given_update(g, c);

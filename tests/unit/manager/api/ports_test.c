@@ -31,7 +31,7 @@ START_TEST(labels_say_who_may_call_a_port_and_where)
     struct err e = {0};
     int rv = read_labels("\"swarm.port.80.allow_from\":\"10.1.2.3/8, fd00::/8,10.9.0.1\","
                          "\"swarm.port.53/udp.listen\":\"0.0.0.0\","
-                         "\"swarm.port.81/tcp.listen\":\"10.1.0.7\",\"swarm.portly\":\"x\"",
+                         "\"swarm.port.81/tcp.listen\":\"10.1.0.7\",\"swarmport\":\"x\"",
                          &o, &e);
     ck_assert_msg(rv == 0, "%s", e.msg);
     ck_assert_uint_eq(o->ports[0]->n_allow_from, 3);

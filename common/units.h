@@ -3,8 +3,8 @@
  * The spellings are Docker's: durations are Go's ("1m30s", "500ms"), sizes count in 1024s ("512m",
  * "1.5g", "64KiB"), CPUs are decimals. All parsers are pure; they return 0, or ERR_INVALID with a
  * message that says what is wrong and what is allowed. */
-#ifndef CLI_UNITS_H
-#define CLI_UNITS_H
+#ifndef COMMON_UNITS_H
+#define COMMON_UNITS_H
 
 #include <stdbool.h>
 #include <stdint.h>

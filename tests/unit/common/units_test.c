@@ -1,5 +1,5 @@
 /* units_test.c - durations, sizes and counts. */
-#include "cli/units.h"
+#include "common/units.h"
 
 #include <string.h>
 
@@ -101,7 +101,7 @@ START_TEST(texts_for_people_are_dockers)
 }
 END_TEST
 
-UNIT_MAIN("cli/units", durations_are_read_as_go_reads_them,
+UNIT_MAIN("common/units", durations_are_read_as_go_reads_them,
           a_duration_without_unit_is_refused_with_the_allowed_ones, sizes_count_in_1024s,
           numbers_have_bounds_and_say_so, a_moment_is_a_date_seconds_or_how_long_ago,
           texts_for_people_are_dockers)

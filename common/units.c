@@ -1,5 +1,5 @@
 /* units.c - see units.h. The grammars follow Go's time.ParseDuration and docker's go-units. */
-#include "cli/units.h"
+#include "common/units.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -1,0 +1,84 @@
+/* last_words.c - see last_words.h. */
+#include "cli/last_words.h"
+
+#include <string.h>
+
+#include "cli/app.h"
+#include "cli/client.h"
+#include "cli/frames.h"
+#include "cli/query.h"
+#include "cli/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/utf8.h"
+
+static void on_payload(void *arg, enum frame_stream stream, const char *p, size_t n)
+{
+    if (stream != FRAME_SYSTEM_ERROR)
+        buf_add(arg, p, n);
+}
+
+static void add_lines(json_t *lines, const char *text, size_t len)
+{
+    for (const char *end = text + len; text < end;) {
+        const char *newline = memchr(text, '\n', (size_t)(end - text));
+        size_t n = (size_t)((newline != NULL ? newline : end) - text);
+        CLEANUP(freep) char *line = xstrndup(text, n);
+        CLEANUP(freep) char *whole = utf8_mend(line);
+        json_array_append_new(lines, json_string(whole));
+        text += n + 1;
+    }
+}
+
+static json_t *fetch_log(struct app *a, const char *task_id, bool has_terminal)
+{
+    json_t *lines = json_array();
+    CLEANUP(freep) char *tail = xasprintf("%d", LAST_WORDS_LINES);
+    struct response answer = {0};
+    struct buf text = {0};
+    struct frames frames;
+    struct query q;
+    struct err e;
+    query_init(&q, "/tasks/%s/logs?stdout=1&stderr=1", task_id);
+    query_add(&q, "tail", tail);
+    const struct request r = {.method = "GET", .path = query_path(&q)};
+    frames_init(&frames, on_payload, &text);
+    if (client_call(a->client, &r, &answer, &e) == 0 && answer.status == 200) {
+        if (has_terminal)
+            buf_add(&text, answer.body.data, answer.body.len);
+        else /* what came before a broken frame is kept */
+            (void)frames_feed(&frames, buf_str(&answer.body), answer.body.len, &e);
+        add_lines(lines, buf_str(&text), text.len);
+    }
+    buf_done(&text);
+    response_done(&answer);
+    query_done(&q);
+    return lines;
+}
+
+json_t *last_words_fetch(struct app *a, const char *task_id)
+{
+    CLEANUP(json_decrefp) json_t *task = NULL;
+    struct err e;
+    (void)app_getf(a, "/tasks/%s", task_id, &task, &e);
+    bool has_run = spec_text(task, "Status.ContainerStatus.ContainerID")[0] != '\0';
+    bool has_terminal = json_is_true(spec_get(task, "Spec.ContainerSpec.TTY"));
+    return json_pack("{ssssso}", "ID", task_id, "Error", spec_text(task, "Status.Err"), "Log",
+                     has_run ? fetch_log(a, task_id, has_terminal) : json_array());
+}
+
+void last_words_print(struct app *a, const json_t *words)
+{
+    size_t i;
+    json_t *line;
+    CLEANUP(freep) char *id = app_escaped(spec_text(words, "ID"));
+    CLEANUP(freep) char *error = app_escaped(spec_text(words, "Error"));
+    if (error[0] != '\0')
+        (void)fprintf(a->err, "task %s: %s\n", id, error);
+    if (json_array_size(json_get(words, "Log")) > 0)
+        (void)fprintf(a->err, "its last lines:\n");
+    json_array_foreach(json_get(words, "Log"), i, line) {
+        CLEANUP(freep) char *text = app_escaped(json_string_value(line));
+        (void)fprintf(a->err, "  | %s\n", text);
+    }
+}

@@ -1,0 +1,17 @@
+/* last_words.h - what a task that failed has to say for itself. */
+#ifndef CLI_LAST_WORDS_H
+#define CLI_LAST_WORDS_H
+
+#include <jansson.h>
+
+struct app;
+
+#define LAST_WORDS_LINES 10
+
+/* {"ID", "Error", "Log": [its last lines]}, the caller's. What cannot be had (the record is gone,
+ * its node is down) is empty: this only adds to a failure that is told anyway. */
+json_t *last_words_fetch(struct app *a, const char *task_id);
+/* For people, to the error stream. */
+void last_words_print(struct app *a, const json_t *words);
+
+#endif

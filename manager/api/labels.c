@@ -1,0 +1,174 @@
+/* labels.c - see labels.h. */
+#include "manager/api/labels.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/buf.h"
+#include "common/mem.h"
+#include "common/units.h"
+#include "manager/api/spec.h"
+#include "manager/store/change.h"
+#include "manager/store/job.h"
+
+#define OURS        "swarm."
+#define TIME_NS_MAX (INT64_C(30) * 86400 * 1000000000)
+
+static const char *value_of(const ServiceSpec *o, const char *key)
+{
+    for (size_t i = 0; i < o->n_labels; i++)
+        if (strcmp(o->labels[i]->key, key) == 0)
+            return o->labels[i]->value;
+    return NULL;
+}
+
+static UpdateStrategy *strategy_of(ServiceSpec *o)
+{
+    if (o->strategy == NULL)
+        o->strategy = SPEC_HEAP(UpdateStrategy, update_strategy);
+    return o->strategy;
+}
+
+static int read_time(const char *text, int64_t *ret_ns, struct err *e)
+{
+    int rv = units_parse_duration(text, ret_ns, e);
+    if (rv == 0 && (*ret_ns <= 0 || *ret_ns > TIME_NS_MAX))
+        return err_set(e, ERR_INVALID, "%s is out of range: more than 0s, at most 720h", text);
+    return rv;
+}
+
+static int read_deadline(const char *value, ServiceSpec *o, struct err *e)
+{
+    return read_time(value, &strategy_of(o)->deadline_ns, e);
+}
+
+static UpdateStep *add_step(UpdateStrategy *s, uint32_t tasks_percent, uint32_t traffic_percent)
+{
+    UpdateStep *step = SPEC_HEAP(UpdateStep, update_step);
+    step->tasks_percent = tasks_percent;
+    step->traffic_percent = traffic_percent;
+    s->steps = xreallocarray(s->steps, s->n_steps + 1, sizeof(*s->steps));
+    return s->steps[s->n_steps++] = step;
+}
+
+/* "10%", "10%:2m" or "10%:manual". */
+static int read_step(const char *text, bool is_canary, UpdateStrategy *s, struct err *e)
+{
+    size_t digits = strspn(text, "0123456789");
+    const char *rest = text + digits;
+    unsigned long percent = strtoul(text, NULL, 10);
+    if (digits == 0 || rest[0] != '%' || (rest[1] != '\0' && rest[1] != ':') || percent > 100)
+        return err_set(e, ERR_INVALID, "\"%s\" is no step: write such as 10%%:2m,50%%:manual",
+                       text);
+    if (s->n_steps > 0 ? percent <= s->steps[s->n_steps - 1]->traffic_percent
+                       : is_canary && percent == 0)
+        return err_set(e, ERR_INVALID, "\"%s\" is no more than what came before it", text);
+    if (s->n_steps == LABELS_STEPS_MAX)
+        return err_set(e, ERR_INVALID, "more than %d steps", LABELS_STEPS_MAX);
+    UpdateStep *step = add_step(s, is_canary ? (uint32_t)percent : 100, (uint32_t)percent);
+    step->by_hand = strcmp(rest + 1, ":manual") == 0;
+    return rest[1] == '\0' || step->by_hand ? 0 : read_time(rest + 2, &step->pause_ns, e);
+}
+
+/* Blue-green ends with all connections at the new tasks, while the old ones are still there. */
+static int read_steps_of(const char *list, bool is_canary, UpdateStrategy *s, struct err *e)
+{
+    for (const char *at = list;; at++) {
+        at += strspn(at, " ");
+        CLEANUP(freep) char *text = xstrndup(at, strcspn(at, ","));
+        int rv = read_step(text, is_canary, s, e);
+        if (rv < 0)
+            return rv;
+        at += strlen(text);
+        if (*at == '\0')
+            break;
+    }
+    if (!is_canary && s->steps[s->n_steps - 1]->traffic_percent < 100)
+        (void)add_step(s, 100, 100);
+    return 0;
+}
+
+static bool has_steps(const char *strategy)
+{
+    return strategy != NULL &&
+           (strcmp(strategy, "canary") == 0 || strcmp(strategy, "blue-green") == 0);
+}
+
+static int read_strategy(const char *value, ServiceSpec *o, struct err *e)
+{
+    bool is_canary = strcmp(value, "canary") == 0;
+    if (strcmp(value, "rolling") == 0)
+        return 0;
+    if (!has_steps(value))
+        return err_set(e, ERR_INVALID, "\"%s\" is none of rolling, canary and blue-green", value);
+    if (o->task->n_host_ports > 0)
+        return err_set(e, ERR_INVALID,
+                       "%s runs new tasks beside the old ones and shares connections between them, "
+                       "which a port with mode=host does not allow",
+                       value);
+    if (value_of(o, "swarm.update.steps") != NULL)
+        return 0;
+    return read_steps_of(is_canary ? "10%:manual" : "0%", is_canary, strategy_of(o), e);
+}
+
+static int read_steps(const char *value, ServiceSpec *o, struct err *e)
+{
+    const char *strategy = value_of(o, "swarm.update.strategy");
+    if (!has_steps(strategy))
+        return err_set(e, ERR_INVALID, "it needs swarm.update.strategy=canary or blue-green");
+    return read_steps_of(value, strcmp(strategy, "canary") == 0, strategy_of(o), e);
+}
+
+/* clang-format off */
+static const struct label {
+    const char *key; /* one that ends in a dot stands for all that begin so */
+    bool is_for_jobs;
+    int (*read)(const char *value, ServiceSpec *o, struct err *e); /* NULL: read elsewhere */
+} labels[] = {
+    {"swarm.port.",           true,  NULL}, /* ports.h */
+    {"swarm.update.deadline", false, read_deadline},
+    {"swarm.update.steps",    false, read_steps},
+    {"swarm.update.strategy", false, read_strategy},
+};
+/* clang-format on */
+
+static const struct label *find_label(const char *key)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(labels); i++) {
+        size_t n = strlen(labels[i].key);
+        if (strncmp(key, labels[i].key, labels[i].key[n - 1] == '.' ? n : n + 1) == 0)
+            return &labels[i];
+    }
+    return NULL;
+}
+
+static int refuse_unknown(struct err *e)
+{
+    struct buf known = {0};
+    for (size_t i = 0; i < ARRAY_SIZE(labels); i++)
+        buf_addf(&known, "%s%s%s", i > 0 ? ", " : "", labels[i].key,
+                 labels[i].key[strlen(labels[i].key) - 1] == '.' ? "*" : "");
+    int rv = err_set(e, ERR_INVALID, "no such setting; a service's labels below " OURS " are %s",
+                     buf_str(&known));
+    buf_done(&known);
+    return rv;
+}
+
+static int read_label(const KeyValue *kv, ServiceSpec *o, struct err *e)
+{
+    const struct label *l = find_label(kv->key);
+    if (l == NULL)
+        return refuse_unknown(e);
+    if (spec_is_job(o) && !l->is_for_jobs)
+        return err_set(e, ERR_INVALID, "it means nothing for a job");
+    return l->read != NULL ? l->read(kv->value, o, e) : 0;
+}
+
+int labels_read(ServiceSpec *o, struct err *e)
+{
+    for (size_t i = 0; i < o->n_labels; i++)
+        if (strncmp(o->labels[i]->key, OURS, strlen(OURS)) == 0 &&
+            read_label(o->labels[i], o, e) < 0)
+            return err_wrap(e, "label %s", o->labels[i]->key);
+    return 0;
+}

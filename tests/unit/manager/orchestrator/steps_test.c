@@ -1,0 +1,330 @@
+/* steps_test.c - canary and blue-green, the gate and the deadline; and, over seeds, what every
+ * update keeps to whatever happens. */
+#include "manager/store/rollout.h"
+#include "proto/message.h"
+#include "tests/lib/unit.h"
+#include "tests/unit/manager/orchestrator/leading.h"
+
+#define SECOND_NS INT64_C(1000000000)
+#define STATE(x)  UPDATE_STATUS__STATE__##x
+
+static struct given *g;
+static struct leader l;
+
+static ServiceSpec *spec_of(const char *image, uint64_t replicas,
+                            UpdateConfig__FailureAction action)
+{
+    ServiceSpec *spec = given_spec("web", replicas);
+    field_set(&spec->task->container->image, image);
+    spec->update = xmalloc(sizeof(*spec->update));
+    update_config__init(spec->update);
+    spec->update->parallelism = 1;
+    spec->update->failure_action = action;
+    spec->strategy = xmalloc(sizeof(*spec->strategy));
+    update_strategy__init(spec->strategy);
+    return spec;
+}
+
+static ServiceSpec *going_back(const char *image, uint64_t replicas)
+{
+    return spec_of(image, replicas, UPDATE_CONFIG__FAILURE_ACTION__ROLLBACK);
+}
+
+/* `pause_s` 0: by hand. */
+static ServiceSpec *with_step(ServiceSpec *spec, uint32_t tasks, uint32_t traffic, int64_t pause_s)
+{
+    UpdateStrategy *s = spec->strategy;
+    UpdateStep *step = xmalloc(sizeof(*step));
+    update_step__init(step);
+    step->tasks_percent = tasks;
+    step->traffic_percent = traffic;
+    step->pause_ns = pause_s * SECOND_NS;
+    step->by_hand = pause_s == 0;
+    s->steps = xreallocarray(s->steps, s->n_steps + 1, sizeof(*s->steps));
+    s->steps[s->n_steps++] = step;
+    return spec;
+}
+
+static const Service *web(void)
+{
+    return the_service(g, "web")->o;
+}
+
+static const char *image_of(const struct task *t)
+{
+    return t->spec->spec->container->image;
+}
+
+/* Those of `image`, or of any. */
+static uint32_t serving(const char *image)
+{
+    uint32_t n = 0;
+    for (const struct task *t = store_next_task(g->store, NULL); t != NULL;
+         t = store_next_task(g->store, t))
+        n += t->state == TASK_STATE__RUNNING && t->desired <= TASK_STATE__COMPLETE &&
+             (image == NULL || strcmp(image_of(t), image) == 0);
+    return n;
+}
+
+static struct id one_of(const char *image)
+{
+    const struct task *t = store_next_task(g->store, NULL);
+    while (t->state != TASK_STATE__RUNNING || strcmp(image_of(t), image) != 0)
+        t = store_next_task(g->store, t);
+    return t->id;
+}
+
+static void given_running(uint64_t replicas)
+{
+    g = given_new();
+    given_node(g, "a");
+    given_service_of(g, going_back("old", replicas));
+    l = leader_of(g);
+    lead_for(g, 300);
+}
+
+static void another_leads(void)
+{
+    leader_done(&l);
+    l = leader_of(g);
+}
+
+static void done(void)
+{
+    leader_done(&l);
+    given_free(g);
+}
+
+static void put_status(const UpdateStatus *status)
+{
+    Change *c = given_change(g);
+    change_update_status(c, the_service(g, "web")->id, status);
+    given_update(g, c);
+}
+
+static void promote(void)
+{
+    UpdateStatus status = *web()->update_status;
+    status.promoted = true;
+    status.progress_at_ns = loop_wall_ns(g->loop);
+    put_status(&status);
+}
+
+static void gate_says(UpdateStatus__Gate verdict)
+{
+    UpdateStatus status = *web()->update_status;
+    ck_assert_int_eq(status.gate, UPDATE_STATUS__GATE__ASKED);
+    status.gate = verdict;
+    status.gate_message = (char *)"too many errors";
+    put_status(&status);
+}
+
+static void then(uint32_t old, uint32_t new, int traffic_percent)
+{
+    ck_assert_uint_eq(serving("old"), old);
+    ck_assert_uint_eq(serving("new"), new);
+    ck_assert_int_eq(rollout_traffic_percent(web()), traffic_percent);
+}
+
+START_TEST(a_canary_runs_beside_all_old_tasks_step_by_step)
+{
+    given_running(10);
+    given_update_service(g, with_step(with_step(going_back("new", 10), 15, 15, 30), 50, 50, 0));
+    then(10, 0, 0);
+    lead_for(g, 29000);
+    then(10, 2, 15);
+    another_leads();
+    lead_for(g, 2000);
+    then(10, 5, 50);
+    given_wait(g, 3600 * 1000); /* no deadline comes for who waits for people */
+    ck_assert(rollout_awaits_promotion(web()));
+    promote();
+    lead_for(g, 10000);
+    then(0, 10, ROLLOUT_EVENLY);
+    ck_assert_int_eq(rollout_state(web()), STATE(COMPLETED));
+    done();
+}
+END_TEST
+
+START_TEST(blue_green_switches_all_at_once_and_keeps_the_old_tasks_for_a_while)
+{
+    given_running(3);
+    given_update_service(g, with_step(with_step(going_back("new", 3), 100, 0, 5), 100, 100, 5));
+    lead_for(g, 4000);
+    then(3, 3, 0);
+    lead_for(g, 2000);
+    then(3, 3, 100);
+    while (serving("old") > 0) {
+        ck_assert_int_eq(rollout_traffic_percent(web()), 100);
+        agents_work(g);
+    }
+    ck_assert_uint_eq(serving("new"), 3);
+    done();
+}
+END_TEST
+
+START_TEST(a_canary_that_fails_is_taken_away_and_no_old_task_has_noticed)
+{
+    given_running(4);
+    struct id old = one_of("old");
+    given_update_service(g, with_step(going_back("new", 4), 50, 50, 0));
+    lead_for(g, 1000);
+    given_report(g, one_of("new"), TASK_STATE__FAILED);
+    lead_for(g, 1000);
+    then(4, 0, ROLLOUT_EVENLY);
+    ck_assert_int_eq(store_task(g->store, old)->state, TASK_STATE__RUNNING);
+    ck_assert_int_eq(rollout_state(web()), STATE(ROLLBACK_COMPLETED));
+    ck_assert_int_eq(web()->update_status->cause, UPDATE_STATUS__CAUSE__TASK_FAILED);
+    done();
+}
+END_TEST
+
+START_TEST(in_a_step_restarts_and_scales_make_tasks_of_the_proven_spec)
+{
+    given_running(10);
+    given_update_service(g, with_step(going_back("new", 10), 10, 10, 0));
+    lead_for(g, 1000);
+    given_report(g, task_in(g, "web", 7), TASK_STATE__FAILED);
+    given_update_service(g, with_step(going_back("new", 20), 10, 10, 0));
+    lead_for(g, 1000);
+    then(20, 2, 10);
+    given_report(g, one_of("new"), TASK_STATE__FAILED);
+    lead_for(g, 1000);
+    ck_assert_str_eq(web()->spec->task->container->image,
+                     "old"); /* not: the one before the scale */
+    done();
+}
+END_TEST
+
+START_TEST(the_gate_is_asked_after_each_batch_and_its_no_ends_the_update)
+{
+    given_running(6);
+    ServiceSpec *spec = going_back("new", 6);
+    spec->update->parallelism = 2;
+    field_set(&spec->strategy->gate, "some");
+    given_update_service(g, spec);
+    lead_for(g, 3000);
+    then(4, 2, ROLLOUT_EVENLY);
+    gate_says(UPDATE_STATUS__GATE__PASSED);
+    lead_for(g, 3000);
+    then(2, 4, ROLLOUT_EVENLY);
+    gate_says(UPDATE_STATUS__GATE__FAILED);
+    lead_for(g, 10000);
+    then(6, 0, ROLLOUT_EVENLY);
+    ck_assert_str_eq(web()->update_status->rolled_back_for,
+                     "update rolled back due to its gate: too many errors");
+    done();
+}
+END_TEST
+
+START_TEST(the_deadline_counts_from_the_last_progress)
+{
+    given_running(5);
+    ServiceSpec *spec = spec_of("new", 5, UPDATE_CONFIG__FAILURE_ACTION__PAUSE);
+    spec->strategy->deadline_ns = 10 * SECOND_NS;
+    given_update_service(g, spec);
+    while (serving("new") < 3) { /* slow agents: 12 s for each cell would be too slow */
+        given_wait(g, 3000);
+        agents_work(g);
+        ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
+    }
+    another_leads();
+    given_wait(g, 9000);
+    ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
+    given_wait(g, 1500);
+    ck_assert_int_eq(rollout_state(web()), STATE(PAUSED));
+    ck_assert_ptr_nonnull(
+        strstr(web()->update_status->message,
+               "update paused due to its deadline, 10s without progress: 3 of 5"));
+    done();
+}
+END_TEST
+
+/* ---- over seeds ---- */
+
+static uint64_t dice;
+
+static uint32_t roll(uint32_t sides)
+{
+    dice = dice * 6364136223846793005u + 1442695040888963407u;
+    return (uint32_t)(dice >> 33) % sides;
+}
+
+/* Each at a pace of its own. A task of "fails" never comes up in some slots, one of "hangs" does
+ * not even say so. */
+static void agents_stumble(uint64_t bad_from_slot)
+{
+    struct id ids[256];
+    size_t n = 0;
+    for (const struct task *t = store_next_task(g->store, NULL); t != NULL && n < ARRAY_SIZE(ids);
+         t = store_next_task(g->store, t))
+        if (agent_goes_to(g, t) > task_state(t) && roll(3) == 0)
+            ids[n++] = t->id;
+    for (size_t i = 0; i < n; i++) {
+        const struct task *t = store_task(g->store, ids[i]);
+        TaskState next = t != NULL ? agent_goes_to(g, t) : TASK_STATE__NEW;
+        bool is_bad = next == TASK_STATE__RUNNING && t->slot >= bad_from_slot;
+        if (t == NULL || next <= task_state(t) || (is_bad && strcmp(image_of(t), "hangs") == 0))
+            continue;
+        given_report(g, t->id,
+                     is_bad && strcmp(image_of(t), "fails") == 0 ? TASK_STATE__FAILED : next);
+    }
+    given_wait(g, 200);
+}
+
+static ServiceSpec *some_update(uint64_t replicas, uint64_t parallelism, bool start_first)
+{
+    static const char *const images[] = {"new", "newer", "fails", "hangs"};
+    ServiceSpec *spec = spec_of(images[roll(4)], replicas, (UpdateConfig__FailureAction)roll(3));
+    spec->update->parallelism = parallelism;
+    spec->update->order = (UpdateConfig__Order)start_first;
+    spec->update->max_failure_ratio = roll(2) * 0.3;
+    spec->strategy->deadline_ns = 20 * SECOND_NS;
+    spec->rollback = message_copy(&spec->update->base);
+    spec->rollback->failure_action = UPDATE_CONFIG__FAILURE_ACTION__PAUSE;
+    return roll(3) == 0 ? with_step(spec, 1 + roll(100), 10, 1 + roll(3)) : spec;
+}
+
+static void one_seed(uint64_t seed)
+{
+    dice = seed;
+    uint64_t replicas = 2 + roll(7), parallelism = 1 + roll(2), bad_from_slot = 1 + roll(4);
+    bool start_first = roll(2);
+    unsigned changes_at = roll(2) == 0 ? roll(40) : ~0u;
+    given_running(replicas);
+    ServiceSpec *first = some_update(replicas, parallelism, start_first);
+    field_set(&first->task->container->image, "old"); /* for the config of its rollback */
+    given_update_service(g, first);
+    given_update_service(g, some_update(replicas, parallelism, start_first));
+    for (unsigned turn = 0; rollout_is_under_way(web()); turn++) {
+        ck_assert_msg(turn < 2000, "seed %d: the update does not end", (int)seed);
+        if (turn == changes_at)
+            given_update_service(g, some_update(replicas, parallelism, start_first));
+        if (roll(20) == 0)
+            another_leads();
+        agents_stumble(bad_from_slot);
+        ck_assert_msg(serving(NULL) + (start_first ? 0 : parallelism) >= replicas,
+                      "seed %d, turn %u: %u of %d serve\n%s", (int)seed, turn, serving(NULL),
+                      (int)replicas, tasks_text(g));
+    }
+    if (!rollout_is_paused(web()))
+        ck_assert_msg(serving(web()->spec->task->container->image) == replicas,
+                      "seed %d: %s, but\n%s", (int)seed, web()->update_status->message,
+                      tasks_text(g));
+    done();
+}
+
+START_TEST(every_update_ends_and_never_takes_more_away_than_its_parallelism)
+{
+    for (uint64_t seed = 1; seed <= (getenv("SWARM_TEST_LONG") != NULL ? 5000 : 300); seed++)
+        one_seed(seed);
+}
+END_TEST
+
+UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_by_step,
+          blue_green_switches_all_at_once_and_keeps_the_old_tasks_for_a_while,
+          a_canary_that_fails_is_taken_away_and_no_old_task_has_noticed,
+          in_a_step_restarts_and_scales_make_tasks_of_the_proven_spec,
+          the_gate_is_asked_after_each_batch_and_its_no_ends_the_update,
+          the_deadline_counts_from_the_last_progress,
+          every_update_ends_and_never_takes_more_away_than_its_parallelism)
