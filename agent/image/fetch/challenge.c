@@ -9,16 +9,18 @@
 #include "common/mem.h"
 
 /* Reads `token` or `"quoted \" text"` into out (cut at size); returns what follows, NULL if the
- * quotes do not end. */
+ * quotes do not end, or it has a control character: errors show a realm to people. */
 static const char *read_value(const char *s, char *out, size_t size)
 {
     size_t n = 0;
     bool quoted = *s == '"';
     if (quoted)
         s++;
-    while (*s != '\0' && (quoted ? *s != '"' : *s != ',' && *s != ' ')) {
+    while (*s != '\0' && (quoted ? *s != '"' : strchr(", \t\r\n", *s) == NULL)) {
         if (quoted && *s == '\\' && s[1] != '\0')
             s++;
+        if (iscntrl((unsigned char)*s))
+            return NULL;
         if (n + 1 < size)
             out[n++] = *s;
         s++;

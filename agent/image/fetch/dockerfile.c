@@ -10,7 +10,7 @@
 
 #define BLANKS         " \t\r"
 #define NAME_CHARS     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
-#define WORD_BYTES_MAX 4096 /* ARGs that double each other end here */
+#define WORD_BYTES_MAX 1024 /* variables fill a word up to here: no image has so long a name */
 
 struct reading {
     const json_t *given;
@@ -47,7 +47,7 @@ static const char *add_variable(const struct reading *r, const char *at, struct 
     if (rest >= 2 && strncmp(at, is_set ? ":+" : ":-", 2) == 0)
         buf_add(out, at + 2, rest - 2);
     else if (is_set)
-        buf_adds(out, value);
+        buf_add(out, value, strnlen(value, WORD_BYTES_MAX - out->len));
     return at + rest + (has_braces && at[rest] == '}');
 }
 
@@ -105,7 +105,7 @@ static void read_from(struct reading *r, const char *line)
     char *image;
     while ((image = next_word(r, &line)) != NULL && strncmp(image, "--", 2) == 0)
         free(image);
-    CLEANUP(freep) char *as = next_word(r, &line);
+    free(next_word(r, &line)); /* AS */
     CLEANUP(freep) char *name = next_word(r, &line);
     if (image != NULL)
         add_base(r, image);

@@ -35,18 +35,20 @@ static bool token_ok(const char *s)
     return s[0] != '\0';
 }
 
-static int read_token(const struct buf *answer, char **ret, struct err *e)
+int token_read(const struct buf *answer, char **ret_token, struct err *e)
 {
     const char *token = "";
     CLEANUP(json_decrefp)
-    json_t *j = json_parse((const char *)answer->data, answer->len, e);
-    if (j == NULL || json_get_string(j, "token", &token, e) < 0 ||
+    json_t *j = json_parse((const char *)answer->data, answer->len, NULL);
+    if (j == NULL) /* the parser's words would quote it: a token, or what steers a terminal */
+        return err_set(e, ERR_INVALID, "token server's answer: invalid JSON");
+    if (json_get_string(j, "token", &token, e) < 0 ||
         (token[0] == '\0' && json_get_string(j, "access_token", &token, e) < 0))
         return err_wrap(e, "token server's answer");
     if (!token_ok(token))
         return err_set(e, ERR_CORRUPT,
                        "authorization server did not include a token in the response");
-    *ret = xstrdup(token);
+    *ret_token = xstrdup(token);
     return 0;
 }
 
@@ -116,7 +118,7 @@ int token_get(const struct job *job, const struct endpoint *ep, const struct cha
     struct buf answer = {0};
     int rv = ask(job, ep, c, &answer, e);
     if (rv == 0)
-        rv = read_token(&answer, ret_token, e);
+        rv = token_read(&answer, ret_token, e);
     if (answer.data != NULL)
         mem_wipe(answer.data, answer.len);
     buf_done(&answer);

@@ -6,9 +6,13 @@
 
 #include "agent/image/fetch/challenge.h"
 #include "agent/image/fetch/endpoint.h"
+#include "common/buf.h"
 
 /* Blocks for at most a few stalls. *ret_token is the caller's, to wipe and free. */
 int token_get(const struct job *job, const struct endpoint *ep, const struct challenge *c,
               char **ret_token, struct err *e);
+
+/* The token in a token server's answer, fit for a header line; the caller's as above. Pure. */
+int token_read(const struct buf *answer, char **ret_token, struct err *e);
 
 #endif

@@ -1,6 +1,7 @@
 /* Tests of agent/image/fetch/dockerfile.c. */
 #include "agent/image/fetch/dockerfile.h"
 
+#include "common/buf.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"
 
@@ -44,5 +45,18 @@ START_TEST(what_breaks_off_is_read_no_further)
 }
 END_TEST
 
+START_TEST(args_that_are_made_of_each_other_stay_small)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    buf_addf(&text, "ARG A=%0900d\n", 1);
+    for (int i = 0; i < 100; i++)
+        buf_adds(&text, "ARG B=$A$B\n");
+    buf_adds(&text, "FROM $B");
+    CLEANUP(json_decrefp) json_t *bases = dockerfile_bases(buf_str(&text), NULL, NULL);
+    ck_assert_uint_eq(json_string_length(json_array_get(bases, 0)), 1024);
+}
+END_TEST
+
 UNIT_MAIN("agent/image/fetch/dockerfile", images_are_told_from_stages,
-          the_args_before_the_first_from_are_filled_in, what_breaks_off_is_read_no_further)
+          the_args_before_the_first_from_are_filled_in, what_breaks_off_is_read_no_further,
+          args_that_are_made_of_each_other_stay_small)
