@@ -96,6 +96,9 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         nodeset_mark(&s->nodes, e->id);
         if (e->type != STORE_UPDATED || (e->changed & of_node) != 0)
             retry(s);
+        /* What is on its way to that node will be skipped, and has left the backlog. */
+        if (e->type == STORE_REMOVED && s->pass.flight != NULL)
+            queue_all(s);
     }
 }
 

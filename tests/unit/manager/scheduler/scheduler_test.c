@@ -244,7 +244,30 @@ START_TEST(a_hundred_thousand_tasks_find_their_nodes)
 }
 END_TEST
 
+START_TEST(a_task_whose_node_is_removed_while_it_is_assigned_gets_another)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    struct id b = given_node(g, "b");
+    given_service(g, "web", 2);
+    given_pending(g, "web", 1, 2);
+    loopback_hold(g->loopback, true);
+    Change *c = given_change(g);
+    change_remove_node(c, b);
+    store_update(g->store, c, NULL, NULL);
+    struct scheduler *s = scheduler_new(g->loop, g->store);
+    given_wait(g, 20);
+    ck_assert_uint_eq(loopback_waiting(g->loopback), 2);
+    loopback_hold(g->loopback, false);
+    given_wait(g, 200);
+    ck_assert_uint_eq(placed_on(g, "web", "a"), 2);
+    scheduler_free(s);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/scheduler/scheduler", a_service_spreads_over_the_emptiest_nodes,
+          a_task_whose_node_is_removed_while_it_is_assigned_gets_another,
           racks_get_equal_shares_however_many_nodes_they_have,
           no_more_than_the_maximum_goes_to_a_node_and_the_rest_say_why,
           a_waiting_task_is_placed_when_resources_become_free, a_host_port_is_given_once_per_node,
