@@ -5,6 +5,7 @@
 #include "manager/orchestrator/reaper.h"
 #include "manager/orchestrator/restart.h"
 #include "manager/orchestrator/task_new.h"
+#include "manager/store/job.h"
 #include "proto/task_state.h"
 
 /* OCCUPIED: FRESH, as soon as a task of an earlier run is over. */
@@ -22,16 +23,21 @@ static enum node_fit fit_of(const struct deciding *d, const struct task *t)
                                   : node_fit(store_node(d->store, t->node_id), t->spec->spec);
 }
 
+/* Also one that has no node yet, until its stop is committed: the scheduler's change may come
+ * before ours, and an agent begin. */
 static bool may_be_at_work(const struct deciding *d, const struct task *t)
 {
-    return task_state_holds_resources(task_state(t)) && fit_of(d, t) < NODE_DOWN;
+    return (task_is_live(t) || task_state_holds_resources(task_state(t))) &&
+           fit_of(d, t) < NODE_DOWN;
 }
 
 /* Why a live task must stop; NULL if it may go on. */
 static const char *why_stop(const struct deciding *d, const struct cell *cell, const struct task *t)
 {
-    if (t->spec != cell->svc->spec)
+    if (!task_is_of_run(t, cell->svc))
         return "the job was started anew";
+    if (t->spec != cell->svc->spec && t->state < TASK_STATE__STARTING)
+        return "the job was put on the ingress network";
     enum node_fit fit = fit_of(d, t);
     return fit >= NODE_UNFIT ? node_fit_text(fit) : NULL;
 }
@@ -49,12 +55,9 @@ static struct records go_through(struct deciding *d, const struct cell *cell)
             r.live = t;
         else if (may_be_at_work(d, t))
             r.is_occupied = true;
-        if (t->spec != cell->svc->spec || t->desired == TASK_STATE__REMOVE)
+        if (!task_is_of_run(t, cell->svc) || t->desired == TASK_STATE__REMOVE)
             continue;
-        /* One that we have not dealt with yet is the newest, whatever the leaders' clocks said. */
-        if (r.newest == NULL || r.newest->desired > TASK_STATE__COMPLETE ||
-            t->desired <= TASK_STATE__COMPLETE)
-            r.newest = t;
+        r.newest = t; /* try_again() sees to it, whatever the leaders' clocks say */
         if (t->state == TASK_STATE__COMPLETE)
             r.completed = t;
     }
@@ -77,6 +80,7 @@ static enum standing try_again(struct deciding *d, const struct cell *cell, cons
     }
     if (!r.allowed)
         return SETTLED;
+    r.after_ns = last->created_at_ns;
     task_new(d, cell->svc, cell->key, TASK_STATE__COMPLETE, &r);
     return BUSY;
 }
@@ -87,7 +91,10 @@ static enum standing decide_cell(struct deciding *d, const struct cell *cell, en
 {
     struct records r = go_through(d, cell);
     reaper_decide(d, cell, r.completed != NULL ? r.completed : r.newest);
-    if (r.live != NULL && r.live->desired < TASK_STATE__COMPLETE && !r.is_occupied)
+    if (r.live != NULL && r.completed != NULL && r.live->state < TASK_STATE__STARTING)
+        change_desire(d->change, r.live->id, TASK_STATE__SHUTDOWN,
+                      "the task that it was to replace has completed after all");
+    else if (r.live != NULL && r.live->desired < TASK_STATE__COMPLETE && !r.is_occupied)
         change_desire(d->change, r.live->id, TASK_STATE__COMPLETE, NULL);
     if (r.newest == NULL)
         return r.is_occupied ? OCCUPIED : FRESH;
@@ -145,7 +152,7 @@ static void begin_slots(struct deciding *d, const struct service *svc, uint64_t 
          slot <= svc->o->spec->total_completions && room > 0 && !deciding_is_full(d); slot++) {
         bool is_fresh = true;
         for (; t != NULL && t->slot <= slot; t = store_next_of_service(d->store, t))
-            is_fresh = is_fresh && t->spec != svc->spec && !may_be_at_work(d, t);
+            is_fresh = is_fresh && !task_is_of_run(t, svc) && !may_be_at_work(d, t);
         if (!is_fresh)
             continue;
         task_new(d, svc, (struct cell_key){.slot = slot}, TASK_STATE__COMPLETE, NULL);

@@ -13,6 +13,7 @@ struct restart {
     bool allowed;
     uint32_t attempt;      /* of the task that takes its place */
     int64_t not_before_ns; /* 0: at once */
+    int64_t after_ns;      /* it is younger than this, whatever the leader's clock says */
 };
 
 /* `ended` is over by itself (COMPLETE, FAILED, REJECTED); `spec` is what comes after it.

@@ -15,5 +15,7 @@ void task_new(struct deciding *d, const struct service *svc, struct cell_key key
                          .attempt = r != NULL ? r->attempt : 0,
                          .not_before_ns = r != NULL ? r->not_before_ns : 0,
                          .message = "created"};
+    if (r != NULL && r->after_ns >= d->now_ns)
+        t.created_at_ns = r->after_ns + 1;
     change_create_task(d->change, &t);
 }

@@ -338,6 +338,7 @@ void change_create_task(Change *c, const struct new_task *t)
                            .node_id = t->node_id,
                            .slot = t->slot,
                            .spec_version = t->spec_version,
+                           .created_at_ns = t->created_at_ns,
                            .not_before_ns = t->not_before_ns,
                            .message = t->message != NULL ? t->message : "",
                            .error = t->error != NULL ? t->error : "",
@@ -347,7 +348,8 @@ void change_create_task(Change *c, const struct new_task *t)
                            .desired = t->desired};
     columns_add(d->open, &row);
     d->bytes += ID_BYTES + 6 + (id_is_none(t->node_id) ? 0u : ID_BYTES + 3u) +
-                (t->not_before_ns != 0 ? 10u : 0u) + strlen(row.error);
+                (t->created_at_ns != 0 ? 20u : 0u) + (t->not_before_ns != 0 ? 10u : 0u) +
+                strlen(row.error);
 }
 
 /* Appends a row to the packed ids of the last operation. */

@@ -119,6 +119,7 @@ struct new_task {
     TaskState desired;
     uint64_t spec_version; /* 0: the service's current one when applied */
     uint32_t attempt;
+    int64_t created_at_ns; /* 0: the change's time */
     int64_t not_before_ns;
     const char *message; /* NULL: none; borrowed for the call */
     const char *error;

@@ -41,7 +41,7 @@ struct job_count job_count(const struct store *s, const struct service *svc)
     map_init(&completed.nodes, 0);
     for (const struct task *t = store_service_tasks(s, svc); t != NULL;
          t = store_next_of_service(s, t)) {
-        if (t->spec != svc->spec)
+        if (!task_is_of_run(t, svc))
             continue;
         meet(&begun, t);
         if (t->state == TASK_STATE__COMPLETE)

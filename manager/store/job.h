@@ -1,8 +1,8 @@
 /* job.h - what a job is in the store: a service whose tasks are meant to end.
  *
- * Its TaskSpec names the run (JobRun), and every update begins another. So the tasks of the present
- * run are those of the present spec, and no task needs a field for it. They are desired COMPLETE.
- * What is to be done about them is decided in manager/orchestrator/job.h. */
+ * Its TaskSpec names the run (JobRun), and every update begins another. So a task's spec tells
+ * which run it is of, and no task needs a field for it. They are desired COMPLETE. What is to be
+ * done about them is decided in manager/orchestrator/job.h. */
 #ifndef MANAGER_STORE_JOB_H
 #define MANAGER_STORE_JOB_H
 
@@ -25,6 +25,15 @@ static inline bool spec_is_global(const ServiceSpec *spec)
 static inline uint64_t task_slot_shown(const struct task *t)
 {
     return t->spec->spec->job != NULL && t->slot != 0 ? t->slot - 1 : t->slot;
+}
+
+/* Is it of the job's present run? That may have two specs: the allocator adds the ingress network
+ * to one that publishes a port, which may take it any time. */
+static inline bool task_is_of_run(const struct task *t, const struct service *svc)
+{
+    const JobRun *its = t->spec->spec->job, *present = svc->spec->spec->job;
+    return t->spec == svc->spec ||
+           (its != NULL && present != NULL && its->iteration == present->iteration);
 }
 
 /* Makes `spec`, a job's and the caller's, the run after that of `before` (NULL: the first). */

@@ -1,6 +1,7 @@
 #include "tests/lib/unit.h"
 
 #include "manager/store/job.h"
+#include "manager/store/pass.h"
 #include "tests/unit/manager/orchestrator/leading.h"
 
 static struct given *g;
@@ -213,6 +214,83 @@ START_TEST(a_slot_that_completed_twice_counts_once)
 }
 END_TEST
 
+START_TEST(what_waits_in_the_place_of_a_lost_task_is_not_started_once_that_has_completed)
+{
+    begin(job_spec(1, 1));
+    struct id lost = task_in(g, "job", 1);
+    given_node_state(g, "a", NODE__STATE__DOWN);
+    lead_for(g, 200);
+    given_report(g, lost, TASK_STATE__COMPLETE);
+    given_node_state(g, "a", NODE__STATE__READY);
+    given_wait(g, 200);
+    lead_for(g, 200);
+    then_counted(1, 1, 0);
+    end();
+}
+END_TEST
+
+/* The scheduler's change may be on its way: only a committed stop is sure to come before it. */
+START_TEST(a_task_without_a_node_keeps_its_place_until_its_stop_is_committed)
+{
+    g = given_new();
+    given_service_of(g, job_spec(1, 1));
+    l = leader_of(g);
+    given_wait(g, 200);
+    struct id old = task_in(g, "job", 1);
+    when_run_again(job_spec(1, 1));
+    ck_assert_uint_eq(store_task_count(g->store), 2);
+    ck_assert_int_gt(store_task(g->store, task_in(g, "job", 1))->created_at_ns,
+                     the_service(g, "job")->o->updated_at_ns + PASS_GATHER_MS * 1000000);
+    ck_assert_int_eq(store_task(g->store, old)->desired, TASK_STATE__SHUTDOWN);
+    end();
+}
+END_TEST
+
+START_TEST(a_leader_whose_clock_is_behind_gives_no_more_attempts)
+{
+    g = given_new();
+    given_node(g, "a");
+    Change *c = change_new(GIVEN_WALL_NS + INT64_C(3600000000000));
+    const struct new_task first = {.id = id_new(g->loop),
+                                   .service_id =
+                                       given_service_of(g, with_restarts(job_spec(1, 1), 1)),
+                                   .slot = 1,
+                                   .desired = TASK_STATE__COMPLETE};
+    change_create_task(c, &first);
+    given_update(g, c);
+    l = leader_of(g);
+    lead_for(g, 200);
+    when_ends(1, TASK_STATE__FAILED);
+    when_ends(1, TASK_STATE__FAILED);
+    lead_for(g, 10000);
+    then_tasks(g, "job.1 failed a -> shutdown\n"
+                  "job.1 failed a -> shutdown\n");
+    end();
+}
+END_TEST
+
+/* As the allocator does with the ingress network, when it can. */
+START_TEST(a_network_that_the_job_is_given_late_begins_no_other_run)
+{
+    begin(job_spec(1, 2));
+    when_ends(1, TASK_STATE__COMPLETE);
+    struct id_text network = id_text(given_network(g, "late", "10.0.9.0/24"));
+    NetworkAttachment on = NETWORK_ATTACHMENT__INIT;
+    AllocateService a = ALLOCATE_SERVICE__INIT;
+    on.target = network.s;
+    a.service_id = the_service(g, "job")->o->id;
+    a.attachment = &on;
+    Change *c = given_change(g);
+    change_allocate_service(c, &a);
+    given_update(g, c);
+    lead_for(g, 500);
+    then_tasks(g, "job.1 complete a -> complete\n"
+                  "job.2 running a -> complete\n");
+    then_counted(2, 1, 1);
+    end();
+}
+END_TEST
+
 START_TEST(a_global_job_runs_once_on_each_node_whenever_it_comes)
 {
     begin(global_job_spec());
@@ -291,6 +369,10 @@ UNIT_MAIN("manager/orchestrator/job", so_many_run_at_a_time_until_all_have_compl
           what_is_drained_away_begins_elsewhere_when_it_has_stopped,
           a_completion_is_not_reaped_in_the_place_of_a_lost_task,
           a_slot_that_completed_twice_counts_once,
+          what_waits_in_the_place_of_a_lost_task_is_not_started_once_that_has_completed,
+          a_task_without_a_node_keeps_its_place_until_its_stop_is_committed,
+          a_leader_whose_clock_is_behind_gives_no_more_attempts,
+          a_network_that_the_job_is_given_late_begins_no_other_run,
           a_global_job_runs_once_on_each_node_whenever_it_comes,
           a_node_that_comes_back_is_asked_before_its_task_is_run_again,
           the_next_run_of_a_global_job_is_held_until_its_node_is_free,
