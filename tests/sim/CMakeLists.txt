@@ -1,12 +1,15 @@
 # raft-sim: manager/raft over a simulated disk, network and clock. See README.md.
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(raft-sim ${sim_sources})
-target_link_libraries(raft-sim PRIVATE testlib manager_allocator manager_raft PkgConfig::RAFT common)
+target_link_libraries(raft-sim PRIVATE testlib manager_allocator manager_orchestrator
+                      manager_scheduler manager_raft PkgConfig::RAFT common)
 
 add_test(NAME sim/seeds COMMAND raft-sim --seeds 1..200 --jobs 2)
 add_test(NAME sim/seeds_of_managers COMMAND raft-sim --fsm store --seeds 1..200 --jobs 2)
+add_test(NAME sim/seeds_of_jobs COMMAND raft-sim --fsm jobs --seeds 1..60 --jobs 2)
 # Seconds here; the time limit is for a build with sanitizers on a busy machine.
-set_tests_properties(sim/seeds sim/seeds_of_managers PROPERTIES LABELS sim TIMEOUT 280)
+set_tests_properties(sim/seeds sim/seeds_of_managers sim/seeds_of_jobs
+                     PROPERTIES LABELS sim TIMEOUT 280)
 
 # Each schedule passes with the shim, and fails when the rule that it is about is switched off.
 foreach(name S1 S2 S3 S4 S4b S5 S6 S7 S7b S8 S9 S9b S9c S10 S11 S11b S12 S13 S14 S15)

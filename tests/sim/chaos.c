@@ -6,6 +6,7 @@
 
 #include "common/mem.h"
 #include "manager/raft/raft_node.h"
+#include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
 
 #define TROUBLE_MS 60000
@@ -259,6 +260,8 @@ static void heal(struct chaos *c)
 {
     struct sim *sim = c->sim;
     c->quiet = true;
+    if (sim->jobs != NULL)
+        sim->jobs->quiet = true;
     sim_tell(sim, "all is healed");
     for (raft_id a = 1; a <= sim->n_servers; a++) {
         struct sim_disk *d = &sim->servers[a].disk;
@@ -364,7 +367,10 @@ void chaos_run(const struct sim_options *options)
     else
         begin_bare(&c);
 
-    begin(&c, 40, on_client);
+    if (options->jobs)
+        jobs_begin(sim);
+    else
+        begin(&c, 40, on_client);
     begin(&c, 300, on_supervisor);
     begin(&c, c.crash_every_ms, on_crash);
     begin(&c, c.cut_every_ms, on_cut);
@@ -381,6 +387,8 @@ void chaos_run(const struct sim_options *options)
     sim_run_until(sim, end_ms + QUIET_MS);
     if (c.membership == BY_STORE)
         run_until_settled(&c, end_ms + SETTLE_MS);
+    if (options->jobs)
+        jobs_finish(sim, sim->now_ms + SETTLE_MS);
     if (c.membership == BY_ACCIDENT)
         oracle_expect_acks_kept(sim);
     else

@@ -10,6 +10,7 @@
  *     raft-sim --list                      the schedules and stories
  *
  *     --fsm store       managers: manager/raft over the store; else bare servers with registers
+ *     --fsm jobs        managers that run jobs, with orchestrator and scheduler
  *     --bare            with --fsm store: bare servers with the store
  *     --disable S3,S4   switches rules of the shim off     --plain   leaves the shim out
  *     --jobs 2          processes at a time
@@ -24,6 +25,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/log.h"
 #include "common/mem.h"
 #include "tests/sim/sim.h"
 
@@ -307,7 +309,8 @@ static bool parse_options(struct options *o, int argc, char **argv)
             o->sim.fsm = &store_fsm;
             break;
         case 'm':
-            if (strcmp(optarg, "store") == 0)
+            o->sim.jobs = strcmp(optarg, "jobs") == 0;
+            if (o->sim.jobs || strcmp(optarg, "store") == 0)
                 o->sim.fsm = &store_fsm;
             else if (strcmp(optarg, "register") != 0)
                 return false;
@@ -324,8 +327,10 @@ static bool parse_options(struct options *o, int argc, char **argv)
         }
     }
     o->jobs = (unsigned)jobs;
+    if (o->sim.jobs && !o->sim.verbose)
+        log_set_level(LOG_ERROR); /* else a line for each task */
     o->sim.managers = o->sim.fsm == &store_fsm && !o->bare && !o->sim.plain && o->schedule == NULL;
-    return optind == argc;
+    return optind == argc && (o->sim.managers || !o->sim.jobs);
 }
 
 int main(int argc, char **argv)
@@ -333,11 +338,12 @@ int main(int argc, char **argv)
     struct options o = {.sim.fsm = &register_fsm, .first = 1, .last = 1};
 
     if (!parse_options(&o, argc, argv)) {
-        fputs("usage: raft-sim [--seed N | --seeds A..B | --schedule NAME [--must-fail] | --story "
-              "NAME |\n"
-              "                 --list] [--fsm register|store] [--bare] [--disable S3,S4,...]\n"
-              "                [--plain] [--jobs N] [-v]\n",
-              stderr);
+        fputs(
+            "usage: raft-sim [--seed N | --seeds A..B | --schedule NAME [--must-fail] | --story "
+            "NAME |\n"
+            "                 --list] [--fsm register|store|jobs] [--bare] [--disable S3,S4,...]\n"
+            "                [--plain] [--jobs N] [-v]\n",
+            stderr);
         return 2;
     }
     if (o.list) {

@@ -10,13 +10,17 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/allocator/allocator.h"
+#include "manager/orchestrator/orchestrator.h"
 #include "manager/raft/raft_node_internal.h" /* to watch what apply is given, and raft itself */
+#include "manager/scheduler/scheduler.h"
 #include "manager/store/change.h"
 #include "manager/store/store.h"
 #include "tests/lib/owned_twice.h"
+#include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
 
 #define WALL_NS      (INT64_C(1700000000) * 1000000000)
+#define SKEW_NS_MAX  (INT64_C(20) * 1000000000) /* between the clocks of managers with jobs */
 #define DIGEST_EVERY 16 /* indices: it reads the whole state, on every server */
 
 struct sim_manager {
@@ -24,7 +28,9 @@ struct sim_manager {
     struct loop *loop;
     struct store *store;
     struct raft_node *node;
-    struct allocator *allocator; /* while it serves */
+    struct allocator *allocator;       /* while it serves */
+    struct orchestrator *orchestrator; /* the same, in a run with jobs */
+    struct scheduler *scheduler;
     struct keyring keys;
     int (*apply)(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result);
     int (*restore)(struct raft_fsm *fsm, struct raft_buffer *buf);
@@ -94,6 +100,8 @@ static int on_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **
         uint64_t digest = index % DIGEST_EVERY == 0 ? store_digest(m->store) | 1 : 0;
         oracle_applied(sv, index, buf->base, buf->len, digest);
         look_at_owners(m);
+        if (sv->sim->jobs != NULL)
+            jobs_look(sv->sim->jobs, m->store, index);
     }
     return rv;
 }
@@ -118,7 +126,13 @@ static void on_leadership(void *arg, bool is_leader)
     if (is_leader) {
         oracle_serves(m->boot->server, store_index(m->store));
         m->allocator = allocator_new(m->loop, m->store);
+        if (m->boot->server->sim->options.jobs) {
+            m->orchestrator = orchestrator_new(m->loop, m->store);
+            m->scheduler = scheduler_new(m->loop, m->store);
+        }
     } else {
+        scheduler_free(STEAL(m->scheduler));
+        orchestrator_free(STEAL(m->orchestrator));
         allocator_free(STEAL(m->allocator));
     }
 }
@@ -145,7 +159,8 @@ int manager_boot(struct sim_boot *boot, bool first)
 
     m->boot = boot;
     boot->manager = m;
-    m->loop = loop_manual_new(sim_rng_next(&sim->rng), WALL_NS);
+    int64_t skew_ns = sim->options.jobs ? (int64_t)sim_rng_below(&sim->rng, SKEW_NS_MAX) : 0;
+    m->loop = loop_manual_new(sim_rng_next(&sim->rng), WALL_NS + skew_ns);
     loop_manual_advance(m->loop, sim->now_ms);
     m->store = store_new();
     const struct id cluster = {.b = {7}};
@@ -211,6 +226,11 @@ void manager_pump_all(struct sim *sim)
 struct raft_node *manager_node(const struct sim_server *sv)
 {
     return sv->boot->manager->node;
+}
+
+int64_t manager_wall_ns(const struct sim_server *sv)
+{
+    return loop_wall_ns(sv->boot->manager->loop);
 }
 
 struct store *manager_store(const struct sim_server *sv)

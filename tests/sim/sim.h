@@ -12,6 +12,7 @@
  *     members.c  random membership of bare servers          swarm.c   of managers, by the store
  *     schedules.c, schedules_members.c  stories told by hand (by_hand.h)
  *     stories.c   of managers, by the clock
+ *     jobs.c, jobs_oracle.c  jobs as the load of managers (jobs.h)
  *
  * Time is in simulated milliseconds. A simulated crash abandons the struct raft, its memory and its
  * requests as they are: a run is short and lives in a process of its own. */
@@ -207,6 +208,7 @@ void manager_pump_all(struct sim *sim);
 struct sim_server *manager_leader(struct sim *sim);
 struct store *manager_store(const struct sim_server *sv);
 struct raft_node *manager_node(const struct sim_server *sv);
+int64_t manager_wall_ns(const struct sim_server *sv); /* by its own clock */
 bool manager_propose(struct sim_server *sv, uint64_t request_id, const struct buf *change);
 void manager_read(struct sim_server *sv);   /* linearizable, checked by the oracle */
 void manager_attach(struct sim_server *sv); /* an agent calls it for a container, if it serves */
@@ -297,6 +299,7 @@ struct sim_options {
     bool verbose;            /* tells the story on stdout */
     const struct sim_fsm_ops *fsm;
     bool managers;             /* the real managers over the store, not bare servers */
+    bool jobs;                 /* managers: their load is jobs (jobs.h), not random changes */
     struct sim_report *report; /* NULL but in a schedule */
 };
 
@@ -313,6 +316,7 @@ struct sim {
     unsigned n_servers;
     struct sim_link links[SIM_SERVERS_MAX + 1][SIM_SERVERS_MAX + 1];
     struct sim_oracle oracle;
+    struct sim_jobs *jobs; /* NULL: there are none */
 
     /* for servers booted from now on */
     unsigned election_ms, heartbeat_ms, snapshot_threshold, snapshot_trailing;
