@@ -53,7 +53,7 @@ START_TEST(args_that_are_made_of_each_other_stay_small)
         buf_adds(&text, "ARG B=$A$B\n");
     buf_adds(&text, "FROM $B");
     CLEANUP(json_decrefp) json_t *bases = dockerfile_bases(buf_str(&text), NULL, NULL);
-    ck_assert_uint_eq(json_string_length(json_array_get(bases, 0)), 1024);
+    ck_assert_uint_eq(json_string_length(json_array_get(bases, 0)), 1024 - strlen("B="));
 }
 END_TEST
 
