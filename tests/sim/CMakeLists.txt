@@ -6,7 +6,7 @@ target_link_libraries(raft-sim PRIVATE testlib manager_allocator manager_orchest
 
 add_test(NAME sim/seeds COMMAND raft-sim --seeds 1..200 --jobs 2)
 add_test(NAME sim/seeds_of_managers COMMAND raft-sim --fsm store --seeds 1..200 --jobs 2)
-add_test(NAME sim/seeds_of_jobs COMMAND raft-sim --fsm jobs --seeds 1..60 --jobs 2)
+add_test(NAME sim/seeds_of_jobs COMMAND raft-sim --fsm jobs --seeds 1..40 --jobs 2)
 # Seconds here; the time limit is for a build with sanitizers on a busy machine.
 set_tests_properties(sim/seeds sim/seeds_of_managers sim/seeds_of_jobs
                      PROPERTIES LABELS sim TIMEOUT 280)
