@@ -12,6 +12,7 @@
 #include "manager/store/attachment.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
+#include "manager/store/rollout.h"
 #include "proto/task_state.h"
 
 /* A new leader tells agents that ended tasks are gone if that was so short a while ago: they may
@@ -94,7 +95,14 @@ static struct row *put_service(struct endpoints *e, struct net_table *t, const s
     r.vip = vip_on(svc->o, t->network);
     if (t == e->ingress)
         r.ports = ports = published_ports(svc->o, &r.n_ports);
-    return net_table_set(t, ROW_SERVICE, &r.base, index_of(e, svc->o->version));
+    int share = rollout_traffic_percent(svc->o);
+    if (share != ROLLOUT_EVENLY) {
+        r.shared_spec = svc->spec->version;
+        r.share_percent = (uint32_t)share;
+    }
+    /* Shares move with an update's status, which moves no version. */
+    uint64_t changed_at = svc->o->spec->strategy != NULL ? svc->generation : svc->o->version;
+    return net_table_set(t, ROW_SERVICE, &r.base, index_of(e, changed_at));
 }
 
 static bool is_on(const struct spec_version *spec, struct id network)
@@ -192,6 +200,7 @@ static void put_task(struct endpoints *e, struct net_table *t, const struct task
     r.service_id = bytes_of(&task->spec->service_id);
     r.slot = task_slot_shown(task);
     r.node_id = bytes_of(&h->id);
+    r.spec_version = task->spec->version;
     r.address = address;
     r.host = bytes_of_ip(&h->ip);
     r.serving = runs && !h->is_down;

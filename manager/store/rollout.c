@@ -54,6 +54,8 @@ int rollout_traffic_percent(const Service *o)
 {
     const UpdateStep *step = rollout_step(o);
     uint32_t n = steps_of(o->spec);
+    if (rollout_state(o) == UPDATE_STATUS__STATE__ROLLBACK_STARTED && o->update_status->left_a_step)
+        return 100;
     if (step == NULL) { /* what has got all keeps it while the old tasks go */
         bool has_all = n > 0 && rollout_state(o) == UPDATE_STATUS__STATE__UPDATING &&
                        o->update_status->step_reached_ns != 0 &&
@@ -174,7 +176,7 @@ void rollout_replace_spec(Service *o, const struct store *s, const struct servic
 void rollout_go_back(Service *o, const struct rollout_failure *f, int64_t now_ns)
 {
     uint64_t replaces_version = o->update_status->replaces_version;
-    bool is_previous = o->proven_spec == NULL;
+    bool is_previous = o->proven_spec == NULL, leaves_a_step = rollout_step(o) != NULL;
     object_free(o->spec);
     o->spec = is_previous ? STEAL(o->previous_spec) : STEAL(o->proven_spec);
     field_set(&o->registry_auth, is_previous ? o->previous_registry_auth : o->proven_registry_auth);
@@ -186,6 +188,7 @@ void rollout_go_back(Service *o, const struct rollout_failure *f, int64_t now_ns
     UpdateStatus *u = begin_status(o, UPDATE_STATUS__STATE__ROLLBACK_STARTED, f->message, now_ns);
     u->replaces_version = replaces_version; /* it is that update's end, and supersedes nobody */
     u->cause = f->cause;
+    u->left_a_step = leaves_a_step;
     field_set(&u->rolled_back_for, f->message);
     if (!id_is_none(f->task))
         field_set_id(&u->failed_task, f->task);

@@ -121,3 +121,28 @@ def test_of_two_pipelines_the_older_ends_with_10_and_a_failure_goes_back_to_what
     assert [r["Outcome"].split(" due to")[0] for r in history(swarm, "raced")] == [
         "", "superseded", "update rolled back", "rollback completed"]
     service(swarm, "rm", "raced")
+
+
+def test_each_step_s_share_of_the_connections_goes_to_the_new_tasks(swarm):
+    swarm.swarm("h1", "network", "create", "-d", "overlay", "--attachable", "shares")
+    given(swarm, "split", "-e", "RUN=mkdir /tmp/w; echo $V >/tmp/w/index.html; httpd -p 80 -h /tmp/w; " + SERVES,
+          "--health-cmd", "wget -qO- 127.0.0.1", "--health-interval", "500ms", "--health-retries", "20",
+          "-p", "8080:80", "--network", "shares", "--update-monitor", "200ms", "--label", "swarm.update.strategy=blue-green",
+          "--label", "swarm.update.steps=0%:manual,25%:manual,100%:manual")
+    swarm.swarm("h1", "run", "-d", "--name", "caller", "--network", "shares", swarm.box, "sleep", "1000")
+
+    def new_of_16():
+        calls = "for i in $(seq 16); do busybox wget -qO- http://%s/; done"
+        heard = [swarm.exec("h1", "sh", "-c", calls % "127.0.0.1:8080").stdout.split(),
+                 swarm.swarm("h1", "exec", "caller", "sh", "-c", calls % "split").stdout.split()]
+        assert [len(h) for h in heard] == [16, 16]
+        return [h.count("2") for h in heard]
+
+    service(swarm, "update", "--env-add", "V=2", "split")
+    assert (versions(swarm, "split"), new_of_16()) == (["1", "1", "2", "2"], [0, 0])
+    for verb, expected in (("promote", 4), ("promote", 16), ("abort", 0)):
+        service(swarm, verb, "split")
+        wait_until(lambda n=expected: new_of_16() == [n, n], 30)
+    swarm.swarm("h1", "net", "verify")
+    swarm.swarm("h1", "rm", "-f", "caller")
+    service(swarm, "rm", "split")

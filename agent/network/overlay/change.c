@@ -10,6 +10,7 @@
 
 #include "agent/network/overlay/listing.h"
 #include "agent/network/overlay/overlay_internal.h"
+#include "agent/network/overlay/share.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
@@ -186,14 +187,17 @@ static void add_service(struct change_job *j, const struct known_network *n, uin
                         const struct row_service *s)
 {
     struct fabric_service *now = &j->change.services[j->change.n_services++];
-    struct numbers tasks = {0}, here = {0};
+    struct numbers sharers = {0}, others = {0}, tasks = {0}, here = {0};
     if (s != NULL)
         LIST_FOR_EACH(t, &s->tasks, struct row_task, link) {
             if (t->serving && is_reached(n, t))
-                numbers_push(&tasks, t->address);
+                numbers_push(rows_is_sharer(t) ? &sharers : &others, t->address);
             if (n->table->head.network->ingress && id_equal(t->node_id, n->overlay->node))
                 numbers_push(&here, t->address);
         }
+    share_turns(&sharers, s != NULL ? s->row->share_percent : 0, &others, &tasks);
+    numbers_done(&sharers);
+    numbers_done(&others);
     *now = (struct fabric_service){.vip = vip,
                                    .exists = s != NULL,
                                    .tasks = tasks.v,

@@ -47,7 +47,7 @@ struct fabric_task {
 struct fabric_service {
     uint32_t vip;
     bool exists;
-    uint32_t *tasks;
+    uint32_t *tasks; /* in turn; one may have several turns: share.h */
     size_t n_tasks;
     struct ingress_port *ports; /* published on every node: on the ingress network */
     size_t n_ports;

@@ -18,6 +18,17 @@ static void push_tasks(struct names_found *f, const struct row_service *s)
             numbers_push(&f->tasks, t->address);
 }
 
+/* Of a service without a virtual address. An answer knows no shares, but for none and all. */
+static void push_tasks_with_a_share(struct names_found *f, const struct row_service *s)
+{
+    size_t before = f->tasks.n;
+    LIST_FOR_EACH(t, &s->tasks, struct row_task, link)
+        if (t->serving && s->row->share_percent != (rows_is_sharer(t) ? 0 : 100))
+            numbers_push(&f->tasks, t->address);
+    if (f->tasks.n == before)
+        push_tasks(f, s);
+}
+
 enum meaning {
     SERVICES,   /* their virtual addresses, where they have one */
     TASKS,      /* of services */
@@ -36,6 +47,8 @@ static bool find_bearers(const struct table *t, const char *name, enum meaning w
         is_found = true;
         if (what == SERVICES && row->vip != 0)
             numbers_push(&ret->services, row->vip);
+        else if (what == SERVICES)
+            push_tasks_with_a_share(ret, b->list[i]);
         else
             push_tasks(ret, b->list[i]);
     }

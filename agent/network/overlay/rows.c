@@ -154,6 +154,7 @@ void rows_set_task(struct rows *r, const TaskRow *m)
     (void)id_from_bytes(m->node_id.data, m->node_id.len, &t->node_id);
     (void)id_from_bytes(m->service_id.data, m->service_id.len, &service);
     t->slot = m->slot;
+    t->spec_version = m->spec_version;
     t->address = m->address;
     t->host = host_of(&m->host);
     t->serving = m->serving;

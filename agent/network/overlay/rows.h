@@ -27,7 +27,7 @@ struct row_task {
     struct list link;
     struct row_service *service;
     struct id id, node_id;
-    uint64_t slot, hash;
+    uint64_t slot, spec_version, hash;
     uint32_t address;
     struct ip host; /* none: not known */
     uint64_t esp;
@@ -70,6 +70,13 @@ struct row_node *rows_node(const struct rows *r, struct id id);
 const struct row_task *rows_task_at(const struct rows *r, uint32_t number);
 const struct row_service *rows_service_at(const struct rows *r, uint32_t number);
 const struct row_node *rows_node_at(const struct rows *r, uint32_t number);
+
+/* Is it among those to whom an update gives its service's share_percent? */
+static inline bool rows_is_sharer(const struct row_task *t)
+{
+    const ServiceRow *s = t->service->row;
+    return s != NULL && s->shared_spec != 0 && s->shared_spec == t->spec_version;
+}
 
 /* The services and standalone containers that have a name or an alias. */
 struct row_bearers {

@@ -1,0 +1,18 @@
+/* share.h - a service's tasks in the order of their turns, when an update gives some of them a
+ * share of the connections. The kernel takes the entries of a list one after the other; who shall
+ * get more stands in it more often. Pure. */
+#ifndef AGENT_NETWORK_OVERLAY_SHARE_H
+#define AGENT_NETWORK_OVERLAY_SHARE_H
+
+#include "agent/network/overlay/numbers.h"
+
+/* The list is in the kernel once for each container on the host. */
+#define SHARE_TURNS_MAX 2000
+
+/* Appends to `turns`: `percent` of them go to `sharers`, the rest to `others`, evenly mixed. If
+ * either is empty the other gets all. The share is exact; within a side turns are equal as far as
+ * SHARE_TURNS_MAX allows, which only a service with more tasks than that exceeds. */
+void share_turns(const struct numbers *sharers, unsigned percent, const struct numbers *others,
+                 struct numbers *turns);
+
+#endif
