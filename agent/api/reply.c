@@ -1,18 +1,16 @@
 /* reply.c - the common ways to read a request and to answer it. */
 #include <assert.h>
-#include <openssl/evp.h>
 #include <string.h>
 #include <strings.h>
 #include <uv.h>
 
 #include "agent/api/internal.h"
 #include "common/api_version.h"
+#include "common/base64_header.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/filters.h"
-
-#define AUTH_CHARS_MAX (64 * 1024)
 
 unsigned api_minor(const struct http_request *r)
 {
@@ -122,22 +120,7 @@ char *api_registry_auth(const struct http_request *r)
 
 char *api_base64_header(const struct http_request *r, const char *name)
 {
-    const char *header = http_header_get(&r->headers, name);
-    size_t n = header != NULL ? strcspn(header, "=") : 0; /* with and without padding */
-    if (n == 0 || n > AUTH_CHARS_MAX || n % 4 == 1)
-        return NULL;
-    size_t padded = (n + 3) / 4 * 4;
-    CLEANUP(freep) char *text = xmalloc(padded + 1);
-    for (size_t i = 0; i < padded; i++) /* both alphabets of RFC 4648 */
-        text[i] = i >= n ? '=' : header[i] == '-' ? '+' : header[i] == '_' ? '/' : header[i];
-    char *out = xcalloc(padded + 1, 1);
-    int len = EVP_DecodeBlock((unsigned char *)out, (const unsigned char *)text, (int)padded);
-    if (len < 0) {
-        free(out);
-        return NULL;
-    }
-    out[(size_t)len - (padded - n)] = '\0';
-    return out;
+    return base64_header_text(http_header_get(&r->headers, name));
 }
 
 /* ---- work in other threads ---- */

@@ -15,6 +15,7 @@
 #include "agent/executor/resolve.h"
 #include "agent/executor/unit.h"
 #include "agent/volume/volume.h"
+#include "common/base64_header.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -72,6 +73,22 @@ static int take_image(struct unit *u, struct err *e)
     return 0;
 }
 
+/* A service keeps X-Registry-Auth as it came. Like Docker we pull without one that cannot be read;
+ * why not is not said, for the parser's words would quote it. */
+static char *login_of(const struct unit *u)
+{
+    const char *header = u->task->spec->registry_auth;
+    CLEANUP(freep) char *text = base64_header_text(header);
+    CLEANUP(json_decrefp) json_t *j = text != NULL ? json_parse(text, strlen(text), NULL) : NULL;
+    if (json_is_object(j))
+        return STEAL(text);
+    if (header[0] != '\0')
+        log_warn(
+            "container %.12s: its X-Registry-Auth is no JSON object in base64 -> pulling without",
+            u->id);
+    return NULL;
+}
+
 /* True if the image is here now; otherwise somebody comes back. */
 static bool get_image(struct unit *u)
 {
@@ -90,9 +107,11 @@ static bool get_image(struct unit *u)
     }
     u->was_pulled = true;
     log_info("container %.12s: pulling %s", u->id, s->spec->container->image);
-    const struct image_pull_args args = {.reference = s->spec->container->image,
-                                         .auth = s->registry_auth};
+    CLEANUP(freep) char *login = login_of(u);
+    const struct image_pull_args args = {.reference = s->spec->container->image, .auth = login};
     u->pull = image_pull(u->runner->images, &args, on_progress, on_pulled, unit_ref(u), &e);
+    if (login != NULL)
+        mem_wipe(login, strlen(login));
     if (u->pull == NULL) {
         undo_pull(u, e.code, &e);
         unit_unref(u);
