@@ -38,7 +38,8 @@ static int hear_end(struct app *a, struct question *end, struct relay *relay, st
         client_set_interrupt(a->client, -1);
         if (rv != ERR_CANCELED || relay->fd < 0)
             return rv < 0 ? err_wrap(e, "wait for the container") : attached_exit_code(answer, e);
-        relay_pass_on(relay);
+        if (relay_pass_on(relay, e) < 0)
+            return e->code;
     }
 }
 

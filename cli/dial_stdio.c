@@ -7,8 +7,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/fs.h"
-
 #define CHUNK_BYTES (64 * 1024)
 
 /* What is on its way to the daemon. It is never waited for: a container that echoes takes no more
@@ -43,6 +41,21 @@ static void send_input(struct input *i, int sock)
     }
 }
 
+/* Whoever started us may have made `out` non-blocking: it is often the same socket as `in`. */
+static int write_output(int out, const char *bytes, size_t n, struct err *e)
+{
+    for (size_t done = 0; done < n;) {
+        ssize_t more = write(out, bytes + done, n - done);
+        if (more >= 0)
+            done += (size_t)more;
+        else if (errno == EAGAIN)
+            (void)poll(&(struct pollfd){.fd = out, .events = POLLOUT}, 1, -1); /* write() tells */
+        else if (errno != EINTR)
+            return err_errno(e, errno, "write stdout");
+    }
+    return 0;
+}
+
 /* 1: there may be more; 0: the daemon has ended. */
 static int pass_output(int sock, int out, struct err *e)
 {
@@ -52,7 +65,7 @@ static int pass_output(int sock, int out, struct err *e)
         return 0;
     if (n < 0)
         return errno == EINTR ? 1 : err_errno(e, errno, "read from the daemon");
-    int rv = fs_write_all(out, bytes, (size_t)n, e);
+    int rv = write_output(out, bytes, (size_t)n, e);
     return rv < 0 ? rv : 1;
 }
 

@@ -158,8 +158,8 @@ static int pump(struct pump *p, struct err *e)
                 continue;
             return err_errno(e, errno, "poll");
         }
-        if (fds[3].revents != 0)
-            relay_pass_on(p->j->relay);
+        if (fds[3].revents != 0 && relay_pass_on(p->j->relay, e) < 0)
+            return e->code;
         if (fds[2].revents != 0)
             tell_window(p);
         if (fds[1].revents != 0)

@@ -6,9 +6,11 @@
 
 #include "cli/app.h"
 #include "cli/command.h"
+#include "common/standard_fds.h"
 
 int main(int argc, char **argv)
 {
+    standard_fds_hold();
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
     const char *name = slash != NULL ? slash + 1 : argc > 0 ? argv[0] : "swarm";
     struct app app = {.prog = strcmp(name, "docker") == 0 ? "docker" : "swarm",

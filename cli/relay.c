@@ -1,8 +1,10 @@
 /* relay.c - see relay.h. */
 #include "cli/relay.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/signalfd.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include "cli/client.h"
@@ -18,8 +20,10 @@ void relay_init(struct relay *r, struct client *c, const char *container)
     sigemptyset(&set);
     for (size_t i = 0; i < ARRAY_SIZE(relayed); i++)
         sigaddset(&set, relayed[i]);
-    *r = (struct relay){
-        .fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK), .client = c, .container = container};
+    *r = (struct relay){.fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK),
+                        .client = c,
+                        .container = container,
+                        .patience_ms = RELAY_PATIENCE_MS};
     if (r->fd >= 0)
         sigprocmask(SIG_BLOCK, &set, &r->blocked_before);
 }
@@ -41,14 +45,30 @@ void relay_done(struct relay *r)
     sigprocmask(SIG_SETMASK, &r->blocked_before, NULL);
 }
 
-void relay_pass_on(struct relay *r)
+static int pass_on(struct relay *r, const char *name, struct err *e)
 {
-    for (int number; (number = next_signal(r)) != 0;) {
-        struct query q;
-        query_init(&q, "/containers/%s/kill", r->container);
-        query_add(&q, "signal", sigabbrev_np(number));
-        /* It may have ended just now: we will hear of that. */
-        (void)client_json(r->client, "POST", query_path(&q), NULL, NULL, NULL);
-        query_done(&q);
-    }
+    const struct itimerspec patience = {
+        .it_value = {r->patience_ms / 1000, r->patience_ms % 1000 * 1000000L}};
+    CLEANUP(closep) int too_late = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+    if (too_late < 0 || timerfd_settime(too_late, 0, &patience, NULL) < 0)
+        return err_errno(e, errno, "make a timer");
+    struct query q;
+    query_init(&q, "/containers/%s/kill", r->container);
+    query_add(&q, "signal", name);
+    client_set_interrupt(r->client, too_late);
+    int rv = client_json(r->client, "POST", query_path(&q), NULL, NULL, e);
+    client_set_interrupt(r->client, -1);
+    query_done(&q);
+    if (rv == ERR_CANCELED)
+        return err_set(e, ERR_UNAVAILABLE, "the daemon does not answer");
+    return rv == ERR_NOT_FOUND || rv == ERR_EXISTS ? 0 : rv; /* 404, 409: we will hear of its end */
+}
+
+int relay_pass_on(struct relay *r, struct err *e)
+{
+    for (int number; (number = next_signal(r)) != 0;)
+        if (pass_on(r, sigabbrev_np(number), e) < 0)
+            return err_wrap(e, "pass SIG%s on to the container, which may still run",
+                            sigabbrev_np(number));
+    return 0;
 }

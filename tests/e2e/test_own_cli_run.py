@@ -68,6 +68,15 @@ def test_a_signal_reaches_the_container(cli):
             client.kill()
 
 
+def test_with_stdout_closed_a_container_does_not_speak_to_the_api(cli):
+    """The number of stdout would go to the next socket, which is the connection to the daemon."""
+    request = r"POST /volumes/create HTTP/1.1\r\nHost: x\r\nContent-Length: 17\r\n\r\n{\"Name\":\"sneaky\"}"
+    done = subprocess.run(["sh", "-c", 'exec "$@" >&-', "sh", *cli.argv, "run", "--rm", *cli.sh(f'printf "{request}"')],
+                          stderr=subprocess.PIPE, text=True, timeout=60, check=False)
+    assert cli.lab.api("h1").get("/volumes/sneaky").status == 404
+    assert done.returncode != 0 and "the output is not whole" in done.stderr
+
+
 def test_a_life_from_create_to_rm(cli):
     made = cli("create", "--name", "one", "-p", "18080:80", *cli.sh(UNTIL_TERM)).strip()
     assert cli.show("one", ".Id") == made and cli.show("one", ".State.Status") == "created"

@@ -78,6 +78,29 @@ START_TEST(it_ends_when_nobody_reads_although_the_daemon_is_silent)
 }
 END_TEST
 
+START_TEST(a_stdout_that_does_not_block_loses_nothing)
+{
+    int pair[2], out[2], status, in = open("/dev/null", O_RDONLY);
+    char bytes[60000] = {0};
+    ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
+    ck_assert_int_eq(write(pair[1], bytes, sizeof(bytes)), sizeof(bytes));
+    close(pair[1]);
+    ck_assert_int_eq(pipe(out), 0);
+    ck_assert_int_gt(fcntl(out[1], F_SETPIPE_SZ, 4096), 0);
+    ck_assert_int_eq(fcntl(out[1], F_SETFL, O_NONBLOCK), 0);
+    pid_t child = fork();
+    if (child == 0)
+        _exit(dial_stdio(in, out[1], pair[0], NULL) != 0);
+    close(out[1]);
+    size_t heard = 0;
+    while (read(out[0], bytes, 1) == 1) /* more slowly than it is written */
+        heard++;
+    ck_assert_uint_eq(heard, sizeof(bytes));
+    ck_assert_int_eq(waitpid(child, &status, 0), child);
+    ck_assert_int_eq(status, 0);
+}
+END_TEST
+
 UNIT_MAIN("cli/dial_stdio", a_daemon_that_talks_before_it_listens_gets_all_and_has_the_last_word,
-          a_daemon_that_takes_no_more_is_heard,
+          a_daemon_that_takes_no_more_is_heard, a_stdout_that_does_not_block_loses_nothing,
           it_ends_when_nobody_reads_although_the_daemon_is_silent)
