@@ -11,11 +11,22 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/metrics.h"
+#include "common/stream.h"
 
 #define PORT_CONNECTIONS_MAX 32
 #define PORT_HEAD_MS         5000
+#define PORT_IDLE_MS         10000 /* without a request, or with an answer that is not taken */
 
 enum phase { IDLE, ASKING, MEASURING, ANSWERING, RESTING };
+
+struct address {
+    char text[64]; /* without the port; "": not by the port */
+};
+
+struct scrape {
+    struct http_request *r;
+    struct address from; /* kept, for who has gone still has his place */
+};
 
 struct metrics {
     struct api *api;
@@ -23,7 +34,7 @@ struct metrics {
 
     enum phase phase;
     struct timer turn;
-    struct http_request *scrapes[METRICS_SCRAPES_MAX]; /* oldest first */
+    struct scrape scrapes[METRICS_SCRAPES_MAX]; /* oldest first */
     size_t n_scrapes;
     size_t n_of_round; /* the first so many were there when the round began */
     struct survey *survey;
@@ -80,7 +91,7 @@ static void on_managers_part(void *arg, const json_t *answer)
 
 static void answer_oldest(struct metrics *m)
 {
-    http_reply(m->scrapes[0], 200, METRICS_CONTENT_TYPE, m->text.data, m->text.len);
+    http_reply(m->scrapes[0].r, 200, METRICS_CONTENT_TYPE, m->text.data, m->text.len);
     memmove(m->scrapes, m->scrapes + 1, --m->n_scrapes * sizeof(*m->scrapes));
     m->n_of_round--;
 }
@@ -112,20 +123,36 @@ static void advance(struct timer *t)
     }
 }
 
+static bool has_room(const struct metrics *m, const struct address *from)
+{
+    size_t of_port = 0, of_address = 0;
+    for (size_t i = 0; from->text[0] != '\0' && i < m->n_scrapes; i++) {
+        of_port += m->scrapes[i].from.text[0] != '\0';
+        of_address += strcmp(m->scrapes[i].from.text, from->text) == 0;
+    }
+    return m->n_scrapes < METRICS_SCRAPES_MAX && of_port < METRICS_OF_PORT_MAX &&
+           of_address < METRICS_OF_ADDRESS_MAX;
+}
+
 /* A client that goes is not watched for: its round ends soon, and answers into nothing. */
-void api_metrics(struct api *a, struct http_request *r, const char *name)
+static void queue(struct api *a, struct http_request *r, struct address from)
 {
     struct metrics *m = a->metrics;
-    (void)name;
     if (a->closing) {
         http_reply_error(r, 503, "swarmd is stopping");
-    } else if (m->n_scrapes == METRICS_SCRAPES_MAX) {
+    } else if (!has_room(m, &from)) {
         http_reply_error(r, 503, "too many wait for /metrics already: ask again in a moment");
     } else {
-        m->scrapes[m->n_scrapes++] = r;
+        m->scrapes[m->n_scrapes++] = (struct scrape){r, from};
         if (m->phase == IDLE)
             advance(&m->turn);
     }
+}
+
+void api_metrics(struct api *a, struct http_request *r, const char *name)
+{
+    (void)name;
+    queue(a, r, (struct address){""});
 }
 
 void api_note_answer(const struct http_request *r, void *arg, int status, uint64_t took_ns)
@@ -136,6 +163,16 @@ void api_note_answer(const struct http_request *r, void *arg, int status, uint64
 
 /* ---- the port ---- */
 
+static struct address address_of(const struct stream *s)
+{
+    struct address a;
+    snprintf(a.text, sizeof(a.text), "%s", s != NULL ? stream_peer_address(s) : "gone");
+    char *port = strrchr(a.text, ':');
+    if (port != NULL)
+        *port = '\0';
+    return a;
+}
+
 static void on_port_head(struct http_request *r, void *arg)
 {
     (void)arg;
@@ -145,22 +182,41 @@ static void on_port_head(struct http_request *r, void *arg)
 
 static void on_port_request(struct http_request *r, void *arg)
 {
-    api_metrics(arg, r, "");
+    queue(arg, r, address_of(http_request_stream(r)));
+}
+
+struct census {
+    struct address of;
+    size_t n;
+};
+
+static bool count(void *arg, struct stream *s)
+{
+    struct census *c = arg;
+    c->n += strcmp(address_of(s).text, c->of.text) == 0;
+    return false;
 }
 
 static void on_port_accept(struct listener *ln, void *arg, struct stream *s)
 {
     struct metrics *m = arg;
+    struct census census = {.of = address_of(s)};
     (void)ln;
-    http_server_add(m->server, s);
+    http_server_sweep(m->server, count, &census);
+    if (census.n < METRICS_OF_ADDRESS_MAX)
+        http_server_add(m->server, s);
+    else /* at once: words would have to wait for him */
+        stream_close(s);
 }
 
 int api_listen_metrics(struct api *a, const char *host, uint16_t port, struct err *e)
 {
     static const struct http_server_ops ops = {.on_head = on_port_head,
                                                .on_request = on_port_request};
-    const struct http_server_options of_server = {.head_timeout_ms = PORT_HEAD_MS};
-    const struct listener_options of_listener = {.max_streams = PORT_CONNECTIONS_MAX};
+    const struct http_server_options of_server = {.head_timeout_ms = PORT_HEAD_MS,
+                                                  .idle_timeout_ms = PORT_IDLE_MS};
+    const struct listener_options of_listener = {.stream.tcp_user_timeout_ms = PORT_IDLE_MS,
+                                                 .max_streams = PORT_CONNECTIONS_MAX};
     struct metrics *m = a->metrics;
     if (listener_new_tcp(&m->listener, a->loop, host, port, &of_listener, on_port_accept, m, e) < 0)
         return err_wrap(e, "--metrics-addr");
@@ -188,7 +244,7 @@ void metrics_close(struct metrics *m)
 {
     timer_stop(&m->turn);
     while (m->n_scrapes > 0)
-        http_reply_error(m->scrapes[--m->n_scrapes], 503, "swarmd is stopping");
+        http_reply_error(m->scrapes[--m->n_scrapes].r, 503, "swarmd is stopping");
     if (m->listener == NULL)
         return;
     m->api->pending += 2;

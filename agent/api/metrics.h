@@ -15,6 +15,8 @@
 #include "agent/api/route.h"
 
 #define METRICS_SCRAPES_MAX    16   /* that wait; more are refused */
+#define METRICS_OF_PORT_MAX    12   /* of them from the port, which asks nobody who he is */
+#define METRICS_OF_ADDRESS_MAX 4    /* of those, and of the port's connections, from one address */
 #define METRICS_CONTAINERS_MAX 2000 /* that have series of their own */
 #define METRICS_PER_TURN       16   /* containers: a few files of the kernel's each */
 #define METRICS_REST_MS        100

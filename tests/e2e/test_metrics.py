@@ -131,6 +131,41 @@ def test_the_port_serves_nothing_else(swarm):
         assert status(port + path) == "404", path
 
 
+FLOOD = """
+import socket, sys, threading
+to = (sys.argv[1], 9323)
+silent = [socket.create_connection(to, 30) for _ in range(40)]
+
+def ask_and_go():
+    while True:
+        try:
+            with socket.create_connection(to, 30, ("127.0.0.9", 0)) as s:
+                s.sendall(b"GET /metrics HTTP/1.1\\r\\nHost: x\\r\\n\\r\\n")
+                s.shutdown(socket.SHUT_WR)
+                s.settimeout(0.002)
+                s.recv(1)
+        except OSError:
+            pass
+
+threading.Thread(target=ask_and_go, daemon=True).start()
+print("on", flush=True)
+sys.stdin.read()
+"""
+
+
+def test_a_stranger_at_the_port_keeps_nobody_out(swarm):
+    """One address holds connections and is silent, another asks without end and never waits."""
+    stranger = swarm.popen("exec", "h3", "/usr/bin/python3", "-c", FLOOD, swarm.ip("h3"),
+                           stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    try:
+        assert stranger.stdout.readline() == "on\n"
+        for _ in range(3):
+            assert "swarm_node_info" in swarm.exec("h1", "curl", "-fsSm30", f"{swarm.ip('h3')}:9323/metrics").stdout
+            scrape(swarm, "h3")
+    finally:
+        stranger.communicate("", timeout=30)
+
+
 def test_prometheus_finds_nodes_services_and_tasks_and_scrapes_them(swarm):
     home = swarm.run("dir", "h1").stdout.strip()
 
