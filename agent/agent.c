@@ -22,6 +22,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/options.h"
 #include "agent/resolver/resolver.h"
+#include "agent/roots.h"
 #include "agent/runtime/runtime.h"
 #include "agent/secret/secrets.h"
 #include "agent/task/reporter.h"
@@ -281,8 +282,8 @@ int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
     g->lock_fd = -1;
     g->failed = failed;
     g->failed_arg = arg;
-    if (make_dirs(o, e) < 0 || take_lock(g, e) < 0 || describe_host(g, e) < 0 ||
-        open_parts(g, e) < 0)
+    if (roots_check(o->data_root, o->exec_root, e) < 0 || make_dirs(o, e) < 0 ||
+        take_lock(g, e) < 0 || describe_host(g, e) < 0 || open_parts(g, e) < 0)
         return e->code;
     runtime_adopt_all(g->runtime, on_adopted, g);
     return 0;

@@ -19,6 +19,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/standard_fds.h"
 
 /* Mounts, disk and volumes block in libuv's pool: its four threads would queue behind one another.
  */
@@ -81,6 +82,10 @@ static int write_pidfile(struct program *p, struct err *e)
     CLEANUP(freep) char *text = xasprintf("%d\n", (int)getpid());
     if (p->options.pidfile[0] == '\0')
         return 0;
+    struct stat st; /* it is replaced now and removed in the end: not so /dev/null */
+    if (lstat(p->options.pidfile, &st) == 0 && !S_ISREG(st.st_mode))
+        return err_set(e, ERR_EXISTS, "--pidfile %s is there, and is no plain file",
+                       p->options.pidfile);
     if (fs_write_file(AT_FDCWD, p->options.pidfile, text, strlen(text), 0644, e) < 0)
         return err_wrap(e, "--pidfile");
     p->has_pidfile = true;
@@ -130,6 +135,7 @@ int main(int argc, char **argv)
     struct program p = {0};
     struct options *o = &p.options;
     struct err e;
+    standard_fds_hold();
     prctl(PR_SET_DUMPABLE,
           0); /* no core file: the node's key and the data keys are in our memory */
     /* Secrets go through templates as JSON. */
@@ -144,7 +150,7 @@ int main(int argc, char **argv)
     } else if (o->version) {
         printf("swarmd %s\n", SWARM_VERSION);
     } else if (o->validate) {
-        fprintf(stderr, "configuration OK\n");
+        fprintf(stderr, "%sconfiguration OK\n", buf_str(&o->warnings));
     } else {
         if (log_level_parse(o->log_level, &level))
             log_set_level(level);

@@ -53,6 +53,7 @@ static const struct option_line {
     {"bridge", 'b', "bridge", TEXT, AT(bridge), "name of the containers' bridge (swarm0)"},
     {"bip", 0, "bip", TEXT, AT(bip), "CIDR: the bridge's network"},
     {"tlsverify", 0, "tlsverify", FLAG, AT(tlsverify), "TLS on tcp://, for clients with a certificate (swarm client-cert create)"},
+    {"tls", 0, "tls", FLAG, AT(tls), NULL},
     {"tls-san", 0, "tls-sans", LIST, AT(tls_names), "a further name or address under which clients reach this host (repeatable)"},
     {"tlscacert", 0, "tlscacert", TEXT, AT(tlscacert), "a CA of your own instead of the swarm's: all whom it has signed are admins"},
     {"tlscert", 0, "tlscert", TEXT, AT(tlscert), "with it: this host's certificate"},
@@ -64,6 +65,7 @@ static const struct option_line {
     {"help", 'h', NULL, FLAG, AT(help), "print this, and leave"},
 
     {"add-runtime", 0, "runtimes", DEAD_TEXT, 0, NULL},
+    {"allow-direct-routing", 0, "allow-direct-routing", DEAD_FLAG, 0, NULL},
     {"allow-nondistributable-artifacts", 0, "allow-nondistributable-artifacts", DEAD_TEXT, 0, NULL},
     {"api-cors-header", 0, "api-cors-header", DEAD_TEXT, 0, NULL},
     {"authorization-plugin", 0, "authorization-plugins", DEAD_TEXT, 0, NULL},
@@ -119,6 +121,7 @@ static const struct option_line {
     {"no-proxy", 0, "no-proxy", DEAD_TEXT, 0, NULL},
     {"node-generic-resource", 0, "node-generic-resources", DEAD_TEXT, 0, NULL},
     {"oom-score-adjust", 0, "oom-score-adjust", DEAD_TEXT, 0, NULL},
+    {"proxies", 0, "proxies", DEAD_TEXT, 0, NULL},
     {"raw-logs", 0, "raw-logs", DEAD_FLAG, 0, NULL},
     {"rootless", 0, "rootless", DEAD_FLAG, 0, NULL},
     {"seccomp-profile", 0, "seccomp-profile", DEAD_TEXT, 0, NULL},
@@ -127,7 +130,6 @@ static const struct option_line {
     {"storage-driver", 's', "storage-driver", DEAD_TEXT, 0, NULL},
     {"storage-opt", 0, "storage-opts", DEAD_TEXT, 0, NULL},
     {"swarm-default-advertise-addr", 0, "swarm-default-advertise-addr", DEAD_TEXT, 0, NULL},
-    {"tls", 0, "tls", DEAD_FLAG, 0, NULL},
     {"userland-proxy", 0, "userland-proxy", DEAD_FLAG, 0, NULL},
     {"userland-proxy-path", 0, "userland-proxy-path", DEAD_TEXT, 0, NULL},
     {"userns-remap", 0, "userns-remap", DEAD_TEXT, 0, NULL},
@@ -189,7 +191,7 @@ static int set_value(struct options *o, const struct option_line *l, const char 
     case DEAD_FLAG:
         break;
     }
-    return 0;
+    return options_may_ignore(l->flag, value, e);
 }
 
 /* getopt takes "--tlsv" for "--tlsverify": what a later version adds would change its meaning. */
@@ -245,7 +247,8 @@ int options_parse_args(struct options *o, int argc, char *const *argv, bool *set
             argv[optarg != NULL && optarg == argv[optind - 1] ? optind - 2 : optind - 1];
         if (c >= FIRST_LONG && !is_spelled_out(word, lines[i].flag))
             return err_set(e, ERR_INVALID, "unknown flag: %.100s", word);
-        if (apply_arg(o, i, optarg, set, e) < 0)
+        bool has_equals = c < FIRST_LONG && optarg != NULL && optarg[0] == '='; /* -H=tcp://... */
+        if (apply_arg(o, i, has_equals ? optarg + 1 : optarg, set, e) < 0)
             return e->code;
     }
     if (optind < argc)
@@ -296,6 +299,8 @@ static int apply_key(struct options *o, const struct option_line *l, const json_
 {
     size_t i;
     json_t *item;
+    if (json_is_null(value) || (json_is_string(value) && json_string_length(value) == 0))
+        return 0;
     switch (l->kind) {
     case TEXT:
         return json_is_string(value) ? set_value(o, l, json_string_value(value), e)
@@ -321,6 +326,11 @@ static int apply_key(struct options *o, const struct option_line *l, const json_
     case DEAD_FLAG:
         break;
     }
+    if (json_is_string(value) && set_value(o, l, json_string_value(value), e) < 0)
+        return e->code;
+    json_array_foreach(value, i, item)
+        if (json_is_string(item) && set_value(o, l, json_string_value(item), e) < 0)
+            return e->code;
     CLEANUP(freep) char *name = xasprintf("key \"%s\"", l->key);
     warn_dead(o, name);
     return 0;
@@ -368,10 +378,14 @@ static int check_registries(struct options *o, struct err *e)
     char host[HOST_BYTES];
     uint16_t port;
     struct cidr range;
-    for (char **m = o->registry_mirrors; m != NULL && *m != NULL; m++)
-        if (behind_scheme(*m) == NULL)
+    for (char **m = o->registry_mirrors; m != NULL && *m != NULL; m++) {
+        if (strchr(*m, '@') != NULL) /* /info shows mirrors to all who may read */
+            return err_set(e, ERR_INVALID,
+                           "--registry-mirror: a user or password must not be in it");
+        if (behind_scheme(*m) == NULL || strcspn(behind_scheme(*m), "/") == 0)
             return err_set(e, ERR_INVALID,
                            "--registry-mirror %.100s: must be like https://mirror.example", *m);
+    }
     for (char **r = o->insecure_registries; r != NULL && *r != NULL; r++) {
         const char *name = behind_scheme(*r);
         if (name != NULL) { /* dockerd takes it off, too */
@@ -449,6 +463,13 @@ static int check_values(struct options *o, struct err *e)
         return err_set(e, ERR_INVALID,
                        "--bridge \"%.40s\": must be a device's name of 1 to 15 characters",
                        o->bridge);
+    if (strcmp(o->bridge, "none") == 0)
+        return err_set(e, ERR_INVALID,
+                       "--bridge none is not built: containers reach the outside by it");
+    if (o->cgroup_parent[0] != '/' || o->cgroup_parent[1] == '\0' ||
+        strstr(o->cgroup_parent, "..") != NULL)
+        return err_set(e, ERR_INVALID, "--cgroup-parent \"%.100s\": must be like /swarm",
+                       o->cgroup_parent);
     for (char **l = o->labels; l != NULL && *l != NULL; l++)
         if (strchr(*l, '=') == NULL || (*l)[0] == '=')
             return err_set(e, ERR_INVALID, "bad format for labels (expected name=value): %.100s",

@@ -3,7 +3,9 @@
  *
  * One table (options.c) has all of them. A flag of dockerd that means nothing here is taken with a
  * warning, as is an insecure registry with a scheme; one that neither knows is an error, in the
- * file too. What stands both on the command line and in the file is an error, as with dockerd. */
+ * file too. So is one that would have protected something (options_ignored.c). What stands both on
+ * the command line and in the file is an error, and "" or null in the file is the default, as with
+ * dockerd. */
 #ifndef AGENT_OPTIONS_H
 #define AGENT_OPTIONS_H
 
@@ -32,7 +34,7 @@ struct options {
     char **log_opts;                    /* "max-size=20m" */
     char *tlscacert, *tlscert, *tlskey; /* these are NULL unless given */
     char **tls_names;
-    bool debug, tlsverify, insecure_plain_tcp, userns_fallback_host;
+    bool debug, tls, tlsverify, insecure_plain_tcp, userns_fallback_host;
     bool validate, version, help;
 
     struct limits limits; /* of containers: what the texts above say */
@@ -50,6 +52,9 @@ int options_merge_file(struct options *ret, const bool *set, const char *path, c
 int options_check(struct options *ret, struct err *e); /* also fills in defaults */
 #define OPTIONS_MAX 160 /* `set` has a bool for each line of the table */
 
+/* ERR_INVALID if dockerd's `flag` (without dashes) with this value protects what we would not. */
+int options_may_ignore(const char *flag, const char *value, struct err *e);
+
 /* Where the containers' bridge gets its addresses from: "172.30.0.0/24" of bip or the first address
  * pool; NULL: chosen by the network. The caller's to free. */
 char *options_subnet(const struct options *o);
@@ -64,7 +69,8 @@ struct options_host {
     char host[256];
     unsigned short port;
 };
-/* Without a port: 2376 with --tlsverify, else 2375. */
+/* As dockerd's: without a scheme it is TCP, without an address (or with localhost) 127.0.0.1,
+ * without a port 2376 with --tlsverify and else 2375; "unix://" is our own socket. */
 int options_host_parse(const struct options *o, const char *text, struct options_host *ret,
                        struct err *e);
 int options_check_hosts(const struct options *o, struct err *e); /* a part of options_check() */

@@ -4,6 +4,7 @@
 #include "agent/options.h"
 #include "common/ip.h"
 #include "common/json.h"
+#include "common/mem.h"
 #include "common/x509.h"
 
 #define PORT_PLAIN    2375
@@ -16,16 +17,21 @@ int options_host_parse(const struct options *o, const char *text, struct options
     *ret = (struct options_host){0};
     if (strncmp(text, "unix://", 7) == 0) {
         ret->is_unix = true;
-        ret->path = text + 7;
+        ret->path = (text[7] != '\0' ? text : OPTIONS_DEFAULT_HOST) + 7;
         if (ret->path[0] != '/')
             return err_set(e, ERR_INVALID, "-H %.200s: an absolute path is needed", text);
         return 0;
     }
-    if (strncmp(text, "tcp://", 6) != 0)
-        return err_set(e, ERR_INVALID, "-H %.200s: must begin with unix:// or tcp://", text);
-    if (host_port_parse(text + 6, o->tlsverify ? PORT_TLS : PORT_PLAIN, ret->host, &ret->port, e) <
-        0)
+    const char *rest = strncmp(text, "tcp://", 6) == 0 ? text + 6 : text;
+    if (text[0] == '\0' || strchr(rest, '/') != NULL)
+        return err_set(e, ERR_INVALID, "-H %.200s: must be like unix:///path or tcp://address:port",
+                       text);
+    bool is_here = rest[0] == '\0' || (rest[0] == ':' && rest[1] != ':');
+    CLEANUP(freep) char *whole = xasprintf("%s%s", is_here ? "localhost" : "", rest);
+    if (host_port_parse(whole, o->tlsverify ? PORT_TLS : PORT_PLAIN, ret->host, &ret->port, e) < 0)
         return err_wrap(e, "-H %.200s", text);
+    if (strcmp(ret->host, "localhost") == 0)
+        snprintf(ret->host, sizeof(ret->host), "127.0.0.1");
     struct ip ip;
     if (!ip_parse(ret->host, &ip))
         return err_set(e, ERR_INVALID, "-H %.200s: a numeric address is needed", text);
@@ -61,8 +67,9 @@ int options_check_hosts(const struct options *o, struct err *e)
             continue;
         if (o->tlsverify && check_tls(o, e) < 0)
             return e->code;
-        /* Who names a certificate believes that it is used. */
-        if (!o->tlsverify && o->tlscert != NULL)
+        /* Who speaks of TLS believes that it is used. */
+        if (!o->tlsverify &&
+            (o->tls || o->tlscacert != NULL || o->tlscert != NULL || o->tlskey != NULL))
             return err_set(e, ERR_INVALID,
                            "-H %.200s: TLS that asks nothing of clients is not offered: add "
                            "--tlsverify",

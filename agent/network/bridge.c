@@ -102,6 +102,8 @@ static int open_all(struct bridge *b, const struct network_options *o, struct er
 
     struct rtnl_link existing = {0};
     rv = rtnl_link_find(b->rtnl, b->name, &existing, e);
+    if (rv == 0 && strcmp(b->name, BRIDGE_DEFAULT) != 0)
+        rv = host_check_own_bridge(b->rtnl, &existing, e);
     if (rv < 0 && rv != ERR_NOT_FOUND)
         return rv;
     struct subnet subnet;

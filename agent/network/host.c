@@ -149,6 +149,32 @@ static int is_foreign(struct rtnl *r, unsigned index, struct subnet subnet, bool
     return rv;
 }
 
+/* Ours has the hardware address of its own IP address, or none of the latter yet. */
+int host_check_own_bridge(struct rtnl *r, const struct rtnl_link *link, struct err *e)
+{
+    CLEANUP(freep) struct rtnl_prefix *all = NULL;
+    size_t n = 0;
+    int rv = rtnl_prefixes(r, &all, &n, e);
+    if (rv < 0)
+        return rv;
+    struct subnet named = {.prefix = 32};
+    uint8_t mac[6];
+    for (size_t i = 2; i < sizeof(mac); i++)
+        named.base = named.base << 8 | link->mac[i];
+    mac_of_addr(named.base, mac);
+    bool has_any = false, has_named = false;
+    for (size_t i = 0; i < n; i++) {
+        has_any |= all[i].oif == link->index;
+        has_named |= all[i].oif == link->index && subnet_overlap(all[i].subnet, named);
+    }
+    if (strcmp(link->kind, "bridge") == 0 && memcmp(mac, link->mac, sizeof(mac)) == 0 &&
+        (has_named || !has_any))
+        return 0;
+    return err_set(e, ERR_EXISTS,
+                   "this host has a device of that name which swarmd has not made: give --bridge "
+                   "a name that is free");
+}
+
 int host_ensure_bridge(struct rtnl *r, const char *name, struct subnet subnet, unsigned mtu,
                        unsigned *ret_index, struct err *e)
 {

@@ -23,6 +23,10 @@ void host_each_uplink(void (*on_uplink)(void *arg, const char *ifname), void *ar
 /* Says whether those are others than before; never 0. */
 uint64_t host_uplinks(void);
 
+/* ERR_EXISTS unless host_ensure_bridge() has made `link`. To dockerd --bridge names a bridge of the
+ * host's own, which we would delete or fill with our rules. */
+int host_check_own_bridge(struct rtnl *r, const struct rtnl_link *link, struct err *e);
+
 /* Makes the bridge as it should be, or leaves it if it is: its index. One with another subnet's
  * address is deleted first. */
 int host_ensure_bridge(struct rtnl *r, const char *name, struct subnet subnet, unsigned mtu,

@@ -189,6 +189,11 @@ START_TEST(values_that_cannot_be_are_refused)
                {"--log-opt", "max-file=0"},
                {"--bridge", "averylongbridgename"},
                {"--bridge", ""},
+               {"--bridge", "none"},
+               {"--cgroup-parent", "docker.slice"},
+               {"--cgroup-parent", "/"},
+               {"--cgroup-parent", "/a/../.."},
+               {"--registry-mirror", "https://"},
                {"--bridge", "br/0"},
                {"--registry-mirror", "mirror.local"},
                {"--insecure-registry", ""},
@@ -259,6 +264,82 @@ START_TEST(tls_is_whole_or_refused)
 }
 END_TEST
 
+START_TEST(who_speaks_of_tls_never_gets_plain_tcp)
+{
+    static char *const said[] = {"--tls", "--tlscacert=c", "--tlskey=k"};
+    for (size_t i = 0; i < ARRAY_SIZE(said); i++)
+        ck_assert_int_eq(checked(parse("-H", "tcp://0.0.0.0", "--insecure-plain-tcp", said[i])),
+                         ERR_INVALID);
+    ck_assert_int_eq(checked(parse("-H", "tcp://0.0.0.0", "--tls", "--tlsverify")), 0);
+}
+END_TEST
+
+START_TEST(hosts_are_spelled_as_with_dockerd)
+{
+    static const struct {
+        char *flag;
+        const char *host;
+        unsigned port;
+    } ways[] = {{"-H=0.0.0.0:2377", "0.0.0.0", 2377},
+                {"-Htcp://:99", "127.0.0.1", 99},
+                {"--host=tcp://", "127.0.0.1", 2376},
+                {"--host=tcp://localhost", "127.0.0.1", 2376},
+                {"--host=tcp://[::]:99", "::", 99}};
+    struct options_host h;
+    for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
+        ck_assert_int_eq(checked(parse(ways[i].flag)), ERR_INVALID); /* none opens plain TCP */
+        ck_assert_int_eq(parse(ways[i].flag, "--tlsverify"), 0);
+        ck_assert_int_eq(options_host_parse(&o, o.hosts[0], &h, &e), 0);
+        ck_assert_str_eq(h.host, ways[i].host);
+        ck_assert_uint_eq(h.port, ways[i].port);
+        options_done(&o);
+    }
+    ck_assert_int_eq(options_host_parse(&o, "unix://", &h, &e), 0);
+    ck_assert_str_eq(h.path, "/run/swarm/swarm.sock");
+    ck_assert_int_eq(checked(parse("-H", "fd://", "--tlsverify")), ERR_INVALID);
+}
+END_TEST
+
+START_TEST(a_wall_that_would_be_missing_is_not_passed_over)
+{
+    static char *const flags[] = {"--authorization-plugin=opa", "--seccomp-profile=/p.json",
+                                  "--ip=127.0.0.1"};
+    static const char *const files[] = {"{\"authorization-plugins\":[\"opa\"]}",
+                                        "{\"seccomp-profile\":\"/p.json\"}",
+                                        "{\"ip\":\"127.0.0.1\"}"};
+    for (size_t i = 0; i < ARRAY_SIZE(flags); i++) {
+        ck_assert_int_eq(parse(flags[i]), ERR_INVALID);
+        options_done(&o);
+        ck_assert_int_eq(parse("-D"), 0);
+        ck_assert_int_eq(merge(files[i]), ERR_INVALID);
+        ck_assert_ptr_nonnull(strstr(e.msg, "not safe to ignore"));
+        options_done(&o);
+    }
+}
+END_TEST
+
+START_TEST(a_file_that_spells_out_the_defaults_is_taken)
+{
+    ck_assert_int_eq(parse("-D"), 0);
+    ck_assert_int_eq(
+        merge("{\"authorization-plugins\":[],\"seccomp-profile\":\"\",\"ip\":\"0.0.0.0\","
+              "\"data-root\":\"\",\"bridge\":\"\",\"log-level\":\"\",\"tlscert\":\"\","
+              "\"labels\":null,\"proxies\":{}}"),
+        0);
+    ck_assert_int_eq(options_check(&o, &e), 0);
+    ck_assert_str_eq(o.data_root, "/var/lib/swarm");
+    ck_assert_ptr_null(o.tlscert);
+    options_done(&o);
+}
+END_TEST
+
+START_TEST(a_password_in_a_mirror_is_refused_and_not_repeated)
+{
+    ck_assert_int_eq(checked(parse("--registry-mirror", "https://me:hush@mirror")), ERR_INVALID);
+    ck_assert_ptr_null(strstr(e.msg, "hush"));
+}
+END_TEST
+
 START_TEST(the_bridges_own_network_wins_over_a_pool)
 {
     ck_assert_int_eq(
@@ -276,5 +357,9 @@ UNIT_MAIN("agent/options", a_list_flag_is_repeatable_and_both_spellings_count,
           the_file_fills_in_what_no_flag_said, what_stands_in_both_places_is_an_error,
           an_unknown_key_or_a_wrong_type_is_an_error, values_that_cannot_be_are_refused,
           an_insecure_registry_is_one_without_its_scheme, a_number_is_one_in_the_file_too,
-          plain_tcp_needs_to_be_asked_for, tls_is_whole_or_refused,
-          log_options_limit_the_logs_of_containers, the_bridges_own_network_wins_over_a_pool)
+          who_speaks_of_tls_never_gets_plain_tcp, hosts_are_spelled_as_with_dockerd,
+          a_wall_that_would_be_missing_is_not_passed_over,
+          a_file_that_spells_out_the_defaults_is_taken,
+          a_password_in_a_mirror_is_refused_and_not_repeated, plain_tcp_needs_to_be_asked_for,
+          tls_is_whole_or_refused, log_options_limit_the_logs_of_containers,
+          the_bridges_own_network_wins_over_a_pool)

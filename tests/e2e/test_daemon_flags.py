@@ -1,0 +1,65 @@
+"""swarmd with the settings of a dockerd that was here before: it leaves what is not its own alone."""
+import pytest
+
+from lib.programs import BUILT
+from lib.wait import wait_until
+
+SWARMD = f"{BUILT}/swarmd"
+
+
+@pytest.fixture(scope="module")
+def host(lab):
+    lab.up(1, "--no-daemon")
+    return lab
+
+
+def sh(lab, script):
+    return lab.exec("h1", "sh", "-ec", f"cd {lab.dir}/h1; {script}").stdout
+
+
+def flags(lab, **others):
+    given = {"data_root": f"{lab.dir}/h1/data", "exec_root": "/run/swarm",
+             "cgroup_parent": f"/swarm-lab-{lab.prefix}/h1", **others}
+    return [f"--{name.replace('_', '-')}={value}" for name, value in given.items()]
+
+
+def refusal(lab, **others):
+    done = lab.exec("h1", "timeout", 20, SWARMD, *flags(lab, **others), check=False)
+    assert done.returncode == 1, done
+    return done.stderr
+
+
+@pytest.mark.parametrize("root", ["data_root", "exec_root"])
+@pytest.mark.parametrize("theirs", [f"containers/{'5e' * 32}/config.v2.json", "containers/storage/db.sql",
+                                    "volumes/metadata.db"], ids=["docker", "podman", "volumes"])
+def test_the_directory_of_another_engine_is_not_moved_into(host, root, theirs):
+    before = sh(host, f"rm -rf theirs; install -D /dev/null theirs/{theirs}; find theirs")
+    assert "of another program" in refusal(host, **{root: f"{host.dir}/h1/theirs"})
+    assert sh(host, "find theirs") == before
+
+
+@pytest.mark.parametrize("name, made", [("br0", "type bridge"), ("docker0", "address 02:42:9c:11:22:33 type bridge"),
+                                        ("wire", "type veth")])
+def test_a_device_of_the_host_is_not_taken_for_our_bridge(host, name, made):
+    show = f"ip -o -4 address show {name}"
+    before = sh(host, f"ip link add {name} {made}; ip address add 192.168.9.2/24 dev {name}; {show}")
+    assert "swarmd has not made" in refusal(host, bridge=name)
+    assert sh(host, show) == before
+
+
+def test_a_pidfile_replaces_no_device(host):
+    sh(host, "mkfifo special")
+    assert "is no plain file" in refusal(host, pidfile=f"{host.dir}/h1/special")
+    sh(host, "test -p special")
+
+
+def test_its_own_are_found_again_also_without_stdin_stdout_and_stderr(host):
+    for bip in ("172.29.1.1/24", "172.29.2.1/24"):
+        with host.popen("exec", "h1", "sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh", SWARMD,
+                        *flags(host, bridge="mine", bip=bip, pidfile="/run/swarmd.pid")) as daemon:
+            try:
+                wait_until(lambda: host.api("h1").get("/_ping").status == 200, 30)
+                assert bip in sh(host, "ip address show mine")
+            finally:
+                sh(host, "kill $(cat /run/swarmd.pid)")
+            assert daemon.wait(30) == 0
