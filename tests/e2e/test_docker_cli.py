@@ -6,6 +6,7 @@ import difflib
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 
@@ -244,7 +245,12 @@ def test_a_drained_node_is_left(docker):
         return [t for t in docker("h1", "node", "ps", "h3", "--filter", "desired-state=running",
                                   "--format", "{{.Name}}").splitlines() if t.startswith("web")]
 
+    docker("h1", "service", "create", "-d", "--name", "pinned", "--constraint", "node.hostname==h3", docker.lab.v1)
+    wait_until(lambda: "serving one" in docker("h2", "service", "logs", "pinned"), 30)
     assert docker("h1", "node", "update", "--availability", "drain", "h3") == "h3"
+    wait_until(lambda: re.search(r"pinned\.1\.\w+@h3 .*: stopping", docker("h2", "service", "logs", "pinned")), 30,
+               "the last words of what ran there can be read")
+    docker("h1", "service", "rm", "pinned")
     wait_until(lambda: not on_h3() and replicas(docker, "web").startswith("2/2"), 20)
     assert docker.inspect("h1", "node", "inspect", "h3")["Spec"]["Availability"] == "drain"
     wait_until(lambda: "drain active h3" in docker(
@@ -273,6 +279,22 @@ def test_images_are_pulled_loaded_imported_looked_at_and_removed(docker, tmp_pat
     assert "Untagged: root:1" in docker("h2", "rmi", "root:1")
     assert "No such image" in docker("h2", "image", "inspect", "root:1", fails=True)
     assert "manifest" in docker("h2", "pull", docker.lab.v1 + "nope", fails=True)
+
+
+def test_a_developer_runs_enters_copies_commits_and_removes(docker, tmp_path):
+    (tmp_path / "in").write_text("brought\n")
+    docker("h3", "run", "-d", "--name", "dev", docker.lab.v1)
+    docker("h3", "cp", tmp_path / "in", "dev:/tmp")
+    assert docker("h3", "exec", "-i", "dev", "sh", "-c", "cat /tmp/in - | tee /www/out", stdin="typed\n") == "brought\ntyped"
+    docker("h3", "cp", "dev:/www/out", tmp_path)
+    assert (tmp_path / "out").read_text() == "brought\ntyped\n"
+    assert "A /www/out" in docker("h3", "diff", "dev")
+    docker("h3", "commit", "--change", 'CMD ["cat", "/www/out"]', "dev", "dev:1")
+    docker("h3", "rm", "dev", fails=True)
+    docker("h3", "rm", "-f", "dev")
+    assert docker("h3", "run", "--name", "dev", "dev:1") == "brought\ntyped"
+    docker("h3", "rm", "dev")
+    assert "Deleted: " in docker("h3", "rmi", "dev:1")
 
 
 def test_the_swarm_is_updated_and_its_tokens_rotated(docker):

@@ -11,6 +11,7 @@ import subprocess
 import pytest
 
 from lib.lab import Lab
+from lib.py_stories import PY_STORIES
 from lib.services import running, tasks_of
 from lib.wait import wait_until
 
@@ -122,6 +123,25 @@ def test_ci_deploys_updates_and_rolls_back_and_is_not_root(swarm):
     assert swarm.exec("h2", "grep", "-rl", "shop_web", f"{swarm.dir}/h2/data/audit").stdout
     assert not swarm.exec("h2", "grep", "-r", "-e", HUSH, "-e", "aHVzaC00", f"{swarm.dir}/h2/data/audit",
                           check=False).stdout
+
+
+def test_ci_does_so_with_debians_docker_too(swarm):
+    """The story above has the newest one of this machine."""
+    ci = certificate(swarm, "old", "deploy")
+    for version in ("1", "2"):
+        afar(swarm, ci, "/usr/bin/docker", "stack", "deploy", "-c", stack_file(swarm, version), "shop")
+        await_version(swarm, version)
+    afar(swarm, ci, "/usr/bin/docker", "service", "rollback", "-d", "shop_web")
+    await_version(swarm, "1")
+    afar(swarm, ci, "/usr/bin/docker", "stack", "rm", "shop")
+
+
+def test_docker_py_deploys_updates_and_rolls_back(swarm):
+    afar(swarm, certificate(swarm, "py", "deploy"), "/usr/bin/python3", PY_STORIES, "deploy", swarm.box)
+
+
+def test_docker_py_drains_a_node_and_reads_the_logs(swarm):
+    afar(swarm, swarm.admin, "/usr/bin/python3", PY_STORIES, "drain", swarm.box)
 
 
 def curl(lab, papers, path, *args):

@@ -121,6 +121,26 @@ def test_docker_py_runs_one(docker):
     client.close()
 
 
+def test_docker_py_runs_enters_copies_commits_and_removes(docker):
+    client = docker_py.DockerClient(base_url="unix://" + docker.lab.socket("h1"), version="auto")
+    box = client.containers.run(docker.image, ["sh", "-c", FOR_EVER], detach=True, name="dev")
+    assert box.exec_run(["sh", "-c", "echo made >/www/mine; echo oops >&2; exit 3"], demux=True) == (3, (None, b"oops\n"))
+    archive, stat = box.get_archive("/www/mine")
+    assert (stat["name"], stat["size"]) == ("mine", 5)
+    assert box.put_archive("/tmp", b"".join(archive))
+    assert {"Path": "/tmp/mine", "Kind": 1} in box.diff()
+    image = box.commit("dev", "1", changes='CMD ["cat", "/tmp/mine"]')
+    assert image.tags == ["dev:1"]
+    box.remove(force=True)
+    with pytest.raises(docker_py.errors.NotFound):
+        box.reload()
+    assert client.containers.run("dev:1", remove=True) == b"made\n"
+    client.images.remove("dev:1")
+    with pytest.raises(docker_py.errors.ImageNotFound):
+        client.images.get("dev:1")
+    client.close()
+
+
 # ---------------------------------------------------------------- its life
 
 def test_it_keeps_its_files_and_its_log_from_run_to_run(docker):

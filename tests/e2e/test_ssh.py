@@ -1,5 +1,6 @@
 """A host that has no Docker, reached by DOCKER_HOST=ssh://: a real sshd on h1, where our programs are
 installed under docker's names, and the real docker CLIs on another host of the lab."""
+import base64
 import hashlib
 import os
 import subprocess
@@ -8,7 +9,8 @@ import pytest
 
 from lib.lab import ROOT, Lab
 from lib.programs import BUILT
-from lib.services import tasks_of
+from lib.py_stories import PY_STORIES
+from lib.services import service_spec, tasks_of
 from lib.wait import wait_until
 
 CLIS = ["/usr/bin/docker"] + [p for p in ("/usr/local/bin/docker",) if os.access(p, os.X_OK)]
@@ -95,6 +97,9 @@ def test_dockers_names_are_taken_only_where_they_are_free(host):
     for _ in range(2):
         host.exec("h1", AS_DOCKER)
     assert host.exec("h1", "realpath", "/usr/bin/docker").stdout == "/usr/bin/swarm\n"
+    script(host, "h1", """rm /usr/bin/docker /usr/sbin/dockerd; echo real | tee /usr/bin/docker >/usr/sbin/dockerd
+                          $1 --remove; grep real /usr/bin/docker; grep real /usr/sbin/dockerd
+                          rm /usr/bin/docker /usr/sbin/dockerd; $1""", AS_DOCKER)  # Docker came later, and stays
 
 
 @pytest.mark.parametrize("cli", CLIS)
@@ -120,6 +125,10 @@ def test_ci_deploys_a_stack_waits_updates_and_rolls_back(host, cli):
     host.run(*docker, "service", "rollback", stack + "_web")
     wait_until(lambda: serves("v1") is None, 30)
     host.run(*docker, "stack", "rm", stack)
+
+
+def test_docker_py_deploys_updates_and_rolls_back(host):
+    host.run(*remote(host, "/usr/bin/python3"), PY_STORIES, "deploy", host.images[0])
 
 
 @pytest.mark.parametrize("cli", CLIS)
@@ -154,3 +163,26 @@ def test_a_client_that_goes_leaves_nothing_behind(host):
         assert client.stdout.readline().startswith("HTTP/1.1 200") and relays()
         script(host, CI, "kill -9 $(cat /run/client.pid)")
     wait_until(lambda: not relays(), 20)
+
+
+def test_ci_logs_in_and_deploys_what_only_it_may_pull(host):
+    """Last, for the registry wants a password from here on."""
+    host.run("registry", "stop")
+    host.run("registry", "start", "--auth", "ci:hush?>~")
+    image = host.image("private:none", "/www/index.html=private")
+
+    def states(name):
+        return [(t["Status"]["State"], t["Status"].get("Err", "")) for t in tasks_of(host, "h1", name, desired=None)]
+
+    garbled = base64.urlsafe_b64encode(b'{"password":hush}').decode()
+    host.api("h1").post("/services/create", service_spec("stranger", image), {"X-Registry-Auth": garbled})
+    why = wait_until(lambda: [why for state, why in states("stranger") if state == "rejected"], 30)[0]
+    assert "authentication required" in why and "hush" not in why
+    host.swarm("h1", "service", "rm", "stranger")
+
+    for number, cli in enumerate(CLIS):
+        docker, image = remote(host, cli), host.image(f"private:{number}", f"/www/index.html=private {number}")
+        host.run(*docker, "login", "-u", "ci", "--password-stdin", image.split("/")[0], stdin="hush?>~")
+        host.run(*docker, "stack", "deploy", "--with-registry-auth", "-c", "-", f"private{number}",
+                 stdin=STACK.format(image=image, port=8090 + number))
+        wait_until(lambda n=number: states(f"private{n}_web") == [("running", "")] * 2, 60)
