@@ -17,11 +17,17 @@
 #define NS_PER_S      INT64_C(1000000000)
 
 static const struct column columns[] = {
-    {"ID", "CONTAINER ID", true}, {"Image", "IMAGE", true},
-    {"Command", "COMMAND", true}, {"CreatedSince", "CREATED", true},
-    {"Status", "STATUS", true},   {"Ports", "PORTS", true},
-    {"Names", "NAMES", true},     {"State", "STATE", false},
-    {"Labels", "LABELS", false},  {0},
+    {"ID", "CONTAINER ID", true},
+    {"Image", "IMAGE", true},
+    {"Command", "COMMAND", true},
+    {"CreatedSince", "CREATED", true},
+    {"Status", "STATUS", true},
+    {"Ports", "PORTS", true},
+    {"Names", "NAMES", true},
+    {"State", "STATE", false},
+    {"Labels", "LABELS", false},
+    {"Size", "SIZE", false},
+    {0},
 };
 
 static char *ports_text(const json_t *container)
@@ -52,6 +58,15 @@ static char *names_text(const json_t *container)
     return buf_steal_str(&b);
 }
 
+/* What it has written, and that with its image. */
+static char *size_text(const json_t *container)
+{
+    int64_t all = json_integer_value(json_get(container, "SizeRootFs"));
+    CLEANUP(freep) char *own = units_size_text(json_integer_value(json_get(container, "SizeRw")));
+    CLEANUP(freep) char *whole = units_size_text(all);
+    return all > 0 ? xasprintf("%s (virtual %s)", own, whole) : STEAL(own);
+}
+
 static json_t *container_row(const struct opts *o, const json_t *c)
 {
     json_t *row = json_object();
@@ -80,6 +95,8 @@ static json_t *container_row(const struct opts *o, const json_t *c)
     row_set(row, "Ports", ports);
     row_set(row, "Names", names);
     row_set(row, "Labels", labels);
+    CLEANUP(freep) char *size = size_text(c);
+    row_set(row, "Size", size);
     return row;
 }
 
@@ -96,6 +113,9 @@ static int container_ls(struct app *a, const struct opts *o, struct err *e)
         query_add(&q, "all", "1");
     if (last > 0)
         query_add(&q, "limit", last_text);
+    const char *format = opts_text(o, "format");
+    if (opts_switch(o, "size") || (format != NULL && strstr(format, ".Size") != NULL))
+        query_add(&q, "size", "1");
     int rv = app_get_list(a, &q, o, &containers, e);
     if (rv < 0)
         return rv;
@@ -103,7 +123,11 @@ static int container_ls(struct app *a, const struct opts *o, struct err *e)
     json_t *c;
     json_array_foreach(containers, i, c)
         json_array_append_new(rows, container_row(o, c));
-    return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+    struct column shown[ARRAY_SIZE(columns)];
+    memcpy(shown, columns, sizeof(shown));
+    for (struct column *k = shown; k->field != NULL; k++)
+        k->shown |= strcmp(k->field, "Size") == 0 && opts_switch(o, "size");
+    return format_rows(a, o, opts_switch(o, "quiet"), shown, rows, e);
 }
 
 static int container_inspect(struct app *a, const struct opts *o, struct err *e)
@@ -118,6 +142,7 @@ static const struct flag ls_own[] = {
     {"latest", 'l', FLAG_SWITCH, NULL, "The last one that was made", NULL},
     {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not cut anything", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {"size", 's', FLAG_SWITCH, NULL, "How much each has written, and that with its image", NULL},
     {0},
 };
 static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};

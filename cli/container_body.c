@@ -41,12 +41,14 @@ const struct flag container_body_flags[] = {
     {"hostname", 'h', FLAG_TEXT, "string", "Container's host name", NULL},
     {"init", 0, FLAG_SWITCH, NULL, "Run an init that reaps processes and passes signals on", NULL},
     {"interactive", 'i', FLAG_SWITCH, NULL, "Keep its standard input open, and pass ours on", NULL},
+    {"ipc", 0, FLAG_TEXT, "string", "Shared memory and queues: private or host", NULL},
     {"label", 'l', FLAG_LIST, "list", "Labels: KEY=VALUE", NULL},
     {"log-driver", 0, FLAG_TEXT, "string", "Logging driver", NULL},
     {"log-opt", 0, FLAG_LIST, "list", "Logging driver's options", NULL},
     {"mount", 0, FLAG_LIST, "mount", "Mounts: type=bind|volume|tmpfs,source=,target=,...", NULL},
     {"no-healthcheck", 0, FLAG_SWITCH, NULL, "Turn the image's HEALTHCHECK off", NULL},
     {"oom-score-adj", 0, FLAG_TEXT, "int", "Out-of-memory preference (-1000 to 1000)", NULL},
+    {"pid", 0, FLAG_TEXT, "string", "Whose processes it sees: host or container:NAME", NULL},
     {"privileged", 0, FLAG_SWITCH, NULL, "All capabilities and devices", NULL},
     {"publish", 'p', FLAG_LIST, "list", "Ports: [[ADDRESS:]HOST_PORT:]PORT[/PROTOCOL]", NULL},
     {"publish-all", 'P', FLAG_SWITCH, NULL, "Publish every exposed port on one that is free", NULL},
@@ -62,7 +64,9 @@ const struct flag container_body_flags[] = {
     {"ulimit", 0, FLAG_LIST, "ulimit", "Limits of processes: NAME=SOFT[:HARD]", NULL},
     {"user", 'u', FLAG_TEXT, "string", "User: NAME|UID[:GROUP|GID]", NULL},
     {"userns", 0, FLAG_TEXT, "string", "User ids: private or host", NULL},
+    {"uts", 0, FLAG_TEXT, "string", "host: it has the host's name", NULL},
     {"volume", 'v', FLAG_LIST, "list", "Volumes and binds: [NAME|PATH:]TARGET[:OPTIONS]", NULL},
+    {"volumes-from", 0, FLAG_LIST, "list", "The volumes and binds of other containers: NAME[:ro]", NULL},
     {"workdir", 'w', FLAG_TEXT, "string", "Working directory in the container", NULL},
     {0},
 };
@@ -110,6 +114,9 @@ static const struct spec_value values[] = {
     {"shm-size",              H "ShmSize",                 K_SIZE,        NULL},
     {"oom-score-adj",         H "OomScoreAdj",             K_INT,         NULL},
     {"userns",                H "UsernsMode",              K_CHOICE,      "private|host"},
+    {"pid",                   H "PidMode",                 K_TEXT,        NULL},
+    {"ipc",                   H "IpcMode",                 K_TEXT,        NULL},
+    {"uts",                   H "UTSMode",                 K_TEXT,        NULL},
     {"log-driver",            H "LogConfig.Type",          K_TEXT,        NULL},
 };
 
@@ -123,6 +130,7 @@ static const struct spec_list lists[] = {
     {"dns-option", H "DnsOptions",       &item_word},
     {"dns-opt",    H "DnsOptions",       &item_word},
     {"ulimit",     H "Ulimits",          &item_ulimit},
+    {"volumes-from", H "VolumesFrom",    &item_word},
 };
 /* clang-format on */
 

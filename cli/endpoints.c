@@ -16,7 +16,7 @@ const struct flag endpoints_create_flags[] = {
     {"ip6", 0, FLAG_TEXT, "string", "Its IPv6 address (swarmd derives it from --ip)", NULL},
     {"mac-address", 0, FLAG_TEXT, "string", "Its MAC address (swarmd derives it from --ip)", NULL},
     {"net", 0, FLAG_LIST, "network", "The same as --network", NULL},
-    {"network", 0, FLAG_LIST, "network", "Networks: NAME, host, none, or name=,alias=,ip=", NULL},
+    {"network", 0, FLAG_LIST, "network", "Networks: NAME, host, none, container:NAME, or name=,alias=,ip=", NULL},
     {"network-alias", 0, FLAG_LIST, "list", "More names in the first network", NULL},
     {0},
     /* clang-format on */

@@ -107,6 +107,33 @@ static int read_tmpfs_options(const json_t *j, Mount *o, struct err *e)
     return 0;
 }
 
+/* By its words alone: where its links lead only the host that has the volume can see. */
+static bool stays_inside(const char *path)
+{
+    int depth = path[0] == '/' ? -1 : 0;
+    while (depth >= 0 && *path != '\0') {
+        size_t n = strcspn(path, "/");
+        if (n == 2 && strncmp(path, "..", 2) == 0)
+            depth--;
+        else if (n > 1 || (n == 1 && path[0] != '.'))
+            depth++;
+        path += n + (path[n] == '/');
+    }
+    return depth >= 0;
+}
+
+static int check_subpath(const Mount *o, struct err *e)
+{
+    const char *wrong = o->type != MOUNT__TYPE__VOLUME ? "only a volume has a Subpath"
+                        : o->source[0] == '\0' ? "must not set Subpath when using anonymous volumes"
+                        : !stays_inside(o->subpath)
+                            ? "subpath must be a relative path within the volume"
+                            : NULL;
+    return wrong == NULL
+               ? 0
+               : err_set(e, ERR_INVALID, "invalid mount config for %.200s: %s", o->target, wrong);
+}
+
 static int check_mount(const Mount *o, struct err *e)
 {
     if (o->target[0] == '\0')
@@ -123,7 +150,7 @@ static int check_mount(const Mount *o, struct err *e)
     if (o->type == MOUNT__TYPE__VOLUME && o->source[0] == '/')
         return err_set(e, ERR_INVALID,
                        "invalid volume mount source, must not be an absolute path: %s", o->source);
-    return 0;
+    return o->subpath[0] != '\0' ? check_subpath(o, e) : 0;
 }
 
 static int read_mount(const json_t *j, Mount *o, struct err *e)

@@ -39,7 +39,9 @@ struct attach {
     bool head_read; /* by the client: it may hear more */
     unsigned head_looks;
     struct timer head_look;
-    char *words; /* of attach_say(), for then; NULL = none */
+    char *words;             /* of attach_say(), for then; NULL = none */
+    void (*more)(void *arg); /* of the prelude; NULL = none, or over */
+    void *more_arg;
 
     bool given;      /* the ends are here */
     bool client_eof; /* it will say no more */
@@ -110,7 +112,7 @@ static void open_end(struct attach *a, int which, int fd)
     if (fd < 0)
         return;
     a->ends[which].stream = stream_from_fd(a->loop, fd, &opt, &end_ops, &a->ends[which]);
-    if (!a->head_read)
+    if (!a->head_read || a->more != NULL)
         stream_pause_read(a->ends[which].stream);
 }
 
@@ -229,6 +231,10 @@ static void on_client_eof(struct stream *s, void *arg)
 
 static void resume_ends(struct attach *a)
 {
+    if (a->more != NULL) {
+        a->more(a->more_arg);
+        return;
+    }
     for (int i = OUT; i < ENDS; i++)
         if (a->ends[i].stream != NULL)
             stream_resume_read(a->ends[i].stream);
@@ -270,6 +276,31 @@ static void on_head_look(struct timer *t)
     defer_call(&a->kick);
 }
 
+/* ---- the prelude ---- */
+
+void attach_prelude(struct attach *a, void (*more)(void *arg), void *arg)
+{
+    a->more = more;
+    a->more_arg = arg;
+}
+
+bool attach_prelude_add(struct attach *a, bool is_stderr, const void *p, size_t n)
+{
+    return tell(a, is_stderr ? ERR : OUT, p, n);
+}
+
+void attach_prelude_end(struct attach *a)
+{
+    a->more = NULL;
+    resume_ends(a);
+    defer_call(&a->kick);
+}
+
+bool attach_has_client(const struct attach *a)
+{
+    return a->client != NULL;
+}
+
 /* ---- the end ---- */
 
 static bool has_ends(const struct attach *a)
@@ -287,8 +318,8 @@ static void close_ends(struct attach *a)
 
 static void attach_advance(struct attach *a)
 {
-    if (!a->head_read)
-        return; /* on_head_look() comes back */
+    if (!a->head_read || a->more != NULL)
+        return; /* on_head_look() comes back, or attach_prelude_end() */
     if (a->words != NULL) {
         CLEANUP(freep) char *words = STEAL(a->words);
         (void)tell(a, OUT, words, strlen(words));

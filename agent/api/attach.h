@@ -15,6 +15,7 @@
 #define AGENT_API_ATTACH_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct attach;
@@ -39,6 +40,15 @@ void attach_terminal(struct attach *a, int fd);
 /* How large the client's window is; kept for a terminal that is still to come. 0 changes nothing.
  */
 void attach_resize(struct attach *a, uint16_t rows, uint16_t cols);
+
+/* Something else goes to the client first; before the ends are given. `more` is called whenever the
+ * client may take more, or has gone, until attach_prelude_end(): the attach lives as long, and the
+ * process waits once its pipes are full. */
+void attach_prelude(struct attach *a, void (*more)(void *arg), void *arg);
+/* False: the client has enough until the next `more`. */
+bool attach_prelude_add(struct attach *a, bool is_stderr, const void *p, size_t n);
+void attach_prelude_end(struct attach *a);
+bool attach_has_client(const struct attach *a);
 
 /* Tells the client something of our own, on stdout: there Docker's says why nothing ran. */
 void attach_say(struct attach *a, const char *text);

@@ -9,6 +9,7 @@ static void call_free(struct call *c)
         closep(&c->pipes[i]);
     list_remove(&c->stream.link);
     json_decref(c->body);
+    free(c->log_path);
     free(c);
 }
 

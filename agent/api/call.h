@@ -22,6 +22,7 @@ struct call {
     void (*answer)(struct call *c, int rv, const struct err *e);
     int pipes[3];      /* of an attach: our ends, closed with the call; -1: none */
     bool has_terminal; /* likewise */
+    char *log_path;    /* likewise, if the log comes first; ours */
 };
 
 struct call *call_new(struct api *a, struct http_request *r, int status);

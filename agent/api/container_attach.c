@@ -1,12 +1,13 @@
 /* container_attach.c - `docker attach`, and that part of `docker run`: a client joined to a
  * container's first process by three pipes, whose far ends its shim serves. The connection is taken
- * from HTTP when the container has them, so that a refusal is an ordinary error. */
+ * from HTTP when the container has them, so that a refusal is an ordinary error. With logs=1
+ * its log comes first, up to where the pipes begin; without stream=1 there are no pipes. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/api/attach.h"
+#include "agent/api/attach_log.h"
 #include "agent/api/call.h"
 #include "agent/api/handlers.h"
 #include "common/mem.h"
@@ -38,6 +39,12 @@ static void answer_attach(struct call *c, int rv, const struct err *e)
         api_reply_err(c->r, e);
         return;
     }
+    const struct log_reader_options log = {
+        .path = c->log_path,
+        .want_stdout = http_param_bool(&c->r->query, "stdout", false),
+        .want_stderr = http_param_bool(&c->r->query, "stderr", false),
+        .tail = LOG_TAIL_ALL,
+        .until_ns = c->waiter.logged_until_ns};
     struct joined *j = xcalloc(1, sizeof(*j));
     j->api = a;
     j->stream.stop = on_api_stops;
@@ -45,6 +52,8 @@ static void answer_attach(struct call *c, int rv, const struct err *e)
     a->pending++;
     list_add_tail(&a->streams, &j->stream.link);
     list_add_tail(&a->joined, &j->link);
+    if (log.path != NULL)
+        attach_log(j->attach, a->loop, &log);
     attach_relayed(j->attach, c->pipes[0], c->pipes[1], c->pipes[2]);
     c->pipes[0] = c->pipes[1] = c->pipes[2] = -1;
 }
@@ -67,15 +76,15 @@ static int join(struct call *c, const struct container_view *v, struct err *e)
     bool in = v->open_stdin && http_param_bool(query, "stdin", false);
     bool out = http_param_bool(query, "stdout", false),
          err = http_param_bool(query, "stderr", false);
-    struct runtime_stdio theirs = {-1, -1, -1, v->standalone != NULL && v->standalone->stdin_once};
+    struct runtime_stdio theirs = {-1, -1, -1, v->standalone != NULL && v->standalone->stdin_once,
+                                   NULL};
     int rv = make_pipe(in, &theirs.in, &c->pipes[0], e);
     if (rv == 0)
         rv = make_pipe(out, &c->pipes[1], &theirs.out, e);
     if (rv == 0)
         rv = make_pipe(err && !v->tty, &c->pipes[2], &theirs.err, e);
-    c->has_terminal = v->tty;
     if (rv == 0)
-        rv = command_attach(c->api->runner, v->id, &theirs, &c->waiter, e);
+        rv = command_attach(c->api->runner, v->id, &theirs, c->log_path != NULL, &c->waiter, e);
     closep(&theirs.in);
     closep(&theirs.out);
     closep(&theirs.err);
@@ -91,13 +100,17 @@ void api_container_attach(struct api *a, struct http_request *r, const char *nam
     struct call *c = call_new(a, r, 200);
     c->answer = answer_attach;
     int rv = containers_find(a->runner, name, &v, &e);
-    if (rv == 0 && (!http_param_bool(&r->query, "stream", false) ||
-                    (http_param_bool(&r->query, "logs", false) && v.started_ns != 0)))
-        rv = err_set(&e, ERR_UNIMPLEMENTED,
-                     "attach brings what a container says from now on (stream=1, logs=0): what it "
-                     "has said is at /containers/%s/logs",
-                     v.name);
-    call_begun(c, rv < 0 ? rv : join(c, &v, &e), &e);
+    if (rv < 0) {
+        call_begun(c, rv, &e);
+        return;
+    }
+    c->has_terminal = v.tty;
+    if (http_param_bool(&r->query, "logs", false) && v.log_path != NULL && v.log_path[0] != '\0')
+        c->log_path = xstrdup(v.log_path);
+    if (http_param_bool(&r->query, "stream", false))
+        call_begun(c, join(c, &v, &e), &e);
+    else
+        c->waiter.cb(&c->waiter, 0, NULL); /* there is nothing to wait for */
 }
 
 void api_container_resize(struct api *a, struct http_request *r, const char *name)

@@ -146,6 +146,8 @@ static void add_asked_for(json_t *j, const struct container_view *v)
 static json_t *endpoints_json(const struct container_view *v)
 {
     json_t *j = json_object();
+    if (v->standalone != NULL && v->standalone->network_of[0] != '\0')
+        return j;
     for (size_t i = 0; i < v->n_networks; i++) {
         const struct container_network *n = &v->networks[i];
         const struct endpoint p = {.network_id = n->id.s,
@@ -302,6 +304,14 @@ static json_t *network_settings_json(const struct container_view *v)
                      endpoints_json(v));
 }
 
+static void add_mode(json_t *host, const char *key, bool is_hosts, const char *container)
+{
+    if (is_hosts)
+        json_object_set_new(host, key, json_string("host"));
+    else if (container[0] != '\0')
+        json_object_set_new(host, key, json_sprintf("container:%s", container));
+}
+
 static void add_standalone(json_t *j, const Standalone *o)
 {
     static const char *const policies[] = {"no", "always", "unless-stopped", "on-failure"};
@@ -309,6 +319,10 @@ static void add_standalone(json_t *j, const Standalone *o)
     json_t *host = json_object_get(j, "HostConfig");
     json_object_update(json_object_get(j, "Config"), json_object_get(asked, "Config"));
     json_object_update(host, json_object_get(asked, "HostConfig"));
+    add_mode(host, "NetworkMode", false, o->network_of);
+    add_mode(host, "PidMode", o->has_host_pids, o->pids_of);
+    add_mode(host, "IpcMode", o->has_host_ipc, "");
+    add_mode(host, "UTSMode", o->has_host_names, "");
     json_object_set_new(host, "AutoRemove", json_boolean(o->auto_remove));
     json_object_set_new(host, "RestartPolicy",
                         json_pack("{s:s s:I}", "Name",

@@ -27,13 +27,10 @@ static int refuse_unknown(const json_t *host, struct err *e)
 {
     // clang-format off
     static const struct {
-        const char *key, *flag, *fine[3];
+        const char *key, *flag, *fine[4];
     } table[] = {
         {"Links",                "--link (containers find each other on an overlay network)", {0}},
-        {"VolumesFrom",          "--volumes-from (name the volumes with --volume)", {0}},
-        {"PidMode",              "--pid",                {0}},
-        {"UTSMode",              "--uts",                {0}},
-        {"IpcMode",              "--ipc",                {"private", "shareable"}},
+        {"IpcMode",              "--ipc other than private or host", {"private", "shareable", "host"}},
         {"CgroupnsMode",         "--cgroupns",           {"private"}},
         {"CgroupParent",         "--cgroup-parent",      {0}},
         {"Runtime",              "--runtime",            {"runc", "swarm-shim"}},
@@ -308,9 +305,9 @@ static int keep_for_inspect(const json_t *body, const json_t *host, Standalone *
 {
     static const char *const flags[] = {"AttachStdin", "AttachStdout", "AttachStderr", "StdinOnce",
                                         NULL};
-    static const char *const of_host[] = {"Binds",           "Tmpfs",       "Devices",
-                                          "PortBindings",    "NetworkMode", "ExtraHosts",
-                                          "PublishAllPorts", "SecurityOpt", NULL};
+    static const char *const of_host[] = {
+        "Binds",      "Tmpfs",           "Devices",     "PortBindings", "NetworkMode",
+        "ExtraHosts", "PublishAllPorts", "SecurityOpt", "VolumesFrom",  NULL};
     bool ignored;
     for (const char *const *flag = flags; *flag != NULL; flag++)
         if (json_get_bool(body, *flag, &ignored, e) < 0)
@@ -340,7 +337,8 @@ static int read_all(const json_t *body, char *const *exposed, Standalone *o, jso
         spec_check_container(c, e) < 0 || read_log(host, t, e) < 0 ||
         container_request_limits(host, o, warnings, e) < 0 ||
         container_request_read_mounts(body, c, e) < 0 ||
-        container_request_read_networks(body, exposed, t, e) < 0)
+        container_request_read_networks(body, exposed, t, e) < 0 ||
+        container_request_read_sharing(body, o, e) < 0)
         return e->code;
     const json_t *size = json_get(host, "ConsoleSize");
     o->rows = (uint16_t)json_integer_value(json_array_get(size, 0));

@@ -36,5 +36,9 @@ int container_request_read_networks(const json_t *body, char *const *exposed, Ta
                                     struct err *e);
 /* Mounts, Binds, Tmpfs, Devices, and the Volumes of the body. */
 int container_request_read_mounts(const json_t *body, ContainerSpec *o, struct err *e);
+/* VolumesFrom and the modes of namespaces; after all else. */
+int container_request_read_sharing(const json_t *body, Standalone *o, struct err *e);
+/* NAME of a mode "container:NAME", else NULL. */
+const char *container_request_other(const char *mode);
 
 #endif

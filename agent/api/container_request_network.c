@@ -61,10 +61,10 @@ static int read_endpoint(const json_t *endpoint, NetworkAttachment *n, struct er
 int container_request_network(const char *name, const json_t *endpoint, NetworkAttachment **ret,
                               struct err *e)
 {
-    if (strncmp(name, "container:", strlen("container:")) == 0)
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "--network container:NAME is not supported: put both containers on an "
-                       "overlay network");
+    if (container_request_other(name) != NULL)
+        return err_set(e, ERR_INVALID,
+                       "container:NAME is no network to connect to: it can only be a new "
+                       "container's one --network");
     if (!utf8_is_whole(name))
         return err_set(e, ERR_INVALID, "the name of a network is not UTF-8");
     NetworkAttachment *n = SPEC_HEAP(NetworkAttachment, network_attachment);
@@ -112,7 +112,7 @@ static int read_networks(const json_t *body, TaskSpec *t, struct err *e)
     json_object_foreach(endpoints, name, endpoint)
         first = is_same_network(name, mode) ? endpoint : first;
     t->networks = xcalloc(TASK_NETWORKS_MAX, sizeof(*t->networks));
-    if (add_network(t, mode, first, e) < 0)
+    if (add_network(t, container_request_other(mode) != NULL ? "none" : mode, first, e) < 0)
         return e->code;
     json_object_foreach(endpoints, name, endpoint)
         if (!is_same_network(name, mode) && add_network(t, name, endpoint, e) < 0)

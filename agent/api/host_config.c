@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/api/network_json.h"
+#include "common/json.h"
 #include "common/mem.h"
 
 #define SHM_BYTES (INT64_C(64) << 20) /* container_spec.h: what 0 means */
@@ -88,6 +89,8 @@ json_t *host_config_mount(const Mount *m)
         json_object_set_new(j, "VolumeOptions",
                             json_pack("{s:b s:o}", "NoCopy", (int)m->no_copy, "Labels",
                                       host_config_pairs(m->labels, m->n_labels)));
+    if (m->subpath[0] != '\0')
+        json_object_set_new(json_inside(j, "VolumeOptions"), "Subpath", json_string(m->subpath));
     if (m->type == MOUNT__TYPE__TMPFS && (m->tmpfs_size_bytes != 0 || m->tmpfs_mode != 0))
         json_object_set_new(j, "TmpfsOptions",
                             json_pack("{s:I s:I}", "SizeBytes", (json_int_t)m->tmpfs_size_bytes,

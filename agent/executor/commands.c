@@ -62,8 +62,10 @@ void relay_on_answer(void *arg, int rv, const struct err *e)
     struct unit *u = p->unit;
     if (!unit_is_dead(u)) {
         LIST_FOR_EACH(w, &u->waiters, struct waiter, link)
-            if (w->number == p->number)
+            if (w->number == p->number) {
+                w->logged_until_ns = p->logged_until_ns;
                 waiter_settle(w, 0, rv < 0 ? e : NULL);
+            }
         if (rv == 0 && p->then != NULL)
             p->then(u);
         let_answers_out(u);
@@ -92,8 +94,8 @@ static int complete(struct runner *r, Standalone *o, struct err *e)
                        "(container prune)",
                        STANDALONES_MAX);
     const struct image *image = image_resolve(r->images, o->image_id, e);
-    if (image == NULL || resolve_with_image(o->spec, &r->node, image->config, e) < 0 ||
-        launch_check(o->spec, e) < 0)
+    if (image == NULL || sharing_resolve(r, o, e) < 0 ||
+        resolve_with_image(o->spec, &r->node, image->config, e) < 0 || launch_check(o->spec, e) < 0)
         return e->code;
     if (o->name[0] != '\0')
         return standalone_check_name(r, o->name, e);
@@ -322,7 +324,7 @@ static bool has_stdio(const struct unit *u)
 }
 
 int command_attach(struct runner *r, const char *ref, const struct runtime_stdio *stdio,
-                   struct waiter *w, struct err *e)
+                   bool after_log, struct waiter *w, struct err *e)
 {
     struct unit *u = unit_by_ref(r, ref, e);
     if (u == NULL)
@@ -330,8 +332,13 @@ int command_attach(struct runner *r, const char *ref, const struct runtime_stdio
     if (is_paused(u))
         return err_set(e, ERR_EXISTS, "container %s is paused, unpause the container before attach",
                        u->record.name);
+    w->logged_until_ns = loop_wall_ns(r->loop);
     if (has_stdio(u)) {
-        runtime_attach(r->runtime, u->id, stdio, relay_on_answer, relay_new(u, w, NULL));
+        struct relay *p = relay_new(u, w, NULL);
+        struct runtime_stdio ours = *stdio;
+        p->logged_until_ns = w->logged_until_ns;
+        ours.logged_until_ns = after_log ? &p->logged_until_ns : NULL;
+        runtime_attach(r->runtime, u->id, &ours, relay_on_answer, p);
         return 0;
     }
     if (u->standalone == NULL || u->standalone->must_remove)

@@ -76,9 +76,10 @@ int command_disconnect(struct runner *r, const char *ref, const char *network, s
                        struct err *e);
 
 /* As runtime_attach(); a standalone container that does not run is joined when it next does, before
- * its first word. The pipes are closed when that run ends, fails to begin, or will never come. */
+ * its first word. The pipes are closed when that run ends, fails to begin, or will never come.
+ * `after_log`: the waiter has `logged_until_ns` in place of `stdio`. */
 int command_attach(struct runner *r, const char *ref, const struct runtime_stdio *stdio,
-                   struct waiter *w, struct err *e);
+                   bool after_log, struct waiter *w, struct err *e);
 /* Of a standalone container that does not run: for when it does. */
 int command_resize(struct runner *r, const char *ref, uint16_t rows, uint16_t cols,
                    struct waiter *w, struct err *e);

@@ -15,6 +15,7 @@ struct relay {
     struct unit *unit;
     uint64_t number;
     void (*then)(struct unit *u); /* after a success; may be NULL */
+    int64_t logged_until_ns;      /* for the waiter's */
 };
 struct relay *relay_new(struct unit *u, struct waiter *w, void (*then)(struct unit *u));
 void relay_on_answer(void *relay, int rv, const struct err *e); /* frees it */

@@ -61,9 +61,6 @@ static int make_mount(struct container_mount *to, const Mount *m, const char *so
                                                       [MOUNT__TYPE__TMPFS] = MOUNT_TMPFS};
     if ((unsigned)m->type >= ARRAY_SIZE(types))
         return err_set(e, ERR_INVALID, "mount %s: of an unknown kind", m->target);
-    if (m->subpath[0] != '\0')
-        return err_set(e, ERR_UNIMPLEMENTED, "mount %s: a part of a volume cannot be mounted yet",
-                       m->target);
     *to = (struct container_mount){.type = types[m->type],
                                    .source = source,
                                    .target = m->target,
@@ -72,6 +69,8 @@ static int make_mount(struct container_mount *to, const Mount *m, const char *so
                                    .no_exec = m->no_exec,
                                    .tmpfs_bytes = (uint64_t)m->tmpfs_size_bytes,
                                    .tmpfs_mode = m->tmpfs_mode};
+    if (m->type == MOUNT__TYPE__VOLUME && m->subpath[0] != '\0')
+        to->subpath = m->subpath;
     if (strstr(m->propagation, "shared") != NULL)
         to->propagation = PROPAGATION_SHARED;
     else if (strstr(m->propagation, "slave") != NULL)

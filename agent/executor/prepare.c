@@ -189,7 +189,7 @@ static void on_work(uv_work_t *w)
                                   .layers = (const char *const *)u->layers,
                                   .volume = m->source,
                                   .target = m->target};
-        if (rv == 0 && !m->no_copy && u->volumes_mode == VOLUMES_FILL)
+        if (rv == 0 && !m->no_copy && m->subpath[0] == '\0' && u->volumes_mode == VOLUMES_FILL)
             rv = fill_volume(u->runner->volumes, &fill, &u->error);
     }
     if (rv == 0 && u->standalone == NULL)

@@ -9,7 +9,11 @@
  *
  * Its turn is between two runs or within one, and the container's own story waits meanwhile. One
  * that does not run is given its address and gives it back: so it hears now, and not at its next
- * start, of a network that is not there or not for it. */
+ * start, of a network that is not there or not for it.
+ *
+ * From its beginning to its answer the container's file names the network (Standalone.rewiring). A
+ * swarmd that finds it so takes the container off that one: a connect may have been about to fail,
+ * and after a disconnect the address may be another's already. */
 #include "agent/executor/connect.h"
 #include "agent/executor/local_networks.h"
 #include "agent/executor/standalone.h"
@@ -120,6 +124,25 @@ static void remove_at(struct standalone *s, size_t i)
     attachment_place(s);
 }
 
+void rewire_take_in(struct standalone *s)
+{
+    Standalone *o = s->o;
+    if (o->rewiring[0] == '\0')
+        return;
+    log_info("container %.12s: swarmd ended while network %s came or went -> off it", o->id,
+             o->rewiring);
+    Place *p = place_on(o, o->rewiring);
+    if (p != NULL) {
+        o->keeps_resolver |= p->address != 0 && s->stage == STAGE_RUNNING;
+        place_free(s, p); /* what the kernel has of it is swept */
+    }
+    for (size_t i = o->spec->n_networks; i-- > 0;)
+        if (strcmp(o->spec->networks[i]->target, o->rewiring) == 0)
+            remove_at(s, i);
+    field_set(&o->rewiring, "");
+    s->is_dirty |= s->stage == STAGE_IDLE; /* else the file says the same, until its next change */
+}
+
 static int add_to_spec(struct standalone *s, const NetworkAttachment *to, struct err *e)
 {
     TaskSpec *t = s->o->spec;
@@ -184,6 +207,7 @@ static void finish(struct standalone *s, struct rewiring *r)
     LIST_FOR_EACH(w, &s->unit->waiters, struct waiter, link)
         if (w->number == r->number)
             waiter_settle(w, 0, r->failure.code != 0 ? &r->failure : NULL);
+    field_set(&s->o->rewiring, "");
     if (r->step != NEW)
         standalone_save(s);
     rewiring_free(r);
@@ -224,10 +248,15 @@ static int begin(struct standalone *s, struct rewiring *r, struct err *e)
         return err_set(e, ERR_DENIED,
                        "container cannot be disconnected from host network or connected to host "
                        "network");
+    if (s->o->network_of[0] != '\0')
+        return err_set(e, ERR_INVALID,
+                       "container sharing network namespace with another container or host cannot "
+                       "be connected to any other network");
     if (r->what == REWIRE_CONNECT) {
         if (add_to_spec(s, r->which, e) < 0)
             return e->code;
         r->step = ASKING;
+        field_set(&s->o->rewiring, target);
         if (places_are_for(target))
             attachment_ask(s, r->which);
         return 0;
@@ -237,6 +266,7 @@ static int begin(struct standalone *s, struct rewiring *r, struct err *e)
         return err_set(e, ERR_NOT_FOUND, "container %s is not connected to network %.200s",
                        s->o->id, target);
     field_set(&r->which->target, t->networks[i]->target);
+    field_set(&s->o->rewiring, r->which->target);
     s->o->keeps_way_out = false;
     part(s, r);
     return 0;
@@ -292,6 +322,7 @@ static void take_step(struct standalone *s, struct rewiring *r)
         }
         return;
     case PARTING:
+        standalone_save(s);
         mend_way_out(s, r, WAY_BACK);
         return;
     case WAY_BACK:
@@ -321,6 +352,8 @@ bool rewire_advance(struct standalone *s)
         return false;
     if (r->step == ASKING && s->is_saving)
         return true; /* the next swarmd must know of the address */
+    if (r->step == WAY_BACK && s->is_saving)
+        return true; /* and that it is the container's no more, before another can have it */
     if (r->step == RELEASING && !attachment_tell_released(s))
         return true;
     if (r->failure.code != 0 && r->step < PARTING)

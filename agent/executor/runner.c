@@ -352,6 +352,9 @@ void runner_open(struct runner *r, void (*done)(void *arg, int rv, const struct 
     if (locals_load(r, &e) < 0 || standalone_load_all(r, &e) < 0)
         r->not_opened = e;
     runtime_list(r->runtime, take_in, r);
+    LIST_FOR_EACH(u, &r->units, struct unit, link)
+        if (u->standalone != NULL)
+            rewire_take_in(u->standalone);
     local_place_take_in(r);
     r->n_working++;
     int rv = uv_queue_work(loop_uv(r->loop), &r->work, on_open_work, on_open_worked);

@@ -189,12 +189,14 @@ static void make(struct standalone *s)
     struct unit *u = s->unit;
     struct err e;
     s->busy = true;
-    if (launch_make(&u->launch, u->id, STANDALONE_NOTE, &u->record, &u->runner->limits, u->layers,
+    if (sharing_check(s, &e) < 0 ||
+        launch_make(&u->launch, u->id, STANDALONE_NOTE, &u->record, &u->runner->limits, u->layers,
                     unit_mount_sources(u), NULL, u->host_resolv, &e) < 0) {
         standalone_step_done(s, &e);
         return;
     }
     u->launch.spec.lasting = true;
+    sharing_launch(s, &u->launch.spec);
     runtime_create(u->runner->runtime, &u->launch.spec, on_made, unit_ref(u));
 }
 

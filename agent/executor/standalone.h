@@ -115,6 +115,15 @@ void standalone_delete_file(struct standalone *s); /* a step */
 int standalone_check_name(struct runner *r, const char *name, struct err *e);
 char *standalone_make_name(struct runner *r); /* "brisk_heron"; the caller's to free */
 
+/* sharing.c: what it has of other containers, and of the host */
+/* Of one that is to be made: the mounts of `volumes_from` go into its spec; the containers whose
+ * namespaces it joins are named by their ids from now on. */
+int sharing_resolve(struct runner *r, Standalone *o, struct err *e);
+/* Adds its namespaces to what launch_make() has made; borrows from `s`. */
+void sharing_launch(const struct standalone *s, struct container_spec *spec);
+/* ERR_EXISTS unless the container that it joins runs, if there is one. */
+int sharing_check(const struct standalone *s, struct err *e);
+
 /* places.c: o->places, and what its unit sees of them */
 bool places_make_sense(const Standalone *o);
 bool places_are_for(const char *target);                  /* it is not bridge, host or none */
@@ -147,6 +156,8 @@ void local_place_withdraw(struct runner *r, const LocalNetwork *n);
 enum rewire { REWIRE_CONNECT, REWIRE_DISCONNECT, REWIRE_MEND };
 int rewire_add(struct standalone *s, enum rewire what, NetworkAttachment *which, struct waiter *w,
                struct err *e);
+/* At the start, once it is known whether it runs: off the network that was coming or going. */
+void rewire_take_in(struct standalone *s);
 /* Of one that was found running: what an earlier swarmd has left half done is done to its end. */
 void rewire_mend(struct standalone *s);
 bool rewire_advance(struct standalone *s); /* false: there is nothing to do now */

@@ -43,7 +43,7 @@ static bool copy(int from, int *ret)
 
 int standalone_keep_joiner(struct standalone *s, const struct runtime_stdio *stdio, struct err *e)
 {
-    struct runtime_stdio p = {-1, -1, -1, stdio->stdin_once};
+    struct runtime_stdio p = {-1, -1, -1, stdio->stdin_once, NULL};
     forget_the_left(s);
     if (s->n_joiners == ARRAY_SIZE(s->joiners))
         return err_set(e, ERR_LIMIT, "%zu clients are attached to container %s already: end one",

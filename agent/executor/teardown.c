@@ -41,7 +41,7 @@ static void on_work(uv_work_t *w)
         int rv = volume_release(vs, name, u->id, &e);
         if (rv == 0 && !u->keeps_volumes && is_anonymous(vs, name))
             rv = volume_remove(vs, name, &e);
-        if (rv < 0)
+        if (rv < 0 && rv != ERR_EXISTS) /* in use: another has it by --volumes-from */
             log_warn("container %.12s: %s", u->id, e.msg);
     }
 }

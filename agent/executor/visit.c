@@ -193,6 +193,8 @@ static int open_files(struct visit *v, struct err *e)
                     unit_mount_sources(u), NULL, r->host_resolv, e) < 0)
         return e->code;
     v->launch.spec.lasting = u->standalone != NULL;
+    if (u->standalone != NULL)
+        sharing_launch(u->standalone, &v->launch.spec);
     v->busy = true;
     runtime_access(r->runtime, &v->launch.spec, v->wants, &v->access, on_opened, v);
     return 0;
@@ -211,7 +213,7 @@ static void advance_in(struct visit *v)
         v->busy = (v->wants & VISIT_PAUSED) != 0 && info.state == CONTAINER_RUNNING && !info.paused;
         if (v->busy) {
             v->owes_checks = health_suspend(&u->health); /* the frozen cannot answer */
-            runtime_pause(u->runner->runtime, u->id, on_paused, v);
+            runtime_pause_for_now(u->runner->runtime, u->id, on_paused, v);
             return;
         }
         /* fall through */

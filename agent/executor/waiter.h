@@ -26,7 +26,8 @@ enum waiter_event {
 
 struct waiter {
     void (*cb)(struct waiter *w, int rv, const struct err *e);
-    int exit_code; /* of the container, when it was settled */
+    int exit_code;           /* of the container, when it was settled */
+    int64_t logged_until_ns; /* of command_attach() */
 
     /* its own */
     struct list link;

@@ -218,7 +218,7 @@ static struct container *begin_new(struct runtime *rt, const struct container_sp
                                             .note = (char *)(uintptr_t)spec->note,
                                             .created_ns = loop_wall_ns(rt->loop),
                                             .run = 1};
-    if (create_wants_userns(rt, spec) && idranges_take(rt->ids, &record.id_base, e) < 0)
+    if (create_take_ids(rt, spec, &record.id_base, e) < 0)
         return NULL;
     struct container *c = container_new(rt, &record);
     c->phase = PHASE_MAKING;

@@ -236,6 +236,22 @@ static void remove_half_run(const struct setup_env *env, struct found *f)
         log_warn("container %s: a half made run is not fully removed: %s", f->record.id, e.msg);
 }
 
+static bool stays_frozen(const struct setup_env *env, const char *id, const char *run_dir)
+{
+    CLEANUP(freep) char *cgroup = setup_cgroup_path(env, id);
+    struct err e;
+    if (!cgroup_is_frozen(env->cgroups, cgroup))
+        return false;
+    if (!state_owes_thaw(run_dir))
+        return true;
+    if (cgroup_thaw(env->cgroups, cgroup, &e) < 0) {
+        log_warn("container %s: %s -> it stays paused", id, e.msg);
+        return true;
+    }
+    log_info("container %s: an earlier swarmd had paused it for a moment -> it goes on", id);
+    return false;
+}
+
 static void look_at(struct adopt *a, const char *id)
 {
     const struct setup_env *env = &a->rt->env;
@@ -266,8 +282,7 @@ static void look_at(struct adopt *a, const char *id)
     } else if (!state_is_run(run, f->record.run)) {
         remove_half_run(env, f);
     } else if (f->control_fd >= 0) {
-        CLEANUP(freep) char *cgroup = setup_cgroup_path(env, id);
-        f->paused = cgroup_is_frozen(env->cgroups, cgroup);
+        f->paused = stays_frozen(env, id, run);
     }
     list_add_tail(&a->found, &f->link);
 }
@@ -391,8 +406,8 @@ static void take_over(struct runtime *rt, struct found *f)
     if (f->lost)
         c->status.finished_ns = loop_wall_ns(rt->loop);
     if (f->record.id_base != 0 && !idranges_claim(rt->ids, f->record.id_base))
-        log_warn("container %s: its user ids from %u are not of this pool, or another's -> kept",
-                 c->record.id, f->record.id_base);
+        log_warn("container %s: its user ids from %u are not of this pool -> kept", c->record.id,
+                 f->record.id_base);
     if (f->control_fd >= 0) {
         container_attach(c, f->control_fd, f->pidfd);
         f->control_fd = f->pidfd = -1;

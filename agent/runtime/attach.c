@@ -28,6 +28,21 @@ static void on_reply(void *arg, int rv, const struct shim_reply *reply, const st
     request_finish(arg, rv, &own);
 }
 
+struct attaching {
+    struct request *request;
+    int64_t *logged_until_ns;
+};
+
+static void on_attached(void *arg, int rv, const struct shim_reply *reply, const struct err *e)
+{
+    CLEANUP(freep) struct attaching *a = arg;
+    if (rv == 0 && a->logged_until_ns != NULL && reply->text_len > 0) {
+        CLEANUP(freep) char *text = xstrndup(reply->text, reply->text_len);
+        *a->logged_until_ns = strtoll(text, NULL, 10);
+    }
+    on_reply(a->request, rv, reply, e);
+}
+
 /* As container_living(), and with room for one more request. */
 static struct container *container_ready(struct request *r, const char *id, const char *verb)
 {
@@ -55,8 +70,12 @@ void runtime_attach(struct runtime *rt, const char *id, const struct runtime_std
     }
     struct request *r = request_new(rt, cb, arg);
     struct container *c = container_ready(r, id, "attach to");
-    if (c != NULL)
-        shim_client_call(c->shim, SHIM_ATTACH, flags, 0, fds, n, on_reply, r);
+    if (c == NULL)
+        return;
+    struct attaching *a = xmalloc(sizeof(*a));
+    *a = (struct attaching){r, stdio->logged_until_ns};
+    flags |= stdio->logged_until_ns != NULL ? SHIM_ATTACH_AFTER_LOG : 0;
+    shim_client_call(c->shim, SHIM_ATTACH, flags, 0, fds, n, on_attached, a);
 }
 
 void runtime_resize(struct runtime *rt, const char *id, uint16_t rows, uint16_t cols, runtime_cb cb,

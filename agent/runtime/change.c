@@ -7,7 +7,7 @@
 #define FREEZE_MS   5000 /* who waits for a disk is frozen after that */
 #define WAITING_MAX 64
 
-enum change_kind { CHANGE_FREEZE, CHANGE_THAW, CHANGE_LIMITS };
+enum change_kind { CHANGE_FREEZE, CHANGE_FREEZE_FOR_NOW, CHANGE_THAW, CHANGE_LIMITS };
 
 struct change {
     struct job job;
@@ -18,13 +18,28 @@ struct change {
     struct err e;
 };
 
+static bool freezes(const struct change *k)
+{
+    return k->kind == CHANGE_FREEZE || k->kind == CHANGE_FREEZE_FOR_NOW;
+}
+
+/* The mark of a freeze for now is there before it, and stays after: it says nothing of a container
+ * that is not frozen, and the next freeze sets it anew. */
+static int freeze(struct change *k, const char *path)
+{
+    const struct setup_env *env = &k->job.rt->env;
+    CLEANUP(freep) char *run_dir = setup_run_dir(env, k->job.id);
+    int rv = state_mark_thaw(run_dir, k->kind == CHANGE_FREEZE_FOR_NOW, &k->e);
+    return rv < 0 ? rv : cgroup_freeze(env->cgroups, path, FREEZE_MS, &k->e);
+}
+
 static void run(struct job *j)
 {
     struct change *k = CONTAINER_OF(j, struct change, job);
     const struct cgroups *cg = j->rt->env.cgroups;
     CLEANUP(freep) char *path = setup_cgroup_path(&j->rt->env, j->id);
-    if (k->kind == CHANGE_FREEZE)
-        k->rv = cgroup_freeze(cg, path, FREEZE_MS, &k->e);
+    if (freezes(k))
+        k->rv = freeze(k, path);
     else if (k->kind == CHANGE_THAW)
         k->rv = cgroup_thaw(cg, path, &k->e);
     else
@@ -37,8 +52,8 @@ static void on_run(struct job *j, const char *id)
     struct container *c = map_gets(&j->rt->containers, id);
     bool runs = c != NULL && c->phase == PHASE_RUNNING;
     if (runs && k->rv == 0 && k->kind != CHANGE_LIMITS)
-        c->paused = k->kind == CHANGE_FREEZE;
-    else if (!runs && k->kind == CHANGE_FREEZE)
+        c->paused = freezes(k);
+    else if (!runs && freezes(k))
         k->rv = err_set(&k->e, ERR_PRECONDITION, "cannot pause container %s: it has ended", id);
     else if (!runs && k->kind == CHANGE_THAW)
         k->rv = 0; /* its groups may be gone: nothing of it is frozen */
@@ -72,10 +87,9 @@ static struct container *container_ready(struct request *r, const char *id, cons
     return NULL;
 }
 
-void runtime_pause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
+static void begin_freeze(struct request *r, const char *id, enum change_kind kind)
 {
     struct err e;
-    struct request *r = request_new(rt, cb, arg);
     struct container *c = container_ready(r, id, "pause");
     if (c == NULL)
         return;
@@ -85,7 +99,17 @@ void runtime_pause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
         return;
     }
     c->ever_paused = true;
-    begin(r, id, CHANGE_FREEZE, NULL);
+    begin(r, id, kind, NULL);
+}
+
+void runtime_pause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
+{
+    begin_freeze(request_new(rt, cb, arg), id, CHANGE_FREEZE);
+}
+
+void runtime_pause_for_now(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
+{
+    begin_freeze(request_new(rt, cb, arg), id, CHANGE_FREEZE_FOR_NOW);
 }
 
 void runtime_unpause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)

@@ -89,8 +89,9 @@ void container_on_exited(void *arg, const struct shim_reply *reply);
 void container_set_exited(struct container *c);
 void container_info(const struct container *c, struct container_info *ret);
 
-/* Whether a new container gets user ids of its own. */
-bool create_wants_userns(const struct runtime *rt, const struct container_spec *spec);
+/* The user ids of a new container, to be released; 0 = the host's. */
+int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint32_t *ret_base,
+                    struct err *e);
 
 /* runtime_create() for a lasting container that is EXITED. */
 void remake_begin(struct container *c, const struct container_spec *spec, struct request *r);

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "agent/runtime/cgroup.h"
 
@@ -33,8 +34,9 @@ enum container_propagation {
 
 struct container_mount {
     enum container_mount_type type;
-    const char *source; /* absolute host path; for binds and volumes */
-    const char *target; /* absolute, inside */
+    const char *source;  /* absolute host path; for binds and volumes */
+    const char *target;  /* absolute, inside */
+    const char *subpath; /* a volume's: only this directory or file of it; NULL = all */
     bool read_only, non_recursive, no_exec;
     enum container_propagation propagation;
     uint64_t tmpfs_bytes; /* 0 = half of the memory, as the kernel has it */
@@ -54,6 +56,15 @@ struct container_device {
     const char *source; /* a host device node */
     const char *target; /* below /dev */
     const char *access; /* of "rwm", NULL = all */
+};
+
+/* Another container of this runtime, whose namespaces are joined. They belong to its user
+ * namespace: so who does not ask for the host's user ids gets that container's, for good. */
+struct container_beside {
+    const char *id; /* NULL = none; the same for all runs */
+    pid_t pid;      /* its first process, as runtime_inspect() has told */
+    bool net;       /* with its /etc/hosts, hostname and resolv.conf; `net` must be NET_NONE */
+    bool pids;
 };
 
 struct container_spec {
@@ -90,6 +101,9 @@ struct container_spec {
     bool unmask_paths;        /* security-opt systempaths=unconfined */
     enum container_userns userns;
     enum container_net net;
+    bool host_pids, host_ipc; /* these two bring the host's user ids with them */
+    bool host_names;          /* host and domain name are the host's, and stay so */
+    struct container_beside beside;
 
     const char *const *sysctls; /* name, value, name, value: "net.ipv4.ip_forward", "1" */
     const struct container_rlimit *rlimits;

@@ -89,14 +89,35 @@ static void on_prepared(uv_work_t *w, int status)
     }
 }
 
-bool create_wants_userns(const struct runtime *rt, const struct container_spec *spec)
+static bool wants_userns(const struct runtime *rt, const struct container_spec *spec)
 {
     enum container_userns mode = spec->userns;
     if (spec->privileged)
         return false; /* it asks for the host's rights, which a user namespace takes away */
+    if (spec->host_pids || spec->host_ipc)
+        return false; /* no other can mount their /proc and /dev/mqueue */
     if (mode == USERNS_DEFAULT)
         mode = rt->options.userns;
     return mode != USERNS_HOST;
+}
+
+int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint32_t *ret_base,
+                    struct err *e)
+{
+    *ret_base = 0;
+    if (!wants_userns(rt, spec))
+        return 0;
+    if (spec->beside.id == NULL)
+        return idranges_take(rt->ids, ret_base, e);
+    const struct container *other = map_gets(&rt->containers, spec->beside.id);
+    if (other == NULL || other->phase == PHASE_MAKING)
+        return err_set(e, ERR_PRECONDITION,
+                       "it gets the user ids of container %.12s, which has none: start that first",
+                       spec->beside.id);
+    *ret_base = other->record.id_base;
+    (void)idranges_claim(rt->ids,
+                         *ret_base); /* the host's, or an earlier pool's, are not counted */
+    return 0;
 }
 
 void runtime_create(struct runtime *rt, const struct container_spec *spec, runtime_cb cb, void *arg)
@@ -112,8 +133,8 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
     }
     if (c != NULL)
         rv = err_set(&e, ERR_EXISTS, "container %s exists already", spec->id);
-    if (rv == 0 && create_wants_userns(rt, spec))
-        rv = idranges_take(rt->ids, &base, &e);
+    if (rv == 0)
+        rv = create_take_ids(rt, spec, &base, &e);
     if (rv < 0) {
         request_finish_soon(r, rv, &e);
         return;

@@ -70,7 +70,9 @@ int idmap_open(uint32_t base, int *ret_fd, struct err *e)
     return rv < 0 ? err_wrap(e, "user namespace of ids %u+", base) : 0;
 }
 
-int idmap_clone(const char *path, int userns_fd, unsigned flags, int *ret_fd, struct err *e)
+/* `at` AT_FDCWD: of `path`. */
+static int clone_mount(int at, const char *path, int userns_fd, unsigned flags, int *ret_fd,
+                       struct err *e)
 {
     unsigned at_flags = (flags & IDMAP_RECURSIVE) != 0 ? AT_RECURSIVE : 0;
     struct mount_attr attr = {.attr_set = (flags & IDMAP_READ_ONLY) != 0 ? MOUNT_ATTR_RDONLY : 0};
@@ -79,7 +81,9 @@ int idmap_clone(const char *path, int userns_fd, unsigned flags, int *ret_fd, st
         attr.userns_fd = (unsigned)userns_fd;
     }
     CLEANUP(closep)
-    int fd = sys_open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | at_flags);
+    int fd = sys_open_tree(at, at == AT_FDCWD ? path : "",
+                           OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | at_flags |
+                               (at == AT_FDCWD ? 0 : AT_EMPTY_PATH));
     if (fd < 0)
         return err_errno(e, errno, "open %s", path);
     if (attr.attr_set != 0 && sys_mount_setattr(fd, at_flags, &attr) < 0) {
@@ -93,4 +97,15 @@ int idmap_clone(const char *path, int userns_fd, unsigned flags, int *ret_fd, st
     *ret_fd = fd;
     fd = -1; /* handed on */
     return 0;
+}
+
+int idmap_clone(const char *path, int userns_fd, unsigned flags, int *ret_fd, struct err *e)
+{
+    return clone_mount(AT_FDCWD, path, userns_fd, flags, ret_fd, e);
+}
+
+int idmap_clone_open(int at, const char *name, int userns_fd, unsigned flags, int *ret_fd,
+                     struct err *e)
+{
+    return clone_mount(at, name, userns_fd, flags, ret_fd, e);
 }

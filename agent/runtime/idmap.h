@@ -24,5 +24,9 @@ enum idmap_clone_flags {
 /* A detached copy of the mount at `path`, id-mapped by `userns_fd` unless that is -1. `flags` are
  * of enum idmap_clone_flags. ERR_UNIMPLEMENTED: the file system cannot be id-mapped. */
 int idmap_clone(const char *path, int userns_fd, unsigned flags, int *ret_fd, struct err *e);
+/* The same of what `at` is (O_PATH will do), whatever its name leads to by now; `name` is for
+ * errors. */
+int idmap_clone_open(int at, const char *name, int userns_fd, unsigned flags, int *ret_fd,
+                     struct err *e);
 
 #endif

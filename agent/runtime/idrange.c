@@ -7,8 +7,8 @@
 
 struct idranges {
     uint32_t base, count;
-    uint32_t next; /* where to look first: going round rests each range as long as possible */
-    bool *taken;
+    uint32_t next;   /* where to look first: going round rests each range as long as possible */
+    uint32_t *taken; /* by how many */
 };
 
 int idranges_new(struct idranges **ret, uint32_t base, uint32_t count, struct err *e)
@@ -18,7 +18,7 @@ int idranges_new(struct idranges **ret, uint32_t base, uint32_t count, struct er
         return err_set(e, ERR_INVALID, "id ranges: %u ranges of %u ids from %u do not fit", count,
                        IDRANGE_SIZE, base);
     struct idranges *r = xcalloc(1, sizeof(*r));
-    *r = (struct idranges){.base = base, .count = count, .taken = xcalloc(count, sizeof(bool))};
+    *r = (struct idranges){.base = base, .count = count, .taken = xcalloc(count, sizeof(uint32_t))};
     *ret = r;
     return 0;
 }
@@ -37,7 +37,7 @@ int idranges_take(struct idranges *r, uint32_t *ret_base, struct err *e)
         uint32_t at = (r->next + i) % r->count;
         if (r->taken[at])
             continue;
-        r->taken[at] = true;
+        r->taken[at] = 1;
         r->next = (at + 1) % r->count;
         *ret_base = r->base + at * IDRANGE_SIZE;
         return 0;
@@ -57,9 +57,9 @@ static bool find(const struct idranges *r, uint32_t base, uint32_t *ret_at)
 bool idranges_claim(struct idranges *r, uint32_t base)
 {
     uint32_t at;
-    if (!find(r, base, &at) || r->taken[at])
+    if (!find(r, base, &at))
         return false;
-    r->taken[at] = true;
+    r->taken[at]++;
     return true;
 }
 
@@ -69,5 +69,5 @@ void idranges_release(struct idranges *r, uint32_t base)
     if (!find(r, base, &at))
         return; /* of an earlier configuration's pool */
     assert(r->taken[at]);
-    r->taken[at] = false;
+    r->taken[at]--;
 }

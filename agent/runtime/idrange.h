@@ -31,7 +31,8 @@ void idranges_free(struct idranges *r);
  * first, so that a forgotten file of the last container is not soon another's. */
 int idranges_take(struct idranges *r, uint32_t *ret_base, struct err *e);
 
-/* Takes just this range. False if it is not one of the pool's or already taken. */
+/* Takes just this range, also if others have it: it is free when all have released it. False if it
+ * is not one of the pool's. */
 bool idranges_claim(struct idranges *r, uint32_t base);
 void idranges_release(struct idranges *r, uint32_t base);
 

@@ -42,13 +42,24 @@ static bool is_target(const struct container_spec *spec, const char *target)
     return false;
 }
 
+static int put_host_shm(struct plan_writer *w, struct err *e)
+{
+    const struct container_mount host = {.type = MOUNT_BIND, .source = "/dev/shm"};
+    bool is_dir;
+    int fd;
+    int rv = rootfs_clone_bind(&host, -1, &fd, &is_dir, e);
+    if (rv == 0)
+        put_fd(w, "/dev/shm", SYSTEM, fd);
+    return rv;
+}
+
 static int put_dev(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
 {
     static const char *const pts[] = {"newinstance", "ptmxmode=0666", "mode=0620", "gid=5", NULL};
     const struct container_spec *spec = pm->spec;
     char size[32];
     int dev;
-    int rv = rootfs_make_dev(pm->id_base, spec->tty, spec->devices, spec->device_count, &dev, e);
+    int rv = rootfs_make_dev(spec, pm->id_base, &dev, e);
     if (rv < 0)
         return rv;
     snprintf(size, sizeof(size), "size=%" PRIu64,
@@ -56,10 +67,12 @@ static int put_dev(struct plan_writer *w, const struct plan_mounts *pm, struct e
     const char *const shm[] = {"mode=1777", size, NULL};
     put_fd(w, "/dev", SYSTEM | PLAN_MOUNT_DEV, dev);
     put_fs(w, "/dev/pts", SYSTEM, "devpts", MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC, pts);
-    if (!is_target(spec, "/dev/shm"))
+    if (!is_target(spec, "/dev/shm") && spec->host_ipc)
+        rv = put_host_shm(w, e);
+    else if (!is_target(spec, "/dev/shm"))
         put_fs(w, "/dev/shm", SYSTEM, "tmpfs", HARDENED, shm);
     put_fs(w, "/dev/mqueue", SYSTEM, "mqueue", HARDENED, NULL);
-    return 0;
+    return rv;
 }
 
 /* The container's own groups, seen as roots by its cgroup namespace; to read limits from, as Java

@@ -17,6 +17,8 @@
 #include "common/mem.h"
 
 #define LAYERS_MAX        128
+#define DEV_DEPTH_MAX     8
+#define WALKS_MAX         100  /* the kernel gives up a ".." when anything is renamed meanwhile */
 #define MOUNT_OPTIONS_MAX 4095 /* one page for mount(2) */
 #ifndef UMOUNT_NOFOLLOW        /* in sys/mount.h, which linux/mount.h may not be included beside */
 #define UMOUNT_NOFOLLOW 8
@@ -353,8 +355,56 @@ static int fill_dev(int dir, uint32_t id, bool tty, struct err *e)
     return rv;
 }
 
-int rootfs_make_dev(uint32_t id_base, bool tty, const struct container_device *devices,
-                    size_t device_count, int *ret_fd, struct err *e)
+/* What a container has of its own, or must not have: the host's console is not its terminal. */
+static bool is_of_container(const char *path)
+{
+    static const char *const own[] = {"pts", "shm", "mqueue", "fd", "console"};
+    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
+        if (strcmp(path, own[i]) == 0)
+            return true;
+    return false;
+}
+
+static int copy_device(int dir, const char *name, const struct stat *st, struct err *e)
+{
+    int rv = make_parents(dir, name, 0, e);
+    if (rv < 0)
+        return rv;
+    if (mknodat(dir, name, (st->st_mode & S_IFMT) | 0600, st->st_rdev) < 0)
+        return errno == EEXIST ? 0 : err_errno(e, errno, "make /dev/%s", name); /* a usual one */
+    if (fchownat(dir, name, st->st_uid, st->st_gid, AT_SYMLINK_NOFOLLOW) < 0 ||
+        fchmodat(dir, name, st->st_mode & 0777, 0) < 0)
+        return err_errno(e, errno, "/dev/%s", name);
+    return 0;
+}
+
+/* The devices below the host's /dev/`below`, which is "" or ends with a slash. They come and go
+ * meanwhile: what is gone is no error. */
+static int copy_host_devices(int dir, const char *below, unsigned depth, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("/dev/%s", below);
+    DIR *list = opendir(path);
+    int rv = 0;
+    if (list == NULL)
+        return errno == ENOENT ? 0 : err_errno(e, errno, "list %s", path);
+    for (const struct dirent *d; rv == 0 && (d = readdir(list)) != NULL;) {
+        CLEANUP(freep) char *name = xasprintf("%s%s", below, d->d_name);
+        struct stat st;
+        if (d->d_name[0] == '.' || is_of_container(name) ||
+            fstatat(dirfd(list), d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+            continue;
+        if (S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode)) {
+            rv = copy_device(dir, name, &st, e);
+        } else if (S_ISDIR(st.st_mode) && depth < DEV_DEPTH_MAX) {
+            CLEANUP(freep) char *inner = xasprintf("%s/", name);
+            rv = copy_host_devices(dir, inner, depth + 1, e);
+        }
+    }
+    closedir(list);
+    return rv;
+}
+
+int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, int *ret_fd, struct err *e)
 {
     CLEANUP(closep) int fs = sys_fsopen("tmpfs", FSOPEN_CLOEXEC);
     if (fs < 0 || sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", "65536k", 0) < 0 ||
@@ -365,9 +415,11 @@ int rootfs_make_dev(uint32_t id_base, bool tty, const struct container_device *d
     int fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC);
     if (fd < 0)
         return err_errno(e, errno, "mount a tmpfs for /dev");
-    int rv = fill_dev(fd, id_base, tty, e);
-    for (size_t i = 0; rv == 0 && i < device_count; i++)
-        rv = add_host_device(fd, &devices[i], id_base, e);
+    int rv = fill_dev(fd, id_base, spec->tty, e);
+    if (rv == 0 && spec->privileged)
+        rv = copy_host_devices(fd, "", 0, e);
+    for (size_t i = 0; rv == 0 && i < spec->device_count; i++)
+        rv = add_host_device(fd, &spec->devices[i], id_base, e);
     if (rv < 0)
         return rv;
     *ret_fd = fd;
@@ -377,6 +429,29 @@ int rootfs_make_dev(uint32_t id_base, bool tty, const struct container_device *d
 
 /* ---- bind mounts ------------------------------------------------------------------------------
  */
+
+/* Other containers may change the volume meanwhile (CVE-2017-1002101): the kernel walks the path
+ * once and stays below the volume's root, and what it has found is mounted by its descriptor. */
+static int clone_subpath(const struct container_mount *m, int userns_fd, int *ret_fd, struct err *e)
+{
+    struct open_how how = {.flags = O_PATH | O_CLOEXEC,
+                           .resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV};
+    CLEANUP(closep) int volume = open(m->source, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    CLEANUP(closep) int part = -1;
+    if (volume < 0)
+        return err_errno(e, errno, "open %s", m->source);
+    for (int tries = 0; part < 0 && (tries == 0 || errno == EAGAIN) && tries < WALKS_MAX; tries++)
+        part = (int)syscall(SYS_openat2, volume, m->subpath, &how, sizeof(how));
+    if (part >= 0)
+        return idmap_clone_open(part, m->source, userns_fd, 0, ret_fd, e);
+    if (errno == EXDEV)
+        return err_set(e, ERR_INVALID,
+                       "subpath %s leads out of the volume: links on its way must be relative, and "
+                       "stay inside",
+                       m->subpath);
+    return err_set(e, ERR_INVALID, "cannot access subpath %s of the volume: %s%s", m->subpath,
+                   strerrordesc_np(errno), errno == ENOENT ? ": make it first" : "");
+}
 
 int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_fd, bool *ret_is_dir,
                       struct err *e)
@@ -388,7 +463,8 @@ int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_f
     struct stat st;
     int fd = -1;
     unsigned flags = recursive ? IDMAP_RECURSIVE : 0;
-    int rv = idmap_clone(m->source, userns_fd, flags, &fd, e);
+    int rv = m->subpath != NULL ? clone_subpath(m, userns_fd, &fd, e)
+                                : idmap_clone(m->source, userns_fd, flags, &fd, e);
     if (rv == ERR_UNIMPLEMENTED && m->read_only && m->type == MOUNT_BIND)
         rv = idmap_clone(m->source, -1, flags, &fd, e);
     if (rv < 0)

@@ -33,10 +33,11 @@ int rootfs_mount_overlay(const struct rootfs_overlay *o, int *ret_fd, struct err
  * To be called before that directory is deleted. */
 int rootfs_detach_left(const char *private_dir, struct err *e);
 
-/* A tmpfs for /dev with the usual nodes, links and mount points in it, and `devices` of the host;
- * everything belongs to `id_base`. */
-int rootfs_make_dev(uint32_t id_base, bool tty, const struct container_device *devices,
-                    size_t device_count, int *ret_fd, struct err *e);
+/* A tmpfs for /dev with the usual nodes, links and mount points in it, and the spec's devices of
+ * the host; everything belongs to `id_base`. A privileged container gets every device that the host
+ * has now, as the host has it. */
+int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, int *ret_fd,
+                    struct err *e);
 
 /* A bind mount or a volume, ready to be attached. `*ret_is_dir` tells which kind of target it
  * needs. A read-only bind of something that cannot be id-mapped is shown with foreign ids; anything

@@ -117,6 +117,8 @@ void runtime_signal(struct runtime *rt, const char *id, int signo, runtime_cb cb
 /* Freezes every process of a running container, or lets them go on; done when the kernel says so.
  * It stays so over restarts of swarmd. Meanwhile runtime_exec() fails with ERR_PRECONDITION. */
 void runtime_pause(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
+/* The same, but it ends with us: the next runtime lets the container go on. */
+void runtime_pause_for_now(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
 void runtime_unpause(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
 
 /* Other limits for a living container, all of them anew. `limits` is borrowed for the call. On
@@ -129,6 +131,10 @@ struct runtime_stdio {
     int in;          /* read: what comes goes to its stdin, if that is open, or to its terminal */
     int out, err;    /* written: what it says from now on, byte for byte; a terminal's is `out` */
     bool stdin_once; /* the end of `in` is the end of its stdin; a terminal has none */
+    /* For who reads the log first; else NULL. Borrowed until the callback, and set before it: the
+     * log's records up to that time, and then the pipes, are all that it has said, once. Left as it
+     * is by a swarm-shim of an earlier version. */
+    int64_t *logged_until_ns;
 };
 
 /* Joins a created or running container; the descriptors are borrowed for the call. Its shim closes

@@ -30,8 +30,9 @@
 #include "common/log.h"
 #include "common/mem.h"
 
-#define SHIM_BYTES_MAX (16u << 20)
-#define PATH_DEFAULT   "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#define CGROUPS_BYTES_MAX 65536
+#define SHIM_BYTES_MAX    (16u << 20)
+#define PATH_DEFAULT      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 /* One container in the making; what is set is undone on failure. */
 struct making {
@@ -194,8 +195,10 @@ static int put_process(struct making *k, int root_fd, struct err *e)
     if (rv < 0)
         return rv;
     CLEANUP(freep) char *hostname = setup_hostname(s);
-    p->hostname = plan_put_text(&k->w, hostname);
-    p->domainname = plan_put_text(&k->w, s->domainname);
+    if (!s->host_names) {
+        p->hostname = plan_put_text(&k->w, hostname);
+        p->domainname = plan_put_text(&k->w, s->domainname);
+    }
     p->process.args = plan_put_list(&k->w, s->args);
     p->process.env = put_env(k, u.home, hostname);
     p->process.cwd = plan_put_text(&k->w, s->cwd != NULL ? s->cwd : "/");
@@ -252,10 +255,13 @@ static void put_flags(struct making *k)
     p->flags |= s->open_stdin ? PLAN_OPEN_STDIN : 0;
     p->flags |= s->init ? PLAN_INIT : 0;
     p->flags |= s->read_only_root ? PLAN_READONLY_ROOT : 0;
-    p->flags |= s->net != NET_HOST ? PLAN_LOOPBACK_UP : 0;
+    p->flags |= s->net != NET_HOST && !s->beside.net ? PLAN_LOOPBACK_UP : 0;
     p->flags |= s->oom_score_adj != 0 ? PLAN_OOM_SCORE : 0;
     p->oom_score_adj = s->oom_score_adj;
-    p->clone_flags = CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWUTS | CLONE_NEWIPC;
+    p->clone_flags = CLONE_NEWNS;
+    p->clone_flags |= !s->host_pids ? CLONE_NEWPID : 0;
+    p->clone_flags |= !s->host_names ? CLONE_NEWUTS : 0;
+    p->clone_flags |= !s->host_ipc ? CLONE_NEWIPC : 0;
     p->clone_flags |= s->net != NET_HOST ? CLONE_NEWNET : 0;
     p->log_max_bytes = s->log_max_bytes;
     p->log_max_files = s->log_max_files != 0 ? s->log_max_files : 1;
@@ -264,6 +270,26 @@ static void put_flags(struct making *k)
         p->clone_flags |= CLONE_NEWUSER;
         p->uid_map = p->gid_map = plan_put_text(&k->w, map.s);
     }
+}
+
+/* After put_flags(). The pid may be another process's by now: only that of the container is in its
+ * control group, and a pidfd that was opened before that was seen is of no other. */
+static int put_beside(struct making *k, struct err *e)
+{
+    const struct container_beside *b = &k->spec->beside;
+    struct plan *p = &k->w.head;
+    CLEANUP(buf_done) struct buf groups = {0};
+    CLEANUP(freep) char *path = xasprintf("/proc/%d/cgroup", (int)b->pid);
+    p->join_fd = plan_put_fd(&k->w, (int)syscall(SYS_pidfd_open, b->pid, 0));
+    if (p->join_fd < 0 || fs_read_file(AT_FDCWD, path, CGROUPS_BYTES_MAX, &groups, NULL) < 0 ||
+        strstr(buf_str(&groups), b->id) == NULL)
+        return err_set(e, ERR_PRECONDITION, "cannot join container %.12s: it has ended", b->id);
+    p->flags |= k->id_base != 0 ? PLAN_JOIN_USER : 0;
+    p->flags |= b->net ? PLAN_JOIN_NET : 0;
+    p->flags |= b->pids ? PLAN_JOIN_PIDS : 0;
+    p->clone_flags &=
+        ~(uint64_t)(CLONE_NEWUSER | (b->net ? CLONE_NEWNET : 0) | (b->pids ? CLONE_NEWPID : 0));
+    return 0;
 }
 
 static int open_dir(const char *path, struct err *e)
@@ -295,9 +321,11 @@ static int make_plan(struct making *k, int *ret_memfd, struct err *e)
 {
     struct plan *p = &k->w.head;
     CLEANUP(freep) char *layers = xasprintf("%s/" SETUP_LAYERS_DIR, k->run_dir);
+    CLEANUP(freep)
+    char *etc = setup_data_dir(k->env, k->spec->beside.net ? k->spec->beside.id : k->spec->id);
     const struct plan_mounts pm = {.env = k->env,
                                    .spec = k->spec,
-                                   .data_dir = k->data_dir,
+                                   .data_dir = etc,
                                    .private_dir = layers,
                                    .userns_fd = k->userns_fd,
                                    .id_base = k->id_base};
@@ -308,6 +336,8 @@ static int make_plan(struct making *k, int *ret_memfd, struct err *e)
     p->root_fd = plan_put_fd(&k->w, root);
     put_flags(k);
     rv = put_process(k, root, e);
+    if (rv == 0 && k->spec->beside.id != NULL)
+        rv = put_beside(k, e);
     if (rv == 0)
         rv = put_cgroup_fds(k, e);
     if (rv == 0)

@@ -86,9 +86,9 @@ static int check_sysctls(const struct container_spec *spec, struct err *e)
     for (const char *const *s = spec->sysctls; s != NULL && *s != NULL; s += 2) {
         if (s[1] == NULL)
             return err_set(e, ERR_INVALID, "sysctl %s has no value", *s);
-        bool ok = strncmp(*s, "fs.mqueue.", 10) == 0 ||
-                  (strncmp(*s, "net.", 4) == 0 && spec->net != NET_HOST);
-        for (size_t i = 0; !ok && i < ARRAY_SIZE(ipc); i++)
+        bool ok = (strncmp(*s, "fs.mqueue.", 10) == 0 && !spec->host_ipc) ||
+                  (strncmp(*s, "net.", 4) == 0 && spec->net != NET_HOST && !spec->beside.net);
+        for (size_t i = 0; !ok && !spec->host_ipc && i < ARRAY_SIZE(ipc); i++)
             ok = strcmp(*s, ipc[i]) == 0;
         if (!ok || strchr(*s, '/') != NULL || strstr(*s, "..") != NULL)
             return err_set(e, ERR_INVALID, "sysctl %s is not one of the container's own", *s);

@@ -15,6 +15,7 @@
 #include "common/mem.h"
 
 #define STATE_FILE      "container.json"
+#define THAW_FILE       "thaw"
 #define LASTING_FILE    "lasting"
 #define STATE_BYTES_MAX (12u << 20) /* a spec and an image's config, each of 4 MiB, in base64 */
 #define RECORD_MAX      4096
@@ -122,6 +123,20 @@ bool state_is_run(const char *run_dir, uint64_t run)
 {
     CLEANUP(freep) char *path = numbered(run_dir, "run", run);
     return run == 0 || access(path, F_OK) == 0 || errno != ENOENT;
+}
+
+int state_mark_thaw(const char *run_dir, bool is_owed, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/" THAW_FILE, run_dir);
+    if (is_owed)
+        return mark(path, e);
+    return unlink(path) < 0 && errno != ENOENT ? err_errno(e, errno, "remove %s", path) : 0;
+}
+
+bool state_owes_thaw(const char *run_dir)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/" THAW_FILE, run_dir);
+    return access(path, F_OK) == 0;
 }
 
 int state_sync_list(const char *data_dir, struct err *e)

@@ -34,6 +34,11 @@ bool state_is_lasting(const char *data_dir);
 int state_mark_run(const char *run_dir, uint64_t run, struct err *e);
 bool state_is_run(const char *run_dir, uint64_t run);
 
+/* Marks in a run directory that whoever has frozen the container meant to thaw it himself, takes
+ * the mark away, and tells whether it is there. */
+int state_mark_thaw(const char *run_dir, bool is_owed, struct err *e);
+bool state_owes_thaw(const char *run_dir);
+
 /* Makes it last which containers there are, after `data_dir` has come or gone. */
 int state_sync_list(const char *data_dir, struct err *e);
 

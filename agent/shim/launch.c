@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "agent/shim/beside.h"
 #include "agent/shim/child.h"
 #include "agent/shim/control.h"
 #include "agent/shim/sys.h"
@@ -37,7 +38,8 @@ static void keep_what_lasts(struct shim *s)
     s->oom_fd = fd_of(s, p->oom_fd);
     s->stdio_uid = p->stdio_uid;
     s->stdio_gid = p->stdio_gid;
-    s->ns_flags = p->clone_flags | ((p->flags & PLAN_CGROUP_NS) != 0 ? CLONE_NEWCGROUP : 0);
+    s->ns_flags = p->clone_flags | beside_namespaces(p) |
+                  ((p->flags & PLAN_CGROUP_NS) != 0 ? CLONE_NEWCGROUP : 0);
 }
 
 static bool is_kept(const struct shim *s, int fd)
@@ -124,7 +126,8 @@ static bool prepare_child(const struct shim *s, pid_t pid, const char **ret_what
     const struct plan *p = s->plan;
     const char *uids = plan_text(p, p->uid_map), *gids = plan_text(p, p->gid_map);
     *ret_what = "write the id map";
-    if (uids != NULL && (!write_proc(pid, "gid_map", gids) || !write_proc(pid, "uid_map", uids)))
+    if (uids != NULL && (p->flags & PLAN_JOIN_USER) == 0 &&
+        (!write_proc(pid, "gid_map", gids) || !write_proc(pid, "uid_map", uids)))
         return false;
     return launch_limit(s, pid, ret_what);
 }
@@ -140,7 +143,7 @@ static pid_t clone_child(struct shim *s, int sync, const struct pipes *p)
         args.flags |= (unsigned long long)CLONE_INTO_CGROUP;
         args.cgroup = (unsigned)s->cgroup_fd;
     }
-    pid_t pid = (pid_t)sys_clone3(&args);
+    pid_t pid = beside_namespaces(s->plan) != 0 ? beside_clone(s, args) : (pid_t)sys_clone3(&args);
     if (pid != 0)
         return pid;
     shim_close(&s->sync); /* with it we would never hear that the shim has gone */
@@ -163,7 +166,7 @@ bool launch_create(struct shim *s, const char **ret_what)
         return false;
     s->status.state = SHIM_STATE_SETUP;
     s->sync = sync[0];
-    *ret_what = "clone3";
+    *ret_what = beside_namespaces(s->plan) != 0 ? "join the other container" : "clone3";
     pid_t pid = clone_child(s, sync[1], &p);
     int saved = errno;
     shim_close(&sync[1]);
@@ -298,6 +301,7 @@ void launch_on_exit(struct shim *s, int wait_status)
 {
     if (s->sync >= 0)
         launch_on_report(s); /* its last word may still lie there */
+    beside_kill_rest(s);
     s->ending = true;
     s->wait_status = wait_status;
     s->said_until[RELAY_OUT] = end_of(&s->out);

@@ -24,6 +24,7 @@
 #include "agent/shim/launch.h"
 #include "agent/shim/shim.h"
 #include "agent/shim/sys.h"
+#include "agent/shim/text.h"
 
 #define POLLED_MAX (2 + SHIM_CONNS_MAX + 3 + SHIM_EXECS_MAX + SHIM_CAPTURES_MAX + RELAY_POLLED)
 
@@ -137,7 +138,11 @@ static void on_attach(struct shim *s, int conn, struct control_message *m)
     if (error == 0)
         m->fd_count = 0;
     control_close_fds(m, 0);
-    control_done(s, conn, m->request.tag, error, error != 0 ? "attach" : "");
+    char now[24];
+    struct text t;
+    text_init(&t, now, sizeof(now));
+    text_i64(&t, shim_now_ns());
+    control_done(s, conn, m->request.tag, error, error != 0 ? "attach" : now);
 }
 
 static void on_resize(struct shim *s, int conn, const struct shim_request *r)

@@ -39,6 +39,11 @@ enum plan_flag {
     PLAN_OOM_SCORE = 1 << 6,     /* oom_score_adj is meant */
     PLAN_SAME_USER = 1 << 7,     /* an exec: the container's own ids */
     PLAN_ALL_CAPS = 1 << 8,      /* an exec: every capability, whatever the container has */
+    PLAN_JOIN_USER =
+        1 << 9, /* these three: that namespace is `join_fd`'s, and not in clone_flags */
+    PLAN_JOIN_NET = 1 << 10,
+    PLAN_JOIN_PIDS = 1 << 11,
+    PLAN_JOIN_ANY = PLAN_JOIN_USER | PLAN_JOIN_NET | PLAN_JOIN_PIDS,
 };
 
 /* Who the process is and what it may do. An exec takes only arguments from its own plan, directory
@@ -108,7 +113,7 @@ struct plan {
     uint32_t stdio_uid, stdio_gid; /* host ids that own the pipes, so that /dev/stdout reopens */
     uint64_t log_max_bytes;        /* 0 = never rotate */
     uint32_t log_max_files;        /* including the current one, at least 1 */
-    uint32_t pad;
+    int32_t join_fd; /* with PLAN_JOIN_*: a pidfd of another container's first process */
 };
 
 /* Maps and checks the plan in `memfd`, every reference, text and descriptor index included, and

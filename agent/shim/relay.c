@@ -60,6 +60,12 @@ static struct party *take_place(struct shim *s)
     return NULL;
 }
 
+static void give_unlogged(const struct log_stream *from, int pipe)
+{
+    if (pipe >= 0)
+        (void)!write(pipe, from->buf, from->len); /* a new pipe has room for four times as much */
+}
+
 int relay_attach(struct shim *s, uint32_t flags, const int *fds, uint32_t fd_count)
 {
     static const enum relay_stream order[] = {RELAY_IN, RELAY_OUT, RELAY_ERR};
@@ -82,6 +88,10 @@ int relay_attach(struct shim *s, uint32_t flags, const int *fds, uint32_t fd_cou
     if (p == NULL)
         return EUSERS;
     *p = new;
+    if ((flags & SHIM_ATTACH_AFTER_LOG) != 0) {
+        give_unlogged(&s->out, p->fds[RELAY_OUT]);
+        give_unlogged(&s->err, p->fds[RELAY_ERR]);
+    }
     return 0;
 }
 

@@ -336,6 +336,16 @@ def test_a_commit_costs_no_health_and_a_swarmd_that_stops_leaves_nothing_frozen(
             assert b"swarmd is stopping" in client.recv(4096)
     docker.lab.daemon("h1", "start")
     assert docker.state("cc")["Status"] == "running"
+    with commit():
+        keeper = of_daemon(docker, "pgrep -P $p -f 'swarm-image commit$'")
+        docker.lab.daemon("h1", "kill9")
+        of_daemon(docker, f"kill -9 {keeper} || true")
+    docker.lab.daemon("h1", "start")
+    assert docker.state("cc")["Status"] == "running" and docker("exec", "cc", "echo", "thawed") == "thawed"
+    docker("pause", "cc")  # a person's pause is another matter
+    docker.lab.daemon("h1", "kill9")
+    docker.lab.daemon("h1", "start")
+    assert docker.state("cc")["Status"] == "paused"
 
 
 def test_the_container_of_a_task_is_reached_like_any(host):

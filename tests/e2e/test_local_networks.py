@@ -157,6 +157,45 @@ def test_a_connect_that_swarmd_was_killed_in_is_done_to_its_end(docker):
     assert "# mine" in docker("exec", "edited", "cat", "/etc/resolv.conf") and "eth0" not in docker("exec", "edited", "ip", "link")
 
 
+def caught(docker, container, change, is_wanted):
+    """The container's file, and what it holds at some moment of change() if is_wanted(that): tried until one is seen."""
+    file = pathlib.Path(docker.lab.dir, "h1/data/standalone", docker.inspect(container)["Id"])
+
+    def watch():
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            changing, seen = pool.submit(change), None
+            while not seen and not changing.done():
+                content = file.read_bytes()
+                seen = is_wanted(content) and content
+            changing.result()
+        return seen
+    return file, wait_until(watch, 60, "the file in the middle of it", 0)
+
+
+def killed_with(docker, file, content):
+    docker.lab.daemon("h1", "kill9")
+    file.write_bytes(content)
+    docker.lab.daemon("h1", "start")
+
+
+def test_an_address_is_free_only_when_the_file_of_who_had_it_says_so(docker):
+    """Between the two a file has its place on the network yet, and says that it goes."""
+    made = docker("network", "create", "--subnet", "10.5.0.0/24", "leaves")
+    docker.start("old", SERVE, "-h", "old")
+
+    def come_and_go():
+        docker("network", "connect", "--ip", "10.5.0.7", "--alias", "in-the-spec", "leaves", "old")
+        docker("network", "disconnect", "leaves", "old")
+    file, content = caught(docker, "old", come_and_go, lambda c: made.encode() in c and b"in-the-spec" not in c)
+    docker.start("new", SERVE, "--network", "leaves", "--ip", "10.5.0.7", "-h", "new")
+    killed_with(docker, file, content)
+    docker.start("asks", SERVE, "--network", "leaves")
+    wait_until(lambda: docker.fetch("asks", "10.5.0.7") == "new", 10)
+    assert list(docker.networks("old")) == ["bridge"]
+    docker("rm", "-f", "new", "asks")
+    docker("network", "rm", "leaves")  # nobody has a place there
+
+
 def test_a_swarm_comes_and_goes_beside_it(docker):
     docker("network", "create", "--subnet", "10.5.0.0/24", "app")
     docker("network", "create", "spare")
@@ -172,8 +211,15 @@ def test_a_swarm_comes_and_goes_beside_it(docker):
     docker("network", "connect", "front", "box")
     wait_until(lambda: docker.fetch("box", "peer") == "peer", 10)
     assert "overlap" in docker.refusal("network", "connect", "twin", "box")
+    twin = docker("network", "inspect", "-f", "{{.Id}}", "twin").encode()
+    killed_with(docker, *caught(docker, "box", lambda: docker.refusal("network", "connect", "--alias", "in-the-spec", "twin", "box"),
+                                lambda c: twin in c and b"in-the-spec" in c))
+    for verb in ("connect", "disconnect"):  # the one that was going to fail is in nobody's way
+        docker("network", verb, "spare", "box")
+    assert sorted(docker.networks("box")) == ["app", "front"]
+    wait_until(lambda: docker.attempt("network", "rm", "twin").returncode == 0, 30, "nobody is on it")
     docker.lab.swarm("h1", "net", "verify")
-    assert sorted(docker("network", "prune", "-f").split()[2:]) == ["spare", "twin"]
+    assert sorted(docker("network", "prune", "-f").split()[2:]) == ["spare"]
     docker("swarm", "leave", "--force")
     wait_until(lambda: list(docker.networks("box")) == ["app"], 10, "it is off the swarm's network")
     line.check()

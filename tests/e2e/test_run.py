@@ -69,8 +69,42 @@ def test_what_cannot_run_says_why_with_docker_s_exit_code(docker):
     assert "unable to find user ghost" in docker.refusal("run", "--name", "bad", "-u", "ghost", docker.image, "true")
     assert docker.state("bad")["Status"] == "created" and "ghost" in docker.state("bad")["Error"]
     assert "is in no swarm" in docker.refusal("run", "--rm", "--network", "front", docker.image, "true")
-    assert "--pid is not supported" in docker.refusal("run", "--pid", "host", docker.image, "true")
+    assert "--cgroupns is not supported" in docker.refusal("run", "--cgroupns", "host", docker.image, "true")
     assert docker("ps", "-a", "--format", "{{.Names}}") == "bad"
+
+
+def test_an_attach_with_logs_brings_all_that_was_said_once(docker):
+    client = docker.lab.docker_py("h1")
+    docker("run", "--name", "over", docker.image, "sh", "-c", "echo out; echo err >&2")
+    assert client.attach("over", logs=True, demux=True) == (b"out\n", b"err\n")
+    assert client.attach("over", logs=True, stderr=False) == b"out\n" and client.attach("over") == b""
+
+    def heard(name, until):
+        """The container is told to end when `until` was heard."""
+        said = bytearray()
+        for piece in client.attach(name, logs=True, stream=True):
+            said += piece
+            if until is not None and until in said:
+                until = None
+                docker("exec", name, "touch", "/end")
+        return bytes(said)
+    docker.start("asks", "printf 'line\\nprompt'; until [ -e /end ]; do sleep 0.05; done; echo ' done'", "-t")
+    wait_until(lambda: docker("logs", "asks"), 10, "its first line")
+    assert heard("asks", b"prompt") == b"line\r\nprompt done\r\n"
+    docker.start("counts", "i=0; until [ -e /end ]; do printf $((i += 1)); echo; [ $((i % 200)) = 0 ] && usleep 1000; done")
+    wait_until(lambda: docker("logs", "--tail", 1, "counts"), 10, "its first line")
+    numbers = heard("counts", b"\n").split()
+    assert numbers == docker("logs", "counts").encode().split() == [b"%d" % (i + 1) for i in range(len(numbers))]
+
+    docker("run", "-d", "--name", "long", docker.image, "seq", 100000000, 100150000)  # more than waits for a client
+    docker("wait", "long")
+    assert len(client.attach("long", logs=True)) == 10 * 150001
+    with socket.socket(socket.AF_UNIX) as leaves:
+        leaves.connect(docker.lab.socket("h1"))
+        leaves.sendall(b"POST /containers/long/attach?logs=1&stream=1&stdout=1 HTTP/1.1\r\nHost: x\r\n\r\n")
+        assert b"200 OK" in leaves.recv(4096) and leaves.recv(1)
+    docker("rm", "long")
+    client.close()
 
 
 def test_a_shell_feels_like_one_and_can_be_left_and_joined_again(docker):

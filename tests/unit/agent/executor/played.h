@@ -119,6 +119,11 @@ void runtime_pause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
     ck_abort_msg("nothing is paused in these stories");
 }
 
+void runtime_pause_for_now(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
+{
+    runtime_pause(rt, id, cb, arg);
+}
+
 void runtime_access(struct runtime *rt, const struct container_spec *spec, unsigned wants,
                     struct access *ret, runtime_cb cb, void *arg)
 {

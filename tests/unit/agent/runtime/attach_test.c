@@ -16,7 +16,7 @@ static struct party attach(const char *id, bool stdin_once)
     int in[2], out[2], err[2];
     ck_assert(pipe2(in, O_CLOEXEC) == 0 && pipe2(out, O_CLOEXEC) == 0 &&
               pipe2(err, O_CLOEXEC) == 0);
-    struct runtime_stdio stdio = {in[0], out[1], err[1], stdin_once};
+    struct runtime_stdio stdio = {in[0], out[1], err[1], stdin_once, NULL};
     struct party p = {.in = in[1], .out = out[0], .err = err[0]};
     runtime_attach(r.rt, id, &stdio, rig_on_answer, &p.answer);
     close(in[0]);
