@@ -157,8 +157,9 @@ def test_without_pids_of_its_own_it_leaves_nobody_behind_all_the_same(docker):
 def test_a_privileged_container_has_the_devices_of_the_host(docker):
     look = "find /dev -xdev \\( -type b -o -type c \\) ! -name console ! -name ptmx ! -name tty ! -name null ! -name zero " \
            "! -name full ! -name '*random' -exec stat -c '%n %t:%T %a %u:%g' {} + | sort"
-    hosts = on_host(docker, look)
-    assert hosts and sorted(docker.once(look, "--privileged").splitlines()) == sorted(hosts.splitlines())
+    before, inside, after = (set(found.splitlines()) for found in
+                             (on_host(docker, look), docker.once(look, "--privileged"), on_host(docker, look)))
+    assert before & after and before & after <= inside  # devices come and go
     assert docker.once(look) == ""
     assert docker.once("readlink /dev/ptmx; tty", "--privileged", "-t").split() == ["pts/ptmx", "/dev/pts/0"]
 
