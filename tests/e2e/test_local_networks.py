@@ -211,12 +211,13 @@ def test_a_swarm_comes_and_goes_beside_it(docker):
     docker("network", "connect", "front", "box")
     wait_until(lambda: docker.fetch("box", "peer") == "peer", 10)
     assert "overlap" in docker.refusal("network", "connect", "twin", "box")
-    twin = docker("network", "inspect", "-f", "{{.Id}}", "twin").encode()
-    killed_with(docker, *caught(docker, "box", lambda: docker.refusal("network", "connect", "--alias", "in-the-spec", "twin", "box"),
-                                lambda c: twin in c and b"in-the-spec" in c))
-    for verb in ("connect", "disconnect"):  # the one that was going to fail is in nobody's way
-        docker("network", verb, "spare", "box")
-    assert sorted(docker.networks("box")) == ["app", "front"]
+    docker.start("guest", SERVE, "--network", "twin")
+    app = docker("network", "inspect", "-f", "{{.Id}}", "app").encode()
+    killed_with(docker, *caught(docker, "guest", lambda: docker.refusal("network", "connect", "--alias", "in-the-spec", "app", "guest"),
+                                lambda c: app in c and b"in-the-spec" in c))
+    docker("network", "connect", "spare", "guest")  # the one that was going to fail is in nobody's way
+    assert sorted(docker.networks("guest")) == ["spare", "twin"]
+    docker("rm", "-f", "guest")
     wait_until(lambda: docker.attempt("network", "rm", "twin").returncode == 0, 30, "nobody is on it")
     docker.lab.swarm("h1", "net", "verify")
     assert sorted(docker("network", "prune", "-f").split()[2:]) == ["spare"]

@@ -11,7 +11,7 @@ from lib.wait import wait_until
 
 FOR_EVER = "exec sleep 100000"
 NAMESPACES = "for n in user net pid ipc uts mnt; do echo $n $(readlink /proc/self/ns/$n); done"
-SWAPS = 200 if os.environ.get("SWARM_TEST_LONG") else 12
+SWAPS = 200 if os.environ.get("SWARM_TEST_LONG") else 25
 
 
 @pytest.fixture(scope="module")
