@@ -95,15 +95,15 @@ def test_nor_does_one_that_is_exchanged_for_a_link_meanwhile(docker):
 
     def both_ways():
         done = docker.attempt("run", "--rm", "--network", "none", *part("d", "race"), docker.image, "ls", "/www")
-        assert done.stdout == b"inside\n" or b"leads out of the volume" in done.stderr, done
-        seen.append(done.returncode == 0)
-        return len(seen) >= SWAPS and len(set(seen)) == 2
+        seen.append("refused" if b"leads out of the volume" in done.stderr else (done.stdout + done.stderr).decode())
+        return len(seen) >= SWAPS and len(set(seen)) > 1
     with subprocess.Popen([sys.executable, "-c", swap, data, str(os.getpid())], stdout=subprocess.PIPE) as swapper:
         try:
             swapper.stdout.readline()
             wait_until(both_ways, 300, "it was met as a directory and as a link", 0)
         finally:
             swapper.kill()
+    assert set(seen) == {"inside\n", "refused"}
 
 
 # ---------------------------------------------------------------- the volumes of others
