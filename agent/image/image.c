@@ -280,6 +280,7 @@ struct image *image_store_commit(struct image_store *s, const json_t *announced,
     struct image *image;
     if (image_from_json(&image, announced, image_store_load_config, s, e) < 0)
         return NULL;
+    strv_free(STEAL(image->tags)); /* records_tag() gives them, and takes them from who has them */
     return records_add(&s->records, image);
 }
 

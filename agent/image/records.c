@@ -198,7 +198,7 @@ bool records_tag(struct records *r, struct image *image, const char *tagged, int
     struct image *had = records_by_tag(r, tagged);
     if (had == image)
         return false;
-    if (had != NULL)
+    for (; had != NULL; had = records_by_tag(r, tagged)) /* records on disk may have it twice */
         names_remove(had->tags, tagged);
     names_add(&image->tags, tagged);
     image->tagged_ns = now_ns;

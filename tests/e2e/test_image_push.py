@@ -297,6 +297,15 @@ def jobs(hosts, host):
     return hosts.exec(host, "sh", "-c", "pgrep -c swarm-image || true").stdout.strip()
 
 
+def test_a_name_goes_to_the_image_that_was_loaded_last(hosts):
+    api = hosts.api("h1")
+    for version in "1234":
+        image = Image(tar(("version", version)))
+        assert api.post("/images/load", image.docker_archive("again:1")).status == 200
+        seen = api.get("/images/again:1/json").json
+        assert (seen["Id"], seen["RepoTags"]) == (image.id, ["again:1"])
+
+
 def test_who_stops_reading_costs_nothing_and_leaves_nothing(hosts):
     zeros = Image(tar(("big", random.Random(5).randbytes(64 << 20))), pack=bytes)
     api = hosts.api("h1")
