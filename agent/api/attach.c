@@ -16,6 +16,7 @@
 #define QUIET_LOOKS       2   /* one may come late, and before what there is to read */
 #define HEAD_LOOK_MS      1   /* a process needs longer than that to say something */
 #define HEAD_LOOKS_MAX    1000
+#define GONE_LOOK_MS      1000 /* after a half-close nothing wakes us when the client goes */
 
 enum { IN, OUT, ERR, ENDS }; /* as the frames number them */
 
@@ -48,6 +49,7 @@ struct attach {
     bool closed;
     unsigned quiet; /* looks since the process last said something */
     struct timer look;
+    struct timer gone_look;
     struct defer kick;
     void (*gone)(void *arg);
     void *arg;
@@ -56,6 +58,7 @@ struct attach {
 static const struct stream_ops client_ops, end_ops;
 static void on_look(struct timer *t);
 static void on_head_look(struct timer *t);
+static void on_gone_look(struct timer *t);
 static void on_kick(struct defer *d);
 
 struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, unsigned api_minor,
@@ -65,6 +68,7 @@ struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, u
     *a = (struct attach){.loop = l, .framed = framed, .window_fd = -1, .gone = gone, .arg = arg};
     timer_init(&a->look, l, on_look);
     timer_init(&a->head_look, l, on_head_look);
+    timer_init(&a->gone_look, l, on_gone_look);
     defer_init(&a->kick, l, on_kick);
     for (int i = 0; i < ENDS; i++)
         a->ends[i].attach = a;
@@ -225,6 +229,13 @@ static void on_client_eof(struct stream *s, void *arg)
     end_stdin(a);
     if (a->is_relayed)
         attach_look(a);
+    timer_start(&a->gone_look, GONE_LOOK_MS);
+}
+
+static void on_gone_look(struct timer *t)
+{
+    attach_look(CONTAINER_OF(t, struct attach, gone_look));
+    timer_start(t, GONE_LOOK_MS); /* until on_client_closed() */
 }
 
 static void resume_ends(struct attach *a)
@@ -246,6 +257,7 @@ static void on_client_closed(struct stream *s, void *arg, int rv, const struct e
     (void)s, (void)rv, (void)e; /* people close their terminals */
     a->client = NULL;
     a->left = true;
+    timer_stop(&a->gone_look);
     if (a->given)
         end_stdin(a);
     resume_ends(a); /* nobody holds the process back any more */

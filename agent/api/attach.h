@@ -5,7 +5,9 @@
  *
  * Each side holds the other back: at most some 1 MiB waits for a client that does not read, 64 KiB
  * for a process that does not; then the process, or the client, waits. A client that goes ends
- * nothing but stdin, as in Docker: the process runs on, and what it says is read and dropped.
+ * nothing but stdin, as in Docker: the process runs on, and what it says is read and dropped. What
+ * it has sent before is still the process's: its socket is kept until that is read, or the process
+ * ends.
  *
  * Nothing is said before the client has read the head of the answer: docker-py loses what comes in
  * one read with it.

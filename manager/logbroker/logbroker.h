@@ -34,7 +34,7 @@
 #define LOG_SILENCE_MS        5000 /* a source that is not followed must say something or end */
 /* A subscription's sources share this credit: messages that an agent may send unasked. */
 #define LOG_CREDIT_SHARED 1024
-#define LOG_CREDIT_MAX    256 /* of one source */
+#define LOG_CREDIT_MAX    32 /* of one source: 2 MiB wait for a client that does not read */
 #define LOG_CREDIT_MIN    1
 /* Bytes of lines that wait: of one subscription, and of all. */
 #define LOG_HELD_BYTES_MAX (96u << 20)

@@ -54,11 +54,12 @@ START_TEST(a_window_full_of_lines_is_passed_on_though_a_source_is_silent)
 {
     begin();
     subscribe(false);
-    ck_assert_uint_ge(last_start(0)->credit, 256);
-    for (int i = 0; i < 256; i++) {
-        says(0, "1111111111111111");
-        if (i == 200)
-            ck_assert_uint_eq(n_lines, 0);
+    char times[LOG_WINDOW_LINES / LOG_CREDIT_MAX + 1] = "";
+    memset(times, '1', sizeof(times) - 1);
+    ck_assert_uint_eq(last_start(0)->credit, LOG_CREDIT_MAX);
+    for (int i = 0; i < LOG_CREDIT_MAX; i++) {
+        ck_assert_uint_eq(n_lines, 0);
+        says(0, times);
     }
     ck_assert_uint_eq(n_lines, 1);
     says(0, "");

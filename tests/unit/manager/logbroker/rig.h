@@ -189,8 +189,8 @@ static inline struct sent *last_start(int task)
 static inline void raw_says(int node, int task, uint64_t stream, const char *times, bool last,
                             const char *error)
 {
-    LogLine lines[16], *list[16];
-    char text[16][16];
+    LogLine lines[128], *list[128];
+    char text[128][16];
     LogsData m = LOGS_DATA__INIT;
     m.source = stream;
     m.lines = list;
@@ -205,7 +205,7 @@ static inline void raw_says(int node, int task, uint64_t stream, const char *tim
         l->data = (ProtobufCBinaryData){(size_t)len, (uint8_t *)text[m.n_lines]};
         m.n_lines++;
     }
-    uint8_t out[2048];
+    uint8_t out[8192];
     ck_assert_uint_lt(logs_data__get_packed_size(&m), sizeof(out));
     size_t n = logs_data__pack(&m, out);
     logbroker_on_note(b, nodes[node], METHOD__LOGS_DATA, out, n);
