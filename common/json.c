@@ -55,7 +55,7 @@ static const char *type_name(const json_t *j)
     return "null";
 }
 
-static int wrong_type(const json_t *v, const char *key, const char *wanted, struct err *e)
+int json_wrong_type(const json_t *v, const char *key, const char *wanted, struct err *e)
 {
     return err_set(e, ERR_INVALID, "invalid JSON: %s must be of type %s, not %s", key, wanted,
                    type_name(v));
@@ -67,27 +67,29 @@ int json_get_string(const json_t *object, const char *key, const char **ret, str
     if (v == NULL)
         return 0;
     if (!json_is_string(v))
-        return wrong_type(v, key, "string", e);
+        return json_wrong_type(v, key, "string", e);
     if (strlen(json_string_value(v)) != json_string_length(v))
         return err_set(e, ERR_INVALID, "invalid JSON: %s contains a NUL character", key);
     *ret = json_string_value(v);
     return 0;
 }
 
-int json_get_int64(const json_t *object, const char *key, int64_t *ret, struct err *e)
+bool json_to_int64(const json_t *v, int64_t *ret)
 {
-    const json_t *v = json_get(object, key);
-    if (v == NULL)
-        return 0;
     double real = json_is_real(v) ? json_real_value(v) : NAN;
     if (real >= -0x1p63 && real < 0x1p63 && real == trunc(real)) {
         *ret = (int64_t)real; /* 1e9 is an integer that Go clients may send */
-        return 0;
+        return true;
     }
-    if (!json_is_integer(v))
-        return wrong_type(v, key, "integer", e);
-    *ret = json_integer_value(v);
-    return 0;
+    if (json_is_integer(v))
+        *ret = json_integer_value(v);
+    return json_is_integer(v);
+}
+
+int json_get_int64(const json_t *object, const char *key, int64_t *ret, struct err *e)
+{
+    const json_t *v = json_get(object, key);
+    return v == NULL || json_to_int64(v, ret) ? 0 : json_wrong_type(v, key, "integer", e);
 }
 
 int json_get_uint64(const json_t *object, const char *key, uint64_t *ret, struct err *e)
@@ -111,7 +113,7 @@ int json_get_bool(const json_t *object, const char *key, bool *ret, struct err *
     if (v == NULL)
         return 0;
     if (!json_is_boolean(v))
-        return wrong_type(v, key, "bool", e);
+        return json_wrong_type(v, key, "bool", e);
     *ret = json_is_true(v);
     return 0;
 }
@@ -122,7 +124,7 @@ int json_get_double(const json_t *object, const char *key, double *ret, struct e
     if (v == NULL)
         return 0;
     if (!json_is_number(v))
-        return wrong_type(v, key, "number", e);
+        return json_wrong_type(v, key, "number", e);
     *ret = json_number_value(v);
     return 0;
 }
@@ -132,7 +134,7 @@ int json_get_object(const json_t *object, const char *key, json_t **ret, struct 
     json_t *v = json_get(object, key);
     *ret = NULL;
     if (v != NULL && !json_is_object(v))
-        return wrong_type(v, key, "object", e);
+        return json_wrong_type(v, key, "object", e);
     *ret = v;
     return 0;
 }
@@ -142,7 +144,7 @@ int json_get_array(const json_t *object, const char *key, json_t **ret, struct e
     json_t *v = json_get(object, key);
     *ret = NULL;
     if (v != NULL && !json_is_array(v))
-        return wrong_type(v, key, "array", e);
+        return json_wrong_type(v, key, "array", e);
     *ret = v;
     return 0;
 }

@@ -31,6 +31,9 @@ int json_get_object(const json_t *object, const char *key, json_t **ret, struct 
 int json_get_array(const json_t *object, const char *key, json_t **ret, struct err *e);
 /* An array of strings as a NULL-terminated vector; free with strv_free(). NULL when absent. */
 int json_get_strings(const json_t *object, const char *key, char ***ret, struct err *e);
+/* What those are made of: is it a whole number (1e9 is one)? And their error. */
+bool json_to_int64(const json_t *v, int64_t *ret);
+int json_wrong_type(const json_t *v, const char *key, const char *wanted, struct err *e);
 /* The other way: an array of the strings of a NULL-terminated vector; empty for NULL. */
 json_t *json_strings(char *const *v);
 

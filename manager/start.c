@@ -112,7 +112,7 @@ static int apply_spec(Cluster *c, const char *text, struct err *e)
     if (text[0] == '\0')
         text = "{}";
     CLEANUP(json_decrefp) json_t *given = json_parse(text, strlen(text), e);
-    if (given == NULL)
+    if (given == NULL || shape_check(given, swarm_shape, e) < 0)
         return err_wrap(e, "spec of the swarm");
     CLEANUP(json_decrefp) json_t *spec = shape_normalise(given, swarm_shape);
     return swarm_spec_apply(spec, c, e);

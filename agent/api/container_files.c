@@ -1,6 +1,7 @@
 /* container_files.c - docker cp, diff, export and commit: what each asks of a visitor. */
 #include "agent/api/container_json.h"
 #include "agent/api/handlers.h"
+#include "agent/api/shapes.h"
 #include "agent/api/visitor.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -82,7 +83,8 @@ void api_commit(struct api *a, struct http_request *r, const char *name)
     struct err e;
     (void)name;
     bool is_null = strncmp(buf_str(&r->body), "null", 4) == 0; /* docker's way to send nothing */
-    CLEANUP(json_decrefp) json_t *asked = is_null ? json_object() : api_body(r);
+    CLEANUP(json_decrefp)
+    json_t *asked = is_null ? json_object() : api_body_as(r, api_container_shape);
     if (asked == NULL)
         return;
     if (a->ops->find_container(a->ops_arg, param(r, "container"), &v, &e) < 0) {

@@ -6,6 +6,7 @@
 #include "agent/api/call.h"
 #include "agent/api/container_request.h"
 #include "agent/api/handlers.h"
+#include "agent/api/shapes.h"
 #include "agent/executor/resolve.h"
 #include "agent/image/image.h"
 #include "common/json.h"
@@ -72,7 +73,7 @@ void api_container_create(struct api *a, struct http_request *r, const char *nam
         http_reply_error(r, 413, "a container's configuration is larger than 1 MiB");
         return;
     }
-    CLEANUP(json_decrefp) json_t *body = api_body(r);
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_container_shape);
     if (body == NULL)
         return;
     struct call *c = call_new(a, r, 201);
@@ -239,7 +240,7 @@ void api_container_update(struct api *a, struct http_request *r, const char *nam
 {
     struct container_view v;
     struct err e = {0};
-    CLEANUP(json_decrefp) json_t *body = api_body(r);
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_host_config_shape);
     if (body == NULL)
         return;
     struct call *c = call_new(a, r, 200);
@@ -278,7 +279,7 @@ void api_network_disconnect(struct api *a, struct http_request *r, const char *n
 {
     const char *container = "", *network = container_request_network_name(name);
     struct err e;
-    CLEANUP(json_decrefp) json_t *body = api_body(r);
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_network_shape);
     if (body == NULL)
         return;
     struct call *c = call_new(a, r, 200);

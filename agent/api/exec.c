@@ -11,6 +11,7 @@
 #include "agent/api/execs.h"
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
+#include "agent/api/shapes.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -108,7 +109,7 @@ void api_exec_create(struct api *a, struct http_request *r, const char *name)
                          "them by stdin or in a file");
         return;
     }
-    CLEANUP(json_decrefp) json_t *body = api_body(r);
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_exec_shape);
     if (body == NULL || !find_running(a, r, name, &v))
         return;
     if (exec_new(&x, body, &v, &e) < 0) {
@@ -265,7 +266,7 @@ void api_exec_start(struct api *a, struct http_request *r, const char *id)
     struct err e;
     bool detach = false, tty = false;
     struct exec *x = find(a, r, id);
-    CLEANUP(json_decrefp) json_t *body = x != NULL ? api_body(r) : NULL;
+    CLEANUP(json_decrefp) json_t *body = x != NULL ? api_body_as(r, api_exec_shape) : NULL;
     if (body == NULL)
         return;
     if (json_get_bool(body, "Detach", &detach, &e) < 0 || json_get_bool(body, "Tty", &tty, &e) < 0)

@@ -150,14 +150,16 @@ static json_t *security_json(const ContainerSpec *c)
 static void add_walls(json_t *j, const struct container_view *v)
 {
     const ContainerSpec *c = v->task->container;
-    json_t *more = json_pack(
-        "{s:b s:s s:b s:o s:o s:o s:o s:o s:s s:s s:s s:s}", "Privileged", (int)c->privileged,
-        "UsernsMode", v->id_base != 0 ? "private" : "host", "ReadonlyRootfs", (int)c->read_only,
-        "CapAdd", host_config_texts(c->cap_add, c->n_cap_add), "CapDrop",
-        host_config_texts(c->cap_drop, c->n_cap_drop), "SecurityOpt", security_json(c), "GroupAdd",
-        host_config_texts(c->groups, c->n_groups), "Sysctls",
-        host_config_pairs(c->sysctls, c->n_sysctls), "IpcMode", "private", "PidMode", "", "UTSMode",
-        "", "CgroupnsMode", "private");
+    bool is_made = v->state != CONTAINER_CREATED; /* until then it has no ids */
+    const char *userns = v->id_base != 0 ? "private" : is_made ? "host" : c->userns_mode;
+    json_t *more =
+        json_pack("{s:b s:s s:b s:o s:o s:o s:o s:o s:s s:s s:s s:s}", "Privileged",
+                  (int)c->privileged, "UsernsMode", userns, "ReadonlyRootfs", (int)c->read_only,
+                  "CapAdd", host_config_texts(c->cap_add, c->n_cap_add), "CapDrop",
+                  host_config_texts(c->cap_drop, c->n_cap_drop), "SecurityOpt", security_json(c),
+                  "GroupAdd", host_config_texts(c->groups, c->n_groups), "Sysctls",
+                  host_config_pairs(c->sysctls, c->n_sysctls), "IpcMode", "private", "PidMode", "",
+                  "UTSMode", "", "CgroupnsMode", "private");
     json_object_update(j, more);
     json_decref(more);
 }

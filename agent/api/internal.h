@@ -15,7 +15,7 @@
 #define API_LISTENERS   16
 #define API_MERGE_MS    2000 /* how long /info and /networks wait for the manager's part */
 #define API_JSON        "application/json"
-#define API_BODY_MAX    (16u << 20)
+#define API_BODY_MAX    (4u << 20)
 
 struct filters;
 
@@ -76,6 +76,9 @@ void api_reply_empty(struct http_request *r, int status);
 
 /* The body as a JSON object; an empty body is an empty object. NULL: answered. The caller's. */
 json_t *api_body(struct http_request *r);
+/* The same, and its members must be of the types of a table of shapes.h. */
+struct shape;
+json_t *api_body_as(struct http_request *r, const struct shape *shape);
 
 /* A moment of the query (time_parse_query()), left alone if it is not there; false: answered. */
 bool api_time(struct http_request *r, const char *name, int64_t *ret);

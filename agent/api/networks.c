@@ -9,6 +9,7 @@
 #include "agent/api/local_network_json.h"
 #include "agent/api/manager_ask.h"
 #include "agent/api/network_json.h"
+#include "agent/api/shapes.h"
 #include "agent/executor/local_networks.h"
 #include "common/api_version.h"
 #include "common/clock.h"
@@ -256,7 +257,7 @@ void api_network_create(struct api *a, struct http_request *r, const char *name)
 {
     struct node_info info;
     struct err e;
-    CLEANUP(json_decrefp) json_t *body = api_body(r);
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_network_shape);
     if (body == NULL)
         return;
     const char *driver = json_string_value(json_get(body, "Driver"));

@@ -9,6 +9,7 @@
 #include "common/api_version.h"
 #include "common/clock.h"
 #include "common/json.h"
+#include "common/json_shape.h"
 #include "common/mem.h"
 #include "proto/filters.h"
 
@@ -51,6 +52,11 @@ static bool is_json_type(const char *type)
 
 json_t *api_body(struct http_request *r)
 {
+    return api_body_as(r, NULL);
+}
+
+json_t *api_body_as(struct http_request *r, const struct shape *shape)
+{
     const char *type = http_header_get(&r->headers, "Content-Type");
     struct err e;
     if ((r->body.len > 0 && type == NULL) || (type != NULL && !is_json_type(type))) {
@@ -62,15 +68,14 @@ json_t *api_body(struct http_request *r)
     }
     if (r->body.len == 0)
         return json_object();
-    json_t *j = json_parse((const char *)r->body.data, r->body.len, &e);
-    if (j != NULL && !json_is_object(j)) {
-        json_decref(j);
-        j = NULL;
+    CLEANUP(json_decrefp)
+    json_t *j = json_parse_request((const char *)r->body.data, r->body.len, &e);
+    if (json_is_object(j) && shape_check(j, shape, &e) == 0)
+        return STEAL(j);
+    if (j != NULL && !json_is_object(j))
         err_set(&e, ERR_INVALID, "invalid JSON: an object is expected");
-    }
-    if (j == NULL)
-        api_reply_err(r, &e);
-    return j;
+    api_reply_err(r, &e);
+    return NULL;
 }
 
 bool api_time(struct http_request *r, const char *name, int64_t *ret)

@@ -107,7 +107,8 @@ static void finish(struct top *t)
     } else {
         said[strcspn(said, "\n")] = '\0';
         CLEANUP(freep) char *why = xasprintf("ps: %.200s", said[0] != '\0' ? said : "it failed");
-        http_reply_error(t->r, 500, why);
+        bool is_the_clients = t->status == 1 && strcmp(t->args, DEFAULT_ARGS) != 0;
+        http_reply_error(t->r, is_the_clients ? 400 : 500, why);
     }
     struct api *a = t->api;
     a->n_tops--;
@@ -198,7 +199,7 @@ static void start(struct top *t)
     int ends[2] = {-1, -1};
     char *env[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
     if (pipe2(ends, O_CLOEXEC) < 0) {
-        t->status = 1;
+        t->status = -1;
         buf_addf(&t->said, "cannot be heard: %s", strerror(errno));
         finish(t);
         return;
@@ -224,7 +225,7 @@ static void start(struct top *t)
         return;
     }
     t->by_pids = false; /* it would not start the second time */
-    t->status = 1;
+    t->status = -1;
     buf_addf(&t->said, "cannot be run on this host: %s", uv_strerror(rv));
     uv_close((uv_handle_t *)&t->ps, on_handle_closed); /* it was initialised all the same */
 }

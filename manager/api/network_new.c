@@ -50,7 +50,7 @@ static int check_new(const struct store *s, const Resource *o, struct err *e)
 /* What the body asks for, with all that it needs; NULL after answering. */
 static Resource *take_network(struct request *q)
 {
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, network_shape);
     if (body == NULL)
         return NULL;
     CLEANUP(json_decrefp) json_t *j = shape_normalise(body, network_shape);
@@ -146,7 +146,7 @@ static bool is_extended(const struct request *q, const json_t *j, const Network 
 void networks_extend(struct request *q)
 {
     const struct resource *r = networks_asked_for(q);
-    CLEANUP(json_decrefp) json_t *body = r != NULL ? request_json(q) : NULL;
+    CLEANUP(json_decrefp) json_t *body = r != NULL ? request_json_as(q, subnet_shape) : NULL;
     if (body == NULL)
         return;
     CLEANUP(json_decrefp) json_t *j = shape_normalise(body, subnet_shape);

@@ -150,7 +150,7 @@ static void on_done(struct request *q)
 static NodeSpec *take_spec(struct request *q)
 {
     struct err e = {0};
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, node_shape);
     if (body == NULL)
         return NULL;
     CLEANUP(json_decrefp) json_t *j = shape_normalise(body, node_shape);

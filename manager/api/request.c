@@ -10,6 +10,7 @@
 #include "common/api_version.h"
 #include "common/http_proxy.h"
 #include "common/json.h"
+#include "common/json_shape.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/stream.h"
@@ -385,6 +386,11 @@ static bool is_json(const char *content_type)
 
 json_t *request_json(struct request *q)
 {
+    return request_json_as(q, NULL);
+}
+
+json_t *request_json_as(struct request *q, const struct shape *shape)
+{
     const char *type = http_header_get(&q->http->headers, "Content-Type");
     struct err e = {0};
     if (q->http->body.len == 0 && (type == NULL || is_json(type))) {
@@ -393,10 +399,10 @@ json_t *request_json(struct request *q)
         err_set(&e, ERR_INVALID, "unsupported Content-Type header (%s): must be 'application/json'",
                 type != NULL ? type : "");
     } else {
-        json_t *j = json_parse((const char *)q->http->body.data, q->http->body.len, &e);
-        if (json_is_object(j))
+        json_t *j = json_parse_request((const char *)q->http->body.data, q->http->body.len, &e);
+        if (json_is_object(j) && shape_check(j, shape, &e) == 0)
             return j;
-        if (j != NULL)
+        if (j != NULL && !json_is_object(j))
             err_set(&e, ERR_INVALID, "invalid JSON: an object is wanted");
         json_decref(j);
         if (strstr(e.msg, "end of file expected") != NULL)

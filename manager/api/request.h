@@ -98,6 +98,9 @@ struct request {
 
 /* The body's JSON; on failure answers and returns NULL. The caller's. */
 json_t *request_json(struct request *q);
+/* The same, and its members must be of the types of a table of shape.h. */
+struct shape;
+json_t *request_json_as(struct request *q, const struct shape *shape);
 const char *request_param(const struct request *q, const char *name); /* NULL if absent */
 bool request_flag(const struct request *q, const char *name);
 /* `?version=`; on failure answers and returns false. `what`: "service". */

@@ -154,7 +154,7 @@ static void free_resource(Resource *o)
 /* What the body says; NULL after answering. */
 static Resource *take_resource(struct request *q, const struct noun *noun)
 {
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, resource_shape);
     if (body == NULL)
         return NULL;
     CLEANUP(json_decrefp) json_t *j = shape_normalise(body, resource_shape);

@@ -162,7 +162,7 @@ static void refuse_spec(struct request *q, const struct err *e)
 /* The spec in the body, checked against itself and the store. NULL after answering. */
 static ServiceSpec *take_spec(struct request *q, bool is_new)
 {
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, service_shape);
     if (body == NULL)
         return NULL;
     CLEANUP(json_decrefp) json_t *j = shape_normalise(body, service_shape);

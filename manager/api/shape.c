@@ -2,115 +2,108 @@
 #include "manager/api/shape.h"
 
 #include <stddef.h>
-#include <strings.h>
+
+#include "common/json.h"
+#include "common/json_shape_table.h"
 
 /* clang-format off */
-static const struct shape spread[] = {{"SpreadDescriptor", NULL}, {NULL, NULL}};
-static const struct shape preference[] = {{"Spread", spread}, {NULL, NULL}};
-static const struct shape platform[] = {{"Architecture", NULL}, {"OS", NULL}, {NULL, NULL}};
+static const struct shape spread[] = {TEXT("SpreadDescriptor"), {0}};
+static const struct shape preference[] = {OBJECT("Spread", spread), {0}};
+static const struct shape platform[] = {TEXT("Architecture"), TEXT("OS"), {0}};
 static const struct shape placement[] = {
-    {"Constraints", NULL}, {"Preferences", preference}, {"MaxReplicas", NULL}, {"Platforms", platform}, {NULL, NULL}};
-static const struct shape named_resource[] = {{"Kind", NULL}, {"Value", NULL}, {NULL, NULL}};
+    TEXTS("Constraints"), OBJECTS("Preferences", preference), UINT("MaxReplicas"), OBJECTS("Platforms", platform), {0}};
+static const struct shape named_resource[] = {TEXT("Kind"), TEXT("Value"), {0}};
+static const struct shape discrete_resource[] = {TEXT("Kind"), INT("Value"), {0}};
 static const struct shape generic_resource[] = {
-    {"NamedResourceSpec", named_resource}, {"DiscreteResourceSpec", named_resource}, {NULL, NULL}};
+    OBJECT("NamedResourceSpec", named_resource), OBJECT("DiscreteResourceSpec", discrete_resource), {0}};
 static const struct shape amounts[] = {
-    {"NanoCPUs", NULL}, {"MemoryBytes", NULL}, {"Pids", NULL}, {"GenericResources", generic_resource}, {NULL, NULL}};
+    INT("NanoCPUs"), INT("MemoryBytes"), INT("Pids"), OBJECTS("GenericResources", generic_resource), {0}};
 static const struct shape resources[] = {
-    {"Limits", amounts}, {"Reservations", amounts}, {"SwapBytes", NULL}, {"MemorySwappiness", NULL}, {NULL, NULL}};
-static const struct shape restart[] = {
-    {"Condition", NULL}, {"Delay", NULL}, {"MaxAttempts", NULL}, {"Window", NULL}, {NULL, NULL}};
-static const struct shape driver[] = {{"Name", NULL}, {"Options", NULL}, {NULL, NULL}};
+    OBJECT("Limits", amounts), OBJECT("Reservations", amounts), INT("SwapBytes"), INT("MemorySwappiness"), {0}};
+static const struct shape restart[] = {TEXT("Condition"), INT("Delay"), UINT("MaxAttempts"), INT("Window"), {0}};
+static const struct shape driver[] = {TEXT("Name"), LABELS("Options"), {0}};
 static const struct shape health[] = {
-    {"Test", NULL}, {"Interval", NULL}, {"Timeout", NULL}, {"StartPeriod", NULL}, {"StartInterval", NULL}, {"Retries", NULL}, {NULL, NULL}};
+    TEXTS("Test"), INT("Interval"), INT("Timeout"), INT("StartPeriod"), INT("StartInterval"), INT("Retries"), {0}};
 static const struct shape bind_options[] = {
-    {"Propagation", NULL}, {"NonRecursive", NULL}, {"CreateMountpoint", NULL}, {"ReadOnlyNonRecursive", NULL},
-    {"ReadOnlyForceRecursive", NULL}, {NULL, NULL}};
+    TEXT("Propagation"), BOOL("NonRecursive"), BOOL("CreateMountpoint"), BOOL("ReadOnlyNonRecursive"),
+    BOOL("ReadOnlyForceRecursive"), {0}};
 static const struct shape volume_options[] = {
-    {"NoCopy", NULL}, {"Labels", NULL}, {"Subpath", NULL}, {"DriverConfig", driver}, {NULL, NULL}};
-static const struct shape tmpfs_options[] = {{"SizeBytes", NULL}, {"Mode", NULL}, {"Options", NULL}, {NULL, NULL}};
-static const struct shape subpath[] = {{"Subpath", NULL}, {NULL, NULL}};
+    BOOL("NoCopy"), LABELS("Labels"), TEXT("Subpath"), OBJECT("DriverConfig", driver), {0}};
+static const struct shape tmpfs_options[] = {INT("SizeBytes"), UINT32("Mode"), ANY("Options"), {0}};
+static const struct shape subpath[] = {TEXT("Subpath"), {0}};
 static const struct shape mount[] = {
-    {"Type", NULL}, {"Source", NULL}, {"Target", NULL}, {"ReadOnly", NULL}, {"Consistency", NULL},
-    {"BindOptions", bind_options}, {"VolumeOptions", volume_options},
-    {"TmpfsOptions", tmpfs_options}, {"ImageOptions", subpath}, {"ClusterOptions", NULL}, {NULL, NULL}};
-static const struct shape file[] = {{"Name", NULL}, {"UID", NULL}, {"GID", NULL}, {"Mode", NULL}, {NULL, NULL}};
-static const struct shape secret[] = {{"File", file}, {"SecretID", NULL}, {"SecretName", NULL}, {NULL, NULL}};
+    TEXT("Type"), TEXT("Source"), TEXT("Target"), BOOL("ReadOnly"), TEXT("Consistency"),
+    OBJECT("BindOptions", bind_options), OBJECT("VolumeOptions", volume_options), OBJECT("TmpfsOptions", tmpfs_options),
+    OBJECT("ImageOptions", subpath), OBJECT("ClusterOptions", NULL), {0}};
+static const struct shape file[] = {TEXT("Name"), TEXT("UID"), TEXT("GID"), UINT32("Mode"), {0}};
+static const struct shape secret[] = {OBJECT("File", file), TEXT("SecretID"), TEXT("SecretName"), {0}};
 static const struct shape config[] = {
-    {"File", file}, {"Runtime", NULL}, {"ConfigID", NULL}, {"ConfigName", NULL}, {NULL, NULL}};
-static const struct shape dns[] = {{"Nameservers", NULL}, {"Search", NULL}, {"Options", NULL}, {NULL, NULL}};
-static const struct shape ulimit[] = {{"Name", NULL}, {"Hard", NULL}, {"Soft", NULL}, {NULL, NULL}};
-static const struct shape credential[] = {{"Config", NULL}, {"File", NULL}, {"Registry", NULL}, {NULL, NULL}};
-static const struct shape selinux[] = {
-    {"Disable", NULL}, {"User", NULL}, {"Role", NULL}, {"Type", NULL}, {"Level", NULL}, {NULL, NULL}};
-static const struct shape profile[] = {{"Mode", NULL}, {"Profile", NULL}, {NULL, NULL}};
+    OBJECT("File", file), OBJECT("Runtime", NULL), TEXT("ConfigID"), TEXT("ConfigName"), {0}};
+static const struct shape dns[] = {TEXTS("Nameservers"), TEXTS("Search"), TEXTS("Options"), {0}};
+static const struct shape ulimit[] = {TEXT("Name"), INT("Hard"), INT("Soft"), {0}};
+static const struct shape credential[] = {TEXT("Config"), TEXT("File"), TEXT("Registry"), {0}};
+static const struct shape selinux[] = {BOOL("Disable"), TEXT("User"), TEXT("Role"), TEXT("Type"), TEXT("Level"), {0}};
+static const struct shape profile[] = {TEXT("Mode"), BASE64("Profile"), {0}};
 static const struct shape privileges[] = {
-    {"CredentialSpec", credential}, {"SELinuxContext", selinux}, {"Seccomp", profile},
-    {"AppArmor", profile}, {"NoNewPrivileges", NULL}, {NULL, NULL}};
+    OBJECT("CredentialSpec", credential), OBJECT("SELinuxContext", selinux), OBJECT("Seccomp", profile),
+    OBJECT("AppArmor", profile), BOOL("NoNewPrivileges"), {0}};
 static const struct shape container[] = {
-    {"Image", NULL}, {"Labels", NULL}, {"Command", NULL}, {"Args", NULL}, {"Hostname", NULL}, {"Env", NULL}, {"Dir", NULL}, {"User", NULL},
-    {"Groups", NULL}, {"Privileges", privileges}, {"Init", NULL}, {"StopSignal", NULL}, {"TTY", NULL}, {"OpenStdin", NULL},
-    {"ReadOnly", NULL}, {"Mounts", mount}, {"StopGracePeriod", NULL}, {"Healthcheck", health}, {"Hosts", NULL},
-    {"DNSConfig", dns}, {"Secrets", secret}, {"Configs", config}, {"Isolation", NULL}, {"Sysctls", NULL},
-    {"CapabilityAdd", NULL}, {"CapabilityDrop", NULL}, {"Ulimits", ulimit}, {"OomScoreAdj", NULL},
-    {"Privileged", NULL}, {"UsernsMode", NULL}, {NULL, NULL}};
-static const struct shape network[] = {{"Target", NULL}, {"Aliases", NULL}, {"DriverOpts", NULL}, {NULL, NULL}};
+    TEXT("Image"), LABELS("Labels"), TEXTS("Command"), TEXTS("Args"), TEXT("Hostname"), TEXTS("Env"), TEXT("Dir"),
+    TEXT("User"), TEXTS("Groups"), OBJECT("Privileges", privileges), BOOL("Init"), TEXT("StopSignal"), BOOL("TTY"),
+    BOOL("OpenStdin"), BOOL("ReadOnly"), OBJECTS("Mounts", mount), INT("StopGracePeriod"),
+    OBJECT("Healthcheck", health), TEXTS("Hosts"), OBJECT("DNSConfig", dns), OBJECTS("Secrets", secret),
+    OBJECTS("Configs", config), TEXT("Isolation"), LABELS("Sysctls"), TEXTS("CapabilityAdd"), TEXTS("CapabilityDrop"),
+    OBJECTS("Ulimits", ulimit), INT("OomScoreAdj"), BOOL("Privileged"), TEXT("UsernsMode"), {0}};
+static const struct shape network[] = {TEXT("Target"), TEXTS("Aliases"), LABELS("DriverOpts"), {0}};
 static const struct shape task[] = {
-    {"ContainerSpec", container}, {"PluginSpec", NULL}, {"NetworkAttachmentSpec", NULL},
-    {"Resources", resources}, {"RestartPolicy", restart}, {"Placement", placement},
-    {"Networks", network}, {"LogDriver", driver}, {"ForceUpdate", NULL}, {"Runtime", NULL}, {NULL, NULL}};
-static const struct shape replicated[] = {{"Replicas", NULL}, {NULL, NULL}};
-static const struct shape replicated_job[] = {{"MaxConcurrent", NULL}, {"TotalCompletions", NULL}, {NULL, NULL}};
+    OBJECT("ContainerSpec", container), OBJECT("PluginSpec", NULL), OBJECT("NetworkAttachmentSpec", NULL),
+    OBJECT("Resources", resources), OBJECT("RestartPolicy", restart), OBJECT("Placement", placement),
+    OBJECTS("Networks", network), OBJECT("LogDriver", driver), UINT("ForceUpdate"), TEXT("Runtime"), {0}};
+static const struct shape replicated[] = {UINT("Replicas"), {0}};
+static const struct shape replicated_job[] = {UINT("MaxConcurrent"), UINT("TotalCompletions"), {0}};
 static const struct shape mode[] = {
-    {"Replicated", replicated}, {"Global", NULL}, {"ReplicatedJob", replicated_job}, {"GlobalJob", NULL}, {NULL, NULL}};
+    OBJECT("Replicated", replicated), OBJECT("Global", NULL), OBJECT("ReplicatedJob", replicated_job),
+    OBJECT("GlobalJob", NULL), {0}};
 static const struct shape update[] = {
-    {"Parallelism", NULL}, {"Delay", NULL}, {"FailureAction", NULL}, {"Monitor", NULL}, {"MaxFailureRatio", NULL}, {"Order", NULL},
-    {NULL, NULL}};
+    UINT("Parallelism"), INT("Delay"), TEXT("FailureAction"), INT("Monitor"), FLOAT32("MaxFailureRatio"), TEXT("Order"),
+    {0}};
 static const struct shape port[] = {
-    {"Name", NULL}, {"Protocol", NULL}, {"TargetPort", NULL}, {"PublishedPort", NULL}, {"PublishMode", NULL}, {NULL, NULL}};
-static const struct shape endpoint[] = {{"Mode", NULL}, {"Ports", port}, {NULL, NULL}};
+    TEXT("Name"), TEXT("Protocol"), UINT32("TargetPort"), UINT32("PublishedPort"), TEXT("PublishMode"), {0}};
+static const struct shape endpoint[] = {TEXT("Mode"), OBJECTS("Ports", port), {0}};
 
 const struct shape service_shape[] = {
-    {"Name", NULL}, {"Labels", NULL}, {"TaskTemplate", task}, {"Mode", mode}, {"UpdateConfig", update},
-    {"RollbackConfig", update}, {"Networks", network}, {"EndpointSpec", endpoint}, {NULL, NULL}};
+    TEXT("Name"), LABELS("Labels"), OBJECT("TaskTemplate", task), OBJECT("Mode", mode), OBJECT("UpdateConfig", update),
+    OBJECT("RollbackConfig", update), OBJECTS("Networks", network), OBJECT("EndpointSpec", endpoint), {0}};
 
-static const struct shape orchestration[] = {{"TaskHistoryRetentionLimit", NULL}, {NULL, NULL}};
+static const struct shape orchestration[] = {INT("TaskHistoryRetentionLimit"), {0}};
 static const struct shape raft[] = {
-    {"SnapshotInterval", NULL}, {"KeepOldSnapshots", NULL}, {"LogEntriesForSlowFollowers", NULL}, {"ElectionTick", NULL},
-    {"HeartbeatTick", NULL}, {NULL, NULL}};
-static const struct shape dispatcher[] = {{"HeartbeatPeriod", NULL}, {NULL, NULL}};
-static const struct shape external_ca[] = {
-    {"Protocol", NULL}, {"URL", NULL}, {"Options", NULL}, {"CACert", NULL}, {NULL, NULL}};
+    UINT("SnapshotInterval"), UINT("KeepOldSnapshots"), UINT("LogEntriesForSlowFollowers"), INT("ElectionTick"),
+    INT("HeartbeatTick"), {0}};
+static const struct shape dispatcher[] = {INT("HeartbeatPeriod"), {0}};
+static const struct shape external_ca[] = {TEXT("Protocol"), TEXT("URL"), LABELS("Options"), TEXT("CACert"), {0}};
 static const struct shape ca[] = {
-    {"NodeCertExpiry", NULL}, {"ExternalCAs", external_ca}, {"SigningCACert", NULL}, {"SigningCAKey", NULL},
-    {"ForceRotate", NULL}, {NULL, NULL}};
-static const struct shape task_defaults[] = {{"LogDriver", driver}, {NULL, NULL}};
-static const struct shape encryption[] = {{"AutoLockManagers", NULL}, {NULL, NULL}};
+    INT("NodeCertExpiry"), OBJECTS("ExternalCAs", external_ca), TEXT("SigningCACert"), TEXT("SigningCAKey"),
+    UINT("ForceRotate"), {0}};
+static const struct shape task_defaults[] = {OBJECT("LogDriver", driver), {0}};
+static const struct shape encryption[] = {BOOL("AutoLockManagers"), {0}};
 const struct shape swarm_shape[] = {
-    {"Name", NULL}, {"Labels", NULL}, {"Orchestration", orchestration}, {"Raft", raft},
-    {"Dispatcher", dispatcher}, {"CAConfig", ca}, {"TaskDefaults", task_defaults},
-    {"EncryptionConfig", encryption}, {NULL, NULL}};
+    TEXT("Name"), LABELS("Labels"), OBJECT("Orchestration", orchestration), OBJECT("Raft", raft),
+    OBJECT("Dispatcher", dispatcher), OBJECT("CAConfig", ca), OBJECT("TaskDefaults", task_defaults),
+    OBJECT("EncryptionConfig", encryption), {0}};
 
-const struct shape node_shape[] = {{"Name", NULL}, {"Labels", NULL}, {"Role", NULL}, {"Availability", NULL}, {NULL, NULL}};
+const struct shape node_shape[] = {TEXT("Name"), LABELS("Labels"), TEXT("Role"), TEXT("Availability"), {0}};
 const struct shape resource_shape[] = {
-    {"Name", NULL}, {"Labels", NULL}, {"Data", NULL}, {"Driver", driver}, {"Templating", driver}, {NULL, NULL}};
+    TEXT("Name"), LABELS("Labels"), TEXT("Data"), OBJECT("Driver", driver), OBJECT("Templating", driver), {0}};
 
 const struct shape subnet_shape[] = {
-    {"Subnet", NULL}, {"IPRange", NULL}, {"Gateway", NULL}, {"AuxiliaryAddresses", NULL}, {NULL, NULL}};
-static const struct shape ipam[] = {{"Driver", NULL}, {"Options", NULL}, {"Config", subnet_shape}, {NULL, NULL}};
-static const struct shape config_from[] = {{"Network", NULL}, {NULL, NULL}};
+    TEXT("Subnet"), TEXT("IPRange"), TEXT("Gateway"), LABELS("AuxiliaryAddresses"), {0}};
+static const struct shape ipam[] = {TEXT("Driver"), LABELS("Options"), OBJECTS("Config", subnet_shape), {0}};
+static const struct shape config_from[] = {TEXT("Network"), {0}};
 const struct shape network_shape[] = {
-    {"Name", NULL}, {"Driver", NULL}, {"Scope", NULL}, {"EnableIPv4", NULL}, {"EnableIPv6", NULL}, {"IPAM", ipam},
-    {"Internal", NULL}, {"Attachable", NULL}, {"Ingress", NULL}, {"ConfigOnly", NULL}, {"ConfigFrom", config_from},
-    {"Options", NULL}, {"Labels", NULL}, {"CheckDuplicate", NULL}, {NULL, NULL}};
+    TEXT("Name"), TEXT("Driver"), TEXT("Scope"), BOOL("EnableIPv4"), BOOL("EnableIPv6"), OBJECT("IPAM", ipam),
+    BOOL("Internal"), BOOL("Attachable"), BOOL("Ingress"), BOOL("ConfigOnly"), OBJECT("ConfigFrom", config_from),
+    LABELS("Options"), LABELS("Labels"), BOOL("CheckDuplicate"), {0}};
 /* clang-format on */
-
-static const struct shape *find_key(const struct shape *shape, const char *key)
-{
-    for (const struct shape *s = shape; s->key != NULL; s++)
-        if (strcasecmp(s->key, key) == 0)
-            return s;
-    return NULL;
-}
 
 static json_t *normalise_array(const json_t *j, const struct shape *shape)
 {
@@ -132,8 +125,11 @@ json_t *shape_normalise(const json_t *j, const struct shape *shape)
     const char *key;
     json_t *v;
     json_object_foreach((json_t *)j, key, v) {
-        const struct shape *s = find_key(shape, key);
-        if (!json_is_null(v))
+        const struct shape *s = shape_member(shape, key);
+        int64_t n;
+        if (s != NULL && s->type != SHAPE_FLOAT32 && json_to_int64(v, &n))
+            json_object_set_new(ret, s->key, json_integer(n)); /* Go reads no 1e9 as an integer */
+        else if (!json_is_null(v))
             json_object_set_new(ret, s != NULL ? s->key : key,
                                 shape_normalise(v, s != NULL ? s->inner : NULL));
     }

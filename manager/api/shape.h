@@ -7,14 +7,7 @@
 #ifndef MANAGER_API_SHAPE_H
 #define MANAGER_API_SHAPE_H
 
-#include <jansson.h>
-
-/* Members of an object, {NULL, NULL} at the end. `inner` is the shape of the member, or of each
- * element if that is an array; NULL: a plain value, or a map whose keys are the user's (Labels). */
-struct shape {
-    const char *key;
-    const struct shape *inner;
-};
+#include "common/json_shape.h"
 
 extern const struct shape service_shape[];
 extern const struct shape swarm_shape[];

@@ -70,7 +70,7 @@ void swarm_update(struct request *q)
     struct err e = {0};
     if (!request_version(q, "swarm", &version))
         return;
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, swarm_shape);
     if (body == NULL)
         return;
     CLEANUP(json_decrefp) json_t *j = shape_normalise(body, swarm_shape);

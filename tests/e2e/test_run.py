@@ -265,6 +265,11 @@ def test_it_is_confined_as_a_task_is(docker):
     {"HostConfig": {"CpuQuota": 1000, "CpuPeriod": 2**60}},
     {"HostConfig": {"Binds": ["/a:/x", "/b:/x/"]}}, {"HostConfig": {"Binds": ["no good:/x"]}},
     {"HostConfig": {"NetworkMode": "host"}, "NetworkingConfig": {"EndpointsConfig": {"front": {}}}}], ids=str)
+def test_one_that_has_never_run_does_not_claim_the_host_s_ids(docker):
+    for asked in ("", "host"):
+        assert docker.inspect(docker("create", "--userns=" + asked, docker.image))["HostConfig"]["UsernsMode"] == asked
+
+
 def test_a_bad_request_makes_nothing(host, body):
     api = host.lab.api("h1")
     answer = api.post("/containers/create", {"Image": host.image, "Cmd": ["true"], **body})

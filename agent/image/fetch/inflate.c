@@ -90,6 +90,8 @@ static int decompress(struct source *s, int filter, struct err *e)
     } else if (rv == 0 && header != ARCHIVE_EOF) {
         rv = err_set(e, ERR_CORRUPT, "%s", archive_error_string(a));
     }
+    if (rv == 0 && archive_filter_bytes(a, -1) == 0) /* libarchive takes that for the end */
+        rv = err_set(e, ERR_CORRUPT, "the header of the compressed stream is damaged");
     archive_read_free(a);
     return rv;
 }

@@ -47,6 +47,8 @@ int load_unpack_stdin(const struct job *job, const char *dir, struct err *e)
         }
     }
     unpack_done(&u);
+    if (rv == ERR_CORRUPT)
+        e->code = ERR_INVALID; /* it is the client's, not our disk's */
     return rv < 0 ? err_wrap(e, "read the archive") : 0;
 }
 

@@ -15,6 +15,15 @@
 #define LINKS_MAX   40                  /* the kernel's */
 #define SECONDS_MAX INT64_C(9000000000) /* in nanoseconds it still fits */
 
+static int not_found(int errno_value, const char *path, struct err *e)
+{
+    if (errno_value == ENOTDIR)
+        return err_set(e, ERR_INVALID, "%s: not a directory", path);
+    if (errno_value == ENAMETOOLONG || errno_value == ELOOP)
+        return err_set(e, ERR_INVALID, "%s: %s", path, strerror(errno_value));
+    return err_errno(e, errno_value, "%s", path);
+}
+
 int spot_find(struct spot *s, int root, const char *path, struct err *e)
 {
     CLEANUP(freep) char *absolute = xasprintf("/%s", path);
@@ -27,14 +36,12 @@ int spot_find(struct spot *s, int root, const char *path, struct err *e)
     char *dir = xstrndup(s->path, follows ? strlen(s->path) : (size_t)(name - s->path));
     s->name = follows ? "." : name;
     s->base = is_dot ? "." : name[0] != '\0' ? name : "/";
-    s->dir = fs_open_in_root(root, dir, O_PATH, 0, e);
+    s->dir = fs_open_in_root(root, dir, O_PATH, 0, NULL);
     if (s->dir < 0)
-        return s->dir;
+        return not_found(errno, dir, e);
     CLEANUP(closep) int fd = openat(s->dir, s->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0 && errno == ENOTDIR)
-        return err_set(e, ERR_INVALID, "%s: not a directory", dir);
     if (fd < 0 || fstat(fd, &s->st) < 0)
-        return err_errno(e, errno, "%s", s->path);
+        return not_found(errno, errno == ENOTDIR ? dir : s->path, e);
     return tree_is_of_kernel(fd) ? err_set(e, ERR_INVALID, "%s " TREE_OF_KERNEL, s->path) : 0;
 }
 
