@@ -71,10 +71,10 @@ class Taker(hr.Handler):
 
 
 class Registry(hr.Registry):
-    def __init__(self, certificate=None):
+    def __init__(self, certificate=None, server=None):
         self.log, self.faults, self.accepts, self.challenge = [], [], None, ""
         self.blobs, self.uploads, self.manifests = {}, {}, {}
-        super().__init__(certificate, hr.Server(("127.0.0.1", 0), Taker))
+        super().__init__(certificate, server or hr.Server(("127.0.0.1", 0), Taker))
 
 
 def cut_after(n):

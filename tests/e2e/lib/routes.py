@@ -1,0 +1,201 @@
+"""Every route of the API, read from the product's own tables, and for each a request that makes sense.
+
+The names in these requests are those of lib/furnished.py.
+"""
+import dataclasses
+import os
+import re
+import sys
+
+from lib.lab import ROOT
+
+sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
+from image_tools import Image, tar  # noqa: E402
+
+
+def _table(source):
+    with open(os.path.join(ROOT, source), encoding="utf-8") as f:
+        return re.findall(r'^ +\{"([A-Z]+)", +"(/[^"]*)",', f.read(), re.MULTILINE)
+
+
+ROUTES = sorted({f"{method} {pattern}" for source in ("agent/api/rights.c", "agent/api/route.c", "manager/api/routes.c")
+                 for method, pattern in _table(source)})
+
+
+@dataclasses.dataclass
+class Good:
+    status: int = 200
+    query: str = ""  # "key=" is a parameter that the route knows, and that is left out
+    body: object = None  # JSON, or the bytes of an archive
+    name: str = None  # for the star, where it is not the usual one of its kind
+    host: str = "h1"
+    endless: bool = False
+    slow: bool = False  # its success takes seconds
+
+
+IMAGE = "box:1"
+LABELS = {"a": "b"}
+DRIVER = {"Name": "json-file", "Options": {"max-size": "1m"}}
+HEALTH = {"Test": ["NONE"], "Interval": 10**9, "Timeout": 10**9, "Retries": 1, "StartPeriod": 10**9, "StartInterval": 10**9}
+ULIMITS = [{"Name": "nofile", "Soft": 100, "Hard": 100}]
+MOUNTS = [{"Type": "volume", "Source": "vol", "Target": "/v", "ReadOnly": True,
+           "VolumeOptions": {"NoCopy": True, "Labels": LABELS, "DriverConfig": {"Name": "local", "Options": {}}}},
+          {"Type": "bind", "Source": "/tmp", "Target": "/b", "BindOptions": {"Propagation": "rprivate", "NonRecursive": False}},
+          {"Type": "tmpfs", "Target": "/t", "TmpfsOptions": {"SizeBytes": 1 << 20, "Mode": 0o700}}]
+LIMITS = {"Memory": 64 << 20, "MemoryReservation": 32 << 20, "MemorySwap": 64 << 20, "NanoCpus": 10**9, "CpuShares": 512,
+          "CpusetCpus": "", "PidsLimit": 100, "BlkioWeight": 0, "RestartPolicy": {"Name": "no", "MaximumRetryCount": 0}}
+ENDPOINT = {"Aliases": ["other"], "IPAMConfig": {"IPv4Address": "10.99.0.9"}}
+PROCESS = {"User": "0", "Env": ["A=b"], "Cmd": ["true"], "WorkingDir": "/", "Tty": False, "AttachStdin": False,
+           "AttachStdout": True, "AttachStderr": True}
+CONFIG = {**PROCESS, "Entrypoint": ["env"], "Labels": LABELS, "ExposedPorts": {"80/tcp": {}}, "Volumes": {"/anonymous": {}},
+          "StopSignal": "TERM", "Healthcheck": HEALTH}
+CONTAINER = {
+    **CONFIG, "Image": IMAGE, "Hostname": "me", "Domainname": "lan", "OpenStdin": False, "StdinOnce": False, "StopTimeout": 1,
+    "NetworkDisabled": False, "NetworkingConfig": {"EndpointsConfig": {"local": ENDPOINT}},
+    "HostConfig": {
+        **LIMITS, "Binds": ["vol:/w:ro"], "Mounts": MOUNTS, "Tmpfs": {"/u": "size=1m"}, "NetworkMode": "local",
+        "PortBindings": {"80/tcp": [{"HostIp": "127.0.0.1", "HostPort": "8080"}]}, "PublishAllPorts": False,
+        "AutoRemove": False, "Privileged": False, "ReadonlyRootfs": True, "UsernsMode": "", "CapAdd": ["KILL"],
+        "CapDrop": ["CHOWN"], "GroupAdd": ["5"], "Sysctls": {"net.core.somaxconn": "100"}, "Ulimits": ULIMITS,
+        "SecurityOpt": ["no-new-privileges"], "ExtraHosts": ["db:10.1.2.3"], "Dns": ["10.1.2.3"], "DnsSearch": ["lan"],
+        "DnsOptions": ["ndots:1"], "ShmSize": 1 << 20, "Init": True, "OomScoreAdj": 1, "ConsoleSize": [24, 80],
+        "IpcMode": "private", "PidMode": "", "Links": [], "LogConfig": {"Type": "json-file", "Config": DRIVER["Options"]},
+        "Devices": [{"PathOnHost": "/dev/null", "PathInContainer": "/dev/nothing", "CgroupPermissions": "rw"}]}}
+UPDATES = {"Parallelism": 1, "Delay": 1, "FailureAction": "pause", "Monitor": 1, "MaxFailureRatio": 0.5, "Order": "stop-first"}
+FILE = {"Name": "file", "UID": "0", "GID": "0", "Mode": 0o400}
+SERVICE = {
+    "Name": "new", "Labels": LABELS, "Mode": {"Replicated": {"Replicas": 0}}, "UpdateConfig": UPDATES, "RollbackConfig": UPDATES,
+    "EndpointSpec": {"Mode": "vip", "Ports": [
+        {"Name": "web", "Protocol": "tcp", "TargetPort": 80, "PublishedPort": 8080, "PublishMode": "host"}]},
+    "TaskTemplate": {
+        "ContainerSpec": {
+            "Image": IMAGE, "Labels": LABELS, "Command": ["env"], "Args": ["true"], "Hostname": "me", "Env": ["A=b"], "Dir": "/",
+            "User": "0", "Groups": ["5"], "TTY": False, "OpenStdin": False, "ReadOnly": True, "Init": True, "Mounts": MOUNTS,
+            "StopSignal": "TERM", "StopGracePeriod": 0, "Healthcheck": HEALTH, "Hosts": ["10.1.2.3 db"],
+            "DNSConfig": {"Nameservers": ["10.1.2.3"], "Search": ["lan"], "Options": ["ndots:1"]},
+            "Secrets": [{"File": FILE, "SecretID": "<secrets>", "SecretName": "sec"}],
+            "Configs": [{"File": FILE, "ConfigID": "<configs>", "ConfigName": "conf"}],
+            "Privileges": {"NoNewPrivileges": True, "Seccomp": {"Mode": "default"}}, "Isolation": "default",
+            "Sysctls": {"net.core.somaxconn": "100"}, "CapabilityAdd": ["CAP_KILL"], "CapabilityDrop": ["CAP_CHOWN"],
+            "Ulimits": ULIMITS, "OomScoreAdj": 1},
+        "Resources": {"Limits": {"NanoCPUs": 10**9, "MemoryBytes": 64 << 20, "Pids": 100},
+                      "Reservations": {"NanoCPUs": 10**8, "MemoryBytes": 32 << 20}},
+        "RestartPolicy": {"Condition": "none", "Delay": 10**9, "MaxAttempts": 1, "Window": 10**9},
+        "Placement": {"Constraints": ["node.labels.nowhere==1"], "Preferences": [{"Spread": {"SpreadDescriptor": "node.labels.a"}}],
+                      "MaxReplicas": 1, "Platforms": [{"Architecture": "amd64", "OS": "linux"}]},
+        "Networks": [{"Target": "over", "Aliases": ["other"], "DriverOpts": LABELS}],
+        "LogDriver": DRIVER, "ForceUpdate": 0, "Runtime": "container"}}
+SWARM = {"Name": "default", "Labels": LABELS, "Orchestration": {"TaskHistoryRetentionLimit": 5},
+         "Raft": {"SnapshotInterval": 10000, "KeepOldSnapshots": 0, "LogEntriesForSlowFollowers": 500},
+         "Dispatcher": {"HeartbeatPeriod": 5 * 10**9}, "CAConfig": {"NodeCertExpiry": 90 * 86400 * 10**9},
+         "EncryptionConfig": {"AutoLockManagers": False}, "TaskDefaults": {"LogDriver": DRIVER}}
+SUBNET = {"Subnet": "10.98.0.0/24", "IPRange": "10.98.0.0/25", "Gateway": "10.98.0.1"}
+NETWORK = {"Name": "new", "Internal": False, "Attachable": False, "Ingress": False, "EnableIPv6": False, "Labels": LABELS,
+           "Options": {}, "IPAM": {"Driver": "default", "Config": [SUBNET]}}
+ADDRESSES = {"ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": "<h2>", "DataPathAddr": "", "Availability": "active"}
+FILTERS = "filters="
+LOGS = "stdout=1&stderr=&since=&until=&tail=&timestamps=&details="
+
+# A route that is not here is a GET without parameters that answers 200.
+GOOD = {
+    "POST /auth": Good(body={"username": "ann", "password": "secret", "serveraddress": "<registry>"}),
+    "GET /events": Good(query="since=&until=&filters=", endless=True),
+    "GET /distribution/**/json": Good(name="<registry>/small:1"),
+    "GET /swarm.v1/networks/probe": Good(slow=True),
+    "GET /system/df": Good(query="type="),
+    "GET /swarm.v1/audit": Good(query="since=&until=&limit=&filters="),
+
+    "POST /swarm/init": Good(host="h2", body={**ADDRESSES, "ForceNewCluster": False, "AutoLockManagers": False, "Spec": SWARM,
+                                              "DefaultAddrPool": ["10.20.0.0/16"], "SubnetSize": 24, "DataPathPort": 4789}),
+    "POST /swarm/join": Good(400, host="h2", body={**ADDRESSES, "RemoteAddrs": ["127.0.0.1:1"], "JoinToken": "none"}),
+    "POST /swarm/leave": Good(503),
+    "POST /swarm/unlock": Good(409),
+    "POST /swarm/update": Good(query="version=<version>&rotateWorkerToken=", body=SWARM),
+    "POST /swarm.v1/client-certs/create": Good(201, body={"Name": "new", "Role": "read", "Request": "<csr>", "Expiry": 10**13}),
+    "DELETE /swarm.v1/client-certs/*": Good(204),
+    "GET /nodes": Good(query=FILTERS),
+    "POST /nodes/*/update": Good(query="version=<version>",
+                                 body={"Name": "first", "Labels": LABELS, "Role": "manager", "Availability": "active"}),
+    "DELETE /nodes/*": Good(400, "force="),
+
+    "GET /services": Good(query="filters=&status="),
+    "GET /services/*": Good(query="insertDefaults="),
+    "GET /services/*/logs": Good(query=LOGS),
+    "POST /services/create": Good(201, body=SERVICE),
+    "POST /services/*/update": Good(query="version=<version>&rollback=&registryAuthFrom=", name="idle",
+                                    body={**SERVICE, "Name": "idle", "EndpointSpec": {"Mode": "vip"}}),
+    "DELETE /services/*": Good(name="idle"),
+    "GET /tasks": Good(query=FILTERS),
+    "GET /tasks/*/logs": Good(query=LOGS),
+    "GET /secrets": Good(query=FILTERS),
+    "POST /secrets/create": Good(201, body={"Name": "new", "Labels": LABELS, "Data": "eA==", "Templating": {"Name": "golang"}}),
+    "POST /secrets/*/update": Good(query="version=<version>", body={"Name": "sec", "Labels": LABELS}),
+    "DELETE /secrets/*": Good(204, name="spare"),
+    "GET /configs": Good(query=FILTERS),
+    "POST /configs/create": Good(201, body={"Name": "new", "Labels": LABELS, "Data": "eA==", "Templating": {"Name": "golang"}}),
+    "POST /configs/*/update": Good(query="version=<version>", body={"Name": "conf", "Labels": LABELS, "Data": "eA=="}),
+    "DELETE /configs/*": Good(204, name="spare"),
+
+    "GET /networks": Good(query=FILTERS),
+    "GET /networks/*": Good(query="verbose=&scope="),
+    "POST /networks/create": [Good(201, body={**NETWORK, "Driver": "overlay", "Scope": "swarm"}),
+                              Good(201, body={**NETWORK, "Driver": "bridge", "Scope": "local"})],
+    "DELETE /networks/*": [Good(204, name="spare"), Good(204, name="local")],
+    "POST /networks/prune": Good(query=FILTERS),
+    "POST /networks/*/connect": Good(name="local", body={"Container": "still", "EndpointConfig": ENDPOINT}),
+    "POST /networks/*/disconnect": Good(name="bridge", body={"Container": "still", "Force": False}),
+    "POST /swarm.v1/networks/*/subnets": Good(name="spare", body={**SUBNET}),
+
+    "GET /containers/json": Good(query="all=&limit=&size=&filters="),
+    "GET /containers/*/json": Good(query="size="),
+    "GET /containers/*/logs": Good(query=LOGS),
+    "GET /containers/*/stats": Good(query="stream=0&one-shot=1", endless=True),
+    "GET /containers/*/top": Good(query="ps_args="),
+    "HEAD /containers/*/archive": Good(query="path=/etc"),
+    "GET /containers/*/archive": Good(query="path=/etc", endless=True),
+    "PUT /containers/*/archive": Good(query="path=/tmp&noOverwriteDirNonDir=&copyUIDGID=", body=tar(("file", "x"))),
+    "POST /containers/create": Good(201, "name=new&platform=", CONTAINER),
+    "POST /containers/prune": Good(query=FILTERS),
+    "POST /containers/*/start": Good(304),
+    "POST /containers/*/stop": Good(304, "t=&signal=", name="still"),
+    "POST /containers/*/restart": Good(204, "t=0&signal=KILL"),
+    "POST /containers/*/kill": Good(204, "signal=WINCH"),
+    "POST /containers/*/pause": Good(204),
+    "POST /containers/*/unpause": Good(409),
+    "POST /containers/*/rename": Good(204, "name=new", name="still"),
+    "POST /containers/*/update": Good(name="still", body=LIMITS),
+    "POST /containers/*/attach": Good(query="stream=1&stdout=1&stdin=&logs=&detachKeys=", endless=True),
+    "POST /containers/*/wait": Good(query="condition=", name="still", endless=True),
+    "POST /containers/*/resize": Good(query="h=24&w=80"),
+    "DELETE /containers/*": Good(204, "v=&force=&link=", name="still"),
+    "POST /containers/*/exec": Good(201, body={**PROCESS, "Privileged": False, "DetachKeys": "ctrl-a", "ConsoleSize": [24, 80]}),
+    "POST /exec/*/start": Good(body={"Detach": True, "Tty": False, "ConsoleSize": [24, 80]}),
+    "POST /exec/*/resize": Good(query="h=24&w=80"),
+
+    "GET /images/json": Good(query="all=&filters="),
+    "GET /images/search": Good(501),
+    "GET /images/get": Good(query="names=small:1"),
+    "POST /images/create": [Good(query="fromImage=<registry>/small&tag=1&platform="),
+                            Good(query="fromSrc=-&repo=new&tag=&message=&changes=", body=tar(("file", "x")))],
+    "POST /images/load": Good(query="quiet=", body=Image(tar(("new", "x"))).docker_archive("new:1")),
+    "POST /images/prune": Good(query=FILTERS),
+    "POST /images/**/tag": Good(201, "repo=new&tag=1"),
+    "POST /images/**/push": Good(query="tag=1", name="<registry>/small"),
+    "DELETE /images/**": Good(query="force=&noprune="),
+    "POST /commit": Good(201, "container=still&repo=new&tag=&author=&comment=&changes=&pause=", CONFIG),
+    "POST /build": Good(query="t=new&dockerfile=&buildargs=&labels=&target=&platform=&networkmode=", slow=True,
+                        body=tar(("Dockerfile", "FROM scratch\nCOPY Dockerfile /\n"))),
+    "POST /build/prune": Good(),
+
+    "GET /volumes": Good(query=FILTERS),
+    "POST /volumes/create": Good(201, body={"Name": "new", "Driver": "local", "Labels": LABELS,
+                                            "DriverOpts": {"type": "tmpfs", "device": "tmpfs", "o": "size=1m"}}),
+    "POST /volumes/prune": Good(query=FILTERS),
+    "DELETE /volumes/*": Good(204, "force="),
+}
+
+
+def good_requests(route):
+    found = GOOD.get(route, Good() if route.startswith(("GET ", "HEAD ")) else None)
+    assert found, f"{route} is new: tell lib/routes.py what a request for it looks like"
+    return found if isinstance(found, list) else [found]
