@@ -18,8 +18,9 @@ LONG = os.environ.get("SWARM_TEST_LONG") == "1"
 pytestmark = pytest.mark.timeout(1800 if LONG else 180)
 
 SAME = object()
-# Two that Docker answers with 500, and scripts look for; and a registry that is out of a lab's reach.
-NOT_THE_CLIENTS = re.compile(r"500 network .* not found|500 .*update out of sequence|503 .*Could not resolve host", re.DOTALL)
+# Three that Docker answers with 500, and scripts look for; and a registry that is out of a lab's reach.
+NOT_THE_CLIENTS = re.compile(r"500 network .* not found|500 .*update out of sequence|500 .*desc = constraint |"
+                             r"503 .*Could not resolve host", re.DOTALL)
 
 
 class Request:
