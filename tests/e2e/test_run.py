@@ -248,6 +248,11 @@ def test_limits_bite_and_can_be_changed(docker):
     assert docker.lab.api("h1").get("/containers/held/stats?stream=0&one-shot=1").json["memory_stats"]["limit"] == 64 << 20
 
 
+def test_one_that_has_never_run_does_not_claim_the_host_s_ids(docker):
+    for asked in ("", "host"):
+        assert docker.inspect(docker("create", "--userns=" + asked, docker.image))["HostConfig"]["UsernsMode"] == asked
+
+
 def test_it_is_confined_as_a_task_is(docker):
     said = docker.once("cat /proc/self/uid_map; grep -E 'NoNewPrivs|Seccomp:' /proc/self/status").split()
     assert said[1] != "0" and said[3:] == ["NoNewPrivs:", "1", "Seccomp:", "2"]
@@ -265,11 +270,6 @@ def test_it_is_confined_as_a_task_is(docker):
     {"HostConfig": {"CpuQuota": 1000, "CpuPeriod": 2**60}},
     {"HostConfig": {"Binds": ["/a:/x", "/b:/x/"]}}, {"HostConfig": {"Binds": ["no good:/x"]}},
     {"HostConfig": {"NetworkMode": "host"}, "NetworkingConfig": {"EndpointsConfig": {"front": {}}}}], ids=str)
-def test_one_that_has_never_run_does_not_claim_the_host_s_ids(docker):
-    for asked in ("", "host"):
-        assert docker.inspect(docker("create", "--userns=" + asked, docker.image))["HostConfig"]["UsernsMode"] == asked
-
-
 def test_a_bad_request_makes_nothing(host, body):
     api = host.lab.api("h1")
     answer = api.post("/containers/create", {"Image": host.image, "Cmd": ["true"], **body})
