@@ -42,16 +42,17 @@ static void row_set_title(json_t *row, const char *field, const char *text)
     row_set(row, field, s);
 }
 
-/* Whether the node's certificate is of the root that the swarm trusts now. */
+/* Whether the node's certificate is of the root that signs now, and it trusts what the swarm does.
+ */
 static const char *tls_status(const json_t *node, const json_t *trusted)
 {
-    const json_t *root = spec_get(node, "Description.TLSInfo.TrustRoot");
+    const json_t *root = spec_get(node, "Description.TLSInfo");
     if (root == NULL || trusted == NULL)
         return "Unknown";
     return json_equal(root, trusted) ? "Ready" : "Needs Rotation";
 }
 
-/* `trusted`: the swarm's root, NULL if it is not known. */
+/* `trusted`: the swarm's TLSInfo, NULL if it is not known. */
 static json_t *node_row(const json_t *node, const char *self, const json_t *trusted)
 {
     json_t *row = json_object();
@@ -91,7 +92,7 @@ static int node_ls(struct app *a, const struct opts *o, struct err *e)
     json_t *n;
     json_array_foreach(in_order, i, n)
         json_array_append_new(rows, node_row(n, spec_text(info, "Swarm.NodeID"),
-                                             spec_get(info, "Swarm.Cluster.TLSInfo.TrustRoot")));
+                                             spec_get(info, "Swarm.Cluster.TLSInfo")));
     return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
 }
 

@@ -9,6 +9,7 @@
 #include "cli/command.h"
 #include "cli/query.h"
 #include "cli/spec.h"
+#include "cli/swarm_ca.h"
 #include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -351,23 +352,6 @@ static int swarm_unlock(struct app *a, const struct opts *o, struct err *e)
 
 /* ---- ca ---- */
 
-#define ROTATION_POLL_US 200000
-
-static int wait_for_rotation(struct app *a, struct err *e)
-{
-    for (;;) {
-        CLEANUP(json_decrefp) json_t *swarm = NULL;
-        int rv = app_get(a, "/swarm", &swarm, e);
-        if (rv < 0)
-            return rv;
-        if (!json_is_true(json_get(swarm, "RootRotationInProgress"))) {
-            (void)fputs(spec_text(swarm, "TLSInfo.TrustRoot"), a->out);
-            return 0;
-        }
-        usleep(ROTATION_POLL_US);
-    }
-}
-
 static int swarm_ca(struct app *a, const struct opts *o, struct err *e)
 {
     static const struct rotate none = {0};
@@ -376,6 +360,8 @@ static int swarm_ca(struct app *a, const struct opts *o, struct err *e)
     if (rv < 0)
         return rv;
     if (!opts_switch(o, "rotate")) {
+        if (opts_is_set(o, "ca-cert") || opts_is_set(o, "ca-key") || opts_is_set(o, "cert-expiry"))
+            return err_set(e, ERR_INVALID, "--ca-cert, --ca-key and --cert-expiry need --rotate");
         const char *root = spec_text(swarm, "TLSInfo.TrustRoot");
         if (root[0] == '\0')
             return err_set(e, ERR_PRECONDITION, "no CA information is available");
@@ -383,14 +369,12 @@ static int swarm_ca(struct app *a, const struct opts *o, struct err *e)
         return 0;
     }
     json_t *spec = spec_object(swarm, "Spec");
-    spec_set(spec, "CAConfig.ForceRotate",
-             json_integer(json_integer_value(spec_get(spec, "CAConfig.ForceRotate")) + 1));
-    rv = apply_settings(spec, o, e);
+    rv = swarm_ca_ask(spec, o, e);
+    if (rv == 0)
+        rv = apply_settings(spec, o, e);
     if (rv == 0)
         rv = update_swarm(a, swarm, &none, e);
-    if (rv < 0 || opts_switch(o, "detach"))
-        return rv;
-    return wait_for_rotation(a, e);
+    return rv < 0 ? rv : swarm_ca_follow(a, o, e);
 }
 
 /* ---- the table ---- */
@@ -428,10 +412,14 @@ static const struct flag rotate_own[] = {
     {0},
 };
 static const struct flag ca_own[] = {
+    {"ca-cert", 0, FLAG_TEXT, "pem-file", "The new root, instead of one that the swarm makes",
+     NULL},
+    {"ca-key", 0, FLAG_TEXT, "pem-file", "Its key, without a passphrase", NULL},
     {"cert-expiry", 0, FLAG_TEXT, "duration", "Life of node certificates", NULL},
     {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait until every node has a new certificate", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
-    {"rotate", 0, FLAG_SWITCH, NULL, "Make a new root", NULL},
+    {"rotate", 0, FLAG_SWITCH, NULL,
+     "Replace the root: new join tokens, and all client certificates are revoked", NULL},
     {0},
 };
 static const struct flag *const init_flags[] = {node_own, init_own, spec_own, NULL};

@@ -305,7 +305,8 @@ static int judge(struct tls_session *t, X509_STORE_CTX *sc, struct err *e)
         if (root == NULL)
             return err_set(e, ERR_DENIED,
                            "the peer's chain does not contain the root that the token names: "
-                           "another cluster, or somebody in between");
+                           "another cluster, a token from before its root was rotated, or "
+                           "somebody in between");
         only_root = sk_X509_new_null();
         if (only_root == NULL || sk_X509_push(only_root, root) == 0)
             abort(); /* out of memory, like mem.c */

@@ -14,11 +14,11 @@
 #include "common/buf.h"
 #include "common/ip.h"
 #include "common/mem.h"
+#include "common/x509_internal.h"
 
 #define SECOND_NS INT64_C(1000000000)
 
-/* OpenSSL's reason for the last failure, and its queue emptied. */
-static int ssl_error(struct err *e, int code, const char *what)
+int x509_error(struct err *e, int code, const char *what)
 {
     unsigned long why = ERR_peek_last_error();
     const char *reason = why != 0 ? ERR_reason_error_string(why) : NULL;
@@ -26,24 +26,9 @@ static int ssl_error(struct err *e, int code, const char *what)
     return err_set(e, code, "%s: %s", what, reason != NULL ? reason : "not understood");
 }
 
-static void pkey_freep(EVP_PKEY **p)
-{
-    EVP_PKEY_free(*p);
-}
-
-static void x509_freep(X509 **p)
-{
-    X509_free(*p);
-}
-
 static void req_freep(X509_REQ **p)
 {
     X509_REQ_free(*p);
-}
-
-static void bio_freep(BIO **p)
-{
-    BIO_free(*p);
 }
 
 static char *bio_text(BIO *b)
@@ -60,38 +45,49 @@ void x509_wipe_free(char *pem)
     free(pem);
 }
 
-int x509_key_new(char **ret_pem, struct err *e)
+int x509_key_to_pem(EVP_PKEY *key, char **ret_pem, struct err *e)
 {
-    CLEANUP(pkey_freep) EVP_PKEY *key = EVP_EC_gen("P-256");
     CLEANUP(bio_freep) BIO *b = BIO_new(BIO_s_secmem());
-    if (key == NULL || b == NULL ||
-        PEM_write_bio_PKCS8PrivateKey(b, key, NULL, NULL, 0, NULL, NULL) != 1)
-        return ssl_error(e, ERR_INTERNAL, "make a key");
+    if (b == NULL || PEM_write_bio_PKCS8PrivateKey(b, key, NULL, NULL, 0, NULL, NULL) != 1)
+        return x509_error(e, ERR_INTERNAL, "write a key");
     *ret_pem = bio_text(b);
     return 0;
 }
 
-static EVP_PKEY *load_key(const char *pem, struct err *e)
+int x509_key_new(char **ret_pem, struct err *e)
+{
+    CLEANUP(pkey_freep) EVP_PKEY *key = EVP_EC_gen("P-256");
+    return key != NULL ? x509_key_to_pem(key, ret_pem, e)
+                       : x509_error(e, ERR_INTERNAL, "make a key");
+}
+
+static int no_passphrase(char *buf, int size, int rwflag, void *arg)
+{
+    (void)buf, (void)size, (void)rwflag, (void)arg;
+    return -1; /* else OpenSSL would ask on the terminal */
+}
+
+EVP_PKEY *x509_load_key(const char *pem, struct err *e)
 {
     CLEANUP(bio_freep) BIO *b = BIO_new_mem_buf(pem, -1);
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(b, NULL, NULL, NULL);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(b, NULL, no_passphrase, NULL);
     if (key == NULL)
-        ssl_error(e, ERR_INVALID, "private key");
+        x509_error(e, ERR_INVALID, "private key");
     return key;
 }
 
-static X509 *load_certificate(const char *pem, struct err *e)
+X509 *x509_load(const char *pem, struct err *e)
 {
     CLEANUP(bio_freep) BIO *b = BIO_new_mem_buf(pem, -1);
-    X509 *c = PEM_read_bio_X509(b, NULL, NULL, NULL);
+    X509 *c = PEM_read_bio_X509(b, NULL, no_passphrase, NULL);
     if (c == NULL)
-        ssl_error(e, ERR_INVALID, "certificate");
+        x509_error(e, ERR_INVALID, "certificate");
     return c;
 }
 
 int x509_csr_new(const char *key_pem, uint8_t **ret_der, size_t *ret_len, struct err *e)
 {
-    CLEANUP(pkey_freep) EVP_PKEY *key = load_key(key_pem, e);
+    CLEANUP(pkey_freep) EVP_PKEY *key = x509_load_key(key_pem, e);
     if (key == NULL)
         return ERR_INVALID;
     CLEANUP(req_freep) X509_REQ *req = X509_REQ_new();
@@ -100,7 +96,7 @@ int x509_csr_new(const char *key_pem, uint8_t **ret_der, size_t *ret_len, struct
     if (req == NULL || X509_REQ_set_version(req, X509_REQ_VERSION_1) != 1 ||
         X509_REQ_set_pubkey(req, key) != 1 || X509_REQ_sign(req, key, EVP_sha256()) <= 0 ||
         (len = i2d_X509_REQ(req, &der)) <= 0)
-        return ssl_error(e, ERR_INTERNAL, "make a certificate request");
+        return x509_error(e, ERR_INTERNAL, "make a certificate request");
     *ret_der = xmemdup(der, (size_t)len);
     *ret_len = (size_t)len;
     OPENSSL_free(der);
@@ -120,7 +116,7 @@ static bool add_name(X509_NAME *name, const char *field, const char *value)
                                       0) == 1;
 }
 
-static bool add_extension(X509 *c, X509 *issuer, int nid, const char *value)
+bool x509_add_extension(X509 *c, X509 *issuer, int nid, const char *value)
 {
     X509V3_CTX ctx;
     X509V3_set_ctx(&ctx, issuer, c, NULL, NULL, 0);
@@ -130,11 +126,11 @@ static bool add_extension(X509 *c, X509 *issuer, int nid, const char *value)
     return ok;
 }
 
-static int to_pem(X509 *c, char **ret_pem, struct err *e)
+int x509_to_pem(X509 *c, char **ret_pem, struct err *e)
 {
     CLEANUP(bio_freep) BIO *b = BIO_new(BIO_s_mem());
     if (b == NULL || PEM_write_bio_X509(b, c) != 1)
-        return ssl_error(e, ERR_INTERNAL, "write a certificate");
+        return x509_error(e, ERR_INTERNAL, "write a certificate");
     *ret_pem = bio_text(b);
     return 0;
 }
@@ -142,7 +138,7 @@ static int to_pem(X509 *c, char **ret_pem, struct err *e)
 int x509_root_new(const char *key_pem, const char *common_name, int64_t not_before_ns,
                   int64_t not_after_ns, char **ret_pem, struct err *e)
 {
-    CLEANUP(pkey_freep) EVP_PKEY *key = load_key(key_pem, e);
+    CLEANUP(pkey_freep) EVP_PKEY *key = x509_load_key(key_pem, e);
     if (key == NULL)
         return ERR_INVALID;
     CLEANUP(x509_freep) X509 *c = X509_new();
@@ -152,11 +148,11 @@ int x509_root_new(const char *key_pem, const char *common_name, int64_t not_befo
               add_name(X509_get_subject_name(c), "CN", common_name) &&
               X509_set_issuer_name(c, X509_get_subject_name(c)) == 1 &&
               X509_set_pubkey(c, key) == 1 &&
-              add_extension(c, c, NID_basic_constraints, "critical,CA:TRUE,pathlen:1") &&
-              add_extension(c, c, NID_key_usage, "critical,keyCertSign,cRLSign") &&
-              add_extension(c, c, NID_subject_key_identifier, "hash") &&
+              x509_add_extension(c, c, NID_basic_constraints, "critical,CA:TRUE,pathlen:1") &&
+              x509_add_extension(c, c, NID_key_usage, "critical,keyCertSign,cRLSign") &&
+              x509_add_extension(c, c, NID_subject_key_identifier, "hash") &&
               X509_sign(c, key, EVP_sha256()) > 0;
-    return ok ? to_pem(c, ret_pem, e) : ssl_error(e, ERR_INTERNAL, "make a root certificate");
+    return ok ? x509_to_pem(c, ret_pem, e) : x509_error(e, ERR_INTERNAL, "make a root certificate");
 }
 
 /* The public key of a request that is whole, self-signed, and P-256. Borrowed from `req`. */
@@ -166,7 +162,7 @@ static EVP_PKEY *request_key(X509_REQ *req, struct err *e)
     char curve[32] = "";
     size_t n;
     if (key == NULL || X509_REQ_verify(req, key) != 1) {
-        ssl_error(e, ERR_INVALID, "certificate request is not signed by its own key");
+        x509_error(e, ERR_INVALID, "certificate request is not signed by its own key");
         return NULL;
     }
     if (EVP_PKEY_get_group_name(key, curve, sizeof(curve), &n) != 1 ||
@@ -185,7 +181,7 @@ static int key_digest(const X509_PUBKEY *key, uint8_t ret[32], struct err *e)
     int n = i2d_X509_PUBKEY(key, &der);
     bool ok = n > 0 && EVP_Digest(der, (size_t)n, ret, NULL, EVP_sha256(), NULL) == 1;
     OPENSSL_free(der);
-    return ok ? 0 : ssl_error(e, ERR_INTERNAL, "digest of a key");
+    return ok ? 0 : x509_error(e, ERR_INTERNAL, "digest of a key");
 }
 
 int x509_csr_digest(const uint8_t *csr_der, size_t csr_len, uint8_t ret[32], struct err *e)
@@ -193,7 +189,7 @@ int x509_csr_digest(const uint8_t *csr_der, size_t csr_len, uint8_t ret[32], str
     const uint8_t *p = csr_der;
     CLEANUP(req_freep) X509_REQ *req = d2i_X509_REQ(NULL, &p, (long)csr_len);
     if (req == NULL || p != csr_der + csr_len)
-        return ssl_error(e, ERR_INVALID, "certificate request");
+        return x509_error(e, ERR_INVALID, "certificate request");
     if (request_key(req, e) == NULL)
         return ERR_INVALID;
     return key_digest(X509_REQ_get_X509_PUBKEY(req), ret, e);
@@ -245,12 +241,12 @@ int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *cs
     const uint8_t *p = csr_der;
     CLEANUP(req_freep) X509_REQ *req = d2i_X509_REQ(NULL, &p, (long)csr_len);
     if (req == NULL || p != csr_der + csr_len)
-        return ssl_error(e, ERR_INVALID, "certificate request");
+        return x509_error(e, ERR_INVALID, "certificate request");
     EVP_PKEY *key = request_key(req, e);
     if (key == NULL)
         return ERR_INVALID;
-    CLEANUP(x509_freep) X509 *root = load_certificate(root_pem, e);
-    CLEANUP(pkey_freep) EVP_PKEY *root_key = load_key(root_key_pem, e);
+    CLEANUP(x509_freep) X509 *root = x509_load(root_pem, e);
+    CLEANUP(pkey_freep) EVP_PKEY *root_key = x509_load_key(root_key_pem, e);
     if (root == NULL || root_key == NULL)
         return ERR_INVALID;
     CLEANUP(freep) char *san = NULL;
@@ -265,13 +261,13 @@ int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *cs
               add_name(X509_get_subject_name(c), "CN", grant->common_name) &&
               X509_set_issuer_name(c, X509_get_subject_name(root)) == 1 &&
               X509_set_pubkey(c, key) == 1 &&
-              add_extension(c, root, NID_basic_constraints, "critical,CA:FALSE") &&
-              add_extension(c, root, NID_key_usage, "critical,digitalSignature") &&
-              add_extension(c, root, NID_ext_key_usage, key_uses[grant->use]) &&
-              (san == NULL || add_extension(c, root, NID_subject_alt_name, san)) &&
-              add_extension(c, root, NID_authority_key_identifier, "keyid") &&
+              x509_add_extension(c, root, NID_basic_constraints, "critical,CA:FALSE") &&
+              x509_add_extension(c, root, NID_key_usage, "critical,digitalSignature") &&
+              x509_add_extension(c, root, NID_ext_key_usage, key_uses[grant->use]) &&
+              (san == NULL || x509_add_extension(c, root, NID_subject_alt_name, san)) &&
+              x509_add_extension(c, root, NID_authority_key_identifier, "keyid") &&
               X509_sign(c, root_key, EVP_sha256()) > 0;
-    return ok ? to_pem(c, ret_pem, e) : ssl_error(e, ERR_INTERNAL, "issue a certificate");
+    return ok ? x509_to_pem(c, ret_pem, e) : x509_error(e, ERR_INTERNAL, "issue a certificate");
 }
 
 static void get_name(X509_NAME *name, int nid, char out[X509_NAME_BYTES])
@@ -286,7 +282,9 @@ static bool get_time(const ASN1_TIME *t, int64_t *ret_ns)
     struct tm tm;
     if (ASN1_TIME_to_tm(t, &tm) != 1)
         return false;
-    *ret_ns = timegm(&tm) * SECOND_NS;
+    /* Some roots are good until 9999; nanoseconds end in 2262. */
+    const int64_t s = timegm(&tm), far_s = INT64_MAX / SECOND_NS - X509_NODE_GRACE_S;
+    *ret_ns = (s > far_s ? far_s : s < -far_s ? -far_s : s) * SECOND_NS;
     return true;
 }
 
@@ -303,7 +301,7 @@ int x509_facts(X509 *c, struct x509_facts *ret, struct err *e)
     }
     if (!get_time(X509_get0_notBefore(c), &f.not_before_ns) ||
         !get_time(X509_get0_notAfter(c), &f.not_after_ns))
-        return ssl_error(e, ERR_INVALID, "certificate's times");
+        return x509_error(e, ERR_INVALID, "certificate's times");
     *ret = f;
     return 0;
 }
@@ -336,19 +334,19 @@ int x509_node_id(X509 *c, struct id *ret, struct err *e)
 
 int x509_facts_pem(const char *pem, struct x509_facts *ret, struct err *e)
 {
-    CLEANUP(x509_freep) X509 *c = load_certificate(pem, e);
+    CLEANUP(x509_freep) X509 *c = x509_load(pem, e);
     return c != NULL ? x509_facts(c, ret, e) : ERR_INVALID;
 }
 
 int x509_check_pair(const char *certificate_pem, const char *key_pem, struct err *e)
 {
-    CLEANUP(x509_freep) X509 *c = load_certificate(certificate_pem, e);
-    CLEANUP(pkey_freep) EVP_PKEY *key = load_key(key_pem, e);
+    CLEANUP(x509_freep) X509 *c = x509_load(certificate_pem, e);
+    CLEANUP(pkey_freep) EVP_PKEY *key = x509_load_key(key_pem, e);
     if (c == NULL || key == NULL)
         return ERR_INVALID;
     return X509_check_private_key(c, key) == 1
                ? 0
-               : ssl_error(e, ERR_INVALID, "the key does not belong to the certificate");
+               : x509_error(e, ERR_INVALID, "the key does not belong to the certificate");
 }
 
 static char *base64(const uint8_t *p, int n)
@@ -360,7 +358,7 @@ static char *base64(const uint8_t *p, int n)
 
 int x509_subject_base64(const char *pem, char **ret_subject, char **ret_public_key, struct err *e)
 {
-    CLEANUP(x509_freep) X509 *c = load_certificate(pem, e);
+    CLEANUP(x509_freep) X509 *c = x509_load(pem, e);
     if (c == NULL)
         return ERR_INVALID;
     uint8_t *subject = NULL, *key = NULL;
@@ -368,7 +366,7 @@ int x509_subject_base64(const char *pem, char **ret_subject, char **ret_public_k
     int n_key = i2d_X509_PUBKEY(X509_get_X509_PUBKEY(c), &key);
     int rv = 0;
     if (n_subject <= 0 || n_key <= 0) {
-        rv = ssl_error(e, ERR_INTERNAL, "encode a certificate's names");
+        rv = x509_error(e, ERR_INTERNAL, "encode a certificate's names");
     } else {
         *ret_subject = base64(subject, n_subject);
         *ret_public_key = base64(key, n_key);

@@ -1,8 +1,8 @@
 /* x509.h - keys, certificate requests and certificates, as PEM or DER texts (OpenSSL underneath).
  *
- * ECDSA on P-256 throughout. Times come from the caller (nanoseconds since 1970), so that a test
- * can let years pass. PEM texts returned are NUL-terminated and the caller's to free; wipe keys
- * with x509_wipe_free(). */
+ * ECDSA on P-256 throughout, but for a root that is brought (x509_root.h). Times come from the
+ * caller (nanoseconds since 1970), so that a test can let years pass. PEM texts returned are
+ * NUL-terminated and the caller's to free; wipe keys with x509_wipe_free(). */
 #ifndef COMMON_X509_H
 #define COMMON_X509_H
 

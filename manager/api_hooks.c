@@ -7,6 +7,7 @@
 #include "manager/allocator/allocator.h"
 #include "manager/allocator/subnets.h"
 #include "manager/ca/ca.h"
+#include "manager/ca/rotation.h"
 #include "manager/endpoints/endpoints.h"
 #include "manager/gate.h"
 #include "manager/host_ports.h"
@@ -85,6 +86,13 @@ static int certify(void *arg, const void *csr_der, size_t csr_len, const struct 
 {
     struct manager *m = arg;
     return ca_certify(store_cluster(m->store), m->loop, csr_der, csr_len, grant, ret_pem, e);
+}
+
+static int rotate_root(void *arg, Cluster *c, const char *certificate_pem, const char *key_pem,
+                       struct err *e)
+{
+    struct manager *m = arg;
+    return rotation_begin(c, m->loop, certificate_pem, key_pem, e);
 }
 
 static bool would_lose_quorum(void *arg, const struct node *n)
@@ -297,6 +305,7 @@ const struct api_ops manager_api_ops = {
     .dial_leader = dial_leader,
     .new_token = new_token,
     .certify = certify,
+    .rotate_root = rotate_root,
     .would_lose_quorum = would_lose_quorum,
     .is_reachable = is_reachable,
     .explain = explain,

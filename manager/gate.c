@@ -35,6 +35,7 @@ struct gate {
     struct list nodes, strangers; /* struct peer; the refused are among the strangers */
     size_t n_nodes, n_strangers;
     struct guests guests;
+    uint64_t root_step;                        /* RootCa.step, as last seen */
     unsigned hurry;                            /* 1 but in tests */
     struct throttle dropped, refused, crowded; /* lines that callers cause */
 
@@ -320,6 +321,12 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
 static void on_store_event(struct store_watcher *w, const struct store_event *ev)
 {
     struct gate *g = CONTAINER_OF(w, struct gate, watcher);
+    const Cluster *c = store_cluster(g->store);
+    if (ev->kind == OBJECT_KIND__OBJECT_CLUSTER && c != NULL && c->ca != NULL &&
+        c->ca->step != g->root_step) {
+        g->root_step = c->ca->step;
+        guests_allow_renewals(&g->guests);
+    }
     if (ev->kind != OBJECT_KIND__OBJECT_NODE || ev->type != STORE_REMOVED)
         return;
     LIST_FOR_EACH(p, &g->nodes, struct peer, link)

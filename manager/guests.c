@@ -68,6 +68,13 @@ void guests_forget(struct guests *gs, struct id node)
     free(guest);
 }
 
+void guests_allow_renewals(struct guests *gs)
+{
+    size_t it = 0;
+    for (struct guest *guest; (guest = map_next(&gs->by_node, &it, NULL, NULL)) != NULL;)
+        guest->renewals.used = 0;
+}
+
 static bool allowance_take(struct allowance *a, unsigned max, uint64_t every_ms, uint64_t now_ms)
 {
     uint64_t back = (now_ms - a->since_ms) / every_ms;

@@ -70,6 +70,9 @@ void guests_leave(struct guest_connection *c);
 /* The node is gone from the store, and will not be back. */
 void guests_forget(struct guests *gs, struct id node);
 
+/* All are asked to renew: what they have used up of that is forgotten. */
+void guests_allow_renewals(struct guests *gs);
+
 /* May the node of this connection have a certificate, a session, an attachment now? Yes uses one
  * up. */
 bool guest_may_renew(struct guest_connection *c, uint64_t now_ms);

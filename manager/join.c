@@ -103,7 +103,8 @@ static int answer(struct joins *j, struct rpc *conn, uint64_t call_id, struct id
     JoinReply r = JOIN_REPLY__INIT;
     r.node_id = node->o->id;
     r.certificate_pem = (ProtobufCBinaryData){strlen(pem), (uint8_t *)pem};
-    r.root_pem = cluster->ca->certificate_pem;
+    CLEANUP(freep) char *roots = ca_roots(cluster->ca);
+    r.root_pem = (ProtobufCBinaryData){strlen(roots), (uint8_t *)roots};
     r.role = node->o->spec->role;
     r.cluster_id = cluster->id;
     r.managers = managers_list(j->store, &r.n_managers);
@@ -331,7 +332,8 @@ void joins_on_renew(struct joins *j, struct rpc *conn, struct id node, uint64_t 
     }
     RenewReply r = RENEW_REPLY__INIT;
     r.certificate_pem = (ProtobufCBinaryData){strlen(pem), (uint8_t *)pem};
-    r.root_pem = cluster->ca->certificate_pem;
+    CLEANUP(freep) char *roots = ca_roots(cluster->ca);
+    r.root_pem = (ProtobufCBinaryData){strlen(roots), (uint8_t *)roots};
     size_t len = renew_reply__get_packed_size(&r);
     uint8_t *out = xmalloc(len);
     renew_reply__pack(&r, out);

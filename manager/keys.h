@@ -15,8 +15,8 @@
  * its disk when its swarmd attaches to the leader. Where something comes first that it cannot open,
  * its manager ends, in words, and is started again.
  *
- * The root's key, which such a one has seen too, is not changed: what it is still good for, and
- * what a rotation of the root would have to do, is in manager/ca/README.md.
+ * The root's key, which such a one has seen too, is not changed by this: what it is still good for,
+ * until the root is rotated, is in manager/ca/README.md.
  *
  * A leader that ends half-way leaves a key that seals nothing; the next finds the cause in the
  * store (a holder that is no manager) and makes one of its own.

@@ -13,6 +13,7 @@
 #include "manager/managers.h"
 #include "manager/netkeys/netkeys.h"
 #include "manager/orchestrator/orchestrator.h"
+#include "manager/rotator.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
@@ -28,6 +29,7 @@ struct leader {
     struct endpoints *endpoints;
     struct netkeys *netkeys;
     struct host_ports *host_ports;
+    struct rotator *rotator;
 };
 
 static ManagerMaterial *material(void *arg, struct id node)
@@ -47,6 +49,12 @@ static int64_t certificate_life_ns(void *arg)
     struct leader *l = arg;
     const Cluster *c = store_cluster(l->store);
     return c != NULL ? ca_life_ns(c) : 0;
+}
+
+static RootsWanted *roots(void *arg)
+{
+    struct leader *l = arg;
+    return rotator_wanted(l->store);
 }
 
 static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *has, size_t n_has)
@@ -97,6 +105,7 @@ static bool may_stop(void *arg, struct id task)
 static const struct dispatcher_ops dispatcher_ops = {.material = material,
                                                      .managers = managers,
                                                      .certificate_life_ns = certificate_life_ns,
+                                                     .roots = roots,
                                                      .on_session = on_session,
                                                      .on_endpoints_set = on_endpoints_set,
                                                      .on_host_ports = on_host_ports,
@@ -143,6 +152,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->logbroker = logbroker_new(loop, store, &logbroker_ops, l);
     l->endpoints = endpoints_new(loop, store, &endpoints_ops, l);
     l->netkeys = netkeys_new(loop, store, &netkeys_ops, l);
+    l->rotator = rotator_new(loop, store);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
     allocator_ask_ports(l->allocator, each_port, l);
@@ -158,6 +168,7 @@ void leader_free(struct leader *l)
     scheduler_free(l->scheduler);
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
+    rotator_free(l->rotator);
     netkeys_free(l->netkeys);
     endpoints_free(STEAL(l->endpoints));
     logbroker_free(STEAL(l->logbroker));
@@ -179,7 +190,10 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
 {
     const struct allocator_call call = {node, method, conn, call_id, answer};
     bool is_for_addresses = method == METHOD__ATTACH || method == METHOD__DETACH;
-    if (is_for_addresses && dispatcher_has_session(l->dispatcher, conn, node))
+    struct err e = {0};
+    if (method == METHOD__ROOTS_KEPT && dispatcher_has_session(l->dispatcher, conn, node))
+        answer(conn, call_id, rotator_on_kept(l->rotator, node, p, n, &e), e.msg);
+    else if (is_for_addresses && dispatcher_has_session(l->dispatcher, conn, node))
         allocator_on_call(l->allocator, &call, p, n);
     else /* which refuses who has no session */
         dispatcher_on_call(l->dispatcher, &wire_rpc, conn, node, method, call_id, p, n);

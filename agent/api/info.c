@@ -121,6 +121,7 @@ static json_t *warnings(const struct info_input *in)
                                *at);
         json_array_append_new(j, json_string(text));
     }
+    json_array_extend(j, json_object_get(in->swarm, "Warnings")); /* mostly there are none */
     if (!in->limits_swap)
         json_array_append_new(j, json_string("WARNING: No swap limit support"));
     if (!in->ip_forward)

@@ -1,7 +1,7 @@
 /* identity.h - who this host is in its swarm, as it lies on disk.
  *
  *     <dir>/node.key            private key, 0600
- *     <dir>/node.crt  root.crt  certificate and the root we trust
+ *     <dir>/node.crt  root.crt  certificate and the root we trust; two of each in a rotation
  *     <dir>/identity.json       ids, role, addresses, who let us in
  *     <dir>/manager.bin         ManagerMaterial with the data keys, 0600; managers only
  *

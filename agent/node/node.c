@@ -433,6 +433,7 @@ void node_on_changed(struct node *n, const NodeChanged *c)
     drop_promotion(n); /* this is newer */
     n->n_managers = c->n_managers;
     renew_policy(n, c->certificate_life_ns);
+    roots_on_wanted(n, c->roots);
     if (c->role == NODE_SPEC__ROLE__MANAGER && c->manager != NULL) {
         be_manager(n, c);
     } else if (c->role == NODE_SPEC__ROLE__WORKER && n->id.role == NODE_SPEC__ROLE__MANAGER) {

@@ -58,6 +58,9 @@ struct node {
     struct timer renewal;
     bool renewing;
     int64_t certificate_life_ns; /* of new ones, as the leader says; 0: not heard yet */
+    bool certificate_unsaved;    /* the disk has the one before, and its roots */
+    RootsWanted *roots;          /* as the leader said last; NULL: not heard yet */
+    struct timer roots_timer;
 
     bool closing;
     unsigned parts; /* on their way out: joins given up, at the end the manager */
@@ -102,5 +105,11 @@ void renew_schedule(struct node *n);
 void renew_policy(struct node *n, int64_t life_ns); /* how long new certificates live */
 void renew_now(struct node *n);
 void renew_stop(struct node *n);
+
+/* roots.c: follows the leader to another root. `w` is borrowed, and may be NULL. */
+void roots_init(struct node *n);
+void roots_on_wanted(struct node *n, const RootsWanted *w);
+void roots_on_renewed(struct node *n);
+void roots_stop(struct node *n);
 
 #endif

@@ -66,7 +66,8 @@ static int take(struct node *n, const RenewReply *r, struct err *e)
     n->id.certificate_pem = STEAL(pem);
     n->id.root_pem = STEAL(root);
     log_info("certificate renewed, good until %s", time_rfc3339(f.not_after_ns).s);
-    if (identity_save_certificate(&n->id, n->dir, e) < 0)
+    n->certificate_unsaved = identity_save_certificate(&n->id, n->dir, e) < 0;
+    if (n->certificate_unsaved)
         log_error("%s -> in use all the same; a restart will find the old one", e->msg);
     return 0;
 }
@@ -93,6 +94,7 @@ static void on_renewed(void *arg, int rv, const uint8_t *p, size_t len, const st
     n->ops->on_identity(n->arg, &n->id);
     manager_process_set_certificate(n->manager, &n->id, NULL);
     renew_schedule(n);
+    roots_on_renewed(n);
 }
 
 static void on_timer(struct timer *t)
@@ -118,6 +120,7 @@ static void on_timer(struct timer *t)
 void renew_init(struct node *n)
 {
     timer_init(&n->renewal, n->loop, on_timer);
+    roots_init(n);
 }
 
 static const char *unit_of(NodeSpec__Role role)
@@ -163,4 +166,5 @@ void node_on_must_renew(struct node *n)
 void renew_stop(struct node *n)
 {
     timer_stop(&n->renewal);
+    roots_stop(n);
 }

@@ -206,11 +206,10 @@ static void on_node_changed(struct session *s, ProtobufCMessage *m)
 {
     const NodeChanged *c = (const NodeChanged *)m;
     take_managers(s, c->managers, c->n_managers);
-    if (c->removed) {
+    if (c->removed)
         removed(s, "this node was removed from the swarm");
-    } else if (s->ops->on_node_changed != NULL) {
+    else if (s->ops->on_node_changed != NULL)
         s->ops->on_node_changed(s->arg, c);
-    }
 }
 
 static void on_leader_gone(struct session *s, ProtobufCMessage *m)
@@ -372,6 +371,7 @@ static void tell_node(struct session *s, const SessionReply *r)
     c.node_labels = r->node_labels;
     c.n_node_labels = r->n_node_labels;
     c.certificate_life_ns = r->certificate_life_ns;
+    c.roots = r->roots;
     if (s->phase == ATTACHED && s->ops->on_node_changed != NULL)
         s->ops->on_node_changed(s->arg, &c);
 }

@@ -94,6 +94,9 @@ struct api_ops {
     /* As ca_certify(), with this cluster's root. May be NULL (then that answers 501). */
     int (*certify)(void *arg, const void *csr_der, size_t csr_len, const struct x509_grant *grant,
                    char **ret_pem, struct err *e);
+    /* As rotation_begin(). May be NULL (then that answers 501). */
+    int (*rotate_root)(void *arg, Cluster *c, const char *certificate_pem, const char *key_pem,
+                       struct err *e);
     /* The managers that answer would be no majority any more without this one. */
     bool (*would_lose_quorum)(void *arg, const struct node *n);
     bool (*is_reachable)(void *arg, const struct node *n); /* a manager, as raft sees it */

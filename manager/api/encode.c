@@ -12,6 +12,7 @@
 #include "manager/api/swarm_spec.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
+#include "manager/store/roots.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
 
@@ -332,17 +333,17 @@ void encode_resource(struct json_writer *w, const struct resource *r)
 
 /* ---------------------------------------------------------------- the swarm */
 
-char *encode_tls_info(const Cluster *c)
+char *encode_tls_info(ProtobufCBinaryData root_pem, ProtobufCBinaryData issuer_pem)
 {
     struct json_writer w = {0};
     CLEANUP(freep) char *subject = NULL;
     CLEANUP(freep) char *key = NULL;
     jw_begin(&w, '{');
-    if (c != NULL && c->ca != NULL && c->ca->certificate_pem.len > 0) {
-        CLEANUP(freep)
-        char *pem = xstrndup((char *)c->ca->certificate_pem.data, c->ca->certificate_pem.len);
-        jw_key_string(&w, "TrustRoot", pem);
-        if (x509_subject_base64(pem, &subject, &key, NULL) == 0) {
+    if (root_pem.len > 0 && issuer_pem.len > 0) {
+        CLEANUP(freep) char *root = xstrndup((char *)root_pem.data, root_pem.len);
+        CLEANUP(freep) char *issuer = xstrndup((char *)issuer_pem.data, issuer_pem.len);
+        jw_key_string(&w, "TrustRoot", root);
+        if (x509_subject_base64(issuer, &subject, &key, NULL) == 0) {
             jw_key_string(&w, "CertIssuerSubject", subject);
             jw_key_string(&w, "CertIssuerPublicKey", key);
         }
@@ -358,7 +359,7 @@ void encode_cluster(struct json_writer *w, const Cluster *c, const char *tls_inf
     jw_meta(w, c->id, c->version, c->created_at_ns, c->updated_at_ns);
     key_json(w, "Spec", swarm_spec_json(c));
     jw_key_raw(w, "TLSInfo", tls_info);
-    jw_key_bool(w, "RootRotationInProgress", false);
+    jw_key_bool(w, "RootRotationInProgress", roots_phase(c->ca) != ROOTS_SETTLED);
     if (minor >= 39) {
         jw_key_strings(w, "DefaultAddrPool", c->default_address_pool, c->n_default_address_pool);
         jw_key_int(w, "SubnetSize", c->subnet_size);

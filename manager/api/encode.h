@@ -37,7 +37,7 @@ void encode_manager_status(struct json_writer *w, const struct node *n, bool is_
 void encode_resource(struct json_writer *w, const struct resource *r);
 
 /* "TrustRoot", issuer and its key; "{}" without a CA. The caller's. */
-char *encode_tls_info(const Cluster *c);
+char *encode_tls_info(ProtobufCBinaryData root_pem, ProtobufCBinaryData issuer_pem);
 /* The swarm; join tokens only where they are asked for (GET /swarm, not GET /info). */
 void encode_cluster(struct json_writer *w, const Cluster *c, const char *tls_info,
                     bool with_join_tokens, unsigned minor);

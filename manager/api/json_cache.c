@@ -9,6 +9,7 @@
 #include "common/mem.h"
 #include "manager/api/encode.h"
 #include "manager/api/spec.h"
+#include "manager/store/roots.h"
 
 #define CACHE_BYTES_MAX (64u << 20) /* beyond it all are forgotten, and made again as needed */
 
@@ -24,7 +25,7 @@ struct json_cache {
 };
 
 struct key {
-    char kind; /* 's'ervice, 'n'ode, task 't'emplate, 'c'luster, 'a'ttached network */
+    char kind; /* 's'ervice, 'n'ode, task 't'emplate, 'c'luster, 'r'oots, 'a'ttached network */
     struct id id;
     uint8_t version[8]; /* of a task template; of the cluster a node was shown with */
 };
@@ -97,7 +98,24 @@ const char *json_cache_tls_info(struct json_cache *t)
     const struct key key = {.kind = 'c'};
     uint64_t version = c != NULL ? c->version : 0;
     const char *text = find(t, &key, version);
-    return text != NULL ? text : keep(t, &key, version, encode_tls_info(c));
+    if (text != NULL)
+        return text;
+    const RootCa *ca = c != NULL ? c->ca : NULL;
+    ProtobufCBinaryData root = ca != NULL ? ca->certificate_pem : (ProtobufCBinaryData){0};
+    return keep(t, &key, version, encode_tls_info(root, roots_issuer(ca)));
+}
+
+/* The swarm's, but for a node that a rotation waits for. */
+static const char *tls_info_of(struct json_cache *t, const Cluster *c, const struct node *n)
+{
+    const RootStep *held = c != NULL ? roots_held_by(c->ca, n->o) : NULL;
+    struct key key = {.kind = 'r'};
+    if (held == NULL)
+        return json_cache_tls_info(t);
+    memcpy(key.version, &held->step, sizeof(key.version));
+    const char *text = find(t, &key, 0);
+    return text != NULL ? text
+                        : keep(t, &key, 0, encode_tls_info(held->root_pem, held->issuer_pem));
 }
 
 const char *json_cache_node(struct json_cache *t, const struct node *n)
@@ -110,7 +128,7 @@ const char *json_cache_node(struct json_cache *t, const struct node *n)
     if (text != NULL)
         return text;
     struct json_writer w = {0};
-    encode_node_open(&w, n, json_cache_tls_info(t));
+    encode_node_open(&w, n, tls_info_of(t, c, n));
     return keep(t, &key, n->generation, jw_text(&w));
 }
 

@@ -10,7 +10,9 @@
 #include "manager/api/json_cache.h"
 #include "manager/api/request.h"
 #include "manager/api/shape.h"
+#include "manager/api/swarm_ca.h"
 #include "manager/api/swarm_spec.h"
+#include "manager/store/roots.h"
 #include "proto/port.h"
 
 void swarm_inspect(struct request *q)
@@ -38,20 +40,12 @@ static void rotate_token(struct request *q, Cluster *c, NodeSpec__Role role, con
               token);
 }
 
-static uint64_t force_rotate(const json_t *spec)
+static int apply_update(struct request *q, json_t *j, Cluster *c, struct err *e)
 {
-    uint64_t n = 0;
-    (void)json_get_uint64(json_get(spec, "CAConfig"), "ForceRotate", &n, NULL); /* 0 otherwise */
-    return n;
-}
-
-static int apply_update(struct request *q, const json_t *j, Cluster *c, struct err *e)
-{
-    CLEANUP(json_decrefp) json_t *old = json_parse(c->spec_json, strlen(c->spec_json), NULL);
     if (request_flag(q, "rotateManagerUnlockKey"))
         return err_set(e, ERR_UNIMPLEMENTED, "autolock is not supported yet");
-    if (force_rotate(j) != force_rotate(old))
-        return err_set(e, ERR_UNIMPLEMENTED, "rotating the root certificate is not supported yet");
+    if (swarm_ca_apply(q, j, c, e) < 0)
+        return e->code;
     if (swarm_spec_apply(j, c, e) < 0)
         return e->code;
     rotate_token(q, c, NODE_SPEC__ROLE__WORKER, "rotateWorkerToken");
@@ -118,6 +112,15 @@ static uint64_t encode_managers(struct json_writer *w, const struct store *s)
     return count;
 }
 
+static void encode_warnings(struct json_writer *w, const struct store *s)
+{
+    CLEANUP(freep) char *waiting = roots_waiting_text(s);
+    if (waiting == NULL)
+        return;
+    CLEANUP(freep) char *text = xasprintf("WARNING: %s", waiting);
+    jw_key_strings(w, "Warnings", &text, 1);
+}
+
 /* From what this manager has applied: it must answer without a leader, too, and then says so. */
 void swarm_info(struct request *q)
 {
@@ -145,6 +148,7 @@ void swarm_info(struct request *q)
         jw_key(&w, "Cluster");
         encode_cluster(&w, c, json_cache_tls_info(a->cache), false, q->minor);
     }
+    encode_warnings(&w, s);
     jw_end(&w, '}');
     reply_json(q, 200, &w);
 }

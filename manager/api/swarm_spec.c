@@ -64,9 +64,12 @@ static int read_ca(const json_t *j, Cluster *c, struct err *e)
                        CERT_EXPIRY_HOURS_MAX, (long long)(expiry / SECOND_NS));
     if (json_array_size(external) > 0)
         return err_set(e, ERR_UNIMPLEMENTED, "external CAs are not supported");
+    /* An update has taken these out: swarm_ca.h. */
     if (json_string_length(json_get(ca, "SigningCAKey")) > 0 ||
         json_string_length(json_get(ca, "SigningCACert")) > 0)
-        return err_set(e, ERR_UNIMPLEMENTED, "bringing a CA of one's own is not supported");
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "a swarm begins with a root that it makes: bring your own afterwards, with "
+                       "`swarm ca --rotate --ca-cert FILE --ca-key FILE`");
     c->certificate_expiry_ns = expiry == 0 ? CERT_EXPIRY_NS : expiry;
     return 0;
 }

@@ -9,21 +9,36 @@
 #include "common/mem.h"
 #include "common/tls.h"
 #include "common/x509.h"
+#include "manager/store/roots.h"
 #include "manager/store/store.h"
 #include "proto/join_token.h"
 
 #define DAY_NS  (INT64_C(86400) * 1000000000)
 #define YEAR_NS (365 * DAY_NS)
 
-static char *bytes_text(const ProtobufCBinaryData *b)
+char *ca_text(ProtobufCBinaryData pem)
 {
-    return xstrndup((const char *)b->data, b->len);
+    return pem.len > 0 ? xstrndup((const char *)pem.data, pem.len) : xstrdup("");
+}
+
+char *ca_roots(const RootCa *ca)
+{
+    CLEANUP(freep) char *root = ca_text(ca->certificate_pem);
+    if (roots_phase(ca) != ROOTS_BRINGING)
+        return STEAL(root);
+    CLEANUP(freep) char *next = ca_text(ca->rotation->certificate_pem);
+    return xasprintf("%s%s", root, next);
+}
+
+char *ca_bridge(const RootCa *ca)
+{
+    return ca->rotation != NULL ? ca_text(ca->rotation->bridge_pem) : xstrdup("");
 }
 
 char *ca_new_token(struct loop *loop, const RootCa *ca)
 {
     struct join_token t;
-    CLEANUP(freep) char *pem = bytes_text(&ca->certificate_pem);
+    CLEANUP(freep) char *pem = ca_text(ca->certificate_pem);
     if (tls_pem_digest(pem, t.root_digest, NULL) < 0)
         return xstrdup(""); /* no root, no token: nothing can join */
     loop_random(loop, t.secret, sizeof(t.secret));
@@ -33,17 +48,27 @@ char *ca_new_token(struct loop *loop, const RootCa *ca)
     return text;
 }
 
-int ca_new_root(struct loop *loop, int64_t now_ns, RootCa **ret, struct err *e)
+int ca_new_pair(int64_t now_ns, char **ret_pem, char **ret_key_pem, struct err *e)
 {
-    char *key = NULL, *pem = NULL;
+    char *key = NULL;
     if (x509_key_new(&key, e) < 0)
         return e != NULL ? e->code : ERR_INTERNAL;
     int rv = x509_root_new(key, "swarm-ca", now_ns - CA_BACKDATE_NS,
-                           now_ns + CA_ROOT_YEARS * YEAR_NS, &pem, e);
+                           now_ns + CA_ROOT_YEARS * YEAR_NS, ret_pem, e);
     if (rv < 0) {
         x509_wipe_free(key);
         return rv;
     }
+    *ret_key_pem = key;
+    return 0;
+}
+
+int ca_new_root(struct loop *loop, int64_t now_ns, RootCa **ret, struct err *e)
+{
+    char *key = NULL, *pem = NULL;
+    int rv = ca_new_pair(now_ns, &pem, &key, e);
+    if (rv < 0)
+        return rv;
     RootCa *ca = xmalloc(sizeof(*ca));
     root_ca__init(ca);
     ca->certificate_pem = (ProtobufCBinaryData){strlen(pem), (uint8_t *)pem};
@@ -64,7 +89,8 @@ int ca_check_token(const Cluster *cluster, const char *token, NodeSpec__Role *re
         return err_set(e, ERR_INTERNAL, "the cluster has no join tokens");
     if (memcmp(given.root_digest, worker.root_digest, sizeof(given.root_digest)) != 0)
         return err_set(e, ERR_DENIED,
-                       "the join token is for another cluster (its root certificate differs)");
+                       "the join token is for another cluster (its root certificate differs), or "
+                       "from before the root was rotated");
     bool is_worker = join_token_secret_equal(&given, &worker);
     bool is_manager = join_token_secret_equal(&given, &manager);
     if (!is_worker && !is_manager)
@@ -87,10 +113,18 @@ int64_t ca_life_ns(const Cluster *cluster)
 static int sign(const Cluster *cluster, const void *csr_der, size_t csr_len,
                 const struct x509_grant *grant, char **ret_pem, struct err *e)
 {
-    CLEANUP(freep) char *root = bytes_text(&cluster->ca->certificate_pem);
-    char *key = bytes_text(&cluster->ca->key_pem);
-    int rv = x509_issue(root, key, csr_der, csr_len, grant, ret_pem, e);
+    const RootCa *ca = cluster->ca;
+    /* The API's clients know one root, and keep it until it is the swarm's no more. */
+    bool by_next = grant->use == X509_FOR_NODE && roots_phase(ca) == ROOTS_BRINGING;
+    CLEANUP(freep)
+    char *root = ca_text(by_next ? ca->rotation->certificate_pem : ca->certificate_pem);
+    CLEANUP(freep) char *bridge = by_next ? ca_bridge(ca) : xstrdup("");
+    CLEANUP(freep) char *leaf = NULL;
+    char *key = ca_text(by_next ? ca->rotation->key_pem : ca->key_pem);
+    int rv = x509_issue(root, key, csr_der, csr_len, grant, &leaf, e);
     x509_wipe_free(key);
+    if (rv == 0)
+        *ret_pem = xasprintf("%s%s", leaf, bridge);
     return rv;
 }
 

@@ -9,7 +9,8 @@
  * Every manager knows the root key, and so does whoever was one. What that key signs is not enough
  * to be somebody: a node's id is made from its own key, and a certificate counts only for the key
  * that its name is made from (x509_node_id()). Who keeps the root key after a removal can still
- * pass for a manager before a host that joins (agent/node/join.h); that ends with a new root.
+ * pass for a manager before a host that joins (agent/node/join.h); that ends with a new root
+ * (rotation.h).
  *
  * An ended certificate is good for one thing: to get a new one. Times are compared with
  * X509_CLOCKS_APART_NS to spare.
@@ -39,6 +40,15 @@ struct x509_grant;
  * On the heap, protobuf-c's way. */
 int ca_new_root(struct loop *loop, int64_t now_ns, RootCa **ret, struct err *e);
 
+/* Certificate and key alone; wipe the key with x509_wipe_free(). */
+int ca_new_pair(int64_t now_ns, char **ret_pem, char **ret_key_pem, struct err *e);
+
+/* Texts, on the heap: of a field; of the roots that nodes are to trust; of what they are to show
+ * behind their certificates, which is "" but in a rotation (rotation.h). */
+char *ca_text(ProtobufCBinaryData pem);
+char *ca_roots(const RootCa *ca);
+char *ca_bridge(const RootCa *ca);
+
 /* A fresh join token for this root; on the heap. */
 char *ca_new_token(struct loop *loop, const RootCa *ca);
 
@@ -51,7 +61,7 @@ int64_t ca_life_ns(const Cluster *cluster);
 
 /* A certificate for the key in the request, which must be the key that `node_id` is made from
  * (ERR_INVALID). `serial` must never repeat for this cluster. `role` is the node's at this moment.
- */
+ * ca_bridge() follows it in the text. */
 int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, const void *csr_der,
              size_t csr_len, uint64_t serial, int64_t now_ns, char **ret_pem, struct err *e);
 

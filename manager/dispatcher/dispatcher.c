@@ -184,6 +184,16 @@ static void look_at_certificate_life(struct dispatcher *d)
     dispatcher_tell(d);
 }
 
+/* Each step of a rotation has another number, and its end 0. */
+static void look_at_roots(struct dispatcher *d)
+{
+    uint64_t step = d->roots != NULL ? d->roots->step : 0;
+    object_free(d->roots);
+    d->roots = d->ops->roots != NULL ? d->ops->roots(d->arg) : NULL;
+    if (d->roots != NULL && d->roots->step != step)
+        dispatcher_tell(d);
+}
+
 static void on_network_event(struct dispatcher *d)
 {
     size_t it = 0;
@@ -194,8 +204,10 @@ static void on_network_event(struct dispatcher *d)
 static void on_store_event(struct store_watcher *w, const struct store_event *ev)
 {
     struct dispatcher *d = CONTAINER_OF(w, struct dispatcher, watcher);
-    if (ev->kind == OBJECT_KIND__OBJECT_CLUSTER)
+    if (ev->kind == OBJECT_KIND__OBJECT_CLUSTER) {
         look_at_certificate_life(d);
+        look_at_roots(d);
+    }
     if (ev->kind == OBJECT_KIND__OBJECT_RESOURCE && ev->resource == RESOURCE__KIND__NETWORK)
         on_network_event(d);
     if (ev->kind == OBJECT_KIND__OBJECT_NODE) {
@@ -292,6 +304,7 @@ struct dispatcher *dispatcher_new(struct loop *loop, struct store *store,
     delivery_init(d);
     telling_init(d);
     look_at_certificate_life(d);
+    look_at_roots(d);
     d->watcher.on_event = on_store_event;
     store_watch(store, &d->watcher);
     for (const struct node *n = store_next_node(store, NULL); n != NULL;
@@ -308,6 +321,7 @@ void dispatcher_free(struct dispatcher *d)
     telling_stop(d);
     store_unwatch(d->store, &d->watcher);
     statuses_free(d->statuses);
+    object_free(d->roots);
     map_done(&d->peers, free_peer);
     free(d);
 }

@@ -37,6 +37,8 @@ struct dispatcher_ops {
     Manager **(*managers)(void *arg, size_t *ret_n);
     /* How long certificates live that are issued now. May be NULL: nobody is told. */
     int64_t (*certificate_life_ns)(void *arg);
+    /* Which roots nodes are to have, the caller's; NULL: none. May be NULL: nobody is told. */
+    RootsWanted *(*roots)(void *arg);
     /* A session of the node began, with what its agent has of the swarm's networks, or ended. May
      * be NULL. */
     void (*on_session)(void *arg, struct id node, bool up, EndpointsSet *const *has, size_t n_has);

@@ -66,6 +66,7 @@ struct dispatcher {
     struct defer tell_turn;
     bool tell_all;
     int64_t certificate_life_ns; /* as nodes are told */
+    RootsWanted *roots;          /* likewise; may be NULL */
 
     /* silence.c: how many were judged in this turn of the loop */
     uint64_t judged_at_ms;

@@ -101,8 +101,20 @@ static bool is_about_networks(const Operation *op)
     }
 }
 
+/* An older manager would keep no node's step, and as the leader sign with the old root. */
+static bool is_about_roots(const Operation *op)
+{
+    if (op->op_case == OPERATION__OP_REPORT_NODE)
+        return op->report_node->root_step != 0;
+    return op->op_case == OPERATION__OP_PUT_CLUSTER && op->put_cluster->ca != NULL &&
+           op->put_cluster->ca->rotation != NULL;
+}
+
 uint32_t change_level(const Change *c)
 {
+    for (size_t i = 0; i < c->n_operations; i++)
+        if (is_about_roots(c->operations[i]))
+            return STORE_LEVEL_ROOTS;
     for (size_t i = 0; i < c->n_operations; i++)
         if (is_job(c->operations[i]))
             return STORE_LEVEL_JOBS;

@@ -190,6 +190,14 @@ static unsigned report_description(const struct store *s, struct moment now, Nod
     return CHANGED_DESCRIPTION;
 }
 
+static unsigned report_root_step(Node *o, const NodeReport *r)
+{
+    if (r->root_step == 0 || r->root_step == o->root_step)
+        return 0;
+    o->root_step = r->root_step;
+    return CHANGED_STATUS;
+}
+
 static unsigned report_membership(Node *o, const NodeReport *r)
 {
     unsigned changed = 0;
@@ -220,7 +228,8 @@ static void report_node(struct store *s, struct moment now, NodeReport *r)
     n->o = o;
     Node__State old_state = o->state;
     unsigned changed = report_addresses(o, r) | report_state(o, r) |
-                       report_description(s, now, o, r) | report_membership(o, r);
+                       report_description(s, now, o, r) | report_membership(o, r) |
+                       report_root_step(o, r);
     if (changed == 0)
         return;
     o->updated_at_ns = now.at_ns;
