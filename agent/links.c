@@ -59,6 +59,15 @@ static void on_identity(void *arg, const struct identity *id)
     session_start(g->session);
 }
 
+static void on_locked(void *arg, struct id node_id)
+{
+    struct agent *g = arg;
+    if (g->session == NULL)
+        return;
+    runner_set_node(g->runner, node_id);
+    overlay_set_node(g->overlay, node_id);
+}
+
 static void on_tasks_cleared(void *arg)
 {
     struct agent *g = arg;
@@ -106,6 +115,7 @@ static void call(void *arg, uint16_t method, const void *p, size_t n, uint32_t t
 const struct node_ops agent_node_ops = {
     .describe = describe,
     .on_identity = on_identity,
+    .on_locked = on_locked,
     .on_left = on_left,
     .on_manager = on_manager,
     .call = call,
@@ -413,6 +423,13 @@ static void api_leave(void *arg, bool force, node_cb cb, void *cb_arg)
         node_leave(g->node, force, cb, cb_arg);
 }
 
+static void api_unlock(void *arg, const char *key, node_cb cb, void *cb_arg)
+{
+    struct agent *g = arg;
+    if (!is_closing(g, cb, cb_arg))
+        node_unlock(g->node, key, cb, cb_arg);
+}
+
 static void each_container(void *arg, void (*each)(void *arg, const struct container_view *v),
                            void *each_arg)
 {
@@ -459,6 +476,7 @@ const struct api_ops agent_api_ops = {
     .init = api_init,
     .join = api_join,
     .leave = api_leave,
+    .unlock = api_unlock,
     .each_container = each_container,
     .find_container = find_container,
     .container_stats = container_stats,
@@ -476,6 +494,8 @@ void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t 
     struct err e;
     if (g->session == NULL || g->node == NULL)
         cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping"), NULL, 0, &e);
+    else if (node_state(g->node) == NODE_LOCKED)
+        cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, NODE_LOCKED_WORDS), NULL, 0, &e);
     else if (node_state(g->node) == NODE_INACTIVE)
         cb(cb_arg,
            err_set(&e, ERR_NOT_FOUND,

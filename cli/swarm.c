@@ -21,7 +21,7 @@
 /* ---- settings of the whole swarm: init and update share these ---- */
 
 static const struct flag spec_own[] = {
-    {"autolock", 0, FLAG_SWITCH, NULL, "Managers need a key after a restart (not built yet)", NULL},
+    {"autolock", 0, FLAG_SWITCH, NULL, "Managers need the unlock key after a restart", NULL},
     {"cert-expiry", 0, FLAG_TEXT, "duration", "Life of node certificates (default 2160h)", NULL},
     {"dispatcher-heartbeat", 0, FLAG_TEXT, "duration",
      "Time between heartbeats (default 500ms, shown as 5s)", NULL},

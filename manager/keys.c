@@ -24,6 +24,7 @@ struct keys {
     void *arg;
     struct keyring ring;
     struct store_watcher watcher;
+    uint64_t unlock_key_changes; /* as the store said last */
 
     /* on the leader */
     bool leads;
@@ -218,11 +219,24 @@ static void use_what_the_store_says(struct keys *k)
     k->ops->use(k->arg, c->data_key_in_use);
 }
 
+/* It travels with the data keys. Who is away, or follows another leader, gets it with a session. */
+static void tell_of_unlock_key(struct keys *k)
+{
+    const Cluster *c = store_cluster(k->store);
+    if (c == NULL || c->unlock_key_changes == k->unlock_key_changes)
+        return;
+    k->unlock_key_changes = c->unlock_key_changes;
+    if (k->leads)
+        k->ops->tell(k->arg);
+}
+
 static void on_store_event(struct store_watcher *w, const struct store_event *ev)
 {
     struct keys *k = CONTAINER_OF(w, struct keys, watcher);
-    if (ev->kind == OBJECT_KIND__OBJECT_CLUSTER)
+    if (ev->kind == OBJECT_KIND__OBJECT_CLUSTER) {
         use_what_the_store_says(k);
+        tell_of_unlock_key(k);
+    }
     if (ev->kind == OBJECT_KIND__OBJECT_CLUSTER || ev->kind == OBJECT_KIND__OBJECT_NODE)
         look_after(k, LOOK_MS);
 }
@@ -352,6 +366,7 @@ void keys_begin(struct keys *k)
 {
     assert(k->watcher.on_event == NULL);
     use_what_the_store_says(k);
+    tell_of_unlock_key(k);
     k->watcher.on_event = on_store_event;
     store_watch(k->store, &k->watcher);
 }

@@ -45,5 +45,18 @@ ManagerMaterial *managers_material(const struct store *store, struct keys *keys,
     m->data_key_in_use = cluster->data_key_in_use;
     m->data_keys = keys != NULL ? keys_for(keys, node_id, &m->n_data_keys) : NULL;
     m->peers = managers_list(store, &m->n_peers);
+    if (node->o->spec->role == NODE_SPEC__ROLE__MANAGER) { /* one on its way out keeps its own */
+        ManagerLock lock = managers_lock(cluster);
+        m->lock = message_copy(&lock.base);
+    }
     return m;
+}
+
+ManagerLock managers_lock(const Cluster *c)
+{
+    ManagerLock lock = MANAGER_LOCK__INIT;
+    lock.unlock_key = c->unlock_key;
+    lock.epoch = c->epoch;
+    lock.changes = c->unlock_key_changes;
+    return lock;
 }

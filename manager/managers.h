@@ -20,4 +20,7 @@ void managers_free(Manager **m, size_t n);
  * id. The caller's to free, with message_wipe_free(). */
 ManagerMaterial *managers_material(const struct store *store, struct keys *keys, struct id node);
 
+/* What managers' hosts are to lock their keys with. Borrows from `c`. */
+ManagerLock managers_lock(const Cluster *c);
+
 #endif

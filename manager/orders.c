@@ -15,7 +15,7 @@
 static void reply_who(const struct manager *m, struct rpc *conn, uint64_t call_id)
 {
     size_t len;
-    uint8_t *p = start_reply(&m->start, &len);
+    uint8_t *p = start_reply(&m->start, store_cluster(m->store), &len);
     rpc_reply(conn, call_id, p, len);
     mem_wipe(p, len);
     free(p);

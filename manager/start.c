@@ -10,9 +10,11 @@
 #include "common/x509.h"
 #include "manager/allocator/ingress.h"
 #include "manager/allocator/subnets.h"
+#include "manager/api/autolock.h"
 #include "manager/api/shape.h"
 #include "manager/api/swarm_spec.h"
 #include "manager/ca/ca.h"
+#include "manager/managers.h"
 #include "manager/store/change.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
@@ -107,15 +109,17 @@ static Cluster *new_cluster(struct start *s, struct loop *loop, const ManagerSta
 
 /* As the API's update would: what it refuses, no swarm begins with. "" is the spec of who asks for
  * nothing. */
-static int apply_spec(Cluster *c, const char *text, struct err *e)
+static int apply_spec(Cluster *c, struct loop *loop, const ManagerStart *order, struct err *e)
 {
-    if (text[0] == '\0')
-        text = "{}";
+    const char *text = order->swarm_spec_json[0] != '\0' ? order->swarm_spec_json : "{}";
     CLEANUP(json_decrefp) json_t *given = json_parse(text, strlen(text), e);
     if (given == NULL)
         return err_wrap(e, "spec of the swarm");
     CLEANUP(json_decrefp) json_t *spec = shape_normalise(given, swarm_shape);
-    return swarm_spec_apply(spec, c, e);
+    if (order->autolock)
+        json_object_set_new(json_inside(spec, "EncryptionConfig"), "AutoLockManagers", json_true());
+    int rv = swarm_spec_apply(spec, c, e);
+    return rv < 0 ? rv : autolock_apply(spec, false, loop, c, e);
 }
 
 static Node *new_node(const struct start *s, const ManagerStart *order)
@@ -164,7 +168,7 @@ static int prepare_init(struct start *s, struct loop *loop, const ManagerStart *
     s->cluster = new_cluster(s, loop, order, now_ns, e);
     if (s->cluster == NULL)
         return ERR_INTERNAL;
-    int rv = apply_spec(s->cluster, order->swarm_spec_json, e);
+    int rv = apply_spec(s->cluster, loop, order, e);
     if (rv < 0)
         return rv;
     loop_random(loop, &serial, sizeof(serial));
@@ -243,7 +247,7 @@ int start_check_peer(const struct start *s, uint64_t raft_id, X509 *certificate,
                          id_text(node).s);
 }
 
-uint8_t *start_reply(const struct start *s, size_t *ret_len)
+uint8_t *start_reply(const struct start *s, const Cluster *cluster, size_t *ret_len)
 {
     ManagerStarted r = MANAGER_STARTED__INIT;
     Certificate c = CERTIFICATE__INIT;
@@ -251,7 +255,12 @@ uint8_t *start_reply(const struct start *s, size_t *ret_len)
         (ProtobufCBinaryData){strlen(s->certificate_pem), (uint8_t *)s->certificate_pem};
     c.root_pem = (ProtobufCBinaryData){strlen(s->root_pem), (uint8_t *)s->root_pem};
     ManagerMaterial m = *s->material;
+    ManagerLock lock;
     m.epoch = s->epoch;
+    if (cluster != NULL) {
+        lock = managers_lock(cluster);
+        m.lock = &lock;
+    }
     r.node_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)s->node_id.b};
     r.cluster_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)s->cluster_id.b};
     r.certificate = &c;

@@ -43,7 +43,8 @@ int start_identify(const struct start *s, X509 *certificate, struct id *ret_node
 int start_check_peer(const struct start *s, uint64_t raft_id, X509 *certificate, struct err *e);
 
 /* What swarmd is answered: who this is, the certificate (INIT), the material to keep. Packed, on
- * the heap; wipe it. */
-uint8_t *start_reply(const struct start *s, size_t *ret_len);
+ * the heap; wipe it. With the lock of `cluster` (may be NULL), so that the keys of a new or forced
+ * swarm are locked as it says from their first moment on a disk. */
+uint8_t *start_reply(const struct start *s, const Cluster *cluster, size_t *ret_len);
 
 #endif

@@ -16,6 +16,9 @@ void api_no_manager(const struct node_info *info, struct err *ret)
         err_set(ret, ERR_SWARM_STATE, "This node's membership in the swarm is unusable: %s",
                 info->error);
         return;
+    case NODE_LOCKED:
+        err_set(ret, ERR_SWARM_STATE, NODE_LOCKED_WORDS);
+        return;
     case NODE_ACTIVE:
         if (info->is_manager)
             err_set(ret, ERR_UNAVAILABLE,

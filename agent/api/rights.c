@@ -60,7 +60,7 @@ const struct right rights[] = {
     {"DELETE", "/nodes/*",                       ROLE_ADMIN,  "node.remove"},
 
     {"GET",    "/swarm",                         ROLE_ADMIN,  NULL},
-    {"GET",    "/swarm/unlockkey",               ROLE_ADMIN,  NULL},
+    {"GET",    "/swarm/unlockkey",               ROLE_ADMIN,  "swarm.unlock-key"},
     {"POST",   "/swarm/update",                  ROLE_ADMIN,  "swarm.update"},
     {"POST",   "/swarm/init",                    ROLE_ADMIN,  "swarm.init"},
     {"POST",   "/swarm/join",                    ROLE_ADMIN,  "swarm.join"},

@@ -1,4 +1,4 @@
-/* swarm.c - init, join and leave: how this host gets into a swarm and out of it. */
+/* swarm.c - init, join, leave and unlock: how this host gets into a swarm and out of it. */
 #include <string.h>
 #include <strings.h>
 
@@ -78,7 +78,6 @@ void api_swarm_init(struct api *a, struct http_request *r, const char *name)
     if (body == NULL)
         return;
     struct node_init_request q = {.listen_addr = "", .advertise_addr = "", .data_path_addr = ""};
-    bool autolock = false;
     json_t *spec = NULL;
     char **pools = NULL;
     struct err e;
@@ -90,7 +89,7 @@ void api_swarm_init(struct api *a, struct http_request *r, const char *name)
     if (rv == 0)
         rv = json_get_bool(body, "ForceNewCluster", &q.force_new_cluster, &e);
     if (rv == 0)
-        rv = json_get_bool(body, "AutoLockManagers", &autolock, &e);
+        rv = json_get_bool(body, "AutoLockManagers", &q.autolock, &e);
     if (rv == 0)
         rv = json_get_object(body, "Spec", &spec, &e);
     if (rv == 0)
@@ -103,13 +102,13 @@ void api_swarm_init(struct api *a, struct http_request *r, const char *name)
         rv = read_number(body, "DataPathPort", UINT16_MAX, &q.data_path_port, &e);
     if (rv == 0 && strv_len(pools) > ADDRESSES_MAX)
         rv = err_set(&e, ERR_INVALID, "more than %d address pools", ADDRESSES_MAX);
-    if (rv == 0 && autolock)
-        rv = err_set(&e, ERR_UNIMPLEMENTED, "locking managers (--autolock) is not built yet");
     if (rv < 0) {
         api_reply_err(r, &e);
     } else {
         CLEANUP(freep) char *spec_text = spec != NULL ? json_dumps(spec, JSON_COMPACT) : NULL;
         q.spec_json = spec_text;
+        q.autolock |=
+            json_is_true(json_get(json_get(spec, "EncryptionConfig"), "AutoLockManagers"));
         q.default_address_pool = (const char *const *)pools;
         a->ops->init(a->ops_arg, &q, on_changed, change_new(a, r, true));
     }
@@ -159,6 +158,20 @@ void api_swarm_leave(struct api *a, struct http_request *r, const char *name)
 
 void api_swarm_unlock(struct api *a, struct http_request *r, const char *name)
 {
-    (void)a, (void)name; /* there is no autolock */
-    http_reply_error(r, 409, "swarm is not locked");
+    (void)name;
+    CLEANUP(json_decrefp) json_t *body = api_body(r);
+    if (body == NULL)
+        return;
+    const char *key = "";
+    struct node_info info;
+    struct err e;
+    a->ops->node_info(a->ops_arg, &info);
+    if (info.state != NODE_LOCKED && !info.is_manager) {
+        api_no_manager(&info, &e);
+        api_reply_err(r, &e);
+    } else if (json_get_string(body, "UnlockKey", &key, &e) < 0) {
+        api_reply_err(r, &e);
+    } else {
+        a->ops->unlock(a->ops_arg, key, on_changed, change_new(a, r, false));
+    }
 }

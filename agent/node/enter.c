@@ -110,6 +110,7 @@ static int begin_init(struct node *n, const struct node_init_request *q, struct 
         o.n_default_address_pool++;
     o.subnet_size = q->subnet_size;
     o.data_path_port = q->data_path_port;
+    o.autolock = q->autolock;
     n->manager_wanted = true;
     manager_process_start(n->manager, &o);
     return 0;
@@ -117,11 +118,18 @@ static int begin_init(struct node *n, const struct node_init_request *q, struct 
 
 /* A new cluster is made of a manager's state: where there is none, or it is not ours to take just
  * now, nothing is begun. Never a fresh swarm in its place. */
-static int check_forceable(const struct node *n, struct err *e)
+static int check_forceable(const struct node *n, bool autolock, struct err *e)
 {
+    if (n->state == NODE_LOCKED)
+        return err_set(e, ERR_SWARM_STATE, NODE_LOCKED_WORDS);
     if (n->request != REQUEST_NONE || n->leave != LEAVE_NOT || n->demoting)
         return err_set(e, ERR_SWARM_STATE, "another swarm operation is in progress on this node");
-    if (n->state == NODE_ACTIVE && n->id.role == NODE_SPEC__ROLE__MANAGER)
+    bool is_manager = n->state == NODE_ACTIVE && n->id.role == NODE_SPEC__ROLE__MANAGER;
+    if (is_manager && autolock && !identity_has_lock(&n->id))
+        return err_set(e, ERR_INVALID,
+                       "--force-new-cluster keeps the swarm's settings, and autolock is off: force "
+                       "it without --autolock, then run `swarm update --autolock=true`");
+    if (is_manager)
         return 0;
     return err_set(e, ERR_SWARM_STATE,
                    "--force-new-cluster makes a new cluster of a manager's state, and this node is "
@@ -143,7 +151,7 @@ void node_init(struct node *n, const struct node_init_request *q, node_cb cb, vo
 {
     struct err e = {0};
     if (q->force_new_cluster) {
-        if (check_forceable(n, &e) < 0) {
+        if (check_forceable(n, q->autolock, &e) < 0) {
             node_refuse(n, cb, arg, &e);
             return;
         }
@@ -210,6 +218,7 @@ static void on_joined(void *arg, int rv, struct identity *id, const struct err *
         node_answer(n, why.code, &why);
         return;
     }
+    node_note_lock(n);
     node_activate(n);
     if (n->id.role == NODE_SPEC__ROLE__MANAGER)
         node_start_manager(n, MANAGER_START__MODE__JOIN);

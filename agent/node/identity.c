@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/node/vault.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -16,10 +17,11 @@
 #define PEM_BYTES_MAX      (256u * 1024)
 #define JSON_BYTES_MAX     (64u * 1024)
 #define MATERIAL_BYTES_MAX (256u * 1024)
+#define VAULT_BYTES_MAX    (PEM_BYTES_MAX + MATERIAL_BYTES_MAX)
 
 static const char key_file[] = "node.key", certificate_file[] = "node.crt",
                   root_file[] = "root.crt", json_file[] = "identity.json",
-                  material_file[] = "manager.bin";
+                  material_file[] = "manager.bin", vault_file[] = "locked.bin";
 
 /* ---------------------------------------------------------------- material */
 
@@ -42,6 +44,15 @@ static void make_room(DataKey **keys, size_t *n, uint32_t in_use)
     }
 }
 
+static ManagerLock *later_lock(ManagerLock *old, ManagerLock *news)
+{
+    if (old == NULL || news == NULL)
+        return news != NULL ? news : old;
+    if (old->epoch != news->epoch)
+        return old->epoch > news->epoch ? old : news;
+    return old->changes > news->changes ? old : news;
+}
+
 ManagerMaterial *manager_material_merge(const ManagerMaterial *old, const ManagerMaterial *news)
 {
     ManagerMaterial m = *news; /* borrows all of it; the order is by age, the first is the oldest */
@@ -55,7 +66,19 @@ ManagerMaterial *manager_material_merge(const ManagerMaterial *old, const Manage
     make_room(keys, &n, news->data_key_in_use);
     m.data_keys = keys;
     m.n_data_keys = n;
+    m.lock = later_lock(old != NULL ? old->lock : NULL, news->lock);
     return message_copy(&m.base);
+}
+
+bool identity_has_lock(const struct identity *id)
+{
+    return id->material != NULL && id->material->lock != NULL &&
+           id->material->lock->unlock_key.len > 0;
+}
+
+uint64_t identity_lock_changes(const struct identity *id)
+{
+    return id->material != NULL && id->material->lock != NULL ? id->material->lock->changes : 0;
 }
 
 void identity_done(struct identity *id)
@@ -141,6 +164,7 @@ static int read_material(int dirfd, struct identity *id, struct err *e)
 {
     if (id->role == NODE_SPEC__ROLE__WORKER) { /* a demotion that a crash has cut short */
         (void)unlinkat(dirfd, material_file, 0);
+        (void)unlinkat(dirfd, vault_file, 0);
         return 0;
     }
     struct buf b = {0};
@@ -155,12 +179,47 @@ static int read_material(int dirfd, struct identity *id, struct err *e)
     return rv < 0 ? corrupt(e, material_file) : 0;
 }
 
+/* Nothing there is no error. */
+static int remove_file(int dirfd, const char *file, struct err *e)
+{
+    if (unlinkat(dirfd, file, 0) < 0)
+        return errno == ENOENT ? 0 : err_errno(e, errno, "remove %s", file);
+    return fs_sync_dir(dirfd, e);
+}
+
+static int remove_clear_keys(int dirfd, struct err *e)
+{
+    int rv = remove_file(dirfd, material_file, e);
+    return rv < 0 ? rv : remove_file(dirfd, key_file, e);
+}
+
+/* Key and material; or, of a manager that has them locked, only that it has. */
+static int read_keys(int dirfd, struct identity *id, struct err *e)
+{
+    struct buf b = {0};
+    int rv = id->role == NODE_SPEC__ROLE__MANAGER
+                 ? fs_read_file(dirfd, vault_file, VAULT_BYTES_MAX, &b, e)
+                 : ERR_NOT_FOUND;
+    if (rv == 0)
+        rv = vault_check(&b, e);
+    buf_done(&b);
+    if (rv == ERR_NOT_FOUND) {
+        rv = read_pem(dirfd, key_file, &id->key_pem, e);
+        return rv < 0 ? rv : read_material(dirfd, id, e);
+    }
+    if (rv < 0)
+        return corrupt(e, vault_file);
+    id->is_locked = true;
+    (void)remove_clear_keys(dirfd, NULL); /* a crash has left them; else the next save does it */
+    return 0;
+}
+
 /* The certificate must be of this node, this cluster and this key. */
 static int check(const struct identity *id, struct err *e)
 {
     struct x509_facts f;
     if (x509_facts_pem(id->certificate_pem, &f, e) < 0 ||
-        x509_check_pair(id->certificate_pem, id->key_pem, e) < 0)
+        (!id->is_locked && x509_check_pair(id->certificate_pem, id->key_pem, e) < 0))
         return corrupt(e, certificate_file);
     if (strcmp(f.common_name, id_text(id->node_id).s) != 0 ||
         strcmp(f.organization, id_text(id->cluster_id).s) != 0)
@@ -179,13 +238,11 @@ int identity_load(struct identity *ret, const char *dir, struct err *e)
         return err_errno(e, errno, "open %s", dir);
     int rv = read_json(dirfd, &id, e);
     if (rv == 0)
-        rv = read_pem(dirfd, key_file, &id.key_pem, e);
+        rv = read_keys(dirfd, &id, e);
     if (rv == 0)
         rv = read_pem(dirfd, certificate_file, &id.certificate_pem, e);
     if (rv == 0)
         rv = read_pem(dirfd, root_file, &id.root_pem, e);
-    if (rv == 0)
-        rv = read_material(dirfd, &id, e);
     if (rv == 0)
         rv = check(&id, e);
     if (rv < 0) {
@@ -194,6 +251,30 @@ int identity_load(struct identity *ret, const char *dir, struct err *e)
     }
     *ret = id;
     return 0;
+}
+
+int identity_unlock(struct identity *id, const char *dir, const uint8_t key[UNLOCK_KEY_BYTES],
+                    struct err *e)
+{
+    assert(id->is_locked);
+    CLEANUP(freep) char *path = xasprintf("%s/%s", dir, vault_file);
+    struct buf b = {0};
+    LockedKeys *keys = NULL;
+    int rv = fs_read_file(AT_FDCWD, path, VAULT_BYTES_MAX, &b, e);
+    if (rv == 0)
+        rv = vault_open(&b, id->node_id, key, &keys, e);
+    buf_done(&b);
+    if (rv == 0 && keys->material == NULL)
+        rv = err_set(e, ERR_CORRUPT, "it holds no data keys");
+    if (rv == 0)
+        rv = x509_check_pair(id->certificate_pem, keys->key_pem, e);
+    if (rv == 0) {
+        id->key_pem = xstrdup(keys->key_pem);
+        id->material = STEAL(keys->material);
+        id->is_locked = false;
+    }
+    message_wipe_free(keys);
+    return rv == 0 || rv == ERR_UNAUTHENTICATED ? rv : corrupt(e, vault_file);
 }
 
 /* ---------------------------------------------------------------- writing */
@@ -215,13 +296,6 @@ static int write_json(int dirfd, const struct identity *id, struct err *e)
     return write_text(dirfd, json_file, text, 0600, e);
 }
 
-static int remove_material(int dirfd, struct err *e)
-{
-    return unlinkat(dirfd, material_file, 0) < 0 && errno != ENOENT
-               ? err_errno(e, errno, "remove %s", material_file)
-               : 0;
-}
-
 static int write_material(int dirfd, const struct identity *id, struct err *e)
 {
     size_t n = manager_material__get_packed_size(id->material);
@@ -233,18 +307,53 @@ static int write_material(int dirfd, const struct identity *id, struct err *e)
     return rv;
 }
 
+static int write_vault(int dirfd, const struct identity *id, struct err *e)
+{
+    const ProtobufCBinaryData *key = &id->material->lock->unlock_key;
+    LockedKeys keys = LOCKED_KEYS__INIT;
+    struct buf b = {0};
+    if (key->len != UNLOCK_KEY_BYTES)
+        return err_set(e, ERR_CORRUPT, "the leader's unlock key has %zu bytes", key->len);
+    keys.key_pem = id->key_pem;
+    keys.material = id->material;
+    int rv = vault_close(&keys, id->node_id, key->data, &b, e);
+    if (rv == 0)
+        rv = fs_write_file(dirfd, vault_file, b.data, b.len, 0600, e);
+    buf_done(&b);
+    return rv;
+}
+
+static int write_keys(int dirfd, const struct identity *id, struct err *e)
+{
+    if (identity_has_lock(id))
+        return write_vault(dirfd, id, e);
+    /* What a leave that was cut off has left would count as ours, and no key of ours opens it. */
+    bool is_first = faccessat(dirfd, json_file, F_OK, 0) < 0 && errno == ENOENT;
+    int rv = is_first ? remove_file(dirfd, vault_file, e) : 0;
+    if (rv == 0)
+        rv = write_text(dirfd, key_file, id->key_pem, 0600, e);
+    return rv == 0 && id->material != NULL ? write_material(dirfd, id, e) : rv;
+}
+
+/* Last: a manager without its keys is none that can start, a worker with them is a worker. */
+static int remove_other_keys(int dirfd, const struct identity *id, struct err *e)
+{
+    if (identity_has_lock(id))
+        return remove_clear_keys(dirfd, e);
+    int rv = remove_file(dirfd, vault_file, e);
+    return rv == 0 && id->material == NULL ? remove_file(dirfd, material_file, e) : rv;
+}
+
 int identity_save(const struct identity *id, const char *dir, struct err *e)
 {
+    assert(!id->is_locked);
     CLEANUP(closep) int dirfd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dirfd < 0)
         return err_errno(e, errno, "open %s", dir);
-    if (write_text(dirfd, key_file, id->key_pem, 0600, e) < 0 ||
+    if (write_keys(dirfd, id, e) < 0 ||
         write_text(dirfd, certificate_file, id->certificate_pem, 0644, e) < 0 ||
-        write_text(dirfd, root_file, id->root_pem, 0644, e) < 0 ||
-        (id->material != NULL && write_material(dirfd, id, e) < 0) ||
-        write_json(dirfd, id, e) < 0 ||
-        /* last: a manager without it is none that can start, a worker with it is a worker */
-        (id->material == NULL && remove_material(dirfd, e) < 0))
+        write_text(dirfd, root_file, id->root_pem, 0644, e) < 0 || write_json(dirfd, id, e) < 0 ||
+        remove_other_keys(dirfd, id, e) < 0)
         return err_wrap(e, "save this node's identity");
     return 0;
 }
@@ -262,8 +371,8 @@ int identity_save_certificate(const struct identity *id, const char *dir, struct
 
 int identity_remove(const char *dir, struct err *e)
 {
-    static const char *const files[] = {json_file, key_file, material_file, certificate_file,
-                                        root_file};
+    static const char *const files[] = {json_file,  key_file,         material_file,
+                                        vault_file, certificate_file, root_file};
     CLEANUP(closep) int dirfd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dirfd < 0)
         return err_errno(e, errno, "open %s", dir);

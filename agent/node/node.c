@@ -23,7 +23,8 @@ const char *node_state_name(enum node_state s)
     static const char *const names[] = {[NODE_INACTIVE] = "inactive",
                                         [NODE_PENDING] = "pending",
                                         [NODE_ACTIVE] = "active",
-                                        [NODE_ERROR] = "error"};
+                                        [NODE_ERROR] = "error",
+                                        [NODE_LOCKED] = "locked"};
     return names[s];
 }
 
@@ -142,6 +143,8 @@ static bool save(struct node *n)
     if (n->unsaved && !is_told)
         log_error("node: %s -> until that works a restart finds the old one, and no manager begins",
                   e.msg);
+    if (!n->unsaved)
+        node_note_lock(n);
     return !n->unsaved;
 }
 
@@ -154,10 +157,10 @@ void node_activate(struct node *n)
     n->ops->on_identity(n->arg, &n->id);
 }
 
-static void on_begin(struct defer *d)
+void node_resume(struct node *n)
 {
-    struct node *n = CONTAINER_OF(d, struct node, begin);
     bool has_state = node_has_raft_state(n);
+    n->lock_changes = identity_lock_changes(&n->id);
     if (n->id.key_pem != NULL)
         node_activate(n);
     if (n->id.role == NODE_SPEC__ROLE__MANAGER) {
@@ -166,6 +169,15 @@ static void on_begin(struct defer *d)
         log_warn("node: an init or a demotion was cut off -> what is left of its manager goes");
         node_end_manager(n);
     }
+}
+
+static void on_begin(struct defer *d)
+{
+    struct node *n = CONTAINER_OF(d, struct node, begin);
+    if (n->state != NODE_LOCKED)
+        node_resume(n);
+    else if (n->leave == LEAVE_NOT)
+        node_wait_for_key(n);
 }
 
 static void on_keep_again(struct timer *t);
@@ -212,6 +224,10 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
     int rv = identity_load(&n->id, n->dir, &n->error);
     if (rv == 0 || rv == ERR_NOT_FOUND) {
         n->error = (struct err){0};
+        if (n->id.is_locked) {
+            n->state = NODE_LOCKED;
+            err_set(&n->error, ERR_SWARM_STATE, NODE_LOCKED_WORDS);
+        }
         defer_call(&n->begin);
     } else {
         err_wrap(&n->error, "this node's identity in %s is unusable", n->dir);
@@ -253,6 +269,7 @@ void node_left(struct node *n)
 {
     drop_promotion(n);
     n->unsaved = false;
+    n->lock_changes = 0;
     identity_done(&n->id);
     identity_done(&n->made);
     free(STEAL(n->data_addr_now));
@@ -263,7 +280,8 @@ void node_left(struct node *n)
     n->ops->on_manager(n->arg, NULL);
     if (n->request == REQUEST_LEAVE)
         node_answer(n, 0, NULL);
-    else if (n->request == REQUEST_JOIN) /* thrown out before it was wholly in */
+    else if (n->request == REQUEST_JOIN ||
+             n->request == REQUEST_UNLOCK) /* thrown out before it was wholly in */
         node_answer(n, ERR_UNKNOWN, &n->error);
 }
 
@@ -294,6 +312,10 @@ void node_leave(struct node *n, bool force, node_cb cb, void *arg)
         err_set(&e, ERR_SWARM_STATE, "This node is not part of a swarm");
     else if (n->state == NODE_ACTIVE && n->id.role == NODE_SPEC__ROLE__MANAGER && !force)
         refuse_manager(n, &e);
+    else if (n->state == NODE_LOCKED && !force)
+        err_set(&e, ERR_SWARM_STATE,
+                "Swarm is encrypted and locked. Please unlock it first or use `--force` to ignore "
+                "this message.");
     if (e.code != 0) {
         node_refuse(n, cb, arg, &e);
         return;
@@ -373,7 +395,7 @@ static bool keep_material(struct node *n, const NodeChanged *c, bool *ret_news)
     if (!*ret_news)
         return true;
     node_learn_own_addr(n, c->managers, c->n_managers);
-    return save(n); /* if not, the session tells us again after a restart */
+    return save(n);
 }
 
 /* Demoted and promoted again while we were away: to raft this is another server, and what ours has
@@ -387,12 +409,10 @@ static bool is_another_server(const struct node *n, const ManagerMaterial *news)
 
 /* A manager that begins before the disk has its role may be a voter when swarmd starts again: that
  * would take its log for what a demotion has left, and the voter forget whom it voted for. */
-static void promote_later(struct node *n, const NodeChanged *c)
+static void promote_later(struct node *n)
 {
     n->id.role = NODE_SPEC__ROLE__WORKER;
     message_wipe_free(STEAL(n->id.material));
-    n->promotion = message_copy(&c->base);
-    timer_start(&n->keep_again, KEEP_AGAIN_MS);
 }
 
 static void on_keep_again(struct timer *t)
@@ -413,7 +433,7 @@ static void be_manager(struct node *n, const NodeChanged *c)
         node_end_manager(n);
     }
     if (!kept && (another || !is_manager)) {
-        promote_later(n, c);
+        promote_later(n);
     } else if (!is_manager) {
         log_info("node: promoted to manager");
         if (!n->demoting) /* else on_demoted() starts it */
@@ -422,8 +442,12 @@ static void be_manager(struct node *n, const NodeChanged *c)
     } else if (news && !another) {
         manager_process_set_certificate(n->manager, &n->id, NULL);
     }
-    if (kept)
+    if (kept) {
         manager_process_set_material(n->manager, &n->id, on_keys_given);
+    } else { /* nobody says it again, and the disk may be open or under an old key until then */
+        n->promotion = message_copy(&c->base);
+        timer_start(&n->keep_again, KEEP_AGAIN_MS);
+    }
 }
 
 void node_on_changed(struct node *n, const NodeChanged *c)

@@ -5,6 +5,8 @@
  *     INACTIVE ──────► PENDING ──────► ACTIVE ──────────────────────► INACTIVE
  *                         └─ failed: INACTIVE again       (ERROR: the identity on disk is unusable)
  *
+ * A manager of a swarm with autolock begins LOCKED, and is ACTIVE after node_unlock().
+ *
  * A join is answered later than ACTIVE: when the leader has this node's session, and its manager is
  * up if it is to be one. The node is ready then for all to see.
  *
@@ -32,8 +34,12 @@ struct loop;
 struct node;
 
 #define NODE_JOIN_TIMEOUT_MS 20000
+/* Docker's words for whatever is asked of a locked node. */
+#define NODE_LOCKED_WORDS                                                                          \
+    "Swarm is encrypted and needs to be unlocked before it can be used. Please use \"docker "      \
+    "swarm unlock\" to unlock it."
 
-enum node_state { NODE_INACTIVE, NODE_PENDING, NODE_ACTIVE, NODE_ERROR };
+enum node_state { NODE_INACTIVE, NODE_PENDING, NODE_ACTIVE, NODE_ERROR, NODE_LOCKED };
 const char *node_state_name(enum node_state s); /* as /info writes it: "inactive" */
 
 struct node_options {
@@ -50,6 +56,8 @@ struct node_ops {
     const NodeDescription *(*describe)(void *arg);
     /* There is an identity, or it has new papers: give them to the session and start it. */
     void (*on_identity)(void *arg, const struct identity *id);
+    /* There is one without its key: what runs here is this node's, and there is no session yet. */
+    void (*on_locked)(void *arg, struct id node_id);
     /* Not a member any more: stop and forget the session, stop and remove all tasks, then call
      * node_cleared(). */
     void (*on_left)(void *arg);
@@ -76,6 +84,7 @@ struct node_init_request {
     const char
         *data_path_addr; /* IP or interface, for overlay networks; "" = as the leader sees us */
     bool force_new_cluster;
+    bool autolock;
     const char *spec_json; /* Spec of POST /swarm/init, NULL = {} */
     NodeSpec__Availability availability;
     const char *const *default_address_pool; /* NULL-terminated, or NULL */
@@ -95,9 +104,14 @@ struct node_join_request {
 /* ERR_TIMEOUT after NODE_JOIN_TIMEOUT_MS: the attempt goes on in the background. */
 void node_join(struct node *n, const struct node_join_request *q, node_cb cb, void *arg);
 
-/* ERR_SWARM_STATE: in no swarm, or a manager without `force`, in Docker's words. A node that leaves
- * already, because it was removed, is waited for. */
+/* ERR_SWARM_STATE: in no swarm, or a manager, locked or not, without `force`, in Docker's words. A
+ * node that leaves already, because it was removed, is waited for. */
 void node_leave(struct node *n, bool force, node_cb cb, void *arg);
+
+/* Opens a LOCKED node with `key` ("SWMKEY-1-..."; borrowed for the call), and answers when its
+ * manager has been started. ERR_INVALID: that is no key; ERR_UNAUTHENTICATED: not the one that this
+ * node knew last; ERR_EXISTS: it is not locked. */
+void node_unlock(struct node *n, const char *key, node_cb cb, void *arg);
 
 /* From the session. */
 void node_on_changed(struct node *n, const NodeChanged *change);

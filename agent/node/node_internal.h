@@ -11,7 +11,7 @@ struct join;
 struct manager_process;
 
 /* The one request of a user that is on its way. */
-enum node_request { REQUEST_NONE, REQUEST_INIT, REQUEST_JOIN, REQUEST_LEAVE };
+enum node_request { REQUEST_NONE, REQUEST_INIT, REQUEST_JOIN, REQUEST_LEAVE, REQUEST_UNLOCK };
 
 enum leave_phase { LEAVE_NOT, LEAVE_TELLING, LEAVE_CLEARING, LEAVE_STOPPING };
 
@@ -25,7 +25,7 @@ struct node {
     enum node_state state;
     struct err error;     /* state ERROR, or why the last background join failed, or we are out */
     struct err removed;   /* why we leave, unasked; until we have */
-    struct identity id;   /* ACTIVE */
+    struct identity id;   /* ACTIVE; LOCKED: without its keys */
     char *data_addr_now;  /* of the interface id.data_addr; NULL: not looked up yet */
     struct identity made; /* INIT: key and addresses, before the manager has given the rest */
     char addr_text[HOST_BYTES];
@@ -48,9 +48,11 @@ struct node {
     bool manager_wanted;
     bool demoting; /* our manager stops; what comes next waits for it */
     bool unsaved;  /* the disk has an older identity than we: written at the next occasion */
-    NodeChanged *promotion;  /* that the disk has not taken yet: until it does we are a worker */
+    NodeChanged *promotion;  /* or new keys, not on the disk yet: until then a worker stays one */
     struct timer keep_again; /* tries it */
     struct defer begin;      /* after node_open() */
+
+    uint64_t lock_changes; /* of the lock that the log has told of, or that we began with */
 
     enum leave_phase leave;
     size_t n_managers; /* of the swarm, us included, as the leader said last; 0: not heard yet */
@@ -72,6 +74,16 @@ void node_left(struct node *n); /* leave.c has finished */
 void node_become(struct node *n, enum node_state state);
 /* With n->id whole: ACTIVE, and the session may begin. */
 void node_activate(struct node *n);
+
+/* The same for an identity from the disk, whose manager goes on too. */
+void node_resume(struct node *n);
+
+/* locked.c: the beginning of a LOCKED node; and the answer to an unlock on its way, if there is
+ * one, when its manager is up, has failed, or is not wanted any more. */
+void node_wait_for_key(struct node *n);
+void node_answer_unlock(struct node *n);
+/* After a save: if the lock is another now, the log says so. */
+void node_note_lock(struct node *n);
 
 /* One request at a time; its answer comes from the loop. Without one on its way node_answer() says
  * nothing (a join that went on in the background). */

@@ -63,6 +63,7 @@ void node_end_manager(struct node *n)
     if (!n->demoting)
         manager_process_stop(n->manager, on_demoted);
     n->demoting = true;
+    node_answer_unlock(n);
 }
 
 static void on_certificate_given(void *arg, int rv, const struct err *e);
@@ -93,7 +94,10 @@ static int take_started(struct node *n, const ManagerStarted *s, struct err *e)
     id.managers[id.n_managers++] = self;
     identity_done(&n->id);
     n->id = id;
-    return identity_save(&n->id, n->dir, e);
+    int rv = identity_save(&n->id, n->dir, e);
+    if (rv == 0)
+        node_note_lock(n);
+    return rv;
 }
 
 /* What was to become a new cluster is what it was, and goes on trying. */
@@ -135,6 +139,7 @@ static void on_manager_up(void *arg, const ManagerStarted *s)
     n->error = (struct err){0};
     n->ops->on_manager(n->arg, n->id.advertise_addr);
     node_answer_join(n);
+    node_answer_unlock(n);
 }
 
 /* It has its key, and listens: the swarm exists. */
@@ -167,6 +172,7 @@ static void on_manager_down(void *arg, const struct err *why)
     bool came_up = n->made.key_pem == NULL; /* take_started() has taken it */
     if (n->request != REQUEST_INIT || came_up) {
         n->error = *why; /* shown until it is up: it is started again by itself */
+        node_answer_unlock(n);
         return;
     }
     if (n->forcing) {

@@ -5,6 +5,7 @@
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "manager/api/autolock.h"
 #include "manager/api/encode.h"
 #include "manager/api/handlers.h"
 #include "manager/api/json_cache.h"
@@ -19,11 +20,6 @@ void swarm_inspect(struct request *q)
     encode_cluster(&w, store_cluster(q->api->store), json_cache_tls_info(q->api->cache), true,
                    q->minor);
     reply_json(q, 200, &w);
-}
-
-void swarm_unlock_key(struct request *q)
-{
-    reply_text(q, 200, "{\"UnlockKey\":\"\"}"); /* as Docker answers where autolock is off */
 }
 
 /* ---------------------------------------------------------------- updating */
@@ -48,11 +44,11 @@ static uint64_t force_rotate(const json_t *spec)
 static int apply_update(struct request *q, const json_t *j, Cluster *c, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *old = json_parse(c->spec_json, strlen(c->spec_json), NULL);
-    if (request_flag(q, "rotateManagerUnlockKey"))
-        return err_set(e, ERR_UNIMPLEMENTED, "autolock is not supported yet");
     if (force_rotate(j) != force_rotate(old))
         return err_set(e, ERR_UNIMPLEMENTED, "rotating the root certificate is not supported yet");
     if (swarm_spec_apply(j, c, e) < 0)
+        return e->code;
+    if (autolock_apply(j, request_flag(q, "rotateManagerUnlockKey"), q->api->loop, c, e) < 0)
         return e->code;
     rotate_token(q, c, NODE_SPEC__ROLE__WORKER, "rotateWorkerToken");
     rotate_token(q, c, NODE_SPEC__ROLE__MANAGER, "rotateManagerToken");

@@ -75,7 +75,7 @@ static int read_all(const json_t *j, Cluster *c, struct err *e)
 {
     const char *name = "default";
     json_t *encryption = NULL;
-    bool autolock = false;
+    bool autolock = false; /* only checked: autolock.h acts on it */
     if (json_get_string(j, "Name", &name, e) < 0 || read_orchestration(j, c, e) < 0 ||
         read_dispatcher(j, c, e) < 0 || read_ca(j, c, e) < 0 ||
         json_get_object(j, "EncryptionConfig", &encryption, e) < 0 ||
@@ -83,8 +83,6 @@ static int read_all(const json_t *j, Cluster *c, struct err *e)
         return -1;
     if (name[0] != '\0' && strcmp(name, "default") != 0)
         return err_set(e, ERR_INVALID, "swarm spec must be named \"default\"");
-    if (autolock)
-        return err_set(e, ERR_UNIMPLEMENTED, "autolock is not supported yet");
     return 0;
 }
 

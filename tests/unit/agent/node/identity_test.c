@@ -261,7 +261,148 @@ START_TEST(a_demotion_cut_short_by_a_crash_leaves_a_worker)
 }
 END_TEST
 
-UNIT_MAIN("agent/node/identity", a_demotion_cut_short_by_a_crash_leaves_a_worker,
+/* ---------------------------------------------------------------- autolock */
+
+static int when_saved_with_key(uint8_t byte)
+{
+    message_wipe_free(made.material->lock);
+    made.material->lock = make_lock(byte, 1, 1);
+    return identity_save(&made, dir, NULL);
+}
+
+static bool is_there(const char *file)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/%s", dir, file);
+    return access(path, F_OK) == 0;
+}
+
+/* 0: without any. */
+static void then_it_opens_with(uint8_t byte)
+{
+    struct identity id = {0};
+    uint8_t key[UNLOCK_KEY_BYTES] = {0};
+    ck_assert_int_eq(identity_load(&id, dir, NULL), 0);
+    ck_assert(id.is_locked == (byte != 0));
+    ck_assert(is_there("node.key") == (byte == 0));
+    ck_assert(is_there("manager.bin") == (byte == 0));
+    if (byte != 0) {
+        ck_assert_int_eq(identity_unlock(&id, dir, key, NULL), ERR_UNAUTHENTICATED);
+        ck_assert(id.is_locked && id.key_pem == NULL && id.material == NULL);
+        memset(key, byte, sizeof(key));
+        ck_assert_int_eq(identity_unlock(&id, dir, key, NULL), 0);
+    }
+    ck_assert_str_eq(id.key_pem, made.key_pem);
+    ck_assert_uint_eq(id.material->data_keys[0]->key.data[0], 42);
+    identity_done(&id);
+}
+
+START_TEST(a_manager_is_locked_with_the_key_that_it_knew_last)
+{
+    given_identity(NODE_SPEC__ROLE__MANAGER);
+    for (int byte = 2; byte >= 0; byte--) {
+        ck_assert_int_eq(when_saved_with_key((uint8_t)byte), 0);
+        ck_assert(is_there("node.key") == (byte == 0));
+        then_it_opens_with((uint8_t)byte);
+    }
+    done();
+}
+END_TEST
+
+/* A save that ends where `file` is to be written, as at a crash. */
+static void when_cut_off_at(const char *file, uint8_t byte)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/%s", dir, file);
+    CLEANUP(freep) char *kept = xasprintf("%s/kept", dir);
+    bool was_there = rename(path, kept) == 0;
+    ck_assert_int_eq(mkdir(path, 0700), 0);
+    ck_assert_int_lt(when_saved_with_key(byte), 0);
+    ck_assert_int_eq(rmdir(path), 0);
+    ck_assert(!was_there || rename(kept, path) == 0);
+}
+
+START_TEST(a_change_of_the_lock_that_is_cut_off_leaves_the_old_one_or_the_new)
+{
+    static const struct {
+        uint8_t from, to;
+        const char *file;
+        uint8_t opens_with;
+    } cases[] = {{0, 1, "locked.bin", 0},  {0, 1, "node.crt", 1},      {0, 1, "identity.json", 1},
+                 {1, 2, "locked.bin", 1},  {1, 2, "identity.json", 2}, {1, 0, "node.key", 1},
+                 {1, 0, "manager.bin", 1}, {1, 0, "identity.json", 1}};
+    given_identity(NODE_SPEC__ROLE__MANAGER);
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        ck_assert_int_eq(when_saved_with_key(cases[i].from), 0);
+        when_cut_off_at(cases[i].file, cases[i].to);
+        then_it_opens_with(cases[i].opens_with);
+    }
+    done();
+}
+END_TEST
+
+START_TEST(a_promotion_that_is_cut_off_leaves_a_worker_with_its_key)
+{
+    struct identity id = {0}, manager = make_identity(NODE_SPEC__ROLE__MANAGER);
+    given_identity(NODE_SPEC__ROLE__WORKER);
+    made.role = NODE_SPEC__ROLE__MANAGER;
+    made.material = STEAL(manager.material);
+    when_cut_off_at("identity.json", 1);
+    ck_assert_int_eq(identity_load(&id, dir, NULL), 0);
+    ck_assert_str_eq(id.key_pem, made.key_pem);
+    ck_assert(!is_there("locked.bin"));
+    identity_done(&id);
+    identity_done(&manager);
+    done();
+}
+END_TEST
+
+START_TEST(the_lock_of_a_swarm_that_was_left_is_not_the_next_ones)
+{
+    given_identity(NODE_SPEC__ROLE__MANAGER);
+    ck_assert_int_eq(when_saved_with_key(1), 0);
+    CLEANUP(freep) char *path = xasprintf("%s/identity.json", dir);
+    ck_assert_int_eq(unlink(path), 0); /* the leave came no further */
+    when_cut_off_at("root.crt", 0);
+    ck_assert(!is_there("locked.bin"));
+    done();
+}
+END_TEST
+
+START_TEST(locked_keys_that_are_damaged_are_told_before_a_key_is_asked_for)
+{
+    given_identity(NODE_SPEC__ROLE__MANAGER);
+    ck_assert_int_eq(when_saved_with_key(1), 0);
+    overwrite("locked.bin", "junk");
+    then_corrupt("locked.bin");
+    done();
+}
+END_TEST
+
+START_TEST(a_lock_is_not_given_up_for_an_older_one)
+{
+    static const struct {
+        uint64_t epoch, changes;
+        bool is_taken;
+    } cases[] = {{2, 6, true}, {2, 4, false}, {1, 9, false}, {3, 0, true}, {0, 0, false}};
+    ManagerMaterial *old = material_of(1, 1);
+    old->lock = make_lock(1, 2, 5);
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        ManagerMaterial *news = material_of(1, 1);
+        news->lock = cases[i].epoch != 0 ? make_lock(0, cases[i].epoch, cases[i].changes) : NULL;
+        ManagerMaterial *m = manager_material_merge(old, news);
+        ck_assert_msg((m->lock->unlock_key.len == 0) == cases[i].is_taken, "case %zu", i);
+        message_wipe_free(m);
+        message_wipe_free(news);
+    }
+    message_wipe_free(old);
+}
+END_TEST
+
+UNIT_MAIN("agent/node/identity", a_manager_is_locked_with_the_key_that_it_knew_last,
+          a_change_of_the_lock_that_is_cut_off_leaves_the_old_one_or_the_new,
+          a_promotion_that_is_cut_off_leaves_a_worker_with_its_key,
+          the_lock_of_a_swarm_that_was_left_is_not_the_next_ones,
+          locked_keys_that_are_damaged_are_told_before_a_key_is_asked_for,
+          a_lock_is_not_given_up_for_an_older_one, a_demotion_cut_short_by_a_crash_leaves_a_worker,
           a_data_key_is_not_given_up_on_a_leaders_word, an_identity_comes_back_as_it_was,
           a_worker_remembers_who_let_it_in, secrets_are_for_the_owner_alone,
           no_identity_is_no_error_of_the_disk, half_an_identity_is_none,

@@ -37,6 +37,12 @@ static void on_identity(void *arg, const struct identity *id)
     (void)arg, (void)id;
 }
 
+static void on_locked(void *arg, struct id id)
+{
+    (void)arg;
+    ck_assert(id_equal(id, node_id));
+}
+
 static void on_left(void *arg)
 {
     (void)arg;
@@ -114,6 +120,7 @@ static void when_opened(void)
 {
     static const struct node_ops ops = {.describe = describe,
                                         .on_identity = on_identity,
+                                        .on_locked = on_locked,
                                         .on_left = on_left,
                                         .on_manager = on_manager,
                                         .call = call};
@@ -328,7 +335,104 @@ START_TEST(packets_of_networks_come_to_the_address_that_the_interface_has_now)
 }
 END_TEST
 
-UNIT_MAIN("agent/node/node", the_manager_of_an_init_that_was_cut_off_is_stopped,
+/* ---------------------------------------------------------------- autolock */
+
+#define KEY_OF_ONES "SWMKEY-1-AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE"
+
+static void given_locked_manager(void)
+{
+    given_dir();
+    CLEANUP(freep) char *agent = xasprintf("%s/agent", dir);
+    struct identity id = make_identity(NODE_SPEC__ROLE__MANAGER);
+    id.material->lock = make_lock(1, 1, 1);
+    ck_assert_int_eq(fs_mkdirs(agent, 0700, NULL), 0);
+    ck_assert_int_eq(identity_save(&id, agent, NULL), 0);
+    identity_done(&id);
+    given_raft_state();
+}
+
+START_TEST(a_key_that_comes_while_the_old_manager_stops_waits_for_that)
+{
+    given_locked_manager();
+    pid_t old = given_manager_without_swarmd();
+    ck_assert_int_eq(kill(old, SIGSTOP), 0);
+    when_opened();
+    node_unlock(node, KEY_OF_ONES, on_answer, NULL);
+    uv_run(&uv, UV_RUN_NOWAIT);
+    ck_assert_int_eq(node_state(node), NODE_LOCKED);
+    ck_assert_int_eq(kill(old, SIGCONT), 0);
+    run_until_answered(1); /* though its manager does not come up */
+    ck_assert_int_eq(answer, 0);
+    ck_assert_int_eq(node_state(node), NODE_ACTIVE);
+    ck_assert(node->manager_wanted && node_has_raft_state(node));
+    ck_assert_int_eq(waitpid(old, NULL, 0), old);
+    teardown();
+}
+END_TEST
+
+START_TEST(a_locked_node_can_leave_while_the_old_manager_stops)
+{
+    given_locked_manager();
+    pid_t old = given_manager_without_swarmd();
+    ck_assert_int_eq(kill(old, SIGSTOP), 0);
+    when_opened();
+    node_leave(node, true, on_answer, NULL);
+    node_cleared(node);
+    ck_assert_int_eq(kill(old, SIGCONT), 0);
+    run_until_answered(1);
+    ck_assert_int_eq(answer, 0);
+    ck_assert_int_eq(node_state(node), NODE_INACTIVE);
+    ck_assert(!node_has_raft_state(node));
+    ck_assert_int_eq(waitpid(old, NULL, 0), old);
+    teardown();
+}
+END_TEST
+
+START_TEST(a_lock_that_the_disk_does_not_take_is_tried_again)
+{
+    ManagerMaterial material = MANAGER_MATERIAL__INIT;
+    NodeChanged c = NODE_CHANGED__INIT;
+    given_dir();
+    given_identity(NODE_SPEC__ROLE__MANAGER);
+    when_opened();
+    CLEANUP(freep) char *vault = xasprintf("%s/agent/locked.bin", dir);
+    CLEANUP(freep) char *key = xasprintf("%s/agent/node.key", dir);
+    ck_assert_int_eq(mkdir(vault, 0700), 0);
+    material.lock = make_lock(1, 1, 1);
+    c.role = NODE_SPEC__ROLE__MANAGER;
+    c.manager = &material;
+    node_on_changed(node, &c);
+    message_wipe_free(material.lock);
+    ck_assert_int_eq(access(key, F_OK), 0);
+    ck_assert_int_eq(rmdir(vault), 0);
+    ck_assert(timer_running(&node->keep_again));
+    timer_start(&node->keep_again, 0);
+    while (access(key, F_OK) == 0)
+        uv_run(&uv, UV_RUN_ONCE);
+    ck_assert_int_eq(access(vault, F_OK), 0);
+    teardown();
+}
+END_TEST
+
+START_TEST(a_forced_cluster_does_not_pretend_to_be_locked)
+{
+    const struct node_init_request q = {.force_new_cluster = true, .autolock = true};
+    given_dir();
+    given_identity(NODE_SPEC__ROLE__MANAGER);
+    when_opened();
+    node_init(node, &q, on_answer, NULL);
+    run_until_answered(1);
+    ck_assert_int_eq(answer, ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(why.msg, "--autolock=true"));
+    teardown();
+}
+END_TEST
+
+UNIT_MAIN("agent/node/node", a_key_that_comes_while_the_old_manager_stops_waits_for_that,
+          a_locked_node_can_leave_while_the_old_manager_stops,
+          a_lock_that_the_disk_does_not_take_is_tried_again,
+          a_forced_cluster_does_not_pretend_to_be_locked,
+          the_manager_of_an_init_that_was_cut_off_is_stopped,
           a_demotion_that_was_cut_off_leaves_no_raft_state,
           only_the_last_manager_is_told_that_the_swarm_ends_with_it,
           who_is_promoted_begins_when_the_disk_has_taken_it,

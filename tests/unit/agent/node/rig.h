@@ -59,4 +59,16 @@ static inline struct identity make_identity(NodeSpec__Role role)
     return id;
 }
 
+/* A key of 32 times `byte`; 0: none. On the heap. */
+static inline ManagerLock *make_lock(uint8_t byte, uint64_t epoch, uint64_t changes)
+{
+    ManagerLock lock = MANAGER_LOCK__INIT;
+    uint8_t key[UNLOCK_KEY_BYTES];
+    memset(key, byte, sizeof(key));
+    lock.unlock_key = (ProtobufCBinaryData){byte != 0 ? sizeof(key) : 0, key};
+    lock.epoch = epoch;
+    lock.changes = changes;
+    return message_copy(&lock.base);
+}
+
 #endif
