@@ -21,7 +21,8 @@ def swarm(lab):
     lab.run("registry", "start")
     lab.up(3)
     lab.box = lab.image("box:v1", "/www/index.html=x")
-    said = docker(lab, "h1", "swarm", "init", "--autolock", "--advertise-addr", lab.ip("h1"))
+    said = docker(lab, "h1", "swarm", "init", "--autolock", "--advertise-addr", lab.ip("h1"),
+                  "--dispatcher-heartbeat", "2s")  # no slow restart is to pass for a lost node
     assert kept(lab, "h1") == {"locked.bin"}  # from the first moment
     lab.key = KEY.search(said).group()
     return lab
@@ -112,8 +113,9 @@ def places_of(lab, host, needles):
 def test_the_disk_shows_no_key_and_no_secret(swarm):
     assert docker(swarm, "h1", "swarm", "unlock-key", "-q") == swarm.key
     docker(swarm, "h1", "secret", "create", "hush", "-", stdin=HUSH)
+    docker(swarm, "h1", "network", "create", "--driver", "overlay", "net")
     docker(swarm, "h1", "service", "create", "-d", "--name", "box", "--secret", "hush", "--stop-grace-period", "0s",
-           "--constraint", "node.hostname==h1", swarm.box, "/bin/sleep", "1000")
+           "--network", "net", "--constraint", "node.hostname==h1", swarm.box, "/bin/sleep", "1000")
     wait_until(lambda: tasks_of(swarm, "h1", "box")[0]["Status"]["State"] == "running", 30, "box runs")
 
     change(swarm, "h1", "update", "--autolock=false")  # to learn what to look for
@@ -148,6 +150,8 @@ def test_a_locked_manager_runs_its_containers_and_nothing_else(swarm):
     wait_until(lambda: not manager_pid(swarm, "h1"), 30, "the manager has gone, and the keys with it")
     assert "Swarm: locked" in docker(swarm, "h1", "info")
     assert docker(swarm, "h1", "exec", container, "cat", "/run/secrets/hush") == HUSH
+    wait_until(lambda: docker(swarm, "h1", "exec", container, "busybox", "nslookup", "-type=a", "box."), 20,
+               "names are known")
     for command in (("node", "ls"), ("swarm", "unlock-key"), ("swarm", "init", "--force-new-cluster")):
         assert LOCKED in refusal(swarm, "h1", *command)
     assert "already part of a swarm" in refusal(swarm, "h1", "swarm", "init")
@@ -180,7 +184,7 @@ def test_who_joins_as_manager_or_is_promoted_is_locked(swarm):
     assert kept(swarm, "h2") == {"locked.bin"}
     assert kept(swarm, "h3") == {"node.key"}
     assert swarm.api("h3").post("/v1.47/swarm/unlock", {"UnlockKey": swarm.key}).status == 503
-    docker(swarm, "h1", "node", "promote", "h3")
+    wait_until(lambda: docker(swarm, "h1", "node", "promote", "h3"), 30, "h3 is promoted")
     wait_for_files(swarm, "h3", "locked.bin")
     wait_for_managers(swarm, "h1", 3)
 
