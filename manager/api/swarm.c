@@ -5,6 +5,7 @@
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "manager/api/autolock.h"
 #include "manager/api/encode.h"
 #include "manager/api/handlers.h"
 #include "manager/api/json_cache.h"
@@ -23,11 +24,6 @@ void swarm_inspect(struct request *q)
     reply_json(q, 200, &w);
 }
 
-void swarm_unlock_key(struct request *q)
-{
-    reply_text(q, 200, "{\"UnlockKey\":\"\"}"); /* as Docker answers where autolock is off */
-}
-
 /* ---------------------------------------------------------------- updating */
 
 static void rotate_token(struct request *q, Cluster *c, NodeSpec__Role role, const char *param)
@@ -42,11 +38,11 @@ static void rotate_token(struct request *q, Cluster *c, NodeSpec__Role role, con
 
 static int apply_update(struct request *q, json_t *j, Cluster *c, struct err *e)
 {
-    if (request_flag(q, "rotateManagerUnlockKey"))
-        return err_set(e, ERR_UNIMPLEMENTED, "autolock is not supported yet");
     if (swarm_ca_apply(q, j, c, e) < 0)
         return e->code;
     if (swarm_spec_apply(j, c, e) < 0)
+        return e->code;
+    if (autolock_apply(j, request_flag(q, "rotateManagerUnlockKey"), q->api->loop, c, e) < 0)
         return e->code;
     rotate_token(q, c, NODE_SPEC__ROLE__WORKER, "rotateWorkerToken");
     rotate_token(q, c, NODE_SPEC__ROLE__MANAGER, "rotateManagerToken");

@@ -26,6 +26,7 @@
 #define STORE_LEVEL_ATTACHMENTS 3 /* standalone containers on them: attachment.h */
 #define STORE_LEVEL_JOBS        4 /* services that run to completion: job.h */
 #define STORE_LEVEL_ROOTS       5 /* the root is replaced: roots.h */
+#define STORE_LEVEL_AUTOLOCK    5 /* managers' hosts lock their keys: Cluster.unlock_key */
 /* An entry larger than this is refused by store_apply() and must not be proposed. */
 #define STORE_ENTRY_BYTES_MAX (4u << 20)
 /* A longer message, error or container id of a task is cut here. */
