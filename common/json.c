@@ -12,7 +12,9 @@ json_t *json_parse(const char *text, size_t len, struct err *e)
 {
     json_error_t je;
     json_t *j = json_loadb(text, len, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, &je);
-    if (j == NULL)
+    if (j == NULL && json_error_code(&je) == json_error_end_of_input_expected)
+        err_set(e, ERR_INVALID, "unexpected content after JSON");
+    else if (j == NULL)
         err_set(e, ERR_INVALID, "invalid JSON: line %d, column %d: %s", je.line, je.column,
                 je.text);
     return j;

@@ -109,6 +109,7 @@ void api_check_again(struct api *a)
 
 void api_on_leadership(struct api *a, bool is_leader)
 {
+    events_on_leadership(a->events, is_leader);
     if (!is_leader) {
         logs_end_all(a);
         request_advance_waiting(a);

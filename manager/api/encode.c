@@ -187,6 +187,15 @@ static void encode_task_status(struct json_writer *w, const struct task *t, cons
     jw_end(w, '}');
 }
 
+char *encode_task_name(const struct store *s, const struct task *t)
+{
+    const char *service = store_task_service(s, t)->o->spec->name;
+    if (task_slot_shown(t) == 0)
+        return xasprintf("%s.%s.%s", service, id_text(t->node_id).s, id_text(t->id).s);
+    return xasprintf("%s.%llu.%s", service, (unsigned long long)task_slot_shown(t),
+                     id_text(t->id).s);
+}
+
 void encode_task_open(struct json_writer *w, const struct task *t, const char *spec_text,
                       const char *trouble)
 {
@@ -234,6 +243,13 @@ const char *node_state_name(Node__State s)
     return ENCODE_WORD(names, s);
 }
 
+/* What every swarmd has built in. */
+#define PLUGINS                                                                                    \
+    "[{\"Type\":\"Log\",\"Name\":\"json-file\"},{\"Type\":\"Log\",\"Name\":\"local\"},"            \
+    "{\"Type\":\"Network\",\"Name\":\"bridge\"},{\"Type\":\"Network\",\"Name\":\"host\"},"         \
+    "{\"Type\":\"Network\",\"Name\":\"null\"},{\"Type\":\"Network\",\"Name\":\"overlay\"},"        \
+    "{\"Type\":\"Volume\",\"Name\":\"local\"}]"
+
 static void encode_description(struct json_writer *w, const NodeDescription *d,
                                const char *tls_info)
 {
@@ -256,6 +272,7 @@ static void encode_description(struct json_writer *w, const NodeDescription *d,
         if (d->engine != NULL) {
             jw_key_string(w, "EngineVersion", d->engine->version);
             jw_opt_values(w, "Labels", d->engine->labels, d->engine->n_labels);
+            jw_key_raw(w, "Plugins", PLUGINS);
         }
         jw_end(w, '}');
     }

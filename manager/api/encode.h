@@ -46,6 +46,8 @@ void encode_cluster(struct json_writer *w, const Cluster *c, const char *tls_inf
  * the store may be a worker's, or of a later version. */
 const char *encode_word(const char *const words[], size_t n, unsigned value);
 #define ENCODE_WORD(words, value) encode_word(words, ARRAY_SIZE(words), (unsigned)(value))
+/* "web.2.ID", or of a global service "web.NODE.ID"; the caller's. */
+char *encode_task_name(const struct store *s, const struct task *t);
 
 const char *service_mode_name(ServiceSpec__Mode m);
 const char *update_state_name(UpdateStatus__State s);

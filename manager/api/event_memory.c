@@ -76,7 +76,8 @@ void event_memory_note(struct event_memory *m, const struct store *s, const stru
 
 /* ---------------------------------------------------------------- attributes */
 
-static void add_change(struct json_writer *w, const char *what, const char *old, const char *new)
+void event_memory_add_change(struct json_writer *w, const char *what, const char *old,
+                             const char *new)
 {
     if (old == NULL || strcmp(old, new) == 0)
         return;
@@ -97,26 +98,27 @@ static void add_service(struct json_writer *w, const struct remembered *was,
 {
     const ServiceSpec *old = svc->o->previous_spec, *new = svc->o->spec;
     if (was != NULL)
-        add_change(w, "updatestate", was->update_state, update_state_of(svc->o));
+        event_memory_add_change(w, "updatestate", was->update_state, update_state_of(svc->o));
     if (old == NULL || (changed & CHANGED_SPEC) == 0)
         return;
     CLEANUP(freep) char *replicas_old = xasprintf("%" PRIu64, old->replicas);
     CLEANUP(freep) char *replicas_new = xasprintf("%" PRIu64, new->replicas);
-    add_change(w, "image", image_of(old), image_of(new));
-    add_change(w, "replicas", replicas_old, replicas_new);
+    event_memory_add_change(w, "image", image_of(old), image_of(new));
+    event_memory_add_change(w, "replicas", replicas_old, replicas_new);
 }
 
 static void add_node(struct json_writer *w, const struct remembered *was, const struct node *n,
                      const struct store_event *e)
 {
     if (was != NULL) {
-        add_change(w, "availability", was->availability,
-                   node_availability_name(n->o->spec->availability));
-        add_change(w, "role", was->role, node_role_name(n->o->spec->role));
+        event_memory_add_change(w, "availability", was->availability,
+                                node_availability_name(n->o->spec->availability));
+        event_memory_add_change(w, "role", was->role, node_role_name(n->o->spec->role));
     }
     if ((e->changed & CHANGED_STATUS) == 0 || n->o->state == e->old_node_state)
         return;
-    add_change(w, "state", node_state_name(e->old_node_state), node_state_name(n->o->state));
+    event_memory_add_change(w, "state", node_state_name(e->old_node_state),
+                            node_state_name(n->o->state));
     if (n->o->message[0] != '\0')
         jw_key_string(w, "message", n->o->message); /* why it is thought so: not in Docker */
 }

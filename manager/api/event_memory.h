@@ -24,6 +24,10 @@ void event_memory_reset(struct event_memory *m, const struct store *s);
 void event_memory_attributes(const struct event_memory *m, struct json_writer *w,
                              const struct store *s, const struct store_event *e);
 
+/* Writes "WHAT.new" and "WHAT.old", if they differ. `old` NULL: not known; "": there was none. */
+void event_memory_add_change(struct json_writer *w, const char *what, const char *old,
+                             const char *new);
+
 /* Takes `e` in, after its attributes were written. */
 void event_memory_note(struct event_memory *m, const struct store *s, const struct store_event *e);
 

@@ -1,6 +1,7 @@
 /* events.c - see events.h. */
 #include "manager/api/events.h"
 #include "common/clock.h"
+#include "manager/api/leadership_events.h"
 #include "manager/store/attachment.h"
 #include "proto/filters.h"
 
@@ -31,6 +32,7 @@ struct events {
     struct event kept[KEPT]; /* a ring: the next one goes to `next` */
     size_t next, count;
     struct event_memory memory;
+    struct leadership_events leadership;
     struct map removing; /* ids of services whose removal was told, while their tasks end */
     struct list streams;
 };
@@ -132,7 +134,7 @@ static void begin_stream(struct request *q, struct filters *take, int64_t since_
     http_watch(st->http, &watch, st);
     http_reply_begin(st->http, 200, "application/json");
     int64_t now_ns = loop_wall_ns(a->loop);
-    for (size_t i = 0; since_ns > 0 && i < ev->count; i++) {
+    for (size_t i = 0; (since_ns > 0 || until_ns > 0) && i < ev->count; i++) {
         const struct event *old = kept_event(ev, i);
         bool is_inside = old->at_ns >= since_ns && (until_ns == 0 || old->at_ns <= until_ns);
         if (is_inside && is_wanted(old, &st->filters)) /* at most 256 lines: no need to stop */
@@ -201,19 +203,19 @@ static int64_t moment_of(const struct events *ev, const struct store_event *e)
     return r != NULL ? r->o->updated_at_ns : loop_wall_ns(ev->api->loop);
 }
 
-static void keep(struct events *ev, const struct store_event *e, const char *type,
-                 const char *action)
+/* Takes `what`, which has no line yet, and `attributes`, an object that is still open. */
+static void keep(struct events *ev, struct event what, struct json_writer *attributes)
 {
     struct json_writer w = {0};
-    int64_t at_ns = moment_of(ev, e);
+    int64_t at_ns = what.at_ns;
+    jw_end(attributes, '}');
+    CLEANUP(freep) char *text = jw_text(attributes);
     jw_begin(&w, '{');
-    jw_key_string(&w, "Type", type);
-    jw_key_string(&w, "Action", action);
+    jw_key_string(&w, "Type", what.type);
+    jw_key_string(&w, "Action", what.action);
     jw_key_object(&w, "Actor");
-    jw_key_string(&w, "ID", id_text(e->id).s);
-    jw_key_object(&w, "Attributes");
-    event_memory_attributes(&ev->memory, &w, ev->api->store, e);
-    jw_end(&w, '}');
+    jw_key_string(&w, "ID", what.id);
+    jw_key_raw(&w, "Attributes", text);
     jw_end(&w, '}');
     jw_key_string(&w, "scope", "swarm");
     jw_key_int(&w, "time", at_ns / 1000000000);
@@ -223,16 +225,46 @@ static void keep(struct events *ev, const struct store_event *e, const char *typ
 
     struct event *slot = &ev->kept[ev->next];
     done_event(slot);
-    *slot = (struct event){.at_ns = at_ns,
-                           .type = type,
-                           .action = action,
-                           .id = xstrdup(id_text(e->id).s),
-                           .name = xstrdup(e->name),
-                           .line = jw_text(&w)};
+    *slot = what;
+    slot->line = jw_text(&w);
     ev->next = (ev->next + 1) % KEPT;
     if (ev->count < KEPT)
         ev->count++;
     tell(ev, slot);
+}
+
+static void keep_change(struct events *ev, const struct store_event *e, const char *type,
+                        const char *action)
+{
+    struct json_writer w = {0};
+    jw_begin(&w, '{');
+    event_memory_attributes(&ev->memory, &w, ev->api->store, e);
+    keep(ev,
+         (struct event){.at_ns = moment_of(ev, e),
+                        .type = type,
+                        .action = action,
+                        .id = xstrdup(id_text(e->id).s),
+                        .name = xstrdup(e->name)},
+         &w);
+}
+
+static void on_leadership(void *arg, const struct node *n, const char *what, const char *old,
+                          const char *new)
+{
+    struct events *ev = arg;
+    struct json_writer w = {0};
+    const NodeDescription *d = n->o->description;
+    const char *name = n->o->spec->name[0] != '\0' || d == NULL ? n->o->spec->name : d->hostname;
+    jw_begin(&w, '{');
+    jw_key_string(&w, "name", name);
+    event_memory_add_change(&w, what, old, new);
+    keep(ev,
+         (struct event){.at_ns = loop_wall_ns(ev->api->loop),
+                        .type = "node",
+                        .action = "update",
+                        .id = xstrdup(id_text(n->id).s),
+                        .name = xstrdup(name)},
+         &w);
 }
 
 static const char *type_of(const struct store_event *e)
@@ -278,7 +310,7 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
     const char *type = type_of(e);
     const char *action = type != NULL ? action_of(e) : NULL;
     if (action != NULL && !is_told_already(ev, e))
-        keep(ev, e, type, action);
+        keep_change(ev, e, type, action);
     if (type != NULL)
         event_memory_note(&ev->memory, ev->api->store, e);
 }
@@ -306,12 +338,19 @@ struct events *events_new(struct api *a)
     map_init(&ev->removing, 0);
     event_memory_init(&ev->memory);
     event_memory_reset(&ev->memory, a->store);
+    leadership_events_init(&ev->leadership, a, on_leadership, ev);
     store_watch(a->store, &ev->watcher);
     return ev;
 }
 
+void events_on_leadership(struct events *ev, bool is_leader)
+{
+    leadership_events_lead(&ev->leadership, is_leader);
+}
+
 void events_end_all(struct events *ev)
 {
+    leadership_events_done(&ev->leadership);
     while (!list_empty(&ev->streams))
         end_stream(LIST_ENTRY(ev->streams.next, struct event_stream, link));
 }
@@ -321,6 +360,7 @@ void events_free(struct events *ev)
     if (ev == NULL)
         return;
     assert(list_empty(&ev->streams));
+    leadership_events_done(&ev->leadership);
     store_unwatch(ev->api->store, &ev->watcher);
     for (size_t i = 0; i < KEPT; i++)
         done_event(&ev->kept[i]);

@@ -6,11 +6,14 @@
 #ifndef MANAGER_API_EVENTS_H
 #define MANAGER_API_EVENTS_H
 
+#include <stdbool.h>
+
 struct api;
 struct events;
 
-struct events *events_new(struct api *a); /* watches the store */
-void events_end_all(struct events *ev);   /* ends the streams */
-void events_free(struct events *ev);      /* no stream may be left; NULL is fine */
+struct events *events_new(struct api *a);
+void events_on_leadership(struct events *ev, bool is_leader); /* watches the store */
+void events_end_all(struct events *ev);                       /* ends the streams */
+void events_free(struct events *ev); /* no stream may be left; NULL is fine */
 
 #endif

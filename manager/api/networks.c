@@ -12,6 +12,7 @@
 #include "manager/api/attachments.h"
 #include "manager/api/encode.h"
 #include "manager/api/handlers.h"
+#include "manager/api/network_members.h"
 #include "manager/api/request.h"
 #include "proto/filters.h"
 
@@ -97,7 +98,7 @@ static struct wanted *read_wanted(struct request *q, const char *const *known)
 
 /* ---------------------------------------------------------------- reading */
 
-static void show(struct request *q, const struct resource *r, struct json_writer *w)
+static void show_open(struct request *q, const struct resource *r, struct json_writer *w)
 {
     uint32_t used, usable;
     const struct api_ops *ops = q->api->ops;
@@ -108,14 +109,15 @@ static void show(struct request *q, const struct resource *r, struct json_writer
         jw_key_uint(w, "Total", usable);
         jw_end(w, '}');
     }
-    jw_end(w, '}');
 }
 
 static void add_network(struct request *q, const void *wanted, struct id id, struct json_writer *w)
 {
     const struct resource *r = store_resource(q->api->store, id);
-    if (r != NULL && is_wanted(wanted, r))
-        show(q, r, w);
+    if (r == NULL || !is_wanted(wanted, r))
+        return;
+    show_open(q, r, w);
+    jw_end(w, '}');
 }
 
 static const struct listing_kind networks_kind = {
@@ -187,7 +189,12 @@ void networks_inspect(struct request *q)
     const struct resource *r = networks_asked_for(q);
     if (r == NULL)
         return;
-    show(q, r, &w);
+    show_open(q, r, &w);
+    if (request_param(q, "scope") == NULL) /* who says it wants the id, for a service */
+        network_members_peers(&w, q->api->store, r);
+    if (request_flag(q, "verbose"))
+        network_members_services(&w, q->api->store, r);
+    jw_end(&w, '}');
     reply_json(q, 200, &w);
 }
 

@@ -57,13 +57,26 @@ static void free_filters(void *wanted)
 static const struct listing_kind nodes_kind = {
     .cost = 16, .add = add_listed, .free_wanted = free_filters};
 
+/* The values of `key` are `one` or `other`. */
+static int check_words(const struct filters *f, const char *key, const char *one, const char *other,
+                       struct err *e)
+{
+    const char *v;
+    for (size_t i = 0; (v = filters_next(f, key, &i)) != NULL;)
+        if (strcmp(v, one) != 0 && strcmp(v, other) != 0)
+            return err_set(e, ERR_UNKNOWN, "Invalid %s filter: '%s'", key, v);
+    return 0;
+}
+
 void nodes_list(struct request *q)
 {
     static const char *const known[] = {"id",   "name",       "label", "node.label",
                                         "role", "membership", NULL};
     struct filters *f = xcalloc(1, sizeof(*f));
     struct err e = {0};
-    if (filters_parse(request_param(q, "filters"), known, f, &e) < 0) {
+    if (filters_parse(request_param(q, "filters"), known, f, &e) < 0 ||
+        check_words(f, "role", "manager", "worker", &e) < 0 ||
+        check_words(f, "membership", "accepted", "pending", &e) < 0) {
         free_filters(f);
         reply_error(q, &e);
         return;

@@ -399,8 +399,6 @@ json_t *request_json(struct request *q)
         if (j != NULL)
             err_set(&e, ERR_INVALID, "invalid JSON: an object is wanted");
         json_decref(j);
-        if (strstr(e.msg, "end of file expected") != NULL)
-            err_set(&e, ERR_INVALID, "unexpected content after JSON");
     }
     reply_error(q, &e);
     return NULL;

@@ -84,7 +84,9 @@ static int read_name(const json_t *j, Resource *o, struct err *e)
     if (spec_text(j, "Name", &o->name, e) < 0)
         return e->code;
     size_t n = strlen(o->name);
-    bool is_good = n > 0 && n <= NAME_CHARS_MAX;
+    if (n == 0)
+        return err_set(e, ERR_INVALID, "name must be provided");
+    bool is_good = n <= NAME_CHARS_MAX;
     for (size_t i = 0; is_good && i < n; i++) {
         bool is_edge = i == 0 || i + 1 == n;
         char c = o->name[i];

@@ -15,6 +15,7 @@
 #include "manager/api/shape.h"
 #include "manager/api/spec.h"
 #include "manager/api/subject.h"
+#include "manager/api/task_defaults.h"
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
 #include "manager/store/shared.h"
@@ -150,17 +151,29 @@ static void name_new_service(struct request *q, json_t *spec)
     json_object_set_new(spec, "Name", json_string(made));
 }
 
-/* Docker says plainly that there is no such network, and all else as swarmkit does. */
+/* What Docker's daemon finds by itself it says plainly, and all else as swarmkit does. */
+static bool is_said_plainly(const struct err *e)
+{
+    static const char *const beginnings[] = {"mismatched Runtime",       "must specify only one",
+                                             "invalid RestartCondition", "unrecognized update",
+                                             "invalid resolution mode",  "invalid MountType"};
+    for (size_t i = 0; i < ARRAY_SIZE(beginnings); i++)
+        if (strncmp(e->msg, beginnings[i], strlen(beginnings[i])) == 0)
+            return true;
+    return e->code == ERR_UNKNOWN && strncmp(e->msg, "network ", 8) == 0;
+}
+
 static void refuse_spec(struct request *q, const struct err *e)
 {
-    if (e->code == ERR_UNKNOWN && strncmp(e->msg, "network ", 8) == 0)
+    if (is_said_plainly(e))
         reply_error(q, e);
     else
         reply_verdict(q, e->code, e->msg);
 }
 
-/* The spec in the body, checked against itself and the store. NULL after answering. */
-static ServiceSpec *take_spec(struct request *q, bool is_new)
+/* The spec in the body, checked against itself and the store; `old` NULL: of a new service. NULL
+ * after answering. */
+static ServiceSpec *take_spec(struct request *q, const struct service *old)
 {
     CLEANUP(json_decrefp) json_t *body = request_json(q);
     if (body == NULL)
@@ -170,7 +183,7 @@ static ServiceSpec *take_spec(struct request *q, bool is_new)
     ServiceSpec *spec = NULL;
     struct err e = {0};
     spec_trim(j, q->minor);
-    if (is_new)
+    if (old == NULL)
         name_new_service(q, j);
     if (attachments_resolve(s, j, &e) < 0 || spec_read(j, &spec, &e) < 0 ||
         attachments_complete(s, spec, &e) < 0 || check_spec(s, spec, &e) < 0) {
@@ -178,6 +191,7 @@ static ServiceSpec *take_spec(struct request *q, bool is_new)
         refuse_spec(q, &e);
         return NULL;
     }
+    task_defaults_apply(store_cluster(s), old != NULL ? old->o->spec->task : NULL, spec->task);
     return spec;
 }
 
@@ -239,7 +253,7 @@ void services_create(struct request *q)
     const char *auth;
     if (!take_registry_auth(q, &auth))
         return;
-    ServiceSpec *spec = take_spec(q, true);
+    ServiceSpec *spec = take_spec(q, NULL);
     if (spec == NULL || !check_role(q, spec, NULL) || !check_ports(q, spec, NULL))
         return;
     Change *c = change_new(loop_wall_ns(q->api->loop));
@@ -317,7 +331,7 @@ static ServiceSpec *choose_spec(struct request *q, const struct service *svc, bo
 {
     struct err e = {0};
     if (!is_rollback)
-        return take_spec(q, false);
+        return take_spec(q, svc);
     if (svc->o->previous_spec == NULL) {
         err_set(&e, ERR_PRECONDITION, "service %s does not have a previous spec",
                 id_text(svc->id).s);
@@ -345,6 +359,19 @@ static bool wants_rollback(struct request *q, bool *ret)
     return false;
 }
 
+/* False after answering. */
+static bool check_auth_from(struct request *q)
+{
+    const char *from = request_param(q, "registryAuthFrom");
+    struct err e;
+    if (from == NULL || from[0] == '\0' || strcmp(from, "spec") == 0 ||
+        strcmp(from, "previous-spec") == 0)
+        return true;
+    err_set(&e, ERR_UNKNOWN, "unsupported registryAuthFrom value");
+    reply_error(q, &e);
+    return false;
+}
+
 void services_update(struct request *q)
 {
     uint64_t version;
@@ -352,7 +379,7 @@ void services_update(struct request *q)
     const char *auth;
     struct err e = {0};
     if (!request_version(q, "service", &version) || !wants_rollback(q, &is_rollback) ||
-        !take_registry_auth(q, &auth))
+        !check_auth_from(q) || !take_registry_auth(q, &auth))
         return;
     const struct service *svc = find_service(q);
     ServiceSpec *spec = svc != NULL ? choose_spec(q, svc, is_rollback) : NULL;

@@ -338,6 +338,32 @@ static json_t *bare_spec(const ServiceSpec *o)
     return j;
 }
 
+/* Where a word is absent or "". */
+static void fill_word(json_t *object, const char *key, const char *word)
+{
+    if (json_is_object(object) && json_string_length(json_object_get(object, key)) == 0)
+        json_object_set_new(object, key, json_string(word));
+}
+
+/* Of the parts that were sent, Docker always says which of their words holds. */
+static void fill_words(json_t *spec)
+{
+    static const char *const updates[] = {"UpdateConfig", "RollbackConfig"};
+    json_t *endpoint = json_object_get(spec, "EndpointSpec"), *port;
+    size_t i;
+    fill_word(endpoint, "Mode", "vip");
+    json_array_foreach(json_object_get(endpoint, "Ports"), i, port) {
+        fill_word(port, "Protocol", "tcp");
+        fill_word(port, "PublishMode", "ingress");
+    }
+    fill_word(json_object_get(json_object_get(spec, "TaskTemplate"), "RestartPolicy"), "Condition",
+              "any");
+    for (i = 0; i < ARRAY_SIZE(updates); i++) {
+        fill_word(json_object_get(spec, updates[i]), "FailureAction", "pause");
+        fill_word(json_object_get(spec, updates[i]), "Order", "stop-first");
+    }
+}
+
 json_t *spec_json(const ServiceSpec *spec, bool with_defaults)
 {
     json_t *j = spec->json[0] != '\0' ? json_parse(spec->json, strlen(spec->json), NULL) : NULL;
@@ -348,6 +374,7 @@ json_t *spec_json(const ServiceSpec *spec, bool with_defaults)
     json_fill(json_inside(task, "ContainerSpec"), "Isolation", json_string("default"));
     json_fill(task, "ForceUpdate", json_integer(0));
     json_fill(task, "Runtime", json_string("container"));
+    fill_words(j);
     json_t *mode = json_inside(j, "Mode");
     if (spec->mode == SERVICE_SPEC__MODE__REPLICATED)
         json_object_set_new(json_inside(mode, "Replicated"), "Replicas",

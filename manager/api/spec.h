@@ -32,6 +32,7 @@ json_t *spec_json(const ServiceSpec *spec, bool insert_defaults);
 /* ---- the parts, in files of their own */
 
 int spec_read_task(const json_t *j, TaskSpec *o, struct err *e);
+int spec_read_log_driver(const json_t *j, TaskSpec *o, struct err *e);
 int spec_read_container(const json_t *j, ContainerSpec *o, struct err *e);
 int spec_read_networks(const json_t *j, TaskSpec *o, struct err *e);
 

@@ -114,7 +114,7 @@ static int read_placement(const json_t *j, TaskSpec *o, struct err *e)
     return 0;
 }
 
-static int read_log_driver(const json_t *j, TaskSpec *o, struct err *e)
+int spec_read_log_driver(const json_t *j, TaskSpec *o, struct err *e)
 {
     json_t *d = NULL;
     if (json_get_object(j, "LogDriver", &d, e) < 0 || d == NULL)
@@ -198,7 +198,7 @@ int spec_read_task(const json_t *j, TaskSpec *o, struct err *e)
         return err_set(e, ERR_INVALID, "mismatched Runtime and *Spec fields");
     o->container = SPEC_HEAP(ContainerSpec, container_spec);
     if (read_both_resources(j, o, e) < 0 || read_restart(j, o, e) < 0 ||
-        read_placement(j, o, e) < 0 || read_log_driver(j, o, e) < 0 ||
+        read_placement(j, o, e) < 0 || spec_read_log_driver(j, o, e) < 0 ||
         spec_read_networks(j, o, e) < 0 ||
         json_get_uint64(j, "ForceUpdate", &o->force_update, e) < 0 ||
         spec_read_container(container, o->container, e) < 0)

@@ -48,20 +48,13 @@ static int read_wanted(struct request *q, struct wanted *w, struct err *e)
     return 0;
 }
 
-/* "web.2", or of a global service "web.NODE". Docker matches how the name begins. */
-static bool has_name(const struct wanted *w, const struct task *t, const struct service *svc)
+/* Docker matches how the name begins. */
+static bool has_name(const struct wanted *w, const struct task *t)
 {
     if (!filters_has(&w->f, "name"))
         return true;
-    struct buf name = {0};
-    if (task_slot_shown(t) != 0)
-        buf_addf(&name, "%s.%llu.%s", svc->o->spec->name, (unsigned long long)task_slot_shown(t),
-                 id_text(t->id).s);
-    else
-        buf_addf(&name, "%s.%s.%s", svc->o->spec->name, id_text(t->node_id).s, id_text(t->id).s);
-    bool yes = filters_match_prefix(&w->f, "name", buf_str(&name));
-    buf_done(&name);
-    return yes;
+    CLEANUP(freep) char *name = encode_task_name(w->store, t);
+    return filters_match_prefix(&w->f, "name", name);
 }
 
 static bool is_wanted(const struct wanted *w, const struct task *t)
@@ -73,7 +66,7 @@ static bool is_wanted(const struct wanted *w, const struct task *t)
         return false;
     if (w->up_to_date && t->spec != svc->spec)
         return false;
-    return filters_match_prefix(&w->f, "id", id_text(t->id).s) && has_name(w, t, svc) &&
+    return filters_match_prefix(&w->f, "id", id_text(t->id).s) && has_name(w, t) &&
            filters_match_labels(&w->f, "label", svc->o->spec->labels, svc->o->spec->n_labels) &&
            filters_match(&w->f, "runtime", "container");
 }
@@ -188,11 +181,23 @@ void tasks_list(struct request *q)
     listing_send(l);
 }
 
+/* By the name that its container has, which ends with its id. */
+static const struct task *find_named(const struct store *s, const char *word)
+{
+    const char *dot = strrchr(word, '.');
+    struct id id;
+    const struct task *t = dot != NULL && id_parse(dot + 1, &id) ? store_task(s, id) : NULL;
+    if (t == NULL || task_is_attachment(t))
+        return NULL;
+    CLEANUP(freep) char *name = encode_task_name(s, t);
+    return strcmp(name, word) == 0 ? t : NULL;
+}
+
 void tasks_inspect(struct request *q)
 {
-    const struct task *t = NULL;
+    const struct task *t = find_named(q->api->store, q->word);
     struct err e = {0};
-    if (store_find_task(q->api->store, q->word, &t, &e) < 0) {
+    if (t == NULL && store_find_task(q->api->store, q->word, &t, &e) < 0) {
         reply_error(q, &e);
         return;
     }

@@ -73,7 +73,7 @@ void change_require_another_manager(Change *c, struct id node);
  * nor the VNI, nor is another the ingress network if this one shall be it. Asked before anything is
  * done: put one network in a change. */
 void change_require_network_free(Change *c, struct id id, const Network *n);
-/* ERR_PRECONDITION "network web is in use by service db": it is in the service's spec, or tasks of
+/* ERR_PRECONDITION "network ID is in use by service ID": it is in the service's spec, or tasks of
  * an older one that shall run are on it. A service that is pending_delete holds no network.
  * Of an attachment: "... by container NAME (ID) on node HOST". */
 void change_require_network_unused(Change *c, struct id network);

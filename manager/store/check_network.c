@@ -63,14 +63,20 @@ static bool has_older_tasks_on(const struct store *s, const struct service *svc,
     return false;
 }
 
-static int used_by(const struct store *s, const char *network, const struct service *svc,
-                   struct err *e)
+static int used_by(const struct store *s, struct id id, const struct service *svc, struct err *e)
 {
+    const struct resource *r = store_resource(s, id);
+    const struct id_text text = id_text(id);
     const Attachment *a = svc->spec->spec->attachment;
     const struct task *t = store_service_tasks(s, svc);
-    if (a == NULL || t == NULL)
-        return err_set(e, ERR_PRECONDITION, "network %s is in use by service %s", network,
-                       svc->o->spec->name);
+    if (r != NULL && r->o->network != NULL && r->o->network->ingress)
+        return err_set(e, ERR_PRECONDITION,
+                       "ingress network cannot be removed because service %s depends on it",
+                       id_text(svc->id).s);
+    if (a == NULL || t == NULL) /* scripts read both ids out of this */
+        return err_set(e, ERR_PRECONDITION, "network %s is in use by service %s", text.s,
+                       id_text(svc->id).s);
+    const char *network = r != NULL ? r->o->name : text.s;
     const struct node *n = store_node(s, t->node_id);
     const char *host = n != NULL && n->o->description != NULL ? n->o->description->hostname : "";
     bool is_down = n != NULL && n->o->state == NODE__STATE__DOWN;
@@ -84,12 +90,10 @@ static int used_by(const struct store *s, const char *network, const struct serv
 /* A service that is being deleted does not hold its networks: `stack rm` removes both at once. */
 int check_network_unused(const struct store *s, struct id id, struct err *e)
 {
-    const struct resource *r = store_resource(s, id);
-    struct id_text text = id_text(id);
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc))
         if (!service_is_deleted(svc) && (is_on(svc->spec, id) || has_older_tasks_on(s, svc, id)))
-            return used_by(s, r != NULL ? r->o->name : text.s, svc, e);
+            return used_by(s, id, svc, e);
     return 0;
 }
 

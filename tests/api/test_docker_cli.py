@@ -212,7 +212,7 @@ def test_networks_are_made_used_and_kept_while_they_are(docker):
     docker("service", "create", "-d", "--name", "web", "--network", "name=front,alias=www", "nginx")
     target = "{{range .Spec.TaskTemplate.Networks}}{{.Target}} {{end}}"
     assert docker("service", "inspect", "web", "--format", target) == front["Id"]
-    assert "is in use by service web" in docker("network", "rm", "front", fails=True)
+    assert "is in use by service " in docker("network", "rm", "front", fails=True)
     docker("service", "update", "-d", "--network-rm", "front", "--network-add", "back", "web")
     assert docker("service", "inspect", "web", "--format", target) == back["Id"]
     docker("network", "rm", "front")

@@ -201,8 +201,11 @@ START_TEST(a_service_names_its_networks_and_is_shown_with_their_ids)
     then_said(w, 200, shown);
 
     ask(w, 0, "DELETE", "/networks/web", NULL);
-    then_said(w, 400,
-              "rpc error: code = FailedPrecondition desc = network web is in use by service db");
+    CLEANUP(freep)
+    char *in_use =
+        xasprintf("rpc error: code = FailedPrecondition desc = network %s is in use by service %s",
+                  id.s, id_text(the_service(w, "db")->id).s);
+    then_said(w, 400, in_use);
     update_db(w, "", "");
     ask(w, 0, "DELETE", "/networks/web", NULL);
     ck_assert_int_eq(w->status, 204);

@@ -122,7 +122,10 @@ START_TEST(a_network_that_a_service_uses_stays)
     given_service_of(g, spec);
     struct err e = remove_network(g, web);
     ck_assert_int_eq(e.code, ERR_PRECONDITION);
-    ck_assert_str_eq(e.msg, "network web is in use by service db");
+    CLEANUP(freep)
+    char *words = xasprintf("network %s is in use by service %s", id_text(web).s,
+                            id_text(store_service_named(g->store, "db")->id).s);
+    ck_assert_str_eq(e.msg, words);
     ck_assert_int_eq(remove_network(g, idle).code, 0);
     ck_assert_ptr_null(store_resource(g->store, idle));
 
