@@ -257,6 +257,8 @@ static int open_parts(struct agent *g, struct err *e)
         return err_wrap(e, "tasks");
     g->log_server = log_server_new(g->loop, g->runner, agent_send_logs, g);
     g->session = session_new(g->loop, agent, &agent_session_ops, g);
+    g->host.bridge_gateway = network_gateway(g->network);
+    g->host.bridge_prefix = network_prefix(g->network);
     g->api = api_new(&(struct api_options){.loop = g->loop,
                                            .ops = &agent_api_ops,
                                            .ops_arg = g,
@@ -266,7 +268,7 @@ static int open_parts(struct agent *g, struct err *e)
                                            .audit_dir = audit,
                                            .host = g->host});
     runner_on_event(g->runner, agent_on_container_event, g);
-    runner_on_network_event(g->runner, agent_on_network_event, g);
+    runner_on_other_event(g->runner, agent_on_other_event, g);
     return 0;
 }
 

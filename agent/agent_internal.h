@@ -9,7 +9,7 @@
 #include "common/loop.h"
 #include "proto/node.pb-c.h"
 
-struct network_event;
+struct runner_event;
 struct image_store;
 struct listeners;
 struct log_server;
@@ -78,7 +78,8 @@ void agent_on_listeners(void *arg);
 int agent_send_logs(void *arg, const void *p, size_t n);
 void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
                               uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg);
-void agent_on_container_event(void *arg, const struct container_view *v, const char *action);
-void agent_on_network_event(void *arg, const struct network_event *event);
+void agent_on_container_event(void *arg, const struct container_view *v, const char *action,
+                              const char *const *more);
+void agent_on_other_event(void *arg, const struct runner_event *event);
 
 #endif

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/agent_internal.h"
+#include "agent/api/tell.h"
 #include "agent/executor/log_server.h"
 #include "agent/executor/runner.h"
 #include "agent/network/listeners.h"
@@ -477,16 +478,13 @@ void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t 
     if (g->session == NULL || g->node == NULL)
         cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping"), NULL, 0, &e);
     else if (node_state(g->node) == NODE_INACTIVE)
-        cb(cb_arg,
-           err_set(&e, ERR_NOT_FOUND,
-                   "network not found: this host has none of that name (network ls), and is in no "
-                   "swarm that could have it"),
-           NULL, 0, &e);
+        cb(cb_arg, err_set(&e, ERR_NOT_FOUND, RUNNER_NO_SWARM), NULL, 0, &e);
     else
         session_call(g->session, method, p, n, timeout_ms, cb, cb_arg);
 }
 
-void agent_on_container_event(void *arg, const struct container_view *v, const char *action)
+void agent_on_container_event(void *arg, const struct container_view *v, const char *action,
+                              const char *const *more)
 {
     struct agent *g = arg;
     if (g->closing)
@@ -498,30 +496,12 @@ void agent_on_container_event(void *arg, const struct container_view *v, const c
     if (v->task->n_host_ports > 0 &&
         (strcmp(action, "stop") == 0 || strcmp(action, "destroy") == 0))
         overlay_look_at_ports(g->overlay);
-    CLEANUP(freep) char *exit_code = xasprintf("%d", v->exit_code);
-    size_t n = 0, max = 2 * (v->n_labels + 3) + 1;
-    CLEANUP(freep) const char **attributes = xcalloc(max, sizeof(*attributes));
-    for (size_t i = 0; i < v->n_labels; i++) {
-        attributes[n++] = v->labels[i]->key;
-        attributes[n++] = v->labels[i]->value;
-    }
-    attributes[n++] = "image";
-    attributes[n++] = v->image;
-    attributes[n++] = "name";
-    attributes[n++] = v->name;
-    if (strcmp(action, "die") == 0) {
-        attributes[n++] = "exitCode";
-        attributes[n++] = exit_code;
-    }
-    api_event(g->api, "container", action, v->id, attributes);
+    tell_container(g->api, v, action, more);
 }
 
-void agent_on_network_event(void *arg, const struct network_event *n)
+void agent_on_other_event(void *arg, const struct runner_event *event)
 {
     struct agent *g = arg;
-    const char *const attributes[] = {
-        "name",          n->name, "type", n->driver, n->container_id != NULL ? "container" : NULL,
-        n->container_id, NULL};
     if (!g->closing)
-        api_event(g->api, "network", n->action, n->id, attributes);
+        tell_runner_event(g->api, event);
 }

@@ -13,6 +13,7 @@
 #ifndef AGENT_API_API_H
 #define AGENT_API_API_H
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -71,6 +72,8 @@ struct api_host {
     char *const *labels;   /* "k=v"; this and the next two NULL or NULL-terminated */
     char *const *insecure_registries, *const *registry_mirrors;
     bool debug;
+    struct in_addr bridge_gateway; /* the host's address on the network "bridge" */
+    unsigned bridge_prefix;        /* 0 in tests without one */
     struct host_facts facts;
 };
 

@@ -3,6 +3,7 @@
  * The status is decided when there is something to say, as for a pull. A client that does not read
  * holds the build back; one that goes ends it. */
 #include "agent/api/handlers.h"
+#include "agent/api/tell.h"
 #include "agent/api/visitor.h"
 #include "agent/image/reference.h"
 #include "common/json.h"
@@ -52,7 +53,7 @@ static void say_built(struct build *b, const char *id)
             continue; /* it was checked before the build */
         reference_default_tag(&ref);
         CLEANUP(freep) char *familiar = reference_familiar(&ref);
-        api_event(b->api, "image", "tag", id, (const char *const[]){"name", familiar, NULL});
+        tell_image(b->api, "tag", familiar);
         if (!b->is_quiet)
             say(b,
                 json_pack("{s:o}", "stream", json_sprintf("Successfully tagged %s\n", familiar)));

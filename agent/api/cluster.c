@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include "agent/api/internal.h"
+#include "agent/api/rights.h"
 #include "common/api_version.h"
 #include "common/http_proxy.h"
 #include "common/mem.h"
@@ -51,9 +52,23 @@ void api_set_caller(struct http_request *r)
     http_header_set(&r->headers, API_CALLER_HEADER, caller);
 }
 
+/* Docker finds the route before it asks for a manager. */
+static bool is_no_route(const struct http_request *r)
+{
+    CLEANUP(freep) char *object = NULL;
+    const char *path = r->path;
+    unsigned minor;
+    (void)api_version_split(r->path, &minor, &path, NULL); /* checked when the head came */
+    return rights_find(r->method, path, &object) == NULL;  /* that table has each by itself */
+}
+
 void api_proxy(struct api *a, struct http_request *r)
 {
     const char *socket = a->ops->manager_socket(a->ops_arg);
+    if (socket == NULL && is_no_route(r)) {
+        http_reply_error(r, 404, "page not found");
+        return;
+    }
     if (socket == NULL) {
         struct node_info info;
         struct err e;

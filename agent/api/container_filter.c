@@ -56,13 +56,14 @@ static bool on_network(const struct container_view *v, const char *wanted)
 static bool has_port(const struct container_view *v, const char *wanted, bool published)
 {
     char *end;
-    unsigned long port = strtoul(wanted, &end, 10);
+    unsigned long first = strtoul(wanted, &end, 10);
+    unsigned long last = *end == '-' ? strtoul(end + 1, &end, 10) : first;
     const char *proto = *end == '/' ? end + 1 : "tcp";
     for (size_t i = 0; i < v->n_ports; i++) {
         const PortConfig *p = v->ports[i];
         bool is_udp = p->protocol == PORT_CONFIG__PROTOCOL__UDP;
-        if ((published ? p->published_port : p->target_port) == port &&
-            is_udp == (strcmp(proto, "udp") == 0))
+        uint32_t port = published ? p->published_port : p->target_port;
+        if (port >= first && port <= last && is_udp == (strcmp(proto, "udp") == 0))
             return true;
     }
     return false;

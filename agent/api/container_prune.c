@@ -4,6 +4,7 @@
 
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
+#include "agent/api/tell.h"
 #include "agent/executor/commands.h"
 #include "common/clock.h"
 #include "common/mem.h"
@@ -56,6 +57,7 @@ static void advance(void *arg)
         if (command_remove(p->api->runner, json_string_value(id), 0, &p->waiter, &e) == 0)
             return;
     }
+    tell_pruned(p->api, "container", p->bytes);
     api_reply_json(
         p->r, 200,
         json_pack("{s:o s:I}", "ContainersDeleted", p->deleted, "SpaceReclaimed", p->bytes));

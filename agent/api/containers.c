@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent/api/container_json.h"
+#include "agent/api/execs.h"
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
 #include "common/json.h"
@@ -13,7 +14,8 @@ struct listing {
     json_t *list;
     size_t limit; /* 0: none */
     int64_t now_ns;
-    struct api *sizes; /* NULL: they are not wanted */
+    struct api *api;
+    bool wants_sizes;
 };
 
 static void list_one(void *arg, const struct container_view *v)
@@ -23,8 +25,9 @@ static void list_one(void *arg, const struct container_view *v)
         (l->limit != 0 && json_array_size(l->list) >= l->limit))
         return;
     json_t *j = container_summary_json(v, l->now_ns);
-    if (l->sizes != NULL)
-        api_size_ask(l->sizes, j, v);
+    api_exposed_list(l->api, j, v);
+    if (l->wants_sizes)
+        api_size_ask(l->api, j, v);
     json_array_append_new(l->list, j);
 }
 
@@ -53,7 +56,8 @@ void api_container_list(struct api *a, struct http_request *r, const char *name)
         .filter = {.given = filters, .all = http_param_bool(&r->query, "all", false) || n > 0},
         .limit = n > 0 ? (size_t)n : 0,
         .now_ns = loop_wall_ns(a->loop),
-        .sizes = http_param_bool(&r->query, "size", false) ? a : NULL};
+        .api = a,
+        .wants_sizes = http_param_bool(&r->query, "size", false)};
     if (container_filter_check(&l.filter, &e) < 0 ||
         read_neighbour(a, filters_first(&filters, "before"), &l.filter.before_ns, &e) < 0 ||
         read_neighbour(a, filters_first(&filters, "since"), &l.filter.since_ns, &e) < 0) {
@@ -62,10 +66,21 @@ void api_container_list(struct api *a, struct http_request *r, const char *name)
     }
     l.list = json_array();
     a->ops->each_container(a->ops_arg, list_one, &l);
-    if (l.sizes != NULL)
+    if (l.wants_sizes)
         api_reply_sized(a, r, l.list);
     else
         api_reply_json(r, 200, l.list);
+}
+
+/* Those that have not ended; ExecIDs stays null without any. */
+static void add_execs(struct api *a, json_t *container, const char *id)
+{
+    CLEANUP(json_decrefp) json_t *ids = json_array();
+    LIST_FOR_EACH(x, &a->execs, struct exec, link)
+        if (x->state != EXEC_ENDED && strcmp(x->container_id, id) == 0)
+            json_array_append_new(ids, json_string(x->id));
+    if (json_array_size(ids) > 0)
+        json_object_set(container, "ExecIDs", ids);
 }
 
 void api_container_inspect(struct api *a, struct http_request *r, const char *name)
@@ -77,6 +92,8 @@ void api_container_inspect(struct api *a, struct http_request *r, const char *na
         return;
     }
     json_t *j = container_inspect_json(&v);
+    api_exposed_inspect(a, j, &v);
+    add_execs(a, j, v.id);
     if (!http_param_bool(&r->query, "size", false)) {
         api_reply_json(r, 200, j);
         return;

@@ -19,6 +19,7 @@
 struct usage {
     struct api *api;
     struct http_request *r;
+    bool wants_containers, wants_volumes; /* measuring them takes long */
     json_t *containers, *images, *volumes;
     int64_t layers_bytes, now_ns;
 };
@@ -88,13 +89,23 @@ int64_t api_tree_bytes(const char *path)
     return sum;
 }
 
+/* `type=` may be said several times; without it, all are wanted. */
+static bool is_wanted(const struct http_request *r, const char *type)
+{
+    for (size_t i = 0; i < r->query.n; i++)
+        if (strcmp(r->query.v[i].name, "type") == 0 && strcmp(r->query.v[i].value, type) == 0)
+            return true;
+    return api_minor(r) < 42 || http_param_get(&r->query, "type") == NULL;
+}
+
 static void work(void *arg)
 {
     struct usage *u = arg;
     size_t i;
     json_t *volume;
-    api_sizes_fill(u->containers);
-    u->volumes = volume_list(u->api->volumes, NULL);
+    if (u->wants_containers)
+        api_sizes_fill(u->containers);
+    u->volumes = u->wants_volumes ? volume_list(u->api->volumes, NULL) : json_null();
     json_array_foreach(u->volumes, i, volume) {
         const char *name = json_string_value(json_object_get(volume, "Name"));
         const char *path = json_string_value(json_object_get(volume, "Mountpoint"));
@@ -108,6 +119,10 @@ static void work(void *arg)
 static void done(void *arg)
 {
     CLEANUP(freep) struct usage *u = arg;
+    if (!u->wants_containers) {
+        json_decref(u->containers);
+        u->containers = json_null();
+    }
     api_reply_json(u->r, 200,
                    json_pack("{s:I s:o s:o s:o s:[] s:i}", "LayersSize",
                              (json_int_t)u->layers_bytes, "Images", u->images, "Containers",
@@ -123,7 +138,10 @@ void api_disk_usage(struct api *a, struct http_request *r, const char *name)
     u->now_ns = loop_wall_ns(a->loop);
     u->containers = json_array();
     a->ops->each_container(a->ops_arg, add_container, u);
-    u->images = image_list_json(a->images, NULL, NULL);
+    u->wants_containers = is_wanted(r, "container");
+    u->wants_volumes = is_wanted(r, "volume");
+    u->images = is_wanted(r, "image") ? api_images_for(r, image_list_json(a->images, NULL, NULL))
+                                      : json_null();
     add_images(u);
     api_work(a, work, done, u);
 }

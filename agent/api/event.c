@@ -34,16 +34,36 @@ int64_t event_time_ns(const json_t *event)
 
 /* ---- filters ---- */
 
+static bool begins(const char *text, const char *with)
+{
+    return text != NULL && strncmp(text, with, strlen(with)) == 0;
+}
+
+/* `image` as it is written, or without its tag and digest. */
+static bool is_image(const char *image, const char *wanted)
+{
+    if (!begins(image, wanted))
+        return false;
+    const char *rest = image + strlen(wanted);
+    return rest[0] == '\0' || rest[0] == '@' || (rest[0] == ':' && strchr(rest, '/') == NULL);
+}
+
 static bool is_object(const json_t *event, const char *type, const char *wanted)
 {
     const json_t *actor = json_object_get(event, "Actor");
-    const char *name =
-        json_string_value(json_object_get(json_object_get(actor, "Attributes"), "name"));
+    const json_t *attributes = json_object_get(actor, "Attributes");
+    const char *name = json_string_value(json_object_get(attributes, "name"));
     const char *id = json_string_value(json_object_get(actor, "ID"));
     const char *is = json_string_value(json_object_get(event, "Type"));
-    return is != NULL && strcmp(is, type) == 0 && wanted[0] != '\0' &&
-           ((name != NULL && strcmp(name, wanted) == 0) ||
-            (id != NULL && strncmp(id, wanted, strlen(wanted)) == 0));
+    if (is == NULL || wanted[0] == '\0')
+        return false;
+    if (strcmp(type, "image") == 0 && strcmp(is, "container") == 0) /* it is made from it */
+        return is_image(json_string_value(json_object_get(attributes, "image")), wanted);
+    if (strcmp(is, type) != 0)
+        return false;
+    if (strcmp(type, "image") == 0)
+        return is_image(name, wanted) || is_image(id, wanted);
+    return begins(name, wanted) || begins(id, wanted);
 }
 
 static bool has_label(const json_t *event, const char *wanted)
@@ -66,7 +86,8 @@ static bool fits(const void *event, const char *key, const char *wanted)
     if (of == NULL)
         return is_object(event, key, wanted);
     const char *is = json_string_value(json_object_get(event, of));
-    return is != NULL && strcmp(is, wanted) == 0;
+    /* "health_status" means "health_status: healthy", too; likewise "exec_start". */
+    return begins(is, wanted) && (is[strlen(wanted)] == '\0' || is[strlen(wanted)] == ':');
 }
 
 bool event_matches(const struct event_query *q, const json_t *event)

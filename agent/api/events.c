@@ -196,8 +196,17 @@ void api_events(struct api *a, struct http_request *r, const char *name)
                                         "secret", "service",   "type",   "volume", NULL};
     (void)name;
     struct event_query q = {0};
-    if (!api_time(r, "since", &q.since_ns) || !api_time(r, "until", &q.until_ns) ||
-        !api_filters(r, known, &q.filters))
+    if (!api_time(r, "since", &q.since_ns) || !api_time(r, "until", &q.until_ns))
+        return;
+    if (q.until_ns != 0 && q.until_ns < q.since_ns) {
+        CLEANUP(freep)
+        char *why =
+            xasprintf("`since` time (%.60s) cannot be after `until` time (%.60s)",
+                      http_param_get(&r->query, "since"), http_param_get(&r->query, "until"));
+        http_reply_error(r, 400, why);
+        return;
+    }
+    if (!api_filters(r, known, &q.filters))
         return;
     struct reader *rd = xcalloc(1, sizeof(*rd));
     rd->api = a;
@@ -210,7 +219,7 @@ void api_events(struct api *a, struct http_request *r, const char *name)
     a->n_readers++;
     http_watch(r, &watch, rd);
     http_reply_begin(r, 200, API_JSON);
-    if (q.since_ns != 0)
+    if (q.since_ns != 0 || q.until_ns != 0)
         offer_kept(rd);
     if (q.until_ns != 0) {
         int64_t left_ns = q.until_ns - loop_wall_ns(a->loop);

@@ -11,6 +11,7 @@
 #include "agent/api/execs.h"
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
+#include "agent/api/tell.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -23,18 +24,13 @@ static void reply_text(struct http_request *r, int status, const char *before, c
     http_reply_error(r, status, text);
 }
 
-/* As Docker tells it: `action` and the container's image and name, and which exec it was. */
+/* An event of its container, which says which exec it was. */
 static void tell_event(const struct exec *x, const char *action)
 {
-    struct container_view v;
-    struct api *a = x->api;
     bool is_end = strcmp(action, "exec_die") == 0;
-    if (a->ops->find_container(a->ops_arg, x->container_id, &v, NULL) < 0)
-        return;
     CLEANUP(freep) char *code = xasprintf("%d", x->exit_code);
-    const char *const attributes[] = {
-        "execID", x->id, "image", v.image, "name", v.name, is_end ? "exitCode" : NULL, code, NULL};
-    api_event(a, "container", action, v.id, attributes);
+    const char *const more[] = {"execID", x->id, is_end ? "exitCode" : NULL, code, NULL};
+    tell_container_id(x->api, x->container_id, action, more);
 }
 
 /* Events are kept: of a long command they have the beginning. */

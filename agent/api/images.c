@@ -3,10 +3,11 @@
 
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
+#include "agent/api/tell.h"
 #include "agent/image/image.h"
-#include "agent/image/reference.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "proto/filters.h"
 
 static void reply_json_or_err(struct http_request *r, json_t *take, const struct err *e)
 {
@@ -16,18 +17,42 @@ static void reply_json_or_err(struct http_request *r, json_t *take, const struct
         api_reply_err(r, e);
 }
 
+json_t *api_images_for(const struct http_request *r, json_t *images)
+{
+    size_t i;
+    json_t *image;
+    if (api_minor(r) >= 44)
+        return images;
+    json_array_foreach(images, i, image)
+        api_images_for(r, image);
+    if (json_is_object(images))
+        json_object_set(images, "VirtualSize", json_object_get(images, "Size"));
+    return images;
+}
+
 void api_image_list(struct api *a, struct http_request *r, const char *name)
 {
-    (void)name;
     struct err e;
     const char *filters = http_param_get(&r->query, "filters");
-    reply_json_or_err(r, image_list_json(a->images, filters, &e), &e);
+    CLEANUP(freep) char *by_name = NULL;
+    name = http_param_get(&r->query, "filter"); /* before 1.41, docker-py's images(name) */
+    if (api_minor(r) < 41 && name != NULL && name[0] != '\0') {
+        CLEANUP(filters_done) struct filters given = {0};
+        static const char *const known[] = {"before", "dangling", "label", "reference",
+                                            "since",  "until",    NULL};
+        if (!api_filters(r, known, &given))
+            return;
+        given.keys = given.keys != NULL ? given.keys : json_object();
+        json_object_set_new(given.keys, "reference", json_pack("[o*]", json_string(name)));
+        filters = by_name = json_text(given.keys);
+    }
+    reply_json_or_err(r, api_images_for(r, image_list_json(a->images, filters, &e)), &e);
 }
 
 void api_image_inspect(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
-    reply_json_or_err(r, image_inspect_json(a->images, name, &e), &e);
+    reply_json_or_err(r, api_images_for(r, image_inspect_json(a->images, name, &e)), &e);
 }
 
 void api_image_history(struct api *a, struct http_request *r, const char *name)
@@ -41,41 +66,29 @@ void api_image_history(struct api *a, struct http_request *r, const char *name)
 struct image_change {
     struct api *api;
     struct http_request *r;
-    const char *action; /* of the event */
-    char *reference;    /* of the event; NULL: `answer` has the records of what was removed */
-    json_t *answer;     /* NULL: 201, empty */
+    char *new_name; /* of a tag */
+    json_t *before; /* of a removal: the list of images, for its events */
+    json_t *answer; /* of a removal */
 };
 
-static struct image_change *change_new(struct api *a, struct http_request *r, const char *action,
-                                       const char *reference)
+static struct image_change *change_new(struct api *a, struct http_request *r, const char *new_name)
 {
     struct image_change *c = xcalloc(1, sizeof(*c));
     c->api = a;
     c->r = r;
-    c->action = action;
-    c->reference = reference != NULL ? xstrdup(reference) : NULL;
+    if (new_name != NULL)
+        c->new_name = xstrdup(new_name);
+    else
+        c->before = image_list_json(a->images, NULL, NULL);
     return c;
 }
 
 static void change_free(struct image_change *c)
 {
-    free(c->reference);
+    free(c->new_name);
+    json_decref(c->before);
     json_decref(c->answer);
     free(c);
-}
-
-static void tell_removed(struct api *a, const json_t *records)
-{
-    size_t i;
-    json_t *record;
-    json_array_foreach(records, i, record) {
-        const char *untagged = json_string_value(json_object_get(record, "Untagged"));
-        const char *deleted = json_string_value(json_object_get(record, "Deleted"));
-        const char *what = untagged != NULL ? untagged : deleted;
-        const char *const attributes[] = {"name", what, NULL};
-        if (what != NULL)
-            api_event(a, "image", untagged != NULL ? "untag" : "delete", what, attributes);
-    }
 }
 
 static void on_changed(void *arg, int rv, const struct err *e)
@@ -84,12 +97,14 @@ static void on_changed(void *arg, int rv, const struct err *e)
     if (rv < 0) {
         api_reply_err(c->r, e);
     } else if (c->answer == NULL) {
-        const char *const attributes[] = {"name", c->reference, NULL};
-        api_event(c->api, "image", c->action, c->reference, attributes);
+        tell_image(c->api, "tag", c->new_name);
         api_reply_empty(c->r, 201);
     } else {
         const json_t *pruned = json_object_get(c->answer, "ImagesDeleted");
-        tell_removed(c->api, pruned != NULL ? pruned : c->answer);
+        tell_images_removed(c->api, pruned != NULL ? pruned : c->answer, c->before);
+        if (pruned != NULL)
+            tell_pruned(c->api, "image",
+                        json_integer_value(json_object_get(c->answer, "SpaceReclaimed")));
         api_reply_json(c->r, 200, STEAL(c->answer));
     }
     change_free(c);
@@ -106,8 +121,7 @@ void api_image_tag(struct api *a, struct http_request *r, const char *name)
     }
     CLEANUP(freep)
     char *full = tag != NULL && tag[0] != '\0' ? xasprintf("%s:%s", repo, tag) : xstrdup(repo);
-    CLEANUP(freep) char *familiar = reference_shorten(full);
-    struct image_change *c = change_new(a, r, "tag", familiar);
+    struct image_change *c = change_new(a, r, full);
     if (image_tag(a->images, name, full, on_changed, c, &e) < 0) {
         change_free(c);
         api_reply_err(r, &e);
@@ -117,7 +131,7 @@ void api_image_tag(struct api *a, struct http_request *r, const char *name)
 void api_image_remove(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
-    struct image_change *c = change_new(a, r, "delete", NULL);
+    struct image_change *c = change_new(a, r, NULL);
     bool force = http_param_bool(&r->query, "force", false);
     if (image_remove(a->images, name, force, &c->answer, on_changed, c, &e) < 0) {
         change_free(c);
@@ -130,7 +144,7 @@ void api_image_prune(struct api *a, struct http_request *r, const char *name)
     (void)name;
     struct err e;
     const char *filters = http_param_get(&r->query, "filters");
-    struct image_change *c = change_new(a, r, "prune", NULL);
+    struct image_change *c = change_new(a, r, NULL);
     if (image_prune(a->images, filters, &c->answer, on_changed, c, &e) < 0) {
         change_free(c);
         api_reply_err(r, &e);

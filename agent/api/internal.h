@@ -117,6 +117,12 @@ void api_no_manager(const struct node_info *info, struct err *ret);
  * are there. What vanishes meanwhile is left out. Blocks: in a worker. */
 int64_t api_tree_bytes(const char *path);
 
+/* ---- container_ports.c ---- */
+
+/* Add the ports that it only exposes to its JSON: of a list (the image's), and of inspect. */
+void api_exposed_list(struct api *a, json_t *summary, const struct container_view *v);
+void api_exposed_inspect(struct api *a, json_t *container, const struct container_view *v);
+
 /* ---- container_size.c ---- */
 
 /* Notes in `container`, its JSON of a list or of inspect, what api_sizes_fill() needs. */
@@ -125,6 +131,12 @@ void api_size_ask(struct api *a, json_t *container, const struct container_view 
 void api_sizes_fill(json_t *containers);
 /* Does that, and answers with them. */
 void api_reply_sized(struct api *a, struct http_request *r, json_t *take);
+
+/* ---- images.c ---- */
+
+/* Gives an image, or an array of them, what the client's version expects, and returns it. NULL is
+ * fine. */
+json_t *api_images_for(const struct http_request *r, json_t *images);
 
 /* ---- events.c ---- */
 

@@ -9,7 +9,9 @@
 #include "agent/api/local_network_json.h"
 #include "agent/api/manager_ask.h"
 #include "agent/api/network_json.h"
+#include "agent/api/tell.h"
 #include "agent/executor/local_networks.h"
+#include "agent/network/addr.h"
 #include "common/api_version.h"
 #include "common/clock.h"
 #include "common/json.h"
@@ -42,9 +44,25 @@ static void each_member(void *arg, const struct container_view *v)
     network_json_add_member(arg, v);
 }
 
+/* Scripts ask it for the address at which containers reach their host. */
+static void describe_bridge(const struct api_host *host, json_t *j)
+{
+    uint32_t gateway = ntohl(host->bridge_gateway.s_addr);
+    json_object_set_new(json_inside(j, "IPAM"), "Config",
+                        json_pack("[{s:s s:s}]", "Subnet",
+                                  subnet_text(subnet_of(gateway, host->bridge_prefix)).s, "Gateway",
+                                  ip_text(ip_from_v4(gateway)).s));
+    json_object_set_new(j, "Options",
+                        json_pack("{s:s s:s s:s}", "com.docker.network.bridge.default_bridge",
+                                  "true", "com.docker.network.bridge.enable_icc", "false",
+                                  "com.docker.network.bridge.enable_ip_masquerade", "true"));
+}
+
 static json_t *local_network(struct api *a, size_t i, bool with_members)
 {
     json_t *j = network_json(i);
+    if (strcmp(network_json_name(i), "bridge") == 0 && a->host.bridge_prefix != 0)
+        describe_bridge(&a->host, j);
     if (with_members)
         a->ops->each_container(a->ops_arg, each_member, j);
     return j;
@@ -89,6 +107,15 @@ void api_network_list(struct api *a, struct http_request *r, const char *name)
     struct filters filters;
     if (!api_filters(r, known, &filters))
         return;
+    const char *type;
+    for (size_t i = 0; (type = filters_next(&filters, "type", &i)) != NULL;) {
+        if (strcmp(type, "builtin") == 0 || strcmp(type, "custom") == 0)
+            continue;
+        CLEANUP(freep) char *why = xasprintf("invalid filter: 'type'='%.60s'", type);
+        http_reply_error(r, 400, why);
+        filters_done(&filters);
+        return;
+    }
     struct list_call *c = xcalloc(1, sizeof(*c));
     c->api = a;
     c->r = r;
@@ -279,6 +306,10 @@ void api_network_create(struct api *a, struct http_request *r, const char *name)
     } else {
         a->ops->node_info(a->ops_arg, &info);
         api_no_manager(&info, &e);
+        if (info.state == NODE_ACTIVE && !info.is_manager)
+            err_set(&e, ERR_DENIED,
+                    "Cannot create a multi-host network from a worker node. Please create the "
+                    "network from a manager node.");
         http_reply_error(r, 403, e.msg); /* not 503, for networks alone: Docker's choice */
     }
 }
@@ -351,6 +382,7 @@ void api_network_prune(struct api *a, struct http_request *r, const char *name)
         return;
     }
     CLEANUP(json_decrefp) json_t *deleted = prune_here(a, &filters, until_ns);
+    tell_pruned(a, "network", 0);
     if (json_array_size(deleted) > 0) {
         struct call *c = call_new(a, r, 200);
         c->body = STEAL(deleted);

@@ -8,6 +8,7 @@
 
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
+#include "agent/api/tell.h"
 #include "agent/image/image.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -49,7 +50,7 @@ static void on_done(void *arg, int rv, const struct err *e, const json_t *result
     (void)result;
     if (rv == 0 && !s->gone) {
         for (char **name = s->names; *name != NULL; name++)
-            api_event(s->api, "image", "save", *name, (const char *const[]){"name", *name, NULL});
+            tell_image(s->api, "save", *name);
         http_reply_end(s->r);
     } else if (s->begun || s->gone) {
         if (!s->gone)

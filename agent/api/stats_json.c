@@ -75,6 +75,16 @@ static json_t *memory_json(const struct stats_sample *s, const struct stats_host
                      number(s->group.memory_inactive_file));
 }
 
+/* All disks as one. */
+static json_t *disks_json(const struct stats_sample *s)
+{
+    if (s->at_ns == 0)
+        return json_null();
+    return json_pack("[{s:i s:i s:s s:o} {s:i s:i s:s s:o}]", "major", 0, "minor", 0, "op", "read",
+                     "value", number(s->group.io_read_bytes), "major", 0, "minor", 0, "op", "write",
+                     "value", number(s->group.io_written_bytes));
+}
+
 static json_t *links_json(const struct stats_sample *s)
 {
     json_t *j = json_object();
@@ -101,11 +111,11 @@ json_t *stats_json(const struct container_view *v, const struct stats_host *host
     if (now->group.pids_limit != 0)
         json_object_set_new(pids, "limit", number(now->group.pids_limit));
     json_t *j =
-        json_pack("{s:s s:s s:s s:s s:o s:{s:n} s:i s:{} s:o s:o s:o}", "name", slashed, "id",
+        json_pack("{s:s s:s s:s s:s s:o s:{s:o} s:i s:{} s:o s:o s:o}", "name", slashed, "id",
                   v->id, "read", now->at_ns != 0 ? time_rfc3339(now->at_ns).s : NO_TIME, "preread",
                   before->at_ns != 0 ? time_rfc3339(before->at_ns).s : NO_TIME, "pids_stats", pids,
-                  "blkio_stats", "io_service_bytes_recursive", "num_procs", 0, "storage_stats",
-                  "cpu_stats", cpu_json(now, host->cpus), "precpu_stats",
+                  "blkio_stats", "io_service_bytes_recursive", disks_json(now), "num_procs", 0,
+                  "storage_stats", "cpu_stats", cpu_json(now, host->cpus), "precpu_stats",
                   cpu_json(before, host->cpus), "memory_stats", memory_json(now, host));
     if (now->n_links > 0)
         json_object_set_new(j, "networks", links_json(now));

@@ -71,6 +71,15 @@ static int read_number(const json_t *body, const char *key, uint64_t max, uint32
     return 0;
 }
 
+/* The manager reads the rest, and would refuse this, too, but not in Docker's words alone. */
+static int check_name(const json_t *spec, struct err *e)
+{
+    const char *name = json_string_value(json_get(spec, "Name"));
+    return name == NULL || name[0] == '\0' || strcmp(name, "default") == 0
+               ? 0
+               : err_set(e, ERR_INVALID, "swarm spec must be named \"default\"");
+}
+
 void api_swarm_init(struct api *a, struct http_request *r, const char *name)
 {
     (void)name;
@@ -94,12 +103,14 @@ void api_swarm_init(struct api *a, struct http_request *r, const char *name)
     if (rv == 0)
         rv = json_get_object(body, "Spec", &spec, &e);
     if (rv == 0)
+        rv = check_name(spec, &e);
+    if (rv == 0 && api_minor(r) >= 39)
         rv = json_get_strings(body, "DefaultAddrPool", &pools, &e);
     if (rv == 0)
         rv = read_availability(body, &q.availability, &e);
-    if (rv == 0)
+    if (rv == 0 && api_minor(r) >= 39)
         rv = read_number(body, "SubnetSize", SUBNET_MAX, &q.subnet_size, &e);
-    if (rv == 0)
+    if (rv == 0 && api_minor(r) >= 40)
         rv = read_number(body, "DataPathPort", UINT16_MAX, &q.data_path_port, &e);
     if (rv == 0 && strv_len(pools) > ADDRESSES_MAX)
         rv = err_set(&e, ERR_INVALID, "more than %d address pools", ADDRESSES_MAX);

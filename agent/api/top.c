@@ -14,6 +14,7 @@
 
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
+#include "agent/api/tell.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/stream.h"
@@ -249,6 +250,7 @@ void api_container_top(struct api *a, struct http_request *r, const char *name)
         api_reply_err(r, &e);
         return;
     }
+    tell_container(a, &v, "top", NULL);
     struct top *t = xcalloc(1, sizeof(*t));
     *t = (struct top){.api = a, .r = r, .pids = pids, .by_pids = pids.len <= PIDS_ARG_MAX};
     t->args = xstrdup(args != NULL && args[0] != '\0' ? args : DEFAULT_ARGS);

@@ -8,6 +8,7 @@
 
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
+#include "agent/api/tell.h"
 #include "agent/image/image.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -45,9 +46,23 @@ static void say(struct transfer *t, const char *line)
     t->full = !http_reply_chunk(t->r, text, strlen(text));
 }
 
+/* Of an archive each image is here when its line comes: "Loaded image: NAME" or "... ID: ID". */
+static void tell_loaded(const struct transfer *t, const char *line)
+{
+    CLEANUP(json_decrefp) json_t *j = json_parse(line, strlen(line), NULL);
+    const char *text = json_string_value(json_object_get(j, "stream"));
+    if (text == NULL || strncmp(text, "Loaded image", 12) != 0)
+        return;
+    const char *word = strrchr(text, ' ') + 1;
+    CLEANUP(freep) char *name = xstrndup(word, strcspn(word, "\n"));
+    tell_image(t->api, "load", name);
+}
+
 static void on_progress(void *arg, const char *line)
 {
     struct transfer *t = arg;
+    if (strcmp(t->action, "load") == 0)
+        tell_loaded(t, line);
     /* Bars may be dropped; lines without progressDetail are what people read afterwards. */
     if (!t->gone && (!t->full || strstr(line, "\"progressDetail\"") == NULL))
         say(t, line);
@@ -66,6 +81,16 @@ static void end_with_error(struct transfer *t, const struct err *e)
     http_reply_end(t->r);
 }
 
+static void tell_transfer(const struct transfer *t, const json_t *result)
+{
+    const char *id = json_string_value(json_object_get(result, "id"));
+    bool is_import = strcmp(t->action, "import") == 0;
+    if (t->reference != NULL)
+        tell_image(t->api, is_import ? "tag" : t->action, t->reference);
+    if (is_import && id != NULL)
+        tell_image(t->api, t->action, id);
+}
+
 static void on_done(void *arg, int rv, const struct err *e, const json_t *result)
 {
     struct transfer *t = arg;
@@ -74,10 +99,7 @@ static void on_done(void *arg, int rv, const struct err *e, const json_t *result
     } else if (rv < 0) {
         end_with_error(t, e);
     } else {
-        const char *id = json_string_value(json_object_get(result, "id"));
-        const char *what = t->reference != NULL ? t->reference : id != NULL ? id : "";
-        const char *const attributes[] = {"name", what, NULL};
-        api_event(t->api, "image", t->action, what, attributes);
+        tell_transfer(t, result);
         if (!t->begun)
             http_reply_begin(t->r, 200, API_JSON);
         http_reply_end(t->r);

@@ -3,6 +3,8 @@
 
 #include <openssl/evp.h>
 
+#include "agent/api/tell.h"
+#include "agent/image/reference.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -14,7 +16,7 @@ struct visitor {
     struct api *api;
     struct http_request *r;
     struct visitor_plan plan;
-    char *names[2], *id, *container, *image, *image_id;
+    char *names[2], *id, *container, *image_id;
 
     struct visit *visit;     /* NULL: it has left */
     struct image_visit *job; /* NULL: not yet, or no more */
@@ -28,9 +30,22 @@ struct visitor {
 
 /* ---------------------------------------------------------------- the end */
 
+static void tell_commit(const struct visitor *v)
+{
+    const char *id = json_string_value(json_object_get(v->result, "id"));
+    const char *comment = http_param_get(&v->r->query, "comment");
+    CLEANUP(freep) char *name = reference_shorten(v->names[0] != NULL ? v->names[0] : "");
+    const char *const more[] = {"comment",  comment != NULL ? comment : "",
+                                "imageID",  id != NULL ? id : "",
+                                "imageRef", name,
+                                NULL};
+    if (name[0] != '\0')
+        tell_image(v->api, "tag", name);
+    tell_container_id(v->api, v->id, v->plan.action, more);
+}
+
 static void answer(struct visitor *v)
 {
-    const char *const attributes[] = {"name", v->container, "image", v->image, NULL};
     if (v->gone || (v->begun && v->failure.code != 0)) {
         if (!v->gone)
             log_warn("files of %s: %s -> the answer ends early", v->container, v->failure.msg);
@@ -41,8 +56,10 @@ static void answer(struct visitor *v)
         api_reply_err(v->r, &v->failure);
         return;
     }
-    if (v->plan.action != NULL)
-        api_event(v->api, "container", v->plan.action, v->id, attributes);
+    if (v->plan.verb == IMAGE_COMMIT)
+        tell_commit(v);
+    else if (v->plan.action != NULL)
+        tell_container_id(v->api, v->id, v->plan.action, NULL);
     if (v->begun)
         http_reply_end(v->r);
     else if (v->plan.verb == IMAGE_COMMIT)
@@ -71,7 +88,7 @@ static void advance(struct visitor *v)
     json_decref(v->plan.details);
     json_decref(v->result);
     buf_done(&v->held);
-    char *const texts[] = {v->names[0], v->id, v->container, v->image, v->image_id};
+    char *const texts[] = {v->names[0], v->id, v->container, v->image_id};
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         free(texts[i]);
     free(v);
@@ -297,7 +314,6 @@ void visitor_begin(struct api *a, struct http_request *r, const char *container,
                           .names = {plan.name != NULL ? xstrdup(plan.name) : NULL},
                           .id = xstrdup(c.id),
                           .container = xstrdup(c.name),
-                          .image = xstrdup(c.image),
                           .image_id = xstrdup(c.image_id),
                           .visit = v->visit};
     a->n_visits++;

@@ -4,6 +4,7 @@
 
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
+#include "agent/api/tell.h"
 #include "agent/volume/volume.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -31,12 +32,24 @@ static void work(void *arg)
     c->rv = c->act(c, &c->e);
 }
 
+static void tell_change(const struct volume_call *c)
+{
+    const json_t *bytes = json_object_get(c->answer, "SpaceReclaimed");
+    size_t i;
+    json_t *name;
+    if (c->action != NULL)
+        tell_volume(c->api, c->action, c->name);
+    json_array_foreach(json_object_get(c->answer, "VolumesDeleted"), i, name)
+        tell_volume(c->api, "destroy", json_string_value(name));
+    if (bytes != NULL)
+        tell_pruned(c->api, "volume", json_integer_value(bytes));
+}
+
 static void done(void *arg)
 {
     struct volume_call *c = arg;
-    const char *const attributes[] = {"driver", "local", NULL};
-    if (c->rv == 0 && c->action != NULL)
-        api_event(c->api, "volume", c->action, c->name, attributes);
+    if (c->rv == 0)
+        tell_change(c);
     if (c->rv < 0)
         api_reply_err(c->r, &c->e);
     else if (c->answer != NULL)
@@ -93,6 +106,8 @@ static int act_create(struct volume_call *c, struct err *e)
 static int act_remove(struct volume_call *c, struct err *e)
 {
     int rv = volume_remove(c->api->volumes, c->name, e);
+    if (rv < 0)
+        c->action = NULL;
     return rv == ERR_NOT_FOUND && c->force ? 0 : rv;
 }
 

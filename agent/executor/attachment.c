@@ -88,6 +88,8 @@ static void heard(struct standalone *s, int rv, const struct err *e)
     }
     struct err why = *e;
     why.code = rv;
+    if (strcmp(e->msg, RUNNER_NO_SWARM) == 0)
+        err_set(&why, rv, "network %.200s not found", s->asking->target);
     end_asking(s, &why);
 }
 

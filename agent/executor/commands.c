@@ -152,15 +152,13 @@ static void halt(struct unit *u, struct halt how)
     int64_t grace_s = how.grace_s < GRACE_S_MAX ? how.grace_s : GRACE_S_MAX;
     int signo = how.signo != 0 ? how.signo : run_stop_signal(u);
     run_halt(u, signo, !how.has_grace ? run_grace_ns(u) : grace_s < 0 ? -1 : grace_s * SECOND_NS);
-    if (u->phase == UNIT_RUNNING)
-        unit_event(u, "kill");
 }
 
 /* No other run follows the present one, and one that has not begun does not. */
 static void want_rest(struct standalone *s)
 {
     struct err e;
-    s->o->is_wanted = s->by_command = false;
+    s->o->is_wanted = s->by_command = s->is_restart = false;
     s->o->was_stopped = true;
     timer_stop(&s->delay);
     err_set(&e, ERR_CANCELED, "the container was stopped before it had started");
@@ -203,13 +201,8 @@ int command_restart(struct runner *r, const char *ref, struct halt how, struct w
         return e->code;
     if (s->unit->phase == UNIT_RUNNING)
         halt(s->unit, how);
-    unit_event(s->unit, "restart");
+    s->is_restart = true;
     return want_running(s, w);
-}
-
-static void tell_kill(struct unit *u)
-{
-    unit_event(u, "kill");
 }
 
 int command_kill(struct runner *r, const char *ref, int signo, struct waiter *w, struct err *e)
@@ -227,7 +220,8 @@ int command_kill(struct runner *r, const char *ref, int signo, struct waiter *w,
         want_rest(u->standalone);
         standalone_save(u->standalone);
     }
-    runtime_signal(r->runtime, u->id, signo, relay_on_answer, relay_new(u, w, tell_kill));
+    unit_event_kill(u, signo);
+    runtime_signal(r->runtime, u->id, signo, relay_on_answer, relay_new(u, w, NULL));
     return 0;
 }
 
@@ -330,6 +324,8 @@ int command_attach(struct runner *r, const char *ref, const struct runtime_stdio
     if (is_paused(u))
         return err_set(e, ERR_EXISTS, "container %s is paused, unpause the container before attach",
                        u->record.name);
+    if (has_stdio(u) || (u->standalone != NULL && !u->standalone->must_remove))
+        unit_event(u, "attach");
     if (has_stdio(u)) {
         runtime_attach(r->runtime, u->id, stdio, relay_on_answer, relay_new(u, w, NULL));
         return 0;
@@ -351,6 +347,9 @@ int command_resize(struct runner *r, const char *ref, uint16_t rows, uint16_t co
     }
     if (!has_stdio(u))
         return u->standalone != NULL ? command_await(u, w, 0) : not_running(u, e);
+    CLEANUP(freep) char *height = xasprintf("%u", rows);
+    CLEANUP(freep) char *width = xasprintf("%u", cols);
+    unit_event_with(u, "resize", (const char *const[]){"height", height, "width", width, NULL});
     runtime_resize(r->runtime, u->id, rows, cols, relay_on_answer, relay_new(u, w, NULL));
     return 0;
 }

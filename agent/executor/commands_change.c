@@ -5,15 +5,6 @@
 #include "proto/message.h"
 #include "proto/spec_json.h"
 
-static int changed(struct standalone *s, const char *action, struct waiter *w)
-{
-    attachment_place(s);
-    standalone_save(s);
-    if (action != NULL)
-        unit_event(s->unit, action);
-    return command_await(s->unit, w, 0);
-}
-
 static bool is_known_to_the_swarm(const Standalone *o)
 {
     for (size_t i = 0; i < o->n_places; i++)
@@ -39,11 +30,15 @@ int command_rename(struct runner *r, const char *ref, const char *name, struct w
             "cannot rename container %s while others on networks of the swarm know it by "
             "that name: stop it first, or disconnect it from them",
             s->o->name);
+    CLEANUP(freep) char *old_name = xasprintf("/%s", s->o->name);
     field_set(&s->o->name, name);
     free(s->unit->record.name);
     s->unit->record.name = xstrdup(name);
     local_place_renamed(s);
-    return changed(s, "rename", w);
+    attachment_place(s);
+    standalone_save(s);
+    unit_event_with(s->unit, "rename", (const char *const[]){"oldName", old_name, NULL});
+    return command_await(s->unit, w, 0);
 }
 
 /* ---------------------------------------------------------------- update */

@@ -78,15 +78,17 @@ static size_t servers_of(const struct unit *u, struct ip ret[RESOLVER_SERVERS_MA
     return has_way_out(u) ? resolv_conf_servers(u->record.spec, host_resolv(u), ret) : 0;
 }
 
-/* Of its networks from the `first` on; with `id`, of that one alone. */
+/* Of its networks from the `first` on; with `id`, of that one alone. Those that it starts or ends
+ * with are part of that event. */
 static void tell(struct unit *u, const char *action, size_t first, const char *id)
 {
-    for (size_t i = first; u->standalone != NULL && i < u->n_networks; i++) {
-        const struct container_network *n = &u->networks[i];
-        const char *driver = local_network_find(u->runner, n->id.s) != NULL ? "bridge" : "overlay";
-        if (id == NULL || strcmp(id, n->id.s) == 0)
-            runner_network_event(u->runner,
-                                 &(struct network_event){action, n->id.s, n->name, driver, u->id});
+    struct runner_event event = {.type = "network", .action = action, .container_id = u->id};
+    for (size_t i = first; u->phase == UNIT_RUNNING && i < u->n_networks; i++) {
+        event.id = u->networks[i].id.s;
+        event.name = u->networks[i].name;
+        event.driver = local_network_find(u->runner, event.id) != NULL ? "bridge" : "overlay";
+        if (id == NULL || strcmp(id, event.id) == 0)
+            runner_tell(u->runner, &event);
     }
 }
 
@@ -411,7 +413,6 @@ void disconnect(struct unit *u, void (*done)(struct unit *u))
 {
     struct parting *p = parting_new(u, done);
     p->left = 1;
-    tell(u, "disconnect", 0, NULL);
     if (u->on_overlay)
         leave_overlay(p);
     network_detach(u->runner->network, u->id, on_off, p);

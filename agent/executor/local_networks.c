@@ -53,9 +53,10 @@ static void drop(struct locals *l, size_t i)
 static void tell(struct runner *r, const LocalNetwork *n, const char *action)
 {
     log_info("network %s of this host: %s", n->name, action);
-    runner_network_event(r,
-                         &(struct network_event){
-                             .action = action, .id = n->id, .name = n->name, .driver = "bridge"});
+    runner_tell(
+        r,
+        &(struct runner_event){
+            .type = "network", .action = action, .id = n->id, .name = n->name, .driver = "bridge"});
 }
 
 /* ---------------------------------------------------------------- the disk */

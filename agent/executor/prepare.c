@@ -49,6 +49,11 @@ static void on_pulled(void *arg, int rv, const struct err *e, const json_t *resu
     struct unit *u = arg;
     u->pull = NULL;
     if (!unit_is_dead(u)) {
+        if (rv == 0 && !u->stopping)
+            runner_tell(u->runner,
+                        &(struct runner_event){.type = "image",
+                                               .action = "pull",
+                                               .name = u->task->spec->spec->container->image});
         if (rv < 0 && !u->stopping)
             undo_pull(u, rv, e);
         else
@@ -138,7 +143,10 @@ static int get_volume(struct unit *u, Mount *m, struct err *e)
     const struct volume_spec spec = {
         .name = m->source, .driver = m->driver, .options = options, .labels = labels};
     struct buf name = {0};
+    bool is_new = !volume_exists(vs, m->source);
     int rv = volume_create(vs, &spec, loop_wall_ns(u->runner->loop), &name, e);
+    if (rv == 0 && is_new)
+        buf_add(&u->changed_volumes, buf_str(&name), name.len + 1);
     if (rv == 0)
         rv = volume_acquire(vs, buf_str(&name), u->id, e);
     if (rv == 0 && m->source[0] == '\0')
@@ -203,6 +211,7 @@ static void on_worked(uv_work_t *w, int status)
 {
     (void)status;
     struct unit *u = CONTAINER_OF(w, struct unit, work);
+    unit_event_volumes(u, "create");
     runner_work_done(u->runner);
     if (!unit_is_dead(u)) {
         struct err e = u->error;

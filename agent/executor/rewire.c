@@ -179,8 +179,21 @@ static void on_parted(struct unit *u)
 
 /* ---------------------------------------------------------------- the story */
 
+/* Of other networks connect.c tells, when the kernel has them. */
+static void tell_bridge(struct standalone *s, const struct rewiring *r)
+{
+    const struct runner_event event = {.type = "network",
+                                       .action =
+                                           r->what == REWIRE_CONNECT ? "connect" : "disconnect",
+                                       .name = "bridge",
+                                       .container_id = s->unit->id};
+    if (r->failure.code == 0 && runs(s) && strcmp(r->which->target, "bridge") == 0)
+        runner_tell(s->unit->runner, &event);
+}
+
 static void finish(struct standalone *s, struct rewiring *r)
 {
+    tell_bridge(s, r);
     LIST_FOR_EACH(w, &s->unit->waiters, struct waiter, link)
         if (w->number == r->number)
             waiter_settle(w, 0, r->failure.code != 0 ? &r->failure : NULL);

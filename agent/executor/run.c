@@ -98,6 +98,15 @@ void run_watch(struct unit *u)
 
 /* ---------------------------------------------------------------- start */
 
+static void tell_death(struct unit *u)
+{
+    if (unit_view(u).oom_killed)
+        unit_event(u, "oom");
+    unit_event(u, "die");
+    if (u->stopping)
+        unit_event(u, "stop");
+}
+
 static void started(struct unit *u, int rv, const struct err *e)
 {
     if (rv < 0) { /* its program is missing, or the like */
@@ -110,6 +119,7 @@ static void started(struct unit *u, int rv, const struct err *e)
     }
     unit_event(u, "start");
     if (u->phase == UNIT_ENDED) { /* so short-lived that its end came first: wait() tells how */
+        tell_death(u);
         unit_answer(u, &u->step, 0, NULL);
         unit_answer(u, &u->end, 0, NULL);
         return;
@@ -196,7 +206,7 @@ void run_on_exit(struct unit *u)
     tell_people(u, UNTIL_EXIT);
     if (!ran)
         return; /* start's own answer says why */
-    unit_event(u, "die");
+    tell_death(u);
     tell_end(u);
 }
 
@@ -222,6 +232,7 @@ static void on_signalled(void *arg, int rv, const struct err *e)
 
 void run_signal(struct unit *u, int signo)
 {
+    unit_event_kill(u, signo);
     runtime_signal(u->runner->runtime, u->id, signo, on_signalled, unit_ref(u));
 }
 

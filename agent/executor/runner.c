@@ -459,25 +459,23 @@ enum image_use runner_image_in_use(void *arg, const char *image_id, char contain
     return use;
 }
 
-void runner_on_event(struct runner *r,
-                     void (*cb)(void *arg, const struct container_view *v, const char *action),
-                     void *arg)
+void runner_on_event(struct runner *r, runner_container_cb *cb, void *arg)
 {
     r->on_event = cb;
     r->on_event_arg = arg;
 }
 
-void runner_on_network_event(struct runner *r,
-                             void (*cb)(void *arg, const struct network_event *event), void *arg)
+void runner_on_other_event(struct runner *r,
+                           void (*cb)(void *arg, const struct runner_event *event), void *arg)
 {
-    r->on_network_event = cb;
-    r->on_network_event_arg = arg;
+    r->on_other_event = cb;
+    r->on_other_event_arg = arg;
 }
 
-void runner_network_event(struct runner *r, const struct network_event *event)
+void runner_tell(struct runner *r, const struct runner_event *event)
 {
-    if (r->on_network_event != NULL && !r->closing)
-        r->on_network_event(r->on_network_event_arg, event);
+    if (r->on_other_event != NULL && !r->closing)
+        r->on_other_event(r->on_other_event_arg, event);
 }
 
 const char *runner_log_path(struct runner *r, struct id task_id, bool *ret_ended, struct err *e)

@@ -32,7 +32,9 @@ struct runtime;
 struct secrets;
 struct volumes;
 
-/* As session_call(). `cb` may come within the call; outside of a swarm with ERR_NOT_FOUND. */
+/* As session_call(). `cb` may come within the call; outside of a swarm with ERR_NOT_FOUND and these
+ * words. */
+#define RUNNER_NO_SWARM "this host is in no swarm"
 typedef void runner_call(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
                          rpc_reply_cb cb, void *cb_arg);
 
@@ -70,21 +72,24 @@ struct executor *runner_executor(struct runner *r);
 /* For image_store_options.in_use; `arg` is the runner. */
 enum image_use runner_image_in_use(void *arg, const char *image_id, char container_id[65]);
 
-/* Containers that came or went, for `docker events`; `action` is Docker's word: create, start, die,
- * health_status: healthy, destroy. What is told of the container is borrowed for the call; of one
- * that was destroyed it is what was asked for. */
-void runner_on_event(struct runner *r,
-                     void (*cb)(void *arg, const struct container_view *v, const char *action),
-                     void *arg);
+/* What happens to containers, for `docker events`; `action` is Docker's word: create, start, die,
+ * health_status: healthy, destroy. `more` is NULL, or NULL-terminated pairs of key and value: the
+ * signal of a kill, say. What is told of the container is borrowed for the call; of one that was
+ * destroyed it is what was asked for. */
+typedef void runner_container_cb(void *arg, const struct container_view *v, const char *action,
+                                 const char *const *more);
+void runner_on_event(struct runner *r, runner_container_cb *cb, void *arg);
 
-/* A network of this host was made or removed (create, destroy); a standalone container has come to
- * a network other than bridge, host and none, or left it (connect, disconnect). All borrowed. */
-struct network_event {
-    const char *action, *id, *name, *driver;
+/* A "network" of this host was made or removed (create, destroy), or a container that runs has come
+ * to one or left it (connect, disconnect); a "volume" was made or removed with a container; an
+ * "image" was pulled for one. All borrowed. */
+struct runner_event {
+    const char *type, *action, *name;
+    const char *id, *driver;  /* of a network; NULL: it is bridge, host or none */
     const char *container_id; /* NULL: none */
 };
-void runner_on_network_event(struct runner *r,
-                             void (*cb)(void *arg, const struct network_event *event), void *arg);
+void runner_on_other_event(struct runner *r,
+                           void (*cb)(void *arg, const struct runner_event *event), void *arg);
 
 /* Where the log of a task's container is: NULL and `e` if there is none. Borrowed until the loop
  * turns. `ret_ended`: it grows no more. */

@@ -220,6 +220,10 @@ static void begun(struct standalone *s)
         health_begin(&u->health, s->o->spec->container->health);
     }
     unit_event(u, "start");
+    if (s->is_restart && !s->by_command) {
+        s->is_restart = false;
+        unit_event(u, "restart");
+    }
     attachment_on_running(s);
     if (u->stopping) /* asked for while it was being let go */
         run_halt(u, u->halt_signo, u->halt_grace_ns);
@@ -247,6 +251,8 @@ static void note_end(struct standalone *s)
         if (info.oom_killed)
             unit_event(u, "oom");
         unit_event(u, "die");
+        if (s->is_restart)
+            unit_event(u, "stop");
         return;
     }
     CLEANUP(freep) char *error = utf8_mend(s->failure.msg);
@@ -261,7 +267,7 @@ static void note_end(struct standalone *s)
     waiters_settle(&u->waiters, UNTIL_STARTED, s->o->exit_code, &s->failure);
     standalone_drop_joiners(s);
     if (s->by_command)
-        s->o->is_wanted = s->by_command = false;
+        s->o->is_wanted = s->by_command = s->is_restart = false;
 }
 
 /* Whether another run follows this one, and when. */

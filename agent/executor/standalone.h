@@ -51,6 +51,7 @@ struct standalone {
 
     bool was_made;   /* somebody was told that it is there */
     bool by_command; /* the next or present start is a person's, not the policy's */
+    bool is_restart; /* and that person has said `restart` */
     bool must_remove;
     struct timer delay; /* before the policy's next start */
     uint64_t delay_ms;

@@ -39,8 +39,11 @@ static void on_work(uv_work_t *w)
         if (c->mounts[i]->type != MOUNT__TYPE__VOLUME || name[0] == '\0')
             continue; /* no volume, or one that had not been made yet */
         int rv = volume_release(vs, name, u->id, &e);
-        if (rv == 0 && !u->keeps_volumes && is_anonymous(vs, name))
+        if (rv == 0 && !u->keeps_volumes && is_anonymous(vs, name)) {
             rv = volume_remove(vs, name, &e);
+            if (rv == 0)
+                buf_add(&u->changed_volumes, name, strlen(name) + 1);
+        }
         if (rv < 0)
             log_warn("container %.12s: %s", u->id, e.msg);
     }
@@ -50,6 +53,7 @@ static void on_worked(uv_work_t *w, int status)
 {
     (void)status;
     struct unit *u = CONTAINER_OF(w, struct unit, work);
+    unit_event_volumes(u, "destroy");
     runner_work_done(u->runner);
     if (!unit_is_dead(u))
         finish(u, 0, NULL);

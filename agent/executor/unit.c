@@ -133,11 +133,33 @@ char *const *unit_mount_sources(struct unit *u)
 
 void unit_event(struct unit *u, const char *action)
 {
+    unit_event_with(u, action, NULL);
+}
+
+void unit_event_with(struct unit *u, const char *action, const char *const *more)
+{
     struct runner *r = u->runner;
     if (r->on_event == NULL)
         return;
     struct container_view v = unit_view(u);
-    r->on_event(r->on_event_arg, &v, action);
+    r->on_event(r->on_event_arg, &v, action, more);
+}
+
+void unit_event_kill(struct unit *u, int signo)
+{
+    CLEANUP(freep) char *number = xasprintf("%d", signo);
+    unit_event_with(u, "kill", (const char *const[]){"signal", number, NULL});
+}
+
+void unit_event_volumes(struct unit *u, const char *action)
+{
+    struct runner_event event = {.type = "volume", .action = action};
+    for (size_t at = 0; at < u->changed_volumes.len && !unit_is_dead(u);) {
+        event.name = (const char *)u->changed_volumes.data + at;
+        at += strlen(event.name) + 1;
+        runner_tell(u->runner, &event);
+    }
+    buf_done(&u->changed_volumes);
 }
 
 static void write_mac(char ret[MAC_CHARS + 1], const uint8_t mac[6])

@@ -99,8 +99,9 @@ struct unit {
     uv_work_t work;
     const ContainerSpec *mounted; /* whose mounts the worker sees to */
     enum volumes_mode volumes_mode;
-    unit_cb *step_done; /* of prepare_volumes() or connect_begin() */
-    struct err error;   /* of the worker; of what is being undone */
+    struct buf changed_volumes; /* names, each with its NUL: the worker has made or removed them */
+    unit_cb *step_done;         /* of prepare_volumes() or connect_begin() */
+    struct err error;           /* of the worker; of what is being undone */
 
     enum teardown_mode teardown_mode;
     bool keeps_volumes; /* also the anonymous ones */
@@ -162,10 +163,10 @@ struct runner {
     uv_work_t work;      /* of runner_open() */
     uv_work_t sweep;     /* deletes what removed volumes left; nobody waits for it but the end */
 
-    void (*on_event)(void *arg, const struct container_view *v, const char *action);
+    runner_container_cb *on_event;
     void *on_event_arg;
-    void (*on_network_event)(void *arg, const struct network_event *event);
-    void *on_network_event_arg;
+    void (*on_other_event)(void *arg, const struct runner_event *event);
+    void *on_other_event_arg;
 
     void (*opened)(void *arg, int rv, const struct err *e);
     void *opened_arg;
@@ -191,6 +192,10 @@ struct unit *unit_find(struct runner *r, struct id task_id);
  * unit. Once the volumes have their names. */
 char *const *unit_mount_sources(struct unit *u);
 void unit_event(struct unit *u, const char *action);
+void unit_event_with(struct unit *u, const char *action, const char *const *more); /* pairs */
+void unit_event_kill(struct unit *u, int signo);
+/* Tells of `changed_volumes`, unless the unit is dead, and forgets them. */
+void unit_event_volumes(struct unit *u, const char *action);
 void unit_set_attachment(struct unit *u, const struct network_attachment *a);
 void unit_set_networks(struct unit *u, const struct overlay_interface *list, size_t n);
 void unit_add_network(struct unit *u, const struct overlay_interface *interface);
@@ -212,7 +217,7 @@ struct unit *unit_by_ref(struct runner *r, const char *ref, struct err *e);
 
 /* runner.c */
 struct runner *runner_of(struct executor *x);
-void runner_network_event(struct runner *r, const struct network_event *event);
+void runner_tell(struct runner *r, const struct runner_event *event);
 /* One less of `n_working`. */
 void runner_work_done(struct runner *r);
 

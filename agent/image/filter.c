@@ -123,9 +123,9 @@ bool image_filter_accepts(const struct image_filter *f, const struct image *imag
     bool dangling = image->tags == NULL || image->tags[0] == NULL;
     if (f->dangling >= 0 && dangling != (f->dangling == 1))
         return false;
-    if (f->before_ns != 0 && c->created_ns >= f->before_ns)
+    if (filters_has(&f->given, "before") && c->created_ns >= f->before_ns)
         return false;
-    if (f->since_ns != 0 && c->created_ns <= f->since_ns)
+    if (filters_has(&f->given, "since") && c->created_ns <= f->since_ns)
         return false;
     if (f->until_ns != 0 && c->created_ns >= f->until_ns)
         return false;

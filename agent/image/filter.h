@@ -8,7 +8,7 @@
 struct image_filter {
     struct filters given;
     int dangling;                /* -1 not said, 0, 1 */
-    int64_t before_ns, since_ns; /* created, exclusive; 0: not said */
+    int64_t before_ns, since_ns; /* created, exclusive; if they are given */
     int64_t until_ns;
 };
 

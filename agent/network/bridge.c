@@ -230,6 +230,11 @@ struct in_addr bridge_gateway(const struct bridge *b)
     return (struct in_addr){htonl(addr_pool_gateway(b->pool))};
 }
 
+unsigned bridge_prefix(const struct bridge *b)
+{
+    return b->records.subnet.prefix;
+}
+
 void bridge_describe(const struct bridge *b, const struct ledger_record *r,
                      struct network_attachment *ret)
 {

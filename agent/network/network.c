@@ -114,6 +114,11 @@ struct in_addr network_gateway(const struct network *n)
     return bridge_gateway(n->bridge);
 }
 
+unsigned network_prefix(const struct network *n)
+{
+    return bridge_prefix(n->bridge);
+}
+
 void network_attach(struct network *n, const char *container_id, int netns_fd,
                     const struct network_port *ports, size_t ports_len, network_attach_cb cb,
                     void *arg)

@@ -93,6 +93,7 @@ int network_open(struct network **ret, struct loop *loop, const struct network_o
 
 /* The node's own address on the bridge. */
 struct in_addr network_gateway(const struct network *n);
+unsigned network_prefix(const struct network *n); /* the bits of the bridge's subnet */
 
 /* Gives the container an address, an interface and its ports. A container that has an attachment
  * already gets a new interface with the address it had. `netns_fd` and the rest are copied.

@@ -338,8 +338,8 @@ int join_new(struct join **ret, struct loop *loop, const struct join_options *op
              void *arg, struct err *e)
 {
     struct join_token token;
-    if (join_token_parse(opt->token, &token, e) < 0)
-        return ERR_INVALID;
+    if (join_token_parse(opt->token, &token, NULL) < 0) /* Docker's status for it is 500 */
+        return err_set(e, ERR_UNKNOWN, "invalid join token");
     struct join *j = xcalloc(1, sizeof(*j));
     j->loop = loop;
     j->cb = cb;

@@ -272,7 +272,10 @@ static int refuse_manager(const struct node *n, struct err *e)
 {
     return err_set(e, ERR_SWARM_STATE,
                    "You are attempting to leave the swarm on a node that is participating as a "
-                   "manager. %s",
+                   "manager. %s%s",
+                   n->n_managers == 2 ? "Removing this node leaves 1 managers out of 2. Without a "
+                                        "Raft quorum your swarm will be inaccessible. "
+                                      : "",
                    n->n_managers == 1
                        ? "Removing the last manager erases all current state of the swarm. Use "
                          "`--force` to ignore this message. "

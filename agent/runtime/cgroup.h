@@ -66,6 +66,7 @@ struct cgroup_stats {
     uint64_t memory_bytes, memory_limit, memory_inactive_file;
     uint64_t pids, pids_limit; /* limit 0 = none */
     uint64_t oom_kills;
+    uint64_t io_read_bytes, io_written_bytes; /* of all disks; 0 where the kernel does not count */
 };
 
 /* `mountinfo` NULL reads the machine's own; a test gives text. */

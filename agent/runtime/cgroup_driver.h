@@ -23,6 +23,10 @@ int cgroup_v2_limit(const struct cgroups *cg, const char *path, const struct cgr
 int cgroup_v2_stats(const struct cgroups *cg, const char *path, struct cgroup_stats *ret,
                     struct err *e);
 
+/* Fills the two counters of disks from `file`, of either version, if it is there. */
+void cgroup_io_stats(const char *mount, const char *path, const char *file,
+                     struct cgroup_stats *ret);
+
 /* Attaches a BPF_PROG_TYPE_CGROUP_DEVICE program that allows just these to a v2 directory. */
 int cgroup_bpf_devices(int dir, const struct cgroup_device *devices, size_t count, struct err *e);
 

@@ -109,7 +109,10 @@ int cgroup_v1_stats(const struct cgroups *cg, const char *path, struct cgroup_st
     const struct cgroup_tree *cpu = cgroup_v1_tree(cg, "cpuacct");
     const struct cgroup_tree *mem = cgroup_v1_tree(cg, "memory");
     const struct cgroup_tree *pids = cgroup_v1_tree(cg, "pids");
+    const struct cgroup_tree *io = cgroup_v1_tree(cg, "blkio");
     int rv = 0;
+    if (io != NULL)
+        cgroup_io_stats(io->mount, path, "blkio.throttle.io_service_bytes_recursive", ret);
     if (cpu != NULL) {
         rv = cgroup_read_u64(cpu->mount, path, "cpuacct.usage", &ret->cpu_ns, e);
         if (rv == 0)

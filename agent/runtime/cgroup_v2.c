@@ -89,6 +89,7 @@ int cgroup_v2_stats(const struct cgroups *cg, const char *path, struct cgroup_st
         rv = cgroup_read_key(cg->v2, path, "cpu.stat", "user_usec", &user, e);
     if (rv == 0)
         rv = cgroup_read_key(cg->v2, path, "cpu.stat", "system_usec", &system, e);
+    cgroup_io_stats(cg->v2, path, "io.stat", ret);
     ret->cpu_ns = usage * 1000;
     ret->cpu_user_ns = user * 1000;
     ret->cpu_system_ns = system * 1000;

@@ -125,6 +125,12 @@ int volume_create(struct volumes *vs, const struct volume_spec *spec, int64_t no
 
 /* --- looking --------------------------------------------------------------------------------- */
 
+bool volume_exists(struct volumes *vs, const char *name)
+{
+    LOCKED(vs);
+    return name != NULL && volume_set_find(vs, name) != NULL;
+}
+
 static int find(struct volumes *vs, const char *name, struct volume **ret, struct err *e)
 {
     *ret = volume_set_find(vs, name);

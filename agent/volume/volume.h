@@ -58,6 +58,9 @@ struct volume_spec {
 int volume_create(struct volumes *vs, const struct volume_spec *spec, int64_t now_ns,
                   struct buf *ret_name, struct err *e);
 
+/* `name` may be NULL. */
+bool volume_exists(struct volumes *vs, const char *name);
+
 /* The volume as Docker's API has it: CreatedAt, Driver, Labels, Mountpoint, Name, Options, Scope.
  * ERR_NOT_FOUND: "get V: no such volume". The caller's to decref. */
 int volume_inspect(struct volumes *vs, const char *name, json_t **ret, struct err *e);

@@ -68,7 +68,7 @@ def test_what_cannot_run_says_why_with_docker_s_exit_code(docker):
         assert done.returncode == code and why in done.stderr.decode(), done
     assert "unable to find user ghost" in docker.refusal("run", "--name", "bad", "-u", "ghost", docker.image, "true")
     assert docker.state("bad")["Status"] == "created" and "ghost" in docker.state("bad")["Error"]
-    assert "is in no swarm" in docker.refusal("run", "--rm", "--network", "front", docker.image, "true")
+    assert "network front not found" in docker.refusal("run", "--rm", "--network", "front", docker.image, "true")
     assert "--pid is not supported" in docker.refusal("run", "--pid", "host", docker.image, "true")
     assert docker("ps", "-a", "--format", "{{.Names}}") == "bad"
 
@@ -194,7 +194,7 @@ def test_events_tell_its_life(docker):
     docker.once("exit 0", "--name", "told")
     told = docker("events", "--since", since, "--until", f"{time.time():.6f}", "--filter", "container=told",
                   "--format", "{{.Action}}")
-    assert told.split() == ["create", "start", "die", "destroy"]
+    assert told.split() == ["create", "attach", "start", "die", "destroy"]
 
 
 def test_prune_takes_those_that_do_not_run(docker):

@@ -26,7 +26,8 @@ START_TEST(filters_choose_by_type_action_name_and_label)
     ck_assert(matches("{\"type\":{\"container\":true},\"event\":[\"stop\",\"start\"]}"));
     ck_assert(!matches("{\"type\":[\"image\"]}"));
     ck_assert(matches("{\"container\":[\"web.1\"]}") && matches("{\"container\":[\"27e6\"]}"));
-    ck_assert(!matches("{\"container\":[\"web\"]}") && !matches("{\"image\":[\"web.1\"]}"));
+    ck_assert(matches("{\"container\":[\"web\"]}")); /* as Docker: how the name begins */
+    ck_assert(!matches("{\"container\":[\"eb\"]}") && !matches("{\"image\":[\"web.1\"]}"));
     ck_assert(matches("{\"label\":[\"tier=front\",\"name\"]}"));
     ck_assert(!matches("{\"label\":[\"tier=front\",\"tier=back\"]}"));
     ck_assert(matches("{\"scope\":[\"local\"]}") && !matches("{\"scope\":[\"swarm\"]}"));

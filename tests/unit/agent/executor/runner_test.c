@@ -68,9 +68,10 @@ static void make_spec(void)
     task = (struct executor_task){.id = {{7}}, .service_id = {{9}}, .slot = 1, .spec = &spec};
 }
 
-static void on_event(void *arg, const struct container_view *v, const char *action)
+static void on_event(void *arg, const struct container_view *v, const char *action,
+                     const char *const *more)
 {
-    (void)arg;
+    (void)arg, (void)more;
     destroyed += strcmp(action, "destroy") == 0;
     ck_assert_str_eq(v->id, CONTAINER);
     ck_assert_str_eq(v->name, "web.1.x");
