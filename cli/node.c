@@ -119,6 +119,8 @@ static const struct sheet_line machine[] = {
     {"Resources:",                  NULL,                           SHEET_TITLE,        NULL},
     {" CPUs:\t\t\t",                "Description.Resources.NanoCPUs", SHEET_CPUS,       NULL},
     {" Memory:\t\t",                "Description.Resources.MemoryBytes", SHEET_MEMORY,  NULL},
+    {"Plugins:",                    "Plugins",                      SHEET_TITLE_IF_ANY, NULL},
+    {" ",                           "Plugins",                      SHEET_PAIRS,        ":\t\t"},
     {"Engine Version:\t\t",         "Description.Engine.EngineVersion", SHEET_TEXT,     NULL},
     {"Engine Labels:",              "Description.Engine.Labels",    SHEET_TITLE_IF_ANY, NULL},
     {" - ",                         "Description.Engine.Labels",    SHEET_PAIRS,        "="},
@@ -128,6 +130,21 @@ static const struct sheet_line machine[] = {
     {" Issuer Public Key:\t",       "Description.TLSInfo.CertIssuerPublicKey", SHEET_TEXT, NULL},
 };
 /* clang-format on */
+
+/* {"Log": "json-file, local"} */
+static json_t *plugins_by_type(const json_t *node)
+{
+    json_t *by_type = json_object(), *plugin;
+    size_t i;
+    json_array_foreach(spec_get(node, "Description.Engine.Plugins"), i, plugin) {
+        const char *type = spec_text(plugin, "Type");
+        const char *others = json_string_value(json_object_get(by_type, type));
+        json_object_set_new(by_type, type,
+                            json_sprintf("%s%s%s", others != NULL ? others : "",
+                                         others != NULL ? ", " : "", spec_text(plugin, "Name")));
+    }
+    return by_type;
+}
 
 static int pretty_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
 {
@@ -140,6 +157,7 @@ static int pretty_one(struct app *a, const struct opts *o, const char *arg, stru
     if (spec_get(node, "ManagerStatus") != NULL)
         (void)fprintf(a->out, " Leader:\t\t%s\n",
                       json_is_true(spec_get(node, "ManagerStatus.Leader")) ? "Yes" : "No");
+    json_object_set_new(node, "Plugins", plugins_by_type(node));
     sheet_print(a->out, node, machine, ARRAY_SIZE(machine));
     return 0;
 }

@@ -104,9 +104,11 @@ static void print_pairs(FILE *f, const struct sheet_line *l, const json_t *pairs
     sorted = text != NULL ? json_parse(text, strlen(text), NULL) : NULL;
     json_object_foreach(sorted, key, value) {
         const char *s = json_is_string(value) ? json_string_value(value) : "?";
-        CLEANUP(freep)
-        char *line = xasprintf("%s%s%s%s\n", l->title, key, s[0] != '\0' ? l->between : "", s);
-        app_print_escaped(f, line);
+        (void)fputs(l->title, f);
+        app_print_escaped(f, key);
+        (void)fputs(s[0] != '\0' ? l->between : "", f);
+        app_print_escaped(f, s);
+        (void)fputc('\n', f);
     }
 }
 
