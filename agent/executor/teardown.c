@@ -44,7 +44,7 @@ static void on_work(uv_work_t *w)
             if (rv == 0)
                 buf_add(&u->changed_volumes, name, strlen(name) + 1);
         }
-        if (rv < 0)
+        if (rv < 0 && rv != ERR_EXISTS) /* in use: another has it by --volumes-from */
             log_warn("container %.12s: %s", u->id, e.msg);
     }
 }
