@@ -37,6 +37,8 @@ static void tell_networks(struct api *a, const struct container_view *v, const c
 {
     struct runner_event event = {
         .action = action, .name = network_json_of_mode(v->network_mode), .container_id = v->id};
+    if (v->standalone != NULL && v->standalone->network_of[0] != '\0')
+        return; /* it shares those of another container */
     if (v->n_networks == 0 || network_json_names_bridge(v))
         tell_network(a, &event);
     for (size_t i = 0; i < v->n_networks; i++) {
