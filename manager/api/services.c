@@ -175,7 +175,7 @@ static void refuse_spec(struct request *q, const struct err *e)
  * after answering. */
 static ServiceSpec *take_spec(struct request *q, const struct service *old)
 {
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, service_shape);
     if (body == NULL)
         return NULL;
     CLEANUP(json_decrefp) json_t *j = shape_normalise(body, service_shape);
