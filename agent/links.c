@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/agent_internal.h"
+#include "agent/api/tell.h"
 #include "agent/executor/log_server.h"
 #include "agent/executor/runner.h"
 #include "agent/network/listeners.h"
@@ -59,6 +60,15 @@ static void on_identity(void *arg, const struct identity *id)
     session_start(g->session);
 }
 
+static void on_locked(void *arg, struct id node_id)
+{
+    struct agent *g = arg;
+    if (g->session == NULL)
+        return;
+    runner_set_node(g->runner, node_id);
+    overlay_set_node(g->overlay, node_id);
+}
+
 static void on_tasks_cleared(void *arg)
 {
     struct agent *g = arg;
@@ -106,6 +116,7 @@ static void call(void *arg, uint16_t method, const void *p, size_t n, uint32_t t
 const struct node_ops agent_node_ops = {
     .describe = describe,
     .on_identity = on_identity,
+    .on_locked = on_locked,
     .on_left = on_left,
     .on_manager = on_manager,
     .call = call,
@@ -413,6 +424,13 @@ static void api_leave(void *arg, bool force, node_cb cb, void *cb_arg)
         node_leave(g->node, force, cb, cb_arg);
 }
 
+static void api_unlock(void *arg, const char *key, node_cb cb, void *cb_arg)
+{
+    struct agent *g = arg;
+    if (!is_closing(g, cb, cb_arg))
+        node_unlock(g->node, key, cb, cb_arg);
+}
+
 static void each_container(void *arg, void (*each)(void *arg, const struct container_view *v),
                            void *each_arg)
 {
@@ -459,6 +477,7 @@ const struct api_ops agent_api_ops = {
     .init = api_init,
     .join = api_join,
     .leave = api_leave,
+    .unlock = api_unlock,
     .each_container = each_container,
     .find_container = find_container,
     .container_stats = container_stats,
@@ -476,17 +495,16 @@ void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t 
     struct err e;
     if (g->session == NULL || g->node == NULL)
         cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping"), NULL, 0, &e);
+    else if (node_state(g->node) == NODE_LOCKED)
+        cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, NODE_LOCKED_WORDS), NULL, 0, &e);
     else if (node_state(g->node) == NODE_INACTIVE)
-        cb(cb_arg,
-           err_set(&e, ERR_NOT_FOUND,
-                   "network not found: this host has none of that name (network ls), and is in no "
-                   "swarm that could have it"),
-           NULL, 0, &e);
+        cb(cb_arg, err_set(&e, ERR_NOT_FOUND, RUNNER_NO_SWARM), NULL, 0, &e);
     else
         session_call(g->session, method, p, n, timeout_ms, cb, cb_arg);
 }
 
-void agent_on_container_event(void *arg, const struct container_view *v, const char *action)
+void agent_on_container_event(void *arg, const struct container_view *v, const char *action,
+                              const char *const *more)
 {
     struct agent *g = arg;
     if (g->closing)
@@ -498,30 +516,12 @@ void agent_on_container_event(void *arg, const struct container_view *v, const c
     if (v->task->n_host_ports > 0 &&
         (strcmp(action, "stop") == 0 || strcmp(action, "destroy") == 0))
         overlay_look_at_ports(g->overlay);
-    CLEANUP(freep) char *exit_code = xasprintf("%d", v->exit_code);
-    size_t n = 0, max = 2 * (v->n_labels + 3) + 1;
-    CLEANUP(freep) const char **attributes = xcalloc(max, sizeof(*attributes));
-    for (size_t i = 0; i < v->n_labels; i++) {
-        attributes[n++] = v->labels[i]->key;
-        attributes[n++] = v->labels[i]->value;
-    }
-    attributes[n++] = "image";
-    attributes[n++] = v->image;
-    attributes[n++] = "name";
-    attributes[n++] = v->name;
-    if (strcmp(action, "die") == 0) {
-        attributes[n++] = "exitCode";
-        attributes[n++] = exit_code;
-    }
-    api_event(g->api, "container", action, v->id, attributes);
+    tell_container(g->api, v, action, more);
 }
 
-void agent_on_network_event(void *arg, const struct network_event *n)
+void agent_on_other_event(void *arg, const struct runner_event *event)
 {
     struct agent *g = arg;
-    const char *const attributes[] = {
-        "name",          n->name, "type", n->driver, n->container_id != NULL ? "container" : NULL,
-        n->container_id, NULL};
     if (!g->closing)
-        api_event(g->api, "network", n->action, n->id, attributes);
+        tell_runner_event(g->api, event);
 }

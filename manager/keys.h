@@ -15,11 +15,14 @@
  * its disk when its swarmd attaches to the leader. Where something comes first that it cannot open,
  * its manager ends, in words, and is started again.
  *
- * The root's key, which such a one has seen too, is not changed: what it is still good for, and
- * what a rotation of the root would have to do, is in manager/ca/README.md.
+ * The root's key, which such a one has seen too, is not changed by this: what it is still good for,
+ * until the root is rotated, is in manager/ca/README.md.
  *
  * A leader that ends half-way leaves a key that seals nothing; the next finds the cause in the
  * store (a holder that is no manager) and makes one of its own.
+ *
+ * The unlock key (api/autolock.h) goes to the same hosts in the same message: when the store has
+ * another one, they are told.
  *
  * Lives as long as the manager; leads (keys_lead) as long as it does. On the loop. */
 #ifndef MANAGER_KEYS_H

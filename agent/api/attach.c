@@ -16,6 +16,7 @@
 #define QUIET_LOOKS       2   /* one may come late, and before what there is to read */
 #define HEAD_LOOK_MS      1   /* a process needs longer than that to say something */
 #define HEAD_LOOKS_MAX    1000
+#define GONE_LOOK_MS      1000 /* after a half-close nothing wakes us when the client goes */
 
 enum { IN, OUT, ERR, ENDS }; /* as the frames number them */
 
@@ -39,7 +40,9 @@ struct attach {
     bool head_read; /* by the client: it may hear more */
     unsigned head_looks;
     struct timer head_look;
-    char *words; /* of attach_say(), for then; NULL = none */
+    char *words;             /* of attach_say(), for then; NULL = none */
+    void (*more)(void *arg); /* of the prelude; NULL = none, or over */
+    void *more_arg;
 
     bool given;      /* the ends are here */
     bool client_eof; /* it will say no more */
@@ -48,6 +51,7 @@ struct attach {
     bool closed;
     unsigned quiet; /* looks since the process last said something */
     struct timer look;
+    struct timer gone_look;
     struct defer kick;
     void (*gone)(void *arg);
     void *arg;
@@ -56,6 +60,7 @@ struct attach {
 static const struct stream_ops client_ops, end_ops;
 static void on_look(struct timer *t);
 static void on_head_look(struct timer *t);
+static void on_gone_look(struct timer *t);
 static void on_kick(struct defer *d);
 
 struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, unsigned api_minor,
@@ -65,6 +70,7 @@ struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, u
     *a = (struct attach){.loop = l, .framed = framed, .window_fd = -1, .gone = gone, .arg = arg};
     timer_init(&a->look, l, on_look);
     timer_init(&a->head_look, l, on_head_look);
+    timer_init(&a->gone_look, l, on_gone_look);
     defer_init(&a->kick, l, on_kick);
     for (int i = 0; i < ENDS; i++)
         a->ends[i].attach = a;
@@ -110,7 +116,7 @@ static void open_end(struct attach *a, int which, int fd)
     if (fd < 0)
         return;
     a->ends[which].stream = stream_from_fd(a->loop, fd, &opt, &end_ops, &a->ends[which]);
-    if (!a->head_read)
+    if (!a->head_read || a->more != NULL)
         stream_pause_read(a->ends[which].stream);
 }
 
@@ -225,10 +231,21 @@ static void on_client_eof(struct stream *s, void *arg)
     end_stdin(a);
     if (a->is_relayed)
         attach_look(a);
+    timer_start(&a->gone_look, GONE_LOOK_MS);
+}
+
+static void on_gone_look(struct timer *t)
+{
+    attach_look(CONTAINER_OF(t, struct attach, gone_look));
+    timer_start(t, GONE_LOOK_MS); /* until on_client_closed() */
 }
 
 static void resume_ends(struct attach *a)
 {
+    if (a->more != NULL) {
+        a->more(a->more_arg);
+        return;
+    }
     for (int i = OUT; i < ENDS; i++)
         if (a->ends[i].stream != NULL)
             stream_resume_read(a->ends[i].stream);
@@ -246,6 +263,7 @@ static void on_client_closed(struct stream *s, void *arg, int rv, const struct e
     (void)s, (void)rv, (void)e; /* people close their terminals */
     a->client = NULL;
     a->left = true;
+    timer_stop(&a->gone_look);
     if (a->given)
         end_stdin(a);
     resume_ends(a); /* nobody holds the process back any more */
@@ -270,6 +288,31 @@ static void on_head_look(struct timer *t)
     defer_call(&a->kick);
 }
 
+/* ---- the prelude ---- */
+
+void attach_prelude(struct attach *a, void (*more)(void *arg), void *arg)
+{
+    a->more = more;
+    a->more_arg = arg;
+}
+
+bool attach_prelude_add(struct attach *a, bool is_stderr, const void *p, size_t n)
+{
+    return tell(a, is_stderr ? ERR : OUT, p, n);
+}
+
+void attach_prelude_end(struct attach *a)
+{
+    a->more = NULL;
+    resume_ends(a);
+    defer_call(&a->kick);
+}
+
+bool attach_has_client(const struct attach *a)
+{
+    return a->client != NULL;
+}
+
 /* ---- the end ---- */
 
 static bool has_ends(const struct attach *a)
@@ -287,8 +330,8 @@ static void close_ends(struct attach *a)
 
 static void attach_advance(struct attach *a)
 {
-    if (!a->head_read)
-        return; /* on_head_look() comes back */
+    if (!a->head_read || a->more != NULL)
+        return; /* on_head_look() comes back, or attach_prelude_end() */
     if (a->words != NULL) {
         CLEANUP(freep) char *words = STEAL(a->words);
         (void)tell(a, OUT, words, strlen(words));

@@ -352,6 +352,9 @@ void runner_open(struct runner *r, void (*done)(void *arg, int rv, const struct 
     if (locals_load(r, &e) < 0 || standalone_load_all(r, &e) < 0)
         r->not_opened = e;
     runtime_list(r->runtime, take_in, r);
+    LIST_FOR_EACH(u, &r->units, struct unit, link)
+        if (u->standalone != NULL)
+            rewire_take_in(u->standalone);
     local_place_take_in(r);
     r->n_working++;
     int rv = uv_queue_work(loop_uv(r->loop), &r->work, on_open_work, on_open_worked);
@@ -459,25 +462,23 @@ enum image_use runner_image_in_use(void *arg, const char *image_id, char contain
     return use;
 }
 
-void runner_on_event(struct runner *r,
-                     void (*cb)(void *arg, const struct container_view *v, const char *action),
-                     void *arg)
+void runner_on_event(struct runner *r, runner_container_cb *cb, void *arg)
 {
     r->on_event = cb;
     r->on_event_arg = arg;
 }
 
-void runner_on_network_event(struct runner *r,
-                             void (*cb)(void *arg, const struct network_event *event), void *arg)
+void runner_on_other_event(struct runner *r,
+                           void (*cb)(void *arg, const struct runner_event *event), void *arg)
 {
-    r->on_network_event = cb;
-    r->on_network_event_arg = arg;
+    r->on_other_event = cb;
+    r->on_other_event_arg = arg;
 }
 
-void runner_network_event(struct runner *r, const struct network_event *event)
+void runner_tell(struct runner *r, const struct runner_event *event)
 {
-    if (r->on_network_event != NULL && !r->closing)
-        r->on_network_event(r->on_network_event_arg, event);
+    if (r->on_other_event != NULL && !r->closing)
+        r->on_other_event(r->on_other_event_arg, event);
 }
 
 const char *runner_log_path(struct runner *r, struct id task_id, bool *ret_ended, struct err *e)
