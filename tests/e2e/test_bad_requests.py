@@ -38,7 +38,7 @@ class Request:
         usual = self.good.name or USUAL.get(self.kind, "")
         query = "&".join(f"{key}={value}" for key, value in {**self.parameters, **parameters}.items() if value)
         if "<version>" in query:
-            at = swarm.fill_in(self.pattern.replace("*", usual)).removesuffix("/update")
+            at = swarm.fill_in(self.pattern.replace("*", usual)).removeprefix("/swarm.v1").rpartition("/")[0]
             query = query.replace("<version>", str(swarm.get(at)["Version"]["Index"]))
         path = re.sub(r"\*+", lambda _: usual if name is None else name, self.pattern)
         return swarm.fill_in(version + path + ("?" + query if query else ""))

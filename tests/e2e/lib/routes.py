@@ -125,6 +125,8 @@ GOOD = {
     "POST /services/*/update": Good(query="version=<version>&rollback=&registryAuthFrom=", name="idle",
                                     body={**SERVICE, "Name": "idle", "EndpointSpec": {"Mode": "vip"}}),
     "DELETE /services/*": Good(name="idle"),
+    **{f"POST /swarm.v1/services/*/{verb}": Good(400, "version=<version>", name="idle")  # it has no update
+       for verb in ("pause", "resume", "promote", "abort")},
     "GET /tasks": Good(query=FILTERS),
     "GET /tasks/*/logs": Good(query=LOGS),
     "GET /secrets": Good(query=FILTERS),
