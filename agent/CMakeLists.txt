@@ -21,4 +21,6 @@ folder(agent ${D} LINK agent_api agent_node agent_session agent_task agent_execu
 add_executable(swarmd main.c)
 target_link_libraries(swarmd PRIVATE agent)
 add_subdirectory(image/fetch)
+add_subdirectory(probe)
+target_link_libraries(agent_executor PUBLIC agent_probe)
 add_subdirectory(shim)

@@ -1,0 +1,6 @@
+# swarm-probe is started for every check: it loads no library that it does not call.
+folder(agent_probe ${CMAKE_CURRENT_SOURCE_DIR} LINK proto common PkgConfig::SECCOMP)
+add_executable(swarm-probe main.c)
+target_link_libraries(swarm-probe PRIVATE agent_probe)
+target_link_options(swarm-probe PRIVATE -Wl,--as-needed)
+add_dependencies(swarmd swarm-probe)
