@@ -237,6 +237,7 @@ static int open_parts(struct agent *g, struct err *e)
     if (volumes_open(&g->volumes, volumes, e) < 0)
         return err_wrap(e, "volumes");
     g->secrets = secrets_new();
+    CLEANUP(freep) char *swarm_probe = program("swarm-probe");
     g->runner =
         runner_new(g->loop, &(struct runner_options){.runtime = g->runtime,
                                                      .network = g->network,
@@ -246,6 +247,7 @@ static int open_parts(struct agent *g, struct err *e)
                                                      .secrets = g->secrets,
                                                      .data_root = o->data_root,
                                                      .bridge = o->bridge,
+                                                     .swarm_probe_path = swarm_probe,
                                                      .call_leader = agent_call_for_container,
                                                      .call_leader_arg = g,
                                                      .limits = possible_limits(g)});

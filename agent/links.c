@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/agent_internal.h"
+#include "agent/executor/gate_try.h"
 #include "agent/executor/log_server.h"
 #include "agent/executor/runner.h"
 #include "agent/network/listeners.h"
@@ -241,6 +242,27 @@ static void on_network_probe(void *arg, const NetworkProbe *q)
     overlay_probe(g->overlay, q);
 }
 
+/* An answer to the leader; without a session nobody waits for it any more. */
+static void send_answer(const struct agent *g, uint16_t method, const ProtobufCMessage *m)
+{
+    size_t n = protobuf_c_message_get_packed_size(m);
+    CLEANUP(freep) uint8_t *packed = xmalloc(n);
+    protobuf_c_message_pack(m, packed);
+    if (g->session != NULL)
+        (void)session_note(g->session, method, packed, n);
+}
+
+static void on_gate_tried(void *arg, const GateAnswer *a)
+{
+    send_answer(arg, METHOD__GATE_ANSWER, &a->base);
+}
+
+static void on_gate_ask(void *arg, const GateAsk *q)
+{
+    struct agent *g = arg;
+    gate_try(g->runner, q, on_gate_tried, g);
+}
+
 static void on_files(void *arg, const Files *m)
 {
     struct agent *g = arg;
@@ -283,6 +305,7 @@ const struct session_ops agent_session_ops = {
     .on_endpoints = on_endpoints,
     .on_network_verify = on_network_verify,
     .on_network_probe = on_network_probe,
+    .on_gate_ask = on_gate_ask,
     .data_addr = data_addr,
     .endpoints = endpoints,
     .on_files = on_files,
@@ -309,16 +332,6 @@ static void on_esp_life(void *arg, uint32_t life)
     g->description.esp_life = life;
     if (g->session != NULL)
         session_renew(g->session);
-}
-
-/* An answer to the leader; without a session nobody waits for it any more. */
-static void send_answer(const struct agent *g, uint16_t method, const ProtobufCMessage *m)
-{
-    size_t n = protobuf_c_message_get_packed_size(m);
-    CLEANUP(freep) uint8_t *packed = xmalloc(n);
-    protobuf_c_message_pack(m, packed);
-    if (g->session != NULL)
-        (void)session_note(g->session, method, packed, n);
 }
 
 static void on_network_verified(void *arg, const NetworkVerified *v)

@@ -15,6 +15,7 @@
 #include "manager/orchestrator/orchestrator.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
+#include "manager/trial/trial.h"
 #include "proto/node.pb-c.h"
 
 struct leader {
@@ -27,6 +28,7 @@ struct leader {
     struct logbroker *logbroker;
     struct endpoints *endpoints;
     struct netkeys *netkeys;
+    struct trials *trials;
     struct host_ports *host_ports;
 };
 
@@ -143,6 +145,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->logbroker = logbroker_new(loop, store, &logbroker_ops, l);
     l->endpoints = endpoints_new(loop, store, &endpoints_ops, l);
     l->netkeys = netkeys_new(loop, store, &netkeys_ops, l);
+    l->trials = trials_new(loop, store, send_note, l);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
     allocator_ask_ports(l->allocator, each_port, l);
@@ -158,6 +161,7 @@ void leader_free(struct leader *l)
     scheduler_free(l->scheduler);
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
+    trials_free(l->trials);
     netkeys_free(l->netkeys);
     endpoints_free(STEAL(l->endpoints));
     logbroker_free(STEAL(l->logbroker));
@@ -194,6 +198,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         endpoints_on_verified(l->endpoints, node, p, n);
     else if (method == METHOD__NETWORK_PROBED)
         endpoints_on_probed(l->endpoints, node, p, n);
+    else if (method == METHOD__GATE_ANSWER)
+        trials_on_answer(l->trials, node, p, n);
     else
         dispatcher_on_note(l->dispatcher, conn, node, method, p, n);
 }

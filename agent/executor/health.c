@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "common/utf8.h"
+#include "proto/probe_target.h"
 
 #define MS_NS INT64_C(1000000)
 
@@ -40,15 +41,32 @@ static bool in_start_period(const struct health *h)
     return h->state == HEALTH_STARTING && loop_now_ms(h->loop) - h->began_ms < h->start_period_ms;
 }
 
+bool health_is_eager(const struct health *h)
+{
+    return h->is_eager && in_start_period(h);
+}
+
+/* Who has needed long so far loses little by a longer pause. */
+static uint64_t eager_pause_ms(const struct health *h)
+{
+    uint64_t now_ms = loop_now_ms(h->loop), period_ms = (now_ms - h->began_ms) / 8;
+    uint64_t due_ms =
+        h->probe_ms + (period_ms < HEALTH_EAGER_MS_MAX ? period_ms : HEALTH_EAGER_MS_MAX);
+    return due_ms > now_ms + HEALTH_EAGER_MS_MIN ? due_ms - now_ms : HEALTH_EAGER_MS_MIN;
+}
+
 static void schedule(struct health *h)
 {
-    timer_start(&h->timer, in_start_period(h) ? h->start_interval_ms : h->interval_ms);
+    timer_start(&h->timer, health_is_eager(h)   ? eager_pause_ms(h)
+                           : in_start_period(h) ? h->start_interval_ms
+                                                : h->interval_ms);
 }
 
 static void on_timer(struct timer *t)
 {
     struct health *h = CONTAINER_OF(t, struct health, timer);
     h->probing = true;
+    h->probe_ms = loop_now_ms(h->loop);
     h->probe_ns = loop_wall_ns(h->loop);
     h->ops->run(h->arg, (uint32_t)h->timeout_ms);
 }
@@ -77,7 +95,8 @@ void health_begin(struct health *h, const HealthConfig *c)
     h->retries = c->retries > 0 ? c->retries : HEALTH_RETRIES;
     h->state = HEALTH_STARTING;
     h->streak = 0;
-    h->began_ms = loop_now_ms(h->loop);
+    h->is_eager = probe_url_of(c) != NULL && c->start_interval_ns == 0;
+    h->began_ms = h->probe_ms = loop_now_ms(h->loop);
     schedule(h);
 }
 

@@ -7,6 +7,10 @@
  * failures do not count and checks come every `start_interval`; a check that takes longer than
  * `timeout` has failed. The last HEALTH_LOG_MAX results are kept for inspect.
  *
+ * A probe (proto/probe_target.h) costs the container next to nothing. So without a `start_interval`
+ * it is *eager* in the start period: begun every few milliseconds at first, later every
+ * HEALTH_EAGER_MS_MAX.
+ *
  * Embedded in its container; who runs the check and who hears of it is given by ops. */
 #ifndef AGENT_EXECUTOR_HEALTH_H
 #define AGENT_EXECUTOR_HEALTH_H
@@ -23,6 +27,9 @@
 #define HEALTH_PERIOD_NS (INT64_C(30) * 1000000000)
 #define HEALTH_START_NS  (INT64_C(5) * 1000000000)
 #define HEALTH_RETRIES   3
+
+#define HEALTH_EAGER_MS_MIN 5
+#define HEALTH_EAGER_MS_MAX 100
 
 enum health_state { HEALTH_NONE, HEALTH_STARTING, HEALTH_HEALTHY, HEALTH_UNHEALTHY };
 const char *health_state_name(enum health_state s); /* "healthy" */
@@ -47,7 +54,8 @@ struct health {
     unsigned retries;
     enum health_state state;
     int streak; /* failures in a row */
-    uint64_t began_ms;
+    bool is_eager;
+    uint64_t began_ms, probe_ms;
     int64_t probe_ns; /* when the check on its way began */
     bool probing;
     struct timer timer;
@@ -65,6 +73,7 @@ enum health_state health_judge(enum health_state now, int *streak, unsigned retr
 void health_init(struct health *h, struct loop *loop, const struct health_ops *ops, void *arg);
 /* The container runs. `c` may be NULL: no check. */
 void health_begin(struct health *h, const HealthConfig *c);
+bool health_is_eager(const struct health *h); /* now */
 void health_done(struct health *h, int exit_code, const char *output, size_t len);
 void health_stop(struct health *h);
 /* Stops, and says whether it was checking; then health_resume() goes on with the verdict it had. */

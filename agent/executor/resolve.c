@@ -8,6 +8,7 @@
 #include "agent/executor/launch.h"
 #include "common/mem.h"
 #include "proto/message.h"
+#include "proto/probe_target.h"
 
 char *resolve_name(const struct executor_task *t, struct id node_id)
 {
@@ -167,7 +168,7 @@ static void label_task(ContainerSpec *c, const struct executor_task *t, struct i
 /* Members that the spec leaves open are the image's; a check in the spec replaces the command. */
 static void resolve_health(ContainerSpec *c, const struct image_healthcheck *image)
 {
-    if (image->test == NULL)
+    if (image->test == NULL || probe_url_of(c->health) != NULL) /* its times are not for a probe */
         return;
     if (c->health == NULL) {
         c->health = xmalloc(sizeof(*c->health));

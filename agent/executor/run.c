@@ -10,9 +10,11 @@
 #include "agent/volume/volume.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/probe_target.h"
 
 #define GRACE_NS_DEFAULT (INT64_C(10) * 1000000000)
 #define MS_NS            INT64_C(1000000)
+#define PATIENCE_MS      1000 /* one eager probe waits so long for a port to open */
 #define SHELL            "/bin/sh"
 
 static const ContainerSpec *spec_of(const struct unit *u)
@@ -52,11 +54,34 @@ static void on_probed(void *arg, int rv, const struct runtime_exec_result *resul
     free(p);
 }
 
-/* ["CMD", argv...] or ["CMD-SHELL", line] */
+static void on_knocked(void *arg, const struct probe_report *report)
+{
+    struct unit *u = arg;
+    if (!unit_is_dead(u) && u->phase == UNIT_RUNNING)
+        health_done(&u->health, report->outcome == PROBE_GOOD ? 0 : 1, report->text,
+                    strlen(report->text));
+}
+
+static void knock_at(struct unit *u, const HealthConfig *c, uint32_t timeout_ms)
+{
+    uint32_t patience_ms = timeout_ms / 4 < PATIENCE_MS ? timeout_ms / 4 : PATIENCE_MS;
+    const struct probe_wish wish = {.url = probe_url_of(c),
+                                    .is_published =
+                                        c->n_test > 2 && strcmp(c->test[2], PROBE_PUBLISHED) == 0,
+                                    .patience_ms = health_is_eager(&u->health) ? patience_ms : 0,
+                                    .timeout_ms = timeout_ms};
+    probes_start(u, &wish, on_knocked, u);
+}
+
+/* ["CMD", argv...], ["CMD-SHELL", line], or a probe */
 static void on_run_check(void *arg, uint32_t timeout_ms)
 {
     struct unit *u = arg;
     const HealthConfig *c = spec_of(u)->health;
+    if (probe_url_of(c) != NULL) {
+        knock_at(u, c, timeout_ms);
+        return;
+    }
     struct probe *p = xcalloc(1, sizeof(*p));
     size_t n = 0;
     p->unit = unit_ref(u);
@@ -158,7 +183,10 @@ static void tell_end(struct unit *u)
     struct err e = {0};
     bool known = runtime_inspect(u->runner->runtime, u->id, &info, NULL) == 0;
     int rv = 0;
-    if (u->unhealthy) {
+    if (u->unhealthy && probe_url_of(spec_of(u)->health) != NULL) {
+        rv = err_set(&e, ERR_UNAVAILABLE, "task: unhealthy container: %s",
+                     u->health.log[u->health.n_log - 1].output);
+    } else if (u->unhealthy) {
         rv = err_set(&e, ERR_UNAVAILABLE, "task: unhealthy container");
     } else if (u->step != NULL && !u->waiting && u->end != NULL) {
         rv = err_set(&e, ERR_CANCELED, "shut down");

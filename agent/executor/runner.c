@@ -379,6 +379,7 @@ static void on_finish_close(struct defer *d)
     leader_calls_done(&r->leader_calls);
     unit_drop_all(r);
     locals_done(r);
+    probes_done(&r->probes);
     runtime_on_exit(r->runtime, NULL, NULL);
     secrets_on_come(r->secrets, NULL, NULL);
     reach_free(r->reach);
@@ -418,6 +419,7 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     r->bridge = xstrdup(opt->bridge != NULL ? opt->bridge : "swarm0");
     r->limits = opt->limits;
     leader_calls_init(&r->leader_calls, loop, opt->call_leader, opt->call_leader_arg);
+    probes_init(&r->probes, loop, opt->swarm_probe_path);
     list_init(&r->units);
     list_init(&r->answers);
     list_init(&r->locals.waiters);
@@ -508,6 +510,7 @@ void runner_close(struct runner *r, void (*closed)(void *arg), void *arg)
         if (u->standalone != NULL)
             standalone_stop_timers(u->standalone);
     }
+    probes_stop(&r->probes);
     if (r->n_working == 0)
         defer_call(&r->finish_close);
 }

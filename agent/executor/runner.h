@@ -45,6 +45,7 @@ struct runner_options {
     struct secrets *secrets;
     const char *data_root;
     const char *bridge; /* its name, as network mode of containers; NULL: "swarm0" */
+    const char *swarm_probe_path;
     struct limits limits;
     runner_call *call_leader; /* for standalone containers on networks of the swarm */
     void *call_leader_arg;

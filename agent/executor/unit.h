@@ -24,6 +24,7 @@
 #include "agent/executor/health.h"
 #include "agent/executor/launch.h"
 #include "agent/executor/leader_calls.h"
+#include "agent/executor/probes.h"
 #include "agent/executor/record.h"
 #include "agent/executor/resolve.h"
 #include "agent/executor/runner.h"
@@ -120,6 +121,7 @@ struct unit {
     char ip_text[46], gateway_text[46], mac_text[MAC_CHARS + 1];
 
     struct health health;
+    bool is_at_gate; /* gate_try.h */
 
     /* For containers.h, made when first looked at. */
     char **view_args, **view_env;
@@ -158,6 +160,7 @@ struct runner {
     bool is_resumed; /* all that was there is taken in: standalone containers may move */
     struct leader_calls leader_calls;
     struct locals locals;
+    struct probes probes;
     struct list answers; /* on their way to tasks */
     uv_work_t work;      /* of runner_open() */
     uv_work_t sweep;     /* deletes what removed volumes left; nobody waits for it but the end */

@@ -55,6 +55,15 @@ static int on_network_probe(const struct session_ops *ops, void *arg, const Prot
     return 0;
 }
 
+static int on_gate_ask(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
+                       struct err *e)
+{
+    (void)e;
+    if (ops->on_gate_ask != NULL)
+        ops->on_gate_ask(arg, (const GateAsk *)m);
+    return 0;
+}
+
 static int on_files(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
                     struct err *e)
 {
@@ -75,6 +84,7 @@ static const struct note_kind {
     {METHOD__ENDPOINTS, &endpoints__descriptor, on_endpoints},
     {METHOD__NETWORK_VERIFY, &network_verify__descriptor, on_network_verify},
     {METHOD__NETWORK_PROBE, &network_probe__descriptor, on_network_probe},
+    {METHOD__GATE_ASK, &gate_ask__descriptor, on_gate_ask},
     {METHOD__FILES, &files__descriptor, on_files},
 };
 

@@ -76,6 +76,8 @@ struct session_ops {
     void (*on_network_verify)(void *arg, const NetworkVerify *q);
     /* Is the way to other nodes open? Answer with session_note(NETWORK_PROBED). */
     void (*on_network_probe)(void *arg, const NetworkProbe *q);
+    /* Does a task pass an update's gate? Answer with session_note(GATE_ANSWER). */
+    void (*on_gate_ask)(void *arg, const GateAsk *q);
     /* Where others send VXLAN packets for this node: an IP address; "": where it calls from. Asked
      * at every heartbeat, too: the leader hears another one in a new session. */
     const char *(*data_addr)(void *arg);

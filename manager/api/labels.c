@@ -10,9 +10,13 @@
 #include "manager/api/spec.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
+#include "proto/update_gate.h"
 
 #define OURS        "swarm."
 #define TIME_NS_MAX (INT64_C(30) * 86400 * 1000000000)
+
+#define PROBE_PERIOD_NS INT64_C(5000000000) /* its interval, and its timeout */
+#define PROBE_START_NS  INT64_C(60000000000)
 
 static const char *value_of(const ServiceSpec *o, const char *key)
 {
@@ -119,14 +123,70 @@ static int read_steps(const char *value, ServiceSpec *o, struct err *e)
     return read_steps_of(value, strcmp(strategy, "canary") == 0, strategy_of(o), e);
 }
 
+static int read_gate(const char *value, ServiceSpec *o, struct err *e)
+{
+    struct update_gate *gate = NULL;
+    int rv = update_gate_parse(&gate, value, e);
+    update_gate_free(gate);
+    if (rv == 0)
+        field_set(&strategy_of(o)->gate, value);
+    return rv;
+}
+
+static bool is_published(const ServiceSpec *o, uint16_t port)
+{
+    for (size_t i = 0; i < o->n_ports; i++)
+        if (o->ports[i]->target_port == port && o->ports[i]->protocol == PORT_CONFIG__PROTOCOL__TCP)
+            return true;
+    return false;
+}
+
+static int read_probe(enum probe_protocol protocol, const char *value, ServiceSpec *o,
+                      struct err *e)
+{
+    ContainerSpec *c = o->task->container;
+    struct probe_target target;
+    if (probe_target_parse(&target, protocol, value, strlen(value), e) < 0)
+        return ERR_INVALID;
+    if (c->health == NULL)
+        c->health = SPEC_HEAP(HealthConfig, health_config);
+    HealthConfig *h = c->health;
+    if (h->n_test > 0)
+        return err_set(e, ERR_INVALID,
+                       "a service has one health check: swarm.health.http, swarm.health.tcp, a "
+                       "command (--health-cmd \"\" takes it away) or --no-healthcheck");
+    h->test = xreallocarray(h->test, 3, sizeof(*h->test));
+    h->test[h->n_test++] = xstrdup(PROBE_TEST);
+    h->test[h->n_test++] = probe_target_url(&target);
+    if (is_published(o, target.port))
+        h->test[h->n_test++] = xstrdup(PROBE_PUBLISHED);
+    h->interval_ns = h->interval_ns != 0 ? h->interval_ns : PROBE_PERIOD_NS;
+    h->timeout_ns = h->timeout_ns != 0 ? h->timeout_ns : PROBE_PERIOD_NS;
+    h->start_period_ns = h->start_period_ns != 0 ? h->start_period_ns : PROBE_START_NS;
+    return 0;
+}
+
+static int read_http(const char *value, ServiceSpec *o, struct err *e)
+{
+    return read_probe(PROBE_HTTP, value, o, e);
+}
+
+static int read_tcp(const char *value, ServiceSpec *o, struct err *e)
+{
+    return read_probe(PROBE_TCP, value, o, e);
+}
+
 /* clang-format off */
 static const struct label {
     const char *key; /* one that ends in a dot stands for all that begin so */
     bool is_for_jobs;
     int (*read)(const char *value, ServiceSpec *o, struct err *e); /* NULL: read elsewhere */
 } labels[] = {
+    {"swarm.health.http",     false, read_http},
+    {"swarm.health.tcp",      false, read_tcp},
     {"swarm.port.",           true,  NULL}, /* ports.h */
     {"swarm.update.deadline", false, read_deadline},
+    {"swarm.update.gate",     false, read_gate},
     {"swarm.update.steps",    false, read_steps},
     {"swarm.update.strategy", false, read_strategy},
 };

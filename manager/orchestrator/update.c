@@ -217,7 +217,10 @@ static char *why_late(const struct update *u, int64_t deadline_ns)
     const struct task *t = u->late;
     buf_addf(&b, "its deadline, %s without progress: %" PRIu64 " of %" PRIu64 " tasks run",
              deadline, u->running, u->cells);
-    if (u->svc->o->update_status->gate == UPDATE_STATUS__GATE__ASKED)
+    const UpdateStatus *status = u->svc->o->update_status;
+    if (status->gate == UPDATE_STATUS__GATE__ASKED && status->gate_message[0] != '\0')
+        buf_addf(&b, ", and the gate cannot decide: %s", status->gate_message);
+    else if (status->gate == UPDATE_STATUS__GATE__ASKED)
         buf_adds(&b, ", and the gate does not answer");
     else if (!id_is_none(u->failed_task))
         buf_addf(&b, ", and task %s has failed", id_text(u->failed_task).s);

@@ -123,6 +123,7 @@ bool status_passes_gate(struct deciding *d, const struct service *svc, uint64_t 
         status.gate = UPDATE_STATUS__GATE__ASKED;
         status.gate_asked_ns = status.progress_at_ns = d->now_ns;
         status.gate_cells = cells;
+        status.gate_message = (char *)"";
         status_put(d, svc, &status);
     }
     return false;

@@ -147,7 +147,29 @@ START_TEST(none_is_no_check)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/health", a_success_makes_healthy_and_failures_in_a_row_unhealthy,
+START_TEST(a_probe_is_eager_until_the_task_is_healthy)
+{
+    static char *test[] = {(char *)"PROBE", (char *)"tcp://localhost:80"};
+    HealthConfig c = HEALTH_CONFIG__INIT;
+    c.test = test;
+    c.n_test = 2;
+    c.start_period_ns = 60 * S;
+    loop = loop_manual_new(1, 0);
+    health_init(&health, loop, &ops, NULL);
+    health_begin(&health, &c);
+    result_after(HEALTH_EAGER_MS_MIN, 1);
+    result_after(HEALTH_EAGER_MS_MIN, 1);
+    result_after(10000, 1); /* one that took long is followed at once */
+    result_after(HEALTH_EAGER_MS_MIN, 1);
+    ck_assert_uint_eq(loop_next_due_ms(loop), loop_now_ms(loop) + HEALTH_EAGER_MS_MAX);
+    result_after(HEALTH_EAGER_MS_MAX, 0);
+    ck_assert_uint_eq(loop_next_due_ms(loop), loop_now_ms(loop) + 30000);
+    done();
+}
+END_TEST
+
+UNIT_MAIN("agent/executor/health", a_probe_is_eager_until_the_task_is_healthy,
+          a_success_makes_healthy_and_failures_in_a_row_unhealthy,
           in_the_start_period_failures_do_not_count_and_checks_come_fast,
           a_check_runs_only_when_the_one_before_has_ended, the_last_five_results_are_kept,
           what_a_check_says_is_kept_as_text, an_answer_after_the_end_changes_nothing,

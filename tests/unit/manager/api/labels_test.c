@@ -82,5 +82,27 @@ START_TEST(what_would_do_nothing_or_something_else_is_refused_by_name)
 }
 END_TEST
 
-UNIT_MAIN("manager/api/labels", both_strategies_are_lists_of_steps,
+START_TEST(a_probe_becomes_the_health_check_of_the_tasks)
+{
+    ServiceSpec *spec = spec_with("\"swarm.health.http\":\"80\"", "");
+    const HealthConfig *h = spec->task->container->health;
+    ck_assert_uint_eq(h->n_test, 2);
+    ck_assert_str_eq(h->test[1], "http://localhost:80/");
+    ck_assert_int_gt(h->start_period_ns, 0);
+    object_free(spec);
+    spec = spec_with("\"swarm.health.tcp\":\"80\"",
+                     "\"EndpointSpec\":{\"Ports\":[{\"TargetPort\":80}]},");
+    ck_assert_str_eq(spec->task->container->health->test[2], "published");
+    object_free(spec);
+    then_refused("\"swarm.health.tcp\":\"80/x\"", "", "no port");
+    then_refused("\"swarm.health.tcp\":\"0\"", "", "no port");
+    then_refused("\"swarm.health.http\":\"80/ HTTP/1.1\\r\\nX: y\"", "", "as %20");
+    then_refused("\"swarm.health.http\":\"80\",\"swarm.health.tcp\":\"80\"", "",
+                 "one health check");
+    then_refused("\"swarm.update.gate\":\"true\"", "", "label swarm.update.gate: write cmd:");
+}
+END_TEST
+
+UNIT_MAIN("manager/api/labels", a_probe_becomes_the_health_check_of_the_tasks,
+          both_strategies_are_lists_of_steps,
           what_would_do_nothing_or_something_else_is_refused_by_name)

@@ -1,0 +1,32 @@
+/* trial.h - answers the orchestrator's question whether an update's new tasks pass its gate.
+ *
+ *     ASKED ─► a round (round.h): GATE_ASK for each of its tasks ─► GATE_ANSWER ─► PASSED, FAILED
+ *                 ▲                   └─ again every TRIAL_AGAIN_MS        │
+ *                 └──────── TRIAL_AGAIN_MS later ── it decides nothing ────┘
+ *
+ * Lives on the leader only. */
+#ifndef MANAGER_TRIAL_TRIAL_H
+#define MANAGER_TRIAL_TRIAL_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/id.h"
+
+#define TRIAL_AGAIN_MS 1000
+
+struct loop;
+struct store;
+struct trials;
+
+/* A note to a node; below 0: it was not sent. */
+typedef int trials_send(void *arg, struct id node, uint16_t method, const void *p, size_t n);
+
+/* Borrows `loop` and `store`. */
+struct trials *trials_new(struct loop *loop, struct store *store, trials_send *send, void *arg);
+void trials_free(struct trials *all); /* NULL is fine */
+
+/* GATE_ANSWER, as it came; junk is ignored. */
+void trials_on_answer(struct trials *all, struct id node, const uint8_t *p, size_t n);
+
+#endif
