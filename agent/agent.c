@@ -22,6 +22,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/options.h"
 #include "agent/resolver/resolver.h"
+#include "agent/roots.h"
 #include "agent/runtime/runtime.h"
 #include "agent/secret/secrets.h"
 #include "agent/task/reporter.h"
@@ -259,6 +260,8 @@ static int open_parts(struct agent *g, struct err *e)
         return err_wrap(e, "tasks");
     g->log_server = log_server_new(g->loop, g->runner, agent_send_logs, g);
     g->session = session_new(g->loop, agent, &agent_session_ops, g);
+    g->host.bridge_gateway = network_gateway(g->network);
+    g->host.bridge_prefix = network_prefix(g->network);
     g->api = api_new(&(struct api_options){.loop = g->loop,
                                            .ops = &agent_api_ops,
                                            .ops_arg = g,
@@ -268,7 +271,7 @@ static int open_parts(struct agent *g, struct err *e)
                                            .audit_dir = audit,
                                            .host = g->host});
     runner_on_event(g->runner, agent_on_container_event, g);
-    runner_on_network_event(g->runner, agent_on_network_event, g);
+    runner_on_other_event(g->runner, agent_on_other_event, g);
     return 0;
 }
 
@@ -283,8 +286,8 @@ int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
     g->lock_fd = -1;
     g->failed = failed;
     g->failed_arg = arg;
-    if (make_dirs(o, e) < 0 || take_lock(g, e) < 0 || describe_host(g, e) < 0 ||
-        open_parts(g, e) < 0)
+    if (roots_check(o->data_root, o->exec_root, e) < 0 || make_dirs(o, e) < 0 ||
+        take_lock(g, e) < 0 || describe_host(g, e) < 0 || open_parts(g, e) < 0)
         return e->code;
     runtime_adopt_all(g->runtime, on_adopted, g);
     return 0;

@@ -42,16 +42,17 @@ static void row_set_title(json_t *row, const char *field, const char *text)
     row_set(row, field, s);
 }
 
-/* Whether the node's certificate is of the root that the swarm trusts now. */
+/* Whether the node's certificate is of the root that signs now, and it trusts what the swarm does.
+ */
 static const char *tls_status(const json_t *node, const json_t *trusted)
 {
-    const json_t *root = spec_get(node, "Description.TLSInfo.TrustRoot");
+    const json_t *root = spec_get(node, "Description.TLSInfo");
     if (root == NULL || trusted == NULL)
         return "Unknown";
     return json_equal(root, trusted) ? "Ready" : "Needs Rotation";
 }
 
-/* `trusted`: the swarm's root, NULL if it is not known. */
+/* `trusted`: the swarm's TLSInfo, NULL if it is not known. */
 static json_t *node_row(const json_t *node, const char *self, const json_t *trusted)
 {
     json_t *row = json_object();
@@ -91,7 +92,7 @@ static int node_ls(struct app *a, const struct opts *o, struct err *e)
     json_t *n;
     json_array_foreach(in_order, i, n)
         json_array_append_new(rows, node_row(n, spec_text(info, "Swarm.NodeID"),
-                                             spec_get(info, "Swarm.Cluster.TLSInfo.TrustRoot")));
+                                             spec_get(info, "Swarm.Cluster.TLSInfo")));
     return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
 }
 
@@ -119,6 +120,8 @@ static const struct sheet_line machine[] = {
     {"Resources:",                  NULL,                           SHEET_TITLE,        NULL},
     {" CPUs:\t\t\t",                "Description.Resources.NanoCPUs", SHEET_CPUS,       NULL},
     {" Memory:\t\t",                "Description.Resources.MemoryBytes", SHEET_MEMORY,  NULL},
+    {"Plugins:",                    "Plugins",                      SHEET_TITLE_IF_ANY, NULL},
+    {" ",                           "Plugins",                      SHEET_PAIRS,        ":\t\t"},
     {"Engine Version:\t\t",         "Description.Engine.EngineVersion", SHEET_TEXT,     NULL},
     {"Engine Labels:",              "Description.Engine.Labels",    SHEET_TITLE_IF_ANY, NULL},
     {" - ",                         "Description.Engine.Labels",    SHEET_PAIRS,        "="},
@@ -128,6 +131,21 @@ static const struct sheet_line machine[] = {
     {" Issuer Public Key:\t",       "Description.TLSInfo.CertIssuerPublicKey", SHEET_TEXT, NULL},
 };
 /* clang-format on */
+
+/* {"Log": "json-file, local"} */
+static json_t *plugins_by_type(const json_t *node)
+{
+    json_t *by_type = json_object(), *plugin;
+    size_t i;
+    json_array_foreach(spec_get(node, "Description.Engine.Plugins"), i, plugin) {
+        const char *type = spec_text(plugin, "Type");
+        const char *others = json_string_value(json_object_get(by_type, type));
+        json_object_set_new(by_type, type,
+                            json_sprintf("%s%s%s", others != NULL ? others : "",
+                                         others != NULL ? ", " : "", spec_text(plugin, "Name")));
+    }
+    return by_type;
+}
 
 static int pretty_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
 {
@@ -140,6 +158,7 @@ static int pretty_one(struct app *a, const struct opts *o, const char *arg, stru
     if (spec_get(node, "ManagerStatus") != NULL)
         (void)fprintf(a->out, " Leader:\t\t%s\n",
                       json_is_true(spec_get(node, "ManagerStatus.Leader")) ? "Yes" : "No");
+    json_object_set_new(node, "Plugins", plugins_by_type(node));
     sheet_print(a->out, node, machine, ARRAY_SIZE(machine));
     return 0;
 }

@@ -13,6 +13,7 @@
 #include "manager/managers.h"
 #include "manager/netkeys/netkeys.h"
 #include "manager/orchestrator/orchestrator.h"
+#include "manager/rotator.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
 #include "manager/trial/trial.h"
@@ -30,6 +31,7 @@ struct leader {
     struct netkeys *netkeys;
     struct trials *trials;
     struct host_ports *host_ports;
+    struct rotator *rotator;
 };
 
 static ManagerMaterial *material(void *arg, struct id node)
@@ -49,6 +51,12 @@ static int64_t certificate_life_ns(void *arg)
     struct leader *l = arg;
     const Cluster *c = store_cluster(l->store);
     return c != NULL ? ca_life_ns(c) : 0;
+}
+
+static RootsWanted *roots(void *arg)
+{
+    struct leader *l = arg;
+    return rotator_wanted(l->store);
 }
 
 static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *has, size_t n_has)
@@ -99,6 +107,7 @@ static bool may_stop(void *arg, struct id task)
 static const struct dispatcher_ops dispatcher_ops = {.material = material,
                                                      .managers = managers,
                                                      .certificate_life_ns = certificate_life_ns,
+                                                     .roots = roots,
                                                      .on_session = on_session,
                                                      .on_endpoints_set = on_endpoints_set,
                                                      .on_host_ports = on_host_ports,
@@ -146,6 +155,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->endpoints = endpoints_new(loop, store, &endpoints_ops, l);
     l->netkeys = netkeys_new(loop, store, &netkeys_ops, l);
     l->trials = trials_new(loop, store, send_note, l);
+    l->rotator = rotator_new(loop, store);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
     allocator_ask_ports(l->allocator, each_port, l);
@@ -162,6 +172,7 @@ void leader_free(struct leader *l)
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
     trials_free(l->trials);
+    rotator_free(l->rotator);
     netkeys_free(l->netkeys);
     endpoints_free(STEAL(l->endpoints));
     logbroker_free(STEAL(l->logbroker));
@@ -183,7 +194,10 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
 {
     const struct allocator_call call = {node, method, conn, call_id, answer};
     bool is_for_addresses = method == METHOD__ATTACH || method == METHOD__DETACH;
-    if (is_for_addresses && dispatcher_has_session(l->dispatcher, conn, node))
+    struct err e = {0};
+    if (method == METHOD__ROOTS_KEPT && dispatcher_has_session(l->dispatcher, conn, node))
+        answer(conn, call_id, rotator_on_kept(l->rotator, node, p, n, &e), e.msg);
+    else if (is_for_addresses && dispatcher_has_session(l->dispatcher, conn, node))
         allocator_on_call(l->allocator, &call, p, n);
     else /* which refuses who has no session */
         dispatcher_on_call(l->dispatcher, &wire_rpc, conn, node, method, call_id, p, n);

@@ -13,6 +13,7 @@
 #ifndef AGENT_API_API_H
 #define AGENT_API_API_H
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -37,6 +38,7 @@ struct api_ops {
     void (*init)(void *arg, const struct node_init_request *q, node_cb cb, void *cb_arg);
     void (*join)(void *arg, const struct node_join_request *q, node_cb cb, void *cb_arg);
     void (*leave)(void *arg, bool force, node_cb cb, void *cb_arg);
+    void (*unlock)(void *arg, const char *key, node_cb cb, void *cb_arg);
     void (*each_container)(void *arg, void (*each)(void *each_arg, const struct container_view *v),
                            void *each_arg);
     int (*find_container)(void *arg, const char *ref, struct container_view *ret, struct err *e);
@@ -71,6 +73,8 @@ struct api_host {
     char *const *labels;   /* "k=v"; this and the next two NULL or NULL-terminated */
     char *const *insecure_registries, *const *registry_mirrors;
     bool debug;
+    struct in_addr bridge_gateway; /* the host's address on the network "bridge" */
+    unsigned bridge_prefix;        /* 0 in tests without one */
     struct host_facts facts;
 };
 

@@ -1,18 +1,17 @@
 /* reply.c - the common ways to read a request and to answer it. */
 #include <assert.h>
-#include <openssl/evp.h>
 #include <string.h>
 #include <strings.h>
 #include <uv.h>
 
 #include "agent/api/internal.h"
 #include "common/api_version.h"
+#include "common/base64_header.h"
 #include "common/clock.h"
 #include "common/json.h"
+#include "common/json_shape.h"
 #include "common/mem.h"
 #include "proto/filters.h"
-
-#define AUTH_CHARS_MAX (64 * 1024)
 
 unsigned api_minor(const struct http_request *r)
 {
@@ -51,6 +50,11 @@ static bool is_json_type(const char *type)
 
 json_t *api_body(struct http_request *r)
 {
+    return api_body_as(r, NULL);
+}
+
+json_t *api_body_as(struct http_request *r, const struct shape *shape)
+{
     const char *type = http_header_get(&r->headers, "Content-Type");
     struct err e;
     if ((r->body.len > 0 && type == NULL) || (type != NULL && !is_json_type(type))) {
@@ -62,15 +66,14 @@ json_t *api_body(struct http_request *r)
     }
     if (r->body.len == 0)
         return json_object();
-    json_t *j = json_parse((const char *)r->body.data, r->body.len, &e);
-    if (j != NULL && !json_is_object(j)) {
-        json_decref(j);
-        j = NULL;
+    CLEANUP(json_decrefp)
+    json_t *j = json_parse_request((const char *)r->body.data, r->body.len, &e);
+    if (json_is_object(j) && shape_check(j, shape, &e) == 0)
+        return STEAL(j);
+    if (j != NULL && !json_is_object(j))
         err_set(&e, ERR_INVALID, "invalid JSON: an object is expected");
-    }
-    if (j == NULL)
-        api_reply_err(r, &e);
-    return j;
+    api_reply_err(r, &e);
+    return NULL;
 }
 
 bool api_time(struct http_request *r, const char *name, int64_t *ret)
@@ -122,22 +125,7 @@ char *api_registry_auth(const struct http_request *r)
 
 char *api_base64_header(const struct http_request *r, const char *name)
 {
-    const char *header = http_header_get(&r->headers, name);
-    size_t n = header != NULL ? strcspn(header, "=") : 0; /* with and without padding */
-    if (n == 0 || n > AUTH_CHARS_MAX || n % 4 == 1)
-        return NULL;
-    size_t padded = (n + 3) / 4 * 4;
-    CLEANUP(freep) char *text = xmalloc(padded + 1);
-    for (size_t i = 0; i < padded; i++) /* both alphabets of RFC 4648 */
-        text[i] = i >= n ? '=' : header[i] == '-' ? '+' : header[i] == '_' ? '/' : header[i];
-    char *out = xcalloc(padded + 1, 1);
-    int len = EVP_DecodeBlock((unsigned char *)out, (const unsigned char *)text, (int)padded);
-    if (len < 0) {
-        free(out);
-        return NULL;
-    }
-    out[(size_t)len - (padded - n)] = '\0';
-    return out;
+    return base64_header_text(http_header_get(&r->headers, name));
 }
 
 /* ---- work in other threads ---- */

@@ -102,6 +102,8 @@ static int open_all(struct bridge *b, const struct network_options *o, struct er
 
     struct rtnl_link existing = {0};
     rv = rtnl_link_find(b->rtnl, b->name, &existing, e);
+    if (rv == 0 && strcmp(b->name, BRIDGE_DEFAULT) != 0)
+        rv = host_check_own_bridge(b->rtnl, &existing, e);
     if (rv < 0 && rv != ERR_NOT_FOUND)
         return rv;
     struct subnet subnet;
@@ -228,6 +230,11 @@ bool bridge_has_link(const struct bridge *b, const char *name)
 struct in_addr bridge_gateway(const struct bridge *b)
 {
     return (struct in_addr){htonl(addr_pool_gateway(b->pool))};
+}
+
+unsigned bridge_prefix(const struct bridge *b)
+{
+    return b->records.subnet.prefix;
 }
 
 void bridge_describe(const struct bridge *b, const struct ledger_record *r,

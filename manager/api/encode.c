@@ -13,6 +13,7 @@
 #include "manager/store/change.h"
 #include "manager/store/job.h"
 #include "manager/store/rollout.h"
+#include "manager/store/roots.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
 
@@ -203,6 +204,15 @@ static void encode_task_status(struct json_writer *w, const struct task *t, cons
     jw_end(w, '}');
 }
 
+char *encode_task_name(const struct store *s, const struct task *t)
+{
+    const char *service = store_task_service(s, t)->o->spec->name;
+    if (task_slot_shown(t) == 0)
+        return xasprintf("%s.%s.%s", service, id_text(t->node_id).s, id_text(t->id).s);
+    return xasprintf("%s.%llu.%s", service, (unsigned long long)task_slot_shown(t),
+                     id_text(t->id).s);
+}
+
 void encode_task_open(struct json_writer *w, const struct task *t, const char *spec_text,
                       const char *trouble)
 {
@@ -250,6 +260,13 @@ const char *node_state_name(Node__State s)
     return ENCODE_WORD(names, s);
 }
 
+/* What every swarmd has built in. */
+#define PLUGINS                                                                                    \
+    "[{\"Type\":\"Log\",\"Name\":\"json-file\"},{\"Type\":\"Log\",\"Name\":\"local\"},"            \
+    "{\"Type\":\"Network\",\"Name\":\"bridge\"},{\"Type\":\"Network\",\"Name\":\"host\"},"         \
+    "{\"Type\":\"Network\",\"Name\":\"null\"},{\"Type\":\"Network\",\"Name\":\"overlay\"},"        \
+    "{\"Type\":\"Volume\",\"Name\":\"local\"}]"
+
 static void encode_description(struct json_writer *w, const NodeDescription *d,
                                const char *tls_info)
 {
@@ -272,6 +289,7 @@ static void encode_description(struct json_writer *w, const NodeDescription *d,
         if (d->engine != NULL) {
             jw_key_string(w, "EngineVersion", d->engine->version);
             jw_opt_values(w, "Labels", d->engine->labels, d->engine->n_labels);
+            jw_key_raw(w, "Plugins", PLUGINS);
         }
         jw_end(w, '}');
     }
@@ -348,17 +366,17 @@ void encode_resource(struct json_writer *w, const struct resource *r)
 
 /* ---------------------------------------------------------------- the swarm */
 
-char *encode_tls_info(const Cluster *c)
+char *encode_tls_info(ProtobufCBinaryData root_pem, ProtobufCBinaryData issuer_pem)
 {
     struct json_writer w = {0};
     CLEANUP(freep) char *subject = NULL;
     CLEANUP(freep) char *key = NULL;
     jw_begin(&w, '{');
-    if (c != NULL && c->ca != NULL && c->ca->certificate_pem.len > 0) {
-        CLEANUP(freep)
-        char *pem = xstrndup((char *)c->ca->certificate_pem.data, c->ca->certificate_pem.len);
-        jw_key_string(&w, "TrustRoot", pem);
-        if (x509_subject_base64(pem, &subject, &key, NULL) == 0) {
+    if (root_pem.len > 0 && issuer_pem.len > 0) {
+        CLEANUP(freep) char *root = xstrndup((char *)root_pem.data, root_pem.len);
+        CLEANUP(freep) char *issuer = xstrndup((char *)issuer_pem.data, issuer_pem.len);
+        jw_key_string(&w, "TrustRoot", root);
+        if (x509_subject_base64(issuer, &subject, &key, NULL) == 0) {
             jw_key_string(&w, "CertIssuerSubject", subject);
             jw_key_string(&w, "CertIssuerPublicKey", key);
         }
@@ -374,7 +392,7 @@ void encode_cluster(struct json_writer *w, const Cluster *c, const char *tls_inf
     jw_meta(w, c->id, c->version, c->created_at_ns, c->updated_at_ns);
     key_json(w, "Spec", swarm_spec_json(c));
     jw_key_raw(w, "TLSInfo", tls_info);
-    jw_key_bool(w, "RootRotationInProgress", false);
+    jw_key_bool(w, "RootRotationInProgress", roots_phase(c->ca) != ROOTS_SETTLED);
     if (minor >= 39) {
         jw_key_strings(w, "DefaultAddrPool", c->default_address_pool, c->n_default_address_pool);
         jw_key_int(w, "SubnetSize", c->subnet_size);

@@ -84,7 +84,9 @@ static int read_name(const json_t *j, Resource *o, struct err *e)
     if (spec_text(j, "Name", &o->name, e) < 0)
         return e->code;
     size_t n = strlen(o->name);
-    bool is_good = n > 0 && n <= NAME_CHARS_MAX;
+    if (n == 0)
+        return err_set(e, ERR_INVALID, "name must be provided");
+    bool is_good = n <= NAME_CHARS_MAX;
     for (size_t i = 0; is_good && i < n; i++) {
         bool is_edge = i == 0 || i + 1 == n;
         char c = o->name[i];
@@ -154,7 +156,7 @@ static void free_resource(Resource *o)
 /* What the body says; NULL after answering. */
 static Resource *take_resource(struct request *q, const struct noun *noun)
 {
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, resource_shape);
     if (body == NULL)
         return NULL;
     CLEANUP(json_decrefp) json_t *j = shape_normalise(body, resource_shape);

@@ -64,9 +64,12 @@ static int read_ca(const json_t *j, Cluster *c, struct err *e)
                        CERT_EXPIRY_HOURS_MAX, (long long)(expiry / SECOND_NS));
     if (json_array_size(external) > 0)
         return err_set(e, ERR_UNIMPLEMENTED, "external CAs are not supported");
+    /* An update has taken these out: swarm_ca.h. */
     if (json_string_length(json_get(ca, "SigningCAKey")) > 0 ||
         json_string_length(json_get(ca, "SigningCACert")) > 0)
-        return err_set(e, ERR_UNIMPLEMENTED, "bringing a CA of one's own is not supported");
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "a swarm begins with a root that it makes: bring your own afterwards, with "
+                       "`swarm ca --rotate --ca-cert FILE --ca-key FILE`");
     c->certificate_expiry_ns = expiry == 0 ? CERT_EXPIRY_NS : expiry;
     return 0;
 }
@@ -75,7 +78,7 @@ static int read_all(const json_t *j, Cluster *c, struct err *e)
 {
     const char *name = "default";
     json_t *encryption = NULL;
-    bool autolock = false;
+    bool autolock = false; /* only checked: autolock.h acts on it */
     if (json_get_string(j, "Name", &name, e) < 0 || read_orchestration(j, c, e) < 0 ||
         read_dispatcher(j, c, e) < 0 || read_ca(j, c, e) < 0 ||
         json_get_object(j, "EncryptionConfig", &encryption, e) < 0 ||
@@ -83,8 +86,6 @@ static int read_all(const json_t *j, Cluster *c, struct err *e)
         return -1;
     if (name[0] != '\0' && strcmp(name, "default") != 0)
         return err_set(e, ERR_INVALID, "swarm spec must be named \"default\"");
-    if (autolock)
-        return err_set(e, ERR_UNIMPLEMENTED, "autolock is not supported yet");
     return 0;
 }
 
