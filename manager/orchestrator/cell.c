@@ -148,6 +148,7 @@ static void replace(struct deciding *d, const struct cell *cell, enum node_fit l
                  newest->error[0] != '\0' ? ": " : "", newest->error,
                  r.not_before_ns > d->now_ns ? " after a delay" : "");
     }
+    r.after_ns = newest != NULL ? newest->created_at_ns : 0;
     task_new(d, cell->svc, cell->key, TASK_STATE__RUNNING, &r);
     v->acted = true;
 }

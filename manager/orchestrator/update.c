@@ -325,6 +325,10 @@ void update_replace(struct deciding *d, const struct cell *cell)
     const struct task *failed = failed_in(cell);
     if (failed != NULL)
         r = restart_decide(failed, cell->svc->o->spec->task);
+    /* This leader's clock may be behind that of the one who began the update. */
+    r.after_ns = cell->tasks[cell->n - 1]->created_at_ns;
+    if (r.after_ns < cell->svc->o->update_status->started_at_ns)
+        r.after_ns = cell->svc->o->update_status->started_at_ns - 1;
     char name[CELL_NAME_BYTES];
     log_info("%s: has an older spec -> updated", cell_name(cell->svc, cell->key, name));
     task_new_of(d, cell->svc->spec, cell->key,

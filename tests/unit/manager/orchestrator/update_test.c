@@ -78,6 +78,30 @@ START_TEST(start_first_keeps_the_old_task_until_the_new_one_runs)
 }
 END_TEST
 
+START_TEST(a_leader_whose_clock_is_behind_knows_which_of_a_pair_is_the_new_one)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    Change *c = change_new(GIVEN_WALL_NS + INT64_C(3600000000000));
+    const struct new_task first = {.id = id_new(g->loop),
+                                   .service_id =
+                                       given_service_of(g, spec_of("one", 1, START_FIRST, PAUSE)),
+                                   .slot = 1,
+                                   .desired = TASK_STATE__RUNNING};
+    change_create_task(c, &first);
+    given_update(g, c);
+    struct leader l = leader_of(g);
+    lead_for(g, 200);
+    given_update_service(g, spec_of("two", 1, START_FIRST, PAUSE));
+    given_wait(g, 50);
+    lead_for(g, 200);
+    then_tasks(g, "web.1 shutdown a -> shutdown\n"
+                  "web.1 running a\n");
+    leader_done(&l);
+    given_free(g);
+}
+END_TEST
+
 START_TEST(an_update_that_fails_pauses_and_a_new_leader_leaves_it_so)
 {
     struct given *g = given_new();
@@ -231,6 +255,7 @@ END_TEST
 
 UNIT_MAIN("manager/orchestrator/update", a_new_spec_rolls_out_one_at_a_time_and_never_stops_two,
           start_first_keeps_the_old_task_until_the_new_one_runs,
+          a_leader_whose_clock_is_behind_knows_which_of_a_pair_is_the_new_one,
           an_update_that_fails_pauses_and_a_new_leader_leaves_it_so,
           an_update_that_fails_rolls_back_where_asked_to,
           an_update_is_not_rolled_back_to_a_port_that_another_has_now,
