@@ -24,11 +24,14 @@ enum exit_code {
     EXIT_ROLLED_BACK = 7,
     EXIT_DEGRADED = 8,
     EXIT_TIMED_OUT = 9,
+    EXIT_SUPERSEDED = 10,
     EXIT_NO_MANAGER = 11,
     EXIT_JOB_FAILED = 12,
+    EXIT_CHANGES = 20,
     EXIT_NOT_RUN = 125, /* this and the next two are docker's, for the verbs of containers */
     EXIT_CANNOT_INVOKE = 126,
     EXIT_NO_SUCH_COMMAND = 127,
+    EXIT_INTERRUPTED = 130,
 };
 
 struct app {

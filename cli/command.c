@@ -178,8 +178,9 @@ static void print_usage(const struct app *a, FILE *f)
     (void)fprintf(f,
                   "\nOptions:\n%s\nWithout -H: $SWARM_HOST, else $DOCKER_HOST, else %s\n"
                   "Exit codes: 0 done, 1 error, 2 usage, 3 conflict, 5 image, 6 placement,\n"
-                  "            7 rolled back, 8 update paused, 9 timed out, 11 no manager,\n"
-                  "            12 job failed; run, start, stop and their kind end as docker's do\n",
+                  "            7 rolled back, 8 update paused, 9 timed out, 10 superseded,\n"
+                  "            11 no manager, 12 job failed;\n"
+                  "            run, start, stop and their kind end as docker's do\n",
                   buf_str(&b), ADDRESS_DEFAULT);
     buf_done(&b);
 }

@@ -14,6 +14,7 @@
 #include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/utf8.h"
 
 #define LINE_BYTES_MAX ((size_t)1 << 20) /* a longer line is cut in two */
 #define ID_SHOWN       12
@@ -46,6 +47,8 @@ struct log_reader {
     struct frames frames;
     struct buf lines[STREAMS]; /* a line of each stream that has not ended yet */
     json_t *names;             /* ids to names; NULL: a container's log, passed on as it is */
+    bool as_json;              /* lines must come with timestamps and details */
+    const int *interrupt_fd;   /* NULL: none */
 };
 
 /* ---- lines of services ---- */
@@ -131,8 +134,28 @@ static char *task_label(struct log_reader *r, const struct log_line *l)
                      task, host);
 }
 
+static void print_json(struct log_reader *r, bool is_stderr, const char *line, size_t len)
+{
+    struct log_line l = logs_split(line, len, true);
+    size_t n = l.message_len - (l.message_len > 0 && l.message[l.message_len - 1] == '\n');
+    CLEANUP(freep) char *task = logs_detail(&l, "com.docker.swarm.task.id");
+    CLEANUP(freep) char *id = logs_detail(&l, "com.docker.swarm.service.id");
+    CLEANUP(freep) char *raw = xstrndup(l.message, n), *text = utf8_mend(raw);
+    const char *service = id != NULL ? task_list_name(r->app, r->names, "services", id) : NULL;
+    CLEANUP(json_decrefp)
+    json_t *event = json_pack(
+        "{so* ss ss* ss* ss ss}", "t", json_stringn(l.timestamp, l.timestamp_len), "event", "log",
+        "service", service, "task", task, "stream", is_stderr ? "stderr" : "stdout", "line", text);
+    (void)json_dumpf(event, r->app->out, JSON_COMPACT);
+    (void)fputc('\n', r->app->out);
+}
+
 static void print_line(struct log_reader *r, FILE *to, const char *line, size_t len)
 {
+    if (r->as_json) {
+        print_json(r, to == r->app->err, line, len);
+        return;
+    }
     struct log_line l = logs_split(line, len, opts_switch(r->opts, "timestamps"));
     if (l.timestamp != NULL)
         (void)fprintf(to, "%.*s ", (int)l.timestamp_len, l.timestamp);
@@ -189,6 +212,8 @@ static int read_logs(struct log_reader *r, const char *path, struct err *e)
     /* Its own connection: while it streams, names are asked for on the other. */
     struct client *streaming = client_twin(r->app->client);
     struct request req = {.method = "GET", .path = path};
+    if (r->interrupt_fd != NULL)
+        client_set_interrupt(streaming, *r->interrupt_fd);
     frames_init(&r->frames, on_payload, r);
     int rv = client_stream(streaming, &req, on_body, r, &r->headers, e);
     if (rv == 0)
@@ -277,4 +302,31 @@ int logs_container(struct app *a, const struct opts *o, struct err *e)
         rv = read_logs(&r, query_path(&q), e);
     query_done(&q);
     return rv;
+}
+
+int logs_stack(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *names = json_object();
+    CLEANUP(query_done) struct query q;
+    struct log_reader r = {.app = a, .opts = o, .names = names, .as_json = opts_switch(o, "json")};
+    query_init(&q, "/swarm.v1/stacks/%s/logs", o->args[0]);
+    query_add(&q, "details", "1");
+    if (r.as_json && !opts_switch(o, "timestamps"))
+        query_add(&q, "timestamps", "1");
+    return add_shared(&q, o, e) < 0 ? e->code : read_logs(&r, query_path(&q), e);
+}
+
+int logs_follow_task(struct app *a, const char *id, bool as_json, int interrupt_fd, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *names = as_json ? json_object() : NULL;
+    CLEANUP(query_done) struct query q;
+    struct log_reader r = {
+        .app = a, .names = names, .as_json = as_json, .interrupt_fd = &interrupt_fd};
+    query_init(&q, "/tasks/%s/logs", id);
+    query_add(&q, "stdout", "1");
+    query_add(&q, "stderr", "1");
+    query_add(&q, "follow", "1");
+    query_add(&q, "details", as_json ? "1" : "0");
+    query_add(&q, "timestamps", as_json ? "1" : "0");
+    return read_logs(&r, query_path(&q), e);
 }

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #include "cli/opt.h"
+#include "cli/progress.h"
 #include "common/err.h"
 
 struct app;
@@ -34,6 +35,12 @@ int service_wait_check(const struct opts *o, struct err *e);
  * service_print_outcomes(). */
 int service_wait(struct app *a, const struct opts *o, const char *id, const char *name,
                  bool want_rollback, json_t *rows, struct err *e);
+
+/* For who looks on by himself: says how it ended, as service_wait() would. Returns the exit code;
+ * *ret_outcome is static. */
+int service_conclude(struct app *a, const char *id, const char *name, bool quiet,
+                     enum progress_verdict verdict, const struct progress *p,
+                     const char **ret_outcome);
 
 /* With --format or --json: prints what service_wait() gathered. `rv`, which it was, is kept. */
 int service_print_outcomes(struct app *a, const struct opts *o, const json_t *rows, int rv,

@@ -258,3 +258,13 @@ int service_print_outcomes(struct app *a, const struct opts *o, const json_t *ro
         return rv;
     return err_set(e, printed, "%s", not_printed.msg);
 }
+
+int service_conclude(struct app *a, const char *id, const char *name, bool quiet,
+                     enum progress_verdict verdict, const struct progress *p,
+                     const char **ret_outcome)
+{
+    struct watch w = {.id = id, .name = name, .quiet = quiet};
+    int exit_code = conclude(a, &w, verdict, p);
+    *ret_outcome = w.outcome;
+    return exit_code;
+}

@@ -1,9 +1,8 @@
-/* stack.c - the noun `stack`: config, ls, ps, services, rm, and the table of its verbs. */
+/* stack.c - the noun `stack`: config, ls, ps, services, history, rm, and the table of its verbs. */
 #include "cli/stack.h"
 
 #include <fcntl.h>
 #include <libgen.h>
-#include <poll.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -13,24 +12,24 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/wanted.h"
 #include "cli/format.h"
+#include "cli/logs.h"
 #include "cli/query.h"
 #include "cli/service.h"
 #include "cli/spec.h"
+#include "cli/stack_pipeline.h"
 #include "cli/task_list.h"
-#include "cli/units.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 
-#define POLL_MS 200
+const struct stack_kind stack_services = {"service", "/services", "ID", "Spec.Name", "Services"},
+                        stack_networks = {"network", "/networks", "Id", "Name", "Networks"},
+                        stack_secrets = {"secret", "/secrets", "ID", "Spec.Name", "Secrets"},
+                        stack_configs = {"config", "/configs", "ID", "Spec.Name", "Configs"};
+const struct stack_kind *const stack_kinds[] = {&stack_services, &stack_secrets, &stack_configs,
+                                                &stack_networks, NULL};
 
-const struct stack_kind stack_services = {"service", "/services", "ID", "Spec.Name"},
-                        stack_networks = {"network", "/networks", "Id", "Name"},
-                        stack_secrets = {"secret", "/secrets", "ID", "Spec.Name"},
-                        stack_configs = {"config", "/configs", "ID", "Spec.Name"};
-
-/* `stack` NULL: of any stack. */
-static void filter_stack(json_t *filters, const char *stack)
+void stack_filter(json_t *filters, const char *stack)
 {
     CLEANUP(freep)
     char *label = stack != NULL ? xasprintf("%s=%s", STACK_LABEL, stack) : xstrdup(STACK_LABEL);
@@ -43,7 +42,7 @@ static int list_of(struct app *a, const char *stack, const char *list, json_t **
     CLEANUP(query_done) struct query q;
     if (stack != NULL && stack[0] == '\0') /* to dockerd, "label=" is any stack's */
         return err_set(e, ERR_INVALID, "the name of the stack is empty");
-    filter_stack(filters, stack);
+    stack_filter(filters, stack);
     query_init(&q, list, NULL);
     query_filters_json(&q, filters);
     return app_get(a, query_path(&q), ret, e);
@@ -67,28 +66,20 @@ int stack_objects(struct app *a, const char *stack, const struct stack_kind *kin
     return 0;
 }
 
-void stack_say(struct app *a, const char *doing, const struct stack_kind *kind, const char *name)
-{
-    CLEANUP(freep) char *clean = app_escaped(name);
-    (void)fprintf(a->out, "%s %s %s\n", doing, kind->word, clean);
-    (void)fflush(a->out);
-}
-
-int stack_remove(struct app *a, const struct stack_kind *kind, const json_t *object, struct err *e)
+int stack_remove(struct pipeline *p, const struct stack_kind *kind, const char *name,
+                 const char *id, struct err *e)
 {
     CLEANUP(freep) char *fmt = xasprintf("%s/%%s", kind->list);
-    CLEANUP(query_done) struct query q;
-    query_init(&q, fmt, spec_text(object, kind->id));
-    stack_say(a, "Removing", kind, spec_text(object, kind->name));
-    int rv = client_json(a->client, "DELETE", query_path(&q), NULL, NULL, e);
-    if (rv < 0 && rv != ERR_NOT_FOUND)
-        return err_wrap(e, "remove %s %s", kind->word, spec_text(object, kind->name));
-    return 0;
+    struct query q;
+    query_init(&q, fmt, id);
+    pipeline_say_change(p, "Removing", kind->word, name);
+    int rv = pipeline_call(p, "DELETE", &q, NULL, NULL, NULL, e);
+    return rv < 0 && rv != ERR_NOT_FOUND ? err_wrap(e, "remove %s %s", kind->word, name) : 0;
 }
 
-bool stack_waits(const struct opts *o)
+bool stack_is_job(const json_t *spec)
 {
-    return opts_is_set(o, "detach") ? !opts_switch(o, "detach") : opts_is_set(o, "timeout");
+    return spec_get(spec, "Mode.ReplicatedJob") != NULL || spec_get(spec, "Mode.GlobalJob") != NULL;
 }
 
 /* ---- files, and config ---- */
@@ -194,7 +185,7 @@ static int stack_ps(struct app *a, const struct opts *o, struct err *e)
         return e->code;
     if (json_array_size(services) == 0)
         return nothing_found(o->args[0], e);
-    filter_stack(filters, o->args[0]);
+    stack_filter(filters, o->args[0]);
     return task_list_print(a, o, filters, e);
 }
 
@@ -203,7 +194,7 @@ static int stack_list_services(struct app *a, const struct opts *o, struct err *
     CLEANUP(json_decrefp) json_t *filters = json_object(), *services = NULL;
     CLEANUP(query_done) struct query q;
     query_init(&q, "/services", NULL);
-    filter_stack(filters, o->args[0]);
+    stack_filter(filters, o->args[0]);
     if (filters_from_opts(filters, o, "filter", e) < 0)
         return e->code;
     query_filters_json(&q, filters);
@@ -217,9 +208,34 @@ static int stack_list_services(struct app *a, const struct opts *o, struct err *
     return 0;
 }
 
+static int stack_history(struct app *a, const struct opts *o, struct err *e)
+{
+    static const struct column columns[] = {
+        {"Revision", "REVISION", true}, {"CreatedAt", "CREATED", true},
+        {"Who", "WHO", true},           {"Action", "ACTION", true},
+        {"Outcome", "OUTCOME", true},   {"Changes", "CHANGES", true},
+        {"Message", "MESSAGE", true},   {0}};
+    CLEANUP(json_decrefp) json_t *rows = NULL;
+    size_t i;
+    json_t *row;
+    int rv = app_getf(a, "/swarm.v1/stacks/%s", o->args[0], &rows, e);
+    if (rv < 0)
+        return rv == ERR_NOT_FOUND ? pipeline_need_managers(&(struct pipeline){0}, e) : rv;
+    if (json_array_size(rows) == 0)
+        return err_set(e, ERR_NOT_FOUND, "stack %s has no history: `%s stack deploy` begins one",
+                       o->args[0], a->prog);
+    json_array_foreach(rows, i, row) {
+        spec_set(row, "Revision",
+                 json_sprintf("%lld", json_integer_value(json_get(row, "Revision"))));
+        spec_set(row, "CreatedAt", json_sprintf("%.19sZ", spec_text(row, "CreatedAt")));
+        spec_remove(row, "Good");
+    }
+    return format_rows(a, o, false, columns, rows, e);
+}
+
 /* ---- rm ---- */
 
-static bool any_task_lives(const json_t *tasks)
+bool stack_any_task_lives(const json_t *tasks)
 {
     static const char *const ends[] = {"complete", "shutdown", "failed", "rejected", "orphaned"};
     size_t i, n_ended = 0;
@@ -230,43 +246,59 @@ static bool any_task_lives(const json_t *tasks)
     return n_ended < json_array_size(tasks);
 }
 
-static int await_tasks_ended(struct app *a, const struct opts *o, const char *stack, struct err *e)
+static int await_tasks_ended(struct pipeline *p, struct err *e)
 {
-    int64_t timeout_ns = INT64_MAX, began_ns = app_now_ns();
-    if (opts_is_set(o, "timeout") &&
-        units_parse_duration(opts_text(o, "timeout"), &timeout_ns, e) < 0)
-        return e->code;
     for (;;) {
         CLEANUP(json_decrefp) json_t *tasks = NULL;
-        if (list_of(a, stack, "/tasks", &tasks, e) < 0)
+        if (list_of(p->a, p->stack, "/tasks", &tasks, e) < 0)
             return e->code;
-        if (!any_task_lives(tasks))
+        if (!stack_any_task_lives(tasks))
             return 0;
-        if (app_now_ns() - began_ns > timeout_ns)
-            return err_set(e, ERR_TIMEOUT,
-                           "stack %s is removed, but some of its tasks have not ended in the time "
-                           "that --timeout gave",
-                           stack);
-        (void)poll(NULL, 0, POLL_MS);
+        if (pipeline_pause(p, e) < 0)
+            return err_wrap(e, "stack %s is removed, but some of its tasks have not ended",
+                            p->stack);
     }
 }
 
-/* What cannot be removed is reported, and does not keep the rest. */
-static int rm_one(struct app *a, const struct opts *o, const char *stack, struct err *e)
+/* Its history and turns, first: who is deploying it ends. And what `stack run` has left behind. */
+static int forget(struct pipeline *p, struct err *e)
 {
-    static const struct stack_kind *const in_order[] = {&stack_services, &stack_secrets,
-                                                        &stack_configs, &stack_networks};
+    CLEANUP(freep) char *label = xasprintf("%s=%s", STACK_RUN_LABEL, p->stack);
+    CLEANUP(json_decrefp) json_t *runs = NULL;
+    CLEANUP(query_done) struct query list;
+    struct query q;
+    size_t i;
+    json_t *run;
+    query_init(&list, "/services", NULL);
+    query_filter(&list, "label", label);
+    if (app_get(p->a, query_path(&list), &runs, e) < 0)
+        return e->code;
+    json_array_foreach(runs, i, run)
+        if (stack_remove(p, &stack_services, spec_text(run, "Spec.Name"), spec_text(run, "ID"), e) <
+            0)
+            return e->code;
+    if (p->history == NULL)
+        return 0;
+    query_init(&q, "/swarm.v1/stacks/%s", p->stack);
+    return pipeline_call(p, "DELETE", &q, NULL, NULL, NULL, e);
+}
+
+/* What cannot be removed is reported, and does not keep the rest. */
+static int rm_one(struct pipeline *p, const char *stack, struct err *e)
+{
     size_t n_found = 0, n_left = 0;
-    for (size_t i = 0; i < ARRAY_SIZE(in_order); i++) {
+    if (pipeline_open(p, stack, e) < 0 || forget(p, e) < 0)
+        return e->code;
+    for (const struct stack_kind *const *kind = stack_kinds; *kind != NULL; kind++) {
         CLEANUP(json_decrefp) json_t *objects = NULL;
         const char *name;
         json_t *object;
-        if (stack_objects(a, stack, in_order[i], &objects, e) < 0)
+        if (stack_objects(p->a, stack, *kind, &objects, e) < 0)
             return e->code;
         n_found += json_object_size(objects);
         json_object_foreach(objects, name, object) {
-            if (stack_remove(a, in_order[i], object, e) < 0) {
-                app_report(a, e);
+            if (stack_remove(p, *kind, name, spec_text(object, (*kind)->id), e) < 0) {
+                app_report(p->a, e);
                 n_left++;
             }
         }
@@ -276,14 +308,33 @@ static int rm_one(struct app *a, const struct opts *o, const char *stack, struct
                        n_left, n_found);
     if (n_found == 0) {
         (void)nothing_found(stack, e);
-        app_report(a, e); /* and no failure: what was asked for is so */
+        app_report(p->a, e); /* and no failure: what was asked for is so */
     }
-    return stack_waits(o) ? await_tasks_ended(a, o, stack, e) : 0;
+    /* --detach is on unless it is switched off, as with docker; --timeout switches it off, too. */
+    bool waits =
+        opts_is_set(p->o, "detach") ? !opts_switch(p->o, "detach") : opts_is_set(p->o, "timeout");
+    return waits ? await_tasks_ended(p, e) : 0;
+}
+
+/* Goes on after a failure, and ends with the last. */
+static int rm_all(struct pipeline *p, struct err *e)
+{
+    int rv = 0;
+    for (int i = 0; i < p->o->n_args && command_exit_code(rv) != EXIT_NO_MANAGER; i++) {
+        struct err own = {0};
+        if (rm_one(p, p->o->args[i], &own) == 0)
+            continue;
+        if (rv < 0)
+            app_report(p->a, e);
+        *e = own;
+        rv = own.code;
+    }
+    return rv;
 }
 
 static int stack_rm(struct app *a, const struct opts *o, struct err *e)
 {
-    return service_wait_check(o, e) < 0 ? e->code : app_for_each_arg(a, o, rm_one);
+    return pipeline_run(a, o, rm_all, e);
 }
 
 /* ---- the table ---- */
@@ -298,13 +349,30 @@ static const struct flag config_own[] = {
     {"skip-interpolation", 0, FLAG_SWITCH, NULL, "Leave variables and env_file as they are written", NULL},
     {0},
 };
-static const struct flag deploy_own[] = {
-    {"detach", 'd', FLAG_SWITCH, NULL, "The default; --detach=false waits until the services have converged", NULL},
-    {"prune", 0, FLAG_SWITCH, NULL, "Remove the stack's services that the files no longer have", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+static const struct flag target_flags[] = {
+    {"prune", 0, FLAG_SWITCH, NULL, "Remove the stack's services, secrets, configs and networks that the files no longer have", NULL},
     {"resolve-image", 0, FLAG_TEXT, "string", "When the registry is asked for digests: always (default), changed, never", "always"},
-    {"timeout", 0, FLAG_TEXT, "duration", "Wait, at most so long for each service (exit code 9)", NULL},
+    {0},
+};
+static const struct flag login_flag[] = {
     {"with-registry-auth", 0, FLAG_SWITCH, NULL, "Send your registry login to the nodes", NULL},
+    {0},
+};
+static const struct flag json_flag[] = {
+    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event", NULL},
+    {0},
+};
+static const struct flag plan_own[] = {
+    {"exit-code", 0, FLAG_SWITCH, NULL, "End with 20 if there are changes", NULL},
+    {"output", 'o', FLAG_TEXT, "file", "Save the plan, for `stack apply`", NULL},
+    {0},
+};
+static const struct flag run_own[] = {
+    {"entrypoint", 0, FLAG_TEXT, "string", "In place of the service's", NULL},
+    {"env", 'e', FLAG_LIST, "list", "NAME=VALUE, or NAME for your own value", NULL},
+    {"timeout", 0, FLAG_TEXT, "duration", "End it after so long (exit code 125)", NULL},
+    {"user", 'u', FLAG_TEXT, "string", "In place of the service's", NULL},
+    {"workdir", 'w', FLAG_TEXT, "string", "In place of the service's", NULL},
     {0},
 };
 static const struct flag rm_own[] = {
@@ -318,19 +386,33 @@ static const struct flag services_own[] = {
     {0},
 };
 static const struct flag *const config_flags[] = {file_flags, config_own, NULL};
-static const struct flag *const deploy_flags[] = {file_flags, deploy_own, NULL};
+static const struct flag *const deploy_flags[] = {file_flags, target_flags, login_flag, pipeline_flags, NULL};
+static const struct flag *const plan_flags[] = {file_flags, target_flags, plan_own, json_flag, NULL};
+static const struct flag *const apply_flags[] = {login_flag, pipeline_flags, NULL};
+static const struct flag *const life_flags[] = {pipeline_flags, NULL};
+static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, json_flag, NULL};
+static const struct flag *const run_flags[] = {run_own, login_flag, json_flag, NULL};
 static const struct flag *const ls_flags[] = {format_flags, NULL};
 static const struct flag *const ps_flags[] = {task_list_flags, format_flags, NULL};
-static const struct flag *const rm_flags[] = {rm_own, NULL};
+static const struct flag *const rm_flags[] = {rm_own, json_flag, NULL};
 static const struct flag *const services_flags[] = {services_own, format_flags, NULL};
 
 const struct command stack_commands[] = {
+    {"stack", "apply", "PLAN", 1, 1, false, apply_flags, stack_apply, "Do exactly what `stack plan -o` saved, or nothing (exit code 3)"},
     {"stack", "config", "", 0, 0, false, config_flags, stack_config, "Show compose files as they are understood: merged, variables filled in"},
-    {"stack", "deploy", "[STACK]", 0, 1, false, deploy_flags, stack_deploy, "Make or update a stack from compose files; without STACK, their name: counts"},
+    {"stack", "deploy", "[STACK]", 0, 1, false, deploy_flags, stack_deploy, "Make or update a stack from compose files, and wait for it; without STACK, their name: counts"},
+    {"stack", "history", "STACK", 1, 1, false, ls_flags, stack_history, "List the revisions of a stack"},
+    {"stack", "logs", "STACK", 1, 1, false, logs_flags, logs_stack, "Show what all its services have written, interleaved"},
     {"stack", "ls", "", 0, 0, false, ls_flags, stack_ls, "List stacks"},
+    {"stack", "plan", "[STACK]", 0, 1, false, plan_flags, stack_plan, "Show what `stack deploy` would change, why, and where tasks would go"},
     {"stack", "ps", "STACK", 1, 1, false, ps_flags, stack_ps, "List the tasks of a stack"},
+    {"stack", "restart", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_restart, "Replace the tasks of its services, each by its rules for updates"},
     {"stack", "rm", "STACK [STACK...]", 1, ARGS_ANY, false, rm_flags, stack_rm, "Remove stacks; their volumes stay"},
+    {"stack", "rollback", "STACK[@REVISION]", 1, 1, false, apply_flags, stack_rollback, "Go back to a revision, secrets and configs too; without one, to the good one before the last"},
+    {"stack", "run", "STACK SERVICE [COMMAND] [ARG...]", 2, ARGS_ANY, true, run_flags, stack_run, "Run one command as a task of the service would; ends with its exit code"},
     {"stack", "services", "STACK", 1, 1, false, services_flags, stack_list_services, "List the services of a stack"},
+    {"stack", "start", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_start, "Start what `stack stop` has stopped"},
+    {"stack", "stop", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_stop, "End the tasks of its services, and keep all else"},
     {0},
 };
 /* clang-format on */

@@ -158,6 +158,14 @@ static bool explain(void *arg, const struct service *svc,
     return true;
 }
 
+static bool foresee(void *arg, const struct foreseen *v, size_t n, foreseen_cb each, void *each_arg)
+{
+    struct manager *m = arg;
+    if (m->leader != NULL)
+        scheduler_foresee(leader_scheduler(m->leader), v, n, each, each_arg);
+    return m->leader != NULL;
+}
+
 /* ---------------------------------------------------------------- what is in the nodes' kernels */
 
 static void *verify(void *arg, struct id network, const struct verify_sink *sink, void *sink_arg)
@@ -252,6 +260,10 @@ static void *logs_open(void *arg, const struct logs_query *query, const struct l
                            .since_ns = query->since_ns,
                            .until_ns = query->until_ns,
                            .tail = query->tail};
+    if (query->n_services > 0) {
+        lq.services = query->services;
+        lq.n_services = query->n_services;
+    }
     if (m->leader != NULL)
         q->subscription = logbroker_subscribe(leader_logbroker(m->leader), &lq, &sink_ops, q, &e);
     if (q->subscription == NULL) {
@@ -300,6 +312,7 @@ const struct api_ops manager_api_ops = {
     .would_lose_quorum = would_lose_quorum,
     .is_reachable = is_reachable,
     .explain = explain,
+    .foresee = foresee,
     .metrics = manager_write_metrics,
     .allocate_network = allocate_network,
     .network_use = network_use,

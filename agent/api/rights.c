@@ -30,6 +30,17 @@ const struct right rights[] = {
     {"GET",    "/tasks/*",                       ROLE_READ,   NULL},
     {"GET",    "/tasks/*/logs",                  ROLE_READ,   NULL},
 
+    {"GET",    "/swarm.v1/stacks/*",             ROLE_READ,   NULL},
+    {"DELETE", "/swarm.v1/stacks/*",             ROLE_DEPLOY, "stack.forget"},
+    {"GET",    "/swarm.v1/stacks/*/logs",        ROLE_READ,   NULL},
+    {"POST",   "/swarm.v1/stacks/*/plan",        ROLE_DEPLOY, NULL},
+    {"POST",   "/swarm.v1/stacks/*/turns",       ROLE_DEPLOY, "stack.begin"},
+    {"POST",   "/swarm.v1/stacks/*/turn",        ROLE_DEPLOY, NULL},
+    {"DELETE", "/swarm.v1/stacks/*/turn",        ROLE_DEPLOY, "stack.end"},
+    {"POST",   "/swarm.v1/stacks/*/revisions",   ROLE_DEPLOY, "stack.revision"},
+    {"POST",   "/swarm.v1/stacks/*/files",       ROLE_DEPLOY, "stack.put-file"},
+    {"DELETE", "/swarm.v1/stacks/*/files",       ROLE_DEPLOY, "stack.retire-file"},
+
     {"GET",    "/secrets",                       ROLE_READ,   NULL},
     {"GET",    "/secrets/*",                     ROLE_READ,   NULL},
     {"POST",   "/secrets/create",                ROLE_DEPLOY, "secret.create"},

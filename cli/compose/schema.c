@@ -91,7 +91,7 @@ static const struct key service[] = {
     WITH("configs",    LIST,  .inside = reference, .short_form = forms_reference, .finish = forms_finish_reference, .identity = forms_source),
     WITH("ulimits",    NAMED, .inside = ulimit, .short_form = forms_ulimit, .finish = forms_finish_ulimit, .replaces = true),
     WITH("networks",   NAMES, .inside = attachment, .replaces = true),
-    WITH("depends_on", NAMES, .inside = dependency, .words = "ignored: all services are started at once"),
+    WITH("depends_on", NAMES, .inside = dependency),
     WITH("restart",    TEXT,  .words = "counts only where there is no deploy.restart_policy, and \"no\" does not even there: say it with that"),
 
     IGNORED("build", "build and push the image first, and name it in `image`"),

@@ -1,6 +1,7 @@
 /* wanted.c - see wanted.h: networks, secrets and configs, and the helpers of convert.h. */
 #include "cli/compose/wanted.h"
 
+#include <openssl/sha.h>
 #include <string.h>
 
 #include "cli/base64.h"
@@ -10,8 +11,6 @@
 #include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
-
-#define DATA_BYTES_MAX ((size_t)2 << 20) /* more than a manager takes: it says its own limit */
 
 static bool is_zero(const json_t *v)
 {
@@ -126,8 +125,21 @@ int convert_use_network(struct convert *v, const char *key, struct err *e)
     return 0;
 }
 
+json_t *wanted_data(const struct buf *data)
+{
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    SHA256(data->data, data->len, digest);
+    CLEANUP(freep) char *text = base64_encode(data->data, data->len);
+    CLEANUP(freep) char *digest_text = base64_encode(digest, sizeof(digest));
+    json_t *made =
+        json_pack("{ss ss sI}", "Data", text, "Digest", digest_text, "Size", (json_int_t)data->len);
+    mem_wipe(text, strlen(text));
+    return made;
+}
+
 /* Of a secret or a config. */
-static int add_data(struct convert *v, const json_t *entry, json_t *body, struct err *e)
+static int add_data(struct convert *v, const char *section, const json_t *entry, json_t *body,
+                    struct err *e)
 {
     CLEANUP(buf_wipe) struct buf data = {0};
     const char *path = spec_text(entry, "file");
@@ -135,14 +147,16 @@ static int add_data(struct convert *v, const json_t *entry, json_t *body, struct
         return 0;
     if (path[0] == '\0')
         return err_set(e, ERR_INVALID, "has no `file` and is not `external`");
-    if (v->compose->read_file(path, DATA_BYTES_MAX, &data, e) < 0 ||
+    if (v->compose->read_file(path, WANTED_DATA_BYTES_MAX, &data, e) < 0 ||
         compose_charge(&v->room_bytes, data.len, e) < 0)
         return ERR_INVALID;
     if (data.len == 0)
         return err_set(e, ERR_INVALID, "%s is empty", path);
-    CLEANUP(freep) char *text = base64_encode(data.data, data.len);
-    spec_set(body, "Data", json_string(text));
-    mem_wipe(text, strlen(text));
+    json_t *source = wanted_data(&data);
+    json_object_set(body, "Data", json_get(source, "Data"));
+    json_object_del(source, "Data");
+    json_object_set(source, "Path", json_get(entry, "file"));
+    json_object_set_new(spec_object(v->wanted->sources, section), spec_text(body, "Name"), source);
     return 0;
 }
 
@@ -164,7 +178,7 @@ static int add_secrets(struct convert *v, const char *section, json_t *bodies, s
         convert_members(members, entry, body);
         if (json_get(body, "Driver") != NULL)
             convert_members(of_driver, entry, body);
-        if (add_data(v, entry, body, e) < 0)
+        if (add_data(v, section, entry, body, e) < 0)
             return compose_blame(v->compose, section, key, "file", e);
         const char *name = spec_text(body, "Name");
         const json_t *namesake = json_object_get(bodies, name);
@@ -184,7 +198,7 @@ int wanted_init(struct wanted *w, const struct compose *c, const char *stack, st
     const char *name;
     json_t *service;
     *w = (struct wanted){json_object(), json_object(), json_object(), json_object(),
-                         json_object(), json_object(), json_object()};
+                         json_object(), json_object(), json_object(), json_object()};
     if (!compose_is_name(stack))
         return err_set(e, ERR_INVALID,
                        "\"%s\" is no name for a stack: letters, digits and . _ - are allowed",
@@ -202,8 +216,8 @@ int wanted_init(struct wanted *w, const struct compose *c, const char *stack, st
 
 void wanted_done(struct wanted *w)
 {
-    json_t *all[] = {w->networks,         w->secrets,          w->configs, w->external_networks,
-                     w->external_secrets, w->external_configs, w->services};
+    json_t *all[] = {w->networks,         w->secrets,          w->configs,  w->external_networks,
+                     w->external_secrets, w->external_configs, w->services, w->sources};
     for (size_t i = 0; i < ARRAY_SIZE(all); i++)
         json_decref(all[i]);
 }

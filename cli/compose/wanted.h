@@ -12,6 +12,9 @@
 #define STACK_LABEL       "com.docker.stack.namespace"
 #define STACK_IMAGE_LABEL "com.docker.stack.image" /* the image as the file spells it */
 
+#define WANTED_DATA_BYTES_MAX ((size_t)2 << 20) /* more than a manager takes: it says its limit */
+
+struct buf;
 struct compose;
 
 /* Each is an object, in the order of the files. */
@@ -20,12 +23,21 @@ struct wanted {
     /* Name in the swarm -> true: those that services use and that must be there already. */
     json_t *external_networks, *external_secrets, *external_configs;
     json_t *services; /* name in the model, which has its depends_on -> ServiceSpec */
+    json_t *sources;  /* "secrets", "configs" -> name in the swarm -> {"Path", "Digest", "Size"} */
 };
 
 /* Reads the files of secrets and configs. ERR_INVALID, with the place, for what does not fit
  * together: a service without image, a volume that is not declared. wanted_done() in any case. */
 int wanted_init(struct wanted *w, const struct compose *c, const char *stack, struct err *e);
 void wanted_done(struct wanted *w);
+
+/* A new array of {"Spec", "Needs": {name in the swarm: {"Condition", "Required", "Restart"}}}, each
+ * service behind those that it depends on. ERR_INVALID, with the place, for a circle, a service
+ * that is not there, and one that is to complete and is no job. */
+int wanted_in_order(const struct wanted *w, const struct compose *c, json_t **ret, struct err *e);
+
+/* A new {"Data", "Digest", "Size"}: both in base64, the digest by SHA-256. */
+json_t *wanted_data(const struct buf *data);
 
 /* host, bridge and none: every node has its own, and nobody has a name on them. */
 bool wanted_is_node_network(const char *name);

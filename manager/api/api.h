@@ -19,6 +19,7 @@
 #include <stdint.h>
 
 #include "common/err.h"
+#include "manager/store/foreseen.h"
 #include "manager/store/objects.h"
 #include "proto/node.pb-c.h"
 
@@ -30,10 +31,12 @@ struct stream;
 struct stream_ops;
 struct x509_grant;
 
-/* Whose logs, and which lines of them. Exactly one of the two ids is given. */
+/* Whose logs, and which lines of them. Exactly one of the first three is given. */
 struct logs_query {
     struct id service_id;
     struct id task_id;
+    const struct id *services;
+    size_t n_services;
     bool follow; /* goes on with new lines and new tasks until closed */
     bool with_stdout;
     bool with_stderr;
@@ -102,6 +105,10 @@ struct api_ops {
      * lead. May be NULL (then explaining answers 501). */
     bool (*explain)(void *arg, const struct service *svc,
                     void (*each)(void *each_arg, const struct explained_node *n), void *each_arg);
+
+    /* The same about services as they would be. May be NULL (then plans say nothing of it). */
+    bool (*foresee)(void *arg, const struct foreseen *v, size_t n, foreseen_cb each,
+                    void *each_arg);
 
     /* Gives a network that is about to be made its VNI, gateways, and the subnets that were not
      * asked for, in place; asked on the leader only. ERR_INVALID, ERR_EXISTS, ERR_LIMIT: why it

@@ -56,6 +56,19 @@ bool clients_admit(struct request *q)
     return false;
 }
 
+char *clients_who(const struct request *q)
+{
+    const char *text = http_header_get(&q->http->headers, API_CLIENT_HEADER);
+    const char *caller = http_header_get(&q->http->headers, API_CALLER_HEADER);
+    uint8_t key[X509_DIGEST_BYTES] = {0};
+    size_t n;
+    const ClientCertificate *client =
+        hex_parse(text, key, sizeof(key), &n) ? with_key(store_cluster(q->api->store), key) : NULL;
+    if (client != NULL)
+        return xstrdup(client->name);
+    return caller != NULL ? xstrndup(caller, strcspn(caller, " ")) : xstrdup("root");
+}
+
 /* ---------------------------------------------------------------- reading */
 
 static void encode_clients(struct json_writer *w, const Cluster *c)

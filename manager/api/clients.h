@@ -19,6 +19,9 @@ struct request;
 /* Sets q->role; false after answering that the client is none (any more). */
 bool clients_admit(struct request *q);
 
+/* The name of who asks: of his certificate, else what swarmd knows of him. The caller's. */
+char *clients_who(const struct request *q);
+
 /* From now on those who wait in clients_watch() are woken by a change; until store_unwatch(). */
 void clients_follow(struct api *a);
 

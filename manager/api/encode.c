@@ -9,6 +9,7 @@
 #include "common/mem.h"
 #include "common/x509.h"
 #include "manager/api/spec.h"
+#include "manager/api/stack.h"
 #include "manager/api/swarm_spec.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
@@ -320,7 +321,7 @@ void encode_resource(struct json_writer *w, const struct resource *r)
     jw_key_object(w, "Spec");
     jw_key_string(w, "Name", o->name);
     jw_key_values(w, "Labels", o->labels, o->n_labels);
-    if (o->kind == RESOURCE__KIND__CONFIG)
+    if (o->kind == RESOURCE__KIND__CONFIG && !stack_file_is_earlier(o))
         encode_base64(w, "Data", o->data);
     static const char *const kept[] = {"Driver", "Templating"};
     for (size_t i = 0; i < ARRAY_SIZE(kept); i++)

@@ -244,7 +244,7 @@ static const char *type_of(const struct store_event *e)
     case OBJECT_KIND__OBJECT_NODE:
         return "node";
     case OBJECT_KIND__OBJECT_RESOURCE:
-        return ENCODE_WORD(resources, e->resource);
+        return e->resource < ARRAY_SIZE(resources) ? resources[e->resource] : NULL;
     default:
         return NULL; /* tasks and the cluster have no events in Docker's API */
     }

@@ -27,6 +27,17 @@ void services_delete(struct request *q);
 /* explain.c */
 void services_explain(struct request *q);
 
+/* stack_*.c: beyond Docker; stack.h */
+void stacks_history(struct request *q);
+void stacks_forget(struct request *q);
+void stacks_plan(struct request *q);
+void stacks_turn_begin(struct request *q);
+void stacks_turn_renew(struct request *q);
+void stacks_turn_end(struct request *q);
+void stacks_record(struct request *q);
+void stacks_file_put(struct request *q);
+void stacks_file_retire(struct request *q);
+
 /* metrics.c: beyond Docker */
 void metrics_show(struct request *q);
 
@@ -37,6 +48,7 @@ void tasks_inspect(struct request *q);
 /* logs.c */
 void services_logs(struct request *q);
 void tasks_logs(struct request *q);
+void stacks_logs(struct request *q); /* beyond Docker: of all its services, always in frames */
 
 /* events.c */
 void events_stream(struct request *q);

@@ -14,6 +14,7 @@
 #include "common/mem.h"
 #include "manager/api/handlers.h"
 #include "manager/api/request.h"
+#include "manager/api/stack.h"
 #include "manager/store/job.h"
 
 enum { FRAME_STDOUT = 1, FRAME_STDERR = 2 };
@@ -165,7 +166,7 @@ static const char *content_type(const struct request *q, bool is_raw)
                                    : "application/vnd.docker.multiplexed-stream";
 }
 
-/* `spec` says whether there is a TTY; `lq` has whose logs. */
+/* `spec`, if any, says whether there is a TTY; `lq` has whose logs. */
 static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_query *lq)
 {
     struct api *a = q->api;
@@ -181,7 +182,7 @@ static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_qu
     }
     struct log_stream *ls = xcalloc(1, sizeof(*ls));
     ls->api = a;
-    ls->is_raw = spec->container != NULL && spec->container->tty;
+    ls->is_raw = spec != NULL && spec->container != NULL && spec->container->tty;
     ls->with_details = request_flag(q, "details");
     ls->with_timestamps = request_flag(q, "timestamps");
     const char *type = content_type(q, ls->is_raw);
@@ -200,6 +201,23 @@ void services_logs(struct request *q)
         reply_error(q, &e);
     else
         begin_stream(q, svc->o->spec->task, &(struct logs_query){.service_id = svc->id});
+}
+
+void stacks_logs(struct request *q)
+{
+    const struct store *s = q->api->store;
+    CLEANUP(freep) struct id *ids = xcalloc(store_service_count(s) + 1, sizeof(*ids));
+    struct logs_query lq = {.services = ids};
+    struct err e;
+    for (const struct service *svc = stack_next_service(s, q->word, NULL); svc != NULL;
+         svc = stack_next_service(s, q->word, svc))
+        ids[lq.n_services++] = svc->id;
+    if (lq.n_services > 0) {
+        begin_stream(q, NULL, &lq);
+        return;
+    }
+    err_set(&e, ERR_NOT_FOUND, "nothing found in stack: %s", q->word);
+    reply_error(q, &e);
 }
 
 void tasks_logs(struct request *q)

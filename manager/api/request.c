@@ -14,6 +14,7 @@
 #include "common/mem.h"
 #include "common/stream.h"
 #include "manager/api/clients.h"
+#include "manager/api/stack.h"
 #include "manager/api/subject.h"
 
 #define RETRY_MS        100 /* what the leader refused is tried again */
@@ -307,6 +308,7 @@ static void on_verdict(void *arg, int rv, const struct err *e)
 static void send_change(struct request *q, Change *take, void (*done)(struct request *q))
 {
     subject_of_change(q, take);
+    stack_turn_fence(q, take);
     change_request_id(take, id_of_choice(q).b);
     q->done = done;
     q->in_flight = true;

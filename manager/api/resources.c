@@ -9,6 +9,7 @@
 #include "manager/api/encode.h"
 #include "manager/api/handlers.h"
 #include "manager/api/request.h"
+#include "manager/api/resources.h"
 #include "manager/api/shape.h"
 #include "manager/api/spec.h"
 #include "manager/store/check.h"
@@ -151,24 +152,40 @@ static void free_resource(Resource *o)
     resource__free_unpacked(o, NULL);
 }
 
-/* What the body says; NULL after answering. */
-static Resource *take_resource(struct request *q, const struct noun *noun)
+int resources_read(const json_t *body, Resource__Kind kind, Resource **ret, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
-    if (body == NULL)
-        return NULL;
+    const struct noun *noun = kind == secret.kind ? &secret : &config;
     CLEANUP(json_decrefp) json_t *j = shape_normalise(body, resource_shape);
-    struct err e = {0};
     Resource *o = SPEC_HEAP(Resource, resource);
     o->kind = noun->kind;
-    if (read_resource(j, noun, o, &e) < 0) {
+    if (read_resource(j, noun, o, e) < 0) {
         free_resource(o);
-        reply_verdict(q, e.code, e.msg);
-        return NULL;
+        return e->code;
     }
     json_object_del(j, "Data"); /* is in the object's own field, and shown from there alone */
     CLEANUP(freep) char *text = json_dumps(j, JSON_COMPACT);
     field_set(&o->json, text);
+    *ret = o;
+    return 0;
+}
+
+int resources_check_size(Resource__Kind kind, size_t bytes, struct err *e)
+{
+    const struct noun *noun = kind == secret.kind ? &secret : &config;
+    if (bytes > 0 && bytes <= noun->bytes_max)
+        return 0;
+    return err_set(e, ERR_INVALID, "%s data must be larger than 0 and less than %zu bytes",
+                   noun->word, noun->bytes_max);
+}
+
+/* What the body says; NULL after answering. */
+static Resource *take_resource(struct request *q, const struct noun *noun)
+{
+    CLEANUP(json_decrefp) json_t *body = request_json(q);
+    Resource *o = NULL;
+    struct err e = {0};
+    if (body != NULL && resources_read(body, noun->kind, &o, &e) < 0)
+        reply_verdict(q, e.code, e.msg);
     return o;
 }
 
@@ -187,9 +204,7 @@ static void create(struct request *q, const struct noun *noun)
     Resource *o = take_resource(q, noun);
     if (o == NULL)
         return;
-    if (o->data.len == 0 || o->data.len > noun->bytes_max) {
-        err_set(&e, ERR_INVALID, "%s data must be larger than 0 and less than %zu bytes",
-                noun->word, noun->bytes_max);
+    if (resources_check_size(noun->kind, o->data.len, &e) < 0) {
         free_resource(o);
         reply_verdict(q, e.code, e.msg);
         return;

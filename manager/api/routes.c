@@ -28,6 +28,17 @@ static const struct route routes[] = {
     {"DELETE", "/swarm.v1/client-certs/*", ROUTE_WRITE, clients_revoke},
     {"GET",    API_ACCESS_PATH,          ROUTE_READ,  clients_watch},
 
+    {"GET",    "/swarm.v1/stacks/*",           ROUTE_READ,  stacks_history},
+    {"DELETE", "/swarm.v1/stacks/*",           ROUTE_WRITE, stacks_forget},
+    {"GET",    "/swarm.v1/stacks/*/logs",      ROUTE_READ,  stacks_logs},
+    {"POST",   "/swarm.v1/stacks/*/plan",      ROUTE_READ,  stacks_plan},
+    {"POST",   "/swarm.v1/stacks/*/turns",     ROUTE_WRITE, stacks_turn_begin},
+    {"POST",   "/swarm.v1/stacks/*/turn",      ROUTE_WRITE, stacks_turn_renew},
+    {"DELETE", "/swarm.v1/stacks/*/turn",      ROUTE_WRITE, stacks_turn_end},
+    {"POST",   "/swarm.v1/stacks/*/revisions", ROUTE_WRITE, stacks_record},
+    {"POST",   "/swarm.v1/stacks/*/files",     ROUTE_WRITE, stacks_file_put},
+    {"DELETE", "/swarm.v1/stacks/*/files",     ROUTE_WRITE, stacks_file_retire},
+
     {"GET",    "/nodes",                 ROUTE_READ,  nodes_list},
     {"GET",    "/nodes/*",               ROUTE_READ,  nodes_inspect},
     {"POST",   "/nodes/*/update",        ROUTE_WRITE, nodes_update},

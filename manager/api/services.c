@@ -369,7 +369,8 @@ void services_update(struct request *q)
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, version);
     change_require_spec(c, svc->id, spec);
     Service *o = replace_spec(q, svc, spec, auth, is_rollback);
-    if (q->role != ROLE_ADMIN && auth == NULL)
+    /* In a stack's turn the spec may be of a revision that no admin wrote. */
+    if ((q->role != ROLE_ADMIN || request_param(q, "turn") != NULL) && auth == NULL)
         confine_login(o, svc->o);
     if (spec_is_job(spec)) /* whatever has changed, or nothing; also by a rollback */
         job_begin_run(spec, o->previous_spec, loop_wall_ns(q->api->loop));

@@ -117,6 +117,29 @@ void nodeset_place(struct node_view *v, const struct spec_version *spec)
     v->wanted++;
 }
 
+void nodeset_unplace(struct node_view *v, const struct spec_version *spec)
+{
+    const TaskSpec *t = spec->spec;
+    struct on_node *on = on_node_of(v, spec);
+    v->dirty = true;
+    if (on->wanted > 0) { /* one that is ending was not counted */
+        on->wanted--;
+        v->wanted--;
+    }
+    if (t->reservations != NULL) {
+        v->free_nano_cpus += t->reservations->nano_cpus;
+        v->free_memory_bytes += t->reservations->memory_bytes;
+    }
+    for (size_t i = 0; i < t->n_host_ports; i++) {
+        size_t k = 0;
+        while (k < v->n_ports && (v->ports[k].port != t->host_ports[i]->published_port ||
+                                  v->ports[k].protocol != t->host_ports[i]->protocol))
+            k++;
+        if (k < v->n_ports)
+            v->ports[k] = v->ports[--v->n_ports];
+    }
+}
+
 static bool is_recent_failure(const struct task *t, int64_t now_ns)
 {
     return (t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED) &&

@@ -8,6 +8,7 @@
 #include "manager/scheduler/backlog.h"
 #include "manager/scheduler/explain.h"
 #include "manager/scheduler/filter.h"
+#include "manager/scheduler/foresee.h"
 #include "manager/scheduler/nodeset.h"
 #include "manager/scheduler/pick.h"
 #include "manager/store/job.h"
@@ -276,6 +277,13 @@ void scheduler_explain(struct scheduler *s, const struct service *svc,
 {
     nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
     explain_service(&s->nodes, svc, each, arg);
+}
+
+void scheduler_foresee(struct scheduler *s, const struct foreseen *v, size_t n, foreseen_cb each,
+                       void *arg)
+{
+    nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
+    foresee(&s->nodes, v, n, each, arg);
 }
 
 const struct scheduler_numbers *scheduler_numbers(const struct scheduler *s)

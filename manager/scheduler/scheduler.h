@@ -12,6 +12,7 @@
 
 #include "common/id.h"
 #include "common/metrics.h"
+#include "manager/store/foreseen.h"
 #include "proto/objects.pb-c.h"
 
 struct loop;
@@ -39,6 +40,10 @@ void scheduler_free(struct scheduler *s);
  * now (explain.h). Not from inside a store callback. */
 void scheduler_explain(struct scheduler *s, const struct service *svc,
                        void (*each)(void *arg, const struct node_verdict *v), void *arg);
+
+/* Where tasks would go if services were changed, now (foresee.h). Not from inside a callback. */
+void scheduler_foresee(struct scheduler *s, const struct foreseen *v, size_t n, foreseen_cb each,
+                       void *arg);
 
 /* What it has done since it was made. A task counts each time that it is tried. */
 struct scheduler_numbers {

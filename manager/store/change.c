@@ -104,6 +104,10 @@ static bool is_about_networks(const Operation *op)
 uint32_t change_level(const Change *c)
 {
     for (size_t i = 0; i < c->n_operations; i++)
+        if (c->operations[i]->op_case == OPERATION__OP_PUT_RESOURCE &&
+            c->operations[i]->put_resource->kind >= RESOURCE__KIND__STACK_TURN)
+            return STORE_LEVEL_STACKS;
+    for (size_t i = 0; i < c->n_operations; i++)
         if (is_job(c->operations[i]))
             return STORE_LEVEL_JOBS;
     for (size_t i = 0; i < c->n_operations; i++)

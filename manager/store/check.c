@@ -155,22 +155,28 @@ static bool publishes(PortConfig *const *ports, size_t n, const PortConfig *want
     return false;
 }
 
+const struct service *check_port_user(const struct store *s, const PortConfig *port, struct id but)
+{
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc))
+        if (!service_is_deleted(svc) && !id_equal(svc->id, but) &&
+            (publishes(svc->o->ports, svc->o->n_ports, port) ||
+             publishes(svc->o->spec->ports, svc->o->spec->n_ports, port)))
+            return svc;
+    return NULL;
+}
+
 static int check_port_free(const struct store *s, const PortConfig *port, struct id id,
                            struct err *e)
 {
     if (port == NULL || port->published_port == 0)
         return err_set(e, ERR_INVALID, "a precondition about a port names none");
-    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
-         svc = store_next_service(s, svc)) {
-        if (service_is_deleted(svc) || id_equal(svc->id, id))
-            continue;
-        if (publishes(svc->o->ports, svc->o->n_ports, port) ||
-            publishes(svc->o->spec->ports, svc->o->spec->n_ports, port))
-            return err_set(e, ERR_INVALID,
-                           "port '%u' is already in use by service '%s' (%s) as an ingress port",
-                           port->published_port, svc->o->spec->name, id_text(svc->id).s);
-    }
-    return 0;
+    const struct service *svc = check_port_user(s, port, id);
+    if (svc == NULL)
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "port '%u' is already in use by service '%s' (%s) as an ingress port",
+                   port->published_port, svc->o->spec->name, id_text(svc->id).s);
 }
 
 static int check_node_role(const struct store *s, NodeSpec__Role role, struct id id, struct err *e)

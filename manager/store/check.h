@@ -26,4 +26,7 @@ int check_host_address(const struct store *s, const char *host, struct err *e);
 /* For what is put in place of a resource: a network's numbers go on meaning the same addresses. */
 int check_network_kept(const Resource *old, const Resource *put, struct err *e);
 
+/* The service, other than `but`, that publishes the port in ingress mode; NULL: none. */
+const struct service *check_port_user(const struct store *s, const PortConfig *port, struct id but);
+
 #endif

@@ -21,10 +21,11 @@
 /* The newest kinds of change this build understands (Cluster.feature_level, Entry.feature_level). A
  * manager that meets a newer one stops, so nothing of a level is proposed (change_level()) before
  * the cluster has it, which manager/levels.h sees to. */
-#define STORE_FEATURE_LEVEL     4
+#define STORE_FEATURE_LEVEL     6
 #define STORE_LEVEL_NETWORKS    2 /* networks of the swarm, and who has what on them */
 #define STORE_LEVEL_ATTACHMENTS 3 /* standalone containers on them: attachment.h */
 #define STORE_LEVEL_JOBS        4 /* services that run to completion: job.h */
+#define STORE_LEVEL_STACKS      6 /* their turns and revisions, two kinds of resource */
 /* An entry larger than this is refused by store_apply() and must not be proposed. */
 #define STORE_ENTRY_BYTES_MAX (4u << 20)
 /* A longer message, error or container id of a task is cut here. */

@@ -83,9 +83,8 @@ def test_a_stack_is_deployed_removed_and_at_once_deployed_again(project):
         ["shop_client.1", "shop_web.1", "shop_web.2"]
 
     project.write("word", "second ")
-    assert "give it another `name`" in project.run("stack", "deploy", "-c", "shop.yml", code=1)
     project.run("stack", "rm", "shop")
-    assert "service shop_web converged" in project.run("stack", "deploy", "--detach=false", "-c", "shop.yml")
+    assert "service shop_web converged" in project.run("stack", "deploy", "-c", "shop.yml")
     project.hears("shop_client", "second hello")
     page = f"http://{project.lab.ip('h1')}:8080/"
     wait_until(lambda: project.lab.exec("h1", "curl", "-s", "-m", 2, page, check=False).stdout == "second hello\n", 30)
@@ -115,7 +114,7 @@ def test_every_client_gets_the_same_confinement_and_restarts_nothing(project):
     before = tasks()
     for program in DOCKERS:
         project.run("stack", "deploy", "-c", "a.yml", "turns", program=program)
-    project.run("stack", "deploy", "--detach=false", "-c", "a.yml", "turns")
+    assert "Stack turns: no changes" in project.run("stack", "deploy", "-c", "a.yml", "turns")
     assert tasks() == before
     project.run("stack", "rm", "turns")
 
@@ -134,6 +133,8 @@ def test_what_is_wrong_is_said_before_anything_is_made(project):
 
 
 def test_waiting_for_a_stack_that_cannot_run_ends_with_the_reason(project):
-    project.write("a.yml", "services: {web: {image: $IMAGE, deploy: {placement: {constraints: [node.role==worker]}}}}")
-    assert "0 of 1 tasks" in project.run("stack", "deploy", "--timeout", "1s", "-c", "a.yml", "nowhere", code=9)
+    project.write("a.yml", "services: {web: {image: $IMAGE, command: sleep 1000, stop_grace_period: 0s, "
+                           "healthcheck: {test: 'false', start_period: 1h}}}")
+    assert "after the time that --timeout gave nowhere_web has 0 of" in project.run(
+        "stack", "deploy", "--timeout", "1s", "-c", "a.yml", "nowhere", code=9)
     project.run("stack", "rm", "nowhere")

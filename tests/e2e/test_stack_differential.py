@@ -2,7 +2,8 @@
 
 Both talk to a fake daemon that keeps what they make. Every file of compose/ is a case; its namesake in
 compose/later/, if there is one, is laid over it. Docker makes things of one kind in no order, so the order
-is not compared; everything else is: path, query, login and JSON.
+is not compared; everything else is: path, query, login and JSON. The fake keeps no stacks, as dockerd; that our
+managers are sent the same specs, test_stack.py shows.
 """
 import base64
 import glob
@@ -48,6 +49,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if kind == "distribution" and "known" in rest:
             return 200, {"Descriptor": {"digest": "sha256:" + self.server.digit * 64},
                          "Platforms": [{"architecture": "amd64", "os": "linux"}]}
+        if kind == "nodes":
+            return 200, [{"ID": "node"}]
+        if kind == "tasks":  # for depends_on: all runs at once
+            return 200, [{"ServiceID": s["ID"], "NodeID": "node", "Slot": slot, "DesiredState": "running",
+                          "Status": {"State": "running"}}
+                         for s in self.server.things["services"].values() for slot in range(1, 9)]
         if things is None:
             return (200, INFO) if kind in ("info", "_ping") else (404, {"message": "page not found"})
         if rest == "create":
@@ -104,6 +111,7 @@ class Daemon(Server):
 
     def run(self, program, *args, stdin=None, code=0):
         env = {"PATH": os.environ["PATH"], "HOME": str(self.home), **VARIABLES}
+        args = (args[0], "--detach", *args[1:]) if args[0] in ("deploy", "up") else args  # ours would wait
         done = subprocess.run([program, "-H", f"unix://{self.server_address}", "stack", *args], env=env, cwd=FOLDER,
                               input=stdin, capture_output=True, text=True, timeout=30, check=False)
         assert done.returncode == code, (program, done.stderr)

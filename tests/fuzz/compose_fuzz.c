@@ -51,7 +51,10 @@ static void as_two_files_not_filled_in(const char *text, size_t n)
     c.keep_variables = true;
     c.room_bytes = ROOM_BYTES;
     if (compose_add(&c, "f", text, n, &e) == 0 && compose_add(&c, "f", text, n, &e) == 0)
-        compose_write(&c, &shown);
+        CLEANUP(json_decrefp) json_t *ordered = NULL;
+    assert(wanted_in_order(&w, &c, &ordered, &e) == ERR_INVALID ||
+           json_array_size(ordered) == json_object_size(w.services));
+    compose_write(&c, &shown);
 }
 
 static void as_file(const char *text, size_t n)

@@ -24,7 +24,10 @@ static void then_refused(const char *text, const char *words)
     struct err e = {0};
     compose_init(&c, "/nonexistent", environment);
     int rv = compose_add(&c, "f", text, strlen(text), &e);
-    ck_assert_int_eq(rv == 0 ? wanted_init(&w, &c, "s", &e) : rv, ERR_INVALID);
+    if (rv == 0)
+        rv = wanted_init(&w, &c, "s", &e);
+    CLEANUP(json_decrefp) json_t *ordered = NULL;
+    ck_assert_int_eq(rv == 0 ? wanted_in_order(&w, &c, &ordered, &e) : rv, ERR_INVALID);
     ck_assert_msg(strstr(e.msg, words) != NULL, "%s", e.msg);
 }
 
@@ -180,8 +183,22 @@ START_TEST(a_byte_order_mark_is_no_part_of_a_name)
 }
 END_TEST
 
-UNIT_MAIN("cli/compose/compose", a_wrong_value_is_named_with_place_and_key,
-          all_keys_that_are_not_deployed_are_named,
+START_TEST(what_no_order_can_meet_is_refused)
+{
+    then_refused("services: {a: {image: i, depends_on: [b]}, b: {image: i, depends_on: [c]},"
+                 " c: {image: i, depends_on: [b]}}",
+                 "depends_on: a circle, in which none can be first: b -> c -> b");
+    then_refused("services: {a: {image: i, depends_on: [a]}}", "a -> a");
+    then_refused("services: {a: {image: i, depends_on: {x: {required: false}, y: {}}}}",
+                 "services.a.depends_on: there is no service \"y\"");
+    then_refused("services: {b: {image: i}, a: {image: i,"
+                 " depends_on: {b: {condition: service_completed_successfully}}}}",
+                 "only a job completes");
+}
+END_TEST
+
+UNIT_MAIN("cli/compose/compose", what_no_order_can_meet_is_refused,
+          a_wrong_value_is_named_with_place_and_key, all_keys_that_are_not_deployed_are_named,
           a_later_file_has_the_last_word_and_loses_no_port,
           variables_that_are_kept_stay_as_they_are_written, few_lines_cannot_ask_for_much_memory,
           nothing_of_a_file_that_is_named_is_lost_in_silence,

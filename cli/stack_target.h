@@ -1,0 +1,62 @@
+/* stack_target.h - what a stack is to become, and what that takes.
+ *
+ *     files ─────┐                                       ┌─► shown, saved   stack_plan.c
+ *     a plan ────┼─► wanted ─► target_look() ─► changes ─┤
+ *     a revision ┘                                       └─► made           stack_deploy.c
+ *
+ * "Wanted" and "changes" are the managers' documents (manager/api/stack.h, stack_plan.c). Nothing
+ * here changes anything. */
+#ifndef CLI_STACK_TARGET_H
+#define CLI_STACK_TARGET_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "common/err.h"
+
+struct pipeline;
+
+struct target {
+    json_t *wanted;
+    json_t *data;  /* {"Secrets": {name: base64}, "Configs": ...}, of those that were read */
+    json_t *paths; /* the same with the files that they came from */
+    bool prunes, runs_jobs;
+    const char *resolve_image; /* as the flag; NULL: images stay as they are written */
+
+    json_t *services; /* of the stack, as they were found: name -> object */
+    json_t *changes;
+};
+
+void target_done(struct target *t);
+
+/* Reads the files of the command line into an empty target, and opens the pipeline. */
+int target_read(struct target *t, struct pipeline *p, struct err *e);
+/* Looks at what is there and whether all that is external is, asks registries for digests, and has
+ * the changes worked out. Where the daemon keeps no stacks they are docker's: all is sent. */
+int target_look(struct target *t, struct pipeline *p, struct err *e);
+
+/* Gives the references to a secret or config, `key` "Secrets" or "Configs", their id. */
+void target_fill_id(struct target *t, const char *key, const char *name, const char *id);
+/* Makes an entry of Secrets or Configs name a version in place of its data. */
+void target_name_version(json_t *file, const char *id);
+/* The change of an object; NULL: there is none. */
+json_t *target_change(const struct target *t, const char *kind, const char *name);
+/* "1 create, 2 restart"; "" if nothing changes. The caller's. */
+char *target_count(const struct target *t);
+/* ERR_UNKNOWN, with the pipeline's exit code set, if tasks would find no node. */
+int target_check_placement(const struct target *t, struct pipeline *p, struct err *e);
+
+/* The stack as target_look() has found it, as a wanted. */
+int target_as_found(const struct target *t, struct pipeline *p, json_t **ret, struct err *e);
+
+/* ---- stack_plan.c */
+
+/* Says the changes; `all`: also what stays as it is. */
+void target_show(const struct target *t, struct pipeline *p, bool all);
+
+/* ---- stack_deploy.c */
+
+/* Makes the changes, as a new revision; `action` is for the history. */
+int target_reach(struct target *t, struct pipeline *p, const char *action, struct err *e);
+
+#endif

@@ -1,0 +1,90 @@
+/* stack.h - what managers keep of stacks, and answer about them: /swarm.v1/stacks/{name}/...
+ *
+ * A stack is whatever carries its name in the label STACK_LABEL, as with Docker, and a client
+ * changes it by Docker's own routes. What a client cannot do alone is here:
+ *
+ *     stack_plan.c       POST plan           what would change, why, and where tasks would go
+ *     stack_turns.c      POST, DELETE turns  one pipeline at a time
+ *     stack_files.c      POST, DELETE files  other data under the name of a secret or config
+ *     stack_revisions.c  GET, POST, DELETE   the history
+ *
+ * Plans and revisions are about one document, a "wanted":
+ *
+ *     {"Services": [{"Spec": ServiceSpec, "Needs": {SERVICE: {"Restart": true, ...}}}],
+ *      "Networks": {NAME: body of POST /networks/create},
+ *      "Secrets":  {NAME: {"Name", "Labels", "Templating", and "Digest" and "Size", or "From"}},
+ *      "Configs":  the same,
+ *      "Left":     {"service/NAME": true}}              of the stack, not wanted, and not to go
+ *
+ * A service stands behind those that it needs. "Digest" is the SHA-256 of the data in base64,
+ * "From" the id of a version that has them: no data is in it. Turns and revisions are resources of
+ * kinds of their own, in no answer of Docker's API and in no event. */
+#ifndef MANAGER_API_STACK_H
+#define MANAGER_API_STACK_H
+
+#include "manager/api/request.h"
+
+#define STACK_LABEL "com.docker.stack.namespace"
+
+#define STACK_BODY_BYTES_MAX (2u << 20)
+#define STACK_PARTS_MAX      512 /* of each kind, in a wanted */
+#define STACK_REVISIONS_KEPT 10  /* and the newest good one, however old it is */
+
+/* False after answering: q->word is no name for a stack, or not all managers know stacks. */
+bool stack_admit(struct request *q);
+/* The body, which for a stack may be up to STACK_BODY_BYTES_MAX; as request_json(). */
+json_t *stack_body(struct request *q);
+/* ERR_INVALID, ERR_LIMIT: it is no wanted. What is inside its parts is not looked at. */
+int stack_check_wanted(const json_t *wanted, struct err *e);
+
+const char *stack_of(KeyValue *const *labels, size_t n); /* "": of none */
+/* NULL for a service that is being deleted, too. */
+const struct service *stack_next_service(const struct store *s, const char *stack,
+                                         const struct service *after);
+/* The turns or revisions of a stack, in no order. */
+const struct resource *stack_next_record(const struct store *s, Resource__Kind kind,
+                                         const char *stack, const struct resource *after);
+/* A turn or a revision; takes `about`, which becomes its `json`. */
+Resource *stack_record_new(Resource__Kind kind, struct id id, const char *name, json_t *about);
+json_t *stack_record_about(const struct resource *r); /* a new object */
+
+const char *stack_text(const json_t *object, const char *key); /* "" if it is no string */
+/* Who asks, and what he says of it (the body's "Message", cut): a new {"Who", "Message"}. */
+json_t *stack_signature(const struct request *q, const json_t *body);
+void stack_reply(struct request *q, int status, json_t *take);
+
+/* ---- stack_turns.c */
+
+/* With ?turn=ID any change of the API is made only while that turn is there: a pipeline that was
+ * superseded changes nothing, however late it hears of it. */
+void stack_turn_fence(const struct request *q, Change *c);
+bool stack_turn_lives(const struct request *q, struct id turn);
+
+/* ---- stack_files.c: a secret or config that has given its name to another is NAME@VERSION. */
+
+bool stack_file_is_earlier(const Resource *o);
+/* Of the versions of `name` the one that `file`, of a wanted, means; the present one first. */
+const struct resource *stack_file_find(const struct store *s, Resource__Kind kind, const char *name,
+                                       const json_t *file);
+/* ERR_PRECONDITION: `present` is not the stack's, so that it may not be replaced. */
+int stack_file_check_own(const struct resource *present, const char *stack, struct err *e);
+/* Removes the stack's earlier versions that no revision and no service has. */
+void stack_files_sweep(const struct store *s, const char *stack, Change *c);
+
+/* ---- stack_revisions.c */
+
+/* Notes how the revision that was made in a turn has ended, if there is one. */
+void stack_revision_end(const struct store *s, const char *stack, struct id turn,
+                        const char *outcome, Change *c);
+/* Removes the history of other stacks than q's of which nothing runs: docker has removed them. */
+void stack_revisions_sweep(const struct request *q, Change *c);
+
+/* ---- stack_reasons.c */
+
+/* What differs between two specs of a service, in words for people and without a value of the
+ * environment; appended to `reasons`. The first is about what makes new tasks, and true if there is
+ * any such thing. */
+bool stack_reasons_of_tasks(const ServiceSpec *old, const ServiceSpec *new, json_t *reasons);
+void stack_reasons_of_service(const ServiceSpec *old, const ServiceSpec *new, json_t *reasons);
+
+#endif

@@ -1,0 +1,201 @@
+/* stack_files.c - other data under the name of a stack's secret or config. See stack.h.
+ *
+ *     POST   files?kind=secret&name=NAME  {"Name", "Labels", "Templating", "Data" or "From"}
+ *     DELETE files?kind=secret&name=NAME
+ *
+ * Data never change, for tasks and agents know them by id. The name moves: who had it becomes
+ * NAME@VERSION, which no client could have chosen, and is there for the tasks that have it and for
+ * a rollback. That gives the name back, so that no old data passes through a client. An earlier
+ * version keeps the stack's label: `docker stack rm` removes it, too. */
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/handlers.h"
+#include "manager/api/resources.h"
+#include "manager/api/stack.h"
+
+bool stack_file_is_earlier(const Resource *o)
+{
+    return (o->kind == RESOURCE__KIND__SECRET || o->kind == RESOURCE__KIND__CONFIG) &&
+           strchr(o->name, '@') != NULL;
+}
+
+static bool is_meant(const struct resource *r, const json_t *file)
+{
+    unsigned char digest[SHA256_DIGEST_LENGTH], text[2 * SHA256_DIGEST_LENGTH];
+    if (json_get(file, "From") != NULL)
+        return strcmp(stack_text(file, "From"), id_text(r->id).s) == 0;
+    if ((json_int_t)r->o->data.len != json_integer_value(json_get(file, "Size")) ||
+        strcmp(r->o->template_driver, stack_text(json_get(file, "Templating"), "Name")) != 0)
+        return false;
+    SHA256(r->o->data.data, r->o->data.len, digest);
+    EVP_EncodeBlock(text, digest, sizeof(digest));
+    return strcmp((const char *)text, stack_text(file, "Digest")) == 0;
+}
+
+const struct resource *stack_file_find(const struct store *s, Resource__Kind kind, const char *name,
+                                       const json_t *file)
+{
+    const struct resource *r = store_resource_named(s, kind, name);
+    if (r != NULL && is_meant(r, file))
+        return r;
+    for (r = stack_next_record(s, kind, name, NULL); r != NULL;
+         r = stack_next_record(s, kind, name, r))
+        if (stack_file_is_earlier(r->o) && is_meant(r, file))
+            return r;
+    return NULL;
+}
+
+int stack_file_check_own(const struct resource *present, const char *stack, struct err *e)
+{
+    if (present == NULL || strcmp(stack_of(present->o->labels, present->o->n_labels), stack) == 0)
+        return 0;
+    return err_set(e, ERR_PRECONDITION,
+                   "%s is there with other data, and is not of stack %s: give it another `name` in "
+                   "the compose file, or declare it as external",
+                   present->o->name, stack);
+}
+
+static void note_files(json_t *used, const ServiceSpec *spec)
+{
+    const ContainerSpec *c = spec != NULL ? spec->task->container : NULL;
+    for (size_t i = 0; c != NULL && i < c->n_secrets; i++)
+        json_object_set_new(used, id_text(field_id(c->secrets[i]->id)).s, json_true());
+    for (size_t i = 0; c != NULL && i < c->n_configs; i++)
+        json_object_set_new(used, id_text(field_id(c->configs[i]->id)).s, json_true());
+}
+
+static json_t *files_in_use(const struct store *s, const char *stack)
+{
+    const Resource__Kind kind = RESOURCE__KIND__STACK_REVISION;
+    json_t *used = json_object();
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc)) {
+        note_files(used, svc->o->spec);
+        note_files(used, svc->o->previous_spec);
+    }
+    for (const struct resource *r = stack_next_record(s, kind, stack, NULL); r != NULL;
+         r = stack_next_record(s, kind, stack, r)) {
+        CLEANUP(json_decrefp) json_t *about = stack_record_about(r);
+        json_object_update(used, json_get(about, "Files"));
+    }
+    return used;
+}
+
+void stack_files_sweep(const struct store *s, const char *stack, Change *c)
+{
+    CLEANUP(json_decrefp) json_t *used = files_in_use(s, stack);
+    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
+         r = store_next_resource(s, r))
+        if (stack_file_is_earlier(r->o) &&
+            strcmp(stack_of(r->o->labels, r->o->n_labels), stack) == 0 &&
+            json_object_get(used, id_text(r->id).s) == NULL)
+            change_remove_resource(c, r->id);
+}
+
+/* ---------------------------------------------------------------- the routes */
+
+static Resource__Kind kind_asked(const struct request *q)
+{
+    return strcmp(request_param(q, "kind"), "secret") == 0 ? RESOURCE__KIND__SECRET
+                                                           : RESOURCE__KIND__CONFIG;
+}
+
+static const struct resource *present_one(const struct request *q)
+{
+    return store_resource_named(q->api->store, kind_asked(q), request_param(q, "name"));
+}
+
+static int check_query(const struct request *q, struct err *e)
+{
+    const char *kind = request_param(q, "kind"), *name = request_param(q, "name");
+    if (kind == NULL || (strcmp(kind, "secret") != 0 && strcmp(kind, "config") != 0) ||
+        name == NULL || strchr(name, '@') != NULL)
+        return err_set(e, ERR_INVALID, "kind must be secret or config, and name the name of one");
+    return 0;
+}
+
+static void retire(Change *c, const struct resource *r)
+{
+    CLEANUP(freep) char *name = xasprintf("%s@%" PRIu64, r->o->name, r->o->version);
+    Resource *o = message_copy(&r->o->base);
+    field_set(&o->name, name);
+    change_require_version(c, OBJECT_KIND__OBJECT_RESOURCE, r->id, r->o->version);
+    change_put_resource(c, o);
+}
+
+/* Makes `o` a new one, or the version that "From" names. */
+static int choose(const struct request *q, const json_t *body, Resource *o, Change *c,
+                  struct err *e)
+{
+    if (strcmp(o->name, request_param(q, "name")) != 0)
+        return err_set(e, ERR_INVALID, "name and Name differ");
+    if (json_get(body, "From") == NULL) {
+        field_set_id(&o->id, q->id);
+        return resources_check_size(o->kind, o->data.len, e);
+    }
+    const struct resource *r = stack_file_find(q->api->store, o->kind, o->name, body);
+    if (r == NULL)
+        return err_set(e, ERR_NOT_FOUND, "that version of %s has been removed", o->name);
+    change_require_exists(c, OBJECT_KIND__OBJECT_RESOURCE, r->id);
+    field_set_id(&o->id, r->id);
+    field_set_bytes(&o->data, r->o->data.data, r->o->data.len);
+    field_set(&o->template_driver, r->o->template_driver);
+    field_set(&o->json, r->o->json);
+    return 0;
+}
+
+static void on_put(struct request *q)
+{
+    const struct resource *r = present_one(q);
+    stack_reply(q, 200, json_pack("{ss}", "ID", r != NULL ? id_text(r->id).s : ""));
+}
+
+void stacks_file_put(struct request *q)
+{
+    CLEANUP(json_decrefp) json_t *body = stack_body(q);
+    Resource *o = NULL;
+    struct err e = {0};
+    if (body == NULL)
+        return;
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    if (check_query(q, &e) == 0 && resources_read(body, kind_asked(q), &o, &e) == 0 &&
+        choose(q, body, o, c, &e) == 0) {
+        const struct resource *present = present_one(q);
+        if (present != NULL && !id_equal(present->id, field_id(o->id)) &&
+            stack_file_check_own(present, q->word, &e) == 0)
+            retire(c, present);
+    }
+    if (e.code != 0) {
+        message_wipe_free(o);
+        change_free(c);
+        reply_error(q, &e);
+        return;
+    }
+    change_put_resource(c, o);
+    propose(q, c, on_put);
+}
+
+static void on_retired(struct request *q)
+{
+    reply_nothing(q, 204);
+}
+
+void stacks_file_retire(struct request *q)
+{
+    struct err e = {0};
+    if (!stack_admit(q))
+        return;
+    if (check_query(q, &e) < 0 || stack_file_check_own(present_one(q), q->word, &e) < 0) {
+        reply_error(q, &e);
+    } else if (present_one(q) == NULL) {
+        on_retired(q);
+    } else {
+        Change *c = change_new(loop_wall_ns(q->api->loop));
+        retire(c, present_one(q));
+        propose(q, c, on_retired);
+    }
+}

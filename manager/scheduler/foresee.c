@@ -1,0 +1,104 @@
+/* foresee.c - see foresee.h. */
+#include "manager/scheduler/foresee.h"
+
+#include "common/mem.h"
+#include "manager/scheduler/pick.h"
+#include "manager/store/job.h"
+#include "proto/network_address.h"
+#include "proto/task_state.h"
+
+static void think_away(struct nodeset *set, const struct service *svc)
+{
+    for (const struct task *t = store_service_tasks(set->store, svc); t != NULL;
+         t = store_next_of_service(set->store, t)) {
+        struct node_view *v = nodeset_find(set, t->node_id);
+        if (v != NULL && task_state_holds_resources(task_state(t)))
+            nodeset_unplace(v, t->spec);
+    }
+}
+
+/* Returns how many found no node. A global service has no task where it is not meant to run, but
+ * is meant to run somewhere. */
+static uint64_t place_everywhere(struct nodeset *set, const struct wish *wish, struct refusals *r)
+{
+    uint64_t placed = 0, unplaced = 0;
+    for (size_t i = 0; i < set->n; i++) {
+        struct node_view *v = set->views[i];
+        enum filter_id by = filter_first_refusal(v, wish);
+        if (by == FILTERS) {
+            nodeset_place(v, wish->spec);
+            placed++;
+            continue;
+        }
+        refusals_add(r, by, v, wish);
+        bool is_meant = by != FILTER_READY && by != FILTER_PLATFORM;
+        for (size_t k = 0; k < wish->n_constraints; k++)
+            is_meant = is_meant && constraint_matches(&wish->constraints[k], v->o);
+        unplaced += is_meant;
+    }
+    return placed == 0 && unplaced == 0 ? 1 : unplaced;
+}
+
+static uint64_t place_some(struct nodeset *set, const struct wish *wish, uint64_t count,
+                           struct refusals *r)
+{
+    struct picker *p = picker_new(set, wish);
+    while (count > 0 && picker_next(p) != NULL)
+        count--;
+    *r = *picker_refusals(p);
+    picker_free(p);
+    return count;
+}
+
+static uint64_t tasks_at_once(const ServiceSpec *spec)
+{
+    if (!spec_is_job(spec))
+        return spec->replicas;
+    return spec->max_concurrent < spec->total_completions ? spec->max_concurrent
+                                                          : spec->total_completions;
+}
+
+static void place(struct nodeset *set, ServiceSpec *spec, size_t i, foreseen_cb each, void *arg)
+{
+    struct id networks[TASK_NETWORKS_MAX];
+    struct spec_version version = {.version = 1, .spec = spec->task, .networks = networks};
+    version.n_networks = (uint32_t)task_networks(spec->task, networks);
+    memcpy(version.service_id.b, &i, sizeof(i)); /* one that no service has */
+    const Service o = {.spec = spec};
+    struct refusals r = {0};
+    struct wish wish;
+    wish_init(&wish, set->store, &(struct service){.o = &o}, &version);
+    uint64_t unplaced = spec_is_global(spec) ? place_everywhere(set, &wish, &r)
+                                             : place_some(set, &wish, tasks_at_once(spec), &r);
+    wish_done(&wish);
+    for (size_t k = 0; k < set->n; k++) {
+        struct node_view *v = set->views[k];
+        uint32_t tasks = node_view_wanted(v, version.service_id, 0);
+        if (tasks == 0)
+            continue;
+        each(arg, i, v->id, tasks, NULL);
+        v->dirty = true;
+        if (spec->mode == SERVICE_SPEC__MODE__REPLICATED_JOB)
+            unplaced = 0; /* the others come after these */
+        while (spec_is_job(spec) && tasks-- > 0)
+            nodeset_unplace(v, &version);
+    }
+    CLEANUP(freep) char *why = refusals_error(&r);
+    if (unplaced > 0)
+        each(arg, i, (struct id){0}, unplaced, why);
+}
+
+void foresee(struct nodeset *set, const struct foreseen *v, size_t n, foreseen_cb each, void *arg)
+{
+    uint64_t tasks = 0;
+    for (size_t i = 0; i < n; i++)
+        if (v[i].old != NULL)
+            think_away(set, v[i].old);
+    for (size_t i = 0; i < n; i++) {
+        if (v[i].spec == NULL)
+            continue;
+        tasks += spec_is_global(v[i].spec) ? set->n : tasks_at_once(v[i].spec);
+        if (tasks <= FORESEE_TASKS_MAX)
+            place(set, v[i].spec, i, each, arg);
+    }
+}

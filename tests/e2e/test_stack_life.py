@@ -1,0 +1,341 @@
+"""A stack as one thing: plans, revisions, order, two pipelines, and the rest of its life. All by the role deploy
+over TLS, as a pipeline has it; h3 is its machine and in no swarm.
+"""
+import base64
+import hashlib
+import json
+import os
+import signal
+import subprocess
+
+import pytest
+
+from lib.lab import Lab
+from lib.services import tasks_of
+from lib.wait import wait_until
+from test_cli_differential import SWARM
+from test_remote import certificate, command
+from test_stack import DOCKERS
+
+HEAD = """version: "3.8"
+x-fast: &fast {{update_config: {{monitor: 100ms, parallelism: 0}}, rollback_config: {{monitor: 100ms}}}}
+x-box: &box {{image: "{image}", command: [sleep, "1000"], stop_grace_period: 0s, deploy: *fast}}
+"""
+
+
+class Ci:
+    """A checkout on the pipeline's machine."""
+
+    def __init__(self, lab, name):
+        self.lab, self.name, self.dir = lab, name, f"{lab.dir}/h3/{name}"
+        os.makedirs(self.dir)
+
+    def write(self, name, text):
+        with open(f"{self.dir}/{name}", "w", encoding="utf-8") as f:
+            f.write((HEAD.format(image=self.lab.box) if name.endswith(".yml") else "") + text)
+
+    def argv(self, *args, papers=None):
+        words = command(self.lab, papers or self.lab.papers, "swarm", *args, to="h1")
+        return (*words[:3], "-C", self.dir, *words[3:])
+
+    def run(self, *args, code=0, papers=None):
+        done = self.lab.run(*self.argv(*args, papers=papers), check=False)
+        assert done.returncode == code, (args, done.stdout, done.stderr)
+        return done
+
+    def stack(self, *args, code=0):
+        done = self.run("stack", *args, code=code)
+        return done.stdout + done.stderr
+
+    def events(self, verb, *args, code=0):
+        """Every line is JSON, and the last one says how it ended."""
+        lines = [json.loads(line) for line in self.run("stack", verb, "--json", *args, code=code).stdout.splitlines()]
+        assert [line["event"] for line in lines].index("summary") == len(lines) - 1 and lines[-1]["exit"] == code
+        return lines
+
+    def deploy(self, *args, code=0):
+        return self.events("deploy", "-c", "a.yml", *args, self.name, code=code)
+
+    def deploy_by_docker(self):
+        subprocess.run([DOCKERS[-1], "-H", "unix://" + self.lab.socket("h1"), "stack", "deploy", "-c", "a.yml", self.name],
+                       cwd=self.dir, check=True)
+
+    def plan(self, *args, code=0):
+        return {c["name"]: c for c in self.events("plan", "-c", "a.yml", *args, self.name, code=code)[0]["changes"]}
+
+    def history(self, field):
+        return [json.loads(line)[field] for line in self.stack("history", "--json", self.name).splitlines()]
+
+    def names(self, kind):
+        return sorted(self.run(kind, "ls", "--filter", "label=com.docker.stack.namespace=" + self.name,
+                               "--format", "{{.Name}}").stdout.split())
+
+    def running(self, service):
+        return sorted(t["ID"] for t in tasks_of(self.lab, "h1", f"{self.name}_{service}", desired=None)
+                      if t["Status"]["State"] == "running")
+
+    def cat(self, service, *paths):
+        return self.run("stack", "run", self.name, service, "cat", *paths).stdout
+
+    def begin(self, *args):
+        """A deploy that goes on by itself, and straight at the socket: so its pid is the client's."""
+        return subprocess.Popen([SWARM, "-H", "unix://" + self.lab.socket("h1"), "stack", "deploy", "--json", *args,
+                                 self.name], cwd=self.dir, env={}, stdout=subprocess.PIPE, text=True)
+
+
+def hear(process, event):
+    return next(line for line in map(json.loads, process.stdout) if line["event"] == event)
+
+
+def order(events):
+    return [(e["event"], e.get("name") or e["service"]) for e in events if e["event"] in ("change", "service")]
+
+
+@pytest.fixture(scope="module")
+def swarm():
+    lab = Lab(LAB_SWARMD_ARGS="-H tcp://0.0.0.0 --tlsverify")
+    try:
+        lab.run("registry", "start")
+        lab.up(3)
+        lab.form_cluster(managers=("h1",), workers=("h2",))
+        lab.box = lab.image("box:v1", "/www/index.html=x")
+        lab.papers = certificate(lab, "ci", "deploy")
+        wait_until(lambda: lab.run(*command(lab, lab.papers, "swarm", "node", "ls", to="h1")), 30, "h1 speaks TLS")
+        yield lab
+    finally:
+        lab.down()
+
+
+@pytest.fixture
+def ci(swarm, request):
+    made = Ci(swarm, "s" + hashlib.sha1(request.node.name.encode()).hexdigest()[:4])
+    yield made
+    made.stack("rm", made.name)
+    assert [made.names(kind) for kind in ("service", "secret", "config", "network")] == [[]] * 4
+    assert "has no history" in made.stack("history", made.name, code=1)
+
+
+SHOP = """
+services:
+  web: {<<: *box, secrets: [word], configs: [page], environment: {V: "%s"}, deploy: {<<: *fast, replicas: %d}}
+  idle: *box
+secrets: {word: {file: word}}
+configs: {page: {file: page}}
+"""
+
+
+def test_a_plan_says_why_and_is_applied_exactly_or_not_at_all(ci):
+    web, idle, word = (f"{ci.name}_{part}" for part in ("web", "idle", "word"))
+    for name, text in (("a.yml", SHOP % (1, 2)), ("word", "hush-1"), ("page", "one")):
+        ci.write(name, text)
+    plan = ci.plan("--exit-code", code=20)
+    assert {c["action"] for c in plan.values()} == {"create"} and ci.names("service") == []
+    assert plan[web]["placement"]["nodes"] == {"h1": 1, "h2": 1} and "@sha256:" in plan[web]["image"]["to"]
+    ci.deploy()
+    assert {c["action"] for c in ci.plan("--exit-code").values()} == {"none"}
+    before = ci.running("idle")
+
+    ci.write("a.yml", SHOP % (2, 3))
+    ci.write("word", "hush-2")
+    plan = ci.plan("-o", "plan")
+    assert [plan[name]["action"] for name in (web, idle, word)] == ["restart", "none", "replace"]
+    assert plan[web]["reasons"] == ["environment: V", "secrets: " + word, "replicas: 2 -> 3"]
+    with open(ci.dir + "/plan", encoding="utf-8") as f:
+        saved = f.read()
+    for data in (b"hush-1", b"hush-2"):
+        for form in (data, base64.b64encode(data), base64.b64encode(hashlib.sha256(data).digest())):
+            assert form.decode() not in saved
+
+    ci.write("word", "hush-3")
+    assert "secret " + word in ci.events("apply", "plan", code=3)[-1]["error"]
+    ci.write("word", "hush-2")
+    ci.run("service", "update", "-d", "--label-add", "by=hand", idle)
+    assert "service " + idle in ci.events("apply", "plan", code=3)[-1]["error"]
+    assert ci.names("secret") == [word] and ci.history("Revision") == ["1"]
+
+    assert ci.plan("-o", "plan")[idle]["action"] == "update"
+    ci.write("a.yml", "services: {}")
+    assert ci.events("apply", "plan")[-1]["revision"] == 2
+    assert ci.cat("web", "/run/secrets/word") == "hush-2"
+    assert len(ci.running("web")) == 3 and ci.running("idle") == before
+    ci.events("apply", "plan", code=3)
+
+
+def test_what_cannot_be_placed_or_is_an_admins_is_refused_before_anything_changes(ci):
+    ci.write("a.yml", "services: {web: {<<: *box, deploy: {replicas: 3, placement: {max_replicas_per_node: 1}}}}")
+    placement = ci.plan(code=6)[ci.name + "_web"]["placement"]
+    assert placement["unplaced"] == 1 and "max replicas" in placement["why"]
+    ci.deploy(code=6)
+    ci.write("a.yml", "services: {a: *box, web: {<<: *box, volumes: ['/:/host']}}")
+    assert "has a bind mount" in ci.deploy(code=1)[-1]["error"]
+    assert ci.names("service") == ci.names("network") == []
+
+    # nor does it get into a revision, to which an admin might roll back
+    def post(path, body):
+        return json.loads(ci.lab.exec(
+            "h3", "curl", "-s", "--cacert", ci.lab.papers + "/ca.pem", "--cert", ci.lab.papers + "/cert.pem", "--key",
+            ci.lab.papers + "/key.pem", "-H", "Content-Type: application/json", "-d", json.dumps(body),
+            f"https://{ci.lab.ip('h1')}:2376{path}").stdout)
+    base = "/swarm.v1/stacks/" + ci.name
+    turn = post(base + "/turns", {"OnConflict": "wait", "LeaseMs": 60000})["ID"]
+    spec = {"Name": "x", "TaskTemplate": {"ContainerSpec": {"Image": "a", "Mounts": [{"Type": "bind", "Source": "/", "Target": "/h"}]}}}
+    wanted = {"Services": [{"Spec": spec}], "Networks": {}, "Secrets": {}, "Configs": {}}
+    assert "has a bind mount" in post(f"{base}/revisions?turn={turn}", {"Wanted": wanted})["message"]
+    for odd in (None, 1, [], {}, {"Spec": 1}, {"Spec": {"Name": "x", "TaskTemplate": {"Networks": [1]}}}):
+        for route in ("plan", "revisions?turn=" + turn):
+            for part in ({"Services": [odd]}, {"Services": [], "Secrets": {"s": odd}}):
+                assert "message" in post(f"{base}/{route}", {"Wanted": {**wanted, **part}})
+    # and who has lost the turn changes nothing, whatever he believes
+    post(base + "/turns", {"OnConflict": "supersede", "LeaseMs": 60000})
+    assert turn in post(f"/configs/create?turn={turn}", {"Name": "late", "Data": "eA=="})["message"]
+
+
+def test_a_rollback_brings_back_what_was_changed_and_pruned(ci):
+    ci.write("word", "old ")
+    ci.write("page", "one")
+    ci.write("a.yml", SHOP % (1, 1) + "networks: {default: {name: %s_first}}" % ci.name)
+    ci.deploy_by_docker()
+    ci.write("word", "new ")
+    ci.write("a.yml", "services: {web: {<<: *box, secrets: [word]}, more: *box}\nsecrets: {word: {file: word}}")
+    ci.deploy("--prune", "-m", "commit 2")
+    assert ci.cat("web", "/run/secrets/word") == "new "
+    assert [ci.names(kind) for kind in ("service", "network")] == [
+        [ci.name + "_more", ci.name + "_web"], [ci.name + "_default"]]
+    before = ci.running("web")
+    ci.deploy_by_docker()
+    assert {c["action"] for c in ci.plan().values()} == {"none"} and ci.running("web") == before
+    (earlier,) = ci.names("config")
+    assert earlier.startswith(ci.name + "_page@") and "Data" not in ci.run("config", "inspect", earlier).stdout
+
+    for name in ("word", "page", "a.yml"):
+        os.remove(f"{ci.dir}/{name}")
+    assert "no revision" in ci.stack("rollback", ci.name + "@7", code=1)
+    ci.events("rollback", ci.name + "@1")
+    assert ci.cat("web", "/run/secrets/word", "/page") == "old one"
+    assert [ci.names(kind) for kind in ("service", "network", "config")] == [
+        [ci.name + "_idle", ci.name + "_web"], [ci.name + "_first"], [ci.name + "_page"]]
+    assert list(zip(*map(ci.history, ("Who", "Action", "Outcome", "Message")))) == [
+        ("ci", "found", "found", ""), ("ci", "deploy", "converged", "commit 2"), ("ci", "rollback to 1", "converged", "")]
+
+
+def test_history_and_earlier_data_are_bounded(ci):
+    ci.write("a.yml", "services: {web: {<<: *box, configs: [page], deploy: {replicas: 0}}}\nconfigs: {page: {file: page}}")
+    for page in (*range(13), 12):
+        ci.write("page", str(page))
+        ci.deploy("--detach", "--resolve-image", "never")
+    assert ci.history("Revision") == [str(n) for n in range(4, 14)]
+    assert len(ci.names("config")) == 10
+
+
+ORDERED = """
+services:
+  web:
+    <<: *box
+    depends_on: {migrate: {condition: service_completed_successfully}, db: {condition: service_healthy, restart: true}}
+  migrate:
+    <<: *box
+    command: [sh, -c, "echo migrating; exit %d"]
+    depends_on: [db]
+    deploy: {mode: replicated-job, restart_policy: {condition: none}}
+  db:
+    <<: *box
+    command: [sh, -c, "%s"]
+    healthcheck: {test: [CMD, test, -e, /tmp/up], interval: 100ms, retries: 300}
+    deploy: {update_config: {monitor: 100ms, failure_action: rollback}, rollback_config: {monitor: 100ms}}
+  once: {<<: *box, command: ["true"], deploy: {<<: *fast, restart_policy: {condition: none}}}
+"""
+UP = "mkdir -p /tmp; touch /tmp/up; exec sleep 1000"
+
+
+def test_depends_on_orders_a_deploy_and_holds_back_what_needs_a_failure(ci):
+    db, migrate, web = (f"{ci.name}_{part}" for part in ("db", "migrate", "web"))
+    ci.write("a.yml", ORDERED % (3, UP))
+    end = ci.deploy(code=12)[-1]
+    assert [end["services"][name] for name in (db, migrate, web)] == ["converged", "failed", "skipped"]
+    assert web not in ci.names("service")
+
+    ci.write("a.yml", ORDERED % (0, UP))
+    said = order(ci.deploy())
+    assert said.index(("service", migrate)) < said.index(("change", web)) and ("change", db) not in said
+    before = ci.running("web")
+
+    ci.write("a.yml", ORDERED % (0, "exit 1"))
+    assert ci.plan()[web]["reasons"] == ["depends_on: it restarts with " + db]
+    end = ci.deploy(code=7)[-1]
+    assert (end["result"], end["services"][web], ci.running("web")) == ("rolled back", "skipped", before)
+    assert ci.events("rollback", ci.name)[-1]["result"] == "converged"
+    assert ci.history("Outcome") == ["failed", "converged", "rolled back", "converged"]
+    assert ci.running("web") == before
+
+
+def test_two_pipelines_wait_or_supersede_and_a_dead_one_holds_nobody_up(ci):
+    ci.write("slow.yml", """services:
+      db: {<<: *box, healthcheck: {test: [CMD, "false"], start_period: 1h}}
+      web: {<<: *box, depends_on: {db: {condition: service_healthy}}}""")
+    ci.write("a.yml", "services: {other: {<<: *box, deploy: {replicas: 0}}}")
+    started = []
+
+    def begin(event, *args):
+        started.append(ci.begin(*args))
+        return started[-1], hear(started[-1], event)
+    try:
+        older, _ = begin("progress", "-c", "slow.yml", "-m", "first", "--lease", "5m")
+        assert "(first) is at work" in ci.deploy("--on-conflict", "fail", code=3)[-1]["error"]
+        assert "nothing was changed" in ci.deploy("--timeout", "300ms", code=9)[-1]["error"]
+        newer, _ = begin("progress", "-c", "slow.yml", "-m", "second", "--on-conflict", "supersede", "--lease", "5m")
+        end = hear(older, "summary")
+        assert (older.wait(30), end["result"]) == (10, "superseded") and "(second)" in end["error"]
+
+        waiter, said = begin("waiting", "-c", "a.yml", "--lease", "5m")
+        assert "(second)" in said["for"] and ci.name + "_other" not in ci.names("service")
+        newer.send_signal(signal.SIGTERM)
+        assert (newer.wait(30), waiter.wait(30)) == (130, 0)
+
+        dead, _ = begin("progress", "-c", "slow.yml", "--lease", "1s")
+        dead.kill()
+        ci.deploy("--prune")
+        assert ci.history("Outcome") == ["superseded", "interrupted", "converged", "abandoned", "converged"]
+    finally:
+        for process in started:
+            process.kill()
+            process.communicate()
+
+
+def test_a_stack_is_stopped_started_restarted_heard_and_run_in(ci):
+    ci.write("a.yml", """services:
+      web:
+        <<: *box
+        command: [sh, -c, "echo web is up; exec httpd -f -h /www"]
+        depends_on: [agent]
+        deploy: {<<: *fast, replicas: 2}
+        ports: ["8099:80"]
+      agent:
+        <<: *box
+        command: [sh, -c, "echo agent is up; exec sleep 1000"]
+        ports: [{target: 80, published: 8098, mode: host}]
+        deploy: {<<: *fast, mode: global}""")
+    agent, web = ci.name + "_agent", ci.name + "_web"
+    ci.deploy()
+    ci.write("b.yml", "services: {web: {<<: *box, ports: ['8099:80']}}")
+    assert "already in use by service" in ci.stack("plan", "-c", "b.yml", "another", code=1)
+    ci.write("b.yml", "services: {agent: {environment: [V=2]}}")  # its own tasks make room for the new ones
+    assert ci.plan("-c", "b.yml")[agent]["placement"] == {"nodes": {"h1": 1, "h2": 1}}
+    wait_until(lambda: ci.stack("logs", ci.name).count(" is up") == 4, 30, "all have spoken")
+    lines = [json.loads(line) for line in ci.stack("logs", "--json", ci.name).splitlines()]
+    assert {(l["service"], l["line"]) for l in lines} == {(agent, "agent is up"), (web, "web is up")}
+    assert [l["t"] for l in lines] == sorted(l["t"] for l in lines)
+
+    done = ci.run("stack", "run", "-e", "N=42", ci.name, "web", "sh", "-c",
+                  "until timeout 2 wget -q -O - web 2>&-; do sleep 0.1; done; echo bad >&2; exit $N", code=42)
+    assert (done.stdout, done.stderr) == ("x\n", "bad\n")
+    assert ci.events("run", "--timeout", "1s", ci.name, "web", code=125)[-1]["result"] == "timed out"
+    assert "_run_" not in ci.run("service", "ls").stdout
+
+    assert order(ci.events("stop", ci.name)) == [("change", web), ("service", web), ("change", agent), ("service", agent)]
+    assert ci.running("web") == ci.running("agent") == []
+    ci.events("start", ci.name)
+    before = ci.running("web"), ci.running("agent")
+    assert [len(ids) for ids in before] == [2, 2]
+    ci.events("restart", ci.name, "web")
+    assert not set(ci.running("web")) & set(before[0]) and ci.running("agent") == before[1]
+    assert {c["action"] for c in ci.plan().values()} == {"none"}
