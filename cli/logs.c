@@ -11,9 +11,9 @@
 #include "cli/service.h"
 #include "cli/spec.h"
 #include "cli/task_list.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 #include "common/utf8.h"
 
 #define LINE_BYTES_MAX ((size_t)1 << 20) /* a longer line is cut in two */
@@ -143,9 +143,10 @@ static void print_json(struct log_reader *r, bool is_stderr, const char *line, s
     CLEANUP(freep) char *raw = xstrndup(l.message, n), *text = utf8_mend(raw);
     const char *service = id != NULL ? task_list_name(r->app, r->names, "services", id) : NULL;
     CLEANUP(json_decrefp)
-    json_t *event = json_pack(
-        "{so* ss ss* ss* ss ss}", "t", json_stringn(l.timestamp, l.timestamp_len), "event", "log",
-        "service", service, "task", task, "stream", is_stderr ? "stderr" : "stdout", "line", text);
+    json_t *event =
+        json_pack("{so* ss ss* ss* ss ss}", "Time", json_stringn(l.timestamp, l.timestamp_len),
+                  "Event", "log", "Name", service, "Task", task, "Stream",
+                  is_stderr ? "stderr" : "stdout", "Line", text);
     (void)json_dumpf(event, r->app->out, JSON_COMPACT);
     (void)fputc('\n', r->app->out);
 }

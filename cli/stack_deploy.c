@@ -15,9 +15,9 @@
 #include "cli/stack_pipeline.h"
 #include "cli/stack_roll.h"
 #include "cli/stack_target.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define FORCE_UPDATE "TaskTemplate.ForceUpdate"
 
@@ -177,8 +177,8 @@ static int record(struct target *t, struct pipeline *p, const char *action, stru
         return err_wrap(e, "keep the revision");
     json_t *number = json_get(answer, "Revision");
     CLEANUP(freep) char *text = xasprintf("Revision %s@%lld", p->stack, json_integer_value(number));
-    json_object_set(p->summary, "revision", number);
-    pipeline_say(p, "revision", json_pack("{sO*}", "revision", number), text);
+    json_object_set(p->summary, "Revision", number);
+    pipeline_say(p, "revision", json_pack("{sO*}", "Revision", number), text);
     return 0;
 }
 
@@ -219,6 +219,8 @@ int target_reach(struct target *t, struct pipeline *p, const char *action, struc
         json_array_append_new(steps, step_of(t, p, service));
     if (stack_roll(p, steps, ROLL_TO_RUN, e) < 0)
         return e->code;
+    if (strcmp(p->result, "held") == 0) /* the old tasks stay, and so does what they need */
+        return 0;
     for (const struct stack_kind *const *kind = stack_kinds + 1; *kind != NULL; kind++) {
         int rv = prune(t, p, *kind, e);
         if (rv < 0 && (rv != ERR_PRECONDITION || !detaches))

@@ -10,9 +10,9 @@
 #include "cli/stack.h"
 #include "cli/stack_pipeline.h"
 #include "cli/stack_roll.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 #define STOPPED_LABEL "stack.stopped" /* the replicas that it had, or "global" */
 #define NOWHERE       "node.id==stopped"

@@ -13,10 +13,10 @@
 #include "cli/query.h"
 #include "cli/service.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 #include "common/utf8.h"
 
 #define POLL_MS      200
@@ -62,8 +62,8 @@ bool pipeline_may_retry(int rv)
 void pipeline_say(struct pipeline *p, const char *event, json_t *take, const char *text)
 {
     CLEANUP(json_decrefp)
-    json_t *line = json_pack("{ss ss ss*}", "t", time_rfc3339(app_now_ns()).s, "event", event,
-                             "stack", p->stack);
+    json_t *line = json_pack("{ss ss ss*}", "Time", time_rfc3339(app_now_ns()).s, "Event", event,
+                             "Stack", p->stack);
     json_object_update(line, take);
     json_decref(take);
     if (p->json)
@@ -79,7 +79,7 @@ void pipeline_say_change(struct pipeline *p, const char *doing, const char *kind
 {
     CLEANUP(freep) char *text = xasprintf("%s %s %s", doing, kind, name), *word = xstrdup(doing);
     word[0] = (char)tolower((unsigned char)word[0]);
-    pipeline_say(p, "change", json_pack("{ss ss ss}", "doing", word, "kind", kind, "name", name),
+    pipeline_say(p, "change", json_pack("{ss ss ss}", "Doing", word, "Kind", kind, "Name", name),
                  text);
 }
 
@@ -216,7 +216,7 @@ static int await_turn(struct pipeline *p, const json_t *first, struct err *e)
     if (strcmp(opts_text(p->o, "on-conflict"), "fail") == 0)
         return err_set(e, ERR_CONFLICT, "%s is at work on stack %s; nothing was changed", holder,
                        p->stack);
-    pipeline_say(p, "waiting", json_pack("{ss}", "for", holder), text);
+    pipeline_say(p, "waiting", json_pack("{ss}", "For", holder), text);
     for (;;) {
         CLEANUP(json_decrefp) json_t *turn = NULL;
         if (rest(p, e) < 0)
@@ -332,8 +332,8 @@ static void say_summary(struct pipeline *p, const char *error)
 {
     CLEANUP(freep) char *whole = error != NULL ? utf8_mend(error) : NULL;
     json_t *summary =
-        json_pack("{ss si sf ss*}", "result", p->result, "exit", p->exit_code, "duration_s",
-                  (double)(pipeline_now_ms() - p->began_ms) / 1000, "error", whole);
+        json_pack("{ss si sf ss*}", "Outcome", p->result, "ExitCode", p->exit_code, "Seconds",
+                  (double)(pipeline_now_ms() - p->began_ms) / 1000, "Message", whole);
     json_object_update(summary, p->summary);
     pipeline_say(p, "summary", summary, NULL);
 }

@@ -7,7 +7,7 @@
  * it renews its lease; every change names the turn, and is refused once that is gone. A daemon that
  * keeps no stacks (dockerd, managers of an older version) has no turns: there all goes on without.
  *
- * With --json each thing that is said is a line {"t", "event", "stack", ...} on stdout, and the
+ * With --json each thing that is said is a line {"Time", "Event", "Stack", ...} on stdout, and the
  * last is the summary, also after an error. */
 #ifndef CLI_STACK_PIPELINE_H
 #define CLI_STACK_PIPELINE_H

@@ -44,19 +44,13 @@ static void add_details(struct buf *out, const json_t *change)
                  spec_text(change, "Placement.Why"));
 }
 
-static json_t *event_of(const json_t *change)
+/* Without what is for `apply` alone. */
+static json_t *event_of(json_t *change)
 {
-    json_t *event = json_pack("{sO* sO* sO* sO*}", "kind", json_get(change, "Kind"), "name",
-                              json_get(change, "Name"), "action", json_get(change, "Action"),
-                              "reasons", json_get(change, "Reasons"));
-    static const char *const members[][2] = {{"Image.From", "image.from"},
-                                             {"Image.To", "image.to"},
-                                             {"Placement.Nodes", "placement.nodes"},
-                                             {"Placement.Unplaced", "placement.unplaced"},
-                                             {"Placement.Why", "placement.why"}};
-    for (size_t i = 0; i < ARRAY_SIZE(members); i++)
-        if (spec_get(change, members[i][0]) != NULL)
-            spec_set(event, members[i][1], json_incref(spec_get(change, members[i][0])));
+    static const char *const own[] = {"ID", "Version", "Use", "Seal", "Force"};
+    json_t *event = json_copy(change);
+    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
+        json_object_del(event, own[i]);
     return event;
 }
 
@@ -76,7 +70,7 @@ void target_show(const struct target *t, struct pipeline *p, bool all)
                  spec_text(change, "Kind"), spec_text(change, "Name"));
         add_details(&text, change);
     }
-    pipeline_say(p, "plan", json_pack("{so}", "changes", events), buf_str(&text));
+    pipeline_say(p, "plan", json_pack("{so}", "Changes", events), buf_str(&text));
 }
 
 /* ---- saving ---- */

@@ -17,7 +17,7 @@
 struct step {
     const json_t *o;
     const char *name;
-    enum { HELD, WATCHED, ENDED } state;
+    enum { WAITING, WATCHED, ENDED } state;
     json_t *template; /* as it was first seen */
     struct progress progress;
     const char *outcome; /* once it has ended */
@@ -30,6 +30,7 @@ struct roll {
     struct step *steps;
     size_t n;
     const struct step *worst; /* of those that have failed */
+    bool any_held;            /* at a step of its update that somebody has to promote */
 };
 
 static bool is_quiet(const struct roll *r)
@@ -37,7 +38,8 @@ static bool is_quiet(const struct roll *r)
     return opts_switch(r->p->o, "quiet");
 }
 
-static void end(struct roll *r, struct step *s, const char *outcome, int exit_code,
+/* Takes `event`, which has what else there is to say. */
+static void end(struct roll *r, struct step *s, const char *outcome, int exit_code, json_t *event,
                 const char *text)
 {
     s->state = ENDED;
@@ -46,10 +48,10 @@ static void end(struct roll *r, struct step *s, const char *outcome, int exit_co
     /* The first is the cause; but one that stands half-way needs a person most. */
     if (exit_code != 0 && (r->worst == NULL || exit_code == EXIT_DEGRADED))
         r->worst = s;
-    pipeline_say(r->p, "service",
-                 json_pack("{ss ss si ss*}", "service", s->name, "outcome", outcome, "exit",
-                           exit_code, "message", text != NULL ? text : s->progress.message),
-                 text);
+    r->any_held = r->any_held || strcmp(outcome, "held") == 0;
+    json_object_update_new(event, json_pack("{ss ss si ss*}", "Name", s->name, "Outcome", outcome,
+                                            "ExitCode", exit_code, "Message", text));
+    pipeline_say(r->p, "service", event, text);
 }
 
 /* ---- sending ---- */
@@ -135,15 +137,15 @@ static const struct step *obstacle(const struct roll *r, const struct step *s)
 static int release(struct roll *r, struct err *e)
 {
     for (struct step *s = r->steps; s < r->steps + r->n; s++) {
-        const struct step *other = s->state == HELD ? obstacle(r, s) : NULL;
-        if (s->state == HELD && other == NULL) {
+        const struct step *other = s->state == WAITING ? obstacle(r, s) : NULL;
+        if (s->state == WAITING && other == NULL) {
             if (json_get(s->o, "Spec") != NULL && send(r, s, e) < 0)
                 return e->code;
             s->state = WATCHED;
         } else if (other != NULL && other->state == ENDED) {
             CLEANUP(freep)
             char *text = xasprintf("Skipping service %s: it depends on %s", s->name, other->name);
-            end(r, s, "skipped", 0, text);
+            end(r, s, "skipped", 0, json_object(), text);
         }
     }
     return 0;
@@ -185,16 +187,33 @@ static enum progress_verdict judge_unrestarted(struct progress *p, const json_t 
 
 static void show(struct roll *r, struct step *s)
 {
+    CLEANUP(json_decrefp) json_t *events = r->p->json ? progress_events(&s->progress) : NULL;
     CLEANUP(buf_done) struct buf line = {0};
+    size_t i;
+    json_t *event;
+    json_array_foreach(events, i, event) {
+        spec_set(event, "Name", json_string(s->name));
+        pipeline_say(r->p, spec_text(event, "Event"), json_incref(event), NULL);
+    }
     progress_render(&s->progress, (struct progress_screen){0}, &line);
-    if (line.len == 0 || is_quiet(r))
+    if (line.len == 0 || r->p->json)
         return;
     CLEANUP(freep) char *text = xasprintf("%s: %.*s", s->name, (int)line.len - 1, buf_str(&line));
-    pipeline_say(r->p, "progress",
-                 json_pack("{ss sI sI ss}", "service", s->name, "done",
-                           (json_int_t)s->progress.n_done, "tasks", (json_int_t)s->progress.n_slots,
-                           "message", text),
-                 text);
+    pipeline_say(r->p, "", NULL, text);
+}
+
+static bool is_awaited(const struct roll *r, const struct step *s)
+{
+    for (const struct step *other = s; other < r->steps + r->n; other++)
+        if (other->state == WAITING &&
+            json_object_get(json_get(other->o, "Needs"), s->name) != NULL)
+            return true;
+    return false;
+}
+
+static bool is_rollback(const json_t *service)
+{
+    return strncmp(spec_text(service, "UpdateStatus.State"), "rollback", strlen("rollback")) == 0;
 }
 
 /* Somebody who takes no turns has removed it, or sent another version. */
@@ -203,8 +222,7 @@ static bool is_anothers(struct step *s, const json_t *service)
     json_t *template = spec_get(service, "Spec.TaskTemplate");
     if (s->template == NULL)
         s->template = json_incref(template);
-    return !json_equal(s->template, template) &&
-           strncmp(spec_text(service, "UpdateStatus.State"), "rollback", 8) != 0;
+    return !json_equal(s->template, template) && !is_rollback(service);
 }
 
 static void judge(struct roll *r, struct step *s, const json_t *service, const json_t *all_tasks,
@@ -218,27 +236,32 @@ static void judge(struct roll *r, struct step *s, const json_t *service, const j
     CLEANUP(json_decrefp) json_t *tasks = tasks_of(service, all_tasks, may_end);
     if (is_anothers(s, service)) {
         CLEANUP(freep) char *text = xasprintf("Somebody else has changed service %s", s->name);
-        end(r, s, "superseded", EXIT_SUPERSEDED, text);
+        end(r, s, "superseded", EXIT_SUPERSEDED, json_object(), text);
         return;
     }
     if (r->goal == ROLL_TO_STOP) {
         CLEANUP(freep) char *text = xasprintf("service %s has stopped", s->name);
         if (!stack_any_task_lives(tasks))
-            end(r, s, "stopped", 0, is_quiet(r) ? NULL : text);
+            end(r, s, "stopped", 0, json_object(), is_quiet(r) ? NULL : text);
         return;
     }
-    /* To one that we leave alone, the rollback that brought it there is no failure. */
-    enum progress_verdict verdict = progress_step(&s->progress, pipeline_now_ms(), service, tasks,
-                                                  nodes, json_get(s->o, "Spec") == NULL);
+    /* To one that we leave alone, the rollback that brought it there is no failure. A later one is:
+     * the update may be that of a pipeline which wanted the same, and was superseded. */
+    bool was_rolled_back = json_get(s->o, "Spec") == NULL && is_rollback(json_get(s->o, "There"));
+    enum progress_verdict verdict =
+        progress_step(&s->progress, pipeline_now_ms(), service, tasks, nodes, was_rolled_back);
     if (verdict == PROGRESS_WAIT && never)
         verdict = judge_unrestarted(&s->progress, service);
-    show(r, s);
-    if (verdict == PROGRESS_WAIT)
-        return;
+    if (!is_quiet(r))
+        show(r, s);
+    if (verdict == PROGRESS_WAIT || (verdict == PROGRESS_HELD && is_awaited(r, s)))
+        return; /* the second: until somebody promotes it */
     const char *outcome;
-    int exit_code = service_conclude(r->p->a, spec_text(service, "ID"), s->name,
-                                     is_quiet(r) || r->p->json, verdict, &s->progress, &outcome);
-    end(r, s, outcome, exit_code, NULL);
+    json_t *event = json_object();
+    int exit_code =
+        service_conclude(r->p->a, spec_text(service, "ID"), s->name, is_quiet(r) || r->p->json,
+                         verdict, &s->progress, event, &outcome);
+    end(r, s, outcome, exit_code, event, NULL);
 }
 
 static int look(struct roll *r, struct err *e)
@@ -266,7 +289,7 @@ static int look(struct roll *r, struct err *e)
 static bool is_over(const struct roll *r)
 {
     for (const struct step *s = r->steps; s < r->steps + r->n; s++)
-        if (s->state == HELD || (s->state == WATCHED && !opts_switch(r->p->o, "detach")))
+        if (s->state == WAITING || (s->state == WATCHED && !opts_switch(r->p->o, "detach")))
             return false;
     return true;
 }
@@ -293,7 +316,7 @@ static void tell_timeout(const struct roll *r, struct err *e)
     CLEANUP(buf_done) struct buf open = {0};
     for (const struct step *s = r->steps; s < r->steps + r->n; s++) {
         const char *comma = open.len > 0 ? ", " : "";
-        if (s->state == HELD)
+        if (s->state == WAITING)
             buf_addf(&open, "%s%s is not changed", comma, s->name);
         else if (s->state == WATCHED && r->goal == ROLL_TO_STOP)
             buf_addf(&open, "%s%s has not stopped", comma, s->name);
@@ -315,6 +338,9 @@ int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, str
         r.steps[i].o = json_array_get(steps, i);
         r.steps[i].name = spec_text(r.steps[i].o, "Name");
         progress_init(&r.steps[i].progress);
+        if (json_get(r.steps[i].o, "Spec") != NULL)
+            r.steps[i].progress.replaced_version =
+                json_integer_value(spec_get(r.steps[i].o, "There.Version.Index"));
     }
     int rv = advance(&r, e);
     if (rv == ERR_TIMEOUT)
@@ -327,11 +353,12 @@ int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, str
     } else if (rv == 0) {
         p->result = opts_switch(p->o, "detach") ? "detached"
                     : goal == ROLL_TO_STOP      ? "stopped"
+                    : r.any_held                ? "held"
                                                 : "converged";
     }
     for (struct step *s = r.steps; s < r.steps + r.n; s++) {
-        const char *open = s->state == HELD ? "skipped" : "goes on";
-        json_object_set_new(spec_object(p->summary, "services"), s->name,
+        const char *open = s->state == WAITING ? "skipped" : "goes on";
+        json_object_set_new(spec_object(p->summary, "Services"), s->name,
                             json_string(s->state == ENDED ? s->outcome : open));
         progress_done(&s->progress);
         json_decref(s->template);

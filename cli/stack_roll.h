@@ -1,8 +1,9 @@
 /* stack_roll.h - sends the changes of a stack's services in the order of depends_on, and looks on
  * at all of them at once.
  *
- *     held ── what it needs is met ──► sent, watched ── progress.c has a verdict ──► ended
- *       └──── what it needs has failed ─────────────────────────────────────────► ended, skipped */
+ *     waiting ─ what it needs is met ──► sent, watched ── progress.c has a verdict ──► ended
+ *       └────── what it needs has failed ─────────────────────────────────────────► ended, skipped
+ */
 #ifndef CLI_STACK_ROLL_H
 #define CLI_STACK_ROLL_H
 
@@ -22,7 +23,7 @@ enum roll_goal { ROLL_TO_RUN, ROLL_TO_STOP /* until no task of them lives */ };
  *       "Doing": "Updating"}]
  *
  * 0 if all have converged; with --detach, if all are sent. One that fails does not end the others
- * but those that need it. The summary gets "services": name -> outcome. */
+ * but those that need it. The summary gets "Services": name -> outcome. */
 int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, struct err *e);
 
 #endif

@@ -130,7 +130,7 @@ static int run_job(struct pipeline *p, const json_t *job, struct err *e)
     query_init(&q, "/services/create", NULL);
     int rv = pipeline_call(p, "POST", &q, job, auth, &made, e);
     if (rv == 0) {
-        pipeline_say(p, "run", json_pack("{ss}", "service", name), NULL);
+        pipeline_say(p, "run", json_pack("{ss}", "Name", name), NULL);
         rv = look_on(p, spec_text(made, "ID"), e);
     }
     alarm(0);

@@ -8,9 +8,9 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
 #include "cli/spec.h"
-#include "cli/units.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 static bool is_zero(const json_t *v)
 {

@@ -50,7 +50,7 @@ class Ci:
     def events(self, verb, *args, code=0):
         """Every line is JSON, and the last one says how it ended."""
         lines = [json.loads(line) for line in self.run("stack", verb, "--json", *args, code=code).stdout.splitlines()]
-        assert [line["event"] for line in lines].index("summary") == len(lines) - 1 and lines[-1]["exit"] == code
+        assert [line["Event"] for line in lines].index("summary") == len(lines) - 1 and lines[-1]["ExitCode"] == code
         return lines
 
     def deploy(self, *args, code=0):
@@ -61,7 +61,7 @@ class Ci:
                        cwd=self.dir, check=True)
 
     def plan(self, *args, code=0):
-        return {c["name"]: c for c in self.events("plan", "-c", "a.yml", *args, self.name, code=code)[0]["changes"]}
+        return {c["Name"]: c for c in self.events("plan", "-c", "a.yml", *args, self.name, code=code)[0]["Changes"]}
 
     def history(self, field):
         return [json.loads(line)[field] for line in self.stack("history", "--json", self.name).splitlines()]
@@ -84,11 +84,11 @@ class Ci:
 
 
 def hear(process, event):
-    return next(line for line in map(json.loads, process.stdout) if line["event"] == event)
+    return next(line for line in map(json.loads, process.stdout) if line["Event"] == event)
 
 
 def order(events):
-    return [(e["event"], e.get("name") or e["service"]) for e in events if e["event"] in ("change", "service")]
+    return [(e["Event"], e["Name"]) for e in events if e["Event"] in ("change", "service")]
 
 
 @pytest.fixture(scope="module")
@@ -129,17 +129,17 @@ def test_a_plan_says_why_and_is_applied_exactly_or_not_at_all(ci):
     for name, text in (("a.yml", SHOP % (1, 2)), ("word", "hush-1"), ("page", "one")):
         ci.write(name, text)
     plan = ci.plan("--exit-code", code=20)
-    assert {c["action"] for c in plan.values()} == {"create"} and ci.names("service") == []
-    assert plan[web]["placement"]["nodes"] == {"h1": 1, "h2": 1} and "@sha256:" in plan[web]["image"]["to"]
+    assert {c["Action"] for c in plan.values()} == {"create"} and ci.names("service") == []
+    assert plan[web]["Placement"]["Nodes"] == {"h1": 1, "h2": 1} and "@sha256:" in plan[web]["Image"]["To"]
     ci.deploy()
-    assert {c["action"] for c in ci.plan("--exit-code").values()} == {"none"}
+    assert {c["Action"] for c in ci.plan("--exit-code").values()} == {"none"}
     before = ci.running("idle")
 
     ci.write("a.yml", SHOP % (2, 3))
     ci.write("word", "hush-2")
     plan = ci.plan("-o", "plan")
-    assert [plan[name]["action"] for name in (web, idle, word)] == ["restart", "none", "replace"]
-    assert plan[web]["reasons"] == ["environment: V", "secrets: " + word, "replicas: 2 -> 3"]
+    assert [plan[name]["Action"] for name in (web, idle, word)] == ["restart", "none", "replace"]
+    assert plan[web]["Reasons"] == ["environment: V", "secrets: " + word, "replicas: 2 -> 3"]
     with open(ci.dir + "/plan", encoding="utf-8") as f:
         saved = f.read()
     for data in (b"hush-1", b"hush-2"):
@@ -147,15 +147,15 @@ def test_a_plan_says_why_and_is_applied_exactly_or_not_at_all(ci):
             assert form.decode() not in saved
 
     ci.write("word", "hush-3")
-    assert "secret " + word in ci.events("apply", "plan", code=3)[-1]["error"]
+    assert "secret " + word in ci.events("apply", "plan", code=3)[-1]["Message"]
     ci.write("word", "hush-2")
     ci.run("service", "update", "-d", "--label-add", "by=hand", idle)
-    assert "service " + idle in ci.events("apply", "plan", code=3)[-1]["error"]
+    assert "service " + idle in ci.events("apply", "plan", code=3)[-1]["Message"]
     assert ci.names("secret") == [word] and ci.history("Revision") == ["1"]
 
-    assert ci.plan("-o", "plan")[idle]["action"] == "update"
+    assert ci.plan("-o", "plan")[idle]["Action"] == "update"
     ci.write("a.yml", "services: {}")
-    assert ci.events("apply", "plan")[-1]["revision"] == 2
+    assert ci.events("apply", "plan")[-1]["Revision"] == 2
     assert ci.cat("web", "/run/secrets/word") == "hush-2"
     assert len(ci.running("web")) == 3 and ci.running("idle") == before
     ci.events("apply", "plan", code=3)
@@ -163,11 +163,11 @@ def test_a_plan_says_why_and_is_applied_exactly_or_not_at_all(ci):
 
 def test_what_cannot_be_placed_or_is_an_admins_is_refused_before_anything_changes(ci):
     ci.write("a.yml", "services: {web: {<<: *box, deploy: {replicas: 3, placement: {max_replicas_per_node: 1}}}}")
-    placement = ci.plan(code=6)[ci.name + "_web"]["placement"]
-    assert placement["unplaced"] == 1 and "max replicas" in placement["why"]
+    placement = ci.plan(code=6)[ci.name + "_web"]["Placement"]
+    assert placement["Unplaced"] == 1 and "max replicas" in placement["Why"]
     ci.deploy(code=6)
     ci.write("a.yml", "services: {a: *box, web: {<<: *box, volumes: ['/:/host']}}")
-    assert "has a bind mount" in ci.deploy(code=1)[-1]["error"]
+    assert "has a bind mount" in ci.deploy(code=1)[-1]["Message"]
     assert ci.names("service") == ci.names("network") == []
 
     # nor does it get into a revision, to which an admin might roll back
@@ -203,7 +203,7 @@ def test_a_rollback_brings_back_what_was_changed_and_pruned(ci):
         [ci.name + "_more", ci.name + "_web"], [ci.name + "_default"]]
     before = ci.running("web")
     ci.deploy_by_docker()
-    assert {c["action"] for c in ci.plan().values()} == {"none"} and ci.running("web") == before
+    assert {c["Action"] for c in ci.plan().values()} == {"none"} and ci.running("web") == before
     (earlier,) = ci.names("config")
     assert earlier.startswith(ci.name + "_page@") and "Data" not in ci.run("config", "inspect", earlier).stdout
 
@@ -251,7 +251,7 @@ def test_depends_on_orders_a_deploy_and_holds_back_what_needs_a_failure(ci):
     db, migrate, web = (f"{ci.name}_{part}" for part in ("db", "migrate", "web"))
     ci.write("a.yml", ORDERED % (3, UP))
     end = ci.deploy(code=12)[-1]
-    assert [end["services"][name] for name in (db, migrate, web)] == ["converged", "failed", "skipped"]
+    assert [end["Services"][name] for name in (db, migrate, web)] == ["converged", "failed", "skipped"]
     assert web not in ci.names("service")
 
     ci.write("a.yml", ORDERED % (0, UP))
@@ -259,11 +259,12 @@ def test_depends_on_orders_a_deploy_and_holds_back_what_needs_a_failure(ci):
     assert said.index(("service", migrate)) < said.index(("change", web)) and ("change", db) not in said
     before = ci.running("web")
 
-    ci.write("a.yml", ORDERED % (0, "exit 1"))
-    assert ci.plan()[web]["reasons"] == ["depends_on: it restarts with " + db]
-    end = ci.deploy(code=7)[-1]
-    assert (end["result"], end["services"][web], ci.running("web")) == ("rolled back", "skipped", before)
-    assert ci.events("rollback", ci.name)[-1]["result"] == "converged"
+    ci.write("a.yml", ORDERED % (0, "echo no luck; exit 1"))
+    assert ci.plan()[web]["Reasons"] == ["depends_on: it restarts with " + db]
+    *events, end = ci.deploy(code=7)
+    assert "no luck" in str([e["FailedTask"] for e in events if e["Event"] == "service" and e["Name"] == db])
+    assert (end["Outcome"], end["Services"][web], ci.running("web")) == ("rolled back", "skipped", before)
+    assert ci.events("rollback", ci.name)[-1]["Outcome"] == "converged"
     assert ci.history("Outcome") == ["failed", "converged", "rolled back", "converged"]
     assert ci.running("web") == before
 
@@ -279,19 +280,19 @@ def test_two_pipelines_wait_or_supersede_and_a_dead_one_holds_nobody_up(ci):
         started.append(ci.begin(*args))
         return started[-1], hear(started[-1], event)
     try:
-        older, _ = begin("progress", "-c", "slow.yml", "-m", "first", "--lease", "5m")
-        assert "(first) is at work" in ci.deploy("--on-conflict", "fail", code=3)[-1]["error"]
-        assert "nothing was changed" in ci.deploy("--timeout", "300ms", code=9)[-1]["error"]
-        newer, _ = begin("progress", "-c", "slow.yml", "-m", "second", "--on-conflict", "supersede", "--lease", "5m")
+        older, _ = begin("task", "-c", "slow.yml", "-m", "first", "--lease", "5m")
+        assert "(first) is at work" in ci.deploy("--on-conflict", "fail", code=3)[-1]["Message"]
+        assert "nothing was changed" in ci.deploy("--timeout", "300ms", code=9)[-1]["Message"]
+        newer, _ = begin("task", "-c", "slow.yml", "-m", "second", "--on-conflict", "supersede", "--lease", "5m")
         end = hear(older, "summary")
-        assert (older.wait(30), end["result"]) == (10, "superseded") and "(second)" in end["error"]
+        assert (older.wait(30), end["Outcome"]) == (10, "superseded") and "(second)" in end["Message"]
 
         waiter, said = begin("waiting", "-c", "a.yml", "--lease", "5m")
-        assert "(second)" in said["for"] and ci.name + "_other" not in ci.names("service")
+        assert "(second)" in said["For"] and ci.name + "_other" not in ci.names("service")
         newer.send_signal(signal.SIGTERM)
         assert (newer.wait(30), waiter.wait(30)) == (130, 0)
 
-        dead, _ = begin("progress", "-c", "slow.yml", "--lease", "1s")
+        dead, _ = begin("task", "-c", "slow.yml", "--lease", "1s")
         dead.kill()
         ci.deploy("--prune")
         assert ci.history("Outcome") == ["superseded", "interrupted", "converged", "abandoned", "converged"]
@@ -299,6 +300,22 @@ def test_two_pipelines_wait_or_supersede_and_a_dead_one_holds_nobody_up(ci):
         for process in started:
             process.kill()
             process.communicate()
+
+
+def test_an_update_that_another_began_is_judged_as_our_own(ci):
+    file = """services: {web: {<<: *box, healthcheck: {test: [CMD, "%s"], interval: 100ms, start_period: 1h}, deploy: {
+              <<: *fast, replicas: 2, labels: {%s}}}}"""
+    ci.write("a.yml", file % ("true", ""))
+    ci.deploy()
+    ci.write("a.yml", file % ("false", ""))
+    ci.deploy("--detach")
+    with ci.begin("-c", "a.yml", "--timeout", "1m") as again:
+        assert {c["Action"] for c in hear(again, "plan")["Changes"]} == {"none"}
+        hear(again, "task")
+        ci.run("service", "rollback", "-d", ci.name + "_web")
+        assert hear(again, "summary")["ExitCode"] == 7
+    ci.write("a.yml", file % ("echo", "swarm.update.strategy: canary, swarm.update.steps: 50%"))
+    assert ci.deploy()[-1]["Outcome"] == "held"
 
 
 def test_a_stack_is_stopped_started_restarted_heard_and_run_in(ci):
@@ -319,16 +336,16 @@ def test_a_stack_is_stopped_started_restarted_heard_and_run_in(ci):
     ci.write("b.yml", "services: {web: {<<: *box, ports: ['8099:80']}}")
     assert "already in use by service" in ci.stack("plan", "-c", "b.yml", "another", code=1)
     ci.write("b.yml", "services: {agent: {environment: [V=2]}}")  # its own tasks make room for the new ones
-    assert ci.plan("-c", "b.yml")[agent]["placement"] == {"nodes": {"h1": 1, "h2": 1}}
+    assert ci.plan("-c", "b.yml")[agent]["Placement"] == {"Nodes": {"h1": 1, "h2": 1}}
     wait_until(lambda: ci.stack("logs", ci.name).count(" is up") == 4, 30, "all have spoken")
     lines = [json.loads(line) for line in ci.stack("logs", "--json", ci.name).splitlines()]
-    assert {(l["service"], l["line"]) for l in lines} == {(agent, "agent is up"), (web, "web is up")}
-    assert [l["t"] for l in lines] == sorted(l["t"] for l in lines)
+    assert {(l["Name"], l["Line"]) for l in lines} == {(agent, "agent is up"), (web, "web is up")}
+    assert [l["Time"] for l in lines] == sorted(l["Time"] for l in lines)
 
     done = ci.run("stack", "run", "-e", "N=42", ci.name, "web", "sh", "-c",
                   "until timeout 2 wget -q -O - web 2>&-; do sleep 0.1; done; echo bad >&2; exit $N", code=42)
     assert (done.stdout, done.stderr) == ("x\n", "bad\n")
-    assert ci.events("run", "--timeout", "1s", ci.name, "web", code=125)[-1]["result"] == "timed out"
+    assert ci.events("run", "--timeout", "1s", ci.name, "web", code=125)[-1]["Outcome"] == "timed out"
     assert "_run_" not in ci.run("service", "ls").stdout
 
     assert order(ci.events("stop", ci.name)) == [("change", web), ("service", web), ("change", agent), ("service", agent)]
@@ -338,4 +355,4 @@ def test_a_stack_is_stopped_started_restarted_heard_and_run_in(ci):
     assert [len(ids) for ids in before] == [2, 2]
     ci.events("restart", ci.name, "web")
     assert not set(ci.running("web")) & set(before[0]) and ci.running("agent") == before[1]
-    assert {c["action"] for c in ci.plan().values()} == {"none"}
+    assert {c["Action"] for c in ci.plan().values()} == {"none"}
