@@ -125,11 +125,11 @@ static int run_job(struct pipeline *p, const json_t *job, struct err *e)
     struct err not_removed = {0};
     struct query q;
     pipeline_catch_signals(p);
-    if (p->deadline_ms >= 0) /* ends the reading of its output, too */
-        alarm((unsigned)((p->deadline_ms - p->began_ms + 999) / 1000));
     query_init(&q, "/services/create", NULL);
     int rv = pipeline_call(p, "POST", &q, job, auth, &made, e);
     if (rv == 0) {
+        if (p->deadline_ms >= 0) /* ends the reading of its output, too */
+            alarm((unsigned)((p->deadline_ms - p->began_ms + 999) / 1000));
         pipeline_say(p, "run", json_pack("{ss}", "Name", name), NULL);
         rv = look_on(p, spec_text(made, "ID"), e);
     }

@@ -38,7 +38,7 @@ const struct right rights[] = {
     {"GET",    "/swarm.v1/stacks/*",             ROLE_READ,   NULL},
     {"DELETE", "/swarm.v1/stacks/*",             ROLE_DEPLOY, "stack.forget"},
     {"GET",    "/swarm.v1/stacks/*/logs",        ROLE_READ,   NULL},
-    {"POST",   "/swarm.v1/stacks/*/plan",        ROLE_DEPLOY, NULL},
+    {"POST",   "/swarm.v1/stacks/*/plan",        ROLE_DEPLOY, "stack.plan"},
     {"POST",   "/swarm.v1/stacks/*/turns",       ROLE_DEPLOY, "stack.begin"},
     {"POST",   "/swarm.v1/stacks/*/turn",        ROLE_DEPLOY, NULL},
     {"DELETE", "/swarm.v1/stacks/*/turn",        ROLE_DEPLOY, "stack.end"},

@@ -303,8 +303,8 @@ def test_two_pipelines_wait_or_supersede_and_a_dead_one_holds_nobody_up(ci):
 
 
 def test_an_update_that_another_began_is_judged_as_our_own(ci):
-    file = """services: {web: {<<: *box, healthcheck: {test: [CMD, "%s"], interval: 100ms, start_period: 1h}, deploy: {
-              <<: *fast, replicas: 2, labels: {%s}}}}"""
+    file = """services: {web: {<<: *box, healthcheck: {test: [CMD, "%s"], start_interval: 100ms, start_period: 1h},
+              deploy: {<<: *fast, replicas: 2, labels: {%s}}}}"""
     ci.write("a.yml", file % ("true", ""))
     ci.deploy()
     ci.write("a.yml", file % ("false", ""))
@@ -314,7 +314,7 @@ def test_an_update_that_another_began_is_judged_as_our_own(ci):
         hear(again, "task")
         ci.run("service", "rollback", "-d", ci.name + "_web")
         assert hear(again, "summary")["ExitCode"] == 7
-    ci.write("a.yml", file % ("echo", "swarm.update.strategy: canary, swarm.update.steps: 50%"))
+    ci.write("a.yml", file % ("echo", "swarm.update.strategy: canary, swarm.update.steps: '50%:manual'"))
     assert ci.deploy()[-1]["Outcome"] == "held"
 
 

@@ -51,10 +51,7 @@ static void as_two_files_not_filled_in(const char *text, size_t n)
     c.keep_variables = true;
     c.room_bytes = ROOM_BYTES;
     if (compose_add(&c, "f", text, n, &e) == 0 && compose_add(&c, "f", text, n, &e) == 0)
-        CLEANUP(json_decrefp) json_t *ordered = NULL;
-    assert(wanted_in_order(&w, &c, &ordered, &e) == ERR_INVALID ||
-           json_array_size(ordered) == json_object_size(w.services));
-    compose_write(&c, &shown);
+        compose_write(&c, &shown);
 }
 
 static void as_file(const char *text, size_t n)
@@ -70,6 +67,9 @@ static void as_file(const char *text, size_t n)
         assert(e.code == ERR_INVALID && e.msg[0] != '\0');
         return;
     }
+    CLEANUP(json_decrefp) json_t *ordered = NULL;
+    assert(wanted_in_order(&w, &c, &ordered, &e) == ERR_INVALID ||
+           json_array_size(ordered) == json_object_size(w.services));
     compose_write(&c, &shown);
     assert(compose_add(&again, "shown", buf_str(&shown), shown.len, &e) == 0);
     assert(wanted_init(&w_again, &again, "s", &e) == 0);
