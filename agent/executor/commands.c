@@ -62,8 +62,10 @@ void relay_on_answer(void *arg, int rv, const struct err *e)
     struct unit *u = p->unit;
     if (!unit_is_dead(u)) {
         LIST_FOR_EACH(w, &u->waiters, struct waiter, link)
-            if (w->number == p->number)
+            if (w->number == p->number) {
+                w->logged_until_ns = p->logged_until_ns;
                 waiter_settle(w, 0, rv < 0 ? e : NULL);
+            }
         if (rv == 0 && p->then != NULL)
             p->then(u);
         let_answers_out(u);
@@ -92,8 +94,8 @@ static int complete(struct runner *r, Standalone *o, struct err *e)
                        "(container prune)",
                        STANDALONES_MAX);
     const struct image *image = image_resolve(r->images, o->image_id, e);
-    if (image == NULL || resolve_with_image(o->spec, &r->node, image->config, e) < 0 ||
-        launch_check(o->spec, e) < 0)
+    if (image == NULL || sharing_resolve(r, o, e) < 0 ||
+        resolve_with_image(o->spec, &r->node, image->config, e) < 0 || launch_check(o->spec, e) < 0)
         return e->code;
     if (o->name[0] != '\0')
         return standalone_check_name(r, o->name, e);
@@ -152,15 +154,13 @@ static void halt(struct unit *u, struct halt how)
     int64_t grace_s = how.grace_s < GRACE_S_MAX ? how.grace_s : GRACE_S_MAX;
     int signo = how.signo != 0 ? how.signo : run_stop_signal(u);
     run_halt(u, signo, !how.has_grace ? run_grace_ns(u) : grace_s < 0 ? -1 : grace_s * SECOND_NS);
-    if (u->phase == UNIT_RUNNING)
-        unit_event(u, "kill");
 }
 
 /* No other run follows the present one, and one that has not begun does not. */
 static void want_rest(struct standalone *s)
 {
     struct err e;
-    s->o->is_wanted = s->by_command = false;
+    s->o->is_wanted = s->by_command = s->is_restart = false;
     s->o->was_stopped = true;
     timer_stop(&s->delay);
     err_set(&e, ERR_CANCELED, "the container was stopped before it had started");
@@ -203,13 +203,8 @@ int command_restart(struct runner *r, const char *ref, struct halt how, struct w
         return e->code;
     if (s->unit->phase == UNIT_RUNNING)
         halt(s->unit, how);
-    unit_event(s->unit, "restart");
+    s->is_restart = true;
     return want_running(s, w);
-}
-
-static void tell_kill(struct unit *u)
-{
-    unit_event(u, "kill");
 }
 
 int command_kill(struct runner *r, const char *ref, int signo, struct waiter *w, struct err *e)
@@ -227,7 +222,8 @@ int command_kill(struct runner *r, const char *ref, int signo, struct waiter *w,
         want_rest(u->standalone);
         standalone_save(u->standalone);
     }
-    runtime_signal(r->runtime, u->id, signo, relay_on_answer, relay_new(u, w, tell_kill));
+    unit_event_kill(u, signo);
+    runtime_signal(r->runtime, u->id, signo, relay_on_answer, relay_new(u, w, NULL));
     return 0;
 }
 
@@ -322,7 +318,7 @@ static bool has_stdio(const struct unit *u)
 }
 
 int command_attach(struct runner *r, const char *ref, const struct runtime_stdio *stdio,
-                   struct waiter *w, struct err *e)
+                   bool after_log, struct waiter *w, struct err *e)
 {
     struct unit *u = unit_by_ref(r, ref, e);
     if (u == NULL)
@@ -330,8 +326,15 @@ int command_attach(struct runner *r, const char *ref, const struct runtime_stdio
     if (is_paused(u))
         return err_set(e, ERR_EXISTS, "container %s is paused, unpause the container before attach",
                        u->record.name);
+    if (has_stdio(u) || (u->standalone != NULL && !u->standalone->must_remove))
+        unit_event(u, "attach");
+    w->logged_until_ns = loop_wall_ns(r->loop);
     if (has_stdio(u)) {
-        runtime_attach(r->runtime, u->id, stdio, relay_on_answer, relay_new(u, w, NULL));
+        struct relay *p = relay_new(u, w, NULL);
+        struct runtime_stdio ours = *stdio;
+        p->logged_until_ns = w->logged_until_ns;
+        ours.logged_until_ns = after_log ? &p->logged_until_ns : NULL;
+        runtime_attach(r->runtime, u->id, &ours, relay_on_answer, p);
         return 0;
     }
     if (u->standalone == NULL || u->standalone->must_remove)
@@ -351,6 +354,9 @@ int command_resize(struct runner *r, const char *ref, uint16_t rows, uint16_t co
     }
     if (!has_stdio(u))
         return u->standalone != NULL ? command_await(u, w, 0) : not_running(u, e);
+    CLEANUP(freep) char *height = xasprintf("%u", rows);
+    CLEANUP(freep) char *width = xasprintf("%u", cols);
+    unit_event_with(u, "resize", (const char *const[]){"height", height, "width", width, NULL});
     runtime_resize(r->runtime, u->id, rows, cols, relay_on_answer, relay_new(u, w, NULL));
     return 0;
 }

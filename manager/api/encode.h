@@ -37,7 +37,7 @@ void encode_manager_status(struct json_writer *w, const struct node *n, bool is_
 void encode_resource(struct json_writer *w, const struct resource *r);
 
 /* "TrustRoot", issuer and its key; "{}" without a CA. The caller's. */
-char *encode_tls_info(const Cluster *c);
+char *encode_tls_info(ProtobufCBinaryData root_pem, ProtobufCBinaryData issuer_pem);
 /* The swarm; join tokens only where they are asked for (GET /swarm, not GET /info). */
 void encode_cluster(struct json_writer *w, const Cluster *c, const char *tls_info,
                     bool with_join_tokens, unsigned minor);
@@ -46,6 +46,8 @@ void encode_cluster(struct json_writer *w, const Cluster *c, const char *tls_inf
  * the store may be a worker's, or of a later version. */
 const char *encode_word(const char *const words[], size_t n, unsigned value);
 #define ENCODE_WORD(words, value) encode_word(words, ARRAY_SIZE(words), (unsigned)(value))
+/* "web.2.ID", or of a global service "web.NODE.ID"; the caller's. */
+char *encode_task_name(const struct store *s, const struct task *t);
 
 const char *service_mode_name(ServiceSpec__Mode m);
 const char *update_state_name(UpdateStatus__State s);

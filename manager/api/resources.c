@@ -85,7 +85,9 @@ static int read_name(const json_t *j, Resource *o, struct err *e)
     if (spec_text(j, "Name", &o->name, e) < 0)
         return e->code;
     size_t n = strlen(o->name);
-    bool is_good = n > 0 && n <= NAME_CHARS_MAX;
+    if (n == 0)
+        return err_set(e, ERR_INVALID, "name must be provided");
+    bool is_good = n <= NAME_CHARS_MAX;
     for (size_t i = 0; is_good && i < n; i++) {
         bool is_edge = i == 0 || i + 1 == n;
         char c = o->name[i];
@@ -181,7 +183,7 @@ int resources_check_size(Resource__Kind kind, size_t bytes, struct err *e)
 /* What the body says; NULL after answering. */
 static Resource *take_resource(struct request *q, const struct noun *noun)
 {
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, resource_shape);
     Resource *o = NULL;
     struct err e = {0};
     if (body != NULL && resources_read(body, noun->kind, &o, &e) < 0)
