@@ -16,6 +16,7 @@
 #include "manager/rotator.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
+#include "manager/trial/trial.h"
 #include "proto/node.pb-c.h"
 
 struct leader {
@@ -28,6 +29,7 @@ struct leader {
     struct logbroker *logbroker;
     struct endpoints *endpoints;
     struct netkeys *netkeys;
+    struct trials *trials;
     struct host_ports *host_ports;
     struct rotator *rotator;
 };
@@ -152,6 +154,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->logbroker = logbroker_new(loop, store, &logbroker_ops, l);
     l->endpoints = endpoints_new(loop, store, &endpoints_ops, l);
     l->netkeys = netkeys_new(loop, store, &netkeys_ops, l);
+    l->trials = trials_new(loop, store, send_note, l);
     l->rotator = rotator_new(loop, store);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
@@ -168,6 +171,7 @@ void leader_free(struct leader *l)
     scheduler_free(l->scheduler);
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
+    trials_free(l->trials);
     rotator_free(l->rotator);
     netkeys_free(l->netkeys);
     endpoints_free(STEAL(l->endpoints));
@@ -208,6 +212,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         endpoints_on_verified(l->endpoints, node, p, n);
     else if (method == METHOD__NETWORK_PROBED)
         endpoints_on_probed(l->endpoints, node, p, n);
+    else if (method == METHOD__GATE_ANSWER)
+        trials_on_answer(l->trials, node, p, n);
     else
         dispatcher_on_note(l->dispatcher, conn, node, method, p, n);
 }
