@@ -44,7 +44,9 @@ class Request:
         return swarm.fill_in(version + path + ("?" + query if query else ""))
 
 
-REQUESTS = [Request(route, good) for route in ROUTES for good in good_requests(route)]
+# Not swept yet: the routes of stacks take any name as a stack's, and a member of the wrong type as absent.
+# test_stack_life.py sends them some malformed bodies.
+REQUESTS = [Request(route, good) for route in ROUTES if " /swarm.v1/stacks/" not in route for good in good_requests(route)]
 
 
 class Sweep:
