@@ -130,6 +130,9 @@ static void on_node_call(struct peer *p, uint16_t method, uint64_t call_id, cons
         rpc_fail(p->conn, call_id, ERR_DENIED, "this node is part of the swarm already");
     } else if (n > max) {
         rpc_fail(p->conn, call_id, ERR_LIMIT, "the call is larger than it may be");
+    } else if (method == METHOD__RENEW && node->o->left) {
+        rpc_fail(p->conn, call_id, ERR_DENIED,
+                 "this node has left the swarm: leave with --force, and join again");
     } else if (method == METHOD__RENEW && !guest_may_renew(&p->place, loop_now_ms(g->loop))) {
         rpc_fail(p->conn, call_id, ERR_LIMIT,
                  "this node has got many certificates a moment ago: try again in a minute");

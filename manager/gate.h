@@ -13,7 +13,8 @@
  * from the store loses its connections at once.
  *
  * A node whose certificate has ended may ask who leads and RENEW, and nothing else; a session ends
- * when the certificate that it began with does, and the agent comes back with its new one.
+ * when the certificate that it began with does, and the agent comes back with its new one. One that
+ * has left gets none: whoever has kept its key would follow a rotation that does not show it.
  *
  * What one caller can take of us: strangers and the refused get one answer, in frames of some KiB,
  * and share GATE_STRANGERS_MAX places, GATE_STRANGERS_OF_ONE for an address. A node has

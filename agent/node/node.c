@@ -452,12 +452,14 @@ static void be_manager(struct node *n, const NodeChanged *c)
 
 void node_on_changed(struct node *n, const NodeChanged *c)
 {
-    if (n->state != NODE_ACTIVE || n->leave != LEAVE_NOT || n->request == REQUEST_INIT)
+    if (n->state != NODE_ACTIVE || n->leave != LEAVE_NOT)
+        return;
+    roots_on_wanted(n, c->roots); /* also of a cluster that is being forced: it says it once */
+    if (n->request == REQUEST_INIT)
         return;
     drop_promotion(n); /* this is newer */
     n->n_managers = c->n_managers;
     renew_policy(n, c->certificate_life_ns);
-    roots_on_wanted(n, c->roots);
     if (c->role == NODE_SPEC__ROLE__MANAGER && c->manager != NULL) {
         be_manager(n, c);
     } else if (c->role == NODE_SPEC__ROLE__WORKER && n->id.role == NODE_SPEC__ROLE__MANAGER) {

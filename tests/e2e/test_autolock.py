@@ -4,6 +4,7 @@ import base64
 import json
 import pathlib
 import re
+import subprocess
 
 import pytest
 
@@ -207,6 +208,34 @@ def test_who_missed_a_rotation_opens_with_the_old_key_and_follows(swarm):
         unlock(swarm, host, swarm.key)
     wait_for_managers(swarm, "h3", 3)
     assert docker(swarm, "h3", "secret", "ls", "--format", "{{.Name}}") == "hush"
+
+
+def test_the_root_is_rotated_under_the_lock_and_waits_for_who_is_locked(swarm):
+    hosts, root, key = ("h1", "h2", "h3"), pathlib.Path(swarm.dir, "next.crt"), pathlib.Path(swarm.dir, "next.key")
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj",
+                    "/CN=next", "-days", "3650", "-keyout", key, "-out", root], check=True, capture_output=True)
+    old = own_file(swarm, "h3", "root.crt").read_text()
+    restart_locked(swarm, "h3")
+    wait_until(lambda: swarm.swarm("h1", "ca", "--rotate", "-d", "--ca-cert", str(root), "--ca-key", str(key)), 30,
+               "the rotation begins")
+    wait_until(lambda: "waits for 1 node: h3" in swarm.docker("h1", "info").stderr, 60, "all but h3 have renewed")
+    assert own_file(swarm, "h3", "root.crt").read_text() == old
+
+    swarm.kill("h2")  # h1 has a majority again only with h3, which knows nothing of the next root
+    unlock(swarm, "h3", swarm.key)
+    wait_until(lambda: own_file(swarm, "h3", "root.crt").read_text() == root.read_text(), 60, "the root is the swarm's")
+    swarm.restart("h2")
+    assert state(swarm, "h2") == "locked"
+    unlock(swarm, "h2", swarm.key)  # with the papers of the step before
+    wait_until(lambda: not swarm.api("h1").get("/v1.47/swarm").json["RootRotationInProgress"], 60, "the rotation ends")
+    wait_for_managers(swarm, "h1", 3)
+
+    needles = {"any key": b"PRIVATE KEY", "root key": key.read_bytes().splitlines()[1],
+               "unlock key": base64.b64decode(swarm.key.removeprefix("SWMKEY-1-") + "=")}
+    for host in hosts:
+        assert own_file(swarm, host, "root.crt").read_text() == root.read_text()
+        assert kept(swarm, host) == {"locked.bin"} and places_of(swarm, host, needles) == set()
+    assert docker(swarm, "h1", "swarm", "unlock-key", "-q") == swarm.key
 
 
 def test_who_is_demoted_needs_no_key_any_more(swarm):

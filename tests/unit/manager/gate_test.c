@@ -117,6 +117,23 @@ START_TEST(a_removed_node_loses_its_connection)
 }
 END_TEST
 
+START_TEST(a_node_that_has_left_gets_no_certificate)
+{
+    setup();
+    char why[ERR_MSG_BYTES];
+    struct paper p = given_worker("w");
+    Node *o = node_copy(the_node(g, "w")->o);
+    o->left = true;
+    Change *c = given_change(g);
+    change_put_node(c, o);
+    given_update(g, c);
+    ck_assert_int_eq(try("swarm-rpc", &p, METHOD__RENEW, why), ERR_DENIED);
+    ck_assert_ptr_nonnull(strstr(why, "has left"));
+    paper_done(&p);
+    teardown();
+}
+END_TEST
+
 START_TEST(who_leads_no_more_says_so_and_ends_every_line)
 {
     setup();
@@ -404,9 +421,9 @@ END_TEST
 UNIT_MAIN("manager/gate", each_protocol_lets_in_whom_it_should,
           wrong_ca_expired_and_unknown_each_hear_their_own_words,
           a_stranger_that_hangs_up_is_heard_of, a_removed_node_loses_its_connection,
-          who_leads_no_more_says_so_and_ends_every_line, a_session_ends_with_its_certificate,
-          who_is_refused_hears_it_once_and_is_gone, long_frames_are_taken_from_nodes_only,
-          calls_of_nodes_are_as_large_as_they_need_to_be,
+          a_node_that_has_left_gets_no_certificate, who_leads_no_more_says_so_and_ends_every_line,
+          a_session_ends_with_its_certificate, who_is_refused_hears_it_once_and_is_gone,
+          long_frames_are_taken_from_nodes_only, calls_of_nodes_are_as_large_as_they_need_to_be,
           a_node_whose_connections_break_does_not_fill_the_log,
           one_address_cannot_take_all_places_of_strangers,
           those_without_a_certificate_take_no_places_of_nodes,

@@ -101,6 +101,28 @@ START_TEST(what_the_leader_has_not_heard_is_said_again)
 }
 END_TEST
 
+/* The new cluster leads, and begins sessions, before its host has answered the request for it. */
+START_TEST(what_is_wanted_while_a_new_cluster_is_forced_is_not_lost)
+{
+    begin();
+    uint8_t digest[X509_DIGEST_BYTES] = {0};
+    RootsWanted w = ROOTS_WANTED__INIT;
+    NodeChanged c = NODE_CHANGED__INIT;
+    w.digest = (ProtobufCBinaryData){sizeof(digest), digest};
+    w.step = 1;
+    c.roots = &w;
+    node.request = REQUEST_INIT;
+    node_on_changed(&node, &c);
+    loop_manual_advance(node.loop, 200);
+    ck_assert_uint_eq(n_renewals, 0);
+    node.request = REQUEST_NONE;
+    loop_manual_advance(node.loop, 60000);
+    ck_assert_uint_eq(n_renewals, 1);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("agent/node/roots", a_node_that_has_other_roots_renews_and_says_nothing,
           what_the_disk_has_not_taken_is_not_said_to_be_kept,
-          what_the_leader_has_not_heard_is_said_again)
+          what_the_leader_has_not_heard_is_said_again,
+          what_is_wanted_while_a_new_cluster_is_forced_is_not_lost)
