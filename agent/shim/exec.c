@@ -344,6 +344,13 @@ static void end_reports(struct shim *s, struct exec_slot *x)
         control_exec_begun(s, x);
 }
 
+/* Its exit was taken for an orphan's, and the pid may be anybody's by now. */
+static bool was_reaped(pid_t pid)
+{
+    siginfo_t info;
+    return waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) < 0 && errno == ECHILD;
+}
+
 void exec_on_report(struct shim *s, struct exec_slot *x)
 {
     struct report r;
@@ -355,7 +362,10 @@ void exec_on_report(struct shim *s, struct exec_slot *x)
     if (rv > 0 && r.kind == REPORT_PID) {
         const char *what;
         x->pid = r.pid;
-        if ((x->flags & SHIM_TIMED_OUT) != 0) {
+        if (was_reaped(x->pid)) { /* killed before the helper could name it */
+            end_reports(s, x);
+            finish(s, x, 128 + SIGKILL);
+        } else if ((x->flags & SHIM_TIMED_OUT) != 0) {
             kill(x->pid, SIGKILL); /* its time was up before we knew whom to kill */
         } else if (launch_limit(s, x->pid, &what)) {
             (void)!write(x->sync, "", 1); /* if it was killed meanwhile, its exit tells */

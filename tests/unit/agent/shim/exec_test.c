@@ -3,7 +3,9 @@
  * tests/unit/agent/runtime/runtime_test.c. Needs root. */
 #include "tests/unit/agent/runtime/rig.h"
 
+#include <sys/ptrace.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 
 #include "agent/runtime/cgroup_driver.h"
 
@@ -325,6 +327,42 @@ START_TEST(a_run_that_ends_before_its_helper_has_begun_all_the_same)
 }
 END_TEST
 
+/* `kill -9 -1` in the container meets the process while its helper, which we hold up by tracing it,
+ * has not told its pid yet. */
+START_TEST(a_process_that_is_killed_before_the_shim_knows_it_ends_its_exec)
+{
+    struct container_spec spec = given_container();
+    const char *const args[] = {"true", NULL};
+    const struct runtime_exec x = {.args = args};
+    const struct container_info info = rig_info(&r, spec.id);
+    CLEANUP(freep) char *cgroup = xstrdup(info.cgroup_path);
+    struct answer a = {0};
+    unsigned long process;
+    pid_t helper;
+    int status;
+    set_frozen(cgroup, "1");
+    runtime_exec(r.rt, spec.id, &x, rig_on_exec, &a);
+    while ((helper = other_than(info.pid, spec.id)) == 0)
+        uv_run(&r.uv, UV_RUN_NOWAIT);
+    long options = PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK;
+    ck_assert_int_eq(ptrace(PTRACE_SEIZE, helper, NULL, options), 0);
+    set_frozen(cgroup, "0");
+    ck_assert_int_eq(waitpid(helper, &status, __WALL), helper);
+    ck_assert_int_eq(ptrace(PTRACE_GETEVENTMSG, helper, NULL, &process), 0);
+    ck_assert_uint_gt(process, 1);
+    ck_assert_int_eq(kill((pid_t)process, SIGKILL), 0);
+    while (waitpid((pid_t)process, &status, __WALL) > 0 && !WIFSIGNALED(status))
+        ;
+    while (kill((pid_t)process, 0) == 0) /* until the shim has reaped it */
+        usleep(1000);
+    ck_assert_int_eq(ptrace(PTRACE_DETACH, helper, NULL, NULL), 0);
+    rig_run_until(&r, &a.done);
+    ok(a);
+    ck_assert_int_eq(a.exit_code, 137);
+    rig_down(&r);
+}
+END_TEST
+
 /* Whoever may trace in the container can take over a process that has joined it. */
 START_TEST(a_process_that_waits_to_exec_has_nothing_of_the_hosts)
 {
@@ -430,5 +468,6 @@ UNIT_MAIN("agent/shim/exec", a_timeout_holds_before_there_is_a_process,
           a_container_without_rights_takes_execs_all_the_same,
           what_is_no_pipe_is_the_containers_own_null,
           a_run_that_ends_before_its_helper_has_begun_all_the_same,
+          a_process_that_is_killed_before_the_shim_knows_it_ends_its_exec,
           a_process_that_waits_to_exec_has_nothing_of_the_hosts,
           a_container_that_divides_its_group_takes_execs, runs_never_take_a_health_checks_place)
