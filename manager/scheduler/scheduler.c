@@ -32,7 +32,8 @@ struct scheduler {
     struct nodeset nodes;
     struct backlog backlog;
     struct scheduler_numbers numbers;
-    bool retry; /* something changed that may help those who wait */
+    bool retry;   /* something changed that may help those who wait */
+    bool requeue; /* the backlog is made anew when all events of the entry are told */
 };
 
 static bool is_waiting(const struct task *t)
@@ -98,8 +99,18 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
             retry(s);
         /* What is on its way to that node will be skipped, and has left the backlog. */
         if (e->type == STORE_REMOVED && s->pass.flight != NULL)
-            queue_all(s);
+            s->requeue = true;
     }
+}
+
+/* Not sooner: the store has the whole entry already, and a later event would queue a task twice. */
+static void on_commit(struct store_watcher *w, uint64_t index)
+{
+    struct scheduler *s = CONTAINER_OF(w, struct scheduler, watcher);
+    (void)index;
+    if (s->requeue)
+        queue_all(s);
+    s->requeue = false;
 }
 
 static void on_reset(struct store_watcher *w)
@@ -246,7 +257,8 @@ struct scheduler *scheduler_new(struct loop *loop, struct store *store)
     nodeset_init(&s->nodes, store);
     backlog_init(&s->backlog);
     pass_init(&s->pass, loop, store, "scheduler", decide, failed);
-    s->watcher = (struct store_watcher){.on_event = on_event, .on_reset = on_reset};
+    s->watcher =
+        (struct store_watcher){.on_event = on_event, .on_commit = on_commit, .on_reset = on_reset};
     store_watch(store, &s->watcher);
     queue_all(s);
     return s;

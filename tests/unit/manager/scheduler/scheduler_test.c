@@ -266,8 +266,42 @@ START_TEST(a_task_whose_node_is_removed_while_it_is_assigned_gets_another)
 }
 END_TEST
 
+START_TEST(a_task_that_comes_in_one_entry_with_a_nodes_removal_is_placed_once)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    given_node(g, "b");
+    struct id gone = given_node(g, "c");
+    given_service(g, "db", 1);
+    given_pending(g, "db", 1, 1);
+    ServiceSpec *spec = given_spec("web", 2);
+    placement_of(spec)->max_replicas = 1;
+    given_service_of(g, spec);
+    loopback_hold(g->loopback, true);
+    Change *c = given_change(g);
+    change_remove_node(c, gone);
+    change_create_task(c, &(struct new_task){.id = id_new(g->loop),
+                                             .service_id = the_service(g, "web")->id,
+                                             .slot = 1,
+                                             .state = TASK_STATE__PENDING,
+                                             .desired = TASK_STATE__RUNNING});
+    store_update(g->store, c, NULL, NULL);
+    struct scheduler *s = scheduler_new(g->loop, g->store);
+    given_wait(g, 20);
+    ck_assert_uint_eq(loopback_waiting(g->loopback), 2);
+    loopback_hold(g->loopback, false);
+    given_wait(g, 200);
+    given_pending(g, "web", 2, 2);
+    given_wait(g, 200);
+    ck_assert_uint_eq(placed_on(g, "web", "a") + placed_on(g, "web", "b"), 2);
+    scheduler_free(s);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/scheduler/scheduler", a_service_spreads_over_the_emptiest_nodes,
           a_task_whose_node_is_removed_while_it_is_assigned_gets_another,
+          a_task_that_comes_in_one_entry_with_a_nodes_removal_is_placed_once,
           racks_get_equal_shares_however_many_nodes_they_have,
           no_more_than_the_maximum_goes_to_a_node_and_the_rest_say_why,
           a_waiting_task_is_placed_when_resources_become_free, a_host_port_is_given_once_per_node,
