@@ -193,6 +193,14 @@ static char *command_text(const struct container_view *v)
     return text;
 }
 
+static void add_mode(json_t *host, const char *key, bool is_hosts, const char *container)
+{
+    if (is_hosts)
+        json_object_set_new(host, key, json_string("host"));
+    else if (container[0] != '\0')
+        json_object_set_new(host, key, json_sprintf("container:%s", container));
+}
+
 json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
 {
     CLEANUP(freep) char *command = command_text(v);
@@ -213,6 +221,8 @@ json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
         host_config_pairs(v->labels, v->n_labels), "State", container_state_word(v), "Status",
         buf_str(&status), "HostConfig", "NetworkMode", network_json_of_mode(v->network_mode),
         "NetworkSettings", "Networks", endpoints_json(v), "Mounts", mounts_json(v));
+    if (v->standalone != NULL)
+        add_mode(json_object_get(j, "HostConfig"), "NetworkMode", false, v->standalone->network_of);
     buf_done(&status);
     return j;
 }
@@ -302,14 +312,6 @@ static json_t *network_settings_json(const struct container_view *v)
                      v->gateway, "IPAddress", v->ip, "MacAddress", v->mac, "IPPrefixLen",
                      (int)v->ip_prefix, "IPv6Gateway", "", "GlobalIPv6Address", "", "Networks",
                      endpoints_json(v));
-}
-
-static void add_mode(json_t *host, const char *key, bool is_hosts, const char *container)
-{
-    if (is_hosts)
-        json_object_set_new(host, key, json_string("host"));
-    else if (container[0] != '\0')
-        json_object_set_new(host, key, json_sprintf("container:%s", container));
 }
 
 static void add_standalone(json_t *j, const Standalone *o)

@@ -179,7 +179,9 @@ static void make_security(struct container_spec *s, const ContainerSpec *c)
     s->privileged = c->privileged;
     s->unmask_paths = c->unmask_paths;
     s->no_new_privs = !c->allow_new_privileges && !c->privileged;
-    s->userns = strcmp(c->userns_mode, "host") == 0 ? USERNS_HOST : USERNS_DEFAULT;
+    s->userns = strcmp(c->userns_mode, "host") == 0      ? USERNS_HOST
+                : strcmp(c->userns_mode, "private") == 0 ? USERNS_PRIVATE
+                                                         : USERNS_DEFAULT;
     if (strcmp(c->seccomp, "unconfined") == 0) {
         s->seccomp = SECCOMP_UNCONFINED;
     } else if (c->seccomp[0] != '\0' && strcmp(c->seccomp, "default") != 0) {

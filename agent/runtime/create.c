@@ -114,6 +114,11 @@ int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint3
         return err_set(e, ERR_PRECONDITION,
                        "it gets the user ids of container %.12s, which has none: start that first",
                        spec->beside.id);
+    if (other->record.id_base == 0 && spec->userns == USERNS_PRIVATE)
+        return err_set(e, ERR_INVALID,
+                       "container %.12s has the host's user ids, and so would one that joins it: "
+                       "leave out --userns private, or give that container ids of its own",
+                       spec->beside.id);
     *ret_base = other->record.id_base;
     (void)idranges_claim(rt->ids,
                          *ret_base); /* the host's, or an earlier pool's, are not counted */

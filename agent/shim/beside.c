@@ -8,7 +8,8 @@
 
 #include "agent/shim/text.h"
 
-#define KILL_MS 10000
+#define KILL_MS  10000
+#define START_MS 20000
 
 uint64_t beside_namespaces(const struct plan *p)
 {
@@ -56,6 +57,27 @@ pid_t beside_clone(struct shim *s, struct clone_args args)
         return -1; /* the child ends when it hears that we have gone */
     errno = told < 0 ? -told : 0;
     return told < 0 ? -1 : told;
+}
+
+int beside_check_start(struct shim *s)
+{
+    static const struct report late = {
+        .kind = REPORT_FAILED,
+        .error = ETIMEDOUT,
+        .what = "start among the other container's processes, which may have stopped it"};
+    bool waits = s->status.state == SHIM_STATE_SETUP || s->status.state == SHIM_STATE_STARTING;
+    if (!waits || s->ending || (s->plan->flags & PLAN_JOIN_PIDS) == 0) {
+        s->waiting_until_ms = 0;
+        return -1;
+    }
+    int64_t now = shim_now_ms();
+    if (s->waiting_until_ms == 0)
+        s->waiting_until_ms = now + START_MS;
+    if (now < s->waiting_until_ms)
+        return (int)(s->waiting_until_ms - now);
+    s->failure = late;
+    sys_pidfd_send_signal(s->pidfd, SIGKILL);
+    return -1;
 }
 
 /* Who is in its control group, one a line. */

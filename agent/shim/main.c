@@ -19,6 +19,7 @@
 #include <sys/wait.h>
 #include <time.h>
 
+#include "agent/shim/beside.h"
 #include "agent/shim/control.h"
 #include "agent/shim/exec.h"
 #include "agent/shim/launch.h"
@@ -218,10 +219,16 @@ static int readable(const struct shim *s, const struct log_stream *from, enum re
     return s->ending || relay_holds(&s->relay, stream) ? -1 : from->fd;
 }
 
+/* -1 is never. */
+static int sooner(int a, int b)
+{
+    return a < 0 || (b >= 0 && b < a) ? b : a;
+}
+
 static int timeout_ms(struct shim *s)
 {
     int execs = exec_check_deadlines(s), relay = relay_timeout_ms(&s->relay);
-    return execs < 0 || (relay >= 0 && relay < execs) ? relay : execs;
+    return sooner(sooner(execs, relay), beside_check_start(s));
 }
 
 struct polled {

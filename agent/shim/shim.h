@@ -46,6 +46,7 @@ struct shim {
     /* The request that waits for the container's child: PLAN, then START. */
     int waiting_conn;
     uint64_t waiting_tag;
+    int64_t waiting_until_ms; /* of beside_check_start(); 0 = it does not watch */
 
     int sync;  /* the child's reports, -1 = closed */
     int pidfd; /* of the container's first process, -1 = none */

@@ -1,4 +1,5 @@
 """What a container has of others and of its host: parts of volumes, volumes, namespaces, devices."""
+import json
 import os
 import re
 import subprocess
@@ -185,6 +186,8 @@ def test_a_sidecar_sees_the_network_and_the_processes_of_another(docker):
     for options, why in ((["-p", 80], "port publishing"), (["-h", "x"], "hostname"), (["--pid", "container:peer"], "the same container"),
                          (["--sysctl", "net.ipv4.ip_forward=1"], "not one of the container's own")):
         assert why in docker.refusal("run", "--rm", *net, *options, docker.image, "true")
+    listed = json.loads(docker.lab.exec("h1", "curl", "-s", "--unix-socket", "/run/swarm/swarm.sock", "http://h/containers/json").stdout)
+    assert [c["HostConfig"]["NetworkMode"] for c in listed if c["Names"] == ["/side"]] == ["container:" + web]
     assert "name that one" in docker.refusal("create", "--network", "container:side", docker.image, "true")
     assert "cannot be connected" in docker.refusal("network", "connect", "app", "side")
 
@@ -209,6 +212,26 @@ def test_a_sidecar_goes_beside_a_task_and_beside_one_of_the_host_s_network(docke
     docker("service", "rm", "app")
     docker.start("open", FOR_EVER, "--network", "host")
     assert shared(on_host(docker, NAMESPACES), docker.once(NAMESPACES, "--network", "container:open")) == {"net"}
+
+
+def test_who_asks_for_private_ids_never_gets_the_host_s_from_another(docker):
+    docker.start("open", FOR_EVER, "--userns", "host")
+    docker.start("shut", FOR_EVER)
+    for flag in ("--network", "--pid"):
+        refused, done = (docker.lab.swarm("h1", "run", "--rm", "--userns", "private", flag, "container:" + other, docker.image,
+                                          "cat", "/proc/self/uid_map", check=False) for other in ("open", "shut"))
+        assert "has the host's user ids" in refused.stderr
+        assert done.stdout.split()[2] == "65536"
+
+
+@pytest.mark.skipif(not os.environ.get("SWARM_TEST_LONG"), reason="waits for a time-out")
+def test_a_container_that_stops_all_it_sees_holds_no_sidecar_s_start_for_ever(docker):
+    docker.start("hostile", "while :; do kill -STOP -1; done 2>/dev/null")
+    for _ in range(20):
+        done = docker.attempt("run", "-d", "--pid", "container:hostile", docker.image, "sleep", 100000)
+        if done.returncode != 0:
+            break
+    assert b"may have stopped it" in done.stderr
 
 
 def test_ps_says_sizes_when_asked(docker):

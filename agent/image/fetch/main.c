@@ -9,6 +9,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 
 #include "agent/image/fetch/out.h"
@@ -40,6 +41,9 @@ int main(int argc, char **argv)
         return 2;
     }
     signal(SIGPIPE, SIG_IGN); /* a child that ends early is told by its exit */
+    /* Before any child gives up capabilities or enters a user namespace: from then on root in a
+     * container with the host's pids could trace it, while it has descriptors of the host yet. */
+    prctl(PR_SET_DUMPABLE, 0);
     umask(022);
     int rv = job_read(&job, JOB_FD, &e);
     if (rv == 0) {
