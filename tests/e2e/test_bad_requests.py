@@ -18,9 +18,9 @@ LONG = os.environ.get("SWARM_TEST_LONG") == "1"
 pytestmark = pytest.mark.timeout(1800 if LONG else 180)
 
 SAME = object()
-# Three that Docker answers with 500, and scripts look for; and a registry that is out of a lab's reach.
+# Four that Docker answers with 500, and scripts look for; and a registry that is out of a lab's reach.
 NOT_THE_CLIENTS = re.compile(r"500 network .* not found|500 .*update out of sequence|500 .*desc = constraint |"
-                             r"503 .*Could not resolve host", re.DOTALL)
+                             r"500 unsupported registryAuthFrom value|503 .*Could not resolve host", re.DOTALL)
 
 
 class Request:
@@ -262,7 +262,7 @@ def test_the_wrong_method(sweep):
         path = request.target(sweep.swarm, version="").split("?")[0]
         for method in ("GET", "HEAD", "POST", "PUT", "DELETE", "PATCH", "OPTIONS", "TRACE", "CONNECT", "get", "BREW"):
             if method != request.method and not is_a_route(method, path):
-                sweep.ask(request, method, [400, 404] if request.good.host == "h1" else [400, 503], method=method)
+                sweep.ask(request, method, [400, 404], method=method)
     sweep.end()
 
 

@@ -215,10 +215,12 @@ def test_its_logs_are_read_and_followed(docker):
     assert len(docker("h2", "service", "logs", "--raw", "--tail", "1", "web").splitlines()) >= 2
     task = docker("h1", "service", "ps", "-q", "--filter", "desired-state=running", "web").splitlines()[0]
     assert "serving two" in docker("h1", "service", "logs", "--timestamps", "--no-trunc", task)
-    follower = docker.popen("h1", "service", "logs", "-f", "--tail", "0", "web")
+    follower = docker.popen("h1", "service", "logs", "-f", "--tail", "1", "web")
     try:
+        assert "web." in follower.stdout.readline()  # it listens
         docker("h1", "service", "update", "--force", "web")
-        assert "web." in follower.stdout.readline()
+        task = docker("h1", "service", "ps", "-q", "--filter", "desired-state=running", "web").splitlines()[0]
+        assert any(task[:12] in line for line in follower.stdout)
     finally:
         follower.kill()
         follower.communicate()
