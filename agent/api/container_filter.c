@@ -3,24 +3,10 @@
 #include <string.h>
 
 #include "agent/api/container_json.h"
+#include "agent/api/host_config.h"
 #include "agent/api/network_json.h"
+#include "agent/executor/local_id.h"
 #include "common/mem.h"
-
-static bool is_named(const struct container_view *v, const char *wanted)
-{
-    if (wanted[0] == '/')
-        wanted++;
-    size_t n = strlen(wanted);
-    if (n > 1 && wanted[0] == '^') { /* "^/?name$", the one pattern that scripts use */
-        CLEANUP(freep) char *text = xstrdup(wanted + 1 + (wanted[1] == '/'));
-        n = strlen(text);
-        bool whole = n > 0 && text[n - 1] == '$';
-        if (whole)
-            text[n - 1] = '\0';
-        return whole ? strcmp(v->name, text) == 0 : strncmp(v->name, text, n) == 0;
-    }
-    return strstr(v->name, wanted) != NULL;
-}
 
 static bool is_made_from(const struct container_view *v, const char *image)
 {
@@ -47,25 +33,27 @@ static bool on_network(const struct container_view *v, const char *wanted)
     const char *name = network_json_of_mode(v->network_mode);
     for (size_t i = 0; i < v->n_networks; i++)
         if (strcmp(v->networks[i].name, wanted) == 0 ||
-            (wanted[0] != '\0' && strncmp(v->networks[i].id.s, wanted, strlen(wanted)) == 0))
+            (wanted[0] != '\0' &&
+             strncmp(local_id_of(&v->networks[i]).s, wanted, strlen(wanted)) == 0))
             return true;
     return strcmp(name, wanted) == 0 ||
            (wanted[0] != '\0' && strncmp(network_json_id(name), wanted, strlen(wanted)) == 0);
 }
 
-static bool has_port(const struct container_view *v, const char *wanted, bool published)
+/* `wanted`: "80", "8000-8080/udp". */
+static bool is_port(const char *wanted, unsigned long port, const char *protocol)
 {
     char *end;
     unsigned long first = strtoul(wanted, &end, 10);
     unsigned long last = *end == '-' ? strtoul(end + 1, &end, 10) : first;
-    const char *proto = *end == '/' ? end + 1 : "tcp";
-    for (size_t i = 0; i < v->n_ports; i++) {
-        const PortConfig *p = v->ports[i];
-        bool is_udp = p->protocol == PORT_CONFIG__PROTOCOL__UDP;
-        uint32_t port = published ? p->published_port : p->target_port;
-        if (port >= first && port <= last && is_udp == (strcmp(proto, "udp") == 0))
+    return port >= first && port <= last && strcmp(*end == '/' ? end + 1 : "tcp", protocol) == 0;
+}
+
+static bool publishes(const struct container_view *v, const char *wanted)
+{
+    for (size_t i = 0; i < v->n_ports; i++)
+        if (is_port(wanted, v->ports[i]->published_port, host_config_protocol(v->ports[i])))
             return true;
-    }
     return false;
 }
 
@@ -74,8 +62,6 @@ static bool fits(const void *container, const char *key, const char *wanted)
     const struct container_view *v = container;
     if (strcmp(key, "id") == 0)
         return strncmp(v->id, wanted, strlen(wanted)) == 0;
-    if (strcmp(key, "name") == 0)
-        return is_named(v, wanted);
     if (strcmp(key, "status") == 0)
         return strcmp(container_state_word(v), wanted) == 0;
     if (strcmp(key, "label") == 0)
@@ -90,11 +76,11 @@ static bool fits(const void *container, const char *key, const char *wanted)
         return on_network(v, wanted);
     if (strcmp(key, "volume") == 0)
         return has_volume(v, wanted);
-    if (strcmp(key, "publish") == 0 || strcmp(key, "expose") == 0)
-        return has_port(v, wanted, strcmp(key, "publish") == 0);
+    if (strcmp(key, "publish") == 0)
+        return publishes(v, wanted);
     if (strcmp(key, "is-task") == 0)
         return (v->task_id[0] != '\0') == (strcmp(wanted, "true") == 0);
-    return true; /* before, since: times, compared by the caller */
+    return true; /* before, since, name, expose: compared elsewhere */
 }
 
 const char *const container_filter_keys[] = {"ancestor", "before",  "exited", "expose", "health",
@@ -113,16 +99,35 @@ int container_filter_check(struct container_filter *f, struct err *e)
         if (states[s] == NULL)
             return err_set(e, ERR_INVALID, "invalid filter 'status=%.40s'", v);
     }
+    for (size_t i = 0; (v = filters_next(&f->given, "name", &i)) != NULL;)
+        if (name_patterns_add(&f->names, v, e) < 0)
+            return ERR_INVALID;
     f->all = f->all || filters_has(&f->given, "status") || filters_has(&f->given, "exited");
     return 0;
 }
 
-bool container_filter_matches(const struct container_filter *f, const struct container_view *v)
+bool container_filter_matches(struct container_filter *f, const struct container_view *v)
 {
     if (!f->all && v->state != CONTAINER_RUNNING && !v->restarting)
         return false;
     if ((f->before_ns != 0 && v->created_ns >= f->before_ns) ||
         (f->since_ns != 0 && v->created_ns <= f->since_ns))
         return false;
+    if (filters_has(&f->given, "name") && !name_patterns_match(&f->names, v->name))
+        return false;
     return filters_match_all(&f->given, fits, v);
+}
+
+bool container_filter_exposes(const struct container_filter *f, const json_t *summary)
+{
+    const char *wanted;
+    json_t *p;
+    size_t k;
+    for (size_t i = 0; (wanted = filters_next(&f->given, "expose", &i)) != NULL;)
+        json_array_foreach(json_object_get(summary, "Ports"), k, p)
+            if (is_port(wanted,
+                        (unsigned long)json_integer_value(json_object_get(p, "PrivatePort")),
+                        json_string_value(json_object_get(p, "Type"))))
+                return true;
+    return !filters_has(&f->given, "expose");
 }

@@ -7,6 +7,7 @@
 
 #include "agent/api/host_config.h"
 #include "agent/api/network_json.h"
+#include "agent/executor/local_id.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -150,7 +151,8 @@ static json_t *endpoints_json(const struct container_view *v)
         return j;
     for (size_t i = 0; i < v->n_networks; i++) {
         const struct container_network *n = &v->networks[i];
-        const struct endpoint p = {.network_id = n->id.s,
+        const struct shown_id id = local_id_of(n);
+        const struct endpoint p = {.network_id = id.s,
                                    .ip = n->ip.s,
                                    .ip6 = n->ip6.s,
                                    .gateway = n->gateway.s,
@@ -331,6 +333,22 @@ static void add_standalone(json_t *j, const Standalone *o)
     json_object_set_new(j, "RestartCount", json_integer(o->restarts));
 }
 
+/* They lie beside upper/ (runtime.h); who shares another's network has that one's. Empty before the
+ * first start, as in Docker. */
+static void add_etc_paths(json_t *j, const struct container_view *v)
+{
+    static const char *const files[][2] = {
+        {"HostsPath", "hosts"}, {"HostnamePath", "hostname"}, {"ResolvConfPath", "resolv.conf"}};
+    bool shares = v->standalone != NULL && v->standalone->network_of[0] != '\0';
+    const char *own = strstr(v->upper_path, v->id);
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++)
+        json_object_set_new(
+            j, files[i][0],
+            own == NULL ? json_string("")
+                        : json_sprintf("%.*s%s/%s", (int)(own - v->upper_path), v->upper_path,
+                                       shares ? v->standalone->network_of : v->id, files[i][1]));
+}
+
 json_t *container_inspect_json(const struct container_view *v)
 {
     CLEANUP(freep) char *slashed = xasprintf("/%s", v->name);
@@ -345,6 +363,7 @@ json_t *container_inspect_json(const struct container_view *v)
         "HostConfig", host_config_json(v), "Mounts", mounts_json(v), "Config", config_json(v),
         "NetworkSettings", network_settings_json(v), "ProcessLabel", "", "AppArmorProfile", "",
         "GraphDriver", "Name", "overlay2", "Data", "UpperDir", v->upper_path);
+    add_etc_paths(j, v);
     if (v->standalone != NULL)
         add_standalone(j, v->standalone);
     return j;

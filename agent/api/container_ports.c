@@ -7,6 +7,8 @@
 #include "agent/image/image.h"
 #include "common/json.h"
 
+#define LISTED_MAX 256 /* in `docker ps`: each is compared with all before it */
+
 /* "80/tcp" each; NULL: none. */
 static char *const *of_image(struct api *a, const struct container_view *v)
 {
@@ -16,30 +18,41 @@ static char *const *of_image(struct api *a, const struct container_view *v)
     return image != NULL ? image->config->exposed_ports : NULL;
 }
 
-static bool is_listed(const json_t *ports, size_t n, json_int_t number, const char *type)
+static void list_once(json_t *ports, const char *port)
 {
-    for (size_t i = 0; i < n; i++) {
-        const json_t *p = json_array_get(ports, i);
+    char *end;
+    json_int_t number = strtol(port, &end, 10);
+    const char *type = *end == '/' ? end + 1 : "tcp";
+    json_t *p;
+    size_t i;
+    json_array_foreach(ports, i, p)
         if (json_integer_value(json_object_get(p, "PrivatePort")) == number &&
             strcmp(json_string_value(json_object_get(p, "Type")), type) == 0)
-            return true;
-    }
-    return false;
+            return;
+    json_array_append_new(ports, json_pack("{s:I s:s}", "PrivatePort", number, "Type", type));
+}
+
+/* What `--expose` has said, among the rest; NULL: nothing. Most need no parsing to tell. */
+static json_t *asked_of(const struct container_view *v)
+{
+    const char *text = v->standalone != NULL ? v->standalone->json : "";
+    return strstr(text, "\"ExposedPorts\"") != NULL ? json_parse(text, strlen(text), NULL) : NULL;
 }
 
 void api_exposed_list(struct api *a, json_t *summary, const struct container_view *v)
 {
-    json_t *ports = json_object_get(summary, "Ports");
-    size_t n_published = json_array_size(ports);
-    char *const *port = v->state == CONTAINER_RUNNING ? of_image(a, v) : NULL;
-    for (; port != NULL && *port != NULL; port++) {
-        char *end;
-        json_int_t number = strtol(*port, &end, 10);
-        const char *type = *end == '/' ? end + 1 : "tcp";
-        if (!is_listed(ports, n_published, number, type))
-            json_array_append_new(ports,
-                                  json_pack("{s:I s:s}", "PrivatePort", number, "Type", type));
-    }
+    if (v->state != CONTAINER_RUNNING)
+        return;
+    json_t *ports = json_object_get(summary, "Ports"), *unused;
+    CLEANUP(json_decrefp) json_t *asked = asked_of(v);
+    const char *key;
+    for (char *const *port = of_image(a, v); port != NULL && *port != NULL; port++)
+        if (json_array_size(ports) < LISTED_MAX)
+            list_once(ports, *port);
+    json_object_foreach(json_object_get(json_object_get(asked, "Config"), "ExposedPorts"), key,
+                        unused)
+        if (json_array_size(ports) < LISTED_MAX)
+            list_once(ports, key);
 }
 
 void api_exposed_inspect(struct api *a, json_t *container, const struct container_view *v)

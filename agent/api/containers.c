@@ -26,6 +26,10 @@ static void list_one(void *arg, const struct container_view *v)
         return;
     json_t *j = container_summary_json(v, l->now_ns);
     api_exposed_list(l->api, j, v);
+    if (!container_filter_exposes(&l->filter, j)) {
+        json_decref(j);
+        return;
+    }
     if (l->wants_sizes)
         api_size_ask(l->api, j, v);
     json_array_append_new(l->list, j);
@@ -61,15 +65,22 @@ void api_container_list(struct api *a, struct http_request *r, const char *name)
     if (container_filter_check(&l.filter, &e) < 0 ||
         read_neighbour(a, filters_first(&filters, "before"), &l.filter.before_ns, &e) < 0 ||
         read_neighbour(a, filters_first(&filters, "since"), &l.filter.since_ns, &e) < 0) {
+        name_patterns_done(&l.filter.names);
         api_reply_err(r, &e);
         return;
     }
     l.list = json_array();
     a->ops->each_container(a->ops_arg, list_one, &l);
-    if (l.wants_sizes)
+    int rv = name_patterns_verdict(&l.filter.names, &e);
+    name_patterns_done(&l.filter.names);
+    if (rv < 0) {
+        json_decref(l.list);
+        api_reply_err(r, &e);
+    } else if (l.wants_sizes) {
         api_reply_sized(a, r, l.list);
-    else
+    } else {
         api_reply_json(r, 200, l.list);
+    }
 }
 
 /* Those that have not ended; ExecIDs stays null without any. */

@@ -6,6 +6,7 @@
 
 #include "agent/api/host_config.h"
 #include "agent/api/network_json.h"
+#include "agent/executor/local_id.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "proto/dns_name.h"
@@ -151,12 +152,13 @@ json_t *local_network_json(const LocalNetwork *o)
     const Network *n = o->network;
     return json_pack("{s:s s:s s:s s:s s:s s:b s:b s:{s:s s:{} s:o} s:b s:b s:b s:{s:s} s:b s:{} "
                      "s:o s:o}",
-                     "Name", o->name, "Id", o->id, "Created", time_rfc3339(o->created_ns).s,
-                     "Scope", "local", "Driver", "bridge", "EnableIPv4", true, "EnableIPv6",
-                     n->ipv6_base.len > 0, "IPAM", "Driver", "default", "Options", "Config",
-                     subnets_json(n), "Internal", n->internal, "Attachable", n->attachable,
-                     "Ingress", false, "ConfigFrom", "Network", "", "ConfigOnly", false,
-                     "Containers", "Options", host_config_pairs(o->options, o->n_options), "Labels",
+                     "Name", o->name, "Id", local_id_shown(o->id).s, "Created",
+                     time_rfc3339(o->created_ns).s, "Scope", "local", "Driver", "bridge",
+                     "EnableIPv4", true, "EnableIPv6", n->ipv6_base.len > 0, "IPAM", "Driver",
+                     "default", "Options", "Config", subnets_json(n), "Internal", n->internal,
+                     "Attachable", n->attachable, "Ingress", false, "ConfigFrom", "Network", "",
+                     "ConfigOnly", false, "Containers", "Options",
+                     host_config_pairs(o->options, o->n_options), "Labels",
                      host_config_pairs(o->labels, o->n_labels));
 }
 
@@ -172,7 +174,7 @@ static bool fits(const void *what, const char *key, const char *wanted)
     if (strcmp(key, "name") == 0)
         return strstr(n->name, wanted) != NULL;
     if (strcmp(key, "id") == 0)
-        return strncmp(n->id, wanted, strlen(wanted)) == 0;
+        return strncmp(local_id_shown(n->id).s, wanted, strlen(wanted)) == 0;
     if (strcmp(key, "label") == 0)
         return filters_is_label(wanted, n->labels, n->n_labels);
     if (strcmp(key, "dangling") == 0)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/api/internal.h"
+#include "agent/executor/local_id.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -90,7 +91,7 @@ void network_json_add_member(json_t *network, const struct container_view *v)
         return;
     for (size_t i = 0; i < v->n_networks; i++) {
         const struct container_network *n = &v->networks[i];
-        if (strcmp(n->id.s, id) != 0)
+        if (strcmp(local_id_of(n).s, id) != 0)
             continue;
         CLEANUP(freep) char *ip = with_prefix(n->ip.s, n->ip_prefix);
         CLEANUP(freep) char *ip6 = with_prefix(n->ip6.s, n->ip6_prefix);

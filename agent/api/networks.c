@@ -245,7 +245,7 @@ static void on_swarm_names(void *arg, const json_t *answer)
 {
     CLEANUP(freep) struct create_call *q = arg;
     struct call *c = call_new(q->api, q->r, 201);
-    struct id_text id = {""};
+    struct shown_id id = {""};
     struct err e;
     int rv;
     if (q->api->closing)

@@ -32,7 +32,7 @@ static const struct route routes[] = {
     {"POST",   "/images/create",         ROUTE_HEAD,  api_image_create,      NULL},
     {"POST",   "/images/load",           ROUTE_HEAD,  api_image_load,        NULL},
     {"POST",   "/images/prune",          ROUTE_LOCAL, api_image_prune,       NULL},
-    {"GET",    "/images/search",         ROUTE_LATER, NULL, "searching a registry is not built yet"},
+    {"GET",    "/images/search",         ROUTE_LATER, NULL, "searching a registry is not supported: use its web pages"},
     {"GET",    "/images/get",            ROUTE_LOCAL, api_image_save,        NULL},
     {"GET",    "/images/**/get",         ROUTE_LOCAL, api_image_save,        NULL},
     {"GET",    "/images/**/json",        ROUTE_LOCAL, api_image_inspect,     NULL},

@@ -5,7 +5,7 @@
 
 #include "agent/api/internal.h"
 #include "agent/api/network_json.h"
-#include "agent/executor/local_networks.h"
+#include "agent/executor/local_id.h"
 #include "agent/image/image.h"
 #include "agent/image/reference.h"
 #include "common/json.h"
@@ -42,9 +42,10 @@ static void tell_networks(struct api *a, const struct container_view *v, const c
     if (v->n_networks == 0 || network_json_names_bridge(v))
         tell_network(a, &event);
     for (size_t i = 0; i < v->n_networks; i++) {
-        event.id = v->networks[i].id.s;
+        const struct shown_id id = local_id_of(&v->networks[i]);
+        event.id = id.s;
         event.name = v->networks[i].name;
-        event.driver = local_network_find(a->runner, event.id) != NULL ? "bridge" : "overlay";
+        event.driver = v->networks[i].is_local ? "bridge" : "overlay";
         tell_network(a, &event);
     }
 }

@@ -122,7 +122,7 @@ int command_create(struct runner *r, Standalone *asked, char ret_id[65], struct 
 static int want_running(struct standalone *s, struct waiter *w)
 {
     s->o->is_wanted = s->by_command = true;
-    s->o->was_stopped = false;
+    s->o->was_stopped = s->unit->was_killed = false;
     s->o->restarts = 0;
     s->delay_ms = 0;
     timer_stop(&s->delay);
@@ -192,7 +192,10 @@ int command_stop(struct runner *r, const char *ref, struct halt how, struct wait
                  struct err *e)
 {
     struct unit *u = unit_by_ref(r, ref, e);
-    return u == NULL ? e->code : stop(u, how, w);
+    if (u == NULL)
+        return e->code;
+    u->was_killed = false;
+    return stop(u, how, w);
 }
 
 int command_restart(struct runner *r, const char *ref, struct halt how, struct waiter *w,
@@ -212,6 +215,9 @@ int command_kill(struct runner *r, const char *ref, int signo, struct waiter *w,
     struct unit *u = unit_by_ref(r, ref, e);
     if (u == NULL)
         return e->code;
+    if (!u->stopping &&
+        (signo == SIGKILL || (u->standalone != NULL && signo == run_stop_signal(u))))
+        u->was_killed = true;
     if (signo == SIGKILL && stop(u, (struct halt){SIGKILL, true, -1}, w) == 0)
         return 0;
     if (u->phase != UNIT_RUNNING) {

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/executor/local_networks.h"
+#include "agent/executor/local_id.h"
 #include "agent/executor/resolv_conf.h"
 #include "agent/executor/standalone.h"
 #include "agent/network/overlay/overlay.h"
@@ -84,10 +84,11 @@ static void tell(struct unit *u, const char *action, size_t first, const char *i
 {
     struct runner_event event = {.type = "network", .action = action, .container_id = u->id};
     for (size_t i = first; u->phase == UNIT_RUNNING && i < u->n_networks; i++) {
-        event.id = u->networks[i].id.s;
+        const struct shown_id shown = local_id_of(&u->networks[i]);
+        event.id = shown.s;
         event.name = u->networks[i].name;
-        event.driver = local_network_find(u->runner, event.id) != NULL ? "bridge" : "overlay";
-        if (id == NULL || strcmp(id, event.id) == 0)
+        event.driver = u->networks[i].is_local ? "bridge" : "overlay";
+        if (id == NULL || strcmp(id, u->networks[i].id.s) == 0)
             runner_tell(u->runner, &event);
     }
 }

@@ -22,10 +22,11 @@ struct runner;
 
 #define MAC_CHARS 17
 
-/* A network of the swarm that a container is on. */
+/* A network that a container is on, other than the three that every host has. */
 struct container_network {
     char *name;
-    struct id_text id;
+    struct id_text id;               /* local_id_of() is what clients see */
+    bool is_local;                   /* of this host alone */
     struct ip_text ip, ip6, gateway; /* ip6 may be "" */
     unsigned ip_prefix, ip6_prefix;
     char mac[MAC_CHARS + 1];
@@ -67,7 +68,7 @@ struct container_view {
     const char *network_mode;       /* "swarm0" (the bridge), "host", "none" */
     const char *ip, *gateway, *mac; /* on the bridge; "" where there is none */
     unsigned ip_prefix;
-    const struct container_network *networks; /* of the swarm */
+    const struct container_network *networks;
     size_t n_networks;
 
     enum health_state health;

@@ -28,11 +28,13 @@ const LocalNetwork *local_network_find(const struct runner *r, const char *ref)
 {
     const LocalNetwork *n, *by_name = NULL, *by_id = NULL;
     for (size_t i = 0; (n = local_network_at(r, i)) != NULL; i++) {
-        if (strcmp(n->id, ref) == 0) /* places say it so: no name may stand in its way */
+        const struct shown_id shown = local_id_shown(n->id);
+        /* Places say the one, clients the other: no name may stand in their way. */
+        if (strcmp(n->id, ref) == 0 || strcmp(shown.s, ref) == 0)
             return n;
         if (strcmp(n->name, ref) == 0)
             by_name = n;
-        if (strlen(ref) >= PLACE_SHORT_ID_CHARS && strncmp(n->id, ref, strlen(ref)) == 0)
+        if (strlen(ref) >= PLACE_SHORT_ID_CHARS && strncmp(shown.s, ref, strlen(ref)) == 0)
             by_id = n;
     }
     return by_name != NULL ? by_name : by_id;
@@ -53,10 +55,11 @@ static void drop(struct locals *l, size_t i)
 static void tell(struct runner *r, const LocalNetwork *n, const char *action)
 {
     log_info("network %s of this host: %s", n->name, action);
+    const struct shown_id id = local_id_shown(n->id);
     runner_tell(
         r,
         &(struct runner_event){
-            .type = "network", .action = action, .id = n->id, .name = n->name, .driver = "bridge"});
+            .type = "network", .action = action, .id = id.s, .name = n->name, .driver = "bridge"});
 }
 
 /* ---------------------------------------------------------------- the disk */
@@ -207,14 +210,14 @@ static int complete(struct runner *r, LocalNetwork *n, struct err *e)
     return local_subnet_complete(n->network, &ground, e);
 }
 
-int local_network_create(struct runner *r, LocalNetwork *asked, struct id_text *ret_id,
+int local_network_create(struct runner *r, LocalNetwork *asked, struct shown_id *ret_id,
                          struct waiter *w, struct err *e)
 {
     if (complete(r, asked, e) < 0) {
         message_wipe_free(asked);
         return e->code;
     }
-    memcpy(ret_id->s, asked->id, sizeof(ret_id->s));
+    *ret_id = local_id_shown(asked->id);
     append(&r->locals, asked);
     return local_networks_await(r, w);
 }
@@ -228,7 +231,7 @@ int local_network_remove(struct runner *r, const LocalNetwork *n, struct err *e)
         return err_set(e, ERR_DENIED,
                        "error while removing network: network %s id %s has active endpoints: stop "
                        "or disconnect container %s",
-                       n->name, n->id, user);
+                       n->name, local_id_shown(n->id).s, user);
     while (l->all[i] != n)
         i++;
     local_place_withdraw(r, n);

@@ -9,8 +9,8 @@
 #ifndef AGENT_EXECUTOR_LOCAL_NETWORKS_H
 #define AGENT_EXECUTOR_LOCAL_NETWORKS_H
 
+#include "agent/executor/local_id.h"
 #include "agent/executor/waiter.h"
-#include "common/id.h"
 #include "proto/standalone.pb-c.h"
 
 struct runner;
@@ -18,13 +18,14 @@ struct runner;
 #define LOCAL_NETWORKS_MAX 1024
 
 /* Both borrowed until the loop turns, or one is removed. `ref` is a name, an id, or 12 characters
- * of it and more: what is shorter may be the name of a network of the swarm. NULL: none. */
+ * and more of the id as it is shown: what is shorter may be the name of a network of the swarm.
+ * NULL: none. */
 const LocalNetwork *local_network_find(const struct runner *r, const char *ref);
 const LocalNetwork *local_network_at(const struct runner *r, size_t i);
 
 /* Takes `asked`, of which name, labels, options and `network` are set; what is open in that is
  * chosen. ERR_EXISTS: the name; ERR_DENIED: a subnet is another's. `ret_id` is set at once. */
-int local_network_create(struct runner *r, LocalNetwork *asked, struct id_text *ret_id,
+int local_network_create(struct runner *r, LocalNetwork *asked, struct shown_id *ret_id,
                          struct waiter *w, struct err *e);
 /* The name of a container that has an address on it; NULL: none has. */
 const char *local_network_user(const struct runner *r, const LocalNetwork *n);

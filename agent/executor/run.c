@@ -104,7 +104,7 @@ static void tell_death(struct unit *u)
         unit_event(u, "oom");
     unit_event(u, "die");
     if (u->stopping)
-        unit_event(u, "stop");
+        unit_event(u, u->was_killed ? RUNNER_AT_REST : "stop");
 }
 
 static void started(struct unit *u, int rv, const struct err *e)

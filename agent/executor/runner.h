@@ -78,6 +78,8 @@ enum image_use runner_image_in_use(void *arg, const char *image_id, char contain
  * destroyed it is what was asked for. */
 typedef void runner_container_cb(void *arg, const struct container_view *v, const char *action,
                                  const char *const *more);
+/* No word of Docker's, and no event for clients: a run is over, and no "stop" says so. */
+#define RUNNER_AT_REST "at rest"
 void runner_on_event(struct runner *r, runner_container_cb *cb, void *arg);
 
 /* A "network" of this host was made or removed (create, destroy), or a container that runs has come

@@ -300,8 +300,8 @@ static void come_to_rest(struct standalone *s)
         s->must_remove = true;
         u->keeps_volumes = false;
     }
-    if (s->o->was_stopped && !s->must_remove)
-        unit_event(u, "stop");
+    if (!s->must_remove)
+        unit_event(u, s->o->was_stopped && !u->was_killed ? "stop" : RUNNER_AT_REST);
 }
 
 static void on_torn_down(struct unit *u, int rv, const struct err *e)

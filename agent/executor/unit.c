@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#include "agent/executor/local_networks.h"
 #include "agent/executor/standalone.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/volume/volume.h"
@@ -188,6 +189,7 @@ void unit_add_network(struct unit *u, const struct overlay_interface *from)
                                      .gateway = ip_text(from->gateway),
                                      .ip_prefix = from->v4.bits,
                                      .ip6_prefix = from->v6.bits};
+    to->is_local = local_network_find(u->runner, to->id.s) != NULL;
     write_mac(to->mac, from->mac);
     const NetworkAttachment *asked = attachment_to(u, to->id.s);
     if (asked != NULL) {

@@ -81,6 +81,7 @@ struct unit {
     struct executor_req *step; /* prepare, start or wait; REMOVING: the prepare that comes next */
     struct executor_req *end;  /* shutdown or remove */
     bool stopping;             /* a shutdown, or unhealthy */
+    bool was_killed;           /* this run ends by `docker kill`, after which no stop is told */
     bool unhealthy;
     bool waiting; /* `step` is wait */
     struct timer grace;

@@ -9,8 +9,8 @@
  * Whom it asks must show a certificate of that root for a manager (its unit), and for the key that
  * its name is made from. More it cannot know: a manager that was removed from the swarm passes as
  * well, until its certificate ends or, if it kept the root's key, for as long as that root lasts.
- * It would get the token; so tokens are rotated when a manager is removed unwillingly
- * (manager/ca/README.md).
+ * It would get the token; so the root is rotated when a manager is removed unwillingly
+ * (deploy/root.md).
  *
  * The key is made here and leaves this host never. A request may be repeated: the node's id is made
  * from the key, so a lost answer costs nothing. When nobody can be reached, three rounds are tried,

@@ -35,13 +35,28 @@ static int read_desired(const struct filters *f, unsigned *ret, struct err *e)
     return 0;
 }
 
+/* Docker refuses a filter that names a service or a node that is not there. */
+static int check_named(const struct wanted *w, struct err *e)
+{
+    const struct service *svc;
+    const struct node *n;
+    const char *v;
+    for (size_t i = 0; (v = filters_next(&w->f, "service", &i)) != NULL;)
+        if (store_find_service(w->store, v, &svc, e) < 0)
+            return e->code;
+    for (size_t i = 0; (v = filters_next(&w->f, "node", &i)) != NULL;)
+        if (store_find_node(w->store, v, &n, e) < 0)
+            return e->code;
+    return 0;
+}
+
 static int read_wanted(struct request *q, struct wanted *w, struct err *e)
 {
     static const char *const known[] = {
         "id", "name", "service", "node", "label", "desired-state", "runtime", "_up-to-date", NULL};
     w->store = q->api->store;
     if (filters_parse(request_param(q, "filters"), known, &w->f, e) < 0 ||
-        read_desired(&w->f, &w->desired, e) < 0)
+        read_desired(&w->f, &w->desired, e) < 0 || check_named(w, e) < 0)
         return e->code;
     const char *v = filters_first(&w->f, "_up-to-date");
     w->up_to_date = v != NULL && strcmp(v, "true") == 0;
@@ -76,8 +91,7 @@ static bool is_on_wanted_node(const struct wanted *w, const struct task *t)
     const char *v;
     const struct node *n;
     for (size_t i = 0; (v = filters_next(&w->f, "node", &i)) != NULL;)
-        if (store_find_node(w->store, v, &n, NULL) == 0 ? id_equal(n->id, t->node_id)
-                                                        : strcmp(v, id_text(t->node_id).s) == 0)
+        if (store_find_node(w->store, v, &n, NULL) == 0 && id_equal(n->id, t->node_id))
             return true;
     return !filters_has(&w->f, "node");
 }

@@ -78,6 +78,17 @@ def test_a_container_comes_and_goes_with_its_network_and_volume(docker):
     assert past.story(event="start", image=docker.image.rsplit(":", 1)[0]) == ["container start"] * 2
 
 
+def test_no_stop_follows_a_kill(docker):
+    docker.start("shot", "sleep 1000")
+    past = Past(docker)
+    docker("kill", "shot")
+    docker("start", "shot")
+    docker("stop", "-t", 0, "shot")
+    docker("rm", "shot")
+    told = [line.split()[1] for line in past.story(type="container", container="shot")]
+    assert told[:3] == ["kill", "die", "start"] and told[-3:] == ["die", "stop", "destroy"]
+
+
 def test_networks_change_while_it_runs(docker):
     docker("network", "create", "side")
     docker.start("moved", "sleep 1000")

@@ -2,6 +2,7 @@
 import concurrent.futures
 import json
 import pathlib
+import re
 import time
 
 import pytest
@@ -35,6 +36,17 @@ def address(docker, container, network):
     return docker.networks(container)[network]["IPAddress"]
 
 
+def test_ps_finds_by_pattern_and_exposed_port_and_inspect_names_the_files_of_etc(docker):
+    box = docker.start("web-7", SERVE, "--expose", "90/udp", "--add-host", "far:10.9.9.9")
+    side = docker.start("side", "sleep 1000", "--network", "container:web-7")
+    for wanted, found in ((r"name=^(db|web)-\d+$", box), ("name=web$", ""), ("expose=80-99/udp", box), ("expose=90", "")):
+        assert docker("ps", "-q", "--no-trunc", "-f", wanted) == found
+    for key, name in (("HostsPath", "hosts"), ("HostnamePath", "hostname"), ("ResolvConfPath", "resolv.conf")):
+        for which in (box, side):
+            path = docker("inspect", "-f", "{{.%s}}" % key, which)
+            assert docker.lab.exec("h1", "cat", path).stdout.strip() == docker("exec", which, "cat", "/etc/" + name)
+
+
 def test_it_is_made_shown_and_removed(docker):
     began = time.time()
     made = docker("network", "create", "--subnet", "10.5.0.0/24", "--gateway", "10.5.0.254", "--label", "a=b", "app")
@@ -45,6 +57,12 @@ def test_it_is_made_shown_and_removed(docker):
     assert (shown["Id"], shown["Driver"], shown["Scope"], shown["Labels"]) == (made, "bridge", "local", {"a": "b"})
     assert shown["IPAM"]["Config"] == [{"Subnet": "10.5.0.0/24", "Gateway": "10.5.0.254"}]
     assert shown["Containers"][box]["IPv4Address"] == "10.5.0.1/24"
+    assert re.fullmatch("[0-9a-f]{64}", made) and docker.networks("box")["app"]["NetworkID"] == made
+    assert docker("ps", "-q", "--no-trunc", "-f", f"network={made}") == box and names(docker, f"id={made[:20]}") == ["app"]
+    docker("network", "disconnect", made, "box")
+    docker("network", "connect", made, "box")
+    told = docker("events", "--since", began, "--until", time.time(), "-f", "network=app", "--format", "{{.Actor.ID}}")
+    assert told.split() == [made] * 4
     assert names(docker, "label=a=b") == ["app"] and names(docker, "dangling=true") == ["kept", "spare"]
     for args, why in ((["create", "app"], "already exists"), (["create", "--subnet", "10.5.0.0/16", "x"], "overlaps"),
                       (["create", "--subnet", "10.77.0.0/24", "x"], "overlaps"), (["rm", "app"], "active endpoints"),
@@ -56,7 +74,7 @@ def test_it_is_made_shown_and_removed(docker):
     assert "not found" in docker.refusal("start", "box")
     assert names(docker, "type=custom") == ["kept"]
     assert docker("events", "--since", began, "--until", time.time(), "--filter", "network=app", "--format",
-                  "{{.Action}}").split() == ["create", "connect", "disconnect", "destroy"]
+                  "{{.Action}}").split() == ["create", *["connect", "disconnect"] * 2, "destroy"]
     wait_until(lambda: "slb" not in docker.lab.exec("h1", "ip", "link").stdout, 5, "nothing is left in the kernel")
 
 
@@ -157,6 +175,12 @@ def test_a_connect_that_swarmd_was_killed_in_is_done_to_its_end(docker):
     assert "# mine" in docker("exec", "edited", "cat", "/etc/resolv.conf") and "eth0" not in docker("exec", "edited", "ip", "link")
 
 
+def on_disk(shown):
+    """The id of a network as the files have it (agent/executor/local_id.h)."""
+    number = int(shown[:32], 16)
+    return bytes(b"0123456789abcdefghijklmnopqrstuvwxyz"[number // 36 ** i % 36] for i in reversed(range(25)))
+
+
 def caught(docker, container, change, is_wanted):
     """The container's file, and what it holds at some moment of change() if is_wanted(that): tried until one is seen."""
     file = pathlib.Path(docker.lab.dir, "h1/data/standalone", docker.inspect(container)["Id"])
@@ -186,7 +210,7 @@ def test_an_address_is_free_only_when_the_file_of_who_had_it_says_so(docker):
     def come_and_go():
         docker("network", "connect", "--ip", "10.5.0.7", "--alias", "in-the-spec", "leaves", "old")
         docker("network", "disconnect", "leaves", "old")
-    file, content = caught(docker, "old", come_and_go, lambda c: made.encode() in c and b"in-the-spec" not in c)
+    file, content = caught(docker, "old", come_and_go, lambda c: on_disk(made) in c and b"in-the-spec" not in c)
     docker.start("new", SERVE, "--network", "leaves", "--ip", "10.5.0.7", "-h", "new")
     killed_with(docker, file, content)
     docker.start("asks", SERVE, "--network", "leaves")

@@ -127,6 +127,14 @@ def test_ci_deploys_a_stack_waits_updates_and_rolls_back(host, cli):
     host.run(*docker, "stack", "rm", stack)
 
 
+@pytest.mark.parametrize("cli", CLIS)
+def test_a_context_leads_there_too(host, cli):
+    docker = [word for word in remote(host, cli) if not word.startswith("DOCKER_HOST=")]
+    name = f"far{CLIS.index(cli)}"
+    host.run(*docker, "context", "create", name, "--docker", "host=" + host.url)
+    assert host.run(*docker, "--context", name, "node", "ls", "--format", "{{.Hostname}}").stdout == "h1\n"
+
+
 def test_docker_py_deploys_updates_and_rolls_back(host):
     host.run(*remote(host, "/usr/bin/python3"), PY_STORIES, "deploy", host.images[0])
 

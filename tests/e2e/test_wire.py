@@ -5,6 +5,7 @@ import urllib.parse
 import pytest
 
 from lib.containers import Boxes
+from lib.services import node_id, service_spec
 from lib.wait import wait_until
 
 JSON = {"Content-Type": "application/json"}
@@ -36,7 +37,10 @@ def filtered(path, **filters):
 
 
 def test_a_host_alone_refuses_in_dockers_words(alone):
-    assert alone.get("/services").status == 503
+    assert said(alone.get("/services")) == (
+        503, 'This node is not a swarm manager. Use "docker swarm init" or "docker swarm join" to connect this node to '
+             'swarm and try again.')
+    assert said(alone.post("/swarm/leave")) == (503, "This node is not part of a swarm")
     for method, path in (("PUT", "/services"), ("GET", "/swarm/init"), ("GET", "/v1.41/nodes/a/b")):
         assert said(alone.request(method, path)) == (404, "page not found")
     assert said(alone.post("/volumes/create", "{} x", JSON)) == (400, "unexpected content after JSON")
@@ -75,7 +79,7 @@ def test_a_container_shows_what_it_exposes_and_what_runs_in_it(lab, swarm, alone
     assert told["NetworkSettings"]["Ports"] == {"53/tcp": None, "80/tcp": None,
                                                 "81/tcp": [{"HostIp": "0.0.0.0", "HostPort": "8081"}]}
     listed, = alone.get(filtered("/containers/json", publish="8080-8090")).json
-    assert {"PrivatePort": 80, "Type": "tcp"} in listed["Ports"]
+    assert all({"PrivatePort": port, "Type": "tcp"} in listed["Ports"] for port in (53, 80))
     disks = alone.get("/containers/box/stats?stream=0&one-shot=1").json["blkio_stats"]["io_service_bytes_recursive"]
     assert [entry["op"] for entry in disks] == ["read", "write"]
     assert said(alone.post("/networks/none-such/connect", {"Container": "box"})) == (404, "network none-such not found")
@@ -88,6 +92,43 @@ def test_a_swarm_refuses_in_dockers_words(lab, swarm):  # pylint: disable=unused
         400, "rpc error: code = InvalidArgument desc = name must be provided")
     assert said(api.get(filtered("/nodes", role="x"))) == (500, "Invalid role filter: 'x'")
     assert said(api.post("/services/x/update?version=1&registryAuthFrom=x", {})) == (500, "unsupported registryAuthFrom value")
+
+
+def test_what_may_not_change_is_refused_in_dockers_words(lab, swarm):  # pylint: disable=unused-argument
+    api = lab.api("h1")
+
+    def update(path, **members):
+        now = api.get(path).json
+        return said(api.post(f"{path}/update?version={now['Version']['Index']}", {**now["Spec"], **members}))
+
+    assert api.post("/services/create", service_spec("fixed", "none:v1", replicas=0)).status == 201
+    assert api.post("/configs/create", {"Name": "fixed", "Data": "aGk="}).status == 201
+    rpc, node = "rpc error: code = ", node_id(lab, "h1")
+    assert update("/services/fixed", Name="other") == (501, rpc + "Unimplemented desc = renaming services is not supported")
+    assert update("/services/fixed", Mode={"Global": {}}) == (501, rpc + "Unimplemented desc = service mode change is not allowed")
+    assert update("/configs/fixed", Data="aG8=") == (400, rpc + "InvalidArgument desc = only updates to Labels are allowed")
+    assert said(api.post("/secrets/create", {"Name": "empty", "Data": ""})) == (
+        400, rpc + "InvalidArgument desc = secret data must be larger than 0 and less than 512000 bytes")
+    assert said(api.delete("/nodes/" + node)) == (
+        400, rpc + f"FailedPrecondition desc = node {node} is a cluster manager and is a member of the raft cluster. "
+                   "It must be demoted to worker before removal")
+    assert said(api.post("/swarm/unlock", {"UnlockKey": "SWMKEY-1-" + "A" * 43})) == (409, "swarm is not locked")
+    assert api.delete("/services/fixed").status == 200
+    assert said(api.get(filtered("/tasks", service="fixed"))) == (404, "service fixed not found")
+    assert said(api.get(filtered("/tasks", node="h9"))) == (404, "node h9 not found")
+
+
+def test_what_has_no_effect_is_echoed_and_what_would_pretend_is_refused(lab, swarm):  # pylint: disable=unused-argument
+    api = lab.api("h1")
+    kept = {"AppArmor": {"Mode": "disabled"}, "CredentialSpec": {"File": "a.json"}, "SELinuxContext": {"Type": "t"}}
+    assert api.post("/services/create", service_spec("echo", "none:v1", replicas=0, Privileges=kept)).status == 201
+    told = api.get("/services/echo").json["Spec"]["TaskTemplate"]["ContainerSpec"]["Privileges"]
+    assert all(members.items() <= told[key].items() for key, members in kept.items())
+    assert api.delete("/services/echo").status == 200
+    for asked in ({"Privileges": {"Seccomp": {"Mode": "custom", "Profile": "e30="}}},
+                  *({"Mounts": [{"Type": kind, "Source": "a", "Target": "/a"}]} for kind in ("image", "npipe", "cluster"))):
+        status, words = said(api.post("/services/create", service_spec("x", "none:v1", **asked)))
+        assert status == 501 and "not supported" in words
 
 
 def test_a_network_shows_who_is_on_it(lab, swarm):

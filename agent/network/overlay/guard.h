@@ -40,8 +40,10 @@
  *     table netdev sox001001 {
  *         chain wire { type filter hook ingress device sox001001 priority 0
  *             meta pkttype host accept                                 its own answers
- *             icmpv6 type 133-137 drop                                 neighbours, routers,
- * redirects meta protocol ip accept meta protocol ip6 accept drop
+ *             icmpv6 type 133-137 drop                         neighbours, routers, redirects
+ *             meta protocol ip accept
+ *             meta protocol ip6 accept
+ *             drop
  *         }
  *     }
  *

@@ -6,6 +6,7 @@
 #include "agent/api/network_json.h"
 #include "agent/api/stats_json.h"
 #include "common/json.h"
+#include "common/mem.h"
 #include "tests/lib/unit.h"
 
 #define SECOND INT64_C(1000000000)
@@ -73,7 +74,10 @@ static bool matches(const struct container_view *v, bool all, const char *text)
     struct container_filter f = {.all = all};
     ck_assert_int_eq(filters_parse(text, container_filter_keys, &f.given, NULL), 0);
     ck_assert_int_eq(container_filter_check(&f, NULL), 0);
-    bool is = container_filter_matches(&f, v);
+    json_t *summary = container_summary_json(v, NOW);
+    bool is = container_filter_matches(&f, v) && container_filter_exposes(&f, summary);
+    json_decref(summary);
+    name_patterns_done(&f.names);
     filters_done(&f.given);
     return is;
 }
@@ -383,6 +387,56 @@ START_TEST(filters_in_both_shapes_and_keys_anded)
 }
 END_TEST
 
+static int is_named(const char *pattern, const char *name)
+{
+    CLEANUP(name_patterns_done) struct name_patterns p = {0};
+    struct err e;
+    int rv = name_patterns_add(&p, pattern, &e);
+    return rv < 0 ? rv : name_patterns_match(&p, name);
+}
+
+START_TEST(a_name_is_a_pattern_and_a_costly_one_is_refused)
+{
+    static const char *const fit[] = {
+        "",        "abc$",  "^/?web",      "^(db|web)\\.\\d+\\.[a-z]{3}$",
+        "(?i)WEB", "w.*?c", "^/db$|^/web", "(?:x|b)[[:punct:]]\\w"};
+    static const char *const differ[] = {"web$", "^eb", "WEB", "\\d{2}", "(web"};
+    static const char *const refused[] = {"(a{60}){60}",
+                                          "a{9}{9}",
+                                          "a{1,9999}",
+                                          "(a)\\1",
+                                          "(((a+)+)+)+",
+                                          "a++",
+                                          "a?a?a?a?a?a?a?a?a?a?a?a?a?",
+                                          "[\\d]",
+                                          "[a",
+                                          "a{",
+                                          "a\\",
+                                          "^^"};
+    for (size_t i = 0; i < ARRAY_SIZE(fit); i++)
+        ck_assert_msg(is_named(fit[i], "web.1.abc") == 1, "%s", fit[i]);
+    for (size_t i = 0; i < ARRAY_SIZE(differ); i++)
+        ck_assert_msg(is_named(differ[i], "web.1.abc") == 0, "%s", differ[i]);
+    for (size_t i = 0; i < ARRAY_SIZE(refused); i++)
+        ck_assert_msg(is_named(refused[i], "a") == ERR_INVALID, "%s", refused[i]);
+}
+END_TEST
+
+START_TEST(a_pattern_that_is_slow_on_many_names_runs_out_of_time)
+{
+    CLEANUP(name_patterns_done) struct name_patterns p = {0};
+    struct err e;
+    char name[61] = "";
+    ck_assert_int_eq(name_patterns_add(&p, ".*a.{64}", &e), 0);
+    for (uint64_t i = 1; i < 20000; i++) {
+        for (size_t k = 0; k < 60; k++)
+            name[k] = "ab"[i * UINT64_C(0x9e3779b97f4a7c15) >> k & 1];
+        ck_assert(!name_patterns_match(&p, name));
+    }
+    ck_assert_int_eq(name_patterns_verdict(&p, &e), ERR_INVALID);
+}
+END_TEST
+
 START_TEST(an_unknown_status_is_an_error)
 {
     struct container_filter f = {0};
@@ -395,7 +449,8 @@ START_TEST(an_unknown_status_is_an_error)
 }
 END_TEST
 
-UNIT_MAIN("agent/api/container_json", a_status_is_told_as_people_say_it,
+UNIT_MAIN("agent/api/container_json", a_pattern_that_is_slow_on_many_names_runs_out_of_time,
+          a_name_is_a_pattern_and_a_costly_one_is_refused, a_status_is_told_as_people_say_it,
           durations_round_as_dockers_do, a_summary_has_what_docker_ps_shows,
           a_command_cut_within_a_character_costs_no_container, inspect_parts_entrypoint_and_command,
           the_swarm_s_networks_are_shown_and_the_way_out_is_not_one,

@@ -57,6 +57,9 @@ START_TEST(its_service_and_task_are_in_no_list_and_found_by_no_word)
     then("GET", "/services?status=1", "", "", 200, "[]");
     then("GET", "/tasks", "", "", 200, "[]");
     then("GET", "/tasks?filters=%7B%22node%22:%5B%22h1%22%5D%7D", "", "", 200, "[]");
+    then("GET", "/tasks?filters=%7B%22node%22:%5B%22h9%22%5D%7D", "", "", 404, "node h9 not found");
+    then("GET", "/tasks?filters=%7B%22service%22:%5B%22x%22%5D%7D", "", "", 404,
+         "service x not found");
     struct id_text id = id_text(service), prefix = id;
     prefix.s[8] = '\0';
     const char *const words[] = {id.s, prefix.s, store_service(w->store, service)->o->spec->name};
