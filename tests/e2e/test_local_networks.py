@@ -236,7 +236,7 @@ def test_a_swarm_comes_and_goes_beside_it(docker):
     wait_until(lambda: docker.fetch("box", "peer") == "peer", 10)
     assert "overlap" in docker.refusal("network", "connect", "twin", "box")
     docker.start("guest", SERVE, "--network", "twin")
-    app = docker("network", "inspect", "-f", "{{.Id}}", "app").encode()
+    app = on_disk(docker("network", "inspect", "-f", "{{.Id}}", "app"))
     killed_with(docker, *caught(docker, "guest", lambda: docker.refusal("network", "connect", "--alias", "in-the-spec", "app", "guest"),
                                 lambda c: app in c and b"in-the-spec" in c))
     docker("network", "connect", "spare", "guest")  # the one that was going to fail is in nobody's way
