@@ -1,6 +1,7 @@
 /* progress.c - see progress.h. */
 #include "cli/progress.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/spec.h"
@@ -189,11 +190,43 @@ static void note_refusals(struct refusals *r, const struct slot_view *v)
     }
 }
 
+static int compare_numbers(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    return x < y ? -1 : x > y;
+}
+
+/* The slots that tasks are in, ascending, each once; the caller's. A scale leaves gaps. */
+static int64_t *slots_in_use(const json_t *tasks, size_t *ret_n)
+{
+    int64_t *slots = xcalloc(json_array_size(tasks) + 1, sizeof(*slots));
+    size_t i, n = 0;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t)
+        if (strcmp(spec_text(t, "DesiredState"), "remove") != 0)
+            slots[n++] = json_integer_value(json_get(t, "Slot"));
+    qsort(slots, n, sizeof(*slots), compare_numbers);
+    *ret_n = 0;
+    for (i = 0; i < n; i++)
+        if (*ret_n == 0 || slots[*ret_n - 1] != slots[i])
+            slots[(*ret_n)++] = slots[i];
+    return slots;
+}
+
+/* The slots of a job are all there, and counted from 0. */
 static void look_at_replicas(struct progress *p, int64_t count, const json_t *tasks,
                              const json_t *nodes, struct refusals *r)
 {
-    for (int64_t n = 1; n <= count; n++) { /* the slots of a job are counted from 0 */
-        struct slot_view v = look_at_slot(tasks, nodes, p->job ? n - 1 : n, NULL, p->job);
+    size_t n_used, above = 0;
+    CLEANUP(freep) int64_t *used = slots_in_use(tasks, &n_used);
+    while (above < n_used && used[above] <= count)
+        above++;
+    for (int64_t n = 1; n <= count; n++) {
+        int64_t slot = p->job ? n - 1 : n;
+        if (!p->job && above < n_used &&
+            bsearch(&slot, used, n_used, sizeof(*used), compare_numbers) == NULL)
+            slot = used[above++];
+        struct slot_view v = look_at_slot(tasks, nodes, slot, NULL, p->job);
         add_slot(p, xasprintf("%lld", (long long)n), &v);
         note_refusals(r, &v);
     }
@@ -372,5 +405,10 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
     bool verified = /* what the server has monitored is not watched a second time */
         spec_get(service, "UpdateStatus.CompletedAt") != NULL || p->job || p->n_slots == 0 ||
         now_ms - p->converged_since_ms >= monitor_ms(service);
-    return verified && !update_is_running(service) ? PROGRESS_CONVERGED : PROGRESS_WAIT;
+    if (!verified || update_is_running(service))
+        return PROGRESS_WAIT;
+    if (!p->rolling_back || want_rollback || json_get(service, "UpdateStatus") != NULL)
+        return PROGRESS_CONVERGED;
+    set_message(p, "the service was changed again before we saw why"); /* which took the status */
+    return PROGRESS_ROLLED_BACK;
 }

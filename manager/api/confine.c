@@ -68,5 +68,8 @@ void confine_login(Service *next, const Service *old)
         old->previous_spec != NULL &&
         login_is_same_place(next->spec->task, old->previous_spec->task))
         return;
+    if (strcmp(next->registry_auth, old->proven_registry_auth) == 0 && old->proven_spec != NULL &&
+        login_is_same_place(next->spec->task, old->proven_spec->task))
+        return;
     field_set(&next->registry_auth, "");
 }

@@ -200,8 +200,12 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
 bool services_check_role(struct request *q, ServiceSpec *spec, const struct service *old)
 {
     struct err e = {0};
+    /* While an update is open the proven spec runs, is scaled, and may come back. */
+    const ServiceSpec *proven =
+        old != NULL && rollout_is_open(old->o) ? rollout_proven_spec(old->o) : NULL;
     if (q->role == ROLE_ADMIN || ((spec == NULL || confine_check(spec, &e) == 0) &&
-                                  (old == NULL || confine_check(old->o->spec, &e) == 0)))
+                                  (old == NULL || confine_check(old->o->spec, &e) == 0) &&
+                                  (proven == NULL || confine_check(proven, &e) == 0)))
         return true;
     if (old != NULL)
         subject_set(q, old->o->spec->name, old->o->id);
@@ -296,6 +300,12 @@ static int check_update(const ServiceSpec *old, const ServiceSpec *new, struct e
     return 0;
 }
 
+/* A rollback in the middle of an update goes to what served, not to that update's first words. */
+static bool goes_back_to_proven(const Service *o)
+{
+    return rollout_is_open(o) && o->proven_spec != NULL;
+}
+
 /* With the new spec goes the registry auth of the header, else that of the spec which
  * `registryAuthFrom` names, or which is gone back to. */
 static Service *replace_spec(struct request *q, const struct service *svc, ServiceSpec *take,
@@ -303,6 +313,8 @@ static Service *replace_spec(struct request *q, const struct service *svc, Servi
 {
     const char *from = request_param(q, "registryAuthFrom");
     bool takes_previous = is_rollback || (from != NULL && strcmp(from, "previous-spec") == 0);
+    if (auth == NULL && is_rollback && goes_back_to_proven(svc->o))
+        auth = svc->o->proven_registry_auth;
     CLEANUP(freep) char *who = clients_who(q);
     CLEANUP(freep) char *what = history_difference(svc->o->spec, take, is_rollback);
     const struct rollout_edit edit = {.spec = take,
@@ -375,8 +387,9 @@ void services_update(struct request *q)
     const struct service *svc = services_find(q);
     if (svc == NULL)
         return;
-    ServiceSpec *spec =
-        is_rollback ? services_former_spec(q, svc, svc->o->previous_spec) : take_spec(q, svc);
+    const ServiceSpec *former =
+        goes_back_to_proven(svc->o) ? svc->o->proven_spec : svc->o->previous_spec;
+    ServiceSpec *spec = is_rollback ? services_former_spec(q, svc, former) : take_spec(q, svc);
     if (spec == NULL)
         return;
     if (check_update(svc->o->spec, spec, &e) < 0) {

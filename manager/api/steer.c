@@ -54,6 +54,7 @@ static bool resume_it(struct request *q, const struct service *svc, Service *o)
     if (!rollout_is_paused(o))
         return refuse(q, o, "paused update");
     u->resumed_at_ns = u->progress_at_ns = loop_wall_ns(q->api->loop);
+    u->progress_cells = 0;
     u->gate = UPDATE_STATUS__GATE__NOT_ASKED;
     if (is_rollback(o)) {
         u->state = UPDATE_STATUS__STATE__ROLLBACK_STARTED;

@@ -99,11 +99,13 @@ static void add_live(const struct cell *cell, struct live *live, const struct ta
 static void settle_several(struct deciding *d, const struct cell *cell, const struct live *live,
                            struct cell_view *v)
 {
-    if (live->n == 2 && live->newest->spec == cell->svc->spec &&
-        live->oldest->spec != cell->svc->spec && update_is_start_first(cell->svc) &&
-        (live->newest->state != TASK_STATE__RUNNING || rollout_step(cell->svc->o) != NULL)) {
-        v->live = live->oldest;
-        v->incoming = live->newest;
+    bool newest_is_new = live->newest->spec == cell->svc->spec;
+    bool is_pair = live->n == 2 && newest_is_new != (live->oldest->spec == cell->svc->spec);
+    if (is_pair &&
+        (rollout_step(cell->svc->o) != NULL || (newest_is_new && update_is_start_first(cell->svc) &&
+                                                live->newest->state != TASK_STATE__RUNNING))) {
+        v->live = newest_is_new ? live->oldest : live->newest;
+        v->incoming = newest_is_new ? live->newest : live->oldest;
         return;
     }
     v->live = live->best;
@@ -111,6 +113,24 @@ static void settle_several(struct deciding *d, const struct cell *cell, const st
         if (task_is_live(cell->tasks[i]) && cell->tasks[i] != v->live)
             change_desire(d->change, cell->tasks[i]->id, TASK_STATE__SHUTDOWN, NULL);
     v->acted = true;
+}
+
+/* In a step the proven spec stays whole: the old half of a pair is restarted like any task. */
+static void keep_pair(struct deciding *d, const struct cell *cell, struct cell_view *v)
+{
+    const struct spec_version *proven = update_spec_for_others(d->store, cell->svc);
+    const struct task *last = NULL;
+    for (size_t i = 0; i < cell->n; i++)
+        last = cell->tasks[i]->spec == proven ? cell->tasks[i] : last;
+    if (proven == cell->svc->spec || last == NULL)
+        return;
+    struct restart r = {.allowed = true};
+    if (restart_ended_by_itself(last))
+        r = restart_decide(last, proven->spec);
+    r.after_ns = cell->tasks[cell->n - 1]->created_at_ns;
+    if (r.allowed)
+        task_new_of(d, proven, cell->key, TASK_STATE__RUNNING, &r);
+    v->acted = r.allowed;
 }
 
 /* A stop-first update holds the new task at READY until the old one is out of the way. */
@@ -184,5 +204,8 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
         replace(d, cell, lost, &v);
     if (v.live != NULL && v.live->desired < TASK_STATE__RUNNING)
         release(d, cell, &v);
+    if (live.n == 1 && want == CELL_WANTED && v.live->spec == cell->svc->spec && !v.acted &&
+        rollout_step(cell->svc->o) != NULL)
+        keep_pair(d, cell, &v);
     return v;
 }

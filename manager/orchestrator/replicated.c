@@ -184,8 +184,10 @@ bool replicated_decide(struct deciding *d, const struct service *svc)
         update_count(d, &update, &cell, &v);
     }
     cell_done(&cell);
-    if (slots.n < replicas && !deciding_is_full(d))
+    if (slots.n < replicas && !deciding_is_full(d)) {
         scale_up(d, svc, &slots, replicas);
+        update_count_made(&update, replicas - slots.n);
+    }
     if (!deciding_is_full(d))
         replace_outdated(d, svc, &update);
     update_done(&update);

@@ -55,7 +55,9 @@ size_t steps_decide(struct deciding *d, const struct update *u)
         deciding_wake_at(d, d->now_ns);
         return 0;
     }
-    if (u->n_outdated == 0 && u->pairs == 0) { /* nothing old is left to compare with */
+    bool has_begun =
+        status->step_reached_ns != 0 || status->steps_left < u->svc->o->spec->strategy->n_steps;
+    if (u->n_outdated == 0 && u->pairs == 0 && !has_begun) { /* there was nothing old */
         leave(d, u, 0);
         return 0;
     }

@@ -6,7 +6,7 @@
 void task_new(struct deciding *d, const struct service *svc, struct cell_key key, TaskState desired,
               const struct restart *r)
 {
-    task_new_of(d, update_spec_for_others(svc), key, desired, r);
+    task_new_of(d, update_spec_for_others(d->store, svc), key, desired, r);
 }
 
 void task_new_of(struct deciding *d, const struct spec_version *spec, struct cell_key key,

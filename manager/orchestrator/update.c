@@ -63,12 +63,23 @@ int64_t update_monitor_ns(const struct service *svc)
     return config_of(svc).monitor_ns;
 }
 
-const struct spec_version *update_spec_for_others(const struct service *svc)
+static bool are_there(const struct store *s, FileReference *const *files, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (store_resource(s, field_id(files[i]->id)) == NULL)
+            return false;
+    return true;
+}
+
+const struct spec_version *update_spec_for_others(const struct store *s, const struct service *svc)
 {
     const ServiceSpec *proven = rollout_proven_spec(svc->o);
     if (proven == NULL ||
         (rollout_step(svc->o) == NULL && rollout_state(svc->o) != UPDATE_STATUS__STATE__PAUSED))
         return svc->spec;
+    const ContainerSpec *c = proven->task->container;
+    if (!are_there(s, c->secrets, c->n_secrets) || !are_there(s, c->configs, c->n_configs))
+        return svc->spec; /* somebody has removed what it needs */
     for (const struct spec_version *v = svc->specs; v != NULL; v = v->next)
         if (task_spec_equal(v->spec, proven->task))
             return v;
@@ -187,6 +198,13 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
         u->busy += under_way && is_busy(d, u, v);
     else
         add_outdated(u, cell->key, goes_first(u->svc, t));
+}
+
+void update_count_made(struct update *u, uint64_t cells)
+{
+    u->cells += cells;
+    u->changing += cells;
+    u->busy += cells;
 }
 
 /* ---- deciding ---- */

@@ -42,6 +42,8 @@ void update_done(struct update *u);
 /* Adds a cell, as it stands after cell_decide(). */
 void update_count(struct deciding *d, struct update *u, const struct cell *cell,
                   const struct cell_view *v);
+/* Adds cells that this very change makes. */
+void update_count_made(struct update *u, uint64_t cells);
 /* All cells are counted: moves the status, and returns how many of u->outdated to replace now. */
 size_t update_decide(struct deciding *d, struct update *u);
 /* Replaces what is in the cell, in the order of the update's config. */
@@ -54,6 +56,6 @@ bool update_is_start_first(const struct service *svc);
 int64_t update_monitor_ns(const struct service *svc);
 /* The spec of a task that the update does not make itself (a restart, a scale): while it is in a
  * step or paused, the proven one, so that what is not proven spreads no further. */
-const struct spec_version *update_spec_for_others(const struct service *svc);
+const struct spec_version *update_spec_for_others(const struct store *s, const struct service *svc);
 
 #endif

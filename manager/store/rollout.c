@@ -25,8 +25,7 @@ bool rollout_is_paused(const Service *o)
            rollout_state(o) == UPDATE_STATUS__STATE__ROLLBACK_PAUSED;
 }
 
-/* Forwards, and neither done nor given up. */
-static bool is_open(const Service *o)
+bool rollout_is_open(const Service *o)
 {
     return rollout_state(o) == UPDATE_STATUS__STATE__UPDATING ||
            rollout_state(o) == UPDATE_STATUS__STATE__PAUSED;
@@ -39,7 +38,7 @@ static uint32_t steps_of(const ServiceSpec *spec)
 
 const UpdateStep *rollout_step(const Service *o)
 {
-    uint32_t n = steps_of(o->spec), left = is_open(o) ? o->update_status->steps_left : 0;
+    uint32_t n = steps_of(o->spec), left = rollout_is_open(o) ? o->update_status->steps_left : 0;
     return left > 0 && left <= n ? o->spec->strategy->steps[n - left] : NULL;
 }
 
@@ -142,7 +141,7 @@ void rollout_replace_spec(Service *o, const struct store *s, const struct servic
                           const struct rollout_edit *edit)
 {
     bool is_same = task_spec_equal(o->spec->task, edit->spec->task);
-    if (edit->is_rollback || !is_open(o) || (!is_same && serves_alone(s, svc))) {
+    if (edit->is_rollback || !rollout_is_open(o) || (!is_same && serves_alone(s, svc))) {
         forget_proven(o);
     } else if (o->proven_spec == NULL) {
         o->proven_spec = STEAL(o->previous_spec);
@@ -158,8 +157,11 @@ void rollout_replace_spec(Service *o, const struct store *s, const struct servic
     /* What needs no new tasks (a scale, a label) disturbs no update, and sets a paused one going.
      */
     if (is_same && !edit->is_rollback && rollout_is_under_way(o) &&
-        steps_of(o->spec) == steps_of(o->previous_spec))
+        steps_of(o->spec) == steps_of(o->previous_spec)) {
+        o->update_status->progress_at_ns = edit->now_ns; /* cells and pauses may be others now */
+        o->update_status->progress_cells = 0;
         return;
+    }
     bool was_unfinished = rollout_is_under_way(o) || rollout_is_paused(o);
     end_status(o, rollout_is_under_way(o)    ? "superseded"
                   : o->update_status != NULL ? o->update_status->message

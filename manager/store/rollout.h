@@ -18,6 +18,8 @@ UpdateStatus__State rollout_state(const Service *o); /* NONE if there is no stat
 /* An update or a rollback goes on; is paused. */
 bool rollout_is_under_way(const Service *o);
 bool rollout_is_paused(const Service *o);
+/* An update, no rollback, that is neither done nor given up. */
+bool rollout_is_open(const Service *o);
 
 /* The step that the update is in, paused or not; NULL: in none. */
 const UpdateStep *rollout_step(const Service *o);

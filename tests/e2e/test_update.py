@@ -106,6 +106,10 @@ def test_a_canary_waits_is_paused_resumed_aborted_and_at_last_promoted(swarm):
     assert [(r["Revision"], r["Who"], r["What"].split()[0], r["Outcome"]) for r in history(swarm, "bird")] == [
         ("1", "uid=0", "created", ""), ("2", "uid=0", "Env", "update aborted by uid=0"),
         ("3", "uid=0", "back", "rollback completed"), ("4", "uid=0", "Env", "update completed")]
+    service(swarm, "update", "--env-add", "V=4", "bird")
+    service(swarm, "update", "--label-add", "tried=again", "bird")
+    service(swarm, "rollback", "bird")
+    assert versions(swarm, "bird") == ["3"] * 4
     assert "no such setting" in service(swarm, "update", "--label-add", "swarm.updat.steps=1", "bird", code=1).stderr
     service(swarm, "rm", "bird")
 

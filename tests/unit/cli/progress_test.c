@@ -44,6 +44,19 @@ START_TEST(a_service_has_converged_when_all_tasks_ran_for_a_while)
 }
 END_TEST
 
+START_TEST(slots_need_not_be_numbered_through)
+{
+    static const char with_a_gap[] =
+        "[" TASK(1, "n1", "running", "") "," TASK(3, "n1", "running", "") "]";
+    struct progress p;
+    progress_init(&p);
+    (void)step(&p, 0, two_replicas, with_a_gap, false);
+    ck_assert_int_eq(step(&p, PROGRESS_VERIFY_MS, two_replicas, with_a_gap, false),
+                     PROGRESS_CONVERGED);
+    progress_done(&p);
+}
+END_TEST
+
 START_TEST(a_task_that_stops_starts_the_wait_again)
 {
     struct progress p;
@@ -225,7 +238,8 @@ UNIT_MAIN("cli/progress", a_job_is_done_when_all_completed_also_on_nodes_that_ar
           a_task_of_a_job_may_wait_for_the_room_that_another_takes,
           no_line_is_wider_than_the_terminal_and_the_picture_no_taller,
           a_service_has_converged_when_all_tasks_ran_for_a_while,
-          a_task_that_stops_starts_the_wait_again, a_task_on_a_node_that_is_down_does_not_count,
+          slots_need_not_be_numbered_through, a_task_that_stops_starts_the_wait_again,
+          a_task_on_a_node_that_is_down_does_not_count,
           an_image_that_failed_three_times_in_a_slot_is_given_up,
           a_task_that_fits_nowhere_is_given_up_after_a_while,
           a_rollback_is_a_failure_unless_it_was_asked_for,

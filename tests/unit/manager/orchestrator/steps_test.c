@@ -196,6 +196,34 @@ START_TEST(in_a_step_restarts_and_scales_make_tasks_of_the_proven_spec)
 }
 END_TEST
 
+START_TEST(an_update_that_scales_up_from_nothing_is_monitored_too)
+{
+    given_running(0);
+    given_update_service(g, going_back("new", 3));
+    lead_for(g, 3000);
+    given_report(g, one_of("new"), TASK_STATE__FAILED);
+    lead_for(g, 1000);
+    ck_assert_int_eq(rollout_state(web()), STATE(ROLLBACK_COMPLETED));
+    done();
+}
+END_TEST
+
+START_TEST(an_old_task_that_ends_in_a_step_comes_back_and_promotes_nothing)
+{
+    given_running(1);
+    given_update_service(g, with_step(going_back("new", 1), 100, 0, 0));
+    lead_for(g, 1000);
+    given_report(g, one_of("old"), TASK_STATE__FAILED);
+    lead_for(g, 20000);
+    then(1, 1, 0);
+    ck_assert(rollout_awaits_promotion(web()));
+    promote();
+    lead_for(g, 1000);
+    then(0, 1, ROLLOUT_EVENLY);
+    done();
+}
+END_TEST
+
 START_TEST(the_gate_is_asked_after_each_batch_and_its_no_ends_the_update)
 {
     given_running(6);
@@ -325,6 +353,8 @@ UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_
           blue_green_switches_all_at_once_and_keeps_the_old_tasks_for_a_while,
           a_canary_that_fails_is_taken_away_and_no_old_task_has_noticed,
           in_a_step_restarts_and_scales_make_tasks_of_the_proven_spec,
+          an_update_that_scales_up_from_nothing_is_monitored_too,
+          an_old_task_that_ends_in_a_step_comes_back_and_promotes_nothing,
           the_gate_is_asked_after_each_batch_and_its_no_ends_the_update,
           the_deadline_counts_from_the_last_progress,
           every_update_ends_and_never_takes_more_away_than_its_parallelism)
