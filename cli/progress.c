@@ -353,7 +353,9 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
                          : completions != NULL ? json_integer_value(completions)
                                                : 1,
                          tasks, nodes, &refusals);
-    bool all_done = p->n_done == p->n_slots && (p->n_slots > 0 || !by_node);
+    /* A global service without tasks is still to get them, unless the server has seen it end. */
+    bool is_completed = strcmp(spec_text(service, "UpdateStatus.State"), "completed") == 0;
+    bool all_done = p->n_done == p->n_slots && (p->n_slots > 0 || !by_node || is_completed);
     enum progress_verdict verdict = judge_update(p, service, tasks, want_rollback, all_done);
     if (verdict != PROGRESS_WAIT)
         return verdict;

@@ -9,6 +9,8 @@
 #include "cli/command.h"
 #include "cli/format.h"
 #include "cli/query.h"
+#include "cli/secret_set.h"
+#include "cli/service.h"
 #include "cli/sheet.h"
 #include "cli/spec.h"
 #include "common/clock.h"
@@ -26,7 +28,7 @@ struct noun {
     size_t n_sheet;
 };
 
-/* ---- create ---- */
+/* ---- create, set ---- */
 
 static int read_data(const char *path, struct buf *data, struct err *e)
 {
@@ -34,7 +36,7 @@ static int read_data(const char *path, struct buf *data, struct err *e)
                                   : fs_read_file(AT_FDCWD, path, DATA_BYTES_MAX, data, e);
 }
 
-static int make_body(const struct opts *o, json_t *body, struct err *e)
+static int make_body(const struct opts *o, const char *path, json_t *body, struct err *e)
 {
     static const char *const drivers[][2] = {{"driver", "Driver"},
                                              {"template-driver", "Templating"}};
@@ -49,7 +51,7 @@ static int make_body(const struct opts *o, json_t *body, struct err *e)
         if (opts_has_flag(o, drivers[i][0]) && opts_is_set(o, drivers[i][0]))
             json_object_set_new(body, drivers[i][1],
                                 json_pack("{ss}", "Name", opts_text(o, drivers[i][0])));
-    int rv = o->n_args > 1 ? read_data(o->args[1], &data, e) : 0;
+    int rv = path != NULL ? read_data(path, &data, e) : 0;
     if (rv == 0 && data.len > 0) {
         CLEANUP(freep) char *text = base64_encode(data.data, data.len);
         json_object_set_new(body, "Data", json_string(text));
@@ -61,12 +63,21 @@ static int make_body(const struct opts *o, json_t *body, struct err *e)
 static int create(struct app *a, const struct opts *o, const struct noun *noun, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *body = json_object(), *answer = NULL;
-    int rv = make_body(o, body, e);
+    int rv = make_body(o, o->n_args > 1 ? o->args[1] : NULL, body, e);
     if (rv == 0)
         rv = client_json(a->client, "POST", noun->create, body, &answer, e);
     if (rv == 0)
         (void)fprintf(a->out, "%s\n", spec_text(answer, "ID"));
     return rv;
+}
+
+static int set(struct app *a, const struct opts *o, const char *noun, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *body = json_object();
+    int rv = service_wait_check(o, e);
+    if (rv == 0)
+        rv = make_body(o, o->n_args > 1 ? o->args[1] : "-", body, e);
+    return rv < 0 ? rv : secret_set_send(a, o, noun, body, e);
 }
 
 /* ---- ls ---- */
@@ -194,6 +205,16 @@ static int config_create(struct app *a, const struct opts *o, struct err *e)
     return create(a, o, &config, e);
 }
 
+static int secret_set(struct app *a, const struct opts *o, struct err *e)
+{
+    return set(a, o, "secret", e);
+}
+
+static int config_set(struct app *a, const struct opts *o, struct err *e)
+{
+    return set(a, o, "config", e);
+}
+
 static int secret_ls(struct app *a, const struct opts *o, struct err *e)
 {
     return ls(a, o, &secret, e);
@@ -274,6 +295,7 @@ static const struct flag inspect_own[] = {
 };
 static const struct flag *const secret_create_flags[] = {create_own, driver_flag, NULL};
 static const struct flag *const config_create_flags[] = {create_own, NULL};
+static const struct flag *const set_flags[] = {create_own, service_wait_flags, NULL};
 static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const no_flags[] = {NULL};
@@ -284,10 +306,12 @@ const struct command secret_commands[] = {
     {"secret", "inspect", "SECRET [SECRET...]", 1, ARGS_ANY, false, inspect_flags, secret_inspect, "Show all that is known of secrets, but not what they hold"},
     {"secret", "ls", "", 0, 0, false, ls_flags, secret_ls, "List secrets"},
     {"secret", "rm", "SECRET [SECRET...]", 1, ARGS_ANY, false, no_flags, secret_rm, "Remove secrets that no service uses"},
+    {"secret", "set", "SECRET [FILE|-]", 1, 2, false, set_flags, secret_set, "Give a secret other data, or make it, and update the services that have it"},
     {"config", "create", "CONFIG FILE|-", 2, 2, false, config_create_flags, config_create, "Make a config of a file, or of what comes on standard input"},
     {"config", "inspect", "CONFIG [CONFIG...]", 1, ARGS_ANY, false, inspect_flags, config_inspect, "Show all that is known of configs"},
     {"config", "ls", "", 0, 0, false, ls_flags, config_ls, "List configs"},
     {"config", "rm", "CONFIG [CONFIG...]", 1, ARGS_ANY, false, no_flags, config_rm, "Remove configs that no service uses"},
+    {"config", "set", "CONFIG [FILE|-]", 1, 2, false, set_flags, config_set, "Give a config other data, or make it, and update the services that have it"},
     {0},
     /* clang-format on */
 };

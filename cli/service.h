@@ -34,6 +34,12 @@ extern const struct flag service_wait_flags[];
 /* ERR_INVALID if --timeout is no duration: to be asked before anything is changed. */
 int service_wait_check(const struct opts *o, struct err *e);
 
+/* As service_wait(), for updates that run side by side, each {"ID", "Name", "Replaces": the version
+ * before it}, within one --timeout. The ending that counts is the first that left a service
+ * half-way, else the first failure; `ret_outcome` gets its word, unless there is no service. */
+int service_wait_all(struct app *a, const struct opts *o, const json_t *services, json_t *rows,
+                     const char **ret_outcome, struct err *e);
+
 /* What comes behind a change: unless --detach, waits until the service has converged, showing how
  * far it is, and says how it ended. 0, an exit code > 0 (app.h) or an error. Ctrl-C stops the
  * looking on, not the service: 0 with a hint. `rows` gets the outcome, for

@@ -125,6 +125,8 @@ struct watch {
     const char *id, *name;
     int64_t replaced_version; /* as in struct progress */
     bool want_rollback, quiet, tells_events;
+    bool is_let_go;      /* Ctrl-C came before its turn */
+    int64_t since_ms;    /* from when --timeout counts; 0: from now */
     int64_t deadline_ms; /* -1: none */
     const char *outcome; /* for --json: how it ended */
     json_t *summary;     /* and what else there is to say of that */
@@ -270,13 +272,14 @@ static int wait_as_asked(struct app *a, const struct opts *o, struct watch *w, j
     int64_t timeout_ms;
     w->quiet = opts_switch(o, "quiet") || format_is_set(o);
     w->tells_events = opts_switch(o, "json") && !opts_switch(o, "quiet");
-    w->outcome = "detached";
+    w->outcome = w->is_let_go ? "goes on" : "detached";
     w->summary = json_pack("{ss}", "Event", "summary");
     (void)fflush(a->out);
-    if (!opts_switch(o, "detach")) {
+    if (!opts_switch(o, "detach") && !w->is_let_go) {
+        int64_t since_ms = w->since_ms != 0 ? w->since_ms : monotonic_ms();
         w->outcome = "unknown";
         rv = read_timeout(o, &timeout_ms, e);
-        w->deadline_ms = timeout_ms >= 0 ? monotonic_ms() + timeout_ms : -1;
+        w->deadline_ms = timeout_ms >= 0 ? since_ms + timeout_ms : -1;
         if (rv == 0)
             rv = look_on(a, w, e);
     }
@@ -302,6 +305,40 @@ int service_wait_changed(struct app *a, const struct opts *o, const json_t *befo
                       .replaced_version = json_integer_value(spec_get(before, "Version.Index")),
                       .want_rollback = want_rollback};
     return wait_as_asked(a, o, &w, rows, e);
+}
+
+/* Of several endings the heaviest counts, and of equal ones the first. */
+static int weight_of(int rv, const char *outcome)
+{
+    if (rv != 0)
+        return rv == EXIT_DEGRADED ? 4 : rv == ERR_TIMEOUT ? 2 : 3;
+    return strcmp(outcome, "converged") != 0;
+}
+
+int service_wait_all(struct app *a, const struct opts *o, const json_t *services, json_t *rows,
+                     const char **ret_outcome, struct err *e)
+{
+    int64_t since_ms = monotonic_ms();
+    int result = 0, heaviest = -1;
+    bool is_interrupted = false;
+    size_t i;
+    json_t *service;
+    json_array_foreach((json_t *)services, i, service) {
+        struct err its = {0};
+        struct watch w = {.id = spec_text(service, "ID"),
+                          .name = spec_text(service, "Name"),
+                          .replaced_version = json_integer_value(json_get(service, "Replaces")),
+                          .since_ms = since_ms,
+                          .is_let_go = is_interrupted};
+        int rv = wait_as_asked(a, o, &w, rows, &its);
+        is_interrupted = strcmp(w.outcome, "goes on") == 0;
+        if (weight_of(rv, w.outcome) <= heaviest)
+            continue;
+        heaviest = weight_of(rv, w.outcome);
+        result = rv < 0 ? err_set(e, rv, "%s", its.msg) : rv;
+        *ret_outcome = w.outcome;
+    }
+    return result;
 }
 
 int service_print_outcomes(struct app *a, const struct opts *o, const json_t *rows, int rv,

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "manager/allocator/allocator.h"
 #include "manager/ca/ca.h"
+#include "manager/collector.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/endpoints/endpoints.h"
 #include "manager/host_ports.h"
@@ -30,6 +31,7 @@ struct leader {
     struct endpoints *endpoints;
     struct netkeys *netkeys;
     struct trials *trials;
+    struct collector *collector;
     struct host_ports *host_ports;
     struct rotator *rotator;
 };
@@ -155,6 +157,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->endpoints = endpoints_new(loop, store, &endpoints_ops, l);
     l->netkeys = netkeys_new(loop, store, &netkeys_ops, l);
     l->trials = trials_new(loop, store, send_note, l);
+    l->collector = collector_new(loop, store);
     l->rotator = rotator_new(loop, store);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
@@ -172,6 +175,7 @@ void leader_free(struct leader *l)
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
     trials_free(l->trials);
+    collector_free(l->collector);
     rotator_free(l->rotator);
     netkeys_free(l->netkeys);
     endpoints_free(STEAL(l->endpoints));

@@ -51,6 +51,8 @@ const struct right rights[] = {
     {"POST",   "/secrets/create",                ROLE_DEPLOY, "secret.create"},
     {"POST",   "/secrets/*/update",              ROLE_DEPLOY, "secret.update"},
     {"DELETE", "/secrets/*",                     ROLE_DEPLOY, "secret.remove"},
+    {"POST",   "/swarm.v1/secrets/set",          ROLE_DEPLOY, "secret.set"},
+    {"POST",   "/swarm.v1/configs/set",          ROLE_DEPLOY, "config.set"},
     {"GET",    "/configs",                       ROLE_READ,   NULL},
     {"GET",    "/configs/*",                     ROLE_READ,   NULL},
     {"POST",   "/configs/create",                ROLE_DEPLOY, "config.create"},

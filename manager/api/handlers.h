@@ -74,6 +74,10 @@ void configs_inspect(struct request *q);
 void configs_update(struct request *q);
 void configs_delete(struct request *q);
 
+/* rotate.c: beyond Docker */
+void secrets_set(struct request *q);
+void configs_set(struct request *q);
+
 /* networks.c */
 void networks_list(struct request *q);
 void networks_prune(struct request *q);

@@ -13,6 +13,7 @@
 #include "manager/api/shape.h"
 #include "manager/api/spec.h"
 #include "manager/store/check.h"
+#include "manager/store/versions.h"
 #include "proto/filters.h"
 
 #define SECRET_BYTES_MAX 512000
@@ -30,9 +31,18 @@ static const struct noun config = {RESOURCE__KIND__CONFIG, "config", CONFIG_BYTE
 
 /* ---------------------------------------------------------------- reading */
 
+/* An earlier version is listed for who asks by "NAME@". */
+static bool is_hidden(const Resource *o, const struct filters *f)
+{
+    const char *asked = filters_first(f, "name");
+    return versions_is_earlier(o) && !versions_is_of_a_stack(o) &&
+           (asked == NULL || strchr(asked, '@') == NULL);
+}
+
 static bool is_wanted(const struct resource *r, const struct noun *noun, const struct filters *f)
 {
-    return r->o->kind == noun->kind && filters_match_prefix(f, "id", id_text(r->id).s) &&
+    return r->o->kind == noun->kind && !is_hidden(r->o, f) &&
+           filters_match_prefix(f, "id", id_text(r->id).s) &&
            filters_match_prefix(f, "name", r->o->name) && filters_match(f, "names", r->o->name) &&
            filters_match_labels(f, "label", r->o->labels, r->o->n_labels);
 }

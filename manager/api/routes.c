@@ -65,6 +65,8 @@ static const struct route routes[] = {
     {"GET",    "/secrets/*",             ROUTE_READ,  secrets_inspect},
     {"POST",   "/secrets/*/update",      ROUTE_WRITE, secrets_update},
     {"DELETE", "/secrets/*",             ROUTE_WRITE, secrets_delete},
+    {"POST",   "/swarm.v1/secrets/set",  ROUTE_WRITE, secrets_set},
+    {"POST",   "/swarm.v1/configs/set",  ROUTE_WRITE, configs_set},
     {"GET",    "/configs",               ROUTE_READ,  configs_list},
     {"POST",   "/configs/create",        ROUTE_WRITE, configs_create},
     {"GET",    "/configs/*",             ROUTE_READ,  configs_inspect},

@@ -76,6 +76,7 @@ static json_t *files_in_use(const struct store *s, const char *stack)
          svc = store_next_service(s, svc)) {
         note_files(used, svc->o->spec);
         note_files(used, svc->o->previous_spec);
+        note_files(used, svc->o->proven_spec);
     }
     for (const struct resource *r = stack_next_record(s, kind, stack, NULL); r != NULL;
          r = stack_next_record(s, kind, stack, r)) {

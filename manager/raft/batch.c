@@ -11,6 +11,7 @@
 #include "common/mem.h"
 #include "manager/raft/raft_node_internal.h"
 #include "manager/store/change.h"
+#include "manager/store/versions.h"
 
 /* One change on its way. */
 struct proposal {
@@ -99,6 +100,15 @@ static void on_advance(struct defer *d)
     batches_advance(CONTAINER_OF(d, struct raft_node, advance));
 }
 
+static unsigned bytes_max_of(const Change *c)
+{
+    for (size_t i = 0; i < c->n_operations; i++)
+        if (c->operations[i]->op_case == OPERATION__OP_PUT_RESOURCE &&
+            versions_is_file(c->operations[i]->put_resource))
+            return VERSIONS_CHANGE_BYTES;
+    return RAFT_NODE_CHANGE_BYTES;
+}
+
 static void propose(struct proposer *proposer, Change *change, update_cb cb, void *arg)
 {
     struct raft_node *n = CONTAINER_OF(proposer, struct raft_node, proposer);
@@ -118,7 +128,7 @@ static void propose(struct proposer *proposer, Change *change, update_cb cb, voi
         finish(n, p, ERR_UNIMPLEMENTED,
                "not every manager of this swarm knows this yet, and would stop at it: upgrade them "
                "all (the leader's log names those that are missing)");
-    else if (p->bytes > RAFT_NODE_CHANGE_BYTES)
+    else if (p->bytes > bytes_max_of(change))
         finish(n, p, ERR_LIMIT, "the change is larger than 1 MiB");
     else if (n->open_n >= RAFT_NODE_WAITING_MAX || n->open_bytes >= RAFT_NODE_WAITING_BYTES)
         finish(n, p, ERR_LIMIT, "too many changes are waiting to be committed");

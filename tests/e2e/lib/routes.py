@@ -137,6 +137,8 @@ GOOD = {
     "POST /configs/create": Good(201, body={"Name": "new", "Labels": LABELS, "Data": "eA==", "Templating": {"Name": "golang"}}),
     "POST /configs/*/update": Good(query="version=<version>", body={"Name": "conf", "Labels": LABELS, "Data": "eA=="}),
     "DELETE /configs/*": Good(204, name="spare"),
+    **{f"POST /swarm.v1/{kind}/set": Good(body={"Name": "new", "Labels": LABELS, "Data": "eA==", "Templating": {"Name": "golang"}})
+       for kind in ("secrets", "configs")},
 
     "GET /networks": Good(query=FILTERS),
     "GET /networks/*": Good(query="verbose=&scope="),
