@@ -6,6 +6,7 @@
 
 #include "common/mem.h"
 #include "manager/store/login.h"
+#include "manager/store/rollout.h"
 #include "proto/message.h"
 
 /* What a container has anyway: who drops ALL adds some of these again. */
@@ -57,6 +58,13 @@ int confine_check(const ServiceSpec *spec, struct err *e)
                    "service %s has %s: the role deploy may not make, change or remove a service "
                    "that reaches into its hosts; ask an admin",
                    spec->name, way);
+}
+
+int confine_check_service(const Service *o, struct err *e)
+{
+    const ServiceSpec *proven = rollout_is_open(o) ? rollout_proven_spec(o) : NULL;
+    int rv = confine_check(o->spec, e);
+    return rv == 0 && proven != NULL ? confine_check(proven, e) : rv;
 }
 
 void confine_login(Service *next, const Service *old)

@@ -9,6 +9,9 @@
 /* ERR_DENIED, and by what, if tasks of this spec reach into their host. A field of ContainerSpec
  * that opens a way there must be named in confine.c. */
 int confine_check(const ServiceSpec *spec, struct err *e);
+/* The same of a service as it is: while its update is open the proven spec runs too, is scaled, and
+ * may come back. */
+int confine_check_service(const Service *o, struct err *e);
 
 /* `next` is `old` after an update that brought no registry login. The one it has inherited is taken
  * away if the image is now somewhere else: that registry would be told the password. */

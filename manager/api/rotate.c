@@ -76,7 +76,7 @@ static const struct service *next_user(const struct target *t, const struct serv
 static int check_role(const struct request *q, const struct target *t, struct err *e)
 {
     for (const struct service *svc = next_user(t, NULL); svc != NULL; svc = next_user(t, svc))
-        if (q->role != ROLE_ADMIN && confine_check(svc->o->spec, e) < 0)
+        if (q->role != ROLE_ADMIN && confine_check_service(svc->o, e) < 0)
             return err_wrap(e, "%s %s is in use", word_of(t->kind), t->name);
     return 0;
 }

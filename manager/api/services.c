@@ -200,12 +200,8 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
 bool services_check_role(struct request *q, ServiceSpec *spec, const struct service *old)
 {
     struct err e = {0};
-    /* While an update is open the proven spec runs, is scaled, and may come back. */
-    const ServiceSpec *proven =
-        old != NULL && rollout_is_open(old->o) ? rollout_proven_spec(old->o) : NULL;
     if (q->role == ROLE_ADMIN || ((spec == NULL || confine_check(spec, &e) == 0) &&
-                                  (old == NULL || confine_check(old->o->spec, &e) == 0) &&
-                                  (proven == NULL || confine_check(proven, &e) == 0)))
+                                  (old == NULL || confine_check_service(old->o, &e) == 0)))
         return true;
     if (old != NULL)
         subject_set(q, old->o->spec->name, old->o->id);

@@ -136,6 +136,13 @@ START_TEST(nor_does_it_touch_one_or_roll_back_to_one)
     w->client_key = NULL;
     ck_assert_int_eq(put_service("web/update?", "b", "", ""), 200);
     w->client_key = key;
+    ck_assert_int_eq(put_service("web/update?", "fails", "", ""), 403); /* and would go back */
+    UpdateStatus completed = UPDATE_STATUS__INIT;
+    completed.state = UPDATE_STATUS__STATE__COMPLETED;
+    Change *c = change_new(loop_wall_ns(w->loop));
+    change_update_status(c, store_service_named(w->store, "web")->id, &completed);
+    store_update(w->store, c, NULL, NULL);
+    ck_assert_int_eq(status_of("GET", "/services/web", NULL), 200); /* by then it is applied */
     ck_assert_int_eq(put_service("web/update?rollback=previous&", "b", "", ""), 403);
     ck_assert_int_eq(status_of("DELETE", "/services/web", NULL), 200);
     done(w);
