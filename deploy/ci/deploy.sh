@@ -1,0 +1,39 @@
+#!/bin/sh
+# deploy.sh - builds the image of the working directory, pushes it, and rolls it out by stack.yml,
+# which names it ${IMAGE}. Ends with 0 only if the swarm has taken it: 7 says that the old version is
+# back, and the lines above say why.
+#
+#   MANAGER           tcp://manager.example.com:2376
+#   STACK             shop
+#   IMAGE             registry.example.com/shop/web:COMMIT
+#   SWARM_CA, SWARM_CERT, SWARM_KEY    the paths of what `swarm client-cert create ci --role deploy` wrote
+#   REGISTRY_LOGIN    the path of a config.json as `docker login` writes it; without it, this user's own
+#   MESSAGE           for `swarm stack history`; without it, the image
+#
+# Secrets are named by their paths alone, so `sh -x` and `ps` show none.
+set -eu
+: "${MANAGER:?}" "${STACK:?}" "${IMAGE:?}" "${SWARM_CA:?}" "${SWARM_CERT:?}" "${SWARM_KEY:?}"
+
+work=$(mktemp -d) # the plan has the services' environments: it is no artifact
+trap 'rm -rf "$work"' EXIT
+trap 'exit 130' HUP INT TERM
+if [ -n "${REGISTRY_LOGIN:-}" ]; then
+    cp "$REGISTRY_LOGIN" "$work/config.json"
+    export DOCKER_CONFIG="$work"
+fi
+
+# The role deploy may not build. A bare `swarm` asks this machine's own daemon, and this the swarm.
+manager() {
+    swarm -H "$MANAGER" --tlsverify --tlscacert "$SWARM_CA" --tlscert "$SWARM_CERT" --tlskey "$SWARM_KEY" "$@"
+}
+
+manager ping >/dev/null # a key that is refused costs no build
+
+echo "== build $IMAGE"
+swarm build --tag "$IMAGE" .
+echo "== push"
+swarm push --quiet "$IMAGE"
+echo "== plan"
+manager stack plan --compose-file stack.yml --prune --output "$work/plan" "$STACK"
+echo "== apply"
+manager stack apply --with-registry-auth --message "${MESSAGE:-$IMAGE}" "$work/plan"

@@ -1,0 +1,3 @@
+FROM busybox
+COPY serve shop.conf /shop/
+CMD ["/bin/sh", "/shop/serve"]

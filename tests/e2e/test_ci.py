@@ -1,0 +1,184 @@
+"""deploy/ci: the demo is played through, and the ready files deploy into the lab that it has left.
+
+Of a CI's file the variables and the script steps are taken, and run on h3 as its runner would run them.
+"""
+import glob
+import json
+import os
+import re
+import subprocess
+import types
+
+import pytest
+import yaml
+
+from lib.lab import ROOT, Lab
+from lib.wait import wait_until
+
+CI = ROOT + "/deploy/ci"
+FILES = {"SWARM_CA": "ca.pem", "SWARM_CERT": "cert.pem", "SWARM_KEY": "key.pem", "REGISTRY_LOGIN": "login.json"}
+# Stands before the real one in a job's PATH.
+SPY = '#!/bin/sh\n{{ echo "$@"; env; }} >>{seen}\nexec /run/lab-bin/swarm "$@"\n'
+
+pytestmark = pytest.mark.timeout(400)
+
+
+def read(path):
+    with open(path, encoding="utf-8") as f:
+        return f.read()
+
+
+def write(path, text, mode=0o600):
+    with open(path, "w", encoding="utf-8") as f:
+        f.write(text)
+    os.chmod(path, mode)
+
+
+def start_demo(lab, *args, **env):
+    env = {**os.environ, "LAB_PREFIX": lab.prefix, **env}
+    env.pop("LAB_DIR", None)
+    return subprocess.Popen([CI + "/demo", *args], env=env, text=True, stdin=subprocess.DEVNULL,
+                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+
+@pytest.fixture(scope="module")
+def demo(lab, tmp_path_factory):
+    temporary = tmp_path_factory.mktemp("tmp")
+    with start_demo(lab, "--keep", TMPDIR=str(temporary)) as process:
+        try:
+            said = process.communicate(timeout=300)[0]
+        finally:
+            process.terminate()
+    assert process.returncode == 0, said
+    home = f"{lab.dir}/h3/ci"
+    return types.SimpleNamespace(said=said, home=home, key=home + "/key", clone=home + "/shop", temporary=temporary)
+
+
+def git(where, *args):
+    return subprocess.run(["git", "-C", where, *args], text=True, capture_output=True, check=True).stdout.strip()
+
+
+def shop_says(lab):
+    return lab.exec("h3", "curl", "-fsS", "--noproxy", "*", "http://h2/").stdout.strip()
+
+
+def assert_no_secret(key, text):
+    login, = json.loads(read(key + "/login.json"))["auths"].values()
+    for secret in (read(key + "/key.pem").splitlines()[1], login["auth"]):
+        assert secret not in text
+
+
+def test_a_push_deploys_and_a_bad_one_is_rolled_back_and_says_why(lab, demo):
+    _, first, second, bad = demo.said.split("$ git push\n")
+    assert re.search(r"== build.*== push.*== plan.*create +service shop_web.*== apply.*is deployed", first, re.S), first
+    assert re.search(r"restart +service shop_web.*image: .*is deployed.*say: shop v2", second, re.S), second
+    assert re.search(r"remote: [^\n]*shop.conf sets no GREETING.*was rolled back.*remote rejected.*say: shop v2",
+                     bad, re.S), bad
+    assert re.search(r"none of [1-9]\d+ requests failed", bad), bad
+
+    good = git(demo.home + "/shop.git", "rev-parse", "main")
+    assert good == git(demo.clone, "rev-parse", "HEAD~")
+    spec = lab.api("h1").get("/services/shop_web").json["Spec"]
+    assert f":{good[:12]}@sha256:" in spec["TaskTemplate"]["ContainerSpec"]["Image"]
+    assert re.search(r"rolled back.*Greet in haste", lab.swarm("h1", "stack", "history", "shop").stdout)
+    applied = lab.swarm("h1", "audit", "--filter", "action=service.update", "--json").stdout.splitlines()
+    assert {(line["Who"], line["Role"]) for line in map(json.loads, applied)} == {("ci", "deploy")}
+    assert_no_secret(demo.key, demo.said)
+    assert not list(demo.temporary.iterdir())
+
+
+# Each gives the steps of a job as (shell, script, variables). `job` has what its runner would know.
+
+def github(job):
+    known = {"github.sha": job.commit, "github.server_url": "https://ci.test", "github.repository": "our/shop",
+             "github.run_id": "7", "runner.temp": job.runner_temp,
+             **{f"secrets.{name}": read(path).strip() for name, path in job.files.items()}}
+    for step in yaml.safe_load(job.text)["jobs"]["deploy"]["steps"]:
+        if "run" in step:
+            env = {name: re.sub(r"\$\{\{ (\S+) \}\}", lambda m: known[m[1]], value) for name, value in step["env"].items()}
+            yield "bash -e", step["run"], {"RUNNER_TEMP": job.runner_temp, **env}
+
+
+def gitlab(job):
+    known = {"CI_COMMIT_SHA": job.commit, "CI_PIPELINE_URL": job.url}
+    deploy = yaml.safe_load(job.text)["deploy"]
+    env = {name: re.sub(r"\$(\w+)", lambda m: known[m[1]], value) for name, value in deploy["variables"].items()}
+    yield "bash -eo pipefail", "\n".join(deploy["script"]), {**known, **job.files, **env}
+
+
+def jenkins(job):
+    stored = {name.lower().replace("_", "-"): path for name, path in job.files.items()}
+    env = dict(re.findall(r"^ *(\w+) = '(.*)'$", job.text, re.M))
+    env.update((name, stored[of]) for name, of in re.findall(r"^ *(\w+) = credentials\('(.*)'\)$", job.text, re.M))
+    for script in re.findall(r"^ *sh '(.*)'$", job.text, re.M):
+        yield "sh -xe", script, {"GIT_COMMIT": job.commit, "BUILD_URL": job.url, **env}
+
+
+def shell(job):
+    yield "sh -xe", job.text, {"MANAGER": f"tcp://{job.manager}:2376", "STACK": "shop", "MESSAGE": job.url,
+                               "IMAGE": f"{job.registry}/shop/web:{job.commit}", **job.files}
+
+
+RUNNERS = {"github-actions.yml": github, "gitlab-ci.yml": gitlab, "Jenkinsfile": jenkins, "deploy.sh": shell}
+
+
+def run_job(lab, demo, name, key, conf, where):
+    """Commits `conf` and runs the file's steps up to the first that fails; gives its exit code, the log, the commit."""
+    write(demo.clone + "/shop.conf", conf + "\n", 0o644)
+    git(demo.clone, "-c", "commit.gpgsign=false", "commit", "-qam", name)
+    for directory in ("bin", "runner", "tmp"):
+        (where / directory).mkdir()
+    write(where / "bin/swarm", SPY.format(seen=where / "seen"), 0o700)
+    job = types.SimpleNamespace(commit=git(demo.clone, "rev-parse", "HEAD"), manager=lab.ip("h1"),
+                                registry=lab.run("registry", "address").stdout.strip(), runner_temp=str(where / "runner"),
+                                url="https://ci.test/our/shop/actions/runs/7",
+                                files={variable: f"{key}/{file}" for variable, file in FILES.items()})
+    job.text = read(f"{CI}/{name}").replace("manager.example.com", job.manager).replace("registry.example.com", job.registry)
+    log = ""
+    for program, script, env in RUNNERS[name](job):
+        write(where / "step", script)
+        env = {"PATH": f"{where}/bin:/usr/bin:/bin", "TMPDIR": where / "tmp", **env}
+        done = lab.exec("h3", "env", "-i", "-C", demo.clone, *(f"{k}={v}" for k, v in env.items()), *program.split(),
+                        where / "step", check=False)
+        log += done.stdout + done.stderr
+        if done.returncode != 0:
+            break
+    assert_no_secret(key, log + read(where / "seen"))
+    assert not list((where / "tmp").iterdir())
+    assert not [path for path in (where / "runner").iterdir() if path.stat().st_mode & 0o077]
+    return done.returncode, log, job
+
+
+@pytest.mark.parametrize("name", RUNNERS)
+def test_a_ready_file_deploys_its_commit(lab, demo, name, tmp_path):
+    code, log, job = run_job(lab, demo, name, demo.key, f'GREETING="by {name}"', tmp_path)
+    assert code == 0, log
+    wait_until(lambda: shop_says(lab) == f"by {name}", 30, "the new version answers")
+    spec = lab.api("h1").get("/services/shop_web").json["Spec"]
+    assert f":{job.commit}@sha256:" in spec["TaskTemplate"]["ContainerSpec"]["Image"]
+    assert job.url in lab.swarm("h1", "stack", "history", "shop", "--json").stdout.splitlines()[-1]
+
+
+@pytest.mark.parametrize("name", RUNNERS)
+def test_a_ready_file_fails_with_a_revoked_key_before_it_builds(lab, demo, name, tmp_path):
+    key, who = str(tmp_path / "key"), RUNNERS[name].__name__
+    lab.swarm("h1", "client-cert", "create", who, "--role", "deploy", "--out", key)
+    lab.swarm("h1", "client-cert", "revoke", who)
+    write(key + "/login.json", read(demo.key + "/login.json"))
+    code, log, _ = run_job(lab, demo, name, key, f'GREETING="by a thief, {name}"', tmp_path)
+    assert code != 0 and "revoked" in log and "== build" not in log, log
+
+
+def test_without_keep_the_demo_leaves_nothing_even_if_interrupted():
+    lab = Lab()
+    try:
+        with start_demo(lab) as process:
+            assert any("registry start" in line for line in process.stdout)
+            assert os.path.exists(lab.dir)
+            process.terminate()
+            process.communicate(timeout=120)
+        assert process.returncode == 130
+        assert not os.path.exists(lab.dir)
+        assert not glob.glob(f"/sys/fs/cgroup/*/swarm-lab-{lab.prefix}") + glob.glob(f"/sys/fs/cgroup/swarm-lab-{lab.prefix}")
+    finally:
+        lab.down()
