@@ -22,7 +22,7 @@ struct conntrack {
 struct selection {
     bool (*forget)(void *arg, const struct conntrack_flow *f);
     void *arg;
-    struct buf found; /* CTA_TUPLE_ORIG attributes, one behind the other */
+    struct buf found; /* CTA_TUPLE_REPLY attributes, one behind the other */
 };
 
 int conntrack_open(struct conntrack **ret, struct err *e)
@@ -85,12 +85,12 @@ static int on_flow(const struct nlmsghdr *nlh, void *arg)
 {
     struct selection *s = arg;
     struct attrs t = attrs_of(nlh, sizeof(struct nfgenmsg));
-    const struct nlattr *tuple = t.by_type[CTA_TUPLE_ORIG];
-    if (tuple == NULL || t.by_type[CTA_TUPLE_REPLY] == NULL)
+    const struct nlattr *tuple = t.by_type[CTA_TUPLE_REPLY];
+    if (tuple == NULL || t.by_type[CTA_TUPLE_ORIG] == NULL)
         return MNL_CB_OK;
     struct conntrack_flow f = {0};
-    f.there = read_way(tuple, &f.proto);
-    f.back = read_way(t.by_type[CTA_TUPLE_REPLY], &f.proto);
+    f.there = read_way(t.by_type[CTA_TUPLE_ORIG], &f.proto);
+    f.back = read_way(tuple, &f.proto);
     struct attrs info = attrs_of_nest(t.by_type[CTA_PROTOINFO]);
     struct attrs tcp = attrs_of_nest(info.by_type[CTA_PROTOINFO_TCP]);
     const struct nlattr *state = attrs_get(&tcp, CTA_PROTOINFO_TCP_STATE, MNL_TYPE_U8);
@@ -134,7 +134,7 @@ int conntrack_forget(struct conntrack *c, int family,
         struct nlmsghdr *nlh = begin(c, out.b, IPCTNL_MSG_CT_DELETE, NLM_F_ACK, l3);
         if (nlh->nlmsg_len + tuple->nla_len > sizeof(out.b))
             break; /* no tuple is that long */
-        mnl_attr_put(nlh, CTA_TUPLE_ORIG | NLA_F_NESTED, mnl_attr_get_payload_len(tuple),
+        mnl_attr_put(nlh, CTA_TUPLE_REPLY | NLA_F_NESTED, mnl_attr_get_payload_len(tuple),
                      mnl_attr_get_payload(tuple));
         error = netlink_ask(c->socket, nlh, NULL, NULL);
         if (error == ENOENT) /* it ended by itself */

@@ -36,8 +36,9 @@ struct conntrack_flow {
 };
 
 /* Shows every flow of the family (0: all) to `forget`, then forgets those for which it said true;
- * it may be shown a flow twice. The kernel has one list for all namespaces: some milliseconds on a
- * large host, and as many again per 10,000 flows of this one. */
+ * it may be shown a flow twice. They are found again by their way back: a client that has used the
+ * same port anew meanwhile, and was led elsewhere, keeps that flow. The kernel has one list for all
+ * namespaces: some milliseconds on a large host, and as many again per 10,000 flows of this one. */
 int conntrack_forget(struct conntrack *c, int family,
                      bool (*forget)(void *arg, const struct conntrack_flow *f), void *arg,
                      struct err *e);

@@ -62,6 +62,9 @@ static bool is_to_gone(void *arg, const struct conntrack_flow *f)
     struct gone *g = arg;
     if (bsearch(&f->back.from, g->v, g->n, sizeof(*g->v), compare) == NULL)
         return false;
+    if (f->proto == IPPROTO_TCP &&
+        (f->tcp_state == TCP_CONNTRACK_TIME_WAIT || f->tcp_state == TCP_CONNTRACK_CLOSE))
+        return false; /* over, as nearly all are: the next SYN begins anew by itself */
     if (f->proto == IPPROTO_TCP && f->tcp_state == TCP_CONNTRACK_ESTABLISHED &&
         g->n_waiting < WAITING_MAX) {
         g->waiting = xreallocarray(g->waiting, g->n_waiting + 1, sizeof(*g->waiting));
