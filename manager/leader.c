@@ -104,6 +104,12 @@ static bool may_stop(void *arg, struct id task)
     return endpoints_may_stop(l->endpoints, task);
 }
 
+static const char *lagged(void *arg, struct id task)
+{
+    const struct leader *l = arg;
+    return endpoints_lagged(l->endpoints, task);
+}
+
 static const struct dispatcher_ops dispatcher_ops = {.material = material,
                                                      .managers = managers,
                                                      .certificate_life_ns = certificate_life_ns,
@@ -111,7 +117,8 @@ static const struct dispatcher_ops dispatcher_ops = {.material = material,
                                                      .on_session = on_session,
                                                      .on_endpoints_set = on_endpoints_set,
                                                      .on_host_ports = on_host_ports,
-                                                     .may_stop = may_stop};
+                                                     .may_stop = may_stop,
+                                                     .lagged = lagged};
 
 static int send_note(void *arg, struct id node, uint16_t method, const void *p, size_t n)
 {

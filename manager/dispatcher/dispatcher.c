@@ -300,7 +300,7 @@ struct dispatcher *dispatcher_new(struct loop *loop, struct store *store,
     d->ops = ops;
     d->arg = arg;
     map_init(&d->peers, 0);
-    d->statuses = statuses_new(loop, store);
+    d->statuses = statuses_new(loop, store, ops->lagged, arg);
     delivery_init(d);
     telling_init(d);
     look_at_certificate_life(d);

@@ -49,6 +49,9 @@ struct dispatcher_ops {
     /* May the agent be told to stop this task, which runs? Until then it hears that it shall run,
      * and dispatcher_look_at() says that the answer is another. May be NULL: always. */
     bool (*may_stop)(void *arg, struct id task);
+    /* Who still led to a task when it was allowed to stop, or NULL: it becomes the error of its
+     * last status. May be NULL. */
+    const char *(*lagged)(void *arg, struct id task);
 };
 
 struct dispatcher *dispatcher_new(struct loop *loop, struct store *store,

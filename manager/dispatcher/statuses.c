@@ -42,6 +42,8 @@ struct flight {
 struct statuses {
     struct loop *loop;
     struct store *store;
+    const char *(*lagged)(void *arg, struct id task);
+    void *arg;
     struct list queue; /* struct queued */
     size_t queued_bytes;
     struct defer turn;
@@ -56,9 +58,12 @@ struct statuses {
 static void on_timer(struct timer *t);
 static void on_turn(struct defer *d);
 
-struct statuses *statuses_new(struct loop *loop, struct store *store)
+struct statuses *statuses_new(struct loop *loop, struct store *store,
+                              const char *(*lagged)(void *arg, struct id task), void *arg)
 {
     struct statuses *s = xcalloc(1, sizeof(*s));
+    s->lagged = lagged;
+    s->arg = arg;
     s->loop = loop;
     s->store = store;
     list_init(&s->queue);
@@ -216,6 +221,17 @@ static void cut_ports(TaskStatus *s)
         object_free(s->ports[--s->n_ports]);
 }
 
+/* Into the one place where people look for what went wrong with a task. */
+static void name_who_lagged(const struct statuses *s, struct id task, TaskStatus *status)
+{
+    bool has_room = status->state == TASK_STATE__SHUTDOWN && status->error[0] == '\0';
+    const char *names = has_room && s->lagged != NULL ? s->lagged(s->arg, task) : NULL;
+    if (names == NULL)
+        return;
+    CLEANUP(freep) char *error = xasprintf("stopped while %s still led clients to it", names);
+    field_set(&status->error, error);
+}
+
 static void wait_for_commit(struct flight *f, const struct wire_ops *wire, void *conn,
                             uint64_t call_id)
 {
@@ -238,6 +254,7 @@ static void take_report(struct statuses *s, const struct queued *q, const Status
             continue;
         f = open_flight(s);
         cut_ports(r->updates[i]->status);
+        name_who_lagged(s, task, r->updates[i]->status);
         change_report_task(f->change, task, q->node, r->updates[i]->status);
     }
     if (f == NULL)

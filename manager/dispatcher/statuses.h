@@ -29,7 +29,9 @@ struct loop;
 struct statuses;
 struct store;
 
-struct statuses *statuses_new(struct loop *loop, struct store *store);
+/* `lagged` is that of dispatcher_ops. */
+struct statuses *statuses_new(struct loop *loop, struct store *store,
+                              const char *(*lagged)(void *arg, struct id task), void *arg);
 void statuses_free(struct statuses *s); /* changes under way end by themselves */
 
 /* Takes in a packed StatusReport of `node`; answers the call, later. */

@@ -1,13 +1,13 @@
 /* drain.c - tasks that shall stop, and who still leads to them.
  *
- *     desired: shutdown ─► its rows say "not serving" ─► every agent that has them, and a session,
- *                          says that this is in its kernel ─► on_drained(): its agent may stop it
+ *     desired: shutdown ─► its rows say "not serving" ─► every agent that has them says that
+ *                          this is in its kernel ─► on_drained(): its agent may stop it
  *
- * A new leader does not know yet what agents have who have not come to it: it waits for them, too,
- * unless the store says that they are down.
+ * A kernel leads on while its agent is restarted or looks for a new leader: so an agent without a
+ * session is waited for, too, until the store says that it is down.
  *
- * Who does not say so within ENDPOINTS_DRAIN_MS is named in the log, and not waited for again for
- * ENDPOINTS_LATE_MS. */
+ * Who does not say so within ENDPOINTS_DRAIN_MS is not waited for again for ENDPOINTS_LATE_MS. He
+ * is named, as is who was lost a moment ago: in the log, and by endpoints_lagged(). */
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/endpoints/readers.h"
@@ -23,7 +23,16 @@ struct drain {
     uint64_t look; /* the last one in which it was looked at */
     uint64_t due_ms;
     bool is_done;
+    char *lagged; /* endpoints_lagged() */
 };
+
+static void drain_free(void *arg)
+{
+    struct drain *d = arg;
+    if (d != NULL)
+        free(d->lagged);
+    free(d);
+}
 
 static void on_due_timer(struct timer *t);
 
@@ -38,7 +47,7 @@ void drains_init(struct endpoints *e)
 void drains_done(struct endpoints *e)
 {
     timer_stop(&e->due_timer);
-    map_done(&e->drains, free);
+    map_done(&e->drains, drain_free);
 }
 
 void drains_on_task(struct endpoints *e, const struct store_event *ev)
@@ -50,7 +59,7 @@ void drains_on_task(struct endpoints *e, const struct store_event *ev)
         list_remove(&d->link);
         list_remove(&d->to_look);
     }
-    free(d);
+    drain_free(d);
 }
 
 void drains_look_soon(struct endpoints *e)
@@ -86,13 +95,32 @@ bool endpoints_may_stop(struct endpoints *e, struct id task)
     return d->is_done;
 }
 
+const char *endpoints_lagged(const struct endpoints *e, struct id task)
+{
+    const struct drain *d = map_get(&e->drains, task.b, ID_BYTES);
+    return d != NULL ? d->lagged : NULL;
+}
+
 /* ---------------------------------------------------------------- who leads to a task */
+
+static bool may_lead(const struct reader *rd)
+{
+    return !rd->host->has_come || !rd->is_blank;
+}
 
 static bool is_waited_for(const struct endpoints *e, const struct reader *rd)
 {
     const struct host *h = rd->host;
-    bool may_lead = h->has_come ? h->is_connected && !rd->is_blank : h->is_there;
-    return may_lead && rd->late_until_ms <= loop_now_ms(e->loop);
+    return may_lead(rd) && (h->is_connected || h->is_there) &&
+           rd->late_until_ms <= loop_now_ms(e->loop);
+}
+
+/* Not waited for, though clients may still come by it. One that has long been down is no news. */
+static bool is_passed_over(const struct endpoints *e, const struct reader *rd)
+{
+    const struct host *h = rd->host;
+    return may_lead(rd) && !is_waited_for(e, rd) &&
+           (h->is_connected || h->is_there || h->missed_until_ms > loop_now_ms(e->loop));
 }
 
 /* All changes up to this place are in every kernel that matters. Found out once for all drains. */
@@ -103,7 +131,9 @@ static uint64_t lowest(const struct endpoints *e, struct net_table *t)
     t->look = e->looks;
     t->lowest = UINT64_MAX;
     t->n_lowest = 0;
+    t->passes_over = false;
     LIST_FOR_EACH(rd, &t->readers, struct reader, of_table) {
+        t->passes_over = t->passes_over || is_passed_over(e, rd);
         if (!is_waited_for(e, rd) || rd->set > t->lowest)
             continue;
         t->n_lowest = rd->set < t->lowest ? 1 : t->n_lowest + 1;
@@ -131,8 +161,41 @@ static bool is_drained(const struct endpoints *e, struct id task)
     return true;
 }
 
+/* The names of those who have not taken the task out, the caller's; NULL: all have. */
+static char *who_lags(const struct endpoints *e, struct id task)
+{
+    const struct host *named[NAMES_MAX + 1];
+    size_t n = 0;
+    for (const struct row *r = row_index_find(&e->rows, task); r != NULL; r = r->next_of_id) {
+        if (r->kind != ROW_TASK || !r->table->passes_over)
+            continue;
+        LIST_FOR_EACH(rd, &r->table->readers, struct reader, of_table) {
+            bool is_new = n <= NAMES_MAX && rd->set < net_table_place(r) && is_passed_over(e, rd);
+            for (size_t i = 0; i < n && is_new; i++)
+                is_new = named[i] != rd->host;
+            if (is_new)
+                named[n++] = rd->host;
+        }
+    }
+    struct buf names = {0};
+    for (size_t i = 0; i < n && i < NAMES_MAX; i++) {
+        const struct node *node = store_node(e->store, named[i]->id);
+        buf_addf(&names, "%s%s", i > 0 ? ", " : "",
+                 node != NULL && node->o->description != NULL ? node->o->description->hostname
+                                                              : id_text(named[i]->id).s);
+    }
+    if (n > NAMES_MAX)
+        buf_adds(&names, " and more");
+    return n > 0 ? buf_steal_str(&names) : NULL;
+}
+
 static void finish(struct endpoints *e, struct drain *d)
 {
+    d->lagged = who_lags(e, d->task);
+    if (d->lagged != NULL)
+        throttle_log(&e->lagged, loop_now_ms(e->loop), LOG_WARN,
+                     "task %s: still led to by %s -> it stops all the same", id_text(d->task).s,
+                     d->lagged);
     list_remove(&d->link);
     list_remove(&d->to_look);
     d->is_done = true;
@@ -159,41 +222,19 @@ void drains_look(struct endpoints *e)
 
 /* ---------------------------------------------------------------- who lags */
 
-/* Marks those who have not taken the task out as late; returns how many, with some of their names.
- * Nobody waits for them any more: for the next task of the table there is nobody left to mark. */
-static size_t mark_late(struct endpoints *e, struct id task, struct buf *names)
+/* Marks those who have not taken the task out as late. Nobody waits for them any more: for the next
+ * task of the table there is nobody left to mark. */
+static void give_up(struct endpoints *e, struct drain *d)
 {
-    size_t n = 0;
-    for (const struct row *r = row_index_find(&e->rows, task); r != NULL; r = r->next_of_id) {
+    for (const struct row *r = row_index_find(&e->rows, d->task); r != NULL; r = r->next_of_id) {
         if (r->kind != ROW_TASK || lowest(e, r->table) >= net_table_place(r))
             continue;
         r->table->look = 0; /* the lowest will be another */
-        LIST_FOR_EACH(rd, &r->table->readers, struct reader, of_table) {
-            if (!is_waited_for(e, rd) || rd->set >= net_table_place(r))
-                continue;
-            rd->late_until_ms = loop_now_ms(e->loop) + ENDPOINTS_LATE_MS;
-            const struct node *node = store_node(e->store, rd->host->id);
-            if (n++ < NAMES_MAX)
-                buf_addf(names, "%s%s", n > 1 ? ", " : "",
-                         node != NULL && node->o->description != NULL
-                             ? node->o->description->hostname
-                             : id_text(rd->host->id).s);
-        }
+        r->table->passes_over = true;
+        LIST_FOR_EACH(rd, &r->table->readers, struct reader, of_table)
+            if (is_waited_for(e, rd) && rd->set < net_table_place(r))
+                rd->late_until_ms = loop_now_ms(e->loop) + ENDPOINTS_LATE_MS;
     }
-    return n;
-}
-
-static void give_up(struct endpoints *e, struct drain *d)
-{
-    struct buf names = {0};
-    size_t n = mark_late(e, d->task, &names);
-    if (n > NAMES_MAX)
-        buf_addf(&names, " and %zu more", n - NAMES_MAX);
-    if (n > 0)
-        throttle_log(&e->lagged, loop_now_ms(e->loop), LOG_WARN,
-                     "task %s: still led to by %s after %d s -> it stops all the same",
-                     id_text(d->task).s, buf_str(&names), ENDPOINTS_DRAIN_MS / 1000);
-    buf_done(&names);
     finish(e, d);
 }
 

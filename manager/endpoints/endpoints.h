@@ -15,8 +15,8 @@
  * never a queue of them.
  *
  * Acknowledged drain: a running task that shall stop first stops serving, and is told to stop when
- * every agent of its networks that has a session, or has yet to come to a new leader, has that in
- * its kernel; after ENDPOINTS_DRAIN_MS all the same, and the log names who lagged.
+ * every agent of its networks that is not down has that in its kernel; after ENDPOINTS_DRAIN_MS all
+ * the same, and who lagged is named.
  *
  * Lives on the leader only; reads the store and proposes nothing. */
 #ifndef MANAGER_ENDPOINTS_ENDPOINTS_H
@@ -61,6 +61,9 @@ void endpoints_on_set(struct endpoints *e, struct id node, const uint8_t *p, siz
  * on_drained() says; then it stays true. Always true for one that does not run, or is on no
  * network. */
 bool endpoints_may_stop(struct endpoints *e, struct id task);
+/* Of a task that may stop and still runs: the nodes that had not taken it out when that was
+ * allowed, as "h2, h3"; NULL: none. Good until the store changes. */
+const char *endpoints_lagged(const struct endpoints *e, struct id task);
 
 /* Every node that has the table of an encrypted network has the keys of today in its kernel, or is
  * down: other keys may come. */

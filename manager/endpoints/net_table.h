@@ -44,6 +44,7 @@ struct net_table {
     struct list readers; /* readers.c: who is told */
     uint64_t lowest;     /* drain.c: the place that all of them have reached ... */
     uint64_t n_lowest;   /* ... and how many are there */
+    bool passes_over;    /* ... but for some who are not waited for */
     uint64_t look;       /* which look at the drains found this out */
 
     /* the table's own */

@@ -216,6 +216,7 @@ void endpoints_on_session(struct endpoints *e, struct id node, bool up, Endpoint
         list_remove(&rd->to_send);
     drains_look_soon(e);
     if (!up) {
+        h->missed_until_ms = loop_now_ms(e->loop) + ENDPOINTS_LATE_MS;
         host_drop_if_gone(e, h);
         return;
     }
@@ -241,7 +242,7 @@ static void take_claim(struct reader *rd, const struct claim *c)
     rd->progress = (struct progress){0};
     rd->set = 0;
     rd->late_until_ms = 0;
-    rd->is_blank = c == NULL;
+    rd->is_blank = false; /* one that names no table may have half of one in its kernel */
     rd->set_version = c != NULL ? c->version : 0;
     rd->set_checksum = c != NULL ? c->checksum : 0;
     if (c == NULL)

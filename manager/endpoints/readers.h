@@ -37,7 +37,8 @@ struct host {
     struct list readers;
 
     bool is_connected;
-    bool has_come;       /* since we lead: we know what it has */
+    uint64_t missed_until_ms; /* its session ended: drains name it so long, also if it is down */
+    bool has_come;            /* since we lead: we know what it has */
     uint64_t sessions;   /* that it has had: what was asked in an earlier one was asked in vain */
     struct list arrived; /* in endpoints.arrived: its claims are still to be looked at */
     struct claim *claims;

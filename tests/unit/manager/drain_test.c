@@ -153,6 +153,10 @@ START_TEST(a_host_that_is_lost_holds_up_nothing)
     ck_assert_int_eq(told(0), TASK_STATE__RUNNING);
     dispatcher_on_closed(d, &agents[1], agents[1].node);
     pass_and_answer(10);
+    ck_assert_int_eq(told(0), TASK_STATE__RUNNING); /* its kernel leads on */
+    given_node_state(g, store_node(g->store, agents[1].node)->o->description->hostname,
+                     NODE__STATE__DOWN);
+    pass_and_answer(10);
     ck_assert_int_eq(told(0), TASK_STATE__SHUTDOWN);
     end_joined();
 }

@@ -58,6 +58,7 @@ START_TEST(who_says_nothing_is_waited_for_once_and_named)
     log_count_begin();
     pass_ms(20);
     ck_assert_uint_eq(log_count_end(), 1);
+    ck_assert_pstr_eq(endpoints_lagged(ep, task), "n1, n2");
     ck_assert_uint_eq(n_drained, 1);
 
     struct id next = store_tasks_on(g->store, agents[1].node)->id;
@@ -96,18 +97,41 @@ START_TEST(who_is_always_behind_holds_up_one_task_in_half_a_minute)
 }
 END_TEST
 
-START_TEST(an_agent_without_a_session_holds_up_nobody)
+START_TEST(an_agent_that_is_restarted_is_waited_for)
 {
     begin_with_tasks(3);
-    agents[1].silent = true;
+    detach(&agents[2]);
+    given_desired(g, task, TASK_STATE__SHUTDOWN);
+    ck_assert(!endpoints_may_stop(ep, task));
+    pass_ms(1000);
+    ck_assert_uint_eq(n_drained, 0);
+    attach(&agents[2]);
+    pass_ms(20);
+    ck_assert_uint_eq(n_drained, 1);
+    ck_assert_ptr_null(endpoints_lagged(ep, task));
+    end();
+}
+END_TEST
+
+START_TEST(one_that_is_down_is_not_and_is_named_while_that_is_news)
+{
+    begin_with_tasks(3);
     detach(&agents[2]);
     given_desired(g, task, TASK_STATE__SHUTDOWN);
     ck_assert(!endpoints_may_stop(ep, task));
     pass_ms(50);
-    ck_assert_uint_eq(n_drained, 0);
-    detach(&agents[1]);
-    pass_ms(5);
+    given_node_state(g, "n2", NODE__STATE__DOWN);
+    pass_ms(10);
     ck_assert_uint_eq(n_drained, 1);
+    ck_assert_pstr_eq(endpoints_lagged(ep, task), "n2");
+
+    pass_ms(30000);
+    struct id next = store_tasks_on(g->store, agents[1].node)->id;
+    given_desired(g, next, TASK_STATE__SHUTDOWN);
+    ck_assert(!endpoints_may_stop(ep, next));
+    pass_ms(10);
+    ck_assert_uint_eq(n_drained, 2);
+    ck_assert_ptr_null(endpoints_lagged(ep, next));
     end();
 }
 END_TEST
@@ -265,7 +289,8 @@ END_TEST
 UNIT_MAIN("manager/endpoints/drain", a_task_may_stop_when_every_agent_has_taken_it_out,
           it_takes_milliseconds_where_agents_answer, who_says_nothing_is_waited_for_once_and_named,
           who_is_always_behind_holds_up_one_task_in_half_a_minute,
-          an_agent_without_a_session_holds_up_nobody,
+          an_agent_that_is_restarted_is_waited_for,
+          one_that_is_down_is_not_and_is_named_while_that_is_news,
           a_new_leader_waits_for_those_who_have_yet_to_come, but_not_for_who_is_down,
           nor_for_longer_than_for_others, an_agent_that_comes_back_with_an_old_table_is_waited_for,
           a_newcomer_that_never_led_to_the_task_is_not_waited_for,
