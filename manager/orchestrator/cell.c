@@ -7,6 +7,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/orchestrator/move.h"
 #include "manager/orchestrator/node_fit.h"
 #include "manager/orchestrator/reaper.h"
 #include "manager/orchestrator/restart.h"
@@ -128,7 +129,7 @@ static void release(struct deciding *d, const struct cell *cell, struct cell_vie
 
 /* No task is live where one should be. `lost`: what was, just lost its node. */
 static void replace(struct deciding *d, const struct cell *cell, enum node_fit lost,
-                    struct cell_view *v)
+                    TaskState desired, struct cell_view *v)
 {
     char name[CELL_NAME_BYTES];
     const struct task *newest = cell->n > 0 ? cell->tasks[cell->n - 1] : NULL;
@@ -149,8 +150,40 @@ static void replace(struct deciding *d, const struct cell *cell, enum node_fit l
                  r.not_before_ns > d->now_ns ? " after a delay" : "");
     }
     r.after_ns = newest != NULL ? newest->created_at_ns : 0;
-    task_new(d, cell->svc, cell->key, TASK_STATE__RUNNING, &r);
+    task_new(d, cell->svc, cell->key, desired, &r);
     v->acted = true;
+}
+
+/* Has a task that was made since `t` has to leave its node ended by itself? */
+static bool successor_has_ended(const struct deciding *d, const struct cell *cell,
+                                const struct task *t)
+{
+    const struct task *newest = cell->tasks[cell->n - 1];
+    return restart_ended_by_itself(newest) &&
+           newest->created_at_ns >= store_node(d->store, t->node_id)->o->updated_at_ns;
+}
+
+/* Tasks that serve on where they may not stay (move.h) stop when their successor runs, or is waited
+ * for no longer. */
+static void end_moves(struct deciding *d, const struct cell *cell, const struct cell_view *v)
+{
+    for (size_t i = 0; i < cell->n; i++) {
+        const struct task *t = cell->tasks[i];
+        enum node_fit fit = task_is_live(t) ? fit_of(d, cell, t) : NODE_FITS;
+        if (!move_starts_first(cell->svc, t, fit))
+            continue;
+        int64_t end_ns = move_end_ns(cell->svc, store_node(d->store, t->node_id), v->live);
+        bool is_replaced = v->live != NULL && v->live->state == TASK_STATE__RUNNING;
+        if (!is_replaced && !v->finished && d->now_ns < end_ns) {
+            deciding_wake_at(d, end_ns);
+            continue;
+        }
+        char name[CELL_NAME_BYTES];
+        if (!is_replaced)
+            log_warn("%s: %s, and no successor runs -> stopped all the same",
+                     cell_name(cell->svc, cell->key, name), node_fit_text(fit));
+        change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, node_fit_text(fit));
+    }
 }
 
 struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum cell_want want,
@@ -163,6 +196,8 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
         return v;
     }
     enum node_fit lost = NODE_FITS;
+    TaskState desired = TASK_STATE__RUNNING; /* of a successor */
+    bool moves = false;
     struct live live = {0};
     for (size_t i = 0; i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
@@ -173,7 +208,14 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
             add_live(cell, &live, t);
             continue;
         }
+        if (move_starts_first(cell->svc, t, fit)) {
+            moves = true;
+            lost = successor_has_ended(d, cell, t) ? NODE_FITS : fit;
+            continue;
+        }
         lost = fit;
+        if (t->state == TASK_STATE__RUNNING && fit < NODE_DOWN)
+            desired = TASK_STATE__READY; /* never two at once: release() */
         change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, node_fit_text(fit));
     }
     if (live.n > 1)
@@ -181,7 +223,9 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
     else if (live.n == 1)
         v.live = live.best;
     else if (want == CELL_WANTED)
-        replace(d, cell, lost, &v);
+        replace(d, cell, lost, desired, &v);
+    if (moves)
+        end_moves(d, cell, &v);
     if (v.live != NULL && v.live->desired < TASK_STATE__RUNNING)
         release(d, cell, &v);
     return v;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
+#include "manager/store/rollout.h"
 #include "manager/store/store.h"
 
 static bool is_on_encrypted(const struct store *store, const struct spec_version *spec)
@@ -22,11 +23,10 @@ void wish_init(struct wish *w, const struct store *store, const struct service *
 {
     *w = (struct wish){.spec = spec, .needs_esp = is_on_encrypted(store, spec)};
     const Placement *p = spec->spec->placement;
-    const UpdateConfig *update = svc->o->spec->update;
     if (p == NULL)
         return;
     w->replicas_max = p->max_replicas;
-    if (update != NULL && update->order == UPDATE_CONFIG__ORDER__START_FIRST)
+    if (rollout_may_start_first(svc->o))
         w->replicas_of_version = spec->version;
     w->constraints = xcalloc(p->n_constraints + 1, sizeof(*w->constraints));
     for (size_t i = 0; i < p->n_constraints && !w->is_unreadable; i++) {

@@ -50,6 +50,18 @@ bool rollout_awaits_promotion(const Service *o)
            o->update_status->step_reached_ns != 0 && !o->update_status->promoted;
 }
 
+static bool starts_first(const UpdateConfig *config)
+{
+    return config != NULL && config->order == UPDATE_CONFIG__ORDER__START_FIRST;
+}
+
+bool rollout_may_start_first(const Service *o)
+{
+    bool goes_back = rollout_state(o) == UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+    return starts_first(o->spec->update) || rollout_step(o) != NULL ||
+           (goes_back && starts_first(o->spec->rollback));
+}
+
 int rollout_traffic_percent(const Service *o)
 {
     const UpdateStep *step = rollout_step(o);

@@ -23,6 +23,9 @@ bool rollout_is_paused(const Service *o);
 const UpdateStep *rollout_step(const Service *o);
 /* Does its step wait for somebody to promote it? */
 bool rollout_awaits_promotion(const Service *o);
+/* May a slot have its new task beside the old one: in the service's updates, or in the rollback or
+ * the step that it is in? */
+bool rollout_may_start_first(const Service *o);
 /* The share of new connections that tasks of the present spec get together, or ROLLOUT_EVENLY: one
  * like any other. Where only one side has tasks that serve, it gets all whatever this says. */
 int rollout_traffic_percent(const Service *o);

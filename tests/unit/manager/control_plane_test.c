@@ -111,13 +111,20 @@ static bool is_live(const struct task *t)
     return task_desired(t) <= TASK_STATE__RUNNING && !task_state_is_over(task_state(t));
 }
 
+/* It ran when its node was drained, and may be waiting for its successor. */
+static bool may_be_moving(const struct task *t)
+{
+    const struct node *n = store_node(g->store, t->node_id);
+    return t->state == TASK_STATE__RUNNING && n != NULL && n->o->version > t->version;
+}
+
 /* Two of a slot may be there, but only one that is meant to go on. */
 static void check_slots(void)
 {
     const struct task *before = NULL;
     for (const struct task *t = store_next_task(g->store, NULL); t != NULL;
          t = store_next_task(g->store, t)) {
-        if (!is_live(t))
+        if (!is_live(t) || may_be_moving(t))
             continue;
         if (before != NULL && t->slot != 0 && before->slot == t->slot &&
             id_equal(before->spec->service_id, t->spec->service_id))
