@@ -72,6 +72,7 @@ const char *app_swarm(const struct app *a);
 bool app_confirm(struct app *a, const char *what);
 
 int64_t app_now_ns(void); /* since 1970, UTC */
+int64_t app_monotonic_ms(void);
 
 /* Runs `fn` for every argument, reports each failure and goes on, as docker does for `rm a b c`.
  * 0 or EXIT_ERROR (or the code of the only failure). */

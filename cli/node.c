@@ -6,12 +6,14 @@
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/format.h"
+#include "cli/node_drain.h"
 #include "cli/query.h"
 #include "cli/sheet.h"
 #include "cli/spec.h"
 #include "cli/task_list.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/units.h"
 
 /* "self" is resolved here; the server does not know the word. */
 static int resolve(struct app *a, const char *name, char **ret, struct err *e)
@@ -265,12 +267,32 @@ static int change_from_flags(struct app *a, const struct opts *o, const char *ar
     return 0;
 }
 
+static int drain_and_wait(struct app *a, const struct opts *o, struct err *e)
+{
+    const char *availability = opts_text(o, "availability"), *timeout = opts_text(o, "timeout");
+    int64_t ns = 0;
+    if (availability == NULL || strcmp(availability, "drain") != 0)
+        return err_set(e, ERR_INVALID, "--wait and --timeout go with --availability drain");
+    if (timeout != NULL && (units_parse_duration(timeout, &ns, e) < 0 || ns <= 0))
+        return err_set(e, ERR_INVALID, "--timeout: \"%s\" is no time to wait, as 90s is", timeout);
+    CLEANUP(freep) char *name = NULL;
+    CLEANUP(json_decrefp) json_t *before = NULL;
+    int rv = resolve(a, o->args[0], &name, e);
+    if (rv == 0)
+        rv = node_drain_tasks(a, name, &before, e);
+    if (rv == 0)
+        rv = edit_node(a, o, name, change_from_flags, e);
+    return rv != 0 ? rv : node_drain_wait(a, name, before, ns > 0 ? ns / 1000000 : -1, e);
+}
+
 static int node_update(struct app *a, const struct opts *o, struct err *e)
 {
     for (size_t i = 0; i < ARRAY_SIZE(choices); i++) /* nobody is asked in vain */
         if (check_choice(o, &choices[i], e) < 0)
             return ERR_INVALID;
-    int rv = edit_node(a, o, o->args[0], change_from_flags, e);
+    int rv = opts_switch(o, "wait") || opts_is_set(o, "timeout")
+                 ? drain_and_wait(a, o, e)
+                 : edit_node(a, o, o->args[0], change_from_flags, e);
     if (rv == 0)
         (void)fprintf(a->out, "%s\n", o->args[0]);
     return rv;
@@ -354,6 +376,9 @@ static const struct flag update_own[] = {
     {"label-add", 0, FLAG_LIST, "list", "Add or replace a label: KEY=VALUE", NULL},
     {"label-rm", 0, FLAG_LIST, "list", "Remove a label by its key", NULL},
     {"role", 0, FLAG_TEXT, "string", "worker or manager", NULL},
+    {"timeout", 0, FLAG_TEXT, "duration", "Wait at most so long (exit code 9)", NULL},
+    {"wait", 0, FLAG_SWITCH, NULL,
+     "With drain: until the node is empty, or something cannot move (exit code 6)", NULL},
     {0},
 };
 static const struct flag rm_own[] = {

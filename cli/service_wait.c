@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/signalfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cli/app.h"
@@ -14,6 +13,7 @@
 #include "cli/format.h"
 #include "cli/last_words.h"
 #include "cli/opt.h"
+#include "cli/outage.h"
 #include "cli/progress.h"
 #include "cli/query.h"
 #include "cli/service.h"
@@ -33,13 +33,6 @@ const struct flag service_wait_flags[] = {
     {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event, and the outcome last", NULL},
     {0},
 };
-
-static int64_t monotonic_ms(void)
-{
-    struct timespec ts;
-    clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 /* A descriptor that becomes readable on Ctrl-C, so that no handler and no global is needed. */
 static int open_interrupt(sigset_t *old)
@@ -76,7 +69,7 @@ static int look(struct app *a, const char *id, struct progress *p, bool want_rol
     if (rv == 0)
         rv = app_get(a, "/nodes", &nodes, e);
     if (rv == 0)
-        *ret = progress_step(p, monotonic_ms(), service, tasks, nodes, want_rollback);
+        *ret = progress_step(p, app_monotonic_ms(), service, tasks, nodes, want_rollback);
     return rv;
 }
 
@@ -187,9 +180,16 @@ static int conclude(struct app *a, struct watch *w, enum progress_verdict verdic
 static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct progress *p,
                      struct err *e)
 {
+    struct outage outage = {0};
     for (;;) {
         enum progress_verdict verdict = PROGRESS_WAIT;
         int rv = look(a, w->id, p, w->want_rollback, &verdict, e);
+        bool is_late = w->deadline_ms >= 0 && app_monotonic_ms() >= w->deadline_ms;
+        if (outage_is_borne(&outage, a, rv, e, app_monotonic_ms()) && !is_late) {
+            if (!sleep_or_interrupt(interrupt_fd))
+                continue;
+            rv = ERR_CANCELED;
+        }
         if (rv == ERR_CANCELED) {
             w->outcome = "goes on";
             (void)fprintf(a->err,
@@ -205,7 +205,7 @@ static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct pr
             tell_events(a, w, p);
         if (verdict != PROGRESS_WAIT)
             return conclude(a, w, verdict, p);
-        if (w->deadline_ms >= 0 && monotonic_ms() >= w->deadline_ms) {
+        if (is_late) {
             w->outcome = "timed out";
             return err_set(e, ERR_TIMEOUT,
                            "service %s: %zu of %zu tasks %s after the "
@@ -276,7 +276,7 @@ static int wait_as_asked(struct app *a, const struct opts *o, struct watch *w, j
     if (!opts_switch(o, "detach")) {
         w->outcome = "unknown";
         rv = read_timeout(o, &timeout_ms, e);
-        w->deadline_ms = timeout_ms >= 0 ? monotonic_ms() + timeout_ms : -1;
+        w->deadline_ms = timeout_ms >= 0 ? app_monotonic_ms() + timeout_ms : -1;
         if (rv == 0)
             rv = look_on(a, w, e);
     }

@@ -1,0 +1,199 @@
+/* node_drain.c - see node_drain.h. */
+#include "cli/node_drain.h"
+
+#include <poll.h>
+#include <string.h>
+
+#include "cli/app.h"
+#include "cli/outage.h"
+#include "cli/progress.h"
+#include "cli/query.h"
+#include "cli/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define POLL_MS   200
+#define NAMES_MAX 20
+
+/* What one look finds left to do. */
+struct left {
+    size_t n, n_stuck;
+    struct buf words;
+};
+
+static int tasks_by(struct app *a, const char *key, const char *value, json_t **ret, struct err *e)
+{
+    struct query q;
+    query_init(&q, "/tasks", NULL);
+    query_filter(&q, key, value);
+    int rv = app_get(a, query_path(&q), ret, e);
+    query_done(&q);
+    return rv;
+}
+
+int node_drain_tasks(struct app *a, const char *node, json_t **ret, struct err *e)
+{
+    return tasks_by(a, "node", node, ret, e);
+}
+
+static bool says(const json_t *o, const char *path, const char *word)
+{
+    return strcmp(spec_text(o, path), word) == 0;
+}
+
+static bool is_over(const json_t *task)
+{
+    static const char *const over[] = {"complete", "shutdown", "failed", "rejected", "orphaned"};
+    for (size_t i = 0; i < ARRAY_SIZE(over); i++)
+        if (says(task, "Status.State", over[i]))
+            return true;
+    return false;
+}
+
+static json_int_t slot_of(const json_t *task)
+{
+    return json_integer_value(json_get(task, "Slot"));
+}
+
+/* Of a replica that ran as `old`: NULL if it runs elsewhere, or is not wanted any more; else the
+ * error of a successor, or "". */
+static const char *why_not_moved(const json_t *old, const json_t *tasks)
+{
+    const char *why = "";
+    bool is_wanted = false;
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t) {
+        if (slot_of(t) != slot_of(old) || says(t, "DesiredState", "remove"))
+            continue;
+        is_wanted = true;
+        if (says(t, "NodeID", spec_text(old, "NodeID")))
+            continue;
+        bool is_newer = strcmp(spec_text(t, "CreatedAt"), spec_text(old, "CreatedAt")) > 0;
+        if (says(t, "Status.State", "running") || (is_newer && says(t, "Status.State", "complete")))
+            return NULL;
+        if (is_newer && !says(t, "Status.Err", ""))
+            why = spec_text(t, "Status.Err");
+    }
+    return is_wanted ? why : NULL;
+}
+
+/* `known`: service id -> {"Name", "Tasks"}, asked once in a look. One that is gone has no tasks. */
+static int service_of(struct app *a, json_t *known, const char *id, const json_t **ret,
+                      struct err *e)
+{
+    if (json_object_get(known, id) == NULL) {
+        CLEANUP(json_decrefp) json_t *service = NULL, *tasks = NULL;
+        int rv = app_getf(a, "/services/%s", id, &service, e);
+        if (rv == 0)
+            rv = tasks_by(a, "service", id, &tasks, e);
+        if (rv < 0 && rv != ERR_NOT_FOUND)
+            return rv;
+        json_object_set_new(known, id,
+                            json_pack("{sssO?}", "Name",
+                                      rv == 0 ? spec_text(service, "Spec.Name") : id, "Tasks",
+                                      tasks));
+    }
+    *ret = json_object_get(known, id);
+    return 0;
+}
+
+static void note(struct left *left, const json_t *service, const json_t *task, const char *what)
+{
+    if (left->n++ >= NAMES_MAX) {
+        buf_adds(&left->words, left->n == NAMES_MAX + 1 ? "; and more" : "");
+        return;
+    }
+    buf_addf(&left->words, "%s%s", left->n > 1 ? "; " : "", spec_text(service, "Name"));
+    if (slot_of(task) != 0)
+        buf_addf(&left->words, ".%" JSON_INTEGER_FORMAT, slot_of(task));
+    buf_addf(&left->words, ": %s", what);
+}
+
+/* Notes the replicas that do not run elsewhere yet, and puts their ids into `noted`. */
+static int look_at_replicas(struct app *a, const json_t *before, json_t *known, json_t *noted,
+                            struct left *left, struct err *e)
+{
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)before, i, t) {
+        const json_t *service;
+        if (slot_of(t) == 0 || json_get(t, "JobIteration") != NULL ||
+            !says(t, "Status.State", "running"))
+            continue;
+        int rv = service_of(a, known, spec_text(t, "ServiceID"), &service, e);
+        if (rv < 0)
+            return rv;
+        const char *why = why_not_moved(t, json_get(service, "Tasks"));
+        if (why == NULL)
+            continue;
+        note(left, service, t, why[0] != '\0' ? why : "its successor does not run yet");
+        left->n_stuck += why[0] != '\0';
+        json_object_set_new(noted, spec_text(t, "ID"), json_true());
+    }
+    return 0;
+}
+
+static int look(struct app *a, const char *name, const json_t *before, struct left *left,
+                struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *node = NULL, *there = NULL;
+    CLEANUP(json_decrefp) json_t *known = json_object(), *noted = json_object();
+    int rv = app_getf(a, "/nodes/%s", name, &node, e);
+    if (rv == 0 && !says(node, "Spec.Availability", "drain"))
+        return err_set(e, ERR_CONFLICT,
+                       "node %s is not drained any more: somebody has set it to %s", name,
+                       spec_text(node, "Spec.Availability"));
+    if (rv == 0)
+        rv = look_at_replicas(a, before, known, noted, left, e);
+    if (rv == 0 &&
+        !says(node, "Status.State", "down")) /* where nobody says that a task has ended */
+        rv = node_drain_tasks(a, name, &there, e);
+    for (size_t i = 0; i < json_array_size(there) && rv == 0; i++) {
+        const json_t *service, *t = json_array_get(there, i);
+        if (is_over(t) || json_object_get(noted, spec_text(t, "ID")) != NULL)
+            continue;
+        rv = service_of(a, known, spec_text(t, "ServiceID"), &service, e);
+        if (rv == 0)
+            note(left, service, t, "has not stopped yet");
+    }
+    return rv;
+}
+
+static int tell_stuck(struct app *a, const char *node, struct left *left)
+{
+    struct err e = {0};
+    (void)err_set(&e, ERR_UNKNOWN, "node %s: could not move: %s", node, buf_str(&left->words));
+    app_report(a, &e);
+    (void)fprintf(a->err,
+                  "What still runs there is stopped 30 s after the drain began.\n"
+                  "next: make room, or `%s node update --availability active %s`\n",
+                  a->prog, node);
+    return EXIT_PLACEMENT;
+}
+
+int node_drain_wait(struct app *a, const char *node, const json_t *before, int64_t timeout_ms,
+                    struct err *e)
+{
+    struct outage outage = {0};
+    int64_t began_ms = app_monotonic_ms(), moved_ms = began_ms; /* when not all was stuck */
+    for (;; (void)poll(NULL, 0, POLL_MS)) {
+        struct left left = {0};
+        int rv = look(a, node, before, &left, e);
+        int64_t now_ms = app_monotonic_ms();
+        bool is_late = timeout_ms >= 0 && now_ms - began_ms >= timeout_ms;
+        bool is_borne = outage_is_borne(&outage, a, rv, e, now_ms) && !is_late;
+        if (rv < 0 || left.n_stuck < left.n)
+            moved_ms = now_ms;
+        if (rv == 0 && left.n > 0 && now_ms - moved_ms >= PROGRESS_PLACEMENT_MS)
+            rv = tell_stuck(a, node, &left);
+        else if (rv == 0 && left.n > 0 && is_late)
+            rv = err_set(e, ERR_TIMEOUT,
+                         "node %s is not empty after the time that --timeout gave, the drain goes "
+                         "on: %s",
+                         node, buf_str(&left.words));
+        buf_done(&left.words);
+        if (!is_borne && (rv != 0 || left.n == 0))
+            return rv;
+    }
+}
