@@ -8,18 +8,21 @@ endfunction()
 bench(raft_bench manager_raft)
 bench(start_bench agent_runtime)
 bench(http_load ${HTTP_PARSER})
+bench(counted_load)
 bench(agents_bench agent_node agent_session)
 bench(dns_bench agent_resolver)
 bench(vip_bench agent_overlay)
 bench(overlay_bench agent_overlay)
 
-# What start_bench runs in a container: static, without a loader.
+# What runs in containers: static, without a loader.
 find_program(MUSL_GCC musl-gcc REQUIRED)
-set(stamp ${CMAKE_BINARY_DIR}/tests/bench-stamp)
-add_custom_command(
-  OUTPUT ${stamp}
-  COMMAND ${CMAKE_COMMAND} -E make_directory ${CMAKE_BINARY_DIR}/tests
-  COMMAND ${MUSL_GCC} -static -Os -Wall -Wextra -Werror ${CMAKE_CURRENT_SOURCE_DIR}/stamp.c -o ${stamp}
-  DEPENDS stamp.c
-  COMMENT "Building tests/bench-stamp (musl)")
-add_custom_target(bench_stamp ALL DEPENDS ${stamp})
+foreach(name stamp counted_server)
+  set(program ${CMAKE_BINARY_DIR}/tests/bench-${name})
+  add_custom_command(
+    OUTPUT ${program}
+    COMMAND ${CMAKE_COMMAND} -E make_directory ${CMAKE_BINARY_DIR}/tests
+    COMMAND ${MUSL_GCC} -static -Os -Wall -Wextra -Werror ${CMAKE_CURRENT_SOURCE_DIR}/${name}.c -o ${program}
+    DEPENDS ${name}.c
+    COMMENT "Building tests/bench-${name} (musl)")
+  add_custom_target(bench_${name} ALL DEPENDS ${program})
+endforeach()

@@ -13,6 +13,7 @@
  *     hold      from now on nothing is reported; what comes is only taken in
  *     report    what was held is reported, all at once; from now on at once
  *     drop      every line is cut at once, and the leader sought anew by all
+ *     start MS  from now on a task takes so long from being told to run to running
  *     time      from now on is measured how long after a task runs every node knows that it serves:
  *               `known_ms`, for each task on a network that all of them have */
 #include <assert.h>
@@ -52,6 +53,7 @@ struct fleet {
     size_t count, next_join, joining;
     bool hold;
     bool times;
+    uint64_t start_ms;
     struct map spreading; /* task id -> struct spread */
     double *known_ms;
     size_t n_known;
@@ -65,12 +67,13 @@ struct spread {
 };
 
 /* What the swarm has been told of a task lives in the value of the map. */
-enum known { KNOWN_NEW = 1, KNOWN_UNDER_WAY, KNOWN_TOLD };
+enum known { KNOWN_NEW = 1, KNOWN_UNDER_WAY, KNOWN_TOLD, KNOWN_STARTING };
 
 struct agent_task {
     struct id id;
     TaskState is; /* what we say of it */
     enum known known;
+    uint64_t runs_at_ms; /* if KNOWN_STARTING */
 };
 
 struct agent {
@@ -83,7 +86,7 @@ struct agent {
     uint64_t sequence;
     bool whole; /* a full set came since the session began */
     bool reporting;
-    struct timer report_timer;
+    struct timer report_timer, start_timer;
     char hostname[32];
     NodeDescription description;
     Platform platform;
@@ -183,13 +186,31 @@ static void forget(struct agent *a, struct agent_task *t)
     free(t);
 }
 
-/* A task runs at once, and ends at once. */
+static void on_start_timer(struct timer *timer)
+{
+    struct agent *a = CONTAINER_OF(timer, struct agent, start_timer);
+    uint64_t now_ms = loop_now_ms(a->fleet->loop), next_ms = UINT64_MAX;
+    size_t it = 0;
+    for (struct agent_task *t; (t = map_next(&a->tasks, &it, NULL, NULL)) != NULL;) {
+        if (t->known == KNOWN_STARTING && t->runs_at_ms <= now_ms) {
+            t->known = KNOWN_NEW;
+            a->untold++;
+        } else if (t->known == KNOWN_STARTING && t->runs_at_ms < next_ms) {
+            next_ms = t->runs_at_ms;
+        }
+    }
+    if (next_ms != UINT64_MAX)
+        timer_start(timer, next_ms - now_ms);
+    report_soon(a, 0);
+}
+
+/* A task is ready at once, runs after the fleet's start_ms, and ends at once. */
 static void take(struct agent *a, const AssignedTask *x)
 {
     struct id id;
     if (!id_from_bytes(x->id.data, x->id.len, &id))
         return;
-    TaskState is = x->desired <= TASK_STATE__RUNNING ? TASK_STATE__RUNNING : TASK_STATE__SHUTDOWN;
+    TaskState is = x->desired <= TASK_STATE__RUNNING ? x->desired : TASK_STATE__SHUTDOWN;
     struct agent_task *t = map_get(&a->tasks, id.b, ID_BYTES);
     if (t != NULL && t->is == is)
         return;
@@ -198,7 +219,14 @@ static void take(struct agent *a, const AssignedTask *x)
     t = xcalloc(1, sizeof(*t));
     *t = (struct agent_task){.id = id, .is = is, .known = KNOWN_NEW};
     map_set(&a->tasks, id.b, ID_BYTES, t);
-    a->untold++;
+    if (is != TASK_STATE__RUNNING || a->fleet->start_ms == 0) {
+        a->untold++;
+        return;
+    }
+    t->known = KNOWN_STARTING;
+    t->runs_at_ms = loop_now_ms(a->fleet->loop) + a->fleet->start_ms;
+    if (!timer_running(&a->start_timer))
+        timer_start(&a->start_timer, a->fleet->start_ms);
 }
 
 static int on_assignments(void *arg, const Assignments *m, struct err *e)
@@ -359,6 +387,7 @@ static void agent_init(struct agent *a, struct fleet *f, size_t nth)
     a->nth = nth;
     map_init(&a->tasks, 0);
     timer_init(&a->report_timer, f->loop, on_report_timer);
+    timer_init(&a->start_timer, f->loop, on_start_timer);
     snprintf(a->hostname, sizeof(a->hostname), "fleet-%zu", nth);
     platform__init(&a->platform);
     a->platform.os = (char *)"linux";
@@ -398,6 +427,8 @@ static void on_command(struct fleet *f, const char *word)
 {
     if (strcmp(word, "drop") == 0)
         drop(f);
+    if (strncmp(word, "start ", 6) == 0)
+        f->start_ms = strtoull(word + 6, NULL, 10);
     f->times = f->times || strcmp(word, "time") == 0;
     f->hold = strcmp(word, "hold") == 0 || (f->hold && strcmp(word, "report") != 0);
     if (strcmp(word, "report") == 0)

@@ -40,6 +40,7 @@ class Client:
 
     def __init__(self, path, timeout_s=30):
         self._connection = _UnixConnection(path, timeout_s)
+        self.api = API
 
     def call(self, method, path, body=None, content_type="application/json"):
         """Status and answer: parsed JSON where it is, else text."""
@@ -47,10 +48,10 @@ class Client:
             body = json.dumps(body)
         try:
             try:
-                self._connection.request(method, API + path, body, {"Content-Type": content_type})
+                self._connection.request(method, self.api + path, body, {"Content-Type": content_type})
             except BrokenPipeError:  # dockerd closes a connection that was idle for minutes
                 self.close()
-                self._connection.request(method, API + path, body, {"Content-Type": content_type})
+                self._connection.request(method, self.api + path, body, {"Content-Type": content_type})
             response = self._connection.getresponse()
             text = response.read().decode("utf-8", "replace")
         except (OSError, http.client.HTTPException) as error:

@@ -144,7 +144,7 @@ def many(services=10_000, tasks=10, containers=100):
 NAMES_ROUNDS = 100
 
 
-def _ran_at_ns(task):
+def ran_at_ns(task):
     """When it began to run, in ns since 1970, as its host says."""
     seconds, _, fraction = task["Status"]["Timestamp"].rstrip("Z").partition(".")
     whole = datetime.datetime.fromisoformat(seconds).replace(tzinfo=datetime.timezone.utc).timestamp()
@@ -165,7 +165,7 @@ def names():
                 probe.stdin.flush()
             reached = max(int(probe.stdout.readline()) for probe in probes)
             task = wait_for(lambda name=f"web{i}": swarm.running(name), 10, "a task that runs")[0]
-            took.append((reached - _ran_at_ns(task)) / 1e6)
+            took.append((reached - ran_at_ns(task)) / 1e6)
             swarm.client("h1").ok("DELETE", f"/services/web{i}")
         for probe in probes:
             probe.stdin.close()

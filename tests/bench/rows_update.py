@@ -1,0 +1,133 @@
+"""Rows about rolling updates: how long they take, and what clients notice."""
+import contextlib
+import os
+import time
+
+from daemons import KINDS, elapsed, service_spec, swarms
+from lib.load import HEALTH, Load, network_of, server_image
+from lib.services import quote
+from machine import wait_for
+from rows_agents import Fleet, managers
+from rows_network import NET, ran_at_ns
+from table import Row, Series
+
+ROUNDS = int(os.environ.get("BENCH_ROUNDS", "5"))
+REPLICAS = 10
+MANY, MANY_AGENTS, MANY_AT_ONCE, MANY_START_MS = 1000, 200, 100, 1000
+
+
+def _create(swarm, spec):
+    """On an overlay network."""
+    client = swarm.client("h1")
+    client.ok("POST", "/networks/create", {"Name": NET, "Driver": "overlay", "IPAM": {"Config": [{"Subnet": "10.20.0.0/16"}]}})
+    spec["TaskTemplate"]["Networks"] = [{"Target": NET}]
+    client.ok("POST", "/services/create", spec)
+    swarm.await_running("web", spec["Mode"]["Replicated"]["Replicas"], interval_s=0.2)
+
+
+def _begin(swarm, version):
+    client = swarm.client("h1")
+    now = client.ok("GET", "/services/web")
+    now["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] = [f"V={version}"]
+    client.ok("POST", f"/services/web/update?version={now['Version']['Index']}", now["Spec"])
+
+
+def _is_new(task, version):
+    return task["Spec"]["ContainerSpec"].get("Env") == [f"V={version}"]
+
+
+def _update(swarm, version):
+    """Seconds from the call until all new tasks run and no old one does."""
+    def is_done():
+        tasks = swarm.client("h1").ok("GET", "/tasks?filters=" + quote({"service": ["web"]}))
+        return [_is_new(t, version) for t in tasks if t["Status"]["State"] == "running"] == [True] * REPLICAS
+
+    def begin_and_wait():
+        _begin(swarm, version)
+        wait_for(is_done, 300, f"{swarm.kind}: all tasks new", 0.05)
+    return elapsed(begin_and_wait)
+
+
+def _await_completed(swarm):
+    wait_for(lambda: swarm.client("h1").ok("GET", "/services/web")["UpdateStatus"]["State"] == "completed", 300,
+             f"{swarm.kind}: the update completed", 0.2)
+
+
+def rolling():
+    took = {kind: [] for kind in KINDS}
+    with swarms(3) as pair:
+        for swarm in pair.values():
+            _create(swarm, {**service_spec("web", REPLICAS), "EndpointSpec": {"Mode": "dnsrr"}})
+        for version in range(min(ROUNDS, 3)):
+            for kind, swarm in pair.items():
+                took[kind].append(_update(swarm, version))
+                _await_completed(swarm)
+    return [Row(f"rolling update of {REPLICAS} replicas on an overlay network", "s", Series(took["ours"]),
+                Series(took["docker"]), "Docker Swarm", "0.1 ×")]
+
+
+@contextlib.contextmanager
+def _serving():
+    """Ours, with counted_server behind a published port and a health check."""
+    with swarms(3, ["ours"]) as pair:
+        swarm = pair["ours"]
+        swarm.client("h1").api = "/v1.47"  # which knows a health check's StartInterval
+        swarm.hosts.run("registry", "start")
+        spec = service_spec("web", REPLICAS)
+        spec["TaskTemplate"]["ContainerSpec"] = {"Image": server_image(swarm.hosts), "Healthcheck": HEALTH}
+        spec["EndpointSpec"] = {"Ports": [{"TargetPort": 80, "PublishedPort": 8080}]}
+        spec["UpdateConfig"] = {"Parallelism": 1, "Monitor": 200 * 10**6}  # left alone it is as long as three checks
+        _create(swarm, spec)
+        yield swarm
+
+
+def per_replica():
+    took = []
+    with _serving() as swarm:
+        for version in range(ROUNDS):
+            took.append(_update(swarm, version) * 1e3 / REPLICAS)
+            _await_completed(swarm)
+    return [Row("update per replica, healthy at once, no open flows", "ms", Series(took), None, "", "200")]
+
+
+def latency():
+    before, during = [], []
+    with _serving() as swarm, Load(network_of(swarm.hosts, "registry"), 2000, 8080,
+                                   [swarm.hosts.ip(name) for name in swarm.names]) as load:
+        for version in range(ROUNDS):
+            load.tell()
+            time.sleep(3)
+            before.append(load.tell()["p99_ms"])
+            _update(swarm, version)
+            during.append(load.tell()["p99_ms"])
+            _await_completed(swarm)
+        told = load.finish()
+    if told["failed"] > 0 or told["given"] != told["answered"]:
+        raise RuntimeError(f"requests were lost: {told}")
+    return [Row("p99 latency of 2,000 requests a second during an update", "ms", Series(during), Series(before),
+                "before it", "2 ×", paired=True)]
+
+
+def many():
+    took = []
+    with managers() as swarm, contextlib.ExitStack() as stack:
+        leader = swarm.leader()
+        token = swarm.client(leader).ok("GET", "/swarm")["JoinTokens"]["Worker"]
+        fleet = Fleet(swarm, "h4", f"{swarm.hosts.ip(leader)}:2377", token, MANY_AGENTS)
+        stack.callback(fleet.close)
+        fleet.await_all(attached=MANY_AGENTS)
+        _create(swarm, {**service_spec("web", MANY), "UpdateConfig": {"Parallelism": MANY_AT_ONCE}})
+        fleet.ask(f"start {MANY_START_MS}")
+        for version in range(min(ROUNDS, 3)):
+            begin_ns = time.time_ns()
+            _begin(swarm, version)
+            _await_completed(swarm)
+            tasks = swarm.running("web")
+            if [_is_new(t, version) for t in tasks] != [True] * MANY:
+                raise RuntimeError(f"the update is completed, and not all {MANY} tasks are new")
+            took.append((max(map(ran_at_ns, tasks)) - begin_ns) / 1e9)
+    return [Row(f"update of {MANY} replicas on {MANY_AGENTS} nodes, {MANY_AT_ONCE} at once", "s", Series(took),
+                Series([MANY / MANY_AT_ONCE * MANY_START_MS / 1e3]), "ideal", "1.2 ×")]
+
+
+ROWS = {"rolling": rolling, "per-replica": per_replica, "update-of-many": many, "update-latency": latency}
