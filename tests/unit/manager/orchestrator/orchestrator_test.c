@@ -97,9 +97,10 @@ static void check_slots(const struct store *s, const struct service *svc)
          t = store_next_of_service(s, t)) {
         live = t->slot == slot ? live : 0;
         slot = t->slot;
-        /* It ran when its node was drained, and may be waiting for its successor. */
+        /* Its node has changed since it was made: it may be waiting for its successor. */
         const struct node *n = store_node(s, t->node_id);
-        bool may_move = t->state == TASK_STATE__RUNNING && n != NULL && n->o->version > t->version;
+        bool may_move =
+            t->state == TASK_STATE__RUNNING && n != NULL && n->o->updated_at_ns >= t->created_at_ns;
         live +=
             t->desired <= TASK_STATE__RUNNING && !task_state_is_over(task_state(t)) && !may_move;
         ck_assert_msg(slot == 0 || live <= 1, "%s.%llu has two live tasks", svc->o->spec->name,
