@@ -103,6 +103,19 @@ const struct shape network_shape[] = {
     TEXT("Name"), TEXT("Driver"), TEXT("Scope"), BOOL("EnableIPv4"), BOOL("EnableIPv6"), OBJECT("IPAM", ipam),
     BOOL("Internal"), BOOL("Attachable"), BOOL("Ingress"), BOOL("ConfigOnly"), OBJECT("ConfigFrom", config_from),
     LABELS("Options"), LABELS("Labels"), BOOL("CheckDuplicate"), {0}};
+
+const struct shape stack_file_shape[] = {
+    TEXT("Name"), LABELS("Labels"), TEXT("Data"), OBJECT("Driver", driver), OBJECT("Templating", driver),
+    TEXT("From"), TEXT("Digest"), UINT("Size"), {0}};
+static const struct shape need[] = {TEXT("Condition"), BOOL("Required"), BOOL("Restart"), {0}};
+static const struct shape wanted_service[] = {OBJECT("Spec", service_shape), BY_NAME("Needs", need), {0}};
+static const struct shape wanted[] = {
+    OBJECTS("Services", wanted_service), BY_NAME("Networks", network_shape), BY_NAME("Secrets", stack_file_shape),
+    BY_NAME("Configs", stack_file_shape), {"Left", SHAPE_BOOL | SHAPE_MAP, NULL}, {0}};
+const struct shape stack_plan_shape[] = {OBJECT("Wanted", wanted), BOOL("Prune"), BOOL("RunJobs"), {0}};
+const struct shape stack_revision_shape[] = {
+    OBJECT("Wanted", wanted), TEXT("Message"), TEXT("Action"), TEXT("Changes"), {0}};
+const struct shape stack_turn_shape[] = {TEXT("OnConflict"), INT("LeaseMs"), TEXT("Message"), {0}};
 /* clang-format on */
 
 static json_t *normalise_array(const json_t *j, const struct shape *shape)

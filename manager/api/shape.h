@@ -15,6 +15,11 @@ extern const struct shape node_shape[];
 extern const struct shape resource_shape[]; /* secrets and configs */
 extern const struct shape network_shape[];  /* of POST /networks/create */
 extern const struct shape subnet_shape[];   /* one of its IPAM.Config */
+/* The bodies of the routes of stacks (stack.h). Not for shape_normalise(), which knows no maps. */
+extern const struct shape stack_plan_shape[];
+extern const struct shape stack_revision_shape[];
+extern const struct shape stack_turn_shape[];
+extern const struct shape stack_file_shape[];
 
 /* A new object; of two keys that mean the same the later one counts. Anything but an object or
  * array of objects comes back as it is. */

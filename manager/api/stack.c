@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "common/json.h"
+#include "common/json_shape.h"
 #include "common/mem.h"
 #include "common/utf8.h"
 #include "manager/api/clients.h"
@@ -17,8 +18,10 @@ bool stack_admit(struct request *q)
     size_t n = 0;
     while (isalnum((unsigned char)q->word[n]) || (q->word[n] != '\0' && strchr("._-", q->word[n])))
         n++;
-    if (q->word[n] != '\0' || n > SPEC_NAME_CHARS_MAX)
-        err_set(&e, ERR_INVALID, "the name of a stack has at most %d letters, digits and . _ -",
+    if (q->word[n] != '\0' || n > SPEC_NAME_CHARS_MAX || !isalnum((unsigned char)q->word[0]))
+        err_set(&e, ERR_INVALID,
+                "the name of a stack has at most %d letters, digits and . _ -, and begins with a "
+                "letter or digit",
                 SPEC_NAME_CHARS_MAX);
     else if (!store_has_level(q->api->store, STORE_LEVEL_STACKS))
         err_set(&e, ERR_UNIMPLEMENTED,
@@ -30,15 +33,45 @@ bool stack_admit(struct request *q)
     return false;
 }
 
-json_t *stack_body(struct request *q)
+/* `j` is of the shape, or a list of such. */
+static int check_spelling(json_t *j, const struct shape *shape, struct err *e)
 {
+    CLEANUP(json_decrefp) json_t *seen = json_object();
+    const char *key, *name;
+    size_t i;
+    json_t *v, *named;
+    json_array_foreach(j, i, v)
+        if (check_spelling(v, shape, e) < 0)
+            return e->code;
+    json_object_foreach(j, key, v) {
+        const struct shape *s = shape_member(shape, key);
+        if (s == NULL)
+            continue;
+        if (json_object_get(seen, s->key) != NULL)
+            return err_set(e, ERR_INVALID, "invalid JSON: %s is there in two spellings", s->key);
+        json_object_set_new(seen, s->key, json_true());
+        if (s->type & SHAPE_MAP) {
+            json_object_foreach(v, name, named)
+                if (check_spelling(named, s->inner, e) < 0)
+                    return e->code;
+        } else if (s->inner != NULL && check_spelling(v, s->inner, e) < 0) {
+            return e->code;
+        }
+    }
+    return 0;
+}
+
+json_t *stack_body(struct request *q, const struct shape *shape)
+{
+    CLEANUP(json_decrefp) json_t *body = NULL;
     struct err e;
     if (!stack_admit(q))
         return NULL;
-    if (q->http->body.len <= STACK_BODY_BYTES_MAX)
-        return request_json(q);
-    err_set(&e, ERR_LIMIT, "stack %s is more than %u bytes of JSON: make two of it", q->word,
-            STACK_BODY_BYTES_MAX);
+    if (q->http->body.len > STACK_BODY_BYTES_MAX)
+        err_set(&e, ERR_INVALID, "stack %s is more than %u bytes of JSON: make two of it", q->word,
+                STACK_BODY_BYTES_MAX);
+    else if ((body = request_json_as(q, shape)) == NULL || check_spelling(body, shape, &e) == 0)
+        return STEAL(body);
     reply_error(q, &e);
     return NULL;
 }
@@ -47,13 +80,23 @@ int stack_check_wanted(const json_t *wanted, struct err *e)
 {
     static const char *const keys[] = {"Services", "Networks", "Secrets", "Configs"};
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
-        const json_t *parts = json_get(wanted, keys[i]);
+        json_t *parts = json_get(wanted, keys[i]), *part;
+        const char *name;
+        size_t k;
         if (i == 0 ? !json_is_array(parts) : !json_is_object(parts))
             return err_set(e, ERR_INVALID, "Wanted.%s must be an %s", keys[i],
                            i == 0 ? "array" : "object");
         if (json_array_size(parts) + json_object_size(parts) > STACK_PARTS_MAX)
             return err_set(e, ERR_LIMIT, "a stack has at most %d %s: make two of it",
                            STACK_PARTS_MAX, keys[i]);
+        json_array_foreach(parts, k, part)
+            if (stack_text(json_get(part, "Spec"), "Name")[0] == '\0')
+                return err_set(e, ERR_INVALID, "Wanted.Services[%zu] has no Spec.Name", k);
+        /* Else a plan would speak of one, and another be made. */
+        json_object_foreach(parts, name, part)
+            if (name[0] == '\0' || strcmp(stack_text(part, "Name"), name) != 0)
+                return err_set(e, ERR_INVALID, "Wanted.%s[\"%.100s\"] must have that as its Name",
+                               keys[i], name);
     }
     return 0;
 }

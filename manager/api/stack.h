@@ -29,12 +29,15 @@
 #define STACK_BODY_BYTES_MAX (2u << 20)
 #define STACK_PARTS_MAX      512 /* of each kind, in a wanted */
 #define STACK_REVISIONS_KEPT 10  /* and the newest good one, however old it is */
+/* Of the revisions of all stacks, which no list shows; only an admin's may go beyond it. */
+#define STACK_HISTORY_BYTES_MAX (128u << 20)
 
 /* False after answering: q->word is no name for a stack, or not all managers know stacks. */
 bool stack_admit(struct request *q);
-/* The body, which for a stack may be up to STACK_BODY_BYTES_MAX; as request_json(). */
-json_t *stack_body(struct request *q);
-/* ERR_INVALID, ERR_LIMIT: it is no wanted. What is inside its parts is not looked at. */
+/* The body, which for a stack may be up to STACK_BODY_BYTES_MAX; as request_json_as(). No member
+ * of the shape may be there in two spellings: managers and clients would not read the same one. */
+json_t *stack_body(struct request *q, const struct shape *shape);
+/* ERR_INVALID, ERR_LIMIT: it is no wanted. Of its parts only the names are looked at. */
 int stack_check_wanted(const json_t *wanted, struct err *e);
 
 const char *stack_of(KeyValue *const *labels, size_t n); /* "": of none */
@@ -63,11 +66,13 @@ bool stack_turn_lives(const struct request *q, struct id turn);
 /* ---- stack_files.c: a secret or config that has given its name to another is NAME@VERSION. */
 
 bool stack_file_is_earlier(const Resource *o);
+bool stack_file_is_in(const ServiceSpec *spec, struct id id); /* `spec` may be NULL */
 /* Of the versions of `name` the one that `file`, of a wanted, means; the present one first. */
 const struct resource *stack_file_find(const struct store *s, Resource__Kind kind, const char *name,
                                        const json_t *file);
-/* ERR_PRECONDITION: `present` is not the stack's, so that it may not be replaced. */
-int stack_file_check_own(const struct resource *present, const char *stack, struct err *e);
+/* May `present`, which may be NULL, lose its name? ERR_PRECONDITION: it is not of q's stack.
+ * ERR_DENIED: a service has it that q's role may not change (confine.h). */
+int stack_file_check_retire(const struct request *q, const struct resource *present, struct err *e);
 /* Removes the stack's earlier versions that no revision and no service has. */
 void stack_files_sweep(const struct store *s, const char *stack, Change *c);
 

@@ -13,8 +13,10 @@
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "manager/api/confine.h"
 #include "manager/api/handlers.h"
 #include "manager/api/resources.h"
+#include "manager/api/shape.h"
 #include "manager/api/stack.h"
 
 bool stack_file_is_earlier(const Resource *o)
@@ -49,14 +51,39 @@ const struct resource *stack_file_find(const struct store *s, Resource__Kind kin
     return NULL;
 }
 
-int stack_file_check_own(const struct resource *present, const char *stack, struct err *e)
+bool stack_file_is_in(const ServiceSpec *spec, struct id id)
 {
-    if (present == NULL || strcmp(stack_of(present->o->labels, present->o->n_labels), stack) == 0)
+    const ContainerSpec *c = spec != NULL ? spec->task->container : NULL;
+    for (size_t i = 0; c != NULL && i < c->n_secrets; i++)
+        if (id_equal(field_id(c->secrets[i]->id), id))
+            return true;
+    for (size_t i = 0; c != NULL && i < c->n_configs; i++)
+        if (id_equal(field_id(c->configs[i]->id), id))
+            return true;
+    return false;
+}
+
+int stack_file_check_retire(const struct request *q, const struct resource *present, struct err *e)
+{
+    const struct store *s = q->api->store;
+    if (present == NULL)
         return 0;
-    return err_set(e, ERR_PRECONDITION,
-                   "%s is there with other data, and is not of stack %s: give it another `name` in "
-                   "the compose file, or declare it as external",
-                   present->o->name, stack);
+    if (strcmp(stack_of(present->o->labels, present->o->n_labels), q->word) != 0)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "%s is there with other data, and is not of stack %s: give it another `name` in "
+            "the compose file, or declare it as external",
+            present->o->name, q->word);
+    if (q->role == ROLE_ADMIN)
+        return 0;
+    /* The label proves nothing, for the role may set it. The admin's next deploy would look the
+     * name up, and hand whatever has it then to a container that is root on its host. */
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc))
+        if (!service_is_deleted(svc) && stack_file_is_in(svc->o->spec, present->id) &&
+            confine_check(svc->o->spec, e) < 0)
+            return err_wrap(e, "%s is in use", present->o->name);
+    return 0;
 }
 
 static void note_files(json_t *used, const ServiceSpec *spec)
@@ -76,6 +103,7 @@ static json_t *files_in_use(const struct store *s, const char *stack)
          svc = store_next_service(s, svc)) {
         note_files(used, svc->o->spec);
         note_files(used, svc->o->previous_spec);
+        note_files(used, svc->o->proven_spec);
     }
     for (const struct resource *r = stack_next_record(s, kind, stack, NULL); r != NULL;
          r = stack_next_record(s, kind, stack, r)) {
@@ -137,6 +165,8 @@ static int choose(const struct request *q, const json_t *body, Resource *o, Chan
         field_set_id(&o->id, q->id);
         return resources_check_size(o->kind, o->data.len, e);
     }
+    if (json_get(body, "Data") != NULL)
+        return err_set(e, ERR_INVALID, "%s: give Data or From, not both", o->name);
     const struct resource *r = stack_file_find(q->api->store, o->kind, o->name, body);
     if (r == NULL)
         return err_set(e, ERR_NOT_FOUND, "that version of %s has been removed", o->name);
@@ -156,7 +186,7 @@ static void on_put(struct request *q)
 
 void stacks_file_put(struct request *q)
 {
-    CLEANUP(json_decrefp) json_t *body = stack_body(q);
+    CLEANUP(json_decrefp) json_t *body = stack_body(q, stack_file_shape);
     Resource *o = NULL;
     struct err e = {0};
     if (body == NULL)
@@ -166,7 +196,7 @@ void stacks_file_put(struct request *q)
         choose(q, body, o, c, &e) == 0) {
         const struct resource *present = present_one(q);
         if (present != NULL && !id_equal(present->id, field_id(o->id)) &&
-            stack_file_check_own(present, q->word, &e) == 0)
+            stack_file_check_retire(q, present, &e) == 0)
             retire(c, present);
     }
     if (e.code != 0) {
@@ -189,7 +219,7 @@ void stacks_file_retire(struct request *q)
     struct err e = {0};
     if (!stack_admit(q))
         return;
-    if (check_query(q, &e) < 0 || stack_file_check_own(present_one(q), q->word, &e) < 0) {
+    if (check_query(q, &e) < 0 || stack_file_check_retire(q, present_one(q), &e) < 0) {
         reply_error(q, &e);
     } else if (present_one(q) == NULL) {
         on_retired(q);

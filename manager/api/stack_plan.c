@@ -158,7 +158,7 @@ static int plan_file(struct plan *p, const struct kind *k, const char *name, con
         return err_set(e, ERR_NOT_FOUND, "the version that is wanted has been removed");
     if ((use == NULL && resources_check_size(
                             k->kind, (size_t)json_integer_value(json_get(file, "Size")), e) < 0) ||
-        (use != present && stack_file_check_own(present, p->q->word, e) < 0))
+        (use != present && stack_file_check_retire(p->q, present, e) < 0))
         return e->code;
     json_t *change = add_change(p, k->word, name,
                                 present == NULL  ? "create"
@@ -208,13 +208,13 @@ static void resolve_files(const struct plan *p, const json_t *container)
     }
 }
 
-/* *ret_all_there: none of them has to be made first. */
-static int resolve_networks(const struct plan *p, const json_t *task, bool *ret_all_there,
+/* Clears *all_there if one of them has to be made first. */
+static int resolve_networks(const struct plan *p, const json_t *list, bool *all_there,
                             struct err *e)
 {
     size_t i, n_new = 0;
     json_t *attachment;
-    json_array_foreach(json_get(task, "Networks"), i, attachment) {
+    json_array_foreach(list, i, attachment) {
         const char *target = stack_text(attachment, "Target");
         const json_t *change = change_named(p, "network", target);
         const struct resource *r = NULL;
@@ -226,7 +226,7 @@ static int resolve_networks(const struct plan *p, const json_t *task, bool *ret_
             set_text(attachment, "Target", id_text(r->id).s);
         }
     }
-    *ret_all_there = n_new == 0;
+    *all_there = *all_there && n_new == 0;
     return 0;
 }
 
@@ -239,8 +239,9 @@ static int read_spec(const struct plan *p, json_t *j, const struct service *old,
     if (old != NULL)
         json_object_set_new(task, "ForceUpdate",
                             json_integer((json_int_t)old->o->spec->task->force_update));
-    if (resolve_networks(p, task, &all_there, e) < 0 || spec_read(j, ret, e) < 0 ||
-        (all_there && attachments_complete(p->store, *ret, e) < 0))
+    if (resolve_networks(p, json_get(task, "Networks"), &all_there, e) < 0 ||
+        resolve_networks(p, json_get(j, "Networks"), &all_there, e) < 0 ||
+        spec_read(j, ret, e) < 0 || (all_there && attachments_complete(p->store, *ret, e) < 0))
         return e->code;
     return 0;
 }
@@ -317,7 +318,7 @@ static int plan_service(struct plan *p, const json_t *service, struct err *e)
     const struct service *svc = store_service_named(p->store, name);
     const ServiceSpec *old = svc != NULL ? svc->o->spec : NULL;
     ServiceSpec *new = NULL;
-    if (name[0] == '\0' || change_named(p, "service", name) != NULL)
+    if (change_named(p, "service", name) != NULL)
         return err_set(e, ERR_INVALID, "each service needs a name of its own");
     if (read_spec(p, j, svc, &new, e) < 0 || check_service(p, old, new, e) < 0 ||
         check_ports(p, new, e) < 0) {
@@ -376,14 +377,6 @@ static int plan_unwanted_services(struct plan *p, struct err *e)
     return 0;
 }
 
-static bool names_file(FileReference *const *v, size_t n, struct id id)
-{
-    for (size_t i = 0; i < n; i++)
-        if (id_equal(field_id(v[i]->id), id))
-            return true;
-    return false;
-}
-
 /* A service that will have it when all is done, as an external one perhaps; NULL: none. */
 static const char *user_of(const struct plan *p, struct id id)
 {
@@ -401,10 +394,7 @@ static const char *user_of(const struct plan *p, struct id id)
         } else {
             return NULL;
         }
-        const ContainerSpec *c = spec != NULL ? spec->task->container : NULL;
-        if (spec != NULL && (attachments_have(spec, id) ||
-                             (c != NULL && (names_file(c->secrets, c->n_secrets, id) ||
-                                            names_file(c->configs, c->n_configs, id)))))
+        if (spec != NULL && (attachments_have(spec, id) || stack_file_is_in(spec, id)))
             return spec->name;
     }
 }
@@ -464,7 +454,7 @@ static int make(struct plan *p, struct err *e)
 
 void stacks_plan(struct request *q)
 {
-    CLEANUP(json_decrefp) json_t *body = stack_body(q);
+    CLEANUP(json_decrefp) json_t *body = stack_body(q, stack_plan_shape);
     const char *key;
     json_t *change;
     struct err e = {0};

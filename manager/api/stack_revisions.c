@@ -23,6 +23,7 @@
 
 #define REVISION        RESOURCE__KIND__STACK_REVISION
 #define WORDS_BYTES_MAX 512
+#define OVERHEAD_BYTES  1024 /* what the least revision costs the store, about */
 
 static const struct resource *next_revision(const struct store *s, const char *stack,
                                             const struct resource *after)
@@ -205,6 +206,11 @@ static void copy_words(json_t *to, const json_t *from, const char *key)
     json_object_set_new(to, key, json_string(whole));
 }
 
+static size_t weight_of(const struct resource *r)
+{
+    return r->o->data.len + strlen(r->o->json) + OVERHEAD_BYTES;
+}
+
 /* Makes room for one more. */
 static void drop_old(const struct request *q, uint64_t newest, Change *c)
 {
@@ -223,9 +229,8 @@ static void on_recorded(struct request *q)
 }
 
 /* What changes nothing and wants the same is no new revision: it would push out one that tells. */
-static Change *record(const struct request *q, const json_t *body, json_t *files)
+static Change *record(const struct request *q, const json_t *body, const char *text, json_t *files)
 {
-    CLEANUP(freep) char *text = json_dumps(json_get(body, "Wanted"), JSON_COMPACT | JSON_SORT_KEYS);
     const struct resource *last = NULL;
     const char *turn = request_param(q, "turn");
     Change *c = change_new(loop_wall_ns(q->api->loop));
@@ -261,18 +266,42 @@ static int check_turn(const struct request *q, struct err *e)
     return err_set(e, ERR_PRECONDITION, "stack %s: it is not this client's turn", q->word);
 }
 
+/* The stack's own revisions do not count: they make room for each other. */
+static int check_room(const struct request *q, struct err *e)
+{
+    const struct store *s = q->api->store;
+    size_t bytes = 0;
+    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
+         r = store_next_resource(s, r))
+        bytes += r->o->kind == REVISION ? weight_of(r) : 0;
+    for (const struct resource *r = next_revision(s, q->word, NULL); r != NULL;
+         r = next_revision(s, q->word, r))
+        bytes -= weight_of(r);
+    if (q->role == ROLE_ADMIN || bytes < STACK_HISTORY_BYTES_MAX)
+        return 0;
+    return err_set(e, ERR_LIMIT,
+                   "the revisions of other stacks take %u MiB, which is all there is for them: "
+                   "remove stacks that are not needed, or ask an admin",
+                   STACK_HISTORY_BYTES_MAX >> 20);
+}
+
 void stacks_record(struct request *q)
 {
-    CLEANUP(json_decrefp) json_t *body = stack_body(q), *files = NULL;
-    const json_t *wanted = json_get(body, "Wanted");
+    CLEANUP(json_decrefp) json_t *body = stack_body(q, stack_revision_shape), *files = NULL;
     struct err e = {0};
     if (body == NULL)
         return;
+    /* What is judged is what is kept, in its order: of keys that differ in case alone, that decides
+     * which one counts. */
+    CLEANUP(freep) char *text = json_dumps(json_get(body, "Wanted"), JSON_COMPACT | JSON_SORT_KEYS);
+    CLEANUP(json_decrefp)
+    json_t *wanted = text != NULL ? json_parse(text, strlen(text), NULL) : NULL;
     if (check_turn(q, &e) < 0 || stack_check_wanted(wanted, &e) < 0 ||
-        check_role(q, wanted, &e) < 0 || (files = files_of(wanted, &e)) == NULL)
+        check_role(q, wanted, &e) < 0 || check_room(q, &e) < 0 ||
+        (files = files_of(wanted, &e)) == NULL)
         reply_error(q, &e);
     else
-        propose(q, record(q, body, files), on_recorded);
+        propose(q, record(q, body, text, files), on_recorded);
 }
 
 static void on_forgotten(struct request *q)

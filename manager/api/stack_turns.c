@@ -13,12 +13,13 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/handlers.h"
+#include "manager/api/shape.h"
 #include "manager/api/stack.h"
 
 #define TURN              RESOURCE__KIND__STACK_TURN
 #define LEASE_MS_MIN      1000
 #define LEASE_MS_MAX      600000
-#define TURNS_MAX         1024 /* of all stacks */
+#define TURNS_MAX         1024 /* of all stacks; others cannot keep an admin out by taking them */
 #define OUTCOME_BYTES_MAX 32
 
 static struct id id_param(const struct request *q, const char *name)
@@ -135,7 +136,7 @@ static void sweep(const struct request *q, Change *c)
 
 void stacks_turn_begin(struct request *q)
 {
-    CLEANUP(json_decrefp) json_t *body = stack_body(q);
+    CLEANUP(json_decrefp) json_t *body = stack_body(q, stack_turn_shape);
     struct err e = {0};
     if (body == NULL)
         return;
@@ -147,7 +148,7 @@ void stacks_turn_begin(struct request *q)
         err_set(&e, ERR_INVALID, "LeaseMs must be from %d to %d", LEASE_MS_MIN, LEASE_MS_MAX);
     else if (request_param(q, "id") != NULL)
         err_set(&e, ERR_INVALID, "the id of a new turn is not the client's to choose");
-    else if (count_turns(q) >= TURNS_MAX)
+    else if (q->role != ROLE_ADMIN && count_turns(q) >= TURNS_MAX)
         err_set(&e, ERR_LIMIT, "%d pipelines are at work or wait already: try later", TURNS_MAX);
     if (e.code != 0) {
         reply_error(q, &e);
@@ -160,9 +161,20 @@ void stacks_turn_begin(struct request *q)
     propose_choice(q, c, answer);
 }
 
+/* As stack_admit(), for a request about a turn that was begun. */
+static bool admit_turn(struct request *q)
+{
+    struct err e;
+    if (!id_is_none(id_param(q, "id")))
+        return stack_admit(q);
+    err_set(&e, ERR_INVALID, "id must be the ID that the turn was given when it began");
+    reply_error(q, &e);
+    return false;
+}
+
 void stacks_turn_renew(struct request *q)
 {
-    if (!stack_admit(q))
+    if (!admit_turn(q))
         return;
     const struct resource *own = find(q, own_id(q));
     if (own == NULL)
@@ -181,9 +193,9 @@ void stacks_turn_end(struct request *q)
 {
     const char *outcome = request_param(q, "outcome");
     struct err e;
-    if (!stack_admit(q))
+    if (!admit_turn(q))
         return;
-    if (outcome == NULL || strlen(outcome) > OUTCOME_BYTES_MAX ||
+    if (outcome == NULL || outcome[0] == '\0' || strlen(outcome) > OUTCOME_BYTES_MAX ||
         outcome[strspn(outcome, "abcdefghijklmnopqrstuvwxyz ")] != '\0') {
         err_set(&e, ERR_INVALID, "outcome must be a few words in small letters");
         reply_error(q, &e);

@@ -27,8 +27,8 @@ static const char *name_in_store(const struct store *s, struct id id)
 void subject_of_change(struct request *q, const Change *c)
 {
     if (strncmp(q->route->pattern, "/swarm.v1/stacks/", 17) == 0) {
-        const char *file = request_param(q, "name");
-        subject_set(q, file != NULL ? file : q->word, (ProtobufCBinaryData){0});
+        bool is_file = strcmp(q->route->pattern, "/swarm.v1/stacks/*/files") == 0;
+        subject_set(q, is_file ? request_param(q, "name") : q->word, (ProtobufCBinaryData){0});
         return;
     }
     for (size_t i = 0; i < c->n_operations; i++) {

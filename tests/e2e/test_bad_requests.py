@@ -44,9 +44,7 @@ class Request:
         return swarm.fill_in(version + path + ("?" + query if query else ""))
 
 
-# Not swept yet: the routes of stacks take any name as a stack's, and a member of the wrong type as absent.
-# test_stack_life.py sends them some malformed bodies.
-REQUESTS = [Request(route, good) for route in ROUTES if " /swarm.v1/stacks/" not in route for good in good_requests(route)]
+REQUESTS = [Request(route, good) for route in ROUTES for good in good_requests(route)]
 
 
 class Sweep:
@@ -295,7 +293,7 @@ def test_the_id_of_an_object_of_another_kind(sweep):
         ("containers", "/containers/still/json", "Id"), ("images", "/images/small:1/json", "Id"), ("services", "/services/idle", "ID"),
         ("secrets", "/secrets/spare", "ID"), ("configs", "/configs/spare", "ID"), ("networks", "/networks/spare", "Id"))}
     ids.update({kind: swarm.words[kind] for kind in ("nodes", "tasks", "exec")})
-    for request in (r for r in REQUESTS if r.kind and r.kind != "distribution"):
+    for request in (r for r in REQUESTS if r.kind and r.kind not in ("distribution", "stacks")):  # any word may name these
         for kind, id_ in ids.items():
             for name in (id_, id_[:12]) if kind != request.kind else ():
                 sweep.ask(request, f"the id of one of {kind}", [404] if request.kind != "images" else [400, 404], name=name)

@@ -10,6 +10,7 @@ import subprocess
 
 import pytest
 
+from lib import wire
 from lib.lab import Lab
 from lib.services import tasks_of
 from lib.wait import wait_until
@@ -42,6 +43,15 @@ class Ci:
         done = self.lab.run(*self.argv(*args, papers=papers), check=False)
         assert done.returncode == code, (args, done.stdout, done.stderr)
         return done
+
+    def ask(self, path, body=None, method="POST"):
+        """Without the CLI, and its good manners."""
+        self.write("body", json.dumps(body))
+        papers = self.lab.papers
+        return json.loads(self.lab.exec(
+            "h3", "curl", "-s", "--cacert", papers + "/ca.pem", "--cert", papers + "/cert.pem", "--key", papers + "/key.pem",
+            "-X", method, "-H", "Content-Type: application/json", "-d", f"@{self.dir}/body",
+            f"https://{self.lab.ip('h1')}:2376{path}").stdout or "{}")
 
     def stack(self, *args, code=0):
         done = self.run("stack", *args, code=code)
@@ -171,16 +181,15 @@ def test_what_cannot_be_placed_or_is_an_admins_is_refused_before_anything_change
     assert ci.names("service") == ci.names("network") == []
 
     # nor does it get into a revision, to which an admin might roll back
-    def post(path, body):
-        return json.loads(ci.lab.exec(
-            "h3", "curl", "-s", "--cacert", ci.lab.papers + "/ca.pem", "--cert", ci.lab.papers + "/cert.pem", "--key",
-            ci.lab.papers + "/key.pem", "-H", "Content-Type: application/json", "-d", json.dumps(body),
-            f"https://{ci.lab.ip('h1')}:2376{path}").stdout)
-    base = "/swarm.v1/stacks/" + ci.name
+    post, base = ci.ask, "/swarm.v1/stacks/" + ci.name
     turn = post(base + "/turns", {"OnConflict": "wait", "LeaseMs": 60000})["ID"]
     spec = {"Name": "x", "TaskTemplate": {"ContainerSpec": {"Image": "a", "Mounts": [{"Type": "bind", "Source": "/", "Target": "/h"}]}}}
     wanted = {"Services": [{"Spec": spec}], "Networks": {}, "Secrets": {}, "Configs": {}}
     assert "has a bind mount" in post(f"{base}/revisions?turn={turn}", {"Wanted": wanted})["message"]
+    # nor under a key in two spellings, of which one is judged and the other used
+    harmless = {"Name": "x", "TaskTemplate": {"ContainerSpec": {"Image": "a"}}}
+    for service in ({"spec": harmless, "SPEC": spec}, {"Spec": {"tasktemplate": spec["TaskTemplate"], **harmless}}):
+        assert "two spellings" in str(post(f"{base}/revisions?turn={turn}", {"Wanted": {**wanted, "Services": [service]}}))
     for odd in (None, 1, [], {}, {"Spec": 1}, {"Spec": {"Name": "x", "TaskTemplate": {"Networks": [1]}}}):
         for route in ("plan", "revisions?turn=" + turn):
             for part in ({"Services": [odd]}, {"Services": [], "Secrets": {"s": odd}}):
@@ -188,6 +197,54 @@ def test_what_cannot_be_placed_or_is_an_admins_is_refused_before_anything_change
     # and who has lost the turn changes nothing, whatever he believes
     post(base + "/turns", {"OnConflict": "supersede", "LeaseMs": 60000})
     assert turn in post(f"/configs/create?turn={turn}", {"Name": "late", "Data": "eA=="})["message"]
+
+
+def as_admin(ci, method, path, body=None):
+    answer = wire.ask(ci.lab.socket("h1"), method, path, body)
+    assert answer.status < 400, answer
+    return answer
+
+
+def test_the_config_of_an_admins_service_keeps_its_name(ci):
+    base, name = "/swarm.v1/stacks/" + ci.name, ci.name + "_page"
+    config = {"Name": name, "Labels": {"com.docker.stack.namespace": ci.name}, "Data": "eA=="}
+    id_ = as_admin(ci, "POST", "/configs/create", config).json["ID"]
+    as_admin(ci, "POST", "/services/create", {"Name": "proxy", "Mode": {"Replicated": {"Replicas": 0}}, "TaskTemplate": {
+        "ContainerSpec": {"Image": "a", "Mounts": [{"Type": "bind", "Source": "/", "Target": "/h"}], "Configs": [
+            {"ConfigID": id_, "ConfigName": name, "File": {"Name": "page", "UID": "0", "GID": "0", "Mode": 0o400}}]}}})
+    files, other = f"{base}/files?kind=config&name={name}", {**config, "Data": "eQ=="}
+    try:
+        assert "service proxy has a bind mount" in str(ci.ask(files, other))
+        assert "service proxy has a bind mount" in str(ci.ask(files, method="DELETE"))
+        ci.write("page", "other")
+        ci.write("a.yml", "services: {web: {<<: *box, configs: [page]}}\nconfigs: {page: {file: page}}")
+        assert "service proxy has a bind mount" in ci.deploy(code=1)[-1]["Message"]
+        assert ci.names("config") == [name] and ci.names("network") == []
+        assert as_admin(ci, "POST", files, other).json["ID"] != id_
+    finally:
+        as_admin(ci, "DELETE", "/services/proxy")
+
+    # and the audit log names the stack, whatever the client says
+    ci.ask(base + "/turns?name=decoy", {"OnConflict": "wait", "LeaseMs": 1000, "Message": "x"})
+    begun = wait_until(lambda: [line["Object"] for line in as_admin(ci, "GET", "/swarm.v1/audit").json
+                                if line["Action"] == "stack.begin" and line["Object"] in (ci.name, "decoy")][1:],
+                       30, "both turns are in the log")
+    assert begun == [ci.name]
+
+
+@pytest.mark.skipif(os.environ.get("SWARM_TEST_LONG") != "1", reason="writes 128 MiB through raft")
+def test_the_revisions_of_all_stacks_together_are_bounded(ci):
+    bases = [f"/swarm.v1/stacks/{ci.name}-{n}" for n in range(8)]
+    body = {"Changes": "some", "Wanted": {"Services": [], "Networks": {}, "Secrets": {}, "Configs": {}, "Ballast": "x" * 2000000}}
+    paths = [f"{base}/revisions?turn=" + ci.ask(base + "/turns", {"OnConflict": "wait", "LeaseMs": 600000})["ID"] for base in bases]
+    try:
+        for path in paths[:7] * 10:
+            assert "Revision" in ci.ask(path, body)
+        assert "128 MiB" in str(ci.ask(paths[7], body))
+        as_admin(ci, "POST", paths[7], body)
+    finally:
+        for base in bases:
+            as_admin(ci, "DELETE", base)
 
 
 def test_a_rollback_brings_back_what_was_changed_and_pruned(ci):

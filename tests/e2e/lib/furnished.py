@@ -2,9 +2,10 @@
 import re
 import shutil
 import subprocess
+import time
 
 from lib import wire
-from lib.routes import IMAGE
+from lib.routes import IMAGE, OF_STACK
 from lib.wait import wait_until
 
 import hostile_registry
@@ -15,7 +16,9 @@ SLEEP = ["sleep", "100000"]
 SMALL = Image(tar(("small", "x")))
 # What a star stands for, by the word before it.
 USUAL = {"containers": "box", "services": "web", "secrets": "sec", "configs": "conf", "networks": "over", "volumes": "vol",
-         "images": "small:1", "client-certs": "ann", "nodes": "<nodes>", "tasks": "<tasks>", "exec": "<exec>"}
+         "images": "small:1", "client-certs": "ann", "nodes": "<nodes>", "tasks": "<tasks>", "exec": "<exec>",
+         "stacks": "shop"}
+STACK = "/swarm.v1/stacks/" + USUAL["stacks"]
 # kind: its list, and the member by which one is removed
 LISTS = {"containers": ("/containers/json?all=1", "Id"), "services": ("/services", "ID"), "secrets": ("/secrets", "ID"),
          "configs": ("/configs", "ID"), "networks": ("/networks", "Id"), "volumes": ("/volumes", "Name"),
@@ -65,9 +68,9 @@ class Furnished:
         self.registry.serve("small", "1", SMALL)
         self.words = {"registry": self.registry.host, "h2": lab.ip("h2"), "csr": self._csr(), "nodes": self.get("/nodes")[0]["ID"]}
         self.must("POST", "/images/load", busybox().docker_archive(IMAGE))
-        self.must("POST", "/services/create", service("web", 1, SLEEP))
+        self.must("POST", "/services/create", {**service("web", 1, SLEEP), "Labels": OF_STACK})
         self.words["tasks"] = wait_until(lambda: [t for t in self.get("/tasks") if t["Status"]["State"] == "running"], 30)[0]["ID"]
-        self._ours, self.state = None, None
+        self._ours, self.state, self._turn_began = None, None, 0
         self.tidy()
 
     @staticmethod
@@ -95,6 +98,7 @@ class Furnished:
         state["containers"] = {id_: self.get(f"/containers/{id_}/json") for id_ in state["containers"]}
         for one in state["containers"].values():  # its root is made when somebody first looks into it
             del one["GraphDriver"], one["HostConfig"]["UsernsMode"]
+        state["stack"] = {"": self.get(STACK)}  # its revision is "in progress" as long as the turn is ours
         state["swarm"] = {"": self.get("/swarm")}
         state["nodes"] = {node["ID"]: node["Spec"] for node in self.get("/nodes")}
         state["h2"] = {"": wire.ask(self.sockets["h2"], "GET", "/_ping").headers["Swarm"]}
@@ -108,7 +112,8 @@ class Furnished:
     def tidy(self):
         """Takes away what has been made or changed, and brings back what has gone."""
         now = self.look()
-        if now == self._ours:
+        has_turn = self._ours and now["stack"] == self._ours["stack"] and time.monotonic() - self._turn_began < 100
+        if now == self._ours and has_turn:
             self.state = now
             return
         if now["h2"][""] != "inactive":
@@ -118,7 +123,15 @@ class Furnished:
                 if one != self._ours[kind].get(key) and not self._stays(kind, key, one):
                     self.must("DELETE", f"/{kind}/{key}?force=1&v=1")
         self._furnish()
+        if not has_turn:
+            self._begin_turn()
         self._ours = self.state = self.look()
+
+    def _begin_turn(self):
+        self.must("DELETE", STACK)
+        self._turn_began = time.monotonic()
+        turn = self.words["turn"] = self.must("POST", STACK + "/turns", {"OnConflict": "wait", "LeaseMs": 600000}).json["ID"]
+        self.must("POST", f"{STACK}/revisions?turn={turn}", {"Wanted": {"Services": [], "Networks": {}, "Secrets": {}, "Configs": {}}})
 
     def _stays(self, kind, key, one):
         """What others stand on is known by its id."""
@@ -130,6 +143,7 @@ class Furnished:
             return wire.ask(self.sockets["h1"], "GET", path).status == 200
         for kind, name, body in (
                 *((kind, name, {"Data": "eA=="}) for kind in ("secrets", "configs") for name in (USUAL[kind], "spare")),
+                ("secrets", "own", {"Data": "eA==", "Labels": OF_STACK}),
                 ("networks", "over", {"Driver": "overlay"}), ("networks", "spare", {"Driver": "overlay"}),
                 ("networks", "local", {"IPAM": {"Config": [{"Subnet": "10.99.0.0/24"}]}}), ("volumes", "vol", {}),
                 ("services", "idle", service("idle", 0, SLEEP))):

@@ -93,6 +93,20 @@ SUBNET = {"Subnet": "10.98.0.0/24", "IPRange": "10.98.0.0/25", "Gateway": "10.98
 NETWORK = {"Name": "new", "Internal": False, "Attachable": False, "Ingress": False, "EnableIPv6": False, "Labels": LABELS,
            "Options": {}, "IPAM": {"Driver": "default", "Config": [SUBNET]}}
 ADDRESSES = {"ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": "<h2>", "DataPathAddr": "", "Availability": "active"}
+OF_STACK = {"com.docker.stack.namespace": "shop"}
+STACK_FILE = {"Name": "own", "Labels": OF_STACK, "Templating": {"Name": "golang", "Options": LABELS}}
+
+
+def wanted(**data):
+    """What a stack is to be. `data`: how its secret and its config name theirs."""
+    spec = {"Name": "new", "Labels": OF_STACK, "Mode": SERVICE["Mode"], "TaskTemplate": {
+        "ContainerSpec": {"Image": IMAGE, "Secrets": SERVICE["TaskTemplate"]["ContainerSpec"]["Secrets"]},
+        "Networks": [{"Target": "new"}, {"Target": "over"}]}}
+    return {"Services": [{"Spec": spec, "Needs": {"web": {"Condition": "service_started", "Required": True, "Restart": True}}}],
+            "Networks": {"new": {"Name": "new", "Driver": "overlay", "Internal": False, "Labels": OF_STACK}},
+            "Secrets": {"own": {**STACK_FILE, **data}}, "Configs": {"own": {**STACK_FILE, **data}}, "Left": {"service/web": True}}
+
+
 FILTERS = "filters="
 LOGS = "stdout=1&stderr=&since=&until=&tail=&timestamps=&details="
 
@@ -137,6 +151,18 @@ GOOD = {
     "POST /configs/create": Good(201, body={"Name": "new", "Labels": LABELS, "Data": "eA==", "Templating": {"Name": "golang"}}),
     "POST /configs/*/update": Good(query="version=<version>", body={"Name": "conf", "Labels": LABELS, "Data": "eA=="}),
     "DELETE /configs/*": Good(204, name="spare"),
+
+    "GET /swarm.v1/stacks/*": [Good(), Good(query="revision=1")],
+    "DELETE /swarm.v1/stacks/*": Good(204),
+    "GET /swarm.v1/stacks/*/logs": Good(query=LOGS),
+    "POST /swarm.v1/stacks/*/plan": Good(body={"Wanted": wanted(Digest="eA==", Size=1), "Prune": True, "RunJobs": True}),
+    "POST /swarm.v1/stacks/*/turns": Good(query="id=", body={"OnConflict": "supersede", "LeaseMs": 1000, "Message": "mine"}),
+    "POST /swarm.v1/stacks/*/turn": Good(query="id=<turn>"),
+    "DELETE /swarm.v1/stacks/*/turn": Good(204, "id=<turn>&outcome=converged"),
+    "POST /swarm.v1/stacks/*/revisions": Good(201, "turn=<turn>", {"Wanted": wanted(From="<secrets>"), "Message": "mine",
+                                                                   "Action": "deploy", "Changes": "1 create"}),
+    "POST /swarm.v1/stacks/*/files": Good(query="kind=secret&name=own&turn=<turn>", body={**STACK_FILE, "Data": "eQ=="}),
+    "DELETE /swarm.v1/stacks/*/files": Good(204, "kind=secret&name=own&turn=<turn>"),
 
     "GET /networks": Good(query=FILTERS),
     "GET /networks/*": Good(query="verbose=&scope="),
