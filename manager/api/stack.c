@@ -79,6 +79,9 @@ json_t *stack_body(struct request *q, const struct shape *shape)
 int stack_check_wanted(const json_t *wanted, struct err *e)
 {
     static const char *const keys[] = {"Services", "Networks", "Secrets", "Configs"};
+    if (json_dumpb(wanted, NULL, 0, JSON_COMPACT) > STACK_WANTED_BYTES_MAX)
+        return err_set(e, ERR_LIMIT, "a stack is at most %u KiB of JSON: make two of it",
+                       STACK_WANTED_BYTES_MAX >> 10);
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
         json_t *parts = json_get(wanted, keys[i]), *part;
         const char *name;

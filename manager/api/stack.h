@@ -26,9 +26,10 @@
 
 #define STACK_LABEL "com.docker.stack.namespace"
 
-#define STACK_BODY_BYTES_MAX (2u << 20)
-#define STACK_PARTS_MAX      512 /* of each kind, in a wanted */
-#define STACK_REVISIONS_KEPT 10  /* and the newest good one, however old it is */
+#define STACK_BODY_BYTES_MAX   (2u << 20)
+#define STACK_WANTED_BYTES_MAX (900u << 10) /* its revision has to fit into one change */
+#define STACK_PARTS_MAX        512          /* of each kind, in a wanted */
+#define STACK_REVISIONS_KEPT   10           /* and the newest good one, however old it is */
 /* Of the revisions of all stacks, which no list shows; only an admin's may go beyond it. */
 #define STACK_HISTORY_BYTES_MAX (128u << 20)
 

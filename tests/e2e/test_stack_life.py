@@ -190,6 +190,7 @@ def test_what_cannot_be_placed_or_is_an_admins_is_refused_before_anything_change
     harmless = {"Name": "x", "TaskTemplate": {"ContainerSpec": {"Image": "a"}}}
     for service in ({"spec": harmless, "SPEC": spec}, {"Spec": {"tasktemplate": spec["TaskTemplate"], **harmless}}):
         assert "two spellings" in str(post(f"{base}/revisions?turn={turn}", {"Wanted": {**wanted, "Services": [service]}}))
+    assert "make two of it" in str(post(base + "/plan", {"Wanted": {**wanted, "Services": [], "Ballast": "x" * 2**20}}))
     for odd in (None, 1, [], {}, {"Spec": 1}, {"Spec": {"Name": "x", "TaskTemplate": {"Networks": [1]}}}):
         for route in ("plan", "revisions?turn=" + turn):
             for part in ({"Services": [odd]}, {"Services": [], "Secrets": {"s": odd}}):
@@ -234,14 +235,14 @@ def test_the_config_of_an_admins_service_keeps_its_name(ci):
 
 @pytest.mark.skipif(os.environ.get("SWARM_TEST_LONG") != "1", reason="writes 128 MiB through raft")
 def test_the_revisions_of_all_stacks_together_are_bounded(ci):
-    bases = [f"/swarm.v1/stacks/{ci.name}-{n}" for n in range(8)]
-    body = {"Changes": "some", "Wanted": {"Services": [], "Networks": {}, "Secrets": {}, "Configs": {}, "Ballast": "x" * 2000000}}
+    bases = [f"/swarm.v1/stacks/{ci.name}-{n}" for n in range(16)]
+    body = {"Changes": "some", "Wanted": {"Services": [], "Networks": {}, "Secrets": {}, "Configs": {}, "Ballast": "x" * 900000}}
     paths = [f"{base}/revisions?turn=" + ci.ask(base + "/turns", {"OnConflict": "wait", "LeaseMs": 600000})["ID"] for base in bases]
     try:
-        for path in paths[:7] * 10:
+        for path in paths[:15] * 10:
             assert "Revision" in ci.ask(path, body)
-        assert "128 MiB" in str(ci.ask(paths[7], body))
-        as_admin(ci, "POST", paths[7], body)
+        assert "128 MiB" in str(ci.ask(paths[15], body))
+        as_admin(ci, "POST", paths[15], body)
     finally:
         for base in bases:
             as_admin(ci, "DELETE", base)
