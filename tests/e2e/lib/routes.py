@@ -151,6 +151,8 @@ GOOD = {
     "POST /configs/create": Good(201, body={"Name": "new", "Labels": LABELS, "Data": "eA==", "Templating": {"Name": "golang"}}),
     "POST /configs/*/update": Good(query="version=<version>", body={"Name": "conf", "Labels": LABELS, "Data": "eA=="}),
     "DELETE /configs/*": Good(204, name="spare"),
+    **{f"POST /swarm.v1/{kind}/set": Good(body={"Name": "new", "Labels": LABELS, "Data": "eA==", "Templating": {"Name": "golang"}})
+       for kind in ("secrets", "configs")},
 
     "GET /swarm.v1/stacks/*": [Good(), Good(query="revision=1")],
     "DELETE /swarm.v1/stacks/*": Good(204),
