@@ -310,9 +310,10 @@ static enum progress_verdict judge_update(struct progress *p, const json_t *serv
         set_message(p, spec_text(status, "Message"));
         return PROGRESS_HELD;
     }
-    if (strcmp(state, "rollback_started") == 0)
+    bool went_back = strcmp(state, "rollback_completed") == 0 && !want_rollback;
+    if (went_back || strcmp(state, "rollback_started") == 0)
         p->rolling_back = true;
-    if (strcmp(state, "rollback_completed") == 0 && !want_rollback && converged) {
+    if (went_back && converged) {
         set_message(p, cause[0] != '\0' ? cause : spec_text(status, "Message"));
         return PROGRESS_ROLLED_BACK;
     }
