@@ -15,6 +15,7 @@ from table import Row, Series
 PEER = "Docker Swarm"
 FEW = 10
 MANY = int(os.environ.get("BENCH_OBJECTS", "5000"))
+CONTAINERS_MAX = 4000  # a host of ours has no more: agent/executor/commands.h
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "200"))
 
 
@@ -34,7 +35,8 @@ def _fill(swarm, have, count):
     client = swarm.client("h1", 120)
     for i in range(have, count):
         _create_waiting(swarm, f"s{i}", FEW if i == 0 else int(i >= FEW))
-        client.ok("POST", f"/containers/create?name=c{i}", {"Image": IMAGE, "HostConfig": {"NetworkMode": "none"}})
+        if i < CONTAINERS_MAX:
+            client.ok("POST", f"/containers/create?name=c{i}", {"Image": IMAGE, "HostConfig": {"NetworkMode": "none"}})
 
     def settled():
         tasks = client.ok("GET", "/tasks")
@@ -77,7 +79,8 @@ def _lists(pair, count, hosts=1):
     for what, path, length in (("/services", "/services", count),
                                (f"/tasks of one service with {FEW}", "/tasks?filters=" + quote({"service": ["s0"]}), FEW),
                                (f"/nodes, {hosts} in all", "/nodes", hosts),
-                               ("/containers/json", "/containers/json?all=1", count)):
+                               (f"/containers/json, {min(count, CONTAINERS_MAX)} in all", "/containers/json?all=1",
+                                min(count, CONTAINERS_MAX))):
         told = {kind: [] for kind in KINDS}
         for swarm in pair.values():  # which warms both up, too
             there = len(swarm.client("h1").ok("GET", path))

@@ -1,4 +1,5 @@
 """Fixtures of the stories: a lab for each file, and the daemons' last words beside a failure."""
+import os
 import re
 import subprocess
 
@@ -22,6 +23,12 @@ def newer_docker():
 
 # Where our requests have nothing to be compared with, the comparison is no test, not a skipped one.
 collect_ignore = [] if newer_docker() else ["test_cli_differential.py", "test_stack_differential.py"]
+
+
+def pytest_collection_modifyitems(items):
+    """The same for what belongs to the long run."""
+    if os.environ.get("SWARM_TEST_LONG") != "1":
+        items[:] = [item for item in items if item.get_closest_marker("long") is None]
 
 
 def pytest_sessionstart(session):  # pylint: disable=unused-argument

@@ -62,7 +62,7 @@ def test_a_dead_address_is_told_from_a_daemon_that_refuses(host):
 
 
 def test_a_service_without_a_name_gets_one_and_its_outcome_is_json(host):
-    made = json.loads(host.swarm("h1", "service", "create", "--json", host.web).stdout)
+    made = json.loads(host.swarm("h1", "service", "create", "--json", host.web).stdout.splitlines()[-1])
     assert made["Outcome"] == "converged" and "_" in made["Name"]
     assert said(host, "service", "update", "-d", "--format", "{{.Name}}: {{.Outcome}}", "--env-add", "A=1",
                 made["Name"]) == (0, made["Name"] + ": detached\n")

@@ -224,7 +224,7 @@ def test_who_asks_for_private_ids_never_gets_the_host_s_from_another(docker):
         assert done.stdout.split()[2] == "65536"
 
 
-@pytest.mark.skipif(not os.environ.get("SWARM_TEST_LONG"), reason="waits for a time-out")
+@pytest.mark.long  # waits for a time-out
 def test_a_container_that_stops_all_it_sees_holds_no_sidecar_s_start_for_ever(docker):
     docker.start("hostile", "while :; do kill -STOP -1; done 2>/dev/null")
     for _ in range(20):

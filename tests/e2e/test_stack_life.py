@@ -233,7 +233,7 @@ def test_the_config_of_an_admins_service_keeps_its_name(ci):
     assert begun == [ci.name]
 
 
-@pytest.mark.skipif(os.environ.get("SWARM_TEST_LONG") != "1", reason="writes 128 MiB through raft")
+@pytest.mark.long  # writes 128 MiB through raft
 def test_the_revisions_of_all_stacks_together_are_bounded(ci):
     bases = [f"/swarm.v1/stacks/{ci.name}-{n}" for n in range(16)]
     body = {"Changes": "some", "Wanted": {"Services": [], "Networks": {}, "Secrets": {}, "Configs": {}, "Ballast": "x" * 900000}}
