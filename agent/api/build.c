@@ -2,6 +2,8 @@
  *
  * The status is decided when there is something to say, as for a pull. A client that does not read
  * holds the build back; one that goes ends it. */
+#include <limits.h>
+
 #include "agent/api/handlers.h"
 #include "agent/api/tell.h"
 #include "agent/api/visitor.h"
@@ -183,13 +185,19 @@ static char **all_of(const struct http_request *r, const char *param)
 static json_t *details_of(const struct http_request *r, struct err *e)
 {
     const struct http_fields *q = &r->query;
+    const char *dockerfile = http_param_get(q, "dockerfile");
+    if (dockerfile != NULL && strlen(dockerfile) > NAME_MAX) {
+        err_set(e, ERR_INVALID, "the Dockerfile's path has %zu bytes, and may have %d",
+                strlen(dockerfile), NAME_MAX);
+        return NULL;
+    }
     char **hosts = all_of(r, "extrahosts");
     CLEANUP(json_decrefp)
     json_t *d = json_pack(
-        "{s:o s:s? s:s? s:s? s:s? s:b s:b}", "hosts", json_strings(hosts), "dockerfile",
-        http_param_get(q, "dockerfile"), "target", http_param_get(q, "target"), "platform",
-        http_param_get(q, "platform"), "network", http_param_get(q, "networkmode"), "pull",
-        http_param_bool(q, "pull", false), "squash", http_param_bool(q, "squash", false));
+        "{s:o s:s? s:s? s:s? s:s? s:b s:b}", "hosts", json_strings(hosts), "dockerfile", dockerfile,
+        "target", http_param_get(q, "target"), "platform", http_param_get(q, "platform"), "network",
+        http_param_get(q, "networkmode"), "pull", http_param_bool(q, "pull", false), "squash",
+        http_param_bool(q, "squash", false));
     strv_free(hosts);
     CLEANUP(freep) char *logins = api_base64_header(r, "X-Registry-Config");
     int rv = d == NULL ? err_set(e, ERR_INVALID, "the request is not valid UTF-8")
