@@ -113,17 +113,12 @@ def read_to_the_end(client, enough=None):
     return count
 
 
-def asked_to_talk(client):
-    client.sendall(b"\n")
-    return client
-
-
 MUCH_COMES = {
     "logs": lambda h: h.begin("GET", "/containers/talks/logs?stdout=1&follow=1"),
     "service logs": lambda h: h.begin("GET", "/services/talks/logs?stdout=1"),
     "service logs, followed": lambda h: h.begin("GET", "/services/talks/logs?stdout=1&follow=1"),
     "task logs": lambda h: h.begin("GET", f"/tasks/{h.task}/logs?stdout=1&follow=1"),
-    "attach": lambda h: asked_to_talk(h.attach("echo")),
+    "attach": lambda h: h.attach("echo"),
     "exec": lambda h: h.exec("head", "-c", str(MUCH), "/dev/zero"),
     "save": lambda h: h.begin("GET", "/images/big:1/get"),
     "cp": lambda h: h.begin("GET", "/containers/files/archive?path=/big"),
@@ -136,6 +131,8 @@ def test_readers_stall_in_the_middle_of_much(hosts, what):
     """Then one dies, one half-closes and dies, and one reads on."""
     begin = MUCH_COMES[what]
     with begin(hosts) as dies, begin(hosts) as half_closes, begin(hosts) as reads_on:
+        if what == "attach":  # only now: the first that stalls holds the container back, and a later one would hear nothing
+            reads_on.sendall(b"\n")
         for client in (dies, half_closes, reads_on):
             assert client.recv(1, socket.MSG_PEEK)
         hosts.keep_little()
