@@ -43,6 +43,9 @@ START_TEST(one_voter_of_three_reads_nothing_by_itself)
 {
     setup();
     form_cluster();
+    /* Behind this the third voter is committed: while that is open, nobody reads alone anyway. */
+    ck_assert_int_eq(put_node(9, NODE_SPEC__ROLE__WORKER), 0);
+    until(all_know_node_9);
     int l = leader();
     server_close((l + 1) % SERVERS);
     server_close((l + 2) % SERVERS);
