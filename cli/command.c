@@ -44,7 +44,6 @@ static const struct {
     {"", "join", "swarm", "join"},
     {"", "leave", "swarm", "leave"},
     {"", "join-token", "swarm", "join-token"},
-    {"", "update", "swarm", "update"},
     {"", "ca", "swarm", "ca"},
     {"", "unlock", "swarm", "unlock"},
     {"", "unlock-key", "swarm", "unlock-key"},
@@ -161,6 +160,13 @@ static void print_noun_usage(const struct app *a, FILE *f, const char *noun)
     (void)fprintf(f, "\nRun '%s %s COMMAND --help' for more on a command.\n", a->prog, noun);
 }
 
+static const char *word_help(const struct app *a, const char *word)
+{
+    return strcmp(word, "update") == 0 && strcmp(a->prog, "docker") != 0
+               ? "Change the swarm's settings, or the limits or restart policy of containers"
+               : find_command("", word)->help;
+}
+
 static void print_usage(const struct app *a, FILE *f)
 {
     static const struct flag *const flags[] = {global_flags, tunnel_flags, NULL};
@@ -171,8 +177,7 @@ static void print_usage(const struct app *a, FILE *f)
     (void)fprintf(f, "\nCommands of one word:\n");
     for (size_t i = 0; i < ARRAY_SIZE(aliases); i++)
         if (aliases[i].noun[0] == '\0')
-            (void)fprintf(f, "  %-12s %s\n", aliases[i].verb,
-                          find_exact(aliases[i].real_noun, aliases[i].real_verb)->help);
+            (void)fprintf(f, "  %-12s %s\n", aliases[i].verb, word_help(a, aliases[i].verb));
     print_verbs(f, "");
     opts_usage(&b, flags);
     (void)fprintf(

@@ -123,6 +123,8 @@ START_TEST(every_commands_help_is_on_stdout_and_names_its_flags)
         ck_assert_int_eq(s.code, 0);
         ck_assert_str_eq(s.err, "");
         ck_assert_ptr_nonnull(strstr(s.out, i < 2 ? "--replicas" : "Exit codes: 0 done"));
+        const char *update = strstr(s.out, "\n  update "); /* is two commands, and one line */
+        ck_assert(i < 2 || (update != NULL && strstr(update + 1, "\n  update ") == NULL));
         said_done(&s);
     }
 }
