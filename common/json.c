@@ -1,6 +1,7 @@
 /* json.c - see json.h. */
 #include "common/json.h"
 
+#include <ctype.h>
 #include <malloc.h>
 #include <math.h>
 #include <string.h>
@@ -8,12 +9,34 @@
 
 #include "common/mem.h"
 
+/* jansson has stopped behind the number; if that is a member's value, its key stands before it. */
+static void refuse_number(const char *text, size_t len, const json_error_t *je, struct err *e)
+{
+    size_t end = (size_t)je->position <= len ? (size_t)je->position : 0;
+    while (end > 0 && strchr("0123456789+-.eE \t\r\n", text[end - 1]) != NULL)
+        end--;
+    const char *close = end > 0 && text[end - 1] == ':' ? memrchr(text, '"', end) : NULL;
+    const char *key = close;
+    while (key != NULL && key > text && close - key < 64 && isalnum((unsigned char)key[-1]))
+        key--;
+    if (key == close) {
+        key = "a number";
+        close = key + strlen(key);
+    }
+    err_set(e, ERR_INVALID,
+            "invalid JSON: line %d, column %d: %.*s is out of range: whole numbers go from "
+            "-9223372036854775808 to 9223372036854775807, also where Docker takes larger ones",
+            je->line, je->column, (int)(close - key), key);
+}
+
 json_t *json_parse(const char *text, size_t len, struct err *e)
 {
     json_error_t je;
     json_t *j = json_loadb(text, len, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, &je);
     if (j == NULL && json_error_code(&je) == json_error_end_of_input_expected)
         err_set(e, ERR_INVALID, "unexpected content after JSON");
+    else if (j == NULL && json_error_code(&je) == json_error_numeric_overflow)
+        refuse_number(text, len, &je, e);
     else if (j == NULL)
         err_set(e, ERR_INVALID, "invalid JSON: line %d, column %d: %s", je.line, je.column,
                 je.text);

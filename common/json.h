@@ -2,7 +2,8 @@
  *
  * Keys match case-insensitively (Go's decoder does: clients send `Healthcheck` and `HealthCheck`),
  * `null` means "absent", unknown keys are ignored. Numbers that do not fit are errors, and every
- * error names the key. */
+ * error names the key. Whole numbers are exact within int64_t, and jansson has no larger ones: a
+ * text with one is refused, for a rounded number would be stored and echoed as another. */
 #ifndef COMMON_JSON_H
 #define COMMON_JSON_H
 

@@ -55,6 +55,21 @@ START_TEST(a_real_is_an_integer_if_it_is_one_and_fits)
 }
 END_TEST
 
+START_TEST(a_number_beyond_64_signed_bits_is_refused_by_its_key)
+{
+    static const char *const cases[][2] = {{"{\"Most\" : 18446744073709551615}", ": Most is out"},
+                                           {"{\"Size\":-9223372036854775809}", ": Size is out"},
+                                           {"{\"a\":[9223372036854775808]}", ": a number is out"},
+                                           {"{\"\":1e999}", ": a number is out"},
+                                           {"9223372036854775808", ": a number is out"}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct err e = {0};
+        ck_assert_ptr_null(json_parse(cases[i][0], strlen(cases[i][0]), &e));
+        ck_assert_msg(strstr(e.msg, cases[i][1]) != NULL, "%s", e.msg);
+    }
+}
+END_TEST
+
 START_TEST(what_stands_behind_the_text_is_an_error)
 {
     struct err e = {0};
@@ -93,5 +108,6 @@ END_TEST
 UNIT_MAIN("common/json", a_list_of_strings_is_read_as_it_was_written,
           keys_match_whatever_their_case_and_null_is_absent,
           a_member_of_another_type_is_an_error_that_names_it,
-          a_real_is_an_integer_if_it_is_one_and_fits, what_stands_behind_the_text_is_an_error,
-          filling_in_leaves_what_is_there)
+          a_real_is_an_integer_if_it_is_one_and_fits,
+          a_number_beyond_64_signed_bits_is_refused_by_its_key,
+          what_stands_behind_the_text_is_an_error, filling_in_leaves_what_is_there)
