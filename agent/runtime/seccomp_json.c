@@ -1,6 +1,7 @@
 /* seccomp_json.c - Docker's JSON profiles, as --security-opt seccomp=... brings them. */
 #include <errno.h>
 #include <string.h>
+#include <sys/utsname.h>
 
 #include "agent/runtime/caps.h"
 #include "agent/runtime/seccomp_profile.h"
@@ -86,42 +87,84 @@ static int parse_args(const json_t *entry, struct seccomp_rule *rule, struct err
     return 0;
 }
 
-/* "caps" of includes and excludes; other conditions (arches, minKernel) are about machines older
- * than any we run on, or about architectures that have no such calls to begin with. */
-static int parse_caps(const json_t *entry, const char *key, uint64_t *ret, struct err *e)
+/* What an entry's "includes" or "excludes" names, and how much of it is true here. */
+struct conditions {
+    unsigned named, met;
+};
+
+static void count(struct conditions *c, bool is_met)
 {
-    json_t *cond = NULL;
-    char **names = NULL;
-    if (json_get_object(entry, key, &cond, e) < 0 || cond == NULL)
-        return cond == NULL ? 0 : ERR_INVALID;
-    if (json_get_strings(cond, "caps", &names, e) < 0)
-        return ERR_INVALID;
-    for (size_t i = 0; names != NULL && names[i] != NULL; i++) {
-        int n = caps_number(names[i]);
-        if (n >= 0)
-            *ret |= UINT64_C(1) << n;
-    }
-    strv_free(names);
-    return 0;
+    c->named++;
+    c->met += is_met;
 }
 
+/* By Docker's names. */
+static bool is_our_arch(const char *word)
+{
+    switch (seccomp_arch_native()) {
+    case SCMP_ARCH_X86_64:
+        return strcmp(word, "amd64") == 0;
+    case SCMP_ARCH_AARCH64:
+        return strcmp(word, "arm64") == 0;
+    default: /* the library's are the same */
+        return seccomp_arch_resolve_name(word) == seccomp_arch_native();
+    }
+}
+
+static bool is_kernel_at_least(const char *version)
+{
+    struct utsname uts;
+    return uname(&uts) == 0 && strverscmp(uts.release, version) >= 0;
+}
+
+static int parse_conditions(const json_t *entry, const char *key, uint64_t caps,
+                            struct conditions *ret, struct err *e)
+{
+    json_t *j = NULL;
+    const char *kernel = "";
+    char **arches = NULL, **names = NULL;
+    bool is_read = json_get_object(entry, key, &j, e) == 0 &&
+                   json_get_string(j, "minKernel", &kernel, e) == 0 &&
+                   json_get_strings(j, "arches", &arches, e) == 0 &&
+                   json_get_strings(j, "caps", &names, e) == 0;
+    bool has_arch = false;
+    for (size_t i = 0; i < strv_len(arches); i++)
+        has_arch |= is_our_arch(arches[i]);
+    if (strv_len(arches) > 0)
+        count(ret, has_arch);
+    if (kernel[0] != '\0')
+        count(ret, is_kernel_at_least(kernel));
+    for (size_t i = 0; i < strv_len(names); i++) {
+        int n = caps_number(names[i]);
+        count(ret, n >= 0 && (caps >> n & 1) != 0);
+    }
+    strv_free(arches);
+    strv_free(names);
+    return is_read ? 0 : ERR_INVALID;
+}
+
+/* An entry counts if all that it includes is true, and nothing that it excludes. Older profiles
+ * have one "name" for "names". */
 static int add_entry(scmp_filter_ctx ctx, const json_t *entry, uint32_t default_action,
                      uint64_t caps, struct err *e)
 {
     struct seccomp_rule rule = {0};
+    struct conditions includes = {0}, excludes = {0};
     const char *action = "";
     int64_t errno_ret = EPERM;
     char **names = NULL;
     if (json_get_string(entry, "action", &action, e) < 0 ||
         json_get_int64(entry, "errnoRet", &errno_ret, e) < 0 ||
         parse_action(action, errno_ret, &rule.action, e) < 0 || parse_args(entry, &rule, e) < 0 ||
-        parse_caps(entry, "includes", &rule.needs_caps, e) < 0 ||
-        parse_caps(entry, "excludes", &rule.without_caps, e) < 0 ||
+        parse_conditions(entry, "includes", caps, &includes, e) < 0 ||
+        parse_conditions(entry, "excludes", caps, &excludes, e) < 0 ||
+        json_get_string(entry, "name", &rule.names, e) < 0 ||
         json_get_strings(entry, "names", &names, e) < 0)
         return ERR_INVALID;
-    int rv = 0;
-    for (size_t i = 0;
-         rv == 0 && rule.action != default_action && names != NULL && names[i] != NULL; i++) {
+    bool counts =
+        rule.action != default_action && includes.met == includes.named && excludes.met == 0;
+    int rv = counts && rule.names != NULL ? seccomp_add_rule(ctx, &rule, caps, e) : 0;
+    for (size_t i = 0; rv == 0 && counts && names != NULL && names[i] != NULL; i++) {
         rule.names = names[i];
         rv = seccomp_add_rule(ctx, &rule, caps, e);
     }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/runtime/caps.h"
+#include "common/mem.h"
 #include "tests/lib/unit.h"
 
 /* The errno of one call under a filter, 0 if it succeeded, -1 if the process was killed. */
@@ -102,6 +103,38 @@ START_TEST(a_profile_that_kills_kills_and_a_bad_one_is_refused)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/seccomp", the_default_refuses_what_docker_s_refuses,
+START_TEST(an_entry_counts_where_its_conditions_say)
+{
+    static const struct {
+        const char *members;
+        bool counts;
+    } cases[] = {{"\"args\":[]", true},
+                 {"\"includes\":{\"arches\":[\"s390\",\"x32\"]}", false},
+                 {"\"includes\":{\"arches\":[\"amd64\",\"arm64\"],\"minKernel\":\"4.8\"}", true},
+                 {"\"excludes\":{\"arches\":[\"amd64\",\"arm64\"]}", false},
+                 {"\"excludes\":{\"arches\":[\"s390\"],\"caps\":[\"CAP_SYS_ADMIN\"]}", true},
+                 {"\"includes\":{\"minKernel\":\"100.1\"}", false},
+                 {"\"includes\":{\"caps\":[\"CAP_CHOWN\"]}", true},
+                 {"\"includes\":{\"caps\":[\"CAP_CHOWN\",\"CAP_SYS_ADMIN\"]}", false},
+                 {"\"excludes\":{\"caps\":[\"CAP_CHOWN\",\"CAP_SYS_ADMIN\"]}", false}};
+    struct seccomp_cache *c = seccomp_cache_new();
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        CLEANUP(freep)
+        char *profile = xasprintf("{\"defaultAction\":\"SCMP_ACT_ALLOW\",\"syscalls\":[{\"name\":"
+                                  "\"getppid\",\"action\":\"SCMP_ACT_ERRNO\",%s}]}",
+                                  cases[i].members);
+        const void *f;
+        size_t n;
+        struct err e;
+        ck_assert_int_eq(seccomp_filter(c, SECCOMP_CUSTOM, profile, CAPS_DEFAULT, &f, &n, &e), 0);
+        ck_assert_msg(errno_under(f, n, SYS_getppid, 0, 0) == (cases[i].counts ? EPERM : 0), "%s",
+                      cases[i].members);
+    }
+    seccomp_cache_free(c);
+}
+END_TEST
+
+UNIT_MAIN("agent/runtime/seccomp", an_entry_counts_where_its_conditions_say,
+          the_default_refuses_what_docker_s_refuses,
           a_capability_opens_its_calls_and_filters_are_kept,
           a_profile_that_kills_kills_and_a_bad_one_is_refused)
