@@ -140,6 +140,7 @@ static int describe_host(struct agent *g, struct err *e)
                                 .id = g->engine_id,
                                 .data_root = o->data_root,
                                 .labels = o->labels,
+                                .resources = &g->resources,
                                 .insecure_registries = o->insecure_registries,
                                 .registry_mirrors = o->registry_mirrors,
                                 .debug = o->debug};
@@ -151,6 +152,8 @@ static int describe_host(struct agent *g, struct err *e)
     g->resources = (Resources)RESOURCES__INIT;
     g->resources.nano_cpus = (int64_t)f->cpus * 1000000000;
     g->resources.memory_bytes = (int64_t)f->memory_bytes;
+    g->resources.generic = o->generic.generic;
+    g->resources.n_generic = o->generic.n_generic;
     g->engine = (EngineDescription)ENGINE_DESCRIPTION__INIT;
     g->engine.version = SWARM_VERSION;
     describe_labels(g);

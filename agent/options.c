@@ -12,6 +12,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/generic.h"
 
 #define CONFIG_BYTES_MAX (1024 * 1024)
 #define LIST_MAX         256
@@ -43,6 +44,7 @@ static const struct option_line {
     {"log-level", 'l', "log-level", TEXT, AT(log_level), "debug, info, warn, error (info)"},
     {"log-format", 0, "log-format", TEXT, AT(log_format), "text or json (text)"},
     {"label", 0, "labels", LIST, AT(labels), "K=V: a label of this engine (repeatable)"},
+    {"node-generic-resource", 0, "node-generic-resources", LIST, AT(generic_texts), "KIND=NUMBER: so many of something that tasks may reserve (repeatable)"},
     {"metrics-addr", 0, "metrics-addr", TEXT, AT(metrics_addr), "IP:PORT that serves /metrics and nothing else, to all who reach it"},
     {"cgroup-parent", 0, "cgroup-parent", TEXT, AT(cgroup_parent), "of containers (/swarm)"},
     {"default-pids-limit", 0, "default-pids-limit", NUMBER, AT(pids_limit), "processes and threads of a container whose service sets no limit (4096); 0: any number"},
@@ -119,7 +121,6 @@ static const struct option_line {
     {"network-control-plane-mtu", 0, "network-control-plane-mtu", DEAD_TEXT, 0, NULL},
     {"no-new-privileges", 0, "no-new-privileges", DEAD_FLAG, 0, NULL},
     {"no-proxy", 0, "no-proxy", DEAD_TEXT, 0, NULL},
-    {"node-generic-resource", 0, "node-generic-resources", DEAD_TEXT, 0, NULL},
     {"oom-score-adjust", 0, "oom-score-adjust", DEAD_TEXT, 0, NULL},
     {"proxies", 0, "proxies", DEAD_TEXT, 0, NULL},
     {"raw-logs", 0, "raw-logs", DEAD_FLAG, 0, NULL},
@@ -445,6 +446,20 @@ static int read_limits(struct options *o, struct err *e)
     return 0;
 }
 
+static int read_generic(struct options *o, struct err *e)
+{
+    generic_clear(&o->generic);
+    for (char **text = o->generic_texts; text != NULL && *text != NULL; text++) {
+        int rv = generic_add_text(&o->generic, *text, e);
+        if (rv < 0)
+            return err_wrap(e, "--node-generic-resource");
+        if (rv == 1)
+            buf_addf(&o->warnings, "generic resource %.100s: only KIND=NUMBER counts -> ignored\n",
+                     *text);
+    }
+    return 0;
+}
+
 static int check_values(struct options *o, struct err *e)
 {
     enum log_level level;
@@ -477,7 +492,7 @@ static int check_values(struct options *o, struct err *e)
     for (char **p = o->address_pools; p != NULL && *p != NULL; p++)
         if (pool_subnet(*p, &c, e) < 0)
             return e->code;
-    return read_limits(o, e);
+    return read_generic(o, e) < 0 ? e->code : read_limits(o, e);
 }
 
 static void default_text(char **text, const char *value)
@@ -552,6 +567,7 @@ void options_done(struct options *o)
         else if (lines[i].kind == LIST)
             strv_free(*list_at(o, &lines[i]));
     }
+    generic_clear(&o->generic);
     buf_done(&o->warnings);
     *o = (struct options){0};
 }

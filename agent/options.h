@@ -17,6 +17,7 @@
 #include "agent/executor/limits.h"
 #include "common/buf.h"
 #include "common/err.h"
+#include "proto/objects.pb-c.h"
 
 #define OPTIONS_DEFAULT_HOST   "unix:///run/swarm/swarm.sock"
 #define OPTIONS_DEFAULT_CONFIG "/etc/swarm/daemon.json"
@@ -30,6 +31,7 @@ struct options {
     char *cgroup_parent, *bridge, *bip;
     char **labels, **insecure_registries, **registry_mirrors;
     char **address_pools; /* "base=10.0.0.0/8,size=24" */
+    char **generic_texts; /* "licence=2" */
     char *pids_limit;
     char **log_opts;                    /* "max-size=20m" */
     char *tlscacert, *tlscert, *tlskey; /* these are NULL unless given */
@@ -38,6 +40,7 @@ struct options {
     bool validate, version, help;
 
     struct limits limits; /* of containers: what the texts above say */
+    Resources generic;    /* likewise; of its members only `generic` is set */
     struct buf warnings;  /* lines for the log: flags without a meaning here */
 };
 

@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/generic.h"
+
 /* So much that sums of what a thousand nodes have, or of what their tasks take, stay numbers. */
 #define AMOUNT_MAX (INT64_C(1) << 50) /* a million CPUs; a pebibyte */
 
@@ -30,5 +32,5 @@ int description_check(const NodeDescription *d, struct err *e)
         (!is_amount(d->resources->nano_cpus) || !is_amount(d->resources->memory_bytes)))
         return err_set(e, ERR_INVALID, "no host has %lld bytes of memory and %lld nano CPUs",
                        (long long)d->resources->memory_bytes, (long long)d->resources->nano_cpus);
-    return 0;
+    return d->resources != NULL ? generic_check(d->resources, e) : 0;
 }

@@ -3,6 +3,7 @@
 
 #include "common/json.h"
 #include "proto/message.h"
+#include "proto/mount.h"
 #include "proto/spec_json.h"
 
 #define HEALTH_NS_MIN INT64_C(1000000) /* 1 ms */
@@ -139,7 +140,7 @@ static int check_mount(const Mount *o, struct err *e)
     if (o->target[0] == '\0')
         return err_set(e, ERR_INVALID,
                        "invalid mount config for type: field Target must not be empty");
-    if (o->target[0] != '/')
+    if (o->target[0] != '/' && o->type != MOUNT__TYPE__NPIPE) /* that is a path of Windows */
         return err_set(e, ERR_INVALID, "invalid mount target, must be an absolute path: %s",
                        o->target);
     if (o->type == MOUNT__TYPE__BIND && o->source[0] != '/')
@@ -155,15 +156,9 @@ static int check_mount(const Mount *o, struct err *e)
 
 static int read_mount(const json_t *j, Mount *o, struct err *e)
 {
-    static const char *const types[] = {"bind", "volume", "tmpfs", NULL};
-    static const char *const later[] = {"image", "npipe", "cluster", NULL};
     int type = MOUNT__TYPE__VOLUME;
     bool read_only = false;
-    if (spec_word(j, "Type", later, "", &type, NULL) == 0 && json_get(j, "Type") != NULL &&
-        json_string_length(json_get(j, "Type")) > 0)
-        return err_set(e, ERR_UNIMPLEMENTED, "mounts of type \"%s\" are not supported",
-                       later[type]);
-    if (spec_word(j, "Type", types, "invalid MountType", &type, e) < 0)
+    if (spec_word(j, "Type", mount_types, "invalid MountType", &type, e) < 0)
         return e->code;
     o->type = (Mount__Type)type;
     if (spec_text(j, "Source", &o->source, e) < 0 || spec_text(j, "Target", &o->target, e) < 0 ||

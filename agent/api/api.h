@@ -72,6 +72,7 @@ struct api_host {
     const char *data_root; /* "/var/lib/swarm" */
     char *const *labels;   /* "k=v"; this and the next two NULL or NULL-terminated */
     char *const *insecure_registries, *const *registry_mirrors;
+    const Resources *resources; /* for its generic ones; may be NULL */
     bool debug;
     struct in_addr bridge_gateway; /* the host's address on the network "bridge" */
     unsigned bridge_prefix;        /* 0 in tests without one */

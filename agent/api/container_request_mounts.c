@@ -6,6 +6,7 @@
 #include "agent/image/config.h"
 #include "common/json.h"
 #include "proto/message.h"
+#include "proto/mount.h"
 #include "proto/spec_json.h"
 
 #define MOUNTS_MAX  180 /* as many as the runtime takes */
@@ -176,6 +177,10 @@ int container_request_read_mounts(const json_t *body, ContainerSpec *c, struct e
         json_get_object(body, "Volumes", &volumes, e) < 0 ||
         json_get_strings(host, "Binds", &binds, e) < 0)
         return e->code;
+    const Mount *foreign = mount_first_foreign(c);
+    if (foreign != NULL)
+        err_set(e, ERR_UNIMPLEMENTED, "mounts of type \"%s\" are not supported",
+                mount_type_name(foreign));
     for (char **bind = binds; bind != NULL && *bind != NULL && e->code == 0; bind++)
         (void)read_bind(*bind, c, e); /* `e` tells */
     strv_free(binds);

@@ -7,6 +7,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "proto/generic.h"
 
 #define DOCKER_HUB "https://index.docker.io/v1/"
 
@@ -159,17 +160,18 @@ static void add_host(json_t *j, const struct info_input *in)
     const struct api_host *host = in->host;
     const struct host_facts *f = &host->facts;
     json_t *more = json_pack(
-        "{s:s s:s s:s s:s s:s s:s s:s s:s s:I s:I s:n s:s s:s s:s s:s s:o s:s s:b s:b s:s s:I s:I "
+        "{s:s s:s s:s s:s s:s s:s s:s s:s s:I s:I s:o? s:s s:s s:s s:s s:o s:s s:b s:b s:s s:I s:I "
         "s:I s:o s:[] s:n s:o}",
         "ID", host->id, "Name", host->name, "ServerVersion", SWARM_VERSION, "KernelVersion",
         f->kernel, "OperatingSystem", f->os, "OSVersion", f->os_version, "OSType", "linux",
         "Architecture", f->arch, "NCPU", (json_int_t)f->cpus, "MemTotal",
-        (json_int_t)f->memory_bytes, "GenericResources", "DockerRootDir", host->data_root,
-        "HttpProxy", "", "HttpsProxy", "", "NoProxy", "", "Labels", json_strings(host->labels),
-        "IndexServerAddress", DOCKER_HUB, "LiveRestoreEnabled", true, "Debug", host->debug,
-        "SystemTime", time_rfc3339(in->now_ns).s, "NFd", (json_int_t)in->open_files, "NGoroutines",
-        (json_int_t)0, "NEventsListener", (json_int_t)in->event_readers, "RegistryConfig",
-        registry_part(host), "CDISpecDirs", "DefaultAddressPools", "Warnings", warnings(in));
+        (json_int_t)f->memory_bytes, "GenericResources", generic_json(host->resources),
+        "DockerRootDir", host->data_root, "HttpProxy", "", "HttpsProxy", "", "NoProxy", "",
+        "Labels", json_strings(host->labels), "IndexServerAddress", DOCKER_HUB,
+        "LiveRestoreEnabled", true, "Debug", host->debug, "SystemTime", time_rfc3339(in->now_ns).s,
+        "NFd", (json_int_t)in->open_files, "NGoroutines", (json_int_t)0, "NEventsListener",
+        (json_int_t)in->event_readers, "RegistryConfig", registry_part(host), "CDISpecDirs",
+        "DefaultAddressPools", "Warnings", warnings(in));
     json_object_update(j, more);
     json_decref(more);
 }

@@ -7,6 +7,7 @@
 
 #include "agent/executor/launch.h"
 #include "common/mem.h"
+#include "proto/generic.h"
 #include "proto/message.h"
 #include "proto/probe_target.h"
 
@@ -276,6 +277,22 @@ int resolve_with_image(TaskSpec *t, const struct resolve_node *node,
                : 0;
 }
 
+/* Behind the spec's own variables, of which one of the same name goes. */
+static void tell_generic(ContainerSpec *c, const Resources *reserved)
+{
+    for (size_t i = 0; reserved != NULL && i < reserved->n_generic; i++) {
+        CLEANUP(freep) char *variable = generic_variable(reserved->generic[i]);
+        size_t kept = 0;
+        for (size_t k = 0; k < c->n_env; k++)
+            if (same_name(c->env[k], variable))
+                free(c->env[k]);
+            else
+                c->env[kept++] = c->env[k];
+        c->n_env = kept;
+        add_text(&c->env, &c->n_env, variable);
+    }
+}
+
 int resolve_spec(const struct executor_task *t, const struct resolve_node *node,
                  const struct image_config *image, AssignedSpec **ret, struct err *e)
 {
@@ -291,6 +308,7 @@ int resolve_spec(const struct executor_task *t, const struct resolve_node *node,
         return rv;
     }
     label_task(s->spec->container, t, node->id);
+    tell_generic(s->spec->container, s->spec->reservations);
     *ret = s;
     return 0;
 }

@@ -8,6 +8,7 @@
 #include "manager/store/login.h"
 #include "manager/store/rollout.h"
 #include "proto/message.h"
+#include "proto/mount.h"
 
 /* What a container has anyway: who drops ALL adds some of these again. */
 static bool is_ordinary(const char *capability)
@@ -35,6 +36,8 @@ static const char *way_to_host(const TaskSpec *t)
         if (c->mounts[i]->n_driver_options > 0)
             return "a volume with driver options, which can name a path of the host";
     }
+    if (mount_first_foreign(c) != NULL) /* none runs, but it would once a version can mount it */
+        return "a mount of an image, a named pipe or a cluster volume";
     for (size_t i = 0; i < c->n_cap_add; i++)
         if (!is_ordinary(c->cap_add[i]))
             return "capabilities beyond the default ones";

@@ -229,6 +229,8 @@ void encode_task_open(struct json_writer *w, const struct task *t, const char *s
         jw_key_string(w, "NodeID", id_text(t->node_id).s);
     encode_task_status(w, t, trouble);
     jw_key_string(w, "DesiredState", task_state_name(task_desired(t)));
+    if (task_state(t) >= TASK_STATE__ASSIGNED && !id_is_none(t->node_id))
+        encode_generic(w, t->spec->spec->reservations);
     if (t->spec->spec->job != NULL)
         encode_iteration(w, t->spec->spec->job);
     jw_key_raw(w, "Volumes", "null");
@@ -284,6 +286,7 @@ static void encode_description(struct json_writer *w, const NodeDescription *d,
         if (d->resources != NULL) {
             jw_key_int(w, "NanoCPUs", d->resources->nano_cpus);
             jw_key_int(w, "MemoryBytes", d->resources->memory_bytes);
+            encode_generic(w, d->resources);
         }
         jw_end(w, '}');
         jw_key_object(w, "Engine");
@@ -329,7 +332,7 @@ void encode_manager_status(struct json_writer *w, const struct node *n, bool is_
 
 /* ---------------------------------------------------------------- secrets and configs */
 
-static void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData data)
+void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData data)
 {
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     struct buf out = {0};

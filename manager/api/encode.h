@@ -11,6 +11,9 @@
 
 /* A TaskTemplate as far as a TaskSpec tells it: for tasks of older versions of their service. */
 void encode_task_spec(struct json_writer *w, const TaskSpec *spec);
+/* The member GenericResources, if there are any; `r` may be NULL. */
+void encode_generic(struct json_writer *w, const Resources *r);
+void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData data);
 
 /* A service from '{' up to, without, its last '}': what comes behind depends on its tasks. `s`: for
  * the networks that it has virtual addresses on. */

@@ -1,8 +1,11 @@
 /* encode_task_spec.c - TaskSpec as a TaskTemplate. The inverse of spec_task.c and
  * spec_container.c. See encode.h. */
 #include "common/id.h"
+#include "common/mem.h"
 #include "manager/api/encode.h"
 #include "manager/store/change.h"
+#include "proto/generic.h"
+#include "proto/mount.h"
 
 static void encode_driver(struct json_writer *w, const char *key, const char *name,
                           KeyValue *const *options, size_t n)
@@ -42,14 +45,13 @@ static void encode_mount_options(struct json_writer *w, const Mount *m)
 
 static void encode_mounts(struct json_writer *w, const ContainerSpec *c)
 {
-    static const char *const types[] = {"bind", "volume", "tmpfs"};
     if (c->n_mounts == 0)
         return;
     jw_key_array(w, "Mounts");
     for (size_t i = 0; i < c->n_mounts; i++) {
         const Mount *m = c->mounts[i];
         jw_begin(w, '{');
-        jw_key_string(w, "Type", ENCODE_WORD(types, m->type));
+        jw_key_string(w, "Type", mount_type_name(m));
         jw_opt_string(w, "Source", m->source);
         jw_opt_string(w, "Target", m->target);
         jw_opt_true(w, "ReadOnly", m->read_only);
@@ -130,7 +132,11 @@ static void encode_privileges(struct json_writer *w, const ContainerSpec *c)
         jw_key_bool(w, "NoNewPrivileges", false);
     if (c->seccomp[0] != '\0') {
         jw_key_object(w, "Seccomp");
-        jw_key_string(w, "Mode", c->seccomp);
+        bool is_custom = c->seccomp[0] == '{';
+        jw_key_string(w, "Mode", is_custom ? "custom" : c->seccomp);
+        if (is_custom)
+            encode_base64(w, "Profile",
+                          (ProtobufCBinaryData){strlen(c->seccomp), (uint8_t *)c->seccomp});
         jw_end(w, '}');
     }
     jw_end(w, '}');
@@ -174,6 +180,15 @@ static void encode_container(struct json_writer *w, const ContainerSpec *c)
     jw_end(w, '}');
 }
 
+void encode_generic(struct json_writer *w, const Resources *r)
+{
+    CLEANUP(json_decrefp) json_t *list = generic_json(r);
+    if (list == NULL)
+        return;
+    CLEANUP(freep) char *text = json_dumps(list, JSON_COMPACT);
+    jw_key_raw(w, "GenericResources", text);
+}
+
 static void encode_amounts(struct json_writer *w, const char *key, const Resources *r)
 {
     if (r == NULL)
@@ -182,6 +197,7 @@ static void encode_amounts(struct json_writer *w, const char *key, const Resourc
     jw_opt_int(w, "NanoCPUs", r->nano_cpus);
     jw_opt_int(w, "MemoryBytes", r->memory_bytes);
     jw_opt_int(w, "Pids", r->pids);
+    encode_generic(w, r);
     jw_end(w, '}');
 }
 

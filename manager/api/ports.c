@@ -230,8 +230,7 @@ int ports_check_free(const struct request *q, const ServiceSpec *spec, const str
     return 0;
 }
 
-/* Of a port that is on every node. */
-static char *trouble_of(const struct request *q, const PortConfig *p)
+char *ports_warning(const struct request *q, const PortConfig *p)
 {
     bool refuses;
     CLEANUP(freep)
@@ -241,31 +240,13 @@ static char *trouble_of(const struct request *q, const PortConfig *p)
                         : NULL;
 }
 
-void ports_write_warnings(const struct request *q, const struct service *svc, struct json_writer *w)
-{
-    bool is_open = false;
-    for (size_t i = 0; svc != NULL && i < svc->o->spec->n_ports; i++) {
-        CLEANUP(freep) char *trouble = trouble_of(q, svc->o->spec->ports[i]);
-        if (trouble == NULL)
-            continue;
-        if (!is_open)
-            jw_key_array(w, "Warnings");
-        is_open = true;
-        jw_string(w, trouble);
-    }
-    if (is_open)
-        jw_end(w, ']');
-    else
-        jw_key_raw(w, "Warnings", "null");
-}
-
 char *ports_trouble(const struct request *q, const struct task *t)
 {
     const struct service *svc = store_task_service(q->api->store, t);
     if (svc == NULL || task_state(t) != TASK_STATE__RUNNING)
         return NULL;
     for (size_t i = 0; i < svc->o->n_ports; i++) {
-        char *trouble = trouble_of(q, svc->o->ports[i]);
+        char *trouble = ports_warning(q, svc->o->ports[i]);
         if (trouble != NULL)
             return trouble;
     }

@@ -25,10 +25,9 @@ int ports_read_labels(ServiceSpec *o, struct err *e);
 int ports_check_free(const struct request *q, const ServiceSpec *spec, const struct service *old,
                      struct err *e);
 
-/* "Warnings" of the answer to who has made or changed the service: of its ports that are to be on
- * every node those that a program has on some. */
-void ports_write_warnings(const struct request *q, const struct service *svc,
-                          struct json_writer *w);
+/* Of a port that is to be on every node: that a program has it on some, in words. The caller's to
+ * free; NULL: none has. */
+char *ports_warning(const struct request *q, const PortConfig *p);
 
 /* What keeps clients from a service of which the task runs, in words: the caller's to free. NULL:
  * nothing that we know of. */

@@ -19,6 +19,7 @@
 #include "manager/api/spec.h"
 #include "manager/api/subject.h"
 #include "manager/api/task_defaults.h"
+#include "manager/api/warnings.h"
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
 #include "manager/store/rollout.h"
@@ -132,6 +133,11 @@ static int check_spec(const struct store *s, const ServiceSpec *spec, struct err
         return err_set(e, ERR_UNIMPLEMENTED,
                        "not every manager of this swarm can run jobs yet: upgrade them all (the "
                        "leader's log names those that are missing)");
+    if (change_needs_generic(spec) && !store_has_level(s, STORE_LEVEL_GENERIC))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "not every manager of this swarm knows generic resources, and mounts of the "
+                       "types image, npipe and cluster yet: upgrade them all (the leader's log "
+                       "names those that are missing)");
     int rv = check_files(s, RESOURCE__KIND__SECRET, c->secrets, c->n_secrets, e);
     return rv < 0 ? rv : check_files(s, RESOURCE__KIND__CONFIG, c->configs, c->n_configs, e);
 }
@@ -243,7 +249,7 @@ static void on_created(struct request *q)
     struct json_writer w = {0};
     jw_begin(&w, '{');
     jw_key_string(&w, "ID", id_text(q->id).s);
-    ports_write_warnings(q, store_service(q->api->store, q->id), &w);
+    warnings_write(q, store_service(q->api->store, q->id), &w);
     jw_end(&w, '}');
     reply_json(q, 201, &w);
 }
@@ -282,7 +288,7 @@ static void on_updated(struct request *q)
     struct json_writer w = {0};
     (void)store_find_service(q->api->store, q->word, &svc, NULL);
     jw_begin(&w, '{');
-    ports_write_warnings(q, svc, &w);
+    warnings_write(q, svc, &w);
     jw_end(&w, '}');
     reply_json(q, 200, &w);
 }

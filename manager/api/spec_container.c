@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/base64_header.h"
 #include "common/id.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -92,6 +93,24 @@ static int read_new_privileges(const json_t *j, ContainerSpec *o, struct err *e)
     return 0;
 }
 
+/* What its rules mean is the affair of the node, which rejects a task whose profile it cannot
+ * compile. As an object's text it cannot be taken for the word "unconfined". */
+static int read_seccomp_profile(const char *base64, ContainerSpec *o, struct err *e)
+{
+    CLEANUP(freep) char *text = base64_header_text(base64);
+    if (text == NULL)
+        return err_set(
+            e, ERR_INVALID,
+            "seccomp mode \"custom\" needs a Profile: at most 48 KiB of JSON, in base64");
+    CLEANUP(json_decrefp) json_t *profile = json_parse(text, strlen(text), e);
+    if (profile == NULL)
+        return err_wrap(e, "seccomp profile");
+    if (!json_is_string(json_get(profile, "defaultAction")))
+        return err_set(e, ERR_INVALID, "seccomp profile: must be an object with a defaultAction");
+    field_set(&o->seccomp, strchr(text, '{'));
+    return 0;
+}
+
 static int read_privileges(const json_t *j, ContainerSpec *o, struct err *e)
 {
     json_t *privileges = NULL, *seccomp = NULL;
@@ -104,8 +123,10 @@ static int read_privileges(const json_t *j, ContainerSpec *o, struct err *e)
         json_get_string(seccomp, "Profile", &profile, e) < 0)
         return e->code;
     if (strcmp(mode, "custom") == 0)
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "custom seccomp profiles of services are not supported");
+        return o->privileged ? err_set(e, ERR_INVALID,
+                                       "conflicting options: a privileged container has no seccomp "
+                                       "profile")
+                             : read_seccomp_profile(profile, o, e);
     if (mode[0] != '\0' && strcmp(mode, "default") != 0 && strcmp(mode, "unconfined") != 0)
         return err_set(e, ERR_INVALID, "unknown seccomp mode \"%s\"", mode);
     field_set(&o->seccomp, mode);
@@ -153,8 +174,8 @@ int spec_read_container(const json_t *j, ContainerSpec *o, struct err *e)
         spec_texts(j, "CapabilityAdd", &o->n_cap_add, &o->cap_add, e) < 0 ||
         spec_texts(j, "CapabilityDrop", &o->n_cap_drop, &o->cap_drop, e) < 0 ||
         spec_values(j, "Sysctls", &o->n_sysctls, &o->sysctls, e) < 0 ||
-        spec_read_ulimits(j, o, e) < 0 || read_privileges(j, o, e) < 0 ||
-        read_new_privileges(j, o, e) < 0 || spec_read_user_namespace(j, o, e) < 0)
+        spec_read_ulimits(j, o, e) < 0 || spec_read_user_namespace(j, o, e) < 0 ||
+        read_privileges(j, o, e) < 0 || read_new_privileges(j, o, e) < 0)
         return e->code;
     o->has_stop_grace_period = json_get(j, "StopGracePeriod") != NULL;
     if (o->image[0] == '\0')

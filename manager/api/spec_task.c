@@ -6,6 +6,7 @@
 #include "manager/api/spec.h"
 #include "manager/store/change.h"
 #include "proto/dns_name.h"
+#include "proto/generic.h"
 
 static int read_resources(const json_t *j, Resources *o, struct err *e)
 {
@@ -33,14 +34,10 @@ static int read_both_resources(const json_t *j, TaskSpec *o, struct err *e)
     }
     if (reservations == NULL)
         return 0;
-    json_t *generic = NULL;
     o->reservations = SPEC_HEAP(Resources, resources);
-    if (read_resources(reservations, o->reservations, e) < 0 ||
-        json_get_array(reservations, "GenericResources", &generic, e) < 0)
-        return e->code;
-    return json_array_size(generic) == 0
-               ? 0
-               : err_set(e, ERR_UNIMPLEMENTED, "generic resources are not supported");
+    return read_resources(reservations, o->reservations, e) < 0
+               ? e->code
+               : generic_read(reservations, o->reservations, e);
 }
 
 static int read_restart(const json_t *j, TaskSpec *o, struct err *e)

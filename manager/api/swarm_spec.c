@@ -63,7 +63,10 @@ static int read_ca(const json_t *j, Cluster *c, struct err *e)
                        "value received: %llds",
                        CERT_EXPIRY_HOURS_MAX, (long long)(expiry / SECOND_NS));
     if (json_array_size(external) > 0)
-        return err_set(e, ERR_UNIMPLEMENTED, "external CAs are not supported");
+        return err_set(
+            e, ERR_UNIMPLEMENTED,
+            "external CAs are not supported: the managers would go on signing without asking it. "
+            "To have a root of your own: `swarm ca --rotate --ca-cert FILE --ca-key FILE`");
     /* An update has taken these out: swarm_ca.h. */
     if (json_string_length(json_get(ca, "SigningCAKey")) > 0 ||
         json_string_length(json_get(ca, "SigningCACert")) > 0)

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/rollout.h"
 #include "manager/store/store.h"
+#include "proto/mount.h"
 
 static bool is_on_encrypted(const struct store *store, const struct spec_version *spec)
 {
@@ -21,7 +22,9 @@ static bool is_on_encrypted(const struct store *store, const struct spec_version
 void wish_init(struct wish *w, const struct store *store, const struct service *svc,
                const struct spec_version *spec)
 {
-    *w = (struct wish){.spec = spec, .needs_esp = is_on_encrypted(store, spec)};
+    *w = (struct wish){.spec = spec,
+                       .needs_esp = is_on_encrypted(store, spec),
+                       .foreign_mount = mount_first_foreign(spec->spec->container)};
     const Placement *p = spec->spec->placement;
     if (p == NULL)
         return;
@@ -62,17 +65,36 @@ static void explain_ready(const struct node_view *v, const struct wish *w, struc
         buf_adds(out, a < ARRAY_SIZE(availability) ? availability[a] : "not active");
 }
 
+static const GenericResource *lacking(const struct node_view *v, const Resources *r)
+{
+    for (size_t i = 0; i < r->n_generic; i++) {
+        const GenericResource *g = r->generic[i];
+        if (g->name[0] != '\0' || (g->count > 0 && g->count > node_view_free_generic(v, g->kind)))
+            return g;
+    }
+    return NULL;
+}
+
 static bool has_resources(const struct node_view *v, const struct wish *w)
 {
     const Resources *r = w->spec->spec->reservations;
     /* Who reserves nothing may also go where nothing is free. */
     return r == NULL || ((r->nano_cpus <= 0 || r->nano_cpus <= v->free_nano_cpus) &&
-                         (r->memory_bytes <= 0 || r->memory_bytes <= v->free_memory_bytes));
+                         (r->memory_bytes <= 0 || r->memory_bytes <= v->free_memory_bytes) &&
+                         lacking(v, r) == NULL);
 }
 
 static void explain_resources(const struct node_view *v, const struct wish *w, struct buf *out)
 {
     const Resources *r = w->spec->spec->reservations;
+    const GenericResource *g = lacking(v, r);
+    if (g != NULL && g->name[0] != '\0')
+        buf_addf(out, "needs the %s named %s, and has none by a name", g->kind, g->name);
+    else if (g != NULL)
+        buf_addf(out, "needs %" PRId64 " of %s, %" PRId64 " are free", g->count, g->kind,
+                 node_view_free_generic(v, g->kind));
+    if (g != NULL && (r->nano_cpus > v->free_nano_cpus || r->memory_bytes > v->free_memory_bytes))
+        buf_adds(out, "; ");
     if (r->nano_cpus > v->free_nano_cpus)
         buf_addf(out, "needs %.2f CPUs, %.2f are free", (double)r->nano_cpus / 1e9,
                  (double)v->free_nano_cpus / 1e9);
@@ -135,6 +157,19 @@ static void explain_encryption(const struct node_view *v, const struct wish *w, 
 {
     (void)v, (void)w;
     buf_adds(out, "cannot carry encrypted networks: its kernel has no ESP");
+}
+
+static bool can_mount(const struct node_view *v, const struct wish *w)
+{
+    (void)v;
+    return w->foreign_mount == NULL;
+}
+
+static void explain_mounts(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    (void)v;
+    buf_addf(out, "cannot mount %s: mounts of type \"%s\" are not supported",
+             w->foreign_mount->target, mount_type_name(w->foreign_mount));
 }
 
 /* `ret_user`: a program of the node that has it, in words; NULL: a task has. */
@@ -209,6 +244,9 @@ static const struct filter {
     [FILTER_ENCRYPTION]   = {can_encrypt, explain_encryption, "encryption",
                              "1 node cannot carry encrypted networks: its kernel has no ESP",
                              "%u nodes cannot carry encrypted networks: their kernels have no ESP"},
+    [FILTER_MOUNTS]       = {can_mount, explain_mounts, "mounts",
+                             "mounts of type image, npipe or cluster are not supported on 1 node",
+                             "mounts of type image, npipe or cluster are not supported on %u nodes"},
     [FILTER_HOST_PORTS]   = {has_ports, explain_ports, "host ports",
                              "host-mode port already in use on 1 node",
                              "host-mode port already in use on %u nodes"},

@@ -18,8 +18,9 @@ struct wish {
     uint64_t replicas_of_version; /* count only tasks of this spec version; 0: all of the service */
     struct constraint *constraints;
     size_t n_constraints;
-    bool is_unreadable; /* a constraint cannot be parsed: no node meets it */
-    bool needs_esp;     /* it is on an encrypted network */
+    bool is_unreadable;         /* a constraint cannot be parsed: no node meets it */
+    bool needs_esp;             /* it is on an encrypted network */
+    const Mount *foreign_mount; /* one that no node makes; NULL: it has none */
 };
 
 /* Borrows `spec`. `svc` is its service: a start-first update has the old tasks beside the new, so
@@ -34,6 +35,7 @@ enum filter_id {
     FILTER_CONSTRAINTS,
     FILTER_PLATFORM,
     FILTER_ENCRYPTION,
+    FILTER_MOUNTS,
     FILTER_HOST_PORTS,
     FILTER_MAX_REPLICAS,
     FILTERS,

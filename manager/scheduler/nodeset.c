@@ -14,11 +14,44 @@ void nodeset_init(struct nodeset *set, const struct store *store)
     map_init(&set->by_id, 0);
 }
 
+/* All that the node has is free. `r` NULL: it has nothing. */
+static void reset_generic(struct node_view *v, const Resources *r)
+{
+    while (v->n_generic > 0)
+        free(v->generic[--v->n_generic].kind);
+    free(STEAL(v->generic));
+    if (r == NULL || r->n_generic == 0)
+        return;
+    v->generic = xcalloc(r->n_generic, sizeof(*v->generic));
+    for (size_t i = 0; i < r->n_generic; i++)
+        v->generic[v->n_generic++] =
+            (struct free_generic){xstrdup(r->generic[i]->kind), r->generic[i]->count};
+}
+
+static struct free_generic *find_generic(const struct node_view *v, const char *kind)
+{
+    for (size_t i = 0; i < v->n_generic; i++)
+        if (strcmp(v->generic[i].kind, kind) == 0)
+            return &v->generic[i];
+    return NULL;
+}
+
+/* `times`: -1 for a task that comes, 1 for one that goes. */
+static void count_generic(struct node_view *v, const Resources *reserved, int times)
+{
+    for (size_t i = 0; i < reserved->n_generic; i++) {
+        struct free_generic *g = find_generic(v, reserved->generic[i]->kind);
+        if (g != NULL)
+            g->count += times * reserved->generic[i]->count;
+    }
+}
+
 static void view_free(void *p)
 {
     struct node_view *v = p;
     if (v == NULL)
         return;
+    reset_generic(v, NULL);
     free(v->on_node);
     free(v->ports);
     free(v);
@@ -96,6 +129,7 @@ static void hold(struct node_view *v, const TaskSpec *spec)
     if (spec->reservations != NULL) {
         v->free_nano_cpus -= spec->reservations->nano_cpus;
         v->free_memory_bytes -= spec->reservations->memory_bytes;
+        count_generic(v, spec->reservations, -1);
     }
     for (size_t i = 0; i < spec->n_host_ports; i++) {
         const PortConfig *p = spec->host_ports[i];
@@ -129,6 +163,7 @@ void nodeset_unplace(struct node_view *v, const struct spec_version *spec)
     if (t->reservations != NULL) {
         v->free_nano_cpus += t->reservations->nano_cpus;
         v->free_memory_bytes += t->reservations->memory_bytes;
+        count_generic(v, t->reservations, 1);
     }
     for (size_t i = 0; i < t->n_host_ports; i++) {
         size_t k = 0;
@@ -153,6 +188,7 @@ static void view_compute(const struct store *s, struct node_view *v, int64_t now
     v->dirty = false;
     v->free_nano_cpus = r != NULL ? r->nano_cpus : 0;
     v->free_memory_bytes = r != NULL ? r->memory_bytes : 0;
+    reset_generic(v, r);
     v->wanted = 0;
     v->n_on_node = v->n_ports = 0;
     for (const struct task *t = store_tasks_on(s, v->id); t != NULL; t = store_next_of_node(s, t)) {
@@ -216,6 +252,12 @@ uint32_t node_view_wanted(const struct node_view *v, struct id service_id, uint6
          at++)
         wanted += v->on_node[at].wanted;
     return wanted;
+}
+
+int64_t node_view_free_generic(const struct node_view *v, const char *kind)
+{
+    const struct free_generic *g = find_generic(v, kind);
+    return g != NULL ? g->count : 0;
 }
 
 bool node_view_fails(const struct node_view *v, const struct spec_version *spec)

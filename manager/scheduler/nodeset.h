@@ -32,6 +32,12 @@ struct host_port {
     uint8_t protocol;
 };
 
+/* A generic resource that a node has. */
+struct free_generic {
+    char *kind;
+    int64_t count;
+};
+
 struct node_view {
     struct id id;
     const struct nodeset *set;
@@ -43,6 +49,8 @@ struct node_view {
     size_t n_on_node, cap_on_node;
     struct host_port *ports;
     size_t n_ports, cap_ports;
+    struct free_generic *generic;
+    size_t n_generic;
 };
 
 struct nodeset {
@@ -73,6 +81,8 @@ void nodeset_unplace(struct node_view *v, const struct spec_version *spec);
 
 /* Tasks of the service on the node: of all its specs (version 0) or of one. */
 uint32_t node_view_wanted(const struct node_view *v, struct id service_id, uint64_t version);
+/* 0 of a kind that it does not have; below 0 if it has fewer than it had. */
+int64_t node_view_free_generic(const struct node_view *v, const char *kind);
 bool node_view_fails(const struct node_view *v, const struct spec_version *spec);
 bool node_view_has_port(const struct node_view *v, const PortConfig *port); /* a task has it */
 /* So has a program of the node: see scheduler_ask_ports(). */

@@ -13,6 +13,7 @@
 #include "manager/store/store.h"
 #include "manager/store/text.h"
 #include "proto/message.h"
+#include "proto/mount.h"
 #include "proto/network_address.h"
 
 /* A Change and, beside it, what its builder needs until it is sealed. */
@@ -110,8 +111,20 @@ static bool is_about_roots(const Operation *op)
            op->put_cluster->ca->rotation != NULL;
 }
 
+/* An older manager would apply it, and as the leader assign its tasks to any node. */
+bool change_needs_generic(const ServiceSpec *spec)
+{
+    const TaskSpec *t = spec != NULL ? spec->task : NULL;
+    return t != NULL && ((t->reservations != NULL && t->reservations->n_generic > 0) ||
+                         mount_first_foreign(t->container) != NULL);
+}
+
 uint32_t change_level(const Change *c)
 {
+    for (size_t i = 0; i < c->n_operations; i++)
+        if (c->operations[i]->op_case == OPERATION__OP_PUT_SERVICE &&
+            change_needs_generic(c->operations[i]->put_service->spec))
+            return STORE_LEVEL_GENERIC;
     for (size_t i = 0; i < c->n_operations; i++)
         if (c->operations[i]->op_case == OPERATION__OP_PUT_RESOURCE &&
             c->operations[i]->put_resource->kind >= RESOURCE__KIND__STACK_TURN)

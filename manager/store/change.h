@@ -40,6 +40,8 @@ void change_request_id(Change *c, const uint8_t id[16]);
 bool change_is_empty(const Change *c); /* no operation */
 /* The feature level (store.h) that managers need for it. */
 uint32_t change_level(const Change *c);
+/* To put a service of this spec takes STORE_LEVEL_GENERIC. */
+bool change_needs_generic(const ServiceSpec *spec);
 /* About how large it is in an entry; kept small by who gathers (see CHANGE_BYTES_GOOD). */
 size_t change_bytes(const Change *c);
 #define CHANGE_BYTES_GOOD (192u << 10) /* gather up to here, then start another change */

@@ -21,13 +21,14 @@
 /* The newest kinds of change this build understands (Cluster.feature_level, Entry.feature_level). A
  * manager that meets a newer one stops, so nothing of a level is proposed (change_level()) before
  * the cluster has it, which manager/levels.h sees to. */
-#define STORE_FEATURE_LEVEL     6
+#define STORE_FEATURE_LEVEL     7
 #define STORE_LEVEL_NETWORKS    2 /* networks of the swarm, and who has what on them */
 #define STORE_LEVEL_ATTACHMENTS 3 /* standalone containers on them: attachment.h */
 #define STORE_LEVEL_JOBS        4 /* services that run to completion: job.h */
 #define STORE_LEVEL_ROOTS       5 /* the root is replaced: roots.h */
 #define STORE_LEVEL_AUTOLOCK    5 /* managers' hosts lock their keys: Cluster.unlock_key */
 #define STORE_LEVEL_STACKS      6 /* their turns and revisions, two kinds of resource */
+#define STORE_LEVEL_GENERIC     7 /* generic resources, and mounts that no node makes */
 /* An entry larger than this is refused by store_apply() and must not be proposed. */
 #define STORE_ENTRY_BYTES_MAX (4u << 20)
 /* A longer message, error or container id of a task is cut here. */

@@ -2,6 +2,8 @@
 
 One host. All services are created first and start side by side; each test then looks at its own.
 """
+import base64
+import json
 import os
 import re
 import socket
@@ -134,6 +136,26 @@ def test_capabilities_are_added_and_dropped(boxes):
     assert int(boxes.facts("caps-all")["eff"], 16) & 1 << 21  # SYS_ADMIN, in its own user namespace
     for name in ("caps-add", "caps-drop", "caps-all"):
         boxes.remove(name)
+
+
+def test_a_service_has_a_seccomp_profile_of_its_own(boxes):
+    def create(name, action):
+        profile = {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [
+            {"names": ["mkdir", "mkdirat"], "action": action, "errnoRet": 30}]}
+        seccomp = {"Mode": "custom", "Profile": base64.b64encode(json.dumps(profile).encode()).decode()}
+        boxes.create(name, "echo mkdir=$(mkdir /a 2>&1); echo touch=$(touch /b 2>&1); " + HOLD,
+                     Privileges={"Seccomp": seccomp})
+        return seccomp
+
+    seccomp = create("own", "SCMP_ACT_ERRNO")
+    create("odd", "SCMP_ACT_NOTIFY")
+    facts = boxes.facts("own")
+    assert "Read-only file system" in facts["mkdir"] and facts["touch"] == ""
+    assert boxes.first("own")["Spec"]["ContainerSpec"]["Privileges"]["Seccomp"] == seccomp
+    status = boxes.wait_over("odd")["Status"]
+    assert status["State"] == "rejected" and "unsupported action SCMP_ACT_NOTIFY" in status["Err"]
+    boxes.remove("own")
+    boxes.remove("odd")
 
 
 def test_seccomp_can_be_turned_off_and_privileges_allowed(boxes):

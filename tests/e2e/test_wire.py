@@ -118,17 +118,47 @@ def test_what_may_not_change_is_refused_in_dockers_words(lab, swarm):  # pylint:
     assert said(api.get(filtered("/tasks", node="h9"))) == (404, "node h9 not found")
 
 
-def test_what_has_no_effect_is_echoed_and_what_would_pretend_is_refused(lab, swarm):  # pylint: disable=unused-argument
+def test_what_has_no_effect_is_echoed_with_a_warning(lab, swarm):  # pylint: disable=unused-argument
     api = lab.api("h1")
     kept = {"AppArmor": {"Mode": "disabled"}, "CredentialSpec": {"File": "a.json"}, "SELinuxContext": {"Type": "t"}}
-    assert api.post("/services/create", service_spec("echo", "none:v1", replicas=0, Privileges=kept)).status == 201
+    made = api.post("/services/create", service_spec("echo", "none:v1", replicas=0, Privileges=kept))
+    assert [w.split(" is stored, and has no effect")[0] for w in made.json["Warnings"]] == [
+        "the SELinux context", "the credential spec"]
     told = api.get("/services/echo").json["Spec"]["TaskTemplate"]["ContainerSpec"]["Privileges"]
     assert all(members.items() <= told[key].items() for key, members in kept.items())
     assert api.delete("/services/echo").status == 200
-    for asked in ({"Privileges": {"Seccomp": {"Mode": "custom", "Profile": "e30="}}},
-                  *({"Mounts": [{"Type": kind, "Source": "a", "Target": "/a"}]} for kind in ("image", "npipe", "cluster"))):
-        status, words = said(api.post("/services/create", service_spec("x", "none:v1", **asked)))
-        assert status == 501 and "not supported" in words
+
+
+@pytest.mark.parametrize("mount, mode", [
+    ({"Type": "image", "Source": "a:v1", "Target": "/a", "ImageOptions": {"Subpath": "b"}}, {"Replicated": {}}),
+    ({"Type": "npipe", "Source": r"\\.\pipe\a", "Target": r"\\.\pipe\a"}, {"Global": {}}),
+    ({"Type": "cluster", "Source": "group:a", "Target": "/a", "ClusterOptions": {}}, {"GlobalJob": {}})])
+def test_a_mount_that_no_node_makes_is_echoed_and_its_task_waits(lab, swarm, mount, mode):
+    api, name = lab.api("h1"), mount["Type"]
+    made = api.post("/services/create", {**service_spec(name, swarm.image, Mounts=[mount]), "Mode": mode})
+    assert made.status == 201 and f'type "{name}" are not supported, so the tasks stay pending' in made.json["Warnings"][0]
+    assert api.get("/services/" + name).json["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"] == [mount]
+    status = wait_until(lambda: [t["Status"] for t in swarm.tasks(name) if t["Status"].get("Err")], 15, "it says why")[0]
+    assert status["State"] == "pending" and "npipe or cluster are not supported on 1 node" in status["Err"]
+    swarm.remove(name)
+    lab.swarm("h1", "pull", swarm.image)
+    assert said(api.post("/containers/create", {"Image": swarm.image, "HostConfig": {"Mounts": [mount]}})) == (
+        501, f'mounts of type "{name}" are not supported')
+
+
+def test_numbers_are_exact_or_refused(lab, swarm):
+    def create(most):
+        spec = service_spec("exact", swarm.image, replicas=0)
+        spec["TaskTemplate"].update(Placement={"MaxReplicas": most}, ForceUpdate=2**53 + 1)
+        return lab.api("h1").post("/services/create", spec)
+
+    for most in (2**63, 2**64 - 1):
+        status, words = said(create(most))
+        assert status == 400 and "MaxReplicas is out of range" in words and "to 9223372036854775807" in words
+    assert create(2**63 - 1).status == 201
+    told = json.loads(lab.swarm("h1", "service", "inspect", "exact").stdout)[0]["Spec"]["TaskTemplate"]
+    assert (told["Placement"]["MaxReplicas"], told["ForceUpdate"]) == (2**63 - 1, 2**53 + 1)
+    swarm.remove("exact")
 
 
 def test_a_network_shows_who_is_on_it(lab, swarm):

@@ -112,6 +112,9 @@ START_TEST(deploy_makes_no_service_that_reaches_into_its_host)
         ",\"CapabilityAdd\":[\"CAP_CHOWN\",\"sys_admin\"]",
         ",\"CapabilityAdd\":[\"ALL\"]",
         ",\"Privileges\":{\"Seccomp\":{\"Mode\":\"unconfined\"}}",
+        ",\"Privileges\":{\"Seccomp\":{\"Mode\":\"custom\",\"Profile\":"
+        "\"eyJkZWZhdWx0QWN0aW9uIjoiYSJ9\"}}",
+        ",\"Mounts\":[{\"Type\":\"npipe\",\"Source\":\"/p\",\"Target\":\"/p\"}]",
         ",\"OomScoreAdj\":-1000"};
     given_swarm();
     ck_assert_int_eq(create("ci", "deploy"), 201);

@@ -8,6 +8,8 @@
 #include "common/mem.h"
 #include "manager/api/encode.h"
 #include "manager/api/shape.h"
+#include "manager/store/change.h"
+#include "manager/store/store.h"
 #include "tests/lib/unit.h"
 
 static int read_text(const char *text, ServiceSpec **ret, struct err *e)
@@ -159,8 +161,6 @@ START_TEST(mounts_are_checked_by_their_type)
                            ERR_INVALID, "ContainerSpec: duplicate mount point: /a");
     then_container_refused("\"Mounts\":[{\"Type\":\"bind\",\"Source\":\"x\",\"Target\":\"/a\"}]",
                            ERR_INVALID, "invalid bind mount source, must be an absolute path: x");
-    then_container_refused("\"Mounts\":[{\"Type\":\"npipe\",\"Target\":\"/a\"}]", ERR_UNIMPLEMENTED,
-                           "mounts of type \"npipe\" are not supported");
     then_container_refused("\"CapabilityAdd\":[\"CAP_FLY\"]", ERR_INVALID,
                            "invalid capability: \"CAP_FLY\"");
     then_container_refused("\"Healthcheck\":{\"Interval\":5}", ERR_INVALID,
@@ -262,6 +262,81 @@ START_TEST(a_template_comes_back_from_the_task_spec_as_it_was)
 }
 END_TEST
 
+#define CUSTOM(base64)                                                                             \
+    "\"Privileges\":{\"Seccomp\":{\"Mode\":\"custom\",\"Profile\":\"" base64 "\"}}"
+#define PROFILE          "eyJkZWZhdWx0QWN0aW9uIjoiYSJ9" /* {"defaultAction":"a"} */
+#define COUNTED(kind, n) "{\"DiscreteResourceSpec\":{\"Kind\":\"" kind "\",\"Value\":" #n "}}"
+
+START_TEST(profiles_foreign_mounts_and_generic_resources_come_back_too)
+{
+    static const char *const parts[] = {
+        CUSTOM(PROFILE), "\"Mounts\":[{\"Type\":\"image\",\"Source\":\"i\",\"Target\":\"/i\"}]",
+        "\"GenericResources\":[" COUNTED(
+            "a", 2) ",{\"NamedResourceSpec\":{\"Kind\":\"b\",\"Value\":\"c\"}}]"};
+    CLEANUP(freep)
+    char *text = xasprintf("{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"i\","
+                           "%s,%s},\"Resources\":{\"Reservations\":{%s}}}}",
+                           parts[0], parts[1], parts[2]);
+    ServiceSpec *spec = must_read(text);
+    struct json_writer w = {0};
+    encode_task_spec(&w, spec->task);
+    CLEANUP(freep) char *back = jw_text(&w);
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
+        ck_assert_msg(strstr(back, parts[i]) != NULL, "%s", back);
+    service_spec__free_unpacked(spec, NULL);
+}
+END_TEST
+
+START_TEST(what_an_older_leader_would_place_anywhere_waits_for_all_managers)
+{
+    static const char *const rests[] = {
+        "}", ",\"Mounts\":[{\"Type\":\"cluster\",\"Target\":\"/i\"}]}",
+        "},\"Resources\":{\"Reservations\":{\"GenericResources\":[" COUNTED("a", 1) "]}}"};
+    for (size_t i = 0; i < ARRAY_SIZE(rests); i++) {
+        CLEANUP(freep)
+        char *text = xasprintf(
+            "{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"i\"%s}}", rests[i]);
+        Service *o = SPEC_HEAP(Service, service);
+        o->spec = must_read(text);
+        Change *c = change_new(1);
+        change_put_service(c, o);
+        ck_assert_uint_eq(change_level(c), i == 0 ? 1 : STORE_LEVEL_GENERIC);
+        change_free(c);
+    }
+}
+END_TEST
+
+START_TEST(a_seccomp_profile_is_one_and_would_hold)
+{
+    then_container_refused(
+        CUSTOM(""), ERR_INVALID,
+        "seccomp mode \"custom\" needs a Profile: at most 48 KiB of JSON, in base64");
+    then_container_refused(CUSTOM("InVuY29uZmluZWQi") /* "unconfined" */, ERR_INVALID,
+                           "seccomp profile: must be an object with a defaultAction");
+    then_container_refused(CUSTOM(PROFILE) ",\"Privileged\":true", ERR_INVALID,
+                           "conflicting options: a privileged container has no seccomp profile");
+}
+END_TEST
+
+START_TEST(generic_resources_are_checked)
+{
+    static const char *const cases[][2] = {
+        {"{}", "a generic resource has a DiscreteResourceSpec or a NamedResourceSpec"},
+        {COUNTED("a", -1), "generic resource a: must be from 0 to 1125899906842624"},
+        {COUNTED("a", 1) "," COUNTED("a", 1), "duplicate generic resource: a"},
+        {COUNTED("a=b", 1), "the kind of a generic resource has 1 to 128 characters of ASCII, and "
+                            "neither a space nor ="}};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        CLEANUP(freep)
+        char *text =
+            xasprintf("{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"i\"},"
+                      "\"Resources\":{\"Reservations\":{\"GenericResources\":[%s]}}}}",
+                      cases[i][0]);
+        then_refused(text, ERR_INVALID, cases[i][1]);
+    }
+}
+END_TEST
+
 START_TEST(host_ports_belong_to_the_task)
 {
     ServiceSpec *spec =
@@ -346,5 +421,9 @@ UNIT_MAIN("manager/api/spec", a_job_has_dockers_defaults_and_limits,
           constraints_are_read_as_swarmkit_reads_them, mounts_are_checked_by_their_type,
           a_template_that_no_task_can_fill_in_is_refused, whose_user_ids_is_said_in_known_words,
           old_clients_cannot_say_what_they_do_not_know,
-          a_template_comes_back_from_the_task_spec_as_it_was, host_ports_belong_to_the_task,
-          defaults_are_inserted_only_where_nothing_was_said, only_a_label_allows_new_privileges)
+          a_template_comes_back_from_the_task_spec_as_it_was,
+          profiles_foreign_mounts_and_generic_resources_come_back_too,
+          a_seccomp_profile_is_one_and_would_hold, generic_resources_are_checked,
+          what_an_older_leader_would_place_anywhere_waits_for_all_managers,
+          host_ports_belong_to_the_task, defaults_are_inserted_only_where_nothing_was_said,
+          only_a_label_allows_new_privileges)

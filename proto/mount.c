@@ -1,0 +1,17 @@
+/* mount.c - see mount.h. */
+#include "proto/mount.h"
+
+const char *const mount_types[7] = {"bind", "volume", "tmpfs", "image", "npipe", "cluster", NULL};
+
+const char *mount_type_name(const Mount *m)
+{
+    return (unsigned)m->type <= MOUNT__TYPE__CLUSTER ? mount_types[m->type] : "?";
+}
+
+const Mount *mount_first_foreign(const ContainerSpec *c)
+{
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
+        if ((unsigned)c->mounts[i]->type > MOUNT__TYPE__TMPFS)
+            return c->mounts[i];
+    return NULL;
+}

@@ -1,0 +1,15 @@
+/* mount.h - the types of mounts, and those of them that a service may name and no node can make. */
+#ifndef PROTO_MOUNT_H
+#define PROTO_MOUNT_H
+
+#include "proto/objects.pb-c.h"
+
+extern const char *const mount_types[7]; /* Docker's words by Mount.Type; NULL at the end */
+
+/* "?" of a number that is no type. */
+const char *mount_type_name(const Mount *m);
+
+/* Its first mount of an image, a named pipe or a cluster volume; NULL: it has none, or is NULL. */
+const Mount *mount_first_foreign(const ContainerSpec *c);
+
+#endif
