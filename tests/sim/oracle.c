@@ -5,7 +5,7 @@
  *   - no term has two leaders, no server votes for two in one, and who leads has the votes of a
  *     majority of the voters that it knows;
  *   - a configuration differs by one voter at most from that before it;
- *   - whose removal is committed has no say in later terms;
+ *   - whose removal is committed has no say in later terms, unless it is added again;
  *   - a repeated request id gets the answer that its first proposal got;
  *
  * of managers also:
@@ -223,11 +223,17 @@ static void look_at_election(const struct sim_server *sv)
 {
     const struct sim_oracle *o = &sv->sim->oracle;
     const struct raft *r = sv->boot->raft;
+    raft_index written = r->configuration_uncommitted_index != 0
+                             ? r->configuration_uncommitted_index
+                             : r->configuration_index;
     unsigned voters = 0, votes = 0;
     for (raft_id id = 1; id <= sv->sim->n_servers; id++) {
         if (!is_voter(&r->configuration, id))
             continue;
-        if (o->removed_in[id] != 0 && o->removed_in[id] < r->current_term)
+        /* A configuration from after the removal has added it again. look_at_members() may not
+         * have seen that: it is blind while each change begins as the one before is committed. */
+        if (o->removed_at[id] != 0 && o->removed_at[id] >= written &&
+            o->removed_in[id] < r->current_term)
             sim_end(sv->sim, SIM_UNSAFE, "server %llu leads term %llu and asks %llu, long removed",
                     sv->id, r->current_term, id);
         voters++;
@@ -248,10 +254,10 @@ static void look_at_members(struct sim_server *sv)
     o->conf_index = r->configuration_index;
     for (raft_id id = 1; id <= sv->sim->n_servers; id++) {
         bool in = is_in(&r->configuration, id);
-        if (o->member[id] && !in)
+        if (o->member[id] && !in) {
+            o->removed_at[id] = r->configuration_index;
             o->removed_in[id] = r->current_term;
-        if (in)
-            o->removed_in[id] = 0;
+        }
         o->member[id] = in;
     }
 }

@@ -261,7 +261,8 @@ struct sim_oracle {
     /* membership, as far as it is committed */
     raft_index conf_index;
     bool member[SIM_SERVERS_MAX + 1];
-    raft_term removed_in[SIM_SERVERS_MAX + 1]; /* term of the leader that saw it; 0: not removed */
+    raft_index removed_at[SIM_SERVERS_MAX + 1]; /* its last removal; 0: never removed */
+    raft_term removed_in[SIM_SERVERS_MAX + 1];  /* term of the leader that saw that */
 };
 
 void oracle_init(struct sim *sim);
