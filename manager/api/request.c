@@ -20,6 +20,7 @@
 
 #define RETRY_MS        100 /* what the leader refused is tried again */
 #define LOOK_MS         20  /* where nobody leads: is there somebody now? */
+#define LIST_AGE_MS     100 /* a fifth of the time after which others elect a new leader */
 #define DEADLINE_MS     5000
 #define SPEC_BODY_BYTES (512 * 1024) /* a spec is in an entry up to four times */
 #define HEADER_ID       "X-Swarm-Request-Id"
@@ -133,10 +134,19 @@ static void on_barrier(void *arg, int rv, const struct err *e)
     struct request *q = arg;
     (void)e; /* whatever it was: ask again, or say that nobody leads */
     q->waits_for_barrier = false;
-    if (rv == 0)
-        handle_as_leader(q);
-    else
+    if (rv < 0) {
         try_again(q);
+        return;
+    }
+    q->api->lists_until_ms = q->barrier_asked_ms + LIST_AGE_MS;
+    handle_as_leader(q);
+}
+
+static bool needs_barrier(const struct request *q)
+{
+    if (q->route->kind == ROUTE_LIST)
+        return loop_now_ms(q->api->loop) >= q->api->lists_until_ms;
+    return q->route->kind == ROUTE_READ;
 }
 
 static void give_up(struct request *q)
@@ -237,11 +247,12 @@ static void request_advance(struct request *q)
     } else if (loop_now_ms(a->loop) >= q->deadline_ms) {
         give_up(q);
     } else if (a->ops->is_leader(a->arg) && store_cluster(a->store) != NULL && !a->closing) {
-        if (q->route->kind == ROUTE_WRITE) {
+        if (!needs_barrier(q)) {
             handle_as_leader(q);
             return;
         }
         q->waits_for_barrier = true;
+        q->barrier_asked_ms = loop_now_ms(a->loop);
         store_barrier(a->store, on_barrier, q);
     } else if (q->forwarded && !a->ops->is_leader(a->arg) && !leads_soon(a)) {
         turn_back(q);

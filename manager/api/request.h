@@ -37,6 +37,7 @@ struct json_cache;
 enum route_kind {
     ROUTE_LOCAL, /* answered by any manager from what it has applied */
     ROUTE_READ,  /* the leader's, after a barrier */
+    ROUTE_LIST,  /* the leader's, for clients that poll: one barrier serves those of 100 ms */
     ROUTE_WRITE, /* the leader's */
 };
 
@@ -65,6 +66,7 @@ struct api {
     /* Who said last that it does not lead: it is not asked again before this time. */
     struct id refused_by;
     uint64_t refused_until_ms;
+    uint64_t lists_until_ms; /* the last barrier is young enough for a ROUTE_LIST */
 
     bool closing;
     unsigned closing_parts;
@@ -80,6 +82,7 @@ struct request {
     char *word;     /* what stood for the route's '*'; "" if it has none */
     struct id id;
     enum role role; /* of who asks; not known in a ROUTE_LOCAL */
+    uint64_t barrier_asked_ms;
     bool waits_for_barrier, in_flight;
     bool tried;       /* it was proposed, here or elsewhere, and the verdict was lost */
     bool forwarded;   /* by a follower, which waits for the next leader if that is not us */

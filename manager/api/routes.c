@@ -44,19 +44,19 @@ static const struct route routes[] = {
     {"POST",   "/swarm.v1/stacks/*/files",     ROUTE_WRITE, stacks_file_put},
     {"DELETE", "/swarm.v1/stacks/*/files",     ROUTE_WRITE, stacks_file_retire},
 
-    {"GET",    "/nodes",                 ROUTE_READ,  nodes_list},
+    {"GET",    "/nodes",                 ROUTE_LIST,  nodes_list},
     {"GET",    "/nodes/*",               ROUTE_READ,  nodes_inspect},
     {"POST",   "/nodes/*/update",        ROUTE_WRITE, nodes_update},
     {"DELETE", "/nodes/*",               ROUTE_WRITE, nodes_delete},
 
-    {"GET",    "/services",              ROUTE_READ,  services_list},
+    {"GET",    "/services",              ROUTE_LIST,  services_list},
     {"POST",   "/services/create",       ROUTE_WRITE, services_create},
     {"GET",    "/services/*",            ROUTE_READ,  services_inspect},
     {"POST",   "/services/*/update",     ROUTE_WRITE, services_update},
     {"DELETE", "/services/*",            ROUTE_WRITE, services_delete},
     {"GET",    "/services/*/logs",       ROUTE_READ,  services_logs},
 
-    {"GET",    "/tasks",                 ROUTE_READ,  tasks_list},
+    {"GET",    "/tasks",                 ROUTE_LIST,  tasks_list},
     {"GET",    "/tasks/*",               ROUTE_READ,  tasks_inspect},
     {"GET",    "/tasks/*/logs",          ROUTE_READ,  tasks_logs},
 

@@ -24,7 +24,7 @@ struct loopback {
     struct timer timer;
     struct defer defer;
     uint64_t delay_ms;
-    size_t proposed;
+    size_t proposed, barriers;
     int fail_with;
     bool held;
 };
@@ -110,7 +110,9 @@ static void propose(struct proposer *proposer, Change *change, update_cb cb, voi
 
 static void barrier(struct proposer *proposer, update_cb cb, void *arg)
 {
-    enqueue(CONTAINER_OF(proposer, struct loopback, proposer), NULL, cb, arg);
+    struct loopback *lb = CONTAINER_OF(proposer, struct loopback, proposer);
+    lb->barriers++;
+    enqueue(lb, NULL, cb, arg);
 }
 
 struct loopback *loopback_new(struct loop *loop, struct store *store, uint64_t delay_ms)
@@ -165,4 +167,9 @@ size_t loopback_waiting(const struct loopback *lb)
 size_t loopback_proposed(const struct loopback *lb)
 {
     return lb->proposed;
+}
+
+size_t loopback_barriers(const struct loopback *lb)
+{
+    return lb->barriers;
 }

@@ -26,5 +26,6 @@ void loopback_hold(struct loopback *lb, bool held);
 
 size_t loopback_waiting(const struct loopback *lb);  /* proposals and barriers in flight */
 size_t loopback_proposed(const struct loopback *lb); /* changes proposed since the beginning */
+size_t loopback_barriers(const struct loopback *lb); /* how many were asked for */
 
 #endif

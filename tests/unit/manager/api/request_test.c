@@ -1,5 +1,7 @@
 /* request_test.c - tests manager/api/request.c: a request finds the leader, wherever it is, and is
  * done once, whatever becomes of it on the way. */
+#include <unistd.h>
+
 #include "manager/api/spec.h"
 #include "tests/lib/given.h"
 #include "tests/unit/manager/api/two_managers.h"
@@ -254,8 +256,29 @@ START_TEST(a_secret_stays_if_a_service_that_needs_it_was_quicker)
 }
 END_TEST
 
-UNIT_MAIN("manager/api/request", a_follower_answers_through_the_leader,
-          a_client_cannot_choose_the_id_of_its_request,
+START_TEST(lists_share_a_barrier_for_100_ms_and_inspecting_never_does)
+{
+    struct world *w = given_two_managers();
+    ask(w, 0, "POST", "/services/create", WEB);
+
+    uint64_t from_ms = loop_now_ms(w->loop);
+    for (int i = 0; i < 20; i++)
+        ask(w, 0, "GET", "/services", NULL);
+    size_t barriers = loopback_barriers(w->loopback);
+    ck_assert_uint_le(barriers, 1 + (loop_now_ms(w->loop) - from_ms) / 100);
+
+    usleep(110 * 1000);
+    ask(w, 0, "GET", "/services", NULL);
+    ck_assert_uint_eq(loopback_barriers(w->loopback), barriers + 1);
+    ask(w, 0, "GET", "/services/web", NULL);
+    ck_assert_uint_eq(loopback_barriers(w->loopback), barriers + 2);
+
+    done(w);
+}
+END_TEST
+
+UNIT_MAIN("manager/api/request", lists_share_a_barrier_for_100_ms_and_inspecting_never_does,
+          a_follower_answers_through_the_leader, a_client_cannot_choose_the_id_of_its_request,
           a_lost_verdict_is_asked_for_again_and_the_service_made_once,
           a_secret_stays_if_a_service_that_needs_it_was_quicker,
           a_node_is_removed_though_the_cluster_changes_meanwhile,
