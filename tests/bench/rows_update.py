@@ -1,6 +1,7 @@
 """Rows about rolling updates: how long they take, and what clients notice."""
 import contextlib
 import os
+import subprocess
 import time
 
 from daemons import KINDS, elapsed, service_spec, swarms
@@ -13,6 +14,7 @@ from table import Row, Series
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "5"))
 REPLICAS = 10
+AFTERMATH_S = 0.7  # hosts look for flows to the old tasks half a second after the last: that is part of an update
 MANY, MANY_AGENTS, MANY_AT_ONCE, MANY_START_MS = 1000, 200, 100, 1000
 
 
@@ -90,8 +92,13 @@ def per_replica():
     return [Row("update per replica, healthy at once, no open flows", "ms", Series(took), None, "", "200")]
 
 
+def _crowd():
+    """The floor: what any work costs the requests, where all hosts and the client share a few CPUs."""
+    subprocess.run(["timeout", "2", "sh", "-c", "while :; do :; done"], check=False)
+
+
 def latency():
-    before, during = [], []
+    before, during, crowded = [], [], []
     with _serving() as swarm, Load(network_of(swarm.hosts, "registry"), 2000, 8080,
                                    [swarm.hosts.ip(name) for name in swarm.names]) as load:
         for version in range(ROUNDS):
@@ -99,13 +106,19 @@ def latency():
             time.sleep(3)
             before.append(load.tell()["p99_ms"])
             _update(swarm, version)
+            time.sleep(AFTERMATH_S)
             during.append(load.tell()["p99_ms"])
             _await_completed(swarm)
+            load.tell()
+            _crowd()
+            crowded.append(load.tell()["p99_ms"])
         told = load.finish()
     if told["failed"] > 0 or told["given"] != told["answered"]:
         raise RuntimeError(f"requests were lost: {told}")
     return [Row("p99 latency of 2,000 requests a second during an update", "ms", Series(during), Series(before),
-                "before it", "2 ×", paired=True)]
+                "before it", "2 ×", paired=True),
+            Row("… with no update, while another program computes", "ms", Series(crowded), Series(before),
+                "before it", "", paired=True)]
 
 
 def many():

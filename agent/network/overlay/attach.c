@@ -360,17 +360,24 @@ static int run_detach(struct fabric *f, struct overlay_job *j, struct err *e)
     return fabric_detach(f, CONTAINER_OF(j, struct detach_job, job)->id, e);
 }
 
-static int run_settle(struct fabric *f, struct overlay_job *j, struct err *e)
+struct settle_job {
+    struct overlay_job job;
+    uint64_t wait_ms;
+};
+
+static int run_settle(struct fabric *f, struct overlay_job *job, struct err *e)
 {
-    (void)j;
-    return fabric_settle(f, e);
+    return fabric_settle(f, &CONTAINER_OF(job, struct settle_job, job)->wait_ms, e);
 }
 
-static void on_settled(struct overlay *o, struct overlay_job *j)
+static void on_settled(struct overlay *o, struct overlay_job *job)
 {
+    struct settle_job *j = CONTAINER_OF(job, struct settle_job, job);
     o->settles = false;
-    if (j->rv < 0 && j->rv != ERR_CANCELED)
-        log_warn("overlay: what tasks that are gone have left: %s", j->e.msg);
+    if (job->rv < 0 && job->rv != ERR_CANCELED)
+        log_warn("overlay: what tasks that are gone have left: %s", job->e.msg);
+    if (j->wait_ms > 0 && !o->closing)
+        timer_start(&o->settle, j->wait_ms);
     free(j);
 }
 
@@ -379,10 +386,15 @@ void attach_settle_soon(struct overlay *o)
     if (o->settles || o->closing)
         return;
     o->settles = true;
-    struct overlay_job *j = xcalloc(1, sizeof(*j));
-    j->run = run_settle;
-    j->done = on_settled;
-    overlay_submit(o, j);
+    struct settle_job *j = xcalloc(1, sizeof(*j));
+    j->job.run = run_settle;
+    j->job.done = on_settled;
+    overlay_submit(o, &j->job);
+}
+
+void attach_on_settle(struct timer *t)
+{
+    attach_settle_soon(CONTAINER_OF(t, struct overlay, settle));
 }
 
 static void on_detached(struct overlay *o, struct overlay_job *job)

@@ -416,9 +416,9 @@ int fabric_look_again(struct fabric *f, const char *container_id, struct err *e)
     return rv;
 }
 
-int fabric_settle(struct fabric *f, struct err *e)
+int fabric_settle(struct fabric *f, uint64_t *ret_wait_ms, struct err *e)
 {
-    int rv = ingress_settle(f->ingress, e);
+    int rv = ingress_settle(f->ingress, ret_wait_ms, e);
     int settled = device_settle(f->rtnl, e);
     return rv < 0 ? rv : settled;
 }
@@ -519,7 +519,7 @@ int fabric_sweep(struct fabric *f, struct err *e)
     }
     if (!is_published(f))
         note(&failure, ingress_close(f->ingress, &why), &why);
-    note(&failure, fabric_settle(f, &why), &why);
+    note(&failure, fabric_settle(f, NULL, &why), &why);
     f->is_swept = true;
     return rv < 0 ? rv : tell(&failure, e);
 }
@@ -560,7 +560,7 @@ int fabric_verify(struct fabric *f, struct fabric_change *all, struct listing *b
         note(&failure, recall(s->guest, &why), &why);
     if (f->is_swept && !f->has_strays) {
         note(&failure, sweep_members(f, w, &why), &why);
-        note(&failure, fabric_settle(f, &why), &why);
+        note(&failure, fabric_settle(f, NULL, &why), &why);
     }
     note(&failure, survey(after, f->rtnl, f->nft, w, f->home_fd, &why), &why);
     return tell(&failure, e);

@@ -90,8 +90,8 @@ int fabric_part(struct fabric *f, const char *container_id, struct id network_id
 /* It has got another interface: see overlay_look_again(). */
 int fabric_look_again(struct fabric *f, const char *container_id, struct err *e);
 /* After some were detached, here or elsewhere: their interfaces go together, for that takes 20 ms,
- * and clients who wait for them are told. */
-int fabric_settle(struct fabric *f, struct err *e);
+ * and clients who wait for them are told. `ret_wait_ms`: as of ingress_settle(). */
+int fabric_settle(struct fabric *f, uint64_t *ret_wait_ms, struct err *e);
 
 /* The service works in this container from now on. */
 int fabric_tell(struct fabric *f, const char *container_id, struct id network_id, uint32_t vip,

@@ -6,11 +6,13 @@
 #include <linux/netfilter_ipv4.h>
 #include <stdlib.h>
 #include <sys/random.h>
+#include <uv.h>
 
 #include "agent/network/host.h"
 #include "agent/network/nft.h"
 #include "agent/network/nft_read.h"
 #include "agent/network/nft_rule.h"
+#include "agent/network/overlay/backlog.h"
 #include "agent/network/overlay/held_port.h"
 #include "agent/network/overlay/ingress_flows.h"
 #include "agent/network/overlay/ingress_table.h"
@@ -63,8 +65,7 @@ struct ingress {
     uint64_t uplinks;             /* that the rules name; 0: none */
     uint32_t generation, commits; /* when the table was last seen to be right: see nft_read.h */
 
-    struct ip *gone; /* tasks whose clients are to be told */
-    size_t n_gone;
+    struct backlog backlog;             /* tasks whose clients are to be told */
     struct ingress_conflict *conflicts; /* of the last answer */
 };
 
@@ -140,7 +141,7 @@ void ingress_free(struct ingress *g)
     map_done(&g->ports, NULL);
     ingress_flows_free(g->flows);
     nft_free(g->nft);
-    free(g->gone);
+    backlog_clear(&g->backlog, 0);
     free(g->conflicts);
     free(g->slots);
     free(g->containers);
@@ -420,21 +421,44 @@ int ingress_set(struct ingress *g, const struct ingress_place *place,
     return rv < 0 ? err_wrap(e, "publish the ports of %zu services", n) : 0;
 }
 
-void ingress_reset(struct ingress *g, const struct ip *gone, size_t n)
+/* --- tasks that are gone --------------------------------------------------------------------- */
+
+static uint64_t now_ms(void)
 {
-    if (g->services.len == 0 || n == 0)
-        return;
-    g->gone = xreallocarray(g->gone, g->n_gone + n, sizeof(*g->gone));
-    memcpy(g->gone + g->n_gone, gone, n * sizeof(*gone));
-    g->n_gone += n;
+    return uv_hrtime() / 1000000;
 }
 
-int ingress_settle(struct ingress *g, struct err *e)
+static bool publishes_udp(const struct ingress *g)
 {
-    CLEANUP(freep) struct ip *gone = STEAL(g->gone);
-    size_t n = g->n_gone;
-    g->n_gone = 0;
-    return ingress_flows_reset(g->flows, gone, n, e);
+    const struct published *p;
+    for (size_t it = 0; (p = map_next(&g->ports, &it, NULL, NULL)) != NULL;)
+        if (p->port.proto == IPPROTO_UDP)
+            return true;
+    return false;
+}
+
+void ingress_reset(struct ingress *g, const struct ip *gone, size_t n, bool is_lost)
+{
+    if (g->services.len > 0 && n > 0)
+        backlog_add(&g->backlog, gone, n, is_lost || publishes_udp(g), now_ms());
+}
+
+void ingress_keep(struct ingress *g, const struct ip *back, size_t n)
+{
+    backlog_remove(&g->backlog, back, n);
+}
+
+int ingress_settle(struct ingress *g, uint64_t *ret_wait_ms, struct err *e)
+{
+    struct backlog *b = &g->backlog;
+    if (ret_wait_ms != NULL)
+        *ret_wait_ms = backlog_wait_ms(b, now_ms());
+    if (b->n == 0 || (ret_wait_ms != NULL && *ret_wait_ms > 0))
+        return 0;
+    size_t n_flows;
+    int rv = ingress_flows_reset(g->flows, b->gone, b->n, &n_flows, e);
+    backlog_clear(b, n_flows);
+    return rv;
 }
 
 /* --- comparing ------------------------------------------------------------------------------- */

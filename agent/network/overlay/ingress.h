@@ -70,9 +70,12 @@ int ingress_close(struct ingress *g, struct err *e);
 
 /* These tasks are over: with the next ingress_settle() flows to them are forgotten, so that clients
  * hear of it with their next packet, and UDP clients get another one. The kernel's list of flows is
- * read once for all of them. */
-void ingress_reset(struct ingress *g, const struct ip *gone, size_t n);
-int ingress_settle(struct ingress *g, struct err *e);
+ * read once for all of them. `is_lost`: with their host, which has closed no connection. */
+void ingress_reset(struct ingress *g, const struct ip *gone, size_t n, bool is_lost);
+/* Others have these addresses now: what goes to them is not to be forgotten. */
+void ingress_keep(struct ingress *g, const struct ip *back, size_t n);
+/* May put it off (backlog.h): call again after `ret_wait_ms`, unless that is 0. NULL: do it now. */
+int ingress_settle(struct ingress *g, uint64_t *ret_wait_ms, struct err *e);
 
 /* True if the rules are there and as they were written. False: see ingress_set(). Tries to get the
  * ports that programs had. */

@@ -49,7 +49,7 @@ struct gone {
     struct ip *v; /* sorted */
     size_t n;
     struct conntrack_way *waiting; /* clients of them, as they call the server */
-    size_t n_waiting;
+    size_t n_waiting, n_flows;
 };
 
 static int compare(const void *a, const void *b)
@@ -60,6 +60,7 @@ static int compare(const void *a, const void *b)
 static bool is_to_gone(void *arg, const struct conntrack_flow *f)
 {
     struct gone *g = arg;
+    g->n_flows++;
     if (bsearch(&f->back.from, g->v, g->n, sizeof(*g->v), compare) == NULL)
         return false;
     if (f->proto == IPPROTO_TCP &&
@@ -73,10 +74,9 @@ static bool is_to_gone(void *arg, const struct conntrack_flow *f)
     return true;
 }
 
-int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n, struct err *e)
+int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n, size_t *ret_flows,
+                        struct err *e)
 {
-    if (n == 0)
-        return 0;
     struct gone g = {.v = xmemdup(gone, n * sizeof(*gone)), .n = n};
     qsort(g.v, n, sizeof(*g.v), compare);
     int rv = conntrack_forget(f->conntrack, 0, is_to_gone, &g, e);
@@ -84,6 +84,7 @@ int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n
         const struct conntrack_way *w = &g.waiting[i];
         nudge_client(f->nudge, w->to, w->to_port, w->from, w->from_port);
     }
+    *ret_flows = g.n_flows;
     free(g.waiting);
     free(g.v);
     return rv;

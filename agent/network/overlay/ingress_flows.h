@@ -23,8 +23,9 @@ struct ingress_flows;
 int ingress_flows_open(struct ingress_flows **ret, struct err *e);
 void ingress_flows_free(struct ingress_flows *f); /* NULL is fine */
 
-/* Those to these tasks. */
-int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n, struct err *e);
+/* Those to these tasks. `ret_flows`: how many it has looked at. */
+int ingress_flows_reset(struct ingress_flows *f, const struct ip *gone, size_t n, size_t *ret_flows,
+                        struct err *e);
 
 /* A port of this host leads to tasks from now on, or no more; ingress_flows_turn() then forgets
  * those that go the other way: over UDP, and over TCP who knocks and has no answer yet. Of one that

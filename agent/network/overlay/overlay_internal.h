@@ -66,7 +66,8 @@ struct overlay {
     size_t n_checks; /* on their way */
     uint64_t opened_ms;
     bool trusts_disk; /* CHECK_MS later: tables that the leader did not speak of count as others */
-    bool settles;     /* fabric_settle() is */
+    bool settles;     /* fabric_settle() is on its way */
+    struct timer settle; /* for what it has put off */
 
     EndpointsSet *sets, **set_ptrs; /* overlay_endpoints() */
 
@@ -176,6 +177,7 @@ void attach_advance_all(struct overlay *o);
 void attach_cancel_all(struct overlay *o); /* the end */
 /* fabric_settle(), behind what waits already: a run of tasks that end shares one. */
 void attach_settle_soon(struct overlay *o);
+void attach_on_settle(struct timer *t);
 
 /* ---- lookup.c ---- */
 

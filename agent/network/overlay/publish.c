@@ -115,13 +115,14 @@ static void reset_lost(struct ingress *g, const struct wire *w, const struct fab
             continue;
         size_t n = 0;
         CLEANUP(freep) struct ip *ips = wire_ips_at(w, c->tasks[i].node, &n);
-        ingress_reset(g, ips, n);
+        ingress_reset(g, ips, n, true);
     }
 }
 
 static int let_in(struct ingress *g, struct wire *w, const struct fabric_change *c,
                   const struct wire_news *news, struct err *e)
 {
+    ingress_keep(g, news->back, news->n_back);
     if (w->spec.home == NULL)
         return publish_end(g, w, e);
     if (!w->is_published) {
@@ -134,7 +135,7 @@ static int let_in(struct ingress *g, struct wire *w, const struct fabric_change 
     int rv = set(g, w, &l, e);
     if (rv == 0) { /* after nobody is led to them any more */
         reset_lost(g, w, c);
-        ingress_reset(g, news->gone, news->n_gone);
+        ingress_reset(g, news->gone, news->n_gone, false);
     }
     return rv;
 }

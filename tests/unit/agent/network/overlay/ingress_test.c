@@ -189,8 +189,8 @@ static int say_again(struct mesh *m, int fd)
 static void when_gone(struct mesh *m, int node, const struct task *t)
 {
     enter(m->w.host[node].ns);
-    ingress_reset(m->ingress[node], (const struct ip[]){t->box.m.v4.ip, t->box.m.v6.ip}, 2);
-    OK(ingress_settle(m->ingress[node], &e));
+    ingress_reset(m->ingress[node], (const struct ip[]){t->box.m.v4.ip, t->box.m.v6.ip}, 2, false);
+    OK(ingress_settle(m->ingress[node], NULL, &e));
     enter(m->w.wire_ns);
 }
 

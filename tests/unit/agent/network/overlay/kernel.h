@@ -339,7 +339,8 @@ struct ingress {
     bool is_set, is_to_settle;
 };
 
-static size_t n_settled; /* how often clients of some were told */
+static size_t n_settled;        /* how often clients of some were told */
+static uint64_t settle_wait_ms; /* that is put off */
 
 int ingress_open(struct ingress **ret, const struct ingress_options *opt, struct err *e)
 {
@@ -379,15 +380,23 @@ int ingress_close(struct ingress *g, struct err *e)
     return refuse_if_told(e);
 }
 
-void ingress_reset(struct ingress *g, const struct ip *gone, size_t n)
+void ingress_reset(struct ingress *g, const struct ip *gone, size_t n, bool is_lost)
 {
+    (void)is_lost;
     for (size_t i = 0; i < n; i++)
         buf_addf(&story, "clients of %s reset; ", ip_text(gone[i]).s);
     g->is_to_settle = g->is_to_settle || n > 0;
 }
 
-int ingress_settle(struct ingress *g, struct err *e)
+void ingress_keep(struct ingress *g, const struct ip *back, size_t n)
 {
+    (void)g, (void)back, (void)n;
+}
+
+int ingress_settle(struct ingress *g, uint64_t *ret_wait_ms, struct err *e)
+{
+    if (ret_wait_ms != NULL && (*ret_wait_ms = settle_wait_ms) > 0)
+        return 0;
     n_settled += g->is_to_settle;
     g->is_to_settle = false;
     return refuse_if_told(e);

@@ -80,6 +80,23 @@ START_TEST(clients_hear_of_many_tasks_that_end_together)
 }
 END_TEST
 
+START_TEST(what_was_put_off_is_done_without_another_change)
+{
+    given_ingress();
+    leader_task(&leader, 20, 1, THERE, 20);
+    take(FULL);
+    settle_wait_ms = 500;
+    leader_remove(&leader, 20);
+    take(DIFFERENCE);
+    loop_manual_run_deferred(loop);
+    ck_assert_uint_eq(n_settled, 0);
+    settle_wait_ms = 0;
+    loop_manual_advance(loop, 500);
+    ck_assert_uint_eq(n_settled, 1);
+    done();
+}
+END_TEST
+
 /* Another node may have its host's address by now, or the host another one. */
 START_TEST(a_lost_node_s_tasks_are_known_by_the_node)
 {
@@ -206,6 +223,7 @@ END_TEST
 
 UNIT_MAIN("agent/network/overlay/publish", clients_are_let_in_where_no_container_is,
           clients_of_a_lost_host_are_told, clients_hear_of_many_tasks_that_end_together,
+          what_was_put_off_is_done_without_another_change,
           a_lost_node_s_tasks_are_known_by_the_node, a_task_is_reached_at_what_is_published_of_it,
           a_task_whose_service_was_removed_keeps_its_ports_until_it_ends,
           a_host_by_another_version_of_ip_breaks_nothing,
