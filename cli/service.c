@@ -176,6 +176,11 @@ static const struct flag *const create_flags[] = {spec_create_flags, spec_flags,
                                                   NULL};
 static const struct flag *const update_flags[] = {spec_update_flags, spec_flags, service_wait_flags,
                                                   NULL};
+static const struct flag explain_own[] = {
+    {"node", 0, FLAG_TEXT, "string", "Show this node too, where there are more than 100", NULL},
+    {0},
+};
+static const struct flag *const explain_flags[] = {explain_own, format_flags, NULL};
 static const struct flag *const report_flags[] = {format_flags, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, NULL};
@@ -185,7 +190,7 @@ const struct command service_commands[] = {
     /* clang-format off */
     {"service", "abort", "SERVICE", 1, 1, false, wait_flags, service_abort, "Give an update up, and go back to what served before"},
     {"service", "create", "IMAGE [COMMAND] [ARG...]", 1, ARGS_ANY, true, create_flags, service_create, "Make a service"},
-    {"service", "explain", "SERVICE", 1, 1, false, report_flags, service_explain, "Say why tasks wait, and which node would take one more"},
+    {"service", "explain", "SERVICE[.SLOT]", 1, 1, false, explain_flags, service_explain, "Say why a task is where it is, or waits, and what would make it fit"},
     {"service", "history", "SERVICE", 1, 1, false, report_flags, service_history, "List who has changed a service, when, and how it ended"},
     {"service", "inspect", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, inspect_flags, service_inspect, "Show all that is known of services"},
     {"service", "logs", "SERVICE|TASK", 1, 1, false, logs_flags, service_logs, "Show what a service's tasks have written"},

@@ -15,7 +15,6 @@
 #include "manager/logbroker/logbroker.h"
 #include "manager/parts.h"
 #include "manager/raft/raft_node.h"
-#include "manager/scheduler/explain.h"
 #include "manager/scheduler/scheduler.h"
 #include "proto/port.h"
 
@@ -135,35 +134,20 @@ static char *port_user(void *arg, struct id node, const PortConfig *port, bool *
 
 /* ---------------------------------------------------------------- why here, why not there */
 
-struct explaining {
-    void (*each)(void *each_arg, const struct explained_node *n);
-    void *each_arg;
-};
-
-static void on_verdict(void *arg, const struct node_verdict *v)
-{
-    const struct explaining *x = arg;
-    const struct explained_node n = {.node_id = v->node_id,
-                                     .of_service = v->of_service,
-                                     .tasks = v->tasks,
-                                     .free_nano_cpus = v->free_nano_cpus,
-                                     .free_memory_bytes = v->free_memory_bytes,
-                                     .refused_by = v->refused_by,
-                                     .figures = v->figures,
-                                     .fails = v->fails,
-                                     .is_next = v->is_next};
-    x->each(x->each_arg, &n);
-}
-
-static bool explain(void *arg, const struct service *svc,
-                    void (*each)(void *each_arg, const struct explained_node *n), void *each_arg)
+static bool explain(void *arg, const struct explain_question *q, struct explanation *ret)
 {
     struct manager *m = arg;
-    struct explaining x = {.each = each, .each_arg = each_arg};
-    if (m->leader == NULL)
-        return false;
-    scheduler_explain(leader_scheduler(m->leader), svc, on_verdict, &x);
-    return true;
+    if (m->leader != NULL)
+        scheduler_explain(leader_scheduler(m->leader), q, ret);
+    return m->leader != NULL;
+}
+
+static bool rebalance(void *arg, const struct rebalance_question *q, struct rebalance_plan *ret)
+{
+    struct manager *m = arg;
+    if (m->leader != NULL)
+        scheduler_rebalance(leader_scheduler(m->leader), q, ret);
+    return m->leader != NULL;
 }
 
 static bool foresee(void *arg, const struct foreseen *v, size_t n, foreseen_cb each, void *each_arg)
@@ -321,6 +305,7 @@ const struct api_ops manager_api_ops = {
     .would_lose_quorum = would_lose_quorum,
     .is_reachable = is_reachable,
     .explain = explain,
+    .rebalance = rebalance,
     .foresee = foresee,
     .metrics = manager_write_metrics,
     .allocate_network = allocate_network,

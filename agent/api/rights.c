@@ -23,6 +23,8 @@ const struct right rights[] = {
     {"GET",    "/services/*",                    ROLE_READ,   NULL},
     {"GET",    "/services/*/logs",               ROLE_READ,   NULL},
     {"GET",    "/swarm.v1/services/*/explain",   ROLE_READ,   NULL},
+    {"GET",    "/swarm.v1/rebalance",            ROLE_READ,   NULL},
+    {"POST",   "/swarm.v1/services/*/move",      ROLE_DEPLOY, "service.move"},
     {"GET",    "/swarm.v1/services/*/history",   ROLE_READ,   NULL},
     {"POST",   "/swarm.v1/services/*/pause",     ROLE_DEPLOY, "service.pause"},
     {"POST",   "/swarm.v1/services/*/resume",    ROLE_DEPLOY, "service.resume"},

@@ -71,16 +71,10 @@ struct probe_sink {
     void (*on_end)(void *sink_arg, bool is_whole);
 };
 
-/* What the scheduler says of one node about one more task of a service. */
-struct explained_node {
-    struct id node_id;
-    uint32_t of_service, tasks; /* wanted there, of the service and in all */
-    int64_t free_nano_cpus, free_memory_bytes;
-    const char *refused_by; /* "resources"; NULL: it would take one */
-    const char *figures;    /* "needs 2.00 CPUs, 0.50 are free" */
-    bool fails;             /* the service failed there again and again */
-    bool is_next;
-};
+struct explain_question; /* store/explained.h */
+struct explanation;
+struct rebalance_question; /* store/relocation.h */
+struct rebalance_plan;
 
 /* Questions to the rest of the manager. All are asked from the loop. */
 struct api_ops {
@@ -104,10 +98,10 @@ struct api_ops {
     bool (*would_lose_quorum)(void *arg, const struct node *n);
     bool (*is_reachable)(void *arg, const struct node *n); /* a manager, as raft sees it */
 
-    /* Calls `each` for every node, now; asked on the leader only. False: it has just stopped to
-     * lead. May be NULL (then explaining answers 501). */
-    bool (*explain)(void *arg, const struct service *svc,
-                    void (*each)(void *each_arg, const struct explained_node *n), void *each_arg);
+    /* The scheduler's answers, now; asked on the leader only. False: it has just stopped to lead.
+     * May be NULL (then that answers 501). */
+    bool (*explain)(void *arg, const struct explain_question *q, struct explanation *ret);
+    bool (*rebalance)(void *arg, const struct rebalance_question *q, struct rebalance_plan *ret);
 
     /* The same about services as they would be. May be NULL (then plans say nothing of it). */
     bool (*foresee)(void *arg, const struct foreseen *v, size_t n, foreseen_cb each,

@@ -36,6 +36,10 @@ void services_history(struct request *q);
 /* explain.c */
 void services_explain(struct request *q);
 
+/* rebalance.c */
+void rebalance_show(struct request *q);
+void services_move(struct request *q);
+
 /* stack_*.c: beyond Docker; stack.h */
 void stacks_history(struct request *q);
 void stacks_forget(struct request *q);

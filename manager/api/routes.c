@@ -17,6 +17,8 @@ static const struct route routes[] = {
     {"GET",    "/swarm.v1/info-swarm",   ROUTE_LOCAL, swarm_info},
     {"GET",    "/swarm.v1/metrics",      ROUTE_LOCAL, metrics_show},
     {"GET",    "/swarm.v1/services/*/explain", ROUTE_READ, services_explain},
+    {"GET",    "/swarm.v1/rebalance",    ROUTE_READ,  rebalance_show},
+    {"POST",   "/swarm.v1/services/*/move", ROUTE_WRITE, services_move},
     {"GET",    "/swarm.v1/services/*/history", ROUTE_READ, services_history},
     {"POST",   "/swarm.v1/services/*/pause", ROUTE_WRITE, services_pause},
     {"POST",   "/swarm.v1/services/*/resume", ROUTE_WRITE, services_resume},

@@ -14,6 +14,7 @@
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update.h"
 #include "manager/store/job.h"
+#include "manager/store/relocation.h"
 #include "manager/store/rollout.h"
 #include "proto/task_state.h"
 
@@ -116,6 +117,26 @@ static void settle_several(struct deciding *d, const struct cell *cell, const st
     v->acted = true;
 }
 
+/* A task, and the successor that somebody has asked for on another node. */
+static void settle_relocation(struct deciding *d, const struct cell *cell, const struct live *live,
+                              struct cell_view *v)
+{
+    char name[CELL_NAME_BYTES];
+    bool has_moved = live->newest->state == TASK_STATE__RUNNING;
+    int64_t end_ns = move_given_up_ns(cell->svc, live->newest);
+    v->live = has_moved ? live->newest : live->oldest;
+    if (!has_moved && d->now_ns < end_ns) {
+        deciding_wake_at(d, end_ns);
+        return;
+    }
+    log_info("%s: %s", cell_name(cell->svc, cell->key, name),
+             has_moved ? "runs on its new node -> stopped on the old one"
+                       : "has not come to run on its new node -> stays");
+    change_desire(d->change, (has_moved ? live->oldest : live->newest)->id, TASK_STATE__SHUTDOWN,
+                  has_moved ? NULL : "the move was given up");
+    v->acted = true;
+}
+
 /* In a step the proven spec stays whole: the old half of a pair is restarted like any task. */
 static void keep_pair(struct deciding *d, const struct cell *cell, struct cell_view *v)
 {
@@ -147,12 +168,25 @@ static void release(struct deciding *d, const struct cell *cell, struct cell_vie
     v->acted = true;
 }
 
+/* The task whose end has left the slot empty: the newest, unless it outlived successors that never
+ * took over. */
+static const struct task *last_to_end(const struct cell *cell)
+{
+    const struct task *last = cell->tasks[cell->n - 1];
+    for (size_t i = cell->n - 1; i > 0 && task_is_relocated(cell->tasks[i]); i--) {
+        const struct task *before = cell->tasks[i - 1];
+        if (restart_ended_by_itself(before) && before->status_at_ns > last->status_at_ns)
+            last = before;
+    }
+    return last;
+}
+
 /* No task is live where one should be. `lost`: what was, just lost its node. */
 static void replace(struct deciding *d, const struct cell *cell, enum node_fit lost,
                     TaskState desired, struct cell_view *v)
 {
     char name[CELL_NAME_BYTES];
-    const struct task *newest = cell->n > 0 ? cell->tasks[cell->n - 1] : NULL;
+    const struct task *newest = cell->n > 0 ? last_to_end(cell) : NULL;
     cell_name(cell->svc, cell->key, name);
     struct restart r = {.allowed = true};
     if (lost != NODE_FITS) {
@@ -169,7 +203,7 @@ static void replace(struct deciding *d, const struct cell *cell, enum node_fit l
                  newest->error[0] != '\0' ? ": " : "", newest->error,
                  r.not_before_ns > d->now_ns ? " after a delay" : "");
     }
-    r.after_ns = newest != NULL ? newest->created_at_ns : 0;
+    r.after_ns = newest != NULL ? cell->tasks[cell->n - 1]->created_at_ns : 0;
     task_new(d, cell->svc, cell->key, desired, &r);
     v->acted = true;
 }
@@ -238,7 +272,14 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
             desired = TASK_STATE__READY; /* never two at once: release() */
         change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, node_fit_text(fit));
     }
-    if (live.n > 1)
+    if (live.n == 1 && task_is_relocated(live.best) && live.best->state < TASK_STATE__ASSIGNED) {
+        /* The slot needs a task now, on whichever node. */
+        change_desire(d->change, live.best->id, TASK_STATE__SHUTDOWN, "the move was given up");
+        live.n = 0;
+    }
+    if (live.n == 2 && move_is_asked_for(cell->svc, live.oldest, live.newest))
+        settle_relocation(d, cell, &live, &v);
+    else if (live.n > 1)
         settle_several(d, cell, &live, &v);
     else if (live.n == 1)
         v.live = live.best;

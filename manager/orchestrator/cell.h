@@ -3,10 +3,10 @@
  * A cell has at most one live task: one that is wanted (desired <= COMPLETE) and not over. The only
  * exception is a start-first update, which has the old and the new one side by side until the new
  * one runs, or its steps are over; and a task that waits for its successor to leave its node
- * (move.h), which counts as gone already. Whoever stops a task of ours puts its successor into the
- * same change; so if a cell that should have a live task has none, its newest record tells why: it
- * ended by itself and the restart policy says what follows, or it was lost or stopped and is
- * replaced at once. */
+ * (move.h), which counts as gone already, or is being moved on request. Whoever stops a task of
+ * ours puts its successor into the same change; so if a cell that should have a live task has none,
+ * its newest record tells why: it ended by itself and the restart policy says what follows, or it
+ * was lost or stopped and is replaced at once. */
 #ifndef MANAGER_ORCHESTRATOR_CELL_H
 #define MANAGER_ORCHESTRATOR_CELL_H
 

@@ -2,6 +2,7 @@
 #include "manager/orchestrator/move.h"
 
 #include "manager/orchestrator/update.h"
+#include "manager/store/relocation.h"
 #include "manager/store/rollout.h"
 
 static bool writes_to_mount(const ContainerSpec *c)
@@ -22,19 +23,34 @@ bool move_starts_first(const struct service *svc, const struct task *t, enum nod
            (spec->replicas > 1 && !writes_to_mount(t->spec->spec->container));
 }
 
-int64_t move_end_ns(const struct service *svc, const struct node *from,
-                    const struct task *successor)
+static int64_t patience_ns(const struct service *svc, const struct task *successor)
 {
-    int64_t since_ns = from->o->updated_at_ns, wait_ns = MOVE_PATIENCE_NS;
-    if (successor == NULL)
-        return since_ns + wait_ns;
-    if (successor->created_at_ns < since_ns)
-        since_ns = successor->created_at_ns;
     const UpdateStrategy *strategy = svc->o->spec->strategy;
     int64_t deadline_ns =
         strategy != NULL && strategy->deadline_ns != 0 ? strategy->deadline_ns : UPDATE_DEADLINE_NS;
-    if (successor->state >= TASK_STATE__ASSIGNED && successor->attempt == 0 &&
-        deadline_ns > wait_ns)
-        wait_ns = deadline_ns;
-    return since_ns + wait_ns;
+    bool is_on_its_way = successor->state >= TASK_STATE__ASSIGNED && successor->attempt == 0;
+    return is_on_its_way && deadline_ns > MOVE_PATIENCE_NS ? deadline_ns : MOVE_PATIENCE_NS;
+}
+
+int64_t move_end_ns(const struct service *svc, const struct node *from,
+                    const struct task *successor)
+{
+    int64_t since_ns = from->o->updated_at_ns;
+    if (successor == NULL)
+        return since_ns + MOVE_PATIENCE_NS;
+    if (successor->created_at_ns < since_ns)
+        since_ns = successor->created_at_ns;
+    return since_ns + patience_ns(svc, successor);
+}
+
+bool move_is_asked_for(const struct service *svc, const struct task *old,
+                       const struct task *successor)
+{
+    return task_is_relocated(successor) && old->state == TASK_STATE__RUNNING &&
+           old->spec == svc->spec && successor->spec == svc->spec && !rollout_is_under_way(svc->o);
+}
+
+int64_t move_given_up_ns(const struct service *svc, const struct task *successor)
+{
+    return successor->created_at_ns + patience_ns(svc, successor);
 }

@@ -10,6 +10,7 @@
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
 #include "manager/store/pass.h"
+#include "manager/store/relocation.h"
 #include "manager/store/rollout.h"
 #include "manager/store/store.h"
 #include "proto/task_state.h"
@@ -60,6 +61,9 @@ static void on_task_event(struct orchestrator *o, const struct store_event *e)
     /* On its way up a task needs nothing from us. */
     bool moved = (e->changed & CHANGED_STATE) != 0 &&
                  (e->state == TASK_STATE__RUNNING || task_state_is_over(e->state));
+    /* But for one that we have not made: it is waited for, and not for ever. */
+    const struct task *made = e->type == STORE_CREATED ? store_task(o->store, e->id) : NULL;
+    moved = moved || (made != NULL && task_is_relocated(made));
     if (e->type == STORE_REMOVED || moved || (e->changed & CHANGED_DESIRED) != 0)
         mark_cell(o, e->service_id, e->slot, e->node_id);
 }

@@ -1,33 +1,19 @@
-/* explain.h - why the tasks of a service are where they are, and why more of them wait: each node
- * with what it carries, what is free, and what the filters say of one more task.
+/* explain.h - why a task is where it is, or nowhere: nodes with what they carry, what is free, and
+ * what each filter says.
  *
  * A pending task keeps in the store how many nodes refused it, and why; the figures are taken from
  * the nodes as they are when somebody asks, by the same filters and the same choice that place
- * tasks. So they are never older than the question. */
+ * tasks. So they are never older than the question, and not those of the moment when a task was
+ * placed: of that one the answer says whether it would come here again. */
 #ifndef MANAGER_SCHEDULER_EXPLAIN_H
 #define MANAGER_SCHEDULER_EXPLAIN_H
 
-#include <stdbool.h>
-#include <stdint.h>
-
-#include "common/id.h"
+#include "manager/store/explained.h"
 
 struct nodeset;
-struct service;
 
-struct node_verdict {
-    struct id node_id;
-    uint32_t of_service, tasks; /* wanted there, of the service and in all */
-    int64_t free_nano_cpus, free_memory_bytes;
-    const char *refused_by; /* "resources", ...; NULL: it would take one more */
-    const char *figures;    /* "needs 2.00 CPUs, 0.50 are free"; "" if it would take one */
-    bool fails;             /* the service failed there again and again: the last choice */
-    bool is_next;           /* one more task would go here (never so for a global service) */
-};
-
-/* Calls `each` for every node, by id, about one more task of the service's present spec. The texts
- * are good during the call. `set` must be fresh; nothing in it is changed for good. */
-void explain_service(struct nodeset *set, const struct service *svc,
-                     void (*each)(void *arg, const struct node_verdict *v), void *arg);
+/* Looks at each node a few times, and has words for EXPLAINED_NODES_MAX. `set` must be fresh, and
+ * be refreshed again before its next use. */
+void explain_task(struct nodeset *set, const struct explain_question *q, struct explanation *ret);
 
 #endif

@@ -73,12 +73,14 @@ static bool has_resources(const struct node_view *v, const struct wish *w)
 static void explain_resources(const struct node_view *v, const struct wish *w, struct buf *out)
 {
     const Resources *r = w->spec->spec->reservations;
-    if (r->nano_cpus > v->free_nano_cpus)
+    bool lacks_cpus = r->nano_cpus > 0 && r->nano_cpus > v->free_nano_cpus;
+    bool lacks_memory = r->memory_bytes > 0 && r->memory_bytes > v->free_memory_bytes;
+    if (lacks_cpus)
         buf_addf(out, "needs %.2f CPUs, %.2f are free", (double)r->nano_cpus / 1e9,
                  (double)v->free_nano_cpus / 1e9);
-    if (r->nano_cpus > v->free_nano_cpus && r->memory_bytes > v->free_memory_bytes)
+    if (lacks_cpus && lacks_memory)
         buf_adds(out, "; ");
-    if (r->memory_bytes > v->free_memory_bytes)
+    if (lacks_memory)
         buf_addf(out, "needs %.1f MiB of memory, %.1f MiB are free",
                  (double)r->memory_bytes / (1 << 20), (double)v->free_memory_bytes / (1 << 20));
 }
@@ -224,6 +226,17 @@ enum filter_id filter_first_refusal(const struct node_view *v, const struct wish
         if (!filters[i].accepts(v, w))
             return (enum filter_id)i;
     return FILTERS;
+}
+
+bool filter_refuses(enum filter_id f, const struct node_view *v, const struct wish *w)
+{
+    return !filters[f].accepts(v, w);
+}
+
+void filter_figures(enum filter_id f, const struct node_view *v, const struct wish *w,
+                    struct buf *out)
+{
+    filters[f].explain(v, w, out);
 }
 
 const char *filter_word(enum filter_id f)

@@ -42,6 +42,11 @@ enum filter_id {
 /* The first filter that refuses the node, FILTERS if none does. */
 enum filter_id filter_first_refusal(const struct node_view *v, const struct wish *w);
 
+/* One filter by itself; and its figures, of a node that it refuses. */
+bool filter_refuses(enum filter_id f, const struct node_view *v, const struct wish *w);
+void filter_figures(enum filter_id f, const struct node_view *v, const struct wish *w,
+                    struct buf *out);
+
 /* "resources"; NULL of FILTERS. */
 const char *filter_word(enum filter_id f);
 

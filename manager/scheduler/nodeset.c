@@ -113,6 +113,11 @@ static void hold(struct node_view *v, const TaskSpec *spec)
 void nodeset_place(struct node_view *v, const struct spec_version *spec)
 {
     hold(v, spec->spec);
+    nodeset_count(v, spec);
+}
+
+void nodeset_count(struct node_view *v, const struct spec_version *spec)
+{
     on_node_of(v, spec)->wanted++;
     v->wanted++;
 }
@@ -205,6 +210,11 @@ void nodeset_refresh(struct nodeset *set, int64_t now_ns)
         if (v->dirty)
             view_compute(set->store, v, now_ns);
     }
+}
+
+const char *node_view_name(const struct node_view *v)
+{
+    return v->o->description != NULL ? v->o->description->hostname : "a node without a name";
 }
 
 uint32_t node_view_wanted(const struct node_view *v, struct id service_id, uint64_t version)

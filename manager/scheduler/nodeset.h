@@ -68,8 +68,12 @@ struct node_view *nodeset_find(const struct nodeset *set, struct id node_id); /*
 
 /* A task made from `spec` goes to the node. */
 void nodeset_place(struct node_view *v, const struct spec_version *spec);
+/* The same for one whose resources are held already. */
+void nodeset_count(struct node_view *v, const struct spec_version *spec);
 /* One that is there is thought away, until the next refresh. */
 void nodeset_unplace(struct node_view *v, const struct spec_version *spec);
+
+const char *node_view_name(const struct node_view *v); /* for people */
 
 /* Tasks of the service on the node: of all its specs (version 0) or of one. */
 uint32_t node_view_wanted(const struct node_view *v, struct id service_id, uint64_t version);

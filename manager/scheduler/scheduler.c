@@ -11,6 +11,7 @@
 #include "manager/scheduler/foresee.h"
 #include "manager/scheduler/nodeset.h"
 #include "manager/scheduler/pick.h"
+#include "manager/scheduler/rebalance.h"
 #include "manager/store/job.h"
 #include "manager/store/pass.h"
 #include "manager/store/store.h"
@@ -158,11 +159,6 @@ static bool confirm(struct scheduler *s, Change *c, const struct wish *wish, con
     return false;
 }
 
-static const char *node_name(const struct node_view *v)
-{
-    return v->o->description != NULL ? v->o->description->hostname : "a node without a name";
-}
-
 /* Finds places for the group's tasks, oldest first. Those that found none stay in it. True: the
  * change is full. */
 static bool place_group(struct scheduler *s, Change *c, struct group *g, const struct wish *wish)
@@ -186,7 +182,7 @@ static bool place_group(struct scheduler *s, Change *c, struct group *g, const s
             placed++;
             if (n <= LOG_EACH_MAX)
                 log_info("%s.%" PRIu64 " -> %s", svc->o->spec->name, task_slot_shown(t),
-                         node_name(v));
+                         node_view_name(v));
             continue;
         }
         if (error == NULL)
@@ -287,11 +283,18 @@ void scheduler_free(struct scheduler *s)
     free(s);
 }
 
-void scheduler_explain(struct scheduler *s, const struct service *svc,
-                       void (*each)(void *arg, const struct node_verdict *v), void *arg)
+void scheduler_explain(struct scheduler *s, const struct explain_question *q,
+                       struct explanation *ret)
 {
     nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
-    explain_service(&s->nodes, svc, each, arg);
+    explain_task(&s->nodes, q, ret);
+}
+
+void scheduler_rebalance(struct scheduler *s, const struct rebalance_question *q,
+                         struct rebalance_plan *ret)
+{
+    nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
+    rebalance_plan(&s->nodes, q, ret);
 }
 
 void scheduler_foresee(struct scheduler *s, const struct foreseen *v, size_t n, foreseen_cb each,

@@ -15,10 +15,12 @@
 #include "manager/store/foreseen.h"
 #include "proto/objects.pb-c.h"
 
+struct explain_question;
+struct explanation;
 struct loop;
-struct node_verdict;
+struct rebalance_plan;
+struct rebalance_question;
 struct scheduler;
-struct service;
 struct store;
 
 /* Makes a scheduler and queues every task already pending. Borrows `loop` and `store`, which must
@@ -36,10 +38,13 @@ void scheduler_try_again(struct scheduler *s);
  * store callback. */
 void scheduler_free(struct scheduler *s);
 
-/* Why the service's tasks are where they are, and why more wait: `each` is called for every node,
- * now (explain.h). Not from inside a store callback. */
-void scheduler_explain(struct scheduler *s, const struct service *svc,
-                       void (*each)(void *arg, const struct node_verdict *v), void *arg);
+/* Why a task is where it is, or nowhere, now (explain.h). Not from inside a store callback. */
+void scheduler_explain(struct scheduler *s, const struct explain_question *q,
+                       struct explanation *ret);
+
+/* Which tasks to move, now (rebalance.h). Not from inside a store callback. */
+void scheduler_rebalance(struct scheduler *s, const struct rebalance_question *q,
+                         struct rebalance_plan *ret);
 
 /* Where tasks would go if services were changed, now (foresee.h). Not from inside a callback. */
 void scheduler_foresee(struct scheduler *s, const struct foreseen *v, size_t n, foreseen_cb each,

@@ -141,6 +141,9 @@ GOOD = {
     "DELETE /services/*": Good(name="idle"),
     **{f"POST /swarm.v1/services/*/{verb}": Good(400, "version=<version>", name="idle")  # it has no update
        for verb in ("pause", "resume", "promote", "abort")},
+    "GET /swarm.v1/services/*/explain": Good(query="node="),
+    "GET /swarm.v1/rebalance": Good(query="services=&from="),
+    "POST /swarm.v1/services/*/move": Good(400, "slot=1&from=h1&to=h1", name="idle"),  # it has no task
     "GET /tasks": Good(query=FILTERS),
     "GET /tasks/*/logs": Good(query=LOGS),
     "GET /secrets": Good(query=FILTERS),

@@ -124,6 +124,10 @@ START_TEST(a_placement_is_explained_by_the_leader)
                                                     "\"Figures\":\"needs 2, 1 is free\""));
     ask(w, 0, "GET", "/swarm.v1/services/nope/explain", NULL);
     ck_assert_int_eq(w->status, 404);
+    ask(w, 0, "GET", "/swarm.v1/services/web.7/explain", NULL);
+    ck_assert_ptr_nonnull(strstr(buf_str(&w->body), "task web.7 not found"));
+    ask(w, 0, "GET", "/swarm.v1/services/web.x/explain", NULL);
+    ck_assert_int_eq(w->status, 400);
 
     done(w);
 }

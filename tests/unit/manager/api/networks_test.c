@@ -256,6 +256,7 @@ START_TEST(a_full_network_is_a_reason_for_every_node_to_take_no_task)
     then_said(w, 200,
               "\"RefusedBy\":\"addresses\",\"Figures\":\"network small is full: 253 of 253 "
               "addresses are in use\",\"Fails\":false,\"IsNext\":false");
+    then_said(w, 200, "\"Commands\":[\"swarm network extend small\"");
     done(w);
 }
 END_TEST

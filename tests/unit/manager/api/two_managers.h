@@ -19,6 +19,7 @@
 #include "manager/api/api.h"
 #include "manager/ca/ca.h"
 #include "manager/store/change.h"
+#include "manager/store/explained.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "tests/lib/fake_subnets.h"
@@ -125,17 +126,20 @@ static bool is_never(void *arg, const struct node *n)
     return false;
 }
 
-static bool explain(void *arg, const struct service *svc,
-                    void (*each)(void *each_arg, const struct explained_node *n), void *each_arg)
+static bool explain(void *arg, const struct explain_question *q, struct explanation *ret)
 {
     const struct manager *m = arg;
-    const struct explained_node refuses = {.refused_by = "resources",
-                                           .figures = "needs 2, 1 is free"};
-    const struct explained_node takes = {.figures = "", .is_next = true};
-    ck_assert_str_eq(svc->o->spec->name, "web");
-    if (m->is_leader)
-        each(each_arg, m->world->is_full ? &takes : &refuses);
-    return m->is_leader;
+    ck_assert_str_eq(q->svc->o->spec->name, "web");
+    if (!m->is_leader)
+        return false;
+    struct explained_node *n = xcalloc(1, sizeof(*n));
+    n->is_next = m->world->is_full;
+    if (!m->world->is_full) {
+        n->refusals[0].filter = "resources";
+        n->refusals[n->n_refusals++].figures = xstrdup("needs 2, 1 is free");
+    }
+    *ret = (struct explanation){.nodes = n, .n_nodes = 1, .nodes_in_all = 1};
+    return true;
 }
 
 static void put_network(struct world *w, const char *name, Network *take)

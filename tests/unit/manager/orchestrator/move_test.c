@@ -1,6 +1,7 @@
 /* move_test.c - a task that has to leave its node waits for its successor, but not for ever; and
  * the limit per node leaves room for a successor wherever one starts first. */
 #include "manager/orchestrator/move.h"
+#include "manager/store/relocation.h"
 #include "manager/store/rollout.h"
 #include "tests/lib/unit.h"
 #include "tests/unit/manager/orchestrator/leading.h"
@@ -208,7 +209,109 @@ START_TEST(the_limit_per_node_counts_each_version_by_itself_where_the_new_one_st
 }
 END_TEST
 
-UNIT_MAIN("manager/orchestrator/move", each_replica_stops_when_its_successor_runs,
+/* web.1 is asked to go from a to b, which has so many CPUs. Returns the old task. */
+static struct id begin_relocation(ServiceSpec *take, double cpus)
+{
+    take->task->reservations = xmalloc(sizeof(Resources));
+    resources__init(take->task->reservations);
+    take->task->reservations->nano_cpus = 1000000000;
+    begin(take);
+    struct id b = given_node(g, "b"), old = task_in(g, "web", 1);
+    given_resources(g, "b", cpus, 1 << 30);
+    Change *c = given_change(g);
+    relocation_begin(c, g->store, store_task(g->store, old), id_new(g->loop), b,
+                     loop_wall_ns(g->loop));
+    given_update(g, c);
+    given_wait(g, 50);
+    return old;
+}
+
+START_TEST(a_task_that_is_asked_to_move_stops_when_its_successor_runs_also_under_the_next_leader)
+{
+    begin_relocation(one_that_starts_first(), 4);
+    leader_done(&l);
+    l = leader_of(g);
+    given_wait(g, 599000);
+    then_tasks(g, "web.1 running a\n"
+                  "web.1 assigned b\n");
+    lead_for(g, 200);
+    then_tasks(g, "web.1 shutdown a -> shutdown\n"
+                  "web.1 running b\n");
+    end();
+}
+END_TEST
+
+START_TEST(it_stays_if_its_successor_has_no_room_or_never_runs)
+{
+    begin_relocation(one_that_starts_first(), 0.5);
+    given_wait(g, PATIENCE_MS - 1000);
+    then_tasks(g, "web.1 running a\n"
+                  "web.1 pending b\n");
+    given_wait(g, 2000);
+    then_tasks(g, "web.1 running a\n"
+                  "web.1 shutdown b -> shutdown\n");
+    end();
+
+    begin_relocation(one_that_starts_first(), 4);
+    given_wait(g, 601000);
+    then_tasks(g, "web.1 running a\n"
+                  "web.1 assigned b -> shutdown\n");
+    end();
+}
+END_TEST
+
+START_TEST(it_stays_if_its_successor_fails_and_its_own_end_is_what_the_policy_judges)
+{
+    ServiceSpec *spec = one_that_starts_first();
+    spec->task->restart = xmalloc(sizeof(RestartPolicy));
+    restart_policy__init(spec->task->restart);
+    spec->task->restart->condition = RESTART_POLICY__CONDITION__ON_FAILURE;
+    struct id old = begin_relocation(spec, 4);
+    given_report(g, task_in(g, "web", 1), TASK_STATE__FAILED);
+    lead_for(g, 200);
+    then_tasks(g, "web.1 running a\n"
+                  "web.1 failed b -> shutdown\n");
+    given_report(g, old, TASK_STATE__COMPLETE);
+    lead_for(g, 200);
+    then_tasks(g, "web.1 complete a -> shutdown\n"
+                  "web.1 failed b -> shutdown\n");
+    end();
+}
+END_TEST
+
+START_TEST(a_slot_that_loses_its_task_does_not_wait_for_room_on_the_node_it_was_to_move_to)
+{
+    struct id old = begin_relocation(one_that_starts_first(), 0.5);
+    given_report(g, old, TASK_STATE__FAILED);
+    lead_for(g, 200);
+    then_tasks(g, "web.1 failed a -> shutdown\n"
+                  "web.1 shutdown b -> shutdown\n"
+                  "web.1 running a\n");
+    end();
+}
+END_TEST
+
+START_TEST(an_update_calls_a_move_off)
+{
+    begin_relocation(one_that_starts_first(), 4);
+    struct id successor = task_in(g, "web", 1);
+    ServiceSpec *spec = one_that_starts_first();
+    field_set(&spec->task->container->image, "v2");
+    put_spec(spec, false);
+    ck_assert_int_eq(store_task(g->store, successor)->desired, TASK_STATE__SHUTDOWN);
+    lead_for(g, 10000);
+    ck_assert_int_eq(rollout_state(the_service(g, "web")->o), UPDATE_STATUS__STATE__COMPLETED);
+    ck_assert_uint_eq(the_service(g, "web")->tasks_wanted, 1);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("manager/orchestrator/move",
+          a_task_that_is_asked_to_move_stops_when_its_successor_runs_also_under_the_next_leader,
+          it_stays_if_its_successor_has_no_room_or_never_runs,
+          it_stays_if_its_successor_fails_and_its_own_end_is_what_the_policy_judges,
+          a_slot_that_loses_its_task_does_not_wait_for_room_on_the_node_it_was_to_move_to,
+          an_update_calls_a_move_off, each_replica_stops_when_its_successor_runs,
           an_only_replica_stops_before_its_successor_starts, so_do_replicas_that_write_to_a_volume,
           the_node_is_emptied_also_if_a_successor_fits_nowhere_and_by_the_next_leader,
           a_successor_that_is_on_its_way_is_waited_for_until_the_deadline,

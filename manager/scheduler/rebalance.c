@@ -1,0 +1,296 @@
+/* rebalance.c - see rebalance.h. */
+#include "manager/scheduler/rebalance.h"
+
+#include <inttypes.h>
+
+#include "common/mem.h"
+#include "manager/scheduler/filter.h"
+#include "manager/scheduler/nodeset.h"
+#include "proto/task_state.h"
+
+#define SPREADS_MAX 8 /* preferences of one service */
+#define ROUNDS_MAX  4 /* over all services: what one gives up may be room for another */
+#define NONE        UINT32_MAX
+
+/* The nodes that have the values of the first so many preferences in common; the root has all. */
+struct branch {
+    uint32_t of_service;
+    uint32_t best; /* its place that would get the next task */
+};
+
+/* A node, for one service. */
+struct place {
+    struct node_view *view;
+    uint32_t of_service;
+    uint32_t branch[SPREADS_MAX + 1]; /* from the root down */
+    uint32_t movable;                 /* the first of a list in `tasks` */
+    bool takes;
+};
+
+struct movable {
+    const struct task *task;
+    uint32_t next;
+};
+
+/* One service over all nodes. */
+struct spread {
+    struct wish wish;
+    struct place *places;
+    struct branch *branches;
+    struct movable *tasks;
+    uint32_t n_places, n_branches;
+    size_t levels; /* preferences */
+    bool is_moving;
+};
+
+struct planning {
+    struct nodeset *set;
+    struct rebalance_plan *plan;
+    struct map planned; /* ids of tasks that move already */
+    uint64_t steps;
+};
+
+static bool takes(const struct spread *s, const struct node_view *v)
+{
+    return filter_first_refusal(v, &s->wish) == FILTERS && !node_view_fails(v, s->wish.spec);
+}
+
+static void grow_branches(struct spread *s, struct place *p, struct map *index)
+{
+    for (size_t level = 0; level < s->levels; level++) {
+        const char *value = node_label(p->view->o, s->wish.spec->spec->placement->spread[level]);
+        CLEANUP(freep)
+        char *key = xasprintf("%" PRIu32 " %s", p->branch[level], value != NULL ? value : "");
+        struct branch *b = map_gets(index, key);
+        if (b == NULL) {
+            b = &s->branches[s->n_branches++];
+            (void)map_sets(index, key, b);
+        }
+        b->of_service += p->of_service;
+        p->branch[level + 1] = (uint32_t)(b - s->branches);
+    }
+}
+
+static int compare_place(const void *id, const void *place)
+{
+    return id_compare(*(const struct id *)id, ((const struct place *)place)->view->id);
+}
+
+/* The highest slot of a node comes first in its list. */
+static void gather_tasks(const struct planning *pl, struct spread *s, const struct service *svc)
+{
+    const struct store *store = pl->set->store;
+    uint32_t n = 0;
+    s->tasks = xcalloc(service_task_count(svc) + 1u, sizeof(*s->tasks));
+    for (const struct task *t = store_service_tasks(store, svc); t != NULL;
+         t = store_next_of_service(store, t)) {
+        if (t->desired > TASK_STATE__COMPLETE || t->state > TASK_STATE__RUNNING || t->slot == 0)
+            continue;
+        if (relocation_candidate(store, svc, t->slot) != t) {
+            s->is_moving |= task_is_relocated(t) && t->state < TASK_STATE__RUNNING;
+            continue;
+        }
+        struct place *p = bsearch(&t->node_id, s->places, s->n_places, sizeof(*p), compare_place);
+        if (p == NULL || filter_refuses(FILTER_READY, p->view, &s->wish) ||
+            map_get(&pl->planned, t->id.b, ID_BYTES) != NULL)
+            continue;
+        s->tasks[n] = (struct movable){.task = t, .next = p->movable};
+        p->movable = n++;
+    }
+}
+
+static size_t preferences_of(const struct service *svc)
+{
+    return svc->spec->spec->placement != NULL ? svc->spec->spec->placement->n_spread : 0;
+}
+
+static void spread_init(struct spread *s, const struct planning *pl, const struct service *svc)
+{
+    size_t levels = preferences_of(svc) < SPREADS_MAX ? preferences_of(svc) : SPREADS_MAX;
+    *s = (struct spread){.n_places = (uint32_t)pl->set->n, .n_branches = 1, .levels = levels};
+    wish_init(&s->wish, pl->set->store, svc, svc->spec);
+    s->places = xcalloc(s->n_places + 1u, sizeof(*s->places));
+    s->branches = xcalloc(s->n_places * levels + 1, sizeof(*s->branches));
+    struct map index;
+    map_init(&index, 0);
+    for (uint32_t i = 0; i < s->n_places; i++) {
+        struct node_view *v = pl->set->views[i];
+        s->places[i] = (struct place){.view = v,
+                                      .of_service = node_view_wanted(v, svc->id, 0),
+                                      .movable = NONE,
+                                      .takes = takes(s, v)};
+        grow_branches(s, &s->places[i], &index);
+    }
+    map_done(&index, NULL);
+    gather_tasks(pl, s, svc);
+}
+
+static void spread_done(struct spread *s)
+{
+    wish_done(&s->wish);
+    free(s->places);
+    free(s->branches);
+    free(s->tasks);
+}
+
+/* What is compared, in its order: 0 .. levels - 1 the branches, then the node, then its sum. */
+static uint32_t load(const struct spread *s, const struct place *p, size_t by)
+{
+    return by < s->levels    ? s->branches[p->branch[by + 1]].of_service
+           : by == s->levels ? p->of_service
+                             : p->view->wanted;
+}
+
+static bool is_lighter(const struct spread *s, const struct place *a, const struct place *b)
+{
+    for (size_t by = 0; by <= s->levels + 1; by++)
+        if (load(s, a, by) != load(s, b, by))
+            return load(s, a, by) < load(s, b, by);
+    return false;
+}
+
+struct gain {
+    struct place *from, *to;
+    size_t by;
+};
+
+/* True: the move makes things more even by g->by, and no less even by what counts more. */
+static bool gains(const struct spread *s, struct gain *g, size_t by_last)
+{
+    for (g->by = 0; g->by <= by_last; g->by++) {
+        if (g->by < s->levels && g->from->branch[g->by + 1] == g->to->branch[g->by + 1])
+            continue;
+        uint32_t from = load(s, g->from, g->by), to = load(s, g->to, g->by);
+        if (from != to + 1)
+            return from > to;
+    }
+    return false;
+}
+
+/* From the fullest node that has a move which gains. Only the lightest node of each branch above it
+ * can be the best to go to. */
+static bool find_move(struct spread *s, size_t by_last, struct gain *ret)
+{
+    for (uint32_t b = 0; b < s->n_branches; b++)
+        s->branches[b].best = NONE;
+    for (uint32_t i = 0; i < s->n_places; i++) {
+        for (size_t level = 0; level <= s->levels && s->places[i].takes; level++) {
+            struct branch *b = &s->branches[s->places[i].branch[level]];
+            if (b->best == NONE || is_lighter(s, &s->places[i], &s->places[b->best]))
+                b->best = i;
+        }
+    }
+    struct gain found = {0};
+    for (struct place *p = s->places; p < s->places + s->n_places; p++) {
+        if (p->movable == NONE || (found.from != NULL && !is_lighter(s, found.from, p)))
+            continue;
+        for (size_t level = 0; level <= s->levels && found.from != p; level++) {
+            uint32_t best = s->branches[p->branch[level]].best;
+            struct gain g = {.from = p, .to = best != NONE ? &s->places[best] : p};
+            if (gains(s, &g, by_last))
+                found = g;
+        }
+    }
+    *ret = found;
+    return found.from != NULL;
+}
+
+static char *reason_of(const struct spread *s, const struct gain *g)
+{
+    const char *from = node_view_name(g->from->view), *to = node_view_name(g->to->view);
+    uint32_t more = load(s, g->from, g->by), less = load(s, g->to, g->by);
+    if (g->by >= s->levels)
+        return xasprintf("%s has %" PRIu32 " %s, %s has %" PRIu32, from, more,
+                         g->by == s->levels ? "tasks of the service" : "tasks in all", to, less);
+    const char *key = s->wish.spec->spec->placement->spread[g->by];
+    return xasprintf("%s=%s has %" PRIu32 " tasks of the service, %s=%s has %" PRIu32, key,
+                     node_label(g->from->view->o, key), more, key, node_label(g->to->view->o, key),
+                     less);
+}
+
+static void plan_move(struct planning *pl, struct spread *s, const struct gain *g)
+{
+    struct place *from = g->from, *to = g->to;
+    const struct movable *m = &s->tasks[from->movable];
+    pl->plan->moves[pl->plan->n_moves++] =
+        (struct planned_move){.task = m->task->id,
+                              .from = from->view->id,
+                              .to = to->view->id,
+                              .from_of_service = from->of_service,
+                              .to_of_service = to->of_service,
+                              .from_tasks = from->view->wanted,
+                              .to_tasks = to->view->wanted,
+                              .reason = reason_of(s, g)};
+    (void)map_set(&pl->planned, m->task->id.b, ID_BYTES, pl);
+    from->movable = m->next;
+    from->of_service--;
+    to->of_service++;
+    for (size_t level = 1; level <= s->levels; level++) {
+        s->branches[from->branch[level]].of_service--;
+        s->branches[to->branch[level]].of_service++;
+    }
+    nodeset_unplace(from->view, s->wish.spec);
+    nodeset_place(to->view, s->wish.spec);
+    nodeset_mark(pl->set, to->view->id);
+    from->takes = takes(s, from->view);
+    to->takes = takes(s, to->view);
+}
+
+static void plan_service(struct planning *pl, const struct service *svc, size_t round)
+{
+    struct spread s;
+    struct gain g;
+    spread_init(&s, pl, svc);
+    while (find_move(&s, round == 0 ? s.levels : s.levels + 1, &g)) {
+        pl->plan->is_cut =
+            pl->plan->n_moves == REBALANCE_MOVES_MAX || pl->steps > REBALANCE_STEPS_MAX;
+        if (pl->plan->is_cut)
+            break;
+        pl->steps += s.n_places * (s.levels + 1) * (s.levels + 1);
+        plan_move(pl, &s, &g);
+    }
+    spread_done(&s);
+}
+
+/* True: none of its tasks moves. Why is said if one would, or somebody has named it. */
+static bool hold(struct planning *pl, const struct service *svc, bool is_named)
+{
+    struct spread s;
+    struct gain g;
+    spread_init(&s, pl, svc);
+    char *why = relocation_hindrance(svc);
+    if (why == NULL && s.is_moving)
+        why = xstrdup("a task of it is being moved; ask again when that is over");
+    if (why == NULL && preferences_of(svc) > SPREADS_MAX)
+        why = xasprintf("it has more than %d spread preferences", SPREADS_MAX);
+    bool is_held = why != NULL;
+    if (is_held && (is_named || s.is_moving || find_move(&s, s.levels + 1, &g)))
+        pl->plan->held[pl->plan->n_held++] = (struct held_service){svc->id, STEAL(why)};
+    free(why);
+    spread_done(&s);
+    return is_held;
+}
+
+void rebalance_plan(struct nodeset *set, const struct rebalance_question *q,
+                    struct rebalance_plan *ret)
+{
+    struct planning pl = {.set = set, .plan = ret};
+    *ret = (struct rebalance_plan){.moves = xcalloc(REBALANCE_MOVES_MAX, sizeof(*ret->moves)),
+                                   .held = xcalloc(q->n + 1, sizeof(*ret->held))};
+    map_init(&pl.planned, 0);
+    CLEANUP(freep) bool *is_held = xcalloc(q->n + 1, sizeof(*is_held));
+    for (size_t pairs = 0; ret->n_seen < q->n && pairs < REBALANCE_PAIRS_MAX; ret->n_seen++) {
+        const struct service *svc = q->services[ret->n_seen];
+        is_held[ret->n_seen] = hold(&pl, svc, q->are_named);
+        pairs += set->n * (preferences_of(svc) + 1) + service_task_count(svc);
+    }
+    for (size_t round = 0; round < ROUNDS_MAX && !ret->is_cut; round++) {
+        size_t before = ret->n_moves;
+        for (size_t i = 0; i < ret->n_seen && !ret->is_cut; i++)
+            if (!is_held[i])
+                plan_service(&pl, q->services[i], round);
+        if (round > 0 && ret->n_moves == before)
+            break;
+    }
+    map_done(&pl.planned, NULL);
+}
