@@ -159,7 +159,7 @@ static void tell_summary(const struct run *r, int rv)
     if (open > 0)
         buf_addf(&words, "; %zu left to the swarm, which ends a move that has begun", open);
     if (r->has_more)
-        buf_adds(&words, "; more will be to move after these");
+        buf_adds(&words, "; there is more to move after these");
     CLEANUP(json_decrefp)
     json_t *sum =
         json_pack("{sIsIsIsIsbsi}", "Planned", (json_int_t)r->planned, "Moved",

@@ -114,9 +114,9 @@ static int read_question(const struct request *q, const struct service **service
 void rebalance_show(struct request *q)
 {
     const struct api *api = q->api;
+    CLEANUP(freep)
     const struct service **services =
         xcalloc(store_service_count(api->store) + 1, sizeof(const struct service *));
-    CLEANUP(freep) void *owned = services;
     struct rebalance_question question;
     struct rebalance_plan plan = {0};
     struct json_writer w = {0};
