@@ -43,7 +43,8 @@ def test_no_more_tasks_run_than_there_are_licences(lab):
     assert api.get("/info").json["GenericResources"] == counted(5)
     assert up[0]["GenericResources"] == counted(2) and "GenericResources" not in short[0]
     assert boxes.facts("app")["has"] == "2"
-    assert "needs 2 of licence, 1 are free" in lab.swarm("h1", "service", "explain", "app").stdout
+    explained = lab.swarm("h1", "service", "explain", "app").stdout
+    assert "needs 2 of licence, 1 are free" in explained and "node h1 1 more of licence" in explained
 
     boxes.create("named", task={"Resources": {"Reservations": {"GenericResources": [
         {"NamedResourceSpec": {"Kind": "licence", "Value": "mine"}}]}}})
