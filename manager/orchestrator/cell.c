@@ -15,6 +15,7 @@
 #include "manager/orchestrator/update.h"
 #include "manager/store/job.h"
 #include "manager/store/rollout.h"
+#include "manager/store/shared.h"
 #include "proto/task_state.h"
 
 void cell_add(struct cell *cell, const struct task *t)
@@ -68,6 +69,12 @@ static enum node_fit fit_of(const struct deciding *d, const struct cell *cell, c
     return node_fit(store_node(d->store, t->node_id), t->spec->spec);
 }
 
+static bool is_proven(const struct service *svc, const struct task *t)
+{
+    const ServiceSpec *proven = rollout_proven_spec(svc->o);
+    return proven != NULL && task_spec_equal(t->spec->spec, proven->task);
+}
+
 /* Which of two live tasks is the better one to keep? */
 static bool is_better(const struct cell *cell, const struct task *a, const struct task *b)
 {
@@ -77,6 +84,9 @@ static bool is_better(const struct cell *cell, const struct task *a, const struc
     bool a_current = a->spec == cell->svc->spec, b_current = b->spec == cell->svc->spec;
     if (a_current != b_current)
         return a_current;
+    bool a_proven = is_proven(cell->svc, a), b_proven = is_proven(cell->svc, b);
+    if (a_proven != b_proven)
+        return a_proven;
     return a->state > b->state;
 }
 
@@ -183,6 +193,16 @@ static bool successor_has_ended(const struct deciding *d, const struct cell *cel
            newest->created_at_ns >= store_node(d->store, t->node_id)->o->updated_at_ns;
 }
 
+/* In a step the new half of a pair does not take the old one's place: keep_pair() sees to that. */
+static const struct task *successor_of(const struct cell *cell, const struct cell_view *v,
+                                       const struct task *t)
+{
+    const struct service *svc = cell->svc;
+    bool is_other_half = rollout_step(svc->o) != NULL && v->live != NULL &&
+                         v->live->spec == svc->spec && t->spec != svc->spec;
+    return is_other_half ? NULL : v->live;
+}
+
 /* Tasks that serve on where they may not stay (move.h) stop when their successor runs, or is waited
  * for no longer. */
 static void end_moves(struct deciding *d, const struct cell *cell, const struct cell_view *v)
@@ -192,9 +212,10 @@ static void end_moves(struct deciding *d, const struct cell *cell, const struct 
         enum node_fit fit = task_is_live(t) ? fit_of(d, cell, t) : NODE_FITS;
         if (!move_starts_first(cell->svc, t, fit))
             continue;
-        int64_t end_ns = move_end_ns(cell->svc, store_node(d->store, t->node_id), v->live);
-        bool is_replaced = v->live != NULL && v->live->state == TASK_STATE__RUNNING;
-        if (!is_replaced && !v->finished && d->now_ns < end_ns) {
+        const struct task *successor = successor_of(cell, v, t);
+        int64_t end_ns = move_end_ns(cell->svc, store_node(d->store, t->node_id), successor);
+        bool is_replaced = successor != NULL && successor->state == TASK_STATE__RUNNING;
+        if (!is_replaced && d->now_ns < end_ns) {
             deciding_wake_at(d, end_ns);
             continue;
         }

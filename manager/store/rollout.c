@@ -153,6 +153,7 @@ void rollout_replace_spec(Service *o, const struct store *s, const struct servic
                           const struct rollout_edit *edit)
 {
     bool is_same = task_spec_equal(o->spec->task, edit->spec->task);
+    bool is_in_step = rollout_step(o) != NULL;
     if (edit->is_rollback || !rollout_is_open(o) || (!is_same && serves_alone(s, svc))) {
         forget_proven(o);
     } else if (o->proven_spec == NULL) {
@@ -171,7 +172,7 @@ void rollout_replace_spec(Service *o, const struct store *s, const struct servic
     if (is_same && !edit->is_rollback && rollout_is_under_way(o) &&
         steps_of(o->spec) == steps_of(o->previous_spec)) {
         o->update_status->progress_at_ns = edit->now_ns; /* cells and pauses may be others now */
-        o->update_status->progress_cells = 0;
+        o->update_status->progress_cells = o->update_status->gate_cells = 0;
         return;
     }
     bool was_unfinished = rollout_is_under_way(o) || rollout_is_paused(o);
@@ -180,11 +181,13 @@ void rollout_replace_spec(Service *o, const struct store *s, const struct servic
                                              : "");
     if (spec_is_job(o->spec))
         return;
-    if (edit->is_rollback)
-        (void)begin_status(o, UPDATE_STATUS__STATE__ROLLBACK_STARTED, "manually requested rollback",
-                           edit->now_ns);
-    else if (!is_same || was_unfinished)
+    if (edit->is_rollback) {
+        UpdateStatus *u = begin_status(o, UPDATE_STATUS__STATE__ROLLBACK_STARTED,
+                                       "manually requested rollback", edit->now_ns);
+        u->left_a_step = is_in_step;
+    } else if (!is_same || was_unfinished) {
         (void)begin_status(o, UPDATE_STATUS__STATE__UPDATING, "update in progress", edit->now_ns);
+    }
 }
 
 void rollout_go_back(Service *o, const struct rollout_failure *f, int64_t now_ns)

@@ -224,6 +224,86 @@ START_TEST(an_old_task_that_ends_in_a_step_comes_back_and_promotes_nothing)
 }
 END_TEST
 
+START_TEST(an_old_task_on_a_drained_node_waits_for_one_of_its_own_spec)
+{
+    given_running(1);
+    struct id old = one_of("old");
+    given_node(g, "b");
+    given_update_service(g, with_step(going_back("new", 1), 100, 0, 0));
+    lead_for(g, 1000);
+    ck_assert(!id_equal(store_task(g->store, one_of("new"))->node_id,
+                        store_task(g->store, old)->node_id));
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    given_wait(g, 1000);
+    then(1, 1, 0); /* without it the new one would get all */
+    lead_for(g, 1000);
+    then(1, 1, 0);
+    ck_assert_int_eq(store_task(g->store, old)->state, TASK_STATE__SHUTDOWN);
+    done();
+}
+END_TEST
+
+START_TEST(of_a_pair_that_is_superseded_the_proven_task_stays_though_it_is_the_younger)
+{
+    given_running(1);
+    given_update_service(g, with_step(going_back("new", 1), 100, 0, 0));
+    lead_for(g, 1000);
+    given_report(g, one_of("old"), TASK_STATE__FAILED);
+    lead_for(g, 20000);
+    given_update_service(g, with_step(going_back("newer", 1), 100, 0, 0));
+    given_wait(g, 1000);
+    then(1, 0, 0);
+    done();
+}
+END_TEST
+
+START_TEST(a_rollback_by_hand_out_of_a_step_leads_nothing_to_the_tasks_that_go)
+{
+    given_running(1);
+    given_update_service(g, with_step(going_back("new", 1), 100, 0, 0));
+    lead_for(g, 1000);
+    Service *o = service_copy(web());
+    const struct rollout_edit back = {.spec = going_back("old", 1),
+                                      .registry_auth = "",
+                                      .who = "",
+                                      .what = "",
+                                      .is_rollback = true};
+    rollout_replace_spec(o, g->store, the_service(g, "web"), &back);
+    ck_assert_int_eq(rollout_traffic_percent(o), 100);
+    object_free(o);
+    done();
+}
+END_TEST
+
+static ServiceSpec *with_gate(ServiceSpec *spec)
+{
+    field_set(&spec->strategy->gate, "some");
+    return spec;
+}
+
+START_TEST(a_scale_in_an_update_takes_no_batch_past_the_gate)
+{
+    given_running(8);
+    for (int i = 0; i < 4; i++) /* they are replaced first, and scaled away first */
+        given_report(g, task_in(g, "web", 8 - (uint64_t)i), TASK_STATE__FAILED);
+    given_wait(g, 50);
+    ServiceSpec *spec = with_gate(going_back("new", 8));
+    spec->update->parallelism = 4;
+    given_update_service(g, spec);
+    given_wait(g, 50);
+    lead_for(g, 3000);
+    then(4, 4, ROLLOUT_EVENLY);
+    leader_done(&l);
+    gate_says(UPDATE_STATUS__GATE__PASSED);
+    given_update_service(g, with_gate(going_back("new", 5)));
+    l = leader_of(g);
+    lead_for(g, 10000);
+    then(4, 1, ROLLOUT_EVENLY);
+    ck_assert_int_eq(web()->update_status->gate, UPDATE_STATUS__GATE__ASKED);
+    done();
+}
+END_TEST
+
 START_TEST(the_gate_is_asked_after_each_batch_and_its_no_ends_the_update)
 {
     given_running(6);
@@ -355,6 +435,10 @@ UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_
           in_a_step_restarts_and_scales_make_tasks_of_the_proven_spec,
           an_update_that_scales_up_from_nothing_is_monitored_too,
           an_old_task_that_ends_in_a_step_comes_back_and_promotes_nothing,
+          an_old_task_on_a_drained_node_waits_for_one_of_its_own_spec,
+          of_a_pair_that_is_superseded_the_proven_task_stays_though_it_is_the_younger,
+          a_rollback_by_hand_out_of_a_step_leads_nothing_to_the_tasks_that_go,
+          a_scale_in_an_update_takes_no_batch_past_the_gate,
           the_gate_is_asked_after_each_batch_and_its_no_ends_the_update,
           the_deadline_counts_from_the_last_progress,
           every_update_ends_and_never_takes_more_away_than_its_parallelism)
