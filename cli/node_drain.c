@@ -55,9 +55,28 @@ static json_int_t slot_of(const json_t *task)
     return json_integer_value(json_get(task, "Slot"));
 }
 
+static bool is_made_after(const json_t *task, const char *time)
+{
+    return strcmp(spec_text(task, "CreatedAt"), time) > 0;
+}
+
+/* What ended in an update of former days says nothing of this drain, unless nothing came after it.
+ */
+static bool is_history(const json_t *task, const json_t *tasks, const char *drained_at)
+{
+    size_t i;
+    json_t *t;
+    if (!is_over(task) || is_made_after(task, drained_at))
+        return false;
+    json_array_foreach((json_t *)tasks, i, t)
+        if (slot_of(t) == slot_of(task) && is_made_after(t, spec_text(task, "CreatedAt")))
+            return true;
+    return false;
+}
+
 /* Of a replica that ran as `old`: NULL if it runs elsewhere, or is not wanted any more; else the
  * error of a successor, or "". */
-static const char *why_not_moved(const json_t *old, const json_t *tasks)
+static const char *why_not_moved(const json_t *old, const json_t *tasks, const char *drained_at)
 {
     const char *why = "";
     bool is_wanted = false;
@@ -69,8 +88,11 @@ static const char *why_not_moved(const json_t *old, const json_t *tasks)
         is_wanted = true;
         if (says(t, "NodeID", spec_text(old, "NodeID")))
             continue;
-        bool is_newer = strcmp(spec_text(t, "CreatedAt"), spec_text(old, "CreatedAt")) > 0;
-        if (says(t, "Status.State", "running") || (is_newer && says(t, "Status.State", "complete")))
+        bool is_newer =
+            is_made_after(t, spec_text(old, "CreatedAt")) && !is_history(t, tasks, drained_at);
+        /* On a node that is lost a task "runs" for good. */
+        bool serves = says(t, "Status.State", "running") && says(t, "DesiredState", "running");
+        if (serves || (is_newer && says(t, "Status.State", "complete")))
             return NULL;
         if (is_newer && !says(t, "Status.Err", ""))
             why = spec_text(t, "Status.Err");
@@ -111,8 +133,8 @@ static void note(struct left *left, const json_t *service, const json_t *task, c
 }
 
 /* Notes the replicas that do not run elsewhere yet, and puts their ids into `noted`. */
-static int look_at_replicas(struct app *a, const json_t *before, json_t *known, json_t *noted,
-                            struct left *left, struct err *e)
+static int look_at_replicas(struct app *a, const json_t *node, const json_t *before, json_t *known,
+                            json_t *noted, struct left *left, struct err *e)
 {
     size_t i;
     json_t *t;
@@ -124,7 +146,8 @@ static int look_at_replicas(struct app *a, const json_t *before, json_t *known, 
         int rv = service_of(a, known, spec_text(t, "ServiceID"), &service, e);
         if (rv < 0)
             return rv;
-        const char *why = why_not_moved(t, json_get(service, "Tasks"));
+        const char *why =
+            why_not_moved(t, json_get(service, "Tasks"), spec_text(node, "UpdatedAt"));
         if (why == NULL)
             continue;
         note(left, service, t, why[0] != '\0' ? why : "its successor does not run yet");
@@ -145,7 +168,7 @@ static int look(struct app *a, const char *name, const json_t *before, struct le
                        "node %s is not drained any more: somebody has set it to %s", name,
                        spec_text(node, "Spec.Availability"));
     if (rv == 0)
-        rv = look_at_replicas(a, before, known, noted, left, e);
+        rv = look_at_replicas(a, node, before, known, noted, left, e);
     if (rv == 0 &&
         !says(node, "Status.State", "down")) /* where nobody says that a task has ended */
         rv = node_drain_tasks(a, name, &there, e);
