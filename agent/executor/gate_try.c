@@ -73,8 +73,9 @@ static char *words_of(const struct runtime_exec_result *result)
     size_t len = end < QUOTED_BYTES ? end : QUOTED_BYTES;
     if (result->timed_out)
         return xasprintf("the command did not end within %d s", UPDATE_GATE_COMMAND_MS / 1000);
-    return xasprintf("the command ended with %d%s%.*s", result->exit_code, len > 0 ? ": " : "",
-                     (int)len, result->output + end - len);
+    return xasprintf("the command ended with %d%s%s%.*s", result->exit_code,
+                     result->output_cut ? " (it printed more than the 4 KiB that are kept)" : "",
+                     len > 0 ? ": " : "", (int)len, result->output + end - len);
 }
 
 static void on_ran(void *arg, int rv, const struct runtime_exec_result *result, const struct err *e)
