@@ -41,6 +41,10 @@ struct app {
     FILE *out, *err;
     bool out_is_tty, err_is_tty;
     struct client *client; /* made by command_main() before a command runs */
+    int64_t began_ms;      /* by app_monotonic_ms() */
+    int64_t deadline_ms;   /* when its --timeout is over; 0: it has none */
+    json_t *summary;       /* summary.h; NULL: none is printed */
+    bool is_rerun;         /* it has found its change made: rerun.h */
 };
 
 /* GET path -> JSON. */

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cli/address.h"
+#include "cli/retry.h"
 #include "cli/tunnel.h"
 #include "common/api_version.h"
 #include "common/fs.h"
@@ -30,6 +31,8 @@ struct client {
     int fd;              /* the kept connection, -1 if none */
     int interrupt_fd;    /* -1 if none */
     char *warning;       /* of the last answer, NULL */
+    struct app *retries; /* NULL: nothing is sent again */
+    bool has_sent;
 };
 
 /* One answer being read. */
@@ -44,7 +47,8 @@ struct reader {
     size_t header_bytes;
     bool in_value, complete, any_bytes, is_hijack, is_head;
     bool head_is_enough; /* unless it tells of a failure */
-    int failed;          /* a code from a callback */
+    int silence_ms;
+    int failed; /* a code from a callback */
 };
 
 int client_new(struct client **ret, const char *host, struct err *e)
@@ -204,12 +208,14 @@ static int on_complete(http_parser *p)
 
 /* ---- reading ---- */
 
-static int wait_readable(const struct client *c, int fd, struct err *e)
+static int wait_readable(const struct client *c, int fd, int silence_ms, struct err *e)
 {
     struct pollfd fds[2] = {{.fd = fd, .events = POLLIN},
                             {.fd = c->interrupt_fd, .events = POLLIN}};
     for (;;) {
-        int n = poll(fds, 2, -1);
+        int n = poll(fds, 2, silence_ms > 0 ? silence_ms : -1);
+        if (n == 0)
+            return err_set(e, ERR_UNAVAILABLE, "%s does not answer", c->address.text);
         if (n < 0 && errno != EINTR)
             return err_errno(e, errno, "poll");
         if (n > 0 && fds[1].revents != 0)
@@ -235,8 +241,9 @@ static int read_response(const struct client *c, int fd, struct reader *rd, stru
                                                   .on_message_complete = on_complete};
     CLEANUP(freep) char *chunk = xmalloc(READ_BYTES);
     while (!has_enough(rd)) {
-        if (wait_readable(c, fd, e) < 0)
-            return ERR_CANCELED;
+        int rv = wait_readable(c, fd, rd->silence_ms, e);
+        if (rv < 0)
+            return rv;
         /* What follows the head of a hijack is not ours. */
         ssize_t n = recv(fd, chunk, rd->is_hijack ? 1 : READ_BYTES, 0);
         if (n < 0 && errno == EINTR)
@@ -306,6 +313,9 @@ static int send_request(int fd, const struct request *r, struct err *e)
         buf_addf(&b, "X-Registry-Auth: %s\r\n", r->registry_auth);
     if (r->registry_config != NULL)
         buf_addf(&b, "X-Registry-Config: %s\r\n", r->registry_config);
+    if (r->name != NULL || r->key != NULL)
+        buf_addf(&b, "%s: %s\r\n", r->name != NULL ? API_NAME_HEADER : API_KEY_HEADER,
+                 r->name != NULL ? r->name : r->key);
     if (r->hijack)
         buf_adds(&b, "Connection: Upgrade\r\nUpgrade: tcp\r\n");
     if (r->upload)
@@ -345,6 +355,7 @@ static int exchange(const struct client *c, int fd, const struct request *r, str
                     struct err *e)
 {
     struct err send_error = {0};
+    rd->silence_ms = r->silence_ms;
     int sent = send_request(fd, r, &send_error);
     if (sent < 0 && r->upload)
         (void)shutdown(fd, SHUT_WR); /* so that the server stops waiting for the rest */
@@ -371,6 +382,7 @@ static int run(struct client *c, const struct request *r, struct reader *rd, str
         if (rv < 0)
             return rv;
     }
+    c->has_sent = true;
     int rv = exchange(c, fd, r, rd, e);
     buf_done(&rd->name);
     buf_done(&rd->value);
@@ -392,7 +404,29 @@ static int run(struct client *c, const struct request *r, struct reader *rd, str
 
 int client_call(struct client *c, const struct request *r, struct response *ret, struct err *e)
 {
+    return c->retries != NULL && retry_is_for(r) ? retry_call(c->retries, r, ret, e)
+                                                 : client_call_once(c, r, ret, e);
+}
+
+void client_set_retry(struct client *c, struct app *a)
+{
+    c->retries = a;
+}
+
+bool client_has_sent(const struct client *c)
+{
+    return c->has_sent;
+}
+
+bool client_pause(const struct client *c, int ms)
+{
+    return wait_readable(c, -1, ms, NULL) != ERR_CANCELED;
+}
+
+int client_call_once(struct client *c, const struct request *r, struct response *ret, struct err *e)
+{
     struct reader rd = {0};
+    c->has_sent = false;
     reader_init(&rd, ret, strcmp(r->method, "HEAD") == 0, e);
     int rv = run(c, r, &rd, ret, e);
     if (rv < 0)
@@ -400,15 +434,10 @@ int client_call(struct client *c, const struct request *r, struct response *ret,
     return rv;
 }
 
-static void response_donep(struct response *r)
-{
-    response_done(r);
-}
-
 int client_stream(struct client *c, const struct request *r, client_body_cb cb, void *arg,
                   json_t **ret_headers, struct err *e)
 {
-    CLEANUP(response_donep) struct response response;
+    CLEANUP(response_done) struct response response;
     struct reader rd = {.cb = cb, .arg = arg, .ret_headers = ret_headers};
     reader_init(&rd, &response, false, e);
     int rv = run(c, r, &rd, &response, e);
@@ -422,7 +451,7 @@ int client_stream(struct client *c, const struct request *r, client_body_cb cb, 
 int client_json(struct client *c, const char *method, const char *path, const json_t *body,
                 json_t **ret, struct err *e)
 {
-    CLEANUP(response_donep) struct response response = {0};
+    CLEANUP(response_done) struct response response = {0};
     struct request r = {.method = method, .path = path, .body = body};
     int rv = client_call(c, &r, &response, e);
     if (rv < 0)
@@ -445,7 +474,7 @@ int client_hijack(struct client *c, const char *path, const json_t *body, int *r
                   struct err *e)
 {
     CLEANUP(closep) int fd = -1;
-    CLEANUP(response_donep) struct response response = {0};
+    CLEANUP(response_done) struct response response = {0};
     const struct request r = {.method = "POST", .path = path, .body = body, .hijack = true};
     struct reader rd = {.is_hijack = true};
     int rv = client_dial(c, &fd, e);

@@ -17,6 +17,7 @@
 /* The largest answer that is gathered in memory; streams have no limit. */
 #define CLIENT_BODY_BYTES_MAX ((size_t)1 << 30)
 
+struct app;
 struct client;
 struct opts;
 
@@ -29,6 +30,9 @@ struct request {
     const json_t *body;          /* NULL: none */
     const char *registry_auth;   /* X-Registry-Auth; NULL: none */
     const char *registry_config; /* X-Registry-Config; NULL: none */
+    const char *key;             /* API_KEY_HEADER; NULL: retry.h makes one where it is of use */
+    const char *name;            /* API_NAME_HEADER; NULL: none */
+    int silence_ms;              /* ERR_UNAVAILABLE after so long without a byte; 0: never */
     bool hijack;                 /* asks for the connection itself: client_hijack() */
     bool upload;                 /* the body is what upload_fd gives, as a tar */
     int upload_fd;
@@ -56,6 +60,14 @@ void client_set_interrupt(struct client *c, int fd);
 
 /* Any status is a success here. */
 int client_call(struct client *c, const struct request *r, struct response *ret, struct err *e);
+/* From now on client_call() and client_json() send changes as retry.h says. Borrows `a`. */
+void client_set_retry(struct client *c, struct app *a);
+/* For retry.c: one attempt; whether that got as far as a connection; a rest, false if interrupted.
+ */
+int client_call_once(struct client *c, const struct request *r, struct response *ret,
+                     struct err *e);
+bool client_has_sent(const struct client *c);
+bool client_pause(const struct client *c, int ms);
 void response_done(struct response *r);
 
 /* Sends JSON, receives JSON. *ret is NULL if the answer is empty; ret may be NULL. */

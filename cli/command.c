@@ -8,8 +8,10 @@
 #include "cli/app.h"
 #include "cli/client.h"
 #include "cli/format.h"
+#include "cli/summary.h"
 #include "cli/tunnel.h"
 #include "common/mem.h"
+#include "common/units.h"
 #include "common/utf8.h"
 
 static const struct command *const tables[] = {
@@ -252,6 +254,18 @@ static int check_args(const struct command *c, const struct opts *o, struct err 
     return 0;
 }
 
+/* A --timeout that is no duration is the command's to refuse. */
+static int run_connected(struct app *a, const struct command *c, const struct opts *o,
+                         struct err *e)
+{
+    const char *timeout = opts_has_flag(o, "timeout") ? opts_text(o, "timeout") : NULL;
+    int64_t ns;
+    bool has_deadline = timeout != NULL && units_parse_duration(timeout, &ns, NULL) == 0;
+    a->deadline_ms = has_deadline ? a->began_ms + ns / 1000000 : 0;
+    client_set_retry(a->client, a);
+    return c->run(a, o, e);
+}
+
 #define FLAG_TABLES_MAX 12
 
 static int run_command(struct app *a, const struct command *c, int argc, char **argv)
@@ -266,17 +280,25 @@ static int run_command(struct app *a, const struct command *c, int argc, char **
     if (check_text(argc, argv, &e) < 0 || opts_parse(&o, flags, c->stop_at_arg, argc, argv, &e) < 0)
         return usage_error(a, c, &e, EXIT_NOT_RUN);
     int rv;
+    bool has_error = false;
+    a->began_ms = app_monotonic_ms();
+    a->is_rerun = false;
+    if (!opts_switch(&o, "help"))
+        summary_begin(a, &o);
     if (opts_switch(&o, "help")) {
         print_command_usage(a, a->out, c);
         rv = 0;
     } else if (check_args(c, &o, &e) < 0 || format_check(&o, &e) < 0) {
+        has_error = true;
         rv = usage_error(a, c, &e, EXIT_ERROR);
     } else if ((rv = client_new(&a->client, a->host, &e)) < 0 ||
                (rv = client_use_tls(a->client, a->global, &e)) < 0 ||
-               (rv = c->run(a, &o, &e)) < 0) {
+               (rv = run_connected(a, c, &o, &e)) < 0) {
+        has_error = true;
         rv = rv == ERR_INVALID ? usage_error(a, c, &e, EXIT_NOT_RUN) : (app_report(a, &e), rv);
         rv = rv < 0 && ends_as_docker(c) ? EXIT_ERROR : rv;
     }
+    summary_end(a, command_exit_code(rv), has_error ? e.msg : NULL);
     client_free(STEAL(a->client));
     opts_done(&o);
     return command_exit_code(rv);

@@ -10,6 +10,7 @@
 #include "cli/query.h"
 #include "cli/sheet.h"
 #include "cli/spec.h"
+#include "cli/summary.h"
 #include "cli/task_list.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -293,7 +294,9 @@ static int node_update(struct app *a, const struct opts *o, struct err *e)
     int rv = opts_switch(o, "wait") || opts_is_set(o, "timeout")
                  ? drain_and_wait(a, o, e)
                  : edit_node(a, o, o->args[0], change_from_flags, e);
-    if (rv == 0)
+    if (a->summary != NULL)
+        row_set(a->summary, "Name", o->args[0]);
+    else if (rv == 0)
         (void)fprintf(a->out, "%s\n", o->args[0]);
     return rv;
 }
@@ -392,7 +395,7 @@ static const struct flag inspect_own[] = {
 };
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const ps_flags[] = {task_list_flags, format_flags, NULL};
-static const struct flag *const update_flags[] = {update_own, NULL};
+static const struct flag *const update_flags[] = {update_own, summary_flags, NULL};
 static const struct flag *const rm_flags[] = {rm_own, NULL};
 
 const struct command node_commands[] = {

@@ -9,6 +9,7 @@
 #include "cli/progress.h"
 #include "cli/query.h"
 #include "cli/spec.h"
+#include "cli/summary.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -165,6 +166,8 @@ static int tell_stuck(struct app *a, const char *node, struct left *left)
     struct err e = {0};
     (void)err_set(&e, ERR_UNKNOWN, "node %s: could not move: %s", node, buf_str(&left->words));
     app_report(a, &e);
+    if (a->summary != NULL)
+        spec_set(a->summary, "Message", json_string(e.msg));
     (void)fprintf(a->err,
                   "What still runs there is stopped 30 s after the drain began.\n"
                   "next: make room, or `%s node update --availability active %s`\n",
@@ -176,6 +179,7 @@ int node_drain_wait(struct app *a, const char *node, const json_t *before, int64
                     struct err *e)
 {
     struct outage outage = {0};
+    CLEANUP(freep) char *told = NULL;
     int64_t began_ms = app_monotonic_ms(), moved_ms = began_ms; /* when not all was stuck */
     for (;; (void)poll(NULL, 0, POLL_MS)) {
         struct left left = {0};
@@ -183,6 +187,12 @@ int node_drain_wait(struct app *a, const char *node, const json_t *before, int64
         int64_t now_ms = app_monotonic_ms();
         bool is_late = timeout_ms >= 0 && now_ms - began_ms >= timeout_ms;
         bool is_borne = outage_is_borne(&outage, a, rv, e, now_ms) && !is_late;
+        if (rv == 0 && left.n > 0 && (told == NULL || strcmp(told, buf_str(&left.words)) != 0)) {
+            free(told);
+            told = xstrdup(buf_str(&left.words));
+            summary_event(a, "drain",
+                          json_pack("{sI ss}", "Left", (json_int_t)left.n, "Message", told));
+        }
         if (rv < 0 || left.n_stuck < left.n)
             moved_ms = now_ms;
         if (rv == 0 && left.n > 0 && now_ms - moved_ms >= PROGRESS_PLACEMENT_MS)

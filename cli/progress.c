@@ -13,6 +13,13 @@ void progress_init(struct progress *p)
     *p = (struct progress){.converged_since_ms = -1, .unplaced_since_ms = -1};
 }
 
+void progress_follow(struct progress *p, int64_t version)
+{
+    p->made_version = version;
+    p->replaced_version =
+        version - 1; /* an update that replaces ours, or a later one, is another's */
+}
+
 static void clear_slots(struct progress *p)
 {
     for (size_t i = 0; i < p->n_slots; i++) {
@@ -300,6 +307,11 @@ static enum progress_verdict judge_update(struct progress *p, const json_t *serv
     if (p->replaced_version != 0 &&
         json_integer_value(json_get(status, "ReplacesVersion")) > p->replaced_version) {
         set_message(p, "another update of it has begun");
+        return PROGRESS_SUPERSEDED;
+    }
+    if (p->made_version != 0 && status == NULL &&
+        json_integer_value(spec_get(service, "Version.Index")) > p->made_version) {
+        set_message(p, "it has been changed again since");
         return PROGRESS_SUPERSEDED;
     }
     keep_text(&p->update_message, spec_text(status, "Message"));

@@ -50,6 +50,7 @@ struct progress {
     /* The service's version that our change replaced, for who knows it: set it after
      * progress_init(). 0: whatever update there is, is ours. */
     int64_t replaced_version;
+    int64_t made_version; /* the one that it made, for who was not there: progress_follow() */
     bool rolling_back, job;
     bool seemed_failed;   /* the job, at the look before */
     char *message;        /* what explains the verdict, or NULL */
@@ -68,6 +69,9 @@ struct progress_screen {
 
 void progress_init(struct progress *p);
 void progress_done(struct progress *p);
+/* Our change was made some time ago, and gave the service `version`. If later ones have left no
+ * word of how it ended, it is superseded. */
+void progress_follow(struct progress *p, int64_t version);
 
 /* `tasks` are those of the current spec only. `want_rollback`: a rollback is what was asked for, so
  * its completion is success. */

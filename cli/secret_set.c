@@ -4,8 +4,10 @@
 #include "cli/app.h"
 #include "cli/client.h"
 #include "cli/format.h"
+#include "cli/rerun.h"
 #include "cli/service.h"
 #include "cli/spec.h"
+#include "common/api_version.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -48,14 +50,40 @@ static void add_summary(json_t *rows, const char *name, const json_t *answer, co
     json_array_append_new(rows, summary);
 }
 
+/* The request is the same each time, so a key will do, and a repeat gets the whole answer. The
+ * question only shows that the daemon knows of such things. */
+static int send_once(struct app *a, const struct opts *o, const char *path, const json_t *body,
+                     json_t **ret, struct err *e)
+{
+    CLEANUP(rerun_done) struct rerun rerun = {0};
+    CLEANUP(response_done) struct response response = {0};
+    if (rerun_ask(a, o, path, NULL, &rerun, e) < 0)
+        return e->code;
+    const struct request r = {.method = "POST", .path = path, .body = body, .key = rerun.name};
+    if (client_call(a->client, &r, &response, e) < 0 ||
+        (response.status >= 400 && response_error(&response, e) < 0))
+        return e->code;
+    if (rerun.name != NULL && json_get(response.headers, API_REPLAYED_HEADER) != NULL)
+        rerun_tell(a);
+    *ret = json_parse(buf_str(&response.body), response.body.len, e);
+    return *ret != NULL ? 0 : err_wrap(e, "POST %s", path);
+}
+
 int secret_set_send(struct app *a, const struct opts *o, const char *noun, const json_t *body,
                     struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL, *rolling = NULL, *rows = json_array();
     CLEANUP(freep) char *path = xasprintf("/swarm.v1/%ss/set", noun);
-    int rv = client_json(a->client, "POST", path, body, &answer, e);
+    int rv = send_once(a, o, path, body, &answer, e);
     if (rv < 0)
         return rv;
+    if (json_is_true(json_get(answer, "Superseded"))) {
+        (void)err_set(e, ERR_UNKNOWN, "%s %s has been set again, or removed, since", noun,
+                      o->args[0]);
+        app_report(a, e);
+        add_summary(rows, o->args[0], answer, "superseded");
+        return service_print_outcomes(a, o, rows, EXIT_SUPERSEDED, e);
+    }
     rolling = those_that_roll(answer);
     if (!format_is_set(o) && !opts_switch(o, "quiet"))
         tell_beginning(a, noun, o->args[0], answer, rolling);

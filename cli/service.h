@@ -28,7 +28,8 @@ int service_inspect(struct app *a, const struct opts *o, struct err *e);
 /* The table of `service ls`, for services that were asked for with their status. */
 int service_print_list(struct app *a, const struct opts *o, const json_t *services, struct err *e);
 
-/* --detach, --quiet, --timeout, --format, --json: what every command that waits has. */
+/* --detach, --quiet, --timeout, --format, --json, --request-id: what every command that waits has.
+ */
 extern const struct flag service_wait_flags[];
 
 /* ERR_INVALID if --timeout is no duration: to be asked before anything is changed. */
@@ -43,13 +44,13 @@ int service_wait_all(struct app *a, const struct opts *o, const json_t *services
 /* What comes behind a change: unless --detach, waits until the service has converged, showing how
  * far it is, and says how it ended. 0, an exit code > 0 (app.h) or an error. Ctrl-C stops the
  * looking on, not the service: 0 with a hint. `rows` gets the outcome, for
- * service_print_outcomes(). */
+ * service_print_outcomes(). `made_version`: as in struct rerun. */
 int service_wait(struct app *a, const struct opts *o, const char *id, const char *name,
-                 bool want_rollback, json_t *rows, struct err *e);
+                 int64_t made_version, json_t *rows, struct err *e);
 /* The same after a change of `before`, the service as it was read for that: an update that somebody
  * begins later ends the waiting with EXIT_SUPERSEDED. */
 int service_wait_changed(struct app *a, const struct opts *o, const json_t *before,
-                         bool want_rollback, json_t *rows, struct err *e);
+                         int64_t made_version, bool want_rollback, json_t *rows, struct err *e);
 
 /* For who looks on by himself: says how it ended, as service_wait() would. Returns the exit code;
  * *ret_outcome is static, and `summary` gets "Message" and "FailedTask" where there are any. */

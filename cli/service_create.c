@@ -9,6 +9,7 @@
 #include "cli/format.h"
 #include "cli/opt.h"
 #include "cli/query.h"
+#include "cli/rerun.h"
 #include "cli/service.h"
 #include "cli/spec.h"
 #include "common/fs.h"
@@ -292,18 +293,15 @@ int service_create(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *spec = spec_new();
     CLEANUP(json_decrefp) json_t *answer = NULL, *rows = json_array();
-    if (service_wait_check(o, e) < 0 || build_spec(a, o, spec, e) < 0)
+    CLEANUP(rerun_done) struct rerun rerun = {0};
+    if (service_wait_check(o, e) < 0 ||
+        rerun_ask(a, o, "service create", rerun_command_line(o), &rerun, e) < 0 ||
+        (rerun.version == 0 && build_spec(a, o, spec, e) < 0))
         return e->code;
     CLEANUP(freep) char *auth = service_auth_for_nodes(a, o, o->args[0]);
-    struct response response = {0};
     struct request r = {
         .method = "POST", .path = "/services/create", .body = spec, .registry_auth = auth};
-    int rv = client_call(a->client, &r, &response, e);
-    if (rv == 0 && response.status >= 400)
-        rv = response_error(&response, e);
-    else if (rv == 0)
-        answer = json_parse((const char *)response.body.data, response.body.len, e);
-    response_done(&response);
+    int rv = rerun_send(a, &rerun, &r, &answer, e);
     const char *id = json_string_value(json_get(answer, "ID"));
     if (rv < 0)
         return rv;
@@ -313,6 +311,6 @@ int service_create(struct app *a, const struct opts *o, struct err *e)
     if (!format_is_set(o))
         (void)fprintf(a->out, "%s\n", id);
     CLEANUP(freep) char *name = name_of(a, o, id);
-    rv = service_wait(a, o, id, name, false, rows, e);
+    rv = service_wait(a, o, id, name, rerun.version, rows, e);
     return service_print_outcomes(a, o, rows, rv, e);
 }

@@ -5,6 +5,7 @@
 #include "cli/client.h"
 #include "cli/format.h"
 #include "cli/query.h"
+#include "cli/rerun.h"
 #include "cli/service.h"
 #include "cli/spec.h"
 #include "common/json.h"
@@ -36,8 +37,8 @@ int service_history(struct app *a, const struct opts *o, struct err *e)
 }
 
 /* `path_fmt` has the service's id for its %s. *ret_before is the caller's, also on failure. */
-static int steer(struct app *a, const char *name, const char *path_fmt, json_t **ret_before,
-                 struct err *e)
+static int steer(struct app *a, const char *name, const char *path_fmt, struct rerun *rerun,
+                 json_t **ret_before, struct err *e)
 {
     struct query q;
     int rv = app_getf(a, "/services/%s", name, ret_before, e);
@@ -47,7 +48,9 @@ static int steer(struct app *a, const char *name, const char *path_fmt, json_t *
     char *version = xasprintf("%lld", json_integer_value(spec_get(*ret_before, "Version.Index")));
     query_init(&q, path_fmt, spec_text(*ret_before, "ID"));
     query_add(&q, "version", version);
-    rv = client_json(a->client, "POST", query_path(&q), NULL, NULL, e);
+    struct request r = {.method = "POST", .path = query_path(&q)};
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    rv = rerun_send(a, rerun, &r, &answer, e);
     query_done(&q);
     return rv;
 }
@@ -56,20 +59,23 @@ static int steer_and_wait(struct app *a, const struct opts *o, const char *path_
                           struct err *e)
 {
     CLEANUP(json_decrefp) json_t *before = NULL, *rows = json_array();
+    CLEANUP(rerun_done) struct rerun rerun = {0};
     int rv = service_wait_check(o, e);
     if (rv == 0)
-        rv = steer(a, o->args[0], path_fmt, &before, e);
+        rv = rerun_ask(a, o, path_fmt, rerun_command_line(o), &rerun, e);
+    if (rv == 0)
+        rv = steer(a, o->args[0], path_fmt, &rerun, &before, e);
     if (rv < 0)
         return rv;
     goes_back |= strcmp(spec_text(before, "UpdateStatus.State"), "rollback_paused") == 0;
-    rv = service_wait_changed(a, o, before, goes_back, rows, e);
+    rv = service_wait_changed(a, o, before, rerun.version, goes_back, rows, e);
     return service_print_outcomes(a, o, rows, rv, e);
 }
 
 int service_pause(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *before = NULL;
-    int rv = steer(a, o->args[0], "/swarm.v1/services/%s/pause", &before, e);
+    int rv = steer(a, o->args[0], "/swarm.v1/services/%s/pause", &(struct rerun){0}, &before, e);
     if (rv == 0) {
         app_print_escaped(a->out, o->args[0]);
         (void)fputc('\n', a->out);

@@ -7,6 +7,7 @@
 #include "cli/format.h"
 #include "cli/opt.h"
 #include "cli/query.h"
+#include "cli/rerun.h"
 #include "cli/service.h"
 #include "cli/spec.h"
 #include "common/json.h"
@@ -19,6 +20,7 @@ struct update {
     const char *auth; /* X-Registry-Auth or NULL */
     bool keep_auth;   /* the stored login goes on being used */
     bool rollback;
+    struct rerun *rerun;
 };
 
 static int send_update(struct app *a, const struct update *u, struct err *e)
@@ -28,7 +30,7 @@ static int send_update(struct app *a, const struct update *u, struct err *e)
     if (id == NULL || !json_is_integer(index))
         return err_set(e, ERR_CORRUPT, "the service has no ID or version");
     struct query q;
-    struct response response = {0};
+    CLEANUP(json_decrefp) json_t *answer = NULL;
     CLEANUP(freep)
     char *version = xasprintf("%" JSON_INTEGER_FORMAT, json_integer_value(index));
     query_init(&q, "/services/%s/update", id);
@@ -39,15 +41,8 @@ static int send_update(struct app *a, const struct update *u, struct err *e)
     query_add(&q, "version", version);
     struct request r = {
         .method = "POST", .path = query_path(&q), .body = u->spec, .registry_auth = u->auth};
-    int rv = client_call(a->client, &r, &response, e);
+    int rv = rerun_send(a, u->rerun, &r, &answer, e);
     query_done(&q);
-    if (rv == 0 && response.status >= 400)
-        rv = response_error(&response, e);
-    CLEANUP(json_decrefp)
-    json_t *answer = rv == 0 && response.body.len > 0
-                         ? json_parse((const char *)response.body.data, response.body.len, NULL)
-                         : NULL;
-    response_done(&response);
     service_print_warnings(a, answer);
     return rv;
 }
@@ -63,15 +58,15 @@ static int get_service(struct app *a, const char *name, json_t **ret_service, js
 }
 
 /* Prints the service's name as it was given, and looks on unless --detach. */
-static int finish(struct app *a, const struct opts *o, const char *name, const json_t *service,
-                  bool rollback, struct err *e)
+static int finish(struct app *a, const struct opts *o, const char *name, const struct update *u,
+                  struct err *e)
 {
     CLEANUP(json_decrefp) json_t *rows = json_array();
     if (!format_is_set(o)) {
         app_print_escaped(a->out, name);
         (void)fputc('\n', a->out);
     }
-    int rv = service_wait_changed(a, o, service, rollback, rows, e);
+    int rv = service_wait_changed(a, o, u->service, u->rerun->version, u->rollback, rows, e);
     return service_print_outcomes(a, o, rows, rv, e);
 }
 
@@ -130,6 +125,7 @@ static int check_rollback(const struct opts *o, struct err *e)
 int service_update(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *service = NULL;
+    CLEANUP(rerun_done) struct rerun rerun = {0};
     json_t *spec;
     int rv = service_wait_check(o, e);
     if (rv == 0)
@@ -137,15 +133,18 @@ int service_update(struct app *a, const struct opts *o, struct err *e)
     if (rv == 0 && opts_is_set(o, "image") && opts_text(o, "image")[0] == '\0')
         rv = err_set(e, ERR_INVALID, "--image: the name of the image is empty");
     if (rv == 0)
+        rv = rerun_ask(a, o, "service update", rerun_command_line(o), &rerun, e);
+    if (rv == 0)
         rv = get_service(a, o->args[0], &service, &spec, e);
     if (rv < 0)
         return rv;
     struct update u = {.service = service,
+                       .rerun = &rerun,
                        .spec = spec,
                        .keep_auth = !opts_switch(o, "with-registry-auth"),
                        .rollback = opts_switch(o, "rollback")};
     CLEANUP(freep) char *auth = NULL;
-    if (!u.rollback)
+    if (!u.rollback && rerun.version == 0) /* what they add may be there now */
         rv = apply_flags(a, spec, o, e);
     const char *image = json_string_value(spec_get(spec, "TaskTemplate.ContainerSpec.Image"));
     if (rv == 0 && image != NULL)
@@ -153,28 +152,35 @@ int service_update(struct app *a, const struct opts *o, struct err *e)
     u.auth = auth;
     if (rv == 0)
         rv = send_update(a, &u, e);
-    return rv < 0 ? rv : finish(a, o, o->args[0], service, u.rollback, e);
+    return rv < 0 ? rv : finish(a, o, o->args[0], &u, e);
 }
 
 int service_rollback(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *service = NULL;
+    CLEANUP(rerun_done) struct rerun rerun = {0};
     json_t *spec;
     int rv = service_wait_check(o, e);
+    if (rv == 0)
+        rv = rerun_ask(a, o, "service rollback", rerun_command_line(o), &rerun, e);
     if (rv == 0)
         rv = get_service(a, o->args[0], &service, &spec, e);
     if (rv < 0)
         return rv;
-    struct update u = {.service = service, .spec = spec, .rollback = true};
+    struct update u = {.service = service, .rerun = &rerun, .spec = spec, .rollback = true};
     rv = send_update(a, &u, e);
-    return rv < 0 ? rv : finish(a, o, o->args[0], service, true, e);
+    return rv < 0 ? rv : finish(a, o, o->args[0], &u, e);
 }
 
 static int scale_one(struct app *a, const struct opts *o, const char *name, uint64_t replicas,
                      json_t **ret_service, struct err *e)
 {
+    CLEANUP(rerun_done) struct rerun rerun = {0};
     json_t *spec;
-    int rv = get_service(a, name, ret_service, &spec, e);
+    int rv =
+        rerun_ask(a, o, "service scale", json_pack("[sI]", name, (json_int_t)replicas), &rerun, e);
+    if (rv == 0)
+        rv = get_service(a, name, ret_service, &spec, e);
     if (rv < 0)
         return rv;
     if (spec_get(spec, "Mode.Replicated") != NULL)
@@ -186,8 +192,9 @@ static int scale_one(struct app *a, const struct opts *o, const char *name, uint
                        "service %s runs on every node: only replicated "
                        "services can be scaled",
                        name);
-    struct update u = {.service = *ret_service, .spec = spec};
+    struct update u = {.service = *ret_service, .spec = spec, .rerun = &rerun};
     rv = send_update(a, &u, e);
+    spec_set(*ret_service, "MadeVersion", json_integer(rerun.version));
     if (rv == 0 && !format_is_set(o))
         (void)fprintf(a->out, "%s scaled to %llu\n", name, (unsigned long long)replicas);
     return rv;
@@ -199,14 +206,23 @@ static int wait_for_all(struct app *a, const struct opts *o, const json_t *servi
     CLEANUP(json_decrefp) json_t *rows = json_array();
     size_t i;
     json_t *service;
+    CLEANUP(json_decrefp) json_t *all = json_object();
     int result = 0;
     json_array_foreach((json_t *)services, i, service) {
-        int rv = service_wait_changed(a, o, service, false, rows, e);
+        int rv = service_wait_changed(
+            a, o, service, json_integer_value(json_get(service, "MadeVersion")), false, rows, e);
+        const json_t *row = json_array_get(rows, i);
+        row_set(json_inside(all, "Services"), spec_text(row, "Name"), spec_text(row, "Outcome"));
+        if (rv != 0 ||
+            (result == 0 && (i == 0 || strcmp(spec_text(row, "Outcome"), "converged") != 0)))
+            row_set(all, "Outcome", spec_text(row, "Outcome"));
         if (rv != 0)
             result = rv;
         if (rv < 0)
             break;
     }
+    if (a->summary != NULL && json_array_size(services) > 1)
+        json_array_append(rows, all);
     return service_print_outcomes(a, o, rows, result, e);
 }
 

@@ -16,8 +16,10 @@
 #include "cli/outage.h"
 #include "cli/progress.h"
 #include "cli/query.h"
+#include "cli/rerun.h"
 #include "cli/service.h"
 #include "cli/spec.h"
+#include "cli/summary.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -31,6 +33,7 @@ const struct flag service_wait_flags[] = {
     {"timeout", 0, FLAG_TEXT, "duration", "Wait at most so long (exit code 9)", NULL},
     {"format", 0, FLAG_TEXT, "string", "The outcome: table, json or a Go TEMPLATE", NULL},
     {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event, and the outcome last", NULL},
+    RERUN_FLAG,
     {0},
 };
 
@@ -117,6 +120,7 @@ static const struct {
 struct watch {
     const char *id, *name;
     int64_t replaced_version; /* as in struct progress */
+    int64_t made_version;     /* for progress_follow(); 0: we have just made it */
     bool want_rollback, quiet, tells_events;
     bool is_let_go;      /* Ctrl-C came before its turn */
     int64_t since_ms;    /* from when --timeout counts; 0: from now */
@@ -226,6 +230,8 @@ static int look_on(struct app *a, struct watch *w, struct err *e)
     CLEANUP(closep) int interrupt_fd = open_interrupt(&old);
     progress_init(&p);
     p.replaced_version = w->replaced_version;
+    if (w->made_version != 0)
+        progress_follow(&p, w->made_version);
     client_set_interrupt(a->client, interrupt_fd);
     int rv = wait_loop(a, w, interrupt_fd, &p, e);
     client_set_interrupt(a->client, -1);
@@ -291,18 +297,19 @@ static int wait_as_asked(struct app *a, const struct opts *o, struct watch *w, j
 }
 
 int service_wait(struct app *a, const struct opts *o, const char *id, const char *name,
-                 bool want_rollback, json_t *rows, struct err *e)
+                 int64_t made_version, json_t *rows, struct err *e)
 {
-    struct watch w = {.id = id, .name = name, .want_rollback = want_rollback};
+    struct watch w = {.id = id, .name = name, .made_version = made_version};
     return wait_as_asked(a, o, &w, rows, e);
 }
 
 int service_wait_changed(struct app *a, const struct opts *o, const json_t *before,
-                         bool want_rollback, json_t *rows, struct err *e)
+                         int64_t made_version, bool want_rollback, json_t *rows, struct err *e)
 {
     struct watch w = {.id = spec_text(before, "ID"),
                       .name = spec_text(before, "Spec.Name"),
                       .replaced_version = json_integer_value(spec_get(before, "Version.Index")),
+                      .made_version = made_version,
                       .want_rollback = want_rollback};
     return wait_as_asked(a, o, &w, rows, e);
 }
@@ -341,6 +348,21 @@ int service_wait_all(struct app *a, const struct opts *o, const json_t *services
     return result;
 }
 
+/* The last row is the summary, and those before it are events. */
+static void sum_up(struct app *a, const json_t *rows)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach((json_t *)rows, i, row) {
+        if (i + 1 < json_array_size(rows))
+            summary_event(a, "service", json_incref(row));
+        else
+            json_object_update(a->summary, row);
+    }
+    if (strcmp(spec_text(a->summary, "Outcome"), "unknown") == 0) /* the error tells more */
+        json_object_del(a->summary, "Outcome");
+}
+
 int service_print_outcomes(struct app *a, const struct opts *o, const json_t *rows, int rv,
                            struct err *e)
 {
@@ -349,6 +371,10 @@ int service_print_outcomes(struct app *a, const struct opts *o, const json_t *ro
     struct err not_printed = {0};
     if (!format_is_set(o))
         return rv;
+    if (a->summary != NULL) {
+        sum_up(a, rows);
+        return rv;
+    }
     int printed = format_rows(a, o, false, columns, rows, &not_printed);
     if (rv != 0 || printed == 0)
         return rv;

@@ -230,6 +230,7 @@ static int stack_history(struct app *a, const struct opts *o, struct err *e)
                  json_sprintf("%lld", json_integer_value(json_get(row, "Revision"))));
         spec_set(row, "CreatedAt", json_sprintf("%.19sZ", spec_text(row, "CreatedAt")));
         spec_remove(row, "Good");
+        spec_remove(row, "Requests");
     }
     return format_rows(a, o, false, columns, rows, e);
 }

@@ -13,6 +13,7 @@
 #include "cli/spec.h"
 #include "cli/stack.h"
 #include "cli/stack_pipeline.h"
+#include "cli/stack_rerun.h"
 #include "cli/stack_roll.h"
 #include "cli/stack_target.h"
 #include "common/json.h"
@@ -135,15 +136,16 @@ static int prune(struct target *t, struct pipeline *p, const struct stack_kind *
 
 /* ---- the revision ---- */
 
-static int post_revision(struct pipeline *p, json_t *wanted, const char *action,
-                         const char *message, const char *changes, json_t **ret, struct err *e)
+static int post_revision(struct pipeline *p, const struct rerun *rerun, json_t *wanted,
+                         const char *action, const char *message, const char *changes, json_t **ret,
+                         struct err *e)
 {
     CLEANUP(json_decrefp)
-    json_t *body = json_pack("{sO ss ss ss}", "Wanted", wanted, "Action", action, "Message",
-                             message, "Changes", changes);
+    json_t *body = json_pack("{sO ss ss ss ss*}", "Wanted", wanted, "Action", action, "Message",
+                             message, "Changes", changes, "Request", rerun->id);
     struct query q;
     query_init(&q, "/swarm.v1/stacks/%s/revisions", p->stack);
-    return pipeline_call(p, "POST", &q, body, NULL, ret, e);
+    return pipeline_call_named(p, rerun->name, "POST", &q, body, NULL, ret, e);
 }
 
 /* So that there is a way back from the first deploy, too, of a stack that docker has made. */
@@ -154,13 +156,32 @@ static int record_found(struct target *t, struct pipeline *p, struct err *e)
         return 0;
     if (target_as_found(t, p, &found, e) < 0)
         return e->code;
-    int rv = post_revision(p, found, "found", "", "", NULL, e);
+    int rv = post_revision(p, &(struct rerun){0}, found, "found", "", "", NULL, e);
     return rv == ERR_DENIED ? 0 : rv; /* it has a service that is an admin's */
+}
+
+static int keep(struct pipeline *p, const struct rerun *rerun, json_t *wanted, const char *action,
+                const char *changes, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    if (post_revision(p, rerun, wanted, action, opts_text(p->o, "message"), changes, &answer, e) <
+        0)
+        return err_wrap(e, "keep the revision");
+    json_t *number = json_get(answer, "Revision");
+    if (json_is_true(json_get(answer, "Done"))) { /* the first answer was lost; the turn is ours */
+        json_decref(STEAL(answer));
+        if (app_getf(p->a, "/swarm.v1/stacks/%s", p->stack, &answer, e) < 0)
+            return e->code;
+        number = json_get(json_array_get(answer, json_array_size(answer) - 1), "Revision");
+    }
+    CLEANUP(freep) char *text = xasprintf("Revision %s@%lld", p->stack, json_integer_value(number));
+    json_object_set(p->summary, "Revision", number);
+    pipeline_say(p, "revision", json_pack("{sO*}", "Revision", number), text);
+    return 0;
 }
 
 static int record(struct target *t, struct pipeline *p, const char *action, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *answer = NULL;
     CLEANUP(freep) char *changes = target_count(t);
     size_t i;
     json_t *change;
@@ -173,13 +194,7 @@ static int record(struct target *t, struct pipeline *p, const char *action, stru
         if (does(change, "keep"))
             json_object_set_new(spec_object(t->wanted, "Left"), key, json_true());
     }
-    if (post_revision(p, t->wanted, action, opts_text(p->o, "message"), changes, &answer, e) < 0)
-        return err_wrap(e, "keep the revision");
-    json_t *number = json_get(answer, "Revision");
-    CLEANUP(freep) char *text = xasprintf("Revision %s@%lld", p->stack, json_integer_value(number));
-    json_object_set(p->summary, "Revision", number);
-    pipeline_say(p, "revision", json_pack("{sO*}", "Revision", number), text);
-    return 0;
+    return keep(p, &p->rerun, t->wanted, action, changes, e);
 }
 
 /* ---- services ---- */
@@ -212,7 +227,7 @@ int target_reach(struct target *t, struct pipeline *p, const char *action, struc
         target_show(t, p, false);
     if ((!detaches && target_check_placement(t, p, e) < 0) || record_found(t, p, e) < 0 ||
         put_networks(t, p, e) < 0 || put_files(t, p, &stack_secrets, e) < 0 ||
-        put_files(t, p, &stack_configs, e) < 0 || record(t, p, action, e) < 0 ||
+        put_files(t, p, &stack_configs, e) < 0 || (action != NULL && record(t, p, action, e) < 0) ||
         prune(t, p, &stack_services, e) < 0)
         return e->code;
     json_array_foreach(json_get(t->wanted, "Services"), i, service)
@@ -233,14 +248,28 @@ int target_reach(struct target *t, struct pipeline *p, const char *action, struc
     return 0;
 }
 
+/* The same wanted without changes is no new revision: it gives the last one to our turn. */
+int target_take_up(struct target *t, struct pipeline *p, struct err *e)
+{
+    const struct rerun unnamed = {.id = p->rerun.id};
+    if (keep(p, &unnamed, t->wanted, "", "", e) < 0 || target_look(t, p, e) < 0)
+        return e->code;
+    return target_reach(t, p, NULL, e);
+}
+
 /* ---- the commands ---- */
 
 static int deploy(struct pipeline *p, struct err *e)
 {
     CLEANUP(target_done) struct target t = {0};
-    if (target_read(&t, p, e) < 0 || pipeline_take_turn(p, e) < 0 || target_look(&t, p, e) < 0)
-        return e->code;
-    return target_reach(&t, p, "deploy", e);
+    int rv = target_read(&t, p, e);
+    if (rv == 0)
+        rv = stack_rerun_check(p, &t, "deploy", json_pack("[Ob]", t.wanted, t.prunes), e);
+    if (rv == 0)
+        rv = stack_rerun_take_turn(p, &t, e);
+    if (rv != 0)
+        return rv == STACK_RERUN_OVER ? 0 : rv;
+    return target_look(&t, p, e) < 0 ? e->code : target_reach(&t, p, "deploy", e);
 }
 
 int stack_deploy(struct app *a, const struct opts *o, struct err *e)
@@ -269,13 +298,19 @@ static int roll_back(struct pipeline *p, struct err *e)
         return err_set(e, ERR_INVALID, "\"%s\" is neither STACK nor STACK@NUMBER", arg);
     if (pipeline_open(p, stack, e) < 0 || pipeline_need_managers(p, e) < 0)
         return e->code;
+    int rv = stack_rerun_check(p, &t, "rollback", json_string(arg), e);
+    if (rv != 0)
+        return rv == STACK_RERUN_OVER ? 0 : rv;
     if (number == 0 && (number = revision_before(p->history)) == 0)
         return err_set(e, ERR_NOT_FOUND,
                        "stack %s has no good revision before its last: see `%s stack history %s`",
                        stack, p->a->prog, stack);
     /* Before the turn: nobody is superseded for the sake of a mistyped number. */
-    if (stack_read_revision(p, (json_int_t)number, &t.wanted, e) < 0 ||
-        pipeline_take_turn(p, e) < 0 || target_look(&t, p, e) < 0)
+    if (stack_read_revision(p, (json_int_t)number, &t.wanted, e) < 0)
+        return e->code;
+    if ((rv = stack_rerun_take_turn(p, &t, e)) != 0)
+        return rv == STACK_RERUN_OVER ? 0 : rv;
+    if (target_look(&t, p, e) < 0)
         return e->code;
     CLEANUP(freep) char *action = xasprintf("rollback to %llu", (unsigned long long)number);
     return target_reach(&t, p, action, e);

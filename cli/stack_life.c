@@ -137,8 +137,9 @@ static int change_all(struct pipeline *p, enum effect (*change)(json_t *spec), c
     bool stops = change == stop;
     const char *name;
     json_t *its;
-    if (pipeline_open(p, p->o->args[0], e) < 0 || pipeline_take_turn(p, e) < 0 ||
-        choose(p, &services, e) < 0 || read_needs(p, services, needs, e) < 0)
+    if (pipeline_open(p, p->o->args[0], e) < 0 || pipeline_name(p, doing, json_null(), e) < 0 ||
+        pipeline_take_turn(p, e) < 0 || choose(p, &services, e) < 0 ||
+        read_needs(p, services, needs, e) < 0)
         return e->code;
     json_object_foreach(needs, name, its) {
         json_t *there = json_object_get(services, name);

@@ -13,6 +13,7 @@
 #include "cli/query.h"
 #include "cli/service.h"
 #include "cli/spec.h"
+#include "cli/summary.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -32,6 +33,7 @@ const struct flag pipeline_flags[] = {
     {"message", 'm', FLAG_TEXT, "string", "For the history, and for who has to wait: a commit, a link", ""},
     {"on-conflict", 0, FLAG_TEXT, "string", "If another is at work on the stack: wait (default), supersede, fail", "wait"},
     {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    RERUN_FLAG,
     {"timeout", 0, FLAG_TEXT, "duration", "Wait at most so long in all (10m; exit code 9)", "10m"},
     {0},
 };
@@ -88,11 +90,21 @@ void pipeline_say_change(struct pipeline *p, const char *doing, const char *kind
 int pipeline_call(struct pipeline *p, const char *method, struct query *take, const json_t *body,
                   const char *auth, json_t **ret, struct err *e)
 {
+    return pipeline_call_named(p, NULL, method, take, body, auth, ret, e);
+}
+
+int pipeline_call_named(struct pipeline *p, const char *name, const char *method,
+                        struct query *take, const json_t *body, const char *auth, json_t **ret,
+                        struct err *e)
+{
     CLEANUP(response_done) struct response response = {0};
     if (p->turn != NULL)
         query_add(take, "turn", p->turn);
-    struct request r = {
-        .method = method, .path = query_path(take), .body = body, .registry_auth = auth};
+    struct request r = {.method = method,
+                        .path = query_path(take),
+                        .body = body,
+                        .registry_auth = auth,
+                        .name = name};
     int rv = pipeline_renew(p, e);
     if (rv == 0)
         rv = client_call(p->a->client, &r, &response, e);
@@ -118,6 +130,11 @@ int pipeline_open(struct pipeline *p, const char *stack, struct err *e)
     free(p->stack);
     p->stack = xstrdup(stack);
     return read_history(p, e);
+}
+
+int pipeline_name(struct pipeline *p, const char *verb, json_t *what, struct err *e)
+{
+    return rerun_ask(p->a, p->o, verb, json_pack("[so]", p->stack, what), &p->rerun, e);
 }
 
 int pipeline_need_managers(const struct pipeline *p, struct err *e)
@@ -288,24 +305,6 @@ static int read_flags(struct pipeline *p, struct err *e)
     return 0;
 }
 
-static const char *result_of(int rv)
-{
-    switch (command_exit_code(rv)) {
-    case EXIT_DONE:
-        return "done";
-    case EXIT_USAGE:
-        return "invalid";
-    case EXIT_CONFLICT:
-        return "conflict";
-    case EXIT_TIMED_OUT:
-        return "timed out";
-    case EXIT_NO_MANAGER:
-        return "no manager";
-    default:
-        return "error";
-    }
-}
-
 /* Whatever it seems to have ended in, also well: what it saw last may be another's doing. */
 static int conclude(struct pipeline *p, int rv, struct err *e)
 {
@@ -324,7 +323,7 @@ static int conclude(struct pipeline *p, int rv, struct err *e)
         rv = lost.code;
     }
     if (p->exit_code == 0 && (rv != 0 || p->result == NULL))
-        (void)pipeline_end_with(p, command_exit_code(rv), result_of(rv));
+        (void)pipeline_end_with(p, command_exit_code(rv), summary_outcome(command_exit_code(rv)));
     return rv;
 }
 
@@ -334,6 +333,8 @@ static void say_summary(struct pipeline *p, const char *error)
     json_t *summary =
         json_pack("{ss si sf ss*}", "Outcome", p->result, "ExitCode", p->exit_code, "Seconds",
                   (double)(pipeline_now_ms() - p->began_ms) / 1000, "Message", whole);
+    if (p->a->is_rerun)
+        json_object_set_new(summary, "Repeated", json_true());
     json_object_update(summary, p->summary);
     pipeline_say(p, "summary", summary, NULL);
 }
@@ -360,6 +361,7 @@ int pipeline_run(struct app *a, const struct opts *o,
     }
     json_decref(p.history);
     json_decref(p.summary);
+    rerun_done(&p.rerun);
     free(p.stack);
     free(p.turn);
     if (rv >= 0 || p.exit_code == command_exit_code(rv))

@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "cli/opt.h"
+#include "cli/rerun.h"
 #include "common/err.h"
 
 struct app;
@@ -39,6 +40,7 @@ struct pipeline {
     char *turn;    /* NULL: it has none */
     int signal_fd; /* readable after SIGINT, SIGTERM, SIGHUP or SIGALRM; -1: they are not caught */
     sigset_t old_mask;
+    struct rerun rerun; /* of the command as a whole: pipeline_name() */
 };
 
 /* Runs `work`, ends the turn with the outcome, and reports. Returns as a command does. */
@@ -49,6 +51,8 @@ int pipeline_run(struct app *a, const struct opts *o,
 int pipeline_open(struct pipeline *p, const char *stack, struct err *e);
 /* ERR_UNIMPLEMENTED, with words, where the daemon keeps no stacks. */
 int pipeline_need_managers(const struct pipeline *p, struct err *e);
+/* rerun_ask() for the command, of whose name those of its changes follow. Takes `what`. */
+int pipeline_name(struct pipeline *p, const char *verb, json_t *what, struct err *e);
 /* From now on a signal ends requests and pauses with ERR_CANCELED, and not the program. */
 void pipeline_catch_signals(struct pipeline *p);
 /* Takes a signal that has come, so that there can be requests again; its number, or 0. */
@@ -67,6 +71,11 @@ int64_t pipeline_now_ms(void); /* monotonic */
 /* A request in the turn, if there is one; ends `take`. `body`, `auth` and `ret` may be NULL. */
 int pipeline_call(struct pipeline *p, const char *method, struct query *take, const json_t *body,
                   const char *auth, json_t **ret, struct err *e);
+
+/* The same under a name (rerun.h), which may be NULL. */
+int pipeline_call_named(struct pipeline *p, const char *name, const char *method,
+                        struct query *take, const json_t *body, const char *auth, json_t **ret,
+                        struct err *e);
 
 /* Says `text` (NULL: nothing) to people, or with --json the event with the members of `take`. */
 void pipeline_say(struct pipeline *p, const char *event, json_t *take, const char *text);

@@ -12,6 +12,7 @@
 #include "cli/spec.h"
 #include "cli/stack.h"
 #include "cli/stack_pipeline.h"
+#include "cli/stack_rerun.h"
 #include "cli/stack_target.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -227,9 +228,13 @@ static int apply(struct pipeline *p, struct err *e)
     if (load(&t, p->o->args[0], &saved, e) < 0 ||
         pipeline_open(p, spec_text(saved, "Stack"), e) < 0 || pipeline_need_managers(p, e) < 0)
         return e->code;
-    /* Also before the turn: nobody is superseded for the sake of a stale plan. */
-    if (check_unmoved(&t, p, saved, e) < 0 || pipeline_take_turn(p, e) < 0)
-        return e->code;
+    int rv = stack_rerun_check(p, &t, "apply", json_incref(saved), e);
+    if (rv == 0) /* also before the turn: nobody is superseded for the sake of a stale plan */
+        rv = check_unmoved(&t, p, saved, e);
+    if (rv == 0)
+        rv = stack_rerun_take_turn(p, &t, e);
+    if (rv != 0)
+        return rv == STACK_RERUN_OVER ? 0 : rv;
     json_decref(STEAL(t.services));
     json_decref(STEAL(t.changes));
     return check_unmoved(&t, p, saved, e) < 0 ? e->code : target_reach(&t, p, "apply", e);

@@ -56,8 +56,8 @@ static void end(struct roll *r, struct step *s, const char *outcome, int exit_co
 
 /* ---- sending ---- */
 
-static int put(struct roll *r, const struct step *s, const json_t *there, const char *auth,
-               struct err *e)
+static int put(struct roll *r, const struct step *s, struct rerun *rerun, const json_t *there,
+               const char *auth, struct err *e)
 {
     CLEANUP(freep)
     char *version = xasprintf("%lld", json_integer_value(spec_get(there, "Version.Index")));
@@ -67,15 +67,17 @@ static int put(struct roll *r, const struct step *s, const json_t *there, const 
                there != NULL ? spec_text(there, "ID") : NULL);
     if (there != NULL)
         query_add(&q, "version", version);
-    if (pipeline_call(r->p, "POST", &q, json_get(s->o, "Spec"), auth, &answer, e) < 0)
+    if (pipeline_call_named(r->p, rerun->name, "POST", &q, json_get(s->o, "Spec"), auth, &answer,
+                            e) < 0)
         return err_wrap(e, "%s service %s", there != NULL ? "update" : "create", s->name);
+    rerun_note(rerun, answer);
     service_print_warnings(r->p->a, answer);
     return 0;
 }
 
 /* At dockerd a service's version also moves by the manager's own hand, while an update goes on or
  * its addresses are given. That is no conflict; another spec than the one we saw is. */
-static int send(struct roll *r, const struct step *s, struct err *e)
+static int send(struct roll *r, const struct step *s, struct rerun *rerun, struct err *e)
 {
     const json_t *there = json_get(s->o, "There");
     CLEANUP(json_decrefp) json_t *now = NULL;
@@ -86,7 +88,7 @@ static int send(struct roll *r, const struct step *s, struct err *e)
             : NULL;
     pipeline_say_change(r->p, spec_text(s->o, "Doing"), "service", s->name);
     for (int tries = 1;; tries++) {
-        int rv = put(r, s, now != NULL ? now : there, auth, e);
+        int rv = put(r, s, rerun, now != NULL ? now : there, auth, e);
         if (rv != ERR_CONFLICT || there == NULL || tries == TRIES_MAX)
             return rv;
         json_decref(STEAL(now));
@@ -94,6 +96,23 @@ static int send(struct roll *r, const struct step *s, struct err *e)
             !json_equal(json_get(now, "Spec"), json_get(there, "Spec")))
             return rv;
     }
+}
+
+/* What a command of the same request id has sent is only waited for. */
+static int send_once(struct roll *r, struct step *s, struct err *e)
+{
+    struct pipeline *p = r->p;
+    CLEANUP(rerun_done) struct rerun rerun = {0};
+    if (p->rerun.name != NULL &&
+        rerun_ask(p->a, p->o, p->rerun.name, json_string(s->name), &rerun, e) < 0)
+        return e->code;
+    if (rerun.version != 0)
+        rerun_tell(p->a);
+    else if (send(r, s, &rerun, e) < 0)
+        return e->code;
+    if (rerun.version != 0)
+        progress_follow(&s->progress, rerun.version);
+    return 0;
 }
 
 static bool have_started(const struct progress *p)
@@ -139,7 +158,7 @@ static int release(struct roll *r, struct err *e)
     for (struct step *s = r->steps; s < r->steps + r->n; s++) {
         const struct step *other = s->state == WAITING ? obstacle(r, s) : NULL;
         if (s->state == WAITING && other == NULL) {
-            if (json_get(s->o, "Spec") != NULL && send(r, s, e) < 0)
+            if (json_get(s->o, "Spec") != NULL && send_once(r, s, e) < 0)
                 return e->code;
             s->state = WATCHED;
         } else if (other != NULL && other->state == ENDED) {

@@ -56,7 +56,10 @@ void target_show(const struct target *t, struct pipeline *p, bool all);
 
 /* ---- stack_deploy.c */
 
-/* Makes the changes, as a new revision; `action` is for the history. */
+/* Makes the changes, as a new revision; `action` is for the history. NULL: it has one. */
 int target_reach(struct target *t, struct pipeline *p, const char *action, struct err *e);
+/* Looks and reaches, in our turn, for the wanted of the last revision, whose command did not end.
+ */
+int target_take_up(struct target *t, struct pipeline *p, struct err *e);
 
 #endif

@@ -9,6 +9,7 @@
 #include "cli/command.h"
 #include "cli/query.h"
 #include "cli/spec.h"
+#include "cli/summary.h"
 #include "cli/swarm_ca.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -365,7 +366,7 @@ static int swarm_ca(struct app *a, const struct opts *o, struct err *e)
         const char *root = spec_text(swarm, "TLSInfo.TrustRoot");
         if (root[0] == '\0')
             return err_set(e, ERR_PRECONDITION, "no CA information is available");
-        (void)fputs(root, a->out);
+        swarm_ca_print_root(a, root);
         return 0;
     }
     json_t *spec = spec_object(swarm, "Spec");
@@ -427,7 +428,7 @@ static const struct flag *const join_flags[] = {node_own, join_own, NULL};
 static const struct flag *const leave_flags[] = {leave_own, NULL};
 static const struct flag *const rotate_flags[] = {rotate_own, NULL};
 static const struct flag *const update_flags[] = {spec_own, NULL};
-static const struct flag *const ca_flags[] = {ca_own, NULL};
+static const struct flag *const ca_flags[] = {ca_own, summary_flags, NULL};
 
 const struct command swarm_commands[] = {
     /* clang-format off */

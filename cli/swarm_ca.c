@@ -9,6 +9,7 @@
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/spec.h"
+#include "cli/summary.h"
 #include "common/buf.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -75,7 +76,9 @@ static char *progress_text(const json_t *swarm, const json_t *nodes)
 static bool say_news(struct app *a, char **last, char *text)
 {
     bool is_new = text[0] != '\0' && (*last == NULL || strcmp(*last, text) != 0);
-    if (is_new) {
+    if (is_new && a->summary != NULL) {
+        summary_event(a, "rotation", json_pack("{ss}", "Message", text));
+    } else if (is_new) {
         app_print_escaped(a->err, text);
         (void)fputc('\n', a->err);
     }
@@ -103,6 +106,14 @@ static void show(struct app *a, const json_t *swarm, struct shown *s)
     (void)say_news(a, &s->waiting, xstrdup(text != NULL ? text : ""));
 }
 
+void swarm_ca_print_root(struct app *a, const char *pem)
+{
+    if (a->summary != NULL)
+        spec_set(a->summary, "Root", json_string(pem));
+    else
+        (void)fputs(pem, a->out);
+}
+
 int swarm_ca_follow(struct app *a, const struct opts *o, struct err *e)
 {
     bool quiet = opts_switch(o, "quiet");
@@ -120,13 +131,15 @@ int swarm_ca_follow(struct app *a, const struct opts *o, struct err *e)
         if (rv < 0) {
             (void)err_wrap(e, "the rotation goes on unwatched");
         } else if (is_over) {
-            (void)fputs(spec_text(swarm, "TLSInfo.TrustRoot"), a->out);
+            swarm_ca_print_root(a, spec_text(swarm, "TLSInfo.TrustRoot"));
         } else {
             if (!quiet)
                 show(a, swarm, &shown);
             usleep(POLL_US);
         }
     }
+    if (a->summary != NULL && opts_switch(o, "detach"))
+        spec_set(a->summary, "Outcome", json_string("detached"));
     free(shown.progress);
     free(shown.waiting);
     return rv;

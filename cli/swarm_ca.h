@@ -17,4 +17,7 @@ int swarm_ca_ask(json_t *spec, const struct opts *o, struct err *e);
  * prints the root. All but the root goes to stderr, and nowhere with --quiet. */
 int swarm_ca_follow(struct app *a, const struct opts *o, struct err *e);
 
+/* On stdout, or in the summary. */
+void swarm_ca_print_root(struct app *a, const char *pem);
+
 #endif

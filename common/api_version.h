@@ -21,6 +21,15 @@
  */
 #define API_CLIENT_HEADER "X-Swarm-Client"
 
+/* Who asks, in a text that is the same at every connection and host; likewise. */
+#define API_IDENTITY_HEADER "X-Swarm-Identity"
+
+/* A change that is sent again is done once (manager/api/repeat.h). */
+#define API_KEY_HEADER      "Idempotency-Key"
+#define API_NAME_HEADER     "X-Swarm-Request-Name"
+#define API_REPLAYED_HEADER "idempotent-replayed"
+#define API_REQUEST_PATH    "/swarm.v1/request"
+
 /* Name and id of what a request was about: set by the leader on its answer, for the audit log. */
 #define API_OBJECT_HEADER    "X-Swarm-Object"
 #define API_OBJECT_ID_HEADER "X-Swarm-Object-Id"

@@ -8,6 +8,7 @@
 #include "agent/api/remote.h"
 #include "agent/api/rights.h"
 #include "common/api_version.h"
+#include "common/hex.h"
 #include "common/stream.h"
 
 static int identify(struct api *a, struct stream *s, struct caller *ret, struct err *e)
@@ -49,6 +50,11 @@ bool api_admit(struct api *a, struct http_request *r, enum role *ret_role)
     (void)http_header_del(&r->headers, API_CLIENT_HEADER);
     if (caller.key[0] != '\0')
         http_header_set(&r->headers, API_CLIENT_HEADER, caller.key);
+    CLEANUP(freep) char *who = hex_text(caller.who, strlen(caller.who)); /* a name is any bytes */
+    CLEANUP(freep)
+    char *identity = xasprintf("%s:%s", caller.has_certificate ? "cert" : "peer", who);
+    (void)http_header_del(&r->headers, API_IDENTITY_HEADER);
+    http_header_set(&r->headers, API_IDENTITY_HEADER, identity);
     *ret_role = caller.role;
     return true;
 }

@@ -31,6 +31,7 @@ const struct right rights[] = {
     {"POST",   "/services/create",               ROLE_DEPLOY, "service.create"},
     {"POST",   "/services/*/update",             ROLE_DEPLOY, "service.update"},
     {"DELETE", "/services/*",                    ROLE_DEPLOY, "service.remove"},
+    {"GET",    "/swarm.v1/request",              ROLE_DEPLOY, NULL},
     {"GET",    "/tasks",                         ROLE_READ,   NULL},
     {"GET",    "/tasks/*",                       ROLE_READ,   NULL},
     {"GET",    "/tasks/*/logs",                  ROLE_READ,   NULL},

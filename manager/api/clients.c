@@ -238,6 +238,8 @@ static void propose_list(struct request *q, Cluster *next, void (*done)(struct r
 
 void clients_create(struct request *q)
 {
+    if (repeat_is_answered(q, on_created))
+        return;
     struct wish wish;
     struct err e = {0};
     if (!take_wish(q, &wish))
@@ -274,6 +276,8 @@ static void on_revoked(struct request *q)
 
 void clients_revoke(struct request *q)
 {
+    if (repeat_is_answered(q, on_revoked))
+        return;
     const Cluster *c = store_cluster(q->api->store);
     size_t i = index_of(c, q->word);
     struct err e;

@@ -80,6 +80,8 @@ static void on_created(struct request *q)
 
 void networks_create(struct request *q)
 {
+    if (repeat_is_answered(q, on_created))
+        return;
     if (store_resource(q->api->store, q->id) != NULL) {
         on_created(q); /* it was done, and the verdict lost: what it took is free no more */
         return;
@@ -145,6 +147,8 @@ static bool is_extended(const struct request *q, const json_t *j, const Network 
 
 void networks_extend(struct request *q)
 {
+    if (repeat_is_answered(q, on_extended))
+        return;
     const struct resource *r = networks_asked_for(q);
     CLEANUP(json_decrefp) json_t *body = r != NULL ? request_json_as(q, subnet_shape) : NULL;
     if (body == NULL)

@@ -245,6 +245,8 @@ static void on_deleted(struct request *q)
  * which may need them to end well, and who deploys the stack again finds no half of the old one. */
 void networks_delete(struct request *q)
 {
+    if (repeat_is_answered(q, on_deleted))
+        return;
     if (attachments_is_predefined(q->word)) {
         struct err e;
         err_set(&e, ERR_DENIED, "%s is a pre-defined network and cannot be removed", q->word);

@@ -177,6 +177,8 @@ static NodeSpec *take_spec(struct request *q)
 
 void nodes_update(struct request *q)
 {
+    if (repeat_is_answered(q, on_done))
+        return;
     uint64_t version;
     struct err e = {0};
     if (!request_version(q, "node", &version))
@@ -241,6 +243,8 @@ static Cluster *revoke(const struct store *s, struct id node, int64_t now_ns)
 
 void nodes_delete(struct request *q)
 {
+    if (repeat_is_answered(q, on_done))
+        return;
     struct err e = {0};
     const struct node *n = find_node(q);
     if (n == NULL)

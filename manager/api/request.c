@@ -124,7 +124,7 @@ static void try_again(struct request *q)
 
 static void handle_as_leader(struct request *q)
 {
-    if (clients_admit(q))
+    if (clients_admit(q) && (q->route->kind != ROUTE_WRITE || repeat_admit(q)))
         q->route->handle(q);
 }
 
@@ -271,10 +271,10 @@ void request_advance_waiting(struct api *a)
 
 /* Verdicts are remembered by id: another choice is another change, with an id of its own. It
  * follows from the request's, so that the next leader, too, finds the one that was taken. */
-static struct id id_of_choice(const struct request *q)
+struct id request_id_of_choice(const struct request *q, uint8_t choices)
 {
     struct id id = q->id;
-    id.b[ID_BYTES - 1] ^= q->choices;
+    id.b[ID_BYTES - 1] ^= choices;
     return id;
 }
 
@@ -290,6 +290,7 @@ static void on_verdict(void *arg, int rv, const struct err *e)
     struct request *q = arg;
     q->in_flight = false;
     if (rv == 0) {
+        q->was_applied = true;
         q->done(q);
     } else if (q->may_choose_again && (rv == ERR_EXISTS || rv == ERR_CONFLICT) &&
                q->choices < REQUEST_CHOICES_MAX && !q->api->closing) {
@@ -308,9 +309,14 @@ static void on_verdict(void *arg, int rv, const struct err *e)
 
 static void send_change(struct request *q, Change *take, void (*done)(struct request *q))
 {
+    if (q->done_index != 0) { /* whether or not its verdict is still remembered */
+        change_free(take);
+        done(q);
+        return;
+    }
     subject_of_change(q, take);
     stack_turn_fence(q, take);
-    change_request_id(take, id_of_choice(q).b);
+    change_request_id(take, request_id_of_choice(q, q->choices).b);
     q->done = done;
     q->in_flight = true;
     store_update(q->api->store, take, on_verdict, q);

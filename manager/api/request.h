@@ -28,6 +28,7 @@
 #include "manager/api/api.h"
 #include "manager/api/json_write.h"
 #include "manager/api/listing.h"
+#include "manager/api/repeat.h"
 #include "manager/store/change.h"
 #include "manager/store/store.h"
 
@@ -91,6 +92,8 @@ struct request {
     void (*done)(struct request *q);
     bool may_choose_again; /* what is proposed is a choice: propose_choice() */
     uint8_t choices;       /* how many were refused */
+    bool was_applied;      /* a change that it has proposed itself */
+    uint64_t done_index;   /* the entry that did it before it came again (repeat.h); 0: none */
     struct list link;
 };
 
@@ -125,6 +128,8 @@ void propose(struct request *q, Change *take, void (*done)(struct request *q));
  * times. */
 void propose_choice(struct request *q, Change *take, void (*done)(struct request *q));
 #define REQUEST_CHOICES_MAX 200
+/* The id that its change is proposed under, after so many choices were refused. */
+struct id request_id_of_choice(const struct request *q, uint8_t choices);
 
 /* Lets the handler run again in a moment, for what it waits for ends by itself. False: it has
  * waited for REQUEST_WAIT_MS in all, or we are closing; then it must go on as things are. */

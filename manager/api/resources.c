@@ -212,6 +212,8 @@ static void on_created(struct request *q)
 
 static void create(struct request *q, const struct noun *noun)
 {
+    if (repeat_is_answered(q, on_created))
+        return;
     struct err e;
     Resource *o = take_resource(q, noun);
     if (o == NULL)
@@ -245,6 +247,8 @@ static bool is_same_but_labels(const Resource *old, const Resource *new)
 /* Equal data, or none, is no change: `docker stack deploy` always sends it. */
 static void update(struct request *q, const struct noun *noun)
 {
+    if (repeat_is_answered(q, on_updated))
+        return;
     uint64_t version;
     if (!request_version(q, noun->word, &version))
         return;
@@ -277,6 +281,8 @@ static void on_deleted(struct request *q)
 
 static void delete (struct request *q, const struct noun *noun)
 {
+    if (repeat_is_answered(q, on_deleted))
+        return;
     const struct resource *r = find(q, noun);
     if (r == NULL)
         return;

@@ -7,7 +7,8 @@
  * It says how things shall be, so it may be sent again: data that a version has already make no new
  * one (store/versions.h), and a service is updated if it has another, be it after a rollback.
  * Labels are added to those that are there; the template driver stays unless one is named.
- * "Rolls": the outcome is still to be waited for, of the update that "Replaces" that version. */
+ * "Rolls": the outcome is still to be waited for, of the update that "Replaces" that version. A
+ * repeat (repeat.h) whose data have lost the name since gets "Superseded": true. */
 #include <openssl/crypto.h>
 #include <string.h>
 
@@ -281,7 +282,8 @@ static void answer(struct request *q, bool is_changed)
     }
     const struct target t = {q->api->store, r->o->kind, r->o->name, r->id};
     /* Made with the old version while our change was on its way. */
-    if (!q->tried && q->choices < REQUEST_CHOICES_MAX && !q->api->closing && has_latecomer(&t)) {
+    if (!q->tried && q->done_index == 0 && q->choices < REQUEST_CHOICES_MAX && !q->api->closing &&
+        has_latecomer(&t)) {
         q->choices++;
         q->route->handle(q);
         return;
@@ -305,11 +307,40 @@ static void on_unchanged(struct request *q)
     answer(q, false);
 }
 
+/* Its data may have lost the name since: then there is nothing to wait for. */
+static void on_repeated(struct request *q)
+{
+    Resource *wanted = take_wanted(q);
+    struct json_writer w = {0};
+    if (wanted == NULL)
+        return;
+    const struct resource *like = version_like(q->api->store, wanted);
+    const struct resource *present =
+        store_resource_named(q->api->store, wanted->kind, wanted->name);
+    message_wipe_free(wanted);
+    bool is_changed =
+        like == NULL || id_equal(like->id, q->id) || like->o->version == q->done_index;
+    if (like != NULL && like == present) {
+        answer(q, is_changed);
+        return;
+    }
+    jw_begin(&w, '{');
+    jw_key_string(&w, "ID", id_text(like != NULL ? like->id : q->id).s);
+    jw_key_bool(&w, "Changed", is_changed);
+    jw_key_bool(&w, "Superseded", true);
+    jw_key_array(&w, "Services");
+    jw_end(&w, ']');
+    jw_end(&w, '}');
+    reply_json(q, 200, &w);
+}
+
 /* ---------------------------------------------------------------- the routes */
 
 /* Also what changes nothing is proposed: a leader that is one no more must not say "it is so". */
 static void set(struct request *q)
 {
+    if (repeat_is_answered(q, on_repeated))
+        return;
     struct err e = {0};
     Resource *wanted = take_wanted(q);
     if (wanted == NULL)

@@ -16,6 +16,7 @@ static const struct route routes[] = {
     {"GET",    "/swarm/unlockkey",       ROUTE_READ,  swarm_unlock_key},
     {"GET",    "/swarm.v1/info-swarm",   ROUTE_LOCAL, swarm_info},
     {"GET",    "/swarm.v1/metrics",      ROUTE_LOCAL, metrics_show},
+    {"GET",    "/swarm.v1/request",      ROUTE_READ,  repeat_show},
     {"GET",    "/swarm.v1/services/*/explain", ROUTE_READ, services_explain},
     {"GET",    "/swarm.v1/services/*/history", ROUTE_READ, services_history},
     {"POST",   "/swarm.v1/services/*/pause", ROUTE_WRITE, services_pause},

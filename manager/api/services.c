@@ -250,6 +250,8 @@ static void on_created(struct request *q)
 
 void services_create(struct request *q)
 {
+    if (repeat_is_answered(q, on_created))
+        return;
     const char *auth;
     if (!take_registry_auth(q, &auth))
         return;
@@ -373,6 +375,8 @@ static bool check_auth_from(struct request *q)
 
 void services_update(struct request *q)
 {
+    if (repeat_is_answered(q, on_updated))
+        return;
     uint64_t version;
     bool is_rollback;
     const char *auth;
@@ -417,6 +421,8 @@ static void on_deleted(struct request *q)
 
 void services_delete(struct request *q)
 {
+    if (repeat_is_answered(q, on_deleted))
+        return;
     const struct service *svc = services_find(q);
     if (svc == NULL || !services_check_role(q, NULL, svc))
         return;

@@ -114,7 +114,7 @@ static const struct shape wanted[] = {
     BY_NAME("Configs", stack_file_shape), {"Left", SHAPE_BOOL | SHAPE_MAP, NULL}, {0}};
 const struct shape stack_plan_shape[] = {OBJECT("Wanted", wanted), BOOL("Prune"), BOOL("RunJobs"), {0}};
 const struct shape stack_revision_shape[] = {
-    OBJECT("Wanted", wanted), TEXT("Message"), TEXT("Action"), TEXT("Changes"), {0}};
+    OBJECT("Wanted", wanted), TEXT("Message"), TEXT("Action"), TEXT("Changes"), TEXT("Request"), {0}};
 const struct shape stack_turn_shape[] = {TEXT("OnConflict"), INT("LeaseMs"), TEXT("Message"), {0}};
 /* clang-format on */
 

@@ -186,6 +186,8 @@ static void on_put(struct request *q)
 
 void stacks_file_put(struct request *q)
 {
+    if (repeat_is_answered(q, on_put))
+        return;
     CLEANUP(json_decrefp) json_t *body = stack_body(q, stack_file_shape);
     Resource *o = NULL;
     struct err e = {0};
@@ -216,6 +218,8 @@ static void on_retired(struct request *q)
 
 void stacks_file_retire(struct request *q)
 {
+    if (repeat_is_answered(q, on_retired))
+        return;
     struct err e = {0};
     if (!stack_admit(q))
         return;

@@ -1,14 +1,17 @@
 /* stack_revisions.c - the history of a stack. See stack.h.
  *
  *     GET    {name}              [{"Revision", "CreatedAt", "Who", "Message", "Action", "Changes",
- *                                  "Outcome", "Good"}], the oldest first
+ *                                  "Outcome", "Good", "Requests"}], the oldest first
  *     GET    {name}?revision=N   its wanted
  *     POST   revisions?turn=ID   {"Wanted", "Message", "Action", "Changes"} -> {"Revision"}
  *     DELETE {name}              forgets it, and puts its pipelines out
  *
  * A revision is the resource STACK@N: the wanted is its data, the rest its `json`. It is written
  * before the first service is changed, and gets its outcome when its turn ends. With the action
- * "found" it is what another client has deployed, and has no turn. */
+ * "found" it is what another client has deployed, and has no turn.
+ *
+ * A POST may have a "Request", the id of a command that may be run again. "Requests" has how each
+ * of those has ended ("": it has not); there are several where commands changed nothing. */
 #include <inttypes.h>
 
 #include "common/clock.h"
@@ -23,6 +26,7 @@
 
 #define REVISION        RESOURCE__KIND__STACK_REVISION
 #define WORDS_BYTES_MAX 512
+#define REQUESTS_MAX    16
 #define OVERHEAD_BYTES  1024 /* what the least revision costs the store, about */
 
 static const struct resource *next_revision(const struct store *s, const char *stack,
@@ -69,10 +73,9 @@ static const struct resource *made_in(const struct store *s, const char *stack, 
     return NULL;
 }
 
-static void amend(Change *c, const struct resource *r, const char *key, const char *value)
+/* Takes `about`. */
+static void amend(Change *c, const struct resource *r, json_t *about)
 {
-    json_t *about = stack_record_about(r);
-    json_object_set_new(about, key, json_string(value));
     Resource *o = stack_record_new(REVISION, r->id, r->o->name, about);
     field_set_bytes(&o->data, r->o->data.data, r->o->data.len);
     change_require_exists(c, OBJECT_KIND__OBJECT_RESOURCE, r->id);
@@ -83,8 +86,15 @@ void stack_revision_end(const struct store *s, const char *stack, struct id turn
                         const char *outcome, Change *c)
 {
     const struct resource *r = made_in(s, stack, id_text(turn).s);
-    if (r != NULL && (!is_good(r) || strcmp(outcome, "converged") == 0))
-        amend(c, r, "Outcome", outcome);
+    if (r == NULL)
+        return;
+    json_t *about = stack_record_about(r);
+    if (!is_good(r) || strcmp(outcome, "converged") == 0)
+        json_object_set_new(about, "Outcome", json_string(outcome));
+    if (json_get(about, "Request") != NULL)
+        json_object_set_new(json_inside(about, "Requests"), stack_text(about, "Request"),
+                            json_string(outcome));
+    amend(c, r, about);
 }
 
 void stack_revisions_sweep(const struct request *q, Change *c)
@@ -115,6 +125,7 @@ static json_t *row_of(const struct request *q, const struct resource *r)
     bool goes_on = id_parse(stack_text(row, "Turn"), &turn) && stack_turn_lives(q, turn);
     json_fill(row, "Outcome", json_string(goes_on ? "in progress" : "abandoned"));
     json_object_del(row, "Turn");
+    json_object_del(row, "Request");
     json_object_del(row, "Files");
     json_object_set_new(row, "Revision", json_integer((json_int_t)number_of(r)));
     json_object_set_new(row, "CreatedAt", json_string(time_rfc3339(r->o->created_at_ns).s));
@@ -228,6 +239,25 @@ static void on_recorded(struct request *q)
     stack_reply(q, 201, json_pack("{sI}", "Revision", (json_int_t)number_of(r)));
 }
 
+/* "Request" is the one that has the revision's turn. */
+static void note_request(json_t *about, const json_t *body)
+{
+    struct id id;
+    json_object_del(about, "Request");
+    if (!id_parse(stack_text(body, "Request"), &id))
+        return;
+    json_t *requests = json_inside(about, "Requests");
+    json_object_set_new(about, "Request", json_string(id_text(id).s));
+    json_object_set_new(requests, id_text(id).s, json_string(""));
+    const char *other;
+    json_t *unused;
+    void *next;
+    json_object_foreach_safe(requests, next, other,
+                             unused) if (json_object_size(requests) > REQUESTS_MAX &&
+                                         strcmp(other, id_text(id).s) != 0)
+        json_object_del(requests, other);
+}
+
 /* What changes nothing and wants the same is no new revision: it would push out one that tells. */
 static Change *record(const struct request *q, const json_t *body, const char *text, json_t *files)
 {
@@ -238,11 +268,15 @@ static Change *record(const struct request *q, const json_t *body, const char *t
         last = r;
     if (last != NULL && stack_text(body, "Changes")[0] == '\0' &&
         last->o->data.len == strlen(text) && memcmp(last->o->data.data, text, strlen(text)) == 0) {
-        amend(c, last, "Turn", turn);
+        json_t *about = stack_record_about(last);
+        json_object_set_new(about, "Turn", json_string(turn));
+        note_request(about, body);
+        amend(c, last, about);
         return c;
     }
     json_t *about = stack_signature(q, body);
     bool is_found = strcmp(stack_text(body, "Action"), "found") == 0;
+    note_request(about, body);
     copy_words(about, body, "Action");
     copy_words(about, body, "Changes");
     json_object_set(about, "Files", files);
@@ -287,6 +321,8 @@ static int check_room(const struct request *q, struct err *e)
 
 void stacks_record(struct request *q)
 {
+    if (repeat_is_answered(q, on_recorded))
+        return;
     CLEANUP(json_decrefp) json_t *body = stack_body(q, stack_revision_shape), *files = NULL;
     struct err e = {0};
     if (body == NULL)
@@ -311,6 +347,8 @@ static void on_forgotten(struct request *q)
 
 void stacks_forget(struct request *q)
 {
+    if (repeat_is_answered(q, on_forgotten))
+        return;
     static const Resource__Kind kinds[] = {REVISION, RESOURCE__KIND__STACK_TURN};
     const struct store *s = q->api->store;
     if (!stack_admit(q))

@@ -136,6 +136,8 @@ static void sweep(const struct request *q, Change *c)
 
 void stacks_turn_begin(struct request *q)
 {
+    if (repeat_is_answered(q, answer))
+        return;
     CLEANUP(json_decrefp) json_t *body = stack_body(q, stack_turn_shape);
     struct err e = {0};
     if (body == NULL)
@@ -191,6 +193,8 @@ static void on_ended(struct request *q)
 /* Also of one that is gone: who was superseded says so. */
 void stacks_turn_end(struct request *q)
 {
+    if (repeat_is_answered(q, on_ended))
+        return;
     const char *outcome = request_param(q, "outcome");
     struct err e;
     if (!admit_turn(q))

@@ -105,6 +105,8 @@ static void on_steered(struct request *q)
 
 static void steer(struct request *q, steer_fn edit)
 {
+    if (repeat_is_answered(q, on_steered))
+        return;
     uint64_t version;
     if (!request_version(q, "service", &version))
         return;

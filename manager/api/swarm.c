@@ -56,6 +56,8 @@ static void on_updated(struct request *q)
 
 void swarm_update(struct request *q)
 {
+    if (repeat_is_answered(q, on_updated))
+        return;
     uint64_t version;
     struct err e = {0};
     if (!request_version(q, "swarm", &version))

@@ -48,6 +48,16 @@ static void apply_change(struct store *s, uint64_t index, Change *c, struct verd
         remembered_add(&s->remembered, s->texts, request, rv, e.msg, index);
 }
 
+bool store_verdict(const struct store *s, struct id request, int *ret_code, uint64_t *ret_index)
+{
+    const struct verdict_row *known = remembered_find(&s->remembered, request);
+    if (known == NULL)
+        return false;
+    *ret_code = known->code;
+    *ret_index = known->index;
+    return true;
+}
+
 int store_apply(struct store *s, uint64_t index, const void *p, size_t n, struct verdicts *ret,
                 struct err *e)
 {

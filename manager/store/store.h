@@ -149,6 +149,9 @@ void store_set_proposer(struct store *s, struct proposer *p);
 
 /* Proposes `change` (takes it). `cb` may be NULL where the answer is in the events. */
 void store_update(struct store *s, Change *change, update_cb cb, void *arg);
+/* How the change with this request id has ended, and in which entry; false if it is not among the
+ * last STORE_VERDICTS_MAX. */
+bool store_verdict(const struct store *s, struct id request, int *ret_code, uint64_t *ret_index);
 /* Makes the reads that follow `cb` linearizable; many waiting readers share one. */
 void store_barrier(struct store *s, update_cb cb, void *arg);
 

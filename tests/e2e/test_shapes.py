@@ -167,7 +167,7 @@ def look(c, image, execs):
             ("/images/{}/json", "kept147", ""), ("/images/{}/history", "kept147", ""), ("/distribution/{}/json", image, ""),
             ("/containers/{}/top", "box147", ""), ("/containers/{}/changes", "box147", ""),
             ("/containers/{}/stats?stream=0&one-shot=1", "box147", ""), ("/swarm.v1/services/{}/explain", "web147", ""),
-            ("/swarm.v1/services/{}/history", "web147", ""),
+            ("/swarm.v1/services/{}/history", "web147", ""), ("/swarm.v1/request", "", ""),
             *(("/containers/{}/json", name, "") for name in ("box147", "ended147", "new147", of_task)),
             *(("/exec/{}/json", name, "") for name in execs)):
         c.ask("GET " + route, name, case=case)

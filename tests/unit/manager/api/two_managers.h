@@ -55,6 +55,7 @@ struct world {
 
     const char *auth;       /* X-Registry-Auth of the next requests; NULL: none */
     const char *client_key; /* and their API_CLIENT_HEADER */
+    const char *key;        /* and API_KEY_HEADER */
     int status;
     struct buf body;
     bool done;
@@ -334,6 +335,8 @@ static void ask(struct world *w, int i, const char *method, const char *target, 
     http_fields_add(&headers, "Content-Type", "application/json");
     http_fields_add(&headers, "X-Swarm-Request-Id", AN_ID);
     http_fields_add(&headers, "X-Swarm-Forwarded", "1");
+    if (w->key != NULL)
+        http_fields_add(&headers, API_KEY_HEADER, w->key);
     if (w->auth != NULL)
         http_fields_add(&headers, "X-Registry-Auth", w->auth);
     if (w->client_key != NULL)
