@@ -72,9 +72,12 @@ static bool is_unanswered(int rv, const struct response *r, const struct err *e,
     return says_one_of(why, on_the_way) || strstr(why->msg, "answered with status 50") != NULL;
 }
 
+/* Of those, the ones that say that nobody has had it in his hands. */
 static bool was_not_taken(const struct err *why)
 {
-    return why->code == ERR_NOT_LEADER && strstr(why->msg, "may have been made") == NULL;
+    static const char *const refusals[] = {"does not have a leader", "no answer from the leader",
+                                           "manager is starting", "no word from the swarm", NULL};
+    return says_one_of(why, refusals) && strstr(why->msg, "may have been made") == NULL;
 }
 
 /* 1: a leader answers, and knows of keys; 0: none answers yet. */
