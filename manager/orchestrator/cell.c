@@ -14,7 +14,9 @@
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update.h"
 #include "manager/store/job.h"
+#include "manager/store/relocation.h"
 #include "manager/store/rollout.h"
+#include "manager/store/shared.h"
 #include "proto/task_state.h"
 
 void cell_add(struct cell *cell, const struct task *t)
@@ -68,6 +70,12 @@ static enum node_fit fit_of(const struct deciding *d, const struct cell *cell, c
     return node_fit(store_node(d->store, t->node_id), t->spec->spec);
 }
 
+static bool is_proven(const struct service *svc, const struct task *t)
+{
+    const ServiceSpec *proven = rollout_proven_spec(svc->o);
+    return proven != NULL && task_spec_equal(t->spec->spec, proven->task);
+}
+
 /* Which of two live tasks is the better one to keep? */
 static bool is_better(const struct cell *cell, const struct task *a, const struct task *b)
 {
@@ -77,6 +85,9 @@ static bool is_better(const struct cell *cell, const struct task *a, const struc
     bool a_current = a->spec == cell->svc->spec, b_current = b->spec == cell->svc->spec;
     if (a_current != b_current)
         return a_current;
+    bool a_proven = is_proven(cell->svc, a), b_proven = is_proven(cell->svc, b);
+    if (a_proven != b_proven)
+        return a_proven;
     return a->state > b->state;
 }
 
@@ -116,6 +127,26 @@ static void settle_several(struct deciding *d, const struct cell *cell, const st
     v->acted = true;
 }
 
+/* A task, and the successor that somebody has asked for on another node. */
+static void settle_relocation(struct deciding *d, const struct cell *cell, const struct live *live,
+                              struct cell_view *v)
+{
+    char name[CELL_NAME_BYTES];
+    bool has_moved = live->newest->state == TASK_STATE__RUNNING;
+    int64_t end_ns = move_given_up_ns(cell->svc, live->newest);
+    v->live = has_moved ? live->newest : live->oldest;
+    if (!has_moved && d->now_ns < end_ns) {
+        deciding_wake_at(d, end_ns);
+        return;
+    }
+    log_info("%s: %s", cell_name(cell->svc, cell->key, name),
+             has_moved ? "runs on its new node -> stopped on the old one"
+                       : "has not come to run on its new node -> stays");
+    change_desire(d->change, (has_moved ? live->oldest : live->newest)->id, TASK_STATE__SHUTDOWN,
+                  has_moved ? NULL : "the move was given up");
+    v->acted = true;
+}
+
 /* In a step the proven spec stays whole: the old half of a pair is restarted like any task. */
 static void keep_pair(struct deciding *d, const struct cell *cell, struct cell_view *v)
 {
@@ -147,12 +178,25 @@ static void release(struct deciding *d, const struct cell *cell, struct cell_vie
     v->acted = true;
 }
 
+/* The task whose end has left the slot empty: the newest, unless it outlived successors that never
+ * took over. */
+static const struct task *last_to_end(const struct cell *cell)
+{
+    const struct task *last = cell->tasks[cell->n - 1];
+    for (size_t i = cell->n - 1; i > 0 && task_is_relocated(cell->tasks[i]); i--) {
+        const struct task *before = cell->tasks[i - 1];
+        if (restart_ended_by_itself(before) && before->status_at_ns > last->status_at_ns)
+            last = before;
+    }
+    return last;
+}
+
 /* No task is live where one should be. `lost`: what was, just lost its node. */
 static void replace(struct deciding *d, const struct cell *cell, enum node_fit lost,
                     TaskState desired, struct cell_view *v)
 {
     char name[CELL_NAME_BYTES];
-    const struct task *newest = cell->n > 0 ? cell->tasks[cell->n - 1] : NULL;
+    const struct task *newest = cell->n > 0 ? last_to_end(cell) : NULL;
     cell_name(cell->svc, cell->key, name);
     struct restart r = {.allowed = true};
     if (lost != NODE_FITS) {
@@ -169,7 +213,7 @@ static void replace(struct deciding *d, const struct cell *cell, enum node_fit l
                  newest->error[0] != '\0' ? ": " : "", newest->error,
                  r.not_before_ns > d->now_ns ? " after a delay" : "");
     }
-    r.after_ns = newest != NULL ? newest->created_at_ns : 0;
+    r.after_ns = newest != NULL ? cell->tasks[cell->n - 1]->created_at_ns : 0;
     task_new(d, cell->svc, cell->key, desired, &r);
     v->acted = true;
 }
@@ -183,6 +227,16 @@ static bool successor_has_ended(const struct deciding *d, const struct cell *cel
            newest->created_at_ns >= store_node(d->store, t->node_id)->o->updated_at_ns;
 }
 
+/* In a step the new half of a pair does not take the old one's place: keep_pair() sees to that. */
+static const struct task *successor_of(const struct cell *cell, const struct cell_view *v,
+                                       const struct task *t)
+{
+    const struct service *svc = cell->svc;
+    bool is_other_half = rollout_step(svc->o) != NULL && v->live != NULL &&
+                         v->live->spec == svc->spec && t->spec != svc->spec;
+    return is_other_half ? NULL : v->live;
+}
+
 /* Tasks that serve on where they may not stay (move.h) stop when their successor runs, or is waited
  * for no longer. */
 static void end_moves(struct deciding *d, const struct cell *cell, const struct cell_view *v)
@@ -192,9 +246,10 @@ static void end_moves(struct deciding *d, const struct cell *cell, const struct 
         enum node_fit fit = task_is_live(t) ? fit_of(d, cell, t) : NODE_FITS;
         if (!move_starts_first(cell->svc, t, fit))
             continue;
-        int64_t end_ns = move_end_ns(cell->svc, store_node(d->store, t->node_id), v->live);
-        bool is_replaced = v->live != NULL && v->live->state == TASK_STATE__RUNNING;
-        if (!is_replaced && !v->finished && d->now_ns < end_ns) {
+        const struct task *successor = successor_of(cell, v, t);
+        int64_t end_ns = move_end_ns(cell->svc, store_node(d->store, t->node_id), successor);
+        bool is_replaced = successor != NULL && successor->state == TASK_STATE__RUNNING;
+        if (!is_replaced && d->now_ns < end_ns) {
             deciding_wake_at(d, end_ns);
             continue;
         }
@@ -238,7 +293,14 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
             desired = TASK_STATE__READY; /* never two at once: release() */
         change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, node_fit_text(fit));
     }
-    if (live.n > 1)
+    if (live.n == 1 && task_is_relocated(live.best) && live.best->state < TASK_STATE__ASSIGNED) {
+        /* The slot needs a task now, on whichever node. */
+        change_desire(d->change, live.best->id, TASK_STATE__SHUTDOWN, "the move was given up");
+        live.n = 0;
+    }
+    if (live.n == 2 && move_is_asked_for(cell->svc, live.oldest, live.newest))
+        settle_relocation(d, cell, &live, &v);
+    else if (live.n > 1)
         settle_several(d, cell, &live, &v);
     else if (live.n == 1)
         v.live = live.best;
