@@ -12,6 +12,7 @@
 #include "cli/outage.h"
 #include "cli/query.h"
 #include "cli/spec.h"
+#include "cli/summary.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/units.h"
@@ -120,16 +121,18 @@ static char *task_name(const json_t *move)
 /* A line for people; with --json the event, with the members of `about`. Takes `words`. */
 static void tell(const struct run *r, const char *event, const json_t *about, char *words)
 {
-    if (opts_switch(r->o, "json")) {
-        CLEANUP(json_decrefp) json_t *line = json_pack("{ss}", "Event", event);
-        (void)json_object_update(line, (json_t *)about);
-        row_set(line, "Message", words);
-        (void)json_dumpf(line, r->a->out, JSON_COMPACT);
-    } else {
+    if (r->a->summary == NULL) {
         app_print_escaped(r->a->out, words);
+        (void)fputc('\n', r->a->out);
+        (void)fflush(r->a->out);
+    } else {
+        json_t *line = json_copy((json_t *)about);
+        row_set(line, "Message", words);
+        if (strcmp(event, "summary") == 0)
+            (void)json_object_update_new(r->a->summary, line);
+        else
+            summary_event(r->a, event, line);
     }
-    (void)fputc('\n', r->a->out);
-    (void)fflush(r->a->out);
     free(words);
 }
 
@@ -400,10 +403,9 @@ static const struct flag own[] = {
     {"delay", 0, FLAG_TEXT, "duration", "Pause before the next ones (1s)", "1s"},
     {"max-moves", 0, FLAG_TEXT, "uint", "No more than so many (0 = all)", "0"},
     {"timeout", 0, FLAG_TEXT, "duration", "Go on at most so long (1h; exit code 9)", "1h"},
-    {"json", 0, FLAG_SWITCH, NULL, "One JSON line for each event, and a summary", NULL},
     {0},
 };
-static const struct flag *const flags[] = {own, NULL};
+static const struct flag *const flags[] = {own, summary_flags, NULL};
 
 const struct command rebalance_commands[] = {
     {"", "rebalance", "[SERVICE...]", 0, ARGS_ANY, false, flags, rebalance,

@@ -41,6 +41,8 @@ bool retry_is_for(const struct request *r)
                                           "DELETE /swarm.v1/*"};
     CLEANUP(freep)
     char *line = xasprintf("%s %.*s", r->method, (int)strcspn(r->path, "?"), r->path);
+    if (fnmatch("POST /swarm.v1/services/*/move", line, 0) == 0) /* rebalance.c repeats it */
+        return false;
     for (size_t i = 0; i < ARRAY_SIZE(changes); i++)
         if (fnmatch(changes[i], line, 0) == 0)
             return true;

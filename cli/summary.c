@@ -58,6 +58,8 @@ const char *summary_outcome(int exit_code)
         return "conflict";
     case EXIT_PLACEMENT:
         return "no place";
+    case EXIT_ROLLED_BACK:
+        return "rolled back";
     case EXIT_TIMED_OUT:
         return "timed out";
     case EXIT_SUPERSEDED:
