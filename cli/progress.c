@@ -8,6 +8,9 @@
 #include "common/json.h"
 #include "common/mem.h"
 
+#define RENEWING                                                                                   \
+    "renewing" /* the state of a slot whose task runs with earlier secrets or configs */
+
 void progress_init(struct progress *p)
 {
     *p = (struct progress){.converged_since_ms = -1, .unplaced_since_ms = -1};
@@ -156,12 +159,17 @@ static void add_slot(struct progress *p, char *name, const struct slot_view *v)
 {
     bool given_up = p->job && is_given_up(v);
     const char *state = spec_text(given_up ? v->newest : v->current, "Status.State");
+    const char *why = v->why;
+    if (strcmp(state, "running") == 0 && json_is_true(spec_get(v->current, "Status.Renewing"))) {
+        state = RENEWING;
+        why = spec_text(v->current, "Status.Err");
+    }
     bool done = strcmp(state, p->job ? "complete" : "running") == 0;
     p->slots = xreallocarray(p->slots, p->n_slots + 1, sizeof(*p->slots));
     p->slots[p->n_slots++] =
         (struct progress_slot){.name = name,
                                .state = xstrdup(state),
-                               .why = !done && v->why[0] != '\0' ? xstrdup(v->why) : NULL,
+                               .why = !done && why[0] != '\0' ? xstrdup(why) : NULL,
                                .done = done};
     p->n_done += done;
     p->n_given_up += given_up;
@@ -368,6 +376,37 @@ static bool has_job_failed(struct progress *p, const json_t *service)
     return true;
 }
 
+char *progress_not_renewed(const struct progress *p)
+{
+    CLEANUP(buf_done) struct buf names = {0};
+    size_t n = 0;
+    for (const struct progress_slot *s = p->slots; s < p->slots + p->n_slots; s++)
+        if (strcmp(s->state, RENEWING) == 0 && n++ < PROGRESS_SLOTS_SHOWN)
+            buf_addf(&names, "%s%s", n > 1 ? ", " : "", s->name);
+    if (n > PROGRESS_SLOTS_SHOWN)
+        buf_addf(&names, " and %zu more", n - PROGRESS_SLOTS_SHOWN);
+    return n > 0 ? xasprintf("task%s %s", n > 1 ? "s" : "", buf_str(&names)) : NULL;
+}
+
+/* When all have answered, and one could not. */
+static bool has_renewal_failed(struct progress *p)
+{
+    const char *why = NULL;
+    for (const struct progress_slot *s = p->slots; s < p->slots + p->n_slots; s++) {
+        if (strcmp(s->state, RENEWING) != 0)
+            continue;
+        if (s->why == NULL)
+            return false;
+        why = why != NULL ? why : s->why;
+    }
+    if (why == NULL)
+        return false;
+    CLEANUP(freep) char *who = progress_not_renewed(p);
+    CLEANUP(freep) char *text = xasprintf("%s: %s", who, why);
+    set_message(p, text);
+    return true;
+}
+
 enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const json_t *service,
                                     const json_t *tasks, const json_t *nodes, bool want_rollback)
 {
@@ -397,6 +436,8 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
         p->converged_since_ms = -1;
         if (p->job && has_job_failed(p, service))
             return PROGRESS_JOB_FAILED;
+        if (has_renewal_failed(p))
+            return PROGRESS_NOT_RENEWED;
         /* An update that goes back by itself ends in a state of its own: that is the truth. */
         if (update_is_running(service) &&
             strcmp(spec_text(service, "Spec.UpdateConfig.FailureAction"), "rollback") == 0)

@@ -31,14 +31,15 @@ enum progress_verdict {
     PROGRESS_PAUSED,      /* the update, or the rollback, stopped half-way */
     PROGRESS_IMAGE,
     PROGRESS_PLACEMENT,
-    PROGRESS_JOB_FAILED, /* nothing more will run, and not all has completed */
-    PROGRESS_SUPERSEDED, /* somebody else's update has taken the place of ours */
-    PROGRESS_HELD,       /* the update is at a step that somebody has to promote */
+    PROGRESS_JOB_FAILED,  /* nothing more will run, and not all has completed */
+    PROGRESS_SUPERSEDED,  /* somebody else's update has taken the place of ours */
+    PROGRESS_NOT_RENEWED, /* a task that runs cannot take its new secrets or configs */
+    PROGRESS_HELD,        /* the update is at a step that somebody has to promote */
 };
 
 struct progress_slot {
     char *name;  /* "2" or, for a global service, the node's name */
-    char *state; /* "running", "preparing", ... "" if there is no task yet */
+    char *state; /* "running", "preparing", ..., "renewing"; "" if there is no task yet */
     char *why;   /* the last error, or NULL */
     bool done;
 };
@@ -65,6 +66,9 @@ struct progress {
 struct progress_screen {
     size_t columns, rows;
 };
+
+/* "tasks 2, 5", or nodes, that run with earlier secrets or configs; NULL: none. The caller's. */
+char *progress_not_renewed(const struct progress *p);
 
 void progress_init(struct progress *p);
 void progress_done(struct progress *p);

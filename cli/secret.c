@@ -306,12 +306,12 @@ const struct command secret_commands[] = {
     {"secret", "inspect", "SECRET [SECRET...]", 1, ARGS_ANY, false, inspect_flags, secret_inspect, "Show all that is known of secrets, but not what they hold"},
     {"secret", "ls", "", 0, 0, false, ls_flags, secret_ls, "List secrets"},
     {"secret", "rm", "SECRET [SECRET...]", 1, ARGS_ANY, false, no_flags, secret_rm, "Remove secrets that no service uses"},
-    {"secret", "set", "SECRET [FILE|-]", 1, 2, false, set_flags, secret_set, "Give a secret other data, or make it, and update the services that have it"},
+    {"secret", "set", "SECRET [FILE|-]", 1, 2, false, set_flags, secret_set, "Give a secret other data, or make it, and update or signal its services"},
     {"config", "create", "CONFIG FILE|-", 2, 2, false, config_create_flags, config_create, "Make a config of a file, or of what comes on standard input"},
     {"config", "inspect", "CONFIG [CONFIG...]", 1, ARGS_ANY, false, inspect_flags, config_inspect, "Show all that is known of configs"},
     {"config", "ls", "", 0, 0, false, ls_flags, config_ls, "List configs"},
     {"config", "rm", "CONFIG [CONFIG...]", 1, ARGS_ANY, false, no_flags, config_rm, "Remove configs that no service uses"},
-    {"config", "set", "CONFIG [FILE|-]", 1, 2, false, set_flags, config_set, "Give a config other data, or make it, and update the services that have it"},
+    {"config", "set", "CONFIG [FILE|-]", 1, 2, false, set_flags, config_set, "Give a config other data, or make it, and update or signal its services"},
     {0},
     /* clang-format on */
 };

@@ -110,6 +110,7 @@ static const struct {
     {PROGRESS_PLACEMENT, EXIT_PLACEMENT, "no place", "no node can run it"},
     {PROGRESS_JOB_FAILED, EXIT_JOB_FAILED, "failed", "the job did not complete"},
     {PROGRESS_SUPERSEDED, EXIT_SUPERSEDED, "superseded", "this update was superseded"},
+    {PROGRESS_NOT_RENEWED, EXIT_DEGRADED, "not renewed", "not all tasks have the new data"},
     {PROGRESS_HELD, EXIT_DONE, "held", ""},
 };
 
@@ -208,7 +209,14 @@ static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct pr
         if (verdict != PROGRESS_WAIT)
             return conclude(a, w, verdict, p);
         if (is_late) {
+            CLEANUP(freep) char *late = progress_not_renewed(p);
             w->outcome = "timed out";
+            if (late != NULL)
+                return err_set(
+                    e, ERR_TIMEOUT,
+                    "service %s: no word from %s about the new secrets or configs in the "
+                    "time that --timeout gave; it goes on in the background",
+                    w->name, late);
             return err_set(e, ERR_TIMEOUT,
                            "service %s: %zu of %zu tasks %s after the "
                            "time that --timeout gave; it goes on in the background",

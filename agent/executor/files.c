@@ -8,6 +8,7 @@
 #include "agent/secret/secrets.h"
 #include "common/buf.h"
 #include "common/mem.h"
+#include "proto/message.h"
 #include "proto/task_template.h"
 
 #define SECRETS_DIR "/run/secrets/"
@@ -29,6 +30,7 @@ void files_done(struct files *f)
     for (size_t i = 0; i < f->n; i++) {
         wipe_free(f->v[i].data, f->v[i].len);
         free(f->v[i].target);
+        file_reference__free_unpacked(f->v[i].ref, NULL);
     }
     free(f->v);
     *f = (struct files){0};
@@ -49,7 +51,7 @@ static int parse_owner(const char *text, uint32_t *ret)
 
 static int describe(struct file *f, const FileReference *ref, struct err *e)
 {
-    f->ref = ref;
+    f->ref = message_copy(&ref->base);
     f->mode = ref->mode;
     f->target = ref->target[0] == '/'
                     ? xstrdup(ref->target)
@@ -98,6 +100,17 @@ int files_collect(struct files *f, const struct secrets *s, const ContainerSpec 
     if (rv != 0)
         files_done(f);
     return rv;
+}
+
+struct container_mount files_mount(const struct file *f)
+{
+    return (struct container_mount){.type = MOUNT_FILE,
+                                    .target = f->target,
+                                    .data = f->data,
+                                    .data_len = f->len,
+                                    .data_uid = f->uid,
+                                    .data_gid = f->gid,
+                                    .data_mode = f->mode};
 }
 
 /* ---------------------------------------------------------------- templates */

@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/runtime/container_spec.h"
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 
@@ -20,7 +21,7 @@ struct resolve_node;
 struct secrets;
 
 struct file {
-    const FileReference *ref; /* the container spec's */
+    FileReference *ref; /* a copy of the container spec's */
     bool is_secret, is_template;
     char *target; /* absolute */
     uint8_t *data;
@@ -35,8 +36,7 @@ struct files {
 };
 
 /* Copies what the files of `c` hold; `f` is empty, and stays so unless 0 is returned. 1: a manager
- * has still to send one, `e` says which. ERR_NOT_FOUND: the swarm has one no more; ERR_INVALID.
- * `c` must outlive `f`. */
+ * has still to send one, `e` says which. ERR_NOT_FOUND: the swarm has one no more; ERR_INVALID. */
 int files_collect(struct files *f, const struct secrets *s, const ContainerSpec *c, struct err *e);
 
 /* Fills in those that are templates: {{.Task.Slot}}, {{env "PATH"}}, and with what other files of
@@ -44,6 +44,9 @@ int files_collect(struct files *f, const struct secrets *s, const ContainerSpec 
  * ms: for a worker. Pure but for `f`. */
 int files_fill(struct files *f, const struct executor_task *t, const struct resolve_node *node,
                const ContainerSpec *c, struct err *e);
+
+/* For the runtime; borrows from `f`. */
+struct container_mount files_mount(const struct file *f);
 
 void files_done(struct files *f);
 

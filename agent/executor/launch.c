@@ -87,13 +87,7 @@ static int make_mounts(struct launch *l, const ContainerSpec *c, char *const *mo
         if (make_mount(&l->mounts[i], c->mounts[i], mount_sources[i], e) < 0)
             return e != NULL ? e->code : ERR_INVALID;
     for (size_t i = 0; i < n_files; i++)
-        l->mounts[c->n_mounts + i] = (struct container_mount){.type = MOUNT_FILE,
-                                                              .target = files->v[i].target,
-                                                              .data = files->v[i].data,
-                                                              .data_len = files->v[i].len,
-                                                              .data_uid = files->v[i].uid,
-                                                              .data_gid = files->v[i].gid,
-                                                              .data_mode = files->v[i].mode};
+        l->mounts[c->n_mounts + i] = files_mount(&files->v[i]);
     l->spec.mounts = l->mounts;
     l->spec.mount_count = c->n_mounts + n_files;
     return 0;

@@ -130,7 +130,10 @@ static bool get_image(struct unit *u)
 static bool get_files(struct unit *u)
 {
     struct err e = {0};
-    int rv = files_collect(&u->files, u->runner->secrets, u->record.spec->spec->container, &e);
+    const ContainerSpec *c =
+        u->task->renewed_spec != NULL ? u->task->renewed_spec : u->record.spec->spec->container;
+    int rv = files_collect(&u->files, u->runner->secrets, c, &e);
+    u->renewals = u->task->renewals;
     if (rv < 0)
         undo(u, rv, &e);
     else if (rv > 0)
@@ -331,6 +334,7 @@ static void advance(struct unit *u)
     case UNIT_NETWORK:
         u->phase = UNIT_CREATED;
         prepare_free_scratch(u);
+        u->step->renewed = u->renewals;
         unit_answer(u, &u->step, 0, NULL);
         return;
     default:

@@ -188,6 +188,11 @@ static void on_secrets_come(void *arg)
             prepare_go_on(u);
 }
 
+static void x_on_renewal(struct executor *x)
+{
+    on_secrets_come(runner_of(x));
+}
+
 static void take_in_standalone(struct runner *r, const struct container_info *info)
 {
     const struct unit *u = unit_by_ref(r, info->id, NULL);
@@ -400,6 +405,8 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     r->executor = (struct executor){.prepare = x_prepare,
                                     .start = x_start,
                                     .wait = x_wait,
+                                    .renew = renew_begin,
+                                    .on_renewal = x_on_renewal,
                                     .shutdown = x_shutdown,
                                     .remove = x_remove,
                                     .adopt = x_adopt,

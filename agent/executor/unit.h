@@ -94,6 +94,7 @@ struct unit {
     bool was_pulled;
     char **layers;
     struct files files;
+    uint32_t renewals;        /* the task's, when they were collected */
     struct resolve_node node; /* as templates in files know it; for the worker */
     struct launch launch;
     char *note;
@@ -234,6 +235,9 @@ unit_cb prepare_on_step;             /* volumes or networks are done */
 void prepare_volumes(struct unit *u, enum volumes_mode mode, unit_cb *done);
 void prepare_free_scratch(struct unit *u); /* what only making it needs */
 char *prepare_read_resolv(void); /* the host's resolv.conf, the caller's to free; in a worker */
+
+/* renew.c */
+executor_step renew_begin;
 
 /* teardown.c: off the network, the container removed, its volumes released and those that were made
  * for it alone removed. `done` once, from the loop, unless the unit died; rv < 0 only with

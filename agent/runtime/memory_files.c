@@ -63,7 +63,8 @@ static int make_fs(const struct container_spec *spec, uint32_t id_base, int *ret
         return err_errno(e, errno, "open a tmpfs for files");
     /* Nothing of it reaches a disk by way of swap; before Linux 6.4 that cannot be asked for. */
     (void)sys_fsconfig(fs, FSCONFIG_SET_FLAG, "noswap", NULL, 0);
-    if (sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", size, 0) < 0 ||
+    if (sys_fsconfig(fs, FSCONFIG_SET_STRING, "source", MEMORY_FILES_SOURCE, 0) < 0 ||
+        sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", size, 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0700", 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
         return err_errno(e, errno, "make a tmpfs for files");
@@ -108,6 +109,8 @@ int memory_files_make(const struct container_spec *spec, uint32_t id_base, const
     int rv = make_fs(spec, id_base, &fs, e);
     if (rv < 0)
         return rv;
+    (void)sys_umount2(at, SYS_MNT_DETACH); /* a swarmd that was killed here has left both */
+    (void)rmdir(at);
     /* Before Linux 6.15 only a mount that is attached somewhere can be cloned. */
     if (mkdir(at, 0700) < 0 || sys_move_mount(fs, AT_FDCWD, at) < 0)
         return err_errno(e, errno, "attach a tmpfs at %s", at);

@@ -2,7 +2,8 @@
  *
  * All of one container's are in one tmpfs of just their size. When they are written it becomes
  * read-only for good: who may mount in the container cannot change that. Each file is mounted by
- * itself, and the tmpfs ends with the container. */
+ * itself, and the tmpfs ends with the container, or when swap.c has put another one's
+ * files in their place. */
 #ifndef AGENT_RUNTIME_MEMORY_FILES_H
 #define AGENT_RUNTIME_MEMORY_FILES_H
 
@@ -10,6 +11,8 @@
 
 #include "agent/runtime/container_spec.h"
 #include "common/err.h"
+
+#define MEMORY_FILES_SOURCE "swarm-files" /* of that tmpfs, in mountinfo */
 
 /* A detached mount for each MOUNT_FILE among the mounts of `spec`, at its place in `ret_fds`, and
  * -1 for the others; they are the caller's. On failure there are none. `private_dir` as in

@@ -44,6 +44,7 @@ struct runtime_options {
     /* Where a file system cannot be id-mapped, run with the host's user ids and a warning in the
      * log, instead of refusing. */
     bool userns_fallback_host;
+    bool files_on_top;   /* swap files as kernels before 6.5 must: swap.c */
     bool layers_by_path; /* mount layers by path even where descriptors work: older kernels' way */
 };
 
@@ -106,6 +107,13 @@ void runtime_name_address(struct runtime *rt, const char *id, const char *ip, ru
 /* Its /etc/resolv.conf says `text` (copied) from now on, also while it runs. */
 void runtime_set_resolv_conf(struct runtime *rt, const char *id, const char *text, runtime_cb cb,
                              void *arg);
+
+/* Other contents for MOUNT_FILE mounts that a living container was made with, by their targets;
+ * `files` is borrowed until `cb`. Each is the old one or the new one to who opens it, whole, and
+ * who has it open keeps the old. ERR_PRECONDITION if the container has made a target lead
+ * elsewhere; those before it have been swapped then. ERR_UNAVAILABLE: it is just ending. */
+void runtime_swap_files(struct runtime *rt, const char *id, const struct container_mount *files,
+                        size_t n, runtime_cb cb, void *arg);
 
 /* Lets a created container go. Fails with the step's own words ("exec /bin/nope: No such file or
  * directory"); it is EXITED then, with code 127 or 126 as a shell would give. */

@@ -1,10 +1,11 @@
-/* executor.h - what a task needs of whoever runs it: six verbs, and a broom.
+/* executor.h - what a task needs of whoever runs it: seven verbs, and a broom.
  *
  * The task machine decides *when*; an executor knows *how* (agent/executor: containers; a fake in
  * tests). It is all that agent/task knows of the rest of the agent.
  *
  *     prepare ─► start ─► wait          one after the other, each once the one before succeeded
  *        shutdown                       at any time, also while one of those is on its way
+ *        renew                          once it is prepared; also beside wait and shutdown
  *        remove                         when nothing is on its way
  *
  * A verb is given a task and a request, both the caller's, which live until the callback. The
@@ -36,6 +37,10 @@ struct executor_task {
     /* Address numbers on the networks of the swarm in its spec: proto/network_address.h. */
     const uint32_t *addresses;
     size_t n_addresses;
+    /* `spec` as it is after so many renewals, with other secrets and configs; NULL, 0: there was
+     * none. These two change whenever the loop turns: who needs them longer copies. */
+    const ContainerSpec *renewed_spec;
+    uint32_t renewals;
 };
 
 /* What an adopting agent finds of a task. */
@@ -54,7 +59,8 @@ struct executor_req {
     enum executor_found found; /* adopt */
     char container_id[EXECUTOR_CONTAINER_ID_CHARS + 1];
     pid_t pid;
-    int exit_code; /* wait */
+    uint32_t renewed; /* prepare, renew: the `renewals` whose files the container has */
+    int exit_code;    /* wait */
     bool oom_killed;
     PortConfig **ports; /* host-mode ports as bound; borrowed for the callback */
     size_t n_ports;
@@ -72,6 +78,12 @@ struct executor {
     /* Done when the container has ended by itself: exit_code, oom_killed. Fails if it became
      * unhealthy; it has been stopped then. */
     executor_step *wait;
+    /* Gives the container the files of `renewed_spec`, and then, if it runs, its renew_signal.
+     * ERR_UNAVAILABLE: not now. After any failure it may have some of them. */
+    executor_step *renew;
+    /* A task that is being prepared has another `renewed_spec`: it may be waiting for files that
+     * will not come any more. */
+    void (*on_renewal)(struct executor *x);
     /* Ends everything of the task: a step on its way comes back with ERR_CANCELED (a wait with its
      * result), the container gets its stop signal and, after its grace period, SIGKILL. The
      * callback comes when nothing runs any more, after that of the step. */

@@ -3,14 +3,16 @@
 
 #include <assert.h>
 
+#include "agent/task/status.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/message.h"
 #include "proto/task_state.h"
 
-#define MS_NS          INT64_C(1000000)
-#define WAIT_MS_MAX    (UINT64_C(3600) * 1000) /* a timer longer than this looks again */
-#define REMOVE_WAIT_MS 1000                    /* until a removal that failed is tried again */
+#define MS_NS             INT64_C(1000000)
+#define WAIT_MS_MAX       (UINT64_C(3600) * 1000) /* a timer longer than this looks again */
+#define REMOVE_WAIT_MS    1000                    /* until a removal that failed is tried again */
+#define RENEW_WAIT_MS     500                     /* the same for a renewal; it doubles */
+#define RENEW_WAIT_MS_MAX 60000
 
 struct task {
     struct list link;
@@ -20,7 +22,7 @@ struct task {
     void *arg;
 
     struct executor_task identity;
-    struct task_spec *spec;
+    struct task_spec *spec, *latest; /* as it came; as last renewed */
     TaskState state, desired;
     int64_t not_before_ns;
     bool forgotten;
@@ -29,6 +31,13 @@ struct task {
     struct executor_req step;
     bool step_running;
     char *not_prepared; /* why, until it may be told */
+
+    /* Beside the way: other secrets and configs. */
+    struct executor_req renewal;
+    bool renewal_running;
+    uint32_t renewal_begun; /* identity.renewals then */
+    struct timer renewal_timer;
+    uint64_t renewal_wait_ms;
 
     /* The way down: shutdown, then remove. */
     struct executor_req end;
@@ -39,86 +48,19 @@ struct task {
     TaskStatus status;    /* texts and ports are ours */
 };
 
-/* ---------------------------------------------------------------- specs */
-
-struct task_spec *task_spec_new(const AssignedSpec *spec)
-{
-    struct task_spec *s = xcalloc(1, sizeof(*s));
-    s->refs = 1;
-    s->spec = message_copy(&spec->base);
-    return s;
-}
-
-struct task_spec *task_spec_ref(struct task_spec *s)
-{
-    s->refs++;
-    return s;
-}
-
-void task_spec_unref(struct task_spec *s)
-{
-    if (s == NULL || --s->refs > 0)
-        return;
-    mem_wipe(s->spec->registry_auth, strlen(s->spec->registry_auth));
-    assigned_spec__free_unpacked(s->spec, NULL);
-    free(s);
-}
-
 /* ---------------------------------------------------------------- status */
-
-static void free_ports(TaskStatus *s)
-{
-    for (size_t i = 0; i < s->n_ports; i++)
-        port_config__free_unpacked(s->ports[i], NULL);
-    free(s->ports);
-    s->ports = NULL;
-    s->n_ports = 0;
-}
-
-static void copy_ports(TaskStatus *s, PortConfig *const *ports, size_t n)
-{
-    free_ports(s);
-    s->ports = n > 0 ? xcalloc(n, sizeof(*s->ports)) : NULL;
-    s->n_ports = n;
-    for (size_t i = 0; i < n; i++) {
-        PortConfig *c = s->ports[i] = xmalloc(sizeof(*c));
-        *c = *ports[i];
-        c->name = xstrdup(ports[i]->name);
-    }
-}
-
-static void set_text(char **at, const char *text)
-{
-    char *copy = xstrdup(text);
-    free(*at);
-    *at = copy;
-}
-
-static void status_init(TaskStatus *s)
-{
-    task_status__init(s);
-    s->message = xstrdup("");
-    s->error = xstrdup("");
-    s->container_id = xstrdup("");
-}
-
-static void status_done(TaskStatus *s)
-{
-    free(s->message);
-    free(s->error);
-    free(s->container_id);
-    free_ports(s);
-}
 
 /* What a step has brought to light. */
 static void take_results(struct task *t, const struct executor_req *req)
 {
     if (req->container_id[0] != '\0')
-        set_text(&t->status.container_id, req->container_id);
+        status_set_text(&t->status.container_id, req->container_id);
     if (req->pid != 0)
         t->status.pid = req->pid;
+    if (req->renewed != 0)
+        t->status.renewed = req->renewed;
     if (req->n_ports > 0)
-        copy_ports(&t->status, req->ports, req->n_ports);
+        status_copy_ports(&t->status, req->ports, req->n_ports);
 }
 
 char *task_exit_error(int exit_code, bool oom_killed)
@@ -133,7 +75,18 @@ char *task_exit_error(int exit_code, bool oom_killed)
 /* ---------------------------------------------------------------- making and ending */
 
 static void on_timer(struct timer *timer);
+static void on_renewal_timer(struct timer *timer);
 static void on_advance(struct defer *d);
+
+static void set_latest(struct task *t, uint32_t renewals, struct task_spec *spec)
+{
+    struct task_spec *old = t->latest;
+    t->latest = task_spec_ref(spec);
+    task_spec_unref(old);
+    t->identity.renewals = renewals;
+    t->identity.renewed_spec = renewals > 0 ? spec->spec->spec->container : NULL;
+    t->renewal_wait_ms = RENEW_WAIT_MS;
+}
 
 struct task *task_new(struct loop *loop, struct executor *executor, const struct task_ops *ops,
                       void *arg, const AssignedTask *a, struct task_spec *spec)
@@ -152,6 +105,8 @@ struct task *task_new(struct loop *loop, struct executor *executor, const struct
     t->identity.spec = spec->spec;
     t->identity.addresses = xmemdup(a->addresses, a->n_addresses * sizeof(*a->addresses));
     t->identity.n_addresses = a->n_addresses;
+    set_latest(t, a->renewals, spec);
+    timer_init(&t->renewal_timer, loop, on_renewal_timer);
     t->state = TASK_STATE__ASSIGNED;
     t->desired = a->desired;
     t->not_before_ns = a->not_before_ns;
@@ -170,7 +125,9 @@ void task_free(struct task *t)
     defer_cancel(&t->advance);
     list_remove(&t->link);
     status_done(&t->status);
+    timer_stop(&t->renewal_timer);
     task_spec_unref(t->spec);
+    task_spec_unref(t->latest);
     free((uint32_t *)t->identity.addresses);
     free(t->not_prepared);
     free(t);
@@ -190,8 +147,8 @@ static void task_move(struct task *t, TaskState to, const char *message, const c
     t->state = to;
     t->status.state = to;
     t->status.at_ns = loop_wall_ns(t->loop);
-    set_text(&t->status.message, message);
-    set_text(&t->status.error, error);
+    status_set_text(&t->status.message, message);
+    status_set_text(&t->status.error, error);
     t->ops->on_status(t->arg, t);
 }
 
@@ -206,6 +163,7 @@ static void task_fail(struct task *t, const char *why)
 static void on_step_done(struct executor_req *req, int rv, const struct err *e);
 static void on_adopted(struct executor_req *req, int rv, const struct err *e);
 static void on_end_done(struct executor_req *req, int rv, const struct err *e);
+static void on_renewed(struct executor_req *req, int rv, const struct err *e);
 
 static const struct executor *verbs_of(const struct task *t)
 {
@@ -255,6 +213,26 @@ static bool must_wind_down(const struct task *t)
     return t->forgotten || t->desired > TASK_STATE__COMPLETE;
 }
 
+static bool is_renewed(const struct task *t)
+{
+    return !t->renewal_running &&
+           (t->identity.renewals == 0 || t->status.renewed == t->identity.renewals);
+}
+
+/* Not while it is STARTING: a program that is not up yet may not know the signal, and die of it. */
+static void renew_if_due(struct task *t)
+{
+    bool may =
+        t->state == TASK_STATE__RUNNING || (t->state == TASK_STATE__READY && !t->step_running);
+    if (!may || is_renewed(t) || t->renewal_running || timer_running(&t->renewal_timer) ||
+        t->not_prepared != NULL || must_wind_down(t))
+        return;
+    t->renewal_running = true;
+    t->renewal_begun = t->identity.renewals;
+    t->renewal = (struct executor_req){.cb = on_renewed};
+    t->executor->renew(t->executor, &t->identity, &t->renewal);
+}
+
 /* The way down, from wherever it was: what runs is stopped, then it is said, then, if nobody wants
  * to know of the task any more, it is removed. */
 static void wind_down(struct task *t)
@@ -265,7 +243,7 @@ static void wind_down(struct task *t)
         begin_end(t, verbs_of(t)->shutdown);
         return;
     }
-    if (t->step_running)
+    if (t->step_running || t->renewal_running)
         return; /* it has been told, and is about to come back */
     if (!task_state_is_over(t->state))
         task_move(t, TASK_STATE__SHUTDOWN, "shutdown", "");
@@ -303,14 +281,16 @@ static void task_advance(struct task *t)
         task_move(t, TASK_STATE__READY, "prepared", "");
         /* fall through */
     case TASK_STATE__READY:
-        if (t->desired < TASK_STATE__RUNNING || !is_due(t))
-            return; /* a rolling update or a restart delay holds us here */
+        renew_if_due(t);
+        if (t->desired < TASK_STATE__RUNNING || !is_due(t) || !is_renewed(t))
+            return; /* a rolling update, a restart delay or a renewal holds us here */
         task_move(t, TASK_STATE__STARTING, "starting", "");
         begin(t, verbs_of(t)->start);
         return;
     case TASK_STATE__STARTING: /* start() came back: started and, if it has a check, healthy */
         task_move(t, TASK_STATE__RUNNING, "started", "");
         begin(t, verbs_of(t)->wait);
+        renew_if_due(t);
         return;
     case TASK_STATE__RUNNING: { /* wait() came back: the container has ended */
         CLEANUP(freep) char *error = task_exit_error(t->status.exit_code, t->step.oom_killed);
@@ -360,6 +340,44 @@ static void on_end_done(struct executor_req *req, int rv, const struct err *e)
     task_advance(t);
 }
 
+/* What runs goes on with the files it has, and says why; what does not yet is rejected. */
+static void tell_not_renewed(struct task *t, const struct err *e)
+{
+    CLEANUP(freep) char *why = xasprintf("secrets and configs not renewed: %s", e->msg);
+    if (t->state == TASK_STATE__READY) {
+        t->not_prepared = STEAL(why);
+    } else if (strcmp(why, t->status.error) != 0) {
+        log_warn("task %s: %s -> trying again", id_text(t->identity.id).s, why);
+        status_set_text(&t->status.error, why);
+        t->ops->on_status(t->arg, t);
+    }
+}
+
+static void on_renewed(struct executor_req *req, int rv, const struct err *e)
+{
+    struct task *t = CONTAINER_OF(req, struct task, renewal);
+    bool matters = !must_wind_down(t) && !task_state_is_over(t->state);
+    t->renewal_running = false;
+    if (matters && rv == 0) {
+        log_info("task %s: has other secrets or configs now", id_text(t->identity.id).s);
+        t->status.renewed = req->renewed;
+        status_set_text(&t->status.error, "");
+        t->ops->on_status(t->arg, t);
+    } else if (matters && t->renewal_begun == t->identity.renewals) { /* else the next is due */
+        if (rv != ERR_UNAVAILABLE)
+            tell_not_renewed(t, e);
+        timer_start(&t->renewal_timer, t->renewal_wait_ms);
+        if (rv != ERR_UNAVAILABLE && t->renewal_wait_ms < RENEW_WAIT_MS_MAX)
+            t->renewal_wait_ms *= 2;
+    }
+    defer_call(&t->advance);
+}
+
+static void on_renewal_timer(struct timer *timer)
+{
+    defer_call(&CONTAINER_OF(timer, struct task, renewal_timer)->advance);
+}
+
 static void on_timer(struct timer *timer)
 {
     task_advance(CONTAINER_OF(timer, struct task, timer));
@@ -372,6 +390,8 @@ static void on_advance(struct defer *d)
     struct task *t = CONTAINER_OF(d, struct task, advance);
     if (!t->step_running || must_wind_down(t))
         task_advance(t);
+    else
+        renew_if_due(t);
 }
 
 void task_begin(struct task *t)
@@ -389,6 +409,19 @@ void task_want(struct task *t, TaskState desired, int64_t not_before_ns)
     t->not_before_ns = not_before_ns;
     if (!was_winding_down)
         timer_stop(&t->timer); /* it was not_before's */
+    defer_call(&t->advance);
+}
+
+void task_renew(struct task *t, uint32_t renewals, struct task_spec *spec)
+{
+    if (renewals == t->identity.renewals || verbs_of(t) != t->executor)
+        return;
+    set_latest(t, renewals, spec);
+    timer_stop(&t->renewal_timer);
+    if (t->state == TASK_STATE__RUNNING)
+        status_set_text(&t->status.error, ""); /* as the managers have */
+    if (t->state <= TASK_STATE__READY && t->step_running)
+        t->executor->on_renewal(t->executor);
     defer_call(&t->advance);
 }
 
@@ -410,10 +443,12 @@ void task_adopt(struct task *t, const TaskStatus *status)
     t->status.at_ns = status->at_ns;
     t->status.pid = status->pid;
     t->status.exit_code = status->exit_code;
-    set_text(&t->status.message, status->message);
-    set_text(&t->status.error, status->error);
-    set_text(&t->status.container_id, status->container_id);
-    copy_ports(&t->status, status->ports, status->n_ports);
+    status_set_text(&t->status.message, status->message);
+    t->status.renewed = status->renewed;
+    if (t->state != TASK_STATE__RUNNING) /* else it is of a renewal, which is tried again */
+        status_set_text(&t->status.error, status->error);
+    status_set_text(&t->status.container_id, status->container_id);
+    status_copy_ports(&t->status, status->ports, status->n_ports);
 
     assert(!t->step_running);
     t->step_running = true;
@@ -467,6 +502,7 @@ static void on_adopted(struct executor_req *req, int rv, const struct err *e)
                   "task: the container went down with its host");
     } else if (step != NULL) {
         begin(t, step);
+        renew_if_due(t);
     } else {
         task_advance(t);
     }
@@ -502,6 +538,7 @@ AssignedTask task_assigned(const struct task *t)
     a.spec_version = t->spec->spec->spec_version;
     a.slot = t->identity.slot;
     a.desired = t->desired;
+    a.renewals = t->identity.renewals;
     a.not_before_ns = t->not_before_ns;
     a.addresses = (uint32_t *)t->identity.addresses;
     a.n_addresses = t->identity.n_addresses;
@@ -510,7 +547,7 @@ AssignedTask task_assigned(const struct task *t)
 
 struct task_spec *task_spec_of(const struct task *t)
 {
-    return task_spec_ref(t->spec);
+    return task_spec_ref(t->latest);
 }
 
 struct list *task_link(struct task *t)

@@ -52,6 +52,10 @@ void task_adopt(struct task *t, const TaskStatus *status);
 
 /* What the leader wants now. A desired state never falls; a lower one is ignored. */
 void task_want(struct task *t, TaskState desired, int64_t not_before_ns);
+/* Its spec has other secrets and configs, for the `renewals`th time; the same count is no news.
+ * Takes a reference. It gets them before it starts, or when it is RUNNING. Why that fails is the
+ * error of its status; it is tried again until it works. */
+void task_renew(struct task *t, uint32_t renewals, struct task_spec *spec);
 /* Wound down, removed, then on_gone(). */
 void task_forget(struct task *t);
 
@@ -61,7 +65,7 @@ TaskState task_desired(const struct task *t);
 bool task_is_forgotten(const struct task *t);
 /* As the leader gave it, for the file; borrows from the task. */
 AssignedTask task_assigned(const struct task *t);
-/* Its spec, with a reference for the caller. */
+/* Its spec, as last renewed, with a reference for the caller. */
 struct task_spec *task_spec_of(const struct task *t);
 struct list *task_link(struct task *t); /* for the owner's list; task_of_link() is the way back */
 struct task *task_of_link(struct list *link);

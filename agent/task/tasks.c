@@ -36,10 +36,12 @@ struct tasks {
 static void put_task(struct tasks *ts, struct task *t)
 {
     AssignedTask now = task_assigned(t);
-    AssignedSpec spec = *task_identity(t)->spec;
+    struct task_spec *latest = task_spec_of(t);
+    AssignedSpec spec = *latest->spec;
     if (task_status(t)->state >= TASK_STATE__READY)
         spec.registry_auth = (char *)"";
     task_files_put_task(ts->files, task_identity(t)->id, &now, &spec);
+    task_spec_unref(latest);
 }
 
 static void on_status(void *arg, struct task *t)
@@ -200,11 +202,12 @@ static void add_assigned(struct tasks *ts, const AssignedTask *a, struct task_sp
     task_begin(t);
 }
 
-static void change(struct tasks *ts, struct task *t, const AssignedTask *a)
+static void change(struct tasks *ts, struct task *t, const AssignedTask *a, struct task_spec *spec)
 {
-    TaskState was = task_desired(t);
+    AssignedTask was = task_assigned(t);
+    task_renew(t, a->renewals, spec);
     task_want(t, a->desired, a->not_before_ns);
-    if (task_desired(t) != was)
+    if (task_desired(t) != was.desired || a->renewals != was.renewals)
         put_task(ts, t);
 }
 
@@ -272,7 +275,7 @@ static void take(struct tasks *ts, const Assignments *a, const struct map *specs
         if (t == NULL)
             add_assigned(ts, a->tasks[i], spec);
         else
-            change(ts, t, a->tasks[i]);
+            change(ts, t, a->tasks[i], spec);
     }
     for (size_t i = 0; i < a->n_removed; i++) {
         struct task *t = find(ts, &a->removed[i]);

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/login.h"
 #include "manager/store/rollout.h"
+#include "manager/store/versions.h"
 #include "proto/message.h"
 
 /* What a container has anyway: who drops ALL adds some of these again. */
@@ -65,6 +66,21 @@ int confine_check_service(const Service *o, struct err *e)
     const ServiceSpec *proven = rollout_is_open(o) ? rollout_proven_spec(o) : NULL;
     int rv = confine_check(o->spec, e);
     return rv == 0 && proven != NULL ? confine_check(proven, e) : rv;
+}
+
+int confine_check_file(const struct store *s, Resource__Kind kind, const char *name, struct err *e)
+{
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc)) {
+        const Service *o = svc->o;
+        const ServiceSpec *proven = rollout_is_open(o) ? rollout_proven_spec(o) : NULL;
+        bool has_it = versions_is_followed(s, o->spec->task, kind, name) ||
+                      (proven != NULL && versions_is_followed(s, proven->task, kind, name));
+        if (has_it && !service_is_deleted(svc) && confine_check_service(o, e) < 0)
+            return err_wrap(e, "%s %s is in use",
+                            kind == RESOURCE__KIND__SECRET ? "secret" : "config", name);
+    }
+    return 0;
 }
 
 void confine_login(Service *next, const Service *old)

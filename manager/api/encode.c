@@ -9,12 +9,13 @@
 #include "common/mem.h"
 #include "common/x509.h"
 #include "manager/api/spec.h"
-#include "manager/api/stack.h"
 #include "manager/api/swarm_spec.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
+#include "manager/store/renewal.h"
 #include "manager/store/rollout.h"
 #include "manager/store/roots.h"
+#include "manager/store/versions.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
 
@@ -191,6 +192,8 @@ static void encode_task_status(struct json_writer *w, const struct task *t, cons
     jw_key_string(w, "State", task_state_name(task_state(t)));
     jw_opt_string(w, "Message", t->message);
     jw_opt_string(w, "Err", t->error[0] == '\0' && trouble != NULL ? trouble : t->error);
+    if (renewal_is_pending(t))
+        jw_key_bool(w, "Renewing", true);
     if (t->container_id[0] != '\0') {
         jw_key_object(w, "ContainerStatus");
         jw_key_string(w, "ContainerID", t->container_id);
@@ -355,7 +358,7 @@ void encode_resource(struct json_writer *w, const struct resource *r)
     jw_key_object(w, "Spec");
     jw_key_string(w, "Name", o->name);
     jw_key_values(w, "Labels", o->labels, o->n_labels);
-    if (o->kind == RESOURCE__KIND__CONFIG && !stack_file_is_earlier(o))
+    if (o->kind == RESOURCE__KIND__CONFIG && !versions_is_earlier(o))
         encode_base64(w, "Data", o->data);
     static const char *const kept[] = {"Driver", "Templating"};
     for (size_t i = 0; i < ARRAY_SIZE(kept); i++)

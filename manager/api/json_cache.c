@@ -158,8 +158,8 @@ const char *json_cache_task_spec(struct json_cache *t, const struct task *task)
 {
     struct key key = {.kind = 't', .id = task->spec->service_id};
     const struct service *svc = store_task_service(t->store, task);
-    /* An older version's text never changes; the current one's is the service's own. */
-    uint64_t generation = svc->spec == task->spec ? svc->generation : 0;
+    /* An older version's text changes only by a renewal; the current one's is the service's own. */
+    uint64_t generation = svc->spec == task->spec ? svc->generation : task->spec->hash;
     memcpy(key.version, &task->spec->version, sizeof(key.version));
     const char *text = find(t, &key, generation);
     return text != NULL ? text : keep(t, &key, generation, template_text(svc, task->spec));

@@ -176,6 +176,22 @@ static int read_tcp(const char *value, ServiceSpec *o, struct err *e)
     return read_probe(PROBE_TCP, value, o, e);
 }
 
+/* Those by which programs are told to read their files again; "none": it looks by itself. */
+static int read_signal(const char *value, ServiceSpec *o, struct err *e)
+{
+    static const char *const known[] = {"SIGHUP",  "SIGUSR1",  "SIGUSR2", "SIGINT",
+                                        "SIGQUIT", "SIGWINCH", "none"};
+    for (size_t i = 0; i < ARRAY_SIZE(known); i++) {
+        if (strcmp(value, known[i]) == 0) {
+            field_set(&o->task->container->renew_signal, value);
+            return 0;
+        }
+    }
+    return err_set(
+        e, ERR_INVALID,
+        "\"%s\" is not one of SIGHUP, SIGUSR1, SIGUSR2, SIGINT, SIGQUIT, SIGWINCH and none", value);
+}
+
 /* clang-format off */
 static const struct label {
     const char *key; /* one that ends in a dot stands for all that begin so */
@@ -185,6 +201,7 @@ static const struct label {
     {"swarm.health.http",     false, read_http},
     {"swarm.health.tcp",      false, read_tcp},
     {"swarm.port.",           true,  NULL}, /* ports.h */
+    {"swarm.secret.signal",   false, read_signal},
     {"swarm.update.deadline", false, read_deadline},
     {"swarm.update.gate",     false, read_gate},
     {"swarm.update.steps",    false, read_steps},

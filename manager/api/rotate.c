@@ -7,7 +7,8 @@
  * It says how things shall be, so it may be sent again: data that a version has already make no new
  * one (store/versions.h), and a service is updated if it has another, be it after a rollback.
  * Labels are added to those that are there; the template driver stays unless one is named.
- * "Rolls": the outcome is still to be waited for, of the update that "Replaces" that version. */
+ * "Rolls": the outcome is still to be waited for, of the update that "Replaces" that version,
+ * or, with 0 there, of tasks that take the data as they run (store/renewal.h). */
 #include <openssl/crypto.h>
 #include <string.h>
 
@@ -20,6 +21,7 @@
 #include "manager/api/resources.h"
 #include "manager/api/shape.h"
 #include "manager/api/subject.h"
+#include "manager/store/renewal.h"
 #include "manager/store/rollout.h"
 #include "manager/store/versions.h"
 
@@ -64,21 +66,12 @@ static bool has_other(const struct target *t, const ServiceSpec *spec)
 /* Of the services that have any version. */
 static const struct service *next_user(const struct target *t, const struct service *after)
 {
-    struct target any = *t;
-    any.id = (struct id){0};
     do
         after = store_next_service(t->store, after);
-    while (after != NULL && (service_is_deleted(after) || !has_other(&any, after->o->spec)));
+    while (after != NULL &&
+           (service_is_deleted(after) ||
+            !versions_is_followed(t->store, after->o->spec->task, t->kind, t->name)));
     return after;
-}
-
-/* Asked before data are compared, and of all users: a refusal says nothing about them. */
-static int check_role(const struct request *q, const struct target *t, struct err *e)
-{
-    for (const struct service *svc = next_user(t, NULL); svc != NULL; svc = next_user(t, svc))
-        if (q->role != ROLE_ADMIN && confine_check_service(svc->o, e) < 0)
-            return err_wrap(e, "%s %s is in use", word_of(t->kind), t->name);
-    return 0;
 }
 
 /* ---------------------------------------------------------------- the version */
@@ -241,6 +234,17 @@ static bool rolls(const struct target *t, const Service *o)
            (has_other(t, o->previous_spec) || has_other(t, o->proven_spec));
 }
 
+static bool renews(const struct target *t, const struct service *svc)
+{
+    if (!renewal_is_asked(svc->o->spec->task))
+        return false;
+    for (const struct task *task = store_service_tasks(t->store, svc); task != NULL;
+         task = store_next_of_service(t->store, task))
+        if (renewal_is_pending(task))
+            return true;
+    return false;
+}
+
 static bool has_latecomer(const struct target *t)
 {
     for (const struct service *svc = next_user(t, NULL); svc != NULL; svc = next_user(t, svc))
@@ -258,27 +262,38 @@ static void write_services(struct json_writer *w, const struct target *t)
         jw_begin(w, '{');
         jw_key_string(w, "ID", id_text(svc->id).s);
         jw_key_string(w, "Name", svc->o->spec->name);
-        jw_key_bool(w, "Rolls", does_roll);
+        jw_key_bool(w, "Rolls", does_roll || renews(t, svc));
         jw_key_uint(w, "Replaces", does_roll ? svc->o->update_status->replaces_version : 0);
         jw_end(w, '}');
     }
     jw_end(w, ']');
 }
 
+/* What bears the name, if it has the data that were sent; NULL after answering. Another request may
+ * have come between our change and this moment, the more so when a leader has gone meanwhile. */
+static const struct resource *find_set(struct request *q)
+{
+    struct err e;
+    Resource *wanted = take_wanted(q);
+    if (wanted == NULL)
+        return NULL;
+    const struct resource *r = store_resource_named(q->api->store, wanted->kind, wanted->name);
+    if (r == NULL || !has_same_data(r->o, wanted)) {
+        err_set(&e, ERR_CONFLICT, "%s %s was set, and somebody else has %s since",
+                word_of(wanted->kind), wanted->name, r == NULL ? "removed it" : "set it again");
+        reply_error(q, &e);
+        r = NULL;
+    }
+    message_wipe_free(wanted);
+    return r;
+}
+
 static void answer(struct request *q, bool is_changed)
 {
-    CLEANUP(json_decrefp) json_t *body = request_json(q);
     struct json_writer w = {0};
-    struct err e;
-    if (body == NULL)
+    const struct resource *r = find_set(q);
+    if (r == NULL)
         return;
-    const struct resource *r = present_one(q, body);
-    if (r == NULL) {
-        err_set(&e, ERR_CONFLICT, "the %s was set, and has been removed since",
-                word_of(kind_asked(q)));
-        reply_error(q, &e);
-        return;
-    }
     const struct target t = {q->api->store, r->o->kind, r->o->name, r->id};
     /* Made with the old version while our change was on its way. */
     if (!q->tried && q->choices < REQUEST_CHOICES_MAX && !q->api->closing && has_latecomer(&t)) {
@@ -317,7 +332,8 @@ static void set(struct request *q)
     struct target t = {.store = q->api->store, .kind = wanted->kind, .name = wanted->name};
     Change *c = change_new(loop_wall_ns(q->api->loop));
     subject_set(q, t.name, (ProtobufCBinaryData){0});
-    int rv = check_role(q, &t, &e);
+    /* Before data are compared: a refusal says nothing about them. */
+    int rv = q->role != ROLE_ADMIN ? confine_check_file(t.store, t.kind, t.name, &e) : 0;
     if (rv == 0) {
         t.id = put_version(q, c, wanted);
         rv = put_services(q, c, &t, &e);

@@ -66,16 +66,12 @@ bool stack_turn_lives(const struct request *q, struct id turn);
 
 /* ---- stack_files.c: a secret or config that has given its name to another is NAME@VERSION. */
 
-bool stack_file_is_earlier(const Resource *o);
-bool stack_file_is_in(const ServiceSpec *spec, struct id id); /* `spec` may be NULL */
 /* Of the versions of `name` the one that `file`, of a wanted, means; the present one first. */
 const struct resource *stack_file_find(const struct store *s, Resource__Kind kind, const char *name,
                                        const json_t *file);
 /* May `present`, which may be NULL, lose its name? ERR_PRECONDITION: it is not of q's stack.
  * ERR_DENIED: a service has it that q's role may not change (confine.h). */
 int stack_file_check_retire(const struct request *q, const struct resource *present, struct err *e);
-/* Removes the stack's earlier versions that no revision and no service has. */
-void stack_files_sweep(const struct store *s, const char *stack, Change *c);
 
 /* ---- stack_revisions.c */
 

@@ -3,11 +3,9 @@
  *     POST   files?kind=secret&name=NAME  {"Name", "Labels", "Templating", "Data" or "From"}
  *     DELETE files?kind=secret&name=NAME
  *
- * Data never change, for tasks and agents know them by id. The name moves: who had it becomes
- * NAME@VERSION, which no client could have chosen, and is there for the tasks that have it and for
- * a rollback. That gives the name back, so that no old data passes through a client. An earlier
- * version keeps the stack's label: `docker stack rm` removes it, too. */
-#include <inttypes.h>
+ * The name moves as store/versions.h says. A rollback gives it back, so that no old data passes
+ * through a client. An earlier version keeps the stack's label: `docker stack rm` removes it, too.
+ * Else it goes as any other does (manager/collector.h). */
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 
@@ -18,12 +16,7 @@
 #include "manager/api/resources.h"
 #include "manager/api/shape.h"
 #include "manager/api/stack.h"
-
-bool stack_file_is_earlier(const Resource *o)
-{
-    return (o->kind == RESOURCE__KIND__SECRET || o->kind == RESOURCE__KIND__CONFIG) &&
-           strchr(o->name, '@') != NULL;
-}
+#include "manager/store/versions.h"
 
 static bool is_meant(const struct resource *r, const json_t *file)
 {
@@ -46,26 +39,13 @@ const struct resource *stack_file_find(const struct store *s, Resource__Kind kin
         return r;
     for (r = stack_next_record(s, kind, name, NULL); r != NULL;
          r = stack_next_record(s, kind, name, r))
-        if (stack_file_is_earlier(r->o) && is_meant(r, file))
+        if (versions_is_earlier(r->o) && is_meant(r, file))
             return r;
     return NULL;
 }
 
-bool stack_file_is_in(const ServiceSpec *spec, struct id id)
-{
-    const ContainerSpec *c = spec != NULL ? spec->task->container : NULL;
-    for (size_t i = 0; c != NULL && i < c->n_secrets; i++)
-        if (id_equal(field_id(c->secrets[i]->id), id))
-            return true;
-    for (size_t i = 0; c != NULL && i < c->n_configs; i++)
-        if (id_equal(field_id(c->configs[i]->id), id))
-            return true;
-    return false;
-}
-
 int stack_file_check_retire(const struct request *q, const struct resource *present, struct err *e)
 {
-    const struct store *s = q->api->store;
     if (present == NULL)
         return 0;
     if (strcmp(stack_of(present->o->labels, present->o->n_labels), q->word) != 0)
@@ -74,54 +54,10 @@ int stack_file_check_retire(const struct request *q, const struct resource *pres
             "%s is there with other data, and is not of stack %s: give it another `name` in "
             "the compose file, or declare it as external",
             present->o->name, q->word);
-    if (q->role == ROLE_ADMIN)
-        return 0;
-    /* The label proves nothing, for the role may set it. The admin's next deploy would look the
-     * name up, and hand whatever has it then to a container that is root on its host. */
-    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
-         svc = store_next_service(s, svc))
-        if (!service_is_deleted(svc) && stack_file_is_in(svc->o->spec, present->id) &&
-            confine_check(svc->o->spec, e) < 0)
-            return err_wrap(e, "%s is in use", present->o->name);
-    return 0;
-}
-
-static void note_files(json_t *used, const ServiceSpec *spec)
-{
-    const ContainerSpec *c = spec != NULL ? spec->task->container : NULL;
-    for (size_t i = 0; c != NULL && i < c->n_secrets; i++)
-        json_object_set_new(used, id_text(field_id(c->secrets[i]->id)).s, json_true());
-    for (size_t i = 0; c != NULL && i < c->n_configs; i++)
-        json_object_set_new(used, id_text(field_id(c->configs[i]->id)).s, json_true());
-}
-
-static json_t *files_in_use(const struct store *s, const char *stack)
-{
-    const Resource__Kind kind = RESOURCE__KIND__STACK_REVISION;
-    json_t *used = json_object();
-    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
-         svc = store_next_service(s, svc)) {
-        note_files(used, svc->o->spec);
-        note_files(used, svc->o->previous_spec);
-        note_files(used, svc->o->proven_spec);
-    }
-    for (const struct resource *r = stack_next_record(s, kind, stack, NULL); r != NULL;
-         r = stack_next_record(s, kind, stack, r)) {
-        CLEANUP(json_decrefp) json_t *about = stack_record_about(r);
-        json_object_update(used, json_get(about, "Files"));
-    }
-    return used;
-}
-
-void stack_files_sweep(const struct store *s, const char *stack, Change *c)
-{
-    CLEANUP(json_decrefp) json_t *used = files_in_use(s, stack);
-    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
-         r = store_next_resource(s, r))
-        if (stack_file_is_earlier(r->o) &&
-            strcmp(stack_of(r->o->labels, r->o->n_labels), stack) == 0 &&
-            json_object_get(used, id_text(r->id).s) == NULL)
-            change_remove_resource(c, r->id);
+    /* The label proves nothing, for the role may set it. */
+    return q->role == ROLE_ADMIN
+               ? 0
+               : confine_check_file(q->api->store, present->o->kind, present->o->name, e);
 }
 
 /* ---------------------------------------------------------------- the routes */
@@ -144,15 +80,6 @@ static int check_query(const struct request *q, struct err *e)
         name == NULL || strchr(name, '@') != NULL)
         return err_set(e, ERR_INVALID, "kind must be secret or config, and name the name of one");
     return 0;
-}
-
-static void retire(Change *c, const struct resource *r)
-{
-    CLEANUP(freep) char *name = xasprintf("%s@%" PRIu64, r->o->name, r->o->version);
-    Resource *o = message_copy(&r->o->base);
-    field_set(&o->name, name);
-    change_require_version(c, OBJECT_KIND__OBJECT_RESOURCE, r->id, r->o->version);
-    change_put_resource(c, o);
 }
 
 /* Makes `o` a new one, or the version that "From" names. */
@@ -197,7 +124,7 @@ void stacks_file_put(struct request *q)
         const struct resource *present = present_one(q);
         if (present != NULL && !id_equal(present->id, field_id(o->id)) &&
             stack_file_check_retire(q, present, &e) == 0)
-            retire(c, present);
+            versions_retire(c, present);
     }
     if (e.code != 0) {
         message_wipe_free(o);
@@ -225,7 +152,7 @@ void stacks_file_retire(struct request *q)
         on_retired(q);
     } else {
         Change *c = change_new(loop_wall_ns(q->api->loop));
-        retire(c, present_one(q));
+        versions_retire(c, present_one(q));
         propose(q, c, on_retired);
     }
 }

@@ -24,6 +24,7 @@
 #include "manager/api/stack.h"
 #include "manager/store/check.h"
 #include "manager/store/job.h"
+#include "manager/store/versions.h"
 
 #define NOT_YET "0000000000000000000000001" /* the id of what would have to be made first */
 
@@ -394,7 +395,7 @@ static const char *user_of(const struct plan *p, struct id id)
         } else {
             return NULL;
         }
-        if (spec != NULL && (attachments_have(spec, id) || stack_file_is_in(spec, id)))
+        if (spec != NULL && (attachments_have(spec, id) || versions_is_in(spec->task, id)))
             return spec->name;
     }
 }
@@ -403,7 +404,7 @@ static void plan_unwanted_resources(struct plan *p, const struct kind *k)
 {
     for (const struct resource *r = store_next_resource(p->store, NULL); r != NULL;
          r = store_next_resource(p->store, r)) {
-        if (r->o->kind != k->kind || stack_file_is_earlier(r->o) ||
+        if (r->o->kind != k->kind || versions_is_earlier(r->o) ||
             strcmp(stack_of(r->o->labels, r->o->n_labels), p->q->word) != 0 ||
             change_named(p, k->word, r->o->name) != NULL)
             continue;

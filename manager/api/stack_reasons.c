@@ -9,6 +9,7 @@
 #include "manager/api/encode.h"
 #include "manager/api/spec.h"
 #include "manager/api/stack.h"
+#include "manager/store/renewal.h"
 #include "manager/store/shared.h"
 
 static json_t *template_of(const ServiceSpec *spec)
@@ -113,6 +114,11 @@ bool stack_reasons_of_tasks(const ServiceSpec *old, const ServiceSpec *new, json
     add_reasons(reasons, json_get(a, "ContainerSpec"), json_get(b, "ContainerSpec"),
                 (const char *const[]){NULL});
     add_reasons(reasons, a, b, (const char *const[]){"ContainerSpec", NULL});
+    if (renewal_keeps_tasks(&before, new->task)) {
+        json_array_append_new(reasons, json_sprintf("its tasks get them as they run (signal: %s)",
+                                                    new->task->container->renew_signal));
+        return false;
+    }
     if (json_array_size(reasons) == n)
         json_array_append_new(reasons, json_string("what its ports or labels ask of its tasks"));
     return true;

@@ -131,7 +131,6 @@ static void sweep(const struct request *q, Change *c)
         if (r->o->kind == TURN && !id_equal(r->id, own_id(q)) && silent_ms(q, r) > LEASE_MS_MAX)
             change_remove_resource(c, r->id);
     stack_revisions_sweep(q, c);
-    stack_files_sweep(s, q->word, c);
 }
 
 void stacks_turn_begin(struct request *q)
@@ -203,10 +202,8 @@ void stacks_turn_end(struct request *q)
     }
     Change *c = change_new(loop_wall_ns(q->api->loop));
     stack_revision_end(q->api->store, q->word, own_id(q), outcome, c);
-    if (find(q, own_id(q)) != NULL) {
+    if (find(q, own_id(q)) != NULL)
         change_remove_resource(c, own_id(q));
-        stack_files_sweep(q->api->store, q->word, c);
-    }
     if (!change_is_empty(c)) {
         propose(q, c, on_ended);
         return;

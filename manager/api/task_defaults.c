@@ -5,7 +5,7 @@
 #include "manager/api/spec.h"
 #include "manager/api/swarm_spec.h"
 #include "manager/store/change.h"
-#include "manager/store/shared.h"
+#include "manager/store/renewal.h"
 #include "proto/message.h"
 
 void task_defaults_apply(const Cluster *c, const TaskSpec *old, TaskSpec *task)
@@ -14,7 +14,7 @@ void task_defaults_apply(const Cluster *c, const TaskSpec *old, TaskSpec *task)
         return;
     if (old != NULL) {
         task->log_driver = old->log_driver != NULL ? message_copy(&old->log_driver->base) : NULL;
-        if (task_spec_equal(old, task))
+        if (renewal_keeps_tasks(old, task))
             return;
         object_free(STEAL(task->log_driver));
     }

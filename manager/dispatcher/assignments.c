@@ -5,6 +5,7 @@
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
 #include "manager/store/login.h"
+#include "manager/store/renewal.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
 #include "proto/task_state.h"
@@ -28,6 +29,7 @@ void assignments_done(struct assignments *a)
     id_table_done(&a->sent);
     map_done(&a->specs, NULL);
     id_table_done(&a->dirty);
+    id_table_done(&a->renewed);
     id_table_done(&a->unsent);
 }
 
@@ -35,6 +37,13 @@ void assignments_mark(struct assignments *a, struct id task)
 {
     if (a->phase != ASSIGNMENTS_NEW) /* all of it is still to come */
         id_table_set(&a->dirty, task, 1);
+}
+
+void assignments_mark_renewed(struct assignments *a, struct id task)
+{
+    assignments_mark(a, task);
+    if (a->phase != ASSIGNMENTS_NEW)
+        id_table_set(&a->renewed, task, 1);
 }
 
 bool assignments_pending(const struct assignments *a)
@@ -64,11 +73,22 @@ static void *grow(void *array, size_t n, size_t *cap, size_t item)
     return xreallocarray(array, *cap, item);
 }
 
+static bool has_spec(const struct draft *d, const TaskSpec *spec)
+{
+    for (size_t i = 0; i < d->msg.n_specs; i++)
+        if (d->msg.specs[i]->spec == spec)
+            return true;
+    return false;
+}
+
+/* One that can be renewed is in every message that needs it: its number does not say which it is.
+ */
 static void add_spec(struct draft *d, struct assignments *a, const struct store *store,
                      const struct task *t)
 {
     struct spec_key key = {t->spec->service_id, t->spec->version};
-    if (map_get(&a->specs, &key, sizeof(key)) != NULL)
+    if (renewal_is_asked(t->spec->spec) ? has_spec(d, t->spec->spec)
+                                        : map_get(&a->specs, &key, sizeof(key)) != NULL)
         return;
     if (!task_is_attachment(t)) /* has one task, and a node may make them without end */
         map_set(&a->specs, &key, sizeof(key), YES);
@@ -117,6 +137,7 @@ static void add_task(struct draft *d, struct assignments *a, const struct store 
     x->slot = task_slot_shown(t);
     x->desired = wanted(a, t);
     x->not_before_ns = t->not_before_ns;
+    x->renewals = t->renewals;
     x->addresses = (uint32_t *)task_addresses(t, &x->n_addresses);
     d->msg.tasks = grow(d->msg.tasks, d->msg.n_tasks, &d->cap_tasks, sizeof(*d->msg.tasks));
     d->msg.tasks[d->msg.n_tasks++] = x;
@@ -171,10 +192,13 @@ static void draft_difference(struct draft *d, struct assignments *a, const struc
     while (has_room(d) && id_table_pop(&a->dirty, &id)) {
         const struct task *t = store_task(store, id);
         uint8_t known = id_table_get(&a->sent, id);
+        bool is_renewed = id_table_get(&a->renewed, id) != 0;
+        if (is_renewed)
+            id_table_del(&a->renewed, id);
         if (!is_assigned(a, t)) {
             if (known != 0)
                 add_removed(d, a, id);
-        } else if (known == 0 || known != (uint8_t)(wanted(a, t) + 1)) {
+        } else if (known != (uint8_t)(wanted(a, t) + 1) || (is_renewed && renewal_is_pending(t))) {
             add_task(d, a, store, t);
         }
     }

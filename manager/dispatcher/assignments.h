@@ -34,10 +34,11 @@ struct assignments {
     bool takes_more;
     bool (*may_stop)(void *arg, struct id task); /* dispatcher.h; NULL: always */
     void *may_stop_arg;
-    struct id_table sent;   /* task id -> desired state + 1, as the agent knows it */
-    struct map specs;       /* (service id, spec version) the agent has */
-    struct id_table dirty;  /* task ids to look at again */
-    struct id_table unsent; /* of the full set under way */
+    struct id_table sent;    /* task id -> desired state + 1, as the agent knows it */
+    struct map specs;        /* (service id, spec version) the agent has */
+    struct id_table dirty;   /* task ids to look at again */
+    struct id_table renewed; /* of those: to be sent, whatever is desired */
+    struct id_table unsent;  /* of the full set under way */
     uint64_t sequence;
     enum { ASSIGNMENTS_NEW, ASSIGNMENTS_FILLING, ASSIGNMENTS_DIFFERENCES } phase;
 };
@@ -48,6 +49,8 @@ void assignments_done(struct assignments *a);
 
 /* This task of the node was created, changed or removed. */
 void assignments_mark(struct assignments *a, struct id task);
+/* The same, and its spec has other secrets or configs now (store/renewal.h). */
+void assignments_mark_renewed(struct assignments *a, struct id task);
 bool assignments_pending(const struct assignments *a);
 
 /* The next message (packed Assignments; the caller's to free), or NULL if there is nothing to say.

@@ -147,12 +147,15 @@ static void on_node_event(struct dispatcher *d, const struct store_event *ev)
     peer_tell_soon(p);
 }
 
-static void look_at(struct dispatcher *d, struct id node, struct id task)
+static void look_at(struct dispatcher *d, struct id node, struct id task, unsigned changed)
 {
     struct peer *p = dispatcher_peer(d, node);
     if (p == NULL || p->conn == NULL)
         return;
-    assignments_mark(&p->assignments, task);
+    if ((changed & CHANGED_TASK_SPEC) != 0)
+        assignments_mark_renewed(&p->assignments, task);
+    else
+        assignments_mark(&p->assignments, task);
     files_mark(&p->files, store_task(d->store, task));
     peer_send_soon(p);
 }
@@ -161,13 +164,14 @@ void dispatcher_look_at(struct dispatcher *d, struct id task)
 {
     const struct task *t = store_task(d->store, task);
     if (t != NULL)
-        look_at(d, t->node_id, task);
+        look_at(d, t->node_id, task, 0);
 }
 
 /* Could what the agent was told of the task be different now? That it runs is no news to it. */
 static bool concerns_agent(const struct store_event *ev)
 {
-    if (ev->type != STORE_UPDATED || (ev->changed & (CHANGED_NODE | CHANGED_DESIRED)) != 0)
+    if (ev->type != STORE_UPDATED ||
+        (ev->changed & (CHANGED_NODE | CHANGED_DESIRED | CHANGED_TASK_SPEC)) != 0)
         return true;
     return (ev->changed & CHANGED_STATE) != 0 &&
            (task_state_is_over(ev->state) != task_state_is_over(ev->old_state) ||
@@ -215,7 +219,7 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
         return;
     }
     if (ev->kind == OBJECT_KIND__OBJECT_TASK && !id_is_none(ev->node_id) && concerns_agent(ev))
-        look_at(d, ev->node_id, ev->id);
+        look_at(d, ev->node_id, ev->id, ev->changed);
 }
 
 /* ---------------------------------------------------------------- what agents say */

@@ -15,8 +15,8 @@
 #include "manager/orchestrator/update.h"
 #include "manager/store/job.h"
 #include "manager/store/relocation.h"
+#include "manager/store/renewal.h"
 #include "manager/store/rollout.h"
-#include "manager/store/shared.h"
 #include "proto/task_state.h"
 
 void cell_add(struct cell *cell, const struct task *t)
@@ -73,7 +73,7 @@ static enum node_fit fit_of(const struct deciding *d, const struct cell *cell, c
 static bool is_proven(const struct service *svc, const struct task *t)
 {
     const ServiceSpec *proven = rollout_proven_spec(svc->o);
-    return proven != NULL && task_spec_equal(t->spec->spec, proven->task);
+    return proven != NULL && renewal_keeps_tasks(t->spec->spec, proven->task);
 }
 
 /* Which of two live tasks is the better one to keep? */

@@ -11,8 +11,8 @@
 #include "manager/orchestrator/steps.h"
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update_status.h"
+#include "manager/store/renewal.h"
 #include "manager/store/rollout.h"
-#include "manager/store/shared.h"
 #include "proto/task_state.h"
 
 #define HEALTH_INTERVAL_NS (INT64_C(30) * 1000000000) /* Docker's defaults */
@@ -81,7 +81,7 @@ const struct spec_version *update_spec_for_others(const struct store *s, const s
     if (!are_there(s, c->secrets, c->n_secrets) || !are_there(s, c->configs, c->n_configs))
         return svc->spec; /* somebody has removed what it needs */
     for (const struct spec_version *v = svc->specs; v != NULL; v = v->next)
-        if (task_spec_equal(v->spec, proven->task))
+        if (renewal_keeps_tasks(v->spec, proven->task))
             return v;
     return svc->spec; /* no record of it is left */
 }

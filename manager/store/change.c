@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "manager/store/columns.h"
 #include "manager/store/job.h"
+#include "manager/store/renewal.h"
 #include "manager/store/store.h"
 #include "manager/store/text.h"
 #include "proto/message.h"
@@ -110,8 +111,18 @@ static bool is_about_roots(const Operation *op)
            op->put_cluster->ca->rotation != NULL;
 }
 
+/* An older manager would make a new spec version of what is a renewal to us. */
+static bool asks_for_renewal(const Operation *op)
+{
+    return op->op_case == OPERATION__OP_PUT_SERVICE && op->put_service->spec != NULL &&
+           renewal_is_asked(op->put_service->spec->task);
+}
+
 uint32_t change_level(const Change *c)
 {
+    for (size_t i = 0; i < c->n_operations; i++)
+        if (asks_for_renewal(c->operations[i]))
+            return STORE_LEVEL_RENEWAL;
     for (size_t i = 0; i < c->n_operations; i++)
         if (c->operations[i]->op_case == OPERATION__OP_PUT_RESOURCE &&
             c->operations[i]->put_resource->kind >= RESOURCE__KIND__STACK_TURN)

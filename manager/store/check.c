@@ -3,6 +3,7 @@
 
 #include "manager/store/change.h"
 #include "manager/store/valid.h"
+#include "manager/store/versions.h"
 #include "proto/task_state.h"
 
 static int check_level_known(uint32_t level, struct err *e)
@@ -198,14 +199,6 @@ static int check_another_manager(const struct store *s, struct id but, struct er
     return err_set(e, ERR_PRECONDITION, "attempting to demote the last manager of the swarm");
 }
 
-static bool has_file(FileReference *const *v, size_t n, struct id id)
-{
-    for (size_t i = 0; i < n; i++)
-        if (id_equal(field_id(v[i]->id), id))
-            return true;
-    return false;
-}
-
 int check_file_unused(const struct store *s, struct id id, struct err *e)
 {
     const struct resource *r = store_resource(s, id);
@@ -213,9 +206,7 @@ int check_file_unused(const struct store *s, struct id id, struct err *e)
     size_t count = 0;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
-        const ContainerSpec *c = svc->o->spec->task->container;
-        if (!service_is_deleted(svc) &&
-            (has_file(c->secrets, c->n_secrets, id) || has_file(c->configs, c->n_configs, id)))
+        if (!service_is_deleted(svc) && versions_is_in(svc->o->spec->task, id))
             buf_addf(&names, "%s%s", count++ > 0 ? ", " : "", svc->o->spec->name);
     }
     if (r == NULL || count == 0)

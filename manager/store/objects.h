@@ -23,8 +23,8 @@ struct order {
     uint32_t count;
 };
 
-/* One TaskSpec that tasks were made from. Never changes; shared by all of them, and by snapshots
- * under way. */
+/* One TaskSpec that tasks were made from. Never changes (but another may get its number:
+ * renewal.h); shared by all of them, and by snapshots under way. */
 struct spec_version {
     struct id service_id;
     uint64_t version; /* the index at which this very TaskSpec first came: a service that goes back
@@ -69,6 +69,7 @@ struct task {
     const char *container_id;        /* 64 hex digits once it has a container */
     const struct bound_ports *ports; /* host-mode ports as bound; NULL if none */
     uint32_t attempt;                /* how often this slot was restarted inside the window */
+    uint32_t renewals, renewed;      /* renewal.h */
     int32_t pid;
     int32_t exit_code;
     uint32_t handle; /* the store's own */

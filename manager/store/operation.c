@@ -6,6 +6,7 @@
 
 #include "common/mem.h"
 #include "manager/store/change.h"
+#include "manager/store/renewal.h"
 #include "proto/esp.h"
 #include "proto/message.h"
 
@@ -271,6 +272,28 @@ static bool take_spec(struct service *svc, Service *o, uint64_t index)
     return true;
 }
 
+/* A spec version that differs from `spec` in its files alone gives way to it: renewal.h. There is
+ * at most one, for no second one is ever made. */
+static void renew_spec(struct store *s, struct moment now, struct service *svc,
+                       const TaskSpec *spec)
+{
+    const struct spec_version *old = renewal_is_asked(spec) ? svc->specs : NULL;
+    while (old != NULL && !renewal_keeps_tasks(old->spec, spec))
+        old = old->next;
+    if (old == NULL || task_spec_equal(old->spec, spec))
+        return;
+    struct spec_version *new = spec_version_new(svc->id, old->version, message_copy(&spec->base));
+    state_add_spec(svc, new);
+    spec_version_ref(old); /* beyond its last user */
+    renew_tasks(s, now, svc, old, new);
+    if (svc->spec == old) {
+        state_use_spec(new);
+        svc->spec = new;
+        state_drop_spec(svc, old);
+    }
+    spec_version_unref(old);
+}
+
 static void create_service(struct store *s, struct moment now, Service *take)
 {
     if (take->created_at_ns == 0)
@@ -327,6 +350,7 @@ static void put_service(struct store *s, struct moment now, Service *take)
     svc->o = take;
     (void)map_sets(&s->service_names, take->spec->name, svc);
     unsigned changed = CHANGED_SPEC;
+    renew_spec(s, now, svc, take->spec->task);
     if (take_spec(svc, take, now.index))
         changed |= CHANGED_TASK_SPEC;
     svc->generation = now.index;
@@ -352,6 +376,7 @@ static void allocate_service(struct store *s, struct moment now, AllocateService
     unsigned changed = CHANGED_STATUS;
     if (a->attachment != NULL) {
         attach(o, STEAL(a->attachment));
+        renew_spec(s, now, svc, o->spec->task);
         changed |= take_spec(svc, o, now.index) ? CHANGED_TASK_SPEC : 0;
     }
     o->updated_at_ns = now.at_ns;

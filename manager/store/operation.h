@@ -23,6 +23,9 @@ void allocate_tasks(struct store *s, struct moment now, const AllocateTasks *a);
 void report_task(struct store *s, struct moment now, const TaskReport *r);
 void remove_tasks(struct store *s, ProtobufCBinaryData ids);
 
+/* All tasks of `old`, ended ones too, are of `new` from now on: renewal.h. */
+void renew_tasks(struct store *s, struct moment now, struct service *svc,
+                 const struct spec_version *old, struct spec_version *new);
 /* Sets the desired state of every task of the service that is below it. */
 void desire_service_tasks(struct store *s, struct moment now, struct service *svc,
                           TaskState desired);

@@ -68,6 +68,8 @@ const struct task *state_add_task(struct store *s, struct service *svc, struct s
                      .attempt = row->attempt,
                      .pid = row->pid,
                      .exit_code = row->exit_code,
+                     .renewals = row->renewals,
+                     .renewed = row->renewed,
                      .state = (uint8_t)row->state,
                      .desired = (uint8_t)row->desired};
     addresses_set(&t, row->addresses, row->n_addresses);
@@ -296,12 +298,49 @@ void allocate_tasks(struct store *s, struct moment now, const AllocateTasks *a)
     }
 }
 
+void renew_tasks(struct store *s, struct moment now, struct service *svc,
+                 const struct spec_version *old, struct spec_version *new)
+{
+    for (const struct task *t = store_service_tasks(s, svc); t != NULL;
+         t = store_next_of_service(s, t)) {
+        if (t->spec != old)
+            continue;
+        struct touched x = touch(s, t);
+        t = x.t; /* its slab may be a copy now */
+        x.t->spec = spec_version_ref(new);
+        state_use_spec(new);
+        state_drop_spec(svc, old);
+        spec_version_unref(old);
+        x.t->renewals += !id_is_none(t->node_id);
+        if (t->state == TASK_STATE__RUNNING)
+            set_text(s, &x.t->error, ""); /* why the last renewal failed */
+        done(s, now, &x, CHANGED_TASK_SPEC);
+    }
+}
+
+/* How a renewal went is no step of its life: the time at which it began to run stays. */
+static void report_renewal(struct store *s, struct moment now, const struct task *t,
+                           const TaskStatus *status)
+{
+    if (t->renewed == t->renewals || status->renewed < t->renewed || status->state < task_state(t))
+        return;
+    struct touched x = touch(s, t);
+    x.t->renewed = status->renewed < x.t->renewals ? status->renewed : x.t->renewals;
+    if (x.t->state == TASK_STATE__RUNNING)
+        set_text(s, &x.t->error, status->error);
+    done(s, now, &x, CHANGED_STATUS);
+}
+
 void report_task(struct store *s, struct moment now, const TaskReport *r)
 {
     const struct task *t = store_task(s, field_id(r->task_id));
     const TaskStatus *status = r->status;
-    if (t == NULL || !id_equal(t->node_id, field_id(r->node_id)) ||
-        !status_fits(t, status->state, status->at_ns > t->status_at_ns))
+    if (t == NULL || !id_equal(t->node_id, field_id(r->node_id)))
+        return;
+    if (!task_state_is_over(task_state(t)))
+        report_renewal(s, now, t, status);
+    t = store_task(s, field_id(r->task_id)); /* its slab may be a copy now */
+    if (!status_fits(t, status->state, status->at_ns > t->status_at_ns))
         return;
     struct touched x = touch(s, t);
     x.t->state = (uint8_t)status->state;

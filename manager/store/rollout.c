@@ -6,7 +6,7 @@
 #include "common/mem.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
-#include "manager/store/shared.h"
+#include "manager/store/renewal.h"
 
 UpdateStatus__State rollout_state(const Service *o)
 {
@@ -152,7 +152,7 @@ static void forget_proven(Service *o)
 void rollout_replace_spec(Service *o, const struct store *s, const struct service *svc,
                           const struct rollout_edit *edit)
 {
-    bool is_same = task_spec_equal(o->spec->task, edit->spec->task);
+    bool is_same = renewal_keeps_tasks(o->spec->task, edit->spec->task);
     bool is_in_step = rollout_step(o) != NULL;
     if (edit->is_rollback || !rollout_is_open(o) || (!is_same && serves_alone(s, svc))) {
         forget_proven(o);

@@ -37,6 +37,8 @@ struct task_row task_row_of(const struct task *t)
                              .attempt = t->attempt,
                              .pid = t->pid,
                              .exit_code = t->exit_code,
+                             .renewals = t->renewals,
+                             .renewed = t->renewed,
                              .state = task_state(t),
                              .desired = task_desired(t)};
 }

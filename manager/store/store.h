@@ -21,13 +21,14 @@
 /* The newest kinds of change this build understands (Cluster.feature_level, Entry.feature_level). A
  * manager that meets a newer one stops, so nothing of a level is proposed (change_level()) before
  * the cluster has it, which manager/levels.h sees to. */
-#define STORE_FEATURE_LEVEL     6
+#define STORE_FEATURE_LEVEL     7
 #define STORE_LEVEL_NETWORKS    2 /* networks of the swarm, and who has what on them */
 #define STORE_LEVEL_ATTACHMENTS 3 /* standalone containers on them: attachment.h */
 #define STORE_LEVEL_JOBS        4 /* services that run to completion: job.h */
 #define STORE_LEVEL_ROOTS       5 /* the root is replaced: roots.h */
 #define STORE_LEVEL_AUTOLOCK    5 /* managers' hosts lock their keys: Cluster.unlock_key */
 #define STORE_LEVEL_STACKS      6 /* their turns and revisions, two kinds of resource */
+#define STORE_LEVEL_RENEWAL     7 /* tasks take other secrets and configs: renewal.h */
 /* An entry larger than this is refused by store_apply() and must not be proposed. */
 #define STORE_ENTRY_BYTES_MAX (4u << 20)
 /* A longer message, error or container id of a task is cut here. */
@@ -159,7 +160,7 @@ enum store_event_type { STORE_CREATED, STORE_UPDATED, STORE_REMOVED };
 /* What changed, in STORE_UPDATED (0 in the others). */
 enum {
     CHANGED_SPEC = 1 << 0,        /* service, node, resource, cluster: what somebody asked for */
-    CHANGED_TASK_SPEC = 1 << 1,   /* service: it has another spec_version */
+    CHANGED_TASK_SPEC = 1 << 1,   /* service: it has another spec_version; task: renewal.h */
     CHANGED_STATUS = 1 << 2,      /* task: state, message, ...; node: state, its addresses; service:
                                      its update */
     CHANGED_STATE = 1 << 3,       /* with CHANGED_STATUS: the state itself, see old_state */

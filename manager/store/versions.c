@@ -48,9 +48,34 @@ FileReference *const *versions_references(const TaskSpec *spec, Resource__Kind k
     return c == NULL ? NULL : is_secret ? c->secrets : c->configs;
 }
 
+static bool has_file(FileReference *const *v, size_t n, struct id id)
+{
+    for (size_t i = 0; i < n; i++)
+        if (id_equal(field_id(v[i]->id), id))
+            return true;
+    return false;
+}
+
+bool versions_is_in(const TaskSpec *spec, struct id id)
+{
+    const ContainerSpec *c = spec->container;
+    return has_file(c->secrets, c->n_secrets, id) || has_file(c->configs, c->n_configs, id);
+}
+
 bool versions_follows(const struct store *s, const FileReference *ref, Resource__Kind kind,
                       const char *name)
 {
     const struct resource *r = store_resource(s, field_id(ref->id));
     return r != NULL && versions_is_of(r->o, kind, name) && strchr(ref->name, '@') == NULL;
+}
+
+bool versions_is_followed(const struct store *s, const TaskSpec *spec, Resource__Kind kind,
+                          const char *name)
+{
+    size_t n;
+    FileReference *const *refs = versions_references(spec, kind, &n);
+    for (size_t i = 0; i < n; i++)
+        if (versions_follows(s, refs[i], kind, name))
+            return true;
+    return false;
 }

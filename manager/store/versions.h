@@ -23,8 +23,13 @@ void versions_retire(Change *c, const struct resource *r);
 
 /* The references of one kind; `spec` may be NULL. */
 FileReference *const *versions_references(const TaskSpec *spec, Resource__Kind kind, size_t *ret_n);
+/* Has it that very secret or config? */
+bool versions_is_in(const TaskSpec *spec, struct id id);
 /* Does it mean whatever bears the name? One that was made to NAME@NUMBER stays with that. */
 bool versions_follows(const struct store *s, const FileReference *ref, Resource__Kind kind,
                       const char *name);
+/* Has it a reference that does? */
+bool versions_is_followed(const struct store *s, const TaskSpec *spec, Resource__Kind kind,
+                          const char *name);
 
 #endif

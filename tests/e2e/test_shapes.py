@@ -91,6 +91,8 @@ def make_the_swarms(c, image):
     spec = service_spec(c, image, make("networks", "front", Driver="overlay", Attachable=True)["Id"],
                         make("secrets", "key", Data="aHVzaA==")["ID"], make("configs", "conf", Data="eA==")["ID"])
     c.ask("POST /services/create", body=spec)
+    for noun, name in (("secrets", "key"), ("configs", "conf")):  # the data that it has: nothing rolls
+        c.ask(f"POST /swarm.v1/{noun}/set", body={"Name": name + c.tag, "Data": "aHVzaA==" if name == "key" else "eA=="})
     idle = {"Name": "idle" + c.tag, "Mode": {"Replicated": {"Replicas": 0}}, "UpdateConfig": UPDATE,
             "TaskTemplate": {"ContainerSpec": {"Image": image}}}
     c.quietly("POST /services/create", body=idle)

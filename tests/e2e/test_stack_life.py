@@ -282,7 +282,7 @@ def test_history_and_earlier_data_are_bounded(ci):
         ci.write("page", str(page))
         ci.deploy("--detach", "--resolve-image", "never")
     assert ci.history("Revision") == [str(n) for n in range(4, 14)]
-    assert len(ci.names("config")) == 10
+    wait_until(lambda: len(ci.names("config")) == 10, 30, "those of the revisions alone are left")
 
 
 ORDERED = """

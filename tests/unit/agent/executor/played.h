@@ -113,6 +113,13 @@ void runtime_signal(struct runtime *rt, const char *id, int signo, runtime_cb cb
     ask("signal", cb, arg);
 }
 
+void runtime_swap_files(struct runtime *rt, const char *id, const struct container_mount *files,
+                        size_t n, runtime_cb cb, void *arg)
+{
+    (void)rt, (void)id, (void)files, (void)n;
+    ask("swap", cb, arg);
+}
+
 void runtime_pause(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
 {
     (void)rt, (void)id, (void)cb, (void)arg;

@@ -156,6 +156,34 @@ START_TEST(a_task_waits_until_a_manager_has_sent_its_secret)
 }
 END_TEST
 
+START_TEST(a_renewal_ends_the_wait_for_a_secret_that_will_not_come)
+{
+    static uint8_t next_id[ID_BYTES] = {6};
+    File f = FILE__INIT, *one = &f;
+    Files m = FILES__INIT;
+    given_waiting();
+    FileReference next = key, *nexts[] = {&next};
+    ContainerSpec renewed = container;
+    renewed.secrets = nexts;
+    f.id = next.id = (ProtobufCBinaryData){ID_BYTES, next_id};
+    f.data = (ProtobufCBinaryData){4, (uint8_t *)(uintptr_t) "next"};
+    m.files = &one;
+    m.n_files = 1;
+    secrets_take(secrets, &m); /* files come before assignments */
+    task.renewed_spec = &renewed;
+    task.renewals = 1;
+    executor->on_renewal(executor);
+    run_until_asked();
+    ck_assert_str_eq(seen, "/run/secrets/key=next");
+    task.renewals = 2; /* too late for this prepare */
+    let_be_done("create");
+    while (!prepared.done)
+        uv_run(&uv, UV_RUN_ONCE);
+    ck_assert_uint_eq(prepared.req.renewed, 1);
+    teardown();
+}
+END_TEST
+
 START_TEST(a_shutdown_ends_the_wait)
 {
     given_waiting();
@@ -174,4 +202,4 @@ START_TEST(a_shutdown_ends_the_wait)
 END_TEST
 
 UNIT_MAIN("agent/executor/prepare", a_task_waits_until_a_manager_has_sent_its_secret,
-          a_shutdown_ends_the_wait)
+          a_renewal_ends_the_wait_for_a_secret_that_will_not_come, a_shutdown_ends_the_wait)

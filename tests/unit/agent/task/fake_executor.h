@@ -19,7 +19,7 @@
 
 struct fake_task {
     struct id id;
-    struct executor_req *step, *end;
+    struct executor_req *step, *end, *renewal;
     const char *step_name, *end_name;
 };
 
@@ -81,11 +81,27 @@ static inline void fake_sweep(struct executor *x)
     CONTAINER_OF(x, struct fake, x)->sweeps++;
 }
 
+static inline void fake_renew(struct executor *x, const struct executor_task *t,
+                              struct executor_req *req)
+{
+    ck_assert_ptr_null(fake_task(x, t)->renewal);
+    fake_task(x, t)->renewal = req;
+    req->renewed = t->renewals;
+    buf_addf(&CONTAINER_OF(x, struct fake, x)->story, "renew ");
+}
+
+static inline void fake_on_renewal(struct executor *x)
+{
+    buf_addf(&CONTAINER_OF(x, struct fake, x)->story, "on_renewal ");
+}
+
 static inline void fake_init(struct fake *f)
 {
     *f = (struct fake){.x = {.prepare = fake_prepare,
                              .start = fake_start,
                              .wait = fake_wait,
+                             .renew = fake_renew,
+                             .on_renewal = fake_on_renewal,
                              .adopt = fake_adopt,
                              .shutdown = fake_shutdown,
                              .remove = fake_remove,

@@ -374,7 +374,65 @@ START_TEST(an_adopted_task_that_is_to_end_is_not_begun_again)
 }
 END_TEST
 
-UNIT_MAIN("agent/task/task", a_task_runs_to_its_end, an_exit_code_makes_it_fail_in_dockers_words,
+static void when_renewed(uint32_t renewals)
+{
+    struct task_spec *spec = task_spec_of(task);
+    task_renew(task, renewals, spec);
+    task_spec_unref(spec);
+    loop_manual_run_deferred(loop);
+}
+
+static void renewal_ends(int rv)
+{
+    struct executor_req *req = STEAL(fake.tasks[0].renewal);
+    struct err e = {.code = rv, .msg = "why"};
+    ck_assert_ptr_nonnull(req);
+    req->cb(req, rv, &e);
+    loop_manual_run_deferred(loop);
+}
+
+START_TEST(it_does_not_start_with_old_files_nor_get_new_ones_while_it_starts)
+{
+    begun(TASK_STATE__RUNNING);
+    when_renewed(1);
+    fake_finish(&fake, 0, NULL);
+    then("accepted preparing ready ", "prepare on_renewal renew ");
+    renewal_ends(0);
+    when_renewed(2);
+    ck_assert_str_eq(buf_str(&fake.story), "prepare on_renewal renew start ");
+    fake_finish(&fake, 0, NULL);
+    when_renewed(3); /* while the second is on its way */
+    renewal_ends(0);
+    ck_assert_uint_eq(task_status(task)->renewed, 2);
+    renewal_ends(0);
+    ck_assert_uint_eq(task_status(task)->renewed, 3);
+    ck_assert_str_eq(buf_str(&fake.story), "prepare on_renewal renew start wait renew renew ");
+    done();
+}
+END_TEST
+
+START_TEST(a_renewal_that_fails_is_told_and_tried_again_and_a_removal_waits_for_it)
+{
+    running();
+    when_renewed(1);
+    renewal_ends(ERR_IO);
+    then(UP "running ", "prepare start wait renew ");
+    ck_assert_str_eq(task_status(task)->error, "secrets and configs not renewed: why");
+    loop_manual_advance(loop, 1000);
+    task_forget(task);
+    loop_manual_run_deferred(loop);
+    fake_end(&fake, 0, NULL);
+    ck_assert_str_eq(buf_str(&fake.story), "prepare start wait renew renew shutdown ");
+    renewal_ends(ERR_UNAVAILABLE);
+    fake_end(&fake, 0, NULL);
+    ck_assert(gone);
+    done();
+}
+END_TEST
+
+UNIT_MAIN("agent/task/task", it_does_not_start_with_old_files_nor_get_new_ones_while_it_starts,
+          a_renewal_that_fails_is_told_and_tried_again_and_a_removal_waits_for_it,
+          a_task_runs_to_its_end, an_exit_code_makes_it_fail_in_dockers_words,
           an_out_of_memory_is_named, what_cannot_be_prepared_is_rejected_with_its_reason,
           a_rejection_waits_for_the_restart_delay, a_shutdown_ends_the_wait_of_a_rejection,
           what_does_not_start_has_failed, an_unhealthy_container_fails_its_task,

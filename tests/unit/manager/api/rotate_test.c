@@ -1,6 +1,7 @@
 /* rotate_test.c - tests manager/api/rotate.c. */
 #include "common/x509.h"
 #include "manager/store/rollout.h"
+#include "manager/store/versions.h"
 #include "tests/unit/manager/api/two_managers.h"
 
 #define ONE  "b25l"
@@ -237,6 +238,53 @@ static void given_deploy(void)
     w->client_key = key;
 }
 
+START_TEST(deploy_sets_nothing_that_an_admin_s_update_may_go_back_to)
+{
+    w = given_two_managers();
+    ck_assert_int_eq(set(ONE), 200);
+    given_user("proxy", BIND, "");
+    CLEANUP(freep)
+    char *target = xasprintf("/services/proxy/update?version=%llu",
+                             (unsigned long long)service("proxy")->version);
+    ck_assert_int_eq(
+        status_of("POST", target,
+                  "{\"Name\":\"proxy\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"b\"}}}"),
+        200);
+    given_deploy();
+    ck_assert_int_eq(set(TWO), 403);
+    done(w);
+}
+END_TEST
+
+static void on_overtaken(struct timer *t)
+{
+    if (memcmp(db()->o->data.data, "two", 3) != 0) {
+        timer_start(t, 1);
+        return;
+    }
+    Resource *o = message_copy(&db()->o->base);
+    Change *c = change_new(loop_wall_ns(w->loop));
+    versions_retire(c, db());
+    field_set_id(&o->id, id_new(w->loop));
+    field_set_bytes(&o->data, "six", 3);
+    change_put_resource(c, o);
+    loopback_fail(w->loopback, 0);
+    store_update(w->store, c, NULL, NULL);
+}
+
+START_TEST(who_was_overtaken_before_his_answer_is_told)
+{
+    w = given_two_managers();
+    ck_assert_int_eq(set(ONE), 200);
+    loopback_fail(w->loopback, ERR_UNKNOWN_OUTCOME);
+    timer_init(&w->timer, w->loop, on_overtaken);
+    timer_start(&w->timer, 1);
+    ck_assert_int_ge(set(TWO), 400);
+    ck_assert_msg(says("somebody else has set it again"), "%s", buf_str(&w->body));
+    done(w);
+}
+END_TEST
+
 START_TEST(deploy_sets_nothing_that_an_admin_s_service_has_and_learns_nothing_by_trying)
 {
     given_web();
@@ -268,4 +316,6 @@ UNIT_MAIN("manager/api/rotate", the_name_and_all_its_services_move_in_one_change
           a_job_gets_it_and_does_not_run_again, labels_and_the_template_driver_stay,
           a_lost_verdict_makes_one_version_and_the_same_answer,
           what_happens_to_services_meanwhile_is_not_lost,
+          who_was_overtaken_before_his_answer_is_told,
+          deploy_sets_nothing_that_an_admin_s_update_may_go_back_to,
           deploy_sets_nothing_that_an_admin_s_service_has_and_learns_nothing_by_trying)

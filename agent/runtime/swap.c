@@ -1,0 +1,234 @@
+/* swap.c - other contents for the files in memory of a living container: runtime_swap_files().
+ *
+ * No file is ever written: a new mount takes the old one's place, so that a reader has one or the
+ * other. It goes beneath the old one, which is then taken away (move_mount(2), Linux 6.5). Earlier
+ * kernels can only put it on top: there the old ones stay, out of sight, and so their number has a
+ * limit.
+ *
+ * The container may have made a path lead anywhere, say to a mount that hides something of the
+ * kernel's. So a path is looked up once, all else goes by that descriptor, and nothing is touched
+ * that mountinfo does not show as one of memory_files.c. */
+#include <linux/stat.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+
+#include "agent/runtime/container.h"
+#include "agent/runtime/job.h"
+#include "agent/runtime/memory_files.h"
+#include "agent/shim/sys.h"
+#include "common/mem.h"
+
+#define BENEATH             0x200u /* MOVE_MOUNT_BENEATH */
+#define PATIENCE_MS         10000  /* a path may pass a file system that does not answer */
+#define MOUNTS_MAX          1024
+#define MOUNTINFO_BYTES_MAX (4u << 20)
+
+enum verdict { SWAP_CUT_OFF, SWAP_DONE, SWAP_FAILED, SWAP_NOT_OURS, SWAP_TOO_MANY };
+
+/* Shared with the child, which writes it. */
+struct outcome {
+    enum verdict verdict;
+    size_t at; /* which file */
+    int error; /* SWAP_FAILED: errno */
+    char mountinfo[MOUNTINFO_BYTES_MAX];
+};
+
+struct swap {
+    struct job job;
+    struct request *request;
+    const struct container_mount *files;
+    size_t n;
+    pid_t pid;
+    uint32_t id_base;
+    int mntns, fds[CONTAINER_MOUNTS_MAX];
+    int rv;
+    struct err e;
+};
+
+/* ---------------------------------------------------------------- in the child
+ * We have threads: it takes no lock and allocates nothing. */
+
+/* One that is too long lacks its end, and what is there is not ours. */
+static bool read_mountinfo(int self, char *text)
+{
+    int fd = openat(self, "mountinfo", O_RDONLY);
+    ssize_t n = -1;
+    for (size_t len = 0; fd >= 0 && (n = read(fd, text + len, MOUNTINFO_BYTES_MAX - 1 - len)) > 0;)
+        len += (size_t)n;
+    return n == 0;
+}
+
+/* Blanks and newlines of paths are escaped there: no path can look like this. */
+static enum verdict judge_mount(const char *mountinfo, uint64_t mount_id)
+{
+    static const char mark[] = " - tmpfs " MEMORY_FILES_SOURCE " ";
+    size_t n_ours = 0;
+    bool is_ours = false;
+    for (const char *line = mountinfo, *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
+        if (memmem(line, (size_t)(end - line), mark, strlen(mark)) == NULL)
+            continue;
+        n_ours++;
+        is_ours = is_ours || strtoull(line, NULL, 10) == mount_id;
+    }
+    return !is_ours ? SWAP_NOT_OURS : n_ours >= MOUNTS_MAX ? SWAP_TOO_MANY : SWAP_DONE;
+}
+
+/* umount2() takes no descriptor, but follows the link to one: we stand in /proc/self/fd. */
+static bool detach(int fd)
+{
+    char name[12] = {0}, *at = name + sizeof(name) - 1;
+    do
+        *--at = (char)('0' + fd % 10);
+    while ((fd /= 10) > 0);
+    return sys_umount2(at, SYS_MNT_DETACH) == 0;
+}
+
+static enum verdict swap_one(const struct swap *k, size_t i, int root, const char *mountinfo)
+{
+    const unsigned flags = MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH | BENEATH;
+    struct statx st;
+    int old = sys_open_in_root(root, k->files[i].target, O_PATH, 0);
+    if (old < 0)
+        return errno == ENOENT ? SWAP_NOT_OURS : SWAP_FAILED;
+    if (syscall(SYS_statx, old, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) < 0)
+        return SWAP_FAILED;
+    enum verdict verdict = judge_mount(mountinfo, st.stx_mnt_id);
+    if (verdict != SWAP_DONE)
+        return verdict;
+    bool on_top = k->job.rt->options.files_on_top;
+    if (!on_top && syscall(SYS_move_mount, k->fds[i], "", old, "", flags) == 0)
+        return detach(old) ? SWAP_DONE : SWAP_FAILED;
+    return (on_top || errno == EINVAL) && sys_move_mount(k->fds[i], old, "") == 0 ? SWAP_DONE
+                                                                                  : SWAP_FAILED;
+}
+
+/* Of /proc it uses the host's alone. */
+static enum verdict swap_all(const struct swap *k, struct outcome *out)
+{
+    int self = open("/proc/self", O_PATH | O_DIRECTORY), root = -1;
+    if (self < 0 || syscall(SYS_setns, k->mntns, CLONE_NEWNS) < 0 ||
+        (root = open("/", O_PATH | O_DIRECTORY)) < 0 || fchdir(self) < 0 || chdir("fd") < 0 ||
+        !read_mountinfo(self, out->mountinfo))
+        return SWAP_FAILED;
+    enum verdict verdict = SWAP_DONE;
+    for (size_t i = 0; verdict == SWAP_DONE && i < k->n; i++)
+        verdict = swap_one(k, out->at = i, root, out->mountinfo);
+    return verdict;
+}
+
+/* ---------------------------------------------------------------- in a worker */
+
+/* The child has copies of all our descriptors, swarmd's lock too: it must not outlive us. */
+static int run_child(const struct swap *k, struct outcome *out, struct err *e)
+{
+    CLEANUP(closep) int pidfd = -1;
+    struct clone_args args = {
+        .flags = CLONE_PIDFD, .pidfd = (uintptr_t)&pidfd, .exit_signal = SIGCHLD};
+    pid_t parent = getpid();
+    pid_t pid = (pid_t)sys_clone3(&args);
+    if (pid == 0) {
+        syscall(SYS_prctl, PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
+        if (syscall(SYS_getppid) == parent)
+            out->verdict = swap_all(k, out);
+        out->error = errno;
+        syscall(SYS_exit_group, 0);
+    }
+    if (pid < 0)
+        return err_errno(e, errno, "start a process to enter the container");
+    struct pollfd ended = {.fd = pidfd, .events = POLLIN};
+    while (poll(&ended, 1, PATIENCE_MS) < 0 && errno == EINTR)
+        ;
+    (void)sys_pidfd_send_signal(pidfd, SIGKILL); /* as a rule it is over */
+    while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+        ;
+    return 0;
+}
+
+static int explain(const struct outcome *out, const char *target, struct err *e)
+{
+    switch (out->verdict) {
+    case SWAP_DONE:
+        return 0;
+    case SWAP_FAILED:
+        return err_errno(e, out->error, "%s: swap its mount", target);
+    case SWAP_NOT_OURS:
+        return err_set(e, ERR_PRECONDITION,
+                       "%s is not the file that the container was given any more", target);
+    case SWAP_TOO_MANY:
+        return err_set(
+            e, ERR_LIMIT,
+            "%s: the container has had %d files, and before Linux 6.5 none can be taken away",
+            target, MOUNTS_MAX);
+    default:
+        return err_set(e, ERR_TIMEOUT, "%s: not reached in %d s", target, PATIENCE_MS / 1000);
+    }
+}
+
+static int enter_and_swap(const struct swap *k, struct err *e)
+{
+    struct outcome *out =
+        mmap(NULL, sizeof(*out), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (out == MAP_FAILED)
+        return err_errno(e, errno, "map memory for a process that enters the container");
+    int rv = run_child(k, out, e);
+    if (rv == 0)
+        rv = explain(out, k->files[out->at].target, e);
+    munmap(out, sizeof(*out));
+    return rv;
+}
+
+static void run(struct job *j)
+{
+    struct swap *k = CONTAINER_OF(j, struct swap, job);
+    const struct container_spec spec = {.mounts = k->files, .mount_count = k->n};
+    CLEANUP(freep) char *run_dir = setup_run_dir(&j->rt->env, j->id);
+    CLEANUP(freep) char *private_dir = xasprintf("%s/" SETUP_LAYERS_DIR, run_dir);
+    CLEANUP(closep) int proc = access_open_process(k->pid, j->id);
+    if (proc < 0 || (k->mntns = openat(proc, "ns/mnt", O_RDONLY | O_CLOEXEC)) < 0) {
+        k->rv = err_set(&k->e, ERR_UNAVAILABLE, "the container's first process is ending");
+        return;
+    }
+    k->rv = memory_files_make(&spec, k->id_base, private_dir, k->fds, &k->e);
+    if (k->rv == 0)
+        k->rv = enter_and_swap(k, &k->e);
+    for (size_t i = 0; i < k->n; i++)
+        closep(&k->fds[i]);
+    closep(&k->mntns);
+}
+
+/* ---------------------------------------------------------------- on the loop */
+
+static void on_run(struct job *j, const char *id)
+{
+    CLEANUP(freep) struct swap *k = CONTAINER_OF(j, struct swap, job);
+    (void)id;
+    request_finish(k->request, k->rv, k->rv < 0 ? &k->e : NULL);
+}
+
+void runtime_swap_files(struct runtime *rt, const char *id, const struct container_mount *files,
+                        size_t n, runtime_cb cb, void *arg)
+{
+    struct request *r = request_new(rt, cb, arg);
+    struct container_info info;
+    struct err e;
+    const struct container *c = container_living(r, id, "swap the files of");
+    if (c == NULL)
+        return;
+    if (n == 0) {
+        request_finish_soon(r, 0, NULL);
+        return;
+    }
+    if (n > CONTAINER_MOUNTS_MAX) {
+        request_finish_soon(r, err_set(&e, ERR_LIMIT, "more than %d files", CONTAINER_MOUNTS_MAX),
+                            &e);
+        return;
+    }
+    container_info(c, &info);
+    struct swap *k = xcalloc(1, sizeof(*k));
+    *k = (struct swap){
+        .request = r, .files = files, .n = n, .pid = info.pid, .id_base = info.id_base};
+    job_queue(rt, id, &k->job, run, on_run);
+}
