@@ -23,51 +23,22 @@ static bool refuse(struct request *q, const Service *o, const char *what)
     return false;
 }
 
-static bool is_rollback(const Service *o)
-{
-    return rollout_state(o) >= UPDATE_STATUS__STATE__ROLLBACK_STARTED;
-}
-
 static bool pause_it(struct request *q, const struct service *svc, Service *o)
 {
-    UpdateStatus *u = o->update_status;
     (void)svc;
     if (!rollout_is_under_way(o))
         return refuse(q, o, "update under way");
     CLEANUP(freep) char *who = clients_who(q);
-    CLEANUP(freep)
-    char *message = xasprintf("%s paused by %s", is_rollback(o) ? "rollback" : "update", who);
-    field_set(&u->message, message);
-    u->state =
-        is_rollback(o) ? UPDATE_STATUS__STATE__ROLLBACK_PAUSED : UPDATE_STATUS__STATE__PAUSED;
-    if (u->cause == UPDATE_STATUS__CAUSE__NO_CAUSE) /* a rollback keeps what caused it */
-        u->cause = UPDATE_STATUS__CAUSE__BY_HAND;
+    rollout_pause(o, who);
     return true;
 }
 
-/* What failed before is forgiven, and the gate is asked again. After a failure the step begins
- * anew: its tasks had lost their share. */
 static bool resume_it(struct request *q, const struct service *svc, Service *o)
 {
-    UpdateStatus *u = o->update_status;
     (void)svc;
     if (!rollout_is_paused(o))
         return refuse(q, o, "paused update");
-    u->resumed_at_ns = u->progress_at_ns = loop_wall_ns(q->api->loop);
-    u->progress_cells = 0;
-    u->gate = UPDATE_STATUS__GATE__NOT_ASKED;
-    if (is_rollback(o)) {
-        u->state = UPDATE_STATUS__STATE__ROLLBACK_STARTED;
-        field_set(&u->message, "rollback in progress");
-        return true;
-    }
-    if (rollout_step(o) != NULL && u->cause != UPDATE_STATUS__CAUSE__BY_HAND)
-        u->step_reached_ns = 0;
-    u->state = UPDATE_STATUS__STATE__UPDATING;
-    u->cause = UPDATE_STATUS__CAUSE__NO_CAUSE;
-    free(u->failed_task.data);
-    u->failed_task = (ProtobufCBinaryData){0};
-    field_set(&u->message, "update in progress");
+    rollout_resume(o, loop_wall_ns(q->api->loop));
     return true;
 }
 
@@ -76,14 +47,13 @@ static bool promote_it(struct request *q, const struct service *svc, Service *o)
     (void)svc;
     if (!rollout_is_under_way(o) || rollout_step(o) == NULL)
         return refuse(q, o, "canary or blue-green update in a step");
-    o->update_status->promoted = true;
-    o->update_status->progress_at_ns = loop_wall_ns(q->api->loop);
+    rollout_promote(o, loop_wall_ns(q->api->loop));
     return true;
 }
 
 static bool abort_it(struct request *q, const struct service *svc, Service *o)
 {
-    if (is_rollback(o) || (!rollout_is_under_way(o) && !rollout_is_paused(o)))
+    if (rollout_is_rollback(o) || (!rollout_is_under_way(o) && !rollout_is_paused(o)))
         return refuse(q, o, "update to abort");
     ServiceSpec *proven = services_former_spec(q, svc, rollout_proven_spec(svc->o));
     if (proven == NULL || !services_check_role(q, proven, svc))

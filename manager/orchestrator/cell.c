@@ -44,6 +44,17 @@ bool task_is_live(const struct task *t)
     return t->desired <= TASK_STATE__COMPLETE && !task_state_is_over(task_state(t));
 }
 
+bool cell_is_occupied(const struct deciding *d, const struct cell *cell, const struct task *but)
+{
+    for (size_t i = 0; i < cell->n; i++) {
+        const struct task *t = cell->tasks[i];
+        if (t != but && task_state_holds_resources(task_state(t)) &&
+            node_fit(store_node(d->store, t->node_id), t->spec->spec) < NODE_DOWN)
+            return true;
+    }
+    return false;
+}
+
 const char *cell_name(const struct service *svc, struct cell_key key, char buf[CELL_NAME_BYTES])
 {
     if (key.slot != 0)
@@ -94,37 +105,42 @@ static bool is_better(const struct cell *cell, const struct task *a, const struc
 /* The live tasks of a cell whose node may keep them. */
 struct live {
     const struct task *oldest, *newest, *best;
+    const struct task *best_old, *best_new; /* of an older spec, of the present one; may be NULL */
     size_t n;
 };
+
+static void keep_better(const struct cell *cell, const struct task **best, const struct task *t)
+{
+    if (*best == NULL || is_better(cell, t, *best))
+        *best = t;
+}
 
 static void add_live(const struct cell *cell, struct live *live, const struct task *t)
 {
     if (live->n++ == 0)
-        live->oldest = live->best = t;
-    else if (is_better(cell, t, live->best))
-        live->best = t;
+        live->oldest = t;
     live->newest = t;
+    keep_better(cell, &live->best, t);
+    keep_better(cell, t->spec == cell->svc->spec ? &live->best_new : &live->best_old, t);
 }
 
 /* More than one is live: an update's pair that waits for the new one to run or for the steps to
- * end, or one too many. */
+ * end, or one too many. A drain that is called off leaves both at once. */
 static void settle_several(struct deciding *d, const struct cell *cell, const struct live *live,
                            struct cell_view *v)
 {
-    bool newest_is_new = live->newest->spec == cell->svc->spec;
-    bool is_pair = live->n == 2 && newest_is_new != (live->oldest->spec == cell->svc->spec);
-    if (is_pair &&
-        (rollout_step(cell->svc->o) != NULL || (newest_is_new && update_is_start_first(cell->svc) &&
-                                                live->newest->state != TASK_STATE__RUNNING))) {
-        v->live = newest_is_new ? live->oldest : live->newest;
-        v->incoming = newest_is_new ? live->newest : live->oldest;
-        return;
+    bool waits = live->n == 2 && live->newest == live->best_new &&
+                 update_is_start_first(cell->svc) && live->newest->state != TASK_STATE__RUNNING;
+    bool is_pair = live->best_old != NULL && live->best_new != NULL &&
+                   (waits || rollout_step(cell->svc->o) != NULL);
+    v->live = is_pair ? live->best_old : live->best;
+    v->incoming = is_pair ? live->best_new : NULL;
+    v->acted = !is_pair || live->n > 2;
+    for (size_t i = 0; i < cell->n; i++) {
+        const struct task *t = cell->tasks[i];
+        if (task_is_live(t) && t != v->live && t != v->incoming && fit_of(d, cell, t) < NODE_UNFIT)
+            change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, NULL);
     }
-    v->live = live->best;
-    for (size_t i = 0; i < cell->n; i++)
-        if (task_is_live(cell->tasks[i]) && cell->tasks[i] != v->live)
-            change_desire(d->change, cell->tasks[i]->id, TASK_STATE__SHUTDOWN, NULL);
-    v->acted = true;
 }
 
 /* A task, and the successor that somebody has asked for on another node. */
@@ -168,12 +184,8 @@ static void keep_pair(struct deciding *d, const struct cell *cell, struct cell_v
 /* A stop-first update holds the new task at READY until the old one is out of the way. */
 static void release(struct deciding *d, const struct cell *cell, struct cell_view *v)
 {
-    for (size_t i = 0; i < cell->n; i++) {
-        const struct task *t = cell->tasks[i];
-        bool in_the_way = t != v->live && task_state_holds_resources(task_state(t));
-        if (in_the_way && node_fit(store_node(d->store, t->node_id), t->spec->spec) < NODE_DOWN)
-            return;
-    }
+    if (cell_is_occupied(d, cell, v->live))
+        return;
     change_desire(d->change, v->live->id, TASK_STATE__RUNNING, NULL);
     v->acted = true;
 }
@@ -265,7 +277,7 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
                              const char *why)
 {
     struct cell_view v = {0};
-    reaper_decide(d, cell, NULL);
+    reaper_decide(d, cell, rollout_is_under_way(cell->svc->o) ? update_failed_in(cell) : NULL);
     if (want == CELL_REMOVED || want == CELL_STOPPED) {
         desire_all(d, cell, want == CELL_REMOVED ? TASK_STATE__REMOVE : TASK_STATE__SHUTDOWN, why);
         return v;
@@ -298,6 +310,9 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
         change_desire(d->change, live.best->id, TASK_STATE__SHUTDOWN, "the move was given up");
         live.n = 0;
     }
+    if (live.n == 0 && !moves && !rollout_may_start_first(cell->svc->o) &&
+        cell_is_occupied(d, cell, NULL))
+        desired = TASK_STATE__READY; /* also for one that is still starting, or stopping */
     if (live.n == 2 && move_is_asked_for(cell->svc, live.oldest, live.newest))
         settle_relocation(d, cell, &live, &v);
     else if (live.n > 1)

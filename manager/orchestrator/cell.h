@@ -47,6 +47,10 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
 /* Is it wanted, and not over? */
 bool task_is_live(const struct task *t);
 
+/* May a task other than `but` (or NULL) be at work in it, if only because it has not stopped yet?
+ * Nobody waits for one whose node is down. */
+bool cell_is_occupied(const struct deciding *d, const struct cell *cell, const struct task *but);
+
 /* "web.1", of a global service "web@node-id". */
 #define CELL_NAME_BYTES 160
 const char *cell_name(const struct service *svc, struct cell_key key, char buf[CELL_NAME_BYTES]);

@@ -6,6 +6,7 @@
 #include "manager/orchestrator/global.h"
 #include "manager/orchestrator/job.h"
 #include "manager/orchestrator/marks.h"
+#include "manager/orchestrator/node_fit.h"
 #include "manager/orchestrator/replicated.h"
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
@@ -56,6 +57,13 @@ static void mark_all(struct orchestrator *o)
         mark_service(o, svc->id);
 }
 
+/* The node went down, or was drained, while the scheduler's choice of it was on its way. */
+static bool is_placed_too_late(const struct orchestrator *o, const struct store_event *e)
+{
+    const struct task *t = (e->changed & CHANGED_NODE) != 0 ? store_task(o->store, e->id) : NULL;
+    return t != NULL && node_fit(store_node(o->store, t->node_id), t->spec->spec) >= NODE_UNFIT;
+}
+
 static void on_task_event(struct orchestrator *o, const struct store_event *e)
 {
     /* On its way up a task needs nothing from us. */
@@ -64,7 +72,8 @@ static void on_task_event(struct orchestrator *o, const struct store_event *e)
     /* But for one that we have not made: it is waited for, and not for ever. */
     const struct task *made = e->type == STORE_CREATED ? store_task(o->store, e->id) : NULL;
     moved = moved || (made != NULL && task_is_relocated(made));
-    if (e->type == STORE_REMOVED || moved || (e->changed & CHANGED_DESIRED) != 0)
+    if (e->type == STORE_REMOVED || moved || (e->changed & CHANGED_DESIRED) != 0 ||
+        is_placed_too_late(o, e))
         mark_cell(o, e->service_id, e->slot, e->node_id);
 }
 
@@ -74,8 +83,13 @@ static void on_node_event(struct orchestrator *o, const struct store_event *e)
         (e->changed & (CHANGED_SPEC | CHANGED_STATE | CHANGED_DESCRIPTION)) == 0)
         return;
     for (const struct task *t = store_tasks_on(o->store, e->id); t != NULL;
-         t = store_next_of_node(o->store, t))
-        mark_cell(o, t->spec->service_id, t->slot, t->node_id);
+         t = store_next_of_node(o->store, t)) {
+        const struct service *svc = store_service(o->store, t->spec->service_id);
+        if (t->slot == 0 && task_is_live(t) && t->spec != svc->spec)
+            mark_service(o, svc->id); /* it has missed an update, which only all cells can begin */
+        else
+            mark_cell(o, svc->id, t->slot, t->node_id);
+    }
     for (const struct service *svc = store_next_service(o->store, NULL); svc != NULL;
          svc = store_next_service(o->store, svc))
         if (spec_is_global(svc->o->spec))
@@ -198,11 +212,16 @@ static bool decide(struct pass *p, Change *c)
     while (!deciding_is_full(&d) && (mark = marks_first(&o->marks)) != NULL) {
         const struct service *svc = store_service(o->store, mark->service_id);
         bool more = false;
+        size_t bytes = change_bytes(c);
         d.wake_ns = 0;
         if (svc != NULL && service_is_attachment(svc))
             decide_attachment(&d, svc);
         else if (svc != NULL)
             more = mark->whole ? decide_whole(&d, svc) : decide_cells(&d, svc, mark);
+        /* Who has paused, aborted or superseded an update meanwhile loses no further task to it. */
+        if (change_bytes(c) > bytes && !service_is_deleted(svc) &&
+            (rollout_is_under_way(svc->o) || rollout_is_paused(svc->o)))
+            change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, svc->o->version);
         if (d.wake_ns != 0)
             sleep_until(o, mark->service_id, d.wake_ns);
         if (!more)

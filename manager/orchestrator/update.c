@@ -114,8 +114,7 @@ static bool has_failed(const struct task *t)
     return t->state == TASK_STATE__FAILED || t->state == TASK_STATE__REJECTED;
 }
 
-/* The newest task of this update that failed in the cell since it was resumed; NULL: none did. */
-static const struct task *failed_in(const struct cell *cell)
+const struct task *update_failed_in(const struct cell *cell)
 {
     const UpdateStatus *status = cell->svc->o->update_status;
     for (size_t i = cell->n; i-- > 0;) {
@@ -149,8 +148,10 @@ static bool is_busy(struct deciding *d, const struct update *u, const struct cel
  * proven spec has no room, for its successor would hold up all others. */
 static bool goes_first(const struct service *svc, const struct task *t)
 {
-    if (t->state == TASK_STATE__PENDING)
-        return status_is_rollback(svc) || svc->o->proven_spec != NULL;
+    const ServiceSpec *previous = svc->o->previous_spec;
+    if (t->state == TASK_STATE__PENDING && t->error[0] != '\0')
+        return status_is_rollback(svc) || svc->o->proven_spec != NULL || previous == NULL ||
+               !task_spec_equal(previous->task, t->spec->spec);
     return t->state != TASK_STATE__RUNNING;
 }
 
@@ -171,8 +172,12 @@ static void count_new(struct update *u, const struct task *t)
 {
     u->begun++;
     u->running += t->state == TASK_STATE__RUNNING;
+    u->on_trial += task_is_live(t);
     if (t->state < TASK_STATE__RUNNING)
         u->late = t;
+    if (t->state == TASK_STATE__RUNNING &&
+        (u->first_since_ns == 0 || t->status_at_ns < u->first_since_ns))
+        u->first_since_ns = t->status_at_ns;
     if (is_made_by_it(u->svc, t) && t->status_at_ns > u->running_since_ns)
         u->running_since_ns = t->status_at_ns;
 }
@@ -181,7 +186,7 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
                   const struct cell_view *v)
 {
     bool under_way = rollout_is_under_way(u->svc->o);
-    const struct task *failed = under_way ? failed_in(cell) : NULL;
+    const struct task *failed = under_way ? update_failed_in(cell) : NULL;
     const struct task *t = v->finished           ? cell->tasks[cell->n - 1]
                            : v->incoming != NULL ? v->incoming
                                                  : v->live;
@@ -228,6 +233,19 @@ static bool ends_by_failures(struct deciding *d, const struct update *u, const U
     return true;
 }
 
+/* When the first batch has been watched; INT64_MAX: none of it runs; 0: it is not to be.
+ * Steps do it in their own way, and who continues whatever fails has no use for it. */
+static int64_t watched_at_ns(const struct update *u)
+{
+    const ServiceSpec *spec = u->svc->o->spec;
+    if (spec->update == NULL || spec->update->monitor_ns <= UPDATE_MONITOR_NS ||
+        spec->update->failure_action == UPDATE_CONFIG__FAILURE_ACTION__CONTINUE ||
+        (spec->strategy != NULL && spec->strategy->n_steps > 0) || status_is_rollback(u->svc))
+        return 0;
+    return u->first_since_ns != 0 ? u->first_since_ns + at_most_a_year(spec->update->monitor_ns)
+                                  : INT64_MAX;
+}
+
 static char *why_late(const struct update *u, int64_t deadline_ns)
 {
     struct buf b = {0};
@@ -248,6 +266,22 @@ static char *why_late(const struct update *u, int64_t deadline_ns)
     return buf_steal_str(&b);
 }
 
+/* Has the update waited for the monitor time since its last progress, or does it now? */
+static bool has_monitored(const struct update *u, int64_t progress_at_ns)
+{
+    uint64_t progress_cells = u->svc->o->update_status->progress_cells;
+    return progress_cells > 0 && (progress_cells >= u->cells || watched_at_ns(u) > progress_at_ns);
+}
+
+/* All is new, nothing has failed, and nothing but a time is waited for: one that began anew when a
+ * task had to leave its node. */
+static bool only_time_is_missing(const struct update *u)
+{
+    return u->n_outdated == 0 && u->late == NULL && u->failed == 0 &&
+           rollout_step(u->svc->o) == NULL &&
+           u->svc->o->update_status->gate != UPDATE_STATUS__GATE__ASKED;
+}
+
 /* Progress is a cell more that runs the new spec; what the update waits for on purpose is not held
  * against it. Progress is written down only when the deadline would come without it. True: the
  * status has been moved. */
@@ -262,9 +296,9 @@ static bool minds_deadline(struct deciding *d, const struct update *u, const Upd
         return false;
     if (rollout_step(u->svc->o) != NULL)
         from_ns = steps_pause_end_ns(u->svc) > from_ns ? steps_pause_end_ns(u->svc) : from_ns;
-    else if (u->running > 0)
-        from_ns +=
-            config->delay_ns + (u->n_outdated == 0 && u->late == NULL ? config->monitor_ns : 0);
+    else
+        from_ns += (u->running > 0 ? config->delay_ns : 0) +
+                   (has_monitored(u, from_ns) ? config->monitor_ns : 0);
     if (d->now_ns < from_ns + deadline_ns) {
         deciding_wake_at(d, from_ns + deadline_ns);
         return false;
@@ -275,6 +309,11 @@ static bool minds_deadline(struct deciding *d, const struct update *u, const Upd
                                                                             : status.progress_at_ns;
         status_put(d, u->svc, &status);
         return true;
+    }
+    if (only_time_is_missing(u)) {
+        if (u->changing > 0) /* a task that is only made wakes nobody */
+            deciding_wake_at(d, d->now_ns);
+        return false;
     }
     CLEANUP(freep) char *why = why_late(u, deadline_ns);
     give_up(d, u, UPDATE_STATUS__CAUSE__DEADLINE,
@@ -291,6 +330,18 @@ static void complete(struct deciding *d, const struct update *u, const UpdateCon
         status_complete(d, u->svc);
 }
 
+/* No more than one batch has the new spec; but cells that serve nobody have nothing to lose. */
+static uint64_t room_while_watching(struct deciding *d, const struct update *u,
+                                    const UpdateConfig *config, uint64_t room)
+{
+    uint64_t begun = u->on_trial + u->changing;
+    uint64_t rest = config->parallelism > begun ? config->parallelism - begun : 0;
+    uint64_t wanted = rest > u->n_first ? rest : u->n_first;
+    if (u->first_since_ns != 0)
+        deciding_wake_at(d, watched_at_ns(u));
+    return wanted < room ? wanted : room;
+}
+
 static size_t roll(struct deciding *d, const struct update *u, const UpdateConfig *config)
 {
     if (status_has_gate(u->svc) && (u->busy > 0 || !status_passes_gate(d, u->svc, u->running)))
@@ -302,6 +353,8 @@ static size_t roll(struct deciding *d, const struct update *u, const UpdateConfi
     uint64_t room = config->parallelism == 0        ? UINT64_MAX
                     : config->parallelism > u->busy ? config->parallelism - u->busy
                                                     : 0;
+    if (config->parallelism != 0 && watched_at_ns(u) > d->now_ns)
+        room = room_while_watching(d, u, config, room);
     return room < u->n_outdated ? (size_t)room : u->n_outdated;
 }
 
@@ -340,15 +393,14 @@ void update_replace(struct deciding *d, const struct cell *cell)
     }
     /* Failed here before, and the update goes on nevertheless: not faster than a restart. */
     struct restart r = {0};
-    const struct task *failed = failed_in(cell);
+    const struct task *failed = update_failed_in(cell);
     if (failed != NULL)
         r = restart_decide(failed, cell->svc->o->spec->task);
-    /* This leader's clock may be behind that of the one who began the update. */
     r.after_ns = cell->tasks[cell->n - 1]->created_at_ns;
-    if (r.after_ns < cell->svc->o->update_status->started_at_ns)
-        r.after_ns = cell->svc->o->update_status->started_at_ns - 1;
     char name[CELL_NAME_BYTES];
     log_info("%s: has an older spec -> updated", cell_name(cell->svc, cell->key, name));
     task_new_of(d, cell->svc->spec, cell->key,
-                any_live && !start_first ? TASK_STATE__READY : TASK_STATE__RUNNING, &r);
+                !start_first && (any_live || cell_is_occupied(d, cell, NULL)) ? TASK_STATE__READY
+                                                                              : TASK_STATE__RUNNING,
+                &r);
 }

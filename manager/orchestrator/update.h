@@ -12,6 +12,9 @@
  * a gate they go in batches, and it is asked after each. A cell counts as failed if a task of the
  * new spec, made since the update began or was resumed, failed.
  *
+ * The monitor time is waited for at the end. Who names one above the default has it twice: the
+ * first batch stays alone until a task of it has run so long.
+ *
  * All it knows is in the store, the service's status (store/rollout.h) and the tasks themselves: a
  * new leader goes on. */
 #ifndef MANAGER_ORCHESTRATOR_UPDATE_H
@@ -28,10 +31,12 @@ struct update {
     uint64_t cells, busy, failed;
     uint64_t changing;       /* something about them is in the change: what they are is not known */
     uint64_t begun, running; /* have a task of the new spec; and that runs */
+    uint64_t on_trial;       /* have one that is live */
     uint64_t pairs;          /* have an old one beside it */
     struct id failed_task;   /* one of them; may be none, */
     const struct task *late; /* and one that does not run yet; may be NULL */
     int64_t running_since_ns;  /* the newest of the new tasks */
+    int64_t first_since_ns;    /* and the oldest that runs; 0: none does */
     struct cell_key *outdated; /* in the order in which they are to be replaced */
     size_t n_outdated, cap_outdated, n_first;
 };
@@ -48,6 +53,10 @@ void update_count_made(struct update *u, uint64_t cells);
 size_t update_decide(struct deciding *d, struct update *u);
 /* Replaces what is in the cell, in the order of the update's config. */
 void update_replace(struct deciding *d, const struct cell *cell);
+
+/* The newest task of this update that failed in the cell since it was resumed; NULL: none did. Its
+ * record must stay while the update goes on. */
+const struct task *update_failed_in(const struct cell *cell);
 
 /* Does a cell's new task come before its old one goes? */
 bool update_is_start_first(const struct service *svc);

@@ -11,14 +11,28 @@
 
 bool status_is_rollback(const struct service *svc)
 {
-    return rollout_state(svc->o) >= UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+    return rollout_is_rollback(svc->o);
+}
+
+/* A gate's answer that is on its way brings the whole status as it was, and would set going again
+ * what has ended: a new version refuses it. */
+static void put_with_new_version(struct deciding *d, const struct service *svc,
+                                 const UpdateStatus *status)
+{
+    Service *o = service_copy(svc->o);
+    object_free(o->update_status);
+    o->update_status = message_copy(&status->base);
+    change_put_service(d->change, o);
 }
 
 void status_put(struct deciding *d, const struct service *svc, const UpdateStatus *status)
 {
     const UpdateStatus *old = svc->o->update_status;
     change_require_version(d->change, OBJECT_KIND__OBJECT_SERVICE, svc->id, svc->o->version);
-    change_update_status(d->change, svc->id, status);
+    if (old != NULL && old->gate == UPDATE_STATUS__GATE__ASKED && old->state != status->state)
+        put_with_new_version(d, svc, status);
+    else
+        change_update_status(d->change, svc->id, status);
     if (old == NULL || strcmp(old->message, status->message) != 0)
         log_info("%s: %s", svc->o->spec->name, status->message);
 }

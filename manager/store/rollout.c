@@ -31,6 +31,11 @@ bool rollout_is_open(const Service *o)
            rollout_state(o) == UPDATE_STATUS__STATE__PAUSED;
 }
 
+bool rollout_is_rollback(const Service *o)
+{
+    return rollout_state(o) >= UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+}
+
 static uint32_t steps_of(const ServiceSpec *spec)
 {
     return spec->strategy != NULL ? (uint32_t)spec->strategy->n_steps : 0;
@@ -84,8 +89,16 @@ int rollout_traffic_percent(const Service *o)
                : (int)o->spec->strategy->steps[n - u->steps_left - 1]->traffic_percent;
 }
 
+/* The cluster began it, for the tasks of a node that came back: the spec itself is long proven. */
+static bool is_catching_up(const Service *o)
+{
+    return rollout_is_open(o) && o->update_status->revision == 0;
+}
+
 const ServiceSpec *rollout_proven_spec(const Service *o)
 {
+    if (is_catching_up(o))
+        return NULL;
     return o->proven_spec != NULL ? o->proven_spec : o->previous_spec;
 }
 
@@ -154,7 +167,8 @@ void rollout_replace_spec(Service *o, const struct store *s, const struct servic
 {
     bool is_same = renewal_keeps_tasks(o->spec->task, edit->spec->task);
     bool is_in_step = rollout_step(o) != NULL;
-    if (edit->is_rollback || !rollout_is_open(o) || (!is_same && serves_alone(s, svc))) {
+    if (edit->is_rollback || !rollout_is_open(o) || is_catching_up(o) ||
+        (!is_same && serves_alone(s, svc))) {
         forget_proven(o);
     } else if (o->proven_spec == NULL) {
         o->proven_spec = STEAL(o->previous_spec);
@@ -209,4 +223,45 @@ void rollout_go_back(Service *o, const struct rollout_failure *f, int64_t now_ns
     field_set(&u->rolled_back_for, f->message);
     if (!id_is_none(f->task))
         field_set_id(&u->failed_task, f->task);
+}
+
+/* ---- by hand ---- */
+
+void rollout_pause(Service *o, const char *who)
+{
+    UpdateStatus *u = o->update_status;
+    CLEANUP(freep)
+    char *message =
+        xasprintf("%s paused by %s", rollout_is_rollback(o) ? "rollback" : "update", who);
+    field_set(&u->message, message);
+    u->state = rollout_is_rollback(o) ? UPDATE_STATUS__STATE__ROLLBACK_PAUSED
+                                      : UPDATE_STATUS__STATE__PAUSED;
+    if (u->cause == UPDATE_STATUS__CAUSE__NO_CAUSE) /* a rollback keeps what caused it */
+        u->cause = UPDATE_STATUS__CAUSE__BY_HAND;
+}
+
+void rollout_resume(Service *o, int64_t now_ns)
+{
+    UpdateStatus *u = o->update_status;
+    u->resumed_at_ns = u->progress_at_ns = now_ns;
+    u->progress_cells = 0;
+    u->gate = UPDATE_STATUS__GATE__NOT_ASKED;
+    if (rollout_is_rollback(o)) {
+        u->state = UPDATE_STATUS__STATE__ROLLBACK_STARTED;
+        field_set(&u->message, "rollback in progress");
+        return;
+    }
+    if (rollout_step(o) != NULL && u->cause != UPDATE_STATUS__CAUSE__BY_HAND)
+        u->step_reached_ns = 0;
+    u->state = UPDATE_STATUS__STATE__UPDATING;
+    u->cause = UPDATE_STATUS__CAUSE__NO_CAUSE;
+    free(u->failed_task.data);
+    u->failed_task = (ProtobufCBinaryData){0};
+    field_set(&u->message, "update in progress");
+}
+
+void rollout_promote(Service *o, int64_t now_ns)
+{
+    o->update_status->promoted = true;
+    o->update_status->progress_at_ns = now_ns;
 }

@@ -20,6 +20,8 @@ bool rollout_is_under_way(const Service *o);
 bool rollout_is_paused(const Service *o);
 /* An update, no rollback, that is neither done nor given up. */
 bool rollout_is_open(const Service *o);
+/* Under way, paused or completed. */
+bool rollout_is_rollback(const Service *o);
 
 /* The step that the update is in, paused or not; NULL: in none. */
 const UpdateStep *rollout_step(const Service *o);
@@ -32,7 +34,8 @@ bool rollout_may_start_first(const Service *o);
  * like any other. Where only one side has tasks that serve, it gets all whatever this says. */
 int rollout_traffic_percent(const Service *o);
 
-/* NULL: there is none. */
+/* NULL: there is none; also in an update that nobody asked for, of tasks that the last one missed.
+ */
 const ServiceSpec *rollout_proven_spec(const Service *o);
 
 /* Takes `spec` in place of the present one, which becomes the previous one, and begins, keeps or
@@ -55,6 +58,13 @@ struct rollout_failure {
     const char *who; /* "": the cluster */
 };
 void rollout_go_back(Service *o, const struct rollout_failure *f, int64_t now_ns);
+
+/* By hand: of one that is under way; of one that is paused; of one under way in a step. */
+void rollout_pause(Service *o, const char *who);
+/* What failed before is forgiven, and the gate is asked again. After a failure the step begins
+ * anew: its tasks had lost their share. */
+void rollout_resume(Service *o, int64_t now_ns);
+void rollout_promote(Service *o, int64_t now_ns);
 
 void rollout_add_revision(Service *o, const char *who, const char *what, int64_t now_ns);
 

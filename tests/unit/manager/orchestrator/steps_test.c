@@ -348,6 +348,139 @@ START_TEST(the_deadline_counts_from_the_last_progress)
 }
 END_TEST
 
+static ServiceSpec *watched_for(ServiceSpec *spec, int64_t monitor_s)
+{
+    spec->update->monitor_ns = monitor_s * SECOND_NS;
+    spec->strategy->deadline_ns = 10 * SECOND_NS;
+    return spec;
+}
+
+START_TEST(with_a_long_monitor_time_a_version_that_dies_late_has_had_one_batch_only)
+{
+    given_running(5);
+    given_update_service(g, watched_for(going_back("new", 5), 30));
+    lead_for(g, 15000);
+    another_leads();
+    lead_for(g, 14000);
+    then(4, 1, ROLLOUT_EVENLY);
+    given_report(g, one_of("new"), TASK_STATE__FAILED);
+    lead_for(g, 1000);
+    then(5, 0, ROLLOUT_EVENLY);
+    ck_assert_int_eq(web()->update_status->cause, UPDATE_STATUS__CAUSE__TASK_FAILED);
+    done();
+}
+END_TEST
+
+START_TEST(a_good_one_then_goes_on_at_once_and_no_monitor_time_counts_against_the_deadline)
+{
+    given_running(5);
+    given_update_service(g, watched_for(going_back("new", 5), 30));
+    lead_for(g, 32000);
+    then(0, 5, ROLLOUT_EVENLY);
+    lead_for(g, 20000);
+    given_report(g, one_of("new"), TASK_STATE__SHUTDOWN); /* as when its node is restarted */
+    lead_for(g, 29000);
+    ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
+    lead_for(g, 2000);
+    ck_assert_int_eq(rollout_state(web()), STATE(COMPLETED));
+    done();
+}
+END_TEST
+
+START_TEST(the_default_monitor_time_holds_up_no_batch)
+{
+    given_running(5);
+    given_update_service(g, watched_for(going_back("new", 5), 5));
+    lead_for(g, 2000);
+    then(0, 5, ROLLOUT_EVENLY);
+    done();
+}
+END_TEST
+
+START_TEST(an_answer_of_the_gate_that_crosses_the_deadline_sets_nothing_going)
+{
+    given_running(2);
+    ServiceSpec *spec = watched_for(spec_of("new", 2, UPDATE_CONFIG__FAILURE_ACTION__PAUSE), 5);
+    field_set(&spec->strategy->gate, "some");
+    given_update_service(g, spec);
+    lead_for(g, 1000);
+    UpdateStatus status = *web()->update_status;
+    status.gate = UPDATE_STATUS__GATE__PASSED;
+    Change *answer = given_change(g);
+    struct id id = the_service(g, "web")->id;
+    change_require_version(answer, OBJECT_KIND__OBJECT_SERVICE, id, web()->version);
+    change_update_status(answer, id, &status);
+    lead_for(g, 20000);
+    struct err e = {0};
+    ck_assert_int_eq(given_try(g, answer, &e), ERR_CONFLICT);
+    ck_assert_int_eq(rollout_state(web()), STATE(PAUSED));
+    done();
+}
+END_TEST
+
+START_TEST(a_failure_counts_also_when_the_history_has_no_room_for_it)
+{
+    given_running(4);
+    ServiceSpec *spec = going_back("new", 4);
+    spec->update->max_failure_ratio = 0.3;
+    given_update_service(g, spec);
+    lead_for(g, 1000);
+    given_report(g, task_in(g, "web", 1), TASK_STATE__FAILED);
+    for (int i = 0; i < 6; i++) {
+        lead_for(g, 200);
+        given_report(g, task_in(g, "web", 1), TASK_STATE__SHUTDOWN);
+    }
+    lead_for(g, 200);
+    ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
+    given_report(g, task_in(g, "web", 2), TASK_STATE__FAILED);
+    lead_for(g, 200);
+    ck_assert_int_eq(rollout_state(web()), STATE(ROLLBACK_STARTED));
+    done();
+}
+END_TEST
+
+START_TEST(a_node_that_catches_up_and_fails_takes_no_other_back)
+{
+    given_running(0);
+    given_node(g, "b");
+    ServiceSpec *spec = going_back("old", 0);
+    spec->mode = SERVICE_SPEC__MODE__GLOBAL;
+    given_update_service(g, service_spec_copy(spec));
+    lead_for(g, 300);
+    given_availability(g, "b", NODE_SPEC__AVAILABILITY__PAUSE);
+    field_set(&spec->task->container->image, "new");
+    given_update_service(g, spec);
+    lead_for(g, 6000);
+    ck_assert_int_eq(rollout_state(web()), STATE(COMPLETED));
+    given_availability(g, "b", NODE_SPEC__AVAILABILITY__ACTIVE);
+    lead_for(g, 1000);
+    const struct task *t = store_tasks_on(g->store, the_node(g, "b")->id);
+    given_report(g, store_next_of_node(g->store, t)->id, TASK_STATE__FAILED);
+    lead_for(g, 1000);
+    ck_assert_int_eq(rollout_state(web()), STATE(PAUSED));
+    then(0, 2, ROLLOUT_EVENLY);
+    done();
+}
+END_TEST
+
+START_TEST(a_task_that_is_placed_on_a_node_which_has_just_gone_down_is_replaced)
+{
+    given_running(1);
+    struct id b = given_node(g, "b");
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__PAUSE);
+    given_node_state(g, "b", NODE__STATE__DOWN);
+    given_update_service(g, going_back("old", 2));
+    lead_for(g, 300);
+    Change *late = given_change(g);
+    change_assign(late, task_in(g, "web", 2), b);
+    given_update(g, late);
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
+    lead_for(g, 300);
+    ck_assert_uint_eq(serving("old"), 2);
+    done();
+}
+END_TEST
+
 /* ---- over seeds ---- */
 
 static uint64_t dice;
@@ -441,4 +574,11 @@ UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_
           a_scale_in_an_update_takes_no_batch_past_the_gate,
           the_gate_is_asked_after_each_batch_and_its_no_ends_the_update,
           the_deadline_counts_from_the_last_progress,
+          with_a_long_monitor_time_a_version_that_dies_late_has_had_one_batch_only,
+          a_good_one_then_goes_on_at_once_and_no_monitor_time_counts_against_the_deadline,
+          the_default_monitor_time_holds_up_no_batch,
+          an_answer_of_the_gate_that_crosses_the_deadline_sets_nothing_going,
+          a_failure_counts_also_when_the_history_has_no_room_for_it,
+          a_node_that_catches_up_and_fails_takes_no_other_back,
+          a_task_that_is_placed_on_a_node_which_has_just_gone_down_is_replaced,
           every_update_ends_and_never_takes_more_away_than_its_parallelism)
