@@ -7,8 +7,9 @@ target_link_libraries(raft-sim PRIVATE testlib manager_allocator manager_orchest
 add_test(NAME sim/seeds COMMAND raft-sim --seeds 1..200 --jobs 2)
 add_test(NAME sim/seeds_of_managers COMMAND raft-sim --fsm store --seeds 1..200 --jobs 2)
 add_test(NAME sim/seeds_of_jobs COMMAND raft-sim --fsm jobs --seeds 1..40 --jobs 2)
+add_test(NAME sim/seeds_of_updates COMMAND raft-sim --fsm updates --seeds 1..100 --jobs 2)
 # Seconds here; the time limit is for a build with sanitizers on a busy machine.
-set_tests_properties(sim/seeds sim/seeds_of_managers sim/seeds_of_jobs
+set_tests_properties(sim/seeds sim/seeds_of_managers sim/seeds_of_jobs sim/seeds_of_updates
                      PROPERTIES LABELS sim TIMEOUT 280)
 
 # Each schedule passes with the shim, and fails when the rule that it is about is switched off.

@@ -8,6 +8,7 @@
 #include "manager/raft/raft_node.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/updates.h"
 
 #define TROUBLE_MS 60000
 #define QUIET_MS   15000
@@ -262,6 +263,8 @@ static void heal(struct chaos *c)
     c->quiet = true;
     if (sim->jobs != NULL)
         sim->jobs->quiet = true;
+    if (sim->updates != NULL)
+        sim->updates->quiet = true;
     sim_tell(sim, "all is healed");
     for (raft_id a = 1; a <= sim->n_servers; a++) {
         struct sim_disk *d = &sim->servers[a].disk;
@@ -293,6 +296,8 @@ static void choose(struct chaos *c)
         c->operator_every_ms = rate(c, 1000);
         c->low_every_ms = rate(c, 2500);
     }
+    if (sim->options.jobs || (sim->options.updates && roll(c, 3) == 0))
+        sim->skew_ms_max = 20000;
     c->crash_every_ms = rate(c, 1500);
     c->cut_every_ms = rate(c, 1500);
     c->break_every_ms = rate(c, 300);
@@ -369,6 +374,8 @@ void chaos_run(const struct sim_options *options)
 
     if (options->jobs)
         jobs_begin(sim);
+    else if (options->updates)
+        updates_begin(sim);
     else
         begin(&c, 40, on_client);
     begin(&c, 300, on_supervisor);
@@ -389,6 +396,8 @@ void chaos_run(const struct sim_options *options)
         run_until_settled(&c, end_ms + SETTLE_MS);
     if (options->jobs)
         jobs_finish(sim, sim->now_ms + SETTLE_MS);
+    if (options->updates)
+        updates_finish(sim);
     if (c.membership == BY_ACCIDENT)
         oracle_expect_acks_kept(sim);
     else

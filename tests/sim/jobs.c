@@ -13,21 +13,14 @@
 #include "manager/store/job.h"
 #include "proto/task_state.h"
 #include "tests/sim/jobs.h"
+#include "tests/sim/load.h"
 
-#define JOBS    3 /* at a time, as the workers */
-#define WORKERS 3
-#define MS_NS   INT64_C(1000000)
+#define JOBS  3 /* at a time */
+#define MS_NS INT64_C(1000000)
 
 static uint64_t roll(struct sim_jobs *j, uint64_t bound)
 {
     return sim_rng_below(&j->sim->rng, bound);
-}
-
-/* No id is used twice. */
-static struct id new_id(struct sim_jobs *j, uint8_t kind)
-{
-    j->ids++;
-    return (struct id){.b = {kind, (uint8_t)(j->ids >> 8), (uint8_t)j->ids}};
 }
 
 /* ---- people ---- */
@@ -62,11 +55,12 @@ static ServiceSpec *some_spec(struct sim_jobs *j, char *name, ServiceSpec__Mode 
 
 static void create_job(struct sim_jobs *j, Change *c)
 {
+    struct sim *sim = j->sim;
     char name[16];
     Service *o = xmalloc(sizeof(*o));
     service__init(o);
-    field_set_id(&o->id, new_id(j, 'j'));
-    snprintf(name, sizeof(name), "job%u", j->ids);
+    field_set_id(&o->id, load_new_id(sim, 'j'));
+    snprintf(name, sizeof(name), "job%u", sim->ids);
     bool is_global = roll(j, 3) == 0;
     o->spec = some_spec(
         j, name, is_global ? SERVICE_SPEC__MODE__GLOBAL_JOB : SERVICE_SPEC__MODE__REPLICATED_JOB);
@@ -86,88 +80,21 @@ static void run_anew(struct sim_jobs *j, Change *c, const struct service *svc)
     change_put_service(c, o);
 }
 
-static void set_history(struct sim_jobs *j, const struct store *s, Change *c)
+static void people_act(struct sim *sim, const struct store *s, Change *c)
 {
-    Cluster first = CLUSTER__INIT;
-    struct id id = {.b = {7}};
-    first.id = (ProtobufCBinaryData){ID_BYTES, id.b};
-    first.feature_level = STORE_FEATURE_LEVEL;
-    Cluster *o = cluster_copy(store_cluster(s) != NULL ? store_cluster(s) : &first);
-    o->task_history_limit = roll(j, 5);
-    change_put_cluster(c, o);
-}
-
-static void people_act(struct sim_jobs *j, const struct store *s, Change *c)
-{
+    struct sim_jobs *j = sim->jobs;
     const struct service *svc = store_next_service(s, NULL);
     for (uint64_t i = roll(j, JOBS); svc != NULL && (i > 0 || service_is_deleted(svc));
          svc = store_next_service(s, svc))
         i -= !service_is_deleted(svc);
     if (store_cluster(s) == NULL || roll(j, 8) == 0)
-        set_history(j, s, c);
+        load_set_history(sim, s, c);
     else if (svc == NULL)
         create_job(j, c);
     else if (roll(j, 6) == 0)
         change_remove_service(c, svc->id);
     else
         run_anew(j, c, svc);
-}
-
-/* ---- workers ---- */
-
-static bool is_worker(const struct node *n)
-{
-    return n->id.b[0] == 'w';
-}
-
-static void add_worker(struct sim_jobs *j, Change *c)
-{
-    struct id id = new_id(j, 'w');
-    Node o = NODE__INIT;
-    NodeSpec spec = NODE_SPEC__INIT;
-    NodeDescription description = NODE_DESCRIPTION__INIT;
-    description.hostname = (char *)"worker";
-    o.id = (ProtobufCBinaryData){ID_BYTES, id.b};
-    o.spec = &spec;
-    o.description = &description;
-    o.state = NODE__STATE__READY;
-    change_put_node(c, message_copy(&o.base));
-}
-
-static void set_state(Change *c, const struct node *n, Node__State state)
-{
-    NodeReport r = NODE_REPORT__INIT;
-    r.node_id = n->o->id;
-    r.state = state;
-    change_report_node(c, message_copy(&r.base));
-}
-
-static void set_availability(Change *c, const struct node *n, NodeSpec__Availability availability)
-{
-    Node *o = node_copy(n->o);
-    o->spec->availability = availability;
-    change_require_version(c, OBJECT_KIND__OBJECT_NODE, n->id, n->o->version);
-    change_put_node(c, o);
-}
-
-static void worker_acts(struct sim_jobs *j, const struct store *s, Change *c)
-{
-    const struct node *n = store_next_node(s, NULL);
-    for (uint64_t i = roll(j, WORKERS); n != NULL && (i > 0 || !is_worker(n));
-         n = store_next_node(s, n))
-        i -= is_worker(n);
-    if (n == NULL)
-        add_worker(j, c);
-    else if (n->o->state == NODE__STATE__DOWN && roll(j, 4) == 0)
-        change_remove_node(c, n->id);
-    else if (n->o->state == NODE__STATE__DOWN)
-        set_state(c, n, NODE__STATE__READY);
-    else if (n->o->spec->availability != NODE_SPEC__AVAILABILITY__ACTIVE && roll(j, 4) != 0)
-        set_availability(c, n, NODE_SPEC__AVAILABILITY__ACTIVE);
-    else if (roll(j, 2) == 0)
-        set_state(c, n, NODE__STATE__DOWN);
-    else
-        set_availability(c, n, (NodeSpec__Availability)roll(j, 3));
 }
 
 /* ---- agents ---- */
@@ -186,8 +113,9 @@ static TaskState next_state(struct sim_jobs *j, const struct task *t, int64_t no
     return is_held ? TASK_STATE__READY : TASK_STATE__RUNNING;
 }
 
-static void agents_act(struct sim_jobs *j, const struct store *s, Change *c)
+static void agents_act(struct sim *sim, const struct store *s, Change *c)
 {
+    struct sim_jobs *j = sim->jobs;
     for (const struct task *t = store_next_task(s, NULL); t != NULL; t = store_next_task(s, t)) {
         const struct node *n = store_node(s, t->node_id);
         if (!task_state_holds_resources(task_state(t)) || n == NULL ||
@@ -202,19 +130,6 @@ static void agents_act(struct sim_jobs *j, const struct store *s, Change *c)
 
 /* ---- all together ---- */
 
-static void act(struct sim_jobs *j, void (*who)(struct sim_jobs *, const struct store *, Change *))
-{
-    struct sim_server *sv = manager_leader(j->sim);
-    if (sv == NULL)
-        return;
-    Change *c = change_new(manager_wall_ns(sv));
-    who(j, manager_store(sv), c);
-    if (change_is_empty(c))
-        change_free(c);
-    else
-        store_update(manager_store(sv), c, NULL, NULL);
-}
-
 /* Agents go on for ever, the others until the quiet. */
 static void on_tick(struct sim *sim, void *arg)
 {
@@ -222,11 +137,11 @@ static void on_tick(struct sim *sim, void *arg)
     if (j->is_over)
         return;
     sim_after(sim, 1 + roll(j, 80), NULL, on_tick, j);
-    act(j, agents_act);
+    load_act(sim, agents_act);
     if (!j->quiet && roll(j, j->people_every) == 0)
-        act(j, people_act);
+        load_act(sim, people_act);
     if (!j->quiet && roll(j, j->workers_every) == 0)
-        act(j, worker_acts);
+        load_act(sim, load_worker_acts);
 }
 
 void jobs_begin(struct sim *sim)

@@ -10,7 +10,6 @@ struct sim_jobs {
     bool quiet;                           /* people and workers do nothing any more */
     bool is_over;                         /* nor do agents */
     uint64_t people_every, workers_every; /* steps of the agents */
-    unsigned ids;                         /* made so far */
 
     /* What the oracle remembers, also when the store has forgotten it. */
     uint64_t index; /* of the newest state that it has judged */

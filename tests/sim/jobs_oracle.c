@@ -10,6 +10,7 @@
 #include "manager/store/job.h"
 #include "proto/task_state.h"
 #include "tests/sim/jobs.h"
+#include "tests/sim/load.h"
 
 /* A slot or a node, in one run. */
 struct cell_book {
@@ -24,13 +25,6 @@ struct task_book {
     bool is_lost, is_over;
 };
 
-static void *book(struct map *m, const void *key, size_t key_len, size_t size)
-{
-    if (map_get(m, key, key_len) == NULL)
-        (void)map_set(m, key, key_len, xcalloc(1, size)); /* there was none */
-    return map_get(m, key, key_len);
-}
-
 #define ANY_RUN UINT64_MAX
 
 static struct cell_book *cell_book(struct sim_jobs *j, const struct service *svc, uint64_t run,
@@ -42,7 +36,7 @@ static struct cell_book *cell_book(struct sim_jobs *j, const struct service *svc
     } key = {.service = svc->id, .run = run, .slot = slot};
     if (slot == 0)
         key.node = node;
-    return book(&j->cells, &key, sizeof(key), sizeof(struct cell_book));
+    return load_book(&j->cells, &key, sizeof(key), sizeof(struct cell_book));
 }
 
 static bool are_too_many(uint64_t failures, const TaskSpec *spec)
@@ -81,7 +75,7 @@ static bool look_at_task(struct sim_jobs *j, const struct store *s, const struct
         harm(j, svc, t,
              cell->has_completed ? "has completed, and runs again"
                                  : "is tried more often than its policy allows");
-    struct task_book *b = book(&j->tasks, t->id.b, ID_BYTES, sizeof(*b));
+    struct task_book *b = load_book(&j->tasks, t->id.b, ID_BYTES, sizeof(*b));
     if (b->is_over)
         return false;
     const struct node *n = store_node(s, t->node_id);

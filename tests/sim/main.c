@@ -11,6 +11,7 @@
  *
  *     --fsm store       managers: manager/raft over the store; else bare servers with registers
  *     --fsm jobs        managers that run jobs, with orchestrator and scheduler
+ *     --fsm updates     the same with services, which are updated
  *     --bare            with --fsm store: bare servers with the store
  *     --disable S3,S4   switches rules of the shim off     --plain   leaves the shim out
  *     --jobs 2          processes at a time
@@ -310,7 +311,8 @@ static bool parse_options(struct options *o, int argc, char **argv)
             break;
         case 'm':
             o->sim.jobs = strcmp(optarg, "jobs") == 0;
-            if (o->sim.jobs || strcmp(optarg, "store") == 0)
+            o->sim.updates = strcmp(optarg, "updates") == 0;
+            if (o->sim.jobs || o->sim.updates || strcmp(optarg, "store") == 0)
                 o->sim.fsm = &store_fsm;
             else if (strcmp(optarg, "register") != 0)
                 return false;
@@ -327,10 +329,11 @@ static bool parse_options(struct options *o, int argc, char **argv)
         }
     }
     o->jobs = (unsigned)jobs;
-    if (o->sim.jobs && !o->sim.verbose)
+    bool has_tasks = o->sim.jobs || o->sim.updates;
+    if (has_tasks && !o->sim.verbose)
         log_set_level(LOG_ERROR); /* else a line for each task */
     o->sim.managers = o->sim.fsm == &store_fsm && !o->bare && !o->sim.plain && o->schedule == NULL;
-    return optind == argc && (o->sim.managers || !o->sim.jobs);
+    return optind == argc && (o->sim.managers || !has_tasks);
 }
 
 int main(int argc, char **argv)
@@ -338,12 +341,11 @@ int main(int argc, char **argv)
     struct options o = {.sim.fsm = &register_fsm, .first = 1, .last = 1};
 
     if (!parse_options(&o, argc, argv)) {
-        fputs(
-            "usage: raft-sim [--seed N | --seeds A..B | --schedule NAME [--must-fail] | --story "
-            "NAME |\n"
-            "                 --list] [--fsm register|store|jobs] [--bare] [--disable S3,S4,...]\n"
-            "                [--plain] [--jobs N] [-v]\n",
-            stderr);
+        fputs("usage: raft-sim [--seed N | --seeds A..B | --schedule NAME [--must-fail] | --story "
+              "NAME |\n"
+              "                 --list] [--fsm register|store|jobs|updates] [--bare]\n"
+              "                [--disable S3,S4,...] [--plain] [--jobs N] [-v]\n",
+              stderr);
         return 2;
     }
     if (o.list) {

@@ -18,9 +18,8 @@
 #include "tests/lib/owned_twice.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/updates.h"
 
-#define WALL_NS      (INT64_C(1700000000) * 1000000000)
-#define SKEW_NS_MAX  (INT64_C(20) * 1000000000) /* between the clocks of managers with jobs */
 #define DIGEST_EVERY 16 /* indices: it reads the whole state, on every server */
 
 struct sim_manager {
@@ -29,11 +28,12 @@ struct sim_manager {
     struct store *store;
     struct raft_node *node;
     struct allocator *allocator;       /* while it serves */
-    struct orchestrator *orchestrator; /* the same, in a run with jobs */
+    struct orchestrator *orchestrator; /* the same, with jobs or updates */
     struct scheduler *scheduler;
     struct keyring keys;
     int (*apply)(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result);
     int (*restore)(struct raft_fsm *fsm, struct raft_buffer *buf);
+    void (*propose)(struct proposer *p, Change *change, update_cb cb, void *arg);
     uint64_t wakes_ms; /* the next time that the clock wakes it; 0: never */
 };
 
@@ -76,6 +76,8 @@ static void tell_requests(struct sim_manager *m, uint64_t index, const struct ra
     for (size_t i = 0; i < entry->n_changes; i++)
         if (request_id_of(entry->changes[i], &id))
             oracle_carries(sv->sim, index, id);
+    for (size_t i = 0; i < entry->n_changes && sv->sim->updates != NULL; i++)
+        updates_carried(sv->sim->updates, entry->changes[i]);
     entry__free_unpacked(entry, NULL);
 }
 
@@ -102,6 +104,8 @@ static int on_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **
         look_at_owners(m);
         if (sv->sim->jobs != NULL)
             jobs_look(sv->sim->jobs, m->store, index);
+        if (sv->sim->updates != NULL)
+            updates_look(sv->sim->updates, m->store, index);
     }
     return rv;
 }
@@ -116,6 +120,14 @@ static int on_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
     return rv;
 }
 
+static void on_propose(struct proposer *p, Change *change, update_cb cb, void *arg)
+{
+    struct sim_manager *m = CONTAINER_OF(p, struct raft_node, proposer)->arg;
+    if (m->boot->server->sim->updates != NULL)
+        updates_proposed(m->boot->server->sim->updates, change, store_index(m->store));
+    m->propose(p, change, cb, arg);
+}
+
 /* ---- life ---- */
 
 static void on_leadership(void *arg, bool is_leader)
@@ -126,7 +138,7 @@ static void on_leadership(void *arg, bool is_leader)
     if (is_leader) {
         oracle_serves(m->boot->server, store_index(m->store));
         m->allocator = allocator_new(m->loop, m->store);
-        if (m->boot->server->sim->options.jobs) {
+        if (m->boot->server->sim->options.jobs || m->boot->server->sim->options.updates) {
             m->orchestrator = orchestrator_new(m->loop, m->store);
             m->scheduler = scheduler_new(m->loop, m->store);
         }
@@ -159,8 +171,9 @@ int manager_boot(struct sim_boot *boot, bool first)
 
     m->boot = boot;
     boot->manager = m;
-    int64_t skew_ns = sim->options.jobs ? (int64_t)sim_rng_below(&sim->rng, SKEW_NS_MAX) : 0;
-    m->loop = loop_manual_new(sim_rng_next(&sim->rng), WALL_NS + skew_ns);
+    int64_t skew_ns =
+        sim->skew_ms_max > 0 ? (int64_t)sim_rng_below(&sim->rng, sim->skew_ms_max * 1000000) : 0;
+    m->loop = loop_manual_new(sim_rng_next(&sim->rng), SIM_WALL_NS + skew_ns);
     loop_manual_advance(m->loop, sim->now_ms);
     m->store = store_new();
     const struct id cluster = {.b = {7}};
@@ -187,6 +200,8 @@ int manager_boot(struct sim_boot *boot, bool first)
     m->node->fsm.apply = on_apply;
     m->restore = m->node->fsm.restore;
     m->node->fsm.restore = on_restore;
+    m->propose = m->node->proposer.propose;
+    m->node->proposer.propose = on_propose;
     if (first && raft_node_bootstrap(m->node, &e) < 0)
         sim_end(sim, SIM_GARBAGE, "manager %llu: %s", sv->id, e.msg);
     int rv = raft_node_start(m->node, &e);

@@ -13,6 +13,7 @@
  *     schedules.c, schedules_members.c  stories told by hand (by_hand.h)
  *     stories.c   of managers, by the clock
  *     jobs.c, jobs_oracle.c  jobs as the load of managers (jobs.h)
+ *     updates*.c  services and their updates as that load (updates.h)     load.c  what both share
  *
  * Time is in simulated milliseconds. A simulated crash abandons the struct raft, its memory and its
  * requests as they are: a run is short and lives in a process of its own. */
@@ -31,6 +32,7 @@
 #include "tests/sim/sim_fsm.h"
 
 #define SIM_SERVERS_MAX 24 /* ids run from 1; an id is never used again */
+#define SIM_WALL_NS     (INT64_C(1700000000) * 1000000000) /* when a run begins */
 
 /* How a run ended, as the exit status of its process; a signal means that libraft crashed. */
 enum sim_outcome {
@@ -301,6 +303,7 @@ struct sim_options {
     const struct sim_fsm_ops *fsm;
     bool managers;             /* the real managers over the store, not bare servers */
     bool jobs;                 /* managers: their load is jobs (jobs.h), not random changes */
+    bool updates;              /* the same: services that are updated (updates.h) */
     struct sim_report *report; /* NULL but in a schedule */
 };
 
@@ -317,10 +320,13 @@ struct sim {
     unsigned n_servers;
     struct sim_link links[SIM_SERVERS_MAX + 1][SIM_SERVERS_MAX + 1];
     struct sim_oracle oracle;
-    struct sim_jobs *jobs; /* NULL: there are none */
+    struct sim_jobs *jobs;       /* NULL: there are none */
+    struct sim_updates *updates; /* the same */
+    unsigned ids;                /* made so far by load_new_id() */
 
     /* for servers booted from now on */
     unsigned election_ms, heartbeat_ms, snapshot_threshold, snapshot_trailing;
+    uint64_t skew_ms_max; /* a manager's clock is ahead of SIM_WALL_NS + now_ms by less */
     bool pre_vote;
     bool torn_writes; /* a crash leaves some of what was under way */
 

@@ -167,7 +167,8 @@ void swarm_operate(struct sim_swarm *w)
     unsigned node = (unsigned)sim_rng_below(rng, NODES);
     switch (sim_rng_below(rng, 5)) {
     case 0:
-        if (!w->sim->options.jobs) /* its id would come again, as no real node's does */
+        /* Its id would come again, as no real node's does. */
+        if (!w->sim->options.jobs && !w->sim->options.updates)
             (void)swarm_remove(w, node);
         break;
     case 1:
