@@ -151,7 +151,7 @@ static bool goes_first(const struct service *svc, const struct task *t)
     const ServiceSpec *previous = svc->o->previous_spec;
     if (t->state == TASK_STATE__PENDING && t->error[0] != '\0')
         return status_is_rollback(svc) || svc->o->proven_spec != NULL || previous == NULL ||
-               !task_spec_equal(previous->task, t->spec->spec);
+               !renewal_keeps_tasks(t->spec->spec, previous->task);
     return t->state != TASK_STATE__RUNNING;
 }
 
