@@ -6,6 +6,7 @@
 #include "manager/orchestrator/global.h"
 #include "manager/orchestrator/job.h"
 #include "manager/orchestrator/marks.h"
+#include "manager/orchestrator/node_fit.h"
 #include "manager/orchestrator/replicated.h"
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
@@ -56,6 +57,15 @@ static void mark_all(struct orchestrator *o)
         mark_service(o, svc->id);
 }
 
+/* The scheduler's change was on its way while the node went down or was drained: that news found
+ * no task there, and a node that is down will bring no other. */
+static bool has_come_too_late(const struct orchestrator *o, const struct store_event *e)
+{
+    bool is_assigned = (e->changed & CHANGED_STATE) != 0 && e->state == TASK_STATE__ASSIGNED;
+    const struct task *t = is_assigned ? store_task(o->store, e->id) : NULL;
+    return t != NULL && node_fit(store_node(o->store, t->node_id), t->spec->spec) >= NODE_UNFIT;
+}
+
 static void on_task_event(struct orchestrator *o, const struct store_event *e)
 {
     /* On its way up a task needs nothing from us. */
@@ -63,7 +73,7 @@ static void on_task_event(struct orchestrator *o, const struct store_event *e)
                  (e->state == TASK_STATE__RUNNING || task_state_is_over(e->state));
     /* But for one that we have not made: it is waited for, and not for ever. */
     const struct task *made = e->type == STORE_CREATED ? store_task(o->store, e->id) : NULL;
-    moved = moved || (made != NULL && task_is_relocated(made));
+    moved = moved || (made != NULL && task_is_relocated(made)) || has_come_too_late(o, e);
     if (e->type == STORE_REMOVED || moved || (e->changed & CHANGED_DESIRED) != 0)
         mark_cell(o, e->service_id, e->slot, e->node_id);
 }

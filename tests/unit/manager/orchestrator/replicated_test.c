@@ -66,6 +66,28 @@ START_TEST(tasks_of_a_node_that_is_down_run_elsewhere_and_do_not_come_back_doubl
 }
 END_TEST
 
+START_TEST(a_task_that_is_assigned_to_a_node_just_after_it_went_down_is_replaced)
+{
+    struct given *g = given_new();
+    struct id a = given_node(g, "a");
+    given_node_state(g, "a", NODE__STATE__DOWN);
+    given_service(g, "web", 1);
+    struct leader l = leader_of(g);
+    given_wait(g, 50);
+    Change *decided_before = given_change(g);
+    change_assign(decided_before, task_in(g, "web", 1), a);
+    given_update(g, decided_before);
+    given_wait(g, 50);
+    given_node(g, "b");
+    given_wait(g, 50);
+    const struct task *t = store_task(g->store, task_in(g, "web", 1));
+    ck_assert_int_eq(t->state, TASK_STATE__ASSIGNED);
+    ck_assert(!id_equal(t->node_id, a));
+    leader_done(&l);
+    given_free(g);
+}
+END_TEST
+
 START_TEST(fewer_replicas_leave_no_trace_of_the_others)
 {
     struct given *g = given_new();
@@ -293,6 +315,7 @@ END_TEST
 UNIT_MAIN("manager/orchestrator/replicated", a_new_service_gets_its_replicas_and_they_are_spread,
           a_killed_task_is_replaced_within_a_second,
           tasks_of_a_node_that_is_down_run_elsewhere_and_do_not_come_back_double,
+          a_task_that_is_assigned_to_a_node_just_after_it_went_down_is_replaced,
           fewer_replicas_leave_no_trace_of_the_others,
           a_new_leader_forgets_the_slots_that_were_given_up_before_it,
           a_drained_node_is_emptied_and_a_paused_one_keeps_what_it_has,
