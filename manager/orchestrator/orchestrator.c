@@ -57,10 +57,12 @@ static void mark_all(struct orchestrator *o)
         mark_service(o, svc->id);
 }
 
-/* The node went down, or was drained, while the scheduler's choice of it was on its way. */
-static bool is_placed_too_late(const struct orchestrator *o, const struct store_event *e)
+/* The scheduler's change was on its way while the node went down or was drained: that news found
+ * no task there, and a node that is down will bring no other. */
+static bool has_come_too_late(const struct orchestrator *o, const struct store_event *e)
 {
-    const struct task *t = (e->changed & CHANGED_NODE) != 0 ? store_task(o->store, e->id) : NULL;
+    bool is_assigned = (e->changed & CHANGED_STATE) != 0 && e->state == TASK_STATE__ASSIGNED;
+    const struct task *t = is_assigned ? store_task(o->store, e->id) : NULL;
     return t != NULL && node_fit(store_node(o->store, t->node_id), t->spec->spec) >= NODE_UNFIT;
 }
 
@@ -71,9 +73,8 @@ static void on_task_event(struct orchestrator *o, const struct store_event *e)
                  (e->state == TASK_STATE__RUNNING || task_state_is_over(e->state));
     /* But for one that we have not made: it is waited for, and not for ever. */
     const struct task *made = e->type == STORE_CREATED ? store_task(o->store, e->id) : NULL;
-    moved = moved || (made != NULL && task_is_relocated(made));
-    if (e->type == STORE_REMOVED || moved || (e->changed & CHANGED_DESIRED) != 0 ||
-        is_placed_too_late(o, e))
+    moved = moved || (made != NULL && task_is_relocated(made)) || has_come_too_late(o, e);
+    if (e->type == STORE_REMOVED || moved || (e->changed & CHANGED_DESIRED) != 0)
         mark_cell(o, e->service_id, e->slot, e->node_id);
 }
 

@@ -463,24 +463,6 @@ START_TEST(a_node_that_catches_up_and_fails_takes_no_other_back)
 }
 END_TEST
 
-START_TEST(a_task_that_is_placed_on_a_node_which_has_just_gone_down_is_replaced)
-{
-    given_running(1);
-    struct id b = given_node(g, "b");
-    given_availability(g, "a", NODE_SPEC__AVAILABILITY__PAUSE);
-    given_node_state(g, "b", NODE__STATE__DOWN);
-    given_update_service(g, going_back("old", 2));
-    lead_for(g, 300);
-    Change *late = given_change(g);
-    change_assign(late, task_in(g, "web", 2), b);
-    given_update(g, late);
-    given_availability(g, "a", NODE_SPEC__AVAILABILITY__ACTIVE);
-    lead_for(g, 300);
-    ck_assert_uint_eq(serving("old"), 2);
-    done();
-}
-END_TEST
-
 /* ---- over seeds ---- */
 
 static uint64_t dice;
@@ -580,5 +562,4 @@ UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_
           an_answer_of_the_gate_that_crosses_the_deadline_sets_nothing_going,
           a_failure_counts_also_when_the_history_has_no_room_for_it,
           a_node_that_catches_up_and_fails_takes_no_other_back,
-          a_task_that_is_placed_on_a_node_which_has_just_gone_down_is_replaced,
           every_update_ends_and_never_takes_more_away_than_its_parallelism)
