@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -11,8 +12,9 @@
 #include "common/fs.h"
 #include "common/mem.h"
 
-#define PAGE_BYTES UINT64_C(4096)
-#define HARDENED   (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC)
+#define PAGE_BYTES       UINT64_C(4096)
+#define SEAL_PATIENCE_MS 5000
+#define HARDENED         (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC)
 
 struct name {
     char s[24];
@@ -53,6 +55,23 @@ static int write_file(int dir, size_t i, const struct container_mount *m, uint32
     return 0;
 }
 
+/* A process that another thread made while a file was being written has it open for writing too,
+ * until it executes a program or ends: so long the kernel refuses. A context that has refused
+ * once is of no further use. */
+static int seal(int mount_fd, struct err *e)
+{
+    for (int waited_ms = 0;; waited_ms++) {
+        CLEANUP(closep)
+        int fs = (int)syscall(SYS_fspick, mount_fd, "", FSPICK_EMPTY_PATH | FSPICK_CLOEXEC);
+        if (fs >= 0 && sys_fsconfig(fs, FSCONFIG_SET_FLAG, "ro", NULL, 0) == 0 &&
+            sys_fsconfig(fs, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0) == 0)
+            return 0;
+        if (errno != EBUSY || waited_ms == SEAL_PATIENCE_MS)
+            return err_errno(e, errno, "make the tmpfs of files read-only");
+        (void)poll(NULL, 0, 1);
+    }
+}
+
 /* The tmpfs with all files in it, read-only. */
 static int make_fs(const struct container_spec *spec, uint32_t id_base, int *ret_fd, struct err *e)
 {
@@ -75,9 +94,9 @@ static int make_fs(const struct container_spec *spec, uint32_t id_base, int *ret
         if (spec->mounts[i].type == MOUNT_FILE &&
             write_file(fd, i, &spec->mounts[i], id_base, e) < 0)
             return e != NULL ? e->code : ERR_IO;
-    if (sys_fsconfig(fs, FSCONFIG_SET_FLAG, "ro", NULL, 0) < 0 ||
-        sys_fsconfig(fs, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0) < 0)
-        return err_errno(e, errno, "make the tmpfs of files read-only");
+    int rv = seal(fd, e);
+    if (rv < 0)
+        return rv;
     *ret_fd = fd;
     fd = -1; /* handed on */
     return 0;

@@ -105,9 +105,26 @@ static enum verdict swap_one(const struct swap *k, size_t i, int root, const cha
                                                                                   : SWAP_FAILED;
 }
 
+/* It may be kept waiting by the container, and must not keep open meanwhile what swarmd closes:
+ * connections, ports, files of other containers that are still being written. */
+static bool close_others(const struct swap *k)
+{
+    for (unsigned from = 0, next = 0; next != ~0u; from = next + 1) {
+        next = (unsigned)k->mntns >= from ? (unsigned)k->mntns : ~0u;
+        for (size_t i = 0; i < k->n; i++)
+            if ((unsigned)k->fds[i] >= from && (unsigned)k->fds[i] < next)
+                next = (unsigned)k->fds[i];
+        if (next > from && sys_close_range(from, next - 1, 0) < 0)
+            return false;
+    }
+    return true;
+}
+
 /* Of /proc it uses the host's alone. */
 static enum verdict swap_all(const struct swap *k, struct outcome *out)
 {
+    if (!close_others(k))
+        return SWAP_FAILED;
     int self = open("/proc/self", O_PATH | O_DIRECTORY), root = -1;
     if (self < 0 || syscall(SYS_setns, k->mntns, CLONE_NEWNS) < 0 ||
         (root = open("/", O_PATH | O_DIRECTORY)) < 0 || fchdir(self) < 0 || chdir("fd") < 0 ||
@@ -121,7 +138,8 @@ static enum verdict swap_all(const struct swap *k, struct outcome *out)
 
 /* ---------------------------------------------------------------- in a worker */
 
-/* The child has copies of all our descriptors, swarmd's lock too: it must not outlive us. */
+/* The child is born with copies of all our descriptors, swarmd's lock too: it must not outlive us.
+ */
 static int run_child(const struct swap *k, struct outcome *out, struct err *e)
 {
     CLEANUP(closep) int pidfd = -1;

@@ -101,5 +101,34 @@ START_TEST(a_container_cannot_have_another_mount_taken_away)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/swap", a_file_is_swapped_whole_and_the_old_one_is_gone,
-          older_kernels_put_it_on_top, a_container_cannot_have_another_mount_taken_away)
+/* The child of one swap is born with the descriptors that another is writing to. */
+START_TEST(the_replicas_of_a_host_get_their_files_at_the_same_time)
+{
+    enum { REPLICAS = 8, ROUNDS = 15 };
+    static char data[400 * 1024];
+    char *ids[REPLICAS];
+    rig_up(&r);
+    for (size_t i = 0; i < REPLICAS; i++) {
+        given_container("exec sleep 1000");
+        ids[i] = xstrdup(spec.id);
+    }
+    file.data = data;
+    file.data_len = sizeof(data);
+    for (int round = 0; round < ROUNDS; round++) {
+        struct answer a[REPLICAS] = {0};
+        for (size_t i = 0; i < REPLICAS; i++)
+            runtime_swap_files(r.rt, ids[i], &file, 1, rig_on_answer, &a[i]);
+        for (size_t i = 0; i < REPLICAS; i++)
+            rig_run_until(&r, &a[i].done);
+        for (size_t i = 0; i < REPLICAS; i++)
+            ok(a[i]);
+    }
+    for (size_t i = 0; i < REPLICAS; i++)
+        free(ids[i]);
+    rig_down(&r);
+}
+END_TEST
+
+UNIT_MAIN("agent/runtime/swap", the_replicas_of_a_host_get_their_files_at_the_same_time,
+          a_file_is_swapped_whole_and_the_old_one_is_gone, older_kernels_put_it_on_top,
+          a_container_cannot_have_another_mount_taken_away)
