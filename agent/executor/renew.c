@@ -41,10 +41,11 @@ static bool lives(const struct unit *u)
            (u->phase == UNIT_CREATED || u->phase == UNIT_RUNNING);
 }
 
-/* Of a container that is over its task hears by other ways. */
-static int say_over(struct err *e)
+static int say_over(const struct runner *r, struct err *e)
 {
-    return err_set(e, ERR_UNAVAILABLE, "the container is not running");
+    if (r->closing)
+        return err_set(e, ERR_UNAVAILABLE, "swarmd is ending");
+    return err_set(e, ERR_CANCELED, "the container has ended");
 }
 
 static void on_step(void *arg, int rv, const struct err *e)
@@ -96,7 +97,7 @@ static void advance(struct renewal *k)
 {
     struct unit *u = k->unit;
     if (!lives(u)) {
-        finish(k, say_over(&k->error), &k->error);
+        finish(k, say_over(k->runner, &k->error), &k->error);
         return;
     }
     const char *signal = u->record.spec->spec->container->renew_signal;
@@ -125,7 +126,7 @@ void renew_begin(struct executor *x, const struct executor_task *t, struct execu
     struct unit *u = unit_find(r, t->id);
     struct err e = {0};
     if (!lives(u)) {
-        unit_answer_none(r, req, say_over(&e), &e);
+        unit_answer_none(r, req, say_over(r, &e), &e);
         return;
     }
     struct renewal *k = xcalloc(1, sizeof(*k));

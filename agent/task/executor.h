@@ -79,7 +79,8 @@ struct executor {
      * unhealthy; it has been stopped then. */
     executor_step *wait;
     /* Gives the container the files of `renewed_spec`, and then, if it runs, its renew_signal.
-     * ERR_UNAVAILABLE: not now. After any failure it may have some of them. */
+     * ERR_UNAVAILABLE: not now; ERR_CANCELED: the container is over, or about to be. After any
+     * failure it may have some of them. */
     executor_step *renew;
     /* A task that is being prepared has another `renewed_spec`: it may be waiting for files that
      * will not come any more. */

@@ -190,8 +190,10 @@ static void begin_end(struct task *t, executor_step *step)
 static bool is_due(struct task *t)
 {
     int64_t wait_ns = t->not_before_ns - loop_wall_ns(t->loop);
-    if (wait_ns <= 0)
+    if (wait_ns <= 0) {
+        timer_stop(&t->timer); /* it goes by another clock, and would come into the next step */
         return true;
+    }
     uint64_t wait_ms = (uint64_t)((wait_ns + MS_NS - 1) / MS_NS);
     timer_start(&t->timer, wait_ms < WAIT_MS_MAX ? wait_ms : WAIT_MS_MAX);
     return false;
@@ -364,10 +366,13 @@ static void on_renewed(struct executor_req *req, int rv, const struct err *e)
         status_set_text(&t->status.error, "");
         t->ops->on_status(t->arg, t);
     } else if (matters && t->renewal_begun == t->identity.renewals) { /* else the next is due */
-        if (rv != ERR_UNAVAILABLE)
+        /* That a container which ran is over, wait() tells. */
+        bool is_failure =
+            rv != ERR_UNAVAILABLE && (rv != ERR_CANCELED || t->state == TASK_STATE__READY);
+        if (is_failure)
             tell_not_renewed(t, e);
         timer_start(&t->renewal_timer, t->renewal_wait_ms);
-        if (rv != ERR_UNAVAILABLE && t->renewal_wait_ms < RENEW_WAIT_MS_MAX)
+        if (is_failure && t->renewal_wait_ms < RENEW_WAIT_MS_MAX)
             t->renewal_wait_ms *= 2;
     }
     defer_call(&t->advance);

@@ -197,6 +197,12 @@ START_TEST(a_shutdown_ends_the_wait)
     ck_assert(prepared.done);
     ck_assert_int_eq(prepared.rv, ERR_CANCELED);
     ck_assert_int_eq(ended.rv, 0);
+
+    ended.done = false; /* no later renewal would find a container either */
+    executor->renew(executor, &task, &ended.req);
+    while (!ended.done)
+        uv_run(&uv, UV_RUN_ONCE);
+    ck_assert_int_eq(ended.rv, ERR_CANCELED);
     teardown();
 }
 END_TEST

@@ -430,7 +430,53 @@ START_TEST(a_renewal_that_fails_is_told_and_tried_again_and_a_removal_waits_for_
 }
 END_TEST
 
-UNIT_MAIN("agent/task/task", it_does_not_start_with_old_files_nor_get_new_ones_while_it_starts,
+static void on_renewal_due(struct timer *timer)
+{
+    (void)timer;
+    renewal_ends(0);
+}
+
+START_TEST(a_renewal_may_end_between_the_end_of_the_restart_delay_and_its_timer)
+{
+    struct timer just_before;
+    begun(TASK_STATE__READY);
+    timer_init(&just_before, loop, on_renewal_due);
+    timer_start(&just_before, 1000);
+    task_want(task, TASK_STATE__RUNNING, loop_wall_ns(loop) + 1000000000);
+    fake_finish(&fake, 0, NULL);
+    loop_manual_run_deferred(loop);
+    when_renewed(1);
+    loop_manual_advance(loop, 2000);
+    then("accepted preparing ready ready starting ", "prepare renew start ");
+    done();
+}
+END_TEST
+
+START_TEST(one_whose_container_ended_before_it_started_does_not_wait_for_a_renewal)
+{
+    begun(TASK_STATE__READY);
+    fake_finish(&fake, 0, NULL);
+    when_renewed(1);
+    renewal_ends(ERR_CANCELED);
+    then("accepted preparing ready rejected ", "prepare renew ");
+    done();
+}
+END_TEST
+
+START_TEST(the_end_of_a_container_that_ran_is_no_failure_of_its_renewal)
+{
+    running();
+    when_renewed(1);
+    renewal_ends(ERR_CANCELED);
+    then(UP, "prepare start wait renew ");
+    done();
+}
+END_TEST
+
+UNIT_MAIN("agent/task/task", a_renewal_may_end_between_the_end_of_the_restart_delay_and_its_timer,
+          one_whose_container_ended_before_it_started_does_not_wait_for_a_renewal,
+          the_end_of_a_container_that_ran_is_no_failure_of_its_renewal,
+          it_does_not_start_with_old_files_nor_get_new_ones_while_it_starts,
           a_renewal_that_fails_is_told_and_tried_again_and_a_removal_waits_for_it,
           a_task_runs_to_its_end, an_exit_code_makes_it_fail_in_dockers_words,
           an_out_of_memory_is_named, what_cannot_be_prepared_is_rejected_with_its_reason,
