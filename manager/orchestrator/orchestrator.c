@@ -71,10 +71,13 @@ static void on_task_event(struct orchestrator *o, const struct store_event *e)
     /* On its way up a task needs nothing from us. */
     bool moved = (e->changed & CHANGED_STATE) != 0 &&
                  (e->state == TASK_STATE__RUNNING || task_state_is_over(e->state));
-    /* But for one that we have not made: it is waited for, and not for ever. */
+    /* But for one that we have not made: it is waited for, and not for ever; and it may keep a slot
+     * in use that we have given up before we knew of it. */
     const struct task *made = e->type == STORE_CREATED ? store_task(o->store, e->id) : NULL;
-    moved = moved || (made != NULL && task_is_relocated(made)) || has_come_too_late(o, e);
-    if (e->type == STORE_REMOVED || moved || (e->changed & CHANGED_DESIRED) != 0)
+    if (made != NULL && task_is_relocated(made))
+        mark_service(o, e->service_id);
+    else if (e->type == STORE_REMOVED || moved || (e->changed & CHANGED_DESIRED) != 0 ||
+             has_come_too_late(o, e))
         mark_cell(o, e->service_id, e->slot, e->node_id);
 }
 

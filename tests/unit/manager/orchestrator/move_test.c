@@ -1,6 +1,7 @@
 /* move_test.c - a task that has to leave its node waits for its successor, but not for ever; and
  * the limit per node leaves room for a successor wherever one starts first. */
 #include "manager/orchestrator/move.h"
+#include "manager/store/pass.h"
 #include "manager/store/relocation.h"
 #include "manager/store/rollout.h"
 #include "tests/lib/unit.h"
@@ -325,7 +326,32 @@ START_TEST(an_update_calls_a_move_off)
 }
 END_TEST
 
+static void on_asked_to_move(struct timer *t)
+{
+    (void)t;
+    Change *c = given_change(g);
+    relocation_begin(c, g->store, store_task(g->store, task_in(g, "web", 2)), id_new(g->loop),
+                     the_node(g, "b")->id, loop_wall_ns(g->loop));
+    store_update(g->store, c, NULL, NULL);
+}
+
+START_TEST(a_move_that_is_on_its_way_while_its_slot_is_given_up_leaves_no_replica_too_many)
+{
+    struct timer just_before;
+    begin(given_spec("web", 2));
+    given_node(g, "b");
+    given_wait(g, 50);
+    timer_init(&just_before, g->loop, on_asked_to_move);
+    timer_start(&just_before, PASS_GATHER_MS);
+    given_update_service(g, given_spec("web", 1));
+    lead_for(g, 1000);
+    then_tasks(g, "web.1 running a\n");
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/orchestrator/move",
+          a_move_that_is_on_its_way_while_its_slot_is_given_up_leaves_no_replica_too_many,
           a_task_that_is_asked_to_move_stops_when_its_successor_runs_also_under_the_next_leader,
           it_stays_if_its_successor_has_no_room_or_never_runs,
           it_stays_if_its_successor_fails_and_its_own_end_is_what_the_policy_judges,
