@@ -2,8 +2,6 @@
 #include "agent/executor/connect.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -22,19 +20,6 @@ static void fail(struct unit *u, int rv, const struct err *e)
 {
     u->connecting = CONNECT_NOT;
     u->step_done(u, rv, e);
-}
-
-/* Its network namespace, for as long as the call. */
-static int open_netns(const struct unit *u, struct err *e)
-{
-    struct container_info info;
-    char path[64];
-    int rv = runtime_inspect(u->runner->runtime, u->id, &info, e);
-    if (rv < 0)
-        return rv;
-    snprintf(path, sizeof(path), "/proc/%d/ns/net", info.pid);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    return fd < 0 ? err_errno(e, errno, "network namespace of the container") : fd;
 }
 
 /* ---------------------------------------------------------------- networks of the swarm */
@@ -156,7 +141,7 @@ static bool join_overlay(struct unit *u)
     int n = places_of(u, places, &e);
     if (n == 0)
         return true;
-    CLEANUP(closep) int fd = n < 0 ? n : open_netns(u, &e);
+    CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(u->runner->runtime, u->id, &e);
     if (fd < 0) {
         fail(u, fd, &e);
         return false;
@@ -209,7 +194,7 @@ static bool join_bridge(struct unit *u)
         free(ports);
         return true;
     }
-    CLEANUP(closep) int fd = rv < 0 ? rv : open_netns(u, &e);
+    CLEANUP(closep) int fd = rv < 0 ? rv : runtime_open_netns(u->runner->runtime, u->id, &e);
     if (fd < 0)
         fail(u, fd, &e);
     else
@@ -328,7 +313,7 @@ static void attach_again(struct again *a, int dns_udp_fd, int dns_tcp_fd)
     struct overlay_place places[TASK_NETWORKS_MAX];
     struct err e = {0};
     int n = places_of(u, places, &e);
-    CLEANUP(closep) int fd = n < 0 ? n : open_netns(u, &e);
+    CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(u->runner->runtime, u->id, &e);
     if (fd < 0) {
         log_error("container %.12s: not taken in on its networks: %s", u->id, e.msg);
         close_both(dns_udp_fd, dns_tcp_fd);

@@ -81,14 +81,9 @@ static void on_deadline(struct timer *t)
 
 static int open_netns(const struct unit *u, struct err *e)
 {
-    struct container_info info;
-    char path[64];
-    if (unit_is_dead(u) || u->phase != UNIT_RUNNING ||
-        runtime_inspect(u->runner->runtime, u->id, &info, NULL) < 0)
+    if (unit_is_dead(u) || u->phase != UNIT_RUNNING)
         return err_set(e, ERR_PRECONDITION, "the container does not run");
-    snprintf(path, sizeof(path), "/proc/%d/ns/net", info.pid);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    return fd < 0 ? err_errno(e, errno, "open the container's network namespace") : fd;
+    return runtime_open_netns(u->runner->runtime, u->id, e);
 }
 
 static void spawn(struct probes *all, struct probe_run *p, int netns, int out)

@@ -3,7 +3,6 @@
 
 #include <arpa/inet.h>
 #include <assert.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -272,13 +271,12 @@ static void reconcile_network(struct runner *r)
     n = 0;
     LIST_FOR_EACH(u, &r->units, struct unit, link) {
         struct container_info info;
-        char path[64];
         if (u->phase >= UNIT_ENDED || launch_net(u->record.spec) != NET_PRIVATE ||
             runtime_inspect(r->runtime, u->id, &info, NULL) < 0)
             continue;
-        snprintf(path, sizeof(path), "/proc/%d/ns/net", info.pid);
+        int fd = runtime_open_netns(r->runtime, u->id, NULL);
         live[n].container_id = u->id;
-        live[n].netns_fd = open(path, O_RDONLY | O_CLOEXEC); /* -1: as if not known */
+        live[n].netns_fd = fd < 0 ? -1 : fd; /* -1: as if not known */
         n++;
     }
     r->n_working++;

@@ -202,6 +202,10 @@ void runtime_kept(struct runtime *rt, const char *id, runtime_kept_cb cb, void *
  * gives the ids back. ERR_NOT_FOUND for an unknown id. */
 void runtime_remove(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
 
+/* The network namespace of one that is created or runs: a descriptor, the caller's, or an error.
+ * Never that of a process which has got its pid since. */
+int runtime_open_netns(const struct runtime *rt, const char *id, struct err *e);
+
 /* What is known now, without asking anyone. Pointers live until the loop turns. */
 int runtime_inspect(const struct runtime *rt, const char *id, struct container_info *ret,
                     struct err *e);

@@ -3,6 +3,7 @@
 #ifndef TESTS_UNIT_AGENT_EXECUTOR_PLAYED_H
 #define TESTS_UNIT_AGENT_EXECUTOR_PLAYED_H
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -214,6 +215,13 @@ int runtime_inspect(const struct runtime *rt, const char *id, struct container_i
         return err_set(e, ERR_NOT_FOUND, "no such container");
     *ret = the_container();
     return 0;
+}
+
+int runtime_open_netns(const struct runtime *rt, const char *id, struct err *e)
+{
+    struct container_info info;
+    int rv = runtime_inspect(rt, id, &info, e);
+    return rv < 0 ? rv : open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
 }
 
 void runtime_list(const struct runtime *rt,

@@ -1,4 +1,5 @@
 /* runtime_test.c - tests agent/runtime/runtime.c with real containers: life, death and figures. */
+#include "agent/runtime/container.h"
 #include "tests/unit/agent/runtime/rig.h"
 
 #include <sys/file.h>
@@ -54,8 +55,7 @@ START_TEST(create_stops_before_the_program_and_start_lets_it_go)
     struct container_info info = rig_info(&r, spec.id);
     ck_assert_int_eq(info.state, CONTAINER_CREATED);
     ck_assert_int_gt(info.pid, 1);
-    CLEANUP(freep) char *netns = xasprintf("/proc/%d/ns/net", (int)info.pid);
-    CLEANUP(closep) int fd = open(netns, O_RDONLY | O_CLOEXEC);
+    CLEANUP(closep) int fd = runtime_open_netns(r.rt, spec.id, NULL);
     ck_assert_int_ge(fd, 0);
     ck_assert_str_eq(rig_read_log(&r, spec.id), "");
     ok(RIG_DO(&r, runtime_start, spec.id));
@@ -564,7 +564,25 @@ START_TEST(as_many_layers_as_an_image_may_have_fit_by_path)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/runtime", a_container_runs_and_its_exit_code_is_kept,
+START_TEST(who_has_got_its_pid_is_not_taken_for_the_container)
+{
+    up();
+    struct container_spec spec = sh("true");
+    ok(rig_create(&r, &spec));
+    struct container *c = container_find(r.rt, spec.id, NULL);
+    pid_t own = c->status.pid;
+    c->status.pid = getpid();
+    ck_assert_int_eq(runtime_open_netns(r.rt, spec.id, NULL), ERR_PRECONDITION);
+    c->status.pid = own;
+    ok(RIG_DO(&r, runtime_start, spec.id));
+    rig_wait(&r, spec.id);
+    ck_assert_int_eq(runtime_open_netns(r.rt, spec.id, NULL), ERR_PRECONDITION);
+    down();
+}
+END_TEST
+
+UNIT_MAIN("agent/runtime/runtime", who_has_got_its_pid_is_not_taken_for_the_container,
+          a_container_runs_and_its_exit_code_is_kept,
           create_stops_before_the_program_and_start_lets_it_go, a_missing_command_says_so,
           a_signal_ends_it_and_is_reported, init_reaps_and_passes_signals_on,
           running_out_of_memory_is_reported_as_such, pids_are_limited,
