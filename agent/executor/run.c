@@ -98,6 +98,29 @@ static void on_run_check(void *arg, uint32_t timeout_ms)
     runtime_exec(u->runner->runtime, u->id, &p->exec, on_probed, p);
 }
 
+static int say_unhealthy(const struct unit *u, struct err *e)
+{
+    if (probe_url_of(spec_of(u)->health) == NULL)
+        return err_set(e, ERR_UNAVAILABLE, "task: unhealthy container");
+    return err_set(e, ERR_UNAVAILABLE, "task: unhealthy container: %s",
+                   u->health.log[u->health.n_log - 1].output);
+}
+
+/* One that has served is stopped by its task, when no client is led to it any more. */
+static void give_up(struct unit *u)
+{
+    struct err why = {0};
+    u->unhealthy = true;
+    health_stop(&u->health);
+    if (u->waiting && u->step != NULL && u->step->on_unhealthy != NULL) {
+        (void)say_unhealthy(u, &why); /* the words are all that is wanted */
+        u->step->on_unhealthy(u->step, why.msg);
+        return;
+    }
+    log_warn("container %.12s: unhealthy -> stopped", u->id);
+    run_stop(u);
+}
+
 static void on_health_changed(void *arg, enum health_state state)
 {
     struct unit *u = arg;
@@ -107,9 +130,7 @@ static void on_health_changed(void *arg, enum health_state state)
     if (state == HEALTH_HEALTHY && u->step != NULL && !u->waiting) {
         unit_answer(u, &u->step, 0, NULL); /* start */
     } else if (state == HEALTH_UNHEALTHY) {
-        log_warn("container %.12s: unhealthy -> stopped", u->id);
-        u->unhealthy = true;
-        run_stop(u);
+        give_up(u);
     }
 }
 
@@ -193,11 +214,8 @@ static void tell_end(struct unit *u)
     struct err e = {0};
     bool known = runtime_inspect(u->runner->runtime, u->id, &info, NULL) == 0;
     int rv = 0;
-    if (u->unhealthy && probe_url_of(spec_of(u)->health) != NULL) {
-        rv = err_set(&e, ERR_UNAVAILABLE, "task: unhealthy container: %s",
-                     u->health.log[u->health.n_log - 1].output);
-    } else if (u->unhealthy) {
-        rv = err_set(&e, ERR_UNAVAILABLE, "task: unhealthy container");
+    if (u->unhealthy) {
+        rv = say_unhealthy(u, &e);
     } else if (u->step != NULL && !u->waiting && u->end != NULL) {
         rv = err_set(&e, ERR_CANCELED, "shut down");
     } else if (u->step != NULL && !u->waiting) {

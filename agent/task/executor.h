@@ -49,6 +49,9 @@ enum executor_found {
 
 struct executor_req {
     void (*cb)(struct executor_req *req, int rv, const struct err *e);
+    /* Of a wait, before `cb`, from the loop: the container has turned unhealthy. It runs on until
+     * the caller shuts it down. NULL: it is stopped at once. */
+    void (*on_unhealthy)(struct executor_req *req, const char *why);
 
     /* Results; the executor sets what it knows. */
     enum executor_found found; /* adopt */
@@ -69,8 +72,8 @@ struct executor {
     executor_step *prepare;
     /* Lets the container go; done when it runs and, if it has a health check, is healthy. */
     executor_step *start;
-    /* Done when the container has ended by itself: exit_code, oom_killed. Fails if it became
-     * unhealthy; it has been stopped then. */
+    /* Done when the container has ended by itself: exit_code, oom_killed. Fails, with the
+     * same results, if it became unhealthy before: see `on_unhealthy`. */
     executor_step *wait;
     /* Ends everything of the task: a step on its way comes back with ERR_CANCELED (a wait with its
      * result), the container gets its stop signal and, after its grace period, SIGKILL. The

@@ -24,6 +24,7 @@ struct task {
     TaskState state, desired;
     int64_t not_before_ns;
     bool forgotten;
+    bool is_overdue; /* failing, and the leader's word has not come */
 
     /* The way up: prepare, start, wait (or adopt before them). */
     struct executor_req step;
@@ -35,6 +36,7 @@ struct task {
     bool end_running, is_stopped, is_removed;
 
     struct timer timer;   /* not_before, or a removal to be repeated */
+    struct timer failing; /* until it is overdue */
     struct defer advance; /* what others ask of us is done from the loop */
     TaskStatus status;    /* texts and ports are ours */
 };
@@ -133,6 +135,7 @@ char *task_exit_error(int exit_code, bool oom_killed)
 /* ---------------------------------------------------------------- making and ending */
 
 static void on_timer(struct timer *timer);
+static void on_overdue(struct timer *timer);
 static void on_advance(struct defer *d);
 
 struct task *task_new(struct loop *loop, struct executor *executor, const struct task_ops *ops,
@@ -156,6 +159,7 @@ struct task *task_new(struct loop *loop, struct executor *executor, const struct
     t->desired = a->desired;
     t->not_before_ns = a->not_before_ns;
     timer_init(&t->timer, loop, on_timer);
+    timer_init(&t->failing, loop, on_overdue);
     defer_init(&t->advance, loop, on_advance);
     status_init(&t->status);
     t->status.state = t->state;
@@ -167,6 +171,7 @@ void task_free(struct task *t)
     if (t == NULL)
         return;
     timer_stop(&t->timer);
+    timer_stop(&t->failing);
     defer_cancel(&t->advance);
     list_remove(&t->link);
     status_done(&t->status);
@@ -187,6 +192,7 @@ static void task_move(struct task *t, TaskState to, const char *message, const c
     else
         log_info("task %s: %s -> %s (%s)", id_text(t->identity.id).s, task_state_name(t->state),
                  task_state_name(to), message);
+    timer_stop(&t->failing);
     t->state = to;
     t->status.state = to;
     t->status.at_ns = loop_wall_ns(t->loop);
@@ -203,6 +209,26 @@ static void task_fail(struct task *t, const char *why)
         task_move(t, TASK_STATE__FAILED, task_state_name(t->state), why);
 }
 
+/* In the status, and so on disk: the next agent knows it, too. */
+static bool is_failing(const struct task *t)
+{
+    return t->state == TASK_STATE__RUNNING && t->status.error[0] != '\0';
+}
+
+static void on_unhealthy(struct executor_req *req, const char *why)
+{
+    struct task *t = CONTAINER_OF(req, struct task, step);
+    if (t->state != TASK_STATE__RUNNING || is_failing(t))
+        return;
+    log_warn("task %s: %s -> out of service, then stopped", id_text(t->identity.id).s, why);
+    /* Of two statuses of one state the store takes the later, and clocks are set back. */
+    int64_t now_ns = loop_wall_ns(t->loop);
+    t->status.at_ns = now_ns > t->status.at_ns ? now_ns : t->status.at_ns + 1;
+    set_text(&t->status.error, why);
+    timer_start(&t->failing, TASK_FAILING_MS);
+    t->ops->on_status(t->arg, t);
+}
+
 static void on_step_done(struct executor_req *req, int rv, const struct err *e);
 static void on_adopted(struct executor_req *req, int rv, const struct err *e);
 static void on_end_done(struct executor_req *req, int rv, const struct err *e);
@@ -216,7 +242,7 @@ static void begin(struct task *t, executor_step *step)
 {
     assert(!t->step_running);
     t->step_running = true;
-    t->step = (struct executor_req){.cb = on_step_done};
+    t->step = (struct executor_req){.cb = on_step_done, .on_unhealthy = on_unhealthy};
     step(t->executor, &t->identity, &t->step);
 }
 
@@ -252,7 +278,7 @@ static void tell_not_prepared(struct task *t)
 
 static bool must_wind_down(const struct task *t)
 {
-    return t->forgotten || t->desired > TASK_STATE__COMPLETE;
+    return t->forgotten || t->is_overdue || t->desired > TASK_STATE__COMPLETE;
 }
 
 /* The way down, from wherever it was: what runs is stopped, then it is said, then, if nobody wants
@@ -267,7 +293,9 @@ static void wind_down(struct task *t)
     }
     if (t->step_running)
         return; /* it has been told, and is about to come back */
-    if (!task_state_is_over(t->state))
+    if (is_failing(t))
+        task_fail(t, t->status.error);
+    else if (!task_state_is_over(t->state))
         task_move(t, TASK_STATE__SHUTDOWN, "shutdown", "");
     if (!t->forgotten)
         return; /* its container stays, for its log */
@@ -314,7 +342,9 @@ static void task_advance(struct task *t)
         return;
     case TASK_STATE__RUNNING: { /* wait() came back: the container has ended */
         CLEANUP(freep) char *error = task_exit_error(t->status.exit_code, t->step.oom_killed);
-        if (error != NULL)
+        if (is_failing(t))
+            task_fail(t, t->status.error);
+        else if (error != NULL)
             task_fail(t, error);
         else
             task_move(t, TASK_STATE__COMPLETE, "finished", "");
@@ -331,7 +361,7 @@ static void on_step_done(struct executor_req *req, int rv, const struct err *e)
     bool waited = t->state == TASK_STATE__RUNNING;
     t->step_running = false;
     take_results(t, req);
-    if (rv == 0 && waited)
+    if (waited)
         t->status.exit_code = req->exit_code;
     if (rv < 0 && !must_wind_down(t) && t->state >= TASK_STATE__STARTING) {
         task_fail(t, e->msg);
@@ -363,6 +393,17 @@ static void on_end_done(struct executor_req *req, int rv, const struct err *e)
 static void on_timer(struct timer *timer)
 {
     task_advance(CONTAINER_OF(timer, struct task, timer));
+}
+
+static void on_overdue(struct timer *timer)
+{
+    struct task *t = CONTAINER_OF(timer, struct task, failing);
+    if (must_wind_down(t))
+        return;
+    log_warn("task %s: no word that it is out of service -> stopped all the same",
+             id_text(t->identity.id).s);
+    t->is_overdue = true;
+    task_advance(t);
 }
 
 /* ---------------------------------------------------------------- what others ask */
@@ -452,7 +493,12 @@ static void on_adopted(struct executor_req *req, int rv, const struct err *e)
     struct task *t = CONTAINER_OF(req, struct task, step);
     t->step_running = false;
     take_results(t, req);
+    if (is_failing(t))
+        timer_start(&t->failing, TASK_FAILING_MS);
     if (must_wind_down(t)) {
+        if (is_failing(t) && !t->is_stopped && !t->end_running &&
+            (req->found == FOUND_RUNNING || req->found == FOUND_EXITED))
+            begin(t, verbs_of(t)->wait); /* for its exit code */
         task_advance(t);
         return;
     }

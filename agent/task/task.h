@@ -10,6 +10,10 @@
  * container is removed and the task is gone. An ended task keeps its container until then, for its
  * log.
  *
+ * A running task that turns unhealthy is *failing*: it stays RUNNING, with an error. For that the
+ * leader takes it out of service, and desires SHUTDOWN when nobody leads to it any more. Then, or
+ * after TASK_FAILING_MS without that word, it is wound down; it ends as FAILED.
+ *
  * A task belongs to tasks.c, which hears of each change through task_ops. */
 #ifndef AGENT_TASK_TASK_H
 #define AGENT_TASK_TASK_H
@@ -19,6 +23,8 @@
 #include "agent/task/executor.h"
 #include "common/list.h"
 #include "common/loop.h"
+
+#define TASK_FAILING_MS 2000
 
 struct task;
 

@@ -90,11 +90,12 @@ static void add_spec(struct draft *d, struct assignments *a, const struct store 
 /* It runs, and its agent has not heard yet that it shall not. */
 static bool is_to_be_stopped(const struct assignments *a, const struct task *t)
 {
-    return task_desired(t) >= TASK_STATE__SHUTDOWN && task_state(t) == TASK_STATE__RUNNING &&
-           id_table_get(&a->sent, t->id) <= TASK_STATE__SHUTDOWN;
+    return task_is_leaving(t) && id_table_get(&a->sent, t->id) <= TASK_STATE__SHUTDOWN;
 }
 
-/* What the agent is told. An ended task must not be started by one that has forgotten it. */
+/* What the agent is told. An ended task must not be started by one that has forgotten it. Of
+ * one that is failing only the agent hears SHUTDOWN: in the store it holds its place until it is
+ * over, and has ended by itself then. */
 static TaskState wanted(const struct assignments *a, const struct task *t)
 {
     TaskState desired = task_desired(t);
@@ -102,7 +103,7 @@ static TaskState wanted(const struct assignments *a, const struct task *t)
         return TASK_STATE__SHUTDOWN;
     if (a->may_stop != NULL && is_to_be_stopped(a, t) && !a->may_stop(a->may_stop_arg, t->id))
         return TASK_STATE__RUNNING;
-    return desired;
+    return task_is_failing(t) && desired < TASK_STATE__SHUTDOWN ? TASK_STATE__SHUTDOWN : desired;
 }
 
 static void add_task(struct draft *d, struct assignments *a, const struct store *store,

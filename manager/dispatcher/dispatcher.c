@@ -167,7 +167,8 @@ void dispatcher_look_at(struct dispatcher *d, struct id task)
 /* Could what the agent was told of the task be different now? That it runs is no news to it. */
 static bool concerns_agent(const struct store_event *ev)
 {
-    if (ev->type != STORE_UPDATED || (ev->changed & (CHANGED_NODE | CHANGED_DESIRED)) != 0)
+    if (ev->type != STORE_UPDATED ||
+        (ev->changed & (CHANGED_NODE | CHANGED_DESIRED | CHANGED_FAILING)) != 0)
         return true;
     return (ev->changed & CHANGED_STATE) != 0 &&
            (task_state_is_over(ev->state) != task_state_is_over(ev->old_state) ||

@@ -3,6 +3,8 @@
  *     desired: shutdown ─► its rows say "not serving" ─► every agent that has them says that
  *                          this is in its kernel ─► on_drained(): its agent may stop it
  *
+ * So does one that is failing, though its desired state stays as it is.
+ *
  * A kernel leads on while its agent is restarted or looks for a new leader: so an agent without a
  * session is waited for, too, until the store says that it is down.
  *
@@ -52,7 +54,10 @@ void drains_done(struct endpoints *e)
 
 void drains_on_task(struct endpoints *e, const struct store_event *ev)
 {
-    if (e->drains.len == 0 || (ev->type != STORE_REMOVED && ev->state == TASK_STATE__RUNNING))
+    if (e->drains.len == 0)
+        return;
+    const struct task *t = store_task(e->store, ev->id);
+    if (t != NULL && task_is_leaving(t))
         return;
     struct drain *d = map_del(&e->drains, ev->id.b, ID_BYTES);
     if (d != NULL) {
@@ -86,8 +91,7 @@ static struct drain *begin(struct endpoints *e, struct id task)
 bool endpoints_may_stop(struct endpoints *e, struct id task)
 {
     const struct task *t = store_task(e->store, task);
-    if (t == NULL || t->spec->n_networks == 0 || task_state(t) != TASK_STATE__RUNNING ||
-        task_desired(t) < TASK_STATE__SHUTDOWN)
+    if (t == NULL || t->spec->n_networks == 0 || !task_is_leaving(t))
         return true;
     const struct drain *d = map_get(&e->drains, task.b, ID_BYTES);
     if (d == NULL)

@@ -57,7 +57,7 @@ void endpoints_on_session(struct endpoints *e, struct id node, bool up, Endpoint
 void endpoints_on_set(struct endpoints *e, struct id node, const uint8_t *p, size_t n);
 
 /* May the agent of this task be told to stop it? Asking is what begins the drain: of a task that
- * shall stop (desired state SHUTDOWN or above) it is false until nobody leads to it any more, which
+ * shall stop (task_is_leaving()) it is false until nobody leads to it any more, which
  * on_drained() says; then it stays true. Always true for one that does not run, or is on no
  * network. */
 bool endpoints_may_stop(struct endpoints *e, struct id task);

@@ -190,8 +190,7 @@ static void remove_task(struct endpoints *e, struct row *r)
 static void put_task(struct endpoints *e, struct net_table *t, const struct task *task,
                      struct host *h, uint32_t address)
 {
-    bool runs =
-        task_state(task) == TASK_STATE__RUNNING && task_desired(task) < TASK_STATE__SHUTDOWN;
+    bool runs = task_state(task) == TASK_STATE__RUNNING && !task_is_leaving(task);
     /* Of a node much changes that is not seen here; that it is lost was a moment ago. */
     uint64_t changed_at =
         h->is_down && h->changed_at > task->version ? h->changed_at : task->version;

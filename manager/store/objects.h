@@ -91,6 +91,20 @@ static inline TaskState task_desired(const struct task *t)
     return (TaskState)t->desired;
 }
 
+/* It still runs, but its agent has said why it will end as FAILED: it has turned unhealthy. Nothing
+ * else gives a running task an error. */
+static inline bool task_is_failing(const struct task *t)
+{
+    return t->state == TASK_STATE__RUNNING && t->error[0] != '\0';
+}
+
+/* It runs, and shall not: somebody wants it stopped, or it is failing. */
+static inline bool task_is_leaving(const struct task *t)
+{
+    return t->state == TASK_STATE__RUNNING &&
+           (t->desired >= TASK_STATE__SHUTDOWN || task_is_failing(t));
+}
+
 /* Its address's number on each network of the swarm, in the order of spec->networks, and as many;
  * none before it was allocated. They are its own until it is over (task_state_is_over()). */
 const uint32_t *task_addresses(const struct task *t, size_t *ret_n);

@@ -303,6 +303,7 @@ void report_task(struct store *s, struct moment now, const TaskReport *r)
     if (t == NULL || !id_equal(t->node_id, field_id(r->node_id)) ||
         !status_fits(t, status->state, status->at_ns > t->status_at_ns))
         return;
+    bool was_failing = task_is_failing(t);
     struct touched x = touch(s, t);
     x.t->state = (uint8_t)status->state;
     x.t->status_at_ns = status->at_ns != 0 ? status->at_ns : now.at_ns;
@@ -316,7 +317,8 @@ void report_task(struct store *s, struct moment now, const TaskReport *r)
         bound_ports_unref(x.t->ports);
         x.t->ports = bound_ports_new(status->ports, status->n_ports);
     }
-    done(s, now, &x, CHANGED_STATUS);
+    bool has_turned = status->state == TASK_STATE__RUNNING && task_is_failing(x.t) != was_failing;
+    done(s, now, &x, CHANGED_STATUS | (has_turned ? CHANGED_FAILING : 0));
 }
 
 /* The task goes, and what waited for it: a node that is no more, a service that is being deleted.

@@ -168,6 +168,7 @@ enum {
     CHANGED_DELETED = 1 << 6,     /* service: is pending_delete now */
     CHANGED_DESCRIPTION = 1 << 7, /* node */
     CHANGED_MEMBERSHIP = 1 << 8,  /* node: role, raft id, membership or manager address */
+    CHANGED_FAILING = 1 << 9,     /* task that runs, with CHANGED_STATUS: task_is_failing() */
 };
 
 /* One change of one object. Entries are told in order, changes in the order of their operations.

@@ -156,6 +156,52 @@ def test_an_unhealthy_task_is_in_no_answer(story):
     assert story.lab.api("h1").delete("/v1.47/services/checked").status == 200
 
 
+def test_one_that_turns_unhealthy_gets_no_connection_while_it_lingers(story):
+    lab, port = story.lab, 8099
+    serve = ("mkdir -p /tmp/w; hostname >/tmp/w/index.html; httpd -p 80 -h /tmp/w; touch /well; "
+             "trap 'touch /termed' TERM; until test -e /go; do sleep 0.1; done; exit 7")
+    lab.swarm("h1", "service", "create", "-d", "--name", "ill", "--network", NET, "--replicas", 2, "-p", f"{port}:80",
+              "--health-cmd", "test -e /well", "--health-interval", "100ms", "--health-start-period", "5m",
+              "--health-start-interval", "100ms", "--stop-grace-period", "5m", "--entrypoint", "sh", story.image, "-c", serve)
+
+    def who_answers():
+        """By the service's address, and by the published port of each node."""
+        script = f"for h in {' '.join(map(lab.ip, HOSTS))}; do for i in 1 2; do " \
+                 f"busybox timeout 2 busybox wget -q -O - http://$h:{port}/ || echo failed; done; done"
+        return [set(story.hosts_that_answer("client", "http://ill/", times=4)),
+                set(lab.exec("h1", "sh", "-c", script).stdout.split())]
+
+    def tasks():
+        return {t["Status"].get("ContainerStatus", {}).get("ContainerID"): t
+                for t in tasks_of(lab, "h1", "ill", None)}
+
+    wait_until(lambda: running(lab, "h1", "ill") == 2, 30, "two of ill")
+    both = {container[:12] for container in tasks()}
+    wait_until(lambda: who_answers() == [both, both], 20, "both serve")
+    host, container, _ = story.task("ill")
+    well = both - {container[:12]}
+    lab.docker(host, "exec", container, "rm", "/well")
+    lab.docker(host, "exec", container, "sh", "-c", "for i in $(seq 200); do test -e /termed && exit; sleep 0.1; done; exit 1")
+    wait_until(lambda: who_answers() == [well, well], 20, "only the other one serves")
+    assert len(story.addresses("tasks.ill", "client")) == 1
+    lingers = tasks()
+    assert len(lingers) == 2 and lingers[container]["Status"]["State"] == "running"  # and has no successor yet
+
+    lab.docker(host, "exec", container, "touch", "/go", check=False)
+    wait_until(lambda: len(tasks_of(lab, "h1", "ill", None)) == 3, 20, "its successor")
+    status = tasks()[container]["Status"]
+    assert (status["State"], status["Err"], status["ContainerStatus"]["ExitCode"]) == ("failed", "task: unhealthy container", 7)
+    story.scale("ill", 0)
+
+    def let_go():
+        for host in HOSTS:
+            for left in lab.docker(host, "ps", "-q", "--filter", "name=ill").stdout.split():
+                lab.docker(host, "exec", left, "touch", "/go", check=False)
+        return not tasks()
+    wait_until(let_go, 30, "all of ill have ended")
+    assert lab.api("h1").delete("/v1.47/services/ill").status == 200
+
+
 def test_an_idle_flow_has_the_kernel_s_own_time(story):
     host, _, pid = story.task("client")
     script = ("import socket; s = socket.create_connection(('%s', 80)); port = f'sport={s.getsockname()[1]} '\n"

@@ -394,6 +394,19 @@ void given_report(struct given *g, struct id task, TaskState state)
     given_update(g, c);
 }
 
+void given_failing(struct given *g, struct id task)
+{
+    const struct task *t = store_task(g->store, task);
+    assert(t != NULL);
+    TaskStatus status = TASK_STATUS__INIT;
+    status.state = TASK_STATE__RUNNING;
+    status.at_ns = t->status_at_ns + 1;
+    status.error = (char *)"task: unhealthy container";
+    Change *c = given_change(g);
+    change_report_task(c, task, t->node_id, &status);
+    given_update(g, c);
+}
+
 void given_desired(struct given *g, struct id task, TaskState desired)
 {
     Change *c = given_change(g);

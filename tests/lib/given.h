@@ -84,6 +84,7 @@ struct id given_task(struct given *g, const char *service, uint64_t slot, TaskSt
                      const char *hostname);
 /* As its agent reports it. */
 void given_report(struct given *g, struct id task, TaskState state);
+void given_failing(struct given *g, struct id task); /* it runs, and has turned unhealthy */
 void given_desired(struct given *g, struct id task, TaskState desired);
 
 void given_attachable(struct given *g, struct id network);

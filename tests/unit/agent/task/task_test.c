@@ -374,7 +374,57 @@ START_TEST(an_adopted_task_that_is_to_end_is_not_begun_again)
 }
 END_TEST
 
-UNIT_MAIN("agent/task/task", a_task_runs_to_its_end, an_exit_code_makes_it_fail_in_dockers_words,
+START_TEST(an_unhealthy_task_says_so_and_is_stopped_at_the_leaders_word_or_without)
+{
+    for (int has_leader = 0; has_leader < 2; has_leader++) {
+        running();
+        int64_t started_ns = task_status(task)->at_ns;
+        fake.tasks[0].step->on_unhealthy(fake.tasks[0].step, "task: unhealthy container");
+        ck_assert_str_eq(task_status(task)->error, "task: unhealthy container");
+        ck_assert_int_gt(task_status(task)->at_ns, started_ns);
+        loop_manual_advance(loop, TASK_FAILING_MS - 1);
+        then(UP "running ", "prepare start wait ");
+        if (has_leader)
+            want(TASK_STATE__SHUTDOWN);
+        else
+            loop_manual_advance(loop, 1);
+        then(UP "running ", "prepare start wait shutdown ");
+        loop_manual_advance(loop, TASK_FAILING_MS);
+        fake_end(&fake, 0, NULL);
+        then(UP "running failed ", "prepare start wait shutdown ");
+        ck_assert_str_eq(task_status(task)->error, "task: unhealthy container");
+        ck_assert_int_eq(task_status(task)->exit_code, 143);
+        done();
+    }
+}
+END_TEST
+
+START_TEST(the_next_agent_ends_what_was_failing)
+{
+    for (int how = 0; how < 3; how++) { /* told to stop, not told, ends by itself with 0 */
+        TaskStatus status = TASK_STATUS__INIT;
+        given_task(how == 0 ? TASK_STATE__SHUTDOWN : TASK_STATE__RUNNING);
+        status.state = TASK_STATE__RUNNING;
+        status.error = (char *)"task: unhealthy container";
+        fake.found = FOUND_RUNNING;
+        task_adopt(task, &status);
+        fake_finish(&fake, 0, NULL);
+        if (how == 2)
+            fake_exit(&fake, 0, 0, false);
+        loop_manual_advance(loop, TASK_FAILING_MS);
+        if (how < 2)
+            fake_end(&fake, 0, NULL);
+        then("failed ", how < 2 ? "adopt wait shutdown " : "adopt wait ");
+        ck_assert_str_eq(task_status(task)->error, status.error);
+        ck_assert_int_eq(task_status(task)->exit_code, how < 2 ? 143 : 0);
+        done();
+    }
+}
+END_TEST
+
+UNIT_MAIN("agent/task/task", the_next_agent_ends_what_was_failing,
+          an_unhealthy_task_says_so_and_is_stopped_at_the_leaders_word_or_without,
+          a_task_runs_to_its_end, an_exit_code_makes_it_fail_in_dockers_words,
           an_out_of_memory_is_named, what_cannot_be_prepared_is_rejected_with_its_reason,
           a_rejection_waits_for_the_restart_delay, a_shutdown_ends_the_wait_of_a_rejection,
           what_does_not_start_has_failed, an_unhealthy_container_fails_its_task,

@@ -312,8 +312,36 @@ START_TEST(a_running_task_is_stopped_when_the_others_know)
 }
 END_TEST
 
-UNIT_MAIN("manager/dispatcher/assignments", an_agent_hears_the_addresses_of_its_tasks,
-          a_running_task_is_stopped_when_the_others_know,
+START_TEST(a_failing_task_is_stopped_when_the_others_know)
+{
+    begin(1);
+    dispatcher_free(d);
+    d = dispatcher_new(g->loop, g->store, &careful, NULL);
+    others_know = false;
+    given_service(g, "web", 2);
+    struct id led_to = given_task(g, "web", 1, TASK_STATE__ASSIGNED, "a");
+    struct id alone = given_task(g, "web", 2, TASK_STATE__ASSIGNED, "a");
+    given_report(g, led_to, TASK_STATE__RUNNING);
+    given_report(g, alone, TASK_STATE__RUNNING);
+    attach(0);
+    given_failing(g, led_to);
+    given_wait(g, 50);
+    ck_assert_int_eq(told(0, led_to), TASK_STATE__RUNNING);
+    others_know = true;
+    dispatcher_look_at(d, led_to);
+    given_failing(g, alone);
+    given_wait(g, 50);
+    ck_assert_int_eq(told(0, led_to), TASK_STATE__SHUTDOWN);
+    ck_assert_int_eq(told(0, alone), TASK_STATE__SHUTDOWN);
+    ck_assert_int_eq(task_desired(store_task(g->store, alone)), TASK_STATE__RUNNING);
+    asked = 0;
+    others_know = false;
+    end();
+}
+END_TEST
+
+UNIT_MAIN("manager/dispatcher/assignments", a_failing_task_is_stopped_when_the_others_know,
+          an_agent_hears_the_addresses_of_its_tasks, a_running_task_is_stopped_when_the_others_know,
           a_task_of_an_older_spec_is_not_given_the_login_of_another_registry,
           an_agent_hears_what_to_run_what_to_stop_and_what_to_forget,
           a_slow_agent_gets_one_difference_when_it_has_room_again, a_full_set_comes_in_parts,

@@ -286,7 +286,25 @@ START_TEST(junk_from_an_agent_is_ignored)
 }
 END_TEST
 
-UNIT_MAIN("manager/endpoints/drain", a_task_may_stop_when_every_agent_has_taken_it_out,
+START_TEST(a_failing_task_is_taken_out_though_nobody_wants_it_stopped)
+{
+    begin_with_tasks(3);
+    agents[2].silent = true;
+    given_failing(g, task);
+    ck_assert(!endpoints_may_stop(ep, task));
+    pass_ms(50);
+    ck_assert(!task_row(1, net, task)->serving);
+    ck_assert_uint_eq(n_drained, 0);
+    agents[2].silent = false;
+    pass_ms(2);
+    ck_assert_uint_eq(n_drained, 1);
+    ck_assert(endpoints_may_stop(ep, task));
+    end();
+}
+END_TEST
+
+UNIT_MAIN("manager/endpoints/drain", a_failing_task_is_taken_out_though_nobody_wants_it_stopped,
+          a_task_may_stop_when_every_agent_has_taken_it_out,
           it_takes_milliseconds_where_agents_answer, who_says_nothing_is_waited_for_once_and_named,
           who_is_always_behind_holds_up_one_task_in_half_a_minute,
           an_agent_that_is_restarted_is_waited_for,
