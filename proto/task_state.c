@@ -75,3 +75,8 @@ bool task_state_holds_resources(TaskState s)
 {
     return s >= S(ASSIGNED) && !task_state_is_over(s);
 }
+
+bool task_state_is_failing(TaskState s, const char *message)
+{
+    return s == TASK_STATE__RUNNING && strcmp(message, TASK_MESSAGE_FAILING) == 0;
+}

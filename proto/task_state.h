@@ -20,6 +20,12 @@ bool task_state_may_move(TaskState from, TaskState to);
 /* COMPLETE, SHUTDOWN, FAILED, REJECTED, ORPHANED: nothing runs and nothing will. */
 bool task_state_is_over(TaskState s);
 
+/* The message of a status that is still RUNNING, and whose error says why it will end as FAILED.
+ * Under another message the error of a running task is of no consequence (a renewal that failed).
+ */
+#define TASK_MESSAGE_FAILING "failing"
+bool task_state_is_failing(TaskState s, const char *message);
+
 /* Assigned or later and not over: it holds resources on its node. */
 bool task_state_holds_resources(TaskState s);
 

@@ -54,6 +54,9 @@ enum executor_found {
 
 struct executor_req {
     void (*cb)(struct executor_req *req, int rv, const struct err *e);
+    /* Of a wait, before `cb`, from the loop: the container has turned unhealthy. It runs on until
+     * the caller shuts it down. NULL: it is stopped at once. */
+    void (*on_unhealthy)(struct executor_req *req, const char *why);
 
     /* Results; the executor sets what it knows. */
     enum executor_found found; /* adopt */
@@ -75,8 +78,8 @@ struct executor {
     executor_step *prepare;
     /* Lets the container go; done when it runs and, if it has a health check, is healthy. */
     executor_step *start;
-    /* Done when the container has ended by itself: exit_code, oom_killed. Fails if it became
-     * unhealthy; it has been stopped then. */
+    /* Done when the container has ended by itself: exit_code, oom_killed. Fails, with the
+     * same results, if it became unhealthy before: see `on_unhealthy`. */
     executor_step *wait;
     /* Gives the container the files of `renewed_spec`, and then, if it runs, its renew_signal.
      * ERR_UNAVAILABLE: not now; ERR_CANCELED: the container is over, or about to be. After any

@@ -31,6 +31,18 @@ void status_set_text(char **at, const char *text)
     *at = copy;
 }
 
+void status_take_results(TaskStatus *s, const struct executor_req *req)
+{
+    if (req->container_id[0] != '\0')
+        status_set_text(&s->container_id, req->container_id);
+    if (req->pid != 0)
+        s->pid = req->pid;
+    if (req->renewed != 0)
+        s->renewed = req->renewed;
+    if (req->n_ports > 0)
+        status_copy_ports(s, req->ports, req->n_ports);
+}
+
 void status_init(TaskStatus *s)
 {
     task_status__init(s);

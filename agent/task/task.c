@@ -26,6 +26,7 @@ struct task {
     TaskState state, desired;
     int64_t not_before_ns;
     bool forgotten;
+    bool is_overdue; /* failing, and the leader's word has not come */
 
     /* The way up: prepare, start, wait (or adopt before them). */
     struct executor_req step;
@@ -44,24 +45,10 @@ struct task {
     bool end_running, is_stopped, is_removed;
 
     struct timer timer;   /* not_before, or a removal to be repeated */
+    struct timer failing; /* until it is overdue */
     struct defer advance; /* what others ask of us is done from the loop */
     TaskStatus status;    /* texts and ports are ours */
 };
-
-/* ---------------------------------------------------------------- status */
-
-/* What a step has brought to light. */
-static void take_results(struct task *t, const struct executor_req *req)
-{
-    if (req->container_id[0] != '\0')
-        status_set_text(&t->status.container_id, req->container_id);
-    if (req->pid != 0)
-        t->status.pid = req->pid;
-    if (req->renewed != 0)
-        t->status.renewed = req->renewed;
-    if (req->n_ports > 0)
-        status_copy_ports(&t->status, req->ports, req->n_ports);
-}
 
 char *task_exit_error(int exit_code, bool oom_killed)
 {
@@ -76,6 +63,7 @@ char *task_exit_error(int exit_code, bool oom_killed)
 
 static void on_timer(struct timer *timer);
 static void on_renewal_timer(struct timer *timer);
+static void on_overdue(struct timer *timer);
 static void on_advance(struct defer *d);
 
 static void set_latest(struct task *t, uint32_t renewals, struct task_spec *spec)
@@ -111,6 +99,7 @@ struct task *task_new(struct loop *loop, struct executor *executor, const struct
     t->desired = a->desired;
     t->not_before_ns = a->not_before_ns;
     timer_init(&t->timer, loop, on_timer);
+    timer_init(&t->failing, loop, on_overdue);
     defer_init(&t->advance, loop, on_advance);
     status_init(&t->status);
     t->status.state = t->state;
@@ -122,6 +111,7 @@ void task_free(struct task *t)
     if (t == NULL)
         return;
     timer_stop(&t->timer);
+    timer_stop(&t->failing);
     defer_cancel(&t->advance);
     list_remove(&t->link);
     status_done(&t->status);
@@ -144,6 +134,7 @@ static void task_move(struct task *t, TaskState to, const char *message, const c
     else
         log_info("task %s: %s -> %s (%s)", id_text(t->identity.id).s, task_state_name(t->state),
                  task_state_name(to), message);
+    timer_stop(&t->failing);
     t->state = to;
     t->status.state = to;
     t->status.at_ns = loop_wall_ns(t->loop);
@@ -160,6 +151,27 @@ static void task_fail(struct task *t, const char *why)
         task_move(t, TASK_STATE__FAILED, task_state_name(t->state), why);
 }
 
+/* In the status, and so on disk: the next agent knows it, too. */
+static bool is_failing(const struct task *t)
+{
+    return task_state_is_failing(t->state, t->status.message);
+}
+
+static void on_unhealthy(struct executor_req *req, const char *why)
+{
+    struct task *t = CONTAINER_OF(req, struct task, step);
+    if (t->state != TASK_STATE__RUNNING || is_failing(t))
+        return;
+    log_warn("task %s: %s -> out of service, then stopped", id_text(t->identity.id).s, why);
+    /* Of two statuses of one state the store takes the later, and clocks are set back. */
+    int64_t now_ns = loop_wall_ns(t->loop);
+    t->status.at_ns = now_ns > t->status.at_ns ? now_ns : t->status.at_ns + 1;
+    status_set_text(&t->status.message, TASK_MESSAGE_FAILING);
+    status_set_text(&t->status.error, why);
+    timer_start(&t->failing, TASK_FAILING_MS);
+    t->ops->on_status(t->arg, t);
+}
+
 static void on_step_done(struct executor_req *req, int rv, const struct err *e);
 static void on_adopted(struct executor_req *req, int rv, const struct err *e);
 static void on_end_done(struct executor_req *req, int rv, const struct err *e);
@@ -174,7 +186,7 @@ static void begin(struct task *t, executor_step *step)
 {
     assert(!t->step_running);
     t->step_running = true;
-    t->step = (struct executor_req){.cb = on_step_done};
+    t->step = (struct executor_req){.cb = on_step_done, .on_unhealthy = on_unhealthy};
     step(t->executor, &t->identity, &t->step);
 }
 
@@ -212,7 +224,7 @@ static void tell_not_prepared(struct task *t)
 
 static bool must_wind_down(const struct task *t)
 {
-    return t->forgotten || t->desired > TASK_STATE__COMPLETE;
+    return t->forgotten || t->is_overdue || t->desired > TASK_STATE__COMPLETE;
 }
 
 static bool is_renewed(const struct task *t)
@@ -227,7 +239,7 @@ static void renew_if_due(struct task *t)
     bool may =
         t->state == TASK_STATE__RUNNING || (t->state == TASK_STATE__READY && !t->step_running);
     if (!may || is_renewed(t) || t->renewal_running || timer_running(&t->renewal_timer) ||
-        t->not_prepared != NULL || must_wind_down(t))
+        t->not_prepared != NULL || must_wind_down(t) || is_failing(t))
         return;
     t->renewal_running = true;
     t->renewal_begun = t->identity.renewals;
@@ -247,7 +259,9 @@ static void wind_down(struct task *t)
     }
     if (t->step_running || t->renewal_running)
         return; /* it has been told, and is about to come back */
-    if (!task_state_is_over(t->state))
+    if (is_failing(t))
+        task_fail(t, t->status.error);
+    else if (!task_state_is_over(t->state))
         task_move(t, TASK_STATE__SHUTDOWN, "shutdown", "");
     if (!t->forgotten)
         return; /* its container stays, for its log */
@@ -296,7 +310,9 @@ static void task_advance(struct task *t)
         return;
     case TASK_STATE__RUNNING: { /* wait() came back: the container has ended */
         CLEANUP(freep) char *error = task_exit_error(t->status.exit_code, t->step.oom_killed);
-        if (error != NULL)
+        if (is_failing(t))
+            task_fail(t, t->status.error);
+        else if (error != NULL)
             task_fail(t, error);
         else
             task_move(t, TASK_STATE__COMPLETE, "finished", "");
@@ -312,8 +328,8 @@ static void on_step_done(struct executor_req *req, int rv, const struct err *e)
     struct task *t = CONTAINER_OF(req, struct task, step);
     bool waited = t->state == TASK_STATE__RUNNING;
     t->step_running = false;
-    take_results(t, req);
-    if (rv == 0 && waited)
+    status_take_results(&t->status, req);
+    if (waited)
         t->status.exit_code = req->exit_code;
     if (rv < 0 && !must_wind_down(t) && t->state >= TASK_STATE__STARTING) {
         task_fail(t, e->msg);
@@ -358,7 +374,7 @@ static void tell_not_renewed(struct task *t, const struct err *e)
 static void on_renewed(struct executor_req *req, int rv, const struct err *e)
 {
     struct task *t = CONTAINER_OF(req, struct task, renewal);
-    bool matters = !must_wind_down(t) && !task_state_is_over(t->state);
+    bool matters = !must_wind_down(t) && !is_failing(t) && !task_state_is_over(t->state);
     t->renewal_running = false;
     if (matters && rv == 0) {
         log_info("task %s: has other secrets or configs now", id_text(t->identity.id).s);
@@ -386,6 +402,17 @@ static void on_renewal_timer(struct timer *timer)
 static void on_timer(struct timer *timer)
 {
     task_advance(CONTAINER_OF(timer, struct task, timer));
+}
+
+static void on_overdue(struct timer *timer)
+{
+    struct task *t = CONTAINER_OF(timer, struct task, failing);
+    if (must_wind_down(t))
+        return;
+    log_warn("task %s: no word that it is out of service -> stopped all the same",
+             id_text(t->identity.id).s);
+    t->is_overdue = true;
+    task_advance(t);
 }
 
 /* ---------------------------------------------------------------- what others ask */
@@ -423,7 +450,7 @@ void task_renew(struct task *t, uint32_t renewals, struct task_spec *spec)
         return;
     set_latest(t, renewals, spec);
     timer_stop(&t->renewal_timer);
-    if (t->state == TASK_STATE__RUNNING)
+    if (t->state == TASK_STATE__RUNNING && !is_failing(t))
         status_set_text(&t->status.error, ""); /* as the managers have */
     if (t->state <= TASK_STATE__READY && t->step_running)
         t->executor->on_renewal(t->executor);
@@ -450,7 +477,8 @@ void task_adopt(struct task *t, const TaskStatus *status)
     t->status.exit_code = status->exit_code;
     status_set_text(&t->status.message, status->message);
     t->status.renewed = status->renewed;
-    if (t->state != TASK_STATE__RUNNING) /* else it is of a renewal, which is tried again */
+    /* Any other error of a running task is of a renewal, which is tried again. */
+    if (t->state != TASK_STATE__RUNNING || is_failing(t))
         status_set_text(&t->status.error, status->error);
     status_set_text(&t->status.container_id, status->container_id);
     status_copy_ports(&t->status, status->ports, status->n_ports);
@@ -491,8 +519,13 @@ static void on_adopted(struct executor_req *req, int rv, const struct err *e)
 {
     struct task *t = CONTAINER_OF(req, struct task, step);
     t->step_running = false;
-    take_results(t, req);
+    status_take_results(&t->status, req);
+    if (is_failing(t))
+        timer_start(&t->failing, TASK_FAILING_MS);
     if (must_wind_down(t)) {
+        if (is_failing(t) && !t->is_stopped && !t->end_running &&
+            (req->found == FOUND_RUNNING || req->found == FOUND_EXITED))
+            begin(t, verbs_of(t)->wait); /* for its exit code */
         task_advance(t);
         return;
     }

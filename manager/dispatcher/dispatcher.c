@@ -171,7 +171,7 @@ void dispatcher_look_at(struct dispatcher *d, struct id task)
 static bool concerns_agent(const struct store_event *ev)
 {
     if (ev->type != STORE_UPDATED ||
-        (ev->changed & (CHANGED_NODE | CHANGED_DESIRED | CHANGED_TASK_SPEC)) != 0)
+        (ev->changed & (CHANGED_NODE | CHANGED_DESIRED | CHANGED_TASK_SPEC | CHANGED_FAILING)) != 0)
         return true;
     return (ev->changed & CHANGED_STATE) != 0 &&
            (task_state_is_over(ev->state) != task_state_is_over(ev->old_state) ||

@@ -14,6 +14,7 @@
 #include "common/id.h"
 #include "proto/change.pb-c.h"
 #include "proto/objects.pb-c.h"
+#include "proto/task_state.h"
 
 #define TASK_STATES 14 /* NEW .. ORPHANED */
 
@@ -90,6 +91,19 @@ static inline TaskState task_state(const struct task *t)
 static inline TaskState task_desired(const struct task *t)
 {
     return (TaskState)t->desired;
+}
+
+/* It still runs, but its agent has said why it will end as FAILED: it has turned unhealthy. */
+static inline bool task_is_failing(const struct task *t)
+{
+    return task_state_is_failing(task_state(t), t->message);
+}
+
+/* It runs, and shall not: somebody wants it stopped, or it is failing. */
+static inline bool task_is_leaving(const struct task *t)
+{
+    return t->state == TASK_STATE__RUNNING &&
+           (t->desired >= TASK_STATE__SHUTDOWN || task_is_failing(t));
 }
 
 /* Its address's number on each network of the swarm, in the order of spec->networks, and as many;

@@ -312,7 +312,7 @@ void renew_tasks(struct store *s, struct moment now, struct service *svc,
         state_drop_spec(svc, old);
         spec_version_unref(old);
         x.t->renewals += !id_is_none(t->node_id);
-        if (t->state == TASK_STATE__RUNNING)
+        if (x.t->state == TASK_STATE__RUNNING && !task_is_failing(x.t))
             set_text(s, &x.t->error, ""); /* why the last renewal failed */
         done(s, now, &x, CHANGED_TASK_SPEC);
     }
@@ -326,7 +326,7 @@ static void report_renewal(struct store *s, struct moment now, const struct task
         return;
     struct touched x = touch(s, t);
     x.t->renewed = status->renewed < x.t->renewals ? status->renewed : x.t->renewals;
-    if (x.t->state == TASK_STATE__RUNNING)
+    if (x.t->state == TASK_STATE__RUNNING && !task_is_failing(x.t))
         set_text(s, &x.t->error, status->error);
     done(s, now, &x, CHANGED_STATUS);
 }
@@ -342,6 +342,7 @@ void report_task(struct store *s, struct moment now, const TaskReport *r)
     t = store_task(s, field_id(r->task_id)); /* its slab may be a copy now */
     if (!status_fits(t, status->state, status->at_ns > t->status_at_ns))
         return;
+    bool was_failing = task_is_failing(t);
     struct touched x = touch(s, t);
     x.t->state = (uint8_t)status->state;
     x.t->status_at_ns = status->at_ns != 0 ? status->at_ns : now.at_ns;
@@ -355,7 +356,8 @@ void report_task(struct store *s, struct moment now, const TaskReport *r)
         bound_ports_unref(x.t->ports);
         x.t->ports = bound_ports_new(status->ports, status->n_ports);
     }
-    done(s, now, &x, CHANGED_STATUS);
+    bool has_turned = status->state == TASK_STATE__RUNNING && task_is_failing(x.t) != was_failing;
+    done(s, now, &x, CHANGED_STATUS | (has_turned ? CHANGED_FAILING : 0));
 }
 
 /* The task goes, and what waited for it: a node that is no more, a service that is being deleted.
