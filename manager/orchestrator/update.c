@@ -17,6 +17,7 @@
 
 #define HEALTH_INTERVAL_NS (INT64_C(30) * 1000000000) /* Docker's defaults */
 #define HEALTH_RETRIES     3
+#define STOP_GRACE_NS      (INT64_C(10) * 1000000000)
 #define WAIT_NS_MAX        (INT64_C(365) * 86400 * 1000000000) /* keeps sums from overflowing */
 
 static int64_t at_most_a_year(int64_t ns)
@@ -182,6 +183,24 @@ static void count_new(struct update *u, const struct task *t)
         u->running_since_ns = t->status_at_ns;
 }
 
+/* The cell's new task does not run yet, and may not before the old ones have stopped. */
+static void count_stops(struct update *u, const struct cell *cell)
+{
+    for (size_t i = 0; i < cell->n; i++) {
+        const struct task *t = cell->tasks[i];
+        if (t->spec == u->svc->spec || t->desired < TASK_STATE__SHUTDOWN)
+            continue;
+        const ContainerSpec *c = t->spec->spec->container;
+        int64_t grace_ns = c != NULL && c->has_stop_grace_period
+                               ? at_most_a_year(c->stop_grace_period_ns)
+                               : STOP_GRACE_NS;
+        if (task_state_holds_resources(task_state(t)) && grace_ns > u->stop_grace_ns)
+            u->stop_grace_ns = grace_ns;
+        if (t->state == TASK_STATE__SHUTDOWN && t->status_at_ns > u->stopped_at_ns)
+            u->stopped_at_ns = t->status_at_ns;
+    }
+}
+
 void update_count(struct deciding *d, struct update *u, const struct cell *cell,
                   const struct cell_view *v)
 {
@@ -199,6 +218,8 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
     }
     if (t != NULL && t->spec == u->svc->spec)
         count_new(u, t);
+    if (t != NULL && t == u->late && under_way && !update_is_start_first(u->svc))
+        count_stops(u, cell);
     if (v->acted || t == NULL || t->spec == u->svc->spec)
         u->busy += under_way && is_busy(d, u, v);
     else
@@ -301,6 +322,13 @@ static bool minds_deadline(struct deciding *d, const struct update *u, const Upd
                    (has_monitored(u, from_ns) ? config->monitor_ns : 0);
     if (d->now_ns < from_ns + deadline_ns) {
         deciding_wake_at(d, from_ns + deadline_ns);
+        return false;
+    }
+    /* An old task may take all of its grace to stop, and the new one's time begins then. */
+    int64_t room_at_ns = from_ns + u->stop_grace_ns;
+    room_at_ns = u->stopped_at_ns > room_at_ns ? u->stopped_at_ns : room_at_ns;
+    if (d->now_ns < room_at_ns + deadline_ns) {
+        deciding_wake_at(d, room_at_ns + deadline_ns);
         return false;
     }
     if (u->running > status.progress_cells) {

@@ -39,6 +39,9 @@ struct update {
     int64_t first_since_ns;    /* and the oldest that runs; 0: none does */
     struct cell_key *outdated; /* in the order in which they are to be replaced */
     size_t n_outdated, cap_outdated, n_first;
+    /* Of the old tasks that new ones wait or have waited for; 0: there is none. */
+    int64_t stop_grace_ns; /* the longest of those that are stopping */
+    int64_t stopped_at_ns; /* the last that has stopped */
 };
 
 void update_init(struct update *u, const struct service *svc);

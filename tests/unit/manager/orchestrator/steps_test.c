@@ -325,6 +325,27 @@ START_TEST(the_gate_is_asked_after_each_batch_and_its_no_ends_the_update)
 }
 END_TEST
 
+/* But a node that never says that the task has ended is. */
+START_TEST(an_old_task_s_stop_grace_is_not_held_against_the_update)
+{
+    for (int ends = 0; ends <= 1; ends++) {
+        given_running(1);
+        ServiceSpec *spec = spec_of("new", 1, UPDATE_CONFIG__FAILURE_ACTION__PAUSE);
+        spec->update->order = UPDATE_CONFIG__ORDER__STOP_FIRST;
+        spec->strategy->deadline_ns = 3 * SECOND_NS;
+        given_update_service(g, spec);
+        given_wait(g, 9000); /* of Docker's 10 s */
+        ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
+        if (ends)
+            lead_for(g, 20000);
+        else
+            given_wait(g, 5000);
+        ck_assert_int_eq(rollout_state(web()), ends ? STATE(COMPLETED) : STATE(PAUSED));
+        done();
+    }
+}
+END_TEST
+
 START_TEST(the_deadline_counts_from_the_last_progress)
 {
     given_running(5);
@@ -562,4 +583,5 @@ UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_
           an_answer_of_the_gate_that_crosses_the_deadline_sets_nothing_going,
           a_failure_counts_also_when_the_history_has_no_room_for_it,
           a_node_that_catches_up_and_fails_takes_no_other_back,
+          an_old_task_s_stop_grace_is_not_held_against_the_update,
           every_update_ends_and_never_takes_more_away_than_its_parallelism)
