@@ -10,6 +10,8 @@
 
 #define RENEWING                                                                                   \
     "renewing" /* the state of a slot whose task runs with earlier secrets or configs */
+/* In the message of a global service's update, which has no pending task to say so. */
+#define NO_NODE "no suitable node for the new spec"
 
 void progress_init(struct progress *p)
 {
@@ -301,6 +303,8 @@ static enum progress_verdict judge_pause(struct progress *p, const json_t *statu
     set_message(p, spec_text(status, "Message"));
     if (strcmp(spec_text(status, "State"), "paused") != 0)
         return PROGRESS_PAUSED;
+    if (strstr(p->message, NO_NODE) != NULL)
+        return PROGRESS_PLACEMENT;
     return is_image_error(why)                       ? PROGRESS_IMAGE
            : strstr(why, "no suitable node") != NULL ? PROGRESS_PLACEMENT
                                                      : PROGRESS_PAUSED;
@@ -438,6 +442,11 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
                          : completions != NULL ? json_integer_value(completions)
                                                : 1,
                          tasks, nodes, &refusals);
+    const char *said = spec_text(service, "UpdateStatus.Message");
+    if (by_node && strstr(said, NO_NODE) != NULL) {
+        refusals.unplaced = true;
+        refusals.unplaced_why = said;
+    }
     /* A global service without tasks is still to get them, unless the server has seen it end. */
     bool is_completed = strcmp(spec_text(service, "UpdateStatus.State"), "completed") == 0;
     bool all_done = p->n_done == p->n_slots && (p->n_slots > 0 || !by_node || is_completed);

@@ -14,8 +14,8 @@
 #include "common/mem.h"
 #include "common/units.h"
 
-#define STOPPED_LABEL "stack.stopped" /* the replicas that it had, or "global" */
-#define NOWHERE       "node.id==stopped"
+#define STOPPED_LABEL "stack.stopped"    /* the replicas that it had, or "global" */
+#define NOWHERE       "node.id==stopped" /* the one for which managers wait for no node */
 #define REPLICAS      "Mode.Replicated.Replicas"
 #define CONSTRAINTS   "TaskTemplate.Placement.Constraints"
 

@@ -1,11 +1,53 @@
 /* global.c - see global.h. */
 #include "manager/orchestrator/global.h"
 
+#include <string.h>
+
 #include "common/mem.h"
 #include "manager/orchestrator/job.h"
 #include "manager/orchestrator/node_fit.h"
 #include "manager/orchestrator/update.h"
 #include "manager/store/job.h"
+#include "manager/store/rollout.h"
+
+#define STOPPED "node.id==stopped" /* who asks for this wants no node to fit: `swarm stack stop`   \
+                                    */
+
+/* What an open update means for the nodes that the proven spec had, and the new one excludes. */
+enum excluded {
+    EXCLUDED_STOP,
+    EXCLUDED_SERVE_ON, /* until the update has completed: it starts first */
+    EXCLUDED_ARE_ALL,  /* they serve on, and the update waits for a node */
+};
+
+static bool asks_to_stop(const Placement *p)
+{
+    for (size_t i = 0; p != NULL && i < p->n_constraints; i++)
+        if (strcmp(p->constraints[i], STOPPED) == 0)
+            return true;
+    return false;
+}
+
+/* Also one that a new leader has not heard of yet. */
+static bool has_a_node(const struct store *s, const TaskSpec *spec)
+{
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (node_fit(n, spec) < NODE_UNFIT &&
+            n->o->spec->availability == NODE_SPEC__AVAILABILITY__ACTIVE)
+            return true;
+    return false;
+}
+
+static enum excluded excluded_of(const struct store *s, const struct service *svc)
+{
+    const Service *o = svc->o;
+    if (service_is_deleted(svc) || !rollout_is_open(o) || rollout_proven_spec(o) == NULL ||
+        asks_to_stop(o->spec->task->placement))
+        return EXCLUDED_STOP;
+    if (!has_a_node(s, o->spec->task))
+        return EXCLUDED_ARE_ALL;
+    return rollout_may_start_first(o) ? EXCLUDED_SERVE_ON : EXCLUDED_STOP;
+}
 
 static enum cell_want want_of(enum node_fit fit)
 {
@@ -36,14 +78,24 @@ static void gather_node(const struct store *s, const struct service *svc, struct
 }
 
 /* Decides about one cell; counts it for the update if the node takes new tasks. */
-static void decide_cell(struct deciding *d, const struct cell *cell, struct update *u)
+static void decide_cell(struct deciding *d, const struct cell *cell, enum excluded excluded,
+                        struct update *u)
 {
     const struct service *svc = cell->svc;
-    enum node_fit fit = node_fit(store_node(d->store, cell->key.node_id), svc->o->spec->task);
+    const struct node *n = store_node(d->store, cell->key.node_id);
+    enum node_fit fit = node_fit(n, svc->o->spec->task);
     enum cell_want want = service_is_deleted(svc) ? CELL_REMOVED : want_of(fit);
     if (spec_is_job(svc->o->spec) && want != CELL_REMOVED) {
         job_decide_node(d, cell, fit);
         return;
+    }
+    enum node_fit before = fit == NODE_UNFIT && excluded != EXCLUDED_STOP
+                               ? node_fit(n, rollout_proven_spec(svc->o)->task)
+                               : NODE_UNFIT;
+    if (before < NODE_UNFIT) { /* no task of the new spec is made here */
+        want = update_spec_for_others(d->store, svc) != svc->spec ? want_of(before) : CELL_KEPT;
+        if (u != NULL)
+            u->lacks_node = excluded == EXCLUDED_ARE_ALL;
     }
     struct cell_view v = cell_decide(d, cell, want, node_fit_text(fit));
     if (fit == NODE_FITS && u != NULL)
@@ -54,7 +106,7 @@ void global_decide_node(struct deciding *d, const struct service *svc, struct id
 {
     struct cell cell = {0};
     gather_node(d->store, svc, node_id, &cell);
-    decide_cell(d, &cell, NULL);
+    decide_cell(d, &cell, excluded_of(d->store, svc), NULL);
     cell_done(&cell);
 }
 
@@ -96,6 +148,7 @@ bool global_decide(struct deciding *d, const struct service *svc)
     update_init(&update, svc);
     struct cell all = {0}, cell = {.svc = svc};
     gather_all(d->store, svc, &all);
+    enum excluded excluded = excluded_of(d->store, svc);
     const struct node *n = store_next_node(d->store, NULL);
     for (size_t at = 0; (n != NULL || at < all.n) && !deciding_is_full(d);) {
         cell_clear(&cell);
@@ -104,7 +157,7 @@ bool global_decide(struct deciding *d, const struct service *svc)
             cell_add(&cell, all.tasks[at++]);
         if (n != NULL && id_equal(n->id, cell.key.node_id))
             n = store_next_node(d->store, n);
-        decide_cell(d, &cell, &update);
+        decide_cell(d, &cell, excluded, &update);
     }
     bool may_roll = !deciding_is_full(d) && !spec_is_job(svc->o->spec);
     size_t replaced = may_roll ? update_decide(d, &update) : 0;

@@ -3,6 +3,8 @@
  * A cell is a node, and its task is made with the node preset; the scheduler only checks that it
  * fits. A paused or silent node keeps what it has and gets nothing new; where the node is down,
  * drained or no longer meets the constraints the task is stopped; a removed node's is forgotten.
+ * Where only the constraints of an open update exclude the node, its task serves on if the update
+ * starts first, or has no node at all.
  * A global job has the same cells, about which job.h decides. */
 #ifndef MANAGER_ORCHESTRATOR_GLOBAL_H
 #define MANAGER_ORCHESTRATOR_GLOBAL_H

@@ -20,6 +20,9 @@
 #define STOP_GRACE_NS      (INT64_C(10) * 1000000000)
 #define WAIT_NS_MAX        (INT64_C(365) * 86400 * 1000000000) /* keeps sums from overflowing */
 
+#define NO_NODE       "no suitable node for the new spec" /* cli/progress.c looks for these words */
+#define AWAITS_A_NODE "update in progress: " NO_NODE
+
 static int64_t at_most_a_year(int64_t ns)
 {
     return ns < WAIT_NS_MAX ? ns : WAIT_NS_MAX;
@@ -275,7 +278,9 @@ static char *why_late(const struct update *u, int64_t deadline_ns)
     buf_addf(&b, "its deadline, %s without progress: %" PRIu64 " of %" PRIu64 " tasks run",
              deadline, u->running, u->cells);
     const UpdateStatus *status = u->svc->o->update_status;
-    if (status->gate == UPDATE_STATUS__GATE__ASKED && status->gate_message[0] != '\0')
+    if (u->lacks_node)
+        buf_adds(&b, ", and there is " NO_NODE);
+    else if (status->gate == UPDATE_STATUS__GATE__ASKED && status->gate_message[0] != '\0')
         buf_addf(&b, ", and the gate cannot decide: %s", status->gate_message);
     else if (status->gate == UPDATE_STATUS__GATE__ASKED)
         buf_adds(&b, ", and the gate does not answer");
@@ -298,7 +303,7 @@ static bool has_monitored(const struct update *u, int64_t progress_at_ns)
  * task had to leave its node. */
 static bool only_time_is_missing(const struct update *u)
 {
-    return u->n_outdated == 0 && u->late == NULL && u->failed == 0 &&
+    return u->n_outdated == 0 && u->late == NULL && u->failed == 0 && !u->lacks_node &&
            rollout_step(u->svc->o) == NULL &&
            u->svc->o->update_status->gate != UPDATE_STATUS__GATE__ASKED;
 }
@@ -386,6 +391,18 @@ static size_t roll(struct deciding *d, const struct update *u, const UpdateConfi
     return room < u->n_outdated ? (size_t)room : u->n_outdated;
 }
 
+/* No pending task tells that of a global service, so its status does. True: nothing else is to be
+ * done now. */
+static bool awaits_a_node(struct deciding *d, const struct update *u)
+{
+    UpdateStatus status = *u->svc->o->update_status;
+    if (u->lacks_node == (strcmp(status.message, AWAITS_A_NODE) == 0))
+        return u->lacks_node;
+    status.message = (char *)(u->lacks_node ? AWAITS_A_NODE : "update in progress");
+    status_put(d, u->svc, &status);
+    return true;
+}
+
 size_t update_decide(struct deciding *d, struct update *u)
 {
     const Service *o = u->svc->o;
@@ -403,7 +420,7 @@ size_t update_decide(struct deciding *d, struct update *u)
                 why);
         return 0;
     }
-    if (minds_deadline(d, u, &config))
+    if (minds_deadline(d, u, &config) || awaits_a_node(d, u))
         return 0;
     return rollout_step(o) != NULL ? steps_decide(d, u) : roll(d, u, &config);
 }

@@ -42,6 +42,7 @@ struct update {
     /* Of the old tasks that new ones wait or have waited for; 0: there is none. */
     int64_t stop_grace_ns; /* the longest of those that are stopping */
     int64_t stopped_at_ns; /* the last that has stopped */
+    bool lacks_node; /* of a global service: the proven spec has nodes, the new one has none */
 };
 
 void update_init(struct update *u, const struct service *svc);

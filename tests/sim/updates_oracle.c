@@ -169,7 +169,10 @@ static void note_task(struct look *l, struct task_book *b, const struct task *t)
     const struct node *n = store_node(l->s, t->node_id);
     bool is_placed = !id_is_none(t->node_id);
     bool is_lost = is_placed && (n == NULL || n->o->state == NODE__STATE__DOWN);
-    bool fits_nowhere = t->slot == 0 && l->svc->o->spec->task->placement->n_constraints > 0;
+    const Service *o = l->svc->o; /* what was proven stays while its successor has no node */
+    const ServiceSpec *proven = rollout_is_open(o) ? rollout_proven_spec(o) : NULL;
+    bool fits_nowhere = t->slot == 0 && o->spec->task->placement->n_constraints > 0 &&
+                        (proven == NULL || proven->task->placement->n_constraints > 0);
     tell_task(l, b, t);
     b->is_lost |= is_lost;
     note(&b->is_live, is_live(t));

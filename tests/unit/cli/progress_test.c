@@ -105,6 +105,21 @@ START_TEST(a_task_that_fits_nowhere_is_given_up_after_a_while)
 }
 END_TEST
 
+START_TEST(so_is_the_update_of_a_global_service_that_has_no_node)
+{
+#define GLOBAL(state)                                                                              \
+    "{\"Spec\":{\"Mode\":{\"Global\":{}}},\"UpdateStatus\":{\"State\":\"" state                    \
+    "\",\"Message\":\"update: no suitable node for the new spec\"}}"
+    struct progress p;
+    progress_init(&p);
+    ck_assert_int_eq(step(&p, 0, GLOBAL("updating"), "[]", false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, 1, GLOBAL("paused"), "[]", false), PROGRESS_PLACEMENT);
+    ck_assert_int_eq(step(&p, PROGRESS_PLACEMENT_MS, GLOBAL("updating"), "[]", false),
+                     PROGRESS_PLACEMENT);
+    progress_done(&p);
+}
+END_TEST
+
 START_TEST(a_rollback_is_a_failure_unless_it_was_asked_for)
 {
     static const char rolled_back[] = "{\"Spec\":{\"Mode\":{\"Replicated\":{\"Replicas\":2}}},"
@@ -242,6 +257,7 @@ UNIT_MAIN("cli/progress", a_job_is_done_when_all_completed_also_on_nodes_that_ar
           a_task_on_a_node_that_is_down_does_not_count,
           an_image_that_failed_three_times_in_a_slot_is_given_up,
           a_task_that_fits_nowhere_is_given_up_after_a_while,
+          so_is_the_update_of_a_global_service_that_has_no_node,
           a_rollback_is_a_failure_unless_it_was_asked_for,
           a_plain_line_appears_only_when_something_changed_and_is_escaped,
           on_a_terminal_the_picture_is_drawn_over_the_last)
