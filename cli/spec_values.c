@@ -61,7 +61,7 @@ const struct flag spec_flags[] = {
     {"update-delay", 0, FLAG_TEXT, "duration", "Time between updated tasks", NULL},
     {"update-failure-action", 0, FLAG_TEXT, "string", "pause, continue or rollback (default pause)", NULL},
     {"update-max-failure-ratio", 0, FLAG_TEXT, "float", "Failures that an update may have", NULL},
-    {"update-monitor", 0, FLAG_TEXT, "duration", "Time that each task is watched; above the default (5s), the first batch alone", NULL},
+    {"update-monitor", 0, FLAG_TEXT, "duration", "Time that each task is watched; above the default (5s) or with rollback, the first batch alone", NULL},
     {"update-order", 0, FLAG_TEXT, "string", "start-first or stop-first (default stop-first)", NULL},
     {"update-parallelism", 0, FLAG_TEXT, "uint", "Tasks updated at once (0 = all; default 1)", NULL},
     {"userns", 0, FLAG_TEXT, "string", "User ids: private or host (not in Docker)", NULL},

@@ -10,8 +10,8 @@
 #include "manager/store/job.h"
 #include "manager/store/rollout.h"
 
-#define STOPPED "node.id==stopped" /* who asks for this wants no node to fit: `swarm stack stop`   \
-                                    */
+/* Who asks for this wants no node to fit: `swarm stack stop` does. */
+#define STOPPED "node.id==stopped"
 
 /* What an open update means for the nodes that the proven spec had, and the new one excludes. */
 enum excluded {

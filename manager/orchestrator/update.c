@@ -258,16 +258,19 @@ static bool ends_by_failures(struct deciding *d, const struct update *u, const U
 }
 
 /* When the first batch has been watched; INT64_MAX: none of it runs; 0: it is not to be.
+ * It is for who has named a long monitor time, or wants the old version back if the new one fails.
  * Steps do it in their own way, and who continues whatever fails has no use for it. */
 static int64_t watched_at_ns(const struct update *u)
 {
     const ServiceSpec *spec = u->svc->o->spec;
-    if (spec->update == NULL || spec->update->monitor_ns <= UPDATE_MONITOR_NS ||
-        spec->update->failure_action == UPDATE_CONFIG__FAILURE_ACTION__CONTINUE ||
+    const UpdateConfig *c = spec->update;
+    if (c == NULL || c->failure_action == UPDATE_CONFIG__FAILURE_ACTION__CONTINUE ||
+        (c->failure_action == UPDATE_CONFIG__FAILURE_ACTION__PAUSE &&
+         c->monitor_ns <= UPDATE_MONITOR_NS) ||
         (spec->strategy != NULL && spec->strategy->n_steps > 0) || status_is_rollback(u->svc))
         return 0;
-    return u->first_since_ns != 0 ? u->first_since_ns + at_most_a_year(spec->update->monitor_ns)
-                                  : INT64_MAX;
+    int64_t monitor_ns = c->monitor_ns != 0 ? at_most_a_year(c->monitor_ns) : UPDATE_MONITOR_NS;
+    return u->first_since_ns != 0 ? u->first_since_ns + monitor_ns : INT64_MAX;
 }
 
 static char *why_late(const struct update *u, int64_t deadline_ns)

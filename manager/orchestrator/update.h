@@ -12,8 +12,8 @@
  * a gate they go in batches, and it is asked after each. A cell counts as failed if a task of the
  * new spec, made since the update began or was resumed, failed.
  *
- * The monitor time is waited for at the end. Who names one above the default has it twice: the
- * first batch stays alone until a task of it has run so long.
+ * The monitor time is waited for at the end. Who names one above the default, or asks for a
+ * rollback, has it twice: the first batch stays alone until a task of it has run so long.
  *
  * All it knows is in the store, the service's status (store/rollout.h) and the tasks themselves: a
  * new leader goes on. */

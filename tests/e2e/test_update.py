@@ -45,13 +45,14 @@ def history(lab, name):
 
 
 BACK = ("--update-failure-action", "rollback")
+TALKS = "RUN=echo waiting for db; " + SERVES
 # flags of the update, exit code, state, words on stderr
 BAD = {
     "crashes": (("-e", "RUN=echo no DB_URL; exit 3", *BACK), 7, "rollback_completed", ["(3)", "| no DB_URL"]),
     "ends": (("-e", "RUN=echo nothing to do", *BACK), 7, "rollback_completed", ["| nothing to do"]),
     "later": (("-e", "RUN=echo up; sleep 3; echo down; exit 1", *BACK), 7, "rollback_completed", ["| down"]),
-    "ill": (("--health-cmd", "false", "--health-interval", "200ms", "--health-retries", "2", *BACK), 7,
-            "rollback_completed", ["unhealthy"]),
+    "ill": (("-e", TALKS, "--health-cmd", "false", "--health-interval", "200ms", "--health-retries", "2", *BACK), 7,
+            "rollback_completed", ["unhealthy", "| waiting for db"]),
     "starting": (("--health-cmd", "false", "--health-start-period", "1h", "--label-add", "swarm.update.deadline=3s",
                   *BACK), 7, "rollback_completed", ["its deadline, 3s without progress: 0 of 2"]),
     "paused": (("-e", "RUN=echo no DB_URL; exit 3"), 8, "paused", ["| no DB_URL"]),
@@ -75,6 +76,15 @@ def test_each_bad_version_ends_as_it_should_and_the_old_one_serves(swarm):
 
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(story, BAD))
+
+
+def test_a_global_service_that_no_node_fits_any_more_serves_on(swarm):
+    service(swarm, "create", "-q", "--name", "all", "--mode", "global", "-e", "V=1", "--update-monitor", "100ms",
+            "--label", "swarm.update.deadline=1s", swarm.box, "sh", "-c", SERVES)
+    done = service(swarm, "update", "--env-add", "V=2", "--constraint-add", "node.labels.x==y", "all", code=6)
+    assert "no suitable node" in done.stderr
+    assert (status(swarm, "all")["State"], versions(swarm, "all")) == ("paused", ["1"])
+    service(swarm, "rm", "all")
 
 
 def test_a_version_that_hangs_on_sigterm_is_killed_after_its_grace_and_json_tells_each_event(swarm):

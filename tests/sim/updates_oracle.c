@@ -328,14 +328,17 @@ static void judge_pairs(const struct look *l)
         updates_harm(l->u, l->svc, "has %d new tasks, more than its step", (int)begun);
 }
 
-/* With a monitor time above the default, one batch is all that an unwatched version gets. */
+/* With a monitor time above the default, or failure action rollback, one batch is all that an
+ * unwatched version gets. */
 static void judge_watching(const struct look *l)
 {
     const Service *o = l->b->before;
     const UpdateConfig *config = o->spec->update;
     if (rollout_state(o) != UPDATE_STATUS__STATE__UPDATING || o->spec->strategy->n_steps > 0 ||
         config->failure_action == UPDATE_CONFIG__FAILURE_ACTION__CONTINUE ||
-        config->monitor_ns <= 5000 * UPDATES_MS_NS || l->b->watched_ns >= config->monitor_ns)
+        (config->failure_action == UPDATE_CONFIG__FAILURE_ACTION__PAUSE &&
+         config->monitor_ns <= 5000 * UPDATES_MS_NS) ||
+        l->b->watched_ns >= config->monitor_ns)
         return;
     uint64_t begun = 0, now = 0;
     for (const struct cell_now *c = l->cells; c < l->cells + l->n; c++) {

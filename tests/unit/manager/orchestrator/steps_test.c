@@ -358,7 +358,7 @@ START_TEST(the_deadline_counts_from_the_last_progress)
         ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
     }
     another_leads();
-    given_wait(g, 9000);
+    given_wait(g, 19000); /* with the grace of the old task that is being stopped */
     ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
     given_wait(g, 1500);
     ck_assert_int_eq(rollout_state(web()), STATE(PAUSED));
@@ -408,10 +408,11 @@ START_TEST(a_good_one_then_goes_on_at_once_and_no_monitor_time_counts_against_th
 }
 END_TEST
 
-START_TEST(the_default_monitor_time_holds_up_no_batch)
+START_TEST(the_defaults_hold_up_no_batch)
 {
     given_running(5);
-    given_update_service(g, watched_for(going_back("new", 5), 5));
+    given_update_service(g,
+                         watched_for(spec_of("new", 5, UPDATE_CONFIG__FAILURE_ACTION__PAUSE), 5));
     lead_for(g, 2000);
     then(0, 5, ROLLOUT_EVENLY);
     done();
@@ -445,7 +446,7 @@ START_TEST(a_failure_counts_also_when_the_history_has_no_room_for_it)
     ServiceSpec *spec = going_back("new", 4);
     spec->update->max_failure_ratio = 0.3;
     given_update_service(g, spec);
-    lead_for(g, 1000);
+    lead_for(g, 6000);
     given_report(g, task_in(g, "web", 1), TASK_STATE__FAILED);
     for (int i = 0; i < 6; i++) {
         lead_for(g, 200);
@@ -579,7 +580,7 @@ UNIT_MAIN("manager/orchestrator/steps", a_canary_runs_beside_all_old_tasks_step_
           the_deadline_counts_from_the_last_progress,
           with_a_long_monitor_time_a_version_that_dies_late_has_had_one_batch_only,
           a_good_one_then_goes_on_at_once_and_no_monitor_time_counts_against_the_deadline,
-          the_default_monitor_time_holds_up_no_batch,
+          the_defaults_hold_up_no_batch,
           an_answer_of_the_gate_that_crosses_the_deadline_sets_nothing_going,
           a_failure_counts_also_when_the_history_has_no_room_for_it,
           a_node_that_catches_up_and_fails_takes_no_other_back,

@@ -149,6 +149,26 @@ START_TEST(an_update_that_fails_rolls_back_where_asked_to)
 }
 END_TEST
 
+START_TEST(who_asks_for_a_rollback_loses_one_batch_only_to_a_version_that_dies_after_3_s)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    given_service_of(g, spec_of("one", 5, STOP_FIRST, ROLLBACK));
+    struct leader l = leader_of(g);
+    lead_for(g, 200);
+    ServiceSpec *spec = spec_of("two", 5, STOP_FIRST, ROLLBACK);
+    spec->update->monitor_ns = 0;
+    spec->update->delay_ns = 0;
+    given_update_service(g, spec);
+    lead_for(g, 4500);
+    ck_assert_uint_eq(of_current_spec(g), 1);
+    lead_for(g, 2500); /* it has not died */
+    ck_assert_uint_eq(of_current_spec(g), 5);
+    leader_done(&l);
+    given_free(g);
+}
+END_TEST
+
 /* The update of web fails, which was `had` before. */
 static void fail_an_update(struct given *g, ServiceSpec *had, void (*meanwhile)(struct given *g))
 {
@@ -253,7 +273,9 @@ START_TEST(slots_that_an_update_gives_up_leave_no_trace)
 }
 END_TEST
 
-UNIT_MAIN("manager/orchestrator/update", a_new_spec_rolls_out_one_at_a_time_and_never_stops_two,
+UNIT_MAIN("manager/orchestrator/update",
+          who_asks_for_a_rollback_loses_one_batch_only_to_a_version_that_dies_after_3_s,
+          a_new_spec_rolls_out_one_at_a_time_and_never_stops_two,
           start_first_keeps_the_old_task_until_the_new_one_runs,
           a_leader_whose_clock_is_behind_knows_which_of_a_pair_is_the_new_one,
           an_update_that_fails_pauses_and_a_new_leader_leaves_it_so,
