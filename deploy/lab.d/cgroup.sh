@@ -65,10 +65,11 @@ cgroup_holds() {
     [[ -n $1 && -r /proc/$1/cgroup ]] && grep -q ":$LAB_CGROUP/$2\(/\|\$\)" "/proc/$1/cgroup" 2>/dev/null
 }
 
+# Those of containers go while they are being listed.
 cgroup_dirs() {
     local mount
     for mount in $(cgroup_mounts); do
-        [[ ! -d $mount$LAB_CGROUP ]] || find "$mount$LAB_CGROUP" -depth -type d
+        [[ ! -d $mount$LAB_CGROUP ]] || find "$mount$LAB_CGROUP" -depth -type d 2>/dev/null || true
     done
 }
 
