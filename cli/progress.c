@@ -34,6 +34,7 @@ static void clear_slots(struct progress *p)
     }
     free(p->slots);
     p->slots = NULL;
+    free(STEAL(p->late_task));
     p->n_slots = p->n_done = p->n_given_up = 0;
 }
 
@@ -124,6 +125,7 @@ static bool is_in_slot(const json_t *task, int64_t number, const char *node_id)
 struct slot_view {
     const json_t *current; /* the task that counts, or NULL */
     const char *why;       /* the newest error of any task in the slot */
+    const json_t *erring;  /* that task */
     size_t image_failures;
     const json_t *newest;
     bool has_undismissed;
@@ -141,7 +143,6 @@ static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, i
                                      const char *node_id, bool job)
 {
     struct slot_view v = {.why = ""};
-    const json_t *newest_error = NULL;
     size_t i;
     json_t *t;
     json_array_foreach((json_t *)tasks, i, t) {
@@ -153,8 +154,8 @@ static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, i
         if (v.newest == NULL || is_newer(t, v.newest))
             v.newest = t;
         v.has_undismissed = v.has_undismissed || !is_dismissed(t);
-        if (why[0] != '\0' && (newest_error == NULL || is_newer(t, newest_error))) {
-            newest_error = t;
+        if (why[0] != '\0' && (v.erring == NULL || is_newer(t, v.erring))) {
+            v.erring = t;
             v.why = why;
         }
         v.image_failures += is_over(spec_text(t, "Status.State")) && is_image_error(why);
@@ -180,6 +181,9 @@ static void add_slot(struct progress *p, char *name, const struct slot_view *v)
                                .state = xstrdup(state),
                                .why = !done && why[0] != '\0' ? xstrdup(why) : NULL,
                                .done = done};
+    const json_t *late = v->erring != NULL ? v->erring : v->current;
+    if (!done && late != NULL && p->late_task == NULL)
+        p->late_task = xstrdup(spec_text(late, "ID"));
     p->n_done += done;
     p->n_given_up += given_up;
 }

@@ -57,6 +57,7 @@ struct progress {
     char *message;        /* what explains the verdict, or NULL */
     char *update_message; /* the server's last word of the update, or NULL */
     char *failed_task;    /* the id of one that shows why it failed, or NULL */
+    char *late_task;      /* of one that shows why a slot is not done, or NULL */
     json_t *told;         /* what progress_events() has said last, by subject */
     int64_t converged_since_ms, unplaced_since_ms; /* -1: it is not so */
     char *last_text;                               /* rendered last */

@@ -221,6 +221,11 @@ static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct pr
                     "service %s: no word from %s about the new secrets or configs in the "
                     "time that --timeout gave; it goes on in the background",
                     w->name, late);
+            if (p->late_task != NULL) {
+                json_t *words = last_words_fetch(a, p->late_task);
+                last_words_print(a, words);
+                json_object_set_new(w->summary, "LateTask", words);
+            }
             return err_set(e, ERR_TIMEOUT,
                            "service %s: %zu of %zu tasks %s after the "
                            "time that --timeout gave; it goes on in the background",

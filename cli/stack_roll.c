@@ -2,6 +2,7 @@
 #include "cli/stack_roll.h"
 
 #include "cli/app.h"
+#include "cli/last_words.h"
 #include "cli/progress.h"
 #include "cli/query.h"
 #include "cli/service.h"
@@ -335,6 +336,10 @@ static void tell_timeout(const struct roll *r, struct err *e)
     CLEANUP(buf_done) struct buf open = {0};
     for (const struct step *s = r->steps; s < r->steps + r->n; s++) {
         const char *comma = open.len > 0 ? ", " : "";
+        if (s->state == WATCHED && s->progress.late_task != NULL) {
+            CLEANUP(json_decrefp) json_t *words = last_words_fetch(r->p->a, s->progress.late_task);
+            last_words_print(r->p->a, words);
+        }
         if (s->state == WAITING)
             buf_addf(&open, "%s%s is not changed", comma, s->name);
         else if (s->state == WATCHED && r->goal == ROLL_TO_STOP)
