@@ -97,7 +97,8 @@ static void add_head(struct buf *out, const struct http_server *srv, int status,
             buf_addf(out, "%s: %s\r\n", base->v[i].name, base->v[i].value);
     if (own != NULL)
         http_fields_write(own, out);
-    add_date(out, srv->loop);
+    if (own == NULL || http_header_get(own, "Date") == NULL) /* one that is passed on has it */
+        add_date(out, srv->loop);
 }
 
 static void tell_answer(const struct request *q, int status)

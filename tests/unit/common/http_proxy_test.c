@@ -97,6 +97,7 @@ START_TEST(a_request_goes_up_and_its_answer_comes_down)
     ck_assert(answer_has(&client, "POST /a a=1 [xy]"));
     ck_assert(answer_has(&client, "HTTP/1.1 404 Not Found\r\n"));
     ck_assert_uint_eq(n_upstreams, 2);
+    ck_assert(answer_has(&client, "Date: ") && !answer_has(&client, "GMT\r\nDate: "));
     done();
 }
 END_TEST
