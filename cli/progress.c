@@ -442,6 +442,11 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
     bool is_completed = strcmp(spec_text(service, "UpdateStatus.State"), "completed") == 0;
     bool all_done = p->n_done == p->n_slots && (p->n_slots > 0 || !by_node || is_completed);
     enum progress_verdict verdict = judge_update(p, service, tasks, want_rollback, all_done);
+    if (verdict == PROGRESS_HELD) { /* no end for who has given its tasks other secrets */
+        CLEANUP(freep) char *renewing = progress_not_renewed(p);
+        if (renewing != NULL)
+            return has_renewal_failed(p) ? PROGRESS_NOT_RENEWED : PROGRESS_WAIT;
+    }
     if (verdict != PROGRESS_WAIT)
         return verdict;
     if (!all_done) {

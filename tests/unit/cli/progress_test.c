@@ -105,6 +105,24 @@ START_TEST(a_task_that_fits_nowhere_is_given_up_after_a_while)
 }
 END_TEST
 
+START_TEST(a_held_canary_is_waited_for_until_its_tasks_have_their_new_secrets)
+{
+#define RENEWING(err)                                                                              \
+    "[{\"Slot\":1,\"NodeID\":\"n1\",\"DesiredState\":\"running\",\"Status\":"                      \
+    "{\"State\":\"running\",\"Renewing\":true,\"Err\":\"" err "\"}}]"
+    static const char held[] =
+        "{\"Spec\":{\"Mode\":{\"Replicated\":{\"Replicas\":2}}},"
+        "\"UpdateStatus\":{\"State\":\"updating\",\"AwaitsPromotion\":true}}";
+    struct progress p;
+    progress_init(&p);
+    ck_assert_int_eq(step(&p, 0, held, RENEWING(""), false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, 1, held, RENEWING("bad template"), false), PROGRESS_NOT_RENEWED);
+    ck_assert_str_eq(p.message, "task 1: bad template");
+    ck_assert_int_eq(step(&p, 2, held, "[" TASK(1, "n1", "running", "") "]", false), PROGRESS_HELD);
+    progress_done(&p);
+}
+END_TEST
+
 START_TEST(a_rollback_is_a_failure_unless_it_was_asked_for)
 {
     static const char rolled_back[] = "{\"Spec\":{\"Mode\":{\"Replicated\":{\"Replicas\":2}}},"
@@ -242,6 +260,7 @@ UNIT_MAIN("cli/progress", a_job_is_done_when_all_completed_also_on_nodes_that_ar
           a_task_on_a_node_that_is_down_does_not_count,
           an_image_that_failed_three_times_in_a_slot_is_given_up,
           a_task_that_fits_nowhere_is_given_up_after_a_while,
+          a_held_canary_is_waited_for_until_its_tasks_have_their_new_secrets,
           a_rollback_is_a_failure_unless_it_was_asked_for,
           a_plain_line_appears_only_when_something_changed_and_is_escaped,
           on_a_terminal_the_picture_is_drawn_over_the_last)
