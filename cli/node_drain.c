@@ -10,6 +10,7 @@
 #include "cli/query.h"
 #include "cli/spec.h"
 #include "cli/summary.h"
+#include "cli/task_list.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -37,20 +38,6 @@ int node_drain_tasks(struct app *a, const char *node, json_t **ret, struct err *
     return tasks_by(a, "node", node, ret, e);
 }
 
-static bool says(const json_t *o, const char *path, const char *word)
-{
-    return strcmp(spec_text(o, path), word) == 0;
-}
-
-static bool is_over(const json_t *task)
-{
-    static const char *const over[] = {"complete", "shutdown", "failed", "rejected", "orphaned"};
-    for (size_t i = 0; i < ARRAY_SIZE(over); i++)
-        if (says(task, "Status.State", over[i]))
-            return true;
-    return false;
-}
-
 static json_int_t slot_of(const json_t *task)
 {
     return json_integer_value(json_get(task, "Slot"));
@@ -67,7 +54,7 @@ static bool is_history(const json_t *task, const json_t *tasks, const char *drai
 {
     size_t i;
     json_t *t;
-    if (!is_over(task) || is_made_after(task, drained_at))
+    if (!task_list_has_ended(task) || is_made_after(task, drained_at))
         return false;
     json_array_foreach((json_t *)tasks, i, t)
         if (slot_of(t) == slot_of(task) && is_made_after(t, spec_text(task, "CreatedAt")))
@@ -84,18 +71,19 @@ static const char *why_not_moved(const json_t *old, const json_t *tasks, const c
     size_t i;
     json_t *t;
     json_array_foreach((json_t *)tasks, i, t) {
-        if (slot_of(t) != slot_of(old) || says(t, "DesiredState", "remove"))
+        if (slot_of(t) != slot_of(old) || spec_says(t, "DesiredState", "remove"))
             continue;
         is_wanted = true;
-        if (says(t, "NodeID", spec_text(old, "NodeID")))
+        if (spec_says(t, "NodeID", spec_text(old, "NodeID")))
             continue;
         bool is_newer =
             is_made_after(t, spec_text(old, "CreatedAt")) && !is_history(t, tasks, drained_at);
         /* On a node that is lost a task "runs" for good. */
-        bool serves = says(t, "Status.State", "running") && says(t, "DesiredState", "running");
-        if (serves || (is_newer && says(t, "Status.State", "complete")))
+        bool serves =
+            spec_says(t, "Status.State", "running") && spec_says(t, "DesiredState", "running");
+        if (serves || (is_newer && spec_says(t, "Status.State", "complete")))
             return NULL;
-        if (is_newer && !says(t, "Status.Err", ""))
+        if (is_newer && !spec_says(t, "Status.Err", ""))
             why = spec_text(t, "Status.Err");
     }
     return is_wanted ? why : NULL;
@@ -142,7 +130,7 @@ static int look_at_replicas(struct app *a, const json_t *node, const json_t *bef
     json_array_foreach((json_t *)before, i, t) {
         const json_t *service;
         if (slot_of(t) == 0 || json_get(t, "JobIteration") != NULL ||
-            !says(t, "Status.State", "running"))
+            !spec_says(t, "Status.State", "running"))
             continue;
         int rv = service_of(a, known, spec_text(t, "ServiceID"), &service, e);
         if (rv < 0)
@@ -164,18 +152,18 @@ static int look(struct app *a, const char *name, const json_t *before, struct le
     CLEANUP(json_decrefp) json_t *node = NULL, *there = NULL;
     CLEANUP(json_decrefp) json_t *known = json_object(), *noted = json_object();
     int rv = app_getf(a, "/nodes/%s", name, &node, e);
-    if (rv == 0 && !says(node, "Spec.Availability", "drain"))
+    if (rv == 0 && !spec_says(node, "Spec.Availability", "drain"))
         return err_set(e, ERR_CONFLICT,
                        "node %s is not drained any more: somebody has set it to %s", name,
                        spec_text(node, "Spec.Availability"));
     if (rv == 0)
         rv = look_at_replicas(a, node, before, known, noted, left, e);
     if (rv == 0 &&
-        !says(node, "Status.State", "down")) /* where nobody says that a task has ended */
+        !spec_says(node, "Status.State", "down")) /* where nobody says that a task has ended */
         rv = node_drain_tasks(a, name, &there, e);
     for (size_t i = 0; i < json_array_size(there) && rv == 0; i++) {
         const json_t *service, *t = json_array_get(there, i);
-        if (is_over(t) || json_object_get(noted, spec_text(t, "ID")) != NULL)
+        if (task_list_has_ended(t) || json_object_get(noted, spec_text(t, "ID")) != NULL)
             continue;
         rv = service_of(a, known, spec_text(t, "ServiceID"), &service, e);
         if (rv == 0)

@@ -13,6 +13,7 @@
 #include "cli/query.h"
 #include "cli/spec.h"
 #include "cli/summary.h"
+#include "cli/task_list.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/units.h"
@@ -196,24 +197,9 @@ static void list_moves(const struct run *r, const json_t *moves)
 
 /* ---- moving. Each returns 0, an exit code when it has said what went wrong, or an error. */
 
-static bool says(const json_t *o, const char *path, const char *word)
-{
-    return strcmp(spec_text(o, path), word) == 0;
-}
-
-/* NULL is a task whose record is gone. */
-static bool is_over(const json_t *task)
-{
-    static const char *const over[] = {"complete", "shutdown", "failed", "rejected", "orphaned"};
-    for (size_t i = 0; i < ARRAY_SIZE(over); i++)
-        if (says(task, "Status.State", over[i]))
-            return true;
-    return task == NULL;
-}
-
 static bool is_wanted(const json_t *task)
 {
-    return !is_over(task) && says(task, "DesiredState", "running");
+    return !task_list_has_ended(task) && spec_says(task, "DesiredState", "running");
 }
 
 static int end_unmoved(struct run *r, struct move *m, int code, const char *why)
@@ -260,11 +246,11 @@ static int get(struct run *r, const char *fmt, const char *id, json_t **ret, str
 static int end_failed(struct run *r, struct move *m, const json_t *successor, const json_t *old)
 {
     const char *error = spec_text(successor, "Status.Err");
-    bool has_failed =
-        says(successor, "Status.State", "failed") || says(successor, "Status.State", "rejected");
-    bool had_no_room = says(successor, "Status.State", "new") ||
-                       says(successor, "Status.State", "pending") ||
-                       says(successor, "Status.Message", "stopped before it had a node");
+    bool has_failed = spec_says(successor, "Status.State", "failed") ||
+                      spec_says(successor, "Status.State", "rejected");
+    bool had_no_room = spec_says(successor, "Status.State", "new") ||
+                       spec_says(successor, "Status.State", "pending") ||
+                       spec_says(successor, "Status.Message", "stopped before it had a node");
     CLEANUP(freep)
     char *why = xasprintf("its successor %s%s%s; %s",
                           has_failed ? "has failed" : "has ended or was stopped",
@@ -282,16 +268,16 @@ static int look(struct run *r, struct move *m, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *successor = NULL, *old = NULL, *node = NULL;
     int rv = get(r, "/tasks/%s", m->successor, &successor, e);
-    if (rv < 0 || (is_wanted(successor) && !says(successor, "Status.State", "running")))
+    if (rv < 0 || (is_wanted(successor) && !spec_says(successor, "Status.State", "running")))
         return rv;
     rv = get(r, "/tasks/%s", spec_text(m->planned, "TaskID"), &old, e);
     if (rv < 0)
         return rv;
     if (!is_wanted(successor))
         return end_failed(r, m, successor, old);
-    if (!is_over(old)) { /* on a node that is down nobody says that it has ended */
+    if (!task_list_has_ended(old)) { /* on a node that is down nobody says that it has ended */
         rv = get(r, "/nodes/%s", spec_text(m->planned, "From.ID"), &node, e);
-        if (rv < 0 || (node != NULL && !says(node, "Status.State", "down")))
+        if (rv < 0 || (node != NULL && !spec_says(node, "Status.State", "down")))
             return rv;
     }
     m->is_over = true;

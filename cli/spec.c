@@ -47,6 +47,11 @@ const char *spec_text(const json_t *root, const char *path)
     return s != NULL ? s : "";
 }
 
+bool spec_says(const json_t *root, const char *path, const char *word)
+{
+    return strcmp(spec_text(root, path), word) == 0;
+}
+
 json_t *spec_object(json_t *root, const char *path)
 {
     json_t *v = spec_get(root, path);

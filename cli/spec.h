@@ -18,6 +18,8 @@ const char *spec_text(const json_t *root, const char *path); /* "" if absent or 
 json_t *spec_object(json_t *root, const char *path);         /* made if absent; borrowed */
 json_t *spec_array(json_t *root, const char *path);          /* made if absent; borrowed */
 void spec_remove(json_t *root, const char *path);
+/* Is spec_text() that word? */
+bool spec_says(const json_t *root, const char *path, const char *word);
 /* "K=V" becomes the member K; of "K" alone the value is "". ERR_INVALID if K is empty. */
 int spec_set_pair(json_t *object, const char *text, struct err *e);
 

@@ -239,13 +239,12 @@ static int stack_history(struct app *a, const struct opts *o, struct err *e)
 
 bool stack_any_task_lives(const json_t *tasks)
 {
-    static const char *const ends[] = {"complete", "shutdown", "failed", "rejected", "orphaned"};
-    size_t i, n_ended = 0;
+    size_t i;
     json_t *task;
     json_array_foreach(tasks, i, task)
-        for (size_t k = 0; k < ARRAY_SIZE(ends); k++)
-            n_ended += strcmp(spec_text(task, "Status.State"), ends[k]) == 0;
-    return n_ended < json_array_size(tasks);
+        if (!task_list_has_ended(task))
+            return true;
+    return false;
 }
 
 static int await_tasks_ended(struct pipeline *p, struct err *e)
@@ -364,6 +363,10 @@ static const struct flag json_flag[] = {
     {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event", NULL},
     {0},
 };
+static const struct flag json_summary_flag[] = {
+    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event, and a summary", NULL},
+    {0},
+};
 static const struct flag plan_own[] = {
     {"exit-code", 0, FLAG_SWITCH, NULL, "End with 20 if there are changes", NULL},
     {"output", 'o', FLAG_TEXT, "file", "Save the plan, for `stack apply`", NULL},
@@ -393,10 +396,10 @@ static const struct flag *const plan_flags[] = {file_flags, target_flags, plan_o
 static const struct flag *const apply_flags[] = {login_flag, pipeline_flags, NULL};
 static const struct flag *const life_flags[] = {pipeline_flags, NULL};
 static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, json_flag, NULL};
-static const struct flag *const run_flags[] = {run_own, login_flag, json_flag, NULL};
+static const struct flag *const run_flags[] = {run_own, login_flag, json_summary_flag, NULL};
 static const struct flag *const ls_flags[] = {format_flags, NULL};
 static const struct flag *const ps_flags[] = {task_list_flags, format_flags, NULL};
-static const struct flag *const rm_flags[] = {rm_own, json_flag, NULL};
+static const struct flag *const rm_flags[] = {rm_own, json_summary_flag, NULL};
 static const struct flag *const services_flags[] = {services_own, format_flags, NULL};
 
 const struct command stack_commands[] = {

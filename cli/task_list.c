@@ -223,3 +223,12 @@ int task_list_print(struct app *a, const struct opts *o, json_t *filters, struct
     CLEANUP(json_decrefp) json_t *rows = task_rows(a, o, tasks);
     return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
 }
+
+bool task_list_has_ended(const json_t *task)
+{
+    static const char *const ends[] = {"complete", "shutdown", "failed", "rejected", "orphaned"};
+    for (size_t i = 0; i < ARRAY_SIZE(ends); i++)
+        if (spec_says(task, "Status.State", ends[i]))
+            return true;
+    return task == NULL;
+}

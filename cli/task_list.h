@@ -20,4 +20,7 @@ int task_list_print(struct app *a, const struct opts *o, json_t *filters, struct
  * "services" or "nodes". An id that is gone stands for itself. Borrowed from `names`. */
 const char *task_list_name(struct app *a, json_t *names, const char *kind, const char *id);
 
+/* By its state, whatever is desired of it. So has NULL, a task whose record is gone. */
+bool task_list_has_ended(const json_t *task);
+
 #endif
