@@ -2,8 +2,8 @@
  *
  * In a HealthConfig it is
  *
- *     ["PROBE", "http://localhost:8080/healthz"]      ["PROBE", "tcp://localhost:5432",
- * "published"]
+ *     ["PROBE", "http://localhost:8080/healthz"]
+ *     ["PROBE", "tcp://localhost:5432", "published"]
  *
  * An agent that knows no probes takes the URL for the path of a program, finds none, and so never
  * calls the task healthy. "published": clients come to this port, so loopback alone will not do.

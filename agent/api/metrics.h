@@ -1,8 +1,8 @@
 /* metrics.h - GET /metrics (deploy/metrics.md): on the API's sockets, and on a port that serves
  * nothing else.
  *
- *     rest ─► ask the manager ─► containers, a few in each turn ─► answers, one in each turn ─►
- * rest
+ *     rest ─► ask the manager ─► containers, a few in each turn
+ *          ─► answers, one in each turn ─► rest
  *
  * Those who ask while a round is under way share the next one, and between rounds there is a rest:
  * however many scrape, and however many containers there are, the loop stays free for heartbeats.

@@ -4,7 +4,7 @@
  *     on the host's network      what the host has
  *     on the bridge alone        the host's servers that can be reached from there
  *     on a network of the swarm  127.0.0.11 (agent/resolver), which knows the swarm's names and
- * asks the host's servers for the rest
+ *                                asks the host's servers for the rest
  *
  * Servers, search domains and options of the spec stand in for the host's. */
 #ifndef AGENT_EXECUTOR_RESOLV_CONF_H

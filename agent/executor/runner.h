@@ -4,7 +4,7 @@
  *     prepare   image (pulled if it is not here) ─► secrets, configs ─► volumes ─► container ─►
  *               networks
  *     start     go ─► healthy (at once, if nothing checks)
- *     wait      ended, or unhealthy: then it is stopped first
+ *     wait      ended; that it has turned unhealthy is told before (agent/task/executor.h)
  *     shutdown  stop signal ─► grace period ─► SIGKILL
  *     remove    container, its anonymous volumes, its place on the network
  *

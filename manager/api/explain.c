@@ -12,9 +12,9 @@
  *                 "Refusals": [{"Filter", "Figures"}],
  *                 "RefusedBy", "Figures",                         the first of those, or ""
  *                 "Fails", "IsNext", "IsHere"}],                  EXPLAINED_NODES_MAX at most
- *      "Remedies": [{"NodeID", "Hostname", "Steps": [TEXT], "Commands": [TEXT]}]}   the smallest
- * first
- */
+ *      "Remedies": [{"NodeID", "Hostname", "Steps": [TEXT], "Commands": [TEXT]}]}
+ *
+ * Of the remedies the smallest is first. */
 #include "common/mem.h"
 #include "common/units.h"
 #include "manager/api/encode.h"

@@ -2,11 +2,11 @@
  * from node to node? Beside Docker's API. Takes two seconds. With `all=1` every node sends to every
  * other; otherwise to 16 others, so that each is reached by as many.
  *
- *     {"Ways": [{"From", "To", "Sent", "Arrived",         host names; the wrong ones, and some
- * others "Bytes",                                 the largest packet that arrived
- *                "RoundTripMicros", "Problem"}],          0: none came back; "": all is well
+ *     {"Ways": [{"From", "To", "Sent", "Arrived",    host names; the wrong ones, and some others
+ *                "Bytes",                            the largest packet that arrived
+ *                "RoundTripMicros", "Problem"}],     0: none came back; "": all is well
  *      "Silent": [{"Node", "Why"}],
- *      "Measured", "Wrong", "IsClean",                    how many ways
+ *      "Measured", "Wrong", "IsClean",               how many ways
  *      "NeedsESP"}      an encrypted network is among them: its packets go by ESP, unmeasured */
 #include "common/mem.h"
 #include "manager/api/handlers.h"

@@ -3,9 +3,8 @@
  * The store remembers verdicts by request id, so all it takes is an id that comes out the same at
  * every leader: a MAC, under the swarm's root key, of who asks and
  *
- *     API_KEY_HEADER    the key, method, path, query and body: what differs in any is another
- * request API_NAME_HEADER   the name alone: for a client that builds its request anew from what it
- * reads
+ *     API_KEY_HEADER    the key, method, path, query and body: if any differs, it is another
+ *     API_NAME_HEADER   the name alone: for a client that builds its request from what it reads
  *
  * It is a MAC because it becomes the id of what is made: nobody can choose one, or guess a secret's
  * data from it. Only what was done counts: what was refused has changed nothing, and is judged

@@ -1,8 +1,8 @@
 /* rotate.c - POST /swarm.v1/secrets/set and /swarm.v1/configs/set: other data under a name, and in
  * all services that have it, as one change.
  *
- *     the body of a create  ->  {"ID", "Changed", "Services": [{"ID", "Name", "Rolls",
- * "Replaces"}]}
+ *     the body of a create  ->  {"ID", "Changed",
+ *                                "Services": [{"ID", "Name", "Rolls", "Replaces"}]}
  *
  * It says how things shall be, so it may be sent again: data that a version has already make no new
  * one (store/versions.h), and a service is updated if it has another, be it after a rollback.

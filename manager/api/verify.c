@@ -3,8 +3,9 @@
  *
  *     {"Answers": [{"NodeID", "Hostname", "NetworkID", "Network",     "": what is there besides
  *                   "Checksum", "Error",                              of its table; "": none
- *                   "Rows": [{"Name", "Wanted", "Found"}],            that differed, and were
- * mended "MoreRows"}],                                     others, not shown "IsClean"}
+ *                   "Rows": [{"Name", "Wanted", "Found"}],            that differed: now mended
+ *                   "MoreRows"}],                                     others, not shown
+ *      "IsClean"}
  *
  * Every node is in it once for each network whose table it needs, and without a network once more.
  */

@@ -2,9 +2,9 @@
  *
  *     (none) ──cells of an older spec──► UPDATING ──all run, monitored──► COMPLETED
  *                                           │ too many failed, the gate did, or the deadline came
- *                                           ├─► PAUSED             until somebody resumes or
- * updates └─► ROLLBACK_STARTED ─► ROLLBACK_COMPLETED | _PAUSED (PAUSED, in words, if somebody has
- * the old spec's ports by now, or its networks are gone)
+ *                                           ├─► PAUSED   until somebody resumes or updates; also if
+ *                                           │            the old spec's ports or networks are gone
+ *                                           └─► ROLLBACK_STARTED ─► ROLLBACK_COMPLETED | _PAUSED
  *
  * UPDATING begins with the steps of a canary or blue-green strategy, if there is one (steps.h), in
  * which no old task is stopped. Then cells are replaced: one is busy while its new task is not

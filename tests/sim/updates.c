@@ -2,9 +2,10 @@
  * of whoever leads update them. What must hold is in updates_oracle.c and updates_ending.c.
  *
  *     people    create services, give them good and bad versions with any settings, scale them,
- * roll them back, remove them; pause, resume, promote, abort; at any moment workers   come, go
- * down, come back, are paused, drained and removed (load.c) agents    take their tasks a step
- * further, as the version allows; now and then a good one dies gates     say yes, no or nothing */
+ *               roll them back, remove them; pause, resume, promote, abort; at any moment
+ *     workers   come, go down, come back, are paused, drained and removed (load.c)
+ *     agents    take their tasks a step further, as the version allows; now and then one dies
+ *     gates     say yes, no or nothing */
 #include "tests/sim/updates.h"
 
 #include <stdio.h>

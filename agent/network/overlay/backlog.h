@@ -6,8 +6,8 @@
  * closed by the kernel. So where the list was long, tasks that end one after the other share a
  * reading:
  *
- *     gone   gone   gone ── BACKLOG_QUIET_MS ──► read        BACKLOG_WAIT_MS after the first at
- * most
+ *     gone   gone   gone ── BACKLOG_QUIET_MS ──► read
+ *     └────────── BACKLOG_WAIT_MS at most ───────┘
  *
  * Nothing waits where clients have no other way to hear of it: see `is_urgent`. Times are
  * milliseconds of any one monotonic clock. A zeroed struct is an empty backlog. */

@@ -9,8 +9,8 @@
  * `table inet swarm_esp` still drops what is in clear:
  *
  *     chain out { type filter hook output priority filter;  udp dport 4790 rt ipsec missing drop }
- *     chain in  { type filter hook input priority filter;   udp dport 4790 meta ipsec missing drop
- * }
+ *     chain in  { type filter hook input priority filter;
+ *                 udp dport 4790 meta ipsec missing drop }
  *
  * Each pair of hosts has keys of its own for each direction, computed from one of the swarm's
  * (manager/netkeys) and from what both are called (proto/esp.h). A state counts its packets and

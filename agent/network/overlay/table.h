@@ -3,8 +3,8 @@
  *     full, more ─► full, more ─► full         all rows, and what changed meanwhile once more:
  *                                              nothing counts before the last is here
  *     difference, more ─► difference ─► ...    each on what is here, and counts by itself; a
- * version is reached with a last part │ └─► struct table_change: whose meaning is another, for the
- * kernel
+ *         │                                    version is reached with a last part
+ *         └─► struct table_change: whose meaning is another, for the kernel
  *
  * What comes out of a last part must have the checksum that it names. Otherwise nothing of it
  * counts, and the leader must be asked for all rows. Pure. */

@@ -1,9 +1,9 @@
 /* mesh.h - a client, three nodes that let him in, and tasks on the ingress network.
  *
  *     client 10.99.0.4 ──┐
- *     node 0 10.99.0.1 ──┤ the wire of hosts.h        task on node 1: 10.0.0.7 on the ingress
- * network, node 1 10.99.0.2 ──┤                            172.30.0.9 on the node's own bridge, its
- * way out node 2 10.99.0.3 ──┘
+ *     node 0 10.99.0.1 ──┤ the wire     task on node 1: 10.0.0.7 on the ingress network,
+ *     node 1 10.99.0.2 ──┤ of hosts.h                   172.30.0.9 on the node's own bridge,
+ *     node 2 10.99.0.3 ──┘                              its way out
  *
  * With IPv6 everywhere but on the nodes' own bridges, and strict reverse path filters. Tasks listen
  * on port 80. */
