@@ -80,7 +80,7 @@ static const char *why_not_moved(const json_t *old, const json_t *tasks, const c
             is_made_after(t, spec_text(old, "CreatedAt")) && !is_history(t, tasks, drained_at);
         /* On a node that is lost a task "runs" for good. */
         bool serves =
-            spec_says(t, "Status.State", "running") && spec_says(t, "DesiredState", "running");
+            strcmp(task_list_state(t), "running") == 0 && spec_says(t, "DesiredState", "running");
         if (serves || (is_newer && spec_says(t, "Status.State", "complete")))
             return NULL;
         if (is_newer && !spec_says(t, "Status.Err", ""))

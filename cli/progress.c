@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/spec.h"
+#include "cli/task_list.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -165,7 +166,7 @@ static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, i
 static void add_slot(struct progress *p, char *name, const struct slot_view *v)
 {
     bool given_up = p->job && is_given_up(v);
-    const char *state = spec_text(given_up ? v->newest : v->current, "Status.State");
+    const char *state = task_list_state(given_up ? v->newest : v->current);
     const char *why = v->why;
     if (strcmp(state, "running") == 0 && json_is_true(spec_get(v->current, "Status.Renewing"))) {
         state = RENEWING;

@@ -268,7 +268,7 @@ static int look(struct run *r, struct move *m, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *successor = NULL, *old = NULL, *node = NULL;
     int rv = get(r, "/tasks/%s", m->successor, &successor, e);
-    if (rv < 0 || (is_wanted(successor) && !spec_says(successor, "Status.State", "running")))
+    if (rv < 0 || (is_wanted(successor) && strcmp(task_list_state(successor), "running") != 0))
         return rv;
     rv = get(r, "/tasks/%s", spec_text(m->planned, "TaskID"), &old, e);
     if (rv < 0)

@@ -232,3 +232,10 @@ bool task_list_has_ended(const json_t *task)
             return true;
     return task == NULL;
 }
+
+const char *task_list_state(const json_t *task)
+{
+    bool is_failing =
+        spec_says(task, "Status.State", "running") && spec_says(task, "Status.Message", "failing");
+    return spec_text(task, is_failing ? "Status.Message" : "Status.State");
+}

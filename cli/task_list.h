@@ -22,5 +22,8 @@ const char *task_list_name(struct app *a, json_t *names, const char *kind, const
 
 /* By its state, whatever is desired of it. So has NULL, a task whose record is gone. */
 bool task_list_has_ended(const json_t *task);
+/* Its Status.State; but "failing" for one that has turned unhealthy, which the API calls running
+ * until it has ended, though it serves no more. Borrowed from `task`. */
+const char *task_list_state(const json_t *task);
 
 #endif

@@ -44,6 +44,22 @@ START_TEST(a_service_has_converged_when_all_tasks_ran_for_a_while)
 }
 END_TEST
 
+START_TEST(a_task_that_lingers_unhealthy_is_not_done)
+{
+#define FAILING                                                                                    \
+    "{\"Slot\":2,\"NodeID\":\"n1\",\"DesiredState\":\"running\",\"Status\":"                       \
+    "{\"State\":\"running\",\"Message\":\"failing\",\"Err\":\"unhealthy\"}}"
+    static const char tasks[] = "[" TASK(1, "n1", "running", "") "," FAILING "]";
+    struct progress p;
+    progress_init(&p);
+    (void)step(&p, 0, two_replicas, RUNNING, false);
+    ck_assert_int_eq(step(&p, PROGRESS_VERIFY_MS, two_replicas, tasks, false), PROGRESS_WAIT);
+    ck_assert_str_eq(p.slots[1].state, "failing");
+    ck_assert_str_eq(p.slots[1].why, "unhealthy");
+    progress_done(&p);
+}
+END_TEST
+
 START_TEST(slots_need_not_be_numbered_through)
 {
     static const char with_a_gap[] =
@@ -260,6 +276,7 @@ UNIT_MAIN("cli/progress", a_job_is_done_when_all_completed_also_on_nodes_that_ar
           a_task_on_a_node_that_is_down_does_not_count,
           an_image_that_failed_three_times_in_a_slot_is_given_up,
           a_task_that_fits_nowhere_is_given_up_after_a_while,
+          a_task_that_lingers_unhealthy_is_not_done,
           a_held_canary_is_waited_for_until_its_tasks_have_their_new_secrets,
           a_rollback_is_a_failure_unless_it_was_asked_for,
           a_plain_line_appears_only_when_something_changed_and_is_escaped,
