@@ -143,7 +143,9 @@ int seccomp_filter(struct seccomp_cache *c, enum container_seccomp mode, const c
     pthread_mutex_lock(&c->lock);
     struct filter *f = map_gets(&c->filters, key);
     if (f == NULL && c->filters.len >= CACHED_MAX)
-        rv = err_set(e, ERR_LIMIT, "more than %d different seccomp profiles since start",
+        rv = err_set(e, ERR_LIMIT,
+                     "more than %d different pairs of a seccomp profile and capabilities since "
+                     "swarmd started on this host: restart it, its containers go on",
                      CACHED_MAX);
     else if (f == NULL && (rv = compile(mode, json, caps, &f, e)) == 0)
         map_sets(&c->filters, key, f);

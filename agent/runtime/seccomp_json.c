@@ -35,7 +35,7 @@ static int parse_action(const char *word, int64_t errno_ret, uint32_t *ret, stru
             return 0;
         }
     }
-    return err_set(e, ERR_INVALID, "seccomp profile: unsupported action %s", word);
+    return err_set(e, ERR_INVALID, "unsupported action %s", word[0] != '\0' ? word : "(none)");
 }
 
 static int parse_op(const char *word, enum scmp_compare *ret, struct err *e)
@@ -58,7 +58,7 @@ static int parse_op(const char *word, enum scmp_compare *ret, struct err *e)
             return 0;
         }
     }
-    return err_set(e, ERR_INVALID, "seccomp profile: unknown comparison %s", word);
+    return err_set(e, ERR_INVALID, "unknown comparison %s", word);
 }
 
 static int parse_args(const json_t *entry, struct seccomp_rule *rule, struct err *e)
@@ -67,7 +67,7 @@ static int parse_args(const json_t *entry, struct seccomp_rule *rule, struct err
     if (json_get_array(entry, "args", &args, e) < 0)
         return ERR_INVALID;
     if (json_array_size(args) > SECCOMP_ARGS_MAX)
-        return err_set(e, ERR_INVALID, "seccomp profile: too many arguments in a rule");
+        return err_set(e, ERR_INVALID, "too many arguments in a rule");
     for (size_t i = 0; i < json_array_size(args); i++) {
         const json_t *a = json_array_get(args, i);
         struct scmp_arg_cmp *cmp = &rule->args[rule->arg_count++];
@@ -79,7 +79,7 @@ static int parse_args(const json_t *entry, struct seccomp_rule *rule, struct err
             json_get_string(a, "op", &op, e) < 0 || parse_op(op, &cmp->op, e) < 0)
             return ERR_INVALID;
         if (index >= SECCOMP_ARGS_MAX)
-            return err_set(e, ERR_INVALID, "seccomp profile: argument index too large");
+            return err_set(e, ERR_INVALID, "argument index too large");
         cmp->arg = (unsigned)index;
         cmp->datum_a = value;
         cmp->datum_b = value_two;
@@ -189,6 +189,13 @@ int seccomp_from_json(scmp_filter_ctx *ret, const char *json, uint64_t caps, str
         parse_action(word, errno_ret, &default_action, e) < 0 ||
         json_get_array(root, "syscalls", &entries, e) < 0)
         return err_wrap(e, "seccomp profile");
+    /* Under such a filter the shim could not even say why nothing starts. */
+    if (default_action != SCMP_ACT_ALLOW && default_action != SCMP_ACT_LOG &&
+        strstr(json, "execve") == NULL)
+        return err_set(e, ERR_INVALID,
+                       "seccomp profile: its defaultAction is %s and none of its %zu \"syscalls\" "
+                       "allows execve, so no program can start",
+                       word, json_array_size(entries));
     scmp_filter_ctx ctx = seccomp_init(default_action);
     if (ctx == NULL)
         return err_set(e, ERR_INVALID, "seccomp profile: bad default action");
@@ -196,7 +203,7 @@ int seccomp_from_json(scmp_filter_ctx *ret, const char *json, uint64_t caps, str
         int rv = add_entry(ctx, json_array_get(entries, i), default_action, caps, e);
         if (rv < 0) {
             seccomp_release(ctx);
-            return err_wrap(e, "rule %zu", i);
+            return err_wrap(e, "seccomp profile: syscalls[%zu]", i);
         }
     }
     *ret = ctx;

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "agent/shim/text.h"
@@ -50,7 +51,9 @@ void report_fail(int sync, const char *verb, const char *object)
         text_str(&t, object);
     }
     send_report(sync, &r, -1);
-    _exit(r.error == ENOENT ? 127 : 126);
+    /* A container's own filter may refuse even this, and musl's _exit() would try for ever. */
+    (void)syscall(SYS_exit_group, r.error == ENOENT ? 127 : 126);
+    __builtin_trap();
 }
 
 void report_wait(int sync)

@@ -84,6 +84,7 @@ START_TEST(a_profile_that_kills_kills_and_a_bad_one_is_refused)
         "",
         "{",
         "[]",
+        "{\"defaultAction\":\"SCMP_ACT_ERRNO\",\"syscals\":[]}",
         "{\"defaultAction\":\"SCMP_ACT_WHAT\"}",
         "{\"defaultAction\":\"SCMP_ACT_ALLOW\",\"syscalls\":[{\"names\":[\"read\"]}]}",
         "{\"defaultAction\":\"SCMP_ACT_ALLOW\",\"syscalls\":[{\"names\":[\"read\"],\"action\":"
