@@ -11,6 +11,9 @@
 #define MEMORY_LEAST (6 * MIB) /* less is not worth reserving */
 #define CPU_GRAIN    INT64_C(10000000)
 
+/* Of more no label is offered: each is compared with each, for every node, on the leader's loop. */
+#define LABEL_CONSTRAINTS_MAX 32
+
 enum kind {
     ACTIVATE,
     LABEL,
@@ -128,6 +131,8 @@ static void mend_mounts(struct way *w)
  * one that another constraint is about, which it might break. */
 static bool label_meets(const struct way *w, const struct constraint *c)
 {
+    if (w->wish->n_constraints > LABEL_CONSTRAINTS_MAX)
+        return false;
     if (c->negated || strncasecmp(c->key, NODE_LABELS, strlen(NODE_LABELS)) != 0 ||
         node_label(w->v->o, c->key)[0] != '\0')
         return false;

@@ -189,6 +189,22 @@ START_TEST(a_placed_task_is_judged_as_if_it_were_not_there)
 }
 END_TEST
 
+START_TEST(thousands_of_constraints_are_not_compared_with_each_other)
+{
+    begin("ab");
+    ServiceSpec *spec = given_spec("web", 1);
+    for (int i = 0; i < 2000; i++) {
+        CLEANUP(freep) char *text = xasprintf("node.labels.%d==a", i);
+        constrained(spec, text);
+    }
+    given_service_of(g, spec);
+    ask(0);
+    ck_assert_uint_eq(x.n_remedies, 1);
+    ck_assert_str_eq(x.remedies[0].steps[0], "drop the constraint node.labels.0==a");
+    end();
+}
+END_TEST
+
 START_TEST(of_thousands_of_nodes_the_nearest_are_shown_and_all_are_counted)
 {
     begin("");
@@ -218,4 +234,5 @@ UNIT_MAIN("manager/scheduler/explain",
           a_task_of_a_global_service_is_helped_only_on_its_node,
           a_hostname_that_a_shell_would_run_is_in_no_command,
           a_placed_task_is_judged_as_if_it_were_not_there,
-          of_thousands_of_nodes_the_nearest_are_shown_and_all_are_counted)
+          of_thousands_of_nodes_the_nearest_are_shown_and_all_are_counted,
+          thousands_of_constraints_are_not_compared_with_each_other)
