@@ -13,6 +13,7 @@
 #include "cli/query.h"
 #include "cli/spec.h"
 #include "cli/summary.h"
+#include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/units.h"
@@ -34,8 +35,9 @@ struct run {
 /* One move of the plan, while it is made. */
 struct move {
     const json_t *planned;
-    char *successor; /* its id; NULL: not known yet */
-    bool was_sent;   /* without an answer: it may have begun */
+    char *successor;  /* its id; NULL: not known yet */
+    int64_t began_ns; /* by our clock, if the successor's record does not say */
+    bool was_sent;    /* without an answer: it may have begun */
     bool is_over;
 };
 
@@ -144,7 +146,7 @@ static void tell_move(const struct run *r, const char *event, const json_t *move
                    why[0] != '\0' ? ": " : "", why));
 }
 
-static void tell_summary(const struct run *r, int rv)
+static void tell_summary(const struct run *r, int rv, const struct err *e)
 {
     const char *id;
     json_t *held;
@@ -163,6 +165,8 @@ static void tell_summary(const struct run *r, int rv)
         buf_addf(&words, "; %zu left to the swarm, which ends a move that has begun", open);
     if (r->has_more)
         buf_adds(&words, "; there is more to move after these");
+    if (rv < 0 && r->a->summary != NULL) /* people have it on stderr */
+        buf_addf(&words, "; %s", e->msg);
     CLEANUP(json_decrefp)
     json_t *sum =
         json_pack("{sIsIsIsIsbsi}", "Planned", (json_int_t)r->planned, "Moved",
@@ -246,6 +250,7 @@ static int begin(struct run *r, struct move *m, struct err *e)
     if (rv < 0)
         return rv;
     m->successor = xstrdup(spec_text(answer, "ID"));
+    m->began_ns = app_now_ns();
     tell_move(r, "begun", m->planned, spec_text(m->planned, "Reason"));
     return 0;
 }
@@ -278,6 +283,36 @@ static int end_failed(struct run *r, struct move *m, const json_t *successor, co
                        why);
 }
 
+/* A successor that did not fail may have been stopped for what somebody else did. 0: it was not. */
+static int end_overtaken(struct run *r, struct move *m, const json_t *old, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *service = NULL, *node = NULL;
+    int64_t changed_ns;
+    int rv = get(r, "/services/%s", spec_text(m->planned, "ServiceID"), &service, e);
+    if (rv < 0)
+        return rv;
+    if (service == NULL)
+        return end_unmoved(r, m, EXIT_CONFLICT, "the service has been removed");
+    if (time_parse_rfc3339(spec_text(service, "UpdatedAt"), &changed_ns) &&
+        changed_ns > m->began_ns)
+        return end_unmoved(r, m, EXIT_CONFLICT,
+                           "the service has been updated or scaled meanwhile; ask again when that "
+                           "is over");
+    rv = get(r, "/nodes/%s", spec_text(m->planned, "To.ID"), &node, e);
+    const char *state = spec_text(node, "Status.State");
+    const char *availability = spec_text(node, "Spec.Availability");
+    bool is_ready = strcmp(state, "ready") == 0;
+    if (rv < 0 || !is_wanted(old) || (is_ready && strcmp(availability, "active") == 0))
+        return rv;
+    CLEANUP(freep)
+    char *why = xasprintf("node %s takes no tasks any more (%s); the task serves on where it was",
+                          node_of(m->planned, "To"),
+                          node == NULL ? "removed"
+                          : is_ready   ? availability
+                                       : state);
+    return end_unmoved(r, m, EXIT_CONFLICT, why);
+}
+
 static int look(struct run *r, struct move *m, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *successor = NULL, *old = NULL, *node = NULL;
@@ -285,7 +320,13 @@ static int look(struct run *r, struct move *m, struct err *e)
     if (rv < 0 || (is_wanted(successor) && !says(successor, "Status.State", "running")))
         return rv;
     rv = get(r, "/tasks/%s", spec_text(m->planned, "TaskID"), &old, e);
-    if (rv < 0)
+    const char *state = spec_text(successor, "Status.State");
+    if (rv == 0 && !is_wanted(successor) && strcmp(state, "failed") != 0 &&
+        strcmp(state, "rejected") != 0) {
+        (void)time_parse_rfc3339(spec_text(successor, "CreatedAt"), &m->began_ns); /* or is gone */
+        rv = end_overtaken(r, m, old, e);
+    }
+    if (rv != 0)
         return rv;
     if (!is_wanted(successor))
         return end_failed(r, m, successor, old);
@@ -391,7 +432,7 @@ static int rebalance(struct app *a, const struct opts *o, struct err *e)
     if (rv < 0 && r.begun == 0)
         return rv;
     list_moves(&r, listed);
-    tell_summary(&r, rv);
+    tell_summary(&r, rv, e);
     return rv;
 }
 
