@@ -45,7 +45,7 @@ struct reader {
     json_t **ret_headers;
     struct buf name, value;
     size_t header_bytes;
-    bool in_value, complete, any_bytes, is_hijack, is_head;
+    bool in_value, complete, any_bytes, is_silent, is_hijack, is_head;
     bool head_is_enough; /* unless it tells of a failure */
     int silence_ms;
     int failed; /* a code from a callback */
@@ -242,6 +242,7 @@ static int read_response(const struct client *c, int fd, struct reader *rd, stru
     CLEANUP(freep) char *chunk = xmalloc(READ_BYTES);
     while (!has_enough(rd)) {
         int rv = wait_readable(c, fd, rd->silence_ms, e);
+        rd->is_silent = rv == ERR_UNAVAILABLE;
         if (rv < 0)
             return rv;
         /* What follows the head of a hijack is not ours. */
@@ -386,7 +387,7 @@ static int run(struct client *c, const struct request *r, struct reader *rd, str
     int rv = exchange(c, fd, r, rd, e);
     buf_done(&rd->name);
     buf_done(&rd->value);
-    if (rv < 0 && kept && !rd->any_bytes && rv != ERR_CANCELED) {
+    if (rv < 0 && kept && !rd->any_bytes && !rd->is_silent && rv != ERR_CANCELED) {
         /* The server closed the kept connection: ask again on a new one. */
         struct reader again = {.cb = rd->cb, .arg = rd->arg, .ret_headers = rd->ret_headers};
         response_done(ret);
@@ -404,8 +405,7 @@ static int run(struct client *c, const struct request *r, struct reader *rd, str
 
 int client_call(struct client *c, const struct request *r, struct response *ret, struct err *e)
 {
-    return c->retries != NULL && retry_is_for(r) ? retry_call(c->retries, r, ret, e)
-                                                 : client_call_once(c, r, ret, e);
+    return c->retries != NULL ? retry_call(c->retries, r, ret, e) : client_call_once(c, r, ret, e);
 }
 
 void client_set_retry(struct client *c, struct app *a)

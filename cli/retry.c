@@ -2,6 +2,7 @@
 #include "cli/retry.h"
 
 #include <fnmatch.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/random.h>
 
@@ -16,6 +17,7 @@
 #define PAUSE_MS       200
 #define SILENCE_MS_MAX 45000 /* a manager keeps a request for 35 s at most */
 #define PROBE_MS_MIN   1000
+#define LOOK_MS_MIN    10000 /* the last look, at the deadline, shall get its answer too */
 
 bool retry_is_for(const struct request *r)
 {
@@ -47,6 +49,14 @@ bool retry_is_for(const struct request *r)
         if (fnmatch(changes[i], line, 0) == 0)
             return true;
     return false;
+}
+
+int retry_silence_ms(const struct request *r, int64_t deadline_ms, int64_t now_ms)
+{
+    int64_t left_ms = deadline_ms - now_ms;
+    if (r->silence_ms != 0 || deadline_ms == 0 || strcmp(r->method, "GET") != 0)
+        return r->silence_ms;
+    return left_ms < LOOK_MS_MIN ? LOOK_MS_MIN : left_ms < INT_MAX ? (int)left_ms : INT_MAX;
 }
 
 static bool says_one_of(const struct err *e, const char *const *parts)
@@ -121,6 +131,11 @@ static int64_t begin_retrying(const struct app *a, const struct err *why)
 
 int retry_call(struct app *a, const struct request *r, struct response *ret, struct err *e)
 {
+    if (!retry_is_for(r)) {
+        struct request once = *r;
+        once.silence_ms = retry_silence_ms(r, a->deadline_ms, app_monotonic_ms());
+        return client_call_once(a->client, &once, ret, e);
+    }
     uint8_t random[KEY_BYTES];
     if (getrandom(random, sizeof(random), 0) != sizeof(random))
         return err_set(e, ERR_IO, "the kernel gives no random numbers");

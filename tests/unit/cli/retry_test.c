@@ -1,4 +1,7 @@
 /* retry_test.c - tests cli/retry.c: what is sent again, and to whom. */
+#include "cli/retry.h"
+
+#include "cli/client.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"
 #include "tests/unit/cli/said.h"
@@ -61,6 +64,18 @@ START_TEST(dockerd_is_sent_nothing_twice_and_nothing_under_a_request_id)
 }
 END_TEST
 
-UNIT_MAIN("cli/retry", a_change_in_doubt_is_sent_again_with_its_key_once_a_leader_answers,
+START_TEST(who_has_a_deadline_does_not_wait_for_ever_for_a_look)
+{
+    const struct request look = {.method = "GET"}, stop = {.method = "POST"};
+    ck_assert_int_eq(retry_silence_ms(&look, 0, 5000), 0);
+    ck_assert_int_eq(retry_silence_ms(&stop, 25000, 5000), 0);
+    ck_assert_int_eq(retry_silence_ms(&look, INT64_MAX, 5000), INT32_MAX);
+    ck_assert_int_eq(retry_silence_ms(&look, 25000, 5000), 20000);
+    ck_assert_int_eq(retry_silence_ms(&look, 1000, 5000), 10000);
+}
+END_TEST
+
+UNIT_MAIN("cli/retry", who_has_a_deadline_does_not_wait_for_ever_for_a_look,
+          a_change_in_doubt_is_sent_again_with_its_key_once_a_leader_answers,
           without_a_majority_it_ends_at_once,
           dockerd_is_sent_nothing_twice_and_nothing_under_a_request_id)
