@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/spec.h"
+#include "cli/task_list.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -165,7 +166,7 @@ static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, i
 static void add_slot(struct progress *p, char *name, const struct slot_view *v)
 {
     bool given_up = p->job && is_given_up(v);
-    const char *state = spec_text(given_up ? v->newest : v->current, "Status.State");
+    const char *state = task_list_state(given_up ? v->newest : v->current);
     const char *why = v->why;
     if (strcmp(state, "running") == 0 && json_is_true(spec_get(v->current, "Status.Renewing"))) {
         state = RENEWING;
@@ -442,6 +443,11 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
     bool is_completed = strcmp(spec_text(service, "UpdateStatus.State"), "completed") == 0;
     bool all_done = p->n_done == p->n_slots && (p->n_slots > 0 || !by_node || is_completed);
     enum progress_verdict verdict = judge_update(p, service, tasks, want_rollback, all_done);
+    if (verdict == PROGRESS_HELD) { /* no end for who has given its tasks other secrets */
+        CLEANUP(freep) char *renewing = progress_not_renewed(p);
+        if (renewing != NULL)
+            return has_renewal_failed(p) ? PROGRESS_NOT_RENEWED : PROGRESS_WAIT;
+    }
     if (verdict != PROGRESS_WAIT)
         return verdict;
     if (!all_done) {
