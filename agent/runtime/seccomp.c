@@ -14,16 +14,11 @@
 #include "common/mem.h"
 
 #define FILTER_MAX (4096 * 8) /* BPF_MAXINSNS instructions */
-#define CACHED_MAX 1024       /* custom profiles come from users: bounded */
-
-struct filter {
-    size_t len;
-    void *bytes;
-};
+#define CACHED_MAX 256        /* custom profiles come from users: bounded */
 
 struct seccomp_cache {
     pthread_mutex_t lock;
-    struct map filters;
+    struct map filters; /* struct buf */
 };
 
 struct seccomp_cache *seccomp_cache_new(void)
@@ -36,9 +31,8 @@ struct seccomp_cache *seccomp_cache_new(void)
 
 static void free_filter(void *p)
 {
-    struct filter *f = p;
-    free(f->bytes);
-    free(f);
+    buf_done(p);
+    free(p);
 }
 
 void seccomp_cache_free(struct seccomp_cache *c)
@@ -106,8 +100,8 @@ static int finish(scmp_filter_ctx ctx, struct buf *ret, struct err *e)
     return fs_read_fd(fd, FILTER_MAX, ret, e);
 }
 
-static int compile(enum container_seccomp mode, const char *json, uint64_t caps,
-                   struct filter **ret, struct err *e)
+static int compile(enum container_seccomp mode, const char *json, uint64_t caps, struct buf **ret,
+                   struct err *e)
 {
     scmp_filter_ctx ctx = NULL;
     struct buf bpf = {0};
@@ -121,18 +115,15 @@ static int compile(enum container_seccomp mode, const char *json, uint64_t caps,
         buf_done(&bpf);
         return rv;
     }
-    struct filter *f = xcalloc(1, sizeof(*f));
-    f->len = bpf.len;
-    f->bytes = bpf.data;
-    *ret = f;
+    *ret = xmalloc(sizeof(**ret));
+    **ret = bpf;
     return 0;
 }
 
 int seccomp_filter(struct seccomp_cache *c, enum container_seccomp mode, const char *json,
-                   uint64_t caps, const void **ret, size_t *ret_len, struct err *e)
+                   uint64_t caps, struct buf *ret, struct err *e)
 {
-    *ret = NULL;
-    *ret_len = 0;
+    ret->len = 0;
     if (mode == SECCOMP_UNCONFINED)
         return 0;
     if (mode == SECCOMP_CUSTOM && json == NULL)
@@ -141,18 +132,16 @@ int seccomp_filter(struct seccomp_cache *c, enum container_seccomp mode, const c
     char *key = xasprintf("%016" PRIx64 " %s", caps, mode == SECCOMP_CUSTOM ? json : "default");
     int rv = 0;
     pthread_mutex_lock(&c->lock);
-    struct filter *f = map_gets(&c->filters, key);
-    if (f == NULL && c->filters.len >= CACHED_MAX)
-        rv = err_set(e, ERR_LIMIT,
-                     "more than %d different pairs of a seccomp profile and capabilities since "
-                     "swarmd started on this host: restart it, its containers go on",
-                     CACHED_MAX);
-    else if (f == NULL && (rv = compile(mode, json, caps, &f, e)) == 0)
+    struct buf *f = map_gets(&c->filters, key);
+    if (f == NULL && (rv = compile(mode, json, caps, &f, e)) == 0) {
+        if (c->filters.len >= CACHED_MAX) { /* those still in use come back, at 1.5 ms each */
+            map_done(&c->filters, free_filter);
+            map_init(&c->filters, 0);
+        }
         map_sets(&c->filters, key, f);
+    }
+    if (rv == 0)
+        buf_add(ret, f->data, f->len);
     pthread_mutex_unlock(&c->lock);
-    if (rv < 0)
-        return rv;
-    *ret = f->bytes;
-    *ret_len = f->len;
-    return 0;
+    return rv;
 }

@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "agent/runtime/container_spec.h"
+#include "common/buf.h"
 #include "common/err.h"
 
 struct seccomp_cache;
@@ -17,9 +18,9 @@ struct seccomp_cache;
 struct seccomp_cache *seccomp_cache_new(void);
 void seccomp_cache_free(struct seccomp_cache *c);
 
-/* The filter: `*ret_len` bytes of struct sock_filter, the cache's own and unchanged as long as it
- * lives; NULL for SECCOMP_UNCONFINED. `json` is a profile in Docker's format for SECCOMP_CUSTOM. */
+/* Puts the filter in the place of what `ret` holds: an array of struct sock_filter, empty for
+ * SECCOMP_UNCONFINED. `json` is a profile in Docker's format for SECCOMP_CUSTOM. */
 int seccomp_filter(struct seccomp_cache *c, enum container_seccomp mode, const char *json,
-                   uint64_t caps, const void **ret, size_t *ret_len, struct err *e);
+                   uint64_t caps, struct buf *ret, struct err *e);
 
 #endif

@@ -169,8 +169,7 @@ static int put_confinement(struct making *k, struct err *e)
 {
     const struct container_spec *s = k->spec;
     struct plan_process *proc = &k->w.head.process;
-    const void *filter;
-    size_t len;
+    CLEANUP(buf_done) struct buf filter = {0};
     int rv = 0;
     proc->caps = CAPS_ALL;
     if (!s->privileged)
@@ -178,9 +177,9 @@ static int put_confinement(struct making *k, struct err *e)
     proc->no_new_privs = s->no_new_privs && !s->privileged;
     if (rv == 0)
         rv = seccomp_filter(k->env->seccomp, s->privileged ? SECCOMP_UNCONFINED : s->seccomp,
-                            s->seccomp_json, proc->caps, &filter, &len, e);
-    if (rv == 0 && filter != NULL)
-        proc->seccomp = plan_put_array(&k->w, filter, len / sizeof(struct sock_filter),
+                            s->seccomp_json, proc->caps, &filter, e);
+    if (rv == 0 && filter.len > 0)
+        proc->seccomp = plan_put_array(&k->w, filter.data, filter.len / sizeof(struct sock_filter),
                                        sizeof(struct sock_filter));
     return rv;
 }

@@ -15,12 +15,12 @@
 #include "tests/lib/unit.h"
 
 /* The errno of one call under a filter, 0 if it succeeded, -1 if the process was killed. */
-static int errno_under(const void *filter, size_t len, long nr, long a, long b)
+static int errno_under(const struct buf *filter, long nr, long a, long b)
 {
     pid_t pid = fork();
     if (pid == 0) {
-        struct sock_fprog prog = {.len = (unsigned short)(len / sizeof(struct sock_filter)),
-                                  .filter = (struct sock_filter *)(uintptr_t)filter};
+        struct sock_fprog prog = {.len = (unsigned short)(filter->len / sizeof(struct sock_filter)),
+                                  .filter = (struct sock_filter *)(void *)filter->data};
         if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0 ||
             syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &prog) < 0)
             _exit(255);
@@ -34,44 +34,50 @@ static int errno_under(const void *filter, size_t len, long nr, long a, long b)
 START_TEST(the_default_refuses_what_docker_s_refuses)
 {
     struct seccomp_cache *c = seccomp_cache_new();
-    const void *f;
-    size_t n;
+    CLEANUP(buf_done) struct buf f = {0};
     struct err e;
-    ck_assert_int_eq(seccomp_filter(c, SECCOMP_DEFAULT, NULL, CAPS_DEFAULT, &f, &n, &e), 0);
-    ck_assert_int_eq(errno_under(f, n, SYS_getppid, 0, 0), 0);
-    ck_assert_int_eq(errno_under(f, n, SYS_keyctl, 0, 0), EPERM);
-    ck_assert_int_eq(errno_under(f, n, SYS_unshare, 0, 0), EPERM);
-    ck_assert_int_eq(errno_under(f, n, SYS_io_uring_setup, 1, 0), EPERM);
-    ck_assert_int_eq(errno_under(f, n, SYS_userfaultfd, 0, 0), EPERM);
-    ck_assert_int_eq(errno_under(f, n, SYS_open_by_handle_at, 0, 0), EPERM);
-    ck_assert_int_eq(errno_under(f, n, SYS_bpf, 0, 0), EPERM);
-    ck_assert_int_eq(errno_under(f, n, SYS_clone3, 0, 0), ENOSYS);
-    ck_assert_int_eq(errno_under(f, n, SYS_clone, 0x10000000 /* CLONE_NEWUSER */, 0), EPERM);
-    ck_assert_int_eq(errno_under(f, n, SYS_socket, 40 /* AF_VSOCK */, 1), EPERM);
-    ck_assert_int_eq(errno_under(f, n, SYS_personality, 0x0040000 /* ADDR_NO_RANDOMIZE */, 0),
-                     EPERM);
-    ck_assert_int_eq(errno_under(f, n, SYS_personality, 0, 0), 0);
+    ck_assert_int_eq(seccomp_filter(c, SECCOMP_DEFAULT, NULL, CAPS_DEFAULT, &f, &e), 0);
+    ck_assert_int_eq(errno_under(&f, SYS_getppid, 0, 0), 0);
+    ck_assert_int_eq(errno_under(&f, SYS_keyctl, 0, 0), EPERM);
+    ck_assert_int_eq(errno_under(&f, SYS_unshare, 0, 0), EPERM);
+    ck_assert_int_eq(errno_under(&f, SYS_io_uring_setup, 1, 0), EPERM);
+    ck_assert_int_eq(errno_under(&f, SYS_userfaultfd, 0, 0), EPERM);
+    ck_assert_int_eq(errno_under(&f, SYS_open_by_handle_at, 0, 0), EPERM);
+    ck_assert_int_eq(errno_under(&f, SYS_bpf, 0, 0), EPERM);
+    ck_assert_int_eq(errno_under(&f, SYS_clone3, 0, 0), ENOSYS);
+    ck_assert_int_eq(errno_under(&f, SYS_clone, 0x10000000 /* CLONE_NEWUSER */, 0), EPERM);
+    ck_assert_int_eq(errno_under(&f, SYS_socket, 40 /* AF_VSOCK */, 1), EPERM);
+    ck_assert_int_eq(errno_under(&f, SYS_personality, 0x0040000 /* ADDR_NO_RANDOMIZE */, 0), EPERM);
+    ck_assert_int_eq(errno_under(&f, SYS_personality, 0, 0), 0);
 #ifdef __x86_64__
-    ck_assert_int_ne(errno_under(f, n, 0x40000000 | SYS_getppid, 0, 0), 0); /* x32 */
+    ck_assert_int_ne(errno_under(&f, 0x40000000 | SYS_getppid, 0, 0), 0); /* x32 */
 #endif
     seccomp_cache_free(c);
 }
 END_TEST
 
-START_TEST(a_capability_opens_its_calls_and_filters_are_kept)
+START_TEST(a_capability_opens_its_calls)
 {
     struct seccomp_cache *c = seccomp_cache_new();
-    const void *f, *again, *admin;
-    size_t n, m;
+    CLEANUP(buf_done) struct buf f = {0};
     struct err e;
-    ck_assert_int_eq(seccomp_filter(c, SECCOMP_DEFAULT, NULL, CAPS_DEFAULT, &f, &n, &e), 0);
-    ck_assert_int_eq(seccomp_filter(c, SECCOMP_DEFAULT, NULL, CAPS_DEFAULT, &again, &n, &e), 0);
-    ck_assert_ptr_eq(f, again);
-    ck_assert_int_eq(
-        seccomp_filter(c, SECCOMP_DEFAULT, NULL, CAPS_DEFAULT | 1 << 21, &admin, &m, &e), 0);
-    ck_assert_ptr_ne(f, admin);
-    ck_assert_int_eq(errno_under(admin, m, SYS_unshare, 0, 0), 0);
-    ck_assert_int_eq(errno_under(admin, m, SYS_clone3, 0, 0), EINVAL); /* the kernel's own word */
+    ck_assert_int_eq(seccomp_filter(c, SECCOMP_DEFAULT, NULL, CAPS_DEFAULT, &f, &e), 0);
+    ck_assert_int_eq(seccomp_filter(c, SECCOMP_DEFAULT, NULL, CAPS_DEFAULT | 1 << 21, &f, &e), 0);
+    ck_assert_int_eq(errno_under(&f, SYS_unshare, 0, 0), 0);
+    ck_assert_int_eq(errno_under(&f, SYS_clone3, 0, 0), EINVAL); /* the kernel's own word */
+    seccomp_cache_free(c);
+}
+END_TEST
+
+START_TEST(there_is_no_end_to_the_filters_of_one_host)
+{
+    struct seccomp_cache *c = seccomp_cache_new();
+    CLEANUP(buf_done) struct buf f = {0};
+    struct err e;
+    const char *allows = "{\"defaultAction\":\"SCMP_ACT_ALLOW\"}";
+    for (uint64_t caps = 0; caps < 1100; caps++)
+        ck_assert_int_eq(seccomp_filter(c, SECCOMP_CUSTOM, allows, caps, &f, &e), 0);
+    ck_assert_int_eq(errno_under(&f, SYS_getppid, 0, 0), 0);
     seccomp_cache_free(c);
 }
 END_TEST
@@ -90,16 +96,15 @@ START_TEST(a_profile_that_kills_kills_and_a_bad_one_is_refused)
         "{\"defaultAction\":\"SCMP_ACT_ALLOW\",\"syscalls\":[{\"names\":[\"read\"],\"action\":"
         "\"SCMP_ACT_TRAP\",\"args\":[{\"index\":9,\"op\":\"SCMP_CMP_EQ\"}]}]}"};
     struct seccomp_cache *c = seccomp_cache_new();
-    const void *f;
-    size_t n;
+    CLEANUP(buf_done) struct buf f = {0};
     struct err e;
-    ck_assert_int_eq(seccomp_filter(c, SECCOMP_CUSTOM, kills, 0, &f, &n, &e), 0);
-    ck_assert_int_eq(errno_under(f, n, SYS_getppid, 0, 0), -1);
+    ck_assert_int_eq(seccomp_filter(c, SECCOMP_CUSTOM, kills, 0, &f, &e), 0);
+    ck_assert_int_eq(errno_under(&f, SYS_getppid, 0, 0), -1);
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-        ck_assert_int_lt(seccomp_filter(c, SECCOMP_CUSTOM, bad[i], 0, &f, &n, &e), 0);
-    ck_assert_int_eq(seccomp_filter(c, SECCOMP_CUSTOM, NULL, 0, &f, &n, &e), ERR_INVALID);
-    ck_assert_int_eq(seccomp_filter(c, SECCOMP_UNCONFINED, NULL, 0, &f, &n, &e), 0);
-    ck_assert_ptr_null(f);
+        ck_assert_int_lt(seccomp_filter(c, SECCOMP_CUSTOM, bad[i], 0, &f, &e), 0);
+    ck_assert_int_eq(seccomp_filter(c, SECCOMP_CUSTOM, NULL, 0, &f, &e), ERR_INVALID);
+    ck_assert_int_eq(seccomp_filter(c, SECCOMP_UNCONFINED, NULL, 0, &f, &e), 0);
+    ck_assert_uint_eq(f.len, 0);
     seccomp_cache_free(c);
 }
 END_TEST
@@ -124,11 +129,10 @@ START_TEST(an_entry_counts_where_its_conditions_say)
         char *profile = xasprintf("{\"defaultAction\":\"SCMP_ACT_ALLOW\",\"syscalls\":[{\"name\":"
                                   "\"getppid\",\"action\":\"SCMP_ACT_ERRNO\",%s}]}",
                                   cases[i].members);
-        const void *f;
-        size_t n;
+        CLEANUP(buf_done) struct buf f = {0};
         struct err e;
-        ck_assert_int_eq(seccomp_filter(c, SECCOMP_CUSTOM, profile, CAPS_DEFAULT, &f, &n, &e), 0);
-        ck_assert_msg(errno_under(f, n, SYS_getppid, 0, 0) == (cases[i].counts ? EPERM : 0), "%s",
+        ck_assert_int_eq(seccomp_filter(c, SECCOMP_CUSTOM, profile, CAPS_DEFAULT, &f, &e), 0);
+        ck_assert_msg(errno_under(&f, SYS_getppid, 0, 0) == (cases[i].counts ? EPERM : 0), "%s",
                       cases[i].members);
     }
     seccomp_cache_free(c);
@@ -136,6 +140,6 @@ START_TEST(an_entry_counts_where_its_conditions_say)
 END_TEST
 
 UNIT_MAIN("agent/runtime/seccomp", an_entry_counts_where_its_conditions_say,
-          the_default_refuses_what_docker_s_refuses,
-          a_capability_opens_its_calls_and_filters_are_kept,
+          the_default_refuses_what_docker_s_refuses, a_capability_opens_its_calls,
+          there_is_no_end_to_the_filters_of_one_host,
           a_profile_that_kills_kills_and_a_bad_one_is_refused)
