@@ -67,7 +67,7 @@ void app_report(const struct app *a, const struct err *e);
 
 /* Prints `s` with control characters as \xNN, so that a name cannot drive the terminal. */
 void app_print_escaped(FILE *f, const char *s);
-char *app_escaped(const char *s); /* the caller's */
+char *app_escaped(const char *s); /* the caller's; line ends too, which the other leaves */
 
 /* What the verbs of the noun `swarm` follow, in messages: "swarm", or "docker swarm". */
 const char *app_swarm(const struct app *a);

@@ -122,8 +122,8 @@ static char *task_name(const json_t *move)
 static void tell(const struct run *r, const char *event, const json_t *about, char *words)
 {
     if (r->a->summary == NULL) {
-        app_print_escaped(r->a->out, words);
-        (void)fputc('\n', r->a->out);
+        CLEANUP(freep) char *line = app_escaped(words); /* nodes choose some of them */
+        (void)fprintf(r->a->out, "%s\n", line);
         (void)fflush(r->a->out);
     } else {
         json_t *line = json_copy((json_t *)about);

@@ -57,11 +57,11 @@ static json_t *node_row(const json_t *node)
     return row;
 }
 
-/* Takes `line`. */
+/* Takes `line`. It stays one: a node's words must not pass for a command of ours. */
 static void print_line(struct app *a, char *line)
 {
-    app_print_escaped(a->out, line);
-    (void)fputc('\n', a->out);
+    CLEANUP(freep) char *clean = app_escaped(line);
+    (void)fprintf(a->out, "%s\n", clean);
     free(line);
 }
 
