@@ -204,8 +204,8 @@ void explain_task(struct nodeset *set, const struct explain_question *q, struct 
     if (a.here != NULL && !waits)
         ret->why_here = why_here(&a, ret->takers);
     else if (waits && a.is_bound && only != NULL)
-        remedies_find(&only, 1, q->svc, &a.wish, ret);
+        remedies_find(set->store, &only, 1, q->svc, &a.wish, ret);
     else if (waits && !a.is_bound && ret->takers == 0)
-        remedies_find(set->views, set->n, q->svc, &a.wish, ret);
+        remedies_find(set->store, set->views, set->n, q->svc, &a.wish, ret);
     wish_done(&a.wish);
 }

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "common/mem.h"
+#include "manager/store/store.h"
 
 #define NODE_LABELS  "node.labels."
 #define MIB          (INT64_C(1) << 20)
@@ -195,17 +196,23 @@ static void go_through(struct way *w)
     mend_replicas(w);
 }
 
-/* One for the node and one for the service, so that no update waits for a step that comes after it.
- * A node chooses its hostname, and a command goes into somebody's shell. */
-static void write_commands(struct way *w, const char *service)
+/* A node chooses its hostname: it may mean something to a shell, or be another's name or id. */
+static bool goes_by_name(const struct store *s, const struct node_view *v)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
-    const char *name = node_view_name(w->v);
-    bool is_plain = name[0] != '\0' && name[0] != '-' && name[strspn(name, plain)] == '\0';
+    const char *name = node_view_name(v);
+    const struct node *meant;
+    return name[0] != '\0' && name[0] != '-' && name[strspn(name, plain)] == '\0' &&
+           store_find_node(s, name, &meant, NULL) == 0 && id_equal(meant->id, v->id);
+}
+
+/* One for the node and one for the service: no update waits for a step that comes after it. */
+static void write_commands(struct way *w, const struct store *s, const char *service)
+{
     struct id_text id = id_text(w->v->id);
     if (w->node_flags.len > 0)
-        w->words->node_command =
-            xasprintf("swarm node update%s %s", buf_str(&w->node_flags), is_plain ? name : id.s);
+        w->words->node_command = xasprintf("swarm node update%s %s", buf_str(&w->node_flags),
+                                           goes_by_name(s, w->v) ? node_view_name(w->v) : id.s);
     if (w->service_flags.len > 0)
         w->words->service_command =
             xasprintf("swarm service update%s %s", buf_str(&w->service_flags), service);
@@ -222,8 +229,8 @@ static int compare_ways(const void *a, const void *b)
     return by_node != 0 ? by_node : (int)x->by_label - (int)y->by_label;
 }
 
-void remedies_find(struct node_view *const *views, size_t n, const struct service *svc,
-                   const struct wish *wish, struct explanation *x)
+void remedies_find(const struct store *s, struct node_view *const *views, size_t n,
+                   const struct service *svc, const struct wish *wish, struct explanation *x)
 {
     CLEANUP(freep) struct way *ways = xcalloc(2 * n + 1, sizeof(*ways));
     size_t n_ways = 0;
@@ -246,6 +253,6 @@ void remedies_find(struct node_view *const *views, size_t n, const struct servic
         w->words = &x->remedies[x->n_remedies++];
         w->words->node_id = w->v->id;
         go_through(w);
-        write_commands(w, svc->o->spec->name);
+        write_commands(w, s, svc->o->spec->name);
     }
 }

@@ -12,7 +12,7 @@
 #include "manager/store/explained.h"
 
 /* Fills `x->remedies`. Looks at each node twice, and has words only for the best. */
-void remedies_find(struct node_view *const *views, size_t n, const struct service *svc,
-                   const struct wish *wish, struct explanation *x);
+void remedies_find(const struct store *s, struct node_view *const *views, size_t n,
+                   const struct service *svc, const struct wish *wish, struct explanation *x);
 
 #endif

@@ -160,6 +160,21 @@ START_TEST(a_hostname_that_a_shell_would_run_is_in_no_command)
 }
 END_TEST
 
+START_TEST(nor_is_one_that_would_send_the_command_to_another_node)
+{
+    begin("");
+    struct id_text other = id_text(given_node(g, "b"));
+    struct id id = given_node(g, other.s);
+    given_availability(g, other.s, NODE_SPEC__AVAILABILITY__DRAIN);
+    given_service_of(g, constrained(given_spec("web", 1), "node.hostname!=b"));
+    ask(0);
+    CLEANUP(freep)
+    char *command = xasprintf("swarm node update --availability active %s", id_text(id).s);
+    ck_assert_str_eq(x.remedies[0].node_command, command);
+    end();
+}
+END_TEST
+
 START_TEST(a_placed_task_is_judged_as_if_it_were_not_there)
 {
     begin("a");
@@ -217,5 +232,6 @@ UNIT_MAIN("manager/scheduler/explain",
           all_that_a_node_lacks_is_one_remedy,
           a_task_of_a_global_service_is_helped_only_on_its_node,
           a_hostname_that_a_shell_would_run_is_in_no_command,
+          nor_is_one_that_would_send_the_command_to_another_node,
           a_placed_task_is_judged_as_if_it_were_not_there,
           of_thousands_of_nodes_the_nearest_are_shown_and_all_are_counted)
