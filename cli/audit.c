@@ -17,6 +17,7 @@ static const struct column columns[] = {{"Time", "TIME", true},
                                         {"Detail", "DETAIL", true},
                                         {"ID", "ID", false},
                                         {"Status", "STATUS", false},
+                                        {"Repeated", "REPEATED", false},
                                         {0}};
 
 static json_t *row_of(const json_t *entry, bool is_for_people)
@@ -28,6 +29,11 @@ static json_t *row_of(const json_t *entry, bool is_for_people)
     char *status = xasprintf("%d", (int)json_integer_value(spec_get(entry, "Status")));
     CLEANUP(freep) char *second = xasprintf("%.19sZ", spec_text(entry, "Time"));
     row_set(row, "Status", status);
+    bool is_repeat = json_is_true(spec_get(entry, "Repeated"));
+    CLEANUP(freep) char *result = xasprintf("%s (repeat)", spec_text(entry, "Result"));
+    row_set(row, "Repeated", is_repeat ? "true" : "false");
+    if (is_for_people && is_repeat)
+        row_set(row, "Result", result);
     if (is_for_people)
         row_set(row, "Time", second);
     if (is_for_people && spec_text(entry, "Object")[0] == '\0')

@@ -239,6 +239,9 @@ static void on_outcome(void *arg, const struct http_outcome *o)
     set_subject(entry, o);
     json_object_set_new(entry, "Status", json_integer(o->status));
     set_text(entry, "Result", result);
+    /* Under a name that was used before any request is answered with 200, also a forbidden one. */
+    if (http_header_get(o->headers, API_REPLAYED_HEADER) != NULL)
+        json_object_set_new(entry, "Repeated", json_true());
     CLEANUP(freep) char *text = json_text(entry);
     if (b->waiting.len > WAITING_BYTES_MAX) {
         b->lost++;

@@ -8,6 +8,7 @@
 #include "common/api_version.h"
 #include "common/mem.h"
 #include "manager/api/request.h"
+#include "manager/api/subject.h"
 
 #define KEY_BYTES_MAX 255
 
@@ -122,6 +123,8 @@ bool repeat_admit(struct request *q)
     http_reply_header(q->http, API_REPLAYED_HEADER, "true");
     if (is_named)
         reply_recalled(q, true);
+    else
+        subject_of_made(q);
     return !is_named;
 }
 

@@ -24,9 +24,21 @@ static const char *name_in_store(const struct store *s, struct id id)
     return n != NULL && n->o->description != NULL ? n->o->description->hostname : "";
 }
 
+static bool is_about_a_stack(const struct request *q)
+{
+    return strncmp(q->route->pattern, "/swarm.v1/stacks/", 17) == 0;
+}
+
+void subject_of_made(struct request *q)
+{
+    const char *name = name_in_store(q->api->store, q->id);
+    if (name[0] != '\0' && !is_about_a_stack(q))
+        subject_set(q, name, (ProtobufCBinaryData){ID_BYTES, q->id.b});
+}
+
 void subject_of_change(struct request *q, const Change *c)
 {
-    if (strncmp(q->route->pattern, "/swarm.v1/stacks/", 17) == 0) {
+    if (is_about_a_stack(q)) {
         bool is_file = strcmp(q->route->pattern, "/swarm.v1/stacks/*/files") == 0;
         subject_set(q, is_file ? request_param(q, "name") : q->word, (ProtobufCBinaryData){0});
         return;

@@ -11,5 +11,7 @@ struct request;
 void subject_set(struct request *q, const char *name, ProtobufCBinaryData id);
 /* The same for the first service, node or resource that `c` puts or removes, if any. */
 void subject_of_change(struct request *q, const Change *c);
+/* The same for the service or resource that has the request's id, if any: of a repeat. */
+void subject_of_made(struct request *q);
 
 #endif

@@ -204,6 +204,20 @@ def test_a_stack_is_deployed_applied_and_rolled_back_once(swarm, cutter, tmp_pat
     run(host, "stack", "rm", "shop")
 
 
+def test_the_audit_log_does_not_take_a_repeat_for_a_change(swarm):
+    name = {"X-Swarm-Request-Name": "n"}
+    made = swarm.api("h3").post("/secrets/create", {"Name": "noted", "Data": "eA=="}, name).json["ID"]
+    assert swarm.api("h3").request("DELETE", "/services/never-there", None, name).status == 200
+    for _ in range(2):
+        keyed = swarm.api("h3").post("/secrets/create", {"Name": "keyed", "Data": "eA=="}, {"Idempotency-Key": "a"}).json["ID"]
+
+    lines = [json.loads(line) for line in run(at(swarm, "h3"), "audit", "--json", "--tail", "4").stdout.splitlines()]
+    assert [(line["Action"], line["Object"], line["ID"], line["Repeated"]) for line in lines] == [
+        ("secret.create", "noted", made, "false"), ("service.remove", "never-there", "", "true"),
+        ("secret.create", "keyed", keyed, "false"), ("secret.create", "keyed", keyed, "true")]
+    assert "ok (repeat)" in run(at(swarm, "h3"), "audit", "--tail", "1").stdout
+
+
 def test_a_drain_tells_its_end_in_json(swarm):
     run(at(swarm, "h1"), "service", "create", "-d", "--name", "bound", "--constraint", "node.hostname==h3", *QUICK,
         swarm.box, "sleep", "1000")
