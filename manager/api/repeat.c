@@ -57,6 +57,11 @@ static struct id id_for(const struct request *q, const char *key, bool is_name)
     return id;
 }
 
+struct id repeat_id_of_name(const struct request *q, const char *name)
+{
+    return id_for(q, name, true);
+}
+
 /* What it has made may outlive its verdict, and must not be made over. */
 static uint64_t version_of_made(const struct request *q)
 {

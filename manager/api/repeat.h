@@ -4,8 +4,7 @@
  * every leader: a MAC, under the swarm's root key, of who asks and
  *
  *     API_KEY_HEADER    the key, method, path, query and body: what differs in any is another
- * request API_NAME_HEADER   the name alone: for a client that builds its request anew from what it
- * reads
+ *     API_NAME_HEADER   the name alone: for a client that builds its request from what it reads
  *
  * It is a MAC because it becomes the id of what is made: nobody can choose one, or guess a secret's
  * data from it. Only what was done counts: what was refused has changed nothing, and is judged
@@ -18,6 +17,8 @@
 
 #include <stdbool.h>
 
+#include "common/id.h"
+
 struct request;
 
 /* At the leader, before the handler of what changes something: gives a request that has a key or a
@@ -27,6 +28,9 @@ bool repeat_admit(struct request *q);
 
 /* True if it was done before: then `done`, as it would be given to propose(), has ended it. */
 bool repeat_is_answered(struct request *q, void (*done)(struct request *q));
+
+/* The id that a request of this caller gets under that name. No other caller's can have it. */
+struct id repeat_id_of_name(const struct request *q, const char *name);
 
 /* GET API_REQUEST_PATH: {"Done", "ID", "Version"} of the caller's request that API_NAME_HEADER
  * names. "ID" is also that of what it made, "Version" the one that it gave to what it changed. */

@@ -10,8 +10,9 @@
  * before the first service is changed, and gets its outcome when its turn ends. With the action
  * "found" it is what another client has deployed, and has no turn.
  *
- * A POST may have a "Request", the id of a command that may be run again. "Requests" has how each
- * of those has ended ("": it has not); there are several where commands changed nothing. */
+ * A POST may have a "Request", the name (repeat.h) of a command that may be run again. "Requests"
+ * has, by id, how each of those has ended ("": it has not); there are several where commands
+ * changed nothing. */
 #include <inttypes.h>
 
 #include "common/clock.h"
@@ -239,13 +240,14 @@ static void on_recorded(struct request *q)
     stack_reply(q, 201, json_pack("{sI}", "Revision", (json_int_t)number_of(r)));
 }
 
-/* "Request" is the one that has the revision's turn. */
-static void note_request(json_t *about, const json_t *body)
+/* "Request" is the one that has the revision's turn. Its id is not the client's to give: all can
+ * read it, and its owner's next run deploys, with his rights, the revision that has it. */
+static void note_request(const struct request *q, json_t *about, const json_t *body)
 {
-    struct id id;
     json_object_del(about, "Request");
-    if (!id_parse(stack_text(body, "Request"), &id))
+    if (stack_text(body, "Request")[0] == '\0')
         return;
+    struct id id = repeat_id_of_name(q, stack_text(body, "Request"));
     json_t *requests = json_inside(about, "Requests");
     json_object_set_new(about, "Request", json_string(id_text(id).s));
     json_object_set_new(requests, id_text(id).s, json_string(""));
@@ -270,13 +272,13 @@ static Change *record(const struct request *q, const json_t *body, const char *t
         last->o->data.len == strlen(text) && memcmp(last->o->data.data, text, strlen(text)) == 0) {
         json_t *about = stack_record_about(last);
         json_object_set_new(about, "Turn", json_string(turn));
-        note_request(about, body);
+        note_request(q, about, body);
         amend(c, last, about);
         return c;
     }
     json_t *about = stack_signature(q, body);
     bool is_found = strcmp(stack_text(body, "Action"), "found") == 0;
-    note_request(about, body);
+    note_request(q, about, body);
     copy_words(about, body, "Action");
     copy_words(about, body, "Changes");
     json_object_set(about, "Files", files);

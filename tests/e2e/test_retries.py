@@ -204,6 +204,22 @@ def test_a_stack_is_deployed_applied_and_rolled_back_once(swarm, cutter, tmp_pat
     run(host, "stack", "rm", "shop")
 
 
+def test_no_other_caller_can_put_its_revision_into_a_job_that_is_run_again(swarm, tmp_path):
+    host, stack = at(swarm, "h1"), "/swarm.v1/stacks/mine"
+    (tmp_path / "a.yml").write_text(f'services: {{web: {{image: "{swarm.box}", deploy: {{replicas: 0}}}}}}')
+    deploy = ("stack", "deploy", "-c", str(tmp_path / "a.yml"), "mine")
+    summary(host, *deploy, job="1")
+    (seen,) = swarm.api("h1").get(stack).json[0]["Requests"]
+    wanted = json.loads(json.dumps(swarm.api("h1").get(stack + "?revision=1").json).replace("mine_web", "mine_evil"))
+    turn = swarm.api("h1").post(stack + "/turns", {"OnConflict": "wait", "LeaseMs": 10000}).json["ID"]
+    assert swarm.api("h1").post(f"{stack}/revisions?turn={turn}", {"Wanted": wanted, "Request": seen}).status == 201
+    swarm.api("h1").delete(f"{stack}/turn?id={turn}&outcome=detached")
+
+    assert summary(host, *deploy, job="1")["Revision"] == 1
+    assert swarm.api("h1").get("/services/mine_evil").status == 404
+    run(host, "stack", "rm", "mine")
+
+
 def test_the_audit_log_does_not_take_a_repeat_for_a_change(swarm):
     name = {"X-Swarm-Request-Name": "n"}
     made = swarm.api("h3").post("/secrets/create", {"Name": "noted", "Data": "eA=="}, name).json["ID"]
