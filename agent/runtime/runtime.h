@@ -111,7 +111,7 @@ void runtime_set_resolv_conf(struct runtime *rt, const char *id, const char *tex
 /* Other contents for MOUNT_FILE mounts that a living container was made with, by their targets;
  * `files` is borrowed until `cb`. Each is the old one or the new one to who opens it, whole, and
  * who has it open keeps the old. ERR_PRECONDITION if the container has made a target lead
- * elsewhere; those before it have been swapped then. ERR_UNAVAILABLE: it is just ending. */
+ * elsewhere; none has been swapped then. ERR_UNAVAILABLE: it is just ending. */
 void runtime_swap_files(struct runtime *rt, const char *id, const struct container_mount *files,
                         size_t n, runtime_cb cb, void *arg);
 

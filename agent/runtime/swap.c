@@ -7,7 +7,8 @@
  *
  * The container may have made a path lead anywhere, say to a mount that hides something of the
  * kernel's. So a path is looked up once, all else goes by that descriptor, and nothing is touched
- * that mountinfo does not show as one of memory_files.c. */
+ * that mountinfo does not show as one of memory_files.c. All are looked up before the first is
+ * swapped: what fails is tried again without end, and each mount on top holds memory. */
 #include <linux/stat.h>
 #include <poll.h>
 #include <string.h>
@@ -86,18 +87,32 @@ static bool detach(int fd)
     return sys_umount2(at, SYS_MNT_DETACH) == 0;
 }
 
-static enum verdict swap_one(const struct swap *k, size_t i, int root, const char *mountinfo)
+/* The mount that a file's path leads to. */
+struct old {
+    int fd;
+    uint64_t mount_id;
+};
+
+/* Fills `olds[i]`; those before it are filled. */
+static enum verdict find_old(const char *target, int root, const char *mountinfo, struct old *olds,
+                             size_t i)
+{
+    struct statx st;
+    int fd = sys_open_in_root(root, target, O_PATH, 0);
+    if (fd < 0)
+        return errno == ENOENT ? SWAP_NOT_OURS : SWAP_FAILED;
+    if (syscall(SYS_statx, fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) < 0)
+        return SWAP_FAILED;
+    olds[i] = (struct old){.fd = fd, .mount_id = st.stx_mnt_id};
+    for (size_t before = 0; before < i; before++)
+        if (olds[before].mount_id == st.stx_mnt_id)
+            return SWAP_NOT_OURS;
+    return judge_mount(mountinfo, st.stx_mnt_id);
+}
+
+static enum verdict swap_one(const struct swap *k, size_t i, int old)
 {
     const unsigned flags = MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH | BENEATH;
-    struct statx st;
-    int old = sys_open_in_root(root, k->files[i].target, O_PATH, 0);
-    if (old < 0)
-        return errno == ENOENT ? SWAP_NOT_OURS : SWAP_FAILED;
-    if (syscall(SYS_statx, old, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) < 0)
-        return SWAP_FAILED;
-    enum verdict verdict = judge_mount(mountinfo, st.stx_mnt_id);
-    if (verdict != SWAP_DONE)
-        return verdict;
     bool on_top = k->job.rt->options.files_on_top;
     if (!on_top && syscall(SYS_move_mount, k->fds[i], "", old, "", flags) == 0)
         return detach(old) ? SWAP_DONE : SWAP_FAILED;
@@ -130,9 +145,12 @@ static enum verdict swap_all(const struct swap *k, struct outcome *out)
         (root = open("/", O_PATH | O_DIRECTORY)) < 0 || fchdir(self) < 0 || chdir("fd") < 0 ||
         !read_mountinfo(self, out->mountinfo))
         return SWAP_FAILED;
+    struct old olds[CONTAINER_MOUNTS_MAX];
     enum verdict verdict = SWAP_DONE;
     for (size_t i = 0; verdict == SWAP_DONE && i < k->n; i++)
-        verdict = swap_one(k, out->at = i, root, out->mountinfo);
+        verdict = find_old(k->files[i].target, root, out->mountinfo, olds, out->at = i);
+    for (size_t i = 0; verdict == SWAP_DONE && i < k->n; i++)
+        verdict = swap_one(k, out->at = i, olds[i].fd);
     return verdict;
 }
 

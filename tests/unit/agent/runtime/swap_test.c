@@ -101,6 +101,34 @@ START_TEST(a_container_cannot_have_another_mount_taken_away)
 }
 END_TEST
 
+/* It is tried again without end, and a mount on top would keep all the files in memory each time.
+ */
+START_TEST(no_file_is_swapped_unless_all_can_be)
+{
+    static const char *const args[] = {"/bin/sh", "-c", "exec sleep 1000", NULL};
+    static const char *const tricks[] = {"mv /b /aside", "ln -s /a /b"};
+    struct container_mount two[] = {
+        {.type = MOUNT_FILE, .target = "/a/key", .data = "old", .data_len = 3, .data_mode = 0444},
+        {.type = MOUNT_FILE, .target = "/b/key", .data = "old", .data_len = 3, .data_mode = 0444}};
+    rig_up(&r);
+    spec = rig_spec(&r, args);
+    spec.mounts = two;
+    spec.mount_count = ARRAY_SIZE(two);
+    ok(rig_create(&r, &spec));
+    ok(RIG_DO(&r, runtime_start, spec.id));
+    two[0].data = two[1].data = "new";
+    for (size_t i = 0; i < ARRAY_SIZE(tricks); i++) {
+        struct answer a = {0};
+        then_says(tricks[i], "");
+        runtime_swap_files(r.rt, spec.id, two, ARRAY_SIZE(two), rig_on_answer, &a);
+        rig_run_until(&r, &a.done);
+        ck_assert_int_eq(a.rv, ERR_PRECONDITION);
+        then_says("cat /a/key /aside/key", "oldold");
+    }
+    rig_down(&r);
+}
+END_TEST
+
 /* The child of one swap is born with the descriptors that another is writing to. */
 START_TEST(the_replicas_of_a_host_get_their_files_at_the_same_time)
 {
@@ -131,4 +159,4 @@ END_TEST
 
 UNIT_MAIN("agent/runtime/swap", the_replicas_of_a_host_get_their_files_at_the_same_time,
           a_file_is_swapped_whole_and_the_old_one_is_gone, older_kernels_put_it_on_top,
-          a_container_cannot_have_another_mount_taken_away)
+          a_container_cannot_have_another_mount_taken_away, no_file_is_swapped_unless_all_can_be)
