@@ -17,6 +17,8 @@
 
 #include <stdbool.h>
 
+#include "common/id.h"
+
 struct request;
 
 /* At the leader, before the handler of what changes something: gives a request that has a key or a
@@ -26,6 +28,9 @@ bool repeat_admit(struct request *q);
 
 /* True if it was done before: then `done`, as it would be given to propose(), has ended it. */
 bool repeat_is_answered(struct request *q, void (*done)(struct request *q));
+
+/* The id that a request of this caller gets under that name. No other caller's can have it. */
+struct id repeat_id_of_name(const struct request *q, const char *name);
 
 /* GET API_REQUEST_PATH: {"Done", "ID", "Version"} of the caller's request that API_NAME_HEADER
  * names. "ID" is also that of what it made, "Version" the one that it gave to what it changed. */
