@@ -90,7 +90,7 @@ static bool is_proven(const struct service *svc, const struct task *t)
 /* Which of two live tasks is the better one to keep? */
 static bool is_better(const struct cell *cell, const struct task *a, const struct task *b)
 {
-    bool a_runs = a->state == TASK_STATE__RUNNING, b_runs = b->state == TASK_STATE__RUNNING;
+    bool a_runs = task_runs_well(a), b_runs = task_runs_well(b);
     if (a_runs != b_runs)
         return a_runs;
     bool a_current = a->spec == cell->svc->spec, b_current = b->spec == cell->svc->spec;
@@ -99,6 +99,8 @@ static bool is_better(const struct cell *cell, const struct task *a, const struc
     bool a_proven = is_proven(cell->svc, a), b_proven = is_proven(cell->svc, b);
     if (a_proven != b_proven)
         return a_proven;
+    if (task_is_failing(a) != task_is_failing(b))
+        return task_is_failing(b);
     return a->state > b->state;
 }
 
@@ -130,7 +132,7 @@ static void settle_several(struct deciding *d, const struct cell *cell, const st
                            struct cell_view *v)
 {
     bool waits = live->n == 2 && live->newest == live->best_new &&
-                 update_is_start_first(cell->svc) && live->newest->state != TASK_STATE__RUNNING;
+                 update_is_start_first(cell->svc) && !task_runs_well(live->newest);
     bool is_pair = live->best_old != NULL && live->best_new != NULL &&
                    (waits || rollout_step(cell->svc->o) != NULL);
     v->live = is_pair ? live->best_old : live->best;
@@ -148,7 +150,7 @@ static void settle_relocation(struct deciding *d, const struct cell *cell, const
                               struct cell_view *v)
 {
     char name[CELL_NAME_BYTES];
-    bool has_moved = live->newest->state == TASK_STATE__RUNNING;
+    bool has_moved = task_runs_well(live->newest);
     int64_t end_ns = move_given_up_ns(cell->svc, live->newest);
     v->live = has_moved ? live->newest : live->oldest;
     if (!has_moved && d->now_ns < end_ns) {
@@ -260,7 +262,7 @@ static void end_moves(struct deciding *d, const struct cell *cell, const struct 
             continue;
         const struct task *successor = successor_of(cell, v, t);
         int64_t end_ns = move_end_ns(cell->svc, store_node(d->store, t->node_id), successor);
-        bool is_replaced = successor != NULL && successor->state == TASK_STATE__RUNNING;
+        bool is_replaced = successor != NULL && task_runs_well(successor);
         if (!is_replaced && d->now_ns < end_ns) {
             deciding_wake_at(d, end_ns);
             continue;

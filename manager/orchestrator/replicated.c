@@ -60,7 +60,7 @@ static struct slots slots_of(const struct store *s, const struct service *svc)
             slots.v[slots.n++] = (struct slot_use){.slot = t->slot};
         }
         struct slot_use *use = &slots.v[slots.n - 1];
-        bool runs = task_is_live(t) && t->state == TASK_STATE__RUNNING;
+        bool runs = task_is_live(t) && task_runs_well(t);
         if (runs || (task_is_live(t) && !use->runs))
             use->node_id = t->node_id;
         use->runs = use->runs || runs;

@@ -133,7 +133,7 @@ static bool is_busy(struct deciding *d, const struct update *u, const struct cel
     if (v->live == NULL)
         return false;
     bool is_ours = is_made_by_it(u->svc, v->live);
-    if (v->live->state < TASK_STATE__RUNNING) /* what did not run before holds up no rollback */
+    if (!task_runs_well(v->live)) /* what did not run before holds up no rollback */
         return is_ours || !status_is_rollback(u->svc);
     if (!is_ours)
         return false;
@@ -152,7 +152,7 @@ static bool goes_first(const struct service *svc, const struct task *t)
     if (t->state == TASK_STATE__PENDING && t->error[0] != '\0')
         return status_is_rollback(svc) || svc->o->proven_spec != NULL || previous == NULL ||
                !renewal_keeps_tasks(t->spec->spec, previous->task);
-    return t->state != TASK_STATE__RUNNING;
+    return !task_runs_well(t);
 }
 
 static void add_outdated(struct update *u, struct cell_key key, bool first)
@@ -171,12 +171,11 @@ static void add_outdated(struct update *u, struct cell_key key, bool first)
 static void count_new(struct update *u, const struct task *t)
 {
     u->begun++;
-    u->running += t->state == TASK_STATE__RUNNING;
+    u->running += task_runs_well(t);
     u->on_trial += task_is_live(t);
-    if (t->state < TASK_STATE__RUNNING)
+    if (t->state < TASK_STATE__RUNNING || task_is_failing(t))
         u->late = t;
-    if (t->state == TASK_STATE__RUNNING &&
-        (u->first_since_ns == 0 || t->status_at_ns < u->first_since_ns))
+    if (task_runs_well(t) && (u->first_since_ns == 0 || t->status_at_ns < u->first_since_ns))
         u->first_since_ns = t->status_at_ns;
     if (is_made_by_it(u->svc, t) && t->status_at_ns > u->running_since_ns)
         u->running_since_ns = t->status_at_ns;

@@ -99,6 +99,12 @@ static inline bool task_is_failing(const struct task *t)
     return task_state_is_failing(task_state(t), t->message);
 }
 
+/* It runs, and is not failing: one that may be relied on. */
+static inline bool task_runs_well(const struct task *t)
+{
+    return t->state == TASK_STATE__RUNNING && !task_is_failing(t);
+}
+
 /* It runs, and shall not: somebody wants it stopped, or it is failing. */
 static inline bool task_is_leaving(const struct task *t)
 {

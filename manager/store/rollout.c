@@ -150,8 +150,7 @@ static bool serves_alone(const struct store *s, const struct service *svc)
 {
     for (const struct task *t = store_service_tasks(s, svc); t != NULL;
          t = store_next_of_service(s, t))
-        if (t->desired <= TASK_STATE__COMPLETE &&
-            (t->spec != svc->spec || t->state != TASK_STATE__RUNNING))
+        if (t->desired <= TASK_STATE__COMPLETE && (t->spec != svc->spec || !task_runs_well(t)))
             return false;
     return rollout_is_under_way(svc->o);
 }

@@ -126,6 +126,68 @@ START_TEST(an_update_that_fails_pauses_and_a_new_leader_leaves_it_so)
 }
 END_TEST
 
+/* It hangs, and so lingers for longer than the monitor time. */
+START_TEST(an_update_does_not_complete_over_a_task_that_is_failing)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    given_service_of(g, spec_of("one", 2, STOP_FIRST, ROLLBACK));
+    struct leader l = leader_of(g);
+    lead_for(g, 200);
+    given_update_service(g, spec_of("two", 2, STOP_FIRST, ROLLBACK));
+    lead_for(g, 1000);
+    given_failing(g, task_in(g, "web", 2));
+    lead_for(g, 10000);
+    ck_assert_int_eq(status_of(g), UPDATE_STATUS__STATE__UPDATING);
+    given_report(g, task_in(g, "web", 2), TASK_STATE__FAILED);
+    given_wait(g, 100);
+    ck_assert_int_eq(status_of(g), UPDATE_STATUS__STATE__ROLLBACK_STARTED);
+    leader_done(&l);
+    given_free(g);
+}
+END_TEST
+
+START_TEST(a_failing_task_takes_no_old_one_s_place)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    given_service_of(g, spec_of("one", 1, START_FIRST, PAUSE));
+    struct leader l = leader_of(g);
+    lead_for(g, 200);
+    given_update_service(g, spec_of("two", 1, START_FIRST, PAUSE));
+    given_wait(g, 50);
+    leader_done(&l);
+    given_report(g, task_in(g, "web", 1), TASK_STATE__RUNNING);
+    given_failing(g, task_in(g, "web", 1));
+    l = leader_of(g);
+    lead_for(g, 200);
+    ck_assert_uint_eq(the_service(g, "web")->tasks_in_state[TASK_STATE__SHUTDOWN], 0);
+    leader_done(&l);
+    given_free(g);
+}
+END_TEST
+
+START_TEST(an_update_and_a_scale_take_the_failing_task_and_not_the_one_that_serves)
+{
+    for (int i = 0; i < 4; i++) {
+        uint64_t ill = i % 2 == 0 ? 1 : 2;
+        struct given *g = given_new();
+        given_node(g, "a");
+        given_service_of(g, spec_of("one", 2, STOP_FIRST, PAUSE));
+        struct leader l = leader_of(g);
+        lead_for(g, 200);
+        struct id well = task_in(g, "web", 3 - ill);
+        given_failing(g, task_in(g, "web", ill));
+        given_update_service(g, i < 2 ? spec_of("two", 2, STOP_FIRST, PAUSE)
+                                      : spec_of("one", 1, STOP_FIRST, PAUSE));
+        given_wait(g, 200);
+        ck_assert_int_eq(store_task(g->store, well)->desired, TASK_STATE__RUNNING);
+        leader_done(&l);
+        given_free(g);
+    }
+}
+END_TEST
+
 START_TEST(an_update_that_fails_rolls_back_where_asked_to)
 {
     struct given *g = given_new();
@@ -257,6 +319,9 @@ UNIT_MAIN("manager/orchestrator/update", a_new_spec_rolls_out_one_at_a_time_and_
           start_first_keeps_the_old_task_until_the_new_one_runs,
           a_leader_whose_clock_is_behind_knows_which_of_a_pair_is_the_new_one,
           an_update_that_fails_pauses_and_a_new_leader_leaves_it_so,
+          an_update_does_not_complete_over_a_task_that_is_failing,
+          a_failing_task_takes_no_old_one_s_place,
+          an_update_and_a_scale_take_the_failing_task_and_not_the_one_that_serves,
           an_update_that_fails_rolls_back_where_asked_to,
           an_update_is_not_rolled_back_to_a_port_that_another_has_now,
           nor_to_a_network_that_is_gone, scaling_is_no_update,
