@@ -8,6 +8,7 @@
 #include "common/api_version.h"
 #include "common/mem.h"
 #include "manager/api/request.h"
+#include "manager/api/subject.h"
 
 #define KEY_BYTES_MAX 255
 
@@ -54,6 +55,11 @@ static struct id id_for(const struct request *q, const char *key, bool is_name)
         abort(); /* out of memory */
     memcpy(id.b, mac, ID_BYTES);
     return id;
+}
+
+struct id repeat_id_of_name(const struct request *q, const char *name)
+{
+    return id_for(q, name, true);
 }
 
 /* What it has made may outlive its verdict, and must not be made over. */
@@ -122,6 +128,8 @@ bool repeat_admit(struct request *q)
     http_reply_header(q->http, API_REPLAYED_HEADER, "true");
     if (is_named)
         reply_recalled(q, true);
+    else
+        subject_of_made(q);
     return !is_named;
 }
 

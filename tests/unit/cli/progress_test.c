@@ -121,6 +121,24 @@ START_TEST(a_task_that_fits_nowhere_is_given_up_after_a_while)
 }
 END_TEST
 
+START_TEST(a_held_canary_is_waited_for_until_its_tasks_have_their_new_secrets)
+{
+#define RENEWING(err)                                                                              \
+    "[{\"Slot\":1,\"NodeID\":\"n1\",\"DesiredState\":\"running\",\"Status\":"                      \
+    "{\"State\":\"running\",\"Renewing\":true,\"Err\":\"" err "\"}}]"
+    static const char held[] =
+        "{\"Spec\":{\"Mode\":{\"Replicated\":{\"Replicas\":2}}},"
+        "\"UpdateStatus\":{\"State\":\"updating\",\"AwaitsPromotion\":true}}";
+    struct progress p;
+    progress_init(&p);
+    ck_assert_int_eq(step(&p, 0, held, RENEWING(""), false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, 1, held, RENEWING("bad template"), false), PROGRESS_NOT_RENEWED);
+    ck_assert_str_eq(p.message, "task 1: bad template");
+    ck_assert_int_eq(step(&p, 2, held, "[" TASK(1, "n1", "running", "") "]", false), PROGRESS_HELD);
+    progress_done(&p);
+}
+END_TEST
+
 START_TEST(so_is_the_update_of_a_global_service_that_has_no_node)
 {
 #define GLOBAL(state)                                                                              \
@@ -132,165 +150,150 @@ START_TEST(so_is_the_update_of_a_global_service_that_has_no_node)
     ck_assert_int_eq(step(&p, 1, GLOBAL("paused"), "[]", false), PROGRESS_PLACEMENT);
     ck_assert_int_eq(step(&p, PROGRESS_PLACEMENT_MS, GLOBAL("updating"), "[]", false),
                      PROGRESS_PLACEMENT);
-    START_TEST(a_held_canary_is_waited_for_until_its_tasks_have_their_new_secrets)
-    {
-#define RENEWING(err)                                                                              \
-    "[{\"Slot\":1,\"NodeID\":\"n1\",\"DesiredState\":\"running\",\"Status\":"                      \
-    "{\"State\":\"running\",\"Renewing\":true,\"Err\":\"" err "\"}}]"
-        static const char held[] =
-            "{\"Spec\":{\"Mode\":{\"Replicated\":{\"Replicas\":2}}},"
-            "\"UpdateStatus\":{\"State\":\"updating\",\"AwaitsPromotion\":true}}";
-        struct progress p;
-        progress_init(&p);
-        ck_assert_int_eq(step(&p, 0, held, RENEWING(""), false), PROGRESS_WAIT);
-        ck_assert_int_eq(step(&p, 1, held, RENEWING("bad template"), false), PROGRESS_NOT_RENEWED);
-        ck_assert_str_eq(p.message, "task 1: bad template");
-        ck_assert_int_eq(step(&p, 2, held, "[" TASK(1, "n1", "running", "") "]", false),
-                         PROGRESS_HELD);
-        progress_done(&p);
-    }
-    END_TEST
+    progress_done(&p);
+}
+END_TEST
 
-    START_TEST(a_rollback_is_a_failure_unless_it_was_asked_for)
-    {
-        static const char rolled_back[] = "{\"Spec\":{\"Mode\":{\"Replicated\":{\"Replicas\":2}}},"
-                                          "\"UpdateStatus\":{\"State\":\"rollback_completed\","
-                                          "\"Message\":\"rollback completed\"}}";
-        struct progress p;
-        progress_init(&p);
-        ck_assert_int_eq(step(&p, 0, rolled_back, RUNNING, false), PROGRESS_ROLLED_BACK);
-        ck_assert_int_eq(step(&p, 0, rolled_back, RUNNING, true), PROGRESS_WAIT);
-        ck_assert_int_eq(step(&p, 2000, rolled_back, RUNNING, true), PROGRESS_CONVERGED);
-        progress_done(&p);
-    }
-    END_TEST
+START_TEST(a_rollback_is_a_failure_unless_it_was_asked_for)
+{
+    static const char rolled_back[] = "{\"Spec\":{\"Mode\":{\"Replicated\":{\"Replicas\":2}}},"
+                                      "\"UpdateStatus\":{\"State\":\"rollback_completed\","
+                                      "\"Message\":\"rollback completed\"}}";
+    struct progress p;
+    progress_init(&p);
+    ck_assert_int_eq(step(&p, 0, rolled_back, RUNNING, false), PROGRESS_ROLLED_BACK);
+    ck_assert_int_eq(step(&p, 0, rolled_back, RUNNING, true), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, 2000, rolled_back, RUNNING, true), PROGRESS_CONVERGED);
+    progress_done(&p);
+}
+END_TEST
 
-    START_TEST(a_plain_line_appears_only_when_something_changed_and_is_escaped)
-    {
-        struct progress p;
-        struct buf out = {0};
-        progress_init(&p);
-        (void)step(&p, 0, two_replicas, "[" TASK(1, "n1", "failed", "bad\\u001b[2J") "]", false);
-        progress_render(&p, no_screen, &out);
-        progress_render(&p, no_screen, &out);
-        ck_assert_str_eq(buf_str(&out),
-                         "overall progress: 0 out of 2 tasks (1/2: failed     bad\\x1b[2J)\n");
-        buf_done(&out);
-        progress_done(&p);
-    }
-    END_TEST
+START_TEST(a_plain_line_appears_only_when_something_changed_and_is_escaped)
+{
+    struct progress p;
+    struct buf out = {0};
+    progress_init(&p);
+    (void)step(&p, 0, two_replicas, "[" TASK(1, "n1", "failed", "bad\\u001b[2J") "]", false);
+    progress_render(&p, no_screen, &out);
+    progress_render(&p, no_screen, &out);
+    ck_assert_str_eq(buf_str(&out),
+                     "overall progress: 0 out of 2 tasks (1/2: failed     bad\\x1b[2J)\n");
+    buf_done(&out);
+    progress_done(&p);
+}
+END_TEST
 
-    START_TEST(on_a_terminal_the_picture_is_drawn_over_the_last)
-    {
-        struct progress p;
-        struct buf out = {0};
-        progress_init(&p);
-        (void)step(&p, 0, two_replicas, RUNNING, false);
-        progress_render(&p, wide, &out);
-        out.len = 0;
-        progress_render(&p, wide, &out);
-        ck_assert_uint_eq(out.len, 0); /* nothing is new */
-        (void)step(&p, 0, two_replicas, "[" TASK(1, "n1", "failed", "bad") "]", false);
-        progress_render(&p, wide, &out);
-        ck_assert_ptr_nonnull(strstr(buf_str(&out), "\x1b[3A"));
-        ck_assert_ptr_nonnull(strstr(buf_str(&out), "1/2: failed"));
-        buf_done(&out);
-        progress_done(&p);
-    }
-    END_TEST
+START_TEST(on_a_terminal_the_picture_is_drawn_over_the_last)
+{
+    struct progress p;
+    struct buf out = {0};
+    progress_init(&p);
+    (void)step(&p, 0, two_replicas, RUNNING, false);
+    progress_render(&p, wide, &out);
+    out.len = 0;
+    progress_render(&p, wide, &out);
+    ck_assert_uint_eq(out.len, 0); /* nothing is new */
+    (void)step(&p, 0, two_replicas, "[" TASK(1, "n1", "failed", "bad") "]", false);
+    progress_render(&p, wide, &out);
+    ck_assert_ptr_nonnull(strstr(buf_str(&out), "\x1b[3A"));
+    ck_assert_ptr_nonnull(strstr(buf_str(&out), "1/2: failed"));
+    buf_done(&out);
+    progress_done(&p);
+}
+END_TEST
 
-    START_TEST(no_line_is_wider_than_the_terminal_and_the_picture_no_taller)
-    {
-        static const struct progress_screen narrow = {.columns = 20, .rows = 24}, low = {80, 3};
-        struct progress p;
-        struct buf out = {0};
-        progress_init(&p);
-        (void)step(&p, 0, two_replicas, "[" TASK(1, "n1", "failed", "\xc3\xa4\xc3\xa4 is bad") "]",
-                   false);
-        progress_render(&p, narrow, &out);
-        ck_assert_str_eq(buf_str(&out), "\r\x1b[2Koverall progress: …\n"
-                                        "\r\x1b[2K1/2: failed     \xc3\xa4\xc3\xa4…\n"
-                                        "\r\x1b[2K2/2: waiting   \n");
-        out.len = 0;
-        progress_render(&p, low, &out);
-        ck_assert_ptr_null(strstr(buf_str(&out), "1/2"));
-        ck_assert_ptr_nonnull(strstr(buf_str(&out), "0 out of 2"));
-        buf_done(&out);
-        progress_done(&p);
-    }
-    END_TEST
+START_TEST(no_line_is_wider_than_the_terminal_and_the_picture_no_taller)
+{
+    static const struct progress_screen narrow = {.columns = 20, .rows = 24}, low = {80, 3};
+    struct progress p;
+    struct buf out = {0};
+    progress_init(&p);
+    (void)step(&p, 0, two_replicas, "[" TASK(1, "n1", "failed", "\xc3\xa4\xc3\xa4 is bad") "]",
+               false);
+    progress_render(&p, narrow, &out);
+    ck_assert_str_eq(buf_str(&out), "\r\x1b[2Koverall progress: …\n"
+                                    "\r\x1b[2K1/2: failed     \xc3\xa4\xc3\xa4…\n"
+                                    "\r\x1b[2K2/2: waiting   \n");
+    out.len = 0;
+    progress_render(&p, low, &out);
+    ck_assert_ptr_null(strstr(buf_str(&out), "1/2"));
+    ck_assert_ptr_nonnull(strstr(buf_str(&out), "0 out of 2"));
+    buf_done(&out);
+    progress_done(&p);
+}
+END_TEST
 
-    static const char job_of_two[] =
-        "{\"Spec\":{\"Mode\":{\"ReplicatedJob\":{\"MaxConcurrent\":2,\"TotalCompletions\":2}}}}";
+static const char job_of_two[] =
+    "{\"Spec\":{\"Mode\":{\"ReplicatedJob\":{\"MaxConcurrent\":2,\"TotalCompletions\":2}}}}";
 
 #define OF_JOB(slot, node, desired, state, err)                                                    \
     "{\"Slot\":" #slot ",\"NodeID\":\"" node "\",\"DesiredState\":\"" desired "\",\"Status\":"     \
     "{\"State\":\"" state "\",\"Err\":\"" err "\"}}"
 #define FIRST_DONE "[" OF_JOB(0, "n2", "complete", "complete", "") ","
 
-    /* What is said of a job whose tasks stay like this for a minute. */
-    static enum progress_verdict in_the_end(const char *service, const char *tasks)
-    {
-        struct progress p;
-        progress_init(&p);
-        (void)step(&p, 0, service, tasks, false);
-        enum progress_verdict verdict = step(&p, 60000, service, tasks, false);
-        progress_done(&p);
-        return verdict;
-    }
+/* What is said of a job whose tasks stay like this for a minute. */
+static enum progress_verdict in_the_end(const char *service, const char *tasks)
+{
+    struct progress p;
+    progress_init(&p);
+    (void)step(&p, 0, service, tasks, false);
+    enum progress_verdict verdict = step(&p, 60000, service, tasks, false);
+    progress_done(&p);
+    return verdict;
+}
 
-    START_TEST(a_job_is_done_when_all_completed_also_on_nodes_that_are_down_by_now)
-    {
-        ck_assert_int_eq(
-            in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "complete", "running", "") "]"),
-            PROGRESS_WAIT);
-        ck_assert_int_eq(
-            in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "complete", "complete", "") "]"),
-            PROGRESS_CONVERGED);
-    }
-    END_TEST
+START_TEST(a_job_is_done_when_all_completed_also_on_nodes_that_are_down_by_now)
+{
+    ck_assert_int_eq(
+        in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "complete", "running", "") "]"),
+        PROGRESS_WAIT);
+    ck_assert_int_eq(
+        in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "complete", "complete", "") "]"),
+        PROGRESS_CONVERGED);
+}
+END_TEST
 
-    START_TEST(a_job_has_failed_when_the_leader_gave_up_and_nothing_else_runs)
-    {
-        ck_assert_int_eq(
-            in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "complete", "failed", "x") "]"),
-            PROGRESS_WAIT);
-        ck_assert_int_eq(
-            in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "shutdown", "shutdown", "") "]"),
-            PROGRESS_WAIT);
-        ck_assert_int_eq(in_the_end(job_of_two, "[" OF_JOB(0, "n1", "shutdown", "failed", "x") "]"),
-                         PROGRESS_WAIT);
-        ck_assert_int_eq(
-            in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "shutdown", "failed", "x") "]"),
-            PROGRESS_JOB_FAILED);
-        ck_assert_int_eq(in_the_end("{\"Spec\":{\"Mode\":{\"GlobalJob\":{}}}}",
-                                    FIRST_DONE OF_JOB(0, "n1", "shutdown", "failed", "x") "]"),
-                         PROGRESS_JOB_FAILED);
-    }
-    END_TEST
+START_TEST(a_job_has_failed_when_the_leader_gave_up_and_nothing_else_runs)
+{
+    ck_assert_int_eq(
+        in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "complete", "failed", "x") "]"),
+        PROGRESS_WAIT);
+    ck_assert_int_eq(
+        in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "shutdown", "shutdown", "") "]"),
+        PROGRESS_WAIT);
+    ck_assert_int_eq(in_the_end(job_of_two, "[" OF_JOB(0, "n1", "shutdown", "failed", "x") "]"),
+                     PROGRESS_WAIT);
+    ck_assert_int_eq(
+        in_the_end(job_of_two, FIRST_DONE OF_JOB(1, "n1", "shutdown", "failed", "x") "]"),
+        PROGRESS_JOB_FAILED);
+    ck_assert_int_eq(in_the_end("{\"Spec\":{\"Mode\":{\"GlobalJob\":{}}}}",
+                                FIRST_DONE OF_JOB(0, "n1", "shutdown", "failed", "x") "]"),
+                     PROGRESS_JOB_FAILED);
+}
+END_TEST
 
-    START_TEST(a_task_of_a_job_may_wait_for_the_room_that_another_takes)
-    {
+START_TEST(a_task_of_a_job_may_wait_for_the_room_that_another_takes)
+{
 #define NO_ROOM OF_JOB(1, "", "complete", "pending", "no suitable node") "]"
-        ck_assert_int_eq(
-            in_the_end(job_of_two, "[" OF_JOB(0, "n1", "complete", "running", "") "," NO_ROOM),
-            PROGRESS_WAIT);
-        ck_assert_int_eq(in_the_end(job_of_two, FIRST_DONE NO_ROOM), PROGRESS_PLACEMENT);
-    }
-    END_TEST
+    ck_assert_int_eq(
+        in_the_end(job_of_two, "[" OF_JOB(0, "n1", "complete", "running", "") "," NO_ROOM),
+        PROGRESS_WAIT);
+    ck_assert_int_eq(in_the_end(job_of_two, FIRST_DONE NO_ROOM), PROGRESS_PLACEMENT);
+}
+END_TEST
 
-    UNIT_MAIN("cli/progress", a_job_is_done_when_all_completed_also_on_nodes_that_are_down_by_now,
-              a_job_has_failed_when_the_leader_gave_up_and_nothing_else_runs,
-              a_task_of_a_job_may_wait_for_the_room_that_another_takes,
-              no_line_is_wider_than_the_terminal_and_the_picture_no_taller,
-              a_service_has_converged_when_all_tasks_ran_for_a_while,
-              slots_need_not_be_numbered_through, a_task_that_stops_starts_the_wait_again,
-              a_task_on_a_node_that_is_down_does_not_count,
-              an_image_that_failed_three_times_in_a_slot_is_given_up,
-              a_task_that_fits_nowhere_is_given_up_after_a_while,
-              so_is_the_update_of_a_global_service_that_has_no_node,
-              a_task_that_lingers_unhealthy_is_not_done,
-              a_held_canary_is_waited_for_until_its_tasks_have_their_new_secrets,
-              a_rollback_is_a_failure_unless_it_was_asked_for,
-              a_plain_line_appears_only_when_something_changed_and_is_escaped,
-              on_a_terminal_the_picture_is_drawn_over_the_last)
+UNIT_MAIN("cli/progress", a_job_is_done_when_all_completed_also_on_nodes_that_are_down_by_now,
+          a_job_has_failed_when_the_leader_gave_up_and_nothing_else_runs,
+          a_task_of_a_job_may_wait_for_the_room_that_another_takes,
+          no_line_is_wider_than_the_terminal_and_the_picture_no_taller,
+          a_service_has_converged_when_all_tasks_ran_for_a_while,
+          slots_need_not_be_numbered_through, a_task_that_stops_starts_the_wait_again,
+          a_task_on_a_node_that_is_down_does_not_count,
+          an_image_that_failed_three_times_in_a_slot_is_given_up,
+          a_task_that_fits_nowhere_is_given_up_after_a_while,
+          a_task_that_lingers_unhealthy_is_not_done,
+          a_held_canary_is_waited_for_until_its_tasks_have_their_new_secrets,
+          so_is_the_update_of_a_global_service_that_has_no_node,
+          a_rollback_is_a_failure_unless_it_was_asked_for,
+          a_plain_line_appears_only_when_something_changed_and_is_escaped,
+          on_a_terminal_the_picture_is_drawn_over_the_last)

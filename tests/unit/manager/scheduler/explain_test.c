@@ -160,6 +160,21 @@ START_TEST(a_hostname_that_a_shell_would_run_is_in_no_command)
 }
 END_TEST
 
+START_TEST(nor_is_one_that_would_send_the_command_to_another_node)
+{
+    begin("");
+    struct id_text other = id_text(given_node(g, "b"));
+    struct id id = given_node(g, other.s);
+    given_availability(g, other.s, NODE_SPEC__AVAILABILITY__DRAIN);
+    given_service_of(g, constrained(given_spec("web", 1), "node.hostname!=b"));
+    ask(0);
+    CLEANUP(freep)
+    char *command = xasprintf("swarm node update --availability active %s", id_text(id).s);
+    ck_assert_str_eq(x.remedies[0].node_command, command);
+    end();
+}
+END_TEST
+
 START_TEST(a_placed_task_is_judged_as_if_it_were_not_there)
 {
     begin("a");
@@ -185,6 +200,22 @@ START_TEST(a_placed_task_is_judged_as_if_it_were_not_there)
     ask(1);
     ck_assert_str_eq(x.why_here, "the node took it then, and would not today: paused");
     then_remedies("");
+    end();
+}
+END_TEST
+
+START_TEST(thousands_of_constraints_are_not_compared_with_each_other)
+{
+    begin("ab");
+    ServiceSpec *spec = given_spec("web", 1);
+    for (int i = 0; i < 2000; i++) {
+        CLEANUP(freep) char *text = xasprintf("node.labels.%d==a", i);
+        constrained(spec, text);
+    }
+    given_service_of(g, spec);
+    ask(0);
+    ck_assert_uint_eq(x.n_remedies, 1);
+    ck_assert_str_eq(x.remedies[0].steps[0], "drop the constraint node.labels.0==a");
     end();
 }
 END_TEST
@@ -217,5 +248,7 @@ UNIT_MAIN("manager/scheduler/explain",
           all_that_a_node_lacks_is_one_remedy,
           a_task_of_a_global_service_is_helped_only_on_its_node,
           a_hostname_that_a_shell_would_run_is_in_no_command,
+          nor_is_one_that_would_send_the_command_to_another_node,
           a_placed_task_is_judged_as_if_it_were_not_there,
-          of_thousands_of_nodes_the_nearest_are_shown_and_all_are_counted)
+          of_thousands_of_nodes_the_nearest_are_shown_and_all_are_counted,
+          thousands_of_constraints_are_not_compared_with_each_other)
