@@ -129,7 +129,7 @@ struct service {
 
     uint32_t tasks_in_state[TASK_STATES];
     uint32_t tasks_wanted;  /* desired <= COMPLETE */
-    uint32_t tasks_running; /* desired <= COMPLETE and state == RUNNING */
+    uint32_t tasks_running; /* desired <= COMPLETE and task_runs_well() */
 
     /* the store's own */
     struct order tasks;         /* by slot, then age */

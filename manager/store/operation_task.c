@@ -16,7 +16,7 @@ static void count(struct service *svc, const struct task *t, int by)
     bool wanted = t->desired <= TASK_STATE__COMPLETE;
     svc->tasks_in_state[t->state] += (uint32_t)by;
     svc->tasks_wanted += wanted ? (uint32_t)by : 0;
-    svc->tasks_running += wanted && t->state == TASK_STATE__RUNNING ? (uint32_t)by : 0;
+    svc->tasks_running += wanted && task_runs_well(t) ? (uint32_t)by : 0;
 }
 
 /* The node's list holder, made if the node itself is not known (any more). */

@@ -139,6 +139,7 @@ START_TEST(an_update_does_not_complete_over_a_task_that_is_failing)
     given_failing(g, task_in(g, "web", 2));
     lead_for(g, 10000);
     ck_assert_int_eq(status_of(g), UPDATE_STATUS__STATE__UPDATING);
+    ck_assert_uint_eq(the_service(g, "web")->tasks_running, 1);
     given_report(g, task_in(g, "web", 2), TASK_STATE__FAILED);
     given_wait(g, 100);
     ck_assert_int_eq(status_of(g), UPDATE_STATUS__STATE__ROLLBACK_STARTED);
