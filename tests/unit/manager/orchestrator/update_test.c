@@ -135,7 +135,7 @@ START_TEST(an_update_does_not_complete_over_a_task_that_is_failing)
     struct leader l = leader_of(g);
     lead_for(g, 200);
     given_update_service(g, spec_of("two", 2, STOP_FIRST, ROLLBACK));
-    lead_for(g, 1000);
+    lead_for(g, 6000); /* the first batch has been watched */
     given_failing(g, task_in(g, "web", 2));
     lead_for(g, 10000);
     ck_assert_int_eq(status_of(g), UPDATE_STATUS__STATE__UPDATING);
