@@ -1,6 +1,7 @@
 /* last_words.c - see last_words.h. */
 #include "cli/last_words.h"
 
+#include <signal.h>
 #include <string.h>
 
 #include "cli/app.h"
@@ -8,6 +9,7 @@
 #include "cli/frames.h"
 #include "cli/query.h"
 #include "cli/spec.h"
+#include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/utf8.h"
@@ -65,6 +67,46 @@ json_t *last_words_fetch(struct app *a, const char *task_id)
     bool has_terminal = json_is_true(spec_get(task, "Spec.ContainerSpec.TTY"));
     return json_pack("{ssssso}", "ID", task_id, "Error", spec_text(task, "Status.Err"), "Log",
                      has_run ? fetch_log(a, task_id, has_terminal) : json_array());
+}
+
+static bool was_killed(const json_t *task)
+{
+    const json_t *grace = spec_get(task, "Spec.ContainerSpec.StopGracePeriod");
+    return strcmp(spec_text(task, "Status.State"), "shutdown") == 0 &&
+           json_integer_value(spec_get(task, "Status.ContainerStatus.ExitCode")) == 128 + SIGKILL &&
+           (grace == NULL || json_integer_value(grace) > 0); /* with none, that was asked for */
+}
+
+json_t *last_words_of_killed(struct app *a, const char *service_id, const char *since)
+{
+    CLEANUP(json_decrefp) json_t *filters = json_object(), *tasks = NULL;
+    CLEANUP(query_done) struct query q;
+    struct err e;
+    int64_t since_ns, last_ns = 0, at_ns, count = 0;
+    filters_add(filters, "service", service_id);
+    filters_add(filters, "desired-state", "shutdown");
+    query_init(&q, "/tasks", NULL);
+    query_filters_json(&q, filters);
+    if (!time_parse_rfc3339(since, &since_ns) || app_get(a, query_path(&q), &tasks, &e) < 0)
+        return NULL;
+    const char *last = NULL;
+    size_t i;
+    json_t *t;
+    json_array_foreach(tasks, i, t) {
+        if (!was_killed(t) || !time_parse_rfc3339(spec_text(t, "UpdatedAt"), &at_ns) ||
+            at_ns < since_ns)
+            continue;
+        count++;
+        if (at_ns > last_ns) {
+            last_ns = at_ns;
+            last = spec_text(t, "ID");
+        }
+    }
+    if (last == NULL)
+        return NULL;
+    json_t *words = last_words_fetch(a, last);
+    json_object_set_new(words, "Count", json_integer(count));
+    return words;
 }
 
 void last_words_print(struct app *a, const json_t *words)

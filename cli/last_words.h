@@ -11,6 +11,9 @@ struct app;
 /* {"ID", "Error", "Log": [its last lines]}, the caller's. What cannot be had (the record is gone,
  * its node is down) is empty: this only adds to a failure that is told anyway. */
 json_t *last_words_fetch(struct app *a, const char *task_id);
+/* The same of the last task of a service that outlasted its stop grace period after `since` (RFC
+ * 3339), with "Count": how many did. NULL: none, or it cannot be had. */
+json_t *last_words_of_killed(struct app *a, const char *service_id, const char *since);
 /* For people, to the error stream. */
 void last_words_print(struct app *a, const json_t *words);
 

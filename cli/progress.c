@@ -44,6 +44,7 @@ void progress_done(struct progress *p)
     clear_slots(p);
     free(p->message);
     free(p->update_message);
+    free(p->update_began);
     free(p->failed_task);
     json_decref(p->told);
     free(p->last_text);
@@ -315,6 +316,12 @@ static enum progress_verdict judge_pause(struct progress *p, const json_t *statu
                                                      : PROGRESS_PAUSED;
 }
 
+static bool update_is_running(const json_t *service)
+{
+    const char *state = spec_text(service, "UpdateStatus.State");
+    return strcmp(state, "updating") == 0 || strcmp(state, "rollback_started") == 0;
+}
+
 /* What the server says of the update itself. PROGRESS_WAIT: nothing final. */
 static enum progress_verdict judge_update(struct progress *p, const json_t *service,
                                           const json_t *tasks, bool want_rollback, bool converged)
@@ -332,6 +339,8 @@ static enum progress_verdict judge_update(struct progress *p, const json_t *serv
         return PROGRESS_SUPERSEDED;
     }
     keep_text(&p->update_message, spec_text(status, "Message"));
+    if (p->update_began == NULL && update_is_running(service))
+        keep_text(&p->update_began, spec_text(status, "StartedAt"));
     keep_text(&p->failed_task, spec_text(status, "FailedTask"));
     if (strcmp(state, "paused") == 0 || strcmp(state, "rollback_paused") == 0)
         return judge_pause(p, status, tasks);
@@ -347,12 +356,6 @@ static enum progress_verdict judge_update(struct progress *p, const json_t *serv
         return PROGRESS_ROLLED_BACK;
     }
     return PROGRESS_WAIT;
-}
-
-static bool update_is_running(const json_t *service)
-{
-    const char *state = spec_text(service, "UpdateStatus.State");
-    return strcmp(state, "updating") == 0 || strcmp(state, "rollback_started") == 0;
 }
 
 static enum progress_verdict judge_refusals(struct progress *p, int64_t now_ms,

@@ -56,6 +56,7 @@ struct progress {
     bool seemed_failed;   /* the job, at the look before */
     char *message;        /* what explains the verdict, or NULL */
     char *update_message; /* the server's last word of the update, or NULL */
+    char *update_began;   /* RFC 3339, of the first update that we saw under way, or NULL */
     char *failed_task;    /* the id of one that shows why it failed, or NULL */
     char *late_task;      /* of one that shows why a slot is not done, or NULL */
     json_t *told;         /* what progress_events() has said last, by subject */

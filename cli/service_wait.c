@@ -151,6 +151,23 @@ static const char *verb_to_try(enum progress_verdict verdict)
                                             : "ps --no-trunc";
 }
 
+/* No failure of the update; but whatever they had open was cut. */
+static void warn_of_killed(struct app *a, struct watch *w, const struct progress *p)
+{
+    json_t *words =
+        p->update_began != NULL ? last_words_of_killed(a, w->id, p->update_began) : NULL;
+    if (words == NULL)
+        return;
+    CLEANUP(freep) char *id = app_escaped(spec_text(words, "ID"));
+    (void)fprintf(a->err,
+                  "warning: service %s: %lld of its tasks outlasted the stop grace period, and "
+                  "were killed with whatever they had open: let the program end on its stop "
+                  "signal, or raise --stop-grace-period. The last was %s\n",
+                  w->name, (long long)json_integer_value(json_get(words, "Count")), id);
+    last_words_print(a, words);
+    json_object_set_new(w->summary, "KilledTask", words);
+}
+
 /* Says how it ended; the exit code. */
 static int conclude(struct app *a, struct watch *w, enum progress_verdict verdict,
                     const struct progress *p)
@@ -160,6 +177,7 @@ static int conclude(struct app *a, struct watch *w, enum progress_verdict verdic
         i++; /* PROGRESS_WAIT is no verdict: all others are in the table */
     w->outcome = endings[i].outcome;
     if (verdict == PROGRESS_CONVERGED) {
+        warn_of_killed(a, w, p);
         if (!w->quiet)
             (void)fprintf(a->out, "verify: service %s converged\n", w->name);
         return EXIT_DONE;

@@ -34,7 +34,8 @@ const struct flag pipeline_flags[] = {
     {"on-conflict", 0, FLAG_TEXT, "string", "If another is at work on the stack: wait (default), supersede, fail", "wait"},
     {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
     RERUN_FLAG,
-    {"timeout", 0, FLAG_TEXT, "duration", "Wait at most so long in all (10m; exit code 9)", "10m"},
+    /* Longer than an update's deadline, which tells more of why it stands still. */
+    {"timeout", 0, FLAG_TEXT, "duration", "Wait at most so long in all (15m; exit code 9)", "15m"},
     {0},
 };
 /* clang-format on */

@@ -90,11 +90,13 @@ def test_a_global_service_that_no_node_fits_any_more_serves_on(swarm):
 
 
 def test_a_version_that_hangs_on_sigterm_is_killed_after_its_grace_and_json_tells_each_event(swarm):
-    given(swarm, "deaf", "-e", "RUN=trap '' TERM; sleep 1000 & wait", "--stop-grace-period", "500ms")
+    given(swarm, "deaf", "-e", "RUN=echo deaf; trap '' TERM; sleep 1000 & wait", "--stop-grace-period", "500ms")
     done = service(swarm, "update", "--json", "--env-add", "V=2", "--update-monitor", "200ms", "deaf")
     lines = [json.loads(line) for line in done.stdout.splitlines()]
     assert [line["Event"] for line in lines].index("summary") == len(lines) - 1
     assert lines[-1]["Outcome"] == "converged"
+    assert (lines[-1]["KilledTask"]["Count"], lines[-1]["KilledTask"]["Log"]) == (2, ["deaf"])
+    assert "2 of its tasks outlasted the stop grace period" in done.stderr and "| deaf" in done.stderr
     assert {line["Slot"] for line in lines if line.get("State") == "running"} == {"1", "2"}
     assert [line["Message"] for line in lines if line["Event"] == "update"][-1] == "update completed"
     assert [t["Status"]["ContainerStatus"]["ExitCode"] for t in tasks_of(swarm, "h1", "deaf", "shutdown")] == [137, 137]
