@@ -190,13 +190,14 @@ START_TEST(dangerous_calls_fail)
                                            "\"SCMP_ACT_ERRNO\",\"errnoRet\":28}]}"},
                "mkdir /tmp/x");
     ck_assert_ptr_nonnull(strstr(o.out, "No space left"));
-    /* Neither started, nor allowed to say so or to exit: it ends all the same. */
-    o = run_sh(
-        (struct container_spec){.seccomp = SECCOMP_CUSTOM,
-                                .seccomp_json =
-                                    "{\"defaultAction\":\"SCMP_ACT_ERRNO\",\"syscalls\":[{"
-                                    "\"names\":[\"execveat\"],\"action\":\"SCMP_ACT_ALLOW\"}]}"},
-        "true");
+    /* Neither started, nor allowed to say so or to exit: it ends all the same. (ASan
+     * calls sigaltstack before a function that does not return.) */
+    o = run_sh((struct container_spec){.seccomp = SECCOMP_CUSTOM,
+                                       .seccomp_json =
+                                           "{\"defaultAction\":\"SCMP_ACT_ERRNO\",\"syscalls\":[{"
+                                           "\"names\":[\"execveat\",\"sigaltstack\"],"
+                                           "\"action\":\"SCMP_ACT_ALLOW\"}]}"},
+               "true");
     ck_assert_int_eq(o.info.state, CONTAINER_EXITED);
     ck_assert_int_ne(o.info.exit_code, 0);
     rig_down(&r);
