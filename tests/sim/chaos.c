@@ -396,8 +396,12 @@ void chaos_run(const struct sim_options *options)
         run_until_settled(&c, end_ms + SETTLE_MS);
     if (options->jobs)
         jobs_finish(sim, sim->now_ms + SETTLE_MS);
-    if (options->updates)
+    if (options->updates) {
         updates_finish(sim);
+        /* The leader may have committed just now, which followers hear with a heartbeat. */
+        for (int i = 0; i < 10 && !oracle_has_recovered(sim); i++)
+            sim_run_until(sim, sim->now_ms + 100);
+    }
     if (c.membership == BY_ACCIDENT)
         oracle_expect_acks_kept(sim);
     else

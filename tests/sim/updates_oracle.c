@@ -380,7 +380,9 @@ static void sum_up(const struct look *l)
     bool is_scaled = !spec_is_global(spec) && cells != spec->replicas;
     bool are_too_many =
         (double)failed > updates_config(l->svc->o)->max_failure_ratio * (double)cells;
-    note(&b->is_flawless, !is_scaled && serving == cells && others == 0 && failed == 0);
+    bool fits_nowhere = spec_is_global(spec) && cells == 0;
+    note(&b->is_flawless,
+         !is_scaled && !fits_nowhere && serving == cells && others == 0 && failed == 0);
     note(&b->has_failed_too_often, are_too_many && !is_scaled);
     note(&b->may_have_failed_too_often, is_scaled ? failed > 0 : are_too_many);
     shift(b->newest_ns, l->newest_made_ns);
