@@ -121,7 +121,10 @@ class Furnished:
         for kind in LISTS if self._ours else ():
             for key, one in now[kind].items():
                 if one != self._ours[kind].get(key) and not self._stays(kind, key, one):
-                    self.must("DELETE", f"/{kind}/{key}?force=1&v=1")
+                    answer = wire.ask(self.sockets["h1"], "DELETE", f"/{kind}/{key}?force=1&v=1")
+                    # The leader collects old versions, NAME@N, by itself.
+                    is_old = kind in ("secrets", "configs") and "@" in one["Spec"]["Name"]
+                    assert answer.status < 400 or (is_old and answer.status == 404), (kind, one, answer)
         self._furnish()
         if not has_turn:
             self._begin_turn()
