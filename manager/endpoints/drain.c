@@ -8,8 +8,9 @@
  * A kernel leads on while its agent is restarted or looks for a new leader: so an agent without a
  * session is waited for, too, until the store says that it is down.
  *
- * Who does not say so within ENDPOINTS_DRAIN_MS is not waited for again for ENDPOINTS_LATE_MS. He
- * is named, as is who was lost a moment ago: in the log, and by endpoints_lagged(). */
+ * Who does not say so within ENDPOINTS_DRAIN_MS is not waited for again for ENDPOINTS_LATE_MS, or
+ * the first time until he has caught up. He is named, as is who was lost a moment ago: in the log,
+ * and by endpoints_lagged(). */
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/endpoints/readers.h"
@@ -146,9 +147,20 @@ static uint64_t lowest(const struct endpoints *e, struct net_table *t)
     return t->lowest;
 }
 
+static void excuse_if_caught_up(struct endpoints *e, struct reader *rd)
+{
+    uint64_t now = loop_now_ms(e->loop);
+    if (rd->late_until_ms <= now || rd->excused_until_ms > now || rd->set < rd->table->last)
+        return;
+    rd->late_until_ms = 0;
+    rd->excused_until_ms = now + ENDPOINTS_LATE_MS;
+    drains_look_soon(e); /* the lowest may be another */
+}
+
 void drains_on_set(struct endpoints *e, struct reader *rd, uint64_t before)
 {
     struct net_table *t = rd->table;
+    excuse_if_caught_up(e, rd);
     if (list_empty(&e->waiting) || before > t->lowest)
         return;
     if (t->n_lowest > 1)

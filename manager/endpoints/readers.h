@@ -14,8 +14,9 @@
 /* A task that starts again where the last one ended shall find its network still there. */
 #define ENDPOINTS_LINGER_MS 1000
 
-/* For so long nobody waits again for who made others wait too long. What it says meanwhile does not
- * count: it may be always behind, and would hold up each task of an update. */
+/* For so long nobody waits again for who made others wait too long. Once in that time it is excused
+ * when it has caught up: its host stood still for a moment, and clients come by it as before. Not
+ * twice: it may be always behind, and would hold up each task of an update. */
 #define ENDPOINTS_LATE_MS 30000
 
 /* What an agent said, when its session began, that it has of a network. */
@@ -64,6 +65,7 @@ struct reader {
     uint64_t set_version, set_checksum;
     bool is_blank;          /* nothing: it leads nowhere */
     uint64_t late_until_ms; /* it kept a task from stopping for too long: not waited for before */
+    uint64_t excused_until_ms; /* it caught up and was waited for again: not once more before */
 };
 
 /* An object to look at again. */

@@ -70,29 +70,47 @@ START_TEST(who_says_nothing_is_waited_for_once_and_named)
 }
 END_TEST
 
-START_TEST(who_is_always_behind_holds_up_one_task_in_half_a_minute)
+/* Wants the task of that agent stopped; true if the drain is over `ms` later. */
+static bool drains_within(size_t agent, uint64_t ms)
 {
-    begin_with_tasks(3);
-    struct agent *slow = &agents[2];
-    slow->silent = true;
-    given_desired(g, task, TASK_STATE__SHUTDOWN);
-    ck_assert(!endpoints_may_stop(ep, task));
-    pass_ms(ENDPOINTS_DRAIN_MS + 10);
-    ck_assert_uint_eq(n_drained, 1);
-    say_set(slow, known_by(slow, net)); /* what it was waited for, too late */
+    struct id id = store_tasks_on(g->store, agents[agent].node)->id;
+    given_desired(g, id, TASK_STATE__SHUTDOWN);
+    ck_assert(!endpoints_may_stop(ep, id));
+    pass_ms(ms);
+    return endpoints_may_stop(ep, id);
+}
 
-    struct id next = store_tasks_on(g->store, agents[1].node)->id;
-    given_desired(g, next, TASK_STATE__SHUTDOWN);
-    ck_assert(!endpoints_may_stop(ep, next));
-    pass_ms(10);
-    ck_assert_uint_eq(n_drained, 2);
+START_TEST(who_was_late_once_is_waited_for_again_when_it_has_caught_up)
+{
+    begin_with_tasks(4);
+    struct agent *slow = &agents[3];
+    slow->silent = true;
+    ck_assert(drains_within(0, ENDPOINTS_DRAIN_MS + 10));
+    ck_assert(drains_within(1, 10));
+    say_set(slow, known_by(slow, net));
+
+    ck_assert(!drains_within(2, 100));
+    slow->silent = false;
+    pass_ms(2);
+    ck_assert_uint_eq(n_drained, 3);
+    ck_assert_ptr_null(endpoints_lagged(ep, drained[2]));
+    end();
+}
+END_TEST
+
+START_TEST(who_is_always_behind_holds_up_two_tasks_in_half_a_minute)
+{
+    begin_with_tasks(4);
+    struct agent *slow = &agents[3];
+    slow->silent = true;
+    for (size_t i = 0; i < 2; i++) {
+        ck_assert(drains_within(i, ENDPOINTS_DRAIN_MS + 10));
+        say_set(slow, known_by(slow, net)); /* what it was waited for, too late */
+    }
+    ck_assert(drains_within(2, 10));
 
     pass_ms(30000);
-    next = store_tasks_on(g->store, slow->node)->id;
-    given_desired(g, next, TASK_STATE__SHUTDOWN);
-    ck_assert(!endpoints_may_stop(ep, next));
-    pass_ms(100);
-    ck_assert_uint_eq(n_drained, 2);
+    ck_assert(!drains_within(3, 100));
     end();
 }
 END_TEST
@@ -306,7 +324,8 @@ END_TEST
 UNIT_MAIN("manager/endpoints/drain", a_failing_task_is_taken_out_though_nobody_wants_it_stopped,
           a_task_may_stop_when_every_agent_has_taken_it_out,
           it_takes_milliseconds_where_agents_answer, who_says_nothing_is_waited_for_once_and_named,
-          who_is_always_behind_holds_up_one_task_in_half_a_minute,
+          who_was_late_once_is_waited_for_again_when_it_has_caught_up,
+          who_is_always_behind_holds_up_two_tasks_in_half_a_minute,
           an_agent_that_is_restarted_is_waited_for,
           one_that_is_down_is_not_and_is_named_while_that_is_news,
           a_new_leader_waits_for_those_who_have_yet_to_come, but_not_for_who_is_down,
