@@ -186,7 +186,7 @@ static void begin_connecting(struct attachment *a)
     j->job.done = on_attached;
     j->attachment = a;
     j->interfaces = xcalloc(a->container.n + 1, sizeof(*j->interfaces));
-    overlay_submit(a->overlay, &j->job);
+    overlay_submit(a->overlay, &j->job, "connecting a container");
 }
 
 /* ---------------------------------------------------------------- waiting */
@@ -389,7 +389,7 @@ void attach_settle_soon(struct overlay *o)
     struct settle_job *j = xcalloc(1, sizeof(*j));
     j->job.run = run_settle;
     j->job.done = on_settled;
-    overlay_submit(o, &j->job);
+    overlay_submit(o, &j->job, "ending the flows of tasks that are gone");
 }
 
 void attach_on_settle(struct timer *t)
@@ -417,7 +417,7 @@ static void detach(struct overlay *o, const char *container_id, overlay_done_cb 
     j->id = xstrdup(container_id);
     j->cb = cb;
     j->arg = arg;
-    overlay_submit(o, &j->job);
+    overlay_submit(o, &j->job, "disconnecting a container");
     if (a == NULL)
         return;
     leave_networks(a); /* behind it: the last one takes the network down */
@@ -459,7 +459,7 @@ void overlay_part(struct overlay *o, const char *container_id, struct id network
                              .network = network,
                              .cb = cb,
                              .arg = arg};
-    overlay_submit(o, &j->job);
+    overlay_submit(o, &j->job, "taking a container off a network");
     for (size_t i = 0; a != NULL && i < a->container.n; i++) {
         if (!id_equal(a->container.places[i].network, network))
             continue;
@@ -493,7 +493,7 @@ void overlay_sweep(struct overlay *o)
     struct overlay_job *j = xcalloc(1, sizeof(*j));
     j->run = run_sweep;
     j->done = on_swept;
-    overlay_submit(o, j);
+    overlay_submit(o, j, "removing what nobody uses");
 }
 
 struct look_job {
@@ -520,7 +520,7 @@ void overlay_look_again(struct overlay *o, const char *container_id)
 {
     struct look_job *j = xcalloc(1, sizeof(*j));
     *j = (struct look_job){{.run = run_look, .done = on_looked}, xstrdup(container_id)};
-    overlay_submit(o, &j->job);
+    overlay_submit(o, &j->job, "checking a container's interface");
 }
 
 /* Clients come in by the ingress network, and nobody gets out. */

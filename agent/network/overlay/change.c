@@ -92,7 +92,7 @@ void overlay_look_at_ports(struct overlay *o)
 {
     struct overlay_job *j = xcalloc(1, sizeof(*j));
     *j = (struct overlay_job){.run = run_ports, .done = on_ports};
-    overlay_submit(o, j);
+    overlay_submit(o, j, "opening published ports");
 }
 
 static void on_changed(struct overlay *o, struct overlay_job *job)
@@ -279,7 +279,7 @@ void change_flush(struct known_network *n)
         if (c->has_new_head || c->is_all)
             add_head(j, n);
     }
-    n->change_job = overlay_submit(n->overlay, &j->job);
+    n->change_job = overlay_submit(n->overlay, &j->job, "a change of a network's endpoints");
     if (c->has_new_service)
         n->services_job = n->change_job;
     n->has_next = false;
@@ -316,7 +316,7 @@ void change_on_check(struct timer *t)
         j->job.run = run_check;
         o->n_checks++;
         has_vxlan |= !n->is_local;
-        overlay_submit(o, &j->job);
+        overlay_submit(o, &j->job, "checking a network");
     }
     if (!has_vxlan) /* containers are kept from the others' VXLAN port all the same */
         overlay_set_port(o, o->port);
@@ -393,5 +393,5 @@ void overlay_verify(struct overlay *o, const NetworkVerify *q)
         add_all(j->all, n);
         add_head(j->all, n);
     }
-    overlay_submit(o, &j->job);
+    overlay_submit(o, &j->job, "verifying a network");
 }

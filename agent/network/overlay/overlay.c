@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <uv.h>
 
 #include "agent/network/host_watch.h"
 #include "agent/network/nft.h"
@@ -19,12 +20,14 @@
 #include "common/mem.h"
 
 #define SAVE_MS 1000 /* between writes of a table, and a ms more for each KiB of it */
+#define SLOW_MS 1000 /* for one job, where milliseconds are usual: five such outlast a drain */
 
 /* ---------------------------------------------------------------- jobs */
 
-uint64_t overlay_submit(struct overlay *o, struct overlay_job *j)
+uint64_t overlay_submit(struct overlay *o, struct overlay_job *j, const char *what)
 {
     j->number = ++o->n_submitted;
+    j->what = what;
     serial_submit(o->thread, &j->base);
     return j->number;
 }
@@ -32,8 +35,15 @@ uint64_t overlay_submit(struct overlay *o, struct overlay_job *j)
 static void on_run(void *arg, struct list *jobs) /* on the thread */
 {
     struct overlay *o = arg;
-    LIST_FOR_EACH(j, jobs, struct overlay_job, base.link)
+    LIST_FOR_EACH(j, jobs, struct overlay_job, base.link) {
+        uint64_t began_ns = uv_hrtime();
         j->rv = j->run(o->fabric, j, &j->e);
+        double took_ms = (double)(uv_hrtime() - began_ns) / 1e6;
+        if (took_ms >= SLOW_MS)
+            log_warn("overlay: %s took %.1f s, in which this host followed no change of any "
+                     "network -> see what keeps its CPUs or its kernel's network busy",
+                     j->what, took_ms / 1000);
+    }
 }
 
 static void on_done(void *arg, struct serial_job *base)
@@ -151,7 +161,7 @@ void overlay_network_leave(struct overlay *o, struct id id)
     log_info("network %s: not needed on this host any more", n->table->head.name);
     struct remove_job *j = xcalloc(1, sizeof(*j));
     *j = (struct remove_job){.job = {.run = run_remove, .done = on_removed}, .network_id = id};
-    overlay_submit(o, &j->job);
+    overlay_submit(o, &j->job, "removing a network");
     n->is_large = false;
     n->is_broken = false;
     forget_if_unwanted(n);
@@ -329,7 +339,7 @@ void overlay_set_port(struct overlay *o, uint16_t port)
     o->port = port;
     struct port_job *j = xcalloc(1, sizeof(*j));
     *j = (struct port_job){.job = {.run = run_port, .done = on_port}, .port = port};
-    overlay_submit(o, &j->job);
+    overlay_submit(o, &j->job, "guarding the VXLAN port");
 }
 
 void overlay_clear(struct overlay *o)

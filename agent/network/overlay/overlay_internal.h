@@ -123,13 +123,14 @@ struct attachment {
 struct overlay_job {
     struct serial_job base;
     uint64_t number;
+    const char *what;
     int (*run)(struct fabric *f, struct overlay_job *j, struct err *e); /* on the thread */
     void (*done)(struct overlay *o, struct overlay_job *j);             /* on the loop; frees it */
     int rv;
     struct err e;
 };
-/* Takes the job; gives its number. */
-uint64_t overlay_submit(struct overlay *o, struct overlay_job *j);
+/* Takes the job; gives its number. `what` is a literal, for the log if it takes long. */
+uint64_t overlay_submit(struct overlay *o, struct overlay_job *j, const char *what);
 
 /* ---- overlay.c ---- */
 

@@ -195,7 +195,7 @@ static void submit(struct overlay *o)
         j->plan.hosts[j->plan.n_hosts++] = h->at;
     s->is_new = false;
     s->is_open = true;
-    overlay_submit(o, &j->job);
+    overlay_submit(o, &j->job, "setting keys");
 }
 
 void sealed_submit(struct overlay *o)
@@ -214,6 +214,6 @@ void sealed_check(struct overlay *o)
         j->job.done = on_done;
         o->sealed.is_open = false;
         o->sealed.is_new = true;
-        overlay_submit(o, &j->job);
+        overlay_submit(o, &j->job, "removing keys");
     }
 }

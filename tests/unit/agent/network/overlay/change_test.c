@@ -1,5 +1,6 @@
 /* change_test.c - tests agent/network/overlay/change.c: what becomes of changes that were on their
  * way when the network's last container went. */
+#include "tests/lib/log_count.h"
 #include "tests/unit/agent/network/overlay/rig.h"
 
 /* Its last task is over and the next one comes while the kernel is busy. */
@@ -50,6 +51,21 @@ START_TEST(what_is_refused_for_a_network_that_ends_here_keeps_nobody_waiting)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/change",
+START_TEST(a_slow_kernel_is_told_of)
+{
+    given_container();
+    stalls_ms = 1050;
+    leader_task(&leader, 13, 1, THERE, 7);
+    log_count_begin();
+    take(DIFFERENCE);
+    loop_manual_run_deferred(loop);
+    ck_assert_uint_eq(log_count_end(), 1);
+    stalls_ms = 0;
+    ck_assert_uint_eq(set_version, leader.version);
+    done();
+}
+END_TEST
+
+UNIT_MAIN("agent/network/overlay/change", a_slow_kernel_is_told_of,
           what_was_on_its_way_for_a_forgotten_network_says_nothing_of_the_next,
           what_is_refused_for_a_network_that_ends_here_keeps_nobody_waiting)

@@ -7,6 +7,8 @@
 #ifndef TESTS_UNIT_AGENT_NETWORK_OVERLAY_KERNEL_H
 #define TESTS_UNIT_AGENT_NETWORK_OVERLAY_KERNEL_H
 
+#include <uv.h>
+
 #include "agent/network/host_watch.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/device.h"
@@ -24,11 +26,12 @@
 #include "tests/lib/unit.h"
 
 static struct buf story;
-static bool refuses;     /* every change */
-static bool has_lost;    /* containers' ways to services, until they are set again */
-static size_t n_rows;    /* as device_sync() was told */
-static bool only_added;  /* it was device_rows_add() */
-static uint32_t left[4]; /* VNIs that an earlier swarmd has left */
+static bool refuses;       /* every change */
+static unsigned stalls_ms; /* in setting rows */
+static bool has_lost;      /* containers' ways to services, until they are set again */
+static size_t n_rows;      /* as device_sync() was told */
+static bool only_added;    /* it was device_rows_add() */
+static uint32_t left[4];   /* VNIs that an earlier swarmd has left */
 static size_t n_left;
 static const char *left_services[] = {"10.0.1.2", "10.0.1.99"};
 static size_t n_left_services;   /* of those */
@@ -176,6 +179,7 @@ int device_rows_set(struct rtnl *r, const struct device *d, const struct device_
                     struct err *e)
 {
     (void)r, (void)d;
+    uv_sleep(stalls_ms);
     for (size_t i = 0; i < n && !refuses; i++)
         buf_addf(&story, "%s %s at %s; ", rows[i].mac[0] == WAY_BACK_NODE >> 8 ? "node" : "row",
                  ip_text(rows[i].v4).s, ip_text(rows[i].host).s);
