@@ -330,9 +330,9 @@ static bool parse_options(struct options *o, int argc, char **argv)
     }
     o->jobs = (unsigned)jobs;
     bool has_tasks = o->sim.jobs || o->sim.updates;
-    if (has_tasks && !o->sim.verbose)
-        log_set_level(LOG_ERROR); /* else a line for each task */
     o->sim.managers = o->sim.fsm == &store_fsm && !o->bare && !o->sim.plain && o->schedule == NULL;
+    if (o->sim.managers && !o->sim.verbose)
+        log_set_level(LOG_ERROR); /* else some ninety lines for each seed */
     return optind == argc && (o->sim.managers || !has_tasks);
 }
 
