@@ -166,6 +166,29 @@ def test_an_update_and_who_waits_for_it_live_through_a_loss_of_quorum(swarm):
             swarm.daemon(host, "start")
 
 
+def test_a_swarmd_whose_disk_is_behind_its_kernel_leads_no_client_to_tasks_that_are_gone(swarm):
+    """As when it was killed within a second of a change; and there is no leader to tell it better."""
+    tables = f"{swarm.dir}/h3/data/network/overlay"
+    swarm.exec("h3", "cp", "-a", tables, "/tmp/older")
+    with in_an_update(swarm, "h1", "--update-delay", "100ms", "--update-parallelism", "2"):
+        pass
+    assert node_id(swarm, "h3") in nodes_of(swarm, "h1", "web")
+    for host in HOSTS:
+        kill_daemons(swarm, host)
+    swarm.exec("h3", "sh", "-c", f"cp /tmp/older/*.table {tables}")
+    try:
+        with Load(network_of(swarm, "registry"), 500, 8080, [swarm.ip(h) for h in HOSTS]) as outside:
+            swarm.daemon("h3", "start")
+            sent = outside.tell()["sent"]
+            wait_until(lambda: outside.tell()["sent"] >= sent + 1000, 20, "clients are not held up")
+            told = outside.finish()
+    finally:
+        for host in others("h3"):
+            swarm.daemon(host, "start")
+    assert (told["failed"], told["answered"]) == (0, told["sent"]), told
+    wait_until(lambda: swarm.swarm("h1", "net", "verify", check=False).returncode == 0, PATIENCE_S)
+
+
 def test_a_host_dies_in_an_update_and_is_named_by_the_task_that_waited_for_it(swarm):
     host = the_leader(swarm)
     dead = others(host)[0]

@@ -366,6 +366,7 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_
     g->netns_fd = fcntl(c->netns_fd, F_DUPFD_CLOEXEC, 0);
     g->seats = xcalloc(c->n + 1, sizeof(*g->seats));
     g->n = c->n;
+    g->was_connected = c->was_connected;
     map_sets(&f->guests, g->id, g);
     if (rv == 0 && g->netns_fd < 0)
         rv = err_errno(e, errno, "the container's network namespace");

@@ -463,6 +463,13 @@ int ingress_settle(struct ingress *g, uint64_t *ret_wait_ms, struct err *e)
 
 /* --- comparing ------------------------------------------------------------------------------- */
 
+bool ingress_leads_to_others(struct ingress *g, const struct ingress_service *services, size_t n)
+{
+    struct err ignored;
+    bool has_them = true;
+    return ingress_table_has_tasks(g->nft, services, n, &has_them, &ignored) == 0 && !has_them;
+}
+
 static bool is_at(const struct held_port *h, const struct ip *at, size_t n)
 {
     bool same = h->n == n;

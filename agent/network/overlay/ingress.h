@@ -65,6 +65,9 @@ struct ingress_place {
  * whatever is there. Established flows go on in any case. */
 int ingress_set(struct ingress *g, const struct ingress_place *place,
                 const struct ingress_service *services, size_t n, struct err *e);
+/* Before the first ingress_set(): true if an earlier swarmd has left rules, and their tasks are not
+ * those of these services. What cannot be read counts as not there. */
+bool ingress_leads_to_others(struct ingress *g, const struct ingress_service *services, size_t n);
 /* There is no ingress network here any more: nothing is published. */
 int ingress_close(struct ingress *g, struct err *e);
 

@@ -465,3 +465,26 @@ int ingress_table_read(struct nft *n, uint64_t *ret_sum, size_t *ret_rules, stru
     }
     return rv;
 }
+
+static void on_task(void *arg, const struct nft_entry *en)
+{
+    if (en->value != NULL)
+        *(uint64_t *)arg += hash_of_task(0, en->value, en->value_bytes);
+}
+
+int ingress_table_has_tasks(struct nft *n, const struct ingress_service *services,
+                            size_t n_services, bool *ret, struct err *e)
+{
+    const struct nft_set *set = &sets[TASKS4];
+    uint64_t want = 0, have = 0;
+    int rv = ERR_CONFLICT;
+    for (int tries = 0; rv == ERR_CONFLICT && tries < READ_TRIES; tries++) {
+        have = 0;
+        rv = nft_read_set(n, set->name, on_task, &have, e);
+    }
+    for (const struct ingress_service *s = services; s < services + n_services; s++)
+        for (size_t i = 0; s->n_ports > 0 && i < s->n_tasks; i++)
+            want += hash_of_task(0, s->tasks4[i].b, set->value_bytes);
+    *ret = have == want;
+    return rv;
+}

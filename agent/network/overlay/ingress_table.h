@@ -106,5 +106,8 @@ void ingress_table_remove_port(struct nft_tx *tx, const struct ingress_port *p,
 /* What is in force: the sum of all elements, and the number of rules. ERR_NOT_FOUND, ERR_LIMIT: not
  * what we have written. */
 int ingress_table_read(struct nft *n, uint64_t *ret_sum, size_t *ret_rules, struct err *e);
+/* Are the tasks in force those of these services, in whatever slots? ERR_NOT_FOUND: no table. */
+int ingress_table_has_tasks(struct nft *n, const struct ingress_service *services,
+                            size_t n_services, bool *ret, struct err *e);
 
 #endif

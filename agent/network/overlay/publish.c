@@ -29,6 +29,8 @@ int publish_seat(struct seat *s, int home_fd, struct err *e)
                                .n_ports = of != NULL ? of->n_ports : 0};
     if (of == NULL && s->open > CLOSED)
         return 0; /* its service was removed, and it is about to end: it keeps what it has */
+    if (of == NULL && s->wire->only_adds && s->guest->was_connected)
+        return 0; /* so does one that is younger than the table from the disk */
     int rv = way_back_ensure(s->guest->netns_fd, home_fd, &w, e);
     s->open = rv == 0 ? sum_of(of) : NOT_ASKED;
     return rv;
@@ -97,12 +99,24 @@ static int set(struct ingress *g, const struct wire *w, const struct list_of_ser
     return ingress_set(g, &place, l->v, l->n, e);
 }
 
-static int set_all(struct ingress *g, const struct wire *w, struct err *e)
+/* A table from the disk may name tasks that were drained since, and lack their successors: where
+ * the kernel leads to others, it leads on until the leader speaks. */
+static int set_all(struct ingress *g, struct wire *w, struct err *e)
 {
     CLEANUP(services_done) struct list_of_services l = {0};
     const struct fabric_service *s;
     for (size_t it = 0; (s = map_next(&w->services, &it, NULL, NULL)) != NULL;)
         add_service(&l, w, s);
+    w->is_inherited = w->is_inherited && w->only_adds && ingress_leads_to_others(g, l.v, l.n);
+    return w->is_inherited ? 0 : set(g, w, &l, e);
+}
+
+static int set_changed(struct ingress *g, const struct wire *w, const struct fabric_change *c,
+                       struct err *e)
+{
+    CLEANUP(services_done) struct list_of_services l = {0};
+    for (size_t i = 0; i < c->n_services; i++)
+        add_service(&l, w, &c->services[i]);
     return set(g, w, &l, e);
 }
 
@@ -126,13 +140,10 @@ static int let_in(struct ingress *g, struct wire *w, const struct fabric_change 
     if (w->spec.home == NULL)
         return publish_end(g, w, e);
     if (!w->is_published) {
-        w->is_published = true;
+        w->is_published = w->is_inherited = true;
         return set_all(g, w, e);
     }
-    CLEANUP(services_done) struct list_of_services l = {0};
-    for (size_t i = 0; i < c->n_services; i++)
-        add_service(&l, w, &c->services[i]);
-    int rv = set(g, w, &l, e);
+    int rv = w->is_inherited ? set_all(g, w, e) : set_changed(g, w, c, e);
     if (rv == 0) { /* after nobody is led to them any more */
         reset_lost(g, w, c);
         ingress_reset(g, news->gone, news->n_gone, false);
@@ -152,7 +163,7 @@ int publish_end(struct ingress *g, struct wire *w, struct err *e)
 {
     if (!w->is_published)
         return 0;
-    w->is_published = false;
+    w->is_published = w->is_inherited = false;
     return ingress_close(g, e);
 }
 
@@ -161,6 +172,8 @@ int publish_check(struct ingress *g, struct wire *w, struct err *e)
     struct ifname bridge = ifname_bridge(w->spec.vni);
     const struct ingress_place place = {bridge.s, wire_has_ipv6(w)};
     bool intact = true;
+    if (w->is_inherited)
+        return set_all(g, w, e);
     int rv = w->is_published ? ingress_check(g, &place, &intact, e) : 0;
     if (rv < 0 || intact)
         return rv;

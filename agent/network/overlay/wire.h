@@ -20,7 +20,8 @@ struct wire {
     struct map hosts;       /* struct place, by address number: tasks on other hosts, and these */
     bool has_stranger;      /* among them is one that cannot be reached, which was told */
     struct numbers nodes;   /* on the ingress network */
-    bool is_published;      /* publish.h */
+    bool is_published;      /* publish.h ... */
+    bool is_inherited;      /* ... by the rules that an earlier swarmd has left */
     struct map services;    /* struct fabric_service, by VIP number */
     struct numbers gone[2]; /* tasks' no more, their flows are reset; the younger half first */
     bool is_doubted;        /* a change of its rows has failed */
@@ -42,6 +43,7 @@ struct guest {
     struct balancer *balancer;
     struct seat *seats;
     size_t n;
+    bool was_connected; /* by an earlier swarmd */
 };
 
 /* Its place on one network. */

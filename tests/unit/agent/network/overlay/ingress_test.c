@@ -544,6 +544,9 @@ START_TEST(another_agent_goes_on_without_a_cut)
     const struct ingress_options opt = {.state_dir = m.dir, .containers = "swarm0"};
     enter(m.w.host[0].ns);
     OK(ingress_open(&m.ingress[0], &opt, &e));
+    struct ingress_service s = {.n_ports = 1, .tasks4 = &m.task[0].box.m.v4.ip, .n_tasks = 1};
+    ck_assert(!ingress_leads_to_others(m.ingress[0], &s, 1));
+    ck_assert(ingress_leads_to_others(m.ingress[0], &s, 0));
     enter(m.w.wire_ns);
     then_seen(&m, m.w.host[CLIENT].ns, node_ip(&m, 0), node_ip(&m, CLIENT));
     publish_all(&m);
@@ -553,6 +556,7 @@ START_TEST(another_agent_goes_on_without_a_cut)
 
     enter(m.w.host[0].ns);
     OK(ingress_close(m.ingress[0], &e));
+    ck_assert(!ingress_leads_to_others(m.ingress[0], &s, 1));
     enter(m.w.wire_ns);
     ck_assert_int_eq(try_bind(&m, AF_INET, 8080), 0);
     mesh_end(&m);

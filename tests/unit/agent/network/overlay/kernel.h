@@ -345,6 +345,7 @@ struct ingress {
 
 static size_t n_settled;        /* how often clients of some were told */
 static uint64_t settle_wait_ms; /* that is put off */
+static bool leads_to_others;    /* what an earlier swarmd has left */
 
 int ingress_open(struct ingress **ret, const struct ingress_options *opt, struct err *e)
 {
@@ -374,6 +375,12 @@ int ingress_set(struct ingress *g, const struct ingress_place *place,
     g->is_set = g->is_set || !refuses;
     has_lost = has_lost && (refuses || n == 0);
     return refuse_if_told(e);
+}
+
+bool ingress_leads_to_others(struct ingress *g, const struct ingress_service *services, size_t n)
+{
+    (void)g, (void)services, (void)n;
+    return leads_to_others;
 }
 
 int ingress_close(struct ingress *g, struct err *e)

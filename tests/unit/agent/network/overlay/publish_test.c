@@ -221,8 +221,47 @@ START_TEST(swarmd_lets_clients_in_again_without_a_manager)
 }
 END_TEST
 
+/* The kernel has a task at 10.0.1.7, in c1, of which the disk knows nothing. */
+static void given_older_disk(void)
+{
+    struct attached a;
+    given_ingress();
+    take(FULL);
+    loop_manual_run_deferred(loop);
+    close_overlay();
+    buf_done(&story);
+    leads_to_others = true;
+    open_overlay();
+    attach_again("c1", 7, &a);
+    then_story("up 4097 from 192.168.0.201; home is 10.0.1.9/24; eth1 of c1 is 10.0.1.7/24; ");
+}
+
+START_TEST(a_kernel_that_knows_more_than_the_disk_leads_on_until_the_leader_speaks)
+{
+    given_older_disk();
+    leader_task(&leader, 13, 1, HERE, 7);
+    leader_remove(&leader, 12);
+    take(DIFFERENCE);
+    loop_manual_run_deferred(loop);
+    ck_assert_ptr_nonnull(strstr(buf_str(&story), "answers by eth1 at 80; publish 8080:80 > "
+                                                  "10.0.1.5 10.0.1.7; clients of 10.0.1.6 reset"));
+    done();
+}
+END_TEST
+
+START_TEST(or_for_half_a_minute)
+{
+    given_older_disk();
+    loop_manual_advance(loop, 60000);
+    ck_assert_ptr_nonnull(strstr(buf_str(&story), "publish 8080:80 > 10.0.1.5 10.0.1.6; "));
+    done();
+}
+END_TEST
+
 UNIT_MAIN("agent/network/overlay/publish", clients_are_let_in_where_no_container_is,
-          clients_of_a_lost_host_are_told, clients_hear_of_many_tasks_that_end_together,
+          a_kernel_that_knows_more_than_the_disk_leads_on_until_the_leader_speaks,
+          or_for_half_a_minute, clients_of_a_lost_host_are_told,
+          clients_hear_of_many_tasks_that_end_together,
           what_was_put_off_is_done_without_another_change,
           a_lost_node_s_tasks_are_known_by_the_node, a_task_is_reached_at_what_is_published_of_it,
           a_task_whose_service_was_removed_keeps_its_ports_until_it_ends,
