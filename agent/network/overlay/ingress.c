@@ -467,7 +467,9 @@ bool ingress_leads_to_others(struct ingress *g, const struct ingress_service *se
 {
     struct err ignored;
     bool has_them = true;
-    return ingress_table_has_tasks(g->nft, services, n, &has_them, &ignored) == 0 && !has_them;
+    size_t rules = 0; /* `nft flush table` leaves the sets */
+    return nft_read_rules(g->nft, &rules, &ignored) == 0 && rules > 0 &&
+           ingress_table_has_tasks(g->nft, services, n, &has_them, &ignored) == 0 && !has_them;
 }
 
 static bool is_at(const struct held_port *h, const struct ip *at, size_t n)

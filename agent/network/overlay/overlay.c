@@ -266,7 +266,7 @@ int overlay_take(struct overlay *o, const Endpoints *m, struct err *e)
         n->is_local = n->table->head.network->local;
         set_local(o, own_host_now(o, n->table, &c));
         sealed_look(n, &c);
-        n->is_from_disk = false;
+        n->is_from_disk = n->is_from_disk && m->more;
         sealed_submit(o);
         if (!set_home(n))
             change_submit(n, &c);
@@ -293,6 +293,8 @@ EndpointsSet *const *overlay_endpoints(struct overlay *o, size_t *ret_n)
         ++*ret_n;
         if (n->table->head.network->encrypted && (o->sealed.n_keys == 0 || n->is_from_disk))
             continue; /* of no version: it has to be told all, for the keys come with it */
+        if (n->table->head.network->ingress && n->is_from_disk)
+            continue; /* so here: published ports may lead elsewhere than the disk says */
         s->version = n->set_version;
         s->checksum = n->set_checksum;
     }

@@ -23,16 +23,17 @@ static uint64_t sum_of(const struct fabric_service *s)
 int publish_seat(struct seat *s, int home_fd, struct err *e)
 {
     const struct fabric_service *of = wire_service_of(s->wire, s->member.number);
+    bool is_newer_than_disk =
+        s->wire->only_adds && s->guest->was_connected && (of == NULL || s->wire->is_inherited);
     const struct way_back w = {.ifname = s->member.ifname,
                                .has_ipv6 = !ip_is_none(s->member.v6.ip),
                                .ports = of != NULL ? of->ports : NULL,
-                               .n_ports = of != NULL ? of->n_ports : 0};
+                               .n_ports = of != NULL ? of->n_ports : 0,
+                               .keeps_rules = is_newer_than_disk};
     if (of == NULL && s->open > CLOSED)
         return 0; /* its service was removed, and it is about to end: it keeps what it has */
-    if (of == NULL && s->wire->only_adds && s->guest->was_connected)
-        return 0; /* so does one that is younger than the table from the disk */
     int rv = way_back_ensure(s->guest->netns_fd, home_fd, &w, e);
-    s->open = rv == 0 ? sum_of(of) : NOT_ASKED;
+    s->open = rv == 0 && !w.keeps_rules ? sum_of(of) : NOT_ASKED;
     return rv;
 }
 

@@ -374,8 +374,10 @@ static int ensure_rules(const struct inside *in, const struct way_back *b, struc
         if (is_source(&in->sources, i, ifname))
             want += hash_of(&k, in->sources.v[i].cidr.ip.b);
     }
-    if (nft_read_rules(in->nft, &rules, NULL) == 0 && rules == RULES &&
-        nft_read_set(in->nft, SOURCES, on_entry, &have, NULL) == 0 &&
+    bool has_rules = nft_read_rules(in->nft, &rules, NULL) == 0 && rules == RULES;
+    if (has_rules && b->keeps_rules)
+        return 0;
+    if (has_rules && nft_read_set(in->nft, SOURCES, on_entry, &have, NULL) == 0 &&
         nft_read_set(in->nft, OPEN, on_open, &have, NULL) == 0 && have == want)
         return 0;
     struct writer w = {.tx = nft_tx_begin(in->nft), .ifname = ifname};

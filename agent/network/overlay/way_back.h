@@ -62,6 +62,7 @@ struct way_back {
     bool has_ipv6;
     const struct ingress_port *ports; /* published ones: nodes reach it there, and nowhere else */
     size_t n_ports;
+    bool keeps_rules; /* if it has them: they may be newer than `ports` */
 };
 
 /* Makes it what it should be, or leaves it: to be asked again when the container has got another

@@ -492,7 +492,7 @@ int way_back_ensure(int netns_fd, int home_fd, const struct way_back *w, struct 
     for (size_t i = 0; i < w->n_ports && !refuses; i++)
         buf_addf(&story, " at %u", w->ports[i].to);
     if (!refuses)
-        buf_adds(&story, "; ");
+        buf_adds(&story, w->keeps_rules ? " or as before; " : "; ");
     return refuse_if_told(e);
 }
 

@@ -233,7 +233,10 @@ static void given_older_disk(void)
     leads_to_others = true;
     open_overlay();
     attach_again("c1", 7, &a);
-    then_story("up 4097 from 192.168.0.201; home is 10.0.1.9/24; eth1 of c1 is 10.0.1.7/24; ");
+    then_story("up 4097 from 192.168.0.201; home is 10.0.1.9/24; eth1 of c1 is 10.0.1.7/24; "
+               "answers by eth1 or as before; ");
+    size_t n;
+    ck_assert_uint_eq(overlay_endpoints(overlay, &n)[0]->version, 0); /* it wants to hear all */
 }
 
 START_TEST(a_kernel_that_knows_more_than_the_disk_leads_on_until_the_leader_speaks)
