@@ -238,6 +238,13 @@ void drains_look(struct endpoints *e)
 
 /* ---------------------------------------------------------------- who lags */
 
+static void mark_late(struct reader *rd, uint64_t now_ms)
+{
+    rd->late_until_ms = now_ms + ENDPOINTS_LATE_MS;
+    if (rd->excused_until_ms > now_ms) /* the second time: it sits all of it out */
+        rd->excused_until_ms = rd->late_until_ms;
+}
+
 /* Marks those who have not taken the task out as late. Nobody waits for them any more: for the next
  * task of the table there is nobody left to mark. */
 static void give_up(struct endpoints *e, struct drain *d)
@@ -249,7 +256,7 @@ static void give_up(struct endpoints *e, struct drain *d)
         r->table->passes_over = true;
         LIST_FOR_EACH(rd, &r->table->readers, struct reader, of_table)
             if (is_waited_for(e, rd) && rd->set < net_table_place(r))
-                rd->late_until_ms = loop_now_ms(e->loop) + ENDPOINTS_LATE_MS;
+                mark_late(rd, loop_now_ms(e->loop));
     }
     finish(e, d);
 }

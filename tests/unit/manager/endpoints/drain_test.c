@@ -108,8 +108,16 @@ START_TEST(who_is_always_behind_holds_up_two_tasks_in_half_a_minute)
         say_set(slow, known_by(slow, net)); /* what it was waited for, too late */
     }
     ck_assert(drains_within(2, 10));
+    pass_ms(27000); /* its excuse would be over, but not the half minute */
+    say_set(slow, known_by(slow, net));
+    struct id more = task_at("web", 9, 20, 0, TASK_STATE__RUNNING);
+    pass_ms(50);
+    given_desired(g, more, TASK_STATE__SHUTDOWN);
+    ck_assert(!endpoints_may_stop(ep, more));
+    pass_ms(10);
+    ck_assert(endpoints_may_stop(ep, more));
 
-    pass_ms(30000);
+    pass_ms(3000);
     ck_assert(!drains_within(3, 100));
     end();
 }
