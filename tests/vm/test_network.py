@@ -7,7 +7,8 @@ import pytest
 from conftest import KERNELS
 
 PROGRAMS = ("sockdiag", "listeners", "overlay_balancer", "overlay_flows", "overlay_device", "overlay_device_rows",
-            "overlay_esp", "overlay_guard", "overlay_held_port", "overlay_ingress", "overlay_member")
+            "overlay_esp", "overlay_guard", "overlay_held_port", "overlay_ingress", "overlay_member",
+            "overlay_way_back")
 
 
 @pytest.fixture(scope="module", params=KERNELS)
