@@ -1,5 +1,5 @@
 /* change_test.c - tests agent/network/overlay/change.c: what becomes of changes that were on their
- * way when the network's last container went. */
+ * way when the network's last container went, and of one that takes long. */
 #include "tests/lib/log_count.h"
 #include "tests/unit/agent/network/overlay/rig.h"
 

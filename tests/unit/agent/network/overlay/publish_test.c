@@ -252,7 +252,24 @@ START_TEST(a_kernel_that_knows_more_than_the_disk_leads_on_until_the_leader_spea
 }
 END_TEST
 
-START_TEST(or_for_half_a_minute)
+START_TEST(a_part_of_a_difference_is_not_the_leader_s_word_yet)
+{
+    given_older_disk();
+    leader_task(&leader, 13, 1, HERE, 7);
+    Endpoints *m = leader_send(&leader, DIFFERENCE);
+    m->more = true;
+    ck_assert_int_eq(overlay_take(overlay, m, NULL), 0);
+    loop_manual_run_deferred(loop);
+    ck_assert_ptr_null(strstr(buf_str(&story), "publish"));
+    leader_remove(&leader, 12);
+    take(DIFFERENCE);
+    loop_manual_run_deferred(loop);
+    ck_assert_ptr_nonnull(strstr(buf_str(&story), "publish 8080:80 > 10.0.1.5 10.0.1.7; "));
+    done();
+}
+END_TEST
+
+START_TEST(without_a_leader_the_disk_s_ports_count_within_a_minute)
 {
     given_older_disk();
     loop_manual_advance(loop, 60000);
@@ -263,7 +280,8 @@ END_TEST
 
 UNIT_MAIN("agent/network/overlay/publish", clients_are_let_in_where_no_container_is,
           a_kernel_that_knows_more_than_the_disk_leads_on_until_the_leader_speaks,
-          or_for_half_a_minute, clients_of_a_lost_host_are_told,
+          a_part_of_a_difference_is_not_the_leader_s_word_yet,
+          without_a_leader_the_disk_s_ports_count_within_a_minute, clients_of_a_lost_host_are_told,
           clients_hear_of_many_tasks_that_end_together,
           what_was_put_off_is_done_without_another_change,
           a_lost_node_s_tasks_are_known_by_the_node, a_task_is_reached_at_what_is_published_of_it,
