@@ -276,8 +276,8 @@ def test_stats_tell_what_a_container_uses(boxes):
 
 def test_memory_bites_and_is_called_by_its_name(boxes):
     limit = {"Resources": {"Limits": {"MemoryBytes": 16 << 20}}}
-    boxes.create("hungry", "exec dd if=/dev/zero of=/dev/null bs=64M count=1", task=limit)
-    boxes.create("hungry-child", "dd if=/dev/zero of=/dev/null bs=64M count=1; exit $?", task=limit)
+    boxes.create("hungry", "exec dd if=/dev/zero of=/dev/null bs=64M count=1 iflag=fullblock", task=limit)
+    boxes.create("hungry-child", "dd if=/dev/zero of=/dev/null bs=64M count=1 iflag=fullblock; exit $?", task=limit)
     boxes.create("modest", "dd if=/dev/zero of=/dev/null bs=4M count=1 2>/dev/null", task=limit)
     for name in ("hungry", "hungry-child"):
         status = boxes.wait_over(name)["Status"]

@@ -54,14 +54,14 @@ def test_a_task_gets_no_more_cpu_than_its_limit(node):
 
 
 def test_a_task_out_of_memory_is_killed_and_says_so(node):
-    node.service("hungry", "dd if=/dev/zero of=/dev/null bs=64M count=1; sleep 1000",
+    node.service("hungry", "dd if=/dev/zero of=/dev/null bs=64M count=1 iflag=fullblock; sleep 1000",
                  "--limit-memory 16M")
     # The shell lives on: it was dd that the kernel killed; the task's own end is the next story.
     where = group(node, "hungry")
     wait_until(lambda: "oom_kill 1" in node.machine.check(f"cat {where}/memory.events"), 60)
     node.swarm("service rm hungry")
 
-    node.service("starved", "exec dd if=/dev/zero of=/dev/null bs=64M count=1",
+    node.service("starved", "exec dd if=/dev/zero of=/dev/null bs=64M count=1 iflag=fullblock",
                  "--limit-memory 16M", "--restart-condition none")
     task = wait_until(lambda: [t for t in node.tasks("starved")
                                if t["CurrentState"].startswith("Failed")], 60, "it has failed")[0]

@@ -134,7 +134,9 @@ END_TEST
 START_TEST(running_out_of_memory_is_reported_as_such)
 {
     up();
-    struct container_spec spec = sh("dd if=/dev/zero of=/dev/null bs=64M count=1; echo survived");
+    /* A read of /dev/zero may end early; with fullblock dd goes on until it has all. */
+    struct container_spec spec =
+        sh("dd if=/dev/zero of=/dev/null bs=64M count=1 iflag=fullblock; echo survived");
     spec.limits.memory_bytes = 16 << 20;
     struct outcome o = rig_run(&r, &spec);
     ok(o.start);
@@ -282,7 +284,9 @@ static void try_exec(const char *id, const struct runtime_exec *x, struct answer
 START_TEST(exec_runs_inside_with_the_same_limits)
 {
     up();
-    struct container_spec spec = sh("sleep 1000");
+    /* No shell: the first process has its name when start returns, not some time later. */
+    const char *const first[] = {"sleep", "1000", NULL};
+    struct container_spec spec = rig_spec(&r, first);
     const char *const env[] = {"COLOR=blue", NULL};
     struct answer a;
     spec.env = env;
@@ -363,6 +367,10 @@ START_TEST(an_exec_that_takes_too_long_is_killed_with_its_children)
     const char *const look[] = {"sh", "-c", "ps | grep -c 'sleep 50[0]'", NULL};
     x = (struct runtime_exec){.args = look};
     try_exec(spec.id, &x, &a);
+    for (int i = 0; i < 500 && strcmp(a.output, "0\n") != 0; i++) {
+        usleep(10000); /* who is killed is gone when it has had a core once more */
+        try_exec(spec.id, &x, &a);
+    }
     ck_assert_str_eq(a.output, "0\n");
     const char *const loud[] = {"sh", "-c", "yes | head -c 100000", NULL};
     x.args = loud;
