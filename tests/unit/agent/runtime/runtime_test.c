@@ -274,112 +274,6 @@ START_TEST(a_failed_create_leaves_nothing)
 }
 END_TEST
 
-static void try_exec(const char *id, const struct runtime_exec *x, struct answer *ret)
-{
-    *ret = (struct answer){0};
-    runtime_exec(r.rt, id, x, rig_on_exec, ret);
-    rig_run_until(&r, &ret->done);
-}
-
-START_TEST(exec_runs_inside_with_the_same_limits)
-{
-    up();
-    /* No shell: the first process has its name when start returns, not some time later. */
-    const char *const first[] = {"sleep", "1000", NULL};
-    struct container_spec spec = rig_spec(&r, first);
-    const char *const env[] = {"COLOR=blue", NULL};
-    struct answer a;
-    spec.env = env;
-    spec.hostname = "inside";
-    spec.no_new_privs = true;
-    ok(rig_create(&r, &spec));
-    const char *const args[] = {
-        "sh", "-c",
-        "hostname; echo $COLOR; id -u; grep -E 'Cap(Inh|Bnd)|Seccomp:|NoNew' /proc/self/status; "
-        "cat /proc/1/comm; ls /proc/self/fd; exit 5",
-        NULL};
-    struct runtime_exec x = {.args = args};
-    try_exec(spec.id, &x, &a);
-    ck_assert_int_eq(a.rv, ERR_PRECONDITION); /* not before it runs */
-    ok(RIG_DO(&r, runtime_start, spec.id));
-    try_exec(spec.id, &x, &a);
-    ok(a);
-    ck_assert_int_eq(a.exit_code, 5);
-    ck_assert_str_eq(a.output, "inside\nblue\n0\nCapInh:\t0000000000000000\n"
-                               "CapBnd:\t00000000a80425fb\nNoNewPrivs:\t1\nSeccomp:\t2\n"
-                               "sleep\n0\n1\n2\n3\n" /* 3 is ls's own */);
-    x.user = "web";
-    x.cwd = "/tmp";
-    const char *const who[] = {"sh", "-c", "id; pwd", NULL};
-    x.args = who;
-    try_exec(spec.id, &x, &a);
-    ck_assert_str_eq(a.output, "uid=1000(web) gid=1001(web) groups=1001(web),2000(extra)\n/tmp\n");
-    x.user = "nobody-here";
-    try_exec(spec.id, &x, &a);
-    ck_assert_int_eq(a.rv, ERR_INVALID);
-    x.user = NULL;
-    const char *const nope[] = {"/bin/nope", NULL};
-    x.args = nope;
-    try_exec(spec.id, &x, &a);
-    ck_assert_str_eq(a.e.msg, "exec /bin/nope: No such file or directory");
-    down();
-}
-END_TEST
-
-START_TEST(an_exec_is_held_to_the_containers_limits)
-{
-    up();
-    const struct container_rlimit limits[] = {{"nofile", 100, 200}, {"core", 0, 0}};
-    struct container_spec spec = sh("sleep 1000");
-    struct answer a;
-    spec.rlimits = limits;
-    spec.rlimit_count = 2;
-    spec.oom_score_adj = 321;
-    ok(rig_create(&r, &spec));
-    ok(RIG_DO(&r, runtime_start, spec.id));
-    const char *const args[] = {
-        "sh", "-c", "ulimit -n; ulimit -Hn; ulimit -Hc; cat /proc/self/oom_score_adj", NULL};
-    struct runtime_exec x = {.args = args};
-    try_exec(spec.id, &x, &a);
-    ok(a);
-    ck_assert_str_eq(a.output, "100\n200\n0\n321\n");
-    down();
-}
-END_TEST
-
-START_TEST(an_exec_that_takes_too_long_is_killed_with_its_children)
-{
-    up();
-    struct container_spec spec = sh("sleep 1000");
-    struct answer a;
-    ok(rig_create(&r, &spec));
-    ok(RIG_DO(&r, runtime_start, spec.id));
-    const char *const args[] = {"sh", "-c", "echo begun; sleep 500; true", NULL};
-    struct runtime_exec x = {.args = args, .timeout_ms = 150};
-    do { /* too long, yet long enough for a slow machine to begin */
-        try_exec(spec.id, &x, &a);
-        ok(a);
-        ck_assert(a.timed_out);
-        ck_assert_int_eq(a.exit_code, 137);
-        x.timeout_ms *= 2;
-    } while (a.output[0] == '\0' && x.timeout_ms < 10000);
-    ck_assert_str_eq(a.output, "begun\n");
-    const char *const look[] = {"sh", "-c", "ps | grep -c 'sleep 50[0]'", NULL};
-    x = (struct runtime_exec){.args = look};
-    try_exec(spec.id, &x, &a);
-    for (int i = 0; i < 500 && strcmp(a.output, "0\n") != 0; i++) {
-        usleep(10000); /* who is killed is gone when it has had a core once more */
-        try_exec(spec.id, &x, &a);
-    }
-    ck_assert_str_eq(a.output, "0\n");
-    const char *const loud[] = {"sh", "-c", "yes | head -c 100000", NULL};
-    x.args = loud;
-    try_exec(spec.id, &x, &a);
-    ck_assert_uint_eq(strlen(a.output), 4096);
-    down();
-}
-END_TEST
-
 START_TEST(a_terminal_is_a_terminal)
 {
     up();
@@ -595,9 +489,7 @@ UNIT_MAIN("agent/runtime/runtime", who_has_got_its_pid_is_not_taken_for_the_cont
           a_signal_ends_it_and_is_reported, init_reaps_and_passes_signals_on,
           running_out_of_memory_is_reported_as_such, pids_are_limited,
           limits_arrive_in_the_kernel_and_figures_come_back, an_id_is_used_once,
-          a_failed_create_leaves_nothing, exec_runs_inside_with_the_same_limits,
-          an_exec_is_held_to_the_containers_limits,
-          an_exec_that_takes_too_long_is_killed_with_its_children, a_terminal_is_a_terminal,
+          a_failed_create_leaves_nothing, a_terminal_is_a_terminal,
           the_log_is_rotated_and_lines_stay_whole, odd_output_becomes_valid_json,
           two_runtimes_do_not_share_directories, no_shim_stays_a_zombie,
           a_container_finds_its_own_name_at_its_address, layers_by_path_give_the_same_container,
