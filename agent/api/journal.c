@@ -29,6 +29,20 @@ static int rotate(const struct journal *j, struct err *e)
     return 0;
 }
 
+/* The names of the files, and that of their directory. */
+static int sync_names(const struct journal *j, struct err *e)
+{
+    CLEANUP(closep) int dir = open(j->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
+        return err_errno(e, errno, "open %s", j->dir);
+    CLEANUP(closep) int parent = openat(dir, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (parent < 0)
+        return err_errno(e, errno, "open %s/..", j->dir);
+    if (fs_sync_dir(dir, e) < 0 || fs_sync_dir(parent, e) < 0)
+        return err_wrap(e, "%s", j->dir);
+    return 0;
+}
+
 int journal_append(const struct journal *j, const void *lines, size_t n, struct err *e)
 {
     CLEANUP(freep) char *path = path_of(j, 0);
@@ -42,10 +56,13 @@ int journal_append(const struct journal *j, const void *lines, size_t n, struct 
     CLEANUP(closep) int fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_errno(e, errno, "open %s", path);
+    /* Before its first line: so a file that has lines has its name, whoever was killed when. */
+    if (st.st_size == 0 && sync_names(j, e) < 0)
+        return e->code;
     bool is_torn = st.st_size > 0 && pread(fd, &last, 1, st.st_size - 1) == 1 && last != '\n';
     if ((is_torn && fs_write_all(fd, "\n", 1, e) < 0) || fs_write_all(fd, lines, n, e) < 0)
         return err_wrap(e, "%s", path);
-    return 0;
+    return fdatasync(fd) < 0 ? err_errno(e, errno, "fdatasync %s", path) : 0;
 }
 
 int journal_search(const struct journal *j, bool (*is_wanted)(void *arg, const json_t *entry),

@@ -1,6 +1,6 @@
 /* journal.h - lines of JSON on disk, of which the oldest go: NAME.log, NAME.log.1, ...
  *
- * Nothing is synced: a power cut takes what the kernel had not written, and may leave half a line,
+ * What was appended outlasts a power cut. One during an append may leave half a line,
  * which readers pass over. All of it blocks: in a worker, and one call at a time. */
 #ifndef AGENT_API_JOURNAL_H
 #define AGENT_API_JOURNAL_H
@@ -17,7 +17,8 @@ struct journal {
     unsigned files;    /* so many are kept */
 };
 
-/* Whole lines. Makes the directory (0700) and the file (0600). */
+/* Whole lines, with one sync for all. After a failure any of them may be there. Makes the directory
+ * (0700) and the file (0600). */
 int journal_append(const struct journal *j, const void *lines, size_t n, struct err *e);
 
 /* Appends to the array `into` the newest `max` objects that are wanted, the newest first. */

@@ -1,7 +1,10 @@
 /* journal_test.c - lines on disk: bounded, found again, also behind a torn one. */
 #include "agent/api/journal.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/fs.h"
 #include "common/mem.h"
@@ -10,6 +13,30 @@
 static char dir[] = "/tmp/journal_test.XXXXXX";
 static const struct journal j = {.dir = dir, .name = "a", .file_bytes = 30, .files = 3};
 static struct err e;
+
+static struct buf synced; /* "a.log with 9 bytes; " */
+static bool disk_fails;
+
+/* This and the next take the place of the C library's. */
+int fsync(int fd)
+{
+    CLEANUP(freep) char *link = xasprintf("/proc/self/fd/%d", fd);
+    CLEANUP(freep) char *path = realpath(link, NULL);
+    struct stat st;
+    ck_assert_int_eq(fstat(fd, &st), 0);
+    const char *name = strrchr(path, '/') + 1;
+    if (S_ISDIR(st.st_mode))
+        buf_addf(&synced, "%s/; ", strcmp(name, strrchr(dir, '/') + 1) == 0 ? "root" : name);
+    else
+        buf_addf(&synced, "%s with %d bytes; ", name, (int)st.st_size);
+    errno = EIO;
+    return disk_fails ? -1 : 0;
+}
+
+int fdatasync(int fd)
+{
+    return fsync(fd);
+}
 
 static void append(const char *text)
 {
@@ -56,5 +83,36 @@ START_TEST(half_a_line_costs_no_other)
 }
 END_TEST
 
+static void then_append_syncs(const struct journal *to, const char *text, const char *expected)
+{
+    ck_assert_msg(journal_append(to, text, strlen(text), &e) == 0, "%s", e.msg);
+    ck_assert_str_eq(buf_str(&synced), expected);
+    buf_done(&synced);
+}
+
+START_TEST(lines_are_synced_together_and_so_is_the_name_of_a_new_file)
+{
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    CLEANUP(freep) char *below = xasprintf("%s/audit", dir);
+    const struct journal made = {.dir = below, .name = "a", .file_bytes = 30, .files = 3};
+    then_append_syncs(&made, "{\"n\":1}\n", "audit/; root/; a.log with 8 bytes; ");
+    then_append_syncs(&made, "{\"n\":2}\n{\"n\":3}\n", "a.log with 24 bytes; ");
+    then_append_syncs(&made, "{\"n\":4}\n", "audit/; root/; a.log with 8 bytes; "); /* rotated */
+    ck_assert_int_eq(fs_remove_tree(AT_FDCWD, dir, &e), 0);
+}
+END_TEST
+
+START_TEST(lines_that_cannot_be_synced_are_an_error)
+{
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    append("{\"n\":1}\n");
+    disk_fails = true;
+    ck_assert_int_lt(journal_append(&j, "{}\n", 3, &e), 0);
+    buf_done(&synced);
+    ck_assert_int_eq(fs_remove_tree(AT_FDCWD, dir, &e), 0);
+}
+END_TEST
+
 UNIT_MAIN("agent/api/journal", the_oldest_lines_go_and_the_newest_are_found_first,
-          half_a_line_costs_no_other)
+          half_a_line_costs_no_other, lines_are_synced_together_and_so_is_the_name_of_a_new_file,
+          lines_that_cannot_be_synced_are_an_error)
