@@ -252,6 +252,21 @@ START_TEST(a_kernel_that_knows_more_than_the_disk_leads_on_until_the_leader_spea
 }
 END_TEST
 
+/* Its service may have got other ports in the same update. */
+START_TEST(a_container_that_the_older_disk_knows_keeps_its_ports_until_the_leader_speaks)
+{
+    struct attached a;
+    given_older_disk();
+    attach_again("c2", 5, &a);
+    then_story("eth1 of c2 is 10.0.1.5/24; answers by eth1 at 80 or as before; ");
+    leader_serves(&leader, 12, false);
+    take(DIFFERENCE); /* the disk's ports after all: what was kept need not be those */
+    loop_manual_run_deferred(loop);
+    ck_assert_ptr_nonnull(strstr(buf_str(&story), "answers by eth1 at 80; "));
+    done();
+}
+END_TEST
+
 START_TEST(a_part_of_a_difference_is_not_the_leader_s_word_yet)
 {
     given_older_disk();
@@ -280,6 +295,7 @@ END_TEST
 
 UNIT_MAIN("agent/network/overlay/publish", clients_are_let_in_where_no_container_is,
           a_kernel_that_knows_more_than_the_disk_leads_on_until_the_leader_speaks,
+          a_container_that_the_older_disk_knows_keeps_its_ports_until_the_leader_speaks,
           a_part_of_a_difference_is_not_the_leader_s_word_yet,
           without_a_leader_the_disk_s_ports_count_within_a_minute, clients_of_a_lost_host_are_told,
           clients_hear_of_many_tasks_that_end_together,
