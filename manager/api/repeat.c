@@ -115,6 +115,15 @@ static void reply_recalled(struct request *q, bool is_identified)
     reply_json(q, 200, &w);
 }
 
+/* The store would drop the change of `q`, and give it the verdict of the other's. */
+static bool is_id_in_flight(const struct request *q)
+{
+    LIST_FOR_EACH(other, &q->api->requests, struct request, link)
+        if (other->in_flight && id_equal(other->id, q->id))
+            return true;
+    return false;
+}
+
 bool repeat_admit(struct request *q)
 {
     bool is_named = header(q, API_NAME_HEADER) != NULL;
@@ -123,6 +132,10 @@ bool repeat_admit(struct request *q)
         return true;
     if (!identify(q, is_named ? API_NAME_HEADER : API_KEY_HEADER))
         return false;
+    if (q->done_index == 0 && is_id_in_flight(q)) {
+        request_postpone(q);
+        return false;
+    }
     if (q->done_index == 0)
         return true;
     http_reply_header(q->http, API_REPLAYED_HEADER, "true");

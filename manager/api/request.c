@@ -365,6 +365,11 @@ bool request_rest(struct request *q, uint64_t ms)
     return true;
 }
 
+void request_postpone(struct request *q)
+{
+    look_again(q, RETRY_MS);
+}
+
 /* ---------------------------------------------------------------- reading */
 
 const char *request_param(const struct request *q, const char *name)

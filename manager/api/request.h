@@ -141,6 +141,8 @@ bool request_wait(struct request *q);
 /* Lets the handler run again after `ms`, or when somebody moves q->retry. False: it has done so
  * before, or we are closing. */
 bool request_rest(struct request *q, uint64_t ms);
+/* Begins anew in a moment, however often: for what is sure to end, as a proposal is. */
+void request_postpone(struct request *q);
 
 /* ---- api.c's */
 
