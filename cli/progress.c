@@ -6,6 +6,7 @@
 
 #include "cli/spec.h"
 #include "cli/task_list.h"
+#include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -133,12 +134,13 @@ struct slot_view {
     bool has_undismissed;
 };
 
-/* A failed task of a job is dismissed in the change that makes its successor, if it gets one. */
+/* A task that has ended by itself is dismissed in the change that makes its successor, if it gets
+ * one. (A job's that has completed stays the current one.) */
 static bool is_given_up(const struct slot_view *v)
 {
-    static const char *const failed[] = {"failed", "rejected", NULL};
+    static const char *const ended[] = {"complete", "failed", "rejected", NULL};
     return v->current == NULL && !v->has_undismissed &&
-           is_one_of(spec_text(v->newest, "Status.State"), failed);
+           is_one_of(spec_text(v->newest, "Status.State"), ended);
 }
 
 static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, int64_t number,
@@ -169,9 +171,9 @@ static struct slot_view look_at_slot(const json_t *tasks, const json_t *nodes, i
 
 static void add_slot(struct progress *p, char *name, const struct slot_view *v)
 {
-    bool given_up = p->job && is_given_up(v);
+    bool given_up = (p->job || p->renews) && is_given_up(v);
     const char *state = task_list_state(given_up ? v->newest : v->current);
-    const char *why = v->why;
+    const char *why = given_up && !p->job ? spec_text(v->newest, "Status.Err") : v->why;
     if (strcmp(state, "running") == 0 && json_is_true(spec_get(v->current, "Status.Renewing"))) {
         state = RENEWING;
         why = spec_text(v->current, "Status.Err");
@@ -183,7 +185,7 @@ static void add_slot(struct progress *p, char *name, const struct slot_view *v)
                                .state = xstrdup(state),
                                .why = !done && why[0] != '\0' ? xstrdup(why) : NULL,
                                .done = done};
-    const json_t *late = v->erring != NULL ? v->erring : v->current;
+    const json_t *late = given_up ? v->newest : v->erring != NULL ? v->erring : v->current;
     if (!done && late != NULL && p->late_task == NULL)
         p->late_task = xstrdup(spec_text(late, "ID"));
     p->n_done += done;
@@ -255,15 +257,24 @@ static void look_at_replicas(struct progress *p, int64_t count, const json_t *ta
     }
 }
 
+static bool has_ended_since_change(const struct slot_view *v, const json_t *service)
+{
+    int64_t ended_ns, changed_ns;
+    return is_given_up(v) && time_parse_rfc3339(spec_text(v->newest, "UpdatedAt"), &ended_ns) &&
+           time_parse_rfc3339(spec_text(service, "UpdatedAt"), &changed_ns) &&
+           ended_ns > changed_ns;
+}
+
 /* One slot per node that has a task: the server decides which nodes those are. */
-static void look_at_nodes(struct progress *p, const json_t *tasks, const json_t *nodes,
-                          struct refusals *r)
+static void look_at_nodes(struct progress *p, const json_t *service, const json_t *tasks,
+                          const json_t *nodes, struct refusals *r)
 {
     size_t i;
     json_t *node;
     json_array_foreach((json_t *)nodes, i, node) {
         struct slot_view v = look_at_slot(tasks, nodes, 0, spec_text(node, "ID"), p->job);
-        if (v.current == NULL && v.why[0] == '\0')
+        if (v.current == NULL && v.why[0] == '\0' &&
+            !(p->renews && has_ended_since_change(&v, service)))
             continue;
         if (p->job && v.current == NULL && !v.has_undismissed && !is_given_up(&v))
             continue; /* stopped, for the node is down or drained */
@@ -377,8 +388,16 @@ static enum progress_verdict judge_refusals(struct progress *p, int64_t now_ms,
     return PROGRESS_PLACEMENT;
 }
 
-/* Has a job that is not complete come to its end? A long list of tasks is not of one moment, and
- * may lack a successor: so it must seem so twice. */
+/* Is every slot given up that is not done? A long list of tasks is not of one moment, and may lack
+ * a successor: so it must seem so twice. */
+static bool is_rest_given_up(struct progress *p)
+{
+    bool seemed = p->seemed_failed;
+    p->seemed_failed = p->n_given_up > 0 && p->n_done + p->n_given_up == p->n_slots;
+    return seemed && p->seemed_failed;
+}
+
+/* Has a job that is not complete come to its end? */
 static bool has_job_failed(struct progress *p, const json_t *service)
 {
     const json_t *concurrent = spec_get(service, "Spec.Mode.ReplicatedJob.MaxConcurrent");
@@ -386,9 +405,7 @@ static bool has_job_failed(struct progress *p, const json_t *service)
         set_message(p, "none of its tasks may run: update it with --max-concurrent 1 or more");
         return true;
     }
-    bool seemed = p->seemed_failed;
-    p->seemed_failed = p->n_given_up > 0 && p->n_done + p->n_given_up == p->n_slots;
-    if (!seemed || !p->seemed_failed)
+    if (!is_rest_given_up(p))
         return false;
     const struct progress_slot *s = p->slots;
     while (s->done)
@@ -431,6 +448,22 @@ static bool has_renewal_failed(struct progress *p)
     return true;
 }
 
+/* By the signal or before it: we cannot know. */
+static bool has_ended_for_good(struct progress *p)
+{
+    if (!is_rest_given_up(p))
+        return false;
+    const struct progress_slot *s = p->slots;
+    while (s->done)
+        s++;
+    CLEANUP(freep)
+    char *text = xasprintf("task %s has ended and is not restarted; %zu of %zu run", s->name,
+                           p->n_done, p->n_slots);
+    set_message(p, text);
+    keep_text(&p->failed_task, p->late_task);
+    return true;
+}
+
 enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const json_t *service,
                                     const json_t *tasks, const json_t *nodes, bool want_rollback)
 {
@@ -443,7 +476,7 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
              spec_get(service, "Spec.Mode.GlobalJob") != NULL;
     clear_slots(p);
     if (by_node)
-        look_at_nodes(p, tasks, nodes, &refusals);
+        look_at_nodes(p, service, tasks, nodes, &refusals);
     else
         look_at_replicas(p,
                          replicas != NULL      ? json_integer_value(replicas)
@@ -470,7 +503,8 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
         p->converged_since_ms = -1;
         if (p->job && has_job_failed(p, service))
             return PROGRESS_JOB_FAILED;
-        if (has_renewal_failed(p))
+        if (has_renewal_failed(p) ||
+            (!p->job && !update_is_running(service) && has_ended_for_good(p)))
             return PROGRESS_NOT_RENEWED;
         /* An update that goes back by itself ends in a state of its own: that is the truth. */
         if (update_is_running(service) &&

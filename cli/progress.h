@@ -33,7 +33,7 @@ enum progress_verdict {
     PROGRESS_PLACEMENT,
     PROGRESS_JOB_FAILED,  /* nothing more will run, and not all has completed */
     PROGRESS_SUPERSEDED,  /* somebody else's update has taken the place of ours */
-    PROGRESS_NOT_RENEWED, /* a task that runs cannot take its new secrets or configs */
+    PROGRESS_NOT_RENEWED, /* a task cannot take its new secrets or configs, or has ended */
     PROGRESS_HELD,        /* the update is at a step that somebody has to promote */
 };
 
@@ -47,13 +47,16 @@ struct progress_slot {
 struct progress {
     struct progress_slot *slots;
     size_t n_slots, n_done;
-    size_t n_given_up; /* slots of a job whose last task failed, and is not restarted */
+    size_t n_given_up; /* slots whose last task is not restarted: of a job, or if `renews` */
     /* The service's version that our change replaced, for who knows it: set it after
      * progress_init(). 0: whatever update there is, is ours. */
     int64_t replaced_version;
     int64_t made_version; /* the one that it made, for who was not there: progress_follow() */
+    /* Our change is one that tasks take as they run, so no update will say that one has ended for
+     * good: set it after progress_init(). */
+    bool renews;
     bool rolling_back, job;
-    bool seemed_failed;   /* the job, at the look before */
+    bool seemed_failed;   /* the job or the renewal, at the look before */
     char *message;        /* what explains the verdict, or NULL */
     char *update_message; /* the server's last word of the update, or NULL */
     char *update_began;   /* RFC 3339, of the first update that we saw under way, or NULL */

@@ -123,6 +123,7 @@ struct watch {
     int64_t replaced_version; /* as in struct progress */
     int64_t made_version;     /* for progress_follow(); 0: we have just made it */
     bool want_rollback, quiet, tells_events;
+    bool renews;         /* as in struct progress */
     bool is_let_go;      /* Ctrl-C came before its turn */
     int64_t since_ms;    /* from when --timeout counts; 0: from now */
     int64_t deadline_ms; /* -1: none */
@@ -261,6 +262,7 @@ static int look_on(struct app *a, struct watch *w, struct err *e)
     CLEANUP(closep) int interrupt_fd = open_interrupt(&old);
     progress_init(&p);
     p.replaced_version = w->replaced_version;
+    p.renews = w->renews;
     if (w->made_version != 0)
         progress_follow(&p, w->made_version);
     client_set_interrupt(a->client, interrupt_fd);
@@ -368,6 +370,7 @@ int service_wait_all(struct app *a, const struct opts *o, const json_t *services
                           .replaced_version = json_integer_value(json_get(service, "Replaces")),
                           .since_ms = since_ms,
                           .is_let_go = is_interrupted};
+        w.renews = w.replaced_version == 0; /* it rolls without an update */
         int rv = wait_as_asked(a, o, &w, rows, &its);
         is_interrupted = strcmp(w.outcome, "goes on") == 0;
         if (weight_of(rv, w.outcome) <= heaviest)

@@ -78,6 +78,21 @@ def test_files_change_in_tasks_that_go_on_and_a_rollback_brings_the_old_ones(swa
     run(swarm, "service", "rm", "web")
 
 
+@pytest.mark.parametrize("mode, code, who", [("replicated", 3, "task 1"), ("global", 0, "task h2")])
+def test_a_task_that_the_signal_ends_for_good_is_not_waited_for(swarm, mode, code, who):
+    run(swarm, "secret", "set", mode, stdin="one")
+    # A monitor time that it cannot outlive, however busy the machine is.
+    run(swarm, "service", "create", "-d", "--name", mode, "--mode", mode, "--constraint", "node.hostname==h2",
+        "--label", "swarm.secret.signal=SIGHUP", "--secret", mode, "--restart-condition", "none", "--update-monitor", "1h",
+        swarm.box, "sh", "-c", f"trap 'echo bye; exit {code}' HUP; echo ready; sleep 1000 & wait")
+    wait_until(lambda: "ready" in run(swarm, "service", "logs", mode).stdout, 30, "it has set its trap")
+
+    said = run(swarm, "secret", "set", "--timeout", "30s", mode, stdin="two", code=8).stderr
+
+    assert f"{who} has ended and is not restarted" in said and "| bye" in said
+    run(swarm, "service", "rm", mode)
+
+
 def test_a_stack_plans_no_restart(swarm, tmp_path):
     (tmp_path / "stack.yml").write_text(json.dumps({"secrets": {"db": {"file": "db"}}, "services": {"web": {
         "image": swarm.box, "command": ["sh", "-c", HEARS.replace("$", "$$")], "secrets": ["db"],

@@ -139,6 +139,44 @@ START_TEST(a_held_canary_is_waited_for_until_its_tasks_have_their_new_secrets)
 }
 END_TEST
 
+#define ENDED(slot, state, at)                                                                     \
+    "{\"ID\":\"t\",\"Slot\":" #slot ",\"NodeID\":\"n1\",\"DesiredState\":\"shutdown\",\"Status\":" \
+    "{\"State\":\"" state "\"},\"UpdatedAt\":\"2026-01-01T00:00:0" #at "Z\"}"
+
+START_TEST(a_renewal_ends_when_a_task_has_no_successor_and_the_others_run)
+{
+    static const char restarted[] = "[" TASK(1, "n1", "running", "") "," ENDED(
+        2, "failed", 0) "," TASK(2, "n1", "ready", "") "]";
+    static const char left[] = "[" TASK(1, "n1", "running", "") "," ENDED(2, "failed", 0) "]";
+    struct progress p;
+    progress_init(&p);
+    p.renews = true;
+    ck_assert_int_eq(step(&p, 0, two_replicas, left, false), PROGRESS_WAIT); /* a torn list */
+    ck_assert_int_eq(step(&p, 1, two_replicas, restarted, false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, 2, two_replicas, restarted, false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, 3, two_replicas, left, false), PROGRESS_WAIT);
+    ck_assert_int_eq(step(&p, 4, two_replicas, left, false), PROGRESS_NOT_RENEWED);
+    ck_assert_str_eq(p.message, "task 2 has ended and is not restarted; 1 of 2 run");
+    ck_assert_str_eq(p.failed_task, "t");
+    progress_done(&p);
+}
+END_TEST
+
+START_TEST(a_global_task_that_completed_before_a_renewal_is_no_part_of_it)
+{
+    static const char global[] =
+        "{\"UpdatedAt\":\"2026-01-01T00:00:05Z\",\"Spec\":{\"Mode\":{\"Global\":{}}}}";
+    struct progress p;
+    progress_init(&p);
+    p.renews = true;
+    (void)step(&p, 0, global, "[" ENDED(0, "complete", 4) "]", false);
+    ck_assert_uint_eq(p.n_slots, 0);
+    (void)step(&p, 1, global, "[" ENDED(0, "complete", 6) "]", false);
+    ck_assert_uint_eq(p.n_given_up, 1);
+    progress_done(&p);
+}
+END_TEST
+
 START_TEST(so_is_the_update_of_a_global_service_that_has_no_node)
 {
 #define GLOBAL(state)                                                                              \
@@ -293,6 +331,8 @@ UNIT_MAIN("cli/progress", a_job_is_done_when_all_completed_also_on_nodes_that_ar
           a_task_that_fits_nowhere_is_given_up_after_a_while,
           a_task_that_lingers_unhealthy_is_not_done,
           a_held_canary_is_waited_for_until_its_tasks_have_their_new_secrets,
+          a_renewal_ends_when_a_task_has_no_successor_and_the_others_run,
+          a_global_task_that_completed_before_a_renewal_is_no_part_of_it,
           so_is_the_update_of_a_global_service_that_has_no_node,
           a_rollback_is_a_failure_unless_it_was_asked_for,
           a_plain_line_appears_only_when_something_changed_and_is_escaped,
