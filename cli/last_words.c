@@ -14,10 +14,15 @@
 #include "common/mem.h"
 #include "common/utf8.h"
 
+struct log_texts {
+    struct buf written; /* by the task */
+    struct buf remarks; /* of the daemon */
+};
+
 static void on_payload(void *arg, enum frame_stream stream, const char *p, size_t n)
 {
-    if (stream != FRAME_SYSTEM_ERROR)
-        buf_add(arg, p, n);
+    struct log_texts *t = arg;
+    buf_add(stream == FRAME_SYSTEM_ERROR ? &t->remarks : &t->written, p, n);
 }
 
 static void add_lines(json_t *lines, const char *text, size_t len)
@@ -32,30 +37,33 @@ static void add_lines(json_t *lines, const char *text, size_t len)
     }
 }
 
-static json_t *fetch_log(struct app *a, const char *task_id, bool has_terminal)
+static void fetch_log(struct app *a, const char *task_id, bool has_terminal, json_t *words)
 {
-    json_t *lines = json_array();
     CLEANUP(freep) char *tail = xasprintf("%d", LAST_WORDS_LINES);
     struct response answer = {0};
-    struct buf text = {0};
+    struct log_texts texts = {0};
     struct frames frames;
     struct query q;
     struct err e;
-    query_init(&q, "/tasks/%s/logs?stdout=1&stderr=1", task_id);
+    query_init(&q, "/tasks/%s/logs?stdout=1&stderr=1&remarksApart=1", task_id);
     query_add(&q, "tail", tail);
     const struct request r = {.method = "GET", .path = query_path(&q)};
-    frames_init(&frames, on_payload, &text);
+    frames_init(&frames, on_payload, &texts);
     if (client_call(a->client, &r, &answer, &e) == 0 && answer.status == 200) {
-        if (has_terminal)
-            buf_add(&text, answer.body.data, answer.body.len);
+        /* A daemon that knows no remarksApart sends a terminal's lines without frames. */
+        if (has_terminal &&
+            strstr(spec_text(answer.headers, "content-type"), "multiplexed") == NULL)
+            buf_add(&texts.written, answer.body.data, answer.body.len);
         else /* what came before a broken frame is kept */
             (void)frames_feed(&frames, buf_str(&answer.body), answer.body.len, &e);
-        add_lines(lines, buf_str(&text), text.len);
+        add_lines(json_get(words, "Log"), buf_str(&texts.written), texts.written.len);
+        if (texts.remarks.len > 0)
+            add_lines(spec_array(words, "Warnings"), buf_str(&texts.remarks), texts.remarks.len);
     }
-    buf_done(&text);
+    buf_done(&texts.written);
+    buf_done(&texts.remarks);
     response_done(&answer);
     query_done(&q);
-    return lines;
 }
 
 json_t *last_words_fetch(struct app *a, const char *task_id)
@@ -65,8 +73,11 @@ json_t *last_words_fetch(struct app *a, const char *task_id)
     (void)app_getf(a, "/tasks/%s", task_id, &task, &e);
     bool has_run = spec_text(task, "Status.ContainerStatus.ContainerID")[0] != '\0';
     bool has_terminal = json_is_true(spec_get(task, "Spec.ContainerSpec.TTY"));
-    return json_pack("{ssssso}", "ID", task_id, "Error", spec_text(task, "Status.Err"), "Log",
-                     has_run ? fetch_log(a, task_id, has_terminal) : json_array());
+    json_t *words =
+        json_pack("{sssss[]}", "ID", task_id, "Error", spec_text(task, "Status.Err"), "Log");
+    if (has_run)
+        fetch_log(a, task_id, has_terminal, words);
+    return words;
 }
 
 static bool was_killed(const json_t *task)
@@ -122,5 +133,9 @@ void last_words_print(struct app *a, const json_t *words)
     json_array_foreach(json_get(words, "Log"), i, line) {
         CLEANUP(freep) char *text = app_escaped(json_string_value(line));
         (void)fprintf(a->err, "  | %s\n", text);
+    }
+    json_array_foreach(json_get(words, "Warnings"), i, line) {
+        CLEANUP(freep) char *text = app_escaped(json_string_value(line));
+        (void)fprintf(a->err, "warning: %s\n", text);
     }
 }

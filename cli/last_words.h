@@ -9,7 +9,8 @@ struct app;
 #define LAST_WORDS_LINES 10
 
 /* {"ID", "Error", "Log": [its last lines]}, the caller's. What cannot be had (the record is gone,
- * its node is down) is empty: this only adds to a failure that is told anyway. */
+ * its node is down) is empty: this only adds to a failure that is told anyway. If the daemon
+ * says why lines are missing, that is in "Warnings": [lines]. */
 json_t *last_words_fetch(struct app *a, const char *task_id);
 /* The same of the last task of a service that outlasted its stop grace period after `since` (RFC
  * 3339), with "Count": how many did. NULL: none, or it cannot be had. */

@@ -4,7 +4,11 @@
  *     log broker --on_line--> frame --> http_reply_chunk --(full)--> logs_pause
  *                                            on_drain --> logs_resume
  *
- * Without a TTY each line is a frame: stream number, three zeros, length (big-endian), payload. */
+ * Without a TTY each line is a frame: stream number, three zeros, length (big-endian), payload.
+ *
+ * What we have to say ourselves (whose logs are missing) is a line of stderr, for docker gives up
+ * at a frame of stream 3. With `remarksApart=1` it goes there, and a TTY's lines are frames, too.
+ */
 #include "manager/api/logs.h"
 
 #include <stdlib.h>
@@ -17,13 +21,13 @@
 #include "manager/api/stack.h"
 #include "manager/store/job.h"
 
-enum { FRAME_STDOUT = 1, FRAME_STDERR = 2 };
+enum { FRAME_STDOUT = 1, FRAME_STDERR = 2, FRAME_SYSTEM_ERROR = 3 };
 
 struct log_stream {
     struct api *api;
     struct http_request *http;
     void *handle; /* the broker's */
-    bool is_raw, with_details, with_timestamps, is_paused;
+    bool is_raw, with_details, with_timestamps, has_remarks_apart, is_paused;
     struct list link;
 };
 
@@ -106,10 +110,12 @@ static void on_source_error(void *sink_arg, struct id task, struct id node, cons
 {
     struct log_stream *ls = sink_arg;
     CLEANUP(freep) char *who = task_words(ls->api->store, task, node);
+    const char *mark = ls->has_remarks_apart ? "" : "error: ";
     CLEANUP(freep)
-    char *line = id_is_none(task) ? xasprintf("error: %s\n", why) /* names the node */
-                                  : xasprintf("error: logs of %s are unavailable: %s\n", who, why);
-    send_line(ls, task, node, loop_wall_ns(ls->api->loop), FRAME_STDERR, line, strlen(line));
+    char *line = id_is_none(task) ? xasprintf("%s%s\n", mark, why) /* names the node */
+                                  : xasprintf("%slogs of %s are unavailable: %s\n", mark, who, why);
+    send_line(ls, task, node, loop_wall_ns(ls->api->loop),
+              ls->has_remarks_apart ? FRAME_SYSTEM_ERROR : FRAME_STDERR, line, strlen(line));
 }
 
 static void on_end(void *sink_arg)
@@ -182,7 +188,9 @@ static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_qu
     }
     struct log_stream *ls = xcalloc(1, sizeof(*ls));
     ls->api = a;
-    ls->is_raw = spec != NULL && spec->container != NULL && spec->container->tty;
+    ls->has_remarks_apart = request_flag(q, "remarksApart");
+    ls->is_raw =
+        !ls->has_remarks_apart && spec != NULL && spec->container != NULL && spec->container->tty;
     ls->with_details = request_flag(q, "details");
     ls->with_timestamps = request_flag(q, "timestamps");
     const char *type = content_type(q, ls->is_raw);

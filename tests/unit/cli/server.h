@@ -15,8 +15,9 @@
 static char dir[32], path[64], host[80];
 static int asked_fd; /* what it was asked, one request after the other */
 
-/* Serves `answers`, one per connection, in a child; each ends with the connection. */
-static pid_t given_server(const char *const *answers)
+/* Serves `answers`, one per connection, in a child; each ends with the connection. `sizes` are
+ * theirs, or NULL if they are strings. */
+static pid_t given_server_of_bytes(const char *const *answers, const size_t *sizes)
 {
     (void)snprintf(dir, sizeof(dir), "/tmp/swarm-client-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
@@ -36,13 +37,18 @@ static pid_t given_server(const char *const *answers)
             ssize_t n = recv(c, request, sizeof(request), 0);
             if (n <= 0 || write(asked_fd, request, (size_t)n) != n)
                 _exit(1);
-            (void)!write(c, *answers, strlen(*answers));
+            (void)!write(c, *answers, sizes != NULL ? *sizes++ : strlen(*answers));
             close(c);
         }
         _exit(0);
     }
     close(s);
     return pid;
+}
+
+static inline pid_t given_server(const char *const *answers)
+{
+    return given_server_of_bytes(answers, NULL);
 }
 
 /* After then_server_is_done(). */

@@ -156,8 +156,26 @@ START_TEST(logs_come_in_frames_and_say_what_is_missing)
 }
 END_TEST
 
+START_TEST(our_remarks_have_a_stream_of_their_own_if_asked_even_with_a_terminal)
+{
+    static const char expected[] = "\1\0\0\0\0\0\0\3hi\n"
+                                   "\3\0\0\0\0\0\0\x28"
+                                   "logs of node h3 are missing: it is down\n";
+    struct world *w = given_two_managers();
+    ask(w, 0, "POST", "/services/create",
+        "{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"x\",\"TTY\":true}}}");
+
+    ask(w, 0, "GET", "/services/web/logs?stdout=1&stderr=1&remarksApart=1", NULL);
+
+    ck_assert_uint_eq(w->body.len, sizeof(expected) - 1);
+    ck_assert_mem_eq(w->body.data, expected, w->body.len);
+    done(w);
+}
+END_TEST
+
 UNIT_MAIN("manager/api/api", registry_credentials_go_with_their_spec_and_are_never_shown,
           what_is_local_is_answered_without_a_leader,
           events_say_what_something_was_before_and_what_it_is_now,
           what_is_left_open_makes_no_node_active, a_placement_is_explained_by_the_leader,
-          logs_come_in_frames_and_say_what_is_missing)
+          logs_come_in_frames_and_say_what_is_missing,
+          our_remarks_have_a_stream_of_their_own_if_asked_even_with_a_terminal)
