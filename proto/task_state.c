@@ -32,7 +32,7 @@ static const struct step {
     [S(RUNNING)]   = {"running",   "agent/task/task.c",                TO(COMPLETE) | ENDS},
     [S(COMPLETE)]  = {"complete",  "agent/task/task.c",                0},
     [S(SHUTDOWN)]  = {"shutdown",  "agent/task/task.c",                0}, /* without a node: reaper.c */
-    [S(FAILED)]    = {"failed",    "agent/task/task.c",                0},
+    [S(FAILED)]    = {"failed",    "agent/task/task.c",                0}, /* agent forgot: statuses.c */
     [S(REJECTED)]  = {"rejected",  "agent/task/task.c",                0},
     [S(REMOVE)]    = {"remove",    "manager/orchestrator/cell.c",      0}, /* desired only */
     [S(ORPHANED)]  = {"orphaned",  "manager/orchestrator/reaper.c",    0},

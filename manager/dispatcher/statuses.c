@@ -221,6 +221,21 @@ static void cut_ports(TaskStatus *s)
         object_free(s->ports[--s->n_ports]);
 }
 
+/* An agent tells us that a task is failing before its disk has it. If it is killed in between, the
+ * next one sees a task that was told to stop, or has ended well. An end that comes with a reason
+ * (it went down with its host) is believed. */
+static void keep_failure(const struct task *t, TaskStatus *status)
+{
+    bool is_clean_end =
+        (status->state == TASK_STATE__SHUTDOWN || status->state == TASK_STATE__COMPLETE) &&
+        status->error[0] == '\0';
+    if (!is_clean_end || !task_is_failing(t))
+        return;
+    status->state = TASK_STATE__FAILED;
+    field_set(&status->message, task_state_name(TASK_STATE__RUNNING)); /* as an agent says it */
+    field_set(&status->error, t->error);
+}
+
 /* Into the one place where people look for what went wrong with a task. */
 static void name_who_lagged(const struct statuses *s, struct id task, TaskStatus *status)
 {
@@ -254,6 +269,7 @@ static void take_report(struct statuses *s, const struct queued *q, const Status
             continue;
         f = open_flight(s);
         cut_ports(r->updates[i]->status);
+        keep_failure(store_task(s->store, task), r->updates[i]->status);
         name_who_lagged(s, task, r->updates[i]->status);
         change_report_task(f->change, task, q->node, r->updates[i]->status);
     }

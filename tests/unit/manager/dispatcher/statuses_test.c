@@ -115,6 +115,46 @@ START_TEST(of_very_many_ports_the_first_are_kept)
 }
 END_TEST
 
+/* Agent a says that its task has ended so. */
+static const struct task *say_end(struct id *task, TaskState state, const char *error)
+{
+    TaskStatus s = running();
+    s.state = state;
+    s.error = (char *)error;
+    s.exit_code = state == TASK_STATE__COMPLETE ? 0 : 143;
+    say_one(0, task, &s);
+    return store_task(g->store, *task);
+}
+
+START_TEST(a_failing_task_has_failed_also_if_its_agent_has_forgotten_that)
+{
+    const TaskState ends[] = {TASK_STATE__SHUTDOWN, TASK_STATE__COMPLETE};
+    begin_with_tasks(ARRAY_SIZE(ends));
+    for (size_t i = 0; i < ARRAY_SIZE(ends); i++) {
+        given_failing(g, tasks[i]);
+        const struct task *t = say_end(&tasks[i], ends[i], "");
+        ck_assert_int_eq(task_state(t), TASK_STATE__FAILED);
+        ck_assert_str_eq(t->error, "task: unhealthy container");
+        ck_assert_int_eq(t->exit_code, ends[i] == TASK_STATE__COMPLETE ? 0 : 143);
+    }
+    end();
+}
+END_TEST
+
+START_TEST(one_that_was_well_or_went_down_with_its_host_has_not)
+{
+    begin_with_tasks(2);
+    TaskStatus s = running();
+    say_one(0, &tasks[0], &s);
+    ck_assert_int_eq(task_state(say_end(&tasks[0], TASK_STATE__SHUTDOWN, "")),
+                     TASK_STATE__SHUTDOWN);
+    given_failing(g, tasks[1]);
+    const struct task *lost = say_end(&tasks[1], TASK_STATE__SHUTDOWN, "went down with its host");
+    ck_assert_int_eq(task_state(lost), TASK_STATE__SHUTDOWN);
+    end();
+}
+END_TEST
+
 /* One status of each of a's `n` tasks, with an error of so many bytes: one call. */
 static void say_all(size_t n, size_t error_bytes)
 {
@@ -212,6 +252,8 @@ END_TEST
 
 UNIT_MAIN("manager/dispatcher/statuses", a_status_that_makes_no_sense_takes_no_other_along,
           a_status_with_ports_of_no_protocol_is_nobodys_news, of_very_many_ports_the_first_are_kept,
+          a_failing_task_has_failed_also_if_its_agent_has_forgotten_that,
+          one_that_was_well_or_went_down_with_its_host_has_not,
           a_large_call_has_a_change_for_itself,
           while_changes_wait_for_the_log_calls_stay_as_they_came,
           a_call_that_is_too_large_is_refused_in_words_and_others_are_heard,
