@@ -57,12 +57,14 @@ int journal_append(const struct journal *j, const void *lines, size_t n, struct 
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_errno(e, errno, "open %s", path);
     /* Before its first line: so a file that has lines has its name, whoever was killed when. */
-    if (st.st_size == 0 && sync_names(j, e) < 0)
+    if (!j->skips_sync && st.st_size == 0 && sync_names(j, e) < 0)
         return e->code;
     bool is_torn = st.st_size > 0 && pread(fd, &last, 1, st.st_size - 1) == 1 && last != '\n';
     if ((is_torn && fs_write_all(fd, "\n", 1, e) < 0) || fs_write_all(fd, lines, n, e) < 0)
         return err_wrap(e, "%s", path);
-    return fdatasync(fd) < 0 ? err_errno(e, errno, "fdatasync %s", path) : 0;
+    if (!j->skips_sync && fdatasync(fd) < 0)
+        return err_errno(e, errno, "fdatasync %s", path);
+    return 0;
 }
 
 int journal_search(const struct journal *j, bool (*is_wanted)(void *arg, const json_t *entry),

@@ -15,6 +15,7 @@ struct journal {
     const char *dir, *name;
     size_t file_bytes; /* a file ends before it would be larger, unless one append is */
     unsigned files;    /* so many are kept */
+    bool skips_sync;   /* a power cut takes what the kernel had not written */
 };
 
 /* Whole lines, with one sync for all. After a failure any of them may be there. Makes the directory

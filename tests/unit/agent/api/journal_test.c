@@ -98,6 +98,8 @@ START_TEST(lines_are_synced_together_and_so_is_the_name_of_a_new_file)
     then_append_syncs(&made, "{\"n\":1}\n", "audit/; root/; a.log with 8 bytes; ");
     then_append_syncs(&made, "{\"n\":2}\n{\"n\":3}\n", "a.log with 24 bytes; ");
     then_append_syncs(&made, "{\"n\":4}\n", "audit/; root/; a.log with 8 bytes; "); /* rotated */
+    const struct journal hasty = {below, "b", 30, 3, .skips_sync = true};
+    then_append_syncs(&hasty, "{\"n\":1}\n", "");
     ck_assert_int_eq(fs_remove_tree(AT_FDCWD, dir, &e), 0);
 }
 END_TEST
