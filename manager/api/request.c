@@ -222,7 +222,8 @@ static bool dial_leader(struct request *q)
 static void turn_back(struct request *q)
 {
     struct http_request *http = q->http;
-    bool tried = q->tried || q->wait_until_ms != 0; /* the follower's own time may be over */
+    /* After a wait the follower's own time may be over. */
+    bool tried = q->tried || q->wait_until_ms != 0 || q->was_postponed;
     free_request(q);
     if (tried)
         http_drop(http); /* it may have been done here */
@@ -367,6 +368,7 @@ bool request_rest(struct request *q, uint64_t ms)
 
 void request_postpone(struct request *q)
 {
+    q->was_postponed = true;
     look_again(q, RETRY_MS);
 }
 
