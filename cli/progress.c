@@ -238,9 +238,18 @@ static int64_t *slots_in_use(const json_t *tasks, size_t *ret_n)
     return slots;
 }
 
+/* Given up, and not only since the service's last change: that had nothing to give to this slot. */
+static bool was_given_up_before(const struct slot_view *v, const json_t *service)
+{
+    int64_t ended_ns, changed_ns;
+    return is_given_up(v) && time_parse_rfc3339(spec_text(v->newest, "UpdatedAt"), &ended_ns) &&
+           time_parse_rfc3339(spec_text(service, "UpdatedAt"), &changed_ns) &&
+           ended_ns <= changed_ns;
+}
+
 /* The slots of a job are all there, and counted from 0. */
-static void look_at_replicas(struct progress *p, int64_t count, const json_t *tasks,
-                             const json_t *nodes, struct refusals *r)
+static void look_at_replicas(struct progress *p, const json_t *service, int64_t count,
+                             const json_t *tasks, const json_t *nodes, struct refusals *r)
 {
     size_t n_used, above = 0;
     CLEANUP(freep) int64_t *used = slots_in_use(tasks, &n_used);
@@ -252,17 +261,11 @@ static void look_at_replicas(struct progress *p, int64_t count, const json_t *ta
             bsearch(&slot, used, n_used, sizeof(*used), compare_numbers) == NULL)
             slot = used[above++];
         struct slot_view v = look_at_slot(tasks, nodes, slot, NULL, p->job);
+        if (p->renews && !p->job && was_given_up_before(&v, service))
+            continue;
         add_slot(p, xasprintf("%lld", (long long)n), &v);
         note_refusals(r, &v);
     }
-}
-
-static bool has_ended_since_change(const struct slot_view *v, const json_t *service)
-{
-    int64_t ended_ns, changed_ns;
-    return is_given_up(v) && time_parse_rfc3339(spec_text(v->newest, "UpdatedAt"), &ended_ns) &&
-           time_parse_rfc3339(spec_text(service, "UpdatedAt"), &changed_ns) &&
-           ended_ns > changed_ns;
 }
 
 /* One slot per node that has a task: the server decides which nodes those are. */
@@ -273,10 +276,12 @@ static void look_at_nodes(struct progress *p, const json_t *service, const json_
     json_t *node;
     json_array_foreach((json_t *)nodes, i, node) {
         struct slot_view v = look_at_slot(tasks, nodes, 0, spec_text(node, "ID"), p->job);
-        if (v.current == NULL && v.why[0] == '\0' &&
-            !(p->renews && has_ended_since_change(&v, service)))
+        bool is_renewal = p->renews && !p->job;
+        if (is_renewal && was_given_up_before(&v, service))
             continue;
-        if (p->job && v.current == NULL && !v.has_undismissed && !is_given_up(&v))
+        if (v.current == NULL && v.why[0] == '\0' && !(is_renewal && is_given_up(&v)))
+            continue;
+        if ((p->job || p->renews) && v.current == NULL && !v.has_undismissed && !is_given_up(&v))
             continue; /* stopped, for the node is down or drained */
         const char *name = spec_text(node, "Description.Hostname");
         add_slot(p, xstrdup(name[0] != '\0' ? name : spec_text(node, "ID")), &v);
@@ -448,7 +453,7 @@ static bool has_renewal_failed(struct progress *p)
     return true;
 }
 
-/* By the signal or before it: we cannot know. */
+/* Since the change; whether of the signal, we cannot know. */
 static bool has_ended_for_good(struct progress *p)
 {
     if (!is_rest_given_up(p))
@@ -478,7 +483,7 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
     if (by_node)
         look_at_nodes(p, service, tasks, nodes, &refusals);
     else
-        look_at_replicas(p,
+        look_at_replicas(p, service,
                          replicas != NULL      ? json_integer_value(replicas)
                          : completions != NULL ? json_integer_value(completions)
                                                : 1,

@@ -162,18 +162,23 @@ START_TEST(a_renewal_ends_when_a_task_has_no_successor_and_the_others_run)
 }
 END_TEST
 
-START_TEST(a_global_task_that_completed_before_a_renewal_is_no_part_of_it)
+START_TEST(a_task_that_ended_before_a_renewal_is_no_part_of_it)
 {
-    static const char global[] =
-        "{\"UpdatedAt\":\"2026-01-01T00:00:05Z\",\"Spec\":{\"Mode\":{\"Global\":{}}}}";
-    struct progress p;
-    progress_init(&p);
-    p.renews = true;
-    (void)step(&p, 0, global, "[" ENDED(0, "complete", 4) "]", false);
-    ck_assert_uint_eq(p.n_slots, 0);
-    (void)step(&p, 1, global, "[" ENDED(0, "complete", 6) "]", false);
-    ck_assert_uint_eq(p.n_given_up, 1);
-    progress_done(&p);
+#define CHANGED(mode) "{\"UpdatedAt\":\"2026-01-01T00:00:05Z\",\"Spec\":{\"Mode\":" mode "}}"
+    static const char *const services[] = {CHANGED("{\"Global\":{}}"),
+                                           CHANGED("{\"Replicated\":{\"Replicas\":1}}")};
+    for (size_t i = 0; i < ARRAY_SIZE(services); i++) {
+        struct progress p;
+        progress_init(&p);
+        p.renews = true;
+        (void)step(&p, 0, services[i], "[" ENDED(1, "complete", 4) "]", false);
+        ck_assert_uint_eq(p.n_slots, 0);
+        (void)step(&p, 1, services[i], "[" ENDED(1, "failed\",\"Err\":\"exit 1", 5) "]", false);
+        ck_assert_uint_eq(p.n_slots, 0);
+        (void)step(&p, 2, services[i], "[" ENDED(1, "complete", 6) "]", false);
+        ck_assert_uint_eq(p.n_given_up, 1);
+        progress_done(&p);
+    }
 }
 END_TEST
 
@@ -332,7 +337,7 @@ UNIT_MAIN("cli/progress", a_job_is_done_when_all_completed_also_on_nodes_that_ar
           a_task_that_lingers_unhealthy_is_not_done,
           a_held_canary_is_waited_for_until_its_tasks_have_their_new_secrets,
           a_renewal_ends_when_a_task_has_no_successor_and_the_others_run,
-          a_global_task_that_completed_before_a_renewal_is_no_part_of_it,
+          a_task_that_ended_before_a_renewal_is_no_part_of_it,
           so_is_the_update_of_a_global_service_that_has_no_node,
           a_rollback_is_a_failure_unless_it_was_asked_for,
           a_plain_line_appears_only_when_something_changed_and_is_escaped,
