@@ -1,3 +1,10 @@
+# Hundreds of programs, each with most of the product in it: gold links them in half the time.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=gold HAVE_GOLD)
+if(HAVE_GOLD)
+  add_link_options(-fuse-ld=gold)
+endif()
+
 # tests/unit/<folder>/<file>_test.c tests <folder>/<file>.c: one program each, run by ctest.
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/*_test.c)
 file(GLOB lib_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/lib/*.c)

@@ -75,7 +75,7 @@ int device_rows_set(struct rtnl *r, const struct device *d, const struct device_
 static int delete_rows(struct rtnl *r, const struct device *d, const struct device_row *rows,
                        size_t n, struct err *e)
 {
-    struct rtnl_entry ports[ROWS_AT_ONCE], rest[ROWS_AT_ONCE * ENTRIES_PER_ROW];
+    struct rtnl_entry ports[ROWS_AT_ONCE] = {0}, rest[ROWS_AT_ONCE * ENTRIES_PER_ROW];
     struct rtnl_entry all[ENTRIES_PER_ROW];
     bool not_ours[ROWS_AT_ONCE];
     size_t n_rest = 0;

@@ -111,7 +111,7 @@ START_TEST(where_all_are_equal_who_waits_stays)
 {
     start();
     for (int i = 0; i < INSIDE + LINE + 1; i++) {
-        char from[16];
+        char from[32];
         snprintf(from, sizeof(from), "10.0.1.%d", i);
         ck_assert_int_eq(enter(from), i < INSIDE);
     }
@@ -138,7 +138,7 @@ START_TEST(addresses_take_turns)
 {
     start();
     for (int i = 0; i < INSIDE; i++) {
-        char from[16];
+        char from[32];
         snprintf(from, sizeof(from), "10.0.0.%d", i);
         ck_assert(enter(from));
     }
@@ -174,7 +174,7 @@ START_TEST(a_64_of_ipv6_is_one_address)
 {
     start();
     for (int i = 0; i < 4; i++) {
-        char from[16];
+        char from[32];
         snprintf(from, sizeof(from), "fd00::%d", i);
         ck_assert(enter(from));
     }

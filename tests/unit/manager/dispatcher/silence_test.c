@@ -222,7 +222,7 @@ START_TEST(a_thousand_that_fall_silent_at_once_do_not_hold_up_the_loop)
 {
     g = given_new();
     for (int i = 0; i < 1000; i++) {
-        char name[8];
+        char name[32];
         snprintf(name, sizeof(name), "n%d", i);
         given_node(g, name);
     }

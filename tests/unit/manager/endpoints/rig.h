@@ -314,7 +314,7 @@ static inline void begin(size_t n)
     n_agents = n;
     n_drained = 0;
     for (size_t i = 0; i < n; i++) {
-        char name[16];
+        char name[32];
         snprintf(name, sizeof(name), "n%zu", i);
         agents[i].node = given_node(g, name);
     }

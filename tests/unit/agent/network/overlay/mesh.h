@@ -58,7 +58,7 @@ static inline struct ip node_ip(const struct mesh *m, int node)
 
 static inline struct ip node_ipv6(int node)
 {
-    char text[16];
+    char text[32];
     snprintf(text, sizeof(text), "fd99::%d", node + 1);
     return an_ip(text);
 }
