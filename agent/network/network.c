@@ -221,6 +221,7 @@ void network_close(struct network *n, void (*closed)(void *arg), void *arg)
     n->closed_arg = arg;
     timer_stop(&n->check);
     host_watch_close(n->watch);
+    n->checks_again = false; /* a check that is done already will not come as canceled */
     serial_close(n->thread, on_thread_closed, n);
 }
 
