@@ -393,13 +393,18 @@ static enum progress_verdict judge_refusals(struct progress *p, int64_t now_ms,
     return PROGRESS_PLACEMENT;
 }
 
-/* Is every slot given up that is not done? A long list of tasks is not of one moment, and may lack
- * a successor: so it must seem so twice. */
-static bool is_rest_given_up(struct progress *p)
+/* NULL until every slot is given up that is not done. A long list of tasks is not of one moment,
+ * and may lack a successor: so it must seem so twice. */
+static const struct progress_slot *first_given_up(struct progress *p)
 {
     bool seemed = p->seemed_failed;
     p->seemed_failed = p->n_given_up > 0 && p->n_done + p->n_given_up == p->n_slots;
-    return seemed && p->seemed_failed;
+    if (!seemed || !p->seemed_failed)
+        return NULL;
+    const struct progress_slot *s = p->slots;
+    while (s->done)
+        s++;
+    return s;
 }
 
 /* Has a job that is not complete come to its end? */
@@ -410,11 +415,9 @@ static bool has_job_failed(struct progress *p, const json_t *service)
         set_message(p, "none of its tasks may run: update it with --max-concurrent 1 or more");
         return true;
     }
-    if (!is_rest_given_up(p))
+    const struct progress_slot *s = first_given_up(p);
+    if (s == NULL)
         return false;
-    const struct progress_slot *s = p->slots;
-    while (s->done)
-        s++;
     CLEANUP(freep)
     char *text = xasprintf("%zu of %zu tasks failed and are not restarted: %s", p->n_given_up,
                            p->n_slots, s->why != NULL ? s->why : s->state);
@@ -456,11 +459,9 @@ static bool has_renewal_failed(struct progress *p)
 /* Since the change; whether of the signal, we cannot know. */
 static bool has_ended_for_good(struct progress *p)
 {
-    if (!is_rest_given_up(p))
+    const struct progress_slot *s = first_given_up(p);
+    if (s == NULL)
         return false;
-    const struct progress_slot *s = p->slots;
-    while (s->done)
-        s++;
     CLEANUP(freep)
     char *text = xasprintf("task %s has ended and is not restarted; %zu of %zu run", s->name,
                            p->n_done, p->n_slots);
