@@ -3,20 +3,8 @@
 #include "tests/unit/agent/network/overlay/mesh.h"
 
 #include "agent/network/overlay/ingress_table.h"
+#include "tests/lib/shell.h"
 #include "tests/lib/unit.h"
-
-static void flush_table(void)
-{
-    int status;
-    pid_t pid = fork();
-    ck_assert_int_ge(pid, 0);
-    if (pid == 0) {
-        execlp("nft", "nft", "flush", "table", "inet", INGRESS_TABLE, NULL);
-        _exit(127);
-    }
-    ck_assert_int_eq(waitpid(pid, &status, 0), pid);
-    ck_assert_int_eq(status, 0);
-}
 
 /* Its sets still name tasks, but no rule leads to them. */
 START_TEST(a_table_that_was_flushed_is_not_kept)
@@ -30,7 +18,7 @@ START_TEST(a_table_that_was_flushed_is_not_kept)
     enter(m.w.host[0].ns);
     OK(ingress_open(&m.ingress[0], &opt, &e));
     ck_assert(ingress_leads_to_others(m.ingress[0], &on_disk, 1));
-    flush_table();
+    shell("nft flush table inet " INGRESS_TABLE);
     ck_assert(!ingress_leads_to_others(m.ingress[0], &on_disk, 1));
     enter(m.w.wire_ns);
     mesh_end(&m);
