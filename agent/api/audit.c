@@ -60,9 +60,14 @@ struct audit *audit_new(struct api *a, const char *dir)
     struct audit *log = xcalloc(1, sizeof(*log));
     log->api = a;
     log->dir = xstrdup(dir);
-    log->books[CHANGES].journal = (struct journal){log->dir, "changes", FILE_BYTES, FILES, false};
+    log->books[CHANGES].journal = (struct journal){
+        .dir = log->dir, .name = "changes", .file_bytes = FILE_BYTES, .files = FILES};
     /* Who may change nothing shall not keep the disk flushing that raft, too, waits for. */
-    log->books[REFUSALS].journal = (struct journal){log->dir, "refusals", FILE_BYTES, FILES, true};
+    log->books[REFUSALS].journal = (struct journal){.dir = log->dir,
+                                                    .name = "refusals",
+                                                    .file_bytes = FILE_BYTES,
+                                                    .files = FILES,
+                                                    .skips_sync = true};
     list_init(&log->searches);
     return log;
 }

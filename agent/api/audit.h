@@ -6,9 +6,9 @@
  *
  * A line is made of the caller, the route, and the answer's status, name and id: never of a
  * request's body or headers, nor of an error's words, which may quote them. Lines wait in memory
- * for a worker, which writes and syncs together all that came while it synced the last; when the
- * disk does not keep up they are dropped, and a line says how many. No request waits for the log,
- * or fails for its sake.
+ * for a worker, which writes together all that came while it was busy, and syncs the changes; when
+ * the disk does not keep up they are dropped, and a line says how many. No request waits for the
+ * log, or fails for its sake.
  *
  * Lives as long as the api, which waits for its worker. */
 #ifndef AGENT_API_AUDIT_H

@@ -1,7 +1,7 @@
 /* journal.h - lines of JSON on disk, of which the oldest go: NAME.log, NAME.log.1, ...
  *
- * What was appended outlasts a power cut. One during an append may leave half a line,
- * which readers pass over. All of it blocks: in a worker, and one call at a time. */
+ * What was appended outlasts a power cut, unless `skips_sync`. One during an append may leave half
+ * a line, which readers pass over. All of it blocks: in a worker, and one call at a time. */
 #ifndef AGENT_API_JOURNAL_H
 #define AGENT_API_JOURNAL_H
 

@@ -85,11 +85,11 @@ struct request {
     enum role role; /* of who asks; not known in a ROUTE_LOCAL */
     uint64_t barrier_asked_ms;
     bool waits_for_barrier, in_flight;
-    bool tried; /* it was proposed, here or elsewhere, and the verdict was lost */
-    bool was_postponed;
-    bool forwarded;   /* by a follower, which waits for the next leader if that is not us */
-    struct id dialed; /* whom we took for the leader when we asked him */
-    char *no_way;     /* why the leader could not be asked a moment ago; NULL: it could */
+    bool tried;         /* it was proposed, here or elsewhere, and the verdict was lost */
+    bool was_postponed; /* by request_postpone() */
+    bool forwarded;     /* by a follower, which waits for the next leader if that is not us */
+    struct id dialed;   /* whom we took for the leader when we asked him */
+    char *no_way;       /* why the leader could not be asked a moment ago; NULL: it could */
     uint64_t deadline_ms;
     uint64_t wait_until_ms; /* of request_wait(); 0: it has not waited */
     struct timer retry;
