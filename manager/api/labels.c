@@ -4,15 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buf.h"
 #include "common/mem.h"
+#include "common/near_miss.h"
 #include "common/units.h"
+#include "manager/api/ports.h"
 #include "manager/api/spec.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
 #include "proto/update_gate.h"
 
-#define OURS        "swarm."
 #define TIME_NS_MAX (INT64_C(30) * 86400 * 1000000000)
 
 #define PROBE_PERIOD_NS INT64_C(5000000000) /* its interval, and its timeout */
@@ -194,13 +194,12 @@ static int read_signal(const char *value, ServiceSpec *o, struct err *e)
 
 /* clang-format off */
 static const struct label {
-    const char *key; /* one that ends in a dot stands for all that begin so */
+    const char *key;
     bool is_for_jobs;
-    int (*read)(const char *value, ServiceSpec *o, struct err *e); /* NULL: read elsewhere */
+    int (*read)(const char *value, ServiceSpec *o, struct err *e);
 } labels[] = {
     {"swarm.health.http",     false, read_http},
     {"swarm.health.tcp",      false, read_tcp},
-    {"swarm.port.",           true,  NULL}, /* ports.h */
     {"swarm.secret.signal",   false, read_signal},
     {"swarm.update.deadline", false, read_deadline},
     {"swarm.update.gate",     false, read_gate},
@@ -211,41 +210,49 @@ static const struct label {
 
 static const struct label *find_label(const char *key)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(labels); i++) {
-        size_t n = strlen(labels[i].key);
-        if (strncmp(key, labels[i].key, labels[i].key[n - 1] == '.' ? n : n + 1) == 0)
-            return &labels[i];
-    }
-    return NULL;
-}
-
-static int refuse_unknown(struct err *e)
-{
-    struct buf known = {0};
     for (size_t i = 0; i < ARRAY_SIZE(labels); i++)
-        buf_addf(&known, "%s%s%s", i > 0 ? ", " : "", labels[i].key,
-                 labels[i].key[strlen(labels[i].key) - 1] == '.' ? "*" : "");
-    int rv = err_set(e, ERR_INVALID, "no such setting; a service's labels below " OURS " are %s",
-                     buf_str(&known));
-    buf_done(&known);
-    return rv;
+        if (strcmp(key, labels[i].key) == 0)
+            return &labels[i];
+    return NULL;
 }
 
 static int read_label(const KeyValue *kv, ServiceSpec *o, struct err *e)
 {
     const struct label *l = find_label(kv->key);
     if (l == NULL)
-        return refuse_unknown(e);
+        return 0;
     if (spec_is_job(o) && !l->is_for_jobs)
         return err_set(e, ERR_INVALID, "it means nothing for a job");
-    return l->read != NULL ? l->read(kv->value, o, e) : 0;
+    return l->read(kv->value, o, e);
 }
 
 int labels_read(ServiceSpec *o, struct err *e)
 {
     for (size_t i = 0; i < o->n_labels; i++)
-        if (strncmp(o->labels[i]->key, OURS, strlen(OURS)) == 0 &&
-            read_label(o->labels[i], o, e) < 0)
+        if (read_label(o->labels[i], o, e) < 0)
             return err_wrap(e, "label %s", o->labels[i]->key);
     return 0;
+}
+
+/* The key that `key` is probably a misspelling of, for the caller to free; or NULL. */
+static char *intended_key(const char *key)
+{
+    const char *nearest = NULL;
+    size_t least = NEAR_MISS_DISTANCE_MAX + 1;
+    for (size_t i = 0; i < ARRAY_SIZE(labels); i++) {
+        size_t distance = near_miss_distance(key, labels[i].key);
+        if (distance < least) {
+            least = distance;
+            nearest = labels[i].key;
+        }
+    }
+    return nearest != NULL ? xstrdup(nearest) : ports_intended_label(key);
+}
+
+char *labels_warning(const char *key)
+{
+    CLEANUP(freep) char *intended = find_label(key) == NULL ? intended_key(key) : NULL;
+    if (intended == NULL)
+        return NULL;
+    return xasprintf("label %s is stored but has no effect: did you mean %s?", key, intended);
 }

@@ -1,7 +1,7 @@
 /* labels.h - the service labels that begin with "swarm.": what Docker's API has no words for.
  *
- * They are labels so that every Docker client carries them. README.md of the project has the table
- * for people; one that is not in labels.c is refused, for a mistyped one would do nothing. */
+ * They are labels so that every Docker client carries them. deploy/updates.md lists them. Other
+ * tools use the same prefix, so a label that is not ours is stored like any other. */
 #ifndef MANAGER_API_LABELS_H
 #define MANAGER_API_LABELS_H
 
@@ -13,5 +13,8 @@
 /* Reads them into the fields of `o` that they stand for; all else of `o` is read by then.
  * ERR_INVALID names the label. */
 int labels_read(ServiceSpec *o, struct err *e);
+
+/* A warning if `key` is a near miss of one of our labels, for the caller to free; else NULL. */
+char *labels_warning(const char *key);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "common/ip.h"
 #include "common/mem.h"
+#include "common/near_miss.h"
 #include "manager/api/json_write.h"
 #include "manager/api/request.h"
 #include "manager/api/spec.h"
@@ -104,12 +105,39 @@ static PortConfig *find_port(const ServiceSpec *o, const char *key, const struct
     return NULL;
 }
 
+static bool is_port_label(const char *key)
+{
+    if (strncmp(key, PREFIX, strlen(PREFIX)) != 0)
+        return false;
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
+        if (strcmp(strrchr(key, '.'), settings[i].name) == 0)
+            return true;
+    return false;
+}
+
+char *ports_intended_label(const char *key)
+{
+    const char *port = key + strcspn(key, "0123456789");
+    size_t n = strcspn(port, ".");
+    if (n == 0 || is_port_label(key))
+        return NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
+        CLEANUP(freep) char *known = xasprintf(PREFIX "%.*s%s", (int)n, port, settings[i].name);
+        if (near_miss_distance(key, known) <= NEAR_MISS_DISTANCE_MAX)
+            return STEAL(known);
+    }
+    /* Whatever follows a port's number: an access list must not be left out silently. */
+    if (strncmp(key, PREFIX, strlen(PREFIX)) == 0 && port == key + strlen(PREFIX) && port[n] == '.')
+        return xasprintf(PREFIX "%.*s.allow_from or .listen", (int)n, port);
+    return NULL;
+}
+
 int ports_read_labels(ServiceSpec *o, struct err *e)
 {
     for (size_t i = 0; i < o->n_labels; i++) {
         const char *key = o->labels[i]->key;
         const struct setting *s;
-        if (strncmp(key, PREFIX, strlen(PREFIX)) != 0)
+        if (!is_port_label(key))
             continue;
         PortConfig *p = find_port(o, key + strlen(PREFIX), &s, e);
         if (p == NULL || s->read(o->labels[i]->value, p, e) < 0)

@@ -6,6 +6,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/json_write.h"
+#include "manager/api/labels.h"
 #include "manager/api/ports.h"
 #include "manager/api/request.h"
 #include "proto/mount.h"
@@ -101,6 +102,8 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
         const ServiceSpec *spec = svc->o->spec;
         for (size_t i = 0; i < spec->n_ports; i++)
             add(&all, ports_warning(q, spec->ports[i]));
+        for (size_t i = 0; i < spec->n_labels; i++)
+            add(&all, labels_warning(spec->labels[i]->key));
         add_pending(&all, q->api->store, spec->task);
         add_without_effect(&all, spec);
     }

@@ -124,7 +124,7 @@ def test_a_canary_waits_is_paused_resumed_aborted_and_at_last_promoted(swarm):
     service(swarm, "update", "--label-add", "tried=again", "bird")
     service(swarm, "rollback", "bird")
     assert versions(swarm, "bird") == ["3"] * 4
-    assert "no such setting" in service(swarm, "update", "--label-add", "swarm.updat.steps=1", "bird", code=1).stderr
+    assert "did you mean swarm.update.steps?" in service(swarm, "update", "--label-add", "swarm.updat.steps=1", "bird").stderr
     service(swarm, "rm", "bird")
 
 

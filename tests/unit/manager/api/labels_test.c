@@ -71,7 +71,6 @@ START_TEST(what_would_do_nothing_or_something_else_is_refused_by_name)
         CLEANUP(freep) char *labels = xasprintf(CANARY ",\"swarm.update.steps\":\"%s\"", steps[i]);
         then_refused(labels, "", "label swarm.update.steps: ");
     }
-    then_refused("\"swarm.update.dedline\":\"1m\"", "", "swarm.update.dedline: no such setting");
     then_refused("\"swarm.update.deadline\":\"0s\"", "", "out of range");
     then_refused("\"swarm.update.strategy\":\"big-bang\"", "", "none of rolling");
     then_refused("\"swarm.update.steps\":\"10%\"", "", "it needs swarm.update.strategy");
@@ -103,6 +102,49 @@ START_TEST(a_probe_becomes_the_health_check_of_the_tasks)
 }
 END_TEST
 
-UNIT_MAIN("manager/api/labels", a_probe_becomes_the_health_check_of_the_tasks,
-          both_strategies_are_lists_of_steps,
+START_TEST(labels_of_other_tools_are_kept_and_only_near_misses_get_a_warning)
+{
+    static const struct {
+        const char *key, *intended;
+    } cases[] = {
+        {"swarm.cronjob.enable", NULL},
+        {"swarm.autoscaler", NULL},
+        {"swarm.autoscaler.maximum", NULL},
+        {"swarm.update.enable", NULL},
+        {"swarm.health.url", NULL},
+        {"swarm.port", NULL},
+        {"swarm.port.", NULL},
+        {"swarm.port.http", NULL},
+        {"swarm.port.80", NULL},
+        {"swarm.", NULL},
+        {"swarm.update.dedline", "swarm.update.deadline"},
+        {"swarm.updat.step", "swarm.update.steps"},
+        {"swram.helath.http", "swarm.health.http"},
+        {"swarm.health.https", "swarm.health.http"},
+        {"Swarm.Health.TCP", "swarm.health.tcp"},
+        {"swarm_update_gate", "swarm.update.gate"},
+        {"swarm.port.80.allow_form", "swarm.port.80.allow_from"},
+        {"swarm.ports.53/udp.listen", "swarm.port.53/udp.listen"},
+        {"swarm.port.80.allow", "swarm.port.80.allow_from or .listen"},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        CLEANUP(freep) char *label = xasprintf("\"%s\":\"true\"", cases[i].key);
+        ServiceSpec *spec = spec_with(label, "");
+        ck_assert_msg(spec != NULL, "%s", e.msg);
+        ck_assert_str_eq(spec->labels[0]->key, cases[i].key);
+        object_free(spec);
+        CLEANUP(freep) char *warning = labels_warning(cases[i].key);
+        CLEANUP(freep) char *expected = NULL;
+        if (cases[i].intended != NULL)
+            expected = xasprintf("label %s is stored but has no effect: did you mean %s?",
+                                 cases[i].key, cases[i].intended);
+        ck_assert_pstr_eq(warning, expected);
+    }
+    ck_assert_ptr_null(labels_warning("swarm.update.steps"));
+    ck_assert_ptr_null(labels_warning("swarm.port.80.allow_from"));
+}
+END_TEST
+
+UNIT_MAIN("manager/api/labels", labels_of_other_tools_are_kept_and_only_near_misses_get_a_warning,
+          a_probe_becomes_the_health_check_of_the_tasks, both_strategies_are_lists_of_steps,
           what_would_do_nothing_or_something_else_is_refused_by_name)
