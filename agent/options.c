@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/options_table.h"
 #include "common/fs.h"
 #include "common/ip.h"
 #include "common/json.h"
@@ -19,125 +20,6 @@
 #define LOG_BYTES        (20u << 20)
 #define LOG_FILES        5
 #define FIRST_LONG       256 /* getopt's values: FIRST_LONG + line of the table */
-
-enum kind { TEXT, NUMBER, LIST, FLAG, DEAD_TEXT, DEAD_FLAG }; /* a number is kept as text */
-
-#define AT(member) offsetof(struct options, member)
-
-/* `key` is daemon.json's, NULL if it cannot stand there; DEAD_* are dockerd's and mean nothing
- * here. The help is written from this. */
-// clang-format off
-static const struct option_line {
-    const char *flag;
-    char letter;
-    const char *key;
-    enum kind kind;
-    size_t at;
-    const char *help;
-} lines[] = {
-    {"host", 'H', "hosts", LIST, AT(hosts), "unix:///path or tcp://host:port to listen on (repeatable)"},
-    {"data-root", 0, "data-root", TEXT, AT(data_root), "what must outlive a reboot (/var/lib/swarm)"},
-    {"exec-root", 0, "exec-root", TEXT, AT(exec_root), "sockets and mounts (/run/swarm)"},
-    {"pidfile", 'p', "pidfile", TEXT, AT(pidfile), "file for the process id"},
-    {"config-file", 0, NULL, TEXT, AT(config_file), "(" OPTIONS_DEFAULT_CONFIG ")"},
-    {"debug", 'D', "debug", FLAG, AT(debug), "log at level debug"},
-    {"log-level", 'l', "log-level", TEXT, AT(log_level), "debug, info, warn, error (info)"},
-    {"log-format", 0, "log-format", TEXT, AT(log_format), "text or json (text)"},
-    {"label", 0, "labels", LIST, AT(labels), "K=V: a label of this engine (repeatable)"},
-    {"node-generic-resource", 0, "node-generic-resources", LIST, AT(generic_texts), "KIND=NUMBER: so many of something that tasks may reserve (repeatable)"},
-    {"metrics-addr", 0, "metrics-addr", TEXT, AT(metrics_addr), "IP:PORT that serves /metrics and nothing else, to all who reach it"},
-    {"cgroup-parent", 0, "cgroup-parent", TEXT, AT(cgroup_parent), "of containers (/swarm)"},
-    {"default-pids-limit", 0, "default-pids-limit", NUMBER, AT(pids_limit), "processes and threads of a container whose service sets no limit (4096); 0: any number"},
-    {"log-opt", 0, "log-opts", LIST, AT(log_opts), "max-size=SIZE or max-file=N: of a container's log, where its service says nothing (20m, 5)"},
-    {"insecure-registry", 0, "insecure-registries", LIST, AT(insecure_registries), "may speak plain HTTP (repeatable)"},
-    {"registry-mirror", 0, "registry-mirrors", LIST, AT(registry_mirrors), "URL asked first for Docker Hub's images (repeatable)"},
-    {"default-address-pool", 0, "default-address-pools", LIST, AT(address_pools), "base=CIDR,size=BITS: the bridge's addresses"},
-    {"bridge", 'b', "bridge", TEXT, AT(bridge), "name of the containers' bridge (swarm0)"},
-    {"bip", 0, "bip", TEXT, AT(bip), "CIDR: the bridge's network"},
-    {"tlsverify", 0, "tlsverify", FLAG, AT(tlsverify), "TLS on tcp://, for clients with a certificate (swarm client-cert create)"},
-    {"tls", 0, "tls", FLAG, AT(tls), NULL},
-    {"tls-san", 0, "tls-sans", LIST, AT(tls_names), "a further name or address under which clients reach this host (repeatable)"},
-    {"tlscacert", 0, "tlscacert", TEXT, AT(tlscacert), "a CA of your own instead of the swarm's: all whom it has signed are admins"},
-    {"tlscert", 0, "tlscert", TEXT, AT(tlscert), "with it: this host's certificate"},
-    {"tlskey", 0, "tlskey", TEXT, AT(tlskey), "and its key"},
-    {"insecure-plain-tcp", 0, "insecure-plain-tcp", FLAG, AT(insecure_plain_tcp), "allow tcp:// without TLS: whoever reaches it is root here"},
-    {"userns-fallback-host", 0, "userns-fallback-host", FLAG, AT(userns_fallback_host), "use the host's user ids where a file system cannot map them"},
-    {"validate", 0, NULL, FLAG, AT(validate), "check flags and file, and leave"},
-    {"version", 'v', NULL, FLAG, AT(version), "print the version, and leave"},
-    {"help", 'h', NULL, FLAG, AT(help), "print this, and leave"},
-
-    {"add-runtime", 0, "runtimes", DEAD_TEXT, 0, NULL},
-    {"allow-direct-routing", 0, "allow-direct-routing", DEAD_FLAG, 0, NULL},
-    {"allow-nondistributable-artifacts", 0, "allow-nondistributable-artifacts", DEAD_TEXT, 0, NULL},
-    {"api-cors-header", 0, "api-cors-header", DEAD_TEXT, 0, NULL},
-    {"authorization-plugin", 0, "authorization-plugins", DEAD_TEXT, 0, NULL},
-    {"bip6", 0, "bip6", DEAD_TEXT, 0, NULL},
-    {"builder", 0, "builder", DEAD_TEXT, 0, NULL},
-    {"cdi-spec-dir", 0, "cdi-spec-dirs", DEAD_TEXT, 0, NULL},
-    {"containerd", 0, "containerd", DEAD_TEXT, 0, NULL},
-    {"containerd-namespace", 0, "containerd-namespace", DEAD_TEXT, 0, NULL},
-    {"containerd-plugins-namespace", 0, "containerd-plugins-namespace", DEAD_TEXT, 0, NULL},
-    {"cpu-rt-period", 0, "cpu-rt-period", DEAD_TEXT, 0, NULL},
-    {"cpu-rt-runtime", 0, "cpu-rt-runtime", DEAD_TEXT, 0, NULL},
-    {"cri-containerd", 0, "cri-containerd", DEAD_FLAG, 0, NULL},
-    {"default-cgroupns-mode", 0, "default-cgroupns-mode", DEAD_TEXT, 0, NULL},
-    {"default-gateway", 0, "default-gateway", DEAD_TEXT, 0, NULL},
-    {"default-gateway-v6", 0, "default-gateway-v6", DEAD_TEXT, 0, NULL},
-    {"default-ipc-mode", 0, "default-ipc-mode", DEAD_TEXT, 0, NULL},
-    {"default-network-opt", 0, "default-network-opts", DEAD_TEXT, 0, NULL},
-    {"default-runtime", 0, "default-runtime", DEAD_TEXT, 0, NULL},
-    {"default-shm-size", 0, "default-shm-size", DEAD_TEXT, 0, NULL},
-    {"default-ulimit", 0, "default-ulimits", DEAD_TEXT, 0, NULL},
-    {"dns", 0, "dns", DEAD_TEXT, 0, NULL},
-    {"dns-opt", 0, "dns-opts", DEAD_TEXT, 0, NULL},
-    {"dns-search", 0, "dns-search", DEAD_TEXT, 0, NULL},
-    {"exec-opt", 0, "exec-opts", DEAD_TEXT, 0, NULL},
-    {"experimental", 0, "experimental", DEAD_FLAG, 0, NULL},
-    {"feature", 0, "features", DEAD_TEXT, 0, NULL},
-    {"firewall-backend", 0, "firewall-backend", DEAD_TEXT, 0, NULL},
-    {"fixed-cidr", 0, "fixed-cidr", DEAD_TEXT, 0, NULL},
-    {"fixed-cidr-v6", 0, "fixed-cidr-v6", DEAD_TEXT, 0, NULL},
-    {"group", 'G', "group", DEAD_TEXT, 0, NULL},
-    {"host-gateway-ip", 0, "host-gateway-ip", DEAD_TEXT, 0, NULL},
-    {"host-gateway-ips", 0, "host-gateway-ips", DEAD_TEXT, 0, NULL},
-    {"http-proxy", 0, "http-proxy", DEAD_TEXT, 0, NULL},
-    {"https-proxy", 0, "https-proxy", DEAD_TEXT, 0, NULL},
-    {"icc", 0, "icc", DEAD_FLAG, 0, NULL},
-    {"init", 0, "init", DEAD_FLAG, 0, NULL},
-    {"init-path", 0, "init-path", DEAD_TEXT, 0, NULL},
-    {"ip", 0, "ip", DEAD_TEXT, 0, NULL},
-    {"ip-forward", 0, "ip-forward", DEAD_FLAG, 0, NULL},
-    {"ip-forward-no-drop", 0, "ip-forward-no-drop", DEAD_FLAG, 0, NULL},
-    {"ip-masq", 0, "ip-masq", DEAD_FLAG, 0, NULL},
-    {"ip6tables", 0, "ip6tables", DEAD_FLAG, 0, NULL},
-    {"iptables", 0, "iptables", DEAD_FLAG, 0, NULL},
-    {"ipv6", 0, "ipv6", DEAD_FLAG, 0, NULL},
-    {"live-restore", 0, "live-restore", DEAD_FLAG, 0, NULL},
-    {"log-driver", 0, "log-driver", DEAD_TEXT, 0, NULL},
-    {"max-concurrent-downloads", 0, "max-concurrent-downloads", DEAD_TEXT, 0, NULL},
-    {"max-concurrent-uploads", 0, "max-concurrent-uploads", DEAD_TEXT, 0, NULL},
-    {"max-download-attempts", 0, "max-download-attempts", DEAD_TEXT, 0, NULL},
-    {"mtu", 0, "mtu", DEAD_TEXT, 0, NULL},
-    {"network-control-plane-mtu", 0, "network-control-plane-mtu", DEAD_TEXT, 0, NULL},
-    {"no-new-privileges", 0, "no-new-privileges", DEAD_FLAG, 0, NULL},
-    {"no-proxy", 0, "no-proxy", DEAD_TEXT, 0, NULL},
-    {"oom-score-adjust", 0, "oom-score-adjust", DEAD_TEXT, 0, NULL},
-    {"proxies", 0, "proxies", DEAD_TEXT, 0, NULL},
-    {"raw-logs", 0, "raw-logs", DEAD_FLAG, 0, NULL},
-    {"rootless", 0, "rootless", DEAD_FLAG, 0, NULL},
-    {"seccomp-profile", 0, "seccomp-profile", DEAD_TEXT, 0, NULL},
-    {"selinux-enabled", 0, "selinux-enabled", DEAD_FLAG, 0, NULL},
-    {"shutdown-timeout", 0, "shutdown-timeout", DEAD_TEXT, 0, NULL},
-    {"storage-driver", 's', "storage-driver", DEAD_TEXT, 0, NULL},
-    {"storage-opt", 0, "storage-opts", DEAD_TEXT, 0, NULL},
-    {"swarm-default-advertise-addr", 0, "swarm-default-advertise-addr", DEAD_TEXT, 0, NULL},
-    {"userland-proxy", 0, "userland-proxy", DEAD_FLAG, 0, NULL},
-    {"userland-proxy-path", 0, "userland-proxy-path", DEAD_TEXT, 0, NULL},
-    {"userns-remap", 0, "userns-remap", DEAD_TEXT, 0, NULL},
-};
-// clang-format on
-
-static_assert(ARRAY_SIZE(lines) <= OPTIONS_MAX, "OPTIONS_MAX bounds `set`");
 
 /* ---- one value ---- */
 
@@ -178,15 +60,17 @@ static int set_value(struct options *o, const struct option_line *l, const char 
     switch (l->kind) {
     case TEXT:
     case NUMBER:
+    case SIZE:
         free(*text_at(o, l));
         *text_at(o, l) = xstrdup(value);
         return 0;
     case LIST:
         return list_add(list_at(o, l), value, e);
     case FLAG:
+    case NEGATED_FLAG:
         if (strcmp(value, "true") != 0 && strcmp(value, "false") != 0)
             return err_set(e, ERR_INVALID, "must be true or false, not \"%.40s\"", value);
-        *flag_at(o, l) = strcmp(value, "true") == 0;
+        *flag_at(o, l) = (strcmp(value, "true") == 0) == (l->kind == FLAG);
         return 0;
     case DEAD_TEXT:
     case DEAD_FLAG:
@@ -205,7 +89,7 @@ static bool is_spelled_out(const char *word, const char *flag)
 
 static int apply_arg(struct options *o, size_t i, const char *value, bool *set, struct err *e)
 {
-    const struct option_line *l = &lines[i];
+    const struct option_line *l = &option_lines[i];
     if ((l->kind == DEAD_TEXT || l->kind == DEAD_FLAG) && !set[i]) {
         CLEANUP(freep) char *name = xasprintf("flag --%s", l->flag);
         warn_dead(o, name);
@@ -219,16 +103,17 @@ static int apply_arg(struct options *o, size_t i, const char *value, bool *set, 
 int options_parse_args(struct options *o, int argc, char *const *argv, bool *set, struct err *e)
 {
     struct option longs[OPTIONS_MAX + 1] = {0};
-    char letters[2 * ARRAY_SIZE(lines) + 2] = ":";
+    char letters[2 * OPTIONS_MAX + 2] = ":";
     size_t n_letters = 1;
-    for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
-        bool is_flag = lines[i].kind == FLAG || lines[i].kind == DEAD_FLAG;
-        longs[i] = (struct option){.name = lines[i].flag,
+    for (size_t i = 0; i < option_line_count; i++) {
+        enum kind kind = option_lines[i].kind;
+        bool is_flag = kind == FLAG || kind == NEGATED_FLAG || kind == DEAD_FLAG;
+        longs[i] = (struct option){.name = option_lines[i].flag,
                                    .has_arg = is_flag ? optional_argument : required_argument,
                                    .val = FIRST_LONG + (int)i};
-        if (lines[i].letter == 0)
+        if (option_lines[i].letter == 0)
             continue;
-        letters[n_letters++] = lines[i].letter;
+        letters[n_letters++] = option_lines[i].letter;
         if (!is_flag)
             letters[n_letters++] = ':';
     }
@@ -241,12 +126,12 @@ int options_parse_args(struct options *o, int argc, char *const *argv, bool *set
         if (c == '?')
             return err_set(e, ERR_INVALID, "unknown flag: %.100s", argv[optind - 1]);
         size_t i = (size_t)(c - FIRST_LONG);
-        for (size_t k = 0; c < FIRST_LONG && k < ARRAY_SIZE(lines); k++)
-            if (lines[k].letter == c)
+        for (size_t k = 0; c < FIRST_LONG && k < option_line_count; k++)
+            if (option_lines[k].letter == c)
                 i = k;
         const char *word =
             argv[optarg != NULL && optarg == argv[optind - 1] ? optind - 2 : optind - 1];
-        if (c >= FIRST_LONG && !is_spelled_out(word, lines[i].flag))
+        if (c >= FIRST_LONG && !is_spelled_out(word, option_lines[i].flag))
             return err_set(e, ERR_INVALID, "unknown flag: %.100s", word);
         bool has_equals = c < FIRST_LONG && optarg != NULL && optarg[0] == '='; /* -H=tcp://... */
         if (apply_arg(o, i, has_equals ? optarg + 1 : optarg, set, e) < 0)
@@ -295,6 +180,32 @@ static int add_log_opts(struct options *o, const struct option_line *l, const js
     return 0;
 }
 
+/* {"nofile":{"Name":"nofile","Soft":1024,"Hard":2048}}: written as the flag has it. */
+static int add_ulimits(struct options *o, const struct option_line *l, const json_t *value,
+                       struct err *e)
+{
+    const char *key;
+    json_t *item;
+    if (!json_is_object(value))
+        return err_set(e, ERR_INVALID, "must be an object");
+    json_object_foreach((json_t *)value, key, item) {
+        const char *name = key;
+        int64_t soft = 0, hard = 0;
+        if (!json_is_object(item))
+            return err_set(e, ERR_INVALID, "\"%.40s\" must be an object with Soft and Hard", key);
+        if (json_get_string(item, "Name", &name, e) < 0 ||
+            json_get_int64(item, "Soft", &soft, e) < 0 ||
+            json_get_int64(item, "Hard", &hard, e) < 0)
+            return e->code;
+        CLEANUP(freep)
+        char *text = xasprintf("%s=%lld:%lld", name[0] != '\0' ? name : key, (long long)soft,
+                               (long long)hard);
+        if (set_value(o, l, text, e) < 0)
+            return e->code;
+    }
+    return 0;
+}
+
 static int apply_key(struct options *o, const struct option_line *l, const json_t *value,
                      struct err *e)
 {
@@ -306,17 +217,23 @@ static int apply_key(struct options *o, const struct option_line *l, const json_
     case TEXT:
         return json_is_string(value) ? set_value(o, l, json_string_value(value), e)
                                      : err_set(e, ERR_INVALID, "must be a string");
+    case SIZE:
     case NUMBER: {
+        if (l->kind == SIZE && json_is_string(value))
+            return set_value(o, l, json_string_value(value), e);
         CLEANUP(freep) char *text = xasprintf("%lld", (long long)json_integer_value(value));
         return json_is_integer(value) ? set_value(o, l, text, e)
                                       : err_set(e, ERR_INVALID, "must be a whole number");
     }
     case FLAG:
+    case NEGATED_FLAG:
         return json_is_boolean(value) ? set_value(o, l, json_is_true(value) ? "true" : "false", e)
                                       : err_set(e, ERR_INVALID, "must be true or false");
     case LIST:
         if (l->at == AT(log_opts))
             return add_log_opts(o, l, value, e);
+        if (l->at == AT(ulimit_texts))
+            return add_ulimits(o, l, value, e);
         if (!json_is_array(value))
             return err_set(e, ERR_INVALID, "must be a list of strings");
         json_array_foreach(value, i, item)
@@ -346,9 +263,10 @@ int options_merge_file(struct options *o, const bool *set, const char *path, con
         return err_set(e, ERR_INVALID, "%s must be a JSON object", path);
     json_object_foreach((json_t *)file, key, value) {
         size_t i = 0;
-        while (i < ARRAY_SIZE(lines) && (lines[i].key == NULL || strcmp(lines[i].key, key) != 0))
+        while (i < option_line_count &&
+               (option_lines[i].key == NULL || strcmp(option_lines[i].key, key) != 0))
             i++;
-        if (i == ARRAY_SIZE(lines))
+        if (i == option_line_count)
             return err_set(e, ERR_INVALID,
                            "unable to configure the daemon with file %s: the following directives "
                            "don't match any configuration option: %.100s",
@@ -358,7 +276,7 @@ int options_merge_file(struct options *o, const bool *set, const char *path, con
                            "unable to configure the daemon with file %s: the following directives "
                            "are specified both as a flag and in the configuration file: %s",
                            path, key);
-        if (apply_key(o, &lines[i], value, e) < 0)
+        if (apply_key(o, &option_lines[i], value, e) < 0)
             return err_wrap(e, "%s: \"%s\"", path, key);
     }
     return 0;
@@ -514,6 +432,12 @@ int options_check(struct options *o, struct err *e)
     default_text(&o->bip, "");
     default_text(&o->metrics_addr, "");
     default_text(&o->pids_limit, "4096");
+    default_text(&o->userns_mode, "auto");
+    default_text(&o->shm_size, "64m");
+    default_text(&o->log_driver, "json-file");
+    default_text(&o->host_gateway_ip, "");
+    default_text(&o->mtu_text, "0");
+    default_text(&o->group, "swarm");
     if (strv_len(o->hosts) == 0)
         (void)list_add(&o->hosts, OPTIONS_DEFAULT_HOST, NULL); /* the first one always fits */
     int rv = check_values(o, e);
@@ -522,6 +446,8 @@ int options_check(struct options *o, struct err *e)
         rv = options_metrics_parse(o->metrics_addr, &metrics, e);
     if (rv == 0)
         rv = check_registries(o, e);
+    if (rv == 0)
+        rv = options_read_container_defaults(o, e);
     return rv < 0 ? rv : options_check_hosts(o, e);
 }
 
@@ -537,6 +463,16 @@ char *options_subnet(const struct options *o)
 
 /* ---- all of it ---- */
 
+/* Editors leave byte order marks, and `touch` an empty file. */
+static json_t *parse_file(struct buf *text, struct err *e)
+{
+    const char *all = buf_str(text);
+    size_t skip = strncmp(all, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    if (skip + strspn(all + skip, " \t\r\n") == text->len)
+        return json_object();
+    return json_parse(all + skip, text->len - skip, e);
+}
+
 int options_parse(struct options *o, int argc, char *const *argv, struct err *e)
 {
     bool set[OPTIONS_MAX] = {false};
@@ -551,7 +487,7 @@ int options_parse(struct options *o, int argc, char *const *argv, struct err *e)
     if (rv == ERR_NOT_FOUND && o->config_file == NULL) {
         rv = 0; /* the default one may be missing */
     } else if (rv == 0) {
-        json_t *file = json_parse((const char *)text.data, text.len, e);
+        json_t *file = parse_file(&text, e);
         rv = file == NULL ? err_wrap(e, "%s", path) : options_merge_file(o, set, path, file, e);
         json_decref(file);
     }
@@ -561,12 +497,14 @@ int options_parse(struct options *o, int argc, char *const *argv, struct err *e)
 
 void options_done(struct options *o)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
-        if (lines[i].kind == TEXT || lines[i].kind == NUMBER)
-            free(*text_at(o, &lines[i]));
-        else if (lines[i].kind == LIST)
-            strv_free(*list_at(o, &lines[i]));
+    for (size_t i = 0; i < option_line_count; i++) {
+        enum kind kind = option_lines[i].kind;
+        if (kind == TEXT || kind == NUMBER || kind == SIZE)
+            free(*text_at(o, &option_lines[i]));
+        else if (kind == LIST)
+            strv_free(*list_at(o, &option_lines[i]));
     }
+    options_free_container_defaults(o);
     generic_clear(&o->generic);
     buf_done(&o->warnings);
     *o = (struct options){0};
@@ -575,8 +513,8 @@ void options_done(struct options *o)
 void options_usage(FILE *to)
 {
     fprintf(to, "usage: swarmd [FLAG...]\n\n");
-    for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
-        const struct option_line *l = &lines[i];
+    for (size_t i = 0; i < option_line_count; i++) {
+        const struct option_line *l = &option_lines[i];
         if (l->help == NULL)
             continue;
         if (l->letter != 0)

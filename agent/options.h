@@ -1,11 +1,11 @@
 /* options.h - what swarmd is told: dockerd's own flags and daemon.json keys for what the two share,
  * so that a host's dockerd set-up carries over.
  *
- * One table (options.c) has all of them. A flag of dockerd that means nothing here is taken with a
- * warning, as is an insecure registry with a scheme; one that neither knows is an error, in the
- * file too. So is one that would have protected something (options_ignored.c). What stands both on
- * the command line and in the file is an error, and "" or null in the file is the default, as with
- * dockerd. */
+ * One table (options_table.c) has all of them. A flag of dockerd that means nothing here is taken
+ * with a warning, as is an insecure registry with a scheme; one that neither knows is an error, in
+ * the file too. So is one that would have protected something (options_ignored.c). What stands both
+ * on the command line and in the file is an error, and "" or null in the file is the default, as
+ * with dockerd. */
 #ifndef AGENT_OPTIONS_H
 #define AGENT_OPTIONS_H
 
@@ -38,6 +38,21 @@ struct options {
     char **tls_names;
     bool debug, tls, tlsverify, insecure_plain_tcp, userns_fallback_host;
     bool validate, version, help;
+    char *group; /* of the API socket */
+
+    /* Defaults of containers. */
+    char *userns_mode; /* "auto", "private" or "host" */
+    char *log_driver;
+    char **dns, **dns_search, **dns_options;
+    char *host_gateway_ip; /* "": the bridge's; else it, or the first of host_gateway_ips */
+    char **host_gateway_ips;
+    char **ulimit_texts; /* "nofile=1024:2048" */
+    char *shm_size, *mtu_text;
+    bool no_new_privileges, init, no_iptables;
+    Ulimit *ulimits; /* these four: what the texts say. -1 in a ulimit is no limit */
+    size_t n_ulimits;
+    int64_t shm_bytes;
+    unsigned mtu; /* 0: not set */
 
     struct limits limits; /* of containers: what the texts above say */
     Resources generic;    /* likewise; of its members only `generic` is set */
@@ -54,6 +69,10 @@ int options_merge_file(struct options *ret, const bool *set, const char *path, c
                        struct err *e);
 int options_check(struct options *ret, struct err *e); /* also fills in defaults */
 #define OPTIONS_MAX 160 /* `set` has a bool for each line of the table */
+
+/* Parts of options_check() and options_done(). */
+int options_read_container_defaults(struct options *o, struct err *e);
+void options_free_container_defaults(struct options *o);
 
 /* ERR_INVALID if dockerd's `flag` (without dashes) with this value protects what we would not. */
 int options_may_ignore(const char *flag, const char *value, struct err *e);

@@ -73,9 +73,9 @@ END_TEST
 
 START_TEST(a_flag_of_dockerd_without_meaning_is_one_warning)
 {
-    ck_assert_int_eq(parse("--iptables=false", "--dns", "1.1.1.1", "--dns", "1.0.0.1"), 0);
-    ck_assert_str_eq(buf_str(&o.warnings), "flag --iptables has no meaning here -> ignored\n"
-                                           "flag --dns has no meaning here -> ignored\n");
+    ck_assert_int_eq(parse("--icc=false", "--exec-opt", "a=1", "--exec-opt", "b=2"), 0);
+    ck_assert_str_eq(buf_str(&o.warnings), "flag --icc has no meaning here -> ignored\n"
+                                           "flag --exec-opt has no meaning here -> ignored\n");
     options_done(&o);
 }
 END_TEST
