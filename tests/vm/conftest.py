@@ -20,6 +20,8 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "lib"))  # ima
 # Debian 12's kernel as the clouds boot it and as everything else does, and the newer one that its
 # security archive carries.
 KERNELS = ("linux-image-cloud-amd64", "linux-image-amd64", "linux-image-6.12-cloud-amd64")
+# Debian 11's 5.10: no id-mapped mounts, mount_setattr or cgroup.kill.
+OLD_KERNEL = "linux-image-cloud-amd64/bullseye"
 
 PREFIX = "swarm-vm-"
 MACHINES = pytest.StashKey()  # those of the file whose tests run
@@ -65,17 +67,18 @@ def folder():
 
 @pytest.fixture(scope="session")
 def boot_disk(folder):
-    """A function: meta package -> (kernel, root disk), each made once."""
+    """A function: meta package, Debian packages -> (kernel, root disk), each made once."""
     made = {}
 
-    def make(package=KERNELS[0]):
-        if package not in made:
+    def make(package=KERNELS[0], packages=()):
+        key = (package, *sorted(packages))
+        if key not in made:
             found = kernel(package)
-            root = folder / f"{package}.disk"
-            disk.root_disk(found, root)
+            root = folder / f"root-{len(made)}.disk"
+            disk.root_disk(found, root, packages)
             disk.initial_ram_disk(found, root.with_suffix(".initrd"))
-            made[package] = (found, root)
-        return made[package]
+            made[key] = (found, root)
+        return made[key]
     return make
 
 
@@ -85,9 +88,9 @@ def machines(boot_disk, folder, request):
     mine = pathlib.Path(tempfile.mkdtemp(dir=folder))
     switch, made = Switch(mine), []
 
-    def make(package=KERNELS[0], **options):
+    def make(package=KERNELS[0], packages=(), **options):
         number = len(made) + 1
-        machine = Machine(*boot_disk(package), mine, switch, name=f"vm{number}",
+        machine = Machine(*boot_disk(package, packages), mine, switch, name=f"vm{number}",
                           address=f"10.90.0.{number}", **options)
         made.append(machine)
         return machine

@@ -4,7 +4,8 @@ import pathlib
 import shutil
 import subprocess
 
-from qemu.kernel import ROOT
+from qemu.apt import ROOT
+from qemu.packages import add_packages
 
 GUEST = pathlib.Path(__file__).resolve().parents[1] / "guest"
 BUILD = pathlib.Path(os.environ.get("LAB_BIN", ROOT / "build/bin")).resolve().parent
@@ -47,8 +48,9 @@ def initial_ram_disk(kernel, to):
     shutil.rmtree(tree)
 
 
-def root_disk(kernel, to):
-    """A root file system of busybox, our programs and the libraries that they load, at `to`."""
+def root_disk(kernel, to, packages=()):
+    """A root file system of busybox, our programs, the libraries that they load, and Debian's
+    `packages`, at `to`."""
     tree = to.with_suffix(".tree")
     for folder in FOLDERS:
         (tree / folder).mkdir(parents=True, exist_ok=True)
@@ -59,6 +61,7 @@ def root_disk(kernel, to):
         if applet != "busybox":
             (tree / "bin" / applet).symlink_to("busybox")
     (tree / "sbin").symlink_to("bin")
+    (tree / "var/run").symlink_to("../run")
     shutil.copytree(GUEST, tree / "etc/vm")
     for name in PROGRAMS:
         _program(BUILD / "bin" / name, tree / "swarm/bin")
@@ -69,6 +72,8 @@ def root_disk(kernel, to):
         copy = tree / library.relative_to("/")
         copy.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(library, copy)
+    if packages:
+        add_packages(packages, tree)
     shutil.copytree(kernel.modules, tree / "lib/modules" / kernel.version)
     _make_ext4(to, 1024, "-d", tree)
     shutil.rmtree(tree)

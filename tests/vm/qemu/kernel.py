@@ -1,20 +1,16 @@
 """Debian's stock kernels, as their packages have them: fetched by apt, unpacked, never installed."""
-import fcntl
 import lzma
-import os
 import pathlib
 import re
 import shutil
 import subprocess
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
-# Unpacked kernels are kept, for their packages are the slow part. One folder for each package file.
-CACHE = pathlib.Path(os.environ.get("VM_CACHE", ROOT / "build/vm-kernels"))
+from qemu.apt import CACHE, HOST_RELEASE, Apt, cache_lock, run
 
 # What a machine of ours can have a use for: all but the drivers of hardware.
 WANTED = ("arch", "crypto", "fs", "lib", "net", "drivers/block", "drivers/char", "drivers/net",
           "drivers/virtio")
-UNWANTED = re.compile(r"drivers/net/(ethernet|wireless)/|fs/(xfs|btrfs|ocfs2|gfs2|nfs|smb|cifs)/")
+UNWANTED = re.compile(r"drivers/net/(ethernet|wireless)/|fs/(xfs|btrfs|ocfs2|gfs2)/")
 
 
 class Kernel:
@@ -39,46 +35,34 @@ class Kernel:
         return [self.modules / module for module in ordered]
 
 
-def kernel(meta_package):
-    """The kernel that a meta package ("linux-image-cloud-amd64") stands for today."""
-    CACHE.mkdir(parents=True, exist_ok=True)
-    with open(CACHE / "lock", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # until the file is closed
+def kernel(name):
+    """The kernel that a meta package stands for today: "linux-image-cloud-amd64" of Debian 12, or
+    "linux-image-cloud-amd64/bullseye" of another release."""
+    meta_package, _, release = name.partition("/")
+    with cache_lock():
+        apt = Apt(release or HOST_RELEASE)
         try:
-            return _cached(_depends(meta_package))
-        except subprocess.CalledProcessError:  # what apt knows is too old, or nothing yet
-            _run("apt-get", "-q", "update")
-            return _cached(_depends(meta_package))
+            return _cached(apt, apt.kernel_package(meta_package))
+        except subprocess.CalledProcessError:  # what apt knows is too old
+            apt.update()
+            return _cached(apt, apt.kernel_package(meta_package))
 
 
-def _cached(package):
+def _cached(apt, package):
+    """A kernel that was unpacked with another choice of modules is fetched again."""
     folder = CACHE / package
-    if not (folder / "done").exists():
+    done, choice = folder / "done", f"{WANTED} {UNWANTED.pattern}"
+    if not done.exists() or done.read_text() != choice:
         shutil.rmtree(folder, ignore_errors=True)
         folder.mkdir()
-        _unpack(_download(package, folder), folder)
-        (folder / "done").touch()
+        _unpack(apt.download(package, folder), folder)
+        done.write_text(choice)
     return Kernel(folder)
-
-
-def _run(*command, **options):
-    return subprocess.run([str(word) for word in command], check=True, text=True,
-                          stdout=subprocess.PIPE, **options).stdout
-
-
-def _depends(meta_package):
-    out = _run("apt-cache", "depends", meta_package)  # fails for what apt does not know
-    return re.search(r"Depends: (linux-image-[0-9]\S*)", out).group(1)
-
-
-def _download(package, folder):
-    _run("apt-get", "-q", "download", package, cwd=folder, stderr=subprocess.DEVNULL)
-    return next(folder.glob("*.deb"))
 
 
 def _unpack(deb, folder):
     whole = folder / "whole"
-    _run("dpkg-deb", "-x", deb, whole)
+    run("dpkg-deb", "-x", deb, whole)
     deb.unlink()
     (folder / "boot").mkdir()
     shutil.copy(next(whole.glob("boot/vmlinuz-*")), folder / "boot")
@@ -92,7 +76,7 @@ def _unpack(deb, folder):
     for found in source.glob("modules.*"):
         shutil.copy(found, modules)
     shutil.rmtree(whole)
-    _run("busybox", "depmod", "-b", folder.resolve(), modules.name)
+    run("busybox", "depmod", "-b", folder.resolve(), modules.name)
 
 
 def _copy_module(found, to):
