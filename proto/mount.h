@@ -12,4 +12,8 @@ const char *mount_type_name(const Mount *m);
 /* Its first mount of an image, a named pipe or a cluster volume; NULL: it has none, or is NULL. */
 const Mount *mount_first_foreign(const ContainerSpec *c);
 
+/* The plugin that serves a volume driver: "vieux/sshfs:latest" is the plugin "sshfs". NULL for the
+ * local driver (NULL, "" or "local"). The caller frees it. */
+char *mount_plugin_name(const char *driver);
+
 #endif
