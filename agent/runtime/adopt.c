@@ -27,6 +27,7 @@
 #include <unistd.h>
 
 #include "agent/runtime/container.h"
+#include "agent/runtime/log_place.h"
 #include "agent/runtime/spec_check.h"
 #include "agent/shim/sys.h"
 #include "common/fs.h"
@@ -284,6 +285,7 @@ static void look_at(struct adopt *a, const char *id)
     } else if (f->control_fd >= 0) {
         f->paused = stays_frozen(env, id, run);
     }
+    log_place_link_old(env->data_root, &f->record);
     list_add_tail(&a->found, &f->link);
 }
 

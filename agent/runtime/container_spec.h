@@ -114,6 +114,12 @@ struct container_spec {
     enum container_log log;
     uint64_t log_max_bytes; /* 0 = never rotate */
     uint32_t log_max_files; /* 0 = 1 */
+    /* Below the data root; NULL = containers/ID/ID-json.log. A lasting container keeps its first.
+     * A directory other than the container's is made if need be, and is the caller's to remove. */
+    const char *log_file;
+    const char *log_attrs;       /* a JSON object for each line; NULL = none */
+    const char *log_description; /* the text of config.v2.json beside the log; NULL = none */
+    bool log_numbered;           /* each line of a run has its number */
 };
 
 #endif

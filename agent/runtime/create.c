@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/runtime/container.h"
+#include "agent/runtime/log_place.h"
 #include "agent/runtime/spec_check.h"
 #include "agent/shim/sys.h"
 #include "common/log.h"
@@ -149,11 +150,13 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
                          .env = &rt->env,
                          .spec = spec,
                          .may_fall_back = rt->options.userns_fallback_host};
+    CLEANUP(freep) char *log_file = log_place_choose(spec);
     const struct container_state_record record = {.id = (char *)(uintptr_t)spec->id,
                                                   .note = (char *)(uintptr_t)spec->note,
                                                   .created_ns = loop_wall_ns(rt->loop),
                                                   .id_base = base,
                                                   .has_log = spec->log != LOG_NONE,
+                                                  .log_file = log_file,
                                                   .run = spec->lasting ? 1 : 0};
     k->container = container_new(rt, &record);
     k->container->phase = PHASE_MAKING;

@@ -12,6 +12,7 @@
 
 #include "agent/runtime/container.h"
 #include "agent/runtime/job.h"
+#include "agent/runtime/log_place.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -119,7 +120,7 @@ static void set_created(struct remake *k)
     c->record = k->record;
     k->record = (struct container_state_record){0};
     free(c->log_path);
-    c->log_path = c->record.has_log ? xasprintf("%s/%s", c->data_dir, SHIM_LOG_FILE) : NULL;
+    c->log_path = log_place_path(c->rt->env.data_root, &c->record);
     free(c->domainname);
     c->domainname = k->spec->domainname != NULL ? xstrdup(k->spec->domainname) : NULL;
     free(STEAL(c->failure));
@@ -184,6 +185,7 @@ void remake_begin(struct container *c, const struct container_spec *spec, struct
     k->record = c->record;
     k->record.id = xstrdup(spec->id);
     k->record.note = spec->note != NULL ? xstrdup(spec->note) : NULL;
+    k->record.log_file = c->record.log_file != NULL ? xstrdup(c->record.log_file) : NULL;
     k->record.has_log = spec->log != LOG_NONE;
     k->record.run++;
     container_detach(c);

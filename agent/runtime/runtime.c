@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/runtime/container.h"
+#include "agent/runtime/log_place.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -71,7 +72,8 @@ struct container *container_new(struct runtime *rt, const struct container_state
     c->run_dir = setup_run_dir(&rt->env, record->id);
     c->data_dir = setup_data_dir(&rt->env, record->id);
     c->cgroup_path = setup_cgroup_path(&rt->env, record->id);
-    c->log_path = record->has_log ? xasprintf("%s/%s", c->data_dir, SHIM_LOG_FILE) : NULL;
+    c->record.log_file = record->log_file != NULL ? xstrdup(record->log_file) : NULL;
+    c->log_path = log_place_path(rt->env.data_root, record);
     c->upper_path = xasprintf("%s/upper", c->data_dir);
     struct container *before = map_sets(&rt->containers, record->id, c);
     assert(before == NULL);

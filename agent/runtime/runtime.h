@@ -12,10 +12,10 @@
  *
  *     <exec_root>/containers/<id>/   shim.sock, exit, root/ (mount point), layers/ (attached for a
  *                                    moment while it is made)                   gone after a reboot
- *     <data_root>/containers/<id>/   container.json, json.log*, upper/, work/, hosts, hostname,
- *                                    resolv.conf, exit (a copy, once we have heard of the end;
- *                                    exit.<run> of a lasting one, see state.h)
- *     <data_root>/trash/             removed containers, emptied in the background
+ *     <data_root>/containers/<id>/   container.json, the log (log_place.h), upper/, work/, hosts,
+ *                                    hostname, resolv.conf, exit (a copy, once we have heard of the
+ * end; exit.<run> of a lasting one, see state.h) <data_root>/trash/             removed containers,
+ * emptied in the background
  *
  * All directories are 0700. One runtime per pair of roots (it holds a lock). Everything here runs
  * on the loop's thread; slow steps run in libuv's workers. Callbacks fire once, from the loop, also

@@ -16,6 +16,7 @@
 #include "agent/runtime/caps.h"
 #include "agent/runtime/idmap.h"
 #include "agent/runtime/idrange.h"
+#include "agent/runtime/log_place.h"
 #include "agent/runtime/plan_mounts.h"
 #include "agent/runtime/plan_writer.h"
 #include "agent/runtime/rootfs.h"
@@ -262,8 +263,6 @@ static void put_flags(struct making *k)
     p->clone_flags |= !s->host_names ? CLONE_NEWUTS : 0;
     p->clone_flags |= !s->host_ipc ? CLONE_NEWIPC : 0;
     p->clone_flags |= s->net != NET_HOST ? CLONE_NEWNET : 0;
-    p->log_max_bytes = s->log_max_bytes;
-    p->log_max_files = s->log_max_files != 0 ? s->log_max_files : 1;
     if (k->id_base != 0) {
         struct idmap_text map = idmap_text(k->id_base);
         p->clone_flags |= CLONE_NEWUSER;
@@ -347,12 +346,9 @@ static int make_plan(struct making *k, int *ret_memfd, struct err *e)
     p->sysctls = put_sysctls(k);
     p->rlimits = put_rlimits(k);
     int run = open_dir(k->run_dir, e);
-    int log = run < 0 ? run : k->spec->log == LOG_NONE ? -1 : open_dir(k->data_dir, e);
     p->run_dir_fd = plan_put_fd(&k->w, run);
-    p->log_dir_fd = plan_put_fd(&k->w, log);
-    if (run < 0 || (log < 0 && k->spec->log != LOG_NONE))
-        return e != NULL ? e->code : ERR_IO;
-    return plan_seal(&k->w, ret_memfd, e);
+    rv = run < 0 ? run : log_place_prepare(k->env->data_root, k->files.record, k->spec, &k->w, e);
+    return rv < 0 ? rv : plan_seal(&k->w, ret_memfd, e);
 }
 
 /* ---- the shim ---------------------------------------------------------------------------------

@@ -18,7 +18,8 @@ struct container_state_record {
     int64_t created_ns;
     uint32_t id_base; /* 0 = the host's ids */
     bool has_log;
-    uint64_t run; /* from 1 for a lasting container, else 0 */
+    char *log_file; /* log_place.h; NULL in records of format 1 */
+    uint64_t run;   /* from 1 for a lasting container, else 0 */
 };
 
 /* ERR_LIMIT for a note that state_read() would refuse. A lasting container's replaces the one

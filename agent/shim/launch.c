@@ -161,8 +161,12 @@ bool launch_create(struct shim *s, const char **ret_what)
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sync) < 0 || !make_pipes(s, &p))
         return false;
     *ret_what = "open the log";
-    if (!log_open(&s->log, fd_of(s, s->plan->log_dir_fd), s->plan->log_max_bytes,
-                  s->plan->log_max_files))
+    const struct log_settings log = {.name = plan_text(s->plan, s->plan->log_name),
+                                     .attrs = plan_text(s->plan, s->plan->log_attrs),
+                                     .numbered = s->plan->log_numbered != 0,
+                                     .max_bytes = s->plan->log_max_bytes,
+                                     .max_files = s->plan->log_max_files};
+    if (!log_open(&s->log, fd_of(s, s->plan->log_dir_fd), &log))
         return false;
     s->status.state = SHIM_STATE_SETUP;
     s->sync = sync[0];

@@ -9,8 +9,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/shim/protocol.h"
 #include "agent/shim/text.h"
+
+#define NEXT_FILE ".next" /* no pattern of a log shipper matches it */
 
 /* ---- file -------------------------------------------------------------------------------------
  */
@@ -25,7 +26,7 @@ static int open_file(const struct log *l, const char *name, int flags)
 static void end_line(struct log *l)
 {
     char last = '\n';
-    int fd = openat(l->dir, SHIM_LOG_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    int fd = openat(l->dir, l->settings.name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return;
     if (pread(fd, &last, 1, (off_t)l->size - 1) == 1 && last != '\n' && write(l->fd, "\n", 1) == 1)
@@ -33,19 +34,23 @@ static void end_line(struct log *l)
     close(fd);
 }
 
-bool log_open(struct log *l, int dir, uint64_t max_bytes, uint32_t max_files)
+bool log_open(struct log *l, int dir, const struct log_settings *settings)
 {
     l->dir = dir;
     l->fd = -1;
-    l->max_bytes = max_bytes;
-    l->max_files = max_files > 0 ? max_files : 1;
+    l->settings = *settings;
+    l->settings.max_files = settings->max_files > 0 ? settings->max_files : 1;
     l->out_len = 0;
-    l->size = l->whole = l->lost = l->told = 0;
+    l->seq = l->size = l->whole = l->lost = l->told = 0;
     l->skip = false;
     if (dir < 0)
         return true;
+    if (settings->name == NULL || strlen(settings->name) >= LOG_NAME_MAX) {
+        errno = EINVAL;
+        return false;
+    }
     struct stat st;
-    l->fd = open_file(l, SHIM_LOG_FILE, 0);
+    l->fd = open_file(l, settings->name, 0);
     if (l->fd >= 0 && fstat(l->fd, &st) == 0)
         l->size = l->whole = (uint64_t)st.st_size;
     if (l->size > 0)
@@ -105,11 +110,11 @@ static void flush(struct log *l)
     l->out_len = 0;
 }
 
-static const char *numbered(char *buf, size_t size, uint32_t n)
+static const char *numbered(const struct log *l, char *buf, size_t size, uint32_t n)
 {
     struct text t;
     text_init(&t, buf, size);
-    text_str(&t, SHIM_LOG_FILE);
+    text_str(&t, l->settings.name);
     if (n > 0) {
         text_str(&t, ".");
         text_u64(&t, n);
@@ -120,14 +125,15 @@ static const char *numbered(char *buf, size_t size, uint32_t n)
 /* The next file is there before another gives way to it. */
 static void rotate(struct log *l)
 {
-    char from[32], to[32];
-    int next = open_file(l, SHIM_LOG_FILE ".next", O_TRUNC);
+    char from[LOG_NAME_MAX + 16], to[LOG_NAME_MAX + 16];
+    int next = open_file(l, NEXT_FILE, O_TRUNC);
     if (next < 0)
         return; /* a full disk: tried again at the next line */
     close(l->fd);
-    for (uint32_t n = l->max_files - 1; n > 0; n--) /* the oldest is overwritten */
-        renameat(l->dir, numbered(from, sizeof(from), n - 1), l->dir, numbered(to, sizeof(to), n));
-    renameat(l->dir, SHIM_LOG_FILE ".next", l->dir, SHIM_LOG_FILE);
+    for (uint32_t n = l->settings.max_files - 1; n > 0; n--) /* the oldest is overwritten */
+        renameat(l->dir, numbered(l, from, sizeof(from), n - 1), l->dir,
+                 numbered(l, to, sizeof(to), n));
+    renameat(l->dir, NEXT_FILE, l->dir, l->settings.name);
     l->fd = next;
     l->size = l->whole = 0;
 }
@@ -248,9 +254,21 @@ static void put_object(struct log *l, const char *stream, const char *line, size
     put_json(l, line, n);
     put_str(l, "\",\"stream\":\"");
     put_str(l, stream);
-    put_str(l, "\",\"time\":\"");
+    put_str(l, "\"");
+    if (l->settings.attrs != NULL) {
+        put_str(l, ",\"attrs\":");
+        put_str(l, l->settings.attrs);
+    }
+    put_str(l, ",\"time\":\"");
     put_str(l, buf);
-    put_str(l, "\"}\n");
+    put_str(l, "\"");
+    if (l->settings.numbered) {
+        text_init(&t, buf, sizeof(buf));
+        text_u64(&t, ++l->seq);
+        put_str(l, ",\"seq\":");
+        put_str(l, buf);
+    }
+    put_str(l, "}\n");
 }
 
 static void put_notice(struct log *l)
@@ -270,7 +288,7 @@ static void put_line(struct log *l, const char *stream, const char *line, size_t
     uint64_t pending = l->size + l->out_len;
     if (l->fd < 0)
         return;
-    if (l->max_bytes > 0 && pending > 0 && pending + n > l->max_bytes) {
+    if (l->settings.max_bytes > 0 && pending > 0 && pending + n > l->settings.max_bytes) {
         flush(l);
         rotate(l);
     }

@@ -4,7 +4,7 @@
  *
  * A line longer than LOG_LINE_MAX becomes several objects; only the last one's "log" ends in \n.
  * Bytes that are not UTF-8 become U+FFFD. When the file would pass its size it is renamed to
- * json.log.1 (.1 to .2 and so on) and a new one begins; where none can be begun the old one grows.
+ * NAME.1 (.1 to .2 and so on) and a new one begins; where none can be begun the old one grows.
  * If the disk refuses a write, those lines are lost and the container runs on: a full disk must not
  * stop it. What is in the file stays whole, and a line says how many are missing once it takes some
  * again. */
@@ -17,13 +17,24 @@
 
 #define LOG_LINE_MAX 16384
 
+#define LOG_NAME_MAX 128
+
+/* The texts are borrowed for the log's life. */
+struct log_settings {
+    const char *name;   /* of the newest file, shorter than LOG_NAME_MAX */
+    const char *attrs;  /* a JSON object, each line's "attrs"; NULL: none */
+    bool numbered;      /* each line has "seq", from 1: a reader can count what it has missed */
+    uint64_t max_bytes; /* 0: never rotate */
+    uint32_t max_files; /* the newest included; 0 counts as 1 */
+};
+
 struct log {
+    struct log_settings settings;
     int dir, fd; /* dir -1: nothing is kept */
-    uint64_t size, max_bytes;
+    uint64_t size, seq;
     uint64_t whole;      /* the file's size without an object that is still being written */
     uint64_t lost, told; /* objects: not written and not told of; in the notice in `out` */
     bool skip;           /* the rest of an object whose beginning is lost */
-    uint32_t max_files;
     size_t out_len;
     char out[16384];
 };
@@ -38,7 +49,7 @@ struct log_stream {
 };
 
 /* Borrows `dir`. A log that cannot be opened is as good as none: returns false with errno. */
-bool log_open(struct log *l, int dir, uint64_t max_bytes, uint32_t max_files);
+bool log_open(struct log *l, int dir, const struct log_settings *settings);
 
 enum log_pumped { LOG_MORE, LOG_IDLE, LOG_ENDED };
 

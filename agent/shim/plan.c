@@ -113,6 +113,8 @@ static const char *check_rest(struct plan *p)
     if (!fd_ok(p, p->root_fd) || !fd_ok(p, p->run_dir_fd) || !fd_ok(p, p->log_dir_fd) ||
         !fd_ok(p, p->cgroup_fd) || !fd_ok(p, p->oom_fd))
         return "plan: bad descriptor";
+    if (!text_ok(p, p->log_name) || !text_ok(p, p->log_attrs))
+        return "plan: bad log";
     if ((p->flags & PLAN_JOIN_ANY) != 0 && (p->join_fd < 0 || !fd_ok(p, p->join_fd)))
         return "plan: bad container to join";
     for (size_t i = 0; i < PLAN_TASKS_MAX; i++)

@@ -20,7 +20,7 @@
 #include <stdint.h>
 
 #define PLAN_MAGIC     0x6e6c7073u /* "spln" */
-#define PLAN_VERSION   1u
+#define PLAN_VERSION   2u
 #define PLAN_BYTES_MAX (4u << 20)
 #define PLAN_FDS_MAX   250 /* the kernel takes 253 descriptors in one message */
 #define PLAN_TASKS_MAX 12  /* cgroup v1 hierarchies */
@@ -113,6 +113,10 @@ struct plan {
     uint32_t stdio_uid, stdio_gid; /* host ids that own the pipes, so that /dev/stdout reopens */
     uint64_t log_max_bytes;        /* 0 = never rotate */
     uint32_t log_max_files;        /* including the current one, at least 1 */
+    uint32_t log_numbered;         /* not 0: each line gets "seq" */
+    struct plan_ref log_name;      /* text: the newest file in the log directory */
+    struct plan_ref log_attrs;     /* text: a JSON object for each line; may be absent */
+    uint32_t log_pad;
     int32_t join_fd; /* with PLAN_JOIN_*: a pidfd of another container's first process */
 };
 

@@ -36,9 +36,8 @@
 #define SHIM_SOCKET           "shim.sock"
 #define SHIM_EXIT_RECORD      "exit"
 #define SHIM_ROOT_DIR         "root" /* the mount point, in the run directory */
-#define SHIM_LOG_FILE         "json.log"
-#define SHIM_CAPTURES_MAX     8  /* of SHIM_EXEC at a time */
-#define SHIM_RUNS_MAX         64 /* of SHIM_RUN: people's never take a health check's place */
+#define SHIM_CAPTURES_MAX     8      /* of SHIM_EXEC at a time */
+#define SHIM_RUNS_MAX         64     /* of SHIM_RUN: people's never take a health check's place */
 #define SHIM_KEPT_MAX         2
 #define SHIM_PARTIES_MAX      8 /* of SHIM_ATTACH */
 #define SHIM_CONTROL_FD       3 /* the shim's end of the socketpair at its start */

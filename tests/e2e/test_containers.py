@@ -531,8 +531,8 @@ def test_logs_rotate_and_are_read_from_the_tail(boxes):
     assert kept == [f"line {i}" for i in range(401 - len(kept), 401)]
     container = boxes.first("talks")["Status"]["ContainerStatus"]["ContainerID"]
     path = f"{boxes.lab.dir}/h1/data/containers/{container}"
-    files = sorted(f for f in os.listdir(path) if f.startswith("json.log"))
-    assert files == ["json.log", "json.log.1"]
+    files = sorted(f for f in os.listdir(path) if "json.log" in f)
+    assert files == [f"{container}-json.log", f"{container}-json.log.1"]
     assert all(os.stat(f"{path}/{f}").st_size <= 8192 + 200 for f in files)
     boxes.remove("talks")
 

@@ -34,7 +34,8 @@ static void read_all(const struct plan *plan)
                  read_text(plan, plan->process.cwd) + read_text(plan, plan->hostname) +
                  read_text(plan, plan->domainname) + read_text(plan, plan->uid_map) +
                  read_text(plan, plan->gid_map) + read_list(plan, plan->sysctls) +
-                 read_list(plan, plan->masked) + read_list(plan, plan->readonly);
+                 read_list(plan, plan->masked) + read_list(plan, plan->readonly) +
+                 read_text(plan, plan->log_name) + read_text(plan, plan->log_attrs);
     const struct plan_mount *mounts = plan_at(plan, plan->mounts);
     for (size_t i = 0; mounts != NULL && i < plan_count(plan->mounts, sizeof(*mounts)); i++) {
         assert(mounts[i].fd >= -1 && mounts[i].fd < FDS);

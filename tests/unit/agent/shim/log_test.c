@@ -10,13 +10,14 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "agent/shim/protocol.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"
 
 static char dir[64];
 static int dirfd_, pipe_in;
+#define LOG_FILE "c1-json.log"
+
 static struct log logger;
 static struct log_stream stream = {.name = "stdout"};
 
@@ -93,15 +94,15 @@ START_TEST(a_full_disk_costs_lines_and_the_log_says_how_many)
     given_disk("size=256k");
     int ballast = openat(dirfd_, "ballast", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     ck_assert_int_eq(fallocate(ballast, 0, 0, 200 * 1024), 0);
-    ck_assert(log_open(&logger, dirfd_, 0, 1));
+    ck_assert(log_open(&logger, dirfd_, &(struct log_settings){.name = LOG_FILE}));
     say(0, 2000);
-    struct found f = read_log(SHIM_LOG_FILE);
+    struct found f = read_log(LOG_FILE);
     ck_assert_uint_gt(f.lines, 100);
     ck_assert_uint_lt(f.lines, 1000);
     ck_assert_int_eq(ftruncate(ballast, 0), 0);
     close(ballast);
     say(2000, 2100);
-    f = read_log(SHIM_LOG_FILE);
+    f = read_log(LOG_FILE);
     ck_assert_uint_eq(f.last, 2099);
     ck_assert_uint_eq(f.notices, 1);
     ck_assert_uint_eq(f.lines + f.told, 2100);
@@ -112,26 +113,28 @@ END_TEST
 START_TEST(a_rotation_that_fails_takes_no_older_log_away)
 {
     given_disk("size=1m,nr_inodes=5"); /* the root's, two of logs, two of others */
-    ck_assert(log_open(&logger, dirfd_, 4096, 3));
+    ck_assert(
+        log_open(&logger, dirfd_,
+                 &(struct log_settings){.name = LOG_FILE, .max_bytes = 4096, .max_files = 3}));
     say(0, 80);
-    struct found old = read_log(SHIM_LOG_FILE ".1");
+    struct found old = read_log(LOG_FILE ".1");
     ck_assert_uint_gt(old.lines, 10);
     int others[4], n = 0;
     for (char name[] = "a"; n < 4; n++, name[0]++)
         if ((others[n] = openat(dirfd_, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) < 0)
             break;
     ck_assert_int_lt(n, 4);
-    unsigned before = read_log(SHIM_LOG_FILE).last;
+    unsigned before = read_log(LOG_FILE).last;
     say(80, 280);
-    ck_assert_uint_eq(read_log(SHIM_LOG_FILE ".1").lines, old.lines);
-    ck_assert_uint_eq(read_log(SHIM_LOG_FILE).last, 279);
+    ck_assert_uint_eq(read_log(LOG_FILE ".1").lines, old.lines);
+    ck_assert_uint_eq(read_log(LOG_FILE).last, 279);
     ck_assert_uint_gt(279, before);
     while (n-- > 0)
         close(others[n]);
     ck_assert_int_eq(unlinkat(dirfd_, "a", 0), 0);
     say(280, 281);
-    ck_assert_uint_eq(read_log(SHIM_LOG_FILE).lines, 1);
-    ck_assert_uint_eq(read_log(SHIM_LOG_FILE ".1").last, 279);
+    ck_assert_uint_eq(read_log(LOG_FILE).lines, 1);
+    ck_assert_uint_eq(read_log(LOG_FILE ".1").last, 279);
     done();
 }
 END_TEST
