@@ -112,6 +112,8 @@ static void ask(struct standalone *s)
     q.attachment = &a;
     q.networks = wanted;
     q.n_networks = 1;
+    q.hostname = s->o->spec->container->hostname;
+    q.domainname = s->o->spec->container->domainname;
     timer_start(&s->ask_again, PATIENCE_MS - asked_for_ms(s));
     call(s, s->asking, METHOD__ATTACH, &q.base, on_asked);
 }

@@ -1,5 +1,7 @@
 /* local_place.c - who is on a network of this host. The containers' places are all that says so:
  * the table is made of them, whole, whenever one comes or goes. */
+#include <stdio.h>
+
 #include "agent/executor/local_networks.h"
 #include "agent/executor/local_subnet.h"
 #include "agent/executor/standalone.h"
@@ -36,6 +38,7 @@ struct rows_of {
     struct id service_id, task_id;
     char short_id[PLACE_SHORT_ID_CHARS + 1];
     char *aliases[ALIASES_MAX + 1];
+    char *hostnames[2], qualified[DNS_NAME_CHARS_MAX + 1];
 };
 
 static void add_names(struct rows_of *x, const Standalone *o, const Place *p)
@@ -52,6 +55,17 @@ static void add_names(struct rows_of *x, const Standalone *o, const Place *p)
     }
 }
 
+static void add_hostnames(struct rows_of *x, const ContainerSpec *c)
+{
+    const char *hostname = c->hostname[0] != '\0' ? c->hostname : x->short_id;
+    int n = snprintf(x->qualified, sizeof(x->qualified), "%s.%s", hostname, c->domainname);
+    x->task.hostnames = x->hostnames;
+    if (c->hostname[0] != '\0')
+        x->hostnames[x->task.n_hostnames++] = c->hostname;
+    if (c->domainname[0] != '\0' && n > 0 && (size_t)n < sizeof(x->qualified))
+        x->hostnames[x->task.n_hostnames++] = x->qualified;
+}
+
 static void make_rows(struct rows_of *x, const Standalone *o, const Place *p)
 {
     memcpy(x->service_id.b, o->id, ID_BYTES); /* 64 bits of chance each */
@@ -65,6 +79,7 @@ static void make_rows(struct rows_of *x, const Standalone *o, const Place *p)
     x->task.service_id = x->task.node_id = x->service.id; /* a node without a host is this one */
     x->task.address = p->address;
     x->task.serving = true;
+    add_hostnames(x, o->spec->container);
 }
 
 static void send_table(struct runner *r, const LocalNetwork *n, Endpoints m)

@@ -244,9 +244,11 @@ static void create(Change *c, struct new_attachment a, const AttachRequest *q,
         on[i].implied = false;
         list[i] = &on[i];
     }
-    ContainerSpec nothing = CONTAINER_SPEC__INIT;
+    ContainerSpec names = CONTAINER_SPEC__INIT;
+    names.hostname = dns_name_is_valid(q->hostname) ? q->hostname : names.hostname;
+    names.domainname = dns_name_is_valid(q->domainname) ? q->domainname : names.domainname;
     TaskSpec spec = TASK_SPEC__INIT;
-    spec.container = &nothing;
+    spec.container = &names;
     spec.attachment = q->attachment;
     spec.networks = list;
     spec.n_networks = q->n_networks;

@@ -19,13 +19,17 @@
 #define MARKS_KEPT    4096 /* room for more is given back */
 
 /* All that is seen of a task's life in a table. */
-enum standing { ABSENT, THERE, SERVING };
+enum standing { ABSENT, THERE, STARTING, STOPPING, SERVING };
 
 static enum standing standing_of(TaskState state, TaskState desired)
 {
     if (!task_state_holds_resources(state))
         return ABSENT;
-    return state == TASK_STATE__RUNNING && desired < TASK_STATE__SHUTDOWN ? SERVING : THERE;
+    if (state < TASK_STATE__STARTING)
+        return THERE;
+    if (desired >= TASK_STATE__SHUTDOWN)
+        return STOPPING;
+    return state == TASK_STATE__RUNNING ? SERVING : STARTING;
 }
 
 static bool is_task_of_interest(const struct endpoints *e, const struct store_event *ev)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "manager/endpoints/hostnames.h"
 #include "manager/endpoints/readers.h"
 #include "manager/store/attachment.h"
 #include "manager/store/change.h"
@@ -92,6 +93,12 @@ static struct row *put_service(struct endpoints *e, struct net_table *t, const s
         r.is_container = true;
     }
     r.aliases = aliases;
+    CLEANUP(hostnames_done) struct hostnames hostnames = {0};
+    hostnames_of_service(svc, &hostnames);
+    r.hostnames = hostnames.list;
+    r.n_hostnames = hostnames.n;
+    r.stack = (char *)hostnames_stack(svc);
+    r.peer_group = hostnames_peer_group(svc);
     r.vip = vip_on(svc->o, t->network);
     if (t == e->ingress)
         r.ports = ports = published_ports(svc->o, &r.n_ports);
@@ -188,7 +195,7 @@ static void remove_task(struct endpoints *e, struct row *r)
 }
 
 static void put_task(struct endpoints *e, struct net_table *t, const struct task *task,
-                     struct host *h, uint32_t address)
+                     struct host *h, uint32_t address, struct hostnames *hostnames)
 {
     bool runs = task_state(task) == TASK_STATE__RUNNING && !task_is_leaving(task);
     /* Of a node much changes that is not seen here; that it is lost was a moment ago. */
@@ -203,6 +210,10 @@ static void put_task(struct endpoints *e, struct net_table *t, const struct task
     r.address = address;
     r.host = bytes_of_ip(&h->ip);
     r.serving = runs && !h->is_down;
+    r.starting = task_state(task) == TASK_STATE__STARTING &&
+                 task_desired(task) < TASK_STATE__SHUTDOWN && !h->is_down;
+    r.hostnames = hostnames->list;
+    r.n_hostnames = hostnames->n;
     r.esp = t->is_encrypted ? h->esp : 0;
     bool is_new = net_table_find(t, task->id) == NULL;
     struct row *row = net_table_set(t, ROW_TASK, &r.base, index_of(e, changed_at));
@@ -241,11 +252,14 @@ static void refresh_task(struct endpoints *e, struct id id)
     }
     size_t n;
     const uint32_t *addresses = task_addresses(t, &n);
+    struct hostnames hostnames;
+    hostnames_of_task(e->store, t, &hostnames);
     for (size_t i = 0; i < n; i++) {
         struct net_table *table = endpoints_table(e, t->spec->networks[i]);
         if (table != NULL && addresses[i] != 0)
-            put_task(e, table, t, h, addresses[i]);
+            put_task(e, table, t, h, addresses[i], &hostnames);
     }
+    hostnames_done(&hostnames);
 }
 
 /* ---------------------------------------------------------------- nodes */

@@ -2,6 +2,8 @@
  *
  * A virtual address is told when it works in the container, and not before: who hears of it
  * connects at once. On a large network that is arranged when the first one asks. */
+#include <limits.h>
+
 #include "agent/network/overlay/overlay_internal.h"
 #include "common/mem.h"
 #include "proto/network_address.h"
@@ -82,17 +84,30 @@ static bool has_names(const struct known_network *n)
     return n != NULL && table_is_whole(n->table) && !n->table->head.network->ingress;
 }
 
-/* The first of its networks that knows the name, those where it is a service's before the others;
- * their number if none does. */
+/* Lower is better. Among equal ranks a task of the caller's stack is found on that stack's own
+ * network, where its hostname resolves for itself, too (agent/executor/connect.c). */
+static unsigned preference(const struct table *t, uint32_t caller, const struct names_found *f)
+{
+    bool is_own_task =
+        (f->rank == NAMES_OWN_SERVICE || f->rank == NAMES_OWN_HOSTNAME) && f->services.n == 0;
+    bool is_preferred =
+        is_own_task && names_is_stack_network(t->head.name, names_stack_at(t, caller));
+    return 2 * (unsigned)f->rank + (is_preferred ? 0 : 1);
+}
+
+/* The first of its networks where the name has its best meaning; their number if none knows it. */
 static size_t find(const struct attachment *a, const char *name, struct names_found *ret)
 {
     size_t best = a->container.n;
-    for (size_t i = 0; i < a->container.n && (best == a->container.n || ret->of_containers); i++) {
+    unsigned best_preference = UINT_MAX;
+    for (size_t i = 0; i < a->container.n; i++) {
         const struct known_network *n = overlay_network(a->overlay, a->container.places[i].network);
+        uint32_t caller = a->container.places[i].address;
         struct names_found here = {0};
-        if (has_names(n) && names_find(n->table, name, &here) &&
-            (!here.is_foreign || names_is_container(n->table, a->container.places[i].address)) &&
-            (best == a->container.n || !here.of_containers)) {
+        if (has_names(n) && names_find(n->table, caller, name, &here) &&
+            (!here.is_foreign || names_is_container(n->table, caller)) &&
+            preference(n->table, caller, &here) < best_preference) {
+            best_preference = preference(n->table, caller, &here);
             names_found_done(ret);
             *ret = here;
             best = i;

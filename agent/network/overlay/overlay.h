@@ -134,12 +134,7 @@ void overlay_detach(struct overlay *o, const char *container_id, overlay_done_cb
 /* After the containers that live were attached again: what nobody asked for goes. */
 void overlay_sweep(struct overlay *o);
 
-/* Names, as this container sees them: those of its networks alone.
- *
- *     web  web.NETWORK        the service: its virtual address, or its tasks' (DNSRR)
- *     tasks.web               its tasks' that serve
- *     ALIAS                   as the service; several services may share one
- *     web.1.<task id>         a task
+/* Names, as this container sees them: those of its networks alone. names.h says which there are.
  *
  * Returns how many addresses were written (in a different order each time), 0 if the name is ours
  * and has none of this family, -1 if it is not ours. Names in lower case, no dot at the end. Before

@@ -80,6 +80,7 @@ static void drop_row(struct rows *r, struct row_service *s)
     name_remove(r, s->row->name, s);
     for (size_t i = 0; i < s->row->n_aliases; i++)
         name_remove(r, s->row->aliases[i], s);
+    hostname_index_remove(&r->service_hostnames, STEAL(s->hostnames));
     if (rows_service_at(r, s->row->vip) == s)
         map_del(&r->service_at, &s->row->vip, sizeof(s->row->vip));
     r->checksum -= s->hash;
@@ -104,6 +105,7 @@ void rows_set_service(struct rows *r, const ServiceRow *m)
     name_add(r, m->name, s);
     for (size_t i = 0; i < m->n_aliases; i++)
         name_add(r, m->aliases[i], s);
+    s->hostnames = hostname_index_add(&r->service_hostnames, s, m->hostnames, m->n_hostnames);
     if (m->vip != 0)
         map_set(&r->service_at, &m->vip, sizeof(m->vip), s);
 }
@@ -121,6 +123,7 @@ static struct ip host_of(const ProtobufCBinaryData *bytes)
 static void free_task(void *p)
 {
     struct row_task *t = p;
+    free(t->hostnames);
     free(t->packed);
     free(t);
 }
@@ -128,6 +131,7 @@ static void free_task(void *p)
 static void drop_task(struct rows *r, struct row_task *t)
 {
     list_remove(&t->link);
+    hostname_index_remove(&r->task_hostnames, STEAL(t->hostnames));
     drop_if_empty(r, t->service);
     if (rows_task_at(r, t->address) == t)
         map_del(&r->task_at, &t->address, sizeof(t->address));
@@ -158,6 +162,8 @@ void rows_set_task(struct rows *r, const TaskRow *m)
     t->address = m->address;
     t->host = host_of(&m->host);
     t->serving = m->serving;
+    t->starting = m->starting;
+    t->hostnames = hostname_index_add(&r->task_hostnames, t, m->hostnames, m->n_hostnames);
     t->esp = m->esp;
     t->hash = endpoints_hash(&m->base);
     pack(t, m);
@@ -222,8 +228,9 @@ void rows_remove(struct rows *r, struct id id)
 void rows_init(struct rows *r)
 {
     *r = (struct rows){0};
-    struct map *maps[] = {&r->services, &r->tasks,      &r->nodes,  &r->names,
-                          &r->task_at,  &r->service_at, &r->node_at};
+    struct map *maps[] = {&r->services, &r->tasks,          &r->nodes,
+                          &r->names,    &r->task_at,        &r->service_at,
+                          &r->node_at,  &r->task_hostnames, &r->service_hostnames};
     for (size_t i = 0; i < ARRAY_SIZE(maps); i++)
         map_init(maps[i], 0);
 }
@@ -233,6 +240,7 @@ static void free_service(void *p)
     struct row_service *s = p;
     if (s->row != NULL)
         service_row__free_unpacked(s->row, NULL);
+    free(s->hostnames);
     free(s);
 }
 
@@ -241,6 +249,8 @@ void rows_done(struct rows *r)
     map_done(&r->task_at, NULL);
     map_done(&r->service_at, NULL);
     map_done(&r->node_at, NULL);
+    map_done(&r->task_hostnames, free);
+    map_done(&r->service_hostnames, free);
     map_done(&r->names, bearers_free);
     map_done(&r->tasks, free_task);
     map_done(&r->nodes, free_node);

@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/network/overlay/hostname_index.h"
 #include "common/id.h"
 #include "common/ip.h"
 #include "common/list.h"
@@ -21,6 +22,7 @@ struct row_service {
     ServiceRow *row; /* NULL: only tasks of it are known */
     uint64_t hash;
     struct list tasks; /* struct row_task */
+    struct hostname_entry *hostnames;
 };
 
 struct row_task {
@@ -31,7 +33,8 @@ struct row_task {
     uint32_t address;
     struct ip host; /* none: not known */
     uint64_t esp;
-    bool serving;
+    struct hostname_entry *hostnames;
+    bool serving, starting;
     /* A packed Endpoints with this row alone, as it came: with what a later version says in it. Of
      * messages that follow each other protobuf makes one, so a table is written quickly. */
     uint32_t n_packed;
@@ -46,11 +49,12 @@ struct row_node {
 };
 
 struct rows {
-    uint64_t checksum;                       /* the sum of all hashes */
-    struct map services;                     /* struct row_service, by id */
-    struct map tasks;                        /* struct row_task, by id */
-    struct map nodes;                        /* struct row_node, by id */
-    struct map names;                        /* struct row_bearers, by name in lower case */
+    uint64_t checksum;                            /* the sum of all hashes */
+    struct map services;                          /* struct row_service, by id */
+    struct map tasks;                             /* struct row_task, by id */
+    struct map nodes;                             /* struct row_node, by id */
+    struct map names;                             /* struct row_bearers, by name in lower case */
+    struct map task_hostnames, service_hostnames; /* hostname_index.h */
     struct map task_at, service_at, node_at; /* by address number; of a service: its virtual one */
 };
 

@@ -86,7 +86,8 @@ static bool is_name(const char *name)
 
 static int check_service(const ServiceRow *s, uint32_t count, struct err *e)
 {
-    if (!is_id(&s->id) || !is_name(s->name) || s->n_aliases > ALIASES_MAX)
+    if (!is_id(&s->id) || !is_name(s->name) || s->n_aliases > ALIASES_MAX ||
+        s->n_hostnames > ALIASES_MAX)
         return err_set(e, ERR_CORRUPT, "a service without an id or a name");
     for (size_t i = 0; i < s->n_aliases; i++)
         if (!is_name(s->aliases[i]))
@@ -102,7 +103,7 @@ static int check_task(const TaskRow *t, uint32_t count, struct err *e)
 {
     struct id id = {0};
     if (!is_id(&t->id) || !is_id(&t->node_id) || !is_host(&t->host) ||
-        (t->service_id.len != 0 && !is_id(&t->service_id)))
+        t->n_hostnames > ALIASES_MAX || (t->service_id.len != 0 && !is_id(&t->service_id)))
         return err_set(e, ERR_CORRUPT, "a task without an id, a node or its host");
     (void)id_from_bytes(t->id.data, t->id.len, &id);
     return t->address != 0 && t->address < count

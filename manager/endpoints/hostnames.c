@@ -1,0 +1,159 @@
+/* hostnames.c - see hostnames.h. */
+#include "manager/endpoints/hostnames.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/buf.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "manager/store/attachment.h"
+#include "manager/store/job.h"
+#include "proto/dns_name.h"
+#include "proto/task_template.h"
+
+#define STACK_LABEL "com.docker.stack.namespace"
+#define UNKNOWN     " " /* as a fact, it makes a hostname that uses it invalid */
+
+void hostnames_done(struct hostnames *h)
+{
+    while (h->n > 0)
+        free(h->list[--h->n]);
+}
+
+static void add(struct hostnames *h, const char *name)
+{
+    if (h->n == HOSTNAMES_MAX || !dns_name_is_valid(name))
+        return;
+    if (h->n == 0 || strcmp(h->list[h->n - 1], name) != 0)
+        h->list[h->n++] = xstrdup(name);
+}
+
+static void add_with_domain(struct hostnames *h, const char *hostname, const char *domain)
+{
+    add(h, hostname);
+    if (hostname[0] == '\0' || domain[0] == '\0')
+        return;
+    CLEANUP(freep) char *qualified = xasprintf("%s.%s", hostname, domain);
+    add(h, qualified);
+}
+
+static bool is_template(const char *text)
+{
+    return strstr(text, "{{") != NULL;
+}
+
+/* `facts` has the node's facts and the task's ID. */
+static void add_expanded(struct hostnames *h, const ContainerSpec *c, const struct service *svc,
+                         uint64_t slot, struct task_facts facts)
+{
+    const ServiceSpec *spec = svc->o->spec;
+    const struct id_text service_id = id_text(svc->id);
+    CLEANUP(freep)
+    char *slot_text = slot != 0 ? xasprintf("%" PRIu64, slot) : xstrdup(facts.node_id);
+    CLEANUP(freep) char *task_name = xasprintf("%s.%s.%s", spec->name, slot_text, facts.task_id);
+    CLEANUP(buf_done) struct buf out = {0};
+    struct err e = {0};
+    facts.service_id = service_id.s;
+    facts.service_name = spec->name;
+    facts.service_labels = spec->labels;
+    facts.n_service_labels = spec->n_labels;
+    facts.task_name = task_name;
+    facts.task_slot = slot_text;
+    facts.node_os = "linux";
+    const struct task_template t = {
+        .text = c->hostname, .facts = &facts, .bytes_max = TASK_TEMPLATE_BYTES_MAX};
+    if (task_template_fill(&t, &out, &e) == 0) /* otherwise the agent rejects the task */
+        add_with_domain(h, buf_str(&out), c->domainname);
+}
+
+static void add_expanded_for_task(struct hostnames *h, const struct store *s, const struct task *t)
+{
+    const struct node *node = store_node(s, t->node_id);
+    const NodeDescription *d = node != NULL ? node->o->description : NULL;
+    const struct id_text node_id = id_text(t->node_id), task_id = id_text(t->id);
+    const struct task_facts facts = {
+        .node_id = node_id.s,
+        .node_hostname = d != NULL ? d->hostname : UNKNOWN,
+        .node_architecture = d != NULL && d->platform != NULL ? d->platform->architecture : UNKNOWN,
+        .task_id = task_id.s};
+    add_expanded(h, t->spec->spec->container, store_task_service(s, t), task_slot_shown(t), facts);
+}
+
+void hostnames_of_task(const struct store *s, const struct task *t, struct hostnames *ret)
+{
+    const ContainerSpec *c = t->spec->spec->container;
+    ret->n = 0;
+    if (c == NULL)
+        return;
+    if (is_template(c->hostname) && !task_is_attachment(t))
+        add_expanded_for_task(ret, s, t);
+    else
+        add_with_domain(ret, c->hostname, c->domainname);
+
+    /* The row changes when the task starts anyway. The node reports the ID: only hex is a name. */
+    if (task_state(t) < TASK_STATE__STARTING ||
+        strspn(t->container_id, "0123456789abcdef") < ATTACHMENT_SHORT_ID_CHARS)
+        return;
+    CLEANUP(freep) char *short_id = xstrndup(t->container_id, ATTACHMENT_SHORT_ID_CHARS);
+    if (ret->n == 0)
+        add_with_domain(ret, short_id, c->domainname);
+    else
+        add(ret, short_id);
+}
+
+static bool is_in_stack_with_hostname(const struct service *svc)
+{
+    const ContainerSpec *c = svc->spec->spec->container;
+    return c != NULL && c->hostname[0] != '\0' && hostnames_stack(svc)[0] != '\0';
+}
+
+void hostnames_of_service(const struct service *svc, struct hostnames *ret)
+{
+    const ContainerSpec *c = svc->spec->spec->container;
+    const struct task_facts facts = {.node_id = UNKNOWN,
+                                     .node_hostname = UNKNOWN,
+                                     .node_architecture = UNKNOWN,
+                                     .task_id = UNKNOWN};
+    ret->n = 0;
+    if (!is_in_stack_with_hostname(svc))
+        return;
+    if (!is_template(c->hostname)) {
+        add_with_domain(ret, c->hostname, c->domainname);
+        return;
+    }
+    uint64_t replicas = svc->o->spec->replicas;
+    if (replicas == 0)
+        add_expanded(ret, c, svc, 0, facts);
+    for (uint64_t slot = 1; slot <= replicas && slot <= HOSTNAMES_MAX; slot++)
+        add_expanded(ret, c, svc, slot, facts);
+    assert(ret->n <= HOSTNAMES_MAX);
+}
+
+const char *hostnames_stack(const struct service *svc)
+{
+    const ServiceSpec *spec = svc->o->spec;
+    for (size_t i = 0; i < spec->n_labels; i++)
+        if (strcmp(spec->labels[i]->key, STACK_LABEL) == 0)
+            return strlen(spec->labels[i]->value) <= DNS_NAME_CHARS_MAX ? spec->labels[i]->value
+                                                                        : "";
+    return "";
+}
+
+/* The length of an image reference without its tag and digest. */
+static size_t repository_len(const char *image)
+{
+    size_t n = strcspn(image, "@");
+    const char *slash = memrchr(image, '/', n);
+    const char *last = slash != NULL ? slash : image;
+    return (size_t)(last - image) + strcspn(last, ":@");
+}
+
+uint64_t hostnames_peer_group(const struct service *svc)
+{
+    if (!is_in_stack_with_hostname(svc))
+        return 0;
+    const char *image = svc->spec->spec->container->image;
+    return hash_bytes(image, repository_len(image), 0) | 1;
+}
