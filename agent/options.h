@@ -19,7 +19,8 @@
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 
-#define OPTIONS_DEFAULT_HOST   "unix:///run/swarm/swarm.sock"
+#define OPTIONS_DEFAULT_SOCKET "/run/swarm/swarm.sock"
+#define OPTIONS_DEFAULT_HOST   "unix://" OPTIONS_DEFAULT_SOCKET
 #define OPTIONS_DEFAULT_CONFIG "/etc/swarm/daemon.json"
 
 /* All texts are never NULL once options_parse() succeeded; lists are NULL-terminated. */

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -342,13 +343,22 @@ int listener_from_fd(struct listener **ret, struct loop *l, int fd,
 
 /* ---- Unix sockets ---- */
 
-static int unix_sockaddr(const char *path, struct sockaddr_un *ret, struct err *e)
+/* A path too long for an address is reached through its directory, which `*ret_dir` holds open. */
+static int unix_sockaddr(const char *path, struct sockaddr_un *ret, int *ret_dir, struct err *e)
 {
+    const char *name = strrchr(path, '/');
     *ret = (struct sockaddr_un){.sun_family = AF_UNIX};
-    if (path[0] == '\0' || strlen(path) >= sizeof(ret->sun_path))
+    int n = snprintf(ret->sun_path, sizeof(ret->sun_path), "%s", path);
+    if ((size_t)n >= sizeof(ret->sun_path) && name != NULL) {
+        CLEANUP(freep) char *dir = xstrndup(path, (size_t)(name - path) + 1);
+        *ret_dir = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        if (*ret_dir < 0)
+            return err_errno(e, errno, "listen on unix socket %s", path);
+        n = snprintf(ret->sun_path, sizeof(ret->sun_path), "/proc/self/fd/%d%s", *ret_dir, name);
+    }
+    if (n == 0 || (size_t)n >= sizeof(ret->sun_path))
         return err_set(e, ERR_INVALID, "listen on unix socket %s: its path is empty or too long",
                        path);
-    memcpy(ret->sun_path, path, strlen(path));
     return 0;
 }
 
@@ -361,10 +371,11 @@ static int remove_stale(const char *path, const struct sockaddr_un *sa, struct e
     if (!S_ISSOCK(st.st_mode))
         return err_set(e, ERR_EXISTS, "listen on unix socket %s: a file is there, not a socket",
                        path);
-    CLEANUP(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    /* Of the wrong type on purpose: a real connection would start a socket-activated service. */
+    CLEANUP(closep) int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return err_errno(e, errno, "make a socket");
-    if (connect(fd, (const struct sockaddr *)sa, sizeof(*sa)) == 0 || errno == EAGAIN)
+    if (connect(fd, (const struct sockaddr *)sa, sizeof(*sa)) == 0 || errno == EPROTOTYPE)
         return err_set(e, ERR_EXISTS, "listen on unix socket %s: somebody listens there already",
                        path);
     if (errno != ECONNREFUSED)
@@ -382,7 +393,8 @@ int listener_new_unix(struct listener **ret, struct loop *l, const char *path,
     struct sockaddr_un sa;
     struct stat st;
     mode_t mode = opt != NULL && opt->unix_mode != 0 ? opt->unix_mode : 0600;
-    int rv = unix_sockaddr(path, &sa, e);
+    CLEANUP(closep) int dir = -1;
+    int rv = unix_sockaddr(path, &sa, &dir, e);
     if (rv == 0)
         rv = remove_stale(path, &sa, e);
     if (rv < 0)

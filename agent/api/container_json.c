@@ -97,8 +97,10 @@ static json_t *mounts_json(const struct container_view *v)
         const Mount *m = v->mounts[i];
         json_t *j =
             json_pack("{s:s s:s s:s s:s s:b s:s}", "Type", host_config_mount_type(m), "Source",
-                      v->mount_sources != NULL ? v->mount_sources[i] : "", "Destination", m->target,
-                      "Mode", "", "RW", !m->read_only, "Propagation",
+                      m->type == MOUNT__TYPE__BIND ? m->source
+                      : v->mount_sources != NULL   ? v->mount_sources[i]
+                                                   : "",
+                      "Destination", m->target, "Mode", "", "RW", !m->read_only, "Propagation",
                       m->type == MOUNT__TYPE__BIND && m->propagation[0] == '\0' ? "rprivate"
                                                                                 : m->propagation);
         if (m->type == MOUNT__TYPE__VOLUME) {

@@ -13,7 +13,7 @@
 #include "common/role.h"
 
 #define API_EVENTS_KEPT 256
-#define API_LISTENERS   16
+#define API_LISTENERS   18   /* 16 of -H, and the two of agent/docker_socket.h */
 #define API_MERGE_MS    2000 /* how long /info and /networks wait for the manager's part */
 #define API_JSON        "application/json"
 #define API_BODY_MAX    (4u << 20)

@@ -10,30 +10,26 @@
  * that mountinfo does not show as one of memory_files.c. All are looked up before the first is
  * swapped: what fails is tried again without end, and each mount on top holds memory. */
 #include <linux/stat.h>
-#include <poll.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 
 #include "agent/runtime/container.h"
+#include "agent/runtime/enter.h"
 #include "agent/runtime/job.h"
 #include "agent/runtime/memory_files.h"
 #include "agent/shim/sys.h"
 #include "common/mem.h"
 
 #define BENEATH             0x200u /* MOVE_MOUNT_BENEATH */
-#define PATIENCE_MS         10000  /* a path may pass a file system that does not answer */
 #define MOUNTS_MAX          1024
 #define MOUNTINFO_BYTES_MAX (4u << 20)
 
-enum verdict { SWAP_CUT_OFF, SWAP_DONE, SWAP_FAILED, SWAP_NOT_OURS, SWAP_TOO_MANY };
+enum verdict { SWAP_FAILED, SWAP_DONE, SWAP_NOT_OURS, SWAP_TOO_MANY };
 
 /* Shared with the child, which writes it. */
 struct outcome {
     enum verdict verdict;
     size_t at; /* which file */
-    int error; /* SWAP_FAILED: errno */
     char mountinfo[MOUNTINFO_BYTES_MAX];
 };
 
@@ -44,7 +40,8 @@ struct swap {
     size_t n;
     pid_t pid;
     uint32_t id_base;
-    int mntns, fds[CONTAINER_MOUNTS_MAX];
+    int fds[CONTAINER_MOUNTS_MAX];
+    struct outcome *out;
     int rv;
     struct err e;
 };
@@ -77,16 +74,6 @@ static enum verdict judge_mount(const char *mountinfo, uint64_t mount_id)
     return !is_ours ? SWAP_NOT_OURS : n_ours >= MOUNTS_MAX ? SWAP_TOO_MANY : SWAP_DONE;
 }
 
-/* umount2() takes no descriptor, but follows the link to one: we stand in /proc/self/fd. */
-static bool detach(int fd)
-{
-    char name[12] = {0}, *at = name + sizeof(name) - 1;
-    do
-        *--at = (char)('0' + fd % 10);
-    while ((fd /= 10) > 0);
-    return sys_umount2(at, SYS_MNT_DETACH) == 0;
-}
-
 /* The mount that a file's path leads to. */
 struct old {
     int fd;
@@ -115,35 +102,14 @@ static enum verdict swap_one(const struct swap *k, size_t i, int old)
     const unsigned flags = MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH | BENEATH;
     bool on_top = k->job.rt->options.files_on_top;
     if (!on_top && syscall(SYS_move_mount, k->fds[i], "", old, "", flags) == 0)
-        return detach(old) ? SWAP_DONE : SWAP_FAILED;
+        return enter_detach(old) ? SWAP_DONE : SWAP_FAILED;
     return (on_top || errno == EINVAL) && sys_move_mount(k->fds[i], old, "") == 0 ? SWAP_DONE
                                                                                   : SWAP_FAILED;
 }
 
-/* It may be kept waiting by the container, and must not keep open meanwhile what swarmd closes:
- * connections, ports, files of other containers that are still being written. */
-static bool close_others(const struct swap *k)
+static enum verdict swap_all(const struct swap *k, int self, int root, struct outcome *out)
 {
-    for (unsigned from = 0, next = 0; next != ~0u; from = next + 1) {
-        next = (unsigned)k->mntns >= from ? (unsigned)k->mntns : ~0u;
-        for (size_t i = 0; i < k->n; i++)
-            if ((unsigned)k->fds[i] >= from && (unsigned)k->fds[i] < next)
-                next = (unsigned)k->fds[i];
-        if (next > from && sys_close_range(from, next - 1, 0) < 0)
-            return false;
-    }
-    return true;
-}
-
-/* Of /proc it uses the host's alone. */
-static enum verdict swap_all(const struct swap *k, struct outcome *out)
-{
-    if (!close_others(k))
-        return SWAP_FAILED;
-    int self = open("/proc/self", O_PATH | O_DIRECTORY), root = -1;
-    if (self < 0 || syscall(SYS_setns, k->mntns, CLONE_NEWNS) < 0 ||
-        (root = open("/", O_PATH | O_DIRECTORY)) < 0 || fchdir(self) < 0 || chdir("fd") < 0 ||
-        !read_mountinfo(self, out->mountinfo))
+    if (!read_mountinfo(self, out->mountinfo))
         return SWAP_FAILED;
     struct old olds[CONTAINER_MOUNTS_MAX];
     enum verdict verdict = SWAP_DONE;
@@ -154,42 +120,20 @@ static enum verdict swap_all(const struct swap *k, struct outcome *out)
     return verdict;
 }
 
-/* ---------------------------------------------------------------- in a worker */
-
-/* The child is born with copies of all our descriptors, swarmd's lock too: it must not outlive us.
- */
-static int run_child(const struct swap *k, struct outcome *out, struct err *e)
+static int in_container(void *arg, int self, int root)
 {
-    CLEANUP(closep) int pidfd = -1;
-    struct clone_args args = {
-        .flags = CLONE_PIDFD, .pidfd = (uintptr_t)&pidfd, .exit_signal = SIGCHLD};
-    pid_t parent = getpid();
-    pid_t pid = (pid_t)sys_clone3(&args);
-    if (pid == 0) {
-        syscall(SYS_prctl, PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
-        if (syscall(SYS_getppid) == parent)
-            out->verdict = swap_all(k, out);
-        out->error = errno;
-        syscall(SYS_exit_group, 0);
-    }
-    if (pid < 0)
-        return err_errno(e, errno, "start a process to enter the container");
-    struct pollfd ended = {.fd = pidfd, .events = POLLIN};
-    while (poll(&ended, 1, PATIENCE_MS) < 0 && errno == EINTR)
-        ;
-    (void)sys_pidfd_send_signal(pidfd, SIGKILL); /* as a rule it is over */
-    while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-        ;
-    return 0;
+    const struct swap *k = arg;
+    k->out->verdict = swap_all(k, self, root, k->out);
+    return errno;
 }
 
-static int explain(const struct outcome *out, const char *target, struct err *e)
+/* ---------------------------------------------------------------- in a worker */
+
+static int explain(const struct outcome *out, int error, const char *target, struct err *e)
 {
     switch (out->verdict) {
     case SWAP_DONE:
         return 0;
-    case SWAP_FAILED:
-        return err_errno(e, out->error, "%s: swap its mount", target);
     case SWAP_NOT_OURS:
         return err_set(e, ERR_PRECONDITION,
                        "%s is not the file that the container was given any more", target);
@@ -199,19 +143,29 @@ static int explain(const struct outcome *out, const char *target, struct err *e)
             "%s: the container has had %d files, and before Linux 6.5 none can be taken away",
             target, MOUNTS_MAX);
     default:
-        return err_set(e, ERR_TIMEOUT, "%s: not reached in %d s", target, PATIENCE_MS / 1000);
+        return err_errno(e, error, "%s: swap its mount", target);
     }
 }
 
-static int enter_and_swap(const struct swap *k, struct err *e)
+static int enter_and_swap(struct swap *k, struct err *e)
 {
     struct outcome *out =
         mmap(NULL, sizeof(*out), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (out == MAP_FAILED)
         return err_errno(e, errno, "map memory for a process that enters the container");
-    int rv = run_child(k, out, e);
-    if (rv == 0)
-        rv = explain(out, k->files[out->at].target, e);
+    const struct enter enter = {.pid = k->pid,
+                                .id = k->job.id,
+                                .fds = k->fds,
+                                .fd_count = k->n,
+                                .body = in_container,
+                                .arg = k};
+    int error = 0;
+    k->out = out;
+    int rv = enter_run(&enter, &error, e);
+    if (rv == ERR_TIMEOUT)
+        err_wrap(e, "%s", k->files[out->at].target);
+    else if (rv == 0)
+        rv = explain(out, error, k->files[out->at].target, e);
     munmap(out, sizeof(*out));
     return rv;
 }
@@ -223,7 +177,7 @@ static void run(struct job *j)
     CLEANUP(freep) char *run_dir = setup_run_dir(&j->rt->env, j->id);
     CLEANUP(freep) char *private_dir = xasprintf("%s/" SETUP_LAYERS_DIR, run_dir);
     CLEANUP(closep) int proc = access_open_process(k->pid, j->id);
-    if (proc < 0 || (k->mntns = openat(proc, "ns/mnt", O_RDONLY | O_CLOEXEC)) < 0) {
+    if (proc < 0) { /* its run directory may be gone */
         k->rv = err_set(&k->e, ERR_UNAVAILABLE, "the container's first process is ending");
         return;
     }
@@ -232,7 +186,6 @@ static void run(struct job *j)
         k->rv = enter_and_swap(k, &k->e);
     for (size_t i = 0; i < k->n; i++)
         closep(&k->fds[i]);
-    closep(&k->mntns);
 }
 
 /* ---------------------------------------------------------------- on the loop */
