@@ -94,6 +94,19 @@ static void make_cwd(const struct child *c, const struct mounts *m)
     close(fd);
 }
 
+/* Docker's containers have these two, and programs look for them. They are made before any volume
+ * is attached, so they can only end up in the container's own layer. A container runs without them
+ * where its image or a full disk is in the way. */
+static void make_docker_files(const struct mounts *m)
+{
+    (void)mknodat(m->root, ".dockerenv", S_IFREG | 0755, 0);
+    int etc = mounts_make_dirs(m->root, "/etc");
+    if (etc < 0)
+        return;
+    (void)!symlinkat("/proc/mounts", etc, "mtab");
+    close(etc);
+}
+
 _Noreturn void child_run(const struct child *c)
 {
     struct mounts m;
@@ -113,6 +126,7 @@ _Noreturn void child_run(const struct child *c)
         confine_become_root(c->sync);
     mounts_prepare(&m);
     mounts_enter(&m);
+    make_docker_files(&m);
     mounts_attach(&m);
     make_cwd(c, &m);
     if ((flags & PLAN_TTY) != 0)

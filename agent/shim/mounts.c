@@ -13,6 +13,7 @@
 #include "agent/shim/protocol.h"
 #include "agent/shim/report.h"
 #include "agent/shim/sys.h"
+#include "agent/shim/text.h"
 
 #define TARGET_MAX 4096
 
@@ -205,10 +206,29 @@ static int open_target(const struct mounts *m, size_t i)
     return fd;
 }
 
+/* For kernels without mount_setattr (before 5.12). It changes one mount, not those below it, and
+ * leaves the working directory in /proc. */
+static int remount_readonly(const struct mounts *m, int mount_fd)
+{
+    char path[32];
+    struct text t;
+    struct statfs fs;
+    text_init(&t, path, sizeof(path));
+    text_str(&t, "self/fd/");
+    text_i64(&t, mount_fd);
+    if (fstatfs(mount_fd, &fs) < 0 || fchdir(m->proc) < 0)
+        return -1;
+    /* statfs reports these three with the values that mount takes. */
+    unsigned long kept = (unsigned long)fs.f_flags & (MS_NOSUID | MS_NODEV | MS_NOEXEC);
+    return sys_mount(NULL, path, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY | kept, NULL);
+}
+
+/* Of an attached mount. */
 static void set_readonly(const struct mounts *m, int mount_fd, unsigned at_flags, const char *what)
 {
     struct mount_attr attr = {.attr_set = MOUNT_ATTR_RDONLY};
-    if (sys_mount_setattr(mount_fd, at_flags, &attr) < 0)
+    if (sys_mount_setattr(mount_fd, at_flags, &attr) < 0 &&
+        (errno != ENOSYS || remount_readonly(m, mount_fd) < 0))
         report_fail(m->sync, "make read-only", what);
 }
 
@@ -342,9 +362,9 @@ static void make_readonly_all(const struct mounts *m, char **paths)
             fd, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
         if (self < 0)
             report_fail(m->sync, "clone", *paths);
-        set_readonly(m, self, AT_RECURSIVE, *paths);
         if (sys_move_mount(self, fd, "") < 0)
             report_fail(m->sync, "make read-only", *paths);
+        set_readonly(m, self, AT_RECURSIVE, *paths);
         close(self);
         close(fd);
     }

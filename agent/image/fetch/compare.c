@@ -36,8 +36,8 @@ static int look(int dir, const char *name, struct stat *ret, struct err *e)
 
 static bool is_runtimes(const char *path)
 {
-    static const char *const paths[] = {"/dev",       "/proc",         "/sys",
-                                        "/etc/hosts", "/etc/hostname", "/etc/resolv.conf"};
+    static const char *const paths[] = {
+        "/dev", "/proc", "/sys", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf", "/.dockerenv"};
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
         if (strcmp(paths[i], path) == 0)
             return true;
@@ -72,6 +72,8 @@ static int compare_one(struct walk w, struct sides in, const char *name, const c
         return err_wrap(e, "%s", path);
     if (is_runtimes(path) || (written.st_mode == 0 && is_same_file(&c.st, &was)))
         return 0;
+    if (strcmp(path, "/etc/mtab") == 0 && S_ISLNK(c.st.st_mode) && was.st_mode == 0)
+        return 0; /* the runtime's link */
     if (strcmp(path, "/etc") == 0 && S_ISDIR(c.st.st_mode) &&
         (was.st_mode == 0 || has_same_rights(&c.st, &was)) &&
         compare_below((struct walk){stop_at_any, NULL, w.depth}, in, name, path, e) == 0)

@@ -20,6 +20,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/mount_attr.h"
 #include "common/utf8.h"
 
 #define ATTACH (MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH)
@@ -75,7 +76,6 @@ static int put_together(const struct job *job, struct err *e)
 {
     const json_t *d = job->details, *mounts = json_object_get(d, "mounts");
     uid_t base = (uid_t)json_integer_value(json_object_get(d, "id_base"));
-    struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY};
     int root = fd_of(d, "root");
     if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
         move_mount(root, "", AT_FDCWD, job->tmp, MOVE_MOUNT_F_EMPTY_PATH) < 0 || fchdir(root) < 0)
@@ -88,22 +88,25 @@ static int put_together(const struct job *job, struct err *e)
     for (size_t i = 0; i < json_array_size(mounts); i++)
         if (attach(root, json_array_get(mounts, i), e) < 0)
             return e->code;
-    if (json_is_true(json_object_get(d, "read_only_root")) &&
-        mount_setattr(root, "", AT_EMPTY_PATH, &read_only, sizeof(read_only)) < 0)
-        return err_errno(e, errno, "make the container's root read-only");
     return 0;
 }
 
 /* Returns the descriptor of the copy, which holds its mounts together. */
-static int enter_copy(enum inside_view view, struct err *e)
+static int enter_copy(const struct inside *in, int proc, struct err *e)
 {
-    unsigned deep = view != INSIDE_ROOT ? AT_RECURSIVE : 0;
-    struct mount_attr attr = {.attr_set = MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC | MOUNT_ATTR_NOSUID |
-                                          (view != INSIDE_WRITE ? MOUNT_ATTR_RDONLY : 0),
-                              .propagation = MS_PRIVATE};
+    unsigned deep = in->view != INSIDE_ROOT ? AT_RECURSIVE : 0;
+    const struct mount_change all = {.set = MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC |
+                                            MOUNT_ATTR_NOSUID |
+                                            (in->view != INSIDE_WRITE ? MOUNT_ATTR_RDONLY : 0),
+                                     .propagation = MS_PRIVATE,
+                                     .at_flags = deep,
+                                     .proc_fd = proc};
     int tree = open_tree(AT_FDCWD, ".", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | deep);
-    if (tree < 0 || mount_setattr(tree, "", AT_EMPTY_PATH | deep, &attr, sizeof(attr)) < 0)
+    if (tree < 0 || mount_attr_set(tree, &all) < 0)
         return err_errno(e, errno, "copy the container's mounts");
+    if (json_is_true(json_object_get(in->job->details, "read_only_root")) &&
+        mount_attr_set(tree, &(struct mount_change){.set = MOUNT_ATTR_RDONLY, .proc_fd = proc}) < 0)
+        return err_errno(e, errno, "make the container's root read-only");
     if (fchdir(tree) < 0 || chroot(".") < 0)
         return err_errno(e, errno, "enter the container's root");
     return tree;
@@ -112,11 +115,12 @@ static int enter_copy(enum inside_view view, struct err *e)
 static int go_in(const struct inside *in, struct err *e)
 {
     int mntns = fd_of(in->job->details, "mntns"), userns = fd_of(in->job->details, "userns");
+    CLEANUP(closep) int proc = open("/proc", O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (mntns >= 0 && setns(mntns, CLONE_NEWNS) < 0)
         return err_errno(e, errno, "enter the container's mount namespace");
     if (mntns < 0 && put_together(in->job, e) < 0)
         return e->code;
-    int tree = enter_copy(in->view, e);
+    int tree = enter_copy(in, proc, e);
     if (tree < 0)
         return tree;
     if (setgroups(0, NULL) < 0 || (userns >= 0 && setns(userns, CLONE_NEWUSER) < 0) ||
