@@ -62,9 +62,11 @@ static void tell(struct levels *l, char *missing)
         log_warn(
             "the swarm stays at feature level %u, without %s: %s -> upgrade them, or remove them",
             store_feature_level(l->store),
-            store_has_level(l->store, STORE_LEVEL_STACKS)  ? "generic resources"
-            : store_has_level(l->store, STORE_LEVEL_ROOTS) ? "revisions of stacks"
-            : store_has_level(l->store, STORE_LEVEL_JOBS)  ? "autolock and rotations of its root"
+            store_has_level(l->store, STORE_LEVEL_GENERIC)
+                ? "forwarding from the addresses of ended tasks"
+            : store_has_level(l->store, STORE_LEVEL_STACKS) ? "generic resources"
+            : store_has_level(l->store, STORE_LEVEL_ROOTS)  ? "revisions of stacks"
+            : store_has_level(l->store, STORE_LEVEL_JOBS)   ? "autolock and rotations of its root"
             : store_has_level(l->store, STORE_LEVEL_ATTACHMENTS) ? "jobs"
             : store_has_level(l->store, STORE_LEVEL_NETWORKS)
                 ? "standalone containers on its networks"

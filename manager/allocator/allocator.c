@@ -22,6 +22,8 @@
 #define TASKS_A_TURN    10000u
 #define SERVICES_A_TURN 2000u
 
+#define EXPIRE_MS 1000 /* addresses whose hold time ends within this share a change */
+
 struct allocator {
     struct loop *loop;
     struct store *store;
@@ -36,6 +38,8 @@ struct allocator {
     struct waiting waiting; /* tasks */
     bool nodes_wait;        /* the ingress network is full */
     bool retry;             /* something changed that may help those who wait */
+    struct timer expire_timer; /* runs while services hold addresses of ended tasks */
+    bool expire;               /* it has fired */
     struct calls calls;
     bool calls_were_last;          /* the change before was theirs */
     allocator_each_port each_port; /* NULL: nobody knows */
@@ -120,6 +124,27 @@ static void on_freed(struct store_watcher *w, struct id network, uint32_t number
     mark_waiting(a);
 }
 
+static void expire_later(struct allocator *a)
+{
+    if (a->networks.holds.services.len > 0 && !timer_running(&a->expire_timer))
+        timer_start(&a->expire_timer, EXPIRE_MS);
+}
+
+static void on_expire_timer(struct timer *t)
+{
+    struct allocator *a = CONTAINER_OF(t, struct allocator, expire_timer);
+    a->expire = true;
+    pass_mark(&a->pass);
+}
+
+static void on_withdrawn(struct store_watcher *w, struct id service)
+{
+    struct allocator *a = CONTAINER_OF(w, struct allocator, watcher);
+    networks_on_withdrawn(&a->networks, service);
+    expire_later(a);
+    mark_waiting(a); /* a full network takes what services hold */
+}
+
 static void on_event(struct store_watcher *w, const struct store_event *e)
 {
     struct allocator *a = CONTAINER_OF(w, struct allocator, watcher);
@@ -147,7 +172,7 @@ static void on_reset(struct store_watcher *w)
 /* Who waited longest goes on first, as many as there is room for. */
 static void retry(struct allocator *a)
 {
-    const struct network_view *v;
+    struct network_view *v;
     const void *key;
     size_t it = 0;
     if (!a->retry)
@@ -158,7 +183,7 @@ static void retry(struct allocator *a)
         (void)map_set(&a->services, key, ID_BYTES, a);
     it = 0;
     while ((v = map_next(&a->networks.views, &it, NULL, NULL)) != NULL)
-        waiting_wake(&a->waiting, v->id, address_set_room(&v->addresses), &a->tasks);
+        waiting_wake(&a->waiting, v->id, networks_room(&a->networks, v), &a->tasks);
 }
 
 /* ---------------------------------------------------------------- services */
@@ -352,8 +377,8 @@ static void wait_for(struct allocator *a, Change *c, const struct task *t, struc
 static void pass_on(struct allocator *a, const struct task *t)
 {
     for (uint32_t i = 0; i < t->spec->n_networks; i++) {
-        const struct network_view *v = networks_get(&a->networks, t->spec->networks[i]);
-        if (v != NULL && address_set_room(&v->addresses) > 0)
+        struct network_view *v = networks_get(&a->networks, t->spec->networks[i]);
+        if (v != NULL && networks_room(&a->networks, v) > 0)
             waiting_wake(&a->waiting, v->id, 1, &a->tasks);
     }
 }
@@ -416,18 +441,32 @@ static bool allocate_calls(struct allocator *a, Change *c)
 }
 
 /* Services first, in a change of their own: what their tasks need is then there. */
-static bool decide(struct pass *p, Change *c)
+static bool allocate(struct allocator *a, Change *c)
 {
-    struct allocator *a = CONTAINER_OF(p, struct allocator, pass);
-    if (!networks_read(&a->networks))
-        return true;
-    networks_settle(&a->networks);
     retry(a);
     if (allocate_calls(a, c) || allocate_services(a, c))
         return true;
     allocate_nodes(a, c);
     allocate_tasks(a, c);
     return a->nodes || a->tasks.n > 0 || a->retry || calls_wait(&a->calls);
+}
+
+/* Releases have a change of their own, so that nothing else in it counts on a held address. */
+static bool decide(struct pass *p, Change *c)
+{
+    struct allocator *a = CONTAINER_OF(p, struct allocator, pass);
+    if (!networks_read(&a->networks))
+        return true;
+    networks_settle(&a->networks);
+    if (a->expire)
+        holds_expire(&a->networks.holds, loop_wall_ns(a->loop), c);
+    a->expire = false;
+    expire_later(a);
+    if (!change_is_empty(c))
+        return true;
+    bool has_more = allocate(a, c);
+    networks_add_releases(&a->networks, c);
+    return has_more;
 }
 
 static void on_verdict(struct pass *p, int rv, const struct err *e)
@@ -445,15 +484,18 @@ struct allocator *allocator_new(struct loop *loop, struct store *store)
     struct allocator *a = xcalloc(1, sizeof(*a));
     a->loop = loop;
     a->store = store;
-    networks_init(&a->networks, store);
+    networks_init(&a->networks, store, loop_wall_ns(loop));
+    timer_init(&a->expire_timer, loop, on_expire_timer);
     waiting_init(&a->waiting, store);
     map_init(&a->services, 0);
     map_init(&a->refused, 0);
     pass_init(&a->pass, loop, store, "allocator", decide, failed);
     a->pass.on_verdict = on_verdict;
     calls_init(&a->calls);
-    a->watcher =
-        (struct store_watcher){.on_freed = on_freed, .on_event = on_event, .on_reset = on_reset};
+    a->watcher = (struct store_watcher){.on_freed = on_freed,
+                                        .on_withdrawn = on_withdrawn,
+                                        .on_event = on_event,
+                                        .on_reset = on_reset};
     store_watch(store, &a->watcher);
     mark_all(a);
     return a;
@@ -483,6 +525,7 @@ void allocator_free(struct allocator *a)
         return;
     store_unwatch(a->store, &a->watcher);
     pass_done(&a->pass);
+    timer_stop(&a->expire_timer);
     calls_done(&a->calls);
     networks_done(&a->networks);
     waiting_done(&a->waiting);
@@ -498,7 +541,9 @@ bool allocator_network_use(const struct allocator *a, struct id network, uint32_
     const struct network_view *v = a->networks.is_read ? networks_get(&a->networks, network) : NULL;
     if (v == NULL)
         return false;
-    *ret_used = v->addresses.used;
+    size_t n_held = 0; /* these are given out when they are needed */
+    free(holds_on(&a->networks.holds, network, &n_held));
+    *ret_used = v->addresses.used - (uint32_t)n_held;
     *ret_usable = v->addresses.usable;
     return true;
 }

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/change.h"
 #include "manager/store/store.h"
+#include "manager/store/withdrawn.h"
 #include "proto/task_state.h"
 
 #define TASKS_A_TURN 10000 /* 1 to 2 ms */
@@ -15,18 +16,21 @@ static void free_view(void *view)
 {
     struct network_view *v = view;
     address_set_done(&v->addresses);
+    free(v->held);
     free(v);
 }
 
-void networks_init(struct networks *n, const struct store *store)
+void networks_init(struct networks *n, const struct store *store, int64_t now_ns)
 {
     *n = (struct networks){.store = store};
     map_init(&n->views, 0);
+    holds_init(&n->holds, store, now_ns);
 }
 
 void networks_done(struct networks *n)
 {
     map_done(&n->views, free_view);
+    holds_done(&n->holds);
     free(n->grants);
     *n = (struct networks){0};
 }
@@ -88,6 +92,14 @@ static void remove_network(struct networks *n, struct id id)
         n->ingress = (struct id){0};
 }
 
+void networks_on_withdrawn(struct networks *n, struct id service)
+{
+    const struct service *svc = store_service(n->store, service);
+    holds_note(&n->holds, service);
+    for (size_t i = 0; svc != NULL && i < svc->o->n_withdrawn; i++)
+        hold(n, field_id(svc->o->withdrawn[i]->network_id), svc->o->withdrawn[i]->address);
+}
+
 static void read_all_but_tasks(struct networks *n)
 {
     map_done(&n->views, free_view);
@@ -97,9 +109,11 @@ static void read_all_but_tasks(struct networks *n)
         if (r->o->network != NULL)
             read_network(n, r);
     for (const struct service *svc = store_next_service(n->store, NULL); svc != NULL;
-         svc = store_next_service(n->store, svc))
+         svc = store_next_service(n->store, svc)) {
         for (size_t i = 0; i < svc->o->n_vips; i++)
             hold(n, field_id(svc->o->vips[i]->network_id), svc->o->vips[i]->address);
+        networks_on_withdrawn(n, svc->id);
+    }
 }
 
 /* The next address to be given is the one behind that of the newest task, as if this allocator had
@@ -181,11 +195,38 @@ void networks_on_event(struct networks *n, const struct store_event *e)
 
 static void add_grant(struct networks *n, struct grant g)
 {
+    const struct task *t = store_task(n->store, g.owner);
+    if (t != NULL)
+        g.service = t->spec->service_id;
     if (n->n_grants == n->cap_grants) {
         n->cap_grants = n->cap_grants == 0 ? 64 : 2 * n->cap_grants;
         n->grants = xreallocarray(n->grants, n->cap_grants, sizeof(*n->grants));
     }
     n->grants[n->n_grants++] = g;
+}
+
+static size_t count_reclaimable(struct networks *n, struct network_view *v)
+{
+    if (v->held == NULL) {
+        v->held = holds_on(&n->holds, v->id, &v->n_held);
+        n->has_read_holds = true;
+    }
+    return v->n_held - v->n_reclaimed;
+}
+
+size_t networks_room(struct networks *n, struct network_view *v)
+{
+    return address_set_room(&v->addresses) + count_reclaimable(n, v);
+}
+
+static uint32_t reclaim(struct networks *n, struct network_view *v, struct id owner)
+{
+    if (count_reclaimable(n, v) == 0)
+        return 0;
+    const struct hold *h = &v->held[v->n_reclaimed++];
+    add_grant(n, (struct grant){
+                     .network = v->id, .owner = owner, .holder = h->service, .number = h->number});
+    return h->number;
 }
 
 uint32_t networks_take(struct networks *n, struct id network, struct id owner)
@@ -194,7 +235,7 @@ uint32_t networks_take(struct networks *n, struct id network, struct id owner)
     struct network_view *v = networks_get(n, network);
     uint32_t number = v != NULL ? address_set_take(&v->addresses) : 0;
     if (number == 0)
-        return 0;
+        return v != NULL ? reclaim(n, v, owner) : 0;
     if (v->addresses.used <= v->addresses.usable / 2)
         v->is_told = false;
     add_grant(n, (struct grant){.network = network, .owner = owner, .number = number});
@@ -223,9 +264,19 @@ void networks_undo(struct networks *n, size_t mark)
 {
     while (n->n_grants > mark) {
         const struct grant *g = &n->grants[--n->n_grants];
-        if (id_is_none(g->former))
+        if (!id_is_none(g->holder))
+            networks_get(n, g->network)->n_reclaimed--;
+        else if (id_is_none(g->former))
             release(n, g->network, g->number);
     }
+}
+
+void networks_add_releases(const struct networks *n, Change *c)
+{
+    for (size_t i = 0; i < n->n_grants; i++)
+        if (!id_is_none(n->grants[i].holder))
+            change_release_address(c, n->grants[i].holder, n->grants[i].network,
+                                   n->grants[i].number);
 }
 
 static bool task_has(const struct task *t, const struct grant *g)
@@ -265,17 +316,37 @@ static bool is_kept(const struct store *s, const struct grant *g)
     return t != NULL && task_has(t, g);
 }
 
+/* A service holds it still, or holds it already: the task that it was given to has ended since. */
+static bool is_withdrawn(const struct store *s, const struct grant *g)
+{
+    const struct service *holder = store_service(s, g->holder);
+    const struct service *heir = store_service(s, g->service);
+    return (holder != NULL && withdrawn_has(holder, g->network, g->number)) ||
+           (heir != NULL && withdrawn_has(heir, g->network, g->number));
+}
+
+static void forget_holds(struct networks *n)
+{
+    struct network_view *v = NULL;
+    for (size_t it = 0; n->has_read_holds && (v = map_next(&n->views, &it, NULL, NULL)) != NULL;) {
+        free(STEAL(v->held));
+        v->n_held = v->n_reclaimed = 0;
+    }
+    n->has_read_holds = false;
+}
+
 /* Of an address that was passed on the store has said that it is free. */
 void networks_settle(struct networks *n)
 {
     for (size_t i = 0; i < n->n_grants; i++) {
         const struct grant *g = &n->grants[i];
-        if (is_given(n->store, g) || is_kept(n->store, g))
+        if (is_given(n->store, g) || is_kept(n->store, g) || is_withdrawn(n->store, g))
             hold(n, g->network, g->number);
         else
             release(n, g->network, g->number);
     }
     n->n_grants = 0;
+    forget_holds(n);
 }
 
 char *networks_why_none(struct networks *n, struct id network)

@@ -18,6 +18,7 @@
 #include "common/id.h"
 #include "common/map.h"
 #include "manager/allocator/address_set.h"
+#include "manager/allocator/holds.h"
 
 struct store;
 struct store_event;
@@ -27,12 +28,19 @@ struct network_view {
     struct address_set addresses;
     int64_t newest_ns; /* while reading: when the task was made whose address came last */
     bool is_told;      /* the log knows that it is full; until half of it is free again */
+
+    /* Once it is full: the addresses that services hold, which are taken from them in this order.
+     * NULL again after networks_settle(). */
+    struct hold *held;
+    size_t n_held, n_reclaimed;
 };
 
 /* An address that a change is to give. */
 struct grant {
     struct id network, owner;
-    struct id former; /* the task that has it until then; none: it is free */
+    struct id service; /* of the owner, if that is a task */
+    struct id former;  /* the task that has it until then; none: it is free */
+    struct id holder;  /* or the service that holds it until then */
     uint32_t number;
 };
 
@@ -40,13 +48,15 @@ struct networks {
     const struct store *store;
     struct map views;  /* by id */
     struct id ingress; /* the one that published ports use; none: there is none */
+    struct holds holds;
+    bool has_read_holds; /* some view has `held` */
     struct grant *grants;
     size_t n_grants, cap_grants;
     bool is_read;
     struct id read_to; /* the last task that was looked at; none: not begun */
 };
 
-void networks_init(struct networks *n, const struct store *store);
+void networks_init(struct networks *n, const struct store *store, int64_t now_ns);
 void networks_done(struct networks *n);
 
 /* Reads who has what, some thousand tasks at a time; true: all is known. Before that nothing can be
@@ -55,11 +65,14 @@ bool networks_read(struct networks *n);
 void networks_forget(struct networks *n); /* all is different: reads anew */
 void networks_on_event(struct networks *n, const struct store_event *e);
 void networks_on_freed(struct networks *n, struct id network, uint32_t number);
+void networks_on_withdrawn(struct networks *n, struct id service);
 
 struct network_view *networks_get(const struct networks *n, struct id id); /* NULL: none */
+/* How many addresses networks_take() can still give. */
+size_t networks_room(struct networks *n, struct network_view *v);
 
 /* An address for the task, service or node `owner`, which the change under way gives it; 0: the
- * network is full, or gone. */
+ * network is full, or gone. If none is free, it is the one that a service has held longest. */
 uint32_t networks_take(struct networks *n, struct id network, struct id owner);
 /* This one, which can be owned (proto/network_address.h); false: somebody has it, or is to. */
 bool networks_take_this(struct networks *n, struct id network, uint32_t number, struct id owner);
@@ -68,6 +81,8 @@ void networks_pass_on(struct networks *n, struct id network, uint32_t number, st
                       struct id owner);
 /* Those taken since n->n_grants was `mark` are not given after all. */
 void networks_undo(struct networks *n, size_t mark);
+/* Completes the change: services release the addresses that it takes from them. */
+void networks_add_releases(const struct networks *n, Change *c);
 void networks_settle(struct networks *n);
 
 /* For a task's status, after networks_take() had none: "network web is full: 253 of 253 addresses

@@ -11,6 +11,7 @@
 #include "manager/api/spec.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
+#include "manager/store/withdrawn.h"
 #include "proto/update_gate.h"
 
 #define TIME_NS_MAX (INT64_C(30) * 86400 * 1000000000)
@@ -44,6 +45,17 @@ static int read_time(const char *text, int64_t *ret_ns, struct err *e)
 static int read_deadline(const char *value, ServiceSpec *o, struct err *e)
 {
     return read_time(value, &strategy_of(o)->deadline_ns, e);
+}
+
+/* Only checked here: the store reads the label itself. */
+static int read_hold(const char *value, ServiceSpec *o, struct err *e)
+{
+    int64_t hold_ns = 0;
+    (void)o;
+    int rv = units_parse_duration(value, &hold_ns, e);
+    if (rv == 0 && (hold_ns < 0 || hold_ns > TIME_NS_MAX))
+        return err_set(e, ERR_INVALID, "%s is out of range: 0s (off) to 720h", value);
+    return rv;
 }
 
 static UpdateStep *add_step(UpdateStrategy *s, uint32_t tasks_percent, uint32_t traffic_percent)
@@ -198,6 +210,7 @@ static const struct label {
     bool is_for_jobs;
     int (*read)(const char *value, ServiceSpec *o, struct err *e);
 } labels[] = {
+    {WITHDRAWN_LABEL,         false, read_hold},
     {"swarm.health.http",     false, read_http},
     {"swarm.health.tcp",      false, read_tcp},
     {"swarm.secret.signal",   false, read_signal},

@@ -130,6 +130,9 @@ static bool asks_for_renewal(const Operation *op)
 uint32_t change_level(const Change *c)
 {
     for (size_t i = 0; i < c->n_operations; i++)
+        if (c->operations[i]->op_case == OPERATION__OP_RELEASE_ADDRESS)
+            return STORE_LEVEL_WITHDRAWN;
+    for (size_t i = 0; i < c->n_operations; i++)
         if (c->operations[i]->op_case == OPERATION__OP_PUT_SERVICE &&
             change_needs_generic(c->operations[i]->put_service->spec))
             return STORE_LEVEL_GENERIC;
@@ -330,6 +333,17 @@ void change_allocate_service(Change *c, const AllocateService *a)
 {
     add(c, OPERATION__OP_ALLOCATE_SERVICE)->allocate_service = message_copy(&a->base);
     count_object(c, &a->base);
+}
+
+void change_release_address(Change *c, struct id service, struct id network, uint32_t address)
+{
+    ReleaseAddress *r = xmalloc(sizeof(*r));
+    release_address__init(r);
+    field_set_id(&r->service_id, service);
+    field_set_id(&r->network_id, network);
+    r->address = address;
+    add(c, OPERATION__OP_RELEASE_ADDRESS)->release_address = r;
+    count_object(c, &r->base);
 }
 
 void change_update_status(Change *c, struct id service, const UpdateStatus *status)

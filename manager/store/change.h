@@ -101,6 +101,8 @@ void change_put_service(Change *c, Service *take);
 /* What the service has alone; leaves Service.version alone. Skipped if it is gone or
  * pending_delete. The message is the caller's, and copied. */
 void change_allocate_service(Change *c, const AllocateService *a);
+/* Frees an address that the service has kept (withdrawn.h). Skipped if it does not hold it. */
+void change_release_address(Change *c, struct id service, struct id network, uint32_t address);
 void change_update_status(Change *c, struct id service, const UpdateStatus *status);
 /* DELETE /services: hides it at once, frees its name and ports, and desires REMOVE of all its
  * tasks. The object goes with its last task (at once if it has none). */

@@ -16,6 +16,7 @@ struct watching {
     size_t n, cap;
     struct freed *freed;
     size_t n_freed, cap_freed;
+    struct buf withdrawn;       /* the struct id of each such service */
     struct store_watcher *told; /* the one being told; NULL once it has unwatched */
     struct list *next;          /* who is told after it */
     bool telling;
@@ -36,6 +37,7 @@ void watching_free(struct watching *w)
     assert(w->n == 0);
     free(w->events);
     free(w->freed);
+    buf_done(&w->withdrawn);
     free(w);
 }
 
@@ -63,11 +65,23 @@ void watching_note_freed(struct watching *w, struct id network, uint32_t number)
     w->freed[w->n_freed++] = (struct freed){network, number};
 }
 
+void watching_note_withdrawn(struct watching *w, struct id service)
+{
+    const struct id *noted = (const struct id *)w->withdrawn.data;
+    size_t n = w->withdrawn.len / sizeof(*noted);
+    bool is_repeat = n > 0 && id_equal(noted[n - 1], service);
+    if (!is_repeat && !list_empty(&w->watchers))
+        buf_add(&w->withdrawn, &service, sizeof(service));
+}
+
 static void tell(struct watching *w, struct store_watcher *watcher, uint64_t index)
 {
     for (size_t i = 0; i < w->n_freed && w->told == watcher; i++)
         if (watcher->on_freed != NULL)
             watcher->on_freed(watcher, w->freed[i].network, w->freed[i].number);
+    for (size_t i = 0; i < w->withdrawn.len / sizeof(struct id) && w->told == watcher; i++)
+        if (watcher->on_withdrawn != NULL)
+            watcher->on_withdrawn(watcher, ((const struct id *)w->withdrawn.data)[i]);
     for (size_t i = 0; i < w->n && w->told == watcher; i++)
         if (watcher->on_event != NULL)
             watcher->on_event(watcher, &w->events[i]);
@@ -102,7 +116,7 @@ void watching_commit(struct watching *w, struct text_pool *texts, uint64_t index
     for_each_watcher(w, tell, index);
     for (size_t i = 0; i < w->n; i++)
         text_unref(texts, w->events[i].name);
-    w->n = w->n_freed = 0;
+    w->n = w->n_freed = w->withdrawn.len = 0;
     if (w->cap > 4096) { /* one huge entry should not hold its memory for ever */
         free(STEAL(w->events));
         w->cap = 0;

@@ -15,6 +15,8 @@ void watching_free(struct watching *w); /* nobody watches any more */
 void watching_note(struct watching *w, struct text_pool *texts, const struct store_event *e);
 /* The same for an address that is nobody's any more. 0 is none. */
 void watching_note_freed(struct watching *w, struct id network, uint32_t number);
+/* The same for a service whose withdrawn addresses have changed. */
+void watching_note_withdrawn(struct watching *w, struct id service);
 /* Tells all watchers what was gathered, then that `index` is applied. */
 void watching_commit(struct watching *w, struct text_pool *texts, uint64_t index);
 void watching_reset(struct watching *w);

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/change.h"
 #include "manager/store/renewal.h"
+#include "manager/store/withdrawn.h"
 #include "proto/esp.h"
 #include "proto/message.h"
 
@@ -329,6 +330,12 @@ static void keep_allocated(Service *take, Service *old)
     exchange(old, &a);
     exchange(take, &a);
     exchange(old, &a);
+
+    const Service given = *take;
+    take->withdrawn = old->withdrawn;
+    take->n_withdrawn = old->n_withdrawn;
+    old->withdrawn = given.withdrawn;
+    old->n_withdrawn = given.n_withdrawn;
 }
 
 static void put_service(struct store *s, struct moment now, Service *take)
@@ -482,6 +489,9 @@ void operation_do(struct store *s, struct moment now, Operation *op)
     case OPERATION__OP_ALLOCATE_SERVICE:
         allocate_service(s, now, op->allocate_service);
         return;
+    case OPERATION__OP_RELEASE_ADDRESS:
+        withdrawn_release(s, op->release_address);
+        return;
     case OPERATION__OP_REMOVE_SERVICE:
         remove_service(s, now, field_id(op->remove_service));
         return;
@@ -504,7 +514,7 @@ void operation_do(struct store *s, struct moment now, Operation *op)
         allocate_tasks(s, now, op->allocate_tasks);
         return;
     case OPERATION__OP_REMOVE_TASKS:
-        remove_tasks(s, op->remove_tasks);
+        remove_tasks(s, now, op->remove_tasks);
         return;
     case OPERATION__OP_PUT_RESOURCE:
         put_resource(s, now, STEAL(op->put_resource));

@@ -21,7 +21,7 @@ void desire_tasks(struct store *s, struct moment now, const DesireTasks *d);
 void advance_tasks(struct store *s, struct moment now, const AdvanceTasks *a);
 void allocate_tasks(struct store *s, struct moment now, const AllocateTasks *a);
 void report_task(struct store *s, struct moment now, const TaskReport *r);
-void remove_tasks(struct store *s, ProtobufCBinaryData ids);
+void remove_tasks(struct store *s, struct moment now, ProtobufCBinaryData ids);
 
 /* All tasks of `old`, ended ones too, are of `new` from now on: renewal.h. */
 void renew_tasks(struct store *s, struct moment now, struct service *svc,

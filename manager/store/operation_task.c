@@ -9,6 +9,7 @@
 #include "manager/store/change.h"
 #include "manager/store/operation.h"
 #include "manager/store/order.h"
+#include "manager/store/withdrawn.h"
 #include "proto/task_state.h"
 
 static void count(struct service *svc, const struct task *t, int by)
@@ -153,7 +154,9 @@ static void done(struct store *s, struct moment now, struct touched *x, unsigned
     x->t->version = now.index;
     x->t->updated_at_ns = now.at_ns;
     count(x->svc, x->t, 1);
-    if (task_state_is_over(task_state(x->t)) && !task_state_is_over(x->state))
+    if (task_state_is_over(task_state(x->t)) && x->state == TASK_STATE__RUNNING)
+        withdrawn_add(s, x->t, now.at_ns);
+    else if (task_state_is_over(task_state(x->t)) && !task_state_is_over(x->state))
         free_addresses(s, x->t);
     if (task_state(x->t) != x->state)
         changed |= CHANGED_STATUS | CHANGED_STATE;
@@ -362,10 +365,12 @@ void report_task(struct store *s, struct moment now, const TaskReport *r)
 
 /* The task goes, and what waited for it: a node that is no more, a service that is being deleted.
  */
-static void remove_task(struct store *s, const struct task *t)
+static void remove_task(struct store *s, struct moment now, const struct task *t)
 {
     note(s, STORE_REMOVED, t, 0, task_state(t), task_desired(t));
-    if (!task_state_is_over(task_state(t)))
+    if (t->state == TASK_STATE__RUNNING)
+        withdrawn_add(s, t, now.at_ns);
+    else if (!task_state_is_over(task_state(t)))
         free_addresses(s, t);
     struct service *svc = table_get(&s->services, t->spec->service_id);
     count(svc, t, -1);
@@ -388,11 +393,11 @@ static void remove_task(struct store *s, const struct task *t)
     state_remove_service(s, svc);
 }
 
-void remove_tasks(struct store *s, ProtobufCBinaryData ids)
+void remove_tasks(struct store *s, struct moment now, ProtobufCBinaryData ids)
 {
     for (size_t i = 0; i < ids.len / ID_BYTES; i++) {
         const struct task *t = task_at(s, ids, i);
         if (t != NULL)
-            remove_task(s, t);
+            remove_task(s, now, t);
     }
 }

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "manager/store/change.h"
 #include "manager/store/columns.h"
+#include "manager/store/withdrawn.h"
 
 const char *node_name(const Node *o)
 {
@@ -88,6 +89,7 @@ void state_remove_service(struct store *s, struct service *svc)
 {
     assert(svc->tasks.count == 0);
     state_free_vips(s, svc->o, NULL);
+    withdrawn_free_all(s, svc);
     if (!svc->o->pending_delete)
         (void)map_dels(&s->service_names, svc->o->spec->name);
     state_drop_spec(svc, svc->spec);

@@ -21,7 +21,7 @@
 /* The newest kinds of change this build understands (Cluster.feature_level, Entry.feature_level). A
  * manager that meets a newer one stops, so nothing of a level is proposed (change_level()) before
  * the cluster has it, which manager/levels.h sees to. */
-#define STORE_FEATURE_LEVEL     7
+#define STORE_FEATURE_LEVEL     8
 #define STORE_LEVEL_NETWORKS    2 /* networks of the swarm, and who has what on them */
 #define STORE_LEVEL_ATTACHMENTS 3 /* standalone containers on them: attachment.h */
 #define STORE_LEVEL_JOBS        4 /* services that run to completion: job.h */
@@ -30,6 +30,7 @@
 #define STORE_LEVEL_STACKS      6 /* their turns and revisions, two kinds of resource */
 #define STORE_LEVEL_GENERIC     7 /* generic resources, and mounts that no node makes */
 #define STORE_LEVEL_RENEWAL     7 /* tasks take other secrets and configs: renewal.h */
+#define STORE_LEVEL_WITHDRAWN   8 /* services keep the addresses of ended tasks: withdrawn.h */
 /* An entry larger than this is refused by store_apply() and must not be proposed. */
 #define STORE_ENTRY_BYTES_MAX (4u << 20)
 /* A longer message, error or container id of a task is cut here. */
@@ -204,8 +205,11 @@ struct store_event {
  * apply. */
 struct store_watcher {
     /* Until now the address was a task's, which is over or gone; a service's, which has left the
-     * network or is gone; or a node's that is gone, on the ingress network (`network` is none). */
+     * network, released it or is gone; or a node's that is gone, on the ingress network (`network`
+     * is none). */
     void (*on_freed)(struct store_watcher *w, struct id network, uint32_t number);
+    /* Service.withdrawn has changed, for which there is no event. After on_freed(). */
+    void (*on_withdrawn)(struct store_watcher *w, struct id service);
     void (*on_event)(struct store_watcher *w, const struct store_event *e);
     void (*on_commit)(struct store_watcher *w, uint64_t index); /* also of an entry w/o events */
     void (*on_reset)(struct store_watcher *w); /* all is different: forget and read anew */

@@ -141,6 +141,9 @@ bool operation_is_valid(const Operation *op)
     case OPERATION__OP_ALLOCATE_SERVICE:
         return id_field_is_valid(op->allocate_service->service_id) &&
                are_vips(op->allocate_service->vips, op->allocate_service->n_vips);
+    case OPERATION__OP_RELEASE_ADDRESS:
+        return id_field_is_valid(op->release_address->service_id) &&
+               id_field_is_valid(op->release_address->network_id);
     case OPERATION__OP__NOT_SET:
     default:
         return false; /* check_entry_known() came first */

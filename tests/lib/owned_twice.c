@@ -74,6 +74,9 @@ static void claim_service(struct claims *c, const struct service *svc)
     for (size_t i = 0; i < svc->o->n_vips; i++)
         claim(c, field_id(svc->o->vips[i]->network_id), svc->o->vips[i]->address, "service",
               svc->id);
+    for (size_t i = 0; i < svc->o->n_withdrawn; i++)
+        claim(c, field_id(svc->o->withdrawn[i]->network_id), svc->o->withdrawn[i]->address,
+              "service", svc->id);
     if (service_is_deleted(svc))
         return; /* its ports are free at once */
     claim_ports(c, svc->o->ports, svc->o->n_ports, svc->id);

@@ -1,0 +1,133 @@
+/* withdrawn.c - see withdrawn.h. */
+#include "manager/store/withdrawn.h"
+
+#include <assert.h>
+
+#include "common/mem.h"
+#include "common/units.h"
+#include "manager/store/attachment.h"
+#include "manager/store/change.h"
+#include "manager/store/job.h"
+#include "manager/store/state.h"
+
+/* The label is read here, and not into a field of the spec: a manager of an older version drops
+ * fields that it does not know, and its copy of the state would differ after its upgrade. */
+int64_t withdrawn_hold_ns(const struct service *svc)
+{
+    const ServiceSpec *spec = svc->o->spec;
+    int64_t hold_ns = 0;
+    if (service_is_deleted(svc) || service_is_attachment(svc) || spec_is_job(spec))
+        return 0;
+    for (size_t i = 0; i < spec->n_labels; i++)
+        if (strcmp(spec->labels[i]->key, WITHDRAWN_LABEL) == 0 &&
+            units_parse_duration(spec->labels[i]->value, &hold_ns, NULL) == 0 && hold_ns >= 0)
+            return hold_ns;
+    return WITHDRAWN_HOLD_NS;
+}
+
+/* Its position, or n_withdrawn if the service does not hold it. */
+static size_t find(const Service *o, struct id network, uint32_t address)
+{
+    size_t i = 0;
+    while (i < o->n_withdrawn && (o->withdrawn[i]->address != address ||
+                                  !id_equal(field_id(o->withdrawn[i]->network_id), network)))
+        i++;
+    return i;
+}
+
+bool withdrawn_has(const struct service *svc, struct id network, uint32_t address)
+{
+    return find(svc->o, network, address) < svc->o->n_withdrawn;
+}
+
+/* Nothing that clients see changes, so neither the version nor the generation moves. */
+static Service *edit(struct store *s, struct service *svc)
+{
+    Service *o = shared_edit(&svc->shared);
+    svc->o = o;
+    watching_note_withdrawn(s->watching, svc->id);
+    return o;
+}
+
+static void free_at(struct store *s, Service *o, size_t i)
+{
+    assert(i < o->n_withdrawn);
+    WithdrawnAddress *w = o->withdrawn[i];
+    watching_note_freed(s->watching, field_id(w->network_id), w->address);
+    object_free(w);
+    o->n_withdrawn--;
+    memmove(o->withdrawn + i, o->withdrawn + i + 1,
+            (o->n_withdrawn - i) * sizeof(WithdrawnAddress *));
+}
+
+static void make_room(struct store *s, Service *o, struct id network, uint64_t slot)
+{
+    size_t in_slot = 0, oldest = 0;
+    for (size_t i = 0; i < o->n_withdrawn; i++) {
+        const WithdrawnAddress *w = o->withdrawn[i];
+        if (w->slot == slot && id_equal(field_id(w->network_id), network) && in_slot++ == 0)
+            oldest = i;
+    }
+    if (in_slot >= WITHDRAWN_SLOT_MAX)
+        free_at(s, o, oldest);
+    else if (o->n_withdrawn >= WITHDRAWN_SERVICE_MAX)
+        free_at(s, o, 0);
+}
+
+/* The tasks of a global service have no slot: their node takes its place. */
+static uint64_t slot_of(const struct task *t)
+{
+    uint64_t slot = t->slot;
+    for (size_t i = 0; t->slot == 0 && i < ID_BYTES; i++)
+        slot = slot * 257 + t->node_id.b[i];
+    return slot;
+}
+
+/* Containers cannot reach each other on the ingress network, so no proxy uses its addresses. */
+static bool is_held_on(const struct store *s, struct id network)
+{
+    const struct resource *r = store_resource(s, network);
+    return r != NULL && r->o->network != NULL && !r->o->network->ingress;
+}
+
+void withdrawn_add(struct store *s, const struct task *t, int64_t at_ns)
+{
+    struct service *svc = table_get(&s->services, t->spec->service_id);
+    size_t n = 0;
+    const uint32_t *addresses = task_addresses(t, &n);
+    bool holds = n > 0 && store_has_level(s, STORE_LEVEL_WITHDRAWN) && withdrawn_hold_ns(svc) > 0;
+    for (size_t i = 0; i < n; i++) {
+        struct id network = t->spec->networks[i];
+        if (!holds || addresses[i] == 0 || !is_held_on(s, network)) {
+            watching_note_freed(s->watching, network, addresses[i]);
+            continue;
+        }
+        WithdrawnAddress *w = xmalloc(sizeof(*w));
+        withdrawn_address__init(w);
+        field_set_id(&w->network_id, network);
+        w->address = addresses[i];
+        w->since_ns = at_ns;
+        w->slot = slot_of(t);
+        Service *o = edit(s, svc);
+        make_room(s, o, network, w->slot);
+        o->withdrawn = xreallocarray(o->withdrawn, o->n_withdrawn + 1, sizeof(WithdrawnAddress *));
+        o->withdrawn[o->n_withdrawn++] = w;
+    }
+}
+
+void withdrawn_release(struct store *s, const ReleaseAddress *r)
+{
+    struct service *svc = table_get(&s->services, field_id(r->service_id));
+    if (svc == NULL)
+        return;
+    size_t at = find(svc->o, field_id(r->network_id), r->address);
+    if (at < svc->o->n_withdrawn)
+        free_at(s, edit(s, svc), at);
+}
+
+void withdrawn_free_all(struct store *s, const struct service *svc)
+{
+    for (size_t i = 0; i < svc->o->n_withdrawn; i++)
+        watching_note_freed(s->watching, field_id(svc->o->withdrawn[i]->network_id),
+                            svc->o->withdrawn[i]->address);
+}
