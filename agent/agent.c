@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "agent/agent_internal.h"
+#include "agent/executor/launch.h"
 #include "agent/executor/log_server.h"
 #include "agent/executor/runner.h"
 #include "agent/host.h"
@@ -178,7 +179,7 @@ static int open_runtime(struct agent *g, struct err *e)
                                   .exec_root = o->exec_root,
                                   .cgroup_parent = o->cgroup_parent,
                                   .shim_path = shim,
-                                  .userns_fallback_host = o->userns_fallback_host};
+                                  .userns = launch_userns_mode(o->userns_mode)};
     return runtime_new(&g->runtime, g->loop, &opt, e);
 }
 

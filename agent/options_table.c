@@ -33,7 +33,7 @@ const struct option_line option_lines[] = {
     {"tlscert", 0, "tlscert", TEXT, AT(tlscert), "with it: this host's certificate"},
     {"tlskey", 0, "tlskey", TEXT, AT(tlskey), "and its key"},
     {"insecure-plain-tcp", 0, "insecure-plain-tcp", FLAG, AT(insecure_plain_tcp), "allow tcp:// without TLS: whoever reaches it is root here"},
-    {"userns-fallback-host", 0, "userns-fallback-host", FLAG, AT(userns_fallback_host), "use the host's user ids where a file system cannot map them"},
+    {"userns-fallback-host", 0, "userns-fallback-host", FLAG, AT(userns_fallback_host), "deprecated: userns-mode auto, the default, does the same"},
     {"userns-mode", 0, "userns-mode", TEXT, AT(userns_mode), "auto, private (compulsory) or host: whose user ids containers have (auto)"},
     {"no-new-privileges", 0, "no-new-privileges", FLAG, AT(no_new_privileges), "disable set-user-id programs and file capabilities in new containers"},
     {"init", 0, "init", FLAG, AT(init), "run an init process in containers whose spec does not decide it"},

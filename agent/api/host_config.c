@@ -153,7 +153,7 @@ static json_t *security_json(const ContainerSpec *c)
 static void add_walls(json_t *j, const struct container_view *v)
 {
     const ContainerSpec *c = v->task->container;
-    bool is_made = v->state != CONTAINER_CREATED; /* until then it has no ids */
+    bool is_made = v->state != CONTAINER_CREATED || v->host_ids_reason != NULL; /* it has its ids */
     const char *userns = v->id_base != 0 ? "private" : is_made ? "host" : c->userns_mode;
     json_t *more =
         json_pack("{s:b s:s s:b s:o s:o s:o s:o s:o s:s s:s s:s s:s}", "Privileged",
@@ -163,6 +163,8 @@ static void add_walls(json_t *j, const struct container_view *v)
                   "GroupAdd", host_config_texts(c->groups, c->n_groups), "Sysctls",
                   host_config_pairs(c->sysctls, c->n_sysctls), "IpcMode", "private", "PidMode", "",
                   "UTSMode", "", "CgroupnsMode", "private");
+    if (v->host_ids_reason != NULL)
+        json_object_set_new(j, "UsernsReason", json_string(v->host_ids_reason));
     json_object_update(j, more);
     json_decref(more);
 }

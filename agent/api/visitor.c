@@ -241,6 +241,7 @@ static void describe(const struct visitor *v, const struct access *a, struct buf
     }
     json_object_set_new(d, "mounts", mounts);
     json_object_set_new(d, "id_base", json_integer(a->id_base));
+    json_object_set_new(d, "id_limit", json_integer(a->id_limit));
     json_object_set_new(d, "read_only_root", json_boolean(a->read_only_root));
     if ((v->plan.wants & ACCESS_USER) != 0)
         json_object_update_new(

@@ -115,6 +115,7 @@ static struct container_view view(struct unit *u, const struct container_info *i
                                .task = u->record.spec->spec,
                                .mount_sources = unit_mount_sources(u),
                                .id_base = info->id_base,
+                               .host_ids_reason = info->host_ids_reason,
                                .upper_path = info->upper_path != NULL ? info->upper_path : ""};
     fill_spec(&v, u);
     if (u->standalone != NULL)

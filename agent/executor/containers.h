@@ -78,10 +78,11 @@ struct container_view {
 
     const char *log_path; /* NULL: none is kept; "": there is none yet */
 
-    const TaskSpec *task;       /* all that was asked for, gaps filled; never NULL */
-    char *const *mount_sources; /* for each mount where on the host its data lies, "" = nowhere */
-    uint32_t id_base;           /* the host's id of its root; 0 = the host's own ids */
-    const char *upper_path;     /* what it wrote over its image */
+    const TaskSpec *task;        /* all that was asked for, gaps filled; never NULL */
+    char *const *mount_sources;  /* for each mount where on the host its data lies, "" = nowhere */
+    uint32_t id_base;            /* the host's id of its root; 0 = the host's own ids */
+    const char *host_ids_reason; /* why it has those, or NULL */
+    const char *upper_path;      /* what it wrote over its image */
 };
 
 /* Every container, newest first. */

@@ -12,9 +12,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 
-#define IDS_PER_CONTAINER 65536
-#define DIR_PREFIX        "fill-"
-#define PRIVATE_DIR       "private"
+#define DIR_PREFIX  "fill-"
+#define PRIVATE_DIR "private"
 
 static int make_overlay(const char *dir, const char *const *layers, int *ret_fd, struct err *e)
 {
@@ -46,7 +45,7 @@ int fill_volume(struct volumes *vs, const struct fill *f, struct err *e)
     int rv = make_overlay(dir, f->layers, &fd, e);
     if (rv == 0)
         rv = volume_populate(vs, f->volume, fd, f->target,
-                             (struct volume_idmap){.count = IDS_PER_CONTAINER}, e);
+                             (struct volume_idmap){.count = UINT32_MAX}, e);
     closep(&fd);
     (void)remove_dir(dir, NULL); /* what is left is swept at the next start */
     return rv < 0 ? err_wrap(e, "fill volume %s", f->volume) : 0;

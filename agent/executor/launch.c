@@ -8,6 +8,7 @@
 #include "common/ip.h"
 #include "common/mem.h"
 #include "proto/network_address.h"
+#include "proto/userns.h"
 
 enum container_net launch_net_of(const TaskSpec *t)
 {
@@ -168,14 +169,19 @@ static int make_log(struct container_spec *s, const LogDriver *d, struct limits 
     return 0;
 }
 
+enum container_userns launch_userns_mode(const char *word)
+{
+    return strcmp(word, "host") == 0      ? USERNS_HOST
+           : strcmp(word, "private") == 0 ? USERNS_PRIVATE
+                                          : USERNS_DEFAULT;
+}
+
 static void make_security(struct container_spec *s, const ContainerSpec *c)
 {
     s->privileged = c->privileged;
     s->unmask_paths = c->unmask_paths;
     s->no_new_privs = !c->allow_new_privileges && !c->privileged;
-    s->userns = strcmp(c->userns_mode, "host") == 0      ? USERNS_HOST
-                : strcmp(c->userns_mode, "private") == 0 ? USERNS_PRIVATE
-                                                         : USERNS_DEFAULT;
+    s->userns = launch_userns_mode(c->userns_mode);
     if (strcmp(c->seccomp, "unconfined") == 0) {
         s->seccomp = SECCOMP_UNCONFINED;
     } else if (c->seccomp[0] != '\0' && strcmp(c->seccomp, "default") != 0) {
@@ -260,6 +266,7 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
     make_rlimits(l, c);
     make_sysctls(l, c);
     make_security(&l->spec, c);
+    l->spec.host_ids_reason = l->host_ids_reason = userns_spec_reason(r->spec->spec);
     make_devices(l, c);
     l->spec.limits = launch_limits(r->spec->spec, limits);
     rv = make_log(&l->spec, r->spec->spec->log_driver, *limits, e);
@@ -285,6 +292,7 @@ void launch_done(struct launch *l)
     free(l->rlimits);
     free(l->devices);
     free(l->resolv_conf);
+    free(l->host_ids_reason);
     *l = (struct launch){0};
 }
 

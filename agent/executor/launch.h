@@ -16,7 +16,7 @@ struct launch {
     struct container_mount *mounts;
     struct container_rlimit *rlimits;
     struct container_device *devices;
-    char *resolv_conf;
+    char *resolv_conf, *host_ids_reason;
 };
 
 /* Borrows record, layers, note, id and `files` (NULL: none) until launch_done(). `mount_sources`:
@@ -27,6 +27,9 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
                 const struct limits *limits, char *const *layers, char *const *mount_sources,
                 const struct files *files, const char *host_resolv, struct err *e);
 void launch_done(struct launch *l);
+
+/* "host" or "private"; any other word is the default. */
+enum container_userns launch_userns_mode(const char *word);
 
 enum container_net launch_net(const AssignedSpec *spec);
 enum container_net launch_net_of(const TaskSpec *t);

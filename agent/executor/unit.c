@@ -269,7 +269,11 @@ struct answer {
 static void on_answer(struct defer *d)
 {
     struct answer *a = CONTAINER_OF(d, struct answer, defer);
+    struct container_info info = {0};
     list_remove(&a->link);
+    if (a->unit != NULL && !unit_is_dead(a->unit))
+        (void)runtime_inspect(a->unit->runner->runtime, a->unit->id, &info, NULL); /* may be gone */
+    a->req->host_ids_reason = info.host_ids_reason;
     a->req->cb(a->req, a->rv, &a->e);
     if (a->unit != NULL)
         unit_unref(a->unit);

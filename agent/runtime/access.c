@@ -22,7 +22,8 @@ struct opening {
     const struct container_spec *spec;
     unsigned wants;
     pid_t pid; /* 0: it rests */
-    bool is_new, may_fall_back, has_files;
+    bool is_new, has_files;
+    char *host_ids_reason; /* if the worker has found one for a new container */
     struct access *a;
     int rv;
     struct err e;
@@ -47,30 +48,19 @@ static bool is_on_disk(const struct container_mount *m)
     return m->type == MOUNT_BIND || m->type == MOUNT_VOLUME;
 }
 
-/* What a first run finds out by failing. */
-static bool can_map_ids(const struct container_spec *spec, int userns)
-{
-    CLEANUP(closep) int fd = -1;
-    bool is_dir;
-    int rv = idmap_clone(spec->layers[0], userns, IDMAP_READ_ONLY, &fd, NULL);
-    for (size_t i = 0; rv != ERR_UNIMPLEMENTED && i < spec->mount_count; i++) {
-        closep(&fd);
-        if (is_on_disk(&spec->mounts[i]))
-            rv = rootfs_clone_bind(&spec->mounts[i], userns, &fd, &is_dir, NULL);
-    }
-    return rv != ERR_UNIMPLEMENTED;
-}
-
 static int make_files(struct opening *k, struct err *e)
 {
     const struct container *c = k->container;
     struct access *a = k->a;
-    if (a->userns >= 0 && k->may_fall_back && !can_map_ids(k->spec, a->userns)) {
-        closep(&a->userns);
-        a->id_base = 0;
-    }
     struct container_state_record record = c->record;
-    record.id_base = a->id_base;
+    if (a->id_base != 0 &&
+        userns_check(&c->rt->userns, k->spec, a->id_base, &k->host_ids_reason, e) < 0)
+        return e->code;
+    if (k->host_ids_reason != NULL) {
+        closep(&a->userns);
+        record.id_base = a->id_base = 0;
+        record.host_ids_reason = k->host_ids_reason;
+    }
     struct setup_files files = {
         .spec = k->spec, .record = &record, .run_dir = c->run_dir, .data_dir = c->data_dir};
     int rv = setup_files_make(&files, e);
@@ -102,10 +92,12 @@ static int open_living(struct opening *k, int *ret_root, struct err *e)
     return err_set(e, ERR_UNAVAILABLE, "the container's first process is ending: try again");
 }
 
-static int add_mount(struct access *a, const struct container_mount *m, struct err *e)
+static int add_mount(struct opening *k, const struct container_mount *m, struct err *e)
 {
+    struct access *a = k->a;
     bool is_dir;
-    int rv = rootfs_clone_bind(m, a->userns, &a->mounts[a->n_mounts].fd, &is_dir, e);
+    int rv = userns_clone_bind(k->spec, m, a->userns, !k->is_new, &a->mounts[a->n_mounts].fd,
+                               &is_dir, e);
     if (rv < 0)
         return err_wrap(e, "mount %s", m->target);
     a->mounts[a->n_mounts++].target = xstrdup(m->target);
@@ -123,7 +115,7 @@ static int open_mounts(struct opening *k, struct err *e)
         CLEANUP(freep) char *source = xasprintf("%s/%s", k->container->data_dir, etc[i]);
         const struct container_mount m = {.type = MOUNT_VOLUME, .source = source, .target = target};
         if (access(source, F_OK) == 0) /* a start that failed may have left none */
-            rv = add_mount(k->a, &m, e);
+            rv = add_mount(k, &m, e);
     }
     CLEANUP(freep)
     const struct container_mount **order = xcalloc(spec->mount_count + 1, sizeof(*order));
@@ -132,7 +124,7 @@ static int open_mounts(struct opening *k, struct err *e)
         struct container_mount m = *order[i];
         m.propagation = PROPAGATION_PRIVATE; /* what is attached below it is ours alone */
         if (is_on_disk(&m))
-            rv = add_mount(k->a, &m, e);
+            rv = add_mount(k, &m, e);
     }
     return rv;
 }
@@ -160,8 +152,7 @@ static int mount_layers(const struct opening *k, const char *upper, int *ret_fd,
 static int find_user(const struct opening *k, int root, struct err *e)
 {
     struct user u;
-    int rv = user_resolve(&u, root, k->spec->user, NULL,
-                          k->a->id_base != 0 ? IDRANGE_SIZE : INT32_MAX, e);
+    int rv = user_resolve(&u, root, k->spec->user, NULL, k->a->id_limit, e);
     if (rv < 0)
         return rv;
     k->a->uid = u.uid;
@@ -176,6 +167,7 @@ static void open_all(uv_work_t *w)
     struct access *a = k->a;
     struct err *e = &k->e;
     CLEANUP(closep) int living_root = -1;
+    a->id_limit = k->pid != 0 ? idmap_id_limit(k->pid) : IDMAP_ID_LIMIT;
     int rv = a->id_base != 0 ? idmap_open(a->id_base, &a->userns, e) : 0;
     if (rv == 0 && k->is_new)
         rv = make_files(k, e);
@@ -195,12 +187,13 @@ static void open_all(uv_work_t *w)
 
 /* ---------------------------------------------------------------- on the loop */
 
-static void take_new(const struct opening *k)
+static void take_new(struct opening *k)
 {
     struct container *c = k->container;
-    if (c->record.id_base != 0 && (!k->has_files || k->a->id_base == 0))
+    if (k->host_ids_reason != NULL)
+        create_use_host_ids(c, STEAL(k->host_ids_reason));
+    if (c->record.id_base != 0 && !k->has_files)
         idranges_release(c->rt->ids, c->record.id_base);
-    c->record.id_base = k->a->id_base;
     c->phase = PHASE_EXITED;
     if (k->has_files)
         return;
@@ -224,8 +217,10 @@ static struct container *begin_new(struct runtime *rt, const struct container_sp
                                             .note = (char *)(uintptr_t)spec->note,
                                             .created_ns = loop_wall_ns(rt->loop),
                                             .run = 1};
-    if (create_take_ids(rt, spec, &record.id_base, e) < 0)
+    CLEANUP(freep) char *reason = NULL;
+    if (create_take_ids(rt, spec, &record.id_base, &reason, e) < 0)
         return NULL;
+    record.host_ids_reason = reason;
     struct container *c = container_new(rt, &record);
     c->phase = PHASE_MAKING;
     return c;
@@ -258,7 +253,6 @@ void runtime_access(struct runtime *rt, const struct container_spec *spec, unsig
                           .wants = wants,
                           .pid = info.pid,
                           .is_new = is_new,
-                          .may_fall_back = rt->options.userns_fallback_host,
                           .a = ret};
     uv_queue_work(loop_uv(rt->loop), &k->work, open_all, on_opened);
 }

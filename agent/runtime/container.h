@@ -11,6 +11,7 @@
 #include "agent/runtime/setup.h"
 #include "agent/runtime/shim_client.h"
 #include "agent/runtime/state.h"
+#include "agent/runtime/userns.h"
 #include "common/list.h"
 #include "common/loop.h"
 #include "common/map.h"
@@ -44,6 +45,7 @@ struct runtime {
     struct loop *loop;
     struct setup_env env;
     struct runtime_options options; /* strings are not ours any more */
+    struct userns_policy userns;
     struct idranges *ids;
     struct map containers; /* by id */
     struct map jobs;       /* by id: the one that runs, job.h */
@@ -89,9 +91,12 @@ void container_on_exited(void *arg, const struct shim_reply *reply);
 void container_set_exited(struct container *c);
 void container_info(const struct container *c, struct container_info *ret);
 
-/* The user ids of a new container, to be released; 0 = the host's. */
+/* The user ids of a new container, to be released; 0 = the host's, and then `*ret_reason` says why
+ * and is the caller's to free. */
 int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint32_t *ret_base,
-                    struct err *e);
+                    char **ret_reason, struct err *e);
+/* A new container turns out to need the host's ids: releases its own, and takes `reason`. */
+void create_use_host_ids(struct container *c, char *reason);
 
 /* runtime_create() for a lasting container that is EXITED. */
 void remake_begin(struct container *c, const struct container_spec *spec, struct request *r);

@@ -21,8 +21,8 @@ enum container_net { NET_PRIVATE, NET_HOST, NET_NONE }; /* none: private, and no
 enum container_seccomp { SECCOMP_DEFAULT, SECCOMP_UNCONFINED, SECCOMP_CUSTOM };
 enum container_log { LOG_JSON_FILE, LOG_NONE };
 enum container_mount_type {
-    MOUNT_BIND,   /* a host file or directory; ids are mapped where the file system can */
-    MOUNT_VOLUME, /* a directory on the host that belongs to containers: ids are always mapped */
+    MOUNT_BIND,   /* a host file or directory; its ids are mapped as a volume's */
+    MOUNT_VOLUME, /* a directory on the host that belongs to containers */
     MOUNT_TMPFS,
     MOUNT_FILE, /* `data`, in memory alone and read-only, for as long as the container lives */
 };
@@ -100,6 +100,9 @@ struct container_spec {
     const char *seccomp_json; /* SECCOMP_CUSTOM: a profile in Docker's format */
     bool unmask_paths;        /* security-opt systempaths=unconfined */
     enum container_userns userns;
+    const char
+        *host_ids_reason; /* why the rest of the spec needs the host's ids; NULL = it does not */
+    bool by_deploy_role;  /* no mount or sysctl may bring it the host's ids */
     enum container_net net;
     bool host_pids, host_ipc; /* these two bring the host's user ids with them */
     bool host_names;          /* host and domain name are the host's, and stay so */

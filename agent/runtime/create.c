@@ -1,5 +1,6 @@
 /* create.c - runtime_create(): a worker prepares and starts the shim, then the shim's word that the
  * container stands before its exec. */
+#include <assert.h>
 #include <signal.h>
 #include <stdlib.h>
 
@@ -16,25 +17,42 @@ struct create {
     struct container *container;
     const struct setup_env *env;
     const struct container_spec *spec;
-    bool may_fall_back;
+    const struct userns_policy *userns;
 
     /* the worker's result */
     struct container_state_record record; /* the container's strings; the ids that were used */
+    char *host_ids_reason;                /* if the worker has found one */
     struct setup_result made;
     int rv;
     struct err e;
 };
 
+static int check_ids(struct create *k)
+{
+    int rv = userns_check(k->userns, k->spec, k->record.id_base, &k->host_ids_reason, &k->e);
+    if (k->host_ids_reason != NULL) {
+        k->record.id_base = 0;
+        k->record.host_ids_reason = k->host_ids_reason;
+    }
+    return rv;
+}
+
+/* Mounts are checked only after a failure, so a container that can have its own ids pays nothing.
+ */
 static void prepare(uv_work_t *w)
 {
     struct create *k = CONTAINER_OF(w, struct create, work);
-    k->rv = setup_container(k->env, k->spec, &k->record, &k->made, &k->e);
-    if (k->rv != ERR_UNIMPLEMENTED || k->record.id_base == 0 || !k->may_fall_back)
+    if (k->record.id_base != 0 && userns_must_check_first(k->userns, k->spec))
+        k->rv = check_ids(k);
+    if (k->rv == 0)
+        k->rv = setup_container(k->env, k->spec, &k->record, &k->made, &k->e);
+    if (k->rv != ERR_UNIMPLEMENTED || k->record.id_base == 0)
         return;
-    log_warn("container %s: %s -> runs with the host's user ids, as allowed", k->spec->id,
-             k->e.msg);
-    k->record.id_base = 0;
-    k->rv = setup_container(k->env, k->spec, &k->record, &k->made, &k->e);
+    int rv = check_ids(k);
+    if (rv < 0)
+        k->rv = rv;
+    else if (k->host_ids_reason != NULL)
+        k->rv = setup_container(k->env, k->spec, &k->record, &k->made, &k->e);
 }
 
 static void forget(struct container *c)
@@ -67,10 +85,8 @@ static void on_prepared(uv_work_t *w, int status)
     struct create *k = CONTAINER_OF(w, struct create, work);
     struct container *c = k->container;
     (void)status; /* never canceled: see prepare() */
-    if (k->record.id_base != c->record.id_base) {
-        idranges_release(c->rt->ids, c->record.id_base);
-        c->record.id_base = k->record.id_base;
-    }
+    if (k->host_ids_reason != NULL)
+        create_use_host_ids(c, STEAL(k->host_ids_reason));
     if (k->rv < 0) {
         struct request *r = k->request;
         struct err e = k->e;
@@ -90,40 +106,34 @@ static void on_prepared(uv_work_t *w, int status)
     }
 }
 
-static bool wants_userns(const struct runtime *rt, const struct container_spec *spec)
-{
-    enum container_userns mode = spec->userns;
-    if (spec->privileged)
-        return false; /* it asks for the host's rights, which a user namespace takes away */
-    if (spec->host_pids || spec->host_ipc)
-        return false; /* no other can mount their /proc and /dev/mqueue */
-    if (mode == USERNS_DEFAULT)
-        mode = rt->options.userns;
-    return mode != USERNS_HOST;
-}
-
 int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint32_t *ret_base,
-                    struct err *e)
+                    char **ret_reason, struct err *e)
 {
+    const struct container *other =
+        spec->beside.id != NULL ? map_gets(&rt->containers, spec->beside.id) : NULL;
+    bool has_ids = other != NULL && other->phase != PHASE_MAKING;
     *ret_base = 0;
-    if (!wants_userns(rt, spec))
-        return 0;
+    int rv = userns_choose(&rt->userns, spec, has_ids && other->record.id_base == 0, ret_reason, e);
+    if (rv < 0 || *ret_reason != NULL)
+        return rv;
     if (spec->beside.id == NULL)
         return idranges_take(rt->ids, ret_base, e);
-    const struct container *other = map_gets(&rt->containers, spec->beside.id);
-    if (other == NULL || other->phase == PHASE_MAKING)
+    if (!has_ids)
         return err_set(e, ERR_PRECONDITION,
                        "it gets the user ids of container %.12s, which has none: start that first",
                        spec->beside.id);
-    if (other->record.id_base == 0 && spec->userns == USERNS_PRIVATE)
-        return err_set(e, ERR_INVALID,
-                       "container %.12s has the host's user ids, and so would one that joins it: "
-                       "leave out --userns private, or give that container ids of its own",
-                       spec->beside.id);
     *ret_base = other->record.id_base;
-    (void)idranges_claim(rt->ids,
-                         *ret_base); /* the host's, or an earlier pool's, are not counted */
+    (void)idranges_claim(rt->ids, *ret_base); /* an earlier pool's are not counted */
     return 0;
+}
+
+void create_use_host_ids(struct container *c, char *reason)
+{
+    assert(c->record.id_base != 0);
+    log_info("container %.12s: %s -> it gets the host's user ids", c->record.id, reason);
+    idranges_release(c->rt->ids, c->record.id_base);
+    c->record.id_base = 0;
+    c->record.host_ids_reason = reason;
 }
 
 void runtime_create(struct runtime *rt, const struct container_spec *spec, runtime_cb cb, void *arg)
@@ -131,6 +141,7 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
     struct request *r = request_new(rt, cb, arg);
     struct err e;
     uint32_t base = 0;
+    CLEANUP(freep) char *reason = NULL;
     int rv = spec_check(spec, &e);
     struct container *c = rv == 0 ? map_gets(&rt->containers, spec->id) : NULL;
     if (c != NULL && c->phase == PHASE_EXITED && c->record.run > 0 && spec->lasting) {
@@ -140,21 +151,19 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
     if (c != NULL)
         rv = err_set(&e, ERR_EXISTS, "container %s exists already", spec->id);
     if (rv == 0)
-        rv = create_take_ids(rt, spec, &base, &e);
+        rv = create_take_ids(rt, spec, &base, &reason, &e);
     if (rv < 0) {
         request_finish_soon(r, rv, &e);
         return;
     }
     struct create *k = xcalloc(1, sizeof(*k));
-    *k = (struct create){.request = r,
-                         .env = &rt->env,
-                         .spec = spec,
-                         .may_fall_back = rt->options.userns_fallback_host};
+    *k = (struct create){.request = r, .env = &rt->env, .spec = spec, .userns = &rt->userns};
     CLEANUP(freep) char *log_file = log_place_choose(spec);
     const struct container_state_record record = {.id = (char *)(uintptr_t)spec->id,
                                                   .note = (char *)(uintptr_t)spec->note,
                                                   .created_ns = loop_wall_ns(rt->loop),
                                                   .id_base = base,
+                                                  .host_ids_reason = reason,
                                                   .has_log = spec->log != LOG_NONE,
                                                   .log_file = log_file,
                                                   .run = spec->lasting ? 1 : 0};

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/runtime/container.h"
+#include "agent/runtime/idmap.h"
 #include "agent/shim/report.h"
 #include "common/mem.h"
 
@@ -20,7 +21,6 @@ struct exec {
     size_t n_fds;
     int terminal; /* our end of that socket */
     pid_t pid;
-    uint32_t id_limit;
     runtime_exec_cb cb;
     void *arg;
 
@@ -58,7 +58,7 @@ static void prepare(uv_work_t *w)
      * joins by pidfd, refuses such an exec. */
     root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     x->rv = root < 0 ? err_errno(&x->e, errno, "exec: open the container's root")
-                     : setup_exec(x->want, root, x->id_limit, &x->fds[0], &x->e);
+                     : setup_exec(x->want, root, idmap_id_limit(x->pid), &x->fds[0], &x->e);
 }
 
 /* The far end was sent before the exec: it is there. */
@@ -166,7 +166,6 @@ void runtime_exec(struct runtime *rt, const char *id, const struct runtime_exec 
         x->rv = err_set(&x->e, ERR_PRECONDITION, "exec: container %s is not running", id);
     else {
         x->pid = c->status.pid;
-        x->id_limit = c->record.id_base != 0 ? IDRANGE_SIZE : INT32_MAX;
         take_stdio(x);
     }
     uv_queue_work(loop_uv(rt->loop), &x->work, prepare, on_prepared);

@@ -1,6 +1,7 @@
 /* idmap.c - see idmap.h. Kernel: mount_setattr(2), "ID-mapped mounts". */
 #include "agent/runtime/idmap.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,13 +12,40 @@
 
 #include "agent/runtime/idrange.h"
 #include "agent/shim/sys.h"
+#include "common/buf.h"
 #include "common/fs.h"
 #include "common/mem.h"
+
+#define HIGH_COUNT    (IDMAP_ID_LIMIT - IDRANGE_SIZE)
+#define HIGH_ON_HOST  0x80000000u
+#define TOP_FIRST     0xffff0000u
+#define TOP_COUNT     0xffffu
+#define MAP_BYTES_MAX 4096
+
+uint32_t idmap_host_id(uint32_t base, uint32_t id)
+{
+    if (base == 0)
+        return id;
+    assert(id < IDMAP_ID_LIMIT);
+    return id < IDRANGE_SIZE ? base + id : HIGH_ON_HOST + (id - IDRANGE_SIZE);
+}
+
+uint32_t idmap_id_limit(pid_t pid)
+{
+    CLEANUP(freep) char *path = xasprintf("/proc/%d/uid_map", (int)pid);
+    CLEANUP(buf_done) struct buf map = {0};
+    if (fs_read_file(AT_FDCWD, path, MAP_BYTES_MAX, &map, NULL) < 0)
+        return IDMAP_ID_LIMIT;
+    const char *count = strrchr(buf_str(&map), ' '); /* of the last line */
+    return count != NULL && strtoul(count, NULL, 10) == IDRANGE_SIZE ? IDRANGE_SIZE
+                                                                     : IDMAP_ID_LIMIT;
+}
 
 struct idmap_text idmap_text(uint32_t base)
 {
     struct idmap_text t;
-    snprintf(t.s, sizeof(t.s), "0 %" PRIu32 " %u\n", base, IDRANGE_SIZE);
+    snprintf(t.s, sizeof(t.s), "0 %" PRIu32 " %u\n%u %u %u\n%u %u %u\n", base, IDRANGE_SIZE,
+             IDRANGE_SIZE, HIGH_ON_HOST, HIGH_COUNT, TOP_FIRST, IDRANGE_END, TOP_COUNT);
     return t;
 }
 
@@ -61,6 +89,8 @@ static pid_t clone_holder(void)
 int idmap_open(uint32_t base, int *ret_fd, struct err *e)
 {
     pid_t pid = clone_holder();
+    if (pid < 0 && (errno == EINVAL || errno == ENOSPC)) /* not built in; a limit of 0 */
+        return err_set(e, ERR_UNIMPLEMENTED, "make a user namespace: %s", strerrordesc_np(errno));
     if (pid < 0)
         return err_errno(e, errno, "make a user namespace");
     int rv = map_and_open(pid, base, ret_fd, e);
@@ -89,9 +119,9 @@ static int clone_mount(int at, const char *path, int userns_fd, unsigned flags, 
     if (attr.attr_set != 0 && sys_mount_setattr(fd, at_flags, &attr) < 0) {
         if (userns_fd < 0)
             return err_errno(e, errno, "make a copy of %s read-only", path);
-        if (errno == EINVAL || errno == EPERM || errno == EOPNOTSUPP)
-            return err_set(e, ERR_UNIMPLEMENTED,
-                           "the file system of %s cannot be id-mapped: ask for userns=host", path);
+        if (errno == EINVAL || errno == EPERM || errno == EOPNOTSUPP || errno == ENOSYS)
+            return err_set(e, ERR_UNIMPLEMENTED, "the file system of %s%s cannot be id-mapped",
+                           path, at_flags != 0 ? ", or one mounted below it," : "");
         return err_errno(e, errno, "id-map %s", path);
     }
     *ret_fd = fd;

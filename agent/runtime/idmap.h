@@ -3,16 +3,34 @@
 #define AGENT_RUNTIME_IDMAP_H
 
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "common/err.h"
 
-/* A user namespace that maps 0..65535 to base..base+65535, for idmap_clone(). It has no process;
- * the container's own has the same map. Blocks for about 0.2 ms. */
+/* The map of a container whose range begins at `base`:
+ *
+ *     in the container            on the host
+ *     0 .. 65535                  base .. base + 65535        its own
+ *     65536 .. 2^31 - 1           2^31 .. 2^32 - 65537        shared by all containers
+ *     2^32 - 65536 .. 2^32 - 2    2^31 - 65536 .. 2^31 - 2    shared; NFS's nobody is among them
+ *
+ * 32 bits have no room to give each container all ids. No user of the host has the shared ones. */
+#define IDMAP_ID_LIMIT 0x80000000u /* a container's processes have lower ids, as in Docker */
+
+/* The host's id for one below IDMAP_ID_LIMIT; `base` 0 means the host's ids. */
+uint32_t idmap_host_id(uint32_t base, uint32_t id);
+
+/* IDMAP_ID_LIMIT, or 65536 if the process is in a container that an earlier version started with
+ * the first line of the map alone. Blocks. */
+uint32_t idmap_id_limit(pid_t pid);
+
+/* A user namespace with that map, for idmap_clone(). It has no process; the container's own has the
+ * same map. ERR_UNIMPLEMENTED: the kernel makes none. Blocks for about 0.2 ms. */
 int idmap_open(uint32_t base, int *ret_fd, struct err *e);
 
 /* The map as text for /proc/PID/uid_map. */
 struct idmap_text {
-    char s[48];
+    char s[96];
 };
 struct idmap_text idmap_text(uint32_t base);
 

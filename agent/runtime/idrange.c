@@ -14,7 +14,7 @@ struct idranges {
 int idranges_new(struct idranges **ret, uint32_t base, uint32_t count, struct err *e)
 {
     if (base < IDRANGE_SIZE || count == 0 ||
-        (uint64_t)base + (uint64_t)count * IDRANGE_SIZE > UINT32_MAX - 2)
+        (uint64_t)base + (uint64_t)count * IDRANGE_SIZE > IDRANGE_END)
         return err_set(e, ERR_INVALID, "id ranges: %u ranges of %u ids from %u do not fit", count,
                        IDRANGE_SIZE, base);
     struct idranges *r = xcalloc(1, sizeof(*r));

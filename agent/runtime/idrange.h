@@ -19,11 +19,12 @@
  * (0x7ffe0000), and from 2^31 on those that parts of the kernel take for negative. */
 #define IDRANGE_BASE  0x70000000u
 #define IDRANGE_COUNT 4094u
+#define IDRANGE_END   0x7fff0000u /* no pool goes further: see idmap.h */
 
 struct idranges;
 
-/* `base` >= IDRANGE_SIZE, so that no range reaches the host's own ids; the last id must be a 32-bit
- * one below 2^32 - 2. */
+/* `base` >= IDRANGE_SIZE, so that no range reaches the host's own ids; the last id must be below
+ * IDRANGE_END. */
 int idranges_new(struct idranges **ret, uint32_t base, uint32_t count, struct err *e);
 void idranges_free(struct idranges *r);
 

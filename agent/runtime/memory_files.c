@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "agent/runtime/idrange.h"
+#include "agent/runtime/idmap.h"
 #include "agent/shim/sys.h"
 #include "common/fs.h"
 #include "common/mem.h"
@@ -40,16 +40,16 @@ static uint64_t bytes_of(const struct container_spec *spec)
 static int write_file(int dir, size_t i, const struct container_mount *m, uint32_t id_base,
                       struct err *e)
 {
-    if (id_base != 0 && (m->data_uid >= IDRANGE_SIZE || m->data_gid >= IDRANGE_SIZE))
+    if (id_base != 0 && (m->data_uid >= IDMAP_ID_LIMIT || m->data_gid >= IDMAP_ID_LIMIT))
         return err_set(e, ERR_INVALID, "%s: the owner %u:%u is none of the container's %u ids",
-                       m->target, m->data_uid, m->data_gid, IDRANGE_SIZE);
+                       m->target, m->data_uid, m->data_gid, IDMAP_ID_LIMIT);
     CLEANUP(closep)
     int fd = openat(dir, name_of(i).s, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_errno(e, errno, "%s: create it in memory", m->target);
     if (fs_write_all(fd, m->data, m->data_len, e) < 0)
         return err_wrap(e, "%s: write it to memory", m->target);
-    if (fchown(fd, id_base + m->data_uid, id_base + m->data_gid) < 0 ||
+    if (fchown(fd, idmap_host_id(id_base, m->data_uid), idmap_host_id(id_base, m->data_gid)) < 0 ||
         fchmod(fd, m->data_mode) < 0)
         return err_errno(e, errno, "%s: set its owner and mode", m->target);
     return 0;

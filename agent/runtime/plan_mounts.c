@@ -10,6 +10,7 @@
 
 #include "agent/runtime/memory_files.h"
 #include "agent/runtime/rootfs.h"
+#include "agent/runtime/userns.h"
 #include "agent/shim/sys.h"
 #include "common/mem.h"
 
@@ -212,7 +213,7 @@ static int put_asked(struct plan_writer *w, const struct plan_mounts *pm, struct
             file->fd = files[m - pm->spec->mounts];
             continue;
         }
-        int rv = rootfs_clone_bind(m, pm->userns_fd, &fd, &is_dir, e);
+        int rv = userns_clone_bind(pm->spec, m, pm->userns_fd, pm->is_restart, &fd, &is_dir, e);
         if (rv < 0)
             return err_wrap(e, "mount %s", m->target);
         put_fd(w, m->target, is_dir ? PLAN_MOUNT_MAKE_DIR : PLAN_MOUNT_MAKE_FILE, fd);

@@ -12,6 +12,7 @@ struct plan_mounts {
     const char *private_dir; /* rootfs_overlay.private_dir */
     int userns_fd;           /* -1 = the host's ids */
     uint32_t id_base;
+    bool is_restart; /* a later run of a lasting container */
 };
 
 /* Puts the system's own mounts (proc, dev, sys ...), then the caller's, parents before children. */

@@ -174,6 +174,11 @@ void remake_begin(struct container *c, const struct container_spec *spec, struct
                      "container %s has user ids of its own and cannot become privileged: make a "
                      "new one",
                      spec->id);
+    else if (c->record.id_base == 0 && c->rt->userns.mode == USERNS_PRIVATE)
+        rv = err_set(&e, ERR_INVALID,
+                     "container %s was created with the host's user ids, but this node has "
+                     "userns-mode private: remove it and create it again",
+                     spec->id);
     else if (c->shim != NULL && (pidfd = fcntl(shim_client_pidfd(c->shim), F_DUPFD_CLOEXEC, 3)) < 0)
         rv = err_errno(&e, errno, "keep hold of the last swarm-shim");
     if (rv < 0) {
@@ -186,6 +191,8 @@ void remake_begin(struct container *c, const struct container_spec *spec, struct
     k->record.id = xstrdup(spec->id);
     k->record.note = spec->note != NULL ? xstrdup(spec->note) : NULL;
     k->record.log_file = c->record.log_file != NULL ? xstrdup(c->record.log_file) : NULL;
+    if (c->record.host_ids_reason != NULL)
+        k->record.host_ids_reason = xstrdup(c->record.host_ids_reason);
     k->record.has_log = spec->log != LOG_NONE;
     k->record.run++;
     container_detach(c);

@@ -321,7 +321,13 @@ static int add_host_device(int dir, const struct container_device *d, uint32_t i
     if (rv < 0)
         return rv;
     (void)unlinkat(dir, name, 0); /* it may take the place of a usual one */
-    return make_node(dir, name, st.st_mode & S_IFMT, st.st_rdev, st.st_mode & 0777, id, e);
+    rv = make_node(dir, name, st.st_mode & S_IFMT, st.st_rdev, st.st_mode & 0777, id, e);
+    /* Its owners stay, so that --group-add dialout gives a user the device. */
+    if (rv == 0 && st.st_uid < IDMAP_ID_LIMIT && st.st_gid < IDMAP_ID_LIMIT &&
+        fchownat(dir, name, idmap_host_id(id, st.st_uid), idmap_host_id(id, st.st_gid),
+                 AT_SYMLINK_NOFOLLOW) < 0)
+        return err_errno(e, errno, "/dev/%s", name);
+    return rv;
 }
 
 static int fill_dev(int dir, uint32_t id, bool tty, struct err *e)
@@ -465,8 +471,6 @@ int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_f
     unsigned flags = recursive ? IDMAP_RECURSIVE : 0;
     int rv = m->subpath != NULL ? clone_subpath(m, userns_fd, &fd, e)
                                 : idmap_clone(m->source, userns_fd, flags, &fd, e);
-    if (rv == ERR_UNIMPLEMENTED && m->read_only && m->type == MOUNT_BIND)
-        rv = idmap_clone(m->source, -1, flags, &fd, e);
     if (rv < 0)
         return rv;
     CLEANUP(closep) int owned = fd;

@@ -34,14 +34,13 @@ int rootfs_mount_overlay(const struct rootfs_overlay *o, int *ret_fd, struct err
 int rootfs_detach_left(const char *private_dir, struct err *e);
 
 /* A tmpfs for /dev with the usual nodes, links and mount points in it, and the spec's devices of
- * the host; everything belongs to `id_base`. A privileged container gets every device that the host
- * has now, as the host has it. */
+ * the host, which keep their owners; all else belongs to `id_base`. A privileged container gets
+ * every device that the host has now, as the host has it. */
 int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, int *ret_fd,
                     struct err *e);
 
 /* A bind mount or a volume, ready to be attached. `*ret_is_dir` tells which kind of target it
- * needs. A read-only bind of something that cannot be id-mapped is shown with foreign ids; anything
- * else that cannot is ERR_UNIMPLEMENTED. */
+ * needs. ERR_UNIMPLEMENTED if it cannot be id-mapped. */
 int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_fd, bool *ret_is_dir,
                       struct err *e);
 

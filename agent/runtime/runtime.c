@@ -69,6 +69,8 @@ struct container *container_new(struct runtime *rt, const struct container_state
     c->record = *record;
     c->record.id = xstrdup(record->id);
     c->record.note = record->note != NULL ? xstrdup(record->note) : NULL;
+    if (record->host_ids_reason != NULL)
+        c->record.host_ids_reason = xstrdup(record->host_ids_reason);
     c->run_dir = setup_run_dir(&rt->env, record->id);
     c->data_dir = setup_data_dir(&rt->env, record->id);
     c->cgroup_path = setup_cgroup_path(&rt->env, record->id);
@@ -125,6 +127,7 @@ void container_info(const struct container *c, struct container_info *ret)
         .started_ns = c->status.started_ns,
         .finished_ns = c->status.finished_ns,
         .id_base = c->record.id_base,
+        .host_ids_reason = c->record.host_ids_reason,
         .log_path = c->log_path,
         .upper_path = c->upper_path,
         .cgroup_path = c->cgroup_path,
@@ -367,6 +370,7 @@ static void runtime_free(struct runtime *rt)
     cgroups_free(rt->env.cgroups);
     seccomp_cache_free(rt->env.seccomp);
     idranges_free(rt->ids);
+    free(rt->userns.node_reason);
     free(rt->env.data_root);
     free(rt->env.exec_root);
     free(rt->env.cgroup_parent);
@@ -390,6 +394,8 @@ static int set_up(struct runtime *rt, struct err *e)
     if (rv == 0)
         rv = idranges_new(&rt->ids, o->idrange_base != 0 ? o->idrange_base : IDRANGE_BASE,
                           o->idrange_count != 0 ? o->idrange_count : IDRANGE_COUNT, e);
+    if (rv == 0)
+        rt->userns = (struct userns_policy){o->userns, userns_probe_node(&rt->env)};
     return rv == 0 ? setup_load_shim(o->shim_path, &rt->env.shim_fd, e) : rv;
 }
 

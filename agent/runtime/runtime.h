@@ -40,10 +40,9 @@ struct runtime_options {
     const char *cgroup_parent; /* "/swarm" */
     const char *shim_path;     /* the swarm-shim program: read once, run from a sealed memfd */
     uint32_t idrange_base, idrange_count; /* 0 = idrange.h's own pool */
-    enum container_userns userns;         /* what USERNS_DEFAULT means: DEFAULT = PRIVATE */
-    /* Where a file system cannot be id-mapped, run with the host's user ids and a warning in the
-     * log, instead of refusing. */
-    bool userns_fallback_host;
+    /* The daemon's userns-mode. DEFAULT: auto (userns.h). PRIVATE: a container that needs the
+     * host's ids is refused. HOST: only one that asks for private ids gets them. */
+    enum container_userns userns;
     bool files_on_top;   /* swap files as kernels before 6.5 must: swap.c */
     bool layers_by_path; /* mount layers by path even where descriptors work: older kernels' way */
 };
@@ -62,6 +61,7 @@ struct container_info {
     const char *error; /* NULL = none */
     int64_t created_ns, started_ns, finished_ns; /* lost: started 0, finished when missed */
     uint32_t id_base;                  /* the host's id of its root; 0 = the host's own ids */
+    const char *host_ids_reason;       /* why it has those; NULL = it has not, or it is unknown */
     const char *log_path, *upper_path; /* log_path NULL: none is kept */
     const char *cgroup_path;
 };

@@ -15,7 +15,6 @@
 
 #include "agent/runtime/caps.h"
 #include "agent/runtime/idmap.h"
-#include "agent/runtime/idrange.h"
 #include "agent/runtime/log_place.h"
 #include "agent/runtime/plan_mounts.h"
 #include "agent/runtime/plan_writer.h"
@@ -190,8 +189,7 @@ static int put_process(struct making *k, int root_fd, struct err *e)
     const struct container_spec *s = k->spec;
     struct plan *p = &k->w.head;
     struct user u;
-    int rv = user_resolve(&u, root_fd, s->user, s->groups,
-                          k->id_base != 0 ? IDRANGE_SIZE : INT32_MAX, e);
+    int rv = user_resolve(&u, root_fd, s->user, s->groups, IDMAP_ID_LIMIT, e);
     if (rv < 0)
         return rv;
     CLEANUP(freep) char *hostname = setup_hostname(s);
@@ -205,8 +203,8 @@ static int put_process(struct making *k, int root_fd, struct err *e)
     p->process.uid = u.uid;
     p->process.gid = u.gid;
     p->process.groups = plan_put_array(&k->w, u.groups, u.group_count, sizeof(u.groups[0]));
-    p->stdio_uid = k->id_base + u.uid;
-    p->stdio_gid = k->id_base + u.gid;
+    p->stdio_uid = idmap_host_id(k->id_base, u.uid);
+    p->stdio_gid = idmap_host_id(k->id_base, u.gid);
     user_done(&u);
     return put_confinement(k, e);
 }
@@ -326,6 +324,7 @@ static int make_plan(struct making *k, int *ret_memfd, struct err *e)
                                    .data_dir = etc,
                                    .private_dir = layers,
                                    .userns_fd = k->userns_fd,
+                                   .is_restart = k->files.record->run > 1,
                                    .id_base = k->id_base};
     int root;
     int rv = mount_root(k, &root, e);

@@ -44,10 +44,11 @@ int state_write(const char *data_dir, const struct container_state_record *r, st
 {
     CLEANUP(freep) char *path = xasprintf("%s/" STATE_FILE, data_dir);
     CLEANUP(json_decrefp)
-    json_t *j = json_pack("{s:i, s:s, s:s*, s:I, s:I, s:b, s:I, s:s*}", "version", 2, "id", r->id,
-                          "note", r->note, "created_ns", (json_int_t)r->created_ns, "id_base",
-                          (json_int_t)r->id_base, "log", r->has_log, "run", (json_int_t)r->run,
-                          "log_file", r->log_file);
+    json_t *j =
+        json_pack("{s:i, s:s, s:s*, s:I, s:I, s:b, s:I, s:s*, s:s*}", "version", 2, "id", r->id,
+                  "note", r->note, "created_ns", (json_int_t)r->created_ns, "id_base",
+                  (json_int_t)r->id_base, "log", r->has_log, "run", (json_int_t)r->run, "log_file",
+                  r->log_file, "host_ids_reason", r->host_ids_reason);
     if (j == NULL)
         return err_set(e, ERR_INVALID, "the container's note is not UTF-8");
     CLEANUP(freep) char *text = json_text(j);
@@ -69,7 +70,7 @@ int state_read(const char *data_dir, struct container_state_record *ret, struct 
 {
     CLEANUP(freep) char *path = xasprintf("%s/" STATE_FILE, data_dir);
     struct buf text = {0};
-    const char *id = NULL, *note = NULL, *log_file = NULL;
+    const char *id = NULL, *note = NULL, *log_file = NULL, *reason = NULL;
     int64_t created = 0;
     uint64_t base = 0, run = 0;
     bool has_log = true;
@@ -82,19 +83,22 @@ int state_read(const char *data_dir, struct container_state_record *ret, struct 
     if (j == NULL || json_get_string(j, "id", &id, e) < 0 ||
         json_get_string(j, "note", &note, e) < 0 ||
         json_get_string(j, "log_file", &log_file, e) < 0 ||
+        json_get_string(j, "host_ids_reason", &reason, e) < 0 ||
         json_get_int64(j, "created_ns", &created, e) < 0 ||
         json_get_uint64(j, "id_base", &base, e) < 0 || json_get_bool(j, "log", &has_log, e) < 0 ||
         json_get_uint64(j, "run", &run, e) < 0 || id == NULL || base > UINT32_MAX) {
         err_set(e, ERR_CORRUPT, "%s makes no sense", path);
         return ERR_CORRUPT;
     }
-    *ret = (struct container_state_record){.id = xstrdup(id),
-                                           .note = note != NULL ? xstrdup(note) : NULL,
-                                           .created_ns = created,
-                                           .id_base = (uint32_t)base,
-                                           .has_log = has_log,
-                                           .log_file = log_file != NULL ? xstrdup(log_file) : NULL,
-                                           .run = run};
+    *ret =
+        (struct container_state_record){.id = xstrdup(id),
+                                        .note = note != NULL ? xstrdup(note) : NULL,
+                                        .created_ns = created,
+                                        .id_base = (uint32_t)base,
+                                        .host_ids_reason = reason != NULL ? xstrdup(reason) : NULL,
+                                        .has_log = has_log,
+                                        .log_file = log_file != NULL ? xstrdup(log_file) : NULL,
+                                        .run = run};
     return 0;
 }
 
@@ -103,6 +107,7 @@ void state_record_done(struct container_state_record *r)
     free(r->id);
     free(r->note);
     free(r->log_file);
+    free(r->host_ids_reason);
     *r = (struct container_state_record){0};
 }
 

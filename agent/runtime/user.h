@@ -20,7 +20,7 @@ struct user {
 };
 
 /* Looks up in etc/passwd and etc/group below `rootfd`, by descriptor. `user` NULL or "" means root;
- * `groups` are additional ones. Ids must be below `id_limit` (IDRANGE_SIZE in a user namespace). */
+ * `groups` are additional ones. Ids must be below `id_limit` (idmap.h). */
 int user_resolve(struct user *ret, int rootfd, const char *user, const char *const *groups,
                  uint32_t id_limit, struct err *e);
 

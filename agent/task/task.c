@@ -7,6 +7,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/task_state.h"
+#include "proto/userns.h"
 
 #define MS_NS             INT64_C(1000000)
 #define WAIT_MS_MAX       (UINT64_C(3600) * 1000) /* a timer longer than this looks again */
@@ -44,10 +45,11 @@ struct task {
     struct executor_req end;
     bool end_running, is_stopped, is_removed;
 
-    struct timer timer;   /* not_before, or a removal to be repeated */
-    struct timer failing; /* until it is overdue */
-    struct defer advance; /* what others ask of us is done from the loop */
-    TaskStatus status;    /* texts and ports are ours */
+    struct timer timer;    /* not_before, or a removal to be repeated */
+    struct timer failing;  /* until it is overdue */
+    struct defer advance;  /* what others ask of us is done from the loop */
+    char *host_ids_reason; /* of its container; NULL: none */
+    TaskStatus status;     /* texts and ports are ours */
 };
 
 char *task_exit_error(int exit_code, bool oom_killed)
@@ -120,6 +122,7 @@ void task_free(struct task *t)
     task_spec_unref(t->latest);
     free((uint32_t *)t->identity.addresses);
     free(t->not_prepared);
+    free(t->host_ids_reason);
     free(t);
 }
 
@@ -138,9 +141,17 @@ static void task_move(struct task *t, TaskState to, const char *message, const c
     t->state = to;
     t->status.state = to;
     t->status.at_ns = loop_wall_ns(t->loop);
-    status_set_text(&t->status.message, message);
+    free(t->status.message);
+    t->status.message = userns_status_message(message, t->host_ids_reason);
     status_set_text(&t->status.error, error);
     t->ops->on_status(t->arg, t);
+}
+
+static void take_results(struct task *t, const struct executor_req *req)
+{
+    status_take_results(&t->status, req);
+    if (req->host_ids_reason != NULL)
+        status_set_text(&t->host_ids_reason, req->host_ids_reason);
 }
 
 static void task_fail(struct task *t, const char *why)
@@ -328,7 +339,7 @@ static void on_step_done(struct executor_req *req, int rv, const struct err *e)
     struct task *t = CONTAINER_OF(req, struct task, step);
     bool waited = t->state == TASK_STATE__RUNNING;
     t->step_running = false;
-    status_take_results(&t->status, req);
+    take_results(t, req);
     if (waited)
         t->status.exit_code = req->exit_code;
     if (rv < 0 && !must_wind_down(t) && t->state >= TASK_STATE__STARTING) {
@@ -519,7 +530,7 @@ static void on_adopted(struct executor_req *req, int rv, const struct err *e)
 {
     struct task *t = CONTAINER_OF(req, struct task, step);
     t->step_running = false;
-    status_take_results(&t->status, req);
+    take_results(t, req);
     if (is_failing(t))
         timer_start(&t->failing, TASK_FAILING_MS);
     if (must_wind_down(t)) {

@@ -79,7 +79,10 @@ static int do_put(const struct job *job, struct err *e)
                                     .has_owner = uid != NULL,
                                     .uid = (uid_t)json_integer_value(uid),
                                     .gid = (gid_t)json_integer_value(json_object_get(d, "gid")),
-                                    .has_few_ids = json_object_get(d, "userns") != NULL};
+                                    .id_limit =
+                                        json_object_get(d, "userns") != NULL
+                                            ? json_integer_value(json_object_get(d, "id_limit"))
+                                            : 0};
     return untar_into(&(struct untar_job){.limits = job->limits, .into = &into}, e);
 }
 

@@ -289,10 +289,11 @@ static int fit_in(struct untar *u, struct archive_entry *ae, const char *path, s
         return is_dir ? 1 : err_set(e, ERR_INVALID, "the archive's root must be a directory");
     int64_t uid = into->has_owner ? into->uid : archive_entry_uid(ae);
     int64_t gid = into->has_owner ? into->gid : archive_entry_gid(ae);
-    if (into->has_few_ids && (uid > UINT16_MAX || gid > UINT16_MAX)) /* and runs as nobody else */
+    int64_t limit = into->id_limit != 0 ? into->id_limit : INT64_MAX;
+    if (uid >= limit || gid >= limit) /* and runs as nobody else */
         archive_entry_set_perm(ae, mode_of(ae) & ~(mode_t)(S_ISUID | S_ISGID));
-    archive_entry_set_uid(ae, into->has_few_ids && uid > UINT16_MAX ? 0 : uid);
-    archive_entry_set_gid(ae, into->has_few_ids && gid > UINT16_MAX ? 0 : gid);
+    archive_entry_set_uid(ae, uid >= limit ? 0 : uid);
+    archive_entry_set_gid(ae, gid >= limit ? 0 : gid);
     if (tree_place(&u->tree, path, &at, e) < 0)
         return e->code;
     CLEANUP(closep) int fd = openat(at.dirfd, at.name, O_PATH | O_NOFOLLOW | O_CLOEXEC);

@@ -29,7 +29,7 @@ struct untar_into {
     bool has_owner;   /* everything becomes that of `uid` and `gid` */
     uid_t uid;
     gid_t gid;
-    bool has_few_ids; /* there are 65,536: what is anybody else's becomes root's */
+    int64_t id_limit; /* an owner from here on becomes root; 0: none does */
 };
 
 struct untar_job {

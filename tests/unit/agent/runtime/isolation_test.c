@@ -389,86 +389,6 @@ START_TEST(devices_stdout_can_be_opened_again)
 }
 END_TEST
 
-/* A file system whose files cannot be shown under other ids: ramfs, here. Gives a directory on it,
- * in a mount namespace of the test's own. */
-static char *mount_unmappable(void)
-{
-    char *at = rig_keep(&r, xasprintf("%s/ram", r.dir));
-    ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
-    ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
-    ck_assert_int_eq(mkdir(at, 0755), 0);
-    ck_assert_int_eq(mount("ram", at, "ramfs", 0, NULL), 0);
-    return at;
-}
-
-static void put_layer_on(const char *fs)
-{
-    r.layer = rig_keep(&r, xasprintf("%s/layer", fs));
-    ck_assert_int_eq(mkdir(r.layer, 0755), 0);
-    rig_make_layer(&r);
-    r.layers[0] = r.layer;
-}
-
-START_TEST(what_cannot_be_id_mapped_is_refused_unless_the_daemon_allows_it)
-{
-    rig_up(&r);
-    char *ram = mount_unmappable();
-    put_layer_on(ram);
-    const char *const args[] = {"/bin/sh", "-c", "cat /proc/self/uid_map | tr -s ' '", NULL};
-    struct container_spec spec = rig_spec(&r, args);
-    struct answer a = rig_create(&r, &spec);
-    CLEANUP(freep)
-    char *words = xasprintf("image layer: the file system of %s cannot be id-mapped: ask for "
-                            "userns=host",
-                            r.layer);
-    ck_assert_int_eq(a.rv, ERR_UNIMPLEMENTED);
-    ck_assert_str_eq(a.e.msg, words);
-    struct outcome o = run_sh((struct container_spec){.userns = USERNS_HOST},
-                              "cat /proc/self/uid_map | tr -s ' '");
-    expect(&o, " 0 0 4294967295\n"); /* it was asked for */
-
-    rig_close(&r);
-    r.options.userns_fallback_host = true; /* swarmd --userns-fallback-host */
-    rig_open(&r);
-    struct answer adopted = {0};
-    runtime_adopt_all(r.rt, rig_on_answer, &adopted);
-    rig_run_until(&r, &adopted.done);
-    ok(adopted);
-    o = run_sh((struct container_spec){0}, "cat /proc/self/uid_map | tr -s ' '");
-    expect(&o, " 0 0 4294967295\n");
-    ck_assert_uint_eq(o.info.id_base, 0);
-    struct rig_ids left = {.count = 0};
-    runtime_list(r.rt, rig_collect, &left);
-    while (left.count > 0)
-        ok(RIG_DO(&r, runtime_remove, rig_keep(&r, left.id[--left.count])));
-    ck_assert_int_eq(umount2(ram, MNT_DETACH), 0);
-    rig_down(&r);
-}
-END_TEST
-
-START_TEST(a_bind_that_cannot_be_id_mapped_may_only_be_read)
-{
-    rig_up(&r);
-    char *ram = mount_unmappable();
-    struct container_mount m = {.type = MOUNT_BIND, .source = ram, .target = "/ram"};
-    const char *const args[] = {"/bin/true", NULL};
-    struct container_spec spec = rig_spec(&r, args);
-    spec.mounts = &m;
-    spec.mount_count = 1;
-    struct answer a = rig_create(&r, &spec);
-    ck_assert_int_eq(a.rv, ERR_UNIMPLEMENTED);
-    ck_assert_msg(strstr(a.e.msg, "mount /ram: the file system of") != NULL, "%s", a.e.msg);
-    m.read_only = true;
-    struct outcome o = run_sh((struct container_spec){.mounts = &m, .mount_count = 1},
-                              "stat -c %u /ram; touch /ram/x 2>/dev/null || echo refused");
-    expect(&o, "65534\nrefused\n"); /* nobody's, as seen from inside */
-    ck_assert_uint_ne(o.info.id_base, 0);
-    ok(RIG_DO(&r, runtime_remove, rig_keep(&r, xstrdup(o.info.id))));
-    ck_assert_int_eq(umount2(ram, MNT_DETACH), 0);
-    rig_down(&r);
-}
-END_TEST
-
 /* Listens on port 80, and says whether that worked. */
 static const char listen_80[] = "busybox nc -l -p 80 2>/dev/null & "
                                 "for i in $(seq 200); do "
@@ -510,7 +430,5 @@ UNIT_MAIN("agent/runtime/isolation", root_inside_is_nobody_outside,
           the_container_has_its_own_names_and_files,
           with_the_host_s_network_comes_its_list_of_hosts, a_sysctl_of_the_host_is_refused,
           our_program_cannot_be_overwritten_from_inside,
-          what_cannot_be_id_mapped_is_refused_unless_the_daemon_allows_it,
-          a_bind_that_cannot_be_id_mapped_may_only_be_read,
           low_ports_of_the_host_are_for_root_with_the_capability,
           devices_stdout_can_be_opened_again)

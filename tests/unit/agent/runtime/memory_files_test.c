@@ -117,11 +117,12 @@ START_TEST(an_owner_outside_of_the_container_s_ids_is_refused)
 {
     rig_up(&r);
     struct container_mount m = a_file("/key", HUSH);
-    m.data_uid = IDRANGE_SIZE;
+    m.data_uid = 1u << 31;
     struct outcome o = run_with(&m, 1, (struct container_spec){0}, "true");
     ck_assert_int_eq(o.create.rv, ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(o.create.e.msg, "owner 65536:0"));
-    o = run_with(&m, 1, (struct container_spec){.userns = USERNS_HOST}, "stat -c %u /key");
+    ck_assert_ptr_nonnull(strstr(o.create.e.msg, "owner 2147483648:0"));
+    m.data_uid = IDRANGE_SIZE;
+    o = run_with(&m, 1, (struct container_spec){0}, "stat -c %u /key");
     ck_assert_str_eq(o.out, "65536\n");
     rig_down(&r);
 }
