@@ -232,12 +232,31 @@ static void set_readonly(const struct mounts *m, int mount_fd, unsigned at_flags
         report_fail(m->sync, "make read-only", what);
 }
 
+/* As in Docker, a tmpfs takes the mode of the image's directory. A mount point that had to be made
+ * takes the tmpfs's mode instead, so that the container's next run finds the same. */
+static int open_target_for_mode(const struct mounts *m, size_t i)
+{
+    const char *rest;
+    struct stat st;
+    int base = base_of(m, i, &rest);
+    int existing = sys_open_in_root(base, rest, O_PATH | O_DIRECTORY, 0);
+    int fd = open_target(m, i);
+    if (existing >= 0)
+        close(existing);
+    if (fd >= 0 && existing >= 0 && fstat(fd, &st) == 0)
+        (void)fchmodat(m->made[i], ".", st.st_mode & 07777, 0); /* else the kernel's 1777 stays */
+    else if (fd >= 0 && base == m->root)
+        (void)fchmodat(fd, ".", 01777, 0); /* else the next run has 755 */
+    return fd;
+}
+
 void mounts_attach(struct mounts *m)
 {
     for (size_t i = 0; i < mount_count(m); i++) {
         const struct plan_mount *pm = mount_at(m, i);
         const char *target = plan_text(m->plan, pm->target);
-        int fd = open_target(m, i);
+        int fd = (pm->flags & PLAN_MOUNT_TARGET_MODE) != 0 ? open_target_for_mode(m, i)
+                                                           : open_target(m, i);
         if (fd < 0)
             report_fail(m->sync, "open mount target", target);
         if (sys_move_mount(m->made[i], fd, "") < 0)

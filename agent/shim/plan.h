@@ -43,6 +43,7 @@ enum plan_flag {
         1 << 9, /* these three: that namespace is `join_fd`'s, and not in clone_flags */
     PLAN_JOIN_NET = 1 << 10,
     PLAN_JOIN_PIDS = 1 << 11,
+    PLAN_MKNOD = 1 << 12, /* the shim makes device nodes for it: mknod.h */
     PLAN_JOIN_ANY = PLAN_JOIN_USER | PLAN_JOIN_NET | PLAN_JOIN_PIDS,
 };
 
@@ -73,6 +74,7 @@ enum plan_mount_flag {
     PLAN_MOUNT_PROC = 1 << 3, /* this one is /proc: sysctls are written through it */
     PLAN_MOUNT_DEV = 1 << 4,  /* this one is /dev: null is taken from it for masks and stdin */
     PLAN_MOUNT_SEAL = 1 << 5, /* made read-only once everything below it is mounted */
+    PLAN_MOUNT_TARGET_MODE = 1 << 6, /* takes the mode of the directory that it covers, if any */
 };
 
 struct plan_mount {

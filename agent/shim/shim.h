@@ -10,6 +10,7 @@
 #include <sys/types.h>
 
 #include "agent/shim/log.h"
+#include "agent/shim/mknod.h"
 #include "agent/shim/plan.h"
 #include "agent/shim/protocol.h"
 #include "agent/shim/relay.h"
@@ -67,6 +68,7 @@ struct shim {
     struct log_stream out, err;
     struct exec_slot execs[SHIM_EXECS_MAX]; /* the captured ones first */
     struct relay relay;
+    struct mknod_server mknod;
     char texts[SHIM_CAPTURES_MAX][SHIM_TEXT_MAX];
 };
 
