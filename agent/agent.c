@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "agent/agent_internal.h"
+#include "agent/docker_socket.h"
 #include "agent/executor/launch.h"
 #include "agent/executor/log_server.h"
 #include "agent/executor/runner.h"
@@ -33,9 +34,9 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/units.h"
 #include "proto/description.h"
 
-#define API_GROUP "swarm"
 #define CERTS_DIR "/etc/swarm/certs.d"
 
 /* ---- directories and their lock ---- */
@@ -251,6 +252,7 @@ static int open_parts(struct agent *g, struct err *e)
                                                      .volumes = g->volumes,
                                                      .secrets = g->secrets,
                                                      .data_root = o->data_root,
+                                                     .api_hosts = o->hosts,
                                                      .bridge = o->bridge,
                                                      .swarm_probe_path = swarm_probe,
                                                      .call_leader = agent_call_for_container,
@@ -324,13 +326,17 @@ static int open_node(struct agent *g, struct err *e)
     return node_open(&g->node, g->loop, &opt, &agent_node_ops, g, e);
 }
 
-static gid_t api_group(void)
+static gid_t api_group(const char *name)
 {
-    const struct group *gr = getgrnam(API_GROUP);
-    if (gr == NULL)
-        log_info("no group \"" API_GROUP "\" on this host -> the API is root's alone (groupadd "
-                 "--system " API_GROUP ")");
-    return gr != NULL ? gr->gr_gid : (gid_t)-1;
+    const struct group *gr = getgrnam(name);
+    uint64_t number;
+    if (gr != NULL)
+        return gr->gr_gid;
+    if (units_parse_uint(name, INT32_MAX, &number, NULL) == 0)
+        return (gid_t)number;
+    log_info("no group \"%s\" on this host -> the API is root's alone (groupadd --system %s)", name,
+             name);
+    return (gid_t)-1;
 }
 
 static int listen_unix(struct agent *g, const char *path, gid_t group, struct err *e)
@@ -354,7 +360,7 @@ static int listen_tcp(struct agent *g, const struct options_host *host, struct e
 
 static int listen_all(struct agent *g, struct err *e)
 {
-    gid_t group = api_group();
+    gid_t group = api_group(g->options->group);
     struct options_host host;
     for (char **h = g->options->hosts; *h != NULL; h++) {
         int rv = options_host_parse(g->options, *h, &host, e);
@@ -362,7 +368,8 @@ static int listen_all(struct agent *g, struct err *e)
         if (host.is_unix ? listen_unix(g, host.path, group, e) < 0 : listen_tcp(g, &host, e) < 0)
             return e->code;
     }
-    return 0;
+    docker_socket_listen_for_clients(g->api, g->options, group);
+    return docker_socket_listen_for_containers(g->api, g->options->data_root, group, e);
 }
 
 static int listen_for_metrics(struct agent *g, struct err *e)
@@ -390,6 +397,7 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
         g->failed(g->failed_arg, &failure);
         return;
     }
+    runner_rebind_api_socket(g->runner);
     runner_sweep(g->runner);
     log_info("swarmd " SWARM_VERSION " on %s: %zu tasks taken over", g->hostname,
              tasks_count(g->tasks));

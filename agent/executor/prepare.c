@@ -180,13 +180,16 @@ static int get_volume(struct unit *u, Mount *m, struct err *e)
 static int make_bind_source(struct runner *r, const Mount *m, struct err *e)
 {
     CLEANUP(closep) int fd = -1;
-    int rv = reach_open(r->reach, m->source, REACH_PATIENCE_MS, &fd, e);
+    if (docker_paths_is_api_socket(&r->docker_paths, m->source))
+        return 0; /* it is there before any container is created */
+    CLEANUP(freep) char *source = docker_paths_resolve(&r->docker_paths, m->source);
+    int rv = reach_open(r->reach, source, REACH_PATIENCE_MS, &fd, e);
     if (rv == 0)
         return 0;
     if (rv == ERR_TIMEOUT)
         return err_wrap(e, "mount %s", m->target);
     if (m->create_source)
-        return fs_mkdirs(m->source, 0755, e);
+        return fs_mkdirs(source, 0755, e);
     return err_set(e, ERR_INVALID,
                    "invalid mount config for type \"bind\": bind source path does not exist: %s",
                    m->source);

@@ -418,6 +418,7 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     r->secrets = opt->secrets;
     r->reach = reach_new();
     r->data_root = xstrdup(opt->data_root);
+    r->docker_paths = (struct docker_paths){r->data_root, opt->api_hosts};
     int rv = uname(&r->uts);
     assert(rv == 0); /* it can only fail for a bad pointer */
     r->node.hostname = r->uts.nodename;

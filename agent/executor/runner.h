@@ -46,7 +46,8 @@ struct runner_options {
     struct volumes *volumes;
     struct secrets *secrets;
     const char *data_root;
-    const char *bridge; /* its name, as network mode of containers; NULL: "swarm0" */
+    char *const *api_hosts; /* borrowed: see docker_paths.h */
+    const char *bridge;     /* its name, as network mode of containers; NULL: "swarm0" */
     const char *swarm_probe_path;
     struct limits limits;
     runner_call *call_leader; /* for standalone containers on networks of the swarm */
@@ -67,6 +68,9 @@ void runner_open(struct runner *r, void (*done)(void *arg, int rv, const struct 
  * the others the disk may not know the tasks yet: they wait for executor.sweep. Standalone
  * containers go on from where they were. */
 void runner_sweep(struct runner *r);
+
+/* Once the API listens: containers that have the last swarmd's socket mounted get the new one. */
+void runner_rebind_api_socket(struct runner *r);
 
 struct executor *runner_executor(struct runner *r);
 

@@ -127,7 +127,9 @@ char *const *unit_mount_sources(struct unit *u)
         const Mount *m = c->mounts[i];
         u->mount_sources[i] = m->type == MOUNT__TYPE__VOLUME
                                   ? volumes_path(u->runner->volumes, m->source)
-                                  : xstrdup(m->type == MOUNT__TYPE__BIND ? m->source : "");
+                              : m->type == MOUNT__TYPE__BIND
+                                  ? docker_paths_resolve(&u->runner->docker_paths, m->source)
+                                  : xstrdup("");
     }
     return u->mount_sources;
 }

@@ -20,6 +20,7 @@
 #include <uv.h>
 
 #include "agent/executor/containers.h"
+#include "agent/executor/docker_paths.h"
 #include "agent/executor/files.h"
 #include "agent/executor/health.h"
 #include "agent/executor/launch.h"
@@ -152,6 +153,7 @@ struct runner {
     struct image_store *images;
     struct reach *reach; /* to sources of bind mounts */
     char *data_root, *bridge;
+    struct docker_paths docker_paths;
     struct limits limits;
     struct resolve_node node; /* its texts are in the next two */
     struct utsname uts;

@@ -115,6 +115,11 @@ void runtime_set_resolv_conf(struct runtime *rt, const char *id, const char *tex
 void runtime_swap_files(struct runtime *rt, const char *id, const struct container_mount *files,
                         size_t n, runtime_cb cb, void *arg);
 
+/* Mounts the socket file `mount->source` in a living container in place of the one at
+ * `mount->target`, whose server has made a new one. `mount` is borrowed for the call. */
+void runtime_rebind_socket(struct runtime *rt, const char *id, const struct container_mount *mount,
+                           runtime_cb cb, void *arg);
+
 /* Lets a created container go. Fails with the step's own words ("exec /bin/nope: No such file or
  * directory"); it is EXITED then, with code 127 or 126 as a shell would give. */
 void runtime_start(struct runtime *rt, const char *id, runtime_cb cb, void *arg);
