@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
+#include "common/mem.h"
 #include "tests/unit/common/net_fixture.h"
 
 static struct heard accepted[8], clients[8];
@@ -103,6 +104,24 @@ START_TEST(a_socket_of_the_living_is_not_replaced)
     connect_client(0, NULL);
     run_until(clients[0].n_opens == 1);
     net_close_listener(ln);
+    done();
+}
+END_TEST
+
+START_TEST(a_path_longer_than_an_address_is_listened_on)
+{
+    struct stat st;
+    given_dir();
+    CLEANUP(freep) char *deep = xasprintf("%s/%0200d", dir, 0);
+    CLEANUP(freep) char *file = xasprintf("%s/sock", deep);
+    ck_assert_int_eq(mkdir(deep, 0700), 0);
+    ck_assert_int_eq(listener_new_unix(&ln, loop, file, NULL, heard_accept, accepted, NULL), 0);
+    ck_assert_int_eq(symlink(file, path), 0);
+    connect_client(0, NULL);
+    run_until(n_accepted() == 1);
+    net_close_listener(ln);
+    ck_assert_int_eq(lstat(file, &st), -1);
+    rmdir(deep);
     done();
 }
 END_TEST
@@ -364,8 +383,8 @@ END_TEST
 
 UNIT_MAIN("common/listener", the_socket_file_has_the_rights_asked_for_and_goes_at_the_end,
           a_socket_left_by_the_dead_is_replaced, a_socket_of_the_living_is_not_replaced,
-          a_file_that_is_no_socket_is_left_alone, a_port_taken_is_called_so,
-          who_came_to_a_socket_before_it_was_taken_over_is_accepted,
+          a_path_longer_than_an_address_is_listened_on, a_file_that_is_no_socket_is_left_alone,
+          a_port_taken_is_called_so, who_came_to_a_socket_before_it_was_taken_over_is_accepted,
           a_descriptor_that_is_no_socket_is_refused, streams_beyond_the_limit_wait_in_the_backlog,
           handshakes_beyond_the_limit_wait_until_one_is_done,
           silent_crowds_of_four_addresses_keep_no_other_out,
