@@ -203,11 +203,14 @@ static int open_images(struct agent *g, struct err *e)
 {
     const struct options *o = g->options;
     CLEANUP(freep) char *swarm_image = program("swarm-image");
+    const char *offline = getenv("DOCKER_SERVICE_PREFER_OFFLINE_IMAGE"); /* as dockerd reads it */
     struct image_store_options opt = {.data_root = o->data_root,
                                       .swarm_image_path = swarm_image,
                                       .insecure_registries = o->insecure_registries,
                                       .registry_mirrors = o->registry_mirrors,
                                       .certs_dir = CERTS_DIR,
+                                      .prefers_offline =
+                                          offline != NULL && strcmp(offline, "1") == 0,
                                       .in_use = runner_image_in_use,
                                       .in_use_arg = g->runner};
     return image_store_open(&g->images, g->loop, &opt, e);

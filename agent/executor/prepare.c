@@ -15,7 +15,6 @@
 #include "agent/executor/resolve.h"
 #include "agent/executor/unit.h"
 #include "agent/volume/volume.h"
-#include "common/base64_header.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -29,48 +28,14 @@ static void undo(struct unit *u, int rv, const struct err *e);
 
 /* ---------------------------------------------------------------- image */
 
-static void on_progress(void *arg, const char *line)
-{
-    const struct unit *u = arg;
-    log_debug("container %.12s: pull: %s", u->id, line);
-}
-
-/* Docker's words for a task without an image, and behind them ours: what the registry said. */
-static void undo_pull(struct unit *u, int rv, const struct err *why)
-{
-    struct err e = *why;
-    e.code = rv;
-    err_wrap(&e, "No such image: %s", u->task->spec->spec->container->image);
-    undo(u, rv, &e);
-}
-
-static void on_pulled(void *arg, int rv, const struct err *e, const json_t *result)
-{
-    (void)result;
-    struct unit *u = arg;
-    u->pull = NULL;
-    if (!unit_is_dead(u)) {
-        if (rv == 0 && !u->stopping)
-            runner_tell(u->runner,
-                        &(struct runner_event){.type = "image",
-                                               .action = "pull",
-                                               .name = u->task->spec->spec->container->image});
-        if (rv < 0 && !u->stopping)
-            undo_pull(u, rv, e);
-        else
-            advance(u);
-    }
-    unit_unref(u);
-}
-
-/* The image, if it is here and has what it needs; fills the record. 1: it must be pulled. */
+/* The image, if it is here and has what it needs; fills the record. */
 static int take_image(struct unit *u, struct err *e)
 {
     struct runner *r = u->runner;
     const char *reference = u->task->spec->spec->container->image;
     const struct image *image = image_resolve(r->images, reference, e);
     if (image == NULL)
-        return e->code == ERR_NOT_FOUND ? 1 : err_wrap(e, "image %s", reference);
+        return e->code == ERR_NOT_FOUND ? ERR_NOT_FOUND : err_wrap(e, "image %s", reference);
     if (resolve_spec(u->task, &r->node, image->config, &u->record.spec, e) < 0)
         return e->code;
     u->record.image_id = xstrdup(image->id);
@@ -78,50 +43,26 @@ static int take_image(struct unit *u, struct err *e)
     return 0;
 }
 
-/* A service keeps X-Registry-Auth as it came. Like Docker we pull without one that cannot be read;
- * why not is not said, for the parser's words would quote it. */
-static char *login_of(const struct unit *u)
-{
-    const char *header = u->task->spec->registry_auth;
-    CLEANUP(freep) char *text = base64_header_text(header);
-    CLEANUP(json_decrefp) json_t *j = text != NULL ? json_parse(text, strlen(text), NULL) : NULL;
-    if (json_is_object(j))
-        return STEAL(text);
-    if (header[0] != '\0')
-        log_warn(
-            "container %.12s: its X-Registry-Auth is no JSON object in base64 -> pulling without",
-            u->id);
-    return NULL;
-}
-
-/* True if the image is here now; otherwise somebody comes back. */
+/* False if that failed: it is being undone. */
 static bool get_image(struct unit *u)
 {
     struct err e = {0};
     int rv = take_image(u, &e);
-    if (rv == 0)
-        return true;
-    const AssignedSpec *s = u->task->spec;
-    if (rv == 1 && u->was_pulled) { /* it was pulled, and still is not here */
-        undo(u, ERR_NOT_FOUND, &e);
-        return false;
-    }
-    if (rv < 0) {
+    if (rv < 0)
         undo(u, rv, &e);
-        return false;
+    return rv == 0;
+}
+
+/* Host ports and named volumes may be its predecessor's until the task is released. */
+static bool waits_for_release(const struct unit *u)
+{
+    const TaskSpec *t = u->record.spec->spec;
+    bool is_exclusive = t->n_host_ports > 0;
+    for (size_t i = 0; i < t->container->n_mounts; i++) {
+        const Mount *m = t->container->mounts[i];
+        is_exclusive = is_exclusive || (m->type == MOUNT__TYPE__VOLUME && m->source[0] != '\0');
     }
-    u->was_pulled = true;
-    log_info("container %.12s: pulling %s", u->id, s->spec->container->image);
-    CLEANUP(freep) char *login = login_of(u);
-    const struct image_pull_args args = {.reference = s->spec->container->image, .auth = login};
-    u->pull = image_pull(u->runner->images, &args, on_progress, on_pulled, unit_ref(u), &e);
-    if (login != NULL)
-        mem_wipe(login, strlen(login));
-    if (u->pull == NULL) {
-        undo_pull(u, e.code, &e);
-        unit_unref(u);
-    }
-    return false;
+    return is_exclusive && u->task->is_held;
 }
 
 /* ---------------------------------------------------------------- secrets and configs */
@@ -310,6 +251,8 @@ static void advance(struct unit *u)
     switch (u->phase) {
     case UNIT_NEW:
         u->phase = UNIT_IMAGE;
+        if (pull_begin(u))
+            return;
         /* fall through */
     case UNIT_IMAGE:
         if (!get_image(u))
@@ -317,6 +260,10 @@ static void advance(struct unit *u)
         u->phase = UNIT_FILES;
         /* fall through */
     case UNIT_FILES:
+        if (waits_for_release(u)) {
+            u->step->on_paused(u->step);
+            return;
+        }
         if (!get_files(u))
             return;
         u->phase = UNIT_VOLUMES;

@@ -6,7 +6,8 @@
  *
  * That is the life of a task's; a standalone container's is in standalone.h.
  *
- * FILES waits for secrets and configs that no manager has sent yet.
+ * FILES waits for secrets and configs that no manager has sent yet; and, if it has host ports or
+ * named volumes, until its task is no longer held.
  *
  * One teardown at a time: who wants a unit away that is REMOVING already waits for that one. If it
  * fails the unit is ENDED, and may be removed again.
@@ -92,7 +93,7 @@ struct unit {
 
     /* prepare */
     struct image_request *pull;
-    bool was_pulled;
+    bool tag_has_moved; /* the registry has another image under the tag than this node */
     char **layers;
     struct files files;
     uint32_t renewals;        /* the task's, when they were collected */
@@ -232,11 +233,15 @@ void runner_work_done(struct runner *r);
 void prepare_begin(struct unit *u);
 void prepare_go_on(struct unit *u);  /* in FILES: something has come */
 void prepare_cancel(struct unit *u); /* ends in UNIT_GONE, and the step's ERR_CANCELED */
-unit_cb prepare_on_step;             /* volumes or networks are done */
+unit_cb prepare_on_step;             /* image, volumes or networks are done */
 /* Makes, mounts and holds its volumes, in a worker. `done` once, unless the unit died. */
 void prepare_volumes(struct unit *u, enum volumes_mode mode, unit_cb *done);
 void prepare_free_scratch(struct unit *u); /* what only making it needs */
 char *prepare_read_resolv(void); /* the host's resolv.conf, the caller's to free; in a worker */
+
+/* pull.c: pulls the task's image, or looks its tag up. False: there is nothing to do. True:
+ * prepare_on_step() is called, possibly from inside this call. */
+bool pull_begin(struct unit *u);
 
 /* renew.c */
 executor_step renew_begin;

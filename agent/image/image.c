@@ -140,6 +140,7 @@ int image_store_open(struct image_store **ret, struct loop *loop,
     s->insecure_registries = copy_strings(o->insecure_registries);
     s->registry_mirrors = copy_strings(o->registry_mirrors);
     s->limits = o->limits != NULL ? json_deep_copy(o->limits) : NULL;
+    s->prefers_offline = o->prefers_offline;
     s->in_use = o->in_use;
     s->in_use_arg = o->in_use_arg;
     list_init(&s->jobs);

@@ -68,6 +68,7 @@ struct image_store_options {
     image_in_use_fn in_use; /* NULL: nothing is in use */
     void *in_use_arg;
     json_t *limits; /* overrides of swarm-image's limits (fetch/job.h), borrowed; NULL: none */
+    bool prefers_offline; /* no tag of a local image needs a lookup */
 };
 
 typedef void (*image_done_cb)(void *arg, int rv, const struct err *e);
@@ -127,6 +128,18 @@ struct image_request *image_pull(struct image_store *s, const struct image_pull_
 struct image_request *image_distribution(struct image_store *s, const char *reference,
                                          const char *auth, image_result_cb done, void *arg,
                                          struct err *e);
+
+/* Is `reference` a tag of a local image that may name another one in its registry by now? Not if
+ * the name is Docker Hub's and the image was neither pulled from there nor pushed there. */
+bool image_needs_lookup(struct image_store *s, const char *reference);
+
+/* Starts or joins one HEAD request for a tag, which ends within a few seconds. `result` is
+ * {"digest"}; "" if the registry does not say. NULL as with image_pull(). */
+struct image_request *image_lookup(struct image_store *s, const char *reference, const char *auth,
+                                   image_result_cb done, void *arg, struct err *e);
+
+/* Is the local image of the tag `reference` known by `digest` in the tag's repository? */
+bool image_has_digest(struct image_store *s, const char *reference, const char *digest);
 
 /* A load or import takes its archive in pieces: image_feed() copies `n` bytes and returns how many
  * wait to be taken by the job; above IMAGE_FEED_HIGH the caller should stop reading its source

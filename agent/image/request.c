@@ -14,7 +14,7 @@
 
 #define REPLAY_MAX 256 /* the last line of so many ids is told to who comes late */
 
-enum errand_kind { PULL, LOAD, IMPORT, DISTRIBUTION, SAVE, PUSH, LOGIN };
+enum errand_kind { PULL, LOAD, IMPORT, DISTRIBUTION, LOOKUP, SAVE, PUSH, LOGIN };
 
 struct errand {
     enum errand_kind kind;
@@ -22,7 +22,7 @@ struct errand {
     struct job *job;      /* NULL once it has ended */
     struct list requests; /* struct image_request */
     struct reference ref; /* of a pull or a push */
-    /* of a pull: */
+    /* of a pull; the first two also of a lookup: */
     char *key;      /* what is pulled, and for which platform: equal keys share */
     char *auth;     /* credentials it was started with; "" if none */
     json_t *replay; /* array of the last progress line of each id */
@@ -294,6 +294,7 @@ static struct errand *errand_begin(struct image_store *s, enum errand_kind kind,
         [LOAD] = {"load", ARCHIVE_IN, true},
         [IMPORT] = {"import", ARCHIVE_IN, true},
         [DISTRIBUTION] = {"distribution", ARCHIVE_NONE, false},
+        [LOOKUP] = {"lookup", ARCHIVE_NONE, false},
         [SAVE] = {"save", ARCHIVE_OUT, false},
         [PUSH] = {"push", ARCHIVE_NONE, true},
         [LOGIN] = {"login", ARCHIVE_NONE, false},
@@ -343,11 +344,12 @@ static int add_platform(json_t *spec, const char *platform, struct platform *ret
     return 0;
 }
 
-static struct errand *find_pull(struct image_store *s, const char *key, const char *auth)
+static struct errand *find_shared(struct image_store *s, enum errand_kind kind, const char *key,
+                                  const char *auth)
 {
     LIST_FOR_EACH(job, &s->jobs, struct job, link) {
         struct errand *errand = job->owner;
-        if (errand != NULL && errand->kind == PULL && !job->canceled &&
+        if (errand != NULL && errand->kind == kind && !job->canceled &&
             strcmp(errand->key, key) == 0 && strcmp(errand->auth, auth) == 0)
             return errand;
     }
@@ -390,7 +392,7 @@ struct image_request *image_pull(struct image_store *s, const struct image_pull_
         return NULL;
     }
     CLEANUP(freep) char *key = xasprintf("%s %s", full, platform_text(&platform).s);
-    struct errand *errand = find_pull(s, key, auth);
+    struct errand *errand = find_shared(s, PULL, key, auth);
     if (errand != NULL) {
         json_decref(spec);
         reference_done(&ref);
@@ -431,6 +433,28 @@ struct image_request *image_distribution(struct image_store *s, const char *refe
     struct errand *errand = errand_begin(s, DISTRIBUTION, spec, e);
     if (errand == NULL)
         return NULL;
+    return request_new(errand, NULL, done, arg);
+}
+
+struct image_request *image_lookup(struct image_store *s, const char *reference, const char *auth,
+                                   image_result_cb done, void *arg, struct err *e)
+{
+    CLEANUP(reference_done) struct reference ref = {0};
+    if (reference_parse(&ref, reference, e) < 0)
+        return NULL;
+    reference_default_tag(&ref);
+    assert(ref.digest == NULL);
+    auth = auth != NULL ? auth : "";
+    CLEANUP(freep) char *key = reference_tagged(&ref);
+    struct errand *errand = find_shared(s, LOOKUP, key, auth);
+    if (errand != NULL)
+        return request_new(errand, NULL, done, arg);
+    CLEANUP(json_decrefp) json_t *spec = json_pack("{s:s}", "reference", key);
+    errand = add_auth(spec, auth, e) == 0 ? errand_begin(s, LOOKUP, STEAL(spec), e) : NULL;
+    if (errand == NULL)
+        return NULL;
+    errand->key = STEAL(key);
+    errand->auth = xstrdup(auth);
     return request_new(errand, NULL, done, arg);
 }
 

@@ -3,7 +3,8 @@
  *     image.c    open, close, look up, tag; says when a change is on disk (saver)
  *     collect.c  what no record names goes: renamed to tmp/ on the loop, deleted in a worker
  *     remove.c   remove and prune          view.c   Docker's JSON
- *     request.c  pulls and loads           job.c    one swarm-image process */
+ *     request.c  pulls and loads           job.c    one swarm-image process
+ *     lookup.c   which tags are looked up again */
 #ifndef AGENT_IMAGE_STORE_H
 #define AGENT_IMAGE_STORE_H
 
@@ -20,6 +21,7 @@ struct image_store {
     char *swarm_image_path, *certs_dir;
     char **insecure_registries, **registry_mirrors;
     json_t *limits;
+    bool prefers_offline;
     image_in_use_fn in_use;
     void *in_use_arg;
 

@@ -41,6 +41,8 @@ struct executor_task {
      * none. These two change whenever the loop turns: who needs them longer copies. */
     const ContainerSpec *renewed_spec;
     uint32_t renewals;
+    bool
+        is_held; /* it may not start yet: its predecessor may still run. Never becomes true again */
 };
 
 /* What an adopting agent finds of a task. */
@@ -57,6 +59,10 @@ struct executor_req {
     /* Of a wait, before `cb`, from the loop: the container has turned unhealthy. It runs on until
      * the caller shuts it down. NULL: it is stopped at once. */
     void (*on_unhealthy)(struct executor_req *req, const char *why);
+
+    /* Of a prepare of a held task, possibly from inside the call and more than once: the image is
+     * there, and the rest waits until the task is released and `on_renewal` is called. */
+    void (*on_paused)(struct executor_req *req);
 
     /* Results; the executor sets what it knows. */
     enum executor_found found; /* adopt */
@@ -87,7 +93,7 @@ struct executor {
      * failure it may have some of them. */
     executor_step *renew;
     /* A task that is being prepared has another `renewed_spec`: it may be waiting for files that
-     * will not come any more. */
+     * will not come any more. Or it is no longer held. */
     void (*on_renewal)(struct executor *x);
     /* Ends everything of the task: a step on its way comes back with ERR_CANCELED (a wait with its
      * result), the container gets its stop signal and, after its grace period, SIGKILL. The

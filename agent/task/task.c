@@ -32,6 +32,7 @@ struct task {
     /* The way up: prepare, start, wait (or adopt before them). */
     struct executor_req step;
     bool step_running;
+    bool is_paused;     /* prepare has the image, and waits until the task is released */
     char *not_prepared; /* why, until it may be told */
 
     /* Beside the way: other secrets and configs. */
@@ -99,6 +100,7 @@ struct task *task_new(struct loop *loop, struct executor *executor, const struct
     timer_init(&t->renewal_timer, loop, on_renewal_timer);
     t->state = TASK_STATE__ASSIGNED;
     t->desired = a->desired;
+    t->identity.is_held = t->desired < TASK_STATE__RUNNING;
     t->not_before_ns = a->not_before_ns;
     timer_init(&t->timer, loop, on_timer);
     timer_init(&t->failing, loop, on_overdue);
@@ -183,6 +185,13 @@ static void on_unhealthy(struct executor_req *req, const char *why)
     t->ops->on_status(t->arg, t);
 }
 
+static void on_paused(struct executor_req *req)
+{
+    struct task *t = CONTAINER_OF(req, struct task, step);
+    t->is_paused = true;
+    defer_call(&t->advance);
+}
+
 static void on_step_done(struct executor_req *req, int rv, const struct err *e);
 static void on_adopted(struct executor_req *req, int rv, const struct err *e);
 static void on_end_done(struct executor_req *req, int rv, const struct err *e);
@@ -197,7 +206,8 @@ static void begin(struct task *t, executor_step *step)
 {
     assert(!t->step_running);
     t->step_running = true;
-    t->step = (struct executor_req){.cb = on_step_done, .on_unhealthy = on_unhealthy};
+    t->step = (struct executor_req){
+        .cb = on_step_done, .on_unhealthy = on_unhealthy, .on_paused = on_paused};
     step(t->executor, &t->identity, &t->step);
 }
 
@@ -338,6 +348,7 @@ static void on_step_done(struct executor_req *req, int rv, const struct err *e)
 {
     struct task *t = CONTAINER_OF(req, struct task, step);
     bool waited = t->state == TASK_STATE__RUNNING;
+    t->is_paused = false;
     t->step_running = false;
     take_results(t, req);
     if (waited)
@@ -428,11 +439,24 @@ static void on_overdue(struct timer *timer)
 
 /* ---------------------------------------------------------------- what others ask */
 
+/* READY is what the managers wait for before they stop the predecessor. */
+static void advance_paused(struct task *t)
+{
+    if (t->state == TASK_STATE__PREPARING)
+        task_move(t, TASK_STATE__READY, "image pulled", "");
+    if (t->identity.is_held)
+        return;
+    t->is_paused = false;
+    t->executor->on_renewal(t->executor);
+}
+
 static void on_advance(struct defer *d)
 {
     struct task *t = CONTAINER_OF(d, struct task, advance);
     if (!t->step_running || must_wind_down(t))
         task_advance(t);
+    else if (t->is_paused)
+        advance_paused(t);
     else
         renew_if_due(t);
 }
@@ -449,6 +473,8 @@ void task_want(struct task *t, TaskState desired, int64_t not_before_ns)
     bool was_winding_down = must_wind_down(t);
     if (desired > t->desired)
         t->desired = desired;
+    if (t->desired == TASK_STATE__RUNNING || t->desired == TASK_STATE__COMPLETE)
+        t->identity.is_held = false;
     t->not_before_ns = not_before_ns;
     if (!was_winding_down)
         timer_stop(&t->timer); /* it was not_before's */

@@ -23,6 +23,7 @@ struct fetch_request {
     char name[REFERENCE_TAG_CHARS_MAX + 1]; /* tag or digest */
     int64_t bytes_max;                      /* more than this is refused; a push: all of them */
     char media_type[128];                   /* of a manifest that is pushed */
+    bool is_head;                           /* of a manifest, only the digest is wanted */
 };
 
 enum fetch_event_kind {

@@ -123,6 +123,8 @@ void transfer_begin(struct transfer *t, const struct job *job, const struct endp
         t->headers = curl_slist_append(NULL, accept);
         curl_easy_setopt(c, CURLOPT_HTTPHEADER, t->headers);
     }
+    if (t->request.is_head)
+        curl_easy_setopt(c, CURLOPT_NOBODY, 1L);
     if (t->have > 0) {
         char range[32];
         snprintf(range, sizeof(range), "%" PRId64 "-", t->have);
@@ -193,6 +195,10 @@ static enum transfer_outcome judge_failure(struct transfer *t, CURLcode code, co
 static enum transfer_outcome judge_answer(struct transfer *t, long status, const char *url,
                                           const struct job *job, int64_t now_ms, struct err *e)
 {
+    if (t->request.is_head && (status == 405 || status == 501)) {
+        t->digest[0] = '\0'; /* the registry does not know HEAD */
+        return TRANSFER_DONE;
+    }
     if (status == 200 || status == 206) {
         if (t->request.kind == FETCH_MANIFEST || t->have == t->request.bytes_max)
             return TRANSFER_DONE;

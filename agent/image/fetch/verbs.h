@@ -29,6 +29,10 @@ int verb_login(struct job *job, struct err *e);
 /* {"result":{"Descriptor":{...},"Platforms":[...]}}: what GET /distribution/{name}/json answers. */
 int verb_distribution(struct job *job, struct err *e);
 
+/* {"result":{"digest"}}: what job->ref's tag names now; "" if the registry does not say that in
+ * answer to HEAD. It tries once, and for a few seconds. */
+int verb_lookup(struct job *job, struct err *e);
+
 /* ---- at a container's files: job->details as in inside.h, and what is said here ---- */
 
 /* "path", "container" (its name, for errors). Descriptor 0 gets a line: spot_json(). */

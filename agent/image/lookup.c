@@ -1,0 +1,53 @@
+/* lookup.c - which tags are looked up in their registry again, and what the answer means. See
+ * image.h. */
+#include <string.h>
+
+#include "agent/image/reference.h"
+#include "agent/image/store.h"
+#include "common/mem.h"
+
+static bool has_name(char *const *names, const char *prefix, size_t n)
+{
+    for (; names != NULL && *names != NULL; names++)
+        if (strncmp(*names, prefix, n) == 0)
+            return true;
+    return false;
+}
+
+/* The image that `reference` names by a tag alone, or NULL. Fills `ret` in any case. */
+static const struct image *tagged_image(struct image_store *s, const char *reference,
+                                        struct reference *ret)
+{
+    if (reference_parse(ret, reference, NULL) < 0 || ret->digest != NULL)
+        return NULL;
+    reference_default_tag(ret);
+    const struct image *image = image_resolve(s, reference, NULL);
+    CLEANUP(freep) char *tagged = reference_tagged(ret);
+    return image != NULL && has_name(image->tags, tagged, strlen(tagged) + 1) ? image : NULL;
+}
+
+bool image_needs_lookup(struct image_store *s, const char *reference)
+{
+    CLEANUP(reference_done) struct reference ref = {0};
+    const struct image *image = s->prefers_offline ? NULL : tagged_image(s, reference, &ref);
+    if (image == NULL)
+        return false;
+    if (strcmp(ref.domain, "docker.io") != 0)
+        return true;
+    /* Docker Hub is the registry of every name that has none. An image that never came from there
+     * must not be replaced by a stranger's image of the same name. */
+    CLEANUP(freep) char *name = reference_name(&ref);
+    CLEANUP(freep) char *prefix = xasprintf("%s@", name);
+    return has_name(image->digests, prefix, strlen(prefix));
+}
+
+bool image_has_digest(struct image_store *s, const char *reference, const char *digest)
+{
+    CLEANUP(reference_done) struct reference ref = {0};
+    const struct image *image = tagged_image(s, reference, &ref);
+    if (image == NULL)
+        return false;
+    CLEANUP(freep) char *name = reference_name(&ref);
+    CLEANUP(freep) char *pinned = xasprintf("%s@%s", name, digest);
+    return has_name(image->digests, pinned, strlen(pinned) + 1);
+}
