@@ -108,6 +108,8 @@ int plan_seal(struct plan_writer *w, int *ret_memfd, struct err *e)
     buf_add(&w->body, end, 1); /* a plan's last byte ends the last text */
     if (w->error != 0)
         return err_set(e, w->error, "the container's description is too large");
+    if (w->head.fd_count == 0)
+        w->head.version = PLAN_VERSION_EXEC;
     w->head.size = (uint32_t)(sizeof(w->head) + w->body.len);
     CLEANUP(closep) int fd = memfd_create("swarm-plan", MFD_CLOEXEC | MFD_ALLOW_SEALING);
     if (fd < 0)

@@ -127,7 +127,7 @@ static const char *check(struct plan *p, size_t size, uint32_t fd_count)
 {
     if (p->magic != PLAN_MAGIC)
         return "plan: bad magic";
-    if (p->version != PLAN_VERSION)
+    if (p->version != PLAN_VERSION && (p->version != PLAN_VERSION_EXEC || fd_count != 0))
         return "plan: written for another version of swarm-shim";
     if (p->size != size || ((const char *)p)[size - 1] != '\0')
         return "plan: bad size";

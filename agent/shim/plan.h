@@ -3,7 +3,9 @@
  * A plan is one sealed memfd: this struct at offset 0, then everything it points to. Nothing in it
  * has to be looked up, parsed or compiled by the shim: ids are numbers, the system call filter is
  * BPF, mounts are descriptors. It is written by agent/runtime/plan_writer.c and read by plan.c in
- * the shim; both are built from the same tree, and PLAN_VERSION guards a mixed pair.
+ * the shim. A container's plan goes to a new shim of the same tree, and PLAN_VERSION guards a mixed
+ * pair. An exec's plan, which has no descriptors, goes to a shim as old as its container: it says
+ * PLAN_VERSION_EXEC, and uses no member that this version lacks. New members go at the end.
  *
  * A reference is an offset from the start of the plan and a length in bytes; {0, 0} means absent.
  *   text   NUL-terminated, the NUL counted
@@ -19,11 +21,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define PLAN_MAGIC     0x6e6c7073u /* "spln" */
-#define PLAN_VERSION   2u
-#define PLAN_BYTES_MAX (4u << 20)
-#define PLAN_FDS_MAX   250 /* the kernel takes 253 descriptors in one message */
-#define PLAN_TASKS_MAX 12  /* cgroup v1 hierarchies */
+#define PLAN_MAGIC        0x6e6c7073u /* "spln" */
+#define PLAN_VERSION      2u
+#define PLAN_VERSION_EXEC 1u
+#define PLAN_BYTES_MAX    (4u << 20)
+#define PLAN_FDS_MAX      250 /* the kernel takes 253 descriptors in one message */
+#define PLAN_TASKS_MAX    12  /* cgroup v1 hierarchies */
 
 struct plan_ref {
     uint32_t off, len;
@@ -121,6 +124,9 @@ struct plan {
     uint32_t log_pad;
     int32_t join_fd; /* with PLAN_JOIN_*: a pidfd of another container's first process */
 };
+
+_Static_assert(offsetof(struct plan, hostname) == 96 && offsetof(struct plan, log_numbered) == 260,
+               "shims of version 1 read the members before log_numbered at these offsets");
 
 /* Maps and checks the plan in `memfd`, every reference, text and descriptor index included, and
  * turns its lists into pointers. Returns NULL and sets `*ret`, or says what is wrong. `fd_count` is
