@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/host_ids.h"
 #include "cli/spec.h"
 #include "cli/task_list.h"
 #include "common/clock.h"
@@ -48,6 +49,7 @@ void progress_done(struct progress *p)
     free(p->update_began);
     free(p->failed_task);
     json_decref(p->told);
+    json_decref(p->host_ids);
     free(p->last_text);
     *p = (struct progress){0};
 }
@@ -481,6 +483,8 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
     p->job = spec_get(service, "Spec.Mode.ReplicatedJob") != NULL ||
              spec_get(service, "Spec.Mode.GlobalJob") != NULL;
     clear_slots(p);
+    json_decref(p->host_ids);
+    p->host_ids = host_ids_count(tasks);
     if (by_node)
         look_at_nodes(p, service, tasks, nodes, &refusals);
     else

@@ -62,6 +62,7 @@ struct progress {
     char *update_began;   /* RFC 3339, of the first update that we saw under way, or NULL */
     char *failed_task;    /* the id of one that shows why it failed, or NULL */
     char *late_task;      /* of one that shows why a slot is not done, or NULL */
+    json_t *host_ids;     /* host_ids_count() of the tasks at the last look, or NULL */
     json_t *told;         /* what progress_events() has said last, by subject */
     int64_t converged_since_ms, unplaced_since_ms; /* -1: it is not so */
     char *last_text;                               /* rendered last */

@@ -4,6 +4,7 @@
 
 #include "cli/app.h"
 #include "cli/format.h"
+#include "cli/host_ids.h"
 #include "cli/opt.h"
 #include "cli/query.h"
 #include "cli/service.h"
@@ -195,6 +196,9 @@ int service_explain(struct app *a, const struct opts *o, struct err *e)
     if (opts_is_set(o, "format"))
         return print_nodes(a, o, answer, e);
     print_story(a, answer);
+    const json_t *host_ids = json_get(answer, "HostUserIDs");
+    for (i = 0; i < json_array_size(host_ids); i++)
+        print_line(a, host_ids_line(json_array_get(host_ids, i)));
     (void)fputc('\n', a->out);
     rv = print_nodes(a, o, answer, e);
     print_counts(a, answer);

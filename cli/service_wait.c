@@ -11,6 +11,7 @@
 #include "cli/app.h"
 #include "cli/client.h"
 #include "cli/format.h"
+#include "cli/host_ids.h"
 #include "cli/last_words.h"
 #include "cli/opt.h"
 #include "cli/outage.h"
@@ -177,6 +178,9 @@ static int conclude(struct app *a, struct watch *w, enum progress_verdict verdic
     while (endings[i].verdict != verdict)
         i++; /* PROGRESS_WAIT is no verdict: all others are in the table */
     w->outcome = endings[i].outcome;
+    host_ids_warn(a, w->name, p->host_ids);
+    if (json_array_size(p->host_ids) > 0)
+        json_object_set(w->summary, "HostUserIDs", p->host_ids);
     if (verdict == PROGRESS_CONVERGED) {
         warn_of_killed(a, w, p);
         if (!w->quiet)

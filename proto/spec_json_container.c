@@ -207,14 +207,14 @@ int spec_read_ulimits(const json_t *j, ContainerSpec *o, struct err *e)
 
 int spec_read_user_namespace(const json_t *j, ContainerSpec *o, struct err *e)
 {
-    static const char *const known[] = {"private", "host", NULL};
+    static const char *const known[] = {"private", "host", "auto", NULL};
     int mode = -1;
     bool privileged = false;
     if (json_get_bool(j, "Privileged", &privileged, e) < 0 ||
         spec_word(j, "UsernsMode", known, "invalid UsernsMode", &mode, e) < 0)
         return e->code;
     o->privileged = privileged;
-    if (mode >= 0)
+    if (mode >= 0 && strcmp(known[mode], "auto") != 0)
         field_set(&o->userns_mode, known[mode]);
     return privileged && mode == 0
                ? err_set(e, ERR_INVALID,

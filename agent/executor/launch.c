@@ -182,6 +182,7 @@ static void make_security(struct container_spec *s, const ContainerSpec *c)
     s->unmask_paths = c->unmask_paths;
     s->no_new_privs = !c->allow_new_privileges && !c->privileged;
     s->userns = launch_userns_mode(c->userns_mode);
+    s->by_deploy_role = c->by_deploy_role;
     if (strcmp(c->seccomp, "unconfined") == 0) {
         s->seccomp = SECCOMP_UNCONFINED;
     } else if (c->seccomp[0] != '\0' && strcmp(c->seccomp, "default") != 0) {

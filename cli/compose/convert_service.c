@@ -27,6 +27,7 @@ static const struct member of_container[] = {
     {"stop_signal",                "StopSignal",                         MEMBER_UNLESS_ZERO},
     {"stop_grace_period",          "StopGracePeriod",                    MEMBER_DURATION},
     {"isolation",                  "Isolation",                          MEMBER_UNLESS_ZERO},
+    {"userns_mode",                "UsernsMode",                         MEMBER_UNLESS_ZERO},
     {"sysctls",                    "Sysctls",                            MEMBER_PAIRS},
     {"oom_score_adj",              "OomScoreAdj",                        MEMBER_UNLESS_ZERO},
     {"dns",                        "DNSConfig.Nameservers",              MEMBER_UNLESS_ZERO},

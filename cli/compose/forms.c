@@ -252,6 +252,17 @@ static int add_env_file(struct reading *r, const char *name, json_t *environment
     return 0;
 }
 
+/* Docker deploys a file whatever this key says, so another engine's value is no error. */
+static void check_userns_mode(struct reading *r, json_t *service)
+{
+    const char *mode = spec_text(service, "userns_mode");
+    if (mode[0] == '\0' || strcmp(mode, "auto") == 0 || strcmp(mode, "host") == 0 ||
+        strcmp(mode, "private") == 0)
+        return;
+    reading_note(r, "userns_mode \"%s\" is ignored: it is not one of auto, host and private", mode);
+    spec_remove(service, "userns_mode");
+}
+
 int forms_finish_service(struct reading *r, json_t *service, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *environment = json_object();
@@ -260,6 +271,7 @@ int forms_finish_service(struct reading *r, json_t *service, struct err *e)
     json_t *value;
     if (r->compose->keep_variables)
         return 0;
+    check_userns_mode(r, service);
     json_array_foreach(json_get(service, "env_file"), i, value)
         if (add_env_file(r, json_string_value(value), environment, e) < 0)
             return ERR_INVALID;

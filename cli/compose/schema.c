@@ -80,7 +80,7 @@ static const struct key service[] = {
     KEY("init", BOOL), KEY("read_only", BOOL), KEY("stdin_open", BOOL), KEY("tty", BOOL),
     KEY("environment", PAIRS), KEY("env_file", TEXTS), KEY("labels", PAIRS), KEY("sysctls", PAIRS),
     KEY("cap_add", TEXTS), KEY("cap_drop", TEXTS), KEY("dns", TEXTS), KEY("dns_search", TEXTS),
-    KEY("extra_hosts", HOSTS), KEY("oom_score_adj", INTEGER),
+    KEY("extra_hosts", HOSTS), KEY("oom_score_adj", INTEGER), KEY("userns_mode", TEXT),
     OBJECT("deploy", deploy), OBJECT("healthcheck", healthcheck), OBJECT("logging", logging),
     OBJECT("credential_spec", credential_spec),
     WITH("command",    COMMAND, .short_form = forms_words),
@@ -108,7 +108,7 @@ static const struct key service[] = {
     IGNORED("pull_policy", "see --resolve-image"),
     IGNORED("platform", "the image says where it can run"),
     NO_SERVICE_HAS("cgroupns_mode"), NO_SERVICE_HAS("cgroup_parent"), NO_SERVICE_HAS("devices"),
-    NO_SERVICE_HAS("domainname"), NO_SERVICE_HAS("ipc"), NO_SERVICE_HAS("pid"), NO_SERVICE_HAS("userns_mode"),
+    NO_SERVICE_HAS("domainname"), NO_SERVICE_HAS("ipc"), NO_SERVICE_HAS("pid"),
     AN_ADDRESS("mac_address"),
 
     REFUSED("extends", "use an anchor and <<, or a second -c"),

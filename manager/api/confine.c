@@ -10,6 +10,7 @@
 #include "manager/store/versions.h"
 #include "proto/message.h"
 #include "proto/mount.h"
+#include "proto/userns.h"
 
 /* What a container has anyway: who drops ALL adds some of these again. */
 static bool is_ordinary(const char *capability)
@@ -53,22 +54,41 @@ static const char *way_to_host(const TaskSpec *t)
     return c->oom_score_adj < 0 ? "a negative oom score adjustment" : NULL;
 }
 
-int confine_check(const ServiceSpec *spec, struct err *e)
+static int refuse(const ServiceSpec *spec, const char *way, struct err *e)
 {
-    const char *way = way_to_host(spec->task);
-    if (way == NULL)
-        return 0;
     return err_set(e, ERR_DENIED,
                    "service %s has %s: the role deploy may not make, change or remove a service "
                    "that reaches into its hosts; ask an admin",
                    spec->name, way);
 }
 
-int confine_check_service(const Service *o, struct err *e)
+int confine_check(const ServiceSpec *spec, struct err *e)
 {
+    const char *way = way_to_host(spec->task);
+    return way != NULL ? refuse(spec, way, e) : 0;
+}
+
+/* Not for a node's kernel or daemon: there every container has the host's ids. */
+static bool has_host_ids_by_spec(const struct task *t)
+{
+    const char *reason = userns_status_reason(t->message);
+    return reason != NULL &&
+           (strncmp(reason, USERNS_REASON_VOLUME, strlen(USERNS_REASON_VOLUME)) == 0 ||
+            strncmp(reason, USERNS_REASON_SYSCTL, strlen(USERNS_REASON_SYSCTL)) == 0);
+}
+
+int confine_check_service(const struct store *s, const struct service *svc, struct err *e)
+{
+    const Service *o = svc->o;
     const ServiceSpec *proven = rollout_is_open(o) ? rollout_proven_spec(o) : NULL;
     int rv = confine_check(o->spec, e);
-    return rv == 0 && proven != NULL ? confine_check(proven, e) : rv;
+    if (rv == 0 && proven != NULL)
+        rv = confine_check(proven, e);
+    for (const struct task *t = store_service_tasks(s, svc); rv == 0 && t != NULL;
+         t = store_next_of_service(s, t))
+        if ((t->desired <= TASK_STATE__COMPLETE || t->spec == svc->spec) && has_host_ids_by_spec(t))
+            rv = refuse(o->spec, "tasks with the host's user ids", e);
+    return rv;
 }
 
 int confine_check_file(const struct store *s, Resource__Kind kind, const char *name, struct err *e)
@@ -79,7 +99,7 @@ int confine_check_file(const struct store *s, Resource__Kind kind, const char *n
         const ServiceSpec *proven = rollout_is_open(o) ? rollout_proven_spec(o) : NULL;
         bool has_it = versions_is_followed(s, o->spec->task, kind, name) ||
                       (proven != NULL && versions_is_followed(s, proven->task, kind, name));
-        if (has_it && !service_is_deleted(svc) && confine_check_service(o, e) < 0)
+        if (has_it && !service_is_deleted(svc) && confine_check_service(s, svc, e) < 0)
             return err_wrap(e, "%s %s is in use",
                             kind == RESOURCE__KIND__SECRET ? "secret" : "config", name);
     }

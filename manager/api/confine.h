@@ -6,14 +6,16 @@
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 
+struct service;
 struct store;
 
 /* ERR_DENIED, and by what, if tasks of this spec reach into their host. A field of ContainerSpec
  * that opens a way there must be named in confine.c. */
 int confine_check(const ServiceSpec *spec, struct err *e);
 /* The same of a service as it is: while its update is open the proven spec runs too, is scaled, and
- * may come back. */
-int confine_check_service(const Service *o, struct err *e);
+ * may come back. Also if a node has given its tasks the host's user ids for a volume or a sysctl.
+ */
+int confine_check_service(const struct store *s, const struct service *svc, struct err *e);
 /* The same of every service that has a version of the secret or config `name`, or may go back to
  * one: an admin's next deploy looks the name up, and hands whatever has it then to a container that
  * is root on its host. */

@@ -18,6 +18,7 @@
 #include "manager/store/versions.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
+#include "proto/userns.h"
 
 const char *encode_word(const char *const words[], size_t n, unsigned value)
 {
@@ -192,6 +193,8 @@ static void encode_task_status(struct json_writer *w, const struct task *t, cons
     jw_key_string(w, "State", task_state_name(task_state(t)));
     jw_opt_string(w, "Message", t->message);
     jw_opt_string(w, "Err", t->error[0] == '\0' && trouble != NULL ? trouble : t->error);
+    if (userns_status_reason(t->message) != NULL)
+        jw_key_string(w, "UsernsReason", userns_status_reason(t->message));
     if (renewal_is_pending(t))
         jw_key_bool(w, "Renewing", true);
     if (t->container_id[0] != '\0') {

@@ -7,6 +7,7 @@
  *     {"ID", "Name", "Mode", "Wanted", "Running",
  *      "Task": {"ID", "Slot", "NodeID", "State", "Since", "Why"}, "WhyHere",    if one was named
  *      "Waiting": [as "Task"],                                    the first WAITING_SHOWN
+ *      "HostUserIDs": [{"Reason", "Tasks"}],                      the first REASONS_SHOWN
  *      "NodesInAll", "Takers", "Refused": [{"Filter", "Nodes"}],
  *      "Nodes": [{"ID", "Hostname", "Tasks", "AllTasks", "FreeNanoCPUs", "FreeMemoryBytes",
  *                 "Refusals": [{"Filter", "Figures"}],
@@ -24,9 +25,11 @@
 #include "manager/store/job.h"
 #include "manager/store/shared.h"
 #include "proto/task_state.h"
+#include "proto/userns.h"
 
 /* Of a backlog of thousands the first ones tell enough. */
 #define WAITING_SHOWN 50
+#define REASONS_SHOWN 16
 
 struct answer {
     struct json_writer w;
@@ -149,6 +152,36 @@ static void add_all_waiting(struct json_writer *w, const struct store *s, const 
     jw_end(w, ']');
 }
 
+/* Counts the wanted tasks, or the one that was asked for, by why they have the host's user ids. */
+static void add_host_ids(struct json_writer *w, const struct store *s,
+                         const struct explain_question *asked)
+{
+    struct {
+        const char *reason;
+        uint32_t tasks;
+    } counts[REASONS_SHOWN] = {0};
+    for (const struct task *t = store_service_tasks(s, asked->svc); t != NULL;
+         t = store_next_of_service(s, t)) {
+        const char *reason = userns_status_reason(t->message);
+        bool is_meant = asked->task != NULL ? t == asked->task : t->desired <= TASK_STATE__COMPLETE;
+        for (size_t i = 0; reason != NULL && is_meant && i < REASONS_SHOWN; i++) {
+            if (counts[i].reason == NULL || strcmp(counts[i].reason, reason) == 0) {
+                counts[i].reason = reason;
+                counts[i].tasks++;
+                break;
+            }
+        }
+    }
+    jw_key_array(w, "HostUserIDs");
+    for (size_t i = 0; i < REASONS_SHOWN && counts[i].reason != NULL; i++) {
+        jw_begin(w, '{');
+        jw_key_string(w, "Reason", counts[i].reason);
+        jw_key_uint(w, "Tasks", counts[i].tasks);
+        jw_end(w, '}');
+    }
+    jw_end(w, ']');
+}
+
 /* Notes the first network that has no address for one more task. */
 static void find_full_network(const struct api *api, const TaskSpec *t, struct answer *a)
 {
@@ -252,6 +285,7 @@ void services_explain(struct request *q)
         find_full_network(api, (asked.task != NULL ? asked.task->spec : asked.svc->spec)->spec, &a);
     jw_begin(&a.w, '{');
     add_service(&a, asked.svc);
+    add_host_ids(&a.w, api->store, &asked);
     if (asked.task != NULL) {
         jw_key(&a.w, "Task");
         add_task(&a.w, asked.task);

@@ -9,6 +9,7 @@
 #include "common/units.h"
 #include "manager/api/ports.h"
 #include "manager/api/spec.h"
+#include "manager/api/userns_spec.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
 #include "manager/store/withdrawn.h"
@@ -218,6 +219,7 @@ static const struct label {
     {"swarm.update.gate",     false, read_gate},
     {"swarm.update.steps",    false, read_steps},
     {"swarm.update.strategy", false, read_strategy},
+    {USERNS_LABEL,            true,  userns_spec_read_label},
 };
 /* clang-format on */
 
@@ -244,7 +246,7 @@ int labels_read(ServiceSpec *o, struct err *e)
     for (size_t i = 0; i < o->n_labels; i++)
         if (read_label(o->labels[i], o, e) < 0)
             return err_wrap(e, "label %s", o->labels[i]->key);
-    return 0;
+    return userns_spec_read_container_label(o, e);
 }
 
 /* The key that `key` is probably a misspelling of, for the caller to free; or NULL. */

@@ -19,6 +19,7 @@
 #include "manager/api/spec.h"
 #include "manager/api/subject.h"
 #include "manager/api/task_defaults.h"
+#include "manager/api/userns_spec.h"
 #include "manager/api/warnings.h"
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
@@ -193,21 +194,27 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
     spec_trim(j, q->minor);
     if (old == NULL)
         name_new_service(q, j);
+    else if (request_param(q, "turn") == NULL) /* our stack deploy sends all that the file says */
+        userns_spec_keep_mode(old->o->spec, j);
     if (attachments_resolve(s, j, &e) < 0 || spec_read(j, &spec, &e) < 0 ||
         attachments_complete(s, spec, &e) < 0 || check_spec(s, spec, &e) < 0) {
         object_free(spec);
         refuse_spec(q, &e);
         return NULL;
     }
+    spec->task->container->by_deploy_role =
+        old != NULL && old->o->spec->task->container->by_deploy_role;
     task_defaults_apply(store_cluster(s), old != NULL ? old->o->spec->task : NULL, spec->task);
+    userns_spec_mark_role(old, q->role == ROLE_ADMIN, spec->task);
     return spec;
 }
 
 bool services_check_role(struct request *q, ServiceSpec *spec, const struct service *old)
 {
     struct err e = {0};
-    if (q->role == ROLE_ADMIN || ((spec == NULL || confine_check(spec, &e) == 0) &&
-                                  (old == NULL || confine_check_service(old->o, &e) == 0)))
+    if (q->role == ROLE_ADMIN ||
+        ((spec == NULL || confine_check(spec, &e) == 0) &&
+         (old == NULL || confine_check_service(q->api->store, old, &e) == 0)))
         return true;
     if (old != NULL)
         subject_set(q, old->o->spec->name, old->o->id);
@@ -405,6 +412,8 @@ void services_update(struct request *q)
     }
     if (!services_check_role(q, spec, svc) || !check_ports(q, spec, svc))
         return;
+    if (is_rollback && q->role != ROLE_ADMIN && !goes_back_to_proven(svc->o))
+        userns_spec_mark_role(svc, false, spec->task);
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, version);
     change_require_spec(c, svc->id, spec);

@@ -244,6 +244,8 @@ static int read_spec(const struct plan *p, json_t *j, const struct service *old,
         resolve_networks(p, json_get(j, "Networks"), &all_there, e) < 0 ||
         spec_read(j, ret, e) < 0 || (all_there && attachments_complete(p->store, *ret, e) < 0))
         return e->code;
+    if (old != NULL) /* no difference by itself: userns_spec_mark_role() */
+        (*ret)->task->container->by_deploy_role = old->o->spec->task->container->by_deploy_role;
     return 0;
 }
 

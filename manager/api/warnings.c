@@ -9,6 +9,7 @@
 #include "manager/api/labels.h"
 #include "manager/api/ports.h"
 #include "manager/api/request.h"
+#include "manager/api/userns_spec.h"
 #include "proto/mount.h"
 
 struct warnings {
@@ -106,6 +107,7 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
             add(&all, labels_warning(spec->labels[i]->key));
         add_pending(&all, q->api->store, spec->task);
         add_without_effect(&all, spec);
+        add(&all, userns_spec_warning(spec));
     }
     if (all.n > 0)
         jw_key_strings(w, "Warnings", all.lines, all.n);
