@@ -39,6 +39,10 @@ class Lab:
         """The same, left running: for what is talked to meanwhile. The caller waits for it."""
         return subprocess.Popen([LAB, *map(str, args)], env=self._env, text=True, **kwargs)
 
+    def use_programs(self, folder):
+        """Daemons that start from now on, and the command line, are those in `folder`."""
+        self._env["LAB_BIN"] = folder
+
     def up(self, count, *options):
         self.run("up", count, *options)
 

@@ -1,0 +1,92 @@
+"""A swarm that the released programs (RELEASE_BIN) run is upgraded host by host. At every step its tasks run on,
+and old and new hosts work together."""
+import os
+
+import pytest
+
+from lib.lab import Lab, take_down_orphans
+from lib.networks import what_differs
+from lib.programs import BUILT
+from lib.standalone import Docker
+from lib.wait import wait_until
+
+HOSTS = ("h1", "h2", "h3")
+SERVE = "echo began; cat /etc/hostname >/www/index.html; exec httpd -f -p 80 -h /www"
+
+
+@pytest.fixture
+def lab():
+    take_down_orphans()
+    made = Lab(LAB_BIN=os.environ["RELEASE_BIN"])
+    yield made
+    print(made.log_tails())  # shown beside a failure
+    made.down()
+
+
+def import_image(lab, host):
+    archive = f"{lab.dir}/image.tar"
+    lab.exec(host, "sh", "-ec", f"""
+        mkdir -p /run/image/bin /run/image/www && cd /run/image && cp /bin/busybox bin/ && ./bin/busybox --install bin
+        cp -L --parents /usr/bin/curl $(ldd /usr/bin/curl | grep -o '/[^ ]*') . && tar -cf {archive} .""")
+    docker = Docker(lab, host, "box:1")
+    docker("import", archive, docker.image)
+    return docker
+
+
+def task_on(docker, service):
+    return docker("ps", "-q", "--filter", f"label=com.docker.swarm.service.name={service}")
+
+
+def no_new_privileges(docker, container):
+    return docker("exec", container, "grep", "NoNewPrivs", "/proc/1/status").split()[1] == "1"
+
+
+def check_steady_task(docker, container):
+    assert task_on(docker, "steady") == container
+    last_check = docker.state(container)["Health"]["Log"][-1]["End"]
+    wait_until(lambda: docker.state(container)["Health"]["Log"][-1]["End"] != last_check, 15, "another health check")
+    assert docker.state(container)["Health"]["FailingStreak"] == 0
+    assert docker("logs", container) == "began"
+    assert docker("exec", container, "cat", "/data/kept") == "kept"
+    wait_until(lambda: docker.attempt("exec", container, "curl", "-sfm", 2, "--unix-socket", "/api.sock",
+                                      "http://docker/_ping").stdout == b"OK", 10, "the mounted socket answers")
+
+
+def check_update(lab, dockers, steady, version):
+    lab.swarm("h1", "service", "update", "--no-resolve-image", "--env-add", f"VERSION={version}", "rolled")
+    names = {task_on(docker, "rolled") for docker in dockers.values()}
+    for host, docker in dockers.items():
+        assert docker.fetch(steady[host], "rolled") in names
+        assert docker.fetch(steady[host], "tasks.rolled") in names
+        assert lab.exec("h1", "curl", "-sfm", 5, f"http://{lab.ip(host)}:8080/").stdout.strip() in names
+    assert what_differs(lab) == []
+
+
+def test_a_worker_then_the_manager_then_the_other_worker(lab):
+    lab.up(len(HOSTS))
+    lab.form_cluster(HOSTS[:1], HOSTS[1:])
+    dockers = {host: import_image(lab, host) for host in HOSTS}
+    lab.swarm("h1", "network", "create", "net")
+    create = ("service", "create", "--no-resolve-image", "--init", "--network", "net", "--name")
+    lab.swarm("h1", *create, "steady", "--mode", "global", "--health-cmd", "true", "--health-interval", "500ms",
+              "--mount", "src=data,dst=/data", "--mount", "type=bind,src=/run/swarm/swarm.sock,dst=/api.sock,ro",
+              "box:1", "sh", "-c", "echo kept >/data/kept; " + SERVE)
+    lab.swarm("h1", *create, "rolled", "--mode", "global", "--publish", "8080:80", "--update-monitor", "1ms",
+              "box:1", "sh", "-c", SERVE)
+    lab.swarm("h1", *create, "idle", "--replicas", 0, "--constraint", "node.hostname==h1", "box:1", "sleep", 999)
+    steady = {host: task_on(docker, "steady") for host, docker in dockers.items()}
+
+    for version, host in enumerate(("h2", "h1", "h3")):
+        lab.use_programs(BUILT)
+        lab.daemon(host, "restart")
+        wait_until(lambda: lab.swarm("h1", "node", "ls", check=False).stdout.count("Ready") == len(HOSTS), 30,
+                   "all nodes are ready")
+        check_update(lab, dockers, steady, version)
+        for each, docker in dockers.items():
+            check_steady_task(docker, steady[each])
+
+    manager = dockers["h1"]
+    lab.swarm("h1", "service", "scale", "idle=1")
+    assert no_new_privileges(manager, task_on(manager, "idle"))
+    lab.swarm("h1", "service", "update", "--no-resolve-image", "--update-monitor", "1ms", "--env-add", "A=1", "idle")
+    assert not no_new_privileges(manager, task_on(manager, "idle"))
