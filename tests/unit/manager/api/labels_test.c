@@ -72,6 +72,8 @@ START_TEST(what_would_do_nothing_or_something_else_is_refused_by_name)
         then_refused(labels, "", "label swarm.update.steps: ");
     }
     then_refused("\"swarm.update.deadline\":\"0s\"", "", "out of range");
+    then_refused("\"swarm.endpoint.hold\":\"-1s\"", "", "out of range");
+    then_refused("\"swarm.endpoint.hold\":\"60\"", "", "label swarm.endpoint.hold: ");
     then_refused("\"swarm.update.strategy\":\"big-bang\"", "", "none of rolling");
     then_refused("\"swarm.update.steps\":\"10%\"", "", "it needs swarm.update.strategy");
     then_refused(CANARY, "\"Mode\":{\"GlobalJob\":{}},", "nothing for a job");
