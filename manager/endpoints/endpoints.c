@@ -70,6 +70,12 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
     endpoints_mark(e, ev->kind, ev->id);
 }
 
+static void on_withdrawn(struct store_watcher *w, struct id service)
+{
+    endpoints_mark(CONTAINER_OF(w, struct endpoints, watcher), OBJECT_KIND__OBJECT_SERVICE,
+                   service);
+}
+
 void endpoints_mark(struct endpoints *e, ObjectKind kind, struct id id)
 {
     if (e->n_marks == e->cap_marks) {
@@ -225,6 +231,7 @@ struct endpoints *endpoints_new(struct loop *loop, struct store *store,
     readers_init(e);
     drains_init(e);
     e->watcher.on_event = on_store_event;
+    e->watcher.on_withdrawn = on_withdrawn;
     store_watch(store, &e->watcher);
     e->is_refreshing = true;
     mark_all(e);

@@ -14,6 +14,7 @@
 #include "manager/store/change.h"
 #include "manager/store/job.h"
 #include "manager/store/rollout.h"
+#include "manager/store/withdrawn.h"
 #include "proto/task_state.h"
 
 /* A new leader tells agents that ended tasks are gone if that was so short a while ago: they may
@@ -76,6 +77,18 @@ static uint32_t vip_on(const Service *o, struct id network)
     return 0;
 }
 
+/* The array is the caller's to free. */
+static uint32_t *withdrawn_on(const Service *o, struct id network, size_t *ret_n)
+{
+    uint32_t *addresses = xcalloc(o->n_withdrawn + 1, sizeof(*addresses));
+    size_t n = 0;
+    for (size_t i = 0; i < o->n_withdrawn; i++)
+        if (id_equal(field_id(o->withdrawn[i]->network_id), network))
+            addresses[n++] = o->withdrawn[i]->address;
+    *ret_n = n;
+    return addresses;
+}
+
 static struct row *put_service(struct endpoints *e, struct net_table *t, const struct service *svc)
 {
     ServiceRow r = SERVICE_ROW__INIT;
@@ -100,6 +113,8 @@ static struct row *put_service(struct endpoints *e, struct net_table *t, const s
     r.stack = (char *)hostnames_stack(svc);
     r.peer_group = hostnames_peer_group(svc);
     r.vip = vip_on(svc->o, t->network);
+    CLEANUP(freep) uint32_t *withdrawn = withdrawn_on(svc->o, t->network, &r.n_withdrawn);
+    r.withdrawn = withdrawn;
     if (t == e->ingress)
         r.ports = ports = published_ports(svc->o, &r.n_ports);
     int share = rollout_traffic_percent(svc->o);
@@ -210,6 +225,8 @@ static void put_task(struct endpoints *e, struct net_table *t, const struct task
     r.address = address;
     r.host = bytes_of_ip(&h->ip);
     r.serving = runs && !h->is_down;
+    r.withdrawn = task_state(task) == TASK_STATE__RUNNING && !r.serving && t != e->ingress &&
+                  withdrawn_hold_ns(store_task_service(e->store, task)) > 0;
     r.starting = task_state(task) == TASK_STATE__STARTING &&
                  task_desired(task) < TASK_STATE__SHUTDOWN && !h->is_down;
     r.hostnames = hostnames->list;

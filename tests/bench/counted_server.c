@@ -32,7 +32,7 @@
 enum { SIGNALS, LISTENER, FIRST_CONN };
 
 struct conn {
-    char request[256];
+    char request[1024];
     size_t len;
     int64_t due_ms; /* of the answer; 0: the request is not whole yet */
 };

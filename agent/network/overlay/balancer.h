@@ -44,7 +44,8 @@ struct balancer_service {
     struct ip vip4, vip6;    /* vip6 may be none */
     const struct ip *tasks4; /* those that serve; as many as tasks6, unless vip6 is none */
     const struct ip *tasks6;
-    size_t n_tasks; /* 0: connections are refused */
+    size_t n_tasks; /* 0: connections are refused ... */
+    bool waits; /* ... or their first packets dropped. To change this, unset the service first. */
 };
 
 /* Sets services, in one transaction: those named before are replaced, new ones added, and where

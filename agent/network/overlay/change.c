@@ -49,6 +49,7 @@ static void free_change(struct change_job *j)
         free(j->change.services[i].ports);
         free(j->change.services[i].here);
     }
+    forwards_done(&j->change.forwards);
     free(j->change.services);
     free(j->change.tasks);
     free(j);
@@ -177,27 +178,17 @@ static void add_ports(struct fabric_service *now, const ServiceRow *row)
     }
 }
 
-/* This host speaks to others by one version of IP: see wire.c. */
-static bool is_reached(const struct known_network *n, const struct row_task *t)
-{
-    return ip_is_none(t->host) || t->host.family == n->overlay->local.family;
-}
-
 static void add_service(struct change_job *j, const struct known_network *n, uint32_t vip,
                         const struct row_service *s)
 {
     struct fabric_service *now = &j->change.services[j->change.n_services++];
-    struct numbers sharers = {0}, others = {0}, tasks = {0}, here = {0};
+    struct numbers tasks = {0}, here = {0};
     if (s != NULL)
-        LIST_FOR_EACH(t, &s->tasks, struct row_task, link) {
-            if (t->serving && is_reached(n, t))
-                numbers_push(rows_is_sharer(t) ? &sharers : &others, t->address);
-            if (n->table->head.network->ingress && id_equal(t->node_id, n->overlay->node))
+        share_service_turns(s, n->overlay->local.family, &tasks);
+    if (s != NULL && n->table->head.network->ingress)
+        LIST_FOR_EACH(t, &s->tasks, struct row_task, link)
+            if (id_equal(t->node_id, n->overlay->node))
                 numbers_push(&here, t->address);
-        }
-    share_turns(&sharers, s != NULL ? s->row->share_percent : 0, &others, &tasks);
-    numbers_done(&sharers);
-    numbers_done(&others);
     *now = (struct fabric_service){.vip = vip,
                                    .exists = s != NULL,
                                    .tasks = tasks.v,
@@ -242,6 +233,12 @@ static void add_all(struct change_job *j, const struct known_network *n)
         add_service(j, n, s->row->vip, s);
 }
 
+static void add_forwards(struct change_job *j, const struct known_network *n)
+{
+    forwards_of_rows(&j->change.forwards, &n->table->rows, n->overlay->node,
+                     n->overlay->local.family);
+}
+
 static void add_head(struct change_job *j, const struct known_network *n)
 {
     j->change.network = message_copy(&n->table->head.network->base);
@@ -276,6 +273,7 @@ void change_flush(struct known_network *n)
             add_all(j, n);
         else
             add_changed(j, n, c);
+        add_forwards(j, n);
         if (c->has_new_head || c->is_all)
             add_head(j, n);
     }
@@ -391,6 +389,7 @@ void overlay_verify(struct overlay *o, const NetworkVerify *q)
         j->all->change.is_large = n->is_large;
         j->all->change.only_adds = false; /* who asks has told all */
         add_all(j->all, n);
+        add_forwards(j->all, n);
         add_head(j->all, n);
     }
     overlay_submit(o, &j->job, "verifying a network");

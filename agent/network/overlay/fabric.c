@@ -175,10 +175,11 @@ static int lead(struct balancer *b, const struct leads *l, const struct wire_new
                 struct err *e)
 {
     int rv = news->n_back > 0 ? balancer_welcome(b, news->back, news->n_back, e) : 0;
+    if (rv == 0 &&
+        l->n_unset > 0) /* first: a VIP and a forward may follow each other at an address */
+        rv = balancer_unset(b, l->unset, l->n_unset, e);
     if (rv == 0 && l->n_set > 0)
         rv = balancer_set(b, l->set, l->n_set, e);
-    if (rv == 0 && l->n_unset > 0)
-        rv = balancer_unset(b, l->unset, l->n_unset, e);
     if (rv == 0 && news->n_gone > 0) /* last: who connects again is led elsewhere */
         rv = balancer_reset(b, news->gone, news->n_gone, e);
     return rv;
@@ -190,14 +191,17 @@ static void lead_all(struct wire *w, const struct fabric_change *c, const struct
     struct leads all = {0};
     if (w->network->ingress) /* where tasks are nothing to each other */
         return;
-    if (!w->is_large)
+    bool is_same_for_all = !w->is_large && news->forwards.n == 0;
+    if (is_same_for_all)
         leads_of_change(&all, w, c, NULL);
     LIST_FOR_EACH(seat, &w->seats, struct seat, link) {
         struct err e = {0};
         struct leads known = {0};
-        if (w->is_large)
-            leads_of_change(&known, w, c, &seat->told);
-        int rv = lead(seat->guest->balancer, w->is_large ? &known : &all, news, &e);
+        if (!is_same_for_all)
+            leads_of_change(&known, w, c, w->is_large ? &seat->told : NULL);
+        for (size_t i = 0; i < news->forwards.n; i++)
+            leads_add_forward(&known, seat, news->forwards.v[i]);
+        int rv = lead(seat->guest->balancer, is_same_for_all ? &all : &known, news, &e);
         if (rv < 0)
             err_wrap(&e, "container %.12s", seat->guest->id);
         note(failure, rv, &e);

@@ -13,6 +13,7 @@
 #define AGENT_NETWORK_OVERLAY_FABRIC_H
 
 #include "agent/network/overlay/device.h"
+#include "agent/network/overlay/forwards.h"
 #include "agent/network/overlay/ingress.h"
 #include "agent/network/overlay/overlay.h"
 #include "common/id.h"
@@ -69,6 +70,7 @@ struct fabric_change {
     size_t n_tasks;
     struct fabric_service *services;
     size_t n_services;
+    struct forwards forwards; /* always all of them */
 };
 
 /* Nothing happens to a network that is not here and does not come with this. */

@@ -131,6 +131,7 @@ static void free_task(void *p)
 static void drop_task(struct rows *r, struct row_task *t)
 {
     list_remove(&t->link);
+    t->service->n_withdrawn_tasks -= t->withdrawn;
     hostname_index_remove(&r->task_hostnames, STEAL(t->hostnames));
     drop_if_empty(r, t->service);
     if (rows_task_at(r, t->address) == t)
@@ -162,12 +163,14 @@ void rows_set_task(struct rows *r, const TaskRow *m)
     t->address = m->address;
     t->host = host_of(&m->host);
     t->serving = m->serving;
+    t->withdrawn = m->withdrawn && !m->serving;
     t->starting = m->starting;
     t->hostnames = hostname_index_add(&r->task_hostnames, t, m->hostnames, m->n_hostnames);
     t->esp = m->esp;
     t->hash = endpoints_hash(&m->base);
     pack(t, m);
     t->service = need_service(r, service);
+    t->service->n_withdrawn_tasks += t->withdrawn;
     list_add_tail(&t->service->tasks, &t->link); /* first, that the service outlives the old row */
     struct row_task *old = rows_task(r, t->id);
     if (old != NULL)

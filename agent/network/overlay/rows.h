@@ -22,6 +22,7 @@ struct row_service {
     ServiceRow *row; /* NULL: only tasks of it are known */
     uint64_t hash;
     struct list tasks; /* struct row_task */
+    size_t n_withdrawn_tasks;
     struct hostname_entry *hostnames;
 };
 
@@ -34,7 +35,7 @@ struct row_task {
     struct ip host; /* none: not known */
     uint64_t esp;
     struct hostname_entry *hostnames;
-    bool serving, starting;
+    bool serving, starting, withdrawn;
     /* A packed Endpoints with this row alone, as it came: with what a later version says in it. Of
      * messages that follow each other protobuf makes one, so a table is written quickly. */
     uint32_t n_packed;

@@ -3,6 +3,8 @@
 
 #include <stdbool.h>
 
+#include "agent/network/overlay/rows.h"
+
 static void push_all(struct numbers *to, const struct numbers *from)
 {
     for (size_t i = 0; i < from->n; i++)
@@ -42,4 +44,15 @@ void share_turns(const struct numbers *sharers, unsigned percent, const struct n
         else
             numbers_push(turns, others->v[(i - theirs) % others->n]);
     }
+}
+
+void share_service_turns(const struct row_service *s, int family, struct numbers *turns)
+{
+    struct numbers sharers = {0}, others = {0};
+    LIST_FOR_EACH(t, &s->tasks, struct row_task, link)
+        if (t->serving && (ip_is_none(t->host) || t->host.family == family))
+            numbers_push(rows_is_sharer(t) ? &sharers : &others, t->address);
+    share_turns(&sharers, s->row->share_percent, &others, turns);
+    numbers_done(&sharers);
+    numbers_done(&others);
 }

@@ -6,6 +6,8 @@
 
 #include "agent/network/overlay/numbers.h"
 
+struct row_service;
+
 /* The list is in the kernel once for each container on the host. */
 #define SHARE_TURNS_MAX 2000
 
@@ -14,5 +16,8 @@
  * SHARE_TURNS_MAX allows, which only a service with more tasks than that exceeds. */
 void share_turns(const struct numbers *sharers, unsigned percent, const struct numbers *others,
                  struct numbers *turns);
+
+/* The same for the tasks of a service that serve, on hosts that IP version `family` reaches. */
+void share_service_turns(const struct row_service *s, int family, struct numbers *turns);
 
 #endif

@@ -92,6 +92,11 @@ static int check_service(const ServiceRow *s, uint32_t count, struct err *e)
     for (size_t i = 0; i < s->n_aliases; i++)
         if (!is_name(s->aliases[i]))
             return err_set(e, ERR_CORRUPT, "service %s: an alias that is no name", s->name);
+    for (size_t i = 0; i < s->n_withdrawn; i++)
+        if (s->withdrawn[i] == 0 || s->withdrawn[i] >= count)
+            return err_set(e, ERR_CORRUPT,
+                           "service %s: withdrawn address number %u is outside the network",
+                           s->name, s->withdrawn[i]);
     return s->vip < count ? 0
                           : err_set(e, ERR_CORRUPT,
                                     "service %s: address number %u is none of the "

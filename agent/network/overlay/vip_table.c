@@ -295,7 +295,10 @@ static void put_chain(struct nft_tx *tx, const struct balancer_service *s, bool 
     struct nftnl_rule *r = rule_new(VIP_TABLE, c.name);
     if (s->n_tasks > 0)
         rule_number_in_turn(r, (uint32_t)s->n_tasks);
-    rule_goto(r, s->n_tasks > 0 ? TASK : VIP_REFUSE);
+    if (s->n_tasks == 0 && s->waits)
+        rule_drop(r);
+    else
+        rule_goto(r, s->n_tasks > 0 ? TASK : VIP_REFUSE);
     nft_tx_rule(tx, r);
 }
 

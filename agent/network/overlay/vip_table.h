@@ -19,6 +19,7 @@
  *     }
  *     chain vip_10.0.1.2 { meta priority set numgen inc mod 2 goto task }
  *     chain vip_10.0.1.3 { goto refuse }
+ *     chain vip_10.0.1.7 { drop }                               one whose connections wait
  *     chain task {
  *         dnat ip to ip daddr . meta priority map @tasks4
  *         dnat ip6 to ip6 daddr . meta priority map @tasks6

@@ -38,6 +38,7 @@ void wire_free(struct wire *w)
 {
     map_done(&w->hosts, free);
     map_done(&w->services, free_service);
+    forwards_done(&w->forwards);
     numbers_done(&w->nodes);
     numbers_done(&w->gone[0]);
     numbers_done(&w->gone[1]);
@@ -53,6 +54,7 @@ void wire_news_done(struct wire_news *n)
     free(n->del);
     free(n->gone);
     free(n->back);
+    numbers_done(&n->forwards);
     *n = (struct wire_news){0};
 }
 
@@ -227,6 +229,39 @@ static void take_service(struct wire *w, const struct fabric_service *s)
     free_service(map_set(&w->services, &s->vip, sizeof(s->vip), copy));
 }
 
+/* The addresses that are in use, or whose user the change has just removed. */
+static void list_accounted_for(const struct wire *w, const struct fabric_change *c,
+                               struct numbers *ret)
+{
+    for (size_t i = 0; i < c->n_tasks; i++)
+        numbers_push(ret, c->tasks[i].address);
+    LIST_FOR_EACH(seat, &w->seats, struct seat, link)
+        numbers_push(ret, seat->member.number);
+    numbers_sort(ret);
+}
+
+/* An address whose forward ends is refused like that of any task that is gone. */
+static void take_forwards(struct wire *w, const struct fabric_change *c, struct wire_news *news)
+{
+    CLEANUP(numbers_done) struct numbers accounted_for = {0};
+    forwards_compare(&w->forwards, &c->forwards, &news->forwards);
+    if (news->forwards.n == 0)
+        return;
+    forwards_done(&w->forwards);
+    forwards_copy(&w->forwards, &c->forwards);
+    list_accounted_for(w, c, &accounted_for);
+    for (size_t i = 0; i < news->forwards.n; i++) {
+        uint32_t number = news->forwards.v[i];
+        if (forwards_find(&w->forwards, number) != NULL || numbers_has(&accounted_for, number) ||
+            map_get(&w->hosts, &number, sizeof(number)) != NULL ||
+            map_get(&w->services, &number, sizeof(number)) != NULL)
+            continue;
+        (void)numbers_remove(&w->gone[0], number); /* the forward took the place of its refusal */
+        (void)numbers_remove(&w->gone[1], number);
+        bury(w, number, news);
+    }
+}
+
 /* From here on each container knows what it was told: so far, all of them. */
 static void become_large(struct wire *w)
 {
@@ -281,6 +316,7 @@ void wire_take(struct wire *w, const struct fabric_change *c, struct wire_news *
         take_task(w, &c->tasks[i], ret);
     for (size_t i = 0; i < c->n_services; i++)
         take_service(w, &c->services[i]);
+    take_forwards(w, c, ret);
 }
 
 void wire_complete(const struct wire *w, struct fabric_change *all)
@@ -312,13 +348,19 @@ void wire_complete(const struct wire *w, struct fabric_change *all)
     numbers_done(&vips);
 }
 
+static const struct forward *forward_for(const struct seat *s, uint32_t address)
+{
+    const struct forward *f = forwards_find(&s->wire->forwards, address);
+    return f != NULL && !numbers_has(&f->exempt, s->member.number) ? f : NULL;
+}
+
 bool seat_recall(struct seat *s, struct ip vip)
 {
     uint32_t number = network_address_number(s->wire->network, vip);
-    if (number == 0 || s->wire->network->ingress ||
-        map_get(&s->wire->services, &number, sizeof(number)) == NULL)
+    bool is_service = map_get(&s->wire->services, &number, sizeof(number)) != NULL;
+    if (number == 0 || s->wire->network->ingress || (!is_service && forward_for(s, number) == NULL))
         return false;
-    if (s->wire->is_large)
+    if (s->wire->is_large && is_service)
         (void)numbers_add(&s->told, number);
     if (s->wire->only_adds)
         (void)numbers_add(&s->kept, number);
@@ -362,10 +404,27 @@ void leads_add(struct leads *l, const struct wire *w, const struct fabric_servic
     l->set[l->n_set++] = b;
 }
 
+void leads_add_forward(struct leads *l, const struct seat *s, uint32_t address)
+{
+    const struct forward *f = forward_for(s, address);
+    struct fabric_service as_vip = {.vip = address, .exists = f != NULL};
+    if (f != NULL) {
+        as_vip.tasks = (uint32_t *)f->targets;
+        as_vip.n_tasks = f->n_targets;
+    }
+    leads_add(l, s->wire, &as_vip);
+    if (f != NULL)
+        l->set[l->n_set - 1].waits = true;
+}
+
+static bool is_kept(const struct seat *s, uint32_t address)
+{
+    return s->wire->only_adds && numbers_has(&s->kept, address);
+}
+
 static bool is_to_lead(const struct seat *s, uint32_t vip)
 {
-    return (!s->wire->is_large || numbers_has(&s->told, vip)) &&
-           (!s->wire->only_adds || !numbers_has(&s->kept, vip));
+    return (!s->wire->is_large || numbers_has(&s->told, vip)) && !is_kept(s, vip);
 }
 
 void leads_of(struct leads *l, const struct guest *g)
@@ -377,5 +436,10 @@ void leads_of(struct leads *l, const struct guest *g)
              !w->network->ingress && (s = map_next(&w->services, &it, NULL, NULL)) != NULL;)
             if (is_to_lead(&g->seats[i], s->vip))
                 leads_add(l, w, s);
+        for (size_t k = 0; k < w->forwards.n; k++) {
+            uint32_t address = w->forwards.v[k].address;
+            if (forward_for(&g->seats[i], address) != NULL && !is_kept(&g->seats[i], address))
+                leads_add_forward(l, &g->seats[i], address);
+        }
     }
 }

@@ -17,12 +17,13 @@ struct wire {
     struct device_home home; /* if it has one: see `spec` */
     struct device device;
     bool is_large;
-    struct map hosts;       /* struct place, by address number: tasks on other hosts, and these */
-    bool has_stranger;      /* among them is one that cannot be reached, which was told */
-    struct numbers nodes;   /* on the ingress network */
-    bool is_published;      /* publish.h ... */
-    bool is_inherited;      /* ... by the rules that an earlier swarmd has left */
-    struct map services;    /* struct fabric_service, by VIP number */
+    struct map hosts;     /* struct place, by address number: tasks on other hosts, and these */
+    bool has_stranger;    /* among them is one that cannot be reached, which was told */
+    struct numbers nodes; /* on the ingress network */
+    bool is_published;    /* publish.h ... */
+    bool is_inherited;    /* ... by the rules that an earlier swarmd has left */
+    struct map services;  /* struct fabric_service, by VIP number */
+    struct forwards forwards;
     struct numbers gone[2]; /* tasks' no more, their flows are reset; the younger half first */
     bool is_doubted;        /* a change of its rows has failed */
     bool only_adds;         /* fabric_change.only_adds */
@@ -57,8 +58,8 @@ struct seat {
     uint64_t open;       /* on the ingress network: the sum of the ports that clients reach */
 };
 
-/* True if the address is that of a service on the seat's network; the container knows it then. On
- * the ingress network containers know none. */
+/* True if the address is that of a service or a forward on the seat's network; the container knows
+ * it then. On the ingress network containers know none. */
 bool seat_recall(struct seat *s, struct ip vip);
 
 /* What has changed its meaning, as the kernel hears of it. */
@@ -67,6 +68,7 @@ struct wire_news {
     size_t n_set, n_del;
     struct ip *gone, *back; /* addresses that nobody has any more; that somebody has again */
     size_t n_gone, n_back;
+    struct numbers forwards; /* whose forward is new, gone or different */
 };
 void wire_news_done(struct wire_news *n);
 
@@ -100,6 +102,8 @@ struct leads {
 };
 void leads_done(struct leads *l);
 void leads_add(struct leads *l, const struct wire *w, const struct fabric_service *s);
+/* The forward from this address as it counts for the seat; if none does, its removal. */
+void leads_add_forward(struct leads *l, const struct seat *s, uint32_t address);
 /* All that a container is to be led to, on all its networks. */
 void leads_of(struct leads *l, const struct guest *g);
 

@@ -36,6 +36,33 @@ START_TEST(a_task_may_stop_when_every_agent_has_taken_it_out)
 }
 END_TEST
 
+START_TEST(a_withdrawn_address_moves_to_its_service_and_the_next_leader_knows_it)
+{
+    begin_with_tasks(2);
+    struct id web = the_service(g, "web")->id;
+    ck_assert(!task_row(1, net, task)->withdrawn);
+    given_desired(g, task, TASK_STATE__SHUTDOWN);
+    pass_ms(50);
+    ck_assert(task_row(1, net, task)->withdrawn);
+    given_report(g, task, TASK_STATE__SHUTDOWN);
+    pass_ms(50);
+    ck_assert_uint_eq(service_row(1, net, web)->n_withdrawn, 1);
+    leader_ends();
+    leader_begins();
+    attach(&agents[1]);
+    pass_ms(50);
+    ck_assert_uint_eq(service_row(1, net, web)->n_withdrawn, 1);
+    ck_assert_uint_eq(service_row(1, net, web)->withdrawn[0], 5);
+
+    Change *c = given_change(g);
+    change_release_address(c, web, net, 5);
+    given_update(g, c);
+    pass_ms(50);
+    ck_assert_uint_eq(service_row(1, net, web)->n_withdrawn, 0);
+    end();
+}
+END_TEST
+
 START_TEST(it_takes_milliseconds_where_agents_answer)
 {
     begin_with_tasks(3);
@@ -331,6 +358,7 @@ END_TEST
 
 UNIT_MAIN("manager/endpoints/drain", a_failing_task_is_taken_out_though_nobody_wants_it_stopped,
           a_task_may_stop_when_every_agent_has_taken_it_out,
+          a_withdrawn_address_moves_to_its_service_and_the_next_leader_knows_it,
           it_takes_milliseconds_where_agents_answer, who_says_nothing_is_waited_for_once_and_named,
           who_was_late_once_is_waited_for_again_when_it_has_caught_up,
           who_is_always_behind_holds_up_two_tasks_in_half_a_minute,
