@@ -495,6 +495,7 @@ const struct cgroup_device *cgroup_default_devices(size_t *ret_count)
         {'c', 1, 9, "rwm"}, {'c', 5, 0, "rwm"},       /* urandom, tty */
         {'c', 5, 1, "rwm"}, {'c', 5, 2, "rwm"},       /* console, ptmx */
         {'c', 136, -1, "rwm"},                        /* pts */
+        {'c', 10, 200, "rwm"},                        /* net/tun: VPN images make the node */
     };
     /* clang-format on */
     *ret_count = ARRAY_SIZE(list);

@@ -41,7 +41,8 @@ struct cgroup_limits {
     int64_t nano_cpus;          /* 1e9 = one CPU */
     uint64_t cpu_shares;        /* v1's unit: 1024 = one share */
     char *cpuset_cpus;          /* "0-2,4", NULL = all. Borrowed */
-    int64_t memory_bytes;       /* also of memory and swap together: a container does not swap */
+    int64_t memory_bytes;       /* without swap */
+    int64_t swap_bytes;         /* on top of a memory limit; here 0 means none, and -1 no limit */
     int64_t memory_reservation; /* soft */
     int64_t pids;
 };

@@ -82,15 +82,16 @@ static void put_cpus(struct update *u, const char *cpus)
 }
 
 /* The limit of memory and swap together may at no moment be below that of memory. */
-static void put_memory_v1(struct update *u, int64_t bytes)
+static void put_memory_v1(struct update *u, int64_t bytes, int64_t swap_bytes)
 {
     static const char alone[] = "memory.limit_in_bytes", both[] = "memory.memsw.limit_in_bytes";
     char text[32];
     uint64_t now = 0;
-    snprintf(text, sizeof(text), "%" PRId64, bytes > 0 ? bytes : -1);
+    int64_t total = bytes > 0 && swap_bytes >= 0 ? bytes + swap_bytes : -1;
+    snprintf(text, sizeof(text), "%" PRId64, total);
     if (mount_of(u, alone) != NULL) /* put() tells if it cannot be read */
         (void)cgroup_read_u64(mount_of(u, alone), u->path, alone, &now, NULL);
-    bool grows = bytes <= 0 || (uint64_t)bytes > now;
+    bool grows = total < 0 || (now > 0 && (uint64_t)total > now);
     if (grows)
         put(u, both, text, IF_THERE);
     put_number(u, alone, bytes, "-1");
@@ -108,13 +109,16 @@ static void put_all(struct update *u, const struct cgroup_limits *l)
         put_number(u, "cpu.max", quota_us, "max"); /* the period stays */
         put_number(u, "cpu.weight", l->cpu_shares > 0 ? cgroup_v2_weight(l->cpu_shares) : 0, "100");
         put_number(u, "memory.low", l->memory_reservation, "0");
-        put(u, "memory.swap.max", l->memory_bytes > 0 ? "0" : "max", IF_THERE);
+        char swap[32];
+        snprintf(swap, sizeof(swap), "%" PRId64, l->swap_bytes);
+        put(u, "memory.swap.max", l->memory_bytes > 0 && l->swap_bytes >= 0 ? swap : "max",
+            IF_THERE);
         put_number(u, "memory.max", l->memory_bytes, "max");
     } else {
         put_number(u, "cpu.cfs_quota_us", quota_us, "-1");
         put_number(u, "cpu.shares", (int64_t)l->cpu_shares, "1024");
         put_number(u, "memory.soft_limit_in_bytes", l->memory_reservation, "-1");
-        put_memory_v1(u, l->memory_bytes);
+        put_memory_v1(u, l->memory_bytes, l->swap_bytes);
     }
 }
 

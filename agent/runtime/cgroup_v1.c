@@ -53,7 +53,8 @@ static int limit_memory(const struct cgroups *cg, const char *path, const struct
         rv = set(cg, "memory", path, "memory.limit_in_bytes", l->memory_bytes, e);
         struct err swap;
         if (rv == 0 &&
-            set(cg, "memory", path, "memory.memsw.limit_in_bytes", l->memory_bytes, &swap) < 0 &&
+            set(cg, "memory", path, "memory.memsw.limit_in_bytes",
+                l->swap_bytes < 0 ? -1 : l->memory_bytes + l->swap_bytes, &swap) < 0 &&
             swap.code != ERR_NOT_FOUND) { /* no such file: swap is not accounted here */
             if (e != NULL)
                 *e = swap;

@@ -60,7 +60,8 @@ int cgroup_v2_limit(const struct cgroups *cg, const char *path, const struct cgr
     if (rv == 0 && l->memory_bytes > 0) {
         rv = set(cg, path, "memory.max", "%" PRId64, l->memory_bytes, e);
         struct err swap;
-        if (rv == 0 && cgroup_write(cg->v2, path, "memory.swap.max", "0", &swap) < 0 &&
+        if (rv == 0 && l->swap_bytes >= 0 &&
+            set(cg, path, "memory.swap.max", "%" PRId64, l->swap_bytes, &swap) < 0 &&
             swap.code != ERR_NOT_FOUND) { /* no such file: the kernel has no swap */
             if (e != NULL)
                 *e = swap;

@@ -39,9 +39,12 @@ struct container_mount {
     const char *subpath; /* a volume's: only this directory or file of it; NULL = all */
     bool read_only, non_recursive, no_exec;
     enum container_propagation propagation;
-    uint64_t tmpfs_bytes; /* 0 = half of the memory, as the kernel has it */
-    uint32_t tmpfs_mode;  /* 0 = 01777 */
-    const void *data;     /* these five: MOUNT_FILE */
+    uint64_t tmpfs_bytes;       /* 0 = half of the memory, as the kernel has it */
+    uint32_t tmpfs_mode;        /* 0 = 01777 */
+    bool tmpfs_target_mode;     /* without a mode it takes that of the directory it covers */
+    char *const *tmpfs_options; /* common/tmpfs_option.h; they override all of the above */
+    size_t tmpfs_option_count;
+    const void *data; /* these five: MOUNT_FILE */
     size_t data_len;
     uint32_t data_uid, data_gid; /* as the container sees them */
     uint32_t data_mode;

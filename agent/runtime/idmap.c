@@ -15,6 +15,7 @@
 #include "common/buf.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/mount_attr.h"
 
 #define HIGH_COUNT    (IDMAP_ID_LIMIT - IDRANGE_SIZE)
 #define HIGH_ON_HOST  0x80000000u
@@ -116,9 +117,10 @@ static int clone_mount(int at, const char *path, int userns_fd, unsigned flags, 
                                (at == AT_FDCWD ? 0 : AT_EMPTY_PATH));
     if (fd < 0)
         return err_errno(e, errno, "open %s", path);
-    if (attr.attr_set != 0 && sys_mount_setattr(fd, at_flags, &attr) < 0) {
-        if (userns_fd < 0)
-            return err_errno(e, errno, "make a copy of %s read-only", path);
+    if (userns_fd < 0 && attr.attr_set != 0 &&
+        mount_attr_set(fd, &(struct mount_change){.set = attr.attr_set, .at_flags = at_flags}) < 0)
+        return err_errno(e, errno, "make a copy of %s read-only", path);
+    if (userns_fd >= 0 && sys_mount_setattr(fd, at_flags, &attr) < 0) {
         if (errno == EINVAL || errno == EPERM || errno == EOPNOTSUPP || errno == ENOSYS)
             return err_set(e, ERR_UNIMPLEMENTED, "the file system of %s%s cannot be id-mapped",
                            path, at_flags != 0 ? ", or one mounted below it," : "");

@@ -11,6 +11,7 @@
 #include "agent/shim/sys.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/mount_attr.h"
 
 #define PAGE_BYTES       UINT64_C(4096)
 #define SEAL_PATIENCE_MS 5000
@@ -105,12 +106,12 @@ static int make_fs(const struct container_spec *spec, uint32_t id_base, int *ret
 /* Where the host shares its mounts the clones would be shared too. */
 static int clone_all(const struct container_spec *spec, int dir, int *fds, struct err *e)
 {
-    struct mount_attr alone = {.attr_set = MOUNT_ATTR_RDONLY, .propagation = MS_PRIVATE};
+    const struct mount_change alone = {.set = MOUNT_ATTR_RDONLY, .propagation = MS_PRIVATE};
     for (size_t i = 0; i < spec->mount_count; i++) {
         if (spec->mounts[i].type != MOUNT_FILE)
             continue;
         fds[i] = sys_open_tree(dir, name_of(i).s, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-        if (fds[i] < 0 || sys_mount_setattr(fds[i], 0, &alone) < 0)
+        if (fds[i] < 0 || mount_attr_set(fds[i], &alone) < 0)
             return err_errno(e, errno, "%s: clone its mount", spec->mounts[i].target);
     }
     return 0;

@@ -13,6 +13,7 @@
 #include "agent/runtime/userns.h"
 #include "agent/shim/sys.h"
 #include "common/mem.h"
+#include "common/tmpfs_option.h"
 
 #define HARDENED    (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC)
 #define SYSTEM      (PLAN_MOUNT_NO_SYMLINKS | PLAN_MOUNT_MAKE_DIR)
@@ -102,14 +103,20 @@ static void put_cgroups(struct plan_writer *w, const struct plan_mounts *pm)
             list[n++] = o;
         list[n] = NULL;
         put_fs(w, target, SYSTEM, "cgroup", attrs, list);
+        /* Programs look for "cpu,cpuacct" under each of its names too. */
+        for (size_t k = 0; n > 1 && k < n; k++) {
+            CLEANUP(freep) char *alias = xasprintf("%s/%s", at, list[k]);
+            put_fs(w, alias, SYSTEM, "cgroup", attrs, list);
+        }
     }
 }
 
 /* sysfs needs a network namespace of the same user namespace; without one it can only be shown as
- * the host has it. */
+ * the host has it, without the host's mounts below it. */
 static int put_sys(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
 {
-    const struct container_mount host = {.type = MOUNT_BIND, .source = "/sys", .read_only = true};
+    const struct container_mount host = {
+        .type = MOUNT_BIND, .source = "/sys", .read_only = true, .non_recursive = true};
     bool is_dir;
     int fd;
     if (pm->spec->net != NET_HOST || pm->userns_fd < 0) {
@@ -119,9 +126,11 @@ static int put_sys(struct plan_writer *w, const struct plan_mounts *pm, struct e
         return 0;
     }
     int rv = rootfs_clone_bind(&host, -1, &fd, &is_dir, e);
-    if (rv == 0)
-        put_fd(w, "/sys", SYSTEM, fd);
-    return rv;
+    if (rv < 0)
+        return rv;
+    put_fd(w, "/sys", SYSTEM, fd);
+    put_cgroups(w, pm);
+    return 0;
 }
 
 /* Docker's three files: ours, but writable for the container's root. */
@@ -147,15 +156,27 @@ static int put_etc(struct plan_writer *w, const struct plan_mounts *pm, struct e
 static void put_tmpfs(struct plan_writer *w, const struct container_mount *m)
 {
     char mode[32], size[48];
-    snprintf(mode, sizeof(mode), "mode=%o", m->tmpfs_mode != 0 ? m->tmpfs_mode : 01777u);
+    snprintf(mode, sizeof(mode), "mode=%o", m->tmpfs_mode);
     snprintf(size, sizeof(size), "size=%" PRIu64, m->tmpfs_bytes);
-    const char *const options[] = {mode, m->tmpfs_bytes != 0 ? size : NULL, NULL};
-    uint32_t attrs = MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV;
-    if (m->no_exec)
-        attrs |= MOUNT_ATTR_NOEXEC;
-    if (m->read_only)
-        attrs |= MOUNT_ATTR_RDONLY;
-    put_fs(w, m->target, PLAN_MOUNT_MAKE_DIR, "tmpfs", attrs, options);
+    CLEANUP(freep) const char **options = xcalloc(m->tmpfs_option_count + 3, sizeof(*options));
+    size_t n = 0;
+    uint32_t flags = PLAN_MOUNT_MAKE_DIR, attrs = MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV;
+    bool has_mode = m->tmpfs_mode != 0;
+    if (has_mode)
+        options[n++] = mode;
+    if (m->tmpfs_bytes != 0)
+        options[n++] = size;
+    attrs |= (m->no_exec ? MOUNT_ATTR_NOEXEC : 0u) | (m->read_only ? MOUNT_ATTR_RDONLY : 0u);
+    for (size_t i = 0; i < m->tmpfs_option_count; i++) {
+        if (tmpfs_option_read(m->tmpfs_options[i], &attrs) == TMPFS_OPTION_FILE_SYSTEM)
+            options[n++] = m->tmpfs_options[i];
+        has_mode |= strncmp(m->tmpfs_options[i], "mode=", 5) == 0;
+    }
+    if (m->tmpfs_target_mode && !has_mode)
+        flags |= PLAN_MOUNT_TARGET_MODE;
+    if ((attrs & MOUNT_ATTR_RDONLY) != 0) /* after its mode and mount points are made */
+        flags |= PLAN_MOUNT_SEAL;
+    put_fs(w, m->target, flags, "tmpfs", attrs & ~(uint32_t)MOUNT_ATTR_RDONLY, options);
 }
 
 static size_t depth(const char *path)

@@ -15,6 +15,7 @@
 #include "common/buf.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/mount_attr.h"
 
 #define LAYERS_MAX        128
 #define DEV_DEPTH_MAX     8
@@ -162,9 +163,6 @@ static int path_options(const struct rootfs_overlay *o, const struct held_layers
 /* Attaches the overlay at `at`, takes a detached clone of it, and detaches it again. */
 static int mount_and_clone(const char *at, const char *options, int *ret_fd, struct err *e)
 {
-    /* Where the host shares its mounts, as systemd has it, the clone is shared too, and no
-     * pivot_root goes into such a one. */
-    struct mount_attr alone = {.propagation = MS_PRIVATE};
     if (sys_mount("overlay", at, "overlay", 0, options) < 0)
         return err_errno(e, errno, "mount overlay");
     CLEANUP(closep)
@@ -173,7 +171,9 @@ static int mount_and_clone(const char *at, const char *options, int *ret_fd, str
     (void)sys_umount2(at, SYS_MNT_DETACH);
     if (opened < 0)
         return err_errno(e, -opened, "open overlay");
-    if (sys_mount_setattr(fd, 0, &alone) < 0)
+    /* Where the host shares its mounts, as systemd has it, the clone is shared too, and no
+     * pivot_root goes into such a one. */
+    if (mount_attr_set(fd, &(struct mount_change){.propagation = MS_PRIVATE}) < 0)
         return err_errno(e, errno, "make the overlay private");
     *ret_fd = fd;
     fd = -1; /* handed on */
@@ -339,11 +339,9 @@ static int fill_dev(int dir, uint32_t id, bool tty, struct err *e)
                  {"random", 8, 1}, {"urandom", 9, 1}, {"tty", 0, 5}};
     static const struct {
         const char *name, *to;
-    } links[] = {{"fd", "/proc/self/fd"},
-                 {"stdin", "/proc/self/fd/0"},
-                 {"stdout", "/proc/self/fd/1"},
-                 {"stderr", "/proc/self/fd/2"},
-                 {"ptmx", "pts/ptmx"}};
+    } links[] = {{"fd", "/proc/self/fd"},       {"stdin", "/proc/self/fd/0"},
+                 {"stdout", "/proc/self/fd/1"}, {"stderr", "/proc/self/fd/2"},
+                 {"core", "/proc/kcore"},       {"ptmx", "pts/ptmx"}};
     static const char *const dirs[] = {"pts", "shm", "mqueue"};
     int rv = own(dir, ".", id, 0755, e);
     for (size_t i = 0; rv == 0 && i < ARRAY_SIZE(nodes); i++)
@@ -418,7 +416,7 @@ int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, int *re
         sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
         return err_errno(e, errno, "make a tmpfs for /dev");
     CLEANUP(closep)
-    int fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC);
+    int fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOSUID | MOUNT_ATTR_STRICTATIME);
     if (fd < 0)
         return err_errno(e, errno, "mount a tmpfs for /dev");
     int rv = fill_dev(fd, id_base, spec->tty, e);
@@ -476,14 +474,13 @@ int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_f
     CLEANUP(closep) int owned = fd;
     /* Never more than one group with the host unless that was asked for: a mount made inside would
      * show up outside. */
-    struct mount_attr attr = {.propagation = propagation[m->propagation]};
-    if (m->type == MOUNT_VOLUME)
-        attr.attr_set |= MOUNT_ATTR_NODEV;
+    struct mount_change change = {.propagation = propagation[m->propagation],
+                                  .at_flags = recursive ? AT_RECURSIVE : 0};
     if (m->read_only)
-        attr.attr_set |= MOUNT_ATTR_RDONLY;
+        change.set |= MOUNT_ATTR_RDONLY;
     if (m->no_exec)
-        attr.attr_set |= MOUNT_ATTR_NOEXEC;
-    if (sys_mount_setattr(fd, recursive ? AT_RECURSIVE : 0, &attr) < 0)
+        change.set |= MOUNT_ATTR_NOEXEC;
+    if (mount_attr_set(fd, &change) < 0)
         return err_errno(e, errno, "set attributes of %s", m->source);
     if (fstat(fd, &st) < 0)
         return err_errno(e, errno, "stat %s", m->source);

@@ -71,6 +71,11 @@ static int make_default(scmp_filter_ctx *ret, uint64_t caps, struct err *e)
     scmp_filter_ctx ctx = seccomp_init(SCMP_ACT_ERRNO(EPERM));
     if (ctx == NULL)
         return err_set(e, ERR_INTERNAL, "seccomp_init failed");
+    /* 32-bit programs run, under the same rules. Without the entry they would get ENOSYS. */
+    if (seccomp_arch_native() == SCMP_ARCH_X86_64)
+        (void)seccomp_arch_add(ctx, SCMP_ARCH_X86);
+    else if (seccomp_arch_native() == SCMP_ARCH_AARCH64)
+        (void)seccomp_arch_add(ctx, SCMP_ARCH_ARM);
     for (size_t i = 0; i < n; i++) {
         int rv = seccomp_add_rule(ctx, &rules[i], caps, e);
         if (rv < 0) {
@@ -82,8 +87,7 @@ static int make_default(scmp_filter_ctx *ret, uint64_t caps, struct err *e)
     return 0;
 }
 
-/* Other ABIs (i386's int 0x80, x32) would be a second set of doors: their calls do not exist
- * here. */
+/* The calls of an ABI that the filter has no rules for, such as x32, do not exist here. */
 static int finish(scmp_filter_ctx ctx, struct buf *ret, struct err *e)
 {
     int rv = seccomp_attr_set(ctx, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_ERRNO(ENOSYS));

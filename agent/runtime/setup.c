@@ -174,13 +174,16 @@ static int put_confinement(struct making *k, struct err *e)
     proc->caps = CAPS_ALL;
     if (!s->privileged)
         rv = caps_resolve(&proc->caps, s->cap_add, s->cap_drop, e);
-    proc->no_new_privs = s->no_new_privs && !s->privileged;
+    proc->no_new_privs = s->no_new_privs;
     if (rv == 0)
         rv = seccomp_filter(k->env->seccomp, s->privileged ? SECCOMP_UNCONFINED : s->seccomp,
                             s->seccomp_json, proc->caps, &filter, e);
     if (rv == 0 && filter.len > 0)
         proc->seccomp = plan_put_array(&k->w, filter.data, filter.len / sizeof(struct sock_filter),
                                        sizeof(struct sock_filter));
+    /* A container that asks for no filter gets none, not even the one for mknod. */
+    if (filter.len > 0 && k->id_base != 0 && (proc->caps >> CAP_MKNOD & 1) != 0)
+        k->w.head.flags |= PLAN_MKNOD;
     return rv;
 }
 
@@ -209,17 +212,21 @@ static int put_process(struct making *k, int root_fd, struct err *e)
     return put_confinement(k, e);
 }
 
-/* "net.ipv4.ip_forward" is the file net/ipv4/ip_forward. */
+/* "net.ipv4.ip_forward" is the file net/ipv4/ip_forward. In a network namespace of its own every
+ * user may ping and bind any port, as in Docker; the spec's values are written later and win. */
 static struct plan_ref put_sysctls(struct making *k)
 {
-    size_t n = 0;
-    while (k->spec->sysctls != NULL && k->spec->sysctls[n] != NULL)
+    static const char *const defaults[] = {"net.ipv4.ip_unprivileged_port_start", "0",
+                                           "net.ipv4.ping_group_range", "0 2147483647"};
+    size_t first = k->spec->net != NET_HOST && !k->spec->beside.net ? ARRAY_SIZE(defaults) : 0;
+    size_t n = first;
+    while (k->spec->sysctls != NULL && k->spec->sysctls[n - first] != NULL)
         n++;
     if (n == 0)
         return (struct plan_ref){0, 0};
     CLEANUP(freep) char **list = xcalloc(n + 1, sizeof(*list));
     for (size_t i = 0; i < n; i++) {
-        list[i] = xstrdup(k->spec->sysctls[i]);
+        list[i] = xstrdup(i < first ? defaults[i] : k->spec->sysctls[i - first]);
         for (char *c = list[i]; i % 2 == 0 && *c != '\0'; c++)
             *c = *c == '.' ? '/' : *c;
     }
