@@ -55,8 +55,13 @@ static bool is_free(struct subnet s, const struct subnet *taken, size_t n)
 
 bool subnet_choose(const struct subnet *taken, size_t n, struct subnet *ret)
 {
-    /* 172.30 down to 172.17: most home and company networks use 10/8 and 192.168/16. */
-    for (uint32_t second = 30; second >= 17; second--) {
+    /* Docker's own first: stack files name 172.17.0.1 as the host's address. */
+    *ret = subnet_of(172U << 24 | 17U << 16, 16);
+    if (is_free(*ret, taken, n))
+        return true;
+    /* 172.30 downwards: Docker counts upwards, and most home and company networks use 10/8 and
+     * 192.168/16. */
+    for (uint32_t second = 30; second > 17; second--) {
         *ret = subnet_of(172U << 24 | second << 16, 16);
         if (is_free(*ret, taken, n))
             return true;

@@ -24,8 +24,8 @@ struct subnet subnet_of(uint32_t addr, unsigned prefix); /* clears the host bits
 bool subnet_contains(struct subnet s, uint32_t addr);
 bool subnet_overlap(struct subnet a, struct subnet b);
 
-/* The first of our default subnets (172.30.0.0/16, 172.29.0.0/16, ... then some of 10/8 and
- * 192.168/16) that overlaps with none of `taken`; false if all do. */
+/* The first of our default subnets (172.17.0.0/16, then 172.30.0.0/16 downwards, then some of 10/8
+ * and 192.168/16) that overlaps with none of `taken`; false if all do. */
 bool subnet_choose(const struct subnet *taken, size_t n, struct subnet *ret);
 
 /* Which addresses of a subnet are given out. Never the lowest (the network), the next (our

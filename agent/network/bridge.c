@@ -118,6 +118,8 @@ static int open_all(struct bridge *b, const struct network_options *o, struct er
     claim_recorded(b);
     bridge_hold_recorded(b);
     rv = bridge_ensure_host_side(b, e);
+    if (rv == 0 && existing.index == b->index && existing.mtu != b->mtu)
+        rv = rtnl_link_set_mtu(b->rtnl, b->index, b->mtu, e);
     return rv < 0 ? rv : bridge_settle(b, e);
 }
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/network/bridge.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -43,6 +44,22 @@ static const struct subnet *first_overlap(struct subnet s, const struct subnet *
     return NULL;
 }
 
+/* After a boot the ledger still lists containers, but none has an interface. When in doubt, true.
+ */
+static bool has_containers(struct rtnl *r, const struct ledger *rs)
+{
+    CLEANUP(freep) struct rtnl_link *links = NULL;
+    size_t n = 0;
+    if (rs->by_id.len == 0)
+        return false;
+    if (rtnl_links(r, &links, &n, NULL) < 0)
+        return true;
+    for (size_t i = 0; i < n; i++)
+        if (strncmp(links[i].name, BRIDGE_VETH_PREFIX, strlen(BRIDGE_VETH_PREFIX)) == 0)
+            return true;
+    return false;
+}
+
 int host_choose_subnet(struct rtnl *r, const char *wanted, const struct ledger *rs,
                        unsigned bridge_index, struct subnet *ret, struct err *e)
 {
@@ -64,7 +81,7 @@ int host_choose_subnet(struct rtnl *r, const char *wanted, const struct ledger *
     }
     if (rs->has_subnet && rs->subnet.prefix >= 8 && rs->subnet.prefix <= 29) {
         const struct subnet *other = first_overlap(rs->subnet, taken, n);
-        if (other != NULL && rs->by_id.len == 0) {
+        if (other != NULL && !has_containers(r, rs)) {
             log_info("network: subnet %s is now the host's (%s) -> choosing another",
                      subnet_text(rs->subnet).s, subnet_text(*other).s);
         } else {

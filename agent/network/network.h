@@ -1,10 +1,10 @@
 /* network.h - the node's own network: containers on a bridge, masqueraded to the outside, with
  * ports published on this node.
  *
- *     container 172.30.0.2      container 172.30.0.3
+ *     container 172.17.0.2      container 172.17.0.3
  *        eth0                      eth0
- *     swv-ac1e0002              swv-ac1e0003            (named after the address)
- *     ----+----- swarm0 172.30.0.1 ---+-----            table inet swarm: bridge_*
+ *     swv-ac110002              swv-ac110003            (named after the address)
+ *     ----+----- swarm0 172.17.0.1 ---+-----            table inet swarm: bridge_*
  *                   |
  *              the host's other interfaces
  *

@@ -35,10 +35,12 @@ END_TEST
 
 START_TEST(the_first_default_that_is_free_is_chosen)
 {
-    struct subnet s, taken[] = {net("172.30.7.0/24"), net("172.28.0.0/15")};
+    struct subnet s, taken[] = {net("172.17.0.0/16"), net("172.30.7.0/24"), net("172.28.0.0/15")};
     ck_assert(subnet_choose(NULL, 0, &s));
+    ck_assert_str_eq(subnet_text(s).s, "172.17.0.0/16");
+    ck_assert(subnet_choose(taken, 1, &s));
     ck_assert_str_eq(subnet_text(s).s, "172.30.0.0/16");
-    ck_assert(subnet_choose(taken, 2, &s));
+    ck_assert(subnet_choose(taken, 3, &s));
     ck_assert_str_eq(subnet_text(s).s, "172.27.0.0/16");
     struct subnet all[] = {net("172.16.0.0/12"), net("10.0.0.0/8")};
     ck_assert(subnet_choose(all, 2, &s));

@@ -73,7 +73,7 @@ START_TEST(rules_that_somebody_flushes_come_back_at_once)
     then_all_works(&s);
     shell("nft delete table bridge swarm_ports");
     lab_turn(&s.lab, 400);
-    shell("nft list set bridge swarm_ports sources | grep -q swv-ac1e0002");
+    shell("nft list set bridge swarm_ports sources | grep -q swv-ac110002");
     shell("nft flush chain inet swarm bridge_postrouting");
     lab_turn(&s.lab, 400);
     then_all_works(&s);
@@ -140,9 +140,9 @@ START_TEST(interfaces_that_somebody_takes_away_come_back_within_seconds)
         "ip link del swarm0",
         "ip link set swarm0 down",
         "ip address flush dev swarm0",
-        "ip link del swv-ac1e0002",
-        "ip link set swv-ac1e0002 nomaster",
-        "ip link set swv-ac1e0002 down",
+        "ip link del swv-ac110002",
+        "ip link set swv-ac110002 nomaster",
+        "ip link set swv-ac110002 down",
     };
     struct scene s;
     given(&s);

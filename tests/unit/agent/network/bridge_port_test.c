@@ -4,9 +4,9 @@
 
 #include "tests/lib/unit.h"
 
-#define VICTIM  "172.30.0.2"
-#define LIAR    "172.30.0.3"
-#define GATEWAY "172.30.0.1"
+#define VICTIM  "172.17.0.2"
+#define LIAR    "172.17.0.3"
+#define GATEWAY "172.17.0.1"
 
 /* A container with a published port, and another one that does what it likes. */
 struct pair {
@@ -131,7 +131,7 @@ START_TEST(ports_that_were_open_are_closed)
     struct pair p;
     struct rtnl *r = NULL;
     struct rtnl_link links[2], bridge;
-    const char *const names[] = {"swv-ac1e0002", "swv-ac1e0003"};
+    const char *const names[] = {"swv-ac110002", "swv-ac110003"};
     bool fired = false;
     given_pair(&p);
     const struct network_live live[] = {{"victim", p.victim}, {"liar", p.liar}};

@@ -29,9 +29,9 @@ START_TEST(a_container_reaches_the_outside_under_the_hosts_address)
     ck_assert_str_eq(o.a.ifname, "eth0");
     ck_assert_uint_eq(o.a.prefix, 16);
     ck_assert_uint_eq(o.a.mtu, 1400);
-    ck_assert_uint_eq(ntohl(o.a.ip.s_addr), ip("172.30.0.2"));
-    ck_assert_uint_eq(ntohl(o.a.gateway.s_addr), ip("172.30.0.1"));
-    ck_assert_uint_eq(ntohl(network_gateway(lab.net).s_addr), ip("172.30.0.1"));
+    ck_assert_uint_eq(ntohl(o.a.ip.s_addr), ip("172.17.0.2"));
+    ck_assert_uint_eq(ntohl(o.a.gateway.s_addr), ip("172.17.0.1"));
+    ck_assert_uint_eq(ntohl(network_gateway(lab.net).s_addr), ip("172.17.0.1"));
     ck_assert_mem_eq(o.a.mac, ((uint8_t[]){2, 0x42, 172, 30, 0, 2}), 6);
 
     int types[] = {SOCK_STREAM, SOCK_DGRAM};
@@ -63,11 +63,11 @@ START_TEST(a_published_port_is_reached_from_everywhere)
         ck_assert(talks(&lab, lab.host_ns, types[i], HOST_IP, 8080, server, seen));
         ck_assert_str_eq(seen, HOST_IP);
         ck_assert(talks(&lab, lab.host_ns, types[i], "127.0.0.1", 8080, server, seen));
-        ck_assert_str_eq(seen, "172.30.0.1");
+        ck_assert_str_eq(seen, "172.17.0.1");
         ck_assert(talks(&lab, other, types[i], HOST_IP, 8080, server, NULL));
-        ck_assert(talks(&lab, other, types[i], "172.30.0.1", 8080, server, NULL));
+        ck_assert(talks(&lab, other, types[i], "172.17.0.1", 8080, server, NULL));
         ck_assert(talks(&lab, c, types[i], HOST_IP, 8080, server, NULL)); /* hairpin */
-        ck_assert(!talks(&lab, other, types[i], "172.30.0.2", 80, server, NULL));
+        ck_assert(!talks(&lab, other, types[i], "172.17.0.2", 80, server, NULL));
         close(server);
     }
     close(c);
@@ -90,8 +90,8 @@ START_TEST(a_port_that_is_not_published_is_not_reached_from_outside)
     ck_assert_int_eq(rtnl_default_route_add(r, ip(HOST_IP), NULL), 0);
     rtnl_free(r);
     enter(lab.host_ns);
-    ck_assert(!talks(&lab, lab.outside_ns, SOCK_STREAM, "172.30.0.2", 80, server, NULL));
-    ck_assert(talks(&lab, lab.host_ns, SOCK_STREAM, "172.30.0.2", 80, server, NULL));
+    ck_assert(!talks(&lab, lab.outside_ns, SOCK_STREAM, "172.17.0.2", 80, server, NULL));
+    ck_assert(talks(&lab, lab.host_ns, SOCK_STREAM, "172.17.0.2", 80, server, NULL));
     close(server);
     close(c);
     lab_end(&lab);
@@ -299,7 +299,7 @@ START_TEST(a_restarted_agent_keeps_addresses_and_ports)
     ck_assert_int_eq(lab_open_network(&lab, NULL, NULL), 0);
     ck_assert(talks(&lab, lab.outside_ns, SOCK_STREAM, HOST_IP, 8080, server, NULL));
     struct outcome o = lab_attach_ok(&lab, "c", c, NULL, 0);
-    ck_assert_uint_eq(ntohl(o.a.ip.s_addr), ip("172.30.0.4")); /* not one of theirs */
+    ck_assert_uint_eq(ntohl(o.a.ip.s_addr), ip("172.17.0.4")); /* not one of theirs */
     o = lab_attach_ok(&lab, "b", b, &p, 1);                    /* attached anew: the same address */
     ck_assert_uint_eq(o.a.ip.s_addr, before.a.ip.s_addr);
     ck_assert(talks(&lab, lab.outside_ns, SOCK_STREAM, HOST_IP, 8080, server, NULL));
@@ -370,7 +370,7 @@ START_TEST(reconciling_heals_what_others_broke)
     ck_assert_int_eq(rtnl_open(&r, NULL), 0);
     ck_assert_int_eq(nft_open(&n, NULL), 0);
 
-    ck_assert_int_eq(rtnl_link_del(r, "swv-ac1e0002", NULL), 0); /* a veth */
+    ck_assert_int_eq(rtnl_link_del(r, "swv-ac110002", NULL), 0); /* a veth */
     struct found f = reconcile(&lab, &live, 1);
     ck_assert_str_eq(f.ids, "web ");
     ck_assert(talks(&lab, lab.outside_ns, SOCK_STREAM, HOST_IP, 8080, server, NULL));
@@ -461,15 +461,15 @@ START_TEST(the_subnet_avoids_the_hosts_routes)
     struct err e = {0};
     lab_start(&lab);
     lab_close_network(&lab);
-    lab_up_link("lan", "172.30.9.9"); /* the default is the host's now, and no container uses it */
+    lab_up_link("lan", "172.17.9.9"); /* the default is the host's now, and no container uses it */
     ck_assert_int_eq(lab_open_network(&lab, NULL, &e), 0);
     int c = netns_new(&lab);
     struct outcome o = lab_attach_ok(&lab, "web", c, NULL, 0);
-    ck_assert_uint_eq(ntohl(o.a.ip.s_addr), ip("172.29.0.2"));
+    ck_assert_uint_eq(ntohl(o.a.ip.s_addr), ip("172.30.0.2"));
     lab_close_network(&lab);
-    ck_assert_int_eq(lab_open_network(&lab, "172.30.8.0/22", &e), ERR_EXISTS);
+    ck_assert_int_eq(lab_open_network(&lab, "172.17.8.0/22", &e), ERR_EXISTS);
     ck_assert_ptr_nonnull(
-        strstr(e.msg, "subnet 172.30.8.0/22 overlaps with 172.30.9.0/24 of this host"));
+        strstr(e.msg, "subnet 172.17.8.0/22 overlaps with 172.17.9.0/24 of this host"));
     lab.net = NULL;
     close(c);
     lab_end(&lab);
