@@ -10,6 +10,8 @@
 #include "proto/node.pb-c.h"
 
 struct runner_event;
+struct findings;
+struct firewall;
 struct image_store;
 struct listeners;
 struct log_server;
@@ -35,6 +37,7 @@ struct agent {
     struct runtime *runtime;
     struct network *network;
     struct overlay *overlay;
+    struct firewall *firewall;
     struct listeners *listeners;
     struct resolver *resolver;
     struct volumes *volumes;
@@ -59,6 +62,10 @@ struct agent {
     KeyValue *labels, **label_ptrs;
     char *label_texts; /* the keys; values point into the options */
 
+    /* The leader's last word on the swarm. */
+    uint16_t data_path_port; /* 0: none yet */
+    bool is_only_node;
+
     void (*failed)(void *arg, const struct err *e);
     void *failed_arg;
     bool closing;
@@ -81,5 +88,12 @@ void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t 
 void agent_on_container_event(void *arg, const struct container_view *v, const char *action,
                               const char *const *more);
 void agent_on_other_event(void *arg, const struct runner_event *event);
+
+/* firewall_links.c */
+int agent_open_firewall(struct agent *g, struct err *e);
+const struct findings *agent_firewall_findings(void *arg); /* NULL while swarmd stops */
+void agent_on_network_verify(void *arg, const NetworkVerify *q);
+/* `error` ("": none) and the firewall's findings, one a line; the caller's to free. */
+char *agent_verify_error(struct agent *g, const char *error);
 
 #endif

@@ -45,19 +45,22 @@ static void add_rows(json_t *rows, const json_t *answer)
     }
 }
 
-/* Each once, however many networks they are about. */
+/* Each once, however many networks they are about. An answer may have several, one a line. */
 static void print_errors(struct app *a, const json_t *answers)
 {
     CLEANUP(json_decrefp) json_t *said = json_object();
     size_t i;
     json_t *answer;
     json_array_foreach((json_t *)answers, i, answer) {
-        const char *error = spec_text(answer, "Error");
-        CLEANUP(freep) char *line = xasprintf("%s: %s\n", node_of(answer), error);
-        if (error[0] == '\0' || json_object_get(said, line) != NULL)
-            continue;
-        json_object_set_new(said, line, json_true());
-        app_print_escaped(a->err, line);
+        CLEANUP(freep) char *errors = xstrdup(spec_text(answer, "Error"));
+        for (char *rest = errors; rest != NULL;) {
+            const char *error = strsep(&rest, "\n");
+            CLEANUP(freep) char *line = xasprintf("%s: %s\n", node_of(answer), error);
+            if (error[0] == '\0' || json_object_get(said, line) != NULL)
+                continue;
+            json_object_set_new(said, line, json_true());
+            app_print_escaped(a->err, line);
+        }
     }
 }
 

@@ -67,6 +67,43 @@ static int count_one(size_t *count)
     return MNL_CB_ERROR;
 }
 
+struct tables {
+    struct nft_table_name *v;
+    size_t n;
+};
+
+static int on_table(const struct nlmsghdr *nlh, void *arg)
+{
+    struct tables *all = arg;
+    struct attrs t = attrs_of(nlh, HEADER_BYTES);
+    const struct nlattr *name = attrs_get(&t, NFTA_TABLE_NAME, MNL_TYPE_NUL_STRING);
+    uint32_t flags = 0;
+    if (name == NULL)
+        return MNL_CB_OK;
+    (void)attrs_u32(&t, NFTA_TABLE_FLAGS, &flags);
+    all->v = xreallocarray(all->v, all->n + 1, sizeof(*all->v));
+    struct nft_table_name *table = &all->v[all->n];
+    table->family = *(const uint8_t *)mnl_nlmsg_get_payload(nlh);
+    table->is_dormant = (ntohl(flags) & NFT_TABLE_F_DORMANT) != 0;
+    snprintf(table->name, sizeof(table->name), "%s", mnl_attr_get_str(name));
+    return count_one(&all->n);
+}
+
+int nft_read_tables(struct nft *n, struct nft_table_name **ret, size_t *ret_n, struct err *e)
+{
+    union question q;
+    struct tables all = {0};
+    nftnl_nlmsg_build_hdr((char *)q.b, NFT_MSG_GETTABLE, NFPROTO_UNSPEC, NLM_F_DUMP, ++n->seq);
+    int rv = ask(n, &q, on_table, &all, "the ruleset", e);
+    if (rv < 0) {
+        free(all.v);
+        return rv;
+    }
+    *ret = all.v;
+    *ret_n = all.n;
+    return 0;
+}
+
 static int on_any_rule(const struct nlmsghdr *nlh, void *arg)
 {
     (void)nlh;

@@ -5,6 +5,7 @@
 #ifndef AGENT_NETWORK_NFT_READ_H
 #define AGENT_NETWORK_NFT_READ_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -18,6 +19,14 @@ struct nft_entry;
 /* One more with each transaction that changed anything in this network namespace, whoever made it
  * and in whatever table: as long as it is the same, so are all rules. */
 int nft_read_generation(struct nft *n, uint32_t *ret, struct err *e);
+
+/* Every table of this network namespace, whoever made it; the array is the caller's to free. */
+struct nft_table_name {
+    uint8_t family; /* NFPROTO_... */
+    bool is_dormant;
+    char name[256];
+};
+int nft_read_tables(struct nft *n, struct nft_table_name **ret, size_t *ret_n, struct err *e);
 
 /* How many rules the table has, in all its chains. */
 int nft_read_rules(struct nft *n, size_t *ret, struct err *e);

@@ -495,6 +495,10 @@ void node_info(const struct node *n, struct node_info *ret)
                               .control_available =
                                   active && n->manager_wanted && manager_process_is_up(n->manager),
                               .is_manager = active && n->id.role == NODE_SPEC__ROLE__MANAGER};
+    char host[HOST_BYTES];
+    if (!ret->is_manager ||
+        host_port_parse(n->id.listen_addr, SWARM_PORT, host, &ret->listen_port, NULL) < 0)
+        ret->listen_port = SWARM_PORT;
 }
 
 const char *node_manager_socket(const struct node *n)

@@ -129,6 +129,7 @@ struct node_info {
     const char *error;      /* "" = none */
     bool control_available; /* a manager process runs here and has answered */
     bool is_manager;        /* by role */
+    uint16_t listen_port;   /* where it listens as a manager */
 };
 void node_info(const struct node *n, struct node_info *ret);
 

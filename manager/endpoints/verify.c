@@ -32,6 +32,7 @@ struct verify {
     uint64_t due_ms;
     uint64_t index; /* the store's, when we were asked: so far it is to be in the tables */
     bool is_begun;
+    bool has_one_node;
     uint64_t first; /* the first question's number, of all that ever were */
     struct question *questions;
     size_t n, n_open;
@@ -98,6 +99,11 @@ static bool begin(struct verify *v)
             if (h->is_known)
                 add(v, h->id, (struct id){0});
     }
+    size_t nodes = 0;
+    const struct host *any;
+    for (size_t it = 0; nodes < 2 && (any = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
+        nodes += any->is_known;
+    v->has_one_node = nodes == 1;
     uint64_t now = (uint64_t)loop_wall_ns(e->loop); /* no leader has asked under these numbers */
     v->first = now > e->next_question ? now : e->next_question;
     e->next_question = v->first + v->n;
@@ -142,6 +148,7 @@ static bool ask(struct verify *v, struct question *q)
     NetworkVerify m = NETWORK_VERIFY__INIT;
     uint8_t out[64];
     m.number = v->first + (uint64_t)(q - v->questions);
+    m.is_only_node = v->has_one_node;
     if (is_of_table)
         m.network_id = (ProtobufCBinaryData){ID_BYTES, q->network.b};
     if (e->ops->send(e->arg, h->id, METHOD__NETWORK_VERIFY, out, network_verify__pack(&m, out)) < 0)
