@@ -145,6 +145,7 @@ static int describe_host(struct agent *g, struct err *e)
                                 .resources = &g->resources,
                                 .insecure_registries = o->insecure_registries,
                                 .registry_mirrors = o->registry_mirrors,
+                                .no_new_privileges = o->no_new_privileges,
                                 .debug = o->debug};
     struct host_facts *f = &g->host.facts;
     host_facts_read(f);
@@ -227,6 +228,15 @@ static struct limits possible_limits(const struct agent *g)
     return l;
 }
 
+static struct container_defaults container_defaults_of(const struct options *o)
+{
+    return (struct container_defaults){.ulimits = o->ulimits,
+                                       .n_ulimits = o->n_ulimits,
+                                       .shm_bytes = o->shm_bytes,
+                                       .init = o->init,
+                                       .no_new_privileges = o->no_new_privileges};
+}
+
 static int open_parts(struct agent *g, struct err *e)
 {
     const struct options *o = g->options;
@@ -260,6 +270,7 @@ static int open_parts(struct agent *g, struct err *e)
                                                      .swarm_probe_path = swarm_probe,
                                                      .call_leader = agent_call_for_container,
                                                      .call_leader_arg = g,
+                                                     .defaults = container_defaults_of(o),
                                                      .limits = possible_limits(g)});
     if (open_images(g, e) < 0)
         return err_wrap(e, "images");

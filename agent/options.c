@@ -431,7 +431,7 @@ int options_check(struct options *o, struct err *e)
     default_text(&o->bridge, "swarm0");
     default_text(&o->bip, "");
     default_text(&o->metrics_addr, "");
-    default_text(&o->pids_limit, "4096");
+    default_text(&o->pids_limit, "0");
     default_text(&o->userns_mode, "auto");
     default_text(&o->shm_size, "64m");
     default_text(&o->log_driver, "json-file");

@@ -19,7 +19,7 @@ const struct option_line option_lines[] = {
     {"node-generic-resource", 0, "node-generic-resources", LIST, AT(generic_texts), "KIND=NUMBER: so many of something that tasks may reserve (repeatable)"},
     {"metrics-addr", 0, "metrics-addr", TEXT, AT(metrics_addr), "IP:PORT that serves /metrics and nothing else, to all who reach it"},
     {"cgroup-parent", 0, "cgroup-parent", TEXT, AT(cgroup_parent), "of containers (/swarm)"},
-    {"default-pids-limit", 0, "default-pids-limit", NUMBER, AT(pids_limit), "processes and threads of a container whose service sets no limit (4096); 0: any number"},
+    {"default-pids-limit", 0, "default-pids-limit", NUMBER, AT(pids_limit), "processes and threads of a container whose service sets no limit (0: any number)"},
     {"log-opt", 0, "log-opts", LIST, AT(log_opts), "max-size=SIZE or max-file=N: of a container's log, where its service says nothing (20m, 5)"},
     {"insecure-registry", 0, "insecure-registries", LIST, AT(insecure_registries), "may speak plain HTTP (repeatable)"},
     {"registry-mirror", 0, "registry-mirrors", LIST, AT(registry_mirrors), "URL asked first for Docker Hub's images (repeatable)"},

@@ -105,6 +105,10 @@ static int read_tmpfs_options(const json_t *j, Mount *o, struct err *e)
                            o->target);
         o->no_exec = word[0] == 'n';
     }
+    if (json_array_size(options) > 0 && !o->no_exec) { /* the default is noexec */
+        o->tmpfs_options = xcalloc(1, sizeof(*o->tmpfs_options));
+        o->tmpfs_options[o->n_tmpfs_options++] = xstrdup("exec");
+    }
     return 0;
 }
 

@@ -68,11 +68,6 @@ static void warn_of_the_ignored(const json_t *j, json_t *warnings)
     if (json_integer_value(json_get(j, "MemorySwappiness")) > 0)
         json_array_append_new(warnings,
                               json_string("MemorySwappiness is not supported: discarded"));
-    const json_t *swap = json_get(j, "MemorySwap");
-    if (is_said(swap) && !json_equal(swap, json_get(j, "Memory")))
-        json_array_append_new(warnings,
-                              json_string("a container with a limit of memory does not swap: "
-                                          "MemorySwap is discarded"));
 }
 
 /* ---------------------------------------------------------------- limits */
@@ -135,6 +130,25 @@ static int read_restart(const json_t *j, Standalone *o, struct err *e)
     return 0;
 }
 
+/* After the memory limit. */
+static int read_swap(const json_t *j, TaskSpec *t, json_t *warnings, struct err *e)
+{
+    int64_t total = 0, memory = t->limits->memory_bytes;
+    if (json_get_int64(j, "MemorySwap", &total, e) < 0)
+        return e->code;
+    if (total != 0)
+        t->container->memory_swap_bytes = total > 0 ? total : -1;
+    if (total > 0 && memory == 0)
+        json_array_append_new(
+            warnings,
+            json_string("MemorySwap has no effect without a memory limit: set Memory too"));
+    else if (t->container->memory_swap_bytes > 0 && t->container->memory_swap_bytes < memory)
+        json_array_append_new(warnings,
+                              json_string("MemorySwap counts memory and swap together and is below "
+                                          "Memory: the container gets no swap"));
+    return 0;
+}
+
 int container_request_limits(const json_t *j, Standalone *o, json_t *warnings, struct err *e)
 {
     TaskSpec *t = o->spec;
@@ -144,7 +158,8 @@ int container_request_limits(const json_t *j, Standalone *o, json_t *warnings, s
     if (read_amount(j, "Memory", &t->limits->memory_bytes, e) < 0 ||
         read_amount(j, "MemoryReservation", &t->reservations->memory_bytes, e) < 0 ||
         json_get_int64(j, "PidsLimit", &pids, e) < 0 || read_cpus(j, t, e) < 0 ||
-        spec_check_resources(t->limits, e) < 0 || read_restart(j, o, e) < 0)
+        spec_check_resources(t->limits, e) < 0 || read_restart(j, o, e) < 0 ||
+        read_swap(j, t, warnings, e) < 0)
         return e->code;
     if (pids != 0)
         t->limits->pids = pids > 0 ? pids : -1;
@@ -217,6 +232,14 @@ static int read_hosts(const json_t *host, ContainerSpec *c, struct err *e)
     return 0;
 }
 
+/* False as Go spells it; anything else, and no value, is true. */
+static void read_new_privileges(const char *value, ContainerSpec *c)
+{
+    c->allow_new_privileges =
+        strcasecmp(value, "false") == 0 || strcasecmp(value, "f") == 0 || strcmp(value, "0") == 0;
+    c->no_new_privileges = !c->allow_new_privileges;
+}
+
 static int read_security_option(const char *option, ContainerSpec *c, struct err *e)
 {
     size_t n = strcspn(option, "=:");
@@ -224,7 +247,7 @@ static int read_security_option(const char *option, ContainerSpec *c, struct err
     const char *value = option + n + (option[n] != '\0');
     bool is_off = strcmp(value, "unconfined") == 0 || strcmp(value, "disable") == 0;
     if (strcmp(key, "no-new-privileges") == 0)
-        c->allow_new_privileges = strcmp(value, "false") == 0;
+        read_new_privileges(value, c);
     else if (strcmp(key, "seccomp") == 0)
         field_set(&c->seccomp, strcmp(value, "builtin") == 0 ? "" : value);
     else if (strcmp(key, "systempaths") == 0 && is_off)
@@ -331,6 +354,7 @@ static int read_all(const json_t *body, char *const *exposed, Standalone *o, jso
     TaskSpec *t = o->spec = SPEC_HEAP(TaskSpec, task_spec);
     ContainerSpec *c = t->container = SPEC_HEAP(ContainerSpec, container_spec);
     json_t *host = NULL;
+    c->docker_defaults = true;
     if (json_get_object(body, "HostConfig", &host, e) < 0 || read_process(body, c, e) < 0 ||
         read_flag(body, "StdinOnce", &o->stdin_once, e) < 0 ||
         read_flag(host, "AutoRemove", &o->auto_remove, e) < 0 || read_host(host, c, e) < 0 ||

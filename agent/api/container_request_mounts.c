@@ -1,16 +1,19 @@
 /* container_request_mounts.c - see container_request.h: the four ways to ask for a mount, and
  * devices. */
+#include <linux/mount.h>
 #include <string.h>
 
 #include "agent/api/container_request.h"
 #include "agent/image/config.h"
 #include "common/json.h"
+#include "common/tmpfs_option.h"
 #include "proto/message.h"
 #include "proto/mount.h"
 #include "proto/spec_json.h"
 
-#define MOUNTS_MAX  180 /* as many as the runtime takes */
-#define DEVICES_MAX 64
+#define MOUNTS_MAX        180 /* as many as the runtime takes */
+#define DEVICES_MAX       64
+#define TMPFS_OPTIONS_MAX 64
 
 static bool has_mount_at(const ContainerSpec *c, const char *target)
 {
@@ -85,39 +88,6 @@ static int read_bind(const char *text, ContainerSpec *c, struct err *e)
 
 /* ---- tmpfs: "size=64m,mode=1777,exec" ---- */
 
-static bool read_size(const char *text, int64_t *ret)
-{
-    static const char units[] = "kKmMgG";
-    char *end;
-    long long n = strtoll(text, &end, 10);
-    const char *unit = *end != '\0' ? strchr(units, *end++) : units;
-    if (end == text || unit == NULL || *end != '\0' || n < 0)
-        return false;
-    int shift = end[-1] <= '9' ? 0 : 10 * (1 + (int)(unit - units) / 2);
-    *ret = n <= INT64_MAX >> shift ? n << shift : INT64_MAX;
-    return true;
-}
-
-static bool read_tmpfs_option(const char *option, Mount *m)
-{
-    static const char *const anyway[] = {"", "rw", "nosuid", "nodev", "relatime", NULL};
-    char *end;
-    if (strncmp(option, "size=", 5) == 0)
-        return read_size(option + 5, &m->tmpfs_size_bytes);
-    if (strncmp(option, "mode=", 5) == 0) {
-        unsigned long mode = strtoul(option + 5, &end, 8);
-        m->tmpfs_mode = (uint32_t)mode;
-        return end > option + 5 && *end == '\0' && mode <= 07777;
-    }
-    if (strcmp(option, "exec") == 0 || strcmp(option, "noexec") == 0)
-        m->no_exec = option[0] == 'n';
-    else if (strcmp(option, "ro") == 0)
-        m->read_only = true;
-    else
-        return is_among(option, anyway);
-    return true;
-}
-
 static int read_tmpfs(const char *target, const json_t *options, ContainerSpec *c, struct err *e)
 {
     if (!json_is_string(options))
@@ -126,14 +96,20 @@ static int read_tmpfs(const char *target, const json_t *options, ContainerSpec *
     Mount *m = add_mount(c, MOUNT__TYPE__TMPFS, target, e);
     if (m == NULL)
         return e->code;
-    m->no_exec = true;
-    for (char *rest = copy, *option; (option = strsep(&rest, ",")) != NULL;)
-        if (!read_tmpfs_option(option, m))
-            return err_set(
-                e, ERR_INVALID,
-                "invalid tmpfs option \"%.100s\": there are size, mode, ro, rw, exec and "
-                "noexec",
-                option);
+    uint32_t attrs = 0;
+    for (char *rest = copy, *option; (option = strsep(&rest, ",")) != NULL;) {
+        if (m->n_tmpfs_options == TMPFS_OPTIONS_MAX)
+            return err_set(e, ERR_INVALID, "tmpfs %.200s has more than %d options", target,
+                           TMPFS_OPTIONS_MAX);
+        if (tmpfs_option_read(option, &attrs) == TMPFS_OPTION_INVALID)
+            return err_set(e, ERR_INVALID,
+                           "invalid tmpfs option \"%.100s\": use size, mode, uid, gid, nr_inodes, "
+                           "nr_blocks, mpol, or a mount flag such as ro or exec",
+                           option);
+        m->tmpfs_options = xreallocarray(m->tmpfs_options, m->n_tmpfs_options + 1, sizeof(char *));
+        m->tmpfs_options[m->n_tmpfs_options++] = xstrdup(option);
+    }
+    m->read_only = (attrs & MOUNT_ATTR_RDONLY) != 0;
     return 0;
 }
 

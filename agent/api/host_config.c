@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/api/network_json.h"
+#include "agent/executor/defaults.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -125,12 +126,13 @@ static void add_limits(json_t *j, const TaskSpec *t)
     static const Resources none = RESOURCES__INIT;
     const Resources *l = t->limits != NULL ? t->limits : &none;
     const Resources *r = t->reservations != NULL ? t->reservations : &none;
+    int64_t swap = defaults_swap_bytes(t);
     json_t *more = json_pack(
         "{s:I s:I s:I s:I s:I s:s s:s s:n s:b s:i s:o}", "NanoCpus", (json_int_t)l->nano_cpus,
         "Memory", (json_int_t)l->memory_bytes, "MemoryReservation", (json_int_t)r->memory_bytes,
-        "MemorySwap", (json_int_t)l->memory_bytes, /* of both together: nothing swaps */
-        "CpuShares", (json_int_t)t->container->cpu_shares, "CpusetCpus", t->container->cpuset_cpus,
-        "CpusetMems", "", "MemorySwappiness", "OomKillDisable", 0, "OomScoreAdj",
+        "MemorySwap", (json_int_t)(swap < 0 ? -1 : l->memory_bytes + swap), "CpuShares",
+        (json_int_t)t->container->cpu_shares, "CpusetCpus", t->container->cpuset_cpus, "CpusetMems",
+        "", "MemorySwappiness", "OomKillDisable", 0, "OomScoreAdj",
         (int)t->container->oom_score_adj, "Ulimits", ulimits_json(t->container));
     json_object_update(j, more);
     json_decref(more);
@@ -143,7 +145,7 @@ static void add_limits(json_t *j, const TaskSpec *t)
 static json_t *security_json(const ContainerSpec *c)
 {
     json_t *j = json_array();
-    if (!c->allow_new_privileges && !c->privileged)
+    if (defaults_no_new_privileges(c))
         json_array_append_new(j, json_string("no-new-privileges"));
     if (strcmp(c->seccomp, "unconfined") == 0)
         json_array_append_new(j, json_string("seccomp=unconfined"));

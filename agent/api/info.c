@@ -141,7 +141,7 @@ static void add_runtime(json_t *j, const struct info_input *in)
     const struct host_facts *f = &in->host->facts;
     json_t *more = json_pack(
         "{s:s s:[[s s][s s]] s:{s:[s] s:[s s s s] s:n s:[s]} s:s s:s s:s s:{s:{s:s}} s:s s:s "
-        "s:{s:s s:s} s:{s:s s:s} s:{s:s s:s} s:[s s s s] s:s}",
+        "s:{s:s s:s} s:{s:s s:s} s:{s:s s:s} s:[s s s] s:s}",
         "Driver", "overlay2", "DriverStatus", "Backing Filesystem", in->backing_fs,
         "Supports d_type", "true", "Plugins", "Volume", "local", "Network", "bridge", "host",
         "null", "overlay", "Authorization", "Log", "json-file", "LoggingDriver", "json-file",
@@ -149,10 +149,12 @@ static void add_runtime(json_t *j, const struct info_input *in)
         "swarm-shim", "path", "swarm-shim", "DefaultRuntime", "swarm-shim", "InitBinary",
         "swarm-shim", "ContainerdCommit", "ID", "", "Expected", "", "RuncCommit", "ID", "",
         "Expected", "", "InitCommit", "ID", "", "Expected", "", "SecurityOptions",
-        "name=seccomp,profile=builtin", "name=userns", "name=cgroupns", "name=no-new-privileges",
-        "Isolation", "");
+        "name=seccomp,profile=builtin", "name=userns", "name=cgroupns", "Isolation", "");
     json_object_update(j, more);
     json_decref(more);
+    if (in->host->no_new_privileges)
+        json_array_append_new(json_object_get(j, "SecurityOptions"),
+                              json_string("name=no-new-privileges"));
 }
 
 static void add_host(json_t *j, const struct info_input *in)

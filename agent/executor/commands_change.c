@@ -58,6 +58,7 @@ static void take_settings(struct standalone *s, const Standalone *from)
     replace_resources(&o->spec->limits, from->spec->limits);
     replace_resources(&o->spec->reservations, from->spec->reservations);
     o->spec->container->cpu_shares = from->spec->container->cpu_shares;
+    o->spec->container->memory_swap_bytes = from->spec->container->memory_swap_bytes;
     field_set(&o->spec->container->cpuset_cpus, from->spec->container->cpuset_cpus);
     attachment_place(s);
     standalone_save(s);

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "agent/executor/defaults.h"
 #include "agent/executor/resolv_conf.h"
 #include "common/ip.h"
 #include "common/mem.h"
@@ -69,7 +70,9 @@ static int make_mount(struct container_mount *to, const Mount *m, const char *so
                                    .non_recursive = m->non_recursive,
                                    .no_exec = m->no_exec,
                                    .tmpfs_bytes = (uint64_t)m->tmpfs_size_bytes,
-                                   .tmpfs_mode = m->tmpfs_mode};
+                                   .tmpfs_mode = m->tmpfs_mode,
+                                   .tmpfs_options = m->tmpfs_options,
+                                   .tmpfs_option_count = m->n_tmpfs_options};
     if (m->type == MOUNT__TYPE__VOLUME && m->subpath[0] != '\0')
         to->subpath = m->subpath;
     if (strstr(m->propagation, "shared") != NULL)
@@ -87,6 +90,9 @@ static int make_mounts(struct launch *l, const ContainerSpec *c, char *const *mo
     for (size_t i = 0; i < c->n_mounts; i++)
         if (make_mount(&l->mounts[i], c->mounts[i], mount_sources[i], e) < 0)
             return e != NULL ? e->code : ERR_INVALID;
+    for (size_t i = 0; c->docker_defaults && i < c->n_mounts; i++)
+        if (l->mounts[i].type == MOUNT_TMPFS)
+            l->mounts[i].no_exec = l->mounts[i].tmpfs_target_mode = true;
     for (size_t i = 0; i < n_files; i++)
         l->mounts[c->n_mounts + i] = files_mount(&files->v[i]);
     l->spec.mounts = l->mounts;
@@ -180,7 +186,7 @@ static void make_security(struct container_spec *s, const ContainerSpec *c)
 {
     s->privileged = c->privileged;
     s->unmask_paths = c->unmask_paths;
-    s->no_new_privs = !c->allow_new_privileges && !c->privileged;
+    s->no_new_privs = defaults_no_new_privileges(c);
     s->userns = launch_userns_mode(c->userns_mode);
     s->by_deploy_role = c->by_deploy_role;
     if (strcmp(c->seccomp, "unconfined") == 0) {
@@ -200,6 +206,7 @@ struct cgroup_limits launch_limits(const TaskSpec *t, const struct limits *other
     if (t->limits != NULL) {
         l.nano_cpus = t->limits->nano_cpus;
         l.memory_bytes = t->limits->memory_bytes;
+        l.swap_bytes = defaults_swap_bytes(t);
         if (t->limits->pids != 0)
             l.pids = t->limits->pids > 0 ? t->limits->pids : 0;
     }

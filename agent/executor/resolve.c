@@ -269,6 +269,7 @@ int resolve_with_image(TaskSpec *t, const struct resolve_node *node,
     resolve_hosts(c, node->gateway);
     if (launch_net_of(t) == NET_HOST)
         default_text(&c->hostname, node->hostname);
+    defaults_apply(&node->defaults, c);
     default_text(&c->user, image->user);
     default_text(&c->dir, image->working_dir);
     default_text(&c->stop_signal, image->stop_signal);

@@ -10,6 +10,7 @@
 #ifndef AGENT_EXECUTOR_RESOLVE_H
 #define AGENT_EXECUTOR_RESOLVE_H
 
+#include "agent/executor/defaults.h"
 #include "agent/image/config.h"
 #include "agent/task/executor.h"
 #include "common/err.h"
@@ -21,6 +22,7 @@ struct resolve_node {
     const char *hostname;
     const char *architecture; /* as uname -m says */
     const char *gateway;      /* where its containers find it */
+    struct container_defaults defaults;
 };
 
 /* What templates know of a task on this node. Points into itself: not to be moved. */

@@ -423,6 +423,7 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     assert(rv == 0); /* it can only fail for a bad pointer */
     r->node.hostname = r->uts.nodename;
     r->node.architecture = r->uts.machine;
+    r->node.defaults = opt->defaults;
     struct in_addr gateway = network_gateway(r->network);
     r->node.gateway = inet_ntop(AF_INET, &gateway, r->gateway, sizeof(r->gateway));
     r->bridge = xstrdup(opt->bridge != NULL ? opt->bridge : "swarm0");

@@ -15,6 +15,7 @@
 #ifndef AGENT_EXECUTOR_RUNNER_H
 #define AGENT_EXECUTOR_RUNNER_H
 
+#include "agent/executor/defaults.h"
 #include "agent/executor/limits.h"
 #include "agent/image/image.h"
 #include "agent/task/executor.h"
@@ -50,6 +51,7 @@ struct runner_options {
     const char *bridge;     /* its name, as network mode of containers; NULL: "swarm0" */
     const char *swarm_probe_path;
     struct limits limits;
+    struct container_defaults defaults;
     runner_call *call_leader; /* for standalone containers on networks of the swarm */
     void *call_leader_arg;
 };

@@ -125,11 +125,11 @@ static void encode_ulimits(struct json_writer *w, const ContainerSpec *c)
 
 static void encode_privileges(struct json_writer *w, const ContainerSpec *c)
 {
-    if (!c->allow_new_privileges && c->seccomp[0] == '\0')
+    if (!c->allow_new_privileges && !c->no_new_privileges && c->seccomp[0] == '\0')
         return;
     jw_key_object(w, "Privileges");
-    if (c->allow_new_privileges)
-        jw_key_bool(w, "NoNewPrivileges", false);
+    if (c->allow_new_privileges || c->no_new_privileges)
+        jw_key_bool(w, "NoNewPrivileges", c->no_new_privileges);
     if (c->seccomp[0] != '\0') {
         jw_key_object(w, "Seccomp");
         bool is_custom = c->seccomp[0] == '{';

@@ -204,7 +204,7 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
     }
     spec->task->container->by_deploy_role =
         old != NULL && old->o->spec->task->container->by_deploy_role;
-    task_defaults_apply(store_cluster(s), old != NULL ? old->o->spec->task : NULL, spec->task);
+    task_defaults_apply(s, old != NULL ? old->o->spec : NULL, spec->task);
     userns_spec_mark_role(old, q->role == ROLE_ADMIN, spec->task);
     return spec;
 }

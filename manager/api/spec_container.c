@@ -76,20 +76,22 @@ static int read_dns(const json_t *j, ContainerSpec *o, struct err *e)
 }
 
 /* `NoNewPrivileges: false` asks for nothing: clients in Go cannot leave it out, and send it with
- * every stack. As in Docker, it means the daemon's default, which here is to forbid. To allow takes
- * a label of the container, which every client can set and none drops in an update. */
+ * every stack. As in Docker, it means the daemon's default. The label overrides that default either
+ * way; every client can set it and none drops it in an update. */
 static int read_new_privileges(const json_t *j, ContainerSpec *o, struct err *e)
 {
     const char *allow = json_string_value(json_object_get(json_get(j, "Labels"), ALLOW_LABEL));
-    if (allow == NULL || strcmp(allow, "false") == 0)
+    o->no_new_privileges = json_is_true(json_get(json_get(j, "Privileges"), "NoNewPrivileges"));
+    if (allow == NULL)
         return 0;
-    if (strcmp(allow, "true") != 0)
+    if (strcmp(allow, "true") != 0 && strcmp(allow, "false") != 0)
         return err_set(e, ERR_INVALID, "label " ALLOW_LABEL ": \"%.50s\" is neither true nor false",
                        allow);
-    if (json_is_true(json_get(json_get(j, "Privileges"), "NoNewPrivileges")))
+    o->allow_new_privileges = strcmp(allow, "true") == 0;
+    if (o->allow_new_privileges && o->no_new_privileges)
         return err_set(e, ERR_INVALID,
                        "label " ALLOW_LABEL " contradicts NoNewPrivileges: leave one out");
-    o->allow_new_privileges = true;
+    o->no_new_privileges = !o->allow_new_privileges;
     return 0;
 }
 

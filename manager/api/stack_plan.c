@@ -22,6 +22,7 @@
 #include "manager/api/shape.h"
 #include "manager/api/spec.h"
 #include "manager/api/stack.h"
+#include "manager/api/task_defaults.h"
 #include "manager/store/check.h"
 #include "manager/store/job.h"
 #include "manager/store/versions.h"
@@ -244,6 +245,7 @@ static int read_spec(const struct plan *p, json_t *j, const struct service *old,
         resolve_networks(p, json_get(j, "Networks"), &all_there, e) < 0 ||
         spec_read(j, ret, e) < 0 || (all_there && attachments_complete(p->store, *ret, e) < 0))
         return e->code;
+    task_defaults_apply(p->store, old != NULL ? old->o->spec : NULL, (*ret)->task);
     if (old != NULL) /* no difference by itself: userns_spec_mark_role() */
         (*ret)->task->container->by_deploy_role = old->o->spec->task->container->by_deploy_role;
     return 0;

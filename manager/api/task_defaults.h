@@ -1,13 +1,17 @@
-/* task_defaults.h - the swarm's TaskDefaults: the log driver of services that name none.
+/* task_defaults.h - defaults that a service takes from the swarm: the log driver of TaskDefaults,
+ * and Docker's defaults for containers (ContainerSpec.docker_defaults) once all managers know them.
  *
- * It goes into what tasks are made from and not into the text that is echoed, when a service is
- * created and when an update replaces its tasks anyway. So changing it restarts nothing. */
+ * They go into what tasks are made from and not into the text that is echoed, when a service is
+ * created and when an update replaces its tasks anyway. So neither a change of TaskDefaults nor an
+ * upgrade restarts anything. */
 #ifndef MANAGER_API_TASK_DEFAULTS_H
 #define MANAGER_API_TASK_DEFAULTS_H
 
 #include "proto/objects.pb-c.h"
 
-/* `old` is what the service's tasks were made from so far; NULL: it is new. */
-void task_defaults_apply(const Cluster *c, const TaskSpec *old, TaskSpec *task);
+struct store;
+
+/* `old` is the service's spec so far; NULL: it is new. */
+void task_defaults_apply(const struct store *s, const ServiceSpec *old, TaskSpec *task);
 
 #endif

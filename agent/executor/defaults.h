@@ -1,0 +1,27 @@
+/* defaults.h - the daemon's defaults for containers (daemon.json), and what Docker's are. Pure. */
+#ifndef AGENT_EXECUTOR_DEFAULTS_H
+#define AGENT_EXECUTOR_DEFAULTS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "proto/objects.pb-c.h"
+
+struct container_defaults {
+    const Ulimit *ulimits; /* borrowed */
+    size_t n_ulimits;
+    int64_t shm_bytes; /* 0 = 64 MiB */
+    bool init, no_new_privileges;
+};
+
+/* Fills in what `c` leaves open, when its container is created. */
+void defaults_apply(const struct container_defaults *d, ContainerSpec *c);
+
+/* Whether the container runs with no_new_privs; after defaults_apply(). */
+bool defaults_no_new_privileges(const ContainerSpec *c);
+
+/* The swap that it may use on top of its memory limit; -1 means any amount. */
+int64_t defaults_swap_bytes(const TaskSpec *t);
+
+#endif
