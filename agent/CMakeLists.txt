@@ -9,7 +9,7 @@ folder(agent_overlay ${D}/network/overlay LINK agent_network proto common)
 folder(agent_firewall ${D}/network/firewall LINK agent_network common)
 folder(agent_resolver ${D}/resolver LINK common PkgConfig::LDNS)
 folder(agent_volume ${D}/volume LINK proto common)
-folder(agent_logs ${D}/logs LINK proto common)
+folder(agent_logs ${D}/logs LINK proto common PkgConfig::ZLIB)
 folder(agent_secret ${D}/secret LINK proto common)
 folder(agent_executor ${D}/executor
        LINK agent_runtime agent_image agent_network agent_overlay agent_resolver agent_volume agent_logs

@@ -205,8 +205,8 @@ struct log_request {
 static void on_line(void *arg, const struct log_line *line)
 {
     struct log_request *q = arg;
-    q->sink->on_line(q->sink_arg, line->task, line->node, line->at_ns, line->is_stderr, line->data,
-                     line->len);
+    q->sink->on_line(q->sink_arg, line->task, line->node, line->at_ns, line->is_stderr,
+                     line->details, line->data, line->len);
 }
 
 static void on_source_error(void *arg, struct id node, struct id task, const char *why)

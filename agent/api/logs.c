@@ -131,6 +131,7 @@ void api_container_logs(struct api *a, struct http_request *r, const char *name)
         .want_stderr = http_param_bool(&r->query, "stderr", false),
         .tail = read_tail(r),
         .follow = http_param_bool(&r->query, "follow", false),
+        .details = http_param_bool(&r->query, "details", false),
     };
     if (a->ops->find_container(a->ops_arg, name, &v, &e) < 0) {
         api_reply_err(r, &e);
@@ -154,10 +155,9 @@ void api_container_logs(struct api *a, struct http_request *r, const char *name)
     s->api = a;
     s->r = r;
     s->container_id = xstrdup(v.id);
-    s->format =
-        (struct log_format){.frames = !v.tty,
-                            .timestamps = http_param_bool(&r->query, "timestamps", false),
-                            .details = http_param_bool(&r->query, "details", false) ? "" : NULL};
+    s->format = (struct log_format){.frames = !v.tty,
+                                    .timestamps = http_param_bool(&r->query, "timestamps", false),
+                                    .details = opt.details};
     s->stream.stop = on_api_stops;
     timer_init(&s->look, a->loop, on_look);
     list_add_tail(&a->streams, &s->stream.link);

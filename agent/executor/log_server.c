@@ -56,6 +56,8 @@ static void free_lines(struct source *s)
 {
     for (size_t i = 0; i < s->n_lines; i++) {
         free(s->lines[i]->data.data);
+        if (s->lines[i]->details != protobuf_c_empty_string)
+            free(s->lines[i]->details);
         free(s->lines[i]);
     }
     free(s->lines);
@@ -125,9 +127,11 @@ static void on_record(void *arg, const struct log_record *r)
     line->at_ns = r->time_ns;
     line->is_stderr = r->stream == LOG_STDERR;
     line->data = (ProtobufCBinaryData){r->len, xmemdup(r->text, r->len)};
+    if (r->details != NULL)
+        line->details = xstrdup(r->details);
     s->lines = xreallocarray(s->lines, s->n_lines + 1, sizeof(*s->lines));
     s->lines[s->n_lines++] = line;
-    s->bytes += r->len + LINE_BYTES_AROUND;
+    s->bytes += r->len + strlen(line->details) + LINE_BYTES_AROUND;
     if (s->bytes >= LOG_SERVER_BATCH_BYTES) {
         if (s->credit > 0)
             flush(s);
@@ -189,7 +193,8 @@ static void add_log(struct source *s, const LogsStart *q, struct id task_id)
                                            .tail = q->tail,
                                            .since_ns = q->since_ns,
                                            .until_ns = q->until_ns,
-                                           .follow = q->follow && !ended};
+                                           .follow = q->follow && !ended,
+                                           .details = true};
     list_add_tail(&s->logs, &t->link);
     s->n_reading++;
     server->n_logs++;

@@ -66,6 +66,21 @@ int log_files_oldest(int dirfd, const char *name, struct log_file *ret, struct e
     return rv == 0 && ret->fd < 0 && n == 0 ? open_number(dirfd, name, 1, ret, e) : rv;
 }
 
+/* Upwards, as rotation moves them: one that is moved meanwhile is still found. */
+int log_files_find(int dirfd, const char *name, ino_t inode, struct log_file *ret, struct err *e)
+{
+    unsigned missing = 0; /* within a rotation one number is */
+    for (unsigned n = 0; n <= LOG_FILES_MAX && missing < 2; n++) {
+        int rv = open_number(dirfd, name, n, ret, e);
+        if (rv < 0 || (ret->fd >= 0 && ret->ino == inode))
+            return rv;
+        missing = ret->fd < 0 ? missing + 1 : 0;
+        closep(&ret->fd);
+    }
+    ret->fd = -1;
+    return 0;
+}
+
 /* The number under which the file is known now, -1 if it is gone. */
 static int number_of(int dirfd, const char *name, const struct log_file *f)
 {

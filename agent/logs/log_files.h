@@ -1,4 +1,4 @@
-/* log_files.h - the files of one log: `json.log` is being written, `json.log.1` is the one before,
+/* log_files.h - the files of one log: NAME is being written, NAME.1 is the one before,
  * and so on to the oldest.
  *
  * The writer renames them while we read, so a file is known by its inode, and "the next one" is
@@ -27,6 +27,9 @@ enum log_files_step { LOG_FILES_NEWER, LOG_FILES_OLDER };
  * caller's to close. */
 int log_files_newest(int dirfd, const char *name, struct log_file *ret, struct err *e);
 int log_files_oldest(int dirfd, const char *name, struct log_file *ret, struct err *e);
+
+/* The one with this inode. */
+int log_files_find(int dirfd, const char *name, ino_t inode, struct log_file *ret, struct err *e);
 
 /* The neighbour of `from`. When `from` has been rotated away altogether, its next newer is the
  * oldest there is, and it has no older one. */

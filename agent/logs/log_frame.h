@@ -14,10 +14,14 @@
 
 struct log_format {
     bool frames;
-    bool timestamps;     /* RFC 3339 with nine digits */
-    const char *details; /* NULL: none; "": only the space, as Docker does for no details */
+    bool timestamps; /* RFC 3339 with nine digits */
+    bool details;    /* for a record without any: only the space, as in Docker */
 };
 
 void log_frame_add(struct buf *out, const struct log_format *f, const struct log_record *r);
+
+/* The details of a line whose "attrs" are these bytes: escaped as in a URL's query;
+ * "" if they are no object. The caller frees the text. */
+char *log_frame_details(const char *attrs, size_t n);
 
 #endif

@@ -185,6 +185,15 @@ static bool skip_value(struct cursor *c)
     return true;
 }
 
+static bool take_number(struct cursor *c, uint64_t *ret)
+{
+    skip_blanks(c);
+    *ret = 0;
+    for (const char *p = c->at; p < c->end && *p >= '0' && *p <= '9'; p++)
+        *ret = *ret * 10 + (uint64_t)(*p - '0');
+    return skip_value(c);
+}
+
 struct seen {
     bool log, stream, time;
 };
@@ -214,7 +223,16 @@ static bool take_member(struct cursor *c, char *text, struct log_line *ret, stru
         seen->time = true;
         return take_word(c, word, sizeof(word)) && time_parse_rfc3339(word, &ret->time_ns);
     }
-    return skip_value(c);
+    if (strcmp(key, "seq") == 0)
+        return take_number(c, &ret->seq);
+    const char *value = c->at;
+    if (!skip_value(c))
+        return false;
+    if (strcmp(key, "attrs") == 0 && seen->log) { /* the text may overwrite what comes before it */
+        ret->attrs = value;
+        ret->attrs_len = (size_t)(c->at - value);
+    }
+    return true;
 }
 
 bool log_line_parse(const char *line, size_t n, char *text, struct log_line *ret)

@@ -12,15 +12,18 @@
 #include <stdint.h>
 
 /* The longest line of a file that is read. The shim cuts what a container writes into pieces of
- * 16 KiB, of which each byte takes six as \u00XX. */
-#define LOG_LINE_BYTES_MAX (128 * 1024)
+ * 16 KiB, of which each byte takes six as \u00XX, and adds up to 64 KiB of attributes. */
+#define LOG_LINE_BYTES_MAX (192 * 1024)
 
 enum log_stream { LOG_STDOUT = 1, LOG_STDERR = 2 }; /* as in Docker's frames */
 
 struct log_line {
     enum log_stream stream;
     int64_t time_ns;
-    size_t len; /* bytes of text; a whole line of the container ends with '\n' */
+    size_t len;        /* bytes of text; a whole line of the container ends with '\n' */
+    const char *attrs; /* the JSON of "attrs", within the line; NULL: none follows the text */
+    size_t attrs_len;
+    uint64_t seq; /* its number in the container's run; 0: it has none */
 };
 
 /* Reads the `n` bytes at `line` (without the newline of the file). The text is written to `text`,

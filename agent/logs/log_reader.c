@@ -132,9 +132,7 @@ static bool hand_out(struct log_reader *r)
     while (r->next < r->scan.found_len) {
         if (r->paused || r->closing)
             return false;
-        const struct scanned *s = &r->scan.found[r->next++];
-        struct log_record record = s->record;
-        record.text = record.len > 0 ? (const char *)r->scan.text.data + s->at : "";
+        const struct log_record record = log_scan_record(&r->scan, r->next++);
         r->on_record(r->arg, &record);
     }
     return !r->closing;

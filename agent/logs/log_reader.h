@@ -21,13 +21,22 @@ struct log_reader;
 
 #define LOG_TAIL_ALL (-1)
 
+/* Where a line is, also after rotations. The time tells it from a line of a later file that has got
+ * the same inode. Zeroed: nowhere. */
+struct log_position {
+    uint64_t inode;
+    int64_t offset, time_ns;
+};
+
 struct log_reader_options {
     const char *path; /* of the file being written; rotated ones lie beside it, .1, .2, ... */
     bool want_stdout, want_stderr;
-    int64_t tail;     /* only the last so many lines, counted before the other choices */
-    int64_t since_ns; /* not older than this; 0: any */
-    int64_t until_ns; /* not younger than this; 0: any */
-    bool follow;      /* wait for more at the end, until log_reader_writer_gone() */
+    int64_t tail;              /* only the last so many lines, counted before the other choices */
+    int64_t since_ns;          /* not older than this; 0: any */
+    int64_t until_ns;          /* not younger than this; 0: any */
+    bool follow;               /* wait for more at the end, until log_reader_writer_gone() */
+    bool details;              /* records have them */
+    struct log_position after; /* begin behind this line, if it is still there */
 };
 
 struct log_record {
@@ -36,7 +45,10 @@ struct log_record {
     const char *text; /* as the container wrote it; without '\n' at its end when it is a piece of a
                          longer line */
     size_t len;
-    bool is_mark; /* not the container's: says what is missing here */
+    bool is_mark;        /* not the container's: says what is missing here */
+    const char *details; /* log_frame_details() of its attributes; NULL: none, or not asked for */
+    uint64_t seq;        /* as in struct log_line */
+    struct log_position position; /* not of a mark */
 };
 
 /* `on_record` may pause or close the reader. `on_end` is called once: 0 at the end, else an error;

@@ -1,6 +1,7 @@
 /* log_scan.c - see log_scan.h. */
 #include "agent/logs/log_scan.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -8,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/logs/log_frame.h"
 #include "common/mem.h"
 
 #define READ_BYTES (256 * 1024)
@@ -26,6 +28,7 @@ void log_scan_done(struct log_scan *s)
     closep(&s->file.fd);
     buf_done(&s->unparsed);
     buf_done(&s->text);
+    buf_done(&s->attrs);
     free(s->found);
     free(s->name);
     free((char *)s->options.path);
@@ -56,7 +59,21 @@ static void add_mark(struct log_scan *s)
         add_record(s, &mark, text);
 }
 
-static void on_line(struct log_scan *s, char *line, size_t n)
+/* Gives the newest record the details of its line. */
+static void add_details(struct log_scan *s, const struct log_line *l)
+{
+    if (s->details_at == 0 || s->attrs.len != l->attrs_len ||
+        memcmp(s->attrs.data, l->attrs, l->attrs_len) != 0) {
+        CLEANUP(freep) char *details = log_frame_details(l->attrs, l->attrs_len);
+        s->attrs.len = 0;
+        buf_add(&s->attrs, l->attrs, l->attrs_len);
+        s->details_at = s->text.len + 1;
+        buf_add(&s->text, details, strlen(details) + 1);
+    }
+    s->found[s->found_len - 1].details_at = s->details_at;
+}
+
+static void on_line(struct log_scan *s, char *line, size_t n, off_t offset)
 {
     struct log_line l;
     if (!log_line_parse(line, n, line, &l)) {
@@ -75,8 +92,14 @@ static void on_line(struct log_scan *s, char *line, size_t n)
     add_mark(s);
     if (l.stream == LOG_STDOUT ? !s->options.want_stdout : !s->options.want_stderr)
         return;
-    struct log_record r = {.stream = l.stream, .time_ns = l.time_ns, .len = l.len};
+    struct log_record r = {.stream = l.stream,
+                           .time_ns = l.time_ns,
+                           .len = l.len,
+                           .seq = l.seq,
+                           .position = {s->file.ino, offset, l.time_ns}};
     add_record(s, &r, line);
+    if (s->options.details && l.attrs != NULL)
+        add_details(s, &l);
 }
 
 /* Takes the whole lines out of `unparsed`. */
@@ -87,7 +110,7 @@ static void parse_lines(struct log_scan *s)
         if (s->skipping)
             s->bytes_lost += (uint64_t)(newline - at) + 1;
         else
-            on_line(s, at, (size_t)(newline - at));
+            on_line(s, at, (size_t)(newline - at), s->offset - (end - at));
         s->skipping = false;
         at = newline + 1;
     }
@@ -99,6 +122,29 @@ static void parse_lines(struct log_scan *s)
     buf_consume(&s->unparsed, (size_t)(at - (char *)s->unparsed.data));
 }
 
+/* Goes to the end of the line `options.after`; `placed` stays false if that line is gone. */
+static int find_after(struct log_scan *s, struct err *e)
+{
+    const struct log_position *p = &s->options.after;
+    int rv = log_files_find(s->dirfd, s->name, p->inode, &s->file, e);
+    if (rv < 0 || s->file.fd < 0)
+        return rv;
+    CLEANUP(freep) char *line = xmalloc(LOG_LINE_BYTES_MAX + 1);
+    ssize_t n = pread(s->file.fd, line, LOG_LINE_BYTES_MAX + 1, p->offset);
+    const char *newline = n > 0 ? memchr(line, '\n', (size_t)n) : NULL;
+    struct log_line l;
+    s->placed = newline != NULL && log_line_parse(line, (size_t)(newline - line), line, &l) &&
+                l.time_ns == p->time_ns;
+    if (s->placed) {
+        s->offset = p->offset + (newline - line) + 1;
+        s->last_time_ns = l.time_ns;
+    } else {
+        close(s->file.fd);
+        s->file.fd = -1;
+    }
+    return 0;
+}
+
 static int find_beginning(struct log_scan *s, struct err *e)
 {
     if (s->dirfd < 0) {
@@ -107,9 +153,12 @@ static int find_beginning(struct log_scan *s, struct err *e)
         if (s->dirfd < 0)
             return errno == ENOENT ? 0 : err_errno(e, errno, "open directory of %s", copy);
     }
-    int rv = s->options.tail >= 0 ? log_files_tail(s->dirfd, s->name, s->options.tail, &s->cancel,
-                                                   &s->file, &s->offset, e)
-                                  : log_files_oldest(s->dirfd, s->name, &s->file, e);
+    int rv = s->options.after.inode != 0 ? find_after(s, e) : 0;
+    if (rv < 0 || s->placed)
+        return rv;
+    rv = s->options.tail >= 0 ? log_files_tail(s->dirfd, s->name, s->options.tail, &s->cancel,
+                                               &s->file, &s->offset, e)
+                              : log_files_oldest(s->dirfd, s->name, &s->file, e);
     s->placed = rv == 0 && s->file.fd >= 0;
     return rv;
 }
@@ -188,7 +237,7 @@ int log_scan_step(struct log_scan *s, struct err *e)
 {
     size_t n = 0;
     s->found_len = 0;
-    s->text.len = 0;
+    s->text.len = s->details_at = 0;
     s->at_end = false;
     int rv = s->placed ? 0 : find_beginning(s, e);
     if (rv < 0)
@@ -207,4 +256,23 @@ int log_scan_step(struct log_scan *s, struct err *e)
     if (rv == 0 && s->at_end)
         add_mark(s);
     return rv;
+}
+
+struct log_record log_scan_record(const struct log_scan *s, size_t index)
+{
+    assert(index < s->found_len);
+    const struct scanned *found = &s->found[index];
+    struct log_record r = found->record;
+    r.text = r.len > 0 ? (const char *)s->text.data + found->at : "";
+    r.details = found->details_at > 0 ? (const char *)s->text.data + found->details_at - 1 : NULL;
+    return r;
+}
+
+void log_scan_trim(struct log_scan *s)
+{
+    if (s->unparsed.len == 0)
+        buf_done(&s->unparsed);
+    buf_done(&s->text);
+    free(STEAL(s->found));
+    s->found_len = s->found_cap = 0;
 }

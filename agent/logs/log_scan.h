@@ -16,6 +16,7 @@
 struct scanned {
     struct log_record record;
     size_t at;
+    size_t details_at; /* where in `text` its details begin, plus 1; 0: it has none */
 };
 
 struct log_scan {
@@ -34,6 +35,8 @@ struct log_scan {
 
     /* What the last step found. */
     struct buf text;
+    struct buf attrs;  /* the last that were seen: most lines have the same */
+    size_t details_at; /* theirs, as in struct scanned */
     struct scanned *found;
     size_t found_len, found_cap;
     bool at_end;  /* nothing more for now */
@@ -46,5 +49,11 @@ void log_scan_done(struct log_scan *s);
 /* Replaces what the last step found. Blocks for one read of the disk (the first step also for the
  * search of the tail). */
 int log_scan_step(struct log_scan *s, struct err *e);
+
+/* One of those that the last step found; its texts are the scan's until the next. */
+struct log_record log_scan_record(const struct log_scan *s, size_t index);
+
+/* Frees what the last step found, and spare room. */
+void log_scan_trim(struct log_scan *s);
 
 #endif

@@ -49,7 +49,7 @@ struct logs_query {
 struct logs_sink {
     /* A line with its '\n' (of a TTY: a run of bytes), borrowed for the call. */
     void (*on_line)(void *sink_arg, struct id task, struct id node, int64_t at_ns, bool is_stderr,
-                    const void *p, size_t n);
+                    const char *details, const void *p, size_t n);
     /* The logs of one task cannot be had ("node is down"); the others go on. */
     void (*on_source_error)(void *sink_arg, struct id task, struct id node, const char *why);
     /* There will be no more. The handle must still be closed. */

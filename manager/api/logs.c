@@ -48,8 +48,24 @@ void logs_end_all(struct api *a)
 
 /* ---------------------------------------------------------------- lines */
 
+/* Each pair and a comma. A node has written them: not those that say whose line it is. */
+static void add_details(struct buf *out, const char *details)
+{
+    static const char *const ours[] = {
+        "com.docker.swarm.node.id=", "com.docker.swarm.service.id=", "com.docker.swarm.task.id="};
+    for (const char *at = details; *at != '\0';) {
+        size_t n = strcspn(at, ", \n");
+        bool is_wanted = memchr(at, '=', n) != NULL;
+        for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
+            is_wanted = is_wanted && strncmp(at, ours[i], strlen(ours[i])) != 0;
+        if (is_wanted)
+            buf_addf(out, "%.*s,", (int)n, at);
+        at += n + (at[n] != '\0' ? 1 : 0);
+    }
+}
+
 static void add_prefix(struct buf *out, const struct log_stream *ls, struct id task, struct id node,
-                       int64_t at_ns)
+                       int64_t at_ns, const char *details)
 {
     const struct task *t = store_task(ls->api->store, task);
     if (ls->with_timestamps)
@@ -57,6 +73,7 @@ static void add_prefix(struct buf *out, const struct log_stream *ls, struct id t
     if (!ls->with_details)
         return;
     struct id service = t != NULL ? t->spec->service_id : (struct id){0};
+    add_details(out, details);
     buf_addf(out,
              "com.docker.swarm.node.id=%s,com.docker.swarm.service.id=%s,"
              "com.docker.swarm.task.id=%s ",
@@ -64,10 +81,10 @@ static void add_prefix(struct buf *out, const struct log_stream *ls, struct id t
 }
 
 static void send_line(struct log_stream *ls, struct id task, struct id node, int64_t at_ns,
-                      int stream, const void *p, size_t n)
+                      const char *details, int stream, const void *p, size_t n)
 {
     struct buf payload = {0}, out = {0};
-    add_prefix(&payload, ls, task, node, at_ns);
+    add_prefix(&payload, ls, task, node, at_ns, details);
     buf_add(&payload, p, n);
     if (!ls->is_raw) {
         uint8_t head[8] = {(uint8_t)stream};
@@ -85,9 +102,9 @@ static void send_line(struct log_stream *ls, struct id task, struct id node, int
 }
 
 static void on_line(void *sink_arg, struct id task, struct id node, int64_t at_ns, bool is_stderr,
-                    const void *p, size_t n)
+                    const char *details, const void *p, size_t n)
 {
-    send_line(sink_arg, task, node, at_ns, is_stderr ? FRAME_STDERR : FRAME_STDOUT, p, n);
+    send_line(sink_arg, task, node, at_ns, details, is_stderr ? FRAME_STDERR : FRAME_STDOUT, p, n);
 }
 
 /* "web.3@h2", as far as it is still known. */
@@ -114,7 +131,7 @@ static void on_source_error(void *sink_arg, struct id task, struct id node, cons
     CLEANUP(freep)
     char *line = id_is_none(task) ? xasprintf("%s%s\n", mark, why) /* names the node */
                                   : xasprintf("%slogs of %s are unavailable: %s\n", mark, who, why);
-    send_line(ls, task, node, loop_wall_ns(ls->api->loop),
+    send_line(ls, task, node, loop_wall_ns(ls->api->loop), "",
               ls->has_remarks_apart ? FRAME_SYSTEM_ERROR : FRAME_STDERR, line, strlen(line));
 }
 

@@ -84,6 +84,7 @@ struct log_line {
     bool is_stderr;
     const uint8_t *data; /* with its newline, if it has one */
     size_t len;
+    const char *details; /* its attributes, "key=value,key=value"; "": none */
 };
 
 /* All come from the loop, never from inside a call of ours (but on_end from logbroker_free()).

@@ -306,7 +306,8 @@ bool source_line(const struct source *s, struct log_line *ret)
                              .at_ns = l->at_ns,
                              .is_stderr = l->is_stderr,
                              .data = l->data.data,
-                             .len = l->data.len};
+                             .len = l->data.len,
+                             .details = l->details};
     return true;
 }
 

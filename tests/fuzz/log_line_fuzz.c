@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "agent/logs/log_frame.h"
 #include "agent/logs/log_line.h"
 #include "common/mem.h"
 
@@ -19,6 +20,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         return 0;
     assert(apart.len <= n && apart.len == in_place.len && apart.time_ns == in_place.time_ns);
     assert(apart.stream == LOG_STDOUT || apart.stream == LOG_STDERR);
+    assert(apart.seq == in_place.seq && apart.attrs == in_place.attrs);
+    if (apart.attrs != NULL) {
+        assert(apart.attrs >= line + apart.len && apart.attrs + apart.attrs_len <= line + n);
+        CLEANUP(freep) char *details = log_frame_details(apart.attrs, apart.attrs_len);
+        assert(strpbrk(details, " \n") == NULL);
+    }
     assert(memcmp(text, line, apart.len) == 0);
     return 0;
 }
