@@ -7,6 +7,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/orchestrator/handover.h"
 #include "manager/orchestrator/move.h"
 #include "manager/orchestrator/node_fit.h"
 #include "manager/orchestrator/reaper.h"
@@ -17,6 +18,7 @@
 #include "manager/store/relocation.h"
 #include "manager/store/renewal.h"
 #include "manager/store/rollout.h"
+#include "manager/store/succession.h"
 #include "proto/task_state.h"
 
 void cell_add(struct cell *cell, const struct task *t)
@@ -44,11 +46,24 @@ bool task_is_live(const struct task *t)
     return t->desired <= TASK_STATE__COMPLETE && !task_state_is_over(task_state(t));
 }
 
+/* May `t` stay where it is? Of a global service the cell is the node, and was asked before. */
+static enum node_fit fit_of(const struct deciding *d, const struct cell *cell, const struct task *t)
+{
+    if (cell->key.slot == 0 || id_is_none(t->node_id))
+        return NODE_FITS;
+    return node_fit(store_node(d->store, t->node_id), t->spec->spec);
+}
+
+bool cell_is_leaving(const struct deciding *d, const struct cell *cell, const struct task *t)
+{
+    return task_is_live(t) && move_starts_first(cell->svc, t, fit_of(d, cell, t));
+}
+
 bool cell_is_occupied(const struct deciding *d, const struct cell *cell, const struct task *but)
 {
     for (size_t i = 0; i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
-        if (t != but && task_state_holds_resources(task_state(t)) &&
+        if (t != but && task_state_holds_resources(task_state(t)) && !cell_is_leaving(d, cell, t) &&
             node_fit(store_node(d->store, t->node_id), t->spec->spec) < NODE_DOWN)
             return true;
     }
@@ -71,14 +86,6 @@ static void desire_all(struct deciding *d, const struct cell *cell, TaskState de
     for (size_t i = 0; i < cell->n; i++)
         if (cell->tasks[i]->desired < desired)
             change_desire(d->change, cell->tasks[i]->id, desired, why);
-}
-
-/* May `t` stay where it is? Of a global service the cell is the node, and was asked before. */
-static enum node_fit fit_of(const struct deciding *d, const struct cell *cell, const struct task *t)
-{
-    if (cell->key.slot == 0 || id_is_none(t->node_id))
-        return NODE_FITS;
-    return node_fit(store_node(d->store, t->node_id), t->spec->spec);
 }
 
 static bool is_proven(const struct service *svc, const struct task *t)
@@ -132,7 +139,7 @@ static void settle_several(struct deciding *d, const struct cell *cell, const st
                            struct cell_view *v)
 {
     bool waits = live->n == 2 && live->newest == live->best_new &&
-                 update_is_start_first(cell->svc) && !task_runs_well(live->newest);
+                 rollout_starts_first(cell->svc->o) && !task_runs_well(live->newest);
     bool is_pair = live->best_old != NULL && live->best_new != NULL &&
                    (waits || rollout_step(cell->svc->o) != NULL);
     v->live = is_pair ? live->best_old : live->best;
@@ -142,6 +149,25 @@ static void settle_several(struct deciding *d, const struct cell *cell, const st
         const struct task *t = cell->tasks[i];
         if (task_is_live(t) && t != v->live && t != v->incoming && fit_of(d, cell, t) < NODE_UNFIT)
             change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, NULL);
+    }
+}
+
+/* A task and its held successor. The update ends the pair, within its parallelism, unless the old
+ * task serves nobody. Outside of such an update the successor is given up. */
+static void settle_held(struct deciding *d, const struct cell *cell, const struct live *live,
+                        struct cell_view *v)
+{
+    const struct service *svc = cell->svc;
+    const struct task *old = live->oldest, *successor = live->newest;
+    if (!handover_holds_successors(svc) || successor->spec != svc->spec || old->spec == svc->spec) {
+        change_desire(d->change, successor->id, TASK_STATE__SHUTDOWN, NULL);
+        *v = (struct cell_view){.live = old, .acted = true};
+    } else if (!handover_keeps(d, svc, old) ||
+               (!task_runs_well(old) && handover_is_ready(d, successor))) {
+        change_desire(d->change, old->id, TASK_STATE__SHUTDOWN, UPDATE_REPLACED);
+        *v = (struct cell_view){.live = successor, .acted = true};
+    } else {
+        *v = (struct cell_view){.live = old, .incoming = successor};
     }
 }
 
@@ -186,7 +212,7 @@ static void keep_pair(struct deciding *d, const struct cell *cell, struct cell_v
 /* A stop-first update holds the new task at READY until the old one is out of the way. */
 static void release(struct deciding *d, const struct cell *cell, struct cell_view *v)
 {
-    if (cell_is_occupied(d, cell, v->live))
+    if (cell_is_occupied(d, cell, v->live) || handover_awaits_port(d, v->live))
         return;
     change_desire(d->change, v->live->id, TASK_STATE__RUNNING, NULL);
     v->acted = true;
@@ -317,6 +343,8 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
         desired = TASK_STATE__READY; /* also for one that is still starting, or stopping */
     if (live.n == 2 && move_is_asked_for(cell->svc, live.oldest, live.newest))
         settle_relocation(d, cell, &live, &v);
+    else if (live.n == 2 && task_is_held(live.newest) && !task_is_held(live.oldest))
+        settle_held(d, cell, &live, &v);
     else if (live.n > 1)
         settle_several(d, cell, &live, &v);
     else if (live.n == 1)

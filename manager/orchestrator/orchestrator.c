@@ -14,6 +14,7 @@
 #include "manager/store/relocation.h"
 #include "manager/store/rollout.h"
 #include "manager/store/store.h"
+#include "manager/store/succession.h"
 #include "proto/task_state.h"
 
 struct orchestrator {
@@ -68,9 +69,11 @@ static bool has_come_too_late(const struct orchestrator *o, const struct store_e
 
 static void on_task_event(struct orchestrator *o, const struct store_event *e)
 {
-    /* On its way up a task needs nothing from us. */
+    /* On its way up a task needs nothing from us, unless it is held. */
+    const struct task *ready = e->state == TASK_STATE__READY ? store_task(o->store, e->id) : NULL;
     bool moved = (e->changed & CHANGED_STATE) != 0 &&
-                 (e->state == TASK_STATE__RUNNING || task_state_is_over(e->state));
+                 (e->state == TASK_STATE__RUNNING || task_state_is_over(e->state) ||
+                  (ready != NULL && task_is_held(ready)));
     /* But for one that we have not made: it is waited for, and not for ever; and it may keep a slot
      * in use that we have given up before we knew of it. */
     const struct task *made = e->type == STORE_CREATED ? store_task(o->store, e->id) : NULL;

@@ -7,12 +7,14 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/units.h"
+#include "manager/orchestrator/handover.h"
 #include "manager/orchestrator/restart.h"
 #include "manager/orchestrator/steps.h"
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update_status.h"
 #include "manager/store/renewal.h"
 #include "manager/store/rollout.h"
+#include "manager/store/succession.h"
 #include "proto/task_state.h"
 
 #define HEALTH_INTERVAL_NS (INT64_C(30) * 1000000000) /* Docker's defaults */
@@ -56,12 +58,6 @@ static UpdateConfig config_of(const struct service *svc)
     return config;
 }
 
-bool update_is_start_first(const struct service *svc)
-{
-    return rollout_step(svc->o) != NULL ||
-           config_of(svc).order == UPDATE_CONFIG__ORDER__START_FIRST;
-}
-
 int64_t update_monitor_ns(const struct service *svc)
 {
     return config_of(svc).monitor_ns;
@@ -100,6 +96,7 @@ void update_init(struct update *u, const struct service *svc)
 void update_done(struct update *u)
 {
     free(u->outdated);
+    cell_done(&u->replaceable);
     *u = (struct update){0};
 }
 
@@ -220,8 +217,13 @@ void update_count(struct deciding *d, struct update *u, const struct cell *cell,
     }
     if (t != NULL && t->spec == u->svc->spec)
         count_new(u, t);
-    if (t != NULL && t == u->late && under_way && !update_is_start_first(u->svc))
+    if (t != NULL && t == u->late && handover_holds_successors(u->svc))
         count_stops(u, cell);
+    if (v->incoming != NULL && task_is_held(v->incoming) && task_runs_well(v->live)) {
+        u->waiting++;
+        if (!v->acted && handover_is_ready(d, v->incoming))
+            cell_add(&u->replaceable, v->live);
+    }
     if (v->acted || t == NULL || t->spec == u->svc->spec)
         u->busy += under_way && is_busy(d, u, v);
     else
@@ -377,17 +379,37 @@ static uint64_t room_while_watching(struct deciding *d, const struct update *u,
     return wanted < room ? wanted : room;
 }
 
+/* How many more than `taken` cells the parallelism allows. */
+static uint64_t room_beside(const UpdateConfig *config, uint64_t taken)
+{
+    if (config->parallelism == 0)
+        return UINT64_MAX;
+    return config->parallelism > taken ? config->parallelism - taken : 0;
+}
+
+/* Stops old tasks whose successors are ready. */
+static void hand_over(struct deciding *d, const struct update *u, const UpdateConfig *config)
+{
+    uint64_t room = room_beside(config, u->busy - u->waiting + u->n_first);
+    for (size_t i = 0; i < u->replaceable.n && i < room && !deciding_is_full(d); i++)
+        change_desire(d->change, u->replaceable.tasks[i]->id, TASK_STATE__SHUTDOWN,
+                      UPDATE_REPLACED);
+}
+
 static size_t roll(struct deciding *d, const struct update *u, const UpdateConfig *config)
 {
+    hand_over(d, u, config);
+    /* Cells that serve nobody hold up hand_over(), so they do not wait for it. */
+    uint64_t urgent = u->waiting > 0 ? room_beside(config, u->busy - u->waiting) : 0;
+    urgent = urgent < u->n_first ? urgent : u->n_first;
     if (status_has_gate(u->svc) && (u->busy > 0 || !status_passes_gate(d, u->svc, u->running)))
-        return 0;
+        return (size_t)urgent;
     if (u->n_outdated == 0 && u->busy == 0) {
         complete(d, u, config);
         return 0;
     }
-    uint64_t room = config->parallelism == 0        ? UINT64_MAX
-                    : config->parallelism > u->busy ? config->parallelism - u->busy
-                                                    : 0;
+    uint64_t room = room_beside(config, u->busy);
+    room = room > urgent ? room : urgent;
     if (config->parallelism != 0 && watched_at_ns(u) > d->now_ns)
         room = room_while_watching(d, u, config, room);
     return room < u->n_outdated ? (size_t)room : u->n_outdated;
@@ -427,16 +449,22 @@ size_t update_decide(struct deciding *d, struct update *u)
     return rollout_step(o) != NULL ? steps_decide(d, u) : roll(d, u, &config);
 }
 
+/* Also one that has no node yet: it may get one before it is stopped. */
+static bool has_predecessor(const struct deciding *d, const struct cell *cell)
+{
+    for (size_t i = 0; i < cell->n; i++)
+        if (task_is_live(cell->tasks[i]) && !cell_is_leaving(d, cell, cell->tasks[i]))
+            return true;
+    return cell_is_occupied(d, cell, NULL);
+}
+
 void update_replace(struct deciding *d, const struct cell *cell)
 {
-    bool start_first = update_is_start_first(cell->svc), any_live = false;
-    for (size_t i = 0; i < cell->n; i++) {
+    bool holds = handover_holds_successors(cell->svc);
+    for (size_t i = 0; holds && i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
-        if (!task_is_live(t))
-            continue;
-        any_live = true;
-        if (!start_first)
-            change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, "replaced by an update");
+        if (task_is_live(t) && !cell_is_leaving(d, cell, t) && !handover_keeps(d, cell->svc, t))
+            change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, UPDATE_REPLACED);
     }
     /* Failed here before, and the update goes on nevertheless: not faster than a restart. */
     struct restart r = {0};
@@ -447,7 +475,5 @@ void update_replace(struct deciding *d, const struct cell *cell)
     char name[CELL_NAME_BYTES];
     log_info("%s: has an older spec -> updated", cell_name(cell->svc, cell->key, name));
     task_new_of(d, cell->svc->spec, cell->key,
-                !start_first && (any_live || cell_is_occupied(d, cell, NULL)) ? TASK_STATE__READY
-                                                                              : TASK_STATE__RUNNING,
-                &r);
+                holds && has_predecessor(d, cell) ? TASK_STATE__READY : TASK_STATE__RUNNING, &r);
 }

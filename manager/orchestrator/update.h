@@ -12,6 +12,9 @@
  * a gate they go in batches, and it is asked after each. A cell counts as failed if a task of the
  * new spec, made since the update began or was resumed, failed.
  *
+ * A held successor (handover.h) gets its image while the old task serves. That is stopped only if
+ * fewer cells than the parallelism are out of service then.
+ *
  * The monitor time is waited for at the end. Who names one above the default, or asks for a
  * rollback, has it twice: the first batch stays alone until a task of it has run so long.
  *
@@ -23,6 +26,7 @@
 #include "manager/orchestrator/cell.h"
 
 #define UPDATE_MONITOR_NS  INT64_C(5000000000) /* Docker's default */
+#define UPDATE_REPLACED    "replaced by an update"
 #define UPDATE_DEADLINE_NS (INT64_C(600) * 1000000000)
 
 /* A service's cells, counted. */
@@ -39,6 +43,8 @@ struct update {
     int64_t first_since_ns;    /* and the oldest that runs; 0: none does */
     struct cell_key *outdated; /* in the order in which they are to be replaced */
     size_t n_outdated, cap_outdated, n_first;
+    uint64_t waiting;        /* busy cells whose old task serves on beside a held successor */
+    struct cell replaceable; /* those old tasks whose successors are ready */
     /* Of the old tasks that new ones wait or have waited for; 0: there is none. */
     int64_t stop_grace_ns; /* the longest of those that are stopping */
     int64_t stopped_at_ns; /* the last that has stopped */
@@ -62,8 +68,6 @@ void update_replace(struct deciding *d, const struct cell *cell);
  * record must stay while the update goes on. */
 const struct task *update_failed_in(const struct cell *cell);
 
-/* Does a cell's new task come before its old one goes? */
-bool update_is_start_first(const struct service *svc);
 /* How long new tasks are watched: as configured; left at Docker's default, no shorter than their
  * health check needs to find one ill. */
 int64_t update_monitor_ns(const struct service *svc);

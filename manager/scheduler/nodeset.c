@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "manager/store/attachment.h"
 #include "manager/store/store.h"
+#include "manager/store/succession.h"
 #include "proto/task_state.h"
 
 void nodeset_init(struct nodeset *set, const struct store *store)
@@ -124,13 +125,18 @@ static struct on_node *on_node_of(struct node_view *v, const struct spec_version
     return &v->on_node[at];
 }
 
-static void hold(struct node_view *v, const TaskSpec *spec)
+void nodeset_hold(struct node_view *v, const TaskSpec *spec)
 {
     if (spec->reservations != NULL) {
         v->free_nano_cpus -= spec->reservations->nano_cpus;
         v->free_memory_bytes -= spec->reservations->memory_bytes;
         count_generic(v, spec->reservations, -1);
     }
+    nodeset_hold_ports(v, spec);
+}
+
+void nodeset_hold_ports(struct node_view *v, const TaskSpec *spec)
+{
     for (size_t i = 0; i < spec->n_host_ports; i++) {
         const PortConfig *p = spec->host_ports[i];
         if (p->published_port == 0)
@@ -146,7 +152,7 @@ static void hold(struct node_view *v, const TaskSpec *spec)
 
 void nodeset_place(struct node_view *v, const struct spec_version *spec)
 {
-    hold(v, spec->spec);
+    nodeset_hold(v, spec->spec);
     nodeset_count(v, spec);
 }
 
@@ -158,18 +164,33 @@ void nodeset_count(struct node_view *v, const struct spec_version *spec)
 
 void nodeset_unplace(struct node_view *v, const struct spec_version *spec)
 {
-    const TaskSpec *t = spec->spec;
+    nodeset_uncount(v, spec);
+    nodeset_release(v, spec->spec);
+}
+
+void nodeset_uncount(struct node_view *v, const struct spec_version *spec)
+{
     struct on_node *on = on_node_of(v, spec);
     v->dirty = true;
     if (on->wanted > 0) { /* one that is ending was not counted */
         on->wanted--;
         v->wanted--;
     }
+}
+
+void nodeset_release(struct node_view *v, const TaskSpec *t)
+{
+    v->dirty = true;
     if (t->reservations != NULL) {
         v->free_nano_cpus += t->reservations->nano_cpus;
         v->free_memory_bytes += t->reservations->memory_bytes;
         count_generic(v, t->reservations, 1);
     }
+    nodeset_release_ports(v, t);
+}
+
+void nodeset_release_ports(struct node_view *v, const TaskSpec *t)
+{
     for (size_t i = 0; i < t->n_host_ports; i++) {
         size_t k = 0;
         while (k < v->n_ports && (v->ports[k].port != t->host_ports[i]->published_port ||
@@ -177,6 +198,39 @@ void nodeset_unplace(struct node_view *v, const struct spec_version *spec)
             k++;
         if (k < v->n_ports)
             v->ports[k] = v->ports[--v->n_ports];
+    }
+}
+
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+void nodeset_share(struct node_view *v, const TaskSpec *a, const TaskSpec *b)
+{
+    const Resources *x = a->reservations, *y = b->reservations;
+    if (x == NULL || y == NULL)
+        return;
+    v->free_nano_cpus += least(x->nano_cpus, y->nano_cpus);
+    v->free_memory_bytes += least(x->memory_bytes, y->memory_bytes);
+    for (size_t i = 0; i < x->n_generic; i++) {
+        struct free_generic *g = find_generic(v, x->generic[i]->kind);
+        for (size_t k = 0; g != NULL && k < y->n_generic; k++)
+            if (strcmp(g->kind, y->generic[k]->kind) == 0)
+                g->count += least(x->generic[i]->count, y->generic[k]->count);
+    }
+}
+
+/* A held task and its predecessor on the same node never run together: they count as one. */
+static void merge_pairs(const struct store *s, struct node_view *v)
+{
+    for (const struct task *t = store_tasks_on(s, v->id); t != NULL; t = store_next_of_node(s, t)) {
+        const struct task *old =
+            task_state_holds_resources(task_state(t)) ? succession_predecessor(s, t) : NULL;
+        if (old == NULL || !id_equal(old->node_id, v->id))
+            continue;
+        nodeset_uncount(v, old->spec);
+        nodeset_share(v, old->spec->spec, t->spec->spec);
     }
 }
 
@@ -190,17 +244,18 @@ static void view_compute(const struct store *s, struct node_view *v, int64_t now
 {
     const NodeDescription *d = v->o->description;
     const Resources *r = d != NULL ? d->resources : NULL;
-    v->dirty = false;
     v->free_nano_cpus = r != NULL ? r->nano_cpus : 0;
     v->free_memory_bytes = r != NULL ? r->memory_bytes : 0;
     reset_generic(v, r);
     v->wanted = 0;
     v->n_on_node = v->n_ports = 0;
+    bool has_held = false;
     for (const struct task *t = store_tasks_on(s, v->id); t != NULL; t = store_next_of_node(s, t)) {
         if (task_is_attachment(t))
             continue;
         if (task_state_holds_resources(task_state(t))) {
-            hold(v, t->spec->spec);
+            nodeset_hold(v, t->spec->spec);
+            has_held = has_held || task_is_held(t);
             if (t->desired <= TASK_STATE__COMPLETE) {
                 on_node_of(v, t->spec)->wanted++;
                 v->wanted++;
@@ -209,6 +264,9 @@ static void view_compute(const struct store *s, struct node_view *v, int64_t now
             on_node_of(v, t->spec)->failures++;
         }
     }
+    if (has_held)
+        merge_pairs(s, v);
+    v->dirty = false;
 }
 
 /* Adds views of new nodes and drops those of nodes that went; all stay sorted by id. */

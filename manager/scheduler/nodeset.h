@@ -81,6 +81,15 @@ void nodeset_count(struct node_view *v, const struct spec_version *spec);
 /* One that is there is thought away, until the next refresh. */
 void nodeset_unplace(struct node_view *v, const struct spec_version *spec);
 
+/* The parts of those: a task's count; its reservations and host ports; its host ports alone. */
+void nodeset_uncount(struct node_view *v, const struct spec_version *spec);
+void nodeset_hold(struct node_view *v, const TaskSpec *spec);
+void nodeset_release(struct node_view *v, const TaskSpec *spec);
+void nodeset_hold_ports(struct node_view *v, const TaskSpec *spec);
+void nodeset_release_ports(struct node_view *v, const TaskSpec *spec);
+/* Two tasks that are held there never run together: only the larger reservation counts. */
+void nodeset_share(struct node_view *v, const TaskSpec *a, const TaskSpec *b);
+
 const char *node_view_name(const struct node_view *v); /* for people */
 
 /* Tasks of the service on the node: of all its specs (version 0) or of one. */

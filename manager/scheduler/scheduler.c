@@ -12,9 +12,11 @@
 #include "manager/scheduler/nodeset.h"
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/rebalance.h"
+#include "manager/scheduler/successors.h"
 #include "manager/store/job.h"
 #include "manager/store/pass.h"
 #include "manager/store/store.h"
+#include "manager/store/succession.h"
 #include "proto/task_state.h"
 
 #define MESSAGE_WAITS     "pending task scheduling"
@@ -77,6 +79,8 @@ static void on_task_event(struct scheduler *s, const struct store_event *e)
     const struct task *t = arrives ? store_task(s->store, e->id) : NULL;
     if (t != NULL && is_waiting(t))
         queue(s, t);
+    if (t != NULL && task_is_held(t))
+        retry(s); /* its predecessor may give up a host port that another successor waits for */
     if (id_is_none(e->node_id))
         return;
     bool held = e->type != STORE_CREATED && task_state_holds_resources(e->old_state);
@@ -139,58 +143,102 @@ static void tell(Change *c, const struct task *t, const char *error)
         change_advance_task(c, t->id, TASK_STATE__PENDING, MESSAGE_WAITS, error);
 }
 
+/* One group, while its tasks are placed. */
+struct placing {
+    struct scheduler *scheduler;
+    const struct wish *wish;
+    struct picker *picker;
+    char *error; /* once no node is left */
+    struct successors successors;
+    size_t looks;
+};
+
 /* The task's node is given (a global service): is there room? */
-static bool confirm(struct scheduler *s, Change *c, const struct wish *wish, const struct task *t)
+static struct node_view *confirm(struct placing *p, const struct task *t, char **ret_error)
 {
-    struct node_view *v = nodeset_find(&s->nodes, t->node_id);
+    struct node_view *v = nodeset_find(&p->scheduler->nodes, t->node_id);
     struct refusals refusals = {0};
-    enum filter_id refused_by = v != NULL ? filter_first_refusal(v, wish) : FILTER_READY;
+    enum filter_id refused_by = v != NULL ? filter_first_refusal(v, p->wish) : FILTER_READY;
     if (refused_by == FILTERS) {
-        nodeset_place(v, wish->spec);
-        change_advance_task(c, t->id, TASK_STATE__ASSIGNED, MESSAGE_CONFIRMED, "");
-        return true;
+        nodeset_place(v, p->wish->spec);
+        return v;
     }
     if (v != NULL)
-        refusals_add(&refusals, refused_by, v, wish);
+        refusals_add(&refusals, refused_by, v, p->wish);
     else
         refusals.by[refused_by] = 1;
-    CLEANUP(freep) char *error = refusals_text(&refusals);
-    tell(c, t, error);
-    return false;
+    *ret_error = refusals_text(&refusals);
+    return NULL;
+}
+
+static struct node_view *pick(struct placing *p)
+{
+    if (p->error != NULL)
+        return NULL;
+    if (p->picker == NULL) {
+        p->picker = picker_new(&p->scheduler->nodes, p->wish);
+        p->looks += p->scheduler->nodes.n;
+    }
+    struct node_view *v = picker_next(p->picker);
+    if (v == NULL)
+        p->error = refusals_error(picker_refusals(p->picker));
+    return v;
+}
+
+/* Assigns the task and returns its node, or writes why it waits and returns NULL. */
+static struct node_view *place_task(struct placing *p, Change *c, const struct task *t)
+{
+    struct successors *successors = &p->successors;
+    const struct task *old = succession_predecessor(p->scheduler->store, t);
+    if (old != NULL && successors->set == NULL) {
+        successors_init(successors, &p->scheduler->nodes, p->wish);
+        picker_free(STEAL(p->picker));
+    }
+    bool is_discounted = old != NULL && successors_discount(successors, old);
+    if (is_discounted)
+        picker_free(STEAL(p->picker));
+    CLEANUP(freep) char *refusal = NULL;
+    bool has_node = !id_is_none(t->node_id);
+    struct node_view *v = has_node ? confirm(p, t, &refusal) : pick(p);
+    if (old != NULL && v != NULL && successors->starts_first) {
+        change_desire(c, t->id, TASK_STATE__RUNNING, NULL);
+        successors->room_is_coming = true;
+    }
+    if (old != NULL && v == NULL)
+        v = successors_place_instead(successors, old);
+    if (is_discounted) {
+        successors_recount(successors, old, v);
+        picker_free(STEAL(p->picker));
+    }
+    if (v == NULL)
+        tell(c, t, has_node ? refusal : p->error);
+    else if (has_node)
+        change_advance_task(c, t->id, TASK_STATE__ASSIGNED, MESSAGE_CONFIRMED, "");
+    else
+        change_assign(c, t->id, v->id);
+    return v;
 }
 
 /* Finds places for the group's tasks, oldest first. Those that found none stay in it. True: the
- * change is full. */
+ * pass has done enough. */
 static bool place_group(struct scheduler *s, Change *c, struct group *g, const struct wish *wish)
 {
     const struct service *svc = store_service(s->store, g->service_id);
-    struct picker *picker = NULL;
-    CLEANUP(freep) char *error = NULL; /* once no node is left */
+    struct placing p = {.scheduler = s, .wish = wish};
     size_t n = g->n, kept = 0, at = 0, placed = 0;
-    for (; at < n && change_bytes(c) < CHANGE_BYTES_GOOD; at++) {
+    for (; at < n && change_bytes(c) < CHANGE_BYTES_GOOD && p.looks < LOOKS_MAX; at++) {
         const struct task *t = store_task(s->store, g->tasks[at]);
-        if (!id_is_none(t->node_id)) {
-            if (!confirm(s, c, wish, t))
-                g->tasks[kept++] = t->id;
+        const struct node_view *v = place_task(&p, c, t);
+        if (v == NULL)
+            g->tasks[kept++] = t->id;
+        if (v == NULL || !id_is_none(t->node_id))
             continue;
-        }
-        if (picker == NULL)
-            picker = picker_new(&s->nodes, wish);
-        struct node_view *v = error == NULL ? picker_next(picker) : NULL;
-        if (v != NULL) {
-            change_assign(c, t->id, v->id);
-            placed++;
-            if (n <= LOG_EACH_MAX)
-                log_info("%s.%" PRIu64 " -> %s", svc->o->spec->name, task_slot_shown(t),
-                         node_view_name(v));
-            continue;
-        }
-        if (error == NULL)
-            error = refusals_error(picker_refusals(picker));
-        tell(c, t, error);
-        g->tasks[kept++] = t->id;
+        placed++;
+        if (n <= LOG_EACH_MAX)
+            log_info("%s.%" PRIu64 " -> %s", svc->o->spec->name, task_slot_shown(t),
+                     node_view_name(v));
     }
-    picker_free(picker);
+    picker_free(p.picker);
     bool full = at < g->n;
     s->numbers.placements += at - kept;
     s->numbers.refusals += kept;
@@ -198,8 +246,9 @@ static bool place_group(struct scheduler *s, Change *c, struct group *g, const s
     g->n = kept + (g->n - at);
     if (placed > 0 && n > LOG_EACH_MAX)
         log_info("%s: %zu tasks waited -> placed", svc->o->spec->name, placed);
-    if (error != NULL)
-        log_info("%s: %zu tasks: %s -> wait", svc->o->spec->name, kept, error);
+    if (p.error != NULL && kept > 0)
+        log_info("%s: %zu tasks: %s -> wait", svc->o->spec->name, kept, p.error);
+    free(p.error);
     return full;
 }
 

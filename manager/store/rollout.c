@@ -59,6 +59,12 @@ static bool starts_first(const UpdateConfig *config)
     return config != NULL && config->order == UPDATE_CONFIG__ORDER__START_FIRST;
 }
 
+bool rollout_starts_first(const Service *o)
+{
+    return rollout_step(o) != NULL ||
+           starts_first(rollout_is_rollback(o) ? o->spec->rollback : o->spec->update);
+}
+
 bool rollout_may_start_first(const Service *o)
 {
     bool goes_back = rollout_state(o) == UPDATE_STATUS__STATE__ROLLBACK_STARTED;

@@ -27,6 +27,8 @@ bool rollout_is_rollback(const Service *o);
 const UpdateStep *rollout_step(const Service *o);
 /* Does its step wait for somebody to promote it? */
 bool rollout_awaits_promotion(const Service *o);
+/* Does a slot's new task come before its old one goes, in the present update, step or rollback? */
+bool rollout_starts_first(const Service *o);
 /* May a slot have its new task beside the old one: in the service's updates, or in the rollback or
  * the step that it is in? */
 bool rollout_may_start_first(const Service *o);

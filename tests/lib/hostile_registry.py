@@ -104,6 +104,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         (answers.pop(0) if len(answers) > 1 else answers[0])(self)
 
+    def do_HEAD(self):
+        self.do_GET()
+
     def do_POST(self):
         self.form = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
         self.do_GET()
@@ -116,7 +119,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_header(key, value)
         self.end_headers()
         try:
-            self.wfile.write(body)
+            self.wfile.write(b"" if self.command == "HEAD" else body)
         except OSError:
             pass  # the client had enough
 

@@ -18,13 +18,14 @@
 #include "common/mem.h"
 #include "manager/store/job.h"
 #include "manager/store/rollout.h"
+#include "manager/store/succession.h"
 #include "proto/task_state.h"
 #include "tests/sim/load.h"
 #include "tests/sim/updates.h"
 
 struct task_book {
     uint64_t made_in; /* the service's `update`; 0: it is seen for the first time */
-    lately serves, is_live, must_leave;
+    lately serves, is_live, is_ready, must_leave;
     bool is_placed, is_lost, is_over; /* lost: its node was down, and nobody waits for it */
     uint8_t state, desired;           /* for the story */
 };
@@ -40,7 +41,7 @@ struct cell_now {
     struct cell_book *book;
     bool counts; /* it is asked for: a slot in use, a node that takes tasks */
     bool is_used, is_given_up, is_excused;
-    unsigned live, staying, at_work, serving, served_lately;
+    unsigned live, staying, at_work, serving, served_lately, ready_lately;
     unsigned live_new, serving_new, old_staying;
     bool is_added_to, new_is_made, new_is_coming, had_new;
     bool is_served_to_stay, loses_server, loses_proven, keeps_proven;
@@ -140,6 +141,13 @@ static bool is_excused(const struct look *l, const struct task *t)
     return rollout_is_rollback(o) && t->created_at_ns < o->update_status->started_at_ns;
 }
 
+/* Its held successor is on the same node, where only one of them will run. */
+static bool is_replaced_in_place(const struct store *s, const struct task *t)
+{
+    const struct task *successor = succession_successor(s, t);
+    return successor != NULL && id_equal(successor->node_id, t->node_id);
+}
+
 static void look_at_placing(const struct look *l, const struct task *t)
 {
     uint64_t most = t->spec->spec->placement->max_replicas, there = 0;
@@ -147,6 +155,7 @@ static void look_at_placing(const struct look *l, const struct task *t)
     for (const struct task *x = store_tasks_on(l->s, t->node_id); x != NULL;
          x = store_next_of_node(l->s, x))
         there += is_live(x) && id_equal(x->spec->service_id, l->svc->id) &&
+                 !is_replaced_in_place(l->s, x) &&
                  (x->spec == t->spec || (is_alone && x->version < l->u->index)); /* was before */
     if (most != 0 && there > most && t->slot != 0)
         updates_harm(l->u, l->svc, "has more tasks on a node than it may");
@@ -176,6 +185,7 @@ static void note_task(struct look *l, struct task_book *b, const struct task *t)
     tell_task(l, b, t);
     b->is_lost |= is_lost;
     note(&b->is_live, is_live(t));
+    note(&b->is_ready, is_live(t) && t->state >= TASK_STATE__READY);
     note(&b->serves, is_live(t) && t->state == TASK_STATE__RUNNING);
     note(&b->must_leave,
          is_lost || fits_nowhere ||
@@ -234,6 +244,7 @@ static void look_at_task(struct look *l, const struct task *t)
     c->old_staying += is_live(t) && stays && !is_new;
     c->at_work += t->state >= TASK_STATE__STARTING && !is_over && !b->is_lost;
     c->serving += b->serves & NOW;
+    c->ready_lately += ever(l->u, b->is_ready);
     c->served_lately += ever(l->u, b->serves);
     const ServiceSpec *proven = rollout_proven_spec(l->b->before);
     bool is_proven = !is_new && proven != NULL && is_same_version(proven->task, t->spec->spec);
@@ -274,6 +285,9 @@ static void judge_serving(const struct look *l)
         struct cell_book *b = c->book;
         if (c->loses_proven && !c->keeps_proven && rollout_step(o) != NULL)
             updates_harm(l->u, l->svc, "a task of the proven spec is stopped in a step");
+        if (takes(c) && c->ready_lately < 2)
+            updates_harm(l->u, l->svc,
+                         "a task that serves is stopped before its successor is ready");
         note(&b->is_out, c->counts && c->serving == 0);
         note(&b->is_excused, c->is_excused || (c->is_given_up && c->live == 0));
         b->is_taken = takes(c) || (b->is_taken && (b->is_out & NOW) != 0);
@@ -342,7 +356,7 @@ static void judge_watching(const struct look *l)
         return;
     uint64_t begun = 0, now = 0;
     for (const struct cell_now *c = l->cells; c < l->cells + l->n; c++) {
-        bool begins = takes(c) || (pairs(c) && c->is_served_to_stay);
+        bool begins = (takes(c) && !c->had_new) || (pairs(c) && c->is_served_to_stay);
         now += begins;
         begun += begins || (c->had_new && c->counts && !spec_is_global(o->spec));
     }

@@ -11,6 +11,7 @@
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/orchestrator/orchestrator.h"
 #include "manager/scheduler/scheduler.h"
+#include "manager/store/succession.h"
 #include "proto/task_state.h"
 #include "tests/lib/agents.h"
 #include "tests/lib/given.h"
@@ -124,7 +125,7 @@ static void check_slots(void)
     const struct task *before = NULL;
     for (const struct task *t = store_next_task(g->store, NULL); t != NULL;
          t = store_next_task(g->store, t)) {
-        if (!is_live(t) || may_be_moving(t))
+        if (!is_live(t) || may_be_moving(t) || succession_predecessor(g->store, t) != NULL)
             continue;
         if (before != NULL && t->slot != 0 && before->slot == t->slot &&
             id_equal(before->spec->service_id, t->spec->service_id))

@@ -4,6 +4,7 @@
 #include "tests/lib/unit.h"
 
 #include "common/log.h"
+#include "manager/store/succession.h"
 #include "tests/unit/manager/orchestrator/leading.h"
 
 #define NODES       6
@@ -101,11 +102,22 @@ static void check_slots(const struct store *s, const struct service *svc)
         const struct node *n = store_node(s, t->node_id);
         bool may_move =
             t->state == TASK_STATE__RUNNING && n != NULL && n->o->updated_at_ns >= t->created_at_ns;
-        live +=
-            t->desired <= TASK_STATE__RUNNING && !task_state_is_over(task_state(t)) && !may_move;
+        live += t->desired <= TASK_STATE__RUNNING && !task_state_is_over(task_state(t)) &&
+                !may_move && succession_predecessor(s, t) == NULL;
         ck_assert_msg(slot == 0 || live <= 1, "%s.%llu has two live tasks", svc->o->spec->name,
                       (unsigned long long)slot);
     }
+}
+
+/* It is held, in the room that another task of its slot still has on the node. */
+static bool waits_for_its_room(const struct store *s, const struct task *t)
+{
+    for (const struct task *x = store_tasks_on(s, t->node_id); task_is_held(t) && x != NULL;
+         x = store_next_of_node(s, x))
+        if (x != t && x->slot == t->slot && id_equal(x->spec->service_id, t->spec->service_id) &&
+            task_state_holds_resources(task_state(x)))
+            return true;
+    return false;
 }
 
 static void check_node(struct story *s, const struct node *n)
@@ -115,7 +127,7 @@ static void check_node(struct story *s, const struct node *n)
     for (const struct task *t = store_node_tasks(s->g->store, n); t != NULL;
          t = store_next_of_node(s->g->store, t)) {
         const struct service *svc = store_task_service(s->g->store, t);
-        if (!task_state_holds_resources(task_state(t)))
+        if (!task_state_holds_resources(task_state(t)) || waits_for_its_room(s->g->store, t))
             continue;
         if (t->spec->spec->reservations != NULL)
             cpus -= t->spec->spec->reservations->nano_cpus;

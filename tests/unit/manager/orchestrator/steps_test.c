@@ -334,6 +334,8 @@ START_TEST(an_old_task_s_stop_grace_is_not_held_against_the_update)
         spec->update->order = UPDATE_CONFIG__ORDER__STOP_FIRST;
         spec->strategy->deadline_ns = 3 * SECOND_NS;
         given_update_service(g, spec);
+        given_wait(g, 50);
+        agents_work(g);      /* the new task is ready */
         given_wait(g, 9000); /* of Docker's 10 s */
         ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
         if (ends)
@@ -357,6 +359,7 @@ START_TEST(the_deadline_counts_from_the_last_progress)
         agents_work(g);
         ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));
     }
+    agents_work(g); /* the next new task is ready */
     another_leads();
     given_wait(g, 19000); /* with the grace of the old task that is being stopped */
     ck_assert_int_eq(rollout_state(web()), STATE(UPDATING));

@@ -1,0 +1,108 @@
+/* successors.c - see successors.h. */
+#include "manager/scheduler/successors.h"
+
+#include "manager/store/rollout.h"
+#include "manager/store/succession.h"
+#include "proto/task_state.h"
+
+/* Has the slot of `old` a task of `spec` that is placed and may run? */
+static bool is_being_replaced(const struct store *store, const struct service *svc,
+                              const struct task *old, const struct spec_version *spec)
+{
+    for (const struct task *t = store_slot_tasks(store, svc, old->slot); t != NULL;
+         t = store_next_of_slot(store, t))
+        if (t->spec == spec && t->desired == TASK_STATE__RUNNING &&
+            task_state_holds_resources(task_state(t)))
+            return true;
+    return false;
+}
+
+static bool is_room_coming(const struct successors *s, const struct service *svc)
+{
+    const struct store *store = s->set->store;
+    for (const struct task *t = store_service_tasks(store, svc); t != NULL;
+         t = store_next_of_service(store, t)) {
+        if (t->slot == 0 || t->spec == s->wish->spec || !task_state_holds_resources(task_state(t)))
+            continue;
+        const struct node_view *v = nodeset_find(s->set, t->node_id);
+        if (v != NULL && !filter_refuses(FILTER_READY, v, s->wish) &&
+            is_being_replaced(store, svc, t, s->wish->spec))
+            return true;
+    }
+    return false;
+}
+
+static void discount_all(const struct successors *s, const struct service *svc)
+{
+    const struct store *store = s->set->store;
+    for (const struct task *t = store_service_tasks(store, svc); t != NULL;
+         t = store_next_of_service(store, t)) {
+        const struct task *old = succession_predecessor(store, t);
+        struct node_view *v = old != NULL ? nodeset_find(s->set, old->node_id) : NULL;
+        if (v != NULL && !id_equal(t->node_id, v->id)) /* a pair on one node counts once already */
+            nodeset_uncount(v, old->spec);
+    }
+}
+
+void successors_init(struct successors *s, struct nodeset *set, const struct wish *wish)
+{
+    const struct service *svc = store_service(set->store, wish->spec->service_id);
+    *s =
+        (struct successors){.set = set, .wish = wish, .starts_first = rollout_starts_first(svc->o)};
+    if (s->starts_first)
+        s->room_is_coming = is_room_coming(s, svc);
+    else if (wish->replicas_max == 0)
+        discount_all(s, svc);
+}
+
+bool successors_discount(struct successors *s, const struct task *predecessor)
+{
+    struct node_view *v = nodeset_find(s->set, predecessor->node_id);
+    if (v == NULL || s->starts_first || s->wish->replicas_max == 0)
+        return false;
+    nodeset_uncount(v, predecessor->spec);
+    return true;
+}
+
+void successors_recount(struct successors *s, const struct task *predecessor,
+                        const struct node_view *chosen)
+{
+    struct node_view *v = nodeset_find(s->set, predecessor->node_id);
+    if (v != chosen)
+        nodeset_count(v, predecessor->spec);
+}
+
+/* Applies `change` to the host ports that other updates on the node are about to give up and that
+ * we want. Without this, two services that swap their ports would wait for each other. */
+static void for_ports_given_up(const struct successors *s, struct node_view *v,
+                               void (*change)(struct node_view *v, const TaskSpec *spec))
+{
+    const struct store *store = s->set->store;
+    const TaskSpec *wanted = s->wish->spec->spec;
+    if (wanted->n_host_ports == 0)
+        return;
+    for (const struct task *t = store_tasks_on(store, v->id); t != NULL;
+         t = store_next_of_node(store, t)) {
+        const struct task *next =
+            succession_shares_port(t->spec->spec, wanted) ? succession_successor(store, t) : NULL;
+        if (next != NULL && !succession_shares_port(next->spec->spec, wanted))
+            change(v, t->spec->spec);
+    }
+}
+
+struct node_view *successors_place_instead(struct successors *s, const struct task *predecessor)
+{
+    struct node_view *v = nodeset_find(s->set, predecessor->node_id);
+    if (v == NULL || (s->room_is_coming && predecessor->slot != 0))
+        return NULL;
+    nodeset_release(v, predecessor->spec->spec);
+    for_ports_given_up(s, v, nodeset_release_ports);
+    bool fits = filter_first_refusal(v, s->wish) == FILTERS;
+    for_ports_given_up(s, v, nodeset_hold_ports);
+    nodeset_hold(v, predecessor->spec->spec);
+    if (!fits)
+        return NULL;
+    nodeset_place(v, s->wish->spec);
+    nodeset_share(v, predecessor->spec->spec, s->wish->spec->spec);
+    return v;
+}

@@ -1,0 +1,103 @@
+"""Images in updates: a tag is looked up for each new task, and no old task stops before the new image is there."""
+import threading
+
+import pytest
+
+from lib.furnished import busybox
+from lib.services import tasks_of
+from lib.wait import never, wait_until
+
+import hostile_registry as hr
+from image_tools import OCI_MANIFEST, digest, entry
+
+SERVES = ("sh", "-c", "trap 'exit 0' TERM; sleep 1000 & wait")
+QUICKLY = ("--no-resolve-image", "--update-monitor", "100ms", "--rollback-monitor", "100ms")
+
+
+class Tags(hr.Registry):
+    """Keeps the method of each request for a manifest."""
+
+    def __init__(self, lab):
+        super().__init__(server=hr.bind_in(f"/proc/{lab.init_pid('h1')}/ns/net", ("127.0.0.1", 0)))
+        self.methods = []
+
+    def push(self, name, version):
+        image = busybox((entry("version"), f"{name} {version}".encode()))
+        text = image.manifest_bytes()
+        self.serve(name, "latest", image)
+
+        def answer(handler):
+            self.methods.append(handler.command)
+            handler.reply(200, text, OCI_MANIFEST, {"Docker-Content-Digest": digest(text)})
+        self.route(f"/v2/{name}/manifests/latest", answer)
+        return image
+
+    def layer_path(self, name, image):
+        return f"/v2/{name}/blobs/{image.manifest['layers'][0]['digest']}"
+
+
+@pytest.fixture(scope="module")
+def registry(lab):
+    lab.up(1)
+    lab.form_cluster(managers=("h1",))
+    made = Tags(lab)
+    yield made
+    made.close()
+
+
+def service(lab, *args, code=0):
+    done = lab.swarm("h1", "service", *args, check=False)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done
+
+
+def containers(lab, name):
+    return [t["Status"]["ContainerStatus"]["ContainerID"] for t in tasks_of(lab, "h1", name)
+            if t["Status"]["State"] == "running"]
+
+
+def images(lab, name):
+    return [lab.api("h1").get(f"/v1.47/containers/{c}/json").json["Image"] for c in containers(lab, name)]
+
+
+def test_a_moved_tag_is_pulled_and_an_unchanged_one_costs_one_head_request(lab, registry):
+    first = registry.push("web", 1)
+    service(lab, "create", "-q", "--name", "web", "--replicas", "3", "--update-parallelism", "0", *QUICKLY,
+            f"{registry.host}/web", *SERVES)
+    registry.methods.clear()
+    service(lab, "update", "--force", "--no-resolve-image", "web")
+    assert (registry.methods, images(lab, "web")) == (["HEAD"], [first.id] * 3)
+
+    second = registry.push("web", 2)
+    service(lab, "update", "--force", "--no-resolve-image", "web")
+    assert images(lab, "web") == [second.id] * 3
+
+    for trouble in hr.status(503), hr.silence(30):
+        before = containers(lab, "web")
+        registry.route("/v2/web/manifests/latest", trouble)
+        service(lab, "update", "--force", "--no-resolve-image", "--timeout", "20s", "web")
+        assert images(lab, "web") == [second.id] * 3
+        assert not set(before) & set(containers(lab, "web"))
+
+    before = containers(lab, "web")
+    registry.route(registry.layer_path("web", registry.push("web", 3)), hr.status(404))
+    assert "newer image" in service(lab, "update", "--force", "--no-resolve-image", "web", code=5).stderr
+    assert sorted(containers(lab, "web")) == sorted(before)
+
+
+@pytest.mark.parametrize(("order", "port"), [("stop-first", 8081), ("start-first", 8082)])
+def test_a_task_with_a_host_port_serves_through_a_slow_pull_and_is_then_replaced(lab, registry, order, port):
+    registry.push(order, 1)
+    service(lab, "create", "-q", "--name", order, "--mode", "global", "--update-order", order, *QUICKLY,
+            "-p", f"mode=host,published={port},target=80", "--mount", f"src={order},dst=/data",
+            f"{registry.host}/{order}", *SERVES)
+    before = containers(lab, order)
+    new = registry.push(order, 2)
+    path, may_answer = registry.layer_path(order, new), threading.Event()
+    answer = registry.routes[path][0]
+    registry.route(path, lambda handler: may_answer.wait(25) and answer(handler))
+    service(lab, "update", "-d", "--force", "--no-resolve-image", order)
+    wait_until(lambda: registry.asked(path), 15, "the pull has begun")
+    never(lambda: containers(lab, order) != before, 0.5, "the old task is stopped")
+    may_answer.set()
+    wait_until(lambda: images(lab, order) == [new.id], 15, "the new task runs")

@@ -1,0 +1,247 @@
+/* handover_test.c - tests manager/orchestrator/handover.c, with manager/scheduler/successors.c. */
+#include "tests/lib/unit.h"
+
+#include "manager/store/rollout.h"
+#include "proto/message.h"
+#include "proto/spec_json.h"
+#include "tests/unit/manager/orchestrator/leading.h"
+
+enum room { FREE, HOST_PORT, RESERVATION, MAX_REPLICAS, ROOMS };
+
+struct shape {
+    enum room room; /* what leaves no room for a second task on a node */
+    bool is_global, starts_first;
+    uint64_t replicas, parallelism;
+    uint32_t port;
+};
+
+static ServiceSpec *spec_of(const char *name, const char *image, struct shape shape)
+{
+    ServiceSpec *spec = given_spec(name, shape.is_global ? 0 : shape.replicas);
+    TaskSpec *task = spec->task;
+    field_set(&task->container->image, image);
+    spec->mode = shape.is_global ? SERVICE_SPEC__MODE__GLOBAL : SERVICE_SPEC__MODE__REPLICATED;
+    spec->update = SPEC_HEAP(UpdateConfig, update_config);
+    spec->update->parallelism = shape.parallelism;
+    spec->update->order =
+        shape.starts_first ? UPDATE_CONFIG__ORDER__START_FIRST : UPDATE_CONFIG__ORDER__STOP_FIRST;
+    spec->rollback = message_copy(&spec->update->base);
+    if (shape.room == HOST_PORT) {
+        task->host_ports = xcalloc(1, sizeof(PortConfig *));
+        PortConfig *p = task->host_ports[task->n_host_ports++] = SPEC_HEAP(PortConfig, port_config);
+        p->mode = PORT_CONFIG__MODE__HOST;
+        p->target_port = p->published_port = shape.port != 0 ? shape.port : 80;
+    } else if (shape.room == RESERVATION) {
+        task->reservations = SPEC_HEAP(Resources, resources);
+        task->reservations->nano_cpus = INT64_C(3000000000); /* of 4 CPUs */
+    } else if (shape.room == MAX_REPLICAS && !shape.is_global) {
+        task->placement = SPEC_HEAP(Placement, placement);
+        task->placement->max_replicas = 1;
+    }
+    return spec;
+}
+
+/* Every combination, for one replica. */
+#define SHAPES (ROOMS * 4)
+static struct shape shape_number(unsigned i)
+{
+    return (struct shape){.room = (enum room)(i / 4),
+                          .is_global = (i & 1U) != 0,
+                          .starts_first = (i & 2U) != 0,
+                          .replicas = 1,
+                          .parallelism = 1};
+}
+
+struct world {
+    struct given *g;
+    struct leader leader;
+};
+
+static struct world world_with(const char *nodes, struct shape shape)
+{
+    struct given *g = given_new();
+    for (; *nodes != '\0'; nodes++)
+        given_node(g, (char[]){*nodes, '\0'});
+    given_service_of(g, spec_of("web", "one", shape));
+    struct world w = {.g = g, .leader = leader_of(g)};
+    lead_for(g, 300);
+    return w;
+}
+
+static void world_done(struct world *w)
+{
+    leader_done(&w->leader);
+    given_free(w->g);
+}
+
+/* How many tasks of the image are wanted and in `state`; `ret` is one of them, unless NULL. */
+static unsigned count(struct given *g, const char *image, TaskState state, struct id *ret)
+{
+    unsigned n = 0;
+    for (const struct task *t = store_next_task(g->store, NULL); t != NULL;
+         t = store_next_task(g->store, t)) {
+        if (t->desired > TASK_STATE__RUNNING || task_state(t) != state ||
+            strcmp(t->spec->spec->container->image, image) != 0)
+            continue;
+        n++;
+        if (ret != NULL)
+            *ret = t->id;
+    }
+    return n;
+}
+
+static unsigned serving(struct given *g, const char *image)
+{
+    return count(g, image, TASK_STATE__RUNNING, NULL);
+}
+
+static struct id the_assigned(struct given *g, const char *image)
+{
+    struct id id = {0};
+    given_wait(g, 200);
+    ck_assert_uint_eq(count(g, image, TASK_STATE__ASSIGNED, &id), 1);
+    return id;
+}
+
+static UpdateStatus__State state_of(struct given *g)
+{
+    return rollout_state(the_service(g, "web")->o);
+}
+
+START_TEST(the_old_task_serves_while_the_image_is_pulled_and_then_the_update_completes)
+{
+    for (unsigned i = 0; i < SHAPES; i++) {
+        struct shape shape = shape_number(i);
+        struct world w = world_with("a", shape);
+        given_update_service(w.g, spec_of("web", "two", shape));
+        given_report(w.g, the_assigned(w.g, "two"), TASK_STATE__PREPARING);
+        given_wait(w.g, 120000);
+        leader_done(&w.leader);
+        w.leader = leader_of(w.g);
+        given_wait(w.g, 200);
+        ck_assert_msg(serving(w.g, "one") == 1, "shape %u", i);
+
+        bool may_overlap = shape.starts_first && (shape.room == FREE || shape.room == MAX_REPLICAS);
+        for (int step = 0; step < 130; step++) {
+            agents_work(w.g);
+            ck_assert(may_overlap ||
+                      the_service(w.g, "web")->tasks_in_state[TASK_STATE__RUNNING] < 2);
+            ck_assert(!may_overlap || serving(w.g, "one") + serving(w.g, "two") > 0);
+        }
+        ck_assert_msg(state_of(w.g) == UPDATE_STATUS__STATE__COMPLETED, "shape %u", i);
+        ck_assert_uint_eq(serving(w.g, "two"), 1);
+        ck_assert_uint_eq(store_task_count(w.g->store), 2);
+        world_done(&w);
+    }
+}
+END_TEST
+
+START_TEST(a_pull_that_fails_pauses_or_rolls_back_and_the_old_task_never_stops)
+{
+    for (unsigned i = 0; i < 2 * SHAPES; i++) {
+        struct shape shape = shape_number(i / 2);
+        bool goes_back = i % 2 == 1;
+        struct world w = world_with("a", shape);
+        struct id old = {0}, now = {0};
+        ck_assert_uint_eq(count(w.g, "one", TASK_STATE__RUNNING, &old), 1);
+        ServiceSpec *spec = spec_of("web", "typo", shape);
+        if (goes_back)
+            spec->update->failure_action = UPDATE_CONFIG__FAILURE_ACTION__ROLLBACK;
+        given_update_service(w.g, spec);
+        given_report(w.g, the_assigned(w.g, "typo"), TASK_STATE__REJECTED);
+        lead_for(w.g, 6000);
+        ck_assert_int_eq(state_of(w.g), goes_back ? UPDATE_STATUS__STATE__ROLLBACK_COMPLETED
+                                                  : UPDATE_STATUS__STATE__PAUSED);
+        ck_assert_uint_eq(count(w.g, "one", TASK_STATE__RUNNING, &now), 1);
+        ck_assert(id_equal(now, old));
+        world_done(&w);
+    }
+}
+END_TEST
+
+START_TEST(start_first_waits_for_room_that_another_slot_will_free)
+{
+    for (enum room room = HOST_PORT; room <= RESERVATION; room++) {
+        struct shape shape = {.room = room, .starts_first = true, .replicas = 2, .parallelism = 2};
+        struct world w = world_with("abc", shape);
+        given_update_service(w.g, spec_of("web", "two", shape));
+        for (int step = 0; step < 30; step++) {
+            agents_work(w.g);
+            ck_assert_uint_ge(serving(w.g, "one") + serving(w.g, "two"), 2);
+        }
+        ck_assert_uint_eq(serving(w.g, "two"), 2);
+        world_done(&w);
+    }
+}
+END_TEST
+
+START_TEST(an_update_of_all_at_once_spreads_as_if_the_old_tasks_had_stopped)
+{
+    struct shape shape = {.replicas = 6};
+    struct world w = world_with("a", shape);
+    given_node(w.g, "b");
+    given_node(w.g, "c");
+    given_update_service(w.g, spec_of("web", "two", shape));
+    lead_for(w.g, 1000);
+    for (const struct node *n = store_next_node(w.g->store, NULL); n != NULL;
+         n = store_next_node(w.g->store, n)) {
+        unsigned running = 0;
+        for (const struct task *t = store_node_tasks(w.g->store, n); t != NULL;
+             t = store_next_of_node(w.g->store, t))
+            running += task_runs_well(t);
+        ck_assert_uint_eq(running, 2);
+    }
+    world_done(&w);
+}
+END_TEST
+
+START_TEST(two_services_swap_their_host_ports_once_both_have_their_images)
+{
+    struct shape low = {.room = HOST_PORT, .replicas = 1, .parallelism = 1, .port = 80}, high = low;
+    high.port = 81;
+    struct world w = world_with("a", low);
+    given_service_of(w.g, spec_of("api", "api-one", high));
+    lead_for(w.g, 300);
+    given_update_service(w.g, spec_of("web", "two", high));
+    given_wait(w.g, 500);
+    given_update_service(w.g, spec_of("api", "api-two", low));
+    struct id late = the_assigned(w.g, "api-two");
+    given_report(w.g, the_assigned(w.g, "two"), TASK_STATE__READY);
+    given_wait(w.g, 1000);
+    ck_assert_uint_eq(serving(w.g, "one") + serving(w.g, "api-one"), 2);
+    given_report(w.g, late, TASK_STATE__READY);
+    lead_for(w.g, 1500);
+    ck_assert_uint_eq(serving(w.g, "two") + serving(w.g, "api-two"), 2);
+    world_done(&w);
+}
+END_TEST
+
+START_TEST(an_agent_that_binds_ports_at_once_gets_the_successor_after_the_stop)
+{
+    struct shape shape = {.room = HOST_PORT, .starts_first = true, .replicas = 1, .parallelism = 1};
+    struct world w = world_with("a", shape);
+    NodeReport *report = SPEC_HEAP(NodeReport, node_report);
+    field_set_id(&report->node_id, the_node(w.g, "a")->id);
+    report->state = NODE__STATE__READY;
+    report->description = message_copy(&the_node(w.g, "a")->o->description->base);
+    report->description->defers_host_ports = false;
+    Change *c = given_change(w.g);
+    change_report_node(c, report);
+    given_update(w.g, c);
+    given_update_service(w.g, spec_of("web", "two", shape));
+    given_wait(w.g, 200);
+    then_tasks(w.g, "web.1 running a -> shutdown\n"
+                    "web.1 pending - -> ready\n");
+    lead_for(w.g, 500);
+    ck_assert_uint_eq(serving(w.g, "two"), 1);
+    world_done(&w);
+}
+END_TEST
+
+UNIT_MAIN("manager/orchestrator/handover",
+          the_old_task_serves_while_the_image_is_pulled_and_then_the_update_completes,
+          a_pull_that_fails_pauses_or_rolls_back_and_the_old_task_never_stops,
+          start_first_waits_for_room_that_another_slot_will_free,
+          an_update_of_all_at_once_spreads_as_if_the_old_tasks_had_stopped,
+          two_services_swap_their_host_ports_once_both_have_their_images,
+          an_agent_that_binds_ports_at_once_gets_the_successor_after_the_stop)
