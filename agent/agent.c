@@ -36,6 +36,7 @@
 #include "common/mem.h"
 #include "common/units.h"
 #include "proto/description.h"
+#include "proto/log_config.h"
 
 #define CERTS_DIR "/etc/swarm/certs.d"
 
@@ -141,6 +142,7 @@ static int describe_host(struct agent *g, struct err *e)
     g->host = (struct api_host){.name = g->hostname,
                                 .id = g->engine_id,
                                 .data_root = o->data_root,
+                                .log_driver = o->limits.log_driver->name,
                                 .labels = o->labels,
                                 .resources = &g->resources,
                                 .insecure_registries = o->insecure_registries,
@@ -159,6 +161,8 @@ static int describe_host(struct agent *g, struct err *e)
     g->resources.n_generic = o->generic.n_generic;
     g->engine = (EngineDescription)ENGINE_DESCRIPTION__INIT;
     g->engine.version = SWARM_VERSION;
+    g->engine.log_drivers = (char **)log_driver_names;
+    g->engine.n_log_drivers = strv_len(g->engine.log_drivers);
     describe_labels(g);
     g->description = (NodeDescription)NODE_DESCRIPTION__INIT;
     g->description.hostname = g->hostname;

@@ -14,11 +14,10 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/generic.h"
+#include "proto/message.h"
 
 #define CONFIG_BYTES_MAX (1024 * 1024)
 #define LIST_MAX         256
-#define LOG_BYTES        (20u << 20)
-#define LOG_FILES        5
 #define FIRST_LONG       256 /* getopt's values: FIRST_LONG + line of the table */
 
 /* ---- one value ---- */
@@ -336,20 +335,6 @@ static int pool_subnet(const char *text, struct cidr *ret, struct err *e)
     return 0;
 }
 
-static int read_log_opt(struct options *o, const char *pair, struct err *e)
-{
-    size_t key_len = strcspn(pair, "=");
-    if (pair[key_len] == '\0')
-        return err_set(e, ERR_INVALID, "--log-opt %.100s: must be like max-size=20m", pair);
-    CLEANUP(freep) char *key = xstrndup(pair, key_len);
-    int rv = limits_set_log(&o->limits, key, pair + key_len + 1, e);
-    if (rv == 1) {
-        CLEANUP(freep) char *name = xasprintf("log option %s", key);
-        warn_dead(o, name);
-    }
-    return rv < 0 ? rv : 0;
-}
-
 static int read_limits(struct options *o, struct err *e)
 {
     char *end;
@@ -357,11 +342,8 @@ static int read_limits(struct options *o, struct err *e)
     if (end == o->pids_limit || *end != '\0' || pids < 0 || pids > LIMITS_PIDS_MAX)
         return err_set(e, ERR_INVALID, "--default-pids-limit %.40s: must be a number from 0 to %d",
                        o->pids_limit, LIMITS_PIDS_MAX);
-    o->limits = (struct limits){.pids = pids, .log_bytes = LOG_BYTES, .log_files = LOG_FILES};
-    for (char **l = o->log_opts; l != NULL && *l != NULL; l++)
-        if (read_log_opt(o, *l, e) < 0)
-            return e->code;
-    return 0;
+    o->limits.pids = pids;
+    return options_read_log(o, e);
 }
 
 static int read_generic(struct options *o, struct err *e)
@@ -506,6 +488,7 @@ void options_done(struct options *o)
     }
     options_free_container_defaults(o);
     generic_clear(&o->generic);
+    message_wipe_free(o->limits.log_driver);
     buf_done(&o->warnings);
     *o = (struct options){0};
 }

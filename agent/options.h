@@ -82,6 +82,9 @@ int options_may_ignore(const char *flag, const char *value, struct err *e);
  * pool; NULL: chosen by the network. The caller's to free. */
 char *options_subnet(const struct options *o);
 
+/* A part of options_check(): log-driver and log-opts, into `limits`. */
+int options_read_log(struct options *o, struct err *e);
+
 void options_done(struct options *o);
 void options_usage(FILE *to);
 

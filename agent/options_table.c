@@ -20,7 +20,7 @@ const struct option_line option_lines[] = {
     {"metrics-addr", 0, "metrics-addr", TEXT, AT(metrics_addr), "IP:PORT that serves /metrics and nothing else, to all who reach it"},
     {"cgroup-parent", 0, "cgroup-parent", TEXT, AT(cgroup_parent), "of containers (/swarm)"},
     {"default-pids-limit", 0, "default-pids-limit", NUMBER, AT(pids_limit), "processes and threads of a container whose service sets no limit (0: any number)"},
-    {"log-opt", 0, "log-opts", LIST, AT(log_opts), "max-size=SIZE or max-file=N: of a container's log, where its service says nothing (20m, 5)"},
+    {"log-opt", 0, "log-opts", LIST, AT(log_opts), "KEY=VALUE: an option of the default log driver (max-size=20m, max-file=5; repeatable)"},
     {"insecure-registry", 0, "insecure-registries", LIST, AT(insecure_registries), "may speak plain HTTP (repeatable)"},
     {"registry-mirror", 0, "registry-mirrors", LIST, AT(registry_mirrors), "URL asked first for Docker Hub's images (repeatable)"},
     {"default-address-pool", 0, "default-address-pools", LIST, AT(address_pools), "base=CIDR,size=BITS: the bridge's addresses"},

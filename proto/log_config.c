@@ -479,7 +479,7 @@ int log_config_finish(struct log_config *c, struct err *e)
     return 0;
 }
 
-const char *log_driver_host_path(const LogDriver *d)
+bool log_driver_names_host_path(const LogDriver *d)
 {
     for (size_t i = 0; d != NULL && i < d->n_options; i++) {
         const char *key = d->options[i]->key, *value = d->options[i]->value;
@@ -487,11 +487,11 @@ const char *log_driver_host_path(const LogDriver *d)
         bool is_address = strcmp(key, "syslog-address") == 0 || strcmp(key, "fluentd-address") == 0;
         if (is_address && log_address_parse(value, 1, &a, NULL) == 0 &&
             (a.transports & BOTH_UNIX) != 0)
-            return key;
+            return true;
         if (strncmp(key, "syslog-tls-", strlen("syslog-tls-")) == 0 && value[0] == '/')
-            return key;
+            return true;
     }
-    return NULL;
+    return false;
 }
 
 bool log_driver_is_on_node(const char *name, const NodeDescription *d)

@@ -70,8 +70,8 @@ int log_config_set_all(struct log_config *c, const LogDriver *d, json_t *warning
 /* After the last option: ERR_INVALID if a required one is missing. */
 int log_config_finish(struct log_config *c, struct err *e);
 
-/* The name of the first option that names a file or socket of the host; NULL if none does. */
-const char *log_driver_host_path(const LogDriver *d);
+/* Whether an option names a file or a socket of the host, which swarmd would open as root. */
+bool log_driver_names_host_path(const LogDriver *d);
 
 /* Whether a node can run tasks with the driver `name`. A driver that no version has is no reason
  * to refuse a node: such tasks keep their logs on the node. `d` may be NULL. */

@@ -74,6 +74,7 @@ struct api_host {
     char *const *insecure_registries, *const *registry_mirrors;
     const Resources *resources; /* for its generic ones; may be NULL */
     bool debug;
+    const char *log_driver;        /* the default one; NULL: json-file */
     bool no_new_privileges;        /* the default of its containers */
     struct in_addr bridge_gateway; /* the host's address on the network "bridge" */
     unsigned bridge_prefix;        /* 0 in tests without one */

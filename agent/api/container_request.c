@@ -6,6 +6,7 @@
 #include "agent/api/host_config.h"
 #include "common/ip.h"
 #include "common/json.h"
+#include "proto/log_config.h"
 #include "proto/message.h"
 #include "proto/spec_json.h"
 
@@ -301,15 +302,18 @@ static int read_host(const json_t *host, ContainerSpec *c, struct err *e)
     return 0;
 }
 
-static int read_log(const json_t *host, TaskSpec *t, struct err *e)
+static int read_log(const json_t *host, TaskSpec *t, json_t *warnings, struct err *e)
 {
     json_t *log = NULL;
     if (json_get_object(host, "LogConfig", &log, e) < 0 || log == NULL)
         return e->code;
     LogDriver *d = t->log_driver = SPEC_HEAP(LogDriver, log_driver);
-    return spec_text(log, "Type", &d->name, e) < 0
-               ? e->code
-               : spec_values(log, "Config", &d->n_options, &d->options, e);
+    if (spec_text(log, "Type", &d->name, e) < 0 ||
+        spec_values(log, "Config", &d->n_options, &d->options, e) < 0)
+        return e->code;
+    struct log_config config = log_config_defaults(log_kind_of(d->name), 0, 1);
+    (void)log_config_set_all(&config, d, warnings, NULL); /* errors depend on the node's defaults */
+    return 0;
 }
 
 /* ---------------------------------------------------------------- all of it */
@@ -358,7 +362,7 @@ static int read_all(const json_t *body, char *const *exposed, Standalone *o, jso
     if (json_get_object(body, "HostConfig", &host, e) < 0 || read_process(body, c, e) < 0 ||
         read_flag(body, "StdinOnce", &o->stdin_once, e) < 0 ||
         read_flag(host, "AutoRemove", &o->auto_remove, e) < 0 || read_host(host, c, e) < 0 ||
-        spec_check_container(c, e) < 0 || read_log(host, t, e) < 0 ||
+        spec_check_container(c, e) < 0 || read_log(host, t, warnings, e) < 0 ||
         container_request_limits(host, o, warnings, e) < 0 ||
         container_request_read_mounts(body, c, e) < 0 ||
         container_request_read_networks(body, exposed, t, e) < 0 ||

@@ -8,6 +8,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/generic.h"
+#include "proto/log_config.h"
 
 #define DOCKER_HUB "https://index.docker.io/v1/"
 
@@ -140,11 +141,12 @@ static void add_runtime(json_t *j, const struct info_input *in)
 {
     const struct host_facts *f = &in->host->facts;
     json_t *more = json_pack(
-        "{s:s s:[[s s][s s]] s:{s:[s] s:[s s s s] s:n s:[s]} s:s s:s s:s s:{s:{s:s}} s:s s:s "
+        "{s:s s:[[s s][s s]] s:{s:[s] s:[s s s s] s:n s:o} s:s s:s s:s s:{s:{s:s}} s:s s:s "
         "s:{s:s s:s} s:{s:s s:s} s:{s:s s:s} s:[s s s] s:s}",
         "Driver", "overlay2", "DriverStatus", "Backing Filesystem", in->backing_fs,
         "Supports d_type", "true", "Plugins", "Volume", "local", "Network", "bridge", "host",
-        "null", "overlay", "Authorization", "Log", "json-file", "LoggingDriver", "json-file",
+        "null", "overlay", "Authorization", "Log", json_strings((char *const *)log_driver_names),
+        "LoggingDriver", in->host->log_driver != NULL ? in->host->log_driver : "json-file",
         "CgroupDriver", "cgroupfs", "CgroupVersion", f->cgroup_version == 2 ? "2" : "1", "Runtimes",
         "swarm-shim", "path", "swarm-shim", "DefaultRuntime", "swarm-shim", "InitBinary",
         "swarm-shim", "ContainerdCommit", "ID", "", "Expected", "", "RuncCommit", "ID", "",

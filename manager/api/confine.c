@@ -8,6 +8,7 @@
 #include "manager/store/login.h"
 #include "manager/store/rollout.h"
 #include "manager/store/versions.h"
+#include "proto/log_config.h"
 #include "proto/message.h"
 #include "proto/mount.h"
 #include "proto/userns.h"
@@ -43,6 +44,8 @@ static const char *way_to_host(const TaskSpec *t)
     for (size_t i = 0; i < c->n_cap_add; i++)
         if (!is_ordinary(c->cap_add[i]))
             return "capabilities beyond the default ones";
+    if (log_driver_names_host_path(t->log_driver))
+        return "a log option that names a socket or a file of the host";
     if (c->privileged)
         return "privileged containers";
     if (strcmp(c->userns_mode, "host") == 0)

@@ -16,6 +16,7 @@
 #include "manager/store/rollout.h"
 #include "manager/store/roots.h"
 #include "manager/store/versions.h"
+#include "proto/log_config.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
 #include "proto/userns.h"
@@ -269,12 +270,26 @@ const char *node_state_name(Node__State s)
     return ENCODE_WORD(names, s);
 }
 
-/* What every swarmd has built in. */
-#define PLUGINS                                                                                    \
-    "[{\"Type\":\"Log\",\"Name\":\"json-file\"},{\"Type\":\"Log\",\"Name\":\"local\"},"            \
-    "{\"Type\":\"Network\",\"Name\":\"bridge\"},{\"Type\":\"Network\",\"Name\":\"host\"},"         \
-    "{\"Type\":\"Network\",\"Name\":\"null\"},{\"Type\":\"Network\",\"Name\":\"overlay\"},"        \
-    "{\"Type\":\"Volume\",\"Name\":\"local\"}]"
+static void encode_plugin(struct json_writer *w, const char *type, const char *name)
+{
+    jw_begin(w, '{');
+    jw_key_string(w, "Type", type);
+    jw_key_string(w, "Name", name);
+    jw_end(w, '}');
+}
+
+static void encode_plugins(struct json_writer *w, const NodeDescription *d)
+{
+    static const char *const networks[] = {"bridge", "host", "null", "overlay"};
+    jw_key_array(w, "Plugins");
+    for (const char *const *name = log_driver_names; *name != NULL; name++)
+        if (log_driver_is_on_node(*name, d))
+            encode_plugin(w, "Log", *name);
+    for (size_t i = 0; i < ARRAY_SIZE(networks); i++)
+        encode_plugin(w, "Network", networks[i]);
+    encode_plugin(w, "Volume", "local");
+    jw_end(w, ']');
+}
 
 static void encode_description(struct json_writer *w, const NodeDescription *d,
                                const char *tls_info)
@@ -299,7 +314,7 @@ static void encode_description(struct json_writer *w, const NodeDescription *d,
         if (d->engine != NULL) {
             jw_key_string(w, "EngineVersion", d->engine->version);
             jw_opt_values(w, "Labels", d->engine->labels, d->engine->n_labels);
-            jw_key_raw(w, "Plugins", PLUGINS);
+            encode_plugins(w, d);
         }
         jw_end(w, '}');
     }

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/api/json_write.h"
 #include "manager/api/labels.h"
+#include "manager/api/log_warnings.h"
 #include "manager/api/ports.h"
 #include "manager/api/request.h"
 #include "manager/api/userns_spec.h"
@@ -96,6 +97,13 @@ static void add_without_effect(struct warnings *all, const ServiceSpec *spec)
                                walls[i].what));
 }
 
+static void add_log(struct warnings *all, const TaskSpec *t)
+{
+    CLEANUP(json_decrefp) json_t *lines = log_warnings(t->log_driver);
+    for (size_t i = 0; i < json_array_size(lines); i++)
+        add(all, xstrdup(json_string_value(json_array_get(lines, i))));
+}
+
 void warnings_write(const struct request *q, const struct service *svc, struct json_writer *w)
 {
     struct warnings all = {0};
@@ -107,6 +115,7 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
             add(&all, labels_warning(spec->labels[i]->key));
         add_pending(&all, q->api->store, spec->task);
         add_without_effect(&all, spec);
+        add_log(&all, spec->task);
         add(&all, userns_spec_warning(spec));
     }
     if (all.n > 0)

@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/rollout.h"
 #include "manager/store/store.h"
+#include "proto/log_config.h"
 #include "proto/mount.h"
 
 static bool is_on_encrypted(const struct store *store, const struct spec_version *spec)
@@ -174,6 +175,19 @@ static void explain_mounts(const struct node_view *v, const struct wish *w, stru
              w->foreign_mount->target, mount_type_name(w->foreign_mount));
 }
 
+static bool has_log_driver(const struct node_view *v, const struct wish *w)
+{
+    const LogDriver *d = w->spec->spec->log_driver;
+    return d == NULL || log_driver_is_on_node(d->name, v->o->description);
+}
+
+static void explain_log_driver(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    (void)v;
+    buf_addf(out, "does not have the log driver %s: upgrade its swarmd",
+             w->spec->spec->log_driver->name);
+}
+
 /* `ret_user`: a program of the node that has it, in words; NULL: a task has. */
 static const PortConfig *port_taken(const struct node_view *v, const struct wish *w,
                                     char **ret_user)
@@ -249,6 +263,9 @@ static const struct filter {
     [FILTER_MOUNTS]       = {can_mount, explain_mounts, "mounts",
                              "mounts of type image, npipe or cluster are not supported on 1 node",
                              "mounts of type image, npipe or cluster are not supported on %u nodes"},
+    [FILTER_LOG_DRIVER]   = {has_log_driver, explain_log_driver, "log driver",
+                             "missing log driver on 1 node",
+                             "missing log driver on %u nodes"},
     [FILTER_HOST_PORTS]   = {has_ports, explain_ports, "host ports",
                              "host-mode port already in use on 1 node",
                              "host-mode port already in use on %u nodes"},

@@ -133,7 +133,16 @@ START_TEST(log_options_limit_the_logs_of_containers)
     ck_assert_int_eq(options_check(&o, &e), 0);
     ck_assert_uint_eq(o.limits.log_bytes, 1 << 20);
     ck_assert_uint_eq(o.limits.log_files, 5);
-    ck_assert_str_eq(buf_str(&o.warnings), "log option tag has no meaning here -> ignored\n");
+    ck_assert_str_eq(buf_str(&o.warnings), "");
+    ck_assert_str_eq(o.limits.log_driver->options[1]->key, "tag");
+    options_done(&o);
+
+    ck_assert_int_eq(parse("--log-driver", "awslogs", "--log-opt", "awslogs-region=x"), 0);
+    ck_assert_int_eq(options_check(&o, &e), 0);
+    ck_assert_str_eq(o.limits.log_driver->name, "json-file");
+    ck_assert_uint_eq(o.limits.log_driver->n_options, 0);
+    ck_assert_ptr_nonnull(strstr(buf_str(&o.warnings), "log driver awslogs is not supported"));
+    ck_assert_ptr_nonnull(strstr(buf_str(&o.warnings), "log option awslogs-region is ignored"));
     options_done(&o);
 
     ck_assert_int_eq(parse("-D"), 0);
