@@ -19,7 +19,9 @@
 #include "agent/executor/runner.h"
 #include "agent/host.h"
 #include "agent/image/image.h"
+#include "agent/network/firewall/firewall.h"
 #include "agent/network/listeners.h"
+#include "agent/network/neighbour_limits.h"
 #include "agent/network/network.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/options.h"
@@ -193,7 +195,11 @@ static int open_network(struct agent *g, struct err *e)
 {
     CLEANUP(freep) char *dir = below(g->options->data_root, "network");
     CLEANUP(freep) char *subnet = options_subnet(g->options);
-    struct network_options opt = {.state_dir = dir, .bridge = g->options->bridge, .subnet = subnet};
+    struct network_options opt = {
+        .state_dir = dir, .bridge = g->options->bridge, .subnet = subnet, .mtu = g->options->mtu};
+    struct err why = {0};
+    if (neighbour_limits_raise("/proc/sys", &why) < 0)
+        log_warn("network: %s -> with many tasks the neighbour table may overflow", why.msg);
     return network_open(&g->network, g->loop, &opt, e);
 }
 
@@ -254,6 +260,8 @@ static int open_parts(struct agent *g, struct err *e)
         return err_wrap(e, "network");
     if (open_overlay(g, e) < 0)
         return err_wrap(e, "overlay networks");
+    if (agent_open_firewall(g, e) < 0)
+        return err_wrap(e, "firewall");
     g->description.esp_life = overlay_esp_life(g->overlay);
     g->listeners = listeners_new(g->loop, o->cgroup_parent, agent_on_listeners, g);
     g->resolver = resolver_new(g->loop, &agent_resolver_ops, g);
@@ -475,6 +483,7 @@ static void close_runtime(struct agent *g)
     CLOSE(g, runtime, runtime_close);
     CLOSE(g, network, network_close);
     CLOSE(g, overlay, overlay_close);
+    CLOSE(g, firewall, firewall_close);
     CLOSE(g, listeners, listeners_close);
     step_go(g);
 }

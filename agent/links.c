@@ -176,7 +176,8 @@ void agent_on_listeners(void *arg)
 static void on_attached(void *arg, const SessionReply *reply)
 {
     struct agent *g = arg;
-    overlay_set_port(g->overlay, (uint16_t)reply->data_path_port);
+    g->data_path_port = (uint16_t)reply->data_path_port;
+    overlay_set_port(g->overlay, g->data_path_port);
     tell_ports(g);
     reporter_online(g->reporter, send_statuses, g);
 }
@@ -239,12 +240,6 @@ static int on_endpoints(void *arg, const Endpoints *m, struct err *e)
 {
     struct agent *g = arg;
     return overlay_take(g->overlay, m, e);
-}
-
-static void on_network_verify(void *arg, const NetworkVerify *q)
-{
-    struct agent *g = arg;
-    overlay_verify(g->overlay, q);
 }
 
 static void on_network_probe(void *arg, const NetworkProbe *q)
@@ -314,7 +309,7 @@ const struct session_ops agent_session_ops = {
     .on_logs_stop = on_logs_stop,
     .on_logs_credit = on_logs_credit,
     .on_endpoints = on_endpoints,
-    .on_network_verify = on_network_verify,
+    .on_network_verify = agent_on_network_verify,
     .on_network_probe = on_network_probe,
     .on_gate_ask = on_gate_ask,
     .data_addr = data_addr,
@@ -347,7 +342,10 @@ static void on_esp_life(void *arg, uint32_t life)
 
 static void on_network_verified(void *arg, const NetworkVerified *v)
 {
-    send_answer(arg, METHOD__NETWORK_VERIFIED, &v->base);
+    CLEANUP(freep) char *error = agent_verify_error(arg, v->error);
+    NetworkVerified m = *v;
+    m.error = error;
+    send_answer(arg, METHOD__NETWORK_VERIFIED, &m.base);
 }
 
 static void on_network_probed(void *arg, const NetworkProbed *p)
@@ -497,6 +495,7 @@ const struct api_ops agent_api_ops = {
     .exec = container_exec,
     .container_pids = container_pids,
     .network_mtu = network_mtu,
+    .firewall_findings = agent_firewall_findings,
 };
 
 /* ---- the runner asks, and tells ---- */

@@ -24,6 +24,7 @@
 #include "common/listener.h"
 
 struct api;
+struct findings;
 struct image_store;
 struct loop;
 struct stream;
@@ -51,6 +52,8 @@ struct api_ops {
     int (*container_pids)(void *arg, const char *id, struct buf *ret, struct err *e);
     /* Of a network of the swarm, where containers of this host are on it; else 0. */
     unsigned (*network_mtu)(void *arg, struct id network);
+    /* What the host's firewall blocks. Both the function and its result may be NULL. */
+    const struct findings *(*firewall_findings)(void *arg);
 };
 
 /* What swarmd found out about this machine. */

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "agent/network/firewall/firewall.h"
 #include "common/api_version.h"
 #include "common/clock.h"
 #include "common/json.h"
@@ -111,6 +112,18 @@ static void add_abilities(json_t *j, const struct info_input *in)
     json_object_set_new(j, "IPv4Forwarding", json_boolean(in->ip_forward));
 }
 
+/* A swarm of one node sends no VXLAN. Its closed control port is worth a warning, because that is
+ * why a second node cannot join. */
+static void add_firewall_warnings(json_t *j, const struct info_input *in)
+{
+    bool is_only_node = json_integer_value(json_object_get(in->swarm, "Nodes")) == 1;
+    for (size_t i = 0; in->firewall != NULL && i < in->firewall->n; i++) {
+        const struct finding *f = &in->firewall->v[i];
+        if (f->kind != FINDING_DATA_PORT || !is_only_node)
+            json_array_append_new(j, json_sprintf("WARNING: %s", f->text));
+    }
+}
+
 /* In dockerd's words where it has the same to say. */
 static json_t *warnings(const struct info_input *in)
 {
@@ -124,6 +137,7 @@ static json_t *warnings(const struct info_input *in)
         json_array_append_new(j, json_string(text));
     }
     json_array_extend(j, json_object_get(in->swarm, "Warnings")); /* mostly there are none */
+    add_firewall_warnings(j, in);
     if (!in->limits_swap)
         json_array_append_new(j, json_string("WARNING: No swap limit support"));
     if (!in->ip_forward)

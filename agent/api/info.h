@@ -17,6 +17,7 @@ struct info_input {
     const char *backing_fs; /* of the data directory: "extfs" */
     bool ip_forward, limits_swap;
     char *const *plain_addresses; /* NULL-terminated: where anybody may speak to us; NULL: none */
+    const struct findings *firewall; /* may be NULL */
     int64_t now_ns;
 };
 

@@ -131,6 +131,8 @@ static void on_swarm_info(void *arg, const json_t *answer)
                             .limits_swap = limits_swap(a->host.facts.cgroup_version),
                             .plain_addresses = a->plain,
                             .now_ns = loop_wall_ns(a->loop)};
+    if (a->ops->firewall_findings != NULL)
+        in.firewall = a->ops->firewall_findings(a->ops_arg);
     api_reply_json(c->r, 200, info_json(&in));
     json_decref(images);
 }

@@ -32,7 +32,7 @@ START_TEST(a_container_reaches_the_outside_under_the_hosts_address)
     ck_assert_uint_eq(ntohl(o.a.ip.s_addr), ip("172.17.0.2"));
     ck_assert_uint_eq(ntohl(o.a.gateway.s_addr), ip("172.17.0.1"));
     ck_assert_uint_eq(ntohl(network_gateway(lab.net).s_addr), ip("172.17.0.1"));
-    ck_assert_mem_eq(o.a.mac, ((uint8_t[]){2, 0x42, 172, 30, 0, 2}), 6);
+    ck_assert_mem_eq(o.a.mac, ((uint8_t[]){2, 0x42, 172, 17, 0, 2}), 6);
 
     int types[] = {SOCK_STREAM, SOCK_DGRAM};
     for (size_t i = 0; i < 2; i++) {
