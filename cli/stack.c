@@ -111,7 +111,6 @@ int stack_read_files(struct app *a, const struct opts *o, struct compose *c, str
 {
     CLEANUP(json_decrefp) json_t *files = json_array();
     size_t i = 0;
-    json_t *v;
     for (const char *given; (given = opts_next(o, "compose-file", &i)) != NULL;) {
         CLEANUP(freep) char *copy = xstrdup(given);
         for (char *rest = copy; rest != NULL;) /* -c a.yml,b.yml */
@@ -127,14 +126,24 @@ int stack_read_files(struct app *a, const struct opts *o, struct compose *c, str
     if (dir[0] != '/')
         return err_set(e, ERR_IO, "the working directory is gone: change to another");
 
-    int rv = opts_switch(o, "no-dotenv") ? 0 : compose_read_dotenv(c, e);
+    if (!opts_switch(o, "no-dotenv"))
+        compose_read_dotenv(c);
+    int rv = 0;
     for (i = 0; rv == 0 && i < json_array_size(files); i++)
         rv = add_file(c, json_string_value(json_array_get(files, i)), e);
-    json_array_foreach(c->notes, i, v) {
-        app_print_escaped(a->err, json_string_value(v));
+    stack_print_notes(a, c);
+    return rv;
+}
+
+void stack_print_notes(struct app *a, struct compose *c)
+{
+    size_t i;
+    json_t *note;
+    json_array_foreach(c->notes, i, note) {
+        app_print_escaped(a->err, json_string_value(note));
         (void)fputc('\n', a->err);
     }
-    return rv;
+    json_array_clear(c->notes);
 }
 
 static int stack_config(struct app *a, const struct opts *o, struct err *e)

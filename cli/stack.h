@@ -39,6 +39,8 @@ bool stack_is_job(const json_t *spec);
 /* Reads the files of --compose-file, and prints what there is to say of them. `c` needs
  * compose_done() in any case. */
 int stack_read_files(struct app *a, const struct opts *o, struct compose *c, struct err *e);
+/* Prints the notes that have been added since, and removes them. */
+void stack_print_notes(struct app *a, struct compose *c);
 
 /* The wanted (stack_target.h) of a revision. */
 int stack_read_revision(struct pipeline *p, json_int_t number, json_t **ret, struct err *e);

@@ -60,6 +60,7 @@ int target_read(struct target *t, struct pipeline *p, struct err *e)
             "the stack has no name: give one as the argument, or as `name:` in the file");
     if (wanted_init(&w, &c, stack, e) < 0 || wanted_in_order(&w, &c, &services, e) < 0)
         return e->code;
+    stack_print_notes(p->a, &c);
     t->data = json_object();
     t->paths = json_object();
     part_data(t, "Secrets", w.secrets, json_get(w.sources, "secrets"));

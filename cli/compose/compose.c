@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <fcntl.h>
+#include <iconv.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -25,6 +26,7 @@ void compose_init(struct compose *c, const char *dir, char *const *environment)
 {
     *c = (struct compose){.dir = xstrdup(dir),
                           .variables = json_object(),
+                          .unreadable = json_object(),
                           .read_file = read_file,
                           .model = json_object(),
                           .notes = json_array(),
@@ -42,9 +44,27 @@ void compose_done(struct compose *c)
 {
     free(c->dir);
     json_decref(c->variables);
+    json_decref(c->unreadable);
     json_decref(c->model);
     json_decref(c->notes);
     json_decref(c->places);
+}
+
+/* Windows PowerShell writes UTF-16. False: it has no such byte order mark, or is malformed. */
+static bool from_utf16(const char *text, size_t len, struct buf *ret)
+{
+    if (len < 2 || (memcmp(text, "\xff\xfe", 2) != 0 && memcmp(text, "\xfe\xff", 2) != 0))
+        return false;
+    iconv_t converter = iconv_open("UTF-8", "UTF-16");
+    if ((intptr_t)converter == -1)
+        return false;
+    size_t room = 2 * len;
+    char *in = (char *)text, *out = (char *)buf_reserve(ret, room);
+    bool is_whole = iconv(converter, &in, &len, &out, &room) != (size_t)-1;
+    iconv_close(converter);
+    if (is_whole)
+        ret->len = (size_t)(out - (char *)ret->data);
+    return is_whole;
 }
 
 int compose_read_text(const struct compose *c, const char *path, struct buf *ret, struct err *e)
@@ -54,8 +74,10 @@ int compose_read_text(const struct compose *c, const char *path, struct buf *ret
     int rv = c->read_file(path, COMPOSE_FILE_BYTES_MAX, &bytes, e);
     if (rv < 0)
         return rv;
-    const char *text = buf_str(&bytes);
-    if (strlen(text) != bytes.len)
+    CLEANUP(buf_wipe) struct buf converted = {0};
+    struct buf *utf8 = from_utf16(buf_str(&bytes), bytes.len, &converted) ? &converted : &bytes;
+    const char *text = buf_str(utf8);
+    if (strlen(text) != utf8->len)
         return err_set(e, ERR_INVALID, "%s has a NUL in it: save it as UTF-8 text", path);
     if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0)
         text += strlen(byte_order_mark);
@@ -63,15 +85,18 @@ int compose_read_text(const struct compose *c, const char *path, struct buf *ret
     return 0;
 }
 
-int compose_read_dotenv(struct compose *c, struct err *e)
+void compose_read_dotenv(struct compose *c)
 {
     CLEANUP(freep) char *path = xasprintf("%s/.env", c->dir);
     CLEANUP(buf_wipe) struct buf text = {0};
     struct stat st;
     if (stat(path, &st) < 0 || S_ISDIR(st.st_mode)) /* Python's environments have this name, too */
-        return 0;
-    int rv = compose_read_text(c, path, &text, e);
-    return rv < 0 ? rv : variables_read_dotenv(c->variables, path, buf_str(&text), e);
+        return;
+    struct err e = {0};
+    if (compose_read_text(c, path, &text, &e) < 0)
+        json_array_append_new(c->notes, json_sprintf(".env is ignored: %s", e.msg));
+    else
+        variables_read_dotenv(c->variables, path, buf_str(&text), c->unreadable, c->notes);
 }
 
 int compose_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e)
@@ -80,6 +105,11 @@ int compose_add(struct compose *c, const char *file, const char *text, size_t le
     CLEANUP(json_decrefp) json_t *model = NULL;
     if (!utf8_is_whole(c->dir))
         return err_set(e, ERR_INVALID, "the path of the directory of %s is no UTF-8", file);
+    CLEANUP(buf_wipe) struct buf converted = {0};
+    if (from_utf16(text, len, &converted)) {
+        text = buf_str(&converted);
+        len = converted.len;
+    }
     if (yaml_parse(file, text, len, &root, e) < 0 || reading_model(c, file, root, &model, e) < 0)
         return e->code;
     merge_models(c->model, model);
@@ -122,6 +152,14 @@ int compose_blame(const struct compose *c, const char *section, const char *name
     place = place != NULL ? place : json_object_get(c->places, whole);
     (void)err_wrap(e, "%s", place != NULL ? json_string_value(place) : whole);
     return e->code = ERR_INVALID;
+}
+
+void compose_note(const struct compose *c, const char *service, const char *key, const char *text)
+{
+    struct err note = {0};
+    (void)err_set(&note, ERR_INVALID, "%s", text);
+    (void)compose_blame(c, "services", service, key, &note);
+    json_array_append_new(c->notes, json_string(note.msg));
 }
 
 bool compose_is_name(const char *s)

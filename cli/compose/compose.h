@@ -16,8 +16,9 @@
 #define COMPOSE_ROOM_BYTES     ((size_t)32 << 20) /* of a model and its requests together */
 
 struct compose {
-    char *dir;         /* absolute: where relative paths begin */
-    json_t *variables; /* name -> string */
+    char *dir;          /* absolute: where relative paths begin */
+    json_t *variables;  /* name -> string */
+    json_t *unreadable; /* name -> why its line in `.env` cannot be read */
     /* May be changed before the first file is added. */
     bool keep_variables; /* they are not filled in: the model can be shown, but not deployed */
     int (*read_file)(const char *path, size_t bytes_max, struct buf *ret, struct err *e);
@@ -32,11 +33,14 @@ struct compose {
 void compose_init(struct compose *c, const char *dir, char *const *environment);
 void compose_done(struct compose *c);
 
-/* Adds the variables of `.env` in the directory, if there is one; the environment's win. */
-int compose_read_dotenv(struct compose *c, struct err *e);
+/* Adds the variables of `.env` in the directory, if there is one; the environment's win. Docker
+ * does not read that file, so what is wrong with it is a note, and an error only when it is used.
+ */
+void compose_read_dotenv(struct compose *c);
 
-/* Reads one file's text and lays it over those before it. `file` is for messages. ERR_INVALID names
- * file, line, column and key. `e` must not be NULL, here and in wanted.h. */
+/* Reads one file's text (UTF-8, or UTF-16 with a byte order mark) and lays it over those before it.
+ * `file` is for messages. ERR_INVALID names file, line, column and key. `e` must not be NULL, here
+ * and in wanted.h. */
 int compose_add(struct compose *c, const char *file, const char *text, size_t len, struct err *e);
 
 /* Appends the model as a file that, read again, gives the same model. */
@@ -46,6 +50,9 @@ void compose_write(const struct compose *c, struct buf *out);
  * in `e`. Returns ERR_INVALID. */
 int compose_blame(const struct compose *c, const char *section, const char *name, const char *key,
                   struct err *e);
+
+/* Appends a note about a service's key. */
+void compose_note(const struct compose *c, const char *service, const char *key, const char *text);
 
 /* ---- shared by the files of this folder ---- */
 

@@ -79,7 +79,7 @@ int forms_port(struct reading *r, const char *text, json_t *items, struct err *e
     const char *outer = behind_address != NULL ? behind_address : inner != NULL ? copy : "";
     struct port_range target, published = {0};
     inner = inner != NULL ? inner : copy;
-    protocol = protocol != NULL ? protocol : "tcp";
+    protocol = protocol != NULL && protocol[0] != '\0' ? protocol : "tcp";
     if (ports_check_protocol(protocol, e) < 0 ||
         ports_parse_range(inner, strlen(inner), &target, e) < 0 ||
         (outer[0] != '\0' && strcmp(outer, "0") != 0 &&

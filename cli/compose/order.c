@@ -5,19 +5,36 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-static json_t *depends_on(const struct compose *c, const char *name)
+/* A new object: service -> its depends_on, from which entries may be removed. */
+static json_t *graph_of(const struct compose *c)
 {
-    return json_get(json_object_get(json_get(c->model, "services"), name), "depends_on");
+    json_t *graph = json_object(), *service;
+    const char *name;
+    json_object_foreach(json_get(c->model, "services"), name, service)
+        json_object_set_new(graph, name,
+                            json_get(service, "depends_on") != NULL
+                                ? json_copy(json_get(service, "depends_on"))
+                                : json_object());
+    return graph;
 }
 
+/* Docker refuses a dependency with a condition, and ignores one without: that one is no error. */
+static bool has_condition(const json_t *how)
+{
+    return spec_text(how, "condition")[0] != '\0';
+}
+
+/* 1: the service is not in the files, which deserves a note. */
 static int add_need(const struct wanted *w, const char *name, const json_t *how, json_t *needs,
                     struct err *e)
 {
     const json_t *spec = json_object_get(w->services, name);
     const char *condition = spec_text(how, "condition");
     bool is_required = !json_is_false(json_get(how, "required"));
+    if (spec == NULL && is_required && has_condition(how))
+        return err_set(e, ERR_INVALID, "there is no service \"%s\"", name);
     if (spec == NULL)
-        return is_required ? err_set(e, ERR_INVALID, "there is no service \"%s\"", name) : 0;
+        return is_required;
     if (strcmp(condition, "service_completed_successfully") == 0 &&
         spec_get(spec, "Mode.ReplicatedJob") == NULL && spec_get(spec, "Mode.GlobalJob") == NULL)
         return err_set(e, ERR_INVALID,
@@ -29,53 +46,92 @@ static int add_need(const struct wanted *w, const char *name, const json_t *how,
     return 0;
 }
 
-/* One that `name` needs and that is among `open`; NULL: none. */
-static const char *open_need(const struct compose *c, const json_t *open, const char *name)
+static int add_needs(const struct wanted *w, const struct compose *c, const char *name,
+                     json_t *depends_on, json_t *needs, struct err *e)
 {
     const char *other;
     json_t *how;
-    json_object_foreach(depends_on(c, name), other, how)
+    json_object_foreach(depends_on, other, how) {
+        int rv = add_need(w, other, how, needs, e);
+        if (rv < 0)
+            return compose_blame(c, "services", name, "depends_on", e);
+        if (rv == 0)
+            continue;
+        CLEANUP(freep)
+        char *note = xasprintf("\"%s\" is not waited for: it is not in these files", other);
+        compose_note(c, name, "depends_on", note);
+    }
+    return 0;
+}
+
+/* One that `name` needs and that is among `open`, a part of the graph; NULL: none. */
+static const char *open_need(const json_t *open, const char *name)
+{
+    const char *other;
+    json_t *how;
+    json_object_foreach(json_object_get(open, name), other, how)
         if (json_object_get(open, other) != NULL)
             return other;
     return NULL;
 }
 
+/* Removes its dependencies without a condition on services among `open`. */
+static void stop_waiting(const struct compose *c, json_t *open, const char *name,
+                         const char *circle)
+{
+    json_t *depends_on = json_object_get(open, name), *how;
+    const char *other;
+    void *next;
+    CLEANUP(freep) char *note = xasprintf("a circle (%s): this service does not wait", circle);
+    compose_note(c, name, "depends_on", note);
+    json_object_foreach_safe(depends_on, next, other,
+                             how) if (json_object_get(open, other) != NULL && !has_condition(how))
+        json_object_del(depends_on, other);
+}
+
 /* Every one of `open` needs another of them: as many steps lead into a circle. */
-static int blame_circle(const struct compose *c, json_t *open, struct err *e)
+static int break_circle(const struct compose *c, json_t *open, struct err *e)
 {
     const char *first = json_object_iter_key(json_object_iter(open));
     CLEANUP(buf_done) struct buf circle = {0};
+    CLEANUP(freep) char *weakest = NULL;
     for (size_t i = 0; i < json_object_size(open); i++)
-        first = open_need(c, open, first);
+        first = open_need(open, first);
     const char *name = first;
     do {
+        const char *next = open_need(open, name);
         buf_addf(&circle, "%s -> ", name);
-        name = open_need(c, open, name);
+        if (weakest == NULL && !has_condition(json_object_get(json_object_get(open, name), next)))
+            weakest = xstrdup(name);
+        name = next;
     } while (strcmp(name, first) != 0);
-    (void)err_set(e, ERR_INVALID, "a circle, in which none can be first: %s%s", buf_str(&circle),
-                  first);
+    buf_adds(&circle, first);
+    if (weakest != NULL) {
+        stop_waiting(c, open, weakest, buf_str(&circle));
+        return 0;
+    }
+    (void)err_set(e, ERR_INVALID, "a circle, in which none can be first: %s", buf_str(&circle));
     return compose_blame(c, "services", first, "depends_on", e);
 }
 
 int wanted_in_order(const struct wanted *w, const struct compose *c, json_t **ret, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *open = json_copy(w->services), *ordered = json_array();
-    const char *name, *other;
-    json_t *spec, *how;
+    CLEANUP(json_decrefp) json_t *open = graph_of(c), *ordered = json_array();
+    const char *name;
+    json_t *spec;
     while (json_object_size(open) > 0) {
         size_t before = json_object_size(open);
         json_object_foreach(w->services, name, spec) {
-            if (json_object_get(open, name) == NULL || open_need(c, open, name) != NULL)
+            if (json_object_get(open, name) == NULL || open_need(open, name) != NULL)
                 continue;
             json_t *needs = json_object();
             json_array_append_new(ordered, json_pack("{sO so}", "Spec", spec, "Needs", needs));
-            json_object_foreach(depends_on(c, name), other, how)
-                if (add_need(w, other, how, needs, e) < 0)
-                    return compose_blame(c, "services", name, "depends_on", e);
+            if (add_needs(w, c, name, json_object_get(open, name), needs, e) < 0)
+                return ERR_INVALID;
             json_object_del(open, name);
         }
-        if (json_object_size(open) == before)
-            return blame_circle(c, open, e);
+        if (json_object_size(open) == before && break_circle(c, open, e) < 0)
+            return ERR_INVALID;
     }
     *ret = STEAL(ordered);
     return 0;

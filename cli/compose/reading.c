@@ -2,6 +2,7 @@
  * `at` and `path` where they are. */
 #include "cli/compose/reading.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -110,8 +111,13 @@ static int read_text(struct reading *r, const struct yaml *node, char **ret, str
         *ret = xstrdup(node->text);
     else if (variables_fill(node->text, c->variables, c->room_bytes, unset, ret, e) < 0)
         return ERR_INVALID;
-    for (void *it = json_object_iter(unset); it != NULL; it = json_object_iter_next(unset, it))
-        reading_note(r, "%s is not set and stands for nothing", json_object_iter_key(it));
+    for (void *it = json_object_iter(unset); it != NULL; it = json_object_iter_next(unset, it)) {
+        const char *name = json_object_iter_key(it);
+        const char *why = json_string_value(json_object_get(c->unreadable, name));
+        if (why != NULL)
+            return err_set(e, ERR_INVALID, "%s cannot be read: %s", name, why);
+        reading_note(r, "%s is not set and stands for nothing", name);
+    }
     return reading_charge(r, strlen(*ret) + YAML_NODE_WEIGHT, e);
 }
 
@@ -156,12 +162,16 @@ static int read_pair_value(struct reading *r, const struct yaml *node, json_t **
     return 0;
 }
 
-static int check_choice(const char *words, const char *text, struct err *e)
+/* Dockerd takes any case, and _ for -: `text` is changed to the spelling of `words`. */
+static int check_choice(const char *words, char *text, struct err *e)
 {
+    CLEANUP(freep) char *written = xstrdup(text);
+    for (char *s = text; *s != '\0'; s++)
+        *s = (char)(*s == '_' && strchr(words, '_') == NULL ? '-' : tolower((unsigned char)*s));
     CLEANUP(freep) char *all = xasprintf(", %s,", words), *one = xasprintf(", %s,", text);
     if (strchr(text, ',') == NULL && strstr(all, one) != NULL)
         return 0;
-    return err_set(e, ERR_INVALID, "\"%s\" is not one of %s", text, words);
+    return err_set(e, ERR_INVALID, "\"%s\" is not one of %s", written, words);
 }
 
 static int read_number(enum shape shape, const char *text, json_t **ret, struct err *e)
@@ -268,8 +278,13 @@ static int read_pairs(struct reading *r, const struct yaml *node, json_t *pairs,
             (void)strsep(&rest, "=");
             value = rest != NULL ? json_string(rest) : json_null();
         }
+        if (name[0] == '\0') { /* as from a variable that is not set */
+            json_decref(value);
+            reading_note(r, "an entry without a name is ignored");
+            continue;
+        }
         json_object_set_new(pairs, name, value);
-        if (name[0] == '\0' || strlen(name) > YAML_KEY_BYTES_MAX)
+        if (strlen(name) > YAML_KEY_BYTES_MAX)
             return err_set(e, ERR_INVALID, "NAME=VALUE is expected, with a name of 1 to %d bytes",
                            YAML_KEY_BYTES_MAX);
         if (node->kind == YAML_MAP && reading_charge(r, strlen(name) + YAML_NODE_WEIGHT, e) < 0)
@@ -292,11 +307,15 @@ static int read_hosts(struct reading *r, const struct yaml *node, json_t *hosts,
             hosts, json_sprintf("%s:%s", name, json_is_string(v) ? json_string_value(v) : ""));
     if (node->kind == YAML_MAP)
         compose_sort(hosts, NULL);
-    json_array_foreach(hosts, i, v) {
+    CLEANUP(json_decrefp) json_t *all = json_copy(hosts);
+    json_array_clear(hosts);
+    json_array_foreach(all, i, v) {
         const char *text = json_string_value(v);
         size_t n = strcspn(text, ":=");
         if (!stays(r, text) && (n == 0 || text[n] == '\0' || text[n + 1] == '\0'))
-            return err_set(e, ERR_INVALID, "\"%s\" is not NAME:ADDRESS", text);
+            reading_note(r, "\"%s\" is ignored: it is not NAME:ADDRESS", text);
+        else
+            json_array_append(hosts, v);
     }
     return 0;
 }

@@ -11,6 +11,7 @@
 
 #define NESTING_MAX      16
 #define DOTENV_BYTES_MAX ((size_t)4 << 20) /* all values together, filled in */
+#define DOTENV_NOTES_MAX 20
 
 struct filling {
     const char *at;
@@ -45,6 +46,38 @@ static int malformed(struct err *e)
                    "${NAME:?message} or ${NAME:+other}, and $$ for a dollar");
 }
 
+static bool is_set(const json_t *variables, const char *name, size_t n)
+{
+    return n > 0 && json_object_getn(variables, name, n) != NULL;
+}
+
+/* Has the word up to the first brace a dollar that cannot mean a variable? Then it is text, as all
+ * such words are to docker: a password hash, or a variable of the container's shell. */
+static bool is_literal_word(const char *s, const json_t *variables)
+{
+    for (; *s != '\0' && *s != '}'; s++) {
+        if (*s != '$')
+            continue;
+        s++;
+        if (*s == '{')
+            return name_length(s + 1) == 0;
+        if (*s != '$' && !is_set(variables, s, name_length(s)))
+            return true;
+    }
+    return false;
+}
+
+/* To behind the closing brace. */
+static int fill_word(struct filling *f, char sign, int depth, bool wanted, struct err *e)
+{
+    const char *word = f->at;
+    const char *end = sign != '+' && is_literal_word(word, f->variables) ? strchr(word, '}') : NULL;
+    if (end == NULL)
+        return fill(f, depth + 1, wanted, e);
+    f->at = end + 1;
+    return wanted ? put(f, word, (size_t)(end - word), e) : 0;
+}
+
 /* From behind the name in "${NAME:-word}" to behind the brace. */
 static int fill_choice(struct filling *f, const char *name, const char *value, int depth,
                        bool wanted, struct err *e)
@@ -55,7 +88,7 @@ static int fill_choice(struct filling *f, const char *name, const char *value, i
         return malformed(e);
     f->at += colon + 1;
     size_t word = f->out.len;
-    if (fill(f, depth + 1, wanted && has == (sign == '+'), e) < 0)
+    if (fill_word(f, sign, depth, wanted && has == (sign == '+'), e) < 0)
         return ERR_INVALID;
     if (!wanted || sign == '+')
         return 0;
@@ -156,17 +189,67 @@ static char *dotenv_value(const char **at)
     return buf_steal_str(&b);
 }
 
-/* One NAME=VALUE. `given` are the variables that were there before the file. */
-static int dotenv_entry(const char **at, json_t *variables, const json_t *given, size_t *room,
-                        struct err *e)
+/* Has it a dollar that begins no name, or a name between two dollars that is not set ("$apr1$")? */
+static bool looks_like_hash(const char *s, const json_t *variables)
 {
-    const char *s = *at;
+    while ((s = strchr(s, '$')) != NULL) {
+        s++;
+        size_t n = name_length(s);
+        if (*s == '$' || *s == '{')
+            s++;
+        else if (n == 0 || (s[n] == '$' && !is_set(variables, s, n)))
+            return true;
+    }
+    return false;
+}
+
+/* The text in which only ${...} is a variable. */
+static char *escape_bare_dollars(const char *s)
+{
+    struct buf b = {0};
+    for (; *s != '\0'; s++) {
+        buf_add(&b, s, 1);
+        if (*s == '$' && s[1] != '{')
+            buf_adds(&b, "$");
+        s += *s == '$' && s[1] == '$';
+    }
+    return buf_steal_str(&b);
+}
+
+struct dotenv {
+    const char *at;
+    json_t *variables;
+    const json_t *given; /* the variables that were there before the file */
+    size_t room;
+};
+
+/* 1: it is set, but with a variable that stands for nothing. */
+static int dotenv_set(struct dotenv *d, const char *name, const char *written, struct err *e)
+{
+    CLEANUP(freep) char *value = NULL;
+    CLEANUP(json_decrefp) json_t *unset = json_object();
+    if (!utf8_is_whole(written))
+        return err_set(e, ERR_INVALID, "the value is not UTF-8");
+    CLEANUP(freep)
+    char *escaped = looks_like_hash(written, d->variables) ? escape_bare_dollars(written) : NULL;
+    if (variables_fill(escaped != NULL ? escaped : written, d->variables, d->room, unset, &value,
+                       e) < 0)
+        return ERR_INVALID;
+    d->room -= strlen(value);
+    json_object_set_new(d->variables, name, json_string(value));
+    return json_object_size(unset) > 0;
+}
+
+/* One NAME=VALUE; returns as dotenv_set(). `ret_name` is the caller's in any case. */
+static int dotenv_entry(struct dotenv *d, char **ret_name, struct err *e)
+{
+    const char *s = d->at;
     if (strncmp(s, "export ", strlen("export ")) == 0)
         s = skip_blanks(s + strlen("export "));
-    CLEANUP(freep) char *name = xstrndup(s, strcspn(s, "= \t\r\n"));
-    CLEANUP(freep) char *written = NULL, *value = NULL;
+    const char *name = *ret_name = xstrndup(s, strcspn(s, "=: \t\r\n"));
+    CLEANUP(freep) char *written = NULL;
     s = skip_blanks(s + strlen(name));
-    if (*s == '=') {
+    if (*s == '=' || *s == ':') {
         s++;
         written = dotenv_value(&s);
         if (written == NULL)
@@ -175,31 +258,35 @@ static int dotenv_entry(const char **at, json_t *variables, const json_t *given,
     }
     if (name[0] == '\0' || (*s != '\0' && *s != '\n' && *s != '#'))
         return err_set(e, ERR_INVALID, "NAME=VALUE is expected");
-    *at = s;
-    if (written == NULL || json_object_get(given, name) != NULL)
+    d->at = s;
+    if (written == NULL || json_object_get(d->given, name) != NULL)
         return 0;
-    if (variables_fill(written, variables, *room, NULL, &value, e) < 0)
-        return ERR_INVALID;
-    *room -= strlen(value);
-    json_object_set_new(variables, name, json_string(value));
-    return 0;
+    return dotenv_set(d, name, written, e);
 }
 
-int variables_read_dotenv(json_t *variables, const char *file, const char *text, struct err *e)
+void variables_read_dotenv(json_t *variables, const char *file, const char *text,
+                           json_t *unreadable, json_t *notes)
 {
     CLEANUP(json_decrefp) json_t *given = json_copy(variables);
-    size_t room = DOTENV_BYTES_MAX;
-    if (!utf8_is_whole(text))
-        return err_set(e, ERR_INVALID, "%s is no UTF-8", file);
-    for (const char *at = text; *(at += strspn(at, " \t\r\n")) != '\0'; at += strcspn(at, "\n")) {
-        const char *begin = at;
-        if (*at == '#' || dotenv_entry(&at, variables, given, &room, e) == 0)
+    struct dotenv d = {
+        .at = text, .variables = variables, .given = given, .room = DOTENV_BYTES_MAX};
+    int line = 1, n_notes = 0;
+    for (; *(d.at += strspn(d.at, " \t\r\n")) != '\0'; d.at += strcspn(d.at, "\n")) {
+        for (; text < d.at; text++)
+            line += *text == '\n';
+        CLEANUP(freep) char *name = NULL;
+        struct err e = {0};
+        int rv = *d.at != '#' ? dotenv_entry(&d, &name, &e) : 0;
+        if (rv < 0 && json_object_get(given, name) == NULL) {
+            json_object_del(variables, name);
+            json_object_set_new(unreadable, name, json_sprintf("%s:%d: %s", file, line, e.msg));
+        }
+        if (rv == 0 || n_notes++ >= DOTENV_NOTES_MAX)
             continue;
-        int line = 1;
-        for (const char *s = text; s < begin; s++)
-            line += *s == '\n';
-        (void)err_wrap(e, "%s:%d", file, line);
-        return ERR_INVALID;
+        json_array_append_new(
+            notes, rv < 0 ? json_sprintf("%s:%d: ignored: %s", file, line, e.msg)
+                          : json_sprintf("%s:%d: a variable in the value is not set and stands for "
+                                         "nothing; to keep a $, put the value in single quotes",
+                                         file, line));
     }
-    return 0;
 }

@@ -6,7 +6,8 @@
  *     ${V:?m}  ${V?m}      an error that says m, if V is not set (or empty)
  *     ${V:+r}  ${V+r}      r, if V is set (and not empty); else nothing
  *
- * d, m and r may have variables in them; a variable's value is never looked into.
+ * d, m and r may have variables in them; a variable's value is never looked into. But d and m are
+ * plain text if a $ in them begins neither ${...} nor the name of a variable that is set.
  * `variables` is an object of strings. */
 #ifndef CLI_COMPOSE_VARIABLES_H
 #define CLI_COMPOSE_VARIABLES_H
@@ -22,8 +23,11 @@ int variables_fill(const char *text, const json_t *variables, size_t bytes_max, 
                    char **ret, struct err *e);
 
 /* Adds what the text of a `.env` sets and `variables` has not: lines of NAME=VALUE, perhaps behind
- * `export`; a value may be "quoted", or 'quoted' and then without variables. `file` is for
- * messages, which never show a value. */
-int variables_read_dotenv(json_t *variables, const char *file, const char *text, struct err *e);
+ * `export`; a value may be "quoted", or 'quoted' and then without variables. A password hash keeps
+ * its dollars. A line that cannot be read is skipped with a message in `notes`, and its name
+ * becomes a key of `unreadable`, with the reason. `file` is for messages, which never show a value.
+ */
+void variables_read_dotenv(json_t *variables, const char *file, const char *text,
+                           json_t *unreadable, json_t *notes);
 
 #endif

@@ -32,8 +32,9 @@ int wanted_init(struct wanted *w, const struct compose *c, const char *stack, st
 void wanted_done(struct wanted *w);
 
 /* A new array of {"Spec", "Needs": {name in the swarm: {"Condition", "Required", "Restart"}}}, each
- * service behind those that it depends on. ERR_INVALID, with the place, for a circle, a service
- * that is not there, and one that is to complete and is no job. */
+ * service behind those that it depends on. ERR_INVALID, with the place, for a condition that
+ * cannot be met: in a circle, of a service that is not there, or to complete and is no job. Without
+ * a condition the first two are left out, and added to the notes of `c`. */
 int wanted_in_order(const struct wanted *w, const struct compose *c, json_t **ret, struct err *e);
 
 /* A new {"Data", "Digest", "Size"}: both in base64, the digest by SHA-256. */

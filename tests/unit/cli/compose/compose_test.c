@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "cli/compose/variables.h"
 #include "cli/compose/wanted.h"
 #include "cli/spec.h"
 #include "common/mem.h"
@@ -57,7 +58,6 @@ START_TEST(a_wrong_value_is_named_with_place_and_key)
         {"networks: [n]", "f:4:5: services.w.networks: \"n\" is not declared"},
         {"secrets: [s]", "\"s\" is not declared"},
         {"command: a 'b", "a quote is not closed"},
-        {"extra_hosts: [a]", "is not NAME:ADDRESS"},
         {"env_file: a.env", "/nonexistent/a.env"},
         {"restart: often", "services.w.restart: \"often\""},
         {"healthcheck: {test: a, disable: true}", "is disabled"},
@@ -185,11 +185,12 @@ END_TEST
 
 START_TEST(what_no_order_can_meet_is_refused)
 {
-    then_refused("services: {a: {image: i, depends_on: [b]}, b: {image: i, depends_on: [c]},"
-                 " c: {image: i, depends_on: [b]}}",
+    then_refused("services: {a: {image: i, depends_on: [b]},"
+                 " b: {image: i, depends_on: {c: {condition: service_healthy}}},"
+                 " c: {image: i, depends_on: {b: {condition: service_started}}}}",
                  "depends_on: a circle, in which none can be first: b -> c -> b");
-    then_refused("services: {a: {image: i, depends_on: [a]}}", "a -> a");
-    then_refused("services: {a: {image: i, depends_on: {x: {required: false}, y: {}}}}",
+    then_refused("services: {a: {image: i, depends_on: {x: {required: false},"
+                 " y: {condition: service_started}}}}",
                  "services.a.depends_on: there is no service \"y\"");
     then_refused("services: {b: {image: i}, a: {image: i,"
                  " depends_on: {b: {condition: service_completed_successfully}}}}",
@@ -197,8 +198,64 @@ START_TEST(what_no_order_can_meet_is_refused)
 }
 END_TEST
 
-UNIT_MAIN("cli/compose/compose", what_no_order_can_meet_is_refused,
-          a_wrong_value_is_named_with_place_and_key, all_keys_that_are_not_deployed_are_named,
+START_TEST(a_list_of_dependencies_is_never_a_reason_to_refuse)
+{
+    CLEANUP(compose_done) struct compose c;
+    CLEANUP(wanted_done) struct wanted w = {0};
+    CLEANUP(json_decrefp) json_t *ordered = NULL;
+    struct err e = {0};
+    compose_init(&c, "/", environment);
+    given_file(
+        &c, "services: {a: {image: i, depends_on: [b, elsewhere]}, b: {image: i, depends_on: [c]},"
+            " c: {image: i, depends_on: [b]}, d: {image: i, depends_on: [d]}}");
+    ck_assert_int_eq(wanted_init(&w, &c, "s", &e), 0);
+    ck_assert_int_eq(wanted_in_order(&w, &c, &ordered, &e), 0);
+    ck_assert_uint_eq(json_array_size(ordered), 4);
+    then_is(json_array_get(ordered, 0), "Needs", "{}");
+    CLEANUP(freep) char *notes = json_dumps(c.notes, 0);
+    ck_assert_msg(strstr(notes, "elsewhere") != NULL && strstr(notes, "d -> d") != NULL, "%s",
+                  notes);
+    ck_assert_uint_eq(json_array_size(c.notes), 3);
+}
+END_TEST
+
+START_TEST(what_docker_overlooks_is_taken)
+{
+    static const char utf16[] = "\xff\xfen\0a\0m\0e\0:\0 \0\xe4\0\r\0\n\0";
+    CLEANUP(compose_done) struct compose c;
+    struct err e = {0};
+    compose_init(&c, "/", environment);
+    given_file(&c,
+               "services: {w: {extra_hosts: ['db:$NONE', 'a:1.1.1.1'], environment: [$NONE, A=1],"
+               " ports: [{target: 1, protocol: UDP}],"
+               " deploy: {restart_policy: {condition: On_Failure}}}}");
+    then_is(c.model, "services.w.extra_hosts", "[\"a:1.1.1.1\"]");
+    then_is(c.model, "services.w.environment", "{\"A\":\"1\"}");
+    then_is(c.model, "services.w.ports", "[{\"target\":1,\"protocol\":\"udp\"}]");
+    then_is(c.model, "services.w.deploy.restart_policy.condition", "\"on-failure\"");
+    ck_assert_msg(compose_add(&c, "f", utf16, sizeof(utf16) - 1, &e) == 0, "%s", e.msg);
+    then_is(c.model, "name", "\"ä\"");
+}
+END_TEST
+
+START_TEST(a_variable_whose_line_cannot_be_read_is_an_error_where_it_is_used)
+{
+    static const char text[] = "name: $PASSWORD";
+    CLEANUP(compose_done) struct compose c;
+    struct err e = {0};
+    compose_init(&c, "/", environment);
+    variables_read_dotenv(c.variables, ".env", "PASSWORD='a", c.unreadable, c.notes);
+    given_file(&c, "name: $SET");
+    ck_assert_int_eq(compose_add(&c, "f", text, strlen(text), &e), ERR_INVALID);
+    ck_assert_str_eq(e.msg, "f:1:7: name: PASSWORD cannot be read: .env:1: a quote does not end");
+}
+END_TEST
+
+UNIT_MAIN("cli/compose/compose", a_list_of_dependencies_is_never_a_reason_to_refuse,
+          what_docker_overlooks_is_taken,
+          a_variable_whose_line_cannot_be_read_is_an_error_where_it_is_used,
+          what_no_order_can_meet_is_refused, a_wrong_value_is_named_with_place_and_key,
+          all_keys_that_are_not_deployed_are_named,
           a_later_file_has_the_last_word_and_loses_no_port,
           variables_that_are_kept_stay_as_they_are_written, few_lines_cannot_ask_for_much_memory,
           nothing_of_a_file_that_is_named_is_lost_in_silence,

@@ -23,6 +23,11 @@ START_TEST(variables_are_filled_in_as_a_shell_would)
         {"${UNSET:-${EMPTY:-<$SET>}}", "<v>"},
         {"${SET:-${UNSET:?never asked}}", "v"},
         {"$TRICKY", "${SET}"},
+        /* As docker 28 reads them. */
+        {"a:${UNSET:-$2y$05$abc}!", "a:$2y$05$abc!"},
+        {"${UNSET-$apr1$SET$z/.}", "$apr1$SET$z/."},
+        {"${UNSET:-$argon2id$v=19$m=65536}", "$argon2id$v=19$m=65536"},
+        {"${SET:-$2y$05} ${SET?$1} ${UNSET:-$}", "v v $"},
     };
     CLEANUP(json_decrefp) json_t *variables = given();
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -63,17 +68,36 @@ START_TEST(a_dotenv_adds_to_the_environment_and_never_overrules_it)
     CLEANUP(json_decrefp) json_t *variables = given(), *expected = given();
     const char *text = "# comment\r\n\nSET=lost\nexport A = a b # why\r\nB='$A \\n' # too\n"
                        "C=\"$A\\n\\$A\n\\\"\"\nD=x#y\nE=\nBARE\nD=${D}z";
-    ck_assert_int_eq(variables_read_dotenv(variables, ".env", text, NULL), 0);
+    CLEANUP(json_decrefp) json_t *unreadable = json_object(), *notes = json_array();
+    variables_read_dotenv(variables, ".env", text, unreadable, notes);
     json_object_update_new(expected, json_pack("{ss ss ss ss ss}", "A", "a b", "B", "$A \\n", "C",
                                                "a b\n$A\n\"", "D", "x#yz", "E", ""));
     ck_assert(json_equal(variables, expected));
-
-    struct err e = {0};
-    ck_assert_int_eq(variables_read_dotenv(variables, ".env", "\n\nX='secret", &e), ERR_INVALID);
-    ck_assert_str_eq(e.msg, ".env:3: a quote does not end");
+    ck_assert_uint_eq(json_array_size(notes), 0);
 }
 END_TEST
 
-UNIT_MAIN("cli/compose/variables", variables_are_filled_in_as_a_shell_would,
+START_TEST(hashes_in_a_dotenv_keep_their_dollars_and_a_bad_line_spoils_no_other)
+{
+    CLEANUP(json_decrefp) json_t *variables = given(), *expected = given();
+    CLEANUP(json_decrefp) json_t *unreadable = json_object(), *notes = json_array();
+    const char *text =
+        "A=$2y$10$abc\nB=\"${SET}:$apr1$x$y\"\nX='secret\nY=\xe9\nC=$$2y$$1\nD=pa$word\n"
+        "some words\nE: 5$\n";
+    variables_read_dotenv(variables, ".env", text, unreadable, notes);
+    json_object_update_new(expected, json_pack("{ss ss ss ss ss}", "A", "$2y$10$abc", "B",
+                                               "v:$apr1$x$y", "C", "$2y$1", "D", "pa", "E", "5$"));
+    ck_assert(json_equal(variables, expected));
+    ck_assert_str_eq(json_string_value(json_object_get(unreadable, "X")),
+                     ".env:3: a quote does not end");
+    ck_assert_uint_eq(json_array_size(notes), 4);
+    ck_assert_ptr_nonnull(
+        strstr(json_string_value(json_array_get(notes, 2)), ".env:6: a variable"));
+}
+END_TEST
+
+UNIT_MAIN("cli/compose/variables",
+          hashes_in_a_dotenv_keep_their_dollars_and_a_bad_line_spoils_no_other,
+          variables_are_filled_in_as_a_shell_would,
           what_is_missing_malformed_or_too_much_is_refused,
           a_dotenv_adds_to_the_environment_and_never_overrules_it)
