@@ -4,6 +4,9 @@
 
 #include "proto/objects.pb-c.h"
 
+#define TASK_MOUNTS_MAX   180            /* mounts, secrets and configs together */
+#define SECRETS_DIRECTORY "/run/secrets" /* where a secret's relative target begins */
+
 extern const char *const mount_types[7]; /* Docker's words by Mount.Type; NULL at the end */
 
 /* "?" of a number that is no type. */

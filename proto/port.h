@@ -5,7 +5,7 @@
 #define PROTO_PORT_H
 
 #define SWARM_PORT       2377
-#define SSH_PORT         22 /* like SWARM_PORT a node's own way in: no service gets it on every node */
+#define SSH_PORT         22             /* a service gets it with a warning */
 #define HOST_PORTS_MAX   256            /* so many of a host's own ports the leader is told of */
 #define PORT_CLIENTS_MAX 32             /* networks that may call a published port */
 #define SWARM_LISTEN_ANY "0.0.0.0:2377" /* where a manager listens if nobody says otherwise */

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "agent/api/container_request.h"
-#include "agent/image/config.h"
 #include "common/json.h"
+#include "common/path.h"
 #include "common/tmpfs_option.h"
 #include "proto/message.h"
 #include "proto/mount.h"
@@ -26,7 +26,7 @@ static bool has_mount_at(const ContainerSpec *c, const char *target)
 /* NULL: refused. */
 static Mount *add_mount(ContainerSpec *c, Mount__Type type, const char *target, struct err *e)
 {
-    CLEANUP(freep) char *clean = target[0] == '/' ? image_clean_path(target) : NULL;
+    CLEANUP(freep) char *clean = target[0] == '/' ? path_clean(target) : NULL;
     if (clean == NULL)
         err_set(e, ERR_INVALID, "invalid mount path: '%.200s' mount path must be absolute", target);
     else if (strcmp(clean, "/") == 0)

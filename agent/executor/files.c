@@ -8,10 +8,10 @@
 #include "agent/secret/secrets.h"
 #include "common/buf.h"
 #include "common/mem.h"
+#include "common/path.h"
 #include "proto/message.h"
+#include "proto/mount.h"
 #include "proto/task_template.h"
-
-#define SECRETS_DIR "/run/secrets/"
 
 static const char *kind_of(const struct file *f)
 {
@@ -53,9 +53,7 @@ static int describe(struct file *f, const FileReference *ref, struct err *e)
 {
     f->ref = message_copy(&ref->base);
     f->mode = ref->mode;
-    f->target = ref->target[0] == '/'
-                    ? xstrdup(ref->target)
-                    : xasprintf("%s%s", f->is_secret ? SECRETS_DIR : "/", ref->target);
+    f->target = path_resolve(f->is_secret ? SECRETS_DIRECTORY : "/", ref->target);
     if (parse_owner(ref->uid, &f->uid) < 0 || parse_owner(ref->gid, &f->gid) < 0)
         return err_set(e, ERR_INVALID, "%s %s: owner %s:%s: give the ids of user and group",
                        kind_of(f), ref->name, ref->uid, ref->gid);

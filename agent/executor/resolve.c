@@ -3,13 +3,17 @@
 
 #include <signal.h>
 #include <stdio.h>
-#include <strings.h>
 
 #include "agent/executor/launch.h"
+#include "common/linux_names.h"
 #include "common/mem.h"
+#include "common/path.h"
 #include "proto/generic.h"
 #include "proto/message.h"
+#include "proto/mount.h"
 #include "proto/probe_target.h"
+
+_Static_assert(TASK_MOUNTS_MAX == CONTAINER_MOUNTS_MAX, "the managers warn of the nodes' limit");
 
 char *resolve_name(const struct executor_task *t, struct id node_id)
 {
@@ -21,24 +25,7 @@ char *resolve_name(const struct executor_task *t, struct id node_id)
 
 int resolve_signal(const char *name)
 {
-    char *end;
-    if (name[0] == '\0')
-        return SIGTERM;
-    long n = strtol(name, &end, 10);
-    if (*end == '\0')
-        return n > 0 && n <= SIGRTMAX ? (int)n : -1;
-    if (strncasecmp(name, "SIG", 3) == 0)
-        name += 3;
-    if (strncasecmp(name, "RTMIN+", 6) == 0) {
-        n = strtol(name + 6, &end, 10);
-        return *end == '\0' && n >= 0 && SIGRTMIN + n <= SIGRTMAX ? SIGRTMIN + (int)n : -1;
-    }
-    for (int s = 1; s < SIGRTMIN; s++) {
-        const char *abbreviation = sigabbrev_np(s);
-        if (abbreviation != NULL && strcasecmp(name, abbreviation) == 0)
-            return s;
-    }
-    return -1;
+    return name[0] == '\0' ? SIGTERM : linux_signal_number(name);
 }
 
 /* ---------------------------------------------------------------- lists of texts */
@@ -192,6 +179,10 @@ static void resolve_health(ContainerSpec *c, const struct image_healthcheck *ima
 
 static void resolve_volumes(ContainerSpec *c, const struct image_config *image)
 {
+    for (size_t i = 0; i < c->n_mounts; i++) { /* "/data/" covers the image's "/data" */
+        CLEANUP(freep) char *clean = path_clean(c->mounts[i]->target);
+        field_set(&c->mounts[i]->target, clean);
+    }
     for (char *const *v = image->volumes; v != NULL && *v != NULL; v++) {
         bool covered = false;
         for (size_t i = 0; i < c->n_mounts; i++)
@@ -205,6 +196,22 @@ static void resolve_volumes(ContainerSpec *c, const struct image_config *image)
         c->mounts = xreallocarray(c->mounts, c->n_mounts + 1, sizeof(Mount *));
         c->mounts[c->n_mounts++] = m;
     }
+}
+
+/* A container with its own user ids may not write that sysctl, but it can be given the name. */
+static void resolve_domainname(ContainerSpec *c)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < c->n_sysctls; i++) {
+        KeyValue *sysctl = c->sysctls[i];
+        if (strcmp(sysctl->key, SYSCTL_DOMAINNAME) != 0) {
+            c->sysctls[kept++] = sysctl;
+            continue;
+        }
+        field_set(&c->domainname, sysctl->value);
+        key_value__free_unpacked(sysctl, NULL);
+    }
+    c->n_sysctls = kept;
 }
 
 /* "IP name..."; for the IP there may be a word that stands for the node. */
@@ -266,6 +273,7 @@ int resolve_with_image(TaskSpec *t, const struct resolve_node *node,
     resolve_labels(c, image);
     resolve_health(c, &image->healthcheck);
     resolve_volumes(c, image);
+    resolve_domainname(c);
     resolve_hosts(c, node->gateway);
     if (launch_net_of(t) == NET_HOST)
         default_text(&c->hostname, node->hostname);

@@ -8,31 +8,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
-
-char *image_clean_path(const char *path)
-{
-    char *out = xmalloc(strlen(path) + 2);
-    size_t len = 0;
-    for (const char *s = path;;) {
-        s += strspn(s, "/");
-        size_t n = strcspn(s, "/");
-        if (n == 0)
-            break;
-        if (n == 2 && s[0] == '.' && s[1] == '.') {
-            while (len > 0 && out[--len] != '/')
-                ;
-        } else if (!(n == 1 && s[0] == '.')) {
-            out[len++] = '/';
-            memcpy(out + len, s, n);
-            len += n;
-        }
-        s += n;
-    }
-    if (len == 0)
-        out[len++] = '/';
-    out[len] = '\0';
-    return out;
-}
+#include "common/path.h"
 
 static int read_text(const json_t *j, const char *key, char **ret, struct err *e)
 {
@@ -87,7 +63,7 @@ static int read_keys(const json_t *j, const char *key, enum keys_kind kind, char
                                     strlen(json_string_value(value)) != json_string_length(value)))
             return err_set(e, ERR_INVALID, "label \"%.100s\" has no text", k);
         v[n++] = kind == KEYS_PORTS     ? xstrdup(k)
-                 : kind == KEYS_VOLUMES ? image_clean_path(k)
+                 : kind == KEYS_VOLUMES ? path_clean(k)
                                         : xasprintf("%s=%s", k, json_string_value(value));
     }
     return 0;
@@ -131,7 +107,7 @@ static int read_run(struct image_config *c, const json_t *j, struct err *e)
         read_text(run, "StopSignal", &c->stop_signal, e) < 0 ||
         read_text(run, "WorkingDir", &dir, e) < 0 || read_healthcheck(&c->healthcheck, run, e) < 0)
         return e != NULL ? e->code : ERR_INVALID;
-    c->working_dir = dir[0] != '\0' ? image_clean_path(dir) : xstrdup("");
+    c->working_dir = dir[0] != '\0' ? path_clean(dir) : xstrdup("");
     return 0;
 }
 

@@ -44,7 +44,4 @@ int image_config_parse(struct image_config **ret, const void *p, size_t n, struc
 void image_config_free(struct image_config *c);
 void image_config_freep(struct image_config **c);
 
-/* path.Clean of an absolute path; the caller's to free. */
-char *image_clean_path(const char *path);
-
 #endif

@@ -27,6 +27,7 @@
 #include "agent/shim/sys.h"
 #include "common/buf.h"
 #include "common/fs.h"
+#include "common/linux_names.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -243,7 +244,7 @@ static struct plan_ref put_rlimits(struct making *k)
     for (size_t i = 0; i < n; i++) {
         const struct container_rlimit *l = &k->spec->rlimits[i];
         list[i] = (struct plan_rlimit){
-            .resource = (uint32_t)spec_rlimit_number(l->name),
+            .resource = (uint32_t)linux_rlimit_number(l->name),
             .soft = l->soft < 0 ? UINT64_MAX : (uint64_t)l->soft,
             .hard = l->hard < 0 ? UINT64_MAX : (uint64_t)l->hard,
         };

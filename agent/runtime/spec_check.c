@@ -3,9 +3,8 @@
 
 #include <limits.h>
 #include <string.h>
-#include <sys/resource.h>
 
-#include "common/mem.h"
+#include "common/linux_names.h"
 
 bool spec_id_ok(const char *id)
 {
@@ -17,35 +16,6 @@ bool spec_id_ok(const char *id)
         if (strchr(alnum, id[i]) == NULL && strchr("_.-", id[i]) == NULL)
             return false;
     return true;
-}
-
-int spec_rlimit_number(const char *name)
-{
-    static const struct {
-        const char *name;
-        int resource;
-    } limits[] = {
-        {"as", RLIMIT_AS},
-        {"core", RLIMIT_CORE},
-        {"cpu", RLIMIT_CPU},
-        {"data", RLIMIT_DATA},
-        {"fsize", RLIMIT_FSIZE},
-        {"locks", RLIMIT_LOCKS},
-        {"memlock", RLIMIT_MEMLOCK},
-        {"msgqueue", RLIMIT_MSGQUEUE},
-        {"nice", RLIMIT_NICE},
-        {"nofile", RLIMIT_NOFILE},
-        {"nproc", RLIMIT_NPROC},
-        {"rss", RLIMIT_RSS},
-        {"rtprio", RLIMIT_RTPRIO},
-        {"rttime", RLIMIT_RTTIME},
-        {"sigpending", RLIMIT_SIGPENDING},
-        {"stack", RLIMIT_STACK},
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(limits); i++)
-        if (strcmp(name, limits[i].name) == 0)
-            return limits[i].resource;
-    return -1;
 }
 
 static bool has_dotdot(const char *path)
@@ -80,17 +50,13 @@ static int check_mounts(const struct container_spec *spec, struct err *e)
 /* Only what the kernel keeps per namespace; the rest would change the host. */
 static int check_sysctls(const struct container_spec *spec, struct err *e)
 {
-    static const char *const ipc[] = {"kernel.msgmax", "kernel.msgmnb",         "kernel.msgmni",
-                                      "kernel.sem",    "kernel.shmall",         "kernel.shmmax",
-                                      "kernel.shmmni", "kernel.shm_rmid_forced"};
     for (const char *const *s = spec->sysctls; s != NULL && *s != NULL; s += 2) {
         if (s[1] == NULL)
             return err_set(e, ERR_INVALID, "sysctl %s has no value", *s);
-        bool ok = (strncmp(*s, "fs.mqueue.", 10) == 0 && !spec->host_ipc) ||
-                  (strncmp(*s, "net.", 4) == 0 && spec->net != NET_HOST && !spec->beside.net);
-        for (size_t i = 0; !ok && !spec->host_ipc && i < ARRAY_SIZE(ipc); i++)
-            ok = strcmp(*s, ipc[i]) == 0;
-        if (!ok || strchr(*s, '/') != NULL || strstr(*s, "..") != NULL)
+        enum sysctl_namespace where = linux_sysctl_namespace(*s);
+        bool ok = (where == SYSCTL_OF_IPC && !spec->host_ipc) ||
+                  (where == SYSCTL_OF_NET && spec->net != NET_HOST && !spec->beside.net);
+        if (!ok)
             return err_set(e, ERR_INVALID, "sysctl %s is not one of the container's own", *s);
     }
     return 0;
@@ -112,7 +78,7 @@ int spec_check(const struct container_spec *spec, struct err *e)
         return err_set(e, ERR_INVALID, "the domain name %s is longer than %d characters",
                        spec->domainname, HOST_NAME_MAX);
     for (size_t i = 0; i < spec->rlimit_count; i++)
-        if (spec_rlimit_number(spec->rlimits[i].name) < 0)
+        if (linux_rlimit_number(spec->rlimits[i].name) < 0)
             return err_set(e, ERR_INVALID, "invalid ulimit: %s", spec->rlimits[i].name);
     for (size_t i = 0; i < spec->device_count; i++) {
         const char *access = spec->devices[i].access;

@@ -12,7 +12,4 @@ bool spec_id_ok(const char *id);
 
 int spec_check(const struct container_spec *spec, struct err *e);
 
-/* The resource of a limit's name ("nofile" -> RLIMIT_NOFILE), -1 if there is none. */
-int spec_rlimit_number(const char *name);
-
 #endif

@@ -110,14 +110,6 @@ static void add_implied(TaskSpec *t, struct id network)
     t->networks[t->n_networks++] = n;
 }
 
-static bool publishes_on_host(const ServiceSpec *spec)
-{
-    for (size_t i = 0; i < spec->n_ports; i++)
-        if (spec->ports[i]->mode == PORT_CONFIG__MODE__HOST)
-            return true;
-    return false;
-}
-
 /* Is it on networks, and are all of them internal? */
 static bool is_internal(const struct store *s, const TaskSpec *t)
 {
@@ -142,10 +134,8 @@ int attachments_complete(const struct store *s, ServiceSpec *spec, struct err *e
             (!id_parse(target, &id) || store_resource(s, id) == NULL))
             return not_found(target, e);
     }
-    if (publishes_on_host(spec) && is_internal(s, t)) /* every node would say so, task by task */
-        return err_set(e, ERR_INVALID,
-                       "a port published with mode=host would be a way out of an internal network: "
-                       "publish it without");
+    while (t->n_host_ports > 0 && is_internal(s, t)) /* they would be a way out */
+        object_free(t->host_ports[--t->n_host_ports]);
     const struct resource *ingress = publishes_on_ingress(spec) ? attachments_ingress(s) : NULL;
     if (ingress != NULL)
         add_implied(t, ingress->id);

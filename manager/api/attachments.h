@@ -24,8 +24,8 @@ int attachments_resolve(const struct store *s, json_t *spec, struct err *e);
 /* What no client writes down: tasks of a service that publishes ports in ingress mode are on the
  * ingress network, too (if there is one). The ports themselves are not in the TaskSpec, so that
  * publishing one more replaces no task. Also for a spec that was good once and is gone back to:
- * ERR_UNKNOWN if one of its networks is no more. ERR_INVALID: ports of the hosts, and internal
- * networks alone. */
+ * ERR_UNKNOWN if one of its networks is no more. Tasks on internal networks alone lose their host
+ * ports, as Docker's do. */
 int attachments_complete(const struct store *s, ServiceSpec *spec, struct err *e);
 
 /* The network that published ports use; NULL: there is none. */

@@ -90,7 +90,7 @@ static int read_update(const json_t *j, const char *key, UpdateConfig **ret, str
         return err_set(e, ERR_INVALID,
                        "TaskSpec: update-maxfailureratio cannot be less than 0 or bigger than 1");
     if (action == UPDATE_CONFIG__FAILURE_ACTION__ROLLBACK && strcmp(key, "RollbackConfig") == 0)
-        return err_set(e, ERR_INVALID, "unrecognized update failure action: \"rollback\"");
+        action = UPDATE_CONFIG__FAILURE_ACTION__PAUSE; /* a rollback is never rolled back */
     o->failure_action = (UpdateConfig__FailureAction)action;
     o->order = (UpdateConfig__Order)order;
     return 0;
@@ -119,10 +119,8 @@ static int read_port(const json_t *j, PortConfig *o, struct err *e)
 
 static bool is_same_published_port(const PortConfig *a, const PortConfig *b)
 {
-    if (a->mode != b->mode || a->protocol != b->protocol)
-        return false;
-    return a->published_port == 0 ? b->published_port == 0 && a->target_port == b->target_port
-                                  : a->published_port == b->published_port;
+    return a->published_port != 0 && a->published_port == b->published_port && a->mode == b->mode &&
+           a->protocol == b->protocol;
 }
 
 static bool is_on_no_network_of_its_own(const TaskSpec *t)
@@ -143,13 +141,12 @@ static int check_ingress_port(const ServiceSpec *o, const PortConfig *p, struct 
                        "EndpointSpec: port published with ingress mode can't be used with the "
                        "network %s",
                        o->task->networks[0]->target);
-    if (p->protocol == PORT_CONFIG__PROTOCOL__TCP &&
-        (p->published_port == SSH_PORT || p->published_port == SWARM_PORT))
+    if (p->protocol == PORT_CONFIG__PROTOCOL__TCP && p->published_port == SWARM_PORT)
         return err_set(
             e, ERR_INVALID,
-            "EndpointSpec: port %u/tcp is the nodes' own, for %s: publish another one, or "
+            "EndpointSpec: port %u/tcp is the nodes' own, for the swarm: publish another one, or "
             "this one with mode=host where it is free",
-            p->published_port, p->published_port == SSH_PORT ? "ssh" : "the swarm");
+            p->published_port);
     return 0;
 }
 
@@ -228,9 +225,6 @@ static int read_service(const json_t *j, ServiceSpec *o, struct err *e)
         return e->code;
     if (spec_is_job(o) && o->update != NULL)
         return err_set(e, ERR_INVALID, "Jobs may not have an update config");
-    if (spec_is_global(o) && o->task->placement != NULL && o->task->placement->max_replicas > 0)
-        return err_set(e, ERR_INVALID,
-                       "replicas-max-per-node can only be used with replicated mode");
     copy_host_ports(o);
     return labels_read(o, e);
 }

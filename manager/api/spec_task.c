@@ -129,12 +129,14 @@ static int read_network(const json_t *j, NetworkAttachment *n, struct err *e)
         spec_texts(j, "Aliases", &n->n_aliases, &n->aliases, e) < 0 ||
         spec_values(j, "DriverOpts", &n->n_driver_options, &n->driver_options, e) < 0)
         return e->code;
-    for (size_t i = 0; i < n->n_aliases; i++)
-        if (!dns_name_is_valid(n->aliases[i]))
-            return err_set(e, ERR_INVALID,
-                           "alias \"%.100s\" is no name that can be looked up: it has no spaces, "
-                           "and 1 to 63 characters between dots",
-                           n->aliases[i]);
+    size_t kept = 0; /* of the others warnings.c warns */
+    for (size_t i = 0; i < n->n_aliases; i++) {
+        if (dns_name_is_valid(n->aliases[i]))
+            n->aliases[kept++] = n->aliases[i];
+        else
+            field_set(&n->aliases[i], NULL);
+    }
+    n->n_aliases = kept;
     return n->target[0] != '\0' ? 0 : err_set(e, ERR_INVALID, "network target must be provided");
 }
 

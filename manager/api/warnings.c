@@ -9,9 +9,12 @@
 #include "manager/api/labels.h"
 #include "manager/api/log_warnings.h"
 #include "manager/api/ports.h"
+#include "manager/api/rejections.h"
 #include "manager/api/request.h"
 #include "manager/api/userns_spec.h"
+#include "proto/dns_name.h"
 #include "proto/mount.h"
+#include "proto/port.h"
 
 struct warnings {
     char **lines;
@@ -24,6 +27,41 @@ static void add(struct warnings *all, char *take)
         return;
     all->lines = xreallocarray(all->lines, all->n + 1, sizeof(*all->lines));
     all->lines[all->n++] = take;
+}
+
+static void add_rejection(void *all, char *take)
+{
+    add(all, take);
+}
+
+static void add_ports(struct warnings *all, const ServiceSpec *spec)
+{
+    for (size_t i = 0; i < spec->n_ports; i++) {
+        const PortConfig *p = spec->ports[i];
+        if (p->mode == PORT_CONFIG__MODE__HOST && spec->task->n_host_ports == 0)
+            add(all, xasprintf("port %u is not published: mode=host does not work on internal "
+                               "networks alone; add another network or use mode=ingress",
+                               p->target_port));
+        else if (p->mode == PORT_CONFIG__MODE__INGRESS && p->published_port == SSH_PORT &&
+                 p->protocol == PORT_CONFIG__PROTOCOL__TCP)
+            add(all, xstrdup("port 22 is published on every node, also on those that join later: "
+                             "their sshd must listen on another port"));
+    }
+}
+
+/* `networks` is a list of the spec's text. */
+static void add_aliases(struct warnings *all, const json_t *networks)
+{
+    for (size_t i = 0; i < json_array_size(networks); i++) {
+        const json_t *aliases = json_get(json_array_get(networks, i), "Aliases");
+        for (size_t k = 0; k < json_array_size(aliases); k++) {
+            const char *alias = json_string_value(json_array_get(aliases, k));
+            if (alias != NULL && !dns_name_is_valid(alias))
+                add(all, xasprintf("alias \"%s\" is ignored: a DNS name has no spaces, and 1 to 63 "
+                                   "characters between dots",
+                                   alias));
+        }
+    }
 }
 
 static bool some_node_has(const struct store *s, const GenericResource *wanted)
@@ -81,6 +119,8 @@ static void add_without_effect(struct warnings *all, const ServiceSpec *spec)
 {
     CLEANUP(json_decrefp) json_t *j = json_parse(spec->json, strlen(spec->json), NULL);
     json_t *p = json_get(json_get(json_get(j, "TaskTemplate"), "ContainerSpec"), "Privileges");
+    add_aliases(all, json_get(json_get(j, "TaskTemplate"), "Networks"));
+    add_aliases(all, json_get(j, "Networks"));
     json_t *apparmor = json_get(p, "AppArmor"), *seccomp = json_get(p, "Seccomp");
     const struct {
         bool is_asked;
@@ -113,6 +153,8 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
             add(&all, ports_warning(q, spec->ports[i]));
         for (size_t i = 0; i < spec->n_labels; i++)
             add(&all, labels_warning(spec->labels[i]->key));
+        add_ports(&all, spec);
+        rejections_each(spec->task, add_rejection, &all);
         add_pending(&all, q->api->store, spec->task);
         add_without_effect(&all, spec);
         add_log(&all, spec->task);

@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/path.h"
 #include "common/utf8.h"
 
 #define LINKS_MAX   40                  /* the kernel's */
@@ -29,7 +30,7 @@ int spot_find(struct spot *s, int root, const char *path, struct err *e)
     CLEANUP(freep) char *absolute = xasprintf("/%s", path);
     const char *last = strrchr(absolute, '/') + 1;
     bool is_dot = strcmp(last, ".") == 0;
-    *s = (struct spot){.path = image_clean_path(absolute)};
+    *s = (struct spot){.path = path_clean(absolute)};
     const char *name = strrchr(s->path, '/') + 1;
     bool follows = is_dot || last[0] == '\0' || name[0] == '\0';
     CLEANUP(freep)
@@ -69,7 +70,7 @@ static char *follow_links(int root, const char *path)
     for (const char *at = todo; *(at += strspn(at, "/")) != '\0';) {
         size_t n = strcspn(at, "/");
         CLEANUP(freep) char *joined = xasprintf("%s/%.*s", done, (int)n, at);
-        CLEANUP(freep) char *next = image_clean_path(joined);
+        CLEANUP(freep) char *next = path_clean(joined);
         CLEANUP(freep) char *target = links < LINKS_MAX ? read_link(root, next) : NULL;
         at += n;
         if (target == NULL) {

@@ -92,9 +92,8 @@ static int hold_at_addresses(struct held_port *h, const struct ingress_port *p, 
 
 static int hold(struct held_port *h, const struct ingress_port *p, struct err *e)
 {
-    if (p->proto == IPPROTO_TCP && (p->port == SSH_PORT || p->port == SWARM_PORT))
-        return err_set(e, ERR_EXISTS, "port %u/tcp is left to %s of this host", p->port,
-                       p->port == SSH_PORT ? "ssh" : "the managers");
+    if (p->proto == IPPROTO_TCP && p->port == SWARM_PORT)
+        return err_set(e, ERR_EXISTS, "port %u/tcp is left to the managers of this host", p->port);
     if (h->is_everywhere)
         return 0;
     bool tries_all = h->n == 0 && ip_is_none(p->listen.ip);

@@ -268,9 +268,15 @@ START_TEST(ports_of_the_hosts_are_no_way_out_of_internal_networks)
     given_network(w, "inside", ",\"Internal\":true");
     given_network(w, "web", "");
     create_db(w, "{\"Target\":\"inside\"}", host_port);
-    then_said(w, 400, "would be a way out of an internal network: publish it without");
+    then_said(w, 201, "port 80 is not published");
+    ck_assert_uint_eq(the_service(w, "db")->spec->spec->n_host_ports, 0);
+    done(w);
+    w = given_two_managers();
+    given_network(w, "inside", ",\"Internal\":true");
+    given_network(w, "web", "");
     create_db(w, "{\"Target\":\"inside\"},{\"Target\":\"web\"}", host_port);
-    then_said(w, 201, "ID");
+    then_said(w, 201, "\"Warnings\":null");
+    ck_assert_uint_eq(the_service(w, "db")->spec->spec->n_host_ports, 1);
     done(w);
 }
 END_TEST
@@ -278,14 +284,17 @@ END_TEST
 START_TEST(an_alias_is_a_name_that_can_be_looked_up)
 {
     static const char *const bad[] = {"bad alias", "", "a..b", ".", "a."};
-    struct world *w = given_two_managers();
-    given_network(w, "web", "");
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
+        struct world *w = given_two_managers();
+        given_network(w, "web", "");
         CLEANUP(freep)
         char *on = xasprintf("{\"Target\":\"web\",\"Aliases\":[\"%s\"]}", bad[i]);
         create_db(w, on, "");
-        then_said(w, 400, "is no name that can be looked up");
+        then_said(w, 201, "is ignored: a DNS name");
+        done(w);
     }
+    struct world *w = given_two_managers();
+    given_network(w, "web", "");
     create_db(w, "{\"Target\":\"web\",\"Aliases\":[\"my_db.local\"]}", "");
     then_said(w, 201, "ID");
     done(w);

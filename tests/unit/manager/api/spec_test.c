@@ -109,15 +109,13 @@ START_TEST(what_is_wrong_is_said_in_dockers_words)
                          "TaskSpec: update-delay cannot be negative");
     then_service_refused("\"UpdateConfig\":{\"MaxFailureRatio\":1.5}", ERR_INVALID,
                          "TaskSpec: update-maxfailureratio cannot be less than 0 or bigger than 1");
-    then_service_refused("\"RollbackConfig\":{\"FailureAction\":\"rollback\"}", ERR_INVALID,
-                         "unrecognized update failure action: \"rollback\"");
     then_service_refused("\"EndpointSpec\":{\"Mode\":\"dnsrr\",\"Ports\":[{\"TargetPort\":80}]}",
                          ERR_INVALID,
                          "EndpointSpec: port published with ingress mode can't be used with "
                          "dnsrr mode");
     then_service_refused(
-        "\"EndpointSpec\":{\"Ports\":[{\"TargetPort\":22,\"PublishedPort\":22}]}", ERR_INVALID,
-        "EndpointSpec: port 22/tcp is the nodes' own, for ssh: publish another one, "
+        "\"EndpointSpec\":{\"Ports\":[{\"TargetPort\":22,\"PublishedPort\":2377}]}", ERR_INVALID,
+        "EndpointSpec: port 2377/tcp is the nodes' own, for the swarm: publish another one, "
         "or this one with mode=host where it is free");
     then_service_refused("\"EndpointSpec\":{\"Ports\":[{\"TargetPort\":80,\"PublishedPort\":1},"
                          "{\"TargetPort\":81,\"PublishedPort\":1}]}",
@@ -415,7 +413,25 @@ START_TEST(a_job_has_dockers_defaults_and_limits)
 }
 END_TEST
 
-UNIT_MAIN("manager/api/spec", a_job_has_dockers_defaults_and_limits,
+START_TEST(what_docker_takes_is_taken)
+{
+    ServiceSpec *spec =
+        must_read("{\"Name\":\"web\",\"Mode\":{\"Global\":{}},\"RollbackConfig\":{"
+                  "\"FailureAction\":\"rollback\"},"
+                  "\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"nginx\"},\"Placement\":{"
+                  "\"MaxReplicas\":1},"
+                  "\"Networks\":[{\"Target\":\"n\",\"Aliases\":[\"\",\"a\"]}]},"
+                  "\"EndpointSpec\":{\"Ports\":[{\"TargetPort\":80},{\"TargetPort\":80},"
+                  "{\"TargetPort\":22,\"PublishedPort\":22}]}}");
+    ck_assert_uint_eq(spec->n_ports, 3);
+    ck_assert_int_eq(spec->rollback->failure_action, UPDATE_CONFIG__FAILURE_ACTION__PAUSE);
+    ck_assert_uint_eq(spec->task->networks[0]->n_aliases, 1);
+    ck_assert_str_eq(spec->task->networks[0]->aliases[0], "a");
+    object_free(spec);
+}
+END_TEST
+
+UNIT_MAIN("manager/api/spec", what_docker_takes_is_taken, a_job_has_dockers_defaults_and_limits,
           keys_of_any_case_become_dockers, a_replicated_service_has_one_replica_if_none_are_named,
           what_is_wrong_is_said_in_dockers_words, limits_below_the_minimum_are_refused,
           constraints_are_read_as_swarmkit_reads_them, mounts_are_checked_by_their_type,

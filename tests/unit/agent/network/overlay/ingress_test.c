@@ -326,20 +326,20 @@ START_TEST(a_published_port_is_held_until_it_is_withdrawn)
 }
 END_TEST
 
-START_TEST(ssh_is_never_taken)
+START_TEST(the_port_of_the_managers_is_never_taken)
 {
     struct mesh m;
     const struct ingress_conflict *c = NULL;
-    const struct ingress_port ssh = {.proto = IPPROTO_TCP, .port = 22, .to = 22};
+    const struct ingress_port port = {.proto = IPPROTO_TCP, .port = 2377, .to = 22};
     mesh_start(&m);
     given_task(&m, 1, 7, WITH_WAY_OUT);
     const struct ingress_service s = {
-        .id = 3, .ports = &ssh, .n_ports = 1, .tasks4 = &m.task[0].box.m.v4.ip, .n_tasks = 1};
+        .id = 3, .ports = &port, .n_ports = 1, .tasks4 = &m.task[0].box.m.v4.ip, .n_tasks = 1};
     OK(set_at(&m, 0, &s, 1, &e));
     ck_assert_uint_eq(ingress_conflicts(m.ingress[0], &c), 1);
-    ck_assert_str_eq(c->why, "port 22/tcp is left to ssh of this host");
+    ck_assert_str_eq(c->why, "port 2377/tcp is left to the managers of this host");
     ck_assert(check_at(&m, 0));
-    ck_assert_int_eq(try_bind(&m, AF_INET, 22), 0);
+    ck_assert_int_eq(try_bind(&m, AF_INET, 2377), 0);
     mesh_end(&m);
 }
 END_TEST
@@ -588,7 +588,7 @@ UNIT_MAIN("agent/network/overlay/ingress", without_a_published_port_the_host_is_
           a_service_without_tasks_refuses_at_once, a_udp_client_leaves_a_task_that_is_gone,
           a_client_that_waits_for_a_task_that_is_gone_is_told, a_client_by_ipv6_is_told_too,
           a_udp_client_from_before_is_led_too, a_program_keeps_its_port,
-          a_published_port_is_held_until_it_is_withdrawn, ssh_is_never_taken,
+          a_published_port_is_held_until_it_is_withdrawn, the_port_of_the_managers_is_never_taken,
           a_port_goes_from_one_service_to_another,
           a_node_reaches_the_published_ports_of_a_task_alone, nobody_reaches_what_is_not_published,
           tasks_are_nothing_to_each_other, a_node_is_no_way_out_for_tasks,
