@@ -171,6 +171,7 @@ static int describe_host(struct agent *g, struct err *e)
     g->description.platform = &g->platform;
     g->description.resources = &g->resources;
     g->description.engine = &g->engine;
+    g->description.defers_host_ports = true;
     struct err too_much; /* for a swarm; alone it may say what it likes */
     if (description_check(&g->description, &too_much) < 0)
         log_warn("%s -> no swarm will take this host", too_much.msg);
