@@ -25,6 +25,7 @@
 #include "agent/network/network.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/options.h"
+#include "agent/plugin_watch.h"
 #include "agent/resolver/resolver.h"
 #include "agent/roots.h"
 #include "agent/runtime/runtime.h"
@@ -147,6 +148,7 @@ static int describe_host(struct agent *g, struct err *e)
                                 .log_driver = o->limits.log_driver->name,
                                 .labels = o->labels,
                                 .resources = &g->resources,
+                                .engine = &g->engine,
                                 .insecure_registries = o->insecure_registries,
                                 .registry_mirrors = o->registry_mirrors,
                                 .no_new_privileges = o->no_new_privileges,
@@ -426,6 +428,7 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
     }
     runner_rebind_api_socket(g->runner);
     runner_sweep(g->runner);
+    g->plugin_watch = plugin_watch_new(g->loop, g->volumes, &g->engine, agent_on_plugins, g);
     log_info("swarmd " SWARM_VERSION " on %s: %zu tasks taken over", g->hostname,
              tasks_count(g->tasks));
 }
@@ -502,6 +505,7 @@ static void close_runner(struct agent *g)
 {
     step_begin(g, close_tasks);
     CLOSE(g, runner, runner_close);
+    CLOSE(g, plugin_watch, plugin_watch_close);
     step_go(g);
 }
 

@@ -19,6 +19,7 @@ struct network;
 struct options;
 struct overlay;
 struct overlay_ops;
+struct plugin_watch;
 struct reporter;
 struct resolver;
 struct resolver_ops;
@@ -50,6 +51,7 @@ struct agent {
     struct session *session;
     struct api *api;
     struct node *node;
+    struct plugin_watch *plugin_watch;
 
     /* What this host is. */
     char hostname[65];
@@ -82,6 +84,7 @@ extern const struct api_ops agent_api_ops;
 extern const struct overlay_ops agent_overlay_ops;
 extern const struct resolver_ops agent_resolver_ops;
 void agent_on_listeners(void *arg);
+void agent_on_plugins(void *arg);
 int agent_send_logs(void *arg, const void *p, size_t n);
 void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t n,
                               uint32_t timeout_ms, rpc_reply_cb cb, void *cb_arg);

@@ -340,6 +340,13 @@ static void on_esp_life(void *arg, uint32_t life)
         session_renew(g->session);
 }
 
+void agent_on_plugins(void *arg)
+{
+    struct agent *g = arg;
+    if (g->session != NULL)
+        session_renew(g->session);
+}
+
 static void on_network_verified(void *arg, const NetworkVerified *v)
 {
     CLEANUP(freep) char *error = agent_verify_error(arg, v->error);

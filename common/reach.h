@@ -9,6 +9,8 @@
 #ifndef COMMON_REACH_H
 #define COMMON_REACH_H
 
+#include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/err.h"
@@ -24,5 +26,25 @@ void reach_free(struct reach *r);
 /* Its file system has been mounted, if that waited for somebody to ask, and has been asked for it
  * just now. `*ret_fd` is an O_PATH descriptor. ERR_TIMEOUT: no answer yet. */
 int reach_open(struct reach *r, const char *path, uint32_t patience_ms, int *ret_fd, struct err *e);
+
+/* Any call that a dead server can block: a mount, a name lookup, a request to a plugin. */
+struct reach_call {
+    const char *key; /* calls with the same key run one after the other */
+    void (*run)(void *arg);
+    void (*free)(void *arg);
+    void *arg;
+    uint32_t patience_ms;      /* for the earlier call of that key, and again for this one */
+    bool waits_for_overdue;    /* otherwise it fails at once while the earlier call is overdue */
+    const atomic_bool *cancel; /* NULL: none */
+};
+
+/* Runs the call on its own thread and waits for it. On success `arg` holds the result and belongs
+ * to the caller again. On ERR_TIMEOUT, ERR_CANCELED or ERR_LIMIT the caller must not touch `arg`:
+ * it is freed with `free`, after `run` has returned or without running. */
+int reach_run(struct reach *r, const struct reach_call *call, struct err *e);
+
+/* As reach_open(), and ERR_CANCELED soon after `cancel` is set. */
+int reach_open_cancelable(struct reach *r, const char *path, uint32_t patience_ms,
+                          const atomic_bool *cancel, int *ret_fd, struct err *e);
 
 #endif

@@ -26,3 +26,13 @@ char *mount_plugin_name(const char *driver)
     const char *name = slash != NULL ? slash + 1 : driver;
     return xstrndup(name, strcspn(name, ":"));
 }
+
+bool mount_has_driver_on(const Mount *m, const NodeDescription *node)
+{
+    CLEANUP(freep) char *plugin = mount_plugin_name(m->driver);
+    const EngineDescription *engine = node != NULL ? node->engine : NULL;
+    for (size_t i = 0; plugin != NULL && engine != NULL && i < engine->n_volume_plugins; i++)
+        if (strcmp(engine->volume_plugins[i], plugin) == 0)
+            return true;
+    return plugin == NULL;
+}

@@ -2,6 +2,8 @@
 #ifndef PROTO_MOUNT_H
 #define PROTO_MOUNT_H
 
+#include <stdbool.h>
+
 #include "proto/objects.pb-c.h"
 
 #define TASK_MOUNTS_MAX   180            /* mounts, secrets and configs together */
@@ -18,5 +20,9 @@ const Mount *mount_first_foreign(const ContainerSpec *c);
 /* The plugin that serves a volume driver: "vieux/sshfs:latest" is the plugin "sshfs". NULL for the
  * local driver (NULL, "" or "local"). The caller frees it. */
 char *mount_plugin_name(const char *driver);
+
+/* Does the node (NULL: it has not described itself) have the plugin that the mount needs, if any?
+ */
+bool mount_has_driver_on(const Mount *m, const NodeDescription *node);
 
 #endif

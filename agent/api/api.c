@@ -174,6 +174,7 @@ void api_close(struct api *a, void (*closed)(void *arg), void *arg)
 {
     assert(!a->closing);
     a->closing = true;
+    a->cancel = true;
     a->closed = closed;
     a->closed_arg = arg;
     a->pending += a->n_listeners + 1;

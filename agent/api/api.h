@@ -75,7 +75,8 @@ struct api_host {
     const char *data_root; /* "/var/lib/swarm" */
     char *const *labels;   /* "k=v"; this and the next two NULL or NULL-terminated */
     char *const *insecure_registries, *const *registry_mirrors;
-    const Resources *resources; /* for its generic ones; may be NULL */
+    const Resources *resources;      /* for its generic ones; may be NULL */
+    const EngineDescription *engine; /* for its volume plugins, which change; may be NULL */
     bool debug;
     const char *log_driver;        /* the default one; NULL: json-file */
     bool no_new_privileges;        /* the default of its containers */

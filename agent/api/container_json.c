@@ -105,7 +105,8 @@ static json_t *mounts_json(const struct container_view *v)
                                                                                 : m->propagation);
         if (m->type == MOUNT__TYPE__VOLUME) {
             json_object_set_new(j, "Name", json_string(m->source));
-            json_object_set_new(j, "Driver", json_string("local"));
+            json_object_set_new(j, "Driver",
+                                json_string(m->driver[0] != '\0' ? m->driver : "local"));
         }
         json_array_append_new(list, j);
     }

@@ -36,7 +36,6 @@ static int refuse_unknown(const json_t *host, struct err *e)
         {"CgroupParent",         "--cgroup-parent",      {0}},
         {"Runtime",              "--runtime",            {"runc", "swarm-shim"}},
         {"Isolation",            "--isolation",          {"default"}},
-        {"VolumeDriver",         "--volume-driver",      {"local"}},
         {"DeviceRequests",       "--gpus",               {0}},
         {"DeviceCgroupRules",    "--device-cgroup-rule", {0}},
         {"MaskedPaths",          "MaskedPaths of one's own",   {0}},
@@ -332,9 +331,10 @@ static int keep_for_inspect(const json_t *body, const json_t *host, Standalone *
 {
     static const char *const flags[] = {"AttachStdin", "AttachStdout", "AttachStderr", "StdinOnce",
                                         NULL};
-    static const char *const of_host[] = {
-        "Binds",      "Tmpfs",           "Devices",     "PortBindings", "NetworkMode",
-        "ExtraHosts", "PublishAllPorts", "SecurityOpt", "VolumesFrom",  NULL};
+    static const char *const of_host[] = {"Binds",           "Tmpfs",       "Devices",
+                                          "PortBindings",    "NetworkMode", "ExtraHosts",
+                                          "PublishAllPorts", "SecurityOpt", "VolumesFrom",
+                                          "VolumeDriver",    NULL};
     bool ignored;
     for (const char *const *flag = flags; *flag != NULL; flag++)
         if (json_get_bool(body, *flag, &ignored, e) < 0)
@@ -365,6 +365,7 @@ static int read_all(const json_t *body, char *const *exposed, Standalone *o, jso
         spec_check_container(c, e) < 0 || read_log(host, t, warnings, e) < 0 ||
         container_request_limits(host, o, warnings, e) < 0 ||
         container_request_read_mounts(body, c, e) < 0 ||
+        spec_text(host, "VolumeDriver", &o->volume_driver, e) < 0 ||
         container_request_read_networks(body, exposed, t, e) < 0 ||
         container_request_read_sharing(body, o, e) < 0)
         return e->code;

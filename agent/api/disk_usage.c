@@ -105,13 +105,15 @@ static void work(void *arg)
     json_t *volume;
     if (u->wants_containers)
         api_sizes_fill(u->containers);
-    u->volumes = u->wants_volumes ? volume_list(u->api->volumes, NULL) : json_null();
+    u->volumes = u->wants_volumes ? volume_list(u->api->volumes, NULL, NULL, NULL) : json_null();
     json_array_foreach(u->volumes, i, volume) {
         const char *name = json_string_value(json_object_get(volume, "Name"));
         const char *path = json_string_value(json_object_get(volume, "Mountpoint"));
+        /* What is mounted takes no room of ours, and its server may be dead. */
+        bool is_mount = json_is_object(json_object_get(volume, "Options"));
+        json_int_t bytes = is_mount ? -1 : api_tree_bytes(path);
         json_object_set_new(volume, "UsageData",
-                            json_pack("{s:I s:I}", "Size", (json_int_t)api_tree_bytes(path),
-                                      "RefCount",
+                            json_pack("{s:I s:I}", "Size", bytes, "RefCount",
                                       (json_int_t)count_users(u->containers, "Mounts", name)));
     }
 }

@@ -166,6 +166,10 @@ static void add_runtime(json_t *j, const struct info_input *in)
         "swarm-shim", "ContainerdCommit", "ID", "", "Expected", "", "RuncCommit", "ID", "",
         "Expected", "", "InitCommit", "ID", "", "Expected", "", "SecurityOptions",
         "name=seccomp,profile=builtin", "name=userns", "name=cgroupns", "Isolation", "");
+    const EngineDescription *engine = in->host->engine;
+    for (size_t i = 0; engine != NULL && i < engine->n_volume_plugins; i++)
+        json_array_append_new(json_object_get(json_object_get(more, "Plugins"), "Volume"),
+                              json_string(engine->volume_plugins[i]));
     json_object_update(j, more);
     json_decref(more);
     if (in->host->no_new_privileges)

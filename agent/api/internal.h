@@ -4,6 +4,7 @@
 #define AGENT_API_INTERNAL_H
 
 #include <jansson.h>
+#include <stdatomic.h>
 
 #include "agent/api/api.h"
 #include "common/http_proxy.h"
@@ -26,6 +27,7 @@ struct api {
     void *ops_arg;
     struct image_store *images;
     struct volumes *volumes;
+    atomic_bool cancel; /* set by api_close(), for api_thread_work() */
     struct runner *runner;
     struct api_host host;
 
@@ -96,6 +98,8 @@ char *api_base64_header(const struct http_request *r, const char *name); /* like
 
 /* Runs `work` in a worker thread, then `done` on the loop, which frees what it was given. */
 void api_work(struct api *a, void (*work)(void *arg), void (*done)(void *arg), void *arg);
+/* The same outside the pool, for work that may wait for a plugin; it must heed `cancel`. */
+void api_thread_work(struct api *a, void (*work)(void *arg), void (*done)(void *arg), void *arg);
 /* One thing less that api_close() waits for. */
 void api_unref(struct api *a);
 

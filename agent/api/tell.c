@@ -56,7 +56,7 @@ static void tell_mounts(struct api *a, const struct container_view *v, const cha
         const Mount *m = v->mounts[i];
         const char *const attributes[] = {
             "driver",
-            "local",
+            m->driver[0] != '\0' ? m->driver : "local",
             "container",
             v->id,
             strcmp(action, "mount") == 0 ? "destination" : NULL, /* an unmount has no more */
@@ -71,9 +71,9 @@ static void tell_mounts(struct api *a, const struct container_view *v, const cha
     }
 }
 
-void tell_volume(struct api *a, const char *action, const char *name)
+void tell_volume(struct api *a, const char *action, const char *name, const char *driver)
 {
-    api_event(a, "volume", action, name, (const char *const[]){"driver", "local", NULL});
+    api_event(a, "volume", action, name, (const char *const[]){"driver", driver, NULL});
 }
 
 /* ---- containers ---- */
@@ -210,7 +210,7 @@ void tell_runner_event(struct api *a, const struct runner_event *event)
     if (strcmp(event->type, "network") == 0)
         tell_network(a, event);
     else if (strcmp(event->type, "volume") == 0)
-        tell_volume(a, event->action, event->name);
+        tell_volume(a, event->action, event->name, event->driver);
     else
         tell_image(a, event->action, event->name);
 }

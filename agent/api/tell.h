@@ -27,7 +27,7 @@ void tell_image(struct api *a, const char *action, const char *reference);
 /* `records` as image_remove() makes them; `before` is image_list_json() from before that. */
 void tell_images_removed(struct api *a, const json_t *records, const json_t *before);
 
-void tell_volume(struct api *a, const char *action, const char *name);
+void tell_volume(struct api *a, const char *action, const char *name, const char *driver);
 /* After the events of what went. */
 void tell_pruned(struct api *a, const char *type, json_int_t bytes);
 

@@ -16,7 +16,7 @@ struct volume_call {
     int (*act)(struct volume_call *c, struct err *e); /* in the worker; may set answer */
     int status;                                       /* of success */
     const char *action;                               /* of the event; NULL: none */
-    char *name;
+    char *name, *driver;
     json_t *body;
     struct filters filters;
     json_t *answer; /* NULL: empty */
@@ -38,9 +38,9 @@ static void tell_change(const struct volume_call *c)
     size_t i;
     json_t *name;
     if (c->action != NULL)
-        tell_volume(c->api, c->action, c->name);
+        tell_volume(c->api, c->action, c->name, c->driver);
     json_array_foreach(json_object_get(c->answer, "VolumesDeleted"), i, name)
-        tell_volume(c->api, "destroy", json_string_value(name));
+        tell_volume(c->api, "destroy", json_string_value(name), "local");
     if (bytes != NULL)
         tell_pruned(c->api, "volume", json_integer_value(bytes));
 }
@@ -59,6 +59,7 @@ static void done(void *arg)
     json_decref(c->body);
     filters_done(&c->filters);
     free(c->name);
+    free(c->driver);
     free(c);
 }
 
@@ -68,7 +69,7 @@ static void begin(struct api *a, struct http_request *r, const struct volume_cal
     c->api = a;
     c->r = r;
     c->now_ns = loop_wall_ns(a->loop);
-    api_work(a, work, done, c);
+    api_thread_work(a, work, done, c);
 }
 
 /* ---- in the worker ---- */
@@ -76,19 +77,21 @@ static void begin(struct api *a, struct http_request *r, const struct volume_cal
 static int act_list(struct volume_call *c, struct err *e)
 {
     (void)e;
-    json_t *list = volume_list(c->api->volumes, &c->filters);
-    c->answer = json_pack("{s:o s:n}", "Volumes", list, "Warnings");
+    CLEANUP(json_decrefp) json_t *warnings = json_array();
+    json_t *list = volume_list(c->api->volumes, &c->filters, warnings, &c->api->cancel);
+    c->answer = json_pack("{s:o s:O?}", "Volumes", list, "Warnings",
+                          json_array_size(warnings) > 0 ? warnings : NULL);
     return 0;
 }
 
 static int act_inspect(struct volume_call *c, struct err *e)
 {
-    return volume_inspect(c->api->volumes, c->name, &c->answer, e);
+    return volume_inspect(c->api->volumes, c->name, &c->api->cancel, &c->answer, e);
 }
 
 static int act_create(struct volume_call *c, struct err *e)
 {
-    struct volume_spec spec = {0};
+    struct volume_spec spec = {.cancel = &c->api->cancel};
     json_t *options = NULL, *labels = NULL;
     if (json_get_string(c->body, "Name", &spec.name, e) < 0 ||
         json_get_string(c->body, "Driver", &spec.driver, e) < 0 ||
@@ -100,12 +103,15 @@ static int act_create(struct volume_call *c, struct err *e)
     struct buf name = {0};
     int rv = volume_create(c->api->volumes, &spec, c->now_ns, &name, e);
     c->name = buf_steal_str(&name);
-    return rv < 0 ? rv : volume_inspect(c->api->volumes, c->name, &c->answer, e);
+    c->driver = volume_driver(c->api->volumes, c->name);
+    return rv < 0 ? rv : act_inspect(c, e);
 }
 
 static int act_remove(struct volume_call *c, struct err *e)
 {
-    int rv = volume_remove(c->api->volumes, c->name, e);
+    c->driver = volume_driver(c->api->volumes, c->name);
+    int rv = volume_remove(c->api->volumes, c->name, c->force ? VOLUME_REMOVE_FORCE : VOLUME_REMOVE,
+                           &c->api->cancel, e);
     if (rv < 0)
         c->action = NULL;
     return rv == ERR_NOT_FOUND && c->force ? 0 : rv;

@@ -86,6 +86,15 @@ static int not_running(const struct unit *u, struct err *e)
 
 /* ---------------------------------------------------------------- create, start */
 
+/* --volume-driver is for the container's own volumes, from mount `first` on. */
+static void set_volume_driver(Standalone *o, size_t first)
+{
+    const ContainerSpec *c = o->spec->container;
+    for (size_t i = first; o->volume_driver[0] != '\0' && i < c->n_mounts; i++)
+        if (c->mounts[i]->type == MOUNT__TYPE__VOLUME && c->mounts[i]->driver[0] == '\0')
+            field_set(&c->mounts[i]->driver, o->volume_driver);
+}
+
 static int complete(struct runner *r, Standalone *o, struct err *e)
 {
     if (r->n_standalones >= STANDALONES_MAX)
@@ -94,9 +103,13 @@ static int complete(struct runner *r, Standalone *o, struct err *e)
                        "(container prune)",
                        STANDALONES_MAX);
     const struct image *image = image_resolve(r->images, o->image_id, e);
-    if (image == NULL || sharing_resolve(r, o, e) < 0 ||
-        resolve_with_image(o->spec, &r->node, image->config, e) < 0 || launch_check(o->spec, e) < 0)
+    set_volume_driver(o, 0);
+    if (image == NULL || sharing_resolve(r, o, e) < 0)
         return e->code;
+    size_t first_of_image = o->spec->container->n_mounts;
+    if (resolve_with_image(o->spec, &r->node, image->config, e) < 0 || launch_check(o->spec, e) < 0)
+        return e->code;
+    set_volume_driver(o, first_of_image);
     if (o->name[0] != '\0')
         return standalone_check_name(r, o->name, e);
     CLEANUP(freep) char *name = standalone_make_name(r);

@@ -43,9 +43,9 @@ int fill_volume(struct volumes *vs, const struct fill *f, struct err *e)
     char *dir = xasprintf("%s/tmp/" DIR_PREFIX "%s", f->data_root, f->container_id);
     int fd = -1;
     int rv = make_overlay(dir, f->layers, &fd, e);
+    const struct volume_source from = {.rootfd = fd, .path = f->target, .ids.count = UINT32_MAX};
     if (rv == 0)
-        rv = volume_populate(vs, f->volume, fd, f->target,
-                             (struct volume_idmap){.count = UINT32_MAX}, e);
+        rv = volume_populate(vs, f->volume, f->container_id, &from, f->cancel, e);
     closep(&fd);
     (void)remove_dir(dir, NULL); /* what is left is swept at the next start */
     return rv < 0 ? err_wrap(e, "fill volume %s", f->volume) : 0;

@@ -6,6 +6,8 @@
 #ifndef AGENT_EXECUTOR_FILL_H
 #define AGENT_EXECUTOR_FILL_H
 
+#include <stdatomic.h>
+
 #include "common/err.h"
 
 struct volumes;
@@ -13,8 +15,9 @@ struct volumes;
 struct fill {
     const char *data_root, *container_id;
     const char *const *layers; /* uppermost first, NULL-terminated */
-    const char *volume;        /* its name; the container has acquired it */
+    const char *volume;        /* its name; the container is attached to it */
     const char *target;        /* the place in the image */
+    const atomic_bool *cancel; /* may be NULL */
 };
 
 /* A volume that has something in it is left as it is. */

@@ -11,10 +11,8 @@
 #include <unistd.h>
 
 #include "agent/executor/connect.h"
-#include "agent/executor/fill.h"
 #include "agent/executor/resolve.h"
 #include "agent/executor/unit.h"
-#include "agent/volume/volume.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -89,45 +87,17 @@ void prepare_go_on(struct unit *u)
 
 /* ---------------------------------------------------------------- volumes, in a worker */
 
-static json_t *object_of(KeyValue *const *pairs, size_t n)
+static int make_bind_source(struct unit *u, const Mount *m, struct err *e)
 {
-    json_t *o = json_object();
-    for (size_t i = 0; i < n; i++)
-        json_object_set_new(o, pairs[i]->key, json_string(pairs[i]->value));
-    return o;
-}
-
-/* Makes or finds the volume of one mount; an anonymous one gets its name into the spec. */
-static int get_volume(struct unit *u, Mount *m, struct err *e)
-{
-    struct volumes *vs = u->runner->volumes;
-    CLEANUP(json_decrefp) json_t *labels = object_of(m->labels, m->n_labels);
-    CLEANUP(json_decrefp) json_t *options = object_of(m->driver_options, m->n_driver_options);
-    const struct volume_spec spec = {
-        .name = m->source, .driver = m->driver, .options = options, .labels = labels};
-    struct buf name = {0};
-    bool is_new = !volume_exists(vs, m->source);
-    int rv = volume_create(vs, &spec, loop_wall_ns(u->runner->loop), &name, e);
-    if (rv == 0 && is_new)
-        buf_add(&u->changed_volumes, buf_str(&name), name.len + 1);
-    if (rv == 0)
-        rv = volume_acquire(vs, buf_str(&name), u->id, e);
-    if (rv == 0 && m->source[0] == '\0')
-        m->source = xstrdup(buf_str(&name)); /* "" was protobuf-c's own */
-    buf_done(&name);
-    return rv < 0 ? err_wrap(e, "mount %s", m->target) : 0;
-}
-
-static int make_bind_source(struct runner *r, const Mount *m, struct err *e)
-{
+    struct runner *r = u->runner;
     CLEANUP(closep) int fd = -1;
     if (docker_paths_is_api_socket(&r->docker_paths, m->source))
         return 0; /* it is there before any container is created */
     CLEANUP(freep) char *source = docker_paths_resolve(&r->docker_paths, m->source);
-    int rv = reach_open(r->reach, source, REACH_PATIENCE_MS, &fd, e);
+    int rv = reach_open_cancelable(r->reach, source, REACH_PATIENCE_MS, &u->volumes.cancel, &fd, e);
     if (rv == 0)
         return 0;
-    if (rv == ERR_TIMEOUT)
+    if (rv == ERR_TIMEOUT || rv == ERR_CANCELED || rv == ERR_LIMIT)
         return err_wrap(e, "mount %s", m->target);
     if (m->create_source)
         return fs_mkdirs(source, 0755, e);
@@ -146,57 +116,46 @@ char *prepare_read_resolv(void)
     return text;
 }
 
-static void on_work(uv_work_t *w)
+static void check_volumes(struct unit *u)
 {
-    struct unit *u = CONTAINER_OF(w, struct unit, work);
-    const ContainerSpec *c = u->mounted;
+    (void)unit_volumes_check(u, &u->error); /* `error` tells */
+}
+
+static void mount_all(struct unit *u)
+{
+    const ContainerSpec *c = u->record.spec->spec->container;
     int rv = 0;
-    for (size_t i = 0; i < c->n_mounts && rv == 0; i++) {
-        Mount *m = c->mounts[i];
-        if (m->type == MOUNT__TYPE__BIND)
-            rv = make_bind_source(u->runner, m, &u->error);
-        if (m->type != MOUNT__TYPE__VOLUME)
-            continue;
-        rv = get_volume(u, m, &u->error);
-        const struct fill fill = {.data_root = u->runner->data_root,
-                                  .container_id = u->id,
-                                  .layers = (const char *const *)u->layers,
-                                  .volume = m->source,
-                                  .target = m->target};
-        if (rv == 0 && !m->no_copy && m->subpath[0] == '\0' && u->volumes_mode == VOLUMES_FILL)
-            rv = fill_volume(u->runner->volumes, &fill, &u->error);
-    }
-    if (rv == 0 && u->standalone == NULL)
+    for (size_t i = 0; i < c->n_mounts && rv == 0; i++)
+        if (c->mounts[i]->type == MOUNT__TYPE__BIND)
+            rv = make_bind_source(u, c->mounts[i], &u->error);
+    if (rv == 0)
+        rv = unit_volumes_mount(u, &u->error);
+    if (rv == 0 && u->standalone == NULL && u->volumes_mode == VOLUMES_FILL)
         rv = files_fill(&u->files, u->task, &u->node, c, &u->error);
     if (rv == 0)
         u->error = (struct err){0}; /* a failure that somebody below could live with */
     u->host_resolv = prepare_read_resolv();
 }
 
-static void on_worked(uv_work_t *w, int status)
+static void on_worked(struct unit *u)
 {
-    (void)status;
-    struct unit *u = CONTAINER_OF(w, struct unit, work);
-    unit_event_volumes(u, "create");
-    runner_work_done(u->runner);
-    if (!unit_is_dead(u)) {
-        struct err e = u->error;
-        u->step_done(u, e.code, &e);
-    }
-    unit_unref(u);
+    struct err e = u->error;
+    u->step_done(u, e.code, &e);
 }
 
-void prepare_volumes(struct unit *u, enum volumes_mode mode, unit_cb *done)
+static void begin_work(struct unit *u, unit_volumes_fn *run, enum volumes_mode mode, unit_cb *done)
 {
-    u->mounted = u->record.spec->spec->container;
     u->volumes_mode = mode;
     u->step_done = done;
     u->error = (struct err){0};
     u->node = u->runner->node;
-    unit_ref(u);
-    u->runner->n_working++;
-    int rv = uv_queue_work(loop_uv(u->runner->loop), &u->work, on_work, on_worked);
-    assert(rv == 0);
+    u->volumes.cancel = false;
+    unit_volumes_run(u, (struct unit_volumes_job){.run = run, .done = on_worked});
+}
+
+void prepare_volumes(struct unit *u, enum volumes_mode mode, unit_cb *done)
+{
+    begin_work(u, mount_all, mode, done);
 }
 
 /* ---------------------------------------------------------------- container */
@@ -219,7 +178,7 @@ static void create(struct unit *u)
     struct err e = {0};
     u->note = record_text(&u->record);
     if (launch_make(&u->launch, u->id, u->note, &u->record, &u->runner->limits, u->layers,
-                    unit_mount_sources(u), &u->files, u->host_resolv, &e) < 0) {
+                    unit_volumes_sources(u), &u->files, u->host_resolv, &e) < 0) {
         undo(u, e.code, &e);
         return;
     }
@@ -255,8 +214,13 @@ static void advance(struct unit *u)
             return;
         /* fall through */
     case UNIT_IMAGE:
-        if (!get_image(u))
+        if (!u->volumes.is_checked && !get_image(u))
             return;
+        if (!u->volumes.is_checked && waits_for_release(u) && unit_has_volumes(u)) {
+            u->volumes.is_checked = true;
+            begin_work(u, check_volumes, VOLUMES_FILL, prepare_on_step);
+            return;
+        }
         u->phase = UNIT_FILES;
         /* fall through */
     case UNIT_FILES:
@@ -343,6 +307,7 @@ void prepare_cancel(struct unit *u)
     u->stopping = true; /* advance() sees it when the step on its way is over */
     if (u->pull != NULL)
         image_request_cancel(u->pull);
+    u->volumes.cancel = true;
     connect_cancel(u);
     if (u->phase == UNIT_FILES)
         advance(u); /* nothing is on its way that would come back */

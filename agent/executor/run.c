@@ -239,6 +239,19 @@ static void tell_people(struct unit *u, unsigned events)
     waiters_release(&u->waiters);
 }
 
+/* The end is told after the unmount: the task's successor may need the volume on another node. */
+static void on_detached(struct unit *u)
+{
+    if (u->phase == UNIT_ENDED)
+        tell_end(u);
+}
+
+static void on_detached_unstarted(struct unit *u)
+{
+    if (u->waiting)
+        on_detached(u);
+}
+
 void run_on_exit(struct unit *u)
 {
     if (u->phase == UNIT_UNDOING || u->phase >= UNIT_ENDED)
@@ -250,19 +263,21 @@ void run_on_exit(struct unit *u)
     /* Its ports and address are free for the next one at once. */
     disconnect(u, NULL);
     tell_people(u, UNTIL_EXIT);
+    bool is_detaching = unit_volumes_detach(u, ran ? on_detached : on_detached_unstarted);
     if (!ran)
         return; /* start's own answer says why */
     tell_death(u);
-    tell_end(u);
+    if (!is_detaching)
+        tell_end(u);
 }
 
 void run_wait(struct unit *u)
 {
     u->waiting = true;
-    if (u->phase == UNIT_ENDED)
-        tell_end(u);
-    else
+    if (u->phase != UNIT_ENDED)
         run_watch(u);
+    else if (!unit_volumes_are_detaching(u))
+        tell_end(u);
 }
 
 /* ---------------------------------------------------------------- stop */

@@ -299,15 +299,10 @@ static void on_open_work(uv_work_t *w)
     struct runner *r = CONTAINER_OF(w, struct runner, work);
     fill_sweep(r->data_root);
     r->host_resolv = prepare_read_resolv();
-    LIST_FOR_EACH(u, &r->units, struct unit, link) {
-        const ContainerSpec *c = u->record.spec->spec->container;
-        for (size_t i = 0; i < c->n_mounts; i++) {
-            struct err e = {0};
-            if (c->mounts[i]->type == MOUNT__TYPE__VOLUME &&
-                volume_hold(r->volumes, c->mounts[i]->source, u->id, &e) < 0)
-                log_warn("container %.12s: %s", u->id, e.msg);
-        }
-    }
+    LIST_FOR_EACH(u, &r->units, struct unit, link)
+        unit_volumes_adopt(u);
+    if (r->not_opened.code == 0)
+        volumes_unmount_unused(r->volumes);
 }
 
 void runner_work_done(struct runner *r)
@@ -342,6 +337,8 @@ static void on_open_worked(uv_work_t *w, int status)
     r->n_working++;
     int rv = uv_queue_work(loop_uv(r->loop), &r->sweep, on_sweep_work, on_swept);
     assert(rv == 0);
+    LIST_FOR_EACH(u, &r->units, struct unit, link)
+        unit_volumes_adopt_end(u);
     reconnect_overlays(r);
     reconcile_network(r);
 }
@@ -359,6 +356,8 @@ void runner_open(struct runner *r, void (*done)(void *arg, int rv, const struct 
         if (u->standalone != NULL)
             rewire_take_in(u->standalone);
     local_place_take_in(r);
+    LIST_FOR_EACH(u, &r->units, struct unit, link)
+        unit_volumes_adopt_begin(u);
     r->n_working++;
     int rv = uv_queue_work(loop_uv(r->loop), &r->work, on_open_work, on_open_worked);
     assert(rv == 0);
@@ -510,9 +509,11 @@ void runner_close(struct runner *r, void (*closed)(void *arg), void *arg)
 {
     assert(!r->closing);
     r->closing = true;
+    r->cancel = true;
     r->closed = closed;
     r->closed_arg = arg;
     LIST_FOR_EACH(u, &r->units, struct unit, link) {
+        u->volumes.cancel = true;
         timer_stop(&u->grace);
         health_stop(&u->health);
         if (u->standalone != NULL)

@@ -101,6 +101,7 @@ void standalone_abort(struct standalone *s, const struct err *why)
     if (s->stage < STAGE_ADDRESSING || s->stage > STAGE_CONNECTING)
         return;
     note_failure(s, why);
+    s->unit->volumes.cancel = true;
     attachment_cancel(s);
     connect_cancel(s->unit);
     standalone_advance(s);
@@ -191,7 +192,7 @@ static void make(struct standalone *s)
     s->busy = true;
     if (sharing_check(s, &e) < 0 ||
         launch_make(&u->launch, u->id, STANDALONE_NOTE, &u->record, &u->runner->limits, u->layers,
-                    unit_mount_sources(u), NULL, u->host_resolv, &e) < 0) {
+                    unit_volumes_sources(u), NULL, u->host_resolv, &e) < 0) {
         standalone_step_done(s, &e);
         return;
     }
@@ -373,6 +374,8 @@ static void advance_idle(struct standalone *s)
         standalone_drop_joiners(s);
         teardown_begin(u, TEARDOWN_STOP_ON_ERROR, on_torn_down);
     } else if (!s->o->is_wanted) {
+        if (list_empty(&u->visits)) /* they were mounted to be filled */
+            (void)unit_volumes_detach(u, NULL);
         waiters_settle(&u->waiters, UNTIL_AT_REST, s->o->exit_code, NULL);
     } else if (!timer_running(&s->delay) && !visits_hold(u)) {
         s->began_ns = loop_wall_ns(u->runner->loop);
@@ -440,7 +443,8 @@ static void advance_down(struct standalone *s)
         return;
     default:
         assert(s->stage == STAGE_RELEASING);
-        if (!attachment_tell_released(s))
+        s->busy = unit_volumes_detach(u, on_disconnected);
+        if (s->busy || !attachment_tell_released(s))
             return;
         come_to_rest(s);
         waiters_settle(&u->waiters, UNTIL_EXIT, s->o->exit_code, NULL);

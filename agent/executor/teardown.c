@@ -6,8 +6,6 @@
 #include "agent/executor/connect.h"
 #include "agent/executor/unit.h"
 #include "agent/executor/visit.h"
-#include "agent/volume/volume.h"
-#include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -18,46 +16,9 @@ static void finish(struct unit *u, int rv, const struct err *e)
     done(u, rv, e);
 }
 
-/* ---------------------------------------------------------------- volumes, in a worker */
-
-/* Made for this container alone. */
-static bool is_anonymous(struct volumes *vs, const char *name)
+static void on_released(struct unit *u)
 {
-    CLEANUP(json_decrefp) json_t *v = NULL;
-    return volume_inspect(vs, name, &v, NULL) == 0 &&
-           json_object_get(json_object_get(v, "Labels"), VOLUME_ANONYMOUS_LABEL) != NULL;
-}
-
-static void on_work(uv_work_t *w)
-{
-    struct unit *u = CONTAINER_OF(w, struct unit, work);
-    struct volumes *vs = u->runner->volumes;
-    const ContainerSpec *c = u->record.spec->spec->container;
-    for (size_t i = 0; i < c->n_mounts; i++) {
-        struct err e = {0};
-        const char *name = c->mounts[i]->source;
-        if (c->mounts[i]->type != MOUNT__TYPE__VOLUME || name[0] == '\0')
-            continue; /* no volume, or one that had not been made yet */
-        int rv = volume_release(vs, name, u->id, &e);
-        if (rv == 0 && !u->keeps_volumes && is_anonymous(vs, name)) {
-            rv = volume_remove(vs, name, &e);
-            if (rv == 0)
-                buf_add(&u->changed_volumes, name, strlen(name) + 1);
-        }
-        if (rv < 0 && rv != ERR_EXISTS) /* in use: another has it by --volumes-from */
-            log_warn("container %.12s: %s", u->id, e.msg);
-    }
-}
-
-static void on_worked(uv_work_t *w, int status)
-{
-    (void)status;
-    struct unit *u = CONTAINER_OF(w, struct unit, work);
-    unit_event_volumes(u, "destroy");
-    runner_work_done(u->runner);
-    if (!unit_is_dead(u))
-        finish(u, 0, NULL);
-    unit_unref(u);
+    finish(u, 0, NULL);
 }
 
 /* ---------------------------------------------------------------- container, network */
@@ -78,9 +39,9 @@ static void on_removed(void *arg, int rv, const struct err *e)
         unit_unref(u);
         return;
     }
-    u->runner->n_working++;
-    rv = uv_queue_work(loop_uv(u->runner->loop), &u->work, on_work, on_worked);
-    assert(rv == 0);
+    unit_volumes_run(u,
+                     (struct unit_volumes_job){.run = unit_volumes_release, .done = on_released});
+    unit_unref(u);
 }
 
 static void on_disconnected(struct unit *u)

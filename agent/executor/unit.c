@@ -81,6 +81,7 @@ void unit_unref(struct unit *u)
     free(u->view_args); /* their texts are the record's */
     free(u->view_env);
     strv_free(u->mount_sources);
+    unit_volumes_done(&u->volumes);
     if (u->standalone != NULL)
         standalone_free(u->standalone);
     record_done(&u->record);
@@ -159,7 +160,8 @@ void unit_event_volumes(struct unit *u, const char *action)
     struct runner_event event = {.type = "volume", .action = action};
     for (size_t at = 0; at < u->changed_volumes.len && !unit_is_dead(u);) {
         event.name = (const char *)u->changed_volumes.data + at;
-        at += strlen(event.name) + 1;
+        event.driver = event.name + strlen(event.name) + 1;
+        at += strlen(event.name) + strlen(event.driver) + 2;
         runner_tell(u->runner, &event);
     }
     buf_done(&u->changed_volumes);

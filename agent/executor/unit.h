@@ -30,6 +30,7 @@
 #include "agent/executor/record.h"
 #include "agent/executor/resolve.h"
 #include "agent/executor/runner.h"
+#include "agent/executor/unit_volumes.h"
 #include "agent/executor/waiter.h"
 #include "agent/network/network.h"
 #include "agent/runtime/runtime.h"
@@ -102,9 +103,9 @@ struct unit {
     char *note;
     char *host_resolv;
     uv_work_t work;
-    const ContainerSpec *mounted; /* whose mounts the worker sees to */
+    struct unit_volumes volumes;
     enum volumes_mode volumes_mode;
-    struct buf changed_volumes; /* names, each with its NUL: the worker has made or removed them */
+    struct buf changed_volumes; /* name, NUL, driver, NUL: the worker has made or removed them */
     unit_cb *step_done;         /* of prepare_volumes() or connect_begin() */
     struct err error;           /* of the worker; of what is being undone */
 
@@ -180,7 +181,8 @@ struct runner {
     void *opened_arg;
     struct err not_opened;
     bool closing;
-    size_t n_working; /* workers that use our volumes; at the start the network, too */
+    atomic_bool cancel; /* `closing`, for workers that wait for an unmount */
+    size_t n_working;   /* workers that use our volumes; at the start the network, too */
     void (*closed)(void *arg);
     void *closed_arg;
     struct defer finish_close;

@@ -190,7 +190,7 @@ static int open_files(struct visit *v, struct err *e)
         return e->code;
     v->layers = image_layer_dirs(r->images, image);
     if (launch_make(&v->launch, u->id, STANDALONE_NOTE, &u->record, &r->limits, v->layers,
-                    unit_mount_sources(u), NULL, r->host_resolv, e) < 0)
+                    unit_volumes_sources(u), NULL, r->host_resolv, e) < 0)
         return e->code;
     v->launch.spec.lasting = u->standalone != NULL;
     if (u->standalone != NULL)
@@ -198,6 +198,11 @@ static int open_files(struct visit *v, struct err *e)
     v->busy = true;
     runtime_access(r->runtime, &v->launch.spec, v->wants, &v->access, on_opened, v);
     return 0;
+}
+
+static bool is_at_rest(const struct unit *u)
+{
+    return u->standalone != NULL ? u->standalone->stage == STAGE_IDLE : u->phase == UNIT_ENDED;
 }
 
 static void advance_in(struct visit *v)
@@ -219,9 +224,9 @@ static void advance_in(struct visit *v)
         /* fall through */
     case PAUSING:
         v->step = MOUNTING;
-        /* A volume that is a mount of its own is none after a reboot. */
-        v->busy = (v->wants & ACCESS_MOUNTS) != 0 && u->standalone != NULL &&
-                  u->standalone->stage == STAGE_IDLE;
+        /* A volume is mounted only while a container needs it. */
+        v->busy = (v->wants & ACCESS_MOUNTS) != 0 && is_at_rest(u) &&
+                  (u->standalone != NULL || unit_has_volumes(u));
         if (v->busy) {
             prepare_volumes(u, VOLUMES_AS_THEY_ARE, on_mounted);
             return;
@@ -248,6 +253,8 @@ static void leave(struct visit *v)
     strv_free(v->layers);
     if (u->awaits_visitors && list_empty(&u->visits))
         teardown_go_on(u);
+    else if (list_empty(&u->visits) && is_at_rest(u))
+        (void)unit_volumes_detach(u, NULL);
     unit_unref(u);
     v->ops->left(v->arg);
     free(v);

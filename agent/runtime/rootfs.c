@@ -463,7 +463,7 @@ int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_f
     static const uint64_t propagation[] = {[PROPAGATION_PRIVATE] = MS_PRIVATE,
                                            [PROPAGATION_SLAVE] = MS_SLAVE,
                                            [PROPAGATION_SHARED] = MS_SHARED};
-    bool recursive = !m->non_recursive && m->type == MOUNT_BIND;
+    bool recursive = !m->non_recursive && m->subpath == NULL; /* a volume may be an rbind */
     struct stat st;
     int fd = -1;
     unsigned flags = recursive ? IDMAP_RECURSIVE : 0;

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "agent/volume/copy_tree.h"
-#include "agent/volume/volume_mount.h"
 #include "common/fs.h"
 #include "common/mem.h"
 
@@ -128,7 +127,6 @@ int populate(const char *dir, int rootfd, const char *path, struct volume_idmap 
     CLEANUP(closep) int dirfd = -1;
     CLEANUP(closep) int data = -1;
     CLEANUP(closep) int source = -1;
-    CLEANUP(freep) char *data_path = xasprintf("%s/" DATA, dir);
     int rv = open_dir(AT_FDCWD, dir, &dirfd, e);
     if (rv == 0)
         rv = finish(dirfd, e); /* what an earlier call left when it failed */
@@ -139,8 +137,18 @@ int populate(const char *dir, int rootfd, const char *path, struct volume_idmap 
     rv = open_source(rootfd, path, &source, e);
     if (rv < 0 || source < 0)
         return rv;
-    if (volume_mount_is_there(data_path))
-        return copy_tree(source, data, ids, e);
     rv = copy_aside(dirfd, source, ids, e);
     return rv < 0 ? rv : finish(dirfd, e);
+}
+
+int populate_mounted(const char *target, const struct volume_source *from, struct err *e)
+{
+    CLEANUP(closep) int source = -1;
+    int rv = open_source(from->rootfd, from->path, &source, e);
+    if (rv < 0 || source < 0)
+        return rv;
+    CLEANUP(closep) int data = open(target, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (data < 0)
+        return err_errno(e, errno, "open the volume");
+    return is_empty(data) ? copy_tree(source, data, from->ids, e) : 0;
 }

@@ -12,9 +12,11 @@
 
 #include "agent/volume/volume.h"
 
-/* As volume_populate(); `dir` is the volume's directory. Where _data is a mount the copy goes
- * there directly. */
+/* As volume_populate(), for a volume without a mount; `dir` is the volume's directory. */
 int populate(const char *dir, int rootfd, const char *path, struct volume_idmap ids, struct err *e);
+
+/* For a volume that is mounted on `target`: the copy goes there directly. */
+int populate_mounted(const char *target, const struct volume_source *from, struct err *e);
 
 /* Ends what was cut off. */
 int populate_finish(const char *dir, struct err *e);

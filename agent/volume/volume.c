@@ -1,36 +1,21 @@
-/* volume.c - see volume.h. The copying is in populate.c. */
+/* volume.c - see volume.h: making, listing and removing. Mounting is in volume_attach.c. */
 #include "agent/volume/volume.h"
 
-#include <assert.h>
 #include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <sys/random.h>
-#include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
-#include "agent/volume/populate.h"
-#include "agent/volume/volume_mount.h"
+#include "agent/volume/mount_options.h"
+#include "agent/volume/plugin_volume.h"
+#include "agent/volume/volume_change.h"
 #include "agent/volume/volume_set.h"
-#include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/reach.h"
 #include "proto/filters.h"
-
-static void unlockp(pthread_mutex_t **m)
-{
-    pthread_mutex_unlock(*m);
-}
-
-/* Holds the lock until the end of the block. */
-#define LOCKED(vs)                                                                                 \
-    CLEANUP(unlockp) pthread_mutex_t *locked_ = &(vs)->lock;                                       \
-    pthread_mutex_lock(locked_)
+#include "proto/mount.h"
 
 /* --- making ---------------------------------------------------------------------------------- */
 
@@ -77,20 +62,57 @@ static void add_random_name(char ret[65])
         snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
 }
 
-static int check_spec(const struct volume_spec *spec, struct err *e)
+static int check_spec(const struct volume_spec *spec, bool is_local, struct err *e)
 {
-    struct volume_mount m = {0};
-    if (spec->driver != NULL && spec->driver[0] != '\0' && strcmp(spec->driver, "local") != 0)
-        return err_set(e, ERR_NOT_FOUND,
-                       "volume driver \"%s\" not found: this node has only \"local\"",
-                       spec->driver);
+    struct mount_options m = {0};
     int rv = check_strings(spec->labels, "labels", e);
     if (rv == 0)
         rv = check_strings(spec->options, "options", e);
-    if (rv == 0)
-        rv = volume_mount_parse(spec->options, &m, e);
-    volume_mount_done(&m);
+    if (rv == 0 && is_local)
+        rv = mount_options_parse(spec->options, &m, e);
+    mount_options_done(&m);
     return rv;
+}
+
+static struct volume *volume_of(const struct volume_spec *spec, const char *name, int64_t now_ns)
+{
+    struct volume *v = volume_new(name, now_ns, spec->labels, spec->options);
+    if (name != spec->name)
+        volume_mark_anonymous(v);
+    return v;
+}
+
+static int create_local(struct volumes *vs, const struct volume_spec *spec, const char *name,
+                        int64_t now_ns, struct err *e)
+{
+    int rv = check_name(name, e);
+    if (rv < 0)
+        return rv;
+    LOCKED(vs);
+    struct volume *v = volume_set_find(vs, name);
+    if (v != NULL)
+        return volume_change(vs, v, spec, e);
+    v = volume_of(spec, name, now_ns);
+    rv = volume_set_make(vs, v, e);
+    if (rv < 0) {
+        volume_free(v);
+        (void)err_wrap(e, "create %s", name);
+    }
+    return rv;
+}
+
+/* A volume that names no driver belongs to whichever has its name. Returns NULL for the local one.
+ */
+static char *choose_driver(struct volumes *vs, const struct volume_spec *spec, const char *name)
+{
+    CLEANUP(freep) char *plugin = mount_plugin_name(spec->driver);
+    if (plugin != NULL)
+        return xstrdup(spec->driver);
+    if (name == spec->name && (spec->driver == NULL || spec->driver[0] == '\0'))
+        plugin_volume_discover(vs, name, spec->cancel);
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, name);
+    return v != NULL && v->driver != NULL ? xstrdup(v->driver) : NULL;
 }
 
 int volume_create(struct volumes *vs, const struct volume_spec *spec, int64_t now_ns,
@@ -98,29 +120,35 @@ int volume_create(struct volumes *vs, const struct volume_spec *spec, int64_t no
 {
     char random[65];
     const char *name = spec->name;
-    bool anonymous = name == NULL || name[0] == '\0';
-    if (anonymous) {
+    if (name == NULL || name[0] == '\0') {
         add_random_name(random);
         name = random;
     }
-    int rv = check_name(name, e);
-    if (rv == 0)
-        rv = check_spec(spec, e);
-    if (rv < 0)
-        return rv;
-    LOCKED(vs);
-    if (volume_set_find(vs, name) == NULL) {
-        struct volume *v = volume_new(name, now_ns, spec->labels, spec->options);
-        if (anonymous)
-            volume_mark_anonymous(v);
-        rv = volume_set_make(vs, v, e);
-        if (rv < 0) {
-            volume_free(v);
-            return err_wrap(e, "create %s", name);
-        }
+    CLEANUP(freep) char *driver = choose_driver(vs, spec, name);
+    if (spec->cancel != NULL && atomic_load(spec->cancel)) /* a plugin may not have been asked */
+        return err_set(e, ERR_CANCELED, "canceled");
+    int rv = check_spec(spec, driver == NULL, e);
+    if (rv == 0 && driver == NULL) {
+        rv = create_local(vs, spec, name, now_ns, e);
+    } else if (rv == 0) {
+        struct volume *wanted = volume_of(spec, name, now_ns);
+        wanted->driver = STEAL(driver);
+        rv = plugin_volume_create(vs, wanted, spec, e);
     }
-    buf_adds(ret_name, name);
-    return 0;
+    if (rv == 0)
+        buf_adds(ret_name, name);
+    return rv;
+}
+
+int volume_check(struct volumes *vs, const struct volume_spec *spec, struct err *e)
+{
+    struct err why = {0};
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, spec->name);
+    if (v == NULL || (v->driver != NULL && v->users.len == 0)) /* its plugin may have lost it */
+        return 0;
+    int rv = volume_change_check(vs, v, spec, &why);
+    return rv == ERR_PRECONDITION ? err_set(e, rv, "%s", why.msg) : 0;
 }
 
 /* --- looking --------------------------------------------------------------------------------- */
@@ -131,10 +159,18 @@ bool volume_exists(struct volumes *vs, const char *name)
     return name != NULL && volume_set_find(vs, name) != NULL;
 }
 
-static int find(struct volumes *vs, const char *name, struct volume **ret, struct err *e)
+bool volume_is_anonymous(struct volumes *vs, const char *name)
 {
-    *ret = volume_set_find(vs, name);
-    return *ret != NULL ? 0 : err_set(e, ERR_NOT_FOUND, "get %s: no such volume", name);
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, name);
+    return v != NULL && json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) != NULL;
+}
+
+char *volume_driver(struct volumes *vs, const char *name)
+{
+    LOCKED(vs);
+    const struct volume *v = volume_set_find(vs, name);
+    return xstrdup(v != NULL && v->driver != NULL ? v->driver : "local");
 }
 
 static json_t *or_null(const json_t *o)
@@ -149,10 +185,10 @@ static json_t *describe(const struct volumes *vs, const struct volume *v)
     struct tm tm;
     gmtime_r(&seconds, &tm);
     strftime(created, sizeof(created), "%Y-%m-%dT%H:%M:%SZ", &tm);
-    CLEANUP(freep) char *path = volumes_path(vs, v->name);
+    CLEANUP(freep) char *path = v->driver == NULL ? volumes_path(vs, v->name) : xstrdup("");
     json_t *o = json_object();
     json_object_set_new(o, "CreatedAt", json_string(created));
-    json_object_set_new(o, "Driver", json_string("local"));
+    json_object_set_new(o, "Driver", json_string(v->driver != NULL ? v->driver : "local"));
     json_object_set_new(o, "Labels", or_null(v->labels));
     json_object_set_new(o, "Mountpoint", json_string(path));
     json_object_set_new(o, "Name", json_string(v->name));
@@ -161,13 +197,26 @@ static json_t *describe(const struct volumes *vs, const struct volume *v)
     return o;
 }
 
-int volume_inspect(struct volumes *vs, const char *name, json_t **ret, struct err *e)
+/* What the plugin reports (Mountpoint, Scope, Status, CreatedAt) replaces what we know. */
+static json_t *describe_with(const struct volumes *vs, const struct volume *v, json_t *reported)
+{
+    json_t *o = describe(vs, v);
+    if (v->driver != NULL && reported != NULL)
+        json_object_update(o, reported);
+    return o;
+}
+
+int volume_inspect(struct volumes *vs, const char *name, const atomic_bool *cancel, json_t **ret,
+                   struct err *e)
 {
     struct volume *v;
+    CLEANUP(json_decrefp) json_t *reported = NULL;
+    int rv = plugin_volume_inspect(vs, name, cancel, &reported, e);
     LOCKED(vs);
-    int rv = find(vs, name, &v, e);
     if (rv == 0)
-        *ret = describe(vs, v);
+        rv = volume_set_get(vs, name, &v, e);
+    if (rv == 0)
+        *ret = describe_with(vs, v, reported);
     return rv;
 }
 
@@ -186,7 +235,7 @@ static bool fits(const void *volume, const char *key, const char *wanted)
     if (strcmp(key, "name") == 0)
         return strstr(v->name, wanted) != NULL;
     if (strcmp(key, "driver") == 0)
-        return strcmp(wanted, "local") == 0;
+        return volume_has_driver(v, wanted);
     if (strcmp(key, "label") == 0)
         return has_label(v, wanted);
     if (strcmp(key, "label!") == 0)
@@ -196,55 +245,93 @@ static bool fits(const void *volume, const char *key, const char *wanted)
     return true; /* all: the caller's */
 }
 
-json_t *volume_list(struct volumes *vs, const struct filters *f)
+/* `of_plugins` is what plugin_volumes_list() returned, or NULL. A volume that its plugin no longer
+ * lists is shown only while a container holds it. */
+static void list_known(struct volumes *vs, const struct filters *f, const json_t *of_plugins,
+                       json_t *by_name)
 {
-    json_t *list = json_array();
-    LOCKED(vs);
+    struct volume *v;
+    for (size_t it = 0; (v = map_next(&vs->by_name, &it, NULL, NULL)) != NULL;) {
+        CLEANUP(freep) char *plugin = mount_plugin_name(v->driver);
+        const json_t *listed = plugin != NULL ? json_object_get(of_plugins, plugin) : NULL;
+        json_t *reported = json_object_get(listed, v->name);
+        bool is_gone = listed != NULL && reported == NULL && v->users.len == 0;
+        if ((plugin == NULL || of_plugins != NULL) && !is_gone && filters_match_all(f, fits, v))
+            json_object_set_new(by_name, v->name, describe_with(vs, v, reported));
+    }
+}
+
+static void list_unknown(struct volumes *vs, const struct filters *f, json_t *of_plugins,
+                         json_t *by_name)
+{
+    const char *plugin, *name;
+    json_t *listed, *reported;
+    json_object_foreach(of_plugins, plugin, listed) {
+        json_object_foreach(listed, name, reported) {
+            struct volume *v = volume_new(name, 0, NULL, NULL);
+            v->driver = xstrdup(plugin);
+            if (volume_set_find(vs, name) == NULL && filters_match_all(f, fits, v))
+                json_object_set_new(by_name, name, describe_with(vs, v, reported));
+            volume_free(v);
+        }
+    }
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+json_t *volume_list(struct volumes *vs, const struct filters *f, json_t *warnings,
+                    const atomic_bool *cancel)
+{
+    CLEANUP(json_decrefp) json_t *by_name = json_object();
+    CLEANUP(json_decrefp)
+    json_t *of_plugins = warnings != NULL ? plugin_volumes_list(vs, warnings, cancel) : NULL;
+    {
+        LOCKED(vs);
+        list_known(vs, f, of_plugins, by_name);
+        list_unknown(vs, f, of_plugins, by_name);
+    }
+    CLEANUP(freep) const char **names = xcalloc(json_object_size(by_name) + 1, sizeof(*names));
     size_t n = 0;
-    CLEANUP(freep) struct volume **all = volume_set_sorted(vs, &n);
+    const char *name;
+    json_t *list = json_array(), *described;
+    json_object_foreach(by_name, name, described)
+        names[n++] = name;
+    qsort(names, n, sizeof(*names), compare_names);
     for (size_t i = 0; i < n; i++)
-        if (filters_match_all(f, fits, all[i]))
-            json_array_append_new(list, describe(vs, all[i]));
+        json_array_append(list, json_object_get(by_name, names[i]));
     return list;
 }
 
 /* --- removing -------------------------------------------------------------------------------- */
 
-static void add_users(const struct volume *v, struct buf *out)
-{
-    size_t it = 0;
-    const void *id;
-    size_t len;
-    while (map_next(&v->users, &it, &id, &len) != NULL) {
-        if (out->len > 0)
-            buf_adds(out, ", ");
-        buf_add(out, id, len);
-    }
-}
-
+/* Returns 1, and does nothing, for a plugin's volume. */
 static int take_out(struct volumes *vs, const char *name, char **ret_aside, struct err *e)
 {
     struct volume *v;
     LOCKED(vs);
-    int rv = find(vs, name, &v, e);
+    int rv = volume_set_get(vs, name, &v, e);
+    if (rv == 0)
+        rv = volume_check_unused(v, e);
     if (rv < 0)
         return rv;
-    if (v->users.len > 0) {
-        CLEANUP(buf_done) struct buf ids = {0};
-        add_users(v, &ids);
-        return err_set(e, ERR_EXISTS, "remove %s: volume is in use - [%s]", name, buf_str(&ids));
-    }
+    if (v->driver != NULL)
+        return 1;
     rv = volume_set_take_out(vs, v, ret_aside, e);
     return rv < 0 ? err_wrap(e, "remove %s", name) : 0;
 }
 
-int volume_remove(struct volumes *vs, const char *name, struct err *e)
+int volume_remove(struct volumes *vs, const char *name, enum volume_remove_mode mode,
+                  const atomic_bool *cancel, struct err *e)
 {
     CLEANUP(freep) char *aside = NULL;
+    plugin_volume_discover(vs, name, cancel);
     int rv = take_out(vs, name, &aside, e);
     if (rv == 0)
         volume_set_delete(vs, aside);
-    return rv;
+    return rv > 0 ? plugin_volume_remove(vs, name, mode, cancel, e) : rv;
 }
 
 /* Takes out all that prune may, and adds their names; returns where they are now, NULL-terminated.
@@ -258,7 +345,7 @@ static char **take_out_unused(struct volumes *vs, enum volume_prune_scope scope,
     char **asides = xcalloc(n + 1, sizeof(*asides));
     for (size_t i = 0; i < n; i++) {
         struct volume *v = all[i];
-        if (v->users.len > 0 || !filters_match_all(f, fits, v) ||
+        if (v->users.len > 0 || v->driver != NULL || !filters_match_all(f, fits, v) ||
             (scope == VOLUME_PRUNE_ANONYMOUS && !has_label(v, VOLUME_ANONYMOUS_LABEL)))
             continue;
         CLEANUP(freep) char *name = xstrdup(v->name);
@@ -284,85 +371,4 @@ void volume_prune(struct volumes *vs, enum volume_prune_scope scope, const struc
         volume_set_delete(vs, *at);
     }
     strv_free(asides);
-}
-
-/* --- using ----------------------------------------------------------------------------------- */
-
-/* Adds a user; the volume cannot go while it has one. 1: it had him already. `ret` may be NULL. */
-static int add_user(struct volumes *vs, const char *name, const char *container_id,
-                    struct volume_mount *ret, struct err *e)
-{
-    struct volume *v;
-    LOCKED(vs);
-    int rv = find(vs, name, &v, e);
-    if (rv == 0 && ret != NULL)
-        rv = volume_mount_parse(v->options, ret, e);
-    if (rv < 0)
-        return rv;
-    /* a set: the value only has to be there */
-    return map_sets(&v->users, container_id, v) != NULL;
-}
-
-/* Its device may take for ever: nobody waits for it with the lock. */
-static int ensure_mounted(struct volumes *vs, const char *name, const struct volume_mount *m,
-                          struct err *e)
-{
-    CLEANUP(freep) char *path = volumes_path(vs, name);
-    CLEANUP(closep) int device = -1;
-    int rv = 0;
-    if (m->kind == VOLUME_BIND)
-        rv = reach_open(vs->reach, m->device, vs->patience_ms, &device, e);
-    if (m->kind == VOLUME_PLAIN || rv < 0)
-        return rv;
-    LOCKED(vs);
-    return volume_mount_is_there(path) ? 0 : volume_mount_do(m, device, path, e);
-}
-
-int volume_acquire(struct volumes *vs, const char *name, const char *container_id, struct err *e)
-{
-    struct volume_mount m = {0};
-    int added = add_user(vs, name, container_id, &m, e);
-    int rv = added < 0 ? added : ensure_mounted(vs, name, &m, e);
-    if (rv < 0 && added == 0)
-        (void)volume_release(vs, name, container_id, NULL); /* the first error is the one to tell */
-    volume_mount_done(&m);
-    return rv < 0 ? err_wrap(e, "volume %s", name) : 0;
-}
-
-int volume_hold(struct volumes *vs, const char *name, const char *container_id, struct err *e)
-{
-    int rv = add_user(vs, name, container_id, NULL, e);
-    return rv < 0 ? err_wrap(e, "volume %s", name) : 0;
-}
-
-int volume_release(struct volumes *vs, const char *name, const char *container_id, struct err *e)
-{
-    LOCKED(vs);
-    struct volume *v = volume_set_find(vs, name);
-    if (v == NULL || map_dels(&v->users, container_id) == NULL || v->users.len > 0 ||
-        v->options == NULL)
-        return 0;
-    CLEANUP(freep) char *path = volumes_path(vs, v->name);
-    int rv = volume_mount_undo(path, e);
-    return rv < 0 ? err_wrap(e, "volume %s", name) : 0;
-}
-
-int volume_populate(struct volumes *vs, const char *name, int rootfd, const char *path,
-                    struct volume_idmap ids, struct err *e)
-{
-    struct volume *v;
-    CLEANUP(freep) char *dir = NULL;
-    int rv;
-    {
-        LOCKED(vs);
-        rv = find(vs, name, &v, e);
-        if (rv < 0)
-            return rv;
-        assert(v->users.len > 0); /* so that it cannot be removed while we copy */
-        dir = volume_set_dir(vs, v);
-    }
-    pthread_mutex_lock(&vs->copying);
-    rv = populate(dir, rootfd, path, ids, e);
-    pthread_mutex_unlock(&vs->copying);
-    return rv < 0 ? err_wrap(e, "copy %s of the image into volume %s", path, name) : 0;
 }

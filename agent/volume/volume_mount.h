@@ -1,31 +1,28 @@
-/* volume_mount.h - volumes whose data is a mount: what their options say, and the mount itself. */
+/* volume_mount.h - the system calls for a local volume that is a mount.
+ *
+ * Only volume_mount_make() talks to a server. It returns a mount that is attached nowhere, so one
+ * that succeeds after its caller gave up disappears when its descriptor is closed. */
 #ifndef AGENT_VOLUME_VOLUME_MOUNT_H
 #define AGENT_VOLUME_VOLUME_MOUNT_H
 
-#include <jansson.h>
 #include <stdbool.h>
 
-#include "common/buf.h"
+#include "agent/volume/mount_options.h"
 #include "common/err.h"
 
-enum volume_mount_kind { VOLUME_PLAIN, VOLUME_TMPFS, VOLUME_BIND };
-
-struct volume_mount {
-    enum volume_mount_kind kind;
-    unsigned long flags; /* MS_RDONLY, MS_NOSUID, ... */
-    char *device;        /* VOLUME_BIND: an absolute path */
-    struct buf data;     /* VOLUME_TMPFS: "size=64m,mode=755" */
-};
-
-/* Reads type, o and device (an object of strings; NULL: none). Pure; refuses with words what we do
- * not do. Free with volume_mount_done(), also after an error. */
-int volume_mount_parse(const json_t *options, struct volume_mount *ret, struct err *e);
-void volume_mount_done(struct volume_mount *m);
+/* Resolves the server's name and mounts, for a moment, on a new directory below `scratch_dir`. May
+ * block for ever: call it through reach_run(). */
+int volume_mount_make(const struct mount_options *m, const char *scratch_dir, int *ret_fd,
+                      struct err *e);
+/* Attaches what volume_mount_make() returned to the directory `path`, which is made if missing. */
+int volume_mount_place(int fd, const char *path, struct err *e);
+/* Shows the mount at `from`, with all below it, at the directory `to` too. */
+int volume_mount_bind(const char *from, const char *to, struct err *e);
 
 /* Is something mounted on that directory? Does not ask its file system, which may be dead. */
 bool volume_mount_is_there(const char *path);
-/* `device` is the open directory (O_PATH) of a VOLUME_BIND, and borrowed. */
-int volume_mount_do(const struct volume_mount *m, int device, const char *path, struct err *e);
+/* Detaches all that is mounted there; nothing is no error. If this drops the last reference to the
+ * file system, it waits for the flush. */
 int volume_mount_undo(const char *path, struct err *e);
 
 #endif

@@ -5,13 +5,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <openssl/sha.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/volume/plugin.h"
+#include "agent/volume/plugin_record.h"
 #include "agent/volume/populate.h"
 #include "agent/volume/volume_mount.h"
 #include "common/fs.h"
+#include "common/hex.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -32,7 +36,16 @@ struct volume *volume_new(const char *name, int64_t created_ns, const json_t *la
     v->labels = labels != NULL ? json_deep_copy(labels) : NULL;
     v->options = options != NULL && json_object_size(options) > 0 ? json_deep_copy(options) : NULL;
     map_init(&v->users, 0);
+    map_init(&v->attachments, 0);
     return v;
+}
+
+static void attachment_free(void *attachment)
+{
+    struct attachment *a = attachment;
+    if (a != NULL)
+        free(a->path);
+    free(a);
 }
 
 void volume_free(struct volume *v)
@@ -40,6 +53,8 @@ void volume_free(struct volume *v)
     if (v == NULL)
         return;
     map_done(&v->users, NULL);
+    map_done(&v->attachments, attachment_free);
+    free(v->driver);
     json_decref(v->labels);
     json_decref(v->options);
     free(v->name);
@@ -51,6 +66,51 @@ void volume_mark_anonymous(struct volume *v)
     if (v->labels == NULL)
         v->labels = json_object();
     json_object_set_new(v->labels, VOLUME_ANONYMOUS_LABEL, json_string(""));
+}
+
+struct attachment *volume_add_attachment(struct volume *v, const char *container_id,
+                                         const char *path)
+{
+    struct attachment *a = xcalloc(1, sizeof(*a));
+    a->path = xstrdup(path);
+    attachment_free(map_sets(&v->attachments, container_id, a));
+    return a;
+}
+
+void volume_drop_attachment(struct volume *v, const char *container_id)
+{
+    attachment_free(map_dels(&v->attachments, container_id));
+}
+
+char *volume_set_digest(const char *text)
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    SHA256((const uint8_t *)text, strlen(text), digest);
+    return hex_text(digest, sizeof(digest) / 2);
+}
+
+int volume_set_get(const struct volumes *vs, const char *name, struct volume **ret, struct err *e)
+{
+    *ret = volume_set_find(vs, name);
+    if (*ret != NULL)
+        return 0;
+    (void)err_set(e, ERR_NOT_FOUND, "get %s: no such volume", name);
+    return ERR_NOT_FOUND;
+}
+
+int volume_check_unused(const struct volume *v, struct err *e)
+{
+    CLEANUP(buf_done) struct buf ids = {0};
+    size_t it = 0, len;
+    const void *id;
+    while (map_next(&v->users, &it, &id, &len) != NULL) {
+        if (ids.len > 0)
+            buf_adds(&ids, ", ");
+        buf_add(&ids, id, len);
+    }
+    if (v->users.len == 0)
+        return 0;
+    return err_set(e, ERR_EXISTS, "remove %s: volume is in use - [%s]", v->name, buf_str(&ids));
 }
 
 struct volume *volume_set_find(const struct volumes *vs, const char *name)
@@ -95,6 +155,25 @@ static int write_meta(int fd, const struct volume *v, struct err *e)
         json_object_set(o, "options", v->options);
     CLEANUP(freep) char *text = json_text(o);
     return fs_write_file(fd, META, text, strlen(text), 0600, e);
+}
+
+int volume_set_save(const struct volumes *vs, const struct volume *v, struct err *e)
+{
+    CLEANUP(closep) int fd = openat(vs->dirfd, v->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd < 0 ? err_errno(e, errno, "open the volume's directory") : write_meta(fd, v, e);
+}
+
+bool volume_set_has_files(const struct volumes *vs, const struct volume *v)
+{
+    CLEANUP(freep) char *path = volumes_path(vs, v->name);
+    DIR *list = opendir(path);
+    if (list == NULL)
+        return true;
+    bool has_files = false;
+    for (struct dirent *d; !has_files && (d = readdir(list)) != NULL;)
+        has_files = strcmp(d->d_name, ".") != 0 && strcmp(d->d_name, "..") != 0;
+    closedir(list);
+    return has_files;
 }
 
 static int make_dirs(struct volumes *vs, const struct volume *v, struct err *e)
@@ -247,16 +326,19 @@ int volumes_open(struct volumes **ret, const char *dir, struct err *e)
     }
     struct volumes *vs = xcalloc(1, sizeof(*vs));
     vs->reach = reach_new();
+    vs->plugins = plugins_new(vs->reach, "");
     vs->patience_ms = REACH_PATIENCE_MS;
     pthread_mutex_init(&vs->lock, NULL);
     pthread_mutex_init(&vs->copying, NULL);
     vs->dir = xstrdup(dir);
     vs->dirfd = fd;
     map_init(&vs->by_name, 0);
+    map_init(&vs->busy_names, 0);
     for (struct dirent *d; (d = readdir(list)) != NULL;)
         if (d->d_name[0] != '.') /* no volume's name begins with it, ASIDE_PREFIX does */
             read_one(vs, d->d_name);
     closedir(list);
+    plugin_records_load(vs);
     *ret = vs;
     return 0;
 }
@@ -285,6 +367,8 @@ void volumes_free(struct volumes *vs)
     if (vs == NULL)
         return;
     map_done(&vs->by_name, free_value);
+    map_done(&vs->busy_names, NULL);
+    plugins_free(vs->plugins);
     closep(&vs->dirfd);
     free(vs->dir);
     pthread_mutex_destroy(&vs->copying);

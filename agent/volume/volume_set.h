@@ -12,31 +12,73 @@
 
 #include "agent/volume/volume.h"
 #include "common/map.h"
+#include "common/mem.h"
 
+struct plugins;
 struct reach;
+
+/* The mount that one container has of a volume. */
+struct attachment {
+    char *path; /* "": the plugin has not answered Mount yet */
+    bool is_of_plugin;
+    bool is_kept;  /* until the release: a file system in memory */
+    bool is_stale; /* its container has ended, and the plugin has not answered Unmount yet */
+};
 
 struct volume {
     char *name;
+    char *driver; /* as the user wrote it; NULL: local */
     int64_t created_ns;
     json_t *labels, *options; /* NULL: none */
+    bool has_unknown_options; /* it was found at its plugin: somebody else made it */
     struct map users;         /* container ids */
+    struct map attachments;   /* by container id */
 };
 
 struct volumes {
     struct reach *reach;     /* has its own lock */
+    struct plugins *plugins; /* likewise */
     uint32_t patience_ms;    /* with a volume's device */
     pthread_mutex_t lock;    /* everything below */
     pthread_mutex_t copying; /* one populate at a time; taken without `lock` held */
     char *dir;
     int dirfd;
     struct map by_name;
+    struct map busy_names; /* a plugin is being asked to change them: plugin_volume.h */
 };
+
+static inline void volume_set_unlockp(pthread_mutex_t **m)
+{
+    pthread_mutex_unlock(*m);
+}
+
+/* Holds the lock until the end of the block. */
+#define LOCKED(vs)                                                                                 \
+    CLEANUP(volume_set_unlockp) pthread_mutex_t *locked_ = &(vs)->lock;                            \
+    pthread_mutex_lock(locked_)
 
 struct volume *volume_new(const char *name, int64_t created_ns, const json_t *labels,
                           const json_t *options); /* copies */
 void volume_free(struct volume *v);
 void volume_mark_anonymous(struct volume *v);
 
+/* Replaces the one that the container had. Copies `path`. */
+struct attachment *volume_add_attachment(struct volume *v, const char *container_id,
+                                         const char *path);
+void volume_drop_attachment(struct volume *v, const char *container_id);
+
+/* 32 hex digits that stand for `text` in a file name. The caller frees them. */
+char *volume_set_digest(const char *text);
+
+/* Writes a local volume's volume.json again. */
+int volume_set_save(const struct volumes *vs, const struct volume *v, struct err *e);
+/* Of a volume without a mount: is there a file in _data? True if it cannot be read. */
+bool volume_set_has_files(const struct volumes *vs, const struct volume *v);
+
+/* ERR_NOT_FOUND with Docker's message. */
+int volume_set_get(const struct volumes *vs, const char *name, struct volume **ret, struct err *e);
+/* ERR_EXISTS with Docker's message if a container holds it. */
+int volume_check_unused(const struct volume *v, struct err *e);
 struct volume *volume_set_find(const struct volumes *vs, const char *name);
 /* All, sorted by name; the array is the caller's to free. */
 struct volume **volume_set_sorted(const struct volumes *vs, size_t *ret_n);

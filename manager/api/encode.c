@@ -288,6 +288,8 @@ static void encode_plugins(struct json_writer *w, const NodeDescription *d)
     for (size_t i = 0; i < ARRAY_SIZE(networks); i++)
         encode_plugin(w, "Network", networks[i]);
     encode_plugin(w, "Volume", "local");
+    for (size_t i = 0; i < d->engine->n_volume_plugins; i++)
+        encode_plugin(w, "Volume", d->engine->volume_plugins[i]);
     jw_end(w, ']');
 }
 

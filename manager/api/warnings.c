@@ -12,6 +12,7 @@
 #include "manager/api/rejections.h"
 #include "manager/api/request.h"
 #include "manager/api/userns_spec.h"
+#include "manager/api/volume_warnings.h"
 #include "proto/dns_name.h"
 #include "proto/mount.h"
 #include "proto/port.h"
@@ -156,6 +157,9 @@ void warnings_write(const struct request *q, const struct service *svc, struct j
         add_ports(&all, spec);
         rejections_each(spec->task, add_rejection, &all);
         add_pending(&all, q->api->store, spec->task);
+        const ContainerSpec *c = spec->task->container;
+        for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
+            add(&all, volume_warning(q->api->store, svc->o, c->mounts[i]));
         add_without_effect(&all, spec);
         add_log(&all, spec->task);
         add(&all, userns_spec_warning(spec));

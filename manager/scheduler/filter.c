@@ -188,6 +188,25 @@ static void explain_log_driver(const struct node_view *v, const struct wish *w, 
              w->spec->spec->log_driver->name);
 }
 
+static const Mount *mount_without_plugin(const struct node_view *v, const struct wish *w)
+{
+    const ContainerSpec *c = w->spec->spec->container;
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
+        if (!mount_has_driver_on(c->mounts[i], v->o->description))
+            return c->mounts[i];
+    return NULL;
+}
+
+static bool has_plugins(const struct node_view *v, const struct wish *w)
+{
+    return mount_without_plugin(v, w) == NULL;
+}
+
+static void explain_plugins(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    buf_addf(out, "does not have the volume plugin %s", mount_without_plugin(v, w)->driver);
+}
+
 /* `ret_user`: a program of the node that has it, in words; NULL: a task has. */
 static const PortConfig *port_taken(const struct node_view *v, const struct wish *w,
                                     char **ret_user)
@@ -266,6 +285,9 @@ static const struct filter {
     [FILTER_LOG_DRIVER]   = {has_log_driver, explain_log_driver, "log driver",
                              "missing log driver on 1 node",
                              "missing log driver on %u nodes"},
+    [FILTER_PLUGINS]      = {has_plugins, explain_plugins, "plugins",
+                             "missing plugin on 1 node",
+                             "missing plugin on %u nodes"},
     [FILTER_HOST_PORTS]   = {has_ports, explain_ports, "host ports",
                              "host-mode port already in use on 1 node",
                              "host-mode port already in use on %u nodes"},

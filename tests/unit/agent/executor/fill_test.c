@@ -75,7 +75,7 @@ START_TEST(a_new_volume_gets_what_the_image_has_and_nothing_else_is_left)
     const struct volume_spec spec = {.name = "site"};
     ck_assert_int_eq(volumes_open(&vs, store, &e), 0);
     ck_assert_int_eq(volume_create(vs, &spec, 1, &name, &e), 0);
-    ck_assert_int_eq(volume_acquire(vs, "site", "c1", &e), 0);
+    ck_assert_int_eq(volume_hold(vs, "site", "c1", &e), 0);
     const struct fill f = {.data_root = data,
                            .container_id = "c1",
                            .layers = layers,

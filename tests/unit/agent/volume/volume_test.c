@@ -67,10 +67,19 @@ static int create_with(const char *name, const char *options, struct err *e)
     return rv;
 }
 
+static int attach(const char *name, const char *id, struct err *e)
+{
+    CLEANUP(freep) char *path = NULL;
+    int rv = volume_hold(vs, name, id, e);
+    if (rv == 0)
+        rv = volume_attach(vs, &(struct volume_spec){.name = name}, id, &path, e);
+    return rv < 0 ? rv : 0;
+}
+
 static char *acquire(const char *name, const char *id)
 {
     struct err e = {0};
-    ck_assert_msg(volume_acquire(vs, name, id, &e) == 0, "%s", e.msg);
+    ck_assert_msg(attach(name, id, &e) == 0, "%s", e.msg);
     return volumes_path(vs, name);
 }
 
@@ -79,7 +88,7 @@ static size_t count(const char *filters)
     static const char *const known[] = {"name", "driver", "label", "label!", "dangling", NULL};
     struct filters f = {0};
     ck_assert_int_eq(filters_parse(filters, known, &f, NULL), 0);
-    json_t *list = volume_list(vs, &f);
+    json_t *list = volume_list(vs, &f, NULL, NULL);
     size_t n = json_array_size(list);
     filters_done(&f);
     json_decref(list);
@@ -96,7 +105,7 @@ START_TEST(a_volume_is_there_again_after_a_restart)
     ck_assert_int_eq(volume_create(vs, &spec, NOW + 1, &name, NULL), 0); /* idempotent */
     volumes_free(vs);
     open_store();
-    ck_assert_int_eq(volume_inspect(vs, "db", &got, NULL), 0);
+    ck_assert_int_eq(volume_inspect(vs, "db", NULL, &got, NULL), 0);
     ck_assert_str_eq(json_string_value(json_object_get(got, "Name")), "db");
     ck_assert_str_eq(json_string_value(json_object_get(got, "CreatedAt")), "2025-11-24T16:00:00Z");
     ck_assert_str_eq(json_string_value(json_object_get(json_object_get(got, "Labels"), "tier")),
@@ -123,15 +132,14 @@ START_TEST(names_drivers_and_options_that_we_cannot_serve_are_refused)
         ck_assert_ptr_nonnull(
             strstr(e.msg, strlen(names[i]) < 2 ? "too short" : "includes invalid characters"));
     }
-    struct volume_spec spec = {.name = "db", .driver = "rexray"};
+    struct volume_spec spec = {.name = "db", .driver = "no such name"};
     ck_assert_int_eq(volume_create(vs, &spec, NOW, &got, &e), ERR_NOT_FOUND);
-    ck_assert_ptr_nonnull(strstr(e.msg, "volume driver \"rexray\" not found"));
+    ck_assert_ptr_nonnull(strstr(e.msg, "volume plugin \"no such name\": not found"));
     ck_assert_int_eq(create_with("db", "{\"type\":\"nfs\",\"o\":\"addr=h\"}", &e), ERR_INVALID);
-    ck_assert_str_eq(e.msg, "volumes of type \"nfs\" are not supported: only tmpfs and bind");
+    ck_assert_str_eq(e.msg, "missing required option: \"device\"");
     ck_assert_int_eq(create_with("db", "{\"colour\":\"red\"}", &e), ERR_INVALID);
     ck_assert_str_eq(e.msg, "invalid option: \"colour\"");
     ck_assert_int_eq(create_with("db", "{\"o\":\"bind\",\"device\":\"etc\"}", &e), ERR_INVALID);
-    ck_assert_int_eq(create_with("db", "{\"type\":\"tmpfs\",\"o\":\"suid=1\"}", &e), ERR_INVALID);
     ck_assert_uint_eq(count(NULL), 0);
     ck_assert_ptr_null(got.data);
     teardown();
@@ -145,13 +153,13 @@ START_TEST(a_volume_in_use_is_not_removed)
     create("db");
     free(acquire("db", "c1"));
     free(acquire("db", "c1"));
-    ck_assert_int_eq(volume_remove(vs, "db", &e), ERR_EXISTS);
+    ck_assert_int_eq(volume_remove(vs, "db", VOLUME_REMOVE, NULL, &e), ERR_EXISTS);
     ck_assert_str_eq(e.msg, "remove db: volume is in use - [c1]");
-    ck_assert_int_eq(volume_release(vs, "db", "other", &e), 0);
-    ck_assert_int_eq(volume_remove(vs, "db", &e), ERR_EXISTS);
-    ck_assert_int_eq(volume_release(vs, "db", "c1", &e), 0);
-    ck_assert_int_eq(volume_remove(vs, "db", &e), 0);
-    ck_assert_int_eq(volume_remove(vs, "db", &e), ERR_NOT_FOUND);
+    ck_assert_int_eq(volume_release(vs, "db", "other", NULL, &e), 0);
+    ck_assert_int_eq(volume_remove(vs, "db", VOLUME_REMOVE, NULL, &e), ERR_EXISTS);
+    ck_assert_int_eq(volume_release(vs, "db", "c1", NULL, &e), 0);
+    ck_assert_int_eq(volume_remove(vs, "db", VOLUME_REMOVE, NULL, &e), 0);
+    ck_assert_int_eq(volume_remove(vs, "db", VOLUME_REMOVE, NULL, &e), ERR_NOT_FOUND);
     ck_assert_str_eq(e.msg, "get db: no such volume");
     char path[160];
     snprintf(path, sizeof(path), "%s/db", store);
@@ -166,7 +174,8 @@ static void *acquire_dead(void *arg)
 {
     static int rv;
     (void)arg;
-    rv = volume_acquire(vs, "dead", "c1", &dead_error);
+    rv = attach("dead", "c1", &dead_error);
+    ck_assert_int_eq(volume_release(vs, "dead", "c1", NULL, NULL), 0);
     return &rv;
 }
 
@@ -195,14 +204,15 @@ START_TEST(a_dead_device_keeps_nobody_from_the_other_volumes)
         ;
     create("db");
     free(acquire("db", "c2"));
-    ck_assert_int_eq(volume_remove(vs, "dead", &e), ERR_EXISTS); /* somebody is about to use it */
-    ck_assert_int_eq(volume_hold(vs, "dead", "c3", &e), 0);      /* as at swarmd's next start */
+    ck_assert_int_eq(volume_remove(vs, "dead", VOLUME_REMOVE, NULL, &e),
+                     ERR_EXISTS);                           /* somebody is about to use it */
+    ck_assert_int_eq(volume_hold(vs, "dead", "c3", &e), 0); /* as at swarmd's next start */
     close(disk);
     ck_assert_int_eq(pthread_join(thread, &rv), 0);
     ck_assert_int_eq(*(int *)rv, ERR_IO);
     ck_assert_uint_eq(count_users("dead"), 1);
-    ck_assert_int_eq(volume_release(vs, "dead", "c3", &e), 0);
-    ck_assert_int_eq(volume_remove(vs, "dead", &e), 0);
+    ck_assert_int_eq(volume_release(vs, "dead", "c3", NULL, &e), 0);
+    ck_assert_int_eq(volume_remove(vs, "dead", VOLUME_REMOVE, NULL, &e), 0);
     ck_assert_int_eq(umount2(image, MNT_DETACH), 0);
     teardown();
 }
@@ -346,7 +356,7 @@ static struct stat stat_in(const char *top, const char *name)
 static int populate_from_image(const char *path, struct volume_idmap ids, struct err *e)
 {
     int rootfd = open(image, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int rv = volume_populate(vs, "db", rootfd, path, ids, e);
+    int rv = volume_populate(vs, "db", "c1", &(struct volume_source){rootfd, path, ids}, NULL, e);
     close(rootfd);
     return rv;
 }
@@ -460,14 +470,15 @@ START_TEST(tmpfs_and_bind_volumes_are_mounted_while_they_are_used)
     ck_assert_int_eq(open(path, O_CREAT | O_WRONLY, 0600), -1);
     ck_assert_int_eq(errno, EROFS);
     free(acquire("fast", "c2"));
-    ck_assert_int_eq(volume_release(vs, "fast", "c1", &e), 0);
+    ck_assert_int_eq(volume_release(vs, "fast", "c1", NULL, &e), 0);
     ck_assert_uint_ne(stat_in(fast, ".").st_dev, disk);
-    ck_assert_int_eq(volume_release(vs, "fast", "c2", &e), 0);
+    ck_assert_int_eq(volume_release(vs, "fast", "c2", NULL, &e), 0);
     ck_assert_uint_eq(stat_in(fast, ".").st_dev, disk);
 
     volumes_free(vs); /* the agent restarts while c1 runs, and forgets who used what */
     open_store();
-    ck_assert_int_eq(volume_remove(vs, "bound", &e), 0);
+    volumes_unmount_unused(vs);
+    ck_assert_int_eq(volume_remove(vs, "bound", VOLUME_REMOVE, NULL, &e), 0);
     ck_assert_int_eq(stat_in(image, "kept").st_size, 1);
     free(fast);
     free(bound);

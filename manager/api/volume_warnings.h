@@ -1,0 +1,13 @@
+/* volume_warnings.h - what a client should know about the plugins' volumes of a service. */
+#ifndef MANAGER_API_VOLUME_WARNINGS_H
+#define MANAGER_API_VOLUME_WARNINGS_H
+
+#include "proto/objects.pb-c.h"
+
+struct store;
+
+/* A warning about one mount of the service's spec, or NULL: no node has its plugin, or the last
+ * update changed options that a plugin cannot change. The caller frees it. */
+char *volume_warning(const struct store *s, const Service *service, const Mount *m);
+
+#endif
