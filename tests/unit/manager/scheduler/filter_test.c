@@ -84,6 +84,25 @@ START_TEST(a_node_without_esp_takes_nothing_that_is_on_an_encrypted_network)
 }
 END_TEST
 
-UNIT_MAIN("manager/scheduler/filter", refusals_are_told_in_dockers_words_most_frequent_first,
+START_TEST(a_node_that_is_not_upgraded_takes_no_task_with_a_new_log_driver)
+{
+    EngineDescription engine = ENGINE_DESCRIPTION__INIT;
+    NodeDescription description = {.engine = &engine};
+    Node node = {.description = &description};
+    LogDriver driver = {.name = "gelf"};
+    TaskSpec task = {.log_driver = &driver};
+    const struct spec_version spec = {.spec = &task};
+    const struct node_view view = {.o = &node};
+    const struct wish w = {.spec = &spec};
+    ck_assert(filter_refuses(FILTER_LOG_DRIVER, &view, &w));
+    engine.log_drivers = &driver.name;
+    engine.n_log_drivers = 1;
+    ck_assert(!filter_refuses(FILTER_LOG_DRIVER, &view, &w));
+}
+END_TEST
+
+UNIT_MAIN("manager/scheduler/filter",
+          a_node_that_is_not_upgraded_takes_no_task_with_a_new_log_driver,
+          refusals_are_told_in_dockers_words_most_frequent_first,
           a_refusal_can_be_explained_in_figures,
           a_node_without_esp_takes_nothing_that_is_on_an_encrypted_network)
