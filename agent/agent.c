@@ -272,21 +272,24 @@ static int open_parts(struct agent *g, struct err *e)
         return err_wrap(e, "volumes");
     g->secrets = secrets_new();
     CLEANUP(freep) char *swarm_probe = program("swarm-probe");
-    g->runner =
-        runner_new(g->loop, &(struct runner_options){.runtime = g->runtime,
-                                                     .network = g->network,
-                                                     .overlay = g->overlay,
-                                                     .resolver = g->resolver,
-                                                     .volumes = g->volumes,
-                                                     .secrets = g->secrets,
-                                                     .data_root = o->data_root,
-                                                     .api_hosts = o->hosts,
-                                                     .bridge = o->bridge,
-                                                     .swarm_probe_path = swarm_probe,
-                                                     .call_leader = agent_call_for_container,
-                                                     .call_leader_arg = g,
-                                                     .defaults = container_defaults_of(o),
-                                                     .limits = possible_limits(g)});
+    g->runner = runner_new(g->loop,
+                           &(struct runner_options){.runtime = g->runtime,
+                                                    .network = g->network,
+                                                    .overlay = g->overlay,
+                                                    .resolver = g->resolver,
+                                                    .volumes = g->volumes,
+                                                    .secrets = g->secrets,
+                                                    .data_root = o->data_root,
+                                                    .api_hosts = o->hosts,
+                                                    .bridge = o->bridge,
+                                                    .swarm_probe_path = swarm_probe,
+                                                    .call_leader = agent_call_for_container,
+                                                    .call_leader_arg = g,
+                                                    .defaults = container_defaults_of(o),
+                                                    .dns = {g->options->dns, g->options->dns_search,
+                                                            g->options->dns_options},
+                                                    .host_gateway = g->options->host_gateway_ip,
+                                                    .limits = possible_limits(g)});
     if (open_images(g, e) < 0)
         return err_wrap(e, "images");
     runner_set_images(g->runner, g->images);

@@ -5,14 +5,17 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/executor/host_dns.h"
 #include "agent/executor/local_id.h"
 #include "agent/executor/resolv_conf.h"
 #include "agent/executor/standalone.h"
+#include "agent/network/overlay/names.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/resolver/resolver.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/network_address.h"
+#include "proto/stack_label.h"
 
 static void advance(struct unit *u);
 
@@ -49,13 +52,14 @@ static bool has_way_out(const struct unit *u)
     for (size_t i = 0; i < t->n_networks; i++)
         if (strcmp(t->networks[i]->target, "bridge") == 0)
             return true;
-    return !u->on_overlay || (u->standalone != NULL && u->standalone->o->keeps_way_out) ||
+    return !u->on_overlay || u->record.has_resolver ||
+           (u->standalone != NULL && u->standalone->o->keeps_way_out) ||
            (u->n_networks > 0 && !overlay_is_internal(u->runner->overlay, u->id));
 }
 
 static const char *host_resolv(const struct unit *u)
 {
-    return u->host_resolv != NULL ? u->host_resolv : u->runner->host_resolv;
+    return u->host_resolv != NULL ? u->host_resolv : u->runner->dns.text;
 }
 
 static size_t servers_of(const struct unit *u, struct ip ret[RESOLVER_SERVERS_MAX])
@@ -99,6 +103,7 @@ static int give_names(struct unit *u, int udp_fd, int tcp_fd, struct err *e)
                                       .tcp_fd = tcp_fd,
                                       .servers = servers,
                                       .n_servers = n};
+    host_dns_watch(r);
     return resolver_add(r->resolver, &c, e);
 }
 
@@ -139,8 +144,12 @@ static bool join_overlay(struct unit *u)
     struct overlay_place places[TASK_NETWORKS_MAX];
     struct err e = {0};
     int n = places_of(u, places, &e);
-    if (n == 0)
+    if (n == 0 && !resolv_conf_needs_resolver(u->record.spec, host_resolv(u)))
         return true;
+    if (n == 0 && u->standalone != NULL) { /* a task's record says so already */
+        u->standalone->o->keeps_resolver = true;
+        standalone_save(u->standalone);
+    }
     CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(u->runner->runtime, u->id, &e);
     if (fd < 0) {
         fail(u, fd, &e);
@@ -223,6 +232,17 @@ static void write_resolv_conf(struct unit *u)
     runtime_set_resolv_conf(u->runner->runtime, u->id, text, on_named, unit_ref(u));
 }
 
+/* For its hostname in /etc/hosts: where its peers find it (agent/network/overlay/lookup.c). */
+static const char *own_address(const struct unit *u)
+{
+    const AssignedSpec *s = u->record.spec;
+    const char *stack = stack_of_labels(s->service_labels, s->n_service_labels);
+    for (size_t i = 0; i < u->n_networks; i++)
+        if (names_is_stack_network(u->networks[i].name, stack))
+            return u->networks[i].ip.s;
+    return u->n_networks > 0 ? u->networks[0].ip.s : u->ip_text;
+}
+
 static void advance(struct unit *u)
 {
     switch (u->stopping ? CONNECT_NAME : u->connecting) {
@@ -236,12 +256,9 @@ static void advance(struct unit *u)
         if (!join_bridge(u))
             return;
         /* fall through */
-    case CONNECT_BRIDGE: /* others know it by its address on a network of the swarm, if it has one
-                          */
+    case CONNECT_BRIDGE:
         u->connecting = CONNECT_NAME;
-        runtime_name_address(u->runner->runtime, u->id,
-                             u->n_networks > 0 ? u->networks[0].ip.s : u->ip_text, on_named,
-                             unit_ref(u));
+        runtime_name_address(u->runner->runtime, u->id, own_address(u), on_named, unit_ref(u));
         return;
     case CONNECT_FIRST: /* of a container that runs */
         u->connecting = CONNECT_NAME;
@@ -448,6 +465,15 @@ void disconnect_network(struct unit *u, struct id network, void (*done)(struct u
     tell(u, "disconnect", 0, id_text(network).s);
     unit_forget_network(u, id_text(network).s);
     overlay_part(u->runner->overlay, u->id, network, on_off, p);
+}
+
+void connect_update_servers(struct unit *u)
+{
+    struct runner *r = u->runner;
+    struct ip servers[RESOLVER_SERVERS_MAX];
+    if (u->connecting == CONNECT_NOT && !u->is_taking_in && has_way_out(u))
+        resolver_set_servers(r->resolver, u->id, servers,
+                             resolv_conf_servers(u->record.spec, r->dns.text, servers));
 }
 
 void connect_resolver(struct unit *u, unit_cb *done)

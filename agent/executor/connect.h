@@ -31,6 +31,8 @@ void disconnect_overlay(struct unit *u);
 void connect_network(struct unit *u, struct id network, unit_cb *done);
 /* `done` NULL: nobody waits. Its name server stays, for programs remember where they ask. */
 void disconnect_network(struct unit *u, struct id network, void (*done)(struct unit *u));
+/* Its embedded resolver forwards to the servers that the host has now. */
+void connect_update_servers(struct unit *u);
 /* Its resolv.conf names its name server. */
 void connect_resolver(struct unit *u, unit_cb *done);
 /* On the bridge or off it, as its networks say now. True: it is so, and `done` does not come. */

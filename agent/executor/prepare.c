@@ -19,8 +19,6 @@
 #include "common/mem.h"
 #include "common/reach.h"
 
-#define HOST_RESOLV_BYTES_MAX (64u * 1024)
-
 static void advance(struct unit *u);
 static void undo(struct unit *u, int rv, const struct err *e);
 
@@ -106,16 +104,6 @@ static int make_bind_source(struct unit *u, const Mount *m, struct err *e)
                    m->source);
 }
 
-char *prepare_read_resolv(void)
-{
-    struct buf b = {0};
-    /* A host without the file has no name servers to hand on. */
-    (void)fs_read_file(AT_FDCWD, "/etc/resolv.conf", HOST_RESOLV_BYTES_MAX, &b, NULL);
-    char *text = xstrdup(buf_str(&b));
-    buf_done(&b);
-    return text;
-}
-
 static void check_volumes(struct unit *u)
 {
     (void)unit_volumes_check(u, &u->error); /* `error` tells */
@@ -134,7 +122,7 @@ static void mount_all(struct unit *u)
         rv = files_fill(&u->files, u->task, &u->node, c, &u->error);
     if (rv == 0)
         u->error = (struct err){0}; /* a failure that somebody below could live with */
-    u->host_resolv = prepare_read_resolv();
+    u->host_resolv = host_dns_read(&u->runner->dns, launch_net(u->record.spec));
 }
 
 static void on_worked(struct unit *u)
@@ -176,6 +164,7 @@ static void on_runtime(void *arg, int rv, const struct err *e)
 static void create(struct unit *u)
 {
     struct err e = {0};
+    u->record.has_resolver = resolv_conf_needs_resolver(u->record.spec, u->host_resolv);
     u->note = record_text(&u->record);
     if (launch_make(&u->launch, u->id, u->note, &u->record, &u->runner->limits, u->layers,
                     unit_volumes_sources(u), &u->files, u->host_resolv, &e) < 0) {

@@ -35,6 +35,8 @@ char *record_text(const struct record *r)
         json_pack("{si ss ss sI ss ss so ss}", "v", RECORD_VERSION, "task", id_text(r->task_id).s,
                   "service", id_text(r->service_id).s, "slot", (json_int_t)r->slot, "name", r->name,
                   "image", r->image_id, "addresses", addresses, "spec", base64);
+    if (r->has_resolver)
+        json_object_set_new(j, "resolver", json_true());
     return json_text(j);
 }
 
@@ -92,6 +94,7 @@ int record_parse(struct record *ret, const char *text, struct err *e)
         record_done(&r);
         return ERR_CORRUPT;
     }
+    r.has_resolver = json_is_true(json_object_get(j, "resolver"));
     r.name = xstrdup(name);
     r.image_id = xstrdup(image);
     *ret = r;

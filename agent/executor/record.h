@@ -1,12 +1,13 @@
 /* record.h - what the executor remembers of a container: the note that the runtime keeps beside it.
  *
  * {"v":1, "task":"..", "node":"..", "slot":1, "name":"web.1..", "image":"sha256:..",
- *  "addresses":[5], "spec":"<base64 of the resolved AssignedSpec>"}
+ *  "addresses":[5], "spec":"<base64 of the resolved AssignedSpec>", "resolver":true (optional)}
  *
  * With it a restarted swarmd knows its containers again without asking anybody. */
 #ifndef AGENT_EXECUTOR_RECORD_H
 #define AGENT_EXECUTOR_RECORD_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/err.h"
@@ -21,6 +22,7 @@ struct record {
     uint32_t *addresses; /* on each network of the swarm in the spec */
     size_t n_addresses;
     AssignedSpec *spec; /* resolved: resolve.h; volumes by their names */
+    bool has_resolver;  /* resolv_conf_needs_resolver() when its container was created */
 };
 
 void record_done(struct record *r);

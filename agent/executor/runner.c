@@ -233,9 +233,10 @@ static void on_taken_in(struct runner *r)
 static bool is_on_overlay(const struct unit *u)
 {
     struct id ids[TASK_NETWORKS_MAX];
-    return u->phase < UNIT_ENDED && ((u->standalone != NULL && u->standalone->o->keeps_resolver) ||
-                                     (launch_net(u->record.spec) == NET_PRIVATE &&
-                                      task_networks(u->record.spec->spec, ids) > 0));
+    return u->phase < UNIT_ENDED &&
+           (u->record.has_resolver || (u->standalone != NULL && u->standalone->o->keeps_resolver) ||
+            (launch_net(u->record.spec) == NET_PRIVATE &&
+             task_networks(u->record.spec->spec, ids) > 0));
 }
 
 /* Nobody waits for it: they work meanwhile, and what they ask their name server waits there. */
@@ -298,7 +299,7 @@ static void on_open_work(uv_work_t *w)
 {
     struct runner *r = CONTAINER_OF(w, struct runner, work);
     fill_sweep(r->data_root);
-    r->host_resolv = prepare_read_resolv();
+    host_dns_open(&r->dns);
     LIST_FOR_EACH(u, &r->units, struct unit, link)
         unit_volumes_adopt(u);
     if (r->not_opened.code == 0)
@@ -390,7 +391,7 @@ static void on_finish_close(struct defer *d)
     reach_free(r->reach);
     free(r->data_root);
     free(r->bridge);
-    free(r->host_resolv);
+    host_dns_done(&r->dns);
     free(r);
     closed(arg);
 }
@@ -425,6 +426,9 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     r->node.defaults = opt->defaults;
     struct in_addr gateway = network_gateway(r->network);
     r->node.gateway = inet_ntop(AF_INET, &gateway, r->gateway, sizeof(r->gateway));
+    if (opt->host_gateway != NULL && opt->host_gateway[0] != '\0')
+        r->node.gateway = opt->host_gateway;
+    host_dns_init(r, &opt->dns);
     r->bridge = xstrdup(opt->bridge != NULL ? opt->bridge : "swarm0");
     r->limits = opt->limits;
     leader_calls_init(&r->leader_calls, loop, opt->call_leader, opt->call_leader_arg);
@@ -520,6 +524,7 @@ void runner_close(struct runner *r, void (*closed)(void *arg), void *arg)
             standalone_stop_timers(u->standalone);
     }
     probes_stop(&r->probes);
+    host_dns_stop(&r->dns);
     if (r->n_working == 0)
         defer_call(&r->finish_close);
 }

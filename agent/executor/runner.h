@@ -17,6 +17,7 @@
 
 #include "agent/executor/defaults.h"
 #include "agent/executor/limits.h"
+#include "agent/executor/resolv_conf.h"
 #include "agent/image/image.h"
 #include "agent/task/executor.h"
 #include "common/err.h"
@@ -51,6 +52,9 @@ struct runner_options {
     const char *bridge;     /* its name, as network mode of containers; NULL: "swarm0" */
     const char *swarm_probe_path;
     struct limits limits;
+    struct dns_defaults dns;
+    const char
+        *host_gateway; /* for host-gateway in extra_hosts; NULL or "": the bridge's address */
     struct container_defaults defaults;
     runner_call *call_leader; /* for standalone containers on networks of the swarm */
     void *call_leader_arg;

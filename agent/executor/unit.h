@@ -24,6 +24,7 @@
 #include "agent/executor/docker_paths.h"
 #include "agent/executor/files.h"
 #include "agent/executor/health.h"
+#include "agent/executor/host_dns.h"
 #include "agent/executor/launch.h"
 #include "agent/executor/leader_calls.h"
 #include "agent/executor/probes.h"
@@ -160,7 +161,7 @@ struct runner {
     struct resolve_node node; /* its texts are in the next two */
     struct utsname uts;
     char gateway[INET_ADDRSTRLEN];
-    char *host_resolv; /* the host's resolv.conf when we began */
+    struct host_dns dns;
     size_t n_again;    /* containers that are not yet taken in on the swarm's networks */
     struct list units; /* oldest first */
     size_t n_standalones;
@@ -239,7 +240,6 @@ unit_cb prepare_on_step;             /* image, volumes or networks are done */
 /* Makes, mounts and holds its volumes, in a worker. `done` once, unless the unit died. */
 void prepare_volumes(struct unit *u, enum volumes_mode mode, unit_cb *done);
 void prepare_free_scratch(struct unit *u); /* what only making it needs */
-char *prepare_read_resolv(void); /* the host's resolv.conf, the caller's to free; in a worker */
 
 /* pull.c: pulls the task's image, or looks its tag up. False: there is nothing to do. True:
  * prepare_on_step() is called, possibly from inside this call. */

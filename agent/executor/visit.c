@@ -190,7 +190,7 @@ static int open_files(struct visit *v, struct err *e)
         return e->code;
     v->layers = image_layer_dirs(r->images, image);
     if (launch_make(&v->launch, u->id, STANDALONE_NOTE, &u->record, &r->limits, v->layers,
-                    unit_volumes_sources(u), NULL, r->host_resolv, e) < 0)
+                    unit_volumes_sources(u), NULL, r->dns.text, e) < 0)
         return e->code;
     v->launch.spec.lasting = u->standalone != NULL;
     if (u->standalone != NULL)

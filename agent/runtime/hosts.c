@@ -24,6 +24,21 @@ struct naming {
     struct err e;
 };
 
+/* The fully qualified name first, the first label last. `host` ends with a newline. */
+static char *own_line(const char *ip, const char *host, const char *domain)
+{
+    int n = (int)strcspn(host, "\n"), first_label = (int)strcspn(host, ".\n");
+    struct buf b = {0};
+    buf_addf(&b, "%s\t", ip);
+    if (*domain != '\0')
+        buf_addf(&b, "%.*s.%s ", n, host, domain);
+    buf_addf(&b, "%.*s", n, host);
+    if (first_label < n)
+        buf_addf(&b, " %.*s", first_label, host);
+    buf_adds(&b, "\n");
+    return buf_steal_str(&b);
+}
+
 /* The file is seen in the container by a bind mount: so it is written on, never replaced. */
 static int append(const char *data_dir, const char *ip, const char *domain, struct err *e)
 {
@@ -32,11 +47,7 @@ static int append(const char *data_dir, const char *ip, const char *domain, stru
     CLEANUP(buf_done) struct buf name = {0};
     if (fs_read_file(AT_FDCWD, hostname, HOSTNAME_FILE_MAX, &name, e) < 0)
         return err_wrap(e, "%s", hostname);
-    const char *host = buf_str(&name); /* it ends with its line */
-    CLEANUP(freep)
-    char *line = *domain == '\0' ? xasprintf("%s\t%s", ip, host)
-                                 : xasprintf("%s\t%.*s.%s %s", ip, (int)strcspn(host, "\n"), host,
-                                             domain, host);
+    CLEANUP(freep) char *line = own_line(ip, buf_str(&name), domain);
     CLEANUP(closep) int fd = open(hosts, O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return err_errno(e, errno, "open %s", hosts);

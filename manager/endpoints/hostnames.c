@@ -11,10 +11,10 @@
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
 #include "proto/dns_name.h"
+#include "proto/stack_label.h"
 #include "proto/task_template.h"
 
-#define STACK_LABEL "com.docker.stack.namespace"
-#define UNKNOWN     " " /* as a fact, it makes a hostname that uses it invalid */
+#define UNKNOWN " " /* as a fact, it makes a hostname that uses it invalid */
 
 void hostnames_done(struct hostnames *h)
 {
@@ -133,12 +133,7 @@ void hostnames_of_service(const struct service *svc, struct hostnames *ret)
 
 const char *hostnames_stack(const struct service *svc)
 {
-    const ServiceSpec *spec = svc->o->spec;
-    for (size_t i = 0; i < spec->n_labels; i++)
-        if (strcmp(spec->labels[i]->key, STACK_LABEL) == 0)
-            return strlen(spec->labels[i]->value) <= DNS_NAME_CHARS_MAX ? spec->labels[i]->value
-                                                                        : "";
-    return "";
+    return stack_of_labels(svc->o->spec->labels, svc->o->spec->n_labels);
 }
 
 /* The length of an image reference without its tag and digest. */

@@ -1,0 +1,12 @@
+/* stack_label.h - which stack a service is in, for managers and agents alike. Pure. */
+#ifndef PROTO_STACK_LABEL_H
+#define PROTO_STACK_LABEL_H
+
+#include <stddef.h>
+
+#include "proto/objects.pb-c.h"
+
+/* The value of com.docker.stack.namespace, borrowed; "" if it is missing or too long for a name. */
+const char *stack_of_labels(KeyValue *const *labels, size_t n);
+
+#endif
