@@ -127,8 +127,8 @@ bool userns_must_check_first(const struct userns_policy *p, const struct contain
     return false;
 }
 
-/* Which sysctls the root of a user namespace may write depends on the kernel's version (those of
- * System V IPC since 6.9), so a child tries. Raw calls only: the parent has threads. */
+/* Which sysctls the root of a user namespace may write depends on the kernel's version, so a child
+ * tries. Raw calls only: the parent has threads. */
 static bool is_sysctl_refused(const char *sysctl, int userns_fd)
 {
     CLEANUP(freep) char *path = xasprintf("/proc/sys/%s", sysctl);

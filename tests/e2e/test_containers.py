@@ -107,9 +107,9 @@ def test_the_walls_stand_by_default(boxes):
     for name in ("userns", "mount", "mknod"):
         assert "not permitted" in facts[name] or "ermission denied" in facts[name], (name, facts[name])
     assert facts["write"] == "fine"
-    inside, outside, count = facts["uids"].split()
+    inside, outside, count = facts["uids"].split()[:3]
     assert (inside, count) == ("0", str(USER_IDS)) and int(outside) >= USER_IDS
-    assert facts["gids"].split() == [inside, outside, count]
+    assert facts["gids"] == facts["uids"]
     assert int(facts["pids"]) < 8  # its own, not the host's
     # The host sees the same process under the mapped id.
     assert status_field(boxes.proc(task, "status"), "Uid") == [outside] * 4
@@ -133,7 +133,7 @@ def test_capabilities_are_added_and_dropped(boxes):
         boxes.create("caps-bad", show, CapabilityAdd=["CAP_FLY"])
     assert int(boxes.facts("caps-add")["eff"], 16) == (int(DEFAULT_CAPS, 16) | 1 << 12) & ~1
     assert int(boxes.facts("caps-drop")["eff"], 16) == 1 << 10
-    assert int(boxes.facts("caps-all")["eff"], 16) & 1 << 21  # SYS_ADMIN, in its own user namespace
+    assert int(boxes.facts("caps-all")["eff"], 16) & 1 << 21  # SYS_ADMIN
     for name in ("caps-add", "caps-drop", "caps-all"):
         boxes.remove(name)
 

@@ -168,7 +168,7 @@ def test_what_cannot_be_copied_says_why(docker):
     assert "Could not find the file /nope in container cc" in docker.refusal("cp", "cc:/nope", "-")
     assert "No such container" in docker.refusal("cp", "nobody:/www", "-")
     assert "container rootfs is marked read-only" in put(docker, "cc:/www", entry("f"))
-    assert put(docker, "cc:/tmp", entry("d/f", b"in memory", uid=1234567, mode=0o4755)) == ""
+    assert put(docker, "cc:/tmp", entry("d/f", b"in memory", uid=3000000000, mode=0o4755)) == ""
     assert docker("exec", "cc", "stat", "-c", "%u %a", "/tmp/d/f") == "0 755"
     assert "cannot overwrite directory" in put(docker, "cc:/tmp", entry("d"))
     api = docker.lab.api("h1")
