@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "agent/executor/commands_internal.h"
+#include "agent/executor/launch_log.h"
 #include "common/mem.h"
 #include "proto/message.h"
 
@@ -102,12 +103,14 @@ static int complete(struct runner *r, Standalone *o, struct err *e)
                        "this host has %d containers beside those of services: remove some "
                        "(container prune)",
                        STANDALONES_MAX);
+    launch_log_defaults(o->spec, r->limits.log_driver);
     const struct image *image = image_resolve(r->images, o->image_id, e);
     set_volume_driver(o, 0);
     if (image == NULL || sharing_resolve(r, o, e) < 0)
         return e->code;
     size_t first_of_image = o->spec->container->n_mounts;
-    if (resolve_with_image(o->spec, &r->node, image->config, e) < 0 || launch_check(o->spec, e) < 0)
+    if (resolve_with_image(o->spec, &r->node, image->config, e) < 0 ||
+        launch_check(o->spec, e) < 0 || launch_log_check(o->spec, e) < 0)
         return e->code;
     set_volume_driver(o, first_of_image);
     if (o->name[0] != '\0')

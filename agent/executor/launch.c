@@ -143,38 +143,6 @@ static void make_sysctls(struct launch *l, const ContainerSpec *c)
     l->spec.sysctls = (const char *const *)l->sysctls;
 }
 
-/* What Docker's json-file and local know besides the size of the log: taken, and without effect. */
-static bool is_other_log_option(const char *key)
-{
-    static const char *const known[] = {"compress",     "env",  "env-regex",       "labels",
-                                        "labels-regex", "mode", "max-buffer-size", "tag"};
-    for (size_t i = 0; i < ARRAY_SIZE(known); i++)
-        if (strcmp(known[i], key) == 0)
-            return true;
-    return false;
-}
-
-static int make_log(struct container_spec *s, const LogDriver *d, struct limits limits,
-                    struct err *e)
-{
-    if (d != NULL && strcmp(d->name, "none") == 0)
-        s->log = LOG_NONE;
-    else if (d != NULL && d->name[0] != '\0' && strcmp(d->name, "json-file") != 0 &&
-             strcmp(d->name, "local") != 0)
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "log driver %s: this node has json-file, local and none", d->name);
-    for (size_t i = 0; d != NULL && i < d->n_options; i++) {
-        int rv = limits_set_log(&limits, d->options[i]->key, d->options[i]->value, e);
-        if (rv < 0)
-            return rv;
-        if (rv > 0 && !is_other_log_option(d->options[i]->key))
-            return err_set(e, ERR_INVALID, "unknown log option %s", d->options[i]->key);
-    }
-    s->log_max_bytes = limits.log_bytes;
-    s->log_max_files = limits.log_files;
-    return 0;
-}
-
 enum container_userns launch_userns_mode(const char *word)
 {
     return strcmp(word, "host") == 0      ? USERNS_HOST
@@ -217,14 +185,13 @@ struct cgroup_limits launch_limits(const TaskSpec *t, const struct limits *other
 
 int launch_check(const TaskSpec *t, struct err *e)
 {
-    struct container_spec ignored = {0};
     if (t->n_networks > TASK_NETWORKS_MAX)
         return err_set(e, ERR_INVALID, "%zu networks: a container can be on %d", t->n_networks,
                        TASK_NETWORKS_MAX);
     if (t->n_networks > 1 && launch_net_of(t) != NET_PRIVATE)
         return err_set(e, ERR_INVALID,
                        "a container on the network host or none cannot be on another one");
-    return make_log(&ignored, t->log_driver, (struct limits){0}, e);
+    return 0;
 }
 
 static const char *or_null(const char *text)
@@ -277,9 +244,7 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
     l->spec.host_ids_reason = l->host_ids_reason = userns_spec_reason(r->spec->spec);
     make_devices(l, c);
     l->spec.limits = launch_limits(r->spec->spec, limits);
-    rv = make_log(&l->spec, r->spec->spec->log_driver, *limits, e);
-    if (rv == 0)
-        rv = make_mounts(l, c, mount_sources, files, e);
+    rv = make_mounts(l, c, mount_sources, files, e);
     if (rv < 0)
         launch_done(l);
     return rv;
@@ -300,6 +265,9 @@ void launch_done(struct launch *l)
     free(l->rlimits);
     free(l->devices);
     free(l->resolv_conf);
+    free(l->log_file);
+    free(l->log_attrs);
+    free(l->log_description);
     free(l->host_ids_reason);
     *l = (struct launch){0};
 }

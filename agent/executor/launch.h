@@ -16,6 +16,7 @@ struct launch {
     struct container_mount *mounts;
     struct container_rlimit *rlimits;
     struct container_device *devices;
+    char *log_file, *log_attrs, *log_description; /* launch_log.h */
     char *resolv_conf, *host_ids_reason;
 };
 

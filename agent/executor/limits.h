@@ -4,11 +4,9 @@
 
 #include <stdint.h>
 
-#include "common/err.h"
 #include "proto/objects.pb-c.h"
 
-#define LIMITS_PIDS_MAX      4194304 /* the kernel has no more, and takes no higher limit */
-#define LIMITS_LOG_FILES_MAX 1000    /* each is renamed whenever the newest is full */
+#define LIMITS_PIDS_MAX 4194304 /* the kernel has no more, and takes no higher limit */
 
 struct limits {
     int64_t pids;          /* processes and threads; 0 = any number */
@@ -16,9 +14,5 @@ struct limits {
     uint32_t log_files;    /* the newest included */
     LogDriver *log_driver; /* the default one, with its options; borrowed; NULL = json-file */
 };
-
-/* Takes one option of Docker's log drivers: max-size ("20m"; "-1": for ever) or max-file ("5").
- * 1: it is another one, and nothing has changed. */
-int limits_set_log(struct limits *l, const char *key, const char *value, struct err *e);
 
 #endif

@@ -11,8 +11,10 @@
 #include <unistd.h>
 
 #include "agent/executor/connect.h"
+#include "agent/executor/launch_log.h"
 #include "agent/executor/resolve.h"
 #include "agent/executor/unit.h"
+#include "agent/executor/unit_log.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -34,6 +36,7 @@ static int take_image(struct unit *u, struct err *e)
         return e->code == ERR_NOT_FOUND ? ERR_NOT_FOUND : err_wrap(e, "image %s", reference);
     if (resolve_spec(u->task, &r->node, image->config, &u->record.spec, e) < 0)
         return e->code;
+    launch_log_defaults(u->record.spec->spec, r->limits.log_driver);
     u->record.image_id = xstrdup(image->id);
     u->layers = image_layer_dirs(r->images, image);
     return 0;
@@ -167,7 +170,8 @@ static void create(struct unit *u)
     u->record.has_resolver = resolv_conf_needs_resolver(u->record.spec, u->host_resolv);
     u->note = record_text(&u->record);
     if (launch_make(&u->launch, u->id, u->note, &u->record, &u->runner->limits, u->layers,
-                    unit_volumes_sources(u), &u->files, u->host_resolv, &e) < 0) {
+                    unit_volumes_sources(u), &u->files, u->host_resolv, &e) < 0 ||
+        unit_log_launch(u, &e) < 0) {
         undo(u, e.code, &e);
         return;
     }

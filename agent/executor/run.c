@@ -7,6 +7,7 @@
 #include "agent/executor/connect.h"
 #include "agent/executor/resolve.h"
 #include "agent/executor/unit.h"
+#include "agent/executor/unit_log.h"
 #include "agent/volume/volume.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -163,6 +164,7 @@ static void started(struct unit *u, int rv, const struct err *e)
         unit_answer(u, &u->end, 0, NULL);
         return;
     }
+    unit_log_update(u);
     unit_event(u, "start");
     if (u->phase == UNIT_ENDED) { /* so short-lived that its end came first: wait() tells how */
         tell_death(u);

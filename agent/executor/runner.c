@@ -11,6 +11,8 @@
 #include "agent/executor/fill.h"
 #include "agent/executor/resolve.h"
 #include "agent/executor/standalone.h"
+#include "agent/executor/unit_log.h"
+#include "agent/logs/log_forwarder.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/secret/secrets.h"
 #include "agent/volume/volume.h"
@@ -171,6 +173,7 @@ static void on_exit_event(void *arg, const struct container_info *info)
     struct runner *r = arg;
     LIST_FOR_EACH(u, &r->units, struct unit, link)
         if (strcmp(u->id, info->id) == 0) {
+            unit_log_update(u);
             if (u->standalone != NULL)
                 standalone_on_exit(u->standalone);
             else
@@ -353,6 +356,7 @@ void runner_open(struct runner *r, void (*done)(void *arg, int rv, const struct 
     if (locals_load(r, &e) < 0 || standalone_load_all(r, &e) < 0)
         r->not_opened = e;
     runtime_list(r->runtime, take_in, r);
+    unit_log_resume_all(r);
     LIST_FOR_EACH(u, &r->units, struct unit, link)
         if (u->standalone != NULL)
             rewire_take_in(u->standalone);
@@ -432,6 +436,7 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     r->bridge = xstrdup(opt->bridge != NULL ? opt->bridge : "swarm0");
     r->limits = opt->limits;
     leader_calls_init(&r->leader_calls, loop, opt->call_leader, opt->call_leader_arg);
+    r->forwarders = log_forwarders_new(loop, opt->data_root, r->node.hostname);
     probes_init(&r->probes, loop, opt->swarm_probe_path);
     list_init(&r->units);
     list_init(&r->answers);
@@ -509,6 +514,11 @@ const char *runner_log_path(struct runner *r, struct id task_id, bool *ret_ended
     return info.log_path;
 }
 
+static void on_forwarders_closed(void *r)
+{
+    runner_work_done(r);
+}
+
 void runner_close(struct runner *r, void (*closed)(void *arg), void *arg)
 {
     assert(!r->closing);
@@ -525,6 +535,6 @@ void runner_close(struct runner *r, void (*closed)(void *arg), void *arg)
     }
     probes_stop(&r->probes);
     host_dns_stop(&r->dns);
-    if (r->n_working == 0)
-        defer_call(&r->finish_close);
+    r->n_working++;
+    log_forwarders_close(STEAL(r->forwarders), on_forwarders_closed, r);
 }

@@ -8,6 +8,7 @@
 
 #include "agent/executor/connect.h"
 #include "agent/executor/restart_policy.h"
+#include "agent/executor/unit_log.h"
 #include "agent/executor/visit.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -192,7 +193,8 @@ static void make(struct standalone *s)
     s->busy = true;
     if (sharing_check(s, &e) < 0 ||
         launch_make(&u->launch, u->id, STANDALONE_NOTE, &u->record, &u->runner->limits, u->layers,
-                    unit_volumes_sources(u), NULL, u->host_resolv, &e) < 0) {
+                    unit_volumes_sources(u), NULL, u->host_resolv, &e) < 0 ||
+        unit_log_launch(u, &e) < 0) {
         standalone_step_done(s, &e);
         return;
     }
@@ -222,6 +224,7 @@ static void begun(struct standalone *s)
         u->phase = UNIT_RUNNING;
         health_begin(&u->health, s->o->spec->container->health);
     }
+    unit_log_update(u);
     unit_event(u, "start");
     if (s->is_restart && !s->by_command) {
         s->is_restart = false;

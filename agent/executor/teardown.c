@@ -5,6 +5,7 @@
 
 #include "agent/executor/connect.h"
 #include "agent/executor/unit.h"
+#include "agent/executor/unit_log.h"
 #include "agent/executor/visit.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -33,6 +34,8 @@ static void on_removed(void *arg, int rv, const struct err *e)
     }
     if (failed)
         log_warn("container %.12s: not removed: %s", u->id, e->msg);
+    else
+        unit_log_remove(u);
     bool stop = failed && u->teardown_mode == TEARDOWN_STOP_ON_ERROR;
     if (stop || u->record.spec == NULL) { /* without a spec it has no volumes */
         finish(u, stop ? rv : 0, stop ? e : NULL);

@@ -169,6 +169,7 @@ struct runner {
     struct leader_calls leader_calls;
     struct locals locals;
     struct probes probes;
+    struct log_forwarders *forwarders;
     struct list answers; /* on their way to tasks */
     uv_work_t work;      /* of runner_open() */
     uv_work_t sweep;     /* deletes what removed volumes left; nobody waits for it but the end */

@@ -43,46 +43,6 @@ START_TEST(the_host_limits_processes_where_the_spec_does_not)
 }
 END_TEST
 
-START_TEST(a_log_s_own_options_win_one_by_one)
-{
-    const struct limits host = {.log_bytes = 20 << 20, .log_files = 5};
-    LogDriver driver = LOG_DRIVER__INIT;
-    KeyValue size = KEY_VALUE__INIT, *options[] = {&size};
-    given();
-    ck_assert_uint_eq(launched(host)->log_max_bytes, 20 << 20);
-    ck_assert_uint_eq(launched(host)->log_max_files, 5);
-    task.log_driver = &driver; /* without a name, it is the host's */
-    driver.options = options;
-    driver.n_options = 1;
-    size.key = (char *)"max-size";
-    size.value = (char *)"1m";
-    ck_assert_uint_eq(launched(host)->log_max_bytes, 1 << 20);
-    ck_assert_uint_eq(launched(host)->log_max_files, 5);
-    launch_done(&launch);
-}
-END_TEST
-
-START_TEST(an_unknown_log_option_is_a_typing_error)
-{
-    const struct record record = {.spec = &assigned};
-    const struct limits host = {0};
-    LogDriver driver = LOG_DRIVER__INIT;
-    KeyValue option = KEY_VALUE__INIT, *options[] = {&option};
-    struct err e = {0};
-    given();
-    task.log_driver = &driver;
-    driver.options = options;
-    driver.n_options = 1;
-    option.key = (char *)"tag"; /* Docker's, and harmless */
-    (void)launched(host);
-    launch_done(&launch);
-    option.key = (char *)"maxsize";
-    ck_assert_int_eq(launch_make(&launch, "id", "", &record, &host, NULL, NULL, NULL, "", &e),
-                     ERR_INVALID);
-    ck_assert_str_eq(e.msg, "unknown log option maxsize");
-}
-END_TEST
-
 START_TEST(a_port_is_published_at_the_addresses_that_the_host_has_there)
 {
     PortConfig p = PORT_CONFIG__INIT, *ports[] = {&p};
@@ -113,6 +73,5 @@ START_TEST(a_port_is_published_at_the_addresses_that_the_host_has_there)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/launch", an_unknown_log_option_is_a_typing_error,
-          the_host_limits_processes_where_the_spec_does_not, a_log_s_own_options_win_one_by_one,
+UNIT_MAIN("agent/executor/launch", the_host_limits_processes_where_the_spec_does_not,
           a_port_is_published_at_the_addresses_that_the_host_has_there)
