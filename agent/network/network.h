@@ -117,9 +117,4 @@ void network_reconcile(struct network *n, const struct network_live *live, size_
  * connected: the next network_open() finds them. No call may follow. */
 void network_close(struct network *n, void (*closed)(void *arg), void *arg);
 
-/* The text of a container's /etc/resolv.conf: the host's without the servers that a container on
- * the bridge cannot reach: those on loopback addresses, and IPv6 ones. If none remains, public ones
- * (8.8.8.8, 8.8.4.4), as Docker does. Pure. */
-void network_resolv_conf(const char *host_text, size_t len, struct buf *ret);
-
 #endif
