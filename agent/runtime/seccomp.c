@@ -64,20 +64,24 @@ int seccomp_add_rule(scmp_filter_ctx ctx, const struct seccomp_rule *rule, uint6
     return 0;
 }
 
-static int make_default(scmp_filter_ctx *ret, uint64_t caps, struct err *e)
+/* The first part of the filter goes into `bpf`; `*ret` has the remaining rules. */
+static int make_default(scmp_filter_ctx *ret, uint64_t caps, struct buf *bpf, struct err *e)
 {
     size_t n;
     const struct seccomp_rule *rules = seccomp_default_rules(&n);
     scmp_filter_ctx ctx = seccomp_init(SCMP_ACT_ERRNO(EPERM));
     if (ctx == NULL)
         return err_set(e, ERR_INTERNAL, "seccomp_init failed");
-    /* 32-bit programs run, under the same rules. Without the entry they would get ENOSYS. */
-    if (seccomp_arch_native() == SCMP_ARCH_X86_64)
-        (void)seccomp_arch_add(ctx, SCMP_ARCH_X86);
-    else if (seccomp_arch_native() == SCMP_ARCH_AARCH64)
-        (void)seccomp_arch_add(ctx, SCMP_ARCH_ARM);
+    seccomp_emit_ranges(rules, n, seccomp_arch_native(), bpf);
+    /* 32-bit programs run, under the same rules. */
+    uint32_t narrow = seccomp_arch_native() == SCMP_ARCH_X86_64 ? SCMP_ARCH_X86 : SCMP_ARCH_ARM;
+    if ((seccomp_arch_native() == SCMP_ARCH_X86_64 || seccomp_arch_native() == SCMP_ARCH_AARCH64) &&
+        seccomp_arch_add(ctx, narrow) == 0)
+        seccomp_emit_ranges(rules, n, narrow, bpf);
     for (size_t i = 0; i < n; i++) {
-        int rv = seccomp_add_rule(ctx, &rules[i], caps, e);
+        int rv = seccomp_rule_is_unconditional(&rules[i])
+                     ? 0
+                     : seccomp_add_rule(ctx, &rules[i], caps, e);
         if (rv < 0) {
             seccomp_release(ctx);
             return rv;
@@ -110,10 +114,9 @@ static int compile(enum container_seccomp mode, const char *json, uint64_t caps,
     scmp_filter_ctx ctx = NULL;
     struct buf bpf = {0};
     int rv = mode == SECCOMP_CUSTOM ? seccomp_from_json(&ctx, json, caps, e)
-                                    : make_default(&ctx, caps, e);
-    if (rv < 0)
-        return rv;
-    rv = finish(ctx, &bpf, e);
+                                    : make_default(&ctx, caps, &bpf, e);
+    if (rv == 0)
+        rv = finish(ctx, &bpf, e);
     seccomp_release(ctx);
     if (rv < 0) {
         buf_done(&bpf);

@@ -3,12 +3,15 @@
 #define AGENT_RUNTIME_SECCOMP_PROFILE_H
 
 #include <seccomp.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include "common/err.h"
 
 #define SECCOMP_ARGS_MAX 6
+
+struct buf;
 
 /* One rule: for all of `names` (separated by spaces), `action`, if the arguments fit. */
 struct seccomp_rule {
@@ -27,6 +30,14 @@ const struct seccomp_rule *seccomp_default_rules(size_t *ret_count);
  * are passed over: profiles are written for many kernels. */
 int seccomp_add_rule(scmp_filter_ctx ctx, const struct seccomp_rule *rule, uint64_t caps,
                      struct err *e);
+
+/* The rule allows its calls whatever the arguments and capabilities are. */
+bool seccomp_rule_is_unconditional(const struct seccomp_rule *rule);
+
+/* Appends BPF for the ABI `arch` that allows the calls of the unconditional rules, answers ENOSYS
+ * to calls newer than libseccomp, and otherwise continues with what is appended next. */
+void seccomp_emit_ranges(const struct seccomp_rule *rules, size_t n, uint32_t arch,
+                         struct buf *out);
 
 /* Makes a filter from Docker's JSON format (defaultAction, syscalls[names, action, args, includes,
  * excludes]). Only the native architecture. */

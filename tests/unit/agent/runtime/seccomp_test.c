@@ -5,12 +5,15 @@
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "agent/runtime/caps.h"
+#include "agent/runtime/seccomp_profile.h"
+#include "common/fs.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"
 
@@ -52,6 +55,77 @@ START_TEST(the_default_refuses_what_docker_s_refuses)
 #ifdef __x86_64__
     ck_assert_int_ne(errno_under(&f, 0x40000000 | SYS_getppid, 0, 0), 0); /* x32 */
 #endif
+    seccomp_cache_free(c);
+}
+END_TEST
+
+START_TEST(a_call_newer_than_the_profile_does_not_exist)
+{
+    struct seccomp_cache *c = seccomp_cache_new();
+    CLEANUP(buf_done) struct buf f = {0};
+    struct err e;
+    ck_assert_int_eq(seccomp_filter(c, SECCOMP_DEFAULT, NULL, CAPS_DEFAULT, &f, &e), 0);
+    ck_assert_int_eq(errno_under(&f, 1000, 0, 0), ENOSYS);
+    seccomp_cache_free(c);
+}
+END_TEST
+
+/* The verdict of a filter, which uses only the instructions below, for a call without arguments. */
+static uint32_t verdict_of(const struct buf *filter, uint32_t arch, int nr)
+{
+    const struct seccomp_data call = {.nr = nr, .arch = arch};
+    uint32_t a = 0;
+    for (const struct sock_filter *i = (const void *)filter->data;; i++) {
+        uint16_t op = BPF_OP(i->code);
+        if (BPF_CLASS(i->code) == BPF_RET)
+            return i->k;
+        if (BPF_CLASS(i->code) == BPF_LD)
+            memcpy(&a, (const char *)&call + i->k, sizeof(a));
+        else if (BPF_CLASS(i->code) == BPF_ALU)
+            a &= i->k;
+        else if (op == BPF_JA)
+            i += i->k;
+        else
+            i += (op == BPF_JEQ ? a == i->k : op == BPF_JGT ? a > i->k : a >= i->k) ? i->jt : i->jf;
+    }
+}
+
+START_TEST(the_default_allows_what_libseccomp_makes_of_the_same_rules)
+{
+    static const uint32_t arches[] = {SCMP_ARCH_NATIVE,
+#ifdef __x86_64__
+                                      SCMP_ARCH_X86
+#endif
+    };
+    struct seccomp_cache *c = seccomp_cache_new();
+    CLEANUP(buf_done) struct buf ours = {0};
+    CLEANUP(buf_done) struct buf theirs = {0};
+    struct err e;
+    size_t n, allowed = 0;
+    const struct seccomp_rule *rules = seccomp_default_rules(&n);
+    scmp_filter_ctx ctx = seccomp_init(SCMP_ACT_ERRNO(EPERM));
+    for (size_t i = 1; i < ARRAY_SIZE(arches); i++)
+        ck_assert_int_eq(seccomp_arch_add(ctx, arches[i]), 0);
+    for (size_t i = 0; i < n; i++)
+        ck_assert_int_eq(seccomp_add_rule(ctx, &rules[i], CAPS_DEFAULT, &e), 0);
+    CLEANUP(closep) int fd = memfd_create("filter", 0);
+    ck_assert_int_eq(seccomp_export_bpf(ctx, fd), 0);
+    ck_assert_int_eq(lseek(fd, 0, SEEK_SET), 0);
+    ck_assert_int_eq(fs_read_fd(fd, 1 << 16, &theirs, &e), 0);
+    ck_assert_int_eq(seccomp_filter(c, SECCOMP_DEFAULT, NULL, CAPS_DEFAULT, &ours, &e), 0);
+
+    for (size_t i = 0; i < ARRAY_SIZE(arches); i++) {
+        uint32_t arch = i == 0 ? seccomp_arch_native() : arches[i];
+        for (int nr = 0; nr < 1024; nr++) {
+            bool is_allowed = verdict_of(&ours, arch, nr) == SECCOMP_RET_ALLOW;
+            ck_assert_msg(is_allowed == (verdict_of(&theirs, arch, nr) == SECCOMP_RET_ALLOW),
+                          "call %d of ABI %x", nr, arch);
+            allowed += is_allowed;
+        }
+    }
+    ck_assert_uint_gt(allowed, 200 * ARRAY_SIZE(arches));
+    ck_assert_uint_lt(ours.len, theirs.len);
+    seccomp_release(ctx);
     seccomp_cache_free(c);
 }
 END_TEST
@@ -140,6 +214,7 @@ START_TEST(an_entry_counts_where_its_conditions_say)
 END_TEST
 
 UNIT_MAIN("agent/runtime/seccomp", an_entry_counts_where_its_conditions_say,
-          the_default_refuses_what_docker_s_refuses, a_capability_opens_its_calls,
+          the_default_refuses_what_docker_s_refuses, a_call_newer_than_the_profile_does_not_exist,
+          the_default_allows_what_libseccomp_makes_of_the_same_rules, a_capability_opens_its_calls,
           there_is_no_end_to_the_filters_of_one_host,
           a_profile_that_kills_kills_and_a_bad_one_is_refused)
