@@ -220,6 +220,7 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
                                       .note = note,
                                       .layers = (const char *const *)layers,
                                       .read_only_root = c->read_only,
+                                      .read_only_etc = c->read_only && c->docker_defaults,
                                       .args = (const char *const *)l->args,
                                       .env = (const char *const *)l->env,
                                       .cwd = or_null(c->dir),

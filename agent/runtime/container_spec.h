@@ -77,6 +77,7 @@ struct container_spec {
 
     const char *const *layers; /* directories, uppermost first; at least one */
     bool read_only_root;
+    bool read_only_etc; /* /etc/hosts, hostname and resolv.conf */
 
     const char *const *args;
     const char *const *env;    /* PATH, HOME, HOSTNAME and, with a terminal, TERM are added */

@@ -140,7 +140,8 @@ static int put_etc(struct plan_writer *w, const struct plan_mounts *pm, struct e
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         CLEANUP(freep) char *target = xasprintf("/etc/%s", names[i]);
         CLEANUP(freep) char *source = xasprintf("%s/%s", pm->data_dir, names[i]);
-        const struct container_mount m = {.type = MOUNT_VOLUME, .source = source};
+        const struct container_mount m = {
+            .type = MOUNT_VOLUME, .source = source, .read_only = pm->spec->read_only_etc};
         bool is_dir;
         int fd;
         if (is_target(pm->spec, target))

@@ -330,6 +330,13 @@ static int add_host_device(int dir, const struct container_device *d, uint32_t i
     return rv;
 }
 
+static int make_link(int dir, const char *name, const char *to, uint32_t id, struct err *e)
+{
+    if (symlinkat(to, dir, name) < 0)
+        return err_errno(e, errno, "make /dev/%s", name);
+    return own(dir, name, id, 0, e);
+}
+
 static int fill_dev(int dir, uint32_t id, bool tty, struct err *e)
 {
     static const struct {
@@ -339,19 +346,20 @@ static int fill_dev(int dir, uint32_t id, bool tty, struct err *e)
                  {"random", 8, 1}, {"urandom", 9, 1}, {"tty", 0, 5}};
     static const struct {
         const char *name, *to;
-    } links[] = {{"fd", "/proc/self/fd"},       {"stdin", "/proc/self/fd/0"},
-                 {"stdout", "/proc/self/fd/1"}, {"stderr", "/proc/self/fd/2"},
-                 {"core", "/proc/kcore"},       {"ptmx", "pts/ptmx"}};
+    } links[] = {{"fd", "/proc/self/fd"},
+                 {"stdin", "/proc/self/fd/0"},
+                 {"stdout", "/proc/self/fd/1"},
+                 {"stderr", "/proc/self/fd/2"},
+                 {"ptmx", "pts/ptmx"}};
     static const char *const dirs[] = {"pts", "shm", "mqueue"};
     int rv = own(dir, ".", id, 0755, e);
     for (size_t i = 0; rv == 0 && i < ARRAY_SIZE(nodes); i++)
         rv = make_node(dir, nodes[i].name, S_IFCHR, makedev(nodes[i].major_nr, nodes[i].minor_nr),
                        0666, id, e);
     for (size_t i = 0; rv == 0 && i < ARRAY_SIZE(links); i++)
-        if (symlinkat(links[i].to, dir, links[i].name) < 0)
-            rv = err_errno(e, errno, "make /dev/%s", links[i].name);
-        else
-            rv = own(dir, links[i].name, id, 0, e);
+        rv = make_link(dir, links[i].name, links[i].to, id, e);
+    if (rv == 0 && access("/proc/kcore", F_OK) == 0)
+        rv = make_link(dir, "core", "/proc/kcore", id, e);
     for (size_t i = 0; rv == 0 && i < ARRAY_SIZE(dirs); i++)
         rv = make_dir(dir, dirs[i], id, e);
     if (rv == 0 && tty) /* the terminal's other end is mounted on it */
