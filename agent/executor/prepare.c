@@ -125,7 +125,7 @@ static void mount_all(struct unit *u)
         rv = files_fill(&u->files, u->task, &u->node, c, &u->error);
     if (rv == 0)
         u->error = (struct err){0}; /* a failure that somebody below could live with */
-    u->host_resolv = host_dns_read(&u->runner->dns, launch_net(u->record.spec));
+    u->host_resolv = host_dns_read(&u->runner->dns, u->net_mode);
 }
 
 static void on_worked(struct unit *u)
@@ -140,6 +140,7 @@ static void begin_work(struct unit *u, unit_volumes_fn *run, enum volumes_mode m
     u->step_done = done;
     u->error = (struct err){0};
     u->node = u->runner->node;
+    u->net_mode = launch_net(u->record.spec);
     u->volumes.cancel = false;
     unit_volumes_run(u, (struct unit_volumes_job){.run = run, .done = on_worked});
 }

@@ -98,8 +98,9 @@ struct unit {
     bool tag_has_moved; /* the registry has another image under the tag than this node */
     char **layers;
     struct files files;
-    uint32_t renewals;        /* the task's, when they were collected */
-    struct resolve_node node; /* as templates in files know it; for the worker */
+    uint32_t renewals;           /* the task's, when they were collected */
+    struct resolve_node node;    /* as templates in files know it; for the worker */
+    enum container_net net_mode; /* for the worker, too */
     struct launch launch;
     char *note;
     char *host_resolv;
