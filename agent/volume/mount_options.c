@@ -9,6 +9,7 @@
 
 /* mount(2) reads one page and silently drops the rest; the server's address is still to come. */
 #define DATA_BYTES_MAX 4000
+#define BOM            "\xef\xbb\xbf"
 #define REDACTED       "********"
 
 /* clang-format off */
@@ -121,6 +122,9 @@ static void take_word(struct mount_options *m, const char *word)
         address = after_prefix(word, "ip=");
     if (address != NULL && (is_nfs(m->type) || is_cifs(m->type))) {
         set_server(m, address, strlen(address));
+    } else if (is_cifs(m->type) && after_prefix(word, "credentials=") != NULL) {
+        free(m->credentials_file);
+        m->credentials_file = xstrdup(after_prefix(word, "credentials="));
     } else if (!take_flag(m, word)) {
         m->names_version |= after_prefix(word, "vers=") != NULL ||
                             after_prefix(word, "nfsvers=") != NULL ||
@@ -233,8 +237,32 @@ void mount_options_done(struct mount_options *m)
     free(m->type);
     free(m->device);
     free(m->server);
+    free(m->credentials_file);
     buf_wipe(&m->data);
     *m = (struct mount_options){0};
+}
+
+static void add_credential(struct buf *data, const char *line, size_t len)
+{
+    static const char *const keys[] = {
+        "username=", "user=", "password=", "pass=", "domain=", "dom="};
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        if (after_prefix(line, keys[i]) == NULL)
+            continue;
+        buf_adds(data, ",");
+        for (size_t k = 0; k < len; k++)
+            buf_add(data, line[k] == ',' ? ",," : &line[k], line[k] == ',' ? 2 : 1);
+    }
+}
+
+void mount_options_add_credentials(struct buf *data, const char *text)
+{
+    const char *at = after_prefix(text, BOM) != NULL ? text + strlen(BOM) : text;
+    for (at += strspn(at, " \t\r\n"); *at != '\0'; at += strspn(at, " \t\r\n")) {
+        size_t len = strcspn(at, "\r\n");
+        add_credential(data, at, len);
+        at += len;
+    }
 }
 
 bool mount_options_name_block_device(const json_t *options)

@@ -9,7 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/fs.h"
 #include "common/mem.h"
+
+#define CREDENTIALS_BYTES_MAX 4096
 
 /* An IPv4 address if the server has one, as Docker chooses. */
 static int resolve(const char *server, char ret[NI_MAXHOST], struct err *e)
@@ -52,6 +55,12 @@ static int mount_file_system(const struct mount_options *m, const char *path, st
         buf_addf(&data, "addr=%s%s", address, m->data.len > 0 ? "," : "");
     }
     buf_add(&data, m->data.data, m->data.len);
+    if (m->credentials_file != NULL) {
+        CLEANUP(buf_wipe) struct buf text = {0};
+        if (fs_read_file(AT_FDCWD, m->credentials_file, CREDENTIALS_BYTES_MAX, &text, e) < 0)
+            return err_wrap(e, "cannot read the credentials file on this node");
+        mount_options_add_credentials(&data, buf_str(&text));
+    }
     if (mount(m->device, path, m->type, m->flags, buf_str(&data)) == 0)
         return 0;
     int error = errno;

@@ -38,6 +38,8 @@ static const char *way_to_host(const TaskSpec *t)
             return "a bind mount";
         if (c->mounts[i]->n_driver_options > 0)
             return "a volume with driver options, which can name a path of the host";
+        if (c->mounts[i]->driver[0] != '\0' && strcmp(c->mounts[i]->driver, "local") != 0)
+            return "a plugin's volume, whose name can be a path or a server";
     }
     if (mount_first_foreign(c) != NULL) /* none runs, but it would once a version can mount it */
         return "a mount of an image, a named pipe or a cluster volume";

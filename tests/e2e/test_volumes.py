@@ -92,7 +92,9 @@ def test_a_service_waits_for_its_plugin_and_every_mount_gets_its_unmount(boxes):
              if "ID" in r]
     assert order == [("Mount", first), ("Unmount", first), ("Mount", second)]
 
-    set_mounts(boxes, "late", mount("team/late", "acme/late:latest", size="2"))
+    said = lab.docker("h1", "service", "update", "-d", "late", "--mount-add",
+                      "src=team/late,dst=/www,volume-driver=acme/late:latest,volume-opt=size=2")
+    assert "keeps the old ones" in said.stderr
     assert "other settings (size)" in second_task(boxes, "late", "rejected")["Status"]["Err"]
     assert not late.requests("Remove")
     boxes.remove("late")

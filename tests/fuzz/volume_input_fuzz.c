@@ -36,6 +36,8 @@ static void as_options(const char *text, size_t n)
         return;
     if (mount_options_parse(options, &m, &e) == 0)
         assert((m.device != NULL) == (json_object_size(options) > 0));
+    CLEANUP(freep) char *credentials = xstrndup(text, n);
+    mount_options_add_credentials(&m.data, credentials);
     mount_options_done(&m);
     (void)err_set(&e, ERR_IO, "%.*s", (int)n, text);
     mount_options_redact(options, &e);

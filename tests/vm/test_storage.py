@@ -1,4 +1,4 @@
-"""Real NFS and a real block device, on Debian's 6.1 and on 5.10. The machine is its own NFS server."""
+"""Real NFS, SMB and a block device, on Debian's 6.1 and on 5.10. The machine is its own file server."""
 import pytest
 
 from conftest import KERNELS, OLD_KERNEL
@@ -20,6 +20,15 @@ SERVER = f"""
     /usr/sbin/rpc.nfsd -N 3 -G 10 -L 10 2
     mount -t nfs4 -o addr=127.0.0.1 :/ /mnt/nas
 """
+SMB_SERVER = f"""
+    mkdir -p /etc/ksmbd
+    printf '[global]\\n[share]\\npath = {EXPORT}\\n' >/etc/ksmbd/ksmbd.conf
+    echo 'ann:x:1234:1234::/:/bin/sh' >>/etc/passwd
+    /usr/sbin/ksmbd.adduser -a ann -p right,secret
+    printf 'username=ann\\npassword=right,secret\\n' >/etc/nas
+    modprobe ksmbd
+    /usr/sbin/ksmbd.mountd </dev/null >/dev/null 2>&1
+"""
 REPORT = "cat /data/file; stat -c %u /data/file; echo $0 >/data/$0; echo end; sleep 1000"
 
 
@@ -30,7 +39,7 @@ def volume(name, kind, device, options):
 
 @pytest.fixture(scope="module", params=[KERNELS[0], OLD_KERNEL])
 def node(machines, request):
-    made = Node(machines(request.param, packages=("nfs-kernel-server",)))
+    made = Node(machines(request.param, packages=("nfs-kernel-server", "ksmbd-tools")))
     made.machine.boot()
     made.machine.check("set -e" + SERVER, 120)
     made.start()
@@ -62,14 +71,33 @@ def test_a_block_device_is_mounted_while_a_container_runs(node):
     assert node.swarm(f"run --network none {mount} app:1 cat /data/file") == "kept"
 
 
-def test_a_dead_server_hangs_its_own_task_alone(node):
-    """The server's address is on the machine's cable, where nobody has it."""
-    node.machine.check("arp -s 10.90.0.200 02:00:00:00:00:c8")
-    node.service("dead", "sleep 1000", volume("dead", "nfs", ":/", "addr=10.90.0.200,nfsvers=4"))
+@pytest.mark.parametrize("node", KERNELS[:1], indirect=True)  # 5.10 has no SMB server
+def test_an_smb_share_is_mounted_and_no_error_has_the_password(node):
+    node.machine.check("set -e" + SMB_SERVER, 60)
+    wait_until(lambda: ":445 " in node.machine.check("netstat -tln"), 60, "the SMB server listens")
+    mount = volume("smb", "cifs", "//nas/share", "credentials=/etc/nas")
+    assert node.swarm(f"run --network none {mount} app:1 cat /data/file") == "shared"
+    mount = volume("denied", "cifs", "//nas/share", "username=ann,password=wrongsecret")
+    refusal = node.machine.check(f"! swarm run --network none {mount} app:1 true 2>&1", 120)
+    assert "cannot mount //nas/share" in refusal and "wrongsecret" not in refusal
+
+
+def test_a_dead_server_hangs_its_own_tasks_alone(node):
+    """One server never answers: nobody on the machine's cable has its address. The other dies under a task."""
+    nas = volume("dying", "nfs", ":/", "addr=nas,nfsvers=4")
+    node.service("before", "echo end; sleep 1000", "--stop-grace-period 0s", nas)
+    said(node, "before")
+    node.machine.check("/usr/sbin/rpc.nfsd 0; arp -s 10.90.0.200 02:00:00:00:00:c8")
+    node.service("after", "sleep 1000", "--restart-condition none", nas)
+    node.service("never", "sleep 1000", volume("dead", "nfs", ":/", "addr=10.90.0.200,nfsvers=4"))
     wait_until(lambda: "10.90.0.200:2049" in node.machine.check("netstat -tn"), 60, "the mount waits")
     node.service("alive", "echo end; sleep 1000", "--mount type=volume,src=plain,dst=/data")
     assert said(node, "alive") == ["end"]
-    assert not node.running("dead")
-    node.machine.check("pid=$(pidof swarmd); kill $pid; while [ -e /proc/$pid/exe ]; do sleep 0.2; done", 25)
+    wait_until(lambda: "no answer" in node.tasks("after")[0]["Error"], 60, "the task says why it does not start")
+    assert not node.running("never")
+
+    node.machine.check("pid=$(pidof swarmd); kill $pid; while [ -d /proc/$pid ]; do sleep 0.2; done", 40)
     node.start()
-    wait_until(lambda: node.running("alive"), 60)
+    wait_until(lambda: node.running("alive") and node.running("before"), 60)
+    node.swarm("service rm before never")
+    wait_until(lambda: "before." not in node.swarm("ps -a"), 90, "a task on a dead server is removed")

@@ -80,6 +80,18 @@ START_TEST(passwords_are_removed_from_an_error)
 }
 END_TEST
 
+START_TEST(a_credentials_file_becomes_options)
+{
+    struct mount_options m;
+    ck_assert_int_eq(parse("cifs", "credentials=/etc/nas,vers=3", "//nas/x", &m, NULL), 0);
+    ck_assert_str_eq(m.credentials_file, "/etc/nas");
+    mount_options_add_credentials(&m.data,
+                                  "\xef\xbb\xbfusername=ann\r\n# note\r\n password=a,b\r\n");
+    ck_assert_str_eq(buf_str(&m.data), "vers=3,username=ann,password=a,,b");
+    mount_options_done(&m);
+}
+END_TEST
+
 UNIT_MAIN("agent/volume/mount_options", flags_go_to_the_call_and_the_rest_to_the_file_system,
           options_that_cannot_be_mounted_are_refused_without_quoting_them,
-          passwords_are_removed_from_an_error)
+          passwords_are_removed_from_an_error, a_credentials_file_becomes_options)
