@@ -246,7 +246,8 @@ int convert_service(struct convert *v, const char *name, const json_t *service, 
     spec_set(spec, "TaskTemplate",
              json_pack("{s{so so s{sb}} s{} s{} si}", "ContainerSpec", "Image", image_of(image),
                        "Labels", convert_labels(v, json_get(service, "labels")), "Privileges",
-                       "NoNewPrivileges", 0, "Resources", "Placement", "ForceUpdate", 0));
+                       "NoNewPrivileges", json_get(service, "security_opt") != NULL, "Resources",
+                       "Placement", "ForceUpdate", 0));
     spec_set(spec, "EndpointSpec", json_object());
     for (size_t i = 0; i < ARRAY_SIZE(frames); i++)
         if (spec_get(service, frames[i].from) != NULL)

@@ -263,6 +263,28 @@ static void check_userns_mode(struct reading *r, json_t *service)
     spec_remove(service, "userns_mode");
 }
 
+/* Leaves ["no-new-privileges"] or nothing. Docker deploys none of these options. */
+static void check_security_opt(struct reading *r, json_t *service)
+{
+    static const char key[] = "no-new-privileges";
+    bool forbids = false;
+    size_t i;
+    json_t *option;
+    json_array_foreach(json_get(service, "security_opt"), i, option) {
+        const char *text = json_string_value(option);
+        size_t n = strcspn(text, ":=");
+        if (n == strlen(key) && strncmp(text, key, n) == 0)
+            forbids = text[n] == '\0' || strcasecmp(text + n + 1, "true") == 0;
+        else
+            reading_note(
+                r, "security_opt \"%.100s\" is ignored, as by docker: only %s applies to a service",
+                text, key);
+    }
+    spec_remove(service, "security_opt");
+    if (forbids)
+        json_object_set_new(service, "security_opt", json_pack("[s]", key));
+}
+
 int forms_finish_service(struct reading *r, json_t *service, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *environment = json_object();
@@ -272,6 +294,7 @@ int forms_finish_service(struct reading *r, json_t *service, struct err *e)
     if (r->compose->keep_variables)
         return 0;
     check_userns_mode(r, service);
+    check_security_opt(r, service);
     json_array_foreach(json_get(service, "env_file"), i, value)
         if (add_env_file(r, json_string_value(value), environment, e) < 0)
             return ERR_INVALID;

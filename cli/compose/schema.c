@@ -101,7 +101,7 @@ static const struct key service[] = {
     IGNORED("external_links", "services on the same network find each other by name"),
     IGNORED("network_mode", "name an external network (host, say) in `networks`"),
     IGNORED("privileged", "the containers are confined as all are; see cap_add"),
-    IGNORED("security_opt", "the containers are confined as all are; see cap_add and the label swarm.allow-new-privileges"),
+    KEY("security_opt", TEXTS),
     IGNORED("shm_size", "mount a volume of type tmpfs on /dev/shm"),
     IGNORED("tmpfs", "docker does not deploy it either; mount a volume of type tmpfs"),
     IGNORED("develop", "it is for `docker compose watch`"),

@@ -100,7 +100,7 @@ def test_the_walls_stand_by_default(boxes):
     assert facts["CapEff"] == facts["CapBnd"] == DEFAULT_CAPS
     assert int(facts["CapAmb"], 16) == 0
     assert facts["Seccomp"] == "2"
-    assert facts["NoNewPrivs"] == "1"
+    assert facts["NoNewPrivs"] == "0"
     assert (facts["kcore"], facts["keys"], facts["timers"], facts["firmware"]) == ("0", "0", "0", "0")
     for name in ("bus", "sysctl", "sysfs"):
         assert "Read-only file system" in facts[name] or "ermission denied" in facts[name], facts[name]

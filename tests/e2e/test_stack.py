@@ -100,8 +100,8 @@ def test_every_client_gets_the_same_confinement_and_restarts_nothing(project):
     project.write("a.yml", f"""
         version: "3.8"
         services:
-          tight: &box {{image: "{project.boxes.image}", command: {script}, stop_grace_period: 0s}}
-          loose: {{<<: *box, labels: [swarm.allow-new-privileges=true]}}
+          loose: &box {{image: "{project.boxes.image}", command: {script}, stop_grace_period: 0s}}
+          tight: {{<<: *box, labels: [swarm.allow-new-privileges=false]}}
         """)
 
     def tasks():

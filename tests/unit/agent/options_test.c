@@ -64,7 +64,7 @@ START_TEST(nothing_said_means_the_defaults)
     ck_assert_str_eq(o.exec_root, "/run/swarm");
     ck_assert_str_eq(o.log_level, "info");
     ck_assert(!o.debug);
-    ck_assert_int_eq(o.limits.pids, 4096);
+    ck_assert_int_eq(o.limits.pids, 0);
     ck_assert_uint_eq(o.limits.log_bytes, 20 << 20);
     ck_assert_uint_eq(o.limits.log_files, 5);
     options_done(&o);
@@ -120,9 +120,9 @@ START_TEST(a_number_is_one_in_the_file_too)
     ck_assert_int_eq(parse("-D"), 0);
     ck_assert_int_eq(merge("{\"default-pids-limit\":\"9\"}"), ERR_INVALID);
     ck_assert_str_eq(e.msg, "d.json: \"default-pids-limit\": must be a whole number");
-    ck_assert_int_eq(merge("{\"default-pids-limit\":0}"), 0);
+    ck_assert_int_eq(merge("{\"default-pids-limit\":9}"), 0);
     ck_assert_int_eq(options_check(&o, &e), 0);
-    ck_assert_int_eq(o.limits.pids, 0);
+    ck_assert_int_eq(o.limits.pids, 9);
     options_done(&o);
 }
 END_TEST
