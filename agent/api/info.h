@@ -18,6 +18,7 @@ struct info_input {
     bool ip_forward, limits_swap;
     char *const *plain_addresses; /* NULL-terminated: where anybody may speak to us; NULL: none */
     const struct findings *firewall; /* may be NULL */
+    const char *log_warning;         /* may be NULL */
     int64_t now_ns;
 };
 

@@ -10,6 +10,7 @@
 #include "agent/api/info.h"
 #include "agent/api/internal.h"
 #include "agent/api/manager_ask.h"
+#include "agent/executor/runner.h"
 #include "agent/image/image.h"
 #include "common/fs.h"
 #include "common/mem.h"
@@ -133,6 +134,8 @@ static void on_swarm_info(void *arg, const json_t *answer)
                             .now_ns = loop_wall_ns(a->loop)};
     if (a->ops->firewall_findings != NULL)
         in.firewall = a->ops->firewall_findings(a->ops_arg);
+    CLEANUP(freep) char *log_warning = a->runner != NULL ? runner_log_warning(a->runner) : NULL;
+    in.log_warning = log_warning;
     api_reply_json(c->r, 200, info_json(&in));
     json_decref(images);
 }

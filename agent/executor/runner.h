@@ -108,6 +108,9 @@ void runner_on_other_event(struct runner *r,
  * turns. `ret_ended`: it grows no more. */
 const char *runner_log_path(struct runner *r, struct id task_id, bool *ret_ended, struct err *e);
 
+/* As log_forwarders_warning(). */
+char *runner_log_warning(const struct runner *r);
+
 /* Health checks end; containers run on; steps on their way are dropped without a callback. Call it
  * before runtime, network and volumes are closed, and after the API. Then frees, and calls
  * `closed`. */

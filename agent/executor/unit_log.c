@@ -43,3 +43,8 @@ void unit_log_resume_all(struct runner *r)
     runtime_list(r->runtime, update, r);
     log_forwarders_sweep(r->forwarders);
 }
+
+char *runner_log_warning(const struct runner *r)
+{
+    return r->closing ? NULL : log_forwarders_warning(r->forwarders);
+}

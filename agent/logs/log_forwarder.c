@@ -14,6 +14,7 @@
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/utf8.h"
 #include "common/work.h"
 
 #define CACHE_DIR      "log-cache"
@@ -192,7 +193,7 @@ static void advance(struct forwarder *f)
     if (f->is_working || f->is_ending)
         return;
     if (f->all->closed != NULL) {
-        if (!f->is_sending || f->is_past_deadline || log_sender_is_failing(f->sender))
+        if (!f->is_sending || f->is_past_deadline || log_sender_failure(f->sender) != NULL)
             end(f);
     } else if (f->is_past_deadline) {
         log_warn("container %.12s was removed and its log receiver is still unreachable; the "
@@ -335,6 +336,26 @@ void log_forwarders_sweep(struct log_forwarders *all)
         if (d->d_name[0] != '.' && map_gets(&all->active, d->d_name) == NULL)
             log_forwarders_set(all, d->d_name, LOG_WRITER_REMOVED);
     (void)closedir(dir);
+}
+
+char *log_forwarders_warning(const struct log_forwarders *all)
+{
+    const struct forwarder *example = NULL;
+    size_t it = 0, n = 0;
+    for (const struct forwarder *f = map_next(&all->active, &it, NULL, NULL); f != NULL;
+         f = map_next(&all->active, &it, NULL, NULL)) {
+        if (f->sender != NULL && log_sender_failure(f->sender) != NULL) {
+            example = f;
+            n++;
+        }
+    }
+    if (example == NULL)
+        return NULL;
+    CLEANUP(freep)
+    char *text =
+        xasprintf("the logs of %zu container%s wait on disk for their receiver (%.12s to %s)", n,
+                  n > 1 ? "s" : "", example->id, log_sender_failure(example->sender));
+    return utf8_mend(text);
 }
 
 void log_forwarders_close(struct log_forwarders *all, void (*closed)(void *arg), void *arg)

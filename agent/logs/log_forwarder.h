@@ -41,6 +41,10 @@ void log_forwarders_set(struct log_forwarders *all, const char *container_id,
  * directories are those of removed ones. */
 void log_forwarders_sweep(struct log_forwarders *all);
 
+/* One line about the containers whose receiver cannot be reached, the caller's to free; NULL if
+ * there are none. */
+char *log_forwarders_warning(const struct log_forwarders *all);
+
 /* Gives batches on their way a second, frees, and calls `closed` from the loop. */
 void log_forwarders_close(struct log_forwarders *all, void (*closed)(void *arg), void *arg);
 

@@ -54,6 +54,7 @@ struct log_sender {
     bool has_served;              /* a batch was delivered over this stream */
     uint64_t opened_ms, retry_ms; /* retry_ms 0: the last attempt did not fail */
     uint64_t not_before_ms;
+    char *failure; /* why, and at which receiver */
 
     void (*closed)(void *arg); /* set: closing */
     void *closed_arg;
@@ -69,6 +70,7 @@ static void succeed(struct log_sender *s)
         log_info("container %.12s: its log receiver %s is reachable again", s->container_id,
                  s->config->address.host);
     s->retry_ms = 0;
+    free(STEAL(s->failure));
     s->batch = NULL;
     s->delivered(s->arg);
 }
@@ -79,6 +81,8 @@ static void fail(struct log_sender *s, const char *why)
     if (s->next_target >= s->targets.count) {
         uint64_t first = s->config->retry_ms != 0 ? s->config->retry_ms : RETRY_MS_FIRST;
         uint64_t longest = first > RETRY_MS_MAX ? first : RETRY_MS_MAX;
+        free(s->failure);
+        s->failure = xasprintf("%s: %s", s->config->address.host, why);
         if (s->retry_ms == 0)
             log_warn("container %.12s: cannot send its log to %s: %s; lines wait on disk and are "
                      "sent when the receiver is back",
@@ -333,6 +337,7 @@ static void finish_close(struct log_sender *s)
     closep(&s->fd);
     tls_ctx_unref(s->tls);
     buf_done(&s->answers);
+    free(s->failure);
     free(s);
     closed(arg);
 }
@@ -391,9 +396,9 @@ void log_sender_send(struct log_sender *s, const struct log_batch *batch,
     timer_start(&s->timer, 0);
 }
 
-bool log_sender_is_failing(const struct log_sender *s)
+const char *log_sender_failure(const struct log_sender *s)
 {
-    return s->retry_ms != 0;
+    return s->failure;
 }
 
 void log_sender_close(struct log_sender *s, void (*closed)(void *arg), void *arg)

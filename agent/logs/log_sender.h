@@ -27,8 +27,8 @@ struct log_sender *log_sender_new(struct loop *loop, const struct log_config *co
 void log_sender_send(struct log_sender *s, const struct log_batch *batch,
                      void (*delivered)(void *arg), void *arg);
 
-/* Whether the last attempt has failed. */
-bool log_sender_is_failing(const struct log_sender *s);
+/* Why the last attempt has failed, borrowed until the loop turns; NULL if it has not. */
+const char *log_sender_failure(const struct log_sender *s);
 
 /* Gives up the batch on its way, whose callback then never comes. Frees, and calls `closed`. */
 void log_sender_close(struct log_sender *s, void (*closed)(void *arg), void *arg);
