@@ -122,6 +122,10 @@ START_TEST(deploy_makes_no_service_that_reaches_into_its_host)
     for (size_t i = 0; i < ARRAY_SIZE(ways); i++)
         ck_assert_msg(put_service("create?", "a", ways[i], "") == 403, "%s", ways[i]);
     ck_assert_int_eq(put_service("create?", "a", "", ",\"Networks\":[{\"Target\":\"host\"}]"), 403);
+    ck_assert_int_eq(
+        put_service("create?", "a", "",
+                    ",\"LogDriver\":{\"Options\":{\"syslog-address\":\"unix:///run/x\"}}"),
+        403);
     ck_assert_int_eq(put_service("create?", "a", ",\"CapabilityAdd\":[\"CAP_CHOWN\"]", ""), 201);
     ck_assert_int_eq(put_service("web/update?", "a", BIND, ""), 403);
     done(w);
