@@ -1,6 +1,7 @@
 /* counted_server.c - an HTTP server that ends as a good one does, for counted_load.c.
  *
  *     counted_server          serves on port 80
+ *     counted_server MS       the same, with MS in the place of LINGER_MS
  *     counted_server check    its health check: ends with 0 if that port is open
  *
  * `GET /N` is answered after N ms. The body is the server's name, a random number, and how many
@@ -142,7 +143,7 @@ int main(int argc, char **argv)
         if (s->fds[SIGNALS].revents != 0) {
             close(listener);
             s->fds[SIGNALS].fd = s->fds[LISTENER].fd = -1;
-            s->end_ms = now_ms() + LINGER_MS;
+            s->end_ms = now_ms() + (argc == 2 ? strtol(argv[1], NULL, 10) : LINGER_MS);
         }
         wait_ms = serve(s);
     }
