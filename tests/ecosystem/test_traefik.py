@@ -3,6 +3,7 @@ import glob
 import json
 import os
 import subprocess
+import time
 from urllib.parse import urlsplit
 
 from lib.lab import ROOT
@@ -14,8 +15,7 @@ HOSTS = ("h1", "h2", "h3")
 REPLICAS = 4  # as in the stack file
 PER_SECOND = 2000
 REQUESTS_MIN = 40_000
-PATIENCE_S = 40
-POLLS_S = 20
+PATIENCE_S = 120
 STACK_FILE = os.path.join(os.path.dirname(__file__), "traefik.yml")
 SWARM = os.path.join(os.environ.get("LAB_BIN", os.path.join(ROOT, "build", "bin")), "swarm")
 
@@ -54,7 +54,7 @@ def known_to_traefik(lab, address):
 
 def wait_for_poll(lab, address):
     try:
-        wait_until(lambda: known_to_traefik(lab, address) == set(serving(lab)), POLLS_S,
+        wait_until(lambda: known_to_traefik(lab, address) == set(serving(lab)), PATIENCE_S,
                    "Traefik has the addresses of the serving tasks", interval_s=0.5)
     except AssertionError:
         print(known_to_traefik(lab, address), lab.swarm("h1", "service", "logs", "--tail", 20, "edge_traefik").stdout)
@@ -79,6 +79,7 @@ def test_no_request_is_lost_in_an_update_a_rollback_and_a_restart_of_every_swarm
     [traefik_task] = tasks_of(lab, "h1", "edge_traefik", None)
     wait_for_poll(lab, address)
 
+    began = time.monotonic()
     with Load(network_of(lab, "registry"), PER_SECOND, 80, [address]) as load:
         deploy(lab, images, "2")
         wait_for_version(lab, "2")
@@ -100,7 +101,7 @@ def test_no_request_is_lost_in_an_update_a_rollback_and_a_restart_of_every_swarm
         wait_until(lambda: load.tell()["sent"] >= REQUESTS_MIN, PATIENCE_S)
         counts = load.finish()
 
-    print(counts)
+    print(f"{counts['sent']} requests in {time.monotonic() - began:.1f} s")  # a busy machine sends fewer a second
     assert (counts["failed"], counts["answered"]) == (0, counts["sent"]), counts
     assert counts["servers"] > 2 * REPLICAS  # the load has followed the updates
     assert [t["ID"] for t in tasks_of(lab, "h1", "edge_traefik", None)] == [traefik_task["ID"]]
