@@ -87,7 +87,9 @@ static void add_forward_remedy(struct buf *out, const struct diagnosis *d, struc
 {
     const struct ruleset *t = d->table;
     const char *bridge = d->traffic->bridge, *chain = where.chain->name;
-    if (where.rule != NULL && where.rule->n_matches > 0 && !is_firewalld(t)) {
+    bool is_default_deny =
+        where.rule == NULL || (where.rule->n_matches == 0 && d->base->hook == HOOK_FORWARD);
+    if (!is_default_deny && !is_firewalld(t)) {
         add_deletion(out, t, where);
         return;
     }
@@ -172,6 +174,17 @@ static struct packet reply_to(struct packet p)
                            .is_dnat = p.is_dnat};
 }
 
+static struct trace trace_packet(const struct diagnosis *d, struct packet p)
+{
+    if (d->base->precedes_dnat && p.is_dnat && !p.is_reply)
+        p = (struct packet){.family = p.family,
+                            .protocol = p.protocol,
+                            .in = p.in,
+                            .port = p.original_port,
+                            .original_port = p.original_port};
+    return trace_chain(d->table, d->base, &p);
+}
+
 /* Is the connection that `p` opens blocked on every uplink? The uplink is where `p` comes in,
  * unless it has an `in` already: then it leaves by one with a default route, if there is any. */
 static bool is_blocked(const struct diagnosis *d, struct packet p, struct trace *ret)
@@ -189,11 +202,9 @@ static bool is_blocked(const struct diagnosis *d, struct packet p, struct trace 
             p.out = u->name;
         else
             p.in = u->name;
-        *ret = trace_chain(d->table, d->base, &p);
-        if (ret->outcomes != OUTCOME_DROP && p.out != NULL) {
-            struct packet reply = reply_to(p);
-            *ret = trace_chain(d->table, d->base, &reply);
-        }
+        *ret = trace_packet(d, p);
+        if (ret->outcomes != OUTCOME_DROP && p.out != NULL)
+            *ret = trace_packet(d, reply_to(p));
         if (ret->outcomes != OUTCOME_DROP)
             return false;
         found = true;
@@ -302,9 +313,9 @@ void diagnose(const struct ruleset *t, const struct traffic *traffic, struct fin
     for (size_t i = 0; i < t->n_chains; i++) {
         struct diagnosis d = {
             .table = t, .traffic = traffic, .base = t->chains[i], .findings = ret};
-        if (d.base->hook == HOOK_FORWARD)
+        if (d.base->hook == HOOK_FORWARD || d.base->hook == HOOK_PREROUTING)
             diagnose_forward(&d);
-        else if (d.base->hook == HOOK_INPUT)
+        if (d.base->hook == HOOK_INPUT || d.base->hook == HOOK_PREROUTING)
             diagnose_input(&d);
     }
 }

@@ -13,8 +13,8 @@
 
 #define POLL_MS     1000
 #define RESCAN_MS   30000 /* for what no table shows: addresses, a program that was installed */
-#define REST_FACTOR 20    /* a scan is followed by a pause so many times as long ... */
-#define REST_MS_MAX 10000 /* ... up to this */
+#define REST_FACTOR 10    /* a scan is followed by a pause so many times as long ... */
+#define REST_MS_MAX 5000  /* ... up to this */
 
 struct waiter {
     struct list link;

@@ -9,12 +9,13 @@
 #include "common/buf.h"
 #include "common/mem.h"
 
-#define APPEND    "-A " FORWARD_CHAIN " "
-#define JUMP      "-j " FORWARD_CHAIN
-#define OVERLAY   TRAFFIC_OVERLAY_BRIDGES
-#define LOCAL     TRAFFIC_LOCAL_BRIDGES
-#define KNOWN     " -m conntrack --ctstate RELATED,ESTABLISHED"
-#define UNRELATED "(other)" /* an interface that no rule names */
+#define APPEND     "-A " FORWARD_CHAIN " "
+#define JUMP       "-j " FORWARD_CHAIN
+#define OVERLAY    TRAFFIC_OVERLAY_BRIDGES
+#define LOCAL      TRAFFIC_LOCAL_BRIDGES
+#define KNOWN      " -m conntrack --ctstate RELATED,ESTABLISHED"
+#define USER_CHAIN "DOCKER-USER"
+#define UNRELATED  "(other)" /* an interface that no rule names */
 
 /* Written as iptables-save prints them, so that they can be compared. The last two are for bridged
  * frames, which pass FORWARD while somebody has bridge-nf-call-iptables switched on. */
@@ -74,7 +75,7 @@ static size_t find_default_deny(const struct ruleset *t, const struct filter_cha
 {
     size_t at = 0;
     for (size_t i = 0; i < c->n_rules; i++)
-        if (jumps_to(&c->rules[i], "DOCKER-USER"))
+        if (jumps_to(&c->rules[i], USER_CHAIN))
             at = i + 1;
     while (at < c->n_rules && !is_default_deny(t, c, &c->rules[at], traffic))
         at++;
@@ -97,29 +98,51 @@ static size_t find_place(const struct filter_chain *c, size_t default_deny)
     return place;
 }
 
-char *forward_chain_plan(const struct ruleset *t, const struct traffic *traffic)
+static void plan_our_chain(struct buf *changes, const struct ruleset *t,
+                           const struct filter_chain *forward, const struct traffic *traffic)
 {
-    assert(t->iptables != NULL);
-    const struct filter_chain *forward = ruleset_find(t, "FORWARD");
-    if (forward == NULL)
-        return NULL;
     size_t jump = 0, default_deny = find_default_deny(t, forward, traffic);
     while (jump < forward->n_rules && strcmp(forward->rules[jump].text, "-A FORWARD " JUMP) != 0)
         jump++;
     bool has_jump = jump < forward->n_rules;
     if (!has_jump && !forward->policy_drop && default_deny == forward->n_rules)
-        return NULL;
+        return;
 
     CLEANUP(buf_done) struct buf rules = {0};
-    CLEANUP(buf_done) struct buf changes = {0};
     add_rules(&rules, traffic->bridge);
     if (!has_rules(ruleset_find(t, FORWARD_CHAIN), buf_str(&rules)))
-        buf_addf(&changes, ":" FORWARD_CHAIN " - [0:0]\n%s", buf_str(&rules));
+        buf_addf(changes, ":" FORWARD_CHAIN " - [0:0]\n%s", buf_str(&rules));
     /* The jump only ever moves down: a rule that was inserted above it is meant to come first. */
     size_t place = find_place(forward, default_deny);
     if (!has_jump)
-        buf_addf(&changes, "-I FORWARD %zu " JUMP "\n", place + 1);
+        buf_addf(changes, "-I FORWARD %zu " JUMP "\n", place + 1);
     else if (jump < place)
-        buf_addf(&changes, "-D FORWARD " JUMP "\n-I FORWARD %zu " JUMP "\n", place);
+        buf_addf(changes, "-D FORWARD " JUMP "\n-I FORWARD %zu " JUMP "\n", place);
+}
+
+/* Administrators fill DOCKER-USER at boot and leave the jump to dockerd. Without the jump, ports
+ * that they have closed would be open once Docker is gone. */
+static bool has_unreachable_user_rules(const struct ruleset *t)
+{
+    const struct filter_chain *user = ruleset_find(t, USER_CHAIN);
+    if (user == NULL || user->n_rules == 0)
+        return false;
+    for (size_t c = 0; c < t->n_chains; c++)
+        for (size_t i = 0; i < t->chains[c]->n_rules; i++)
+            if (jumps_to(&t->chains[c]->rules[i], USER_CHAIN))
+                return false;
+    return true;
+}
+
+char *forward_chain_plan(const struct ruleset *t, const struct traffic *traffic)
+{
+    assert(t->iptables != NULL);
+    const struct filter_chain *forward = ruleset_find(t, "FORWARD");
+    CLEANUP(buf_done) struct buf changes = {0};
+    if (forward == NULL)
+        return NULL;
+    plan_our_chain(&changes, t, forward, traffic);
+    if (has_unreachable_user_rules(t))
+        buf_adds(&changes, "-I FORWARD 1 -j " USER_CHAIN "\n");
     return changes.len > 0 ? xasprintf("*filter\n%sCOMMIT\n", buf_str(&changes)) : NULL;
 }

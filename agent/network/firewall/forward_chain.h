@@ -6,7 +6,8 @@
  *     -A FORWARD -j REJECT                  the default deny, or the policy DROP
  *
  * An accept in our own nftables table does not overrule a drop in another table, so the accept has
- * to be in the table that drops. A table without a default deny gets nothing. Pure. */
+ * to be in the table that drops. A table without a default deny gets no chain. A DOCKER-USER that
+ * has rules gets its jump if that is missing. Pure. */
 #ifndef AGENT_NETWORK_FIREWALL_FORWARD_CHAIN_H
 #define AGENT_NETWORK_FIREWALL_FORWARD_CHAIN_H
 

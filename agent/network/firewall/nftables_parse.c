@@ -7,6 +7,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 
+#define DNAT_PRIORITY   (-100)
 #define VERDICT_MAP_MAX 256 /* elements; a larger map counts as an unknown verdict */
 
 struct parser {
@@ -188,6 +189,10 @@ static void parse_chain(const struct parser *p, const json_t *chain)
         c->hook = HOOK_INPUT;
     else if (strcmp(text_of(chain, "hook"), "forward") == 0)
         c->hook = HOOK_FORWARD;
+    else if (strcmp(text_of(chain, "hook"), "prerouting") == 0)
+        c->hook = HOOK_PREROUTING;
+    c->precedes_dnat = c->hook == HOOK_PREROUTING &&
+                       json_integer_value(json_object_get(chain, "prio")) <= DNAT_PRIORITY;
 }
 
 /* Lines look like "\t\ttcp dport 22 accept # handle 7". The index points into `listing`. */

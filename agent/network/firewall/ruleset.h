@@ -48,12 +48,13 @@ struct filter_rule {
     uint64_t number; /* iptables: position in the chain, from 1; nftables: handle */
 };
 
-enum chain_hook { HOOK_NONE, HOOK_INPUT, HOOK_FORWARD };
+enum chain_hook { HOOK_NONE, HOOK_PREROUTING, HOOK_INPUT, HOOK_FORWARD };
 
 struct filter_chain {
     char *name;
     size_t index; /* in ruleset.chains */
     enum chain_hook hook;
+    bool precedes_dnat; /* of HOOK_PREROUTING: it sees the published port, not the target */
     bool policy_drop;
     struct filter_rule *rules;
     size_t n_rules;

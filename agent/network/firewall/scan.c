@@ -28,6 +28,7 @@
 #define OUTPUT_BYTES_MAX     ((size_t)32 << 20)
 #define WITH_SETS_BYTES_MAX  ((size_t)1 << 20) /* beyond this a table is read without its sets */
 #define TABLE_LIST_BYTES_MAX 4096
+#define LEGACY_POLLS         3           /* iptables-legacy is read at every third poll */
 #define ESP_TABLE            "swarm_esp" /* exists while the host has encrypted networks */
 
 struct scanner {
@@ -39,6 +40,7 @@ struct scanner {
     /* At the start of the last pass. */
     uint32_t generation;
     struct cluster_ports ports;
+    unsigned polls; /* since then */
 };
 
 struct pass {
@@ -102,8 +104,9 @@ static bool has_legacy_table(const struct iptables_backend *b)
 
 bool scanner_is_stale(struct scanner *s, const struct cluster_ports *ports)
 {
+    s->polls++;
     for (size_t i = 0; i < ARRAY_SIZE(backends); i++)
-        if (has_legacy_table(&backends[i]))
+        if (s->polls % LEGACY_POLLS == 0 && has_legacy_table(&backends[i]))
             return true; /* the kernel does not report changes of these */
     uint32_t generation = 0;
     return nft_read_generation(s->bridge_table, &generation, NULL) < 0 ||
@@ -154,8 +157,7 @@ static int scan_iptables(const struct pass *p, const struct iptables_backend *b,
         c.input = plan;
         rv = command_run(&c, &out, e);
         if (rv == 0) {
-            log_info("firewall: %s denies forwarding by default -> chain " FORWARD_CHAIN " set up",
-                     b->name);
+            log_info("firewall: chain FORWARD of %s lacked rules for containers -> added", b->name);
             rv = read_iptables(p, b, &t, e);
         }
     }
@@ -250,8 +252,7 @@ static bool can_filter(const struct nft_table_name *t)
         return false;
     if (t->family == NFPROTO_INET)
         return !is_ours(t, NFT_TABLE) && !is_ours(t, INGRESS_TABLE) && !is_ours(t, ESP_TABLE);
-    return (t->family == NFPROTO_IPV4 || t->family == NFPROTO_IPV6) &&
-           strcmp(t->name, "nat") != 0 && strcmp(t->name, "raw") != 0;
+    return (t->family == NFPROTO_IPV4 || t->family == NFPROTO_IPV6) && strcmp(t->name, "nat") != 0;
 }
 
 static int scan_tables(const struct pass *p, const struct nft_table_name *tables, size_t n,
@@ -277,6 +278,7 @@ int scanner_run(struct scanner *s, const struct cluster_ports *ports, struct fin
     CLEANUP(freep) struct nft_table_name *tables = NULL;
     size_t n = 0;
     s->ports = *ports;
+    s->polls = 0;
     int rv = nft_read_generation(s->bridge_table, &s->generation, e);
     if (rv == 0)
         rv = nft_read_tables(s->bridge_table, &tables, &n, e);

@@ -55,6 +55,14 @@ START_TEST(docker_user_comes_first_even_if_it_drops_everything)
 }
 END_TEST
 
+START_TEST(rules_in_docker_user_apply_without_docker)
+{
+    expect_plan(":FORWARD ACCEPT [0:0]\n:DOCKER-USER - [0:0]\n", NULL);
+    expect_plan(":FORWARD ACCEPT [0:0]\n:DOCKER-USER - [0:0]\n-A DOCKER-USER -i eth0 -j DROP\n",
+                "-I FORWARD 1 -j DOCKER-USER\n");
+}
+END_TEST
+
 START_TEST(ufw_does_not_log_our_traffic_as_blocked)
 {
     expect_plan(":FORWARD DROP\n:ufw-before-forward -\n:ufw-after-logging-forward -\n"
@@ -83,5 +91,5 @@ END_TEST
 UNIT_MAIN("agent/network/firewall/forward_chain", a_table_without_a_default_deny_is_left_alone,
           the_jump_goes_after_specific_rules_and_before_the_default_deny,
           docker_user_comes_first_even_if_it_drops_everything,
-          ufw_does_not_log_our_traffic_as_blocked, the_jump_moves_down_and_never_up,
-          a_chain_that_was_changed_is_written_again)
+          rules_in_docker_user_apply_without_docker, ufw_does_not_log_our_traffic_as_blocked,
+          the_jump_moves_down_and_never_up, a_chain_that_was_changed_is_written_again)
