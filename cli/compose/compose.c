@@ -81,7 +81,11 @@ int compose_read_text(const struct compose *c, const char *path, struct buf *ret
         return err_set(e, ERR_INVALID, "%s has a NUL in it: save it as UTF-8 text", path);
     if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0)
         text += strlen(byte_order_mark);
+    size_t from = ret->len;
     buf_adds(ret, text);
+    bool has_line_feed = strchr(text, '\n') != NULL;
+    for (size_t i = from; !has_line_feed && i < ret->len; i++) /* its lines end in CR alone */
+        ret->data[i] = ret->data[i] == '\r' ? '\n' : ret->data[i];
     return 0;
 }
 

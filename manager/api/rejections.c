@@ -10,6 +10,7 @@
 #include "common/linux_names.h"
 #include "common/mem.h"
 #include "common/path.h"
+#include "manager/api/stack.h"
 #include "proto/mount.h"
 
 struct sink {
@@ -137,4 +138,30 @@ void rejections_each(const TaskSpec *t, void (*each)(void *arg, char *take), voi
     check_files(&s, "secret", SECRETS_DIRECTORY, c->secrets, c->n_secrets);
     check_files(&s, "config", "/", c->configs, c->n_configs);
     check_ports(&s, t);
+}
+
+static void keep_first(void *arg, char *take)
+{
+    char **first = arg;
+    if (*first == NULL)
+        *first = take;
+    else
+        free(take);
+}
+
+static bool is_of_stack(const ServiceSpec *spec)
+{
+    for (size_t i = 0; i < spec->n_labels; i++)
+        if (strcmp(spec->labels[i]->key, STACK_LABEL) == 0)
+            return true;
+    return false;
+}
+
+int rejections_check_new(const ServiceSpec *spec, struct err *e)
+{
+    CLEANUP(freep) char *first = NULL;
+    bool has_tasks = spec->mode != SERVICE_SPEC__MODE__REPLICATED || spec->replicas > 0;
+    if (has_tasks && is_of_stack(spec))
+        rejections_each(spec->task, keep_first, (void *)&first);
+    return first != NULL ? err_set(e, ERR_INVALID, "%s", first) : 0;
 }

@@ -12,6 +12,7 @@
 #include "manager/api/history.h"
 #include "manager/api/json_cache.h"
 #include "manager/api/ports.h"
+#include "manager/api/rejections.h"
 #include "manager/api/request.h"
 #include "manager/api/service_name.h"
 #include "manager/api/services.h"
@@ -197,7 +198,8 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
     else if (request_param(q, "turn") == NULL) /* our stack deploy sends all that the file says */
         userns_spec_keep_mode(old->o->spec, j);
     if (attachments_resolve(s, j, &e) < 0 || spec_read(j, &spec, &e) < 0 ||
-        attachments_complete(s, spec, &e) < 0 || check_spec(s, spec, &e) < 0) {
+        attachments_complete(s, spec, &e) < 0 || check_spec(s, spec, &e) < 0 ||
+        (old == NULL && rejections_check_new(spec, &e) < 0)) {
         object_free(spec);
         refuse_spec(q, &e);
         return NULL;

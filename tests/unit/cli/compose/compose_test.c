@@ -174,6 +174,23 @@ START_TEST(nothing_of_a_file_that_is_named_is_lost_in_silence)
 }
 END_TEST
 
+static int read_with_carriage_returns(const char *path, size_t bytes_max, struct buf *ret,
+                                      struct err *e)
+{
+    (void)path, (void)bytes_max, (void)e;
+    buf_adds(ret, "# comment\rA=1\r");
+    return 0;
+}
+
+START_TEST(lines_may_end_in_a_carriage_return_alone)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    struct compose c = {.read_file = read_with_carriage_returns};
+    ck_assert_int_eq(compose_read_text(&c, "/.env", &text, NULL), 0);
+    ck_assert_str_eq(buf_str(&text), "# comment\nA=1\n");
+}
+END_TEST
+
 START_TEST(a_byte_order_mark_is_no_part_of_a_name)
 {
     CLEANUP(buf_done) struct buf text = {0};
@@ -251,8 +268,8 @@ START_TEST(a_variable_whose_line_cannot_be_read_is_an_error_where_it_is_used)
 }
 END_TEST
 
-UNIT_MAIN("cli/compose/compose", a_list_of_dependencies_is_never_a_reason_to_refuse,
-          what_docker_overlooks_is_taken,
+UNIT_MAIN("cli/compose/compose", lines_may_end_in_a_carriage_return_alone,
+          a_list_of_dependencies_is_never_a_reason_to_refuse, what_docker_overlooks_is_taken,
           a_variable_whose_line_cannot_be_read_is_an_error_where_it_is_used,
           what_no_order_can_meet_is_refused, a_wrong_value_is_named_with_place_and_key,
           all_keys_that_are_not_deployed_are_named,

@@ -109,10 +109,12 @@ static void check_slots(const struct store *s, const struct service *svc)
     }
 }
 
-/* It is held, in the room that another task of its slot still has on the node. */
+/* It is held or was given up before it started, in the room that another task of its slot still has
+ * on the node. */
 static bool waits_for_its_room(const struct store *s, const struct task *t)
 {
-    for (const struct task *x = store_tasks_on(s, t->node_id); task_is_held(t) && x != NULL;
+    bool is_idle = t->state <= TASK_STATE__READY && t->desired != TASK_STATE__RUNNING;
+    for (const struct task *x = store_tasks_on(s, t->node_id); is_idle && x != NULL;
          x = store_next_of_node(s, x))
         if (x != t && x->slot == t->slot && id_equal(x->spec->service_id, t->spec->service_id) &&
             task_state_holds_resources(task_state(x)))
