@@ -270,6 +270,26 @@ struct image_request *image_pull(struct image_store *s, const struct image_pull_
     return NULL;
 }
 
+bool image_needs_lookup(struct image_store *s, const char *reference)
+{
+    (void)s, (void)reference;
+    return false;
+}
+
+struct image_request *image_lookup(struct image_store *s, const char *reference, const char *auth,
+                                   image_result_cb done, void *arg, struct err *e)
+{
+    (void)s, (void)reference, (void)auth, (void)done, (void)arg;
+    err_set(e, ERR_NOT_FOUND, "there is no registry here");
+    return NULL;
+}
+
+bool image_has_digest(struct image_store *s, const char *reference, const char *digest)
+{
+    (void)s, (void)reference, (void)digest;
+    return false;
+}
+
 void image_request_cancel(struct image_request *r)
 {
     (void)r;
