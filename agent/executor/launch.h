@@ -21,7 +21,7 @@ struct launch {
 };
 
 /* Borrows record, layers, note, id and `files` (NULL: none) until launch_done(). `mount_sources`:
- * unit_mount_sources(). `host_resolv` is the text of the host's /etc/resolv.conf. `limits` hold
+ * unit_mount_sources(). `host_resolv` is the result of host_dns_read(). `limits` hold
  * where the spec has none.
  */
 int launch_make(struct launch *l, const char *id, const char *note, const struct record *r,

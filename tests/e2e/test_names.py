@@ -100,7 +100,7 @@ def test_hostnames_of_tasks_and_containers_resolve_on_other_hosts(hosts):
         hostname = h2("exec", container, "hostname")
         resolves(h1, asker, hostname, address(h2, container))
         assert h2("exec", container, "hostname", "-i") == address(h2, container)
-    assert f"\t{h2('exec', tasks(h2, 'mq', 2)[0], 'hostname')} MQ-" in h2("exec", tasks(h2, "mq", 2)[0], "cat", "/etc/hosts")
+    assert re.search(r"\t(MQ-\d)\.h2 \1$", h2("exec", tasks(h2, "mq", 2)[0], "cat", "/etc/hosts"))
     resolves(h2, box, "inbox.corp.test", address(h2, box))
     vip = h1("service", "inspect", "-f", "{{(index .Endpoint.VirtualIPs 0).Addr}}", "plain").split("/")[0]
     resolves(h2, box, "plain", vip)
@@ -202,6 +202,7 @@ def test_the_keys_of_daemon_json_take_effect(hosts):
     [task], after = tasks(h2, "conf_app"), h2.start("after", "sleep 1000", "--add-host", extra_host)
     with name_server(h2, gateway, "192.0.2.4"):
         for container, server in ((task, "127.0.0.11"), (after, gateway)):
-            assert h2("exec", container, "cat", "/etc/resolv.conf") == f"nameserver {server}\nsearch corp.test\noptions ndots:2"
+            text = h2("exec", container, "cat", "/etc/resolv.conf")
+            assert text == f"nameserver {server}\nsearch corp.test\noptions ndots:2"
             resolves(h2, container, "far.test", "192.0.2.4")
             assert "192.0.2.9\thost.docker.internal" in h2("exec", container, "cat", "/etc/hosts")
