@@ -121,7 +121,8 @@ def test_postgres_keeps_its_data_on_a_fuse_mount(docker):
 
     def sql(text):
         return docker.attempt("exec", container, f"{home}/bin/psql", "-h", "/tmp", "-U", "postgres", "-Atqc", text)
-    wait_until(lambda: sql("select 1").returncode == 0 or not docker.state(container)["Running"], 30, "PostgreSQL answers")
+    wait_until(lambda: sql("select 1").returncode == 0 or not docker.state(container)["Running"],
+               30, "PostgreSQL answers")
     assert docker.state(container)["Running"], docker.attempt("logs", container)
     assert sql("create table t as select 42 as n; select n from t").stdout == b"42\n"
     assert (docker.disk / "pg" / "PG_VERSION").stat().st_uid == POSTGRES_UID
@@ -147,14 +148,17 @@ def test_a_volume_is_filled_with_owners_above_65535(docker):
     docker("run", "--name", "high", docker.image, "sh", "-c", "mkdir /app; touch /app/f; chown -R 718322462:70000 /app")
     docker("commit", "high", "high:1")
     docker("run", "-d", "--init", "--name", "filled", "-v", "filled:/app", "high:1", "sleep", "1000")
-    assert docker("exec", "-u", "718322462", "filled", "sh", "-c", "echo >/app/f; stat -c %u:%g /app/f") == "718322462:70000"
+    assert docker("exec", "-u", "718322462", "filled",
+                  "sh", "-c", "echo >/app/f; stat -c %u:%g /app/f") == "718322462:70000"
     assert docker.inspect("filled")["HostConfig"]["UsernsMode"] == "private"
 
 
 def test_the_mode_survives_docker_s_client(docker):
     lab = docker.lab
-    lab.swarm("h1", "service", "create", "-d", *QUICK, "--name", "flag", "--userns", "host", docker.image, "sleep", "1000")
-    docker("service", "create", "-d", *QUICK, "--name", "label", "-l", "swarm.userns=host", docker.image, "sleep", "1000")
+    lab.swarm("h1", "service", "create", "-d", *QUICK, "--name", "flag", "--userns", "host",
+              docker.image, "sleep", "1000")
+    docker("service", "create", "-d", *QUICK, "--name", "label", "-l", "swarm.userns=host",
+           docker.image, "sleep", "1000")
     for name in ("flag", "label"):
         docker("service", "scale", "-d", f"{name}=2")
         assert has_host_ids(docker, name)
@@ -218,6 +222,7 @@ def test_the_daemon_makes_private_ids_compulsory(docker):
     docker.lab.exec("h1", "tee", "/etc/swarm/daemon.json",
                     stdin=json.dumps({**config, "userns-mode": "private", "userns-fallback-host": True}))
     docker.lab.daemon("h1", "restart")
-    for options in (("--userns", "host"), ("--privileged",), ("--cap-add", "SYS_NICE"), ("-v", f"{docker.share}:/d:ro")):
+    for options in (("--userns", "host"), ("--privileged",), ("--cap-add", "SYS_NICE"),
+                    ("-v", f"{docker.share}:/d:ro")):
         assert "userns-mode private" in docker.refusal("run", "--rm", *options, docker.image, "true")
     assert docker.once("cat /proc/self/uid_map").split()[1] != "0"
