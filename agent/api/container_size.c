@@ -58,6 +58,8 @@ static void add_dir(struct tally *t, int parent, const char *name, unsigned dept
         if (strcmp(f->d_name, ".") == 0 || strcmp(f->d_name, "..") == 0 ||
             fstatat(fd, f->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
             continue;
+        if (depth == 1 && S_ISLNK(st.st_mode) && strcmp(f->d_name, "mtab") == 0)
+            continue; /* the runtime's /etc/mtab */
         if (S_ISREG(st.st_mode) || S_ISLNK(st.st_mode))
             add_file(t, &st);
         else if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX)

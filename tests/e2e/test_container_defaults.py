@@ -19,7 +19,8 @@ http {
     client_body_temp_path /tmp; proxy_temp_path /tmp; fastcgi_temp_path /tmp; uwsgi_temp_path /tmp; scgi_temp_path /tmp;
     server { listen 80; return 200 "served by nginx"; }
 }"""
-SUDO = ("/usr/bin/sudo", "/usr/libexec/sudo/sudoers.so", str(next(pathlib.Path("/lib").glob("*/security/pam_permit.so"))))
+PAM_PERMIT = str(next(pathlib.Path("/lib").glob("*/security/pam_permit.so")))
+SUDO = ("/usr/bin/sudo", "/usr/libexec/sudo/sudoers.so", PAM_PERMIT)
 # struct vfs_cap_data, revision 2: CAP_NET_RAW, permitted and effective.
 NET_RAW = {"SCHILY.xattr.security.capability": struct.pack("<5I", 0x02000001, 1 << 13, 0, 0, 0).decode()}
 NO_PING_SOCKETS = ("--sysctl", "net.ipv4.ping_group_range=1 0")
@@ -28,7 +29,8 @@ NO_PING_SOCKETS = ("--sysctl", "net.ipv4.ping_group_range=1 0")
 def i386_program():
     """An ELF file whose only code is exit(42), by int 0x80."""
     code, address = b"\xb8\x01\0\0\0\xbb\x2a\0\0\0\xcd\x80", 0x08048000
-    header = b"\x7fELF\x01\x01\x01".ljust(16, b"\0") + struct.pack("<HHIIIIIHHHHHH", 2, 3, 1, address + 84, 52, 0, 0, 52, 32, 1, 0, 0, 0)
+    header = b"\x7fELF\x01\x01\x01".ljust(16, b"\0")
+    header += struct.pack("<HHIIIIIHHHHHH", 2, 3, 1, address + 84, 52, 0, 0, 52, 32, 1, 0, 0, 0)
     return header + struct.pack("<8I", 1, 0, address, address, 84 + len(code), 84 + len(code), 5, 4096) + code
 
 
@@ -43,7 +45,7 @@ def docker(lab):
         program("/bin/ping", "opt/ping"), program("/bin/ping", "opt/ping-with-capability", pax=NET_RAW),
         program(SUDO[0], mode=0o4755), program(SUDO[1]), program(SUDO[2]),
         (entry("etc/sudoers", mode=0o440), "Defaults !fqdn\napp ALL=(ALL) NOPASSWD: ALL\n"),
-        ("etc/pam.d/sudo", "".join(f"{kind} required {SUDO[2]}\n" for kind in ("auth", "account", "session"))),
+        ("etc/pam.d/sudo", "".join(f"{kind} required {PAM_PERMIT}\n" for kind in ("auth", "account", "session"))),
         (entry("opt/i386", mode=0o755), i386_program()),
         directory("home/app", uid=1000, gid=1000, mode=0o700),
     )
@@ -66,12 +68,12 @@ def test_nginx_serves_port_80_as_an_ordinary_user(docker):
 
 def test_an_ordinary_user_pings_unless_a_sysctl_forbids_it(docker):
     assert "1 received" in docker.once("/opt/ping -c 1 127.0.0.1", "--user", "app")
-    assert "not permitted" in docker.refusal("run", "--rm", "--user", "app", *NO_PING_SOCKETS, docker.image, "/opt/ping", "127.0.0.1")
+    assert "not permitted" in docker.once("/opt/ping -c 1 127.0.0.1 2>&1 || true", "--user", "app", *NO_PING_SOCKETS)
 
 
 def test_sudo_and_file_capabilities_work_unless_forbidden(docker):
     script = "/usr/bin/sudo id -u; /opt/ping-with-capability -c 1 127.0.0.1 | grep -o '1 received'"
-    assert output_of_service(docker, "allowed", script, "--user", "app", *NO_PING_SOCKETS).split("\n") == ["0", "1 received"]
+    assert output_of_service(docker, "allowed", script, "--user", "app", *NO_PING_SOCKETS) == "0\n1 received"
     forbidden = output_of_service(docker, "forbidden", script, "--user", "app", *NO_PING_SOCKETS,
                                   "--container-label", "swarm.allow-new-privileges=false")
     assert "no new privileges" in forbidden and "1 received" not in forbidden
@@ -84,9 +86,13 @@ def test_a_stack_file_forbids_new_privileges_with_security_opt(docker, tmp_path)
     command = "[sh, -c, 'grep NoNewPrivs /proc/self/status; exec sleep 1000']"
     (tmp_path / "stack.yml").write_text(f"""
         services:
-          strict: {{image: "{docker.image}", command: {command}, security_opt: ["no-new-privileges:true", "label:disable"]}}
+          strict:
+            image: {docker.image}
+            command: {command}
+            security_opt: ["no-new-privileges:true", "label:disable"]
         """)
-    done = docker.lab.swarm("h1", "stack", "deploy", "--detach", "--resolve-image", "never", "-c", tmp_path / "stack.yml", "s")
+    done = docker.lab.swarm("h1", "stack", "deploy", "--detach", "--resolve-image", "never",
+                            "-c", tmp_path / "stack.yml", "s")
     assert 'security_opt "label:disable" is ignored' in done.stderr
     assert wait_until(lambda: docker("service", "logs", "--raw", "s_strict"), 20) == "NoNewPrivs:\t1"
 
@@ -110,12 +116,13 @@ def test_mknod_makes_nodes_and_the_cgroup_decides_which_open(docker):
     assert run("ln -s /tmp /link; mknod ../../link/z c 1 5; ls /tmp") == "z"
     assert "not permitted" in run("mknod /tmp/mine c 1 5", "--user", "app")
     assert run("/usr/bin/sudo mknod /tmp/mine c 1 5; stat -c %u /tmp/mine", "--user", "app") == "0"
-    assert "not permitted" in docker.refusal("run", "--rm", "--cap-drop", "MKNOD", docker.image, "mknod", "/z", "c", 1, 5)
+    assert "not permitted" in docker.once("mknod /z c 1 5 2>&1 || true", "--cap-drop", "MKNOD")
     assert "Read-only" in docker.refusal("run", "--rm", "--read-only", docker.image, "mknod", "/z", "c", 1, 5)
 
 
 def test_dockerenv_and_mtab_exist_and_are_no_change(docker):
-    assert docker("run", "--name", "plain", docker.image, "sh", "-c", "ls /.dockerenv; readlink /etc/mtab") == "/.dockerenv\n/proc/mounts"
+    script = "ls /.dockerenv; readlink /etc/mtab"
+    assert docker("run", "--name", "plain", docker.image, "sh", "-c", script) == "/.dockerenv\n/proc/mounts"
     assert docker("diff", "plain") == ""
 
 

@@ -31,7 +31,8 @@ RUNS = {
     "limits": ["-m", "256m", "--memory-reservation", "64m", "--cpus", "0.5", "--pids-limit", "99", "--shm-size", "8m",
                "--ulimit", "nofile=512:1024", "--oom-score-adj", "100", "--network", "none"],
     "host network": ["--network", "host", "-m", "256m", "--memory-swap", "300m"],
-    "mounts": ["--tmpfs", "/run", "--tmpfs", "/scratch:uid=1000,gid=1000,mode=700,size=1%,nr_inodes=1k,exec,suid,noatime",
+    "mounts": ["--tmpfs", "/run",
+               "--tmpfs", "/scratch:uid=1000,gid=1000,mode=700,size=1%,nr_inodes=1k,exec,suid,noatime",
                "--mount", "type=tmpfs,target=/tmp,tmpfs-size=1m", "-v", "/data", "-m", "64m", "--memory-swap", "-1"],
 }
 

@@ -63,7 +63,8 @@ def service_spec(c, image, network, secret, config):
         return {"Name": name, "UID": "0", "GID": "0", "Mode": 0o444}
 
     container = {
-        "Image": image, "Labels": LABELS, "Command": ["sleep"], "Args": ["100000"], "Hostname": "web", "Env": ["A=b"],
+        "Labels": {**LABELS, "swarm.allow-new-privileges": "false"},
+        "Image": image, "Command": ["sleep"], "Args": ["100000"], "Hostname": "web", "Env": ["A=b"],
         "Dir": "/www", "User": "root", "Groups": ["0"], "Init": True, "ReadOnly": True, "StopSignal": "SIGKILL",
         "StopGracePeriod": SECOND, "Hosts": ["10.1.2.3 db"], "DNSConfig": {"Search": ["lan"]}, "Healthcheck": HEALTH,
         "Mounts": [{"Type": "volume", "Source": "data" + c.tag, "Target": "/data"},

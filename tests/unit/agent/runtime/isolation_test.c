@@ -213,9 +213,10 @@ START_TEST(devices_of_the_host_stay_out)
     struct outcome o = run_sh((struct container_spec){0}, script);
     ck_assert_ptr_nonnull(strstr(o.out,
                                  "fd full mqueue null ptmx pts random shm stderr stdin stdout "
-                                 "tty urandom zero \nnull\n4\nend\n"));
-    /* Even with the host's ids mknod makes only a name: the devices group refuses to open
-     * it. */
+                                 "tty urandom zero \n"));
+    ck_assert_ptr_nonnull(strstr(o.out, "null\n4\n"));
+    /* With either kind of ids mknod makes only a name: the devices group refuses to open it. */
+    ck_assert_ptr_nonnull(strstr(o.out, "can't open '/tmp/m': Operation not permitted"));
     o = run_sh((struct container_spec){.userns = USERNS_HOST}, script);
     ck_assert_ptr_nonnull(strstr(o.out, "not permitted"));
     rig_down(&r);
