@@ -11,9 +11,10 @@
 #include "agent/logs/log_encoder.h"
 #include "agent/logs/log_scan.h"
 
-#define LOG_FEED_FILE        "container.log"
-#define LOG_FEED_BATCH_BYTES ((size_t)256 * 1024) /* a batch ends with the message that passes it  \
-                                                   */
+#define LOG_FEED_FILE "container.log"
+#define LOG_FEED_BATCH_BYTES                                                                       \
+    ((size_t)256 * 1024) /* and the message that passes it                                         \
+                          */
 
 struct log_feed {
     char *dir;

@@ -221,7 +221,7 @@ def test_shippers_find_docker_s_files_with_attributes(host):
     assert config["Config"]["Labels"]["com.docker.swarm.service.name"] == "files"
     assert re.fullmatch(r"ZONE=north,tag=\S+,team=a\+b hello\n", host.docker("logs", "--details", container).stdout)
     said = host.docker("service", "logs", "--details", "files").stdout
-    assert re.search(r"ZONE=north,tag=\S+,team=a\+b hello\n", said)
+    assert said.endswith(f"| ZONE=north,tag={host.image}|{container[:12]},team=a b hello\n")
     host.docker("service", "rm", "files")
 
 
