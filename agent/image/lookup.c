@@ -1,9 +1,12 @@
 /* lookup.c - which tags are looked up in their registry again, and what the answer means. See
  * image.h. */
+#include <assert.h>
 #include <string.h>
 
+#include "agent/image/errand.h"
 #include "agent/image/reference.h"
 #include "agent/image/store.h"
+#include "common/json.h"
 #include "common/mem.h"
 
 static bool has_name(char *const *names, const char *prefix, size_t n)
@@ -39,6 +42,28 @@ bool image_needs_lookup(struct image_store *s, const char *reference)
     CLEANUP(freep) char *name = reference_name(&ref);
     CLEANUP(freep) char *prefix = xasprintf("%s@", name);
     return has_name(image->digests, prefix, strlen(prefix));
+}
+
+struct image_request *image_lookup(struct image_store *s, const char *reference, const char *auth,
+                                   image_result_cb done, void *arg, struct err *e)
+{
+    CLEANUP(reference_done) struct reference ref = {0};
+    if (reference_parse(&ref, reference, e) < 0)
+        return NULL;
+    reference_default_tag(&ref);
+    assert(ref.digest == NULL);
+    auth = auth != NULL ? auth : "";
+    CLEANUP(freep) char *key = reference_tagged(&ref);
+    struct errand *errand = errand_find(s, LOOKUP, key, auth);
+    if (errand != NULL)
+        return errand_join(errand, NULL, done, arg);
+    CLEANUP(json_decrefp) json_t *spec = json_pack("{s:s}", "reference", key);
+    errand = errand_add_auth(spec, auth, e) == 0 ? errand_begin(s, LOOKUP, STEAL(spec), e) : NULL;
+    if (errand == NULL)
+        return NULL;
+    errand->key = STEAL(key);
+    errand->auth = xstrdup(auth);
+    return errand_join(errand, NULL, done, arg);
 }
 
 bool image_has_digest(struct image_store *s, const char *reference, const char *digest)

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "agent/image/errand.h"
 #include "agent/image/job.h"
 #include "agent/image/manifest.h"
 #include "agent/image/selection.h"
@@ -13,23 +14,6 @@
 #include "common/mem.h"
 
 #define REPLAY_MAX 256 /* the last line of so many ids is told to who comes late */
-
-enum errand_kind { PULL, LOAD, IMPORT, DISTRIBUTION, LOOKUP, SAVE, PUSH, LOGIN };
-
-struct errand {
-    enum errand_kind kind;
-    struct image_store *store;
-    struct job *job;      /* NULL once it has ended */
-    struct list requests; /* struct image_request */
-    struct reference ref; /* of a pull or a push */
-    /* of a pull; the first two also of a lookup: */
-    char *key;      /* what is pulled, and for which platform: equal keys share */
-    char *auth;     /* credentials it was started with; "" if none */
-    json_t *replay; /* array of the last progress line of each id */
-    json_t *result;
-    struct err failed; /* an announced image that could not be recorded */
-    bool is_new;       /* the tag points elsewhere than before */
-};
 
 struct image_request {
     struct list link;
@@ -268,8 +252,8 @@ static void on_canceled(struct defer *d)
     free(r);
 }
 
-static struct image_request *request_new(struct errand *errand, image_progress_cb progress,
-                                         image_result_cb done, void *arg)
+struct image_request *errand_join(struct errand *errand, image_progress_cb progress,
+                                  image_result_cb done, void *arg)
 {
     struct image_request *r = xcalloc(1, sizeof(*r));
     r->errand = errand;
@@ -282,8 +266,8 @@ static struct image_request *request_new(struct errand *errand, image_progress_c
 }
 
 /* Takes `spec`. */
-static struct errand *errand_begin(struct image_store *s, enum errand_kind kind, json_t *spec,
-                                   struct err *e)
+struct errand *errand_begin(struct image_store *s, enum errand_kind kind, json_t *spec,
+                            struct err *e)
 {
     static const struct {
         const char *verb;
@@ -315,7 +299,7 @@ static struct errand *errand_begin(struct image_store *s, enum errand_kind kind,
     return errand;
 }
 
-static int add_auth(json_t *spec, const char *auth, struct err *e)
+int errand_add_auth(json_t *spec, const char *auth, struct err *e)
 {
     if (auth == NULL || auth[0] == '\0')
         return 0;
@@ -344,8 +328,8 @@ static int add_platform(json_t *spec, const char *platform, struct platform *ret
     return 0;
 }
 
-static struct errand *find_shared(struct image_store *s, enum errand_kind kind, const char *key,
-                                  const char *auth)
+struct errand *errand_find(struct image_store *s, enum errand_kind kind, const char *key,
+                           const char *auth)
 {
     LIST_FOR_EACH(job, &s->jobs, struct job, link) {
         struct errand *errand = job->owner;
@@ -386,17 +370,18 @@ struct image_request *image_pull(struct image_store *s, const struct image_pull_
     CLEANUP(freep)
     char *full = ref.digest != NULL ? xasprintf("%s@%s", name, ref.digest) : reference_tagged(&ref);
     json_t *spec = json_pack("{s:s}", "reference", full);
-    if (add_auth(spec, auth, e) < 0 || add_platform(spec, args->platform, &platform, e) < 0) {
+    if (errand_add_auth(spec, auth, e) < 0 ||
+        add_platform(spec, args->platform, &platform, e) < 0) {
         json_decref(spec);
         reference_done(&ref);
         return NULL;
     }
     CLEANUP(freep) char *key = xasprintf("%s %s", full, platform_text(&platform).s);
-    struct errand *errand = find_shared(s, PULL, key, auth);
+    struct errand *errand = errand_find(s, PULL, key, auth);
     if (errand != NULL) {
         json_decref(spec);
         reference_done(&ref);
-        struct image_request *r = request_new(errand, progress, done, arg);
+        struct image_request *r = errand_join(errand, progress, done, arg);
         defer_init(&r->defer, s->loop, on_replay);
         defer_call(&r->defer);
         return r;
@@ -410,7 +395,7 @@ struct image_request *image_pull(struct image_store *s, const struct image_pull_
     errand->key = STEAL(key);
     errand->auth = xstrdup(auth);
     errand->replay = json_array();
-    return request_new(errand, progress, done, arg);
+    return errand_join(errand, progress, done, arg);
 }
 
 struct image_request *image_distribution(struct image_store *s, const char *reference,
@@ -426,36 +411,14 @@ struct image_request *image_distribution(struct image_store *s, const char *refe
     char *full = ref.digest != NULL ? xasprintf("%s@%s", name, ref.digest) : reference_tagged(&ref);
     reference_done(&ref);
     json_t *spec = json_pack("{s:s}", "reference", full);
-    if (add_auth(spec, auth, e) < 0) {
+    if (errand_add_auth(spec, auth, e) < 0) {
         json_decref(spec);
         return NULL;
     }
     struct errand *errand = errand_begin(s, DISTRIBUTION, spec, e);
     if (errand == NULL)
         return NULL;
-    return request_new(errand, NULL, done, arg);
-}
-
-struct image_request *image_lookup(struct image_store *s, const char *reference, const char *auth,
-                                   image_result_cb done, void *arg, struct err *e)
-{
-    CLEANUP(reference_done) struct reference ref = {0};
-    if (reference_parse(&ref, reference, e) < 0)
-        return NULL;
-    reference_default_tag(&ref);
-    assert(ref.digest == NULL);
-    auth = auth != NULL ? auth : "";
-    CLEANUP(freep) char *key = reference_tagged(&ref);
-    struct errand *errand = find_shared(s, LOOKUP, key, auth);
-    if (errand != NULL)
-        return request_new(errand, NULL, done, arg);
-    CLEANUP(json_decrefp) json_t *spec = json_pack("{s:s}", "reference", key);
-    errand = add_auth(spec, auth, e) == 0 ? errand_begin(s, LOOKUP, STEAL(spec), e) : NULL;
-    if (errand == NULL)
-        return NULL;
-    errand->key = STEAL(key);
-    errand->auth = xstrdup(auth);
-    return request_new(errand, NULL, done, arg);
+    return errand_join(errand, NULL, done, arg);
 }
 
 struct image_request *image_load(struct image_store *s, const char *platform,
@@ -471,7 +434,7 @@ struct image_request *image_load(struct image_store *s, const char *platform,
     struct errand *errand = errand_begin(s, LOAD, spec, e);
     if (errand == NULL)
         return NULL;
-    struct image_request *r = request_new(errand, progress, done, arg);
+    struct image_request *r = errand_join(errand, progress, done, arg);
     r->drained = drained;
     return r;
 }
@@ -511,7 +474,7 @@ struct image_request *image_import(struct image_store *s, const struct image_imp
     struct errand *errand = errand_begin(s, IMPORT, spec, e);
     if (errand == NULL)
         return NULL;
-    struct image_request *r = request_new(errand, progress, done, arg);
+    struct image_request *r = errand_join(errand, progress, done, arg);
     r->drained = drained;
     return r;
 }
@@ -526,7 +489,7 @@ struct image_request *image_save(struct image_store *s, char *const *names, imag
         images != NULL ? errand_begin(s, SAVE, json_pack("{s:o}", "images", images), e) : NULL;
     if (errand == NULL)
         return NULL;
-    struct image_request *r = request_new(errand, NULL, done, arg);
+    struct image_request *r = errand_join(errand, NULL, done, arg);
     r->bytes = bytes;
     image_save_read(r, true);
     return r;
@@ -552,7 +515,7 @@ static json_t *push_spec(const struct image_store *s, const struct reference *re
     CLEANUP(freep) char *from = selection_mount_from(&s->records, images, ref);
     json_t *spec =
         json_pack("{s:s, s:o, s:s*}", "reference", name, "images", images, "mount_from", from);
-    if (add_auth(spec, auth, e) == 0)
+    if (errand_add_auth(spec, auth, e) == 0)
         return spec;
     json_decref(spec);
     return NULL;
@@ -572,7 +535,7 @@ struct image_request *image_push(struct image_store *s, const char *reference, c
         return NULL;
     }
     errand->ref = ref;
-    return request_new(errand, progress, done, arg);
+    return errand_join(errand, progress, done, arg);
 }
 
 struct image_request *image_login(struct image_store *s, const char *registry, const char *auth,
@@ -591,12 +554,12 @@ struct image_request *image_login(struct image_store *s, const char *registry, c
         return NULL;
     }
     json_t *spec = json_pack("{s:s}", "reference", any);
-    if (add_auth(spec, auth, e) < 0) {
+    if (errand_add_auth(spec, auth, e) < 0) {
         json_decref(spec);
         return NULL;
     }
     struct errand *errand = errand_begin(s, LOGIN, spec, e);
-    return errand != NULL ? request_new(errand, NULL, done, arg) : NULL;
+    return errand != NULL ? errand_join(errand, NULL, done, arg) : NULL;
 }
 
 /* ---- what callers do meanwhile ---- */

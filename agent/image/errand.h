@@ -1,0 +1,38 @@
+/* errand.h - what image requests wait for, shared by request.c and lookup.c. */
+#ifndef AGENT_IMAGE_ERRAND_H
+#define AGENT_IMAGE_ERRAND_H
+
+#include "agent/image/image.h"
+#include "agent/image/reference.h"
+#include "common/list.h"
+
+enum errand_kind { PULL, LOAD, IMPORT, DISTRIBUTION, LOOKUP, SAVE, PUSH, LOGIN };
+
+struct errand {
+    enum errand_kind kind;
+    struct image_store *store;
+    struct job *job;      /* NULL once it has ended */
+    struct list requests; /* struct image_request */
+    struct reference ref; /* of a pull or a push */
+    /* of a pull; the first two also of a lookup: */
+    char *key;      /* what is pulled, and for which platform: equal keys share */
+    char *auth;     /* credentials it was started with; "" if none */
+    json_t *replay; /* array of the last progress line of each id */
+    json_t *result;
+    struct err failed; /* an announced image that could not be recorded */
+    bool is_new;       /* the tag points elsewhere than before */
+};
+
+/* Starts its job. Takes `spec`. */
+struct errand *errand_begin(struct image_store *s, enum errand_kind kind, json_t *spec,
+                            struct err *e);
+/* A running one that can be shared, or NULL. */
+struct errand *errand_find(struct image_store *s, enum errand_kind kind, const char *key,
+                           const char *auth);
+/* Adds a caller. */
+struct image_request *errand_join(struct errand *errand, image_progress_cb progress,
+                                  image_result_cb done, void *arg);
+/* Puts the credentials, if there are any, into a job's spec. */
+int errand_add_auth(json_t *spec, const char *auth, struct err *e);
+
+#endif
