@@ -5,9 +5,9 @@ def test_odd_targets_ports_and_names_run(boxes):
     lab = boxes.lab
     lab.docker("h1", "secret", "create", "key", "-", stdin="s3")
     lab.docker("h1", "service", "create", "-qd", "--name", "odd", "--secret", "source=key,target=../key",
-              "--mount", "type=tmpfs,dst=/a/../scratch/", "-p", "80", "-p", "80", "-p", "22:80",
-              "--sysctl", "net/core/somaxconn=77", "--sysctl", "kernel.domainname=example.test",
-              "--stop-signal", "SIGRTMAX-1", "--stop-grace-period", "0s", boxes.image, "sleep", "1000")
+               "--mount", "type=tmpfs,dst=/a/../scratch/", "-p", "80", "-p", "80", "-p", "22:80",
+               "--sysctl", "net/core/somaxconn=77", "--sysctl", "kernel.domainname=example.test",
+               "--stop-signal", "SIGRTMAX-1", "--stop-grace-period", "0s", boxes.image, "sleep", "1000")
     container = boxes.wait_running("odd")["Status"]["ContainerStatus"]["ContainerID"]
     seen = lab.docker("h1", "exec", container, "sh", "-c",
                       "grep -c ' /scratch ' /proc/mounts; "
