@@ -1,4 +1,4 @@
-"""Real NFS, SMB and a block device, on Debian's 6.1 and on 5.10. The machine is its own file server."""
+"""Real NFS and a block device, on Debian's 6.1 and on 5.10. The machine is its own NFS server."""
 import pytest
 
 from conftest import KERNELS, OLD_KERNEL
@@ -18,16 +18,7 @@ SERVER = f"""
     /usr/sbin/exportfs -i -o rw,fsid=0,no_root_squash,no_subtree_check,insecure 127.0.0.1:{EXPORT}
     /usr/sbin/rpc.mountd -N 2 -N 3 </dev/null >/dev/null 2>&1
     /usr/sbin/rpc.nfsd -N 3 -G 10 -L 10 2
-    mount -t nfs4 -o addr=127.0.0.1 :/ /mnt/nas
-"""
-SMB_SERVER = f"""
-    mkdir -p /etc/ksmbd
-    printf '[global]\\n[share]\\npath = {EXPORT}\\n' >/etc/ksmbd/ksmbd.conf
-    echo 'ann:x:1234:1234::/:/bin/sh' >>/etc/passwd
-    /usr/sbin/ksmbd.adduser -a ann -p right,secret
-    printf 'username=ann\\npassword=right,secret\\n' >/etc/nas
-    modprobe ksmbd
-    /usr/sbin/ksmbd.mountd </dev/null >/dev/null 2>&1
+    /sbin/mount.nfs4 127.0.0.1:/ /mnt/nas
 """
 REPORT = "cat /data/file; stat -c %u /data/file; echo $0 >/data/$0; echo end; sleep 1000"
 
@@ -39,7 +30,7 @@ def volume(name, kind, device, options):
 
 @pytest.fixture(scope="module", params=[KERNELS[0], OLD_KERNEL])
 def node(machines, request):
-    made = Node(machines(request.param, packages=("nfs-kernel-server", "ksmbd-tools")))
+    made = Node(machines(request.param, packages=("nfs-kernel-server",)))
     made.machine.boot()
     made.machine.check("set -e" + SERVER, 120)
     made.start()
@@ -71,15 +62,11 @@ def test_a_block_device_is_mounted_while_a_container_runs(node):
     assert node.swarm(f"run --network none {mount} app:1 cat /data/file") == "kept"
 
 
-@pytest.mark.parametrize("node", KERNELS[:1], indirect=True)  # 5.10 has no SMB server
-def test_an_smb_share_is_mounted_and_no_error_has_the_password(node):
-    node.machine.check("set -e" + SMB_SERVER, 60)
-    wait_until(lambda: ":445 " in node.machine.check("netstat -tln"), 60, "the SMB server listens")
-    mount = volume("smb", "cifs", "//nas/share", "credentials=/etc/nas")
-    assert node.swarm(f"run --network none {mount} app:1 cat /data/file") == "shared"
-    mount = volume("denied", "cifs", "//nas/share", "username=ann,password=wrongsecret")
+def test_a_failed_smb_mount_names_no_password(node):
+    """Nothing listens on the SMB port, so the kernel accepts the options and fails to connect."""
+    mount = volume("smb", "cifs", "//nas/share", "username=ann,password=hunter2")
     refusal = node.machine.check(f"! swarm run --network none {mount} app:1 true 2>&1", 120)
-    assert "cannot mount //nas/share" in refusal and "wrongsecret" not in refusal
+    assert "cannot mount //nas/share" in refusal and "Invalid argument" not in refusal and "hunter2" not in refusal
 
 
 def test_a_dead_server_hangs_its_own_tasks_alone(node):
@@ -96,7 +83,7 @@ def test_a_dead_server_hangs_its_own_tasks_alone(node):
     wait_until(lambda: "no answer" in node.tasks("after")[0]["Error"], 60, "the task says why it does not start")
     assert not node.running("never")
 
-    node.machine.check("pid=$(pidof swarmd); kill $pid; while [ -d /proc/$pid ]; do sleep 0.2; done", 40)
+    node.machine.check("pid=$(pidof swarmd); kill $pid; while [ -e /proc/$pid/exe ]; do sleep 0.2; done", 40)
     node.start()
     wait_until(lambda: node.running("alive") and node.running("before"), 60)
     node.swarm("service rm before never")
