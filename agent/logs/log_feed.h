@@ -12,9 +12,9 @@
 #include "agent/logs/log_scan.h"
 
 #define LOG_FEED_FILE "container.log"
-#define LOG_FEED_BATCH_BYTES                                                                       \
-    ((size_t)256 * 1024) /* and the message that passes it                                         \
-                          */
+
+/* A batch ends with the message that passes this size. */
+#define LOG_FEED_BATCH_BYTES ((size_t)256 * 1024)
 
 struct log_feed {
     char *dir;
