@@ -1,12 +1,15 @@
 /* counted_load.c - requests at a steady rate to counted_server.c, each of which is accounted for.
  *
- *     counted_load PER_SECOND PORT ADDRESS...
+ *     counted_load [--keep-alive] PER_SECOND PORT ADDRESS...
  *
  * The addresses take turns. Every other request has a connection of its own, the others go over
  * some that are kept until the server says that it closes them. One in SLOW_EVERY asks the server
  * to take its time, so that a server that is stopped has requests open. Nothing is tried again:
  * whatever is not a whole answer with status 200 within PATIENCE_MS has failed. A machine that
  * cannot keep up gets fewer requests, not a queue of them.
+ *
+ * With --keep-alive only one request in 20 has a connection of its own, and more are kept: that
+ * costs a proxy in between less.
  *
  * Each line on stdin is answered by a line of JSON. At the end of stdin the open requests are
  * waited for, and a last line follows.
@@ -27,7 +30,8 @@
 #include "common/map.h"
 #include "common/mem.h"
 
-#define KEPT          32 /* the first of all connections */
+#define KEPT          32  /* the first of all connections */
+#define KEPT_MANY     384 /* with --keep-alive */
 #define CONNS         512
 #define ADDRESSES_MAX 16
 #define SLOW_EVERY    101
@@ -52,6 +56,7 @@ struct load {
     struct sockaddr_in addresses[ADDRESSES_MAX];
     size_t n_addresses, connections, next_kept;
     struct conn conns[CONNS];
+    size_t n_kept, own_every;
     size_t turns, sent, answered, failed, open;
     struct buf failures;   /* members of a JSON array */
     struct buf latency_us; /* uint32_t */
@@ -106,8 +111,8 @@ static void send_request(struct load *l, struct conn *c)
 /* NULL: all of the kind are busy. */
 static struct conn *idle_conn(struct load *l, bool kept)
 {
-    for (size_t i = 0; i < (kept ? KEPT : CONNS - KEPT); i++) {
-        struct conn *c = &l->conns[kept ? l->next_kept++ % KEPT : KEPT + i];
+    for (size_t i = 0; i < (kept ? l->n_kept : CONNS - l->n_kept); i++) {
+        struct conn *c = &l->conns[kept ? l->next_kept++ % l->n_kept : l->n_kept + i];
         if (c->begin_ns == 0)
             return c;
     }
@@ -116,7 +121,7 @@ static struct conn *idle_conn(struct load *l, bool kept)
 
 static void begin_request(struct load *l)
 {
-    bool kept = l->turns++ % 2 == 0;
+    bool kept = ++l->turns % l->own_every != 0;
     struct conn *c = idle_conn(l, kept);
     if (c == NULL)
         return;
@@ -251,6 +256,11 @@ static void run(struct load *l, int64_t interval_ns)
 int main(int argc, char **argv)
 {
     CLEANUP(freep) struct load *l = xcalloc(1, sizeof(*l));
+    bool keeps_alive = argc > 1 && strcmp(argv[1], "--keep-alive") == 0;
+    argc -= keeps_alive;
+    argv += keeps_alive;
+    l->n_kept = keeps_alive ? KEPT_MANY : KEPT;
+    l->own_every = keeps_alive ? 20 : 2;
     long per_second = argc > 3 && argc <= 3 + ADDRESSES_MAX ? strtol(argv[1], NULL, 10) : 0;
     for (int i = 3; i < argc && per_second > 0; i++) {
         struct sockaddr_in *a = &l->addresses[l->n_addresses++];
@@ -263,7 +273,8 @@ int main(int argc, char **argv)
     l->epoll = epoll_create1(0);
     if (per_second <= 0 || per_second > 1000000 ||
         epoll_ctl(l->epoll, EPOLL_CTL_ADD, STDIN_FILENO, &input) < 0) {
-        fprintf(stderr, "usage: counted_load PER_SECOND PORT ADDRESS..., with a pipe as stdin\n");
+        fprintf(stderr, "usage: counted_load [--keep-alive] PER_SECOND PORT ADDRESS..., with a "
+                        "pipe as stdin\n");
         return 2;
     }
     for (size_t i = 0; i < CONNS; i++)

@@ -80,7 +80,7 @@ def test_no_request_is_lost_in_an_update_a_rollback_and_a_restart_of_every_swarm
     wait_for_poll(lab, address)
 
     began = time.monotonic()
-    with Load(network_of(lab, "registry"), PER_SECOND, 80, [address]) as load:
+    with Load(network_of(lab, "registry"), PER_SECOND, 80, [address], ["--keep-alive"]) as load:
         deploy(lab, images, "2")
         wait_for_version(lab, "2")
         assert_none_lost(load, "the update")

@@ -24,9 +24,10 @@ def network_of(lab, host, pid=1):
 class Load:
     """Runs from its making to the end of its `with`. What is told is described in counted_load.c."""
 
-    def __init__(self, network, per_second, port, addresses):
+    def __init__(self, network, per_second, port, addresses, options=()):
         self._process = subprocess.Popen(
-            ["nsenter", "--net=" + network, os.path.join(PROGRAMS, "counted_load"), str(per_second), str(port), *addresses],
+            ["nsenter", "--net=" + network, os.path.join(PROGRAMS, "counted_load"), *options,
+             str(per_second), str(port), *addresses],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def __enter__(self):
