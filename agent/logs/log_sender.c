@@ -47,6 +47,7 @@ struct log_sender {
     int lookup_rv;
     struct err lookup_error;
     size_t next_target;
+    bool is_tls_stale; /* `tls` serves the remaining targets; the next lookup replaces it */
 
     struct stream *stream; /* this or `fd`, or neither */
     int fd;
@@ -134,6 +135,9 @@ static void find_targets(struct log_sender *s)
     } else if (s->lookups->is_busy) {
         timer_start(&s->timer, LOOKUP_WAIT_MS);
     } else {
+        if (s->is_tls_stale)
+            tls_ctx_unref(STEAL(s->tls));
+        s->is_tls_stale = false;
         s->next_target = 0;
         s->is_looking_up = s->lookups->is_busy = true;
         int rv = uv_queue_work(loop_uv(s->loop), &s->work, look_up, on_looked_up);
@@ -270,7 +274,7 @@ static void on_closed(struct stream *stream, void *arg, int rv, const struct err
     s->is_open = s->is_hanging_up = s->has_served = false;
     s->n_sent = 0;
     if (rv == ERR_DENIED) /* its files may have been renewed */
-        tls_ctx_unref(STEAL(s->tls));
+        s->is_tls_stale = true;
     if (has_failed)
         fail(s,
              rv == ERR_CANCELED ? "the connection ended before the lines were confirmed" : e->msg);
@@ -283,6 +287,7 @@ static void open_stream(struct log_sender *s, const struct log_target *t)
     static const struct stream_ops ops = {
         .on_open = on_open, .on_data = on_data, .on_eof = on_eof, .on_closed = on_closed};
     const struct log_config *c = s->config;
+    assert(t->transport != LOG_TRANSPORT_TLS || s->tls != NULL);
     const struct stream_options options = {
         .tls = s->tls,
         .server_name = s->tls != NULL ? c->address.host : NULL,
