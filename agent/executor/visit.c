@@ -264,6 +264,8 @@ static void advance(struct timer *t)
 {
     struct visit *v = CONTAINER_OF(t, struct visit, kick);
     struct unit *u = v->unit;
+    if (v->busy && v->step == MOUNTING && (v->is_over || v->failure.code != 0))
+        u->volumes.cancel = true; /* a removal, or swarmd's shutdown, waits for this visit */
     if (v->busy)
         return;
     if (v->is_over && v->has_paused) {

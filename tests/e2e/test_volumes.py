@@ -1,4 +1,5 @@
 """Volumes that are mounts or belong to plugins: changed options, restarts, and plugins that hang."""
+import concurrent.futures
 import json
 import pathlib
 import shlex
@@ -174,6 +175,23 @@ def test_changed_options_reach_new_tasks_and_never_hide_data(boxes):
     set_mounts(boxes, "stays", mount("stays", type="none", o="bind", device=str(places["new"])))
     assert "keeps its data on this node" in second_task(boxes, "stays", "rejected")["Status"]["Err"]
     assert docker(lab, "exec", container_of(boxes.first("stays")), "cat", "/www/index.html") == "from the image"
+
+
+def test_a_copy_that_waits_for_a_mount_does_not_hold_up_the_removal(boxes, plugin):
+    lab = boxes.lab
+    docker(lab, "run", "--name", "copied", "--volume-driver", "disks", "-v", "copied:/v", boxes.image, "true")
+    before = len(plugin.requests("Mount", "copied"))
+    (plugin.dir / "hang-Mount").touch()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        try:
+            copy = pool.submit(refusal, lab, "cp", "copied:/v", "-")
+            wait_until(lambda: len(plugin.requests("Mount", "copied")) > before, 10, "the copy waits for its mount")
+            removal = pool.submit(docker, lab, "rm", "copied")
+            assert removal.result(20) == "copied"
+            assert "is being removed" in copy.result(20)
+        finally:
+            (plugin.dir / "hang-Mount").unlink()
+    wait_until(lambda: not plugin.mounts("copied"), 20, "the abandoned mount is unmounted")
 
 
 def test_a_plugin_that_hangs_delays_its_own_tasks_alone(boxes, plugin):
