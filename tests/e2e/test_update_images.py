@@ -1,9 +1,12 @@
 """Images in updates: a tag is looked up for each new task, and no old task stops before the new image is there."""
+import contextlib
+import pathlib
 import threading
 
 import pytest
 
 from lib.furnished import busybox
+from lib.lab import Lab
 from lib.services import tasks_of
 from lib.wait import never, wait_until
 
@@ -101,3 +104,27 @@ def test_a_task_with_a_host_port_serves_through_a_slow_pull_and_is_then_replaced
     never(lambda: containers(lab, order) != before, 0.5, "the old task is stopped")
     may_answer.set()
     wait_until(lambda: images(lab, order) == [new.id], 15, "the new task runs")
+
+
+def test_a_name_that_never_came_from_docker_hub_is_not_looked_up_there(lab, registry):
+    image = registry.push("local", 1)
+    lab.docker("h1", "pull", f"{registry.host}/local")
+    lab.docker("h1", "tag", f"{registry.host}/local", "local:1")
+    service(lab, "create", "-q", "--name", "local", *QUICKLY, "local:1", *SERVES)
+    assert images(lab, "local") == [image.id]
+    assert "cannot look up local:1" not in pathlib.Path(lab.dir, "h1", "daemon.log").read_text()
+
+
+def test_the_variable_of_dockerd_turns_lookups_off():
+    offline = Lab(DOCKER_SERVICE_PREFER_OFFLINE_IMAGE="1")
+    try:
+        offline.up(1)
+        offline.form_cluster(managers=("h1",))
+        with contextlib.closing(Tags(offline)) as registry:
+            first = registry.push("web", 1)
+            offline.docker("h1", "pull", f"{registry.host}/web")
+            registry.push("web", 2)
+            service(offline, "create", "-q", "--name", "web", *QUICKLY, f"{registry.host}/web", *SERVES)
+            assert images(offline, "web") == [first.id]
+    finally:
+        offline.down()
