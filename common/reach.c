@@ -184,13 +184,14 @@ int reach_run(struct reach *r, const struct reach_call *call, struct err *e)
 }
 
 /* An O_PATH descriptor of open() would be of an automount's place, with nothing mounted there yet.
- * Without FORCE_SYNC the kernel would answer from its memory. */
+ * Without FORCE_SYNC the kernel would answer from its memory; NFS does so even then, if only the
+ * file's type is asked for. */
 static void open_path(void *arg)
 {
     struct opening *o = arg;
     struct statx st;
     o->fd = (int)syscall(SYS_open_tree, AT_FDCWD, o->path, OPEN_TREE_CLOEXEC);
-    if (o->fd < 0 || statx(o->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_TYPE, &st) < 0)
+    if (o->fd < 0 || statx(o->fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_MODE, &st) < 0)
         o->error = errno;
 }
 

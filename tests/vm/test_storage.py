@@ -80,7 +80,8 @@ def test_a_dead_server_hangs_its_own_tasks_alone(node):
     wait_until(lambda: "10.90.0.200:2049" in node.machine.check("netstat -tn"), 60, "the mount waits")
     node.service("alive", "echo end; sleep 1000", "--mount type=volume,src=plain,dst=/data")
     assert said(node, "alive") == ["end"]
-    wait_until(lambda: "no answer" in node.tasks("after")[0]["Error"], 60, "the task says why it does not start")
+    error = wait_until(lambda: node.tasks("after")[0]["Error"], 40, "the task says why it does not start")
+    assert "no answer" in error
     assert not node.running("never")
 
     node.machine.check("pid=$(pidof swarmd); kill $pid; while [ -e /proc/$pid/exe ]; do sleep 0.2; done", 40)
