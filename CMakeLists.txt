@@ -6,7 +6,7 @@
 # folder is picked up by itself. Options: -DSANITIZE=ON (ASan and UBSan), -DTHREAD_SANITIZE=ON,
 # -DFUZZ=ON (libFuzzer targets, needs clang).
 cmake_minimum_required(VERSION 3.25)
-project(swarm VERSION 0.1.0 LANGUAGES C)
+project(swarm VERSION 0.2.0 LANGUAGES C)
 
 option(SANITIZE "build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(THREAD_SANITIZE "build with ThreadSanitizer" OFF)
