@@ -163,17 +163,24 @@ int volume_set_save(const struct volumes *vs, const struct volume *v, struct err
     return fd < 0 ? err_errno(e, errno, "open the volume's directory") : write_meta(fd, v, e);
 }
 
-bool volume_set_has_files(const struct volumes *vs, const struct volume *v)
+/* Other than `except`. True if it cannot be read. */
+static bool has_entries(const char *path, const char *except)
 {
-    CLEANUP(freep) char *path = volumes_path(vs, v->name);
     DIR *list = opendir(path);
     if (list == NULL)
         return true;
     bool has_files = false;
     for (struct dirent *d; !has_files && (d = readdir(list)) != NULL;)
-        has_files = strcmp(d->d_name, ".") != 0 && strcmp(d->d_name, "..") != 0;
+        has_files = strcmp(d->d_name, ".") != 0 && strcmp(d->d_name, "..") != 0 &&
+                    strcmp(d->d_name, except) != 0;
     closedir(list);
     return has_files;
+}
+
+bool volume_set_has_files(const struct volumes *vs, const struct volume *v)
+{
+    CLEANUP(freep) char *path = volumes_path(vs, v->name);
+    return has_entries(path, "");
 }
 
 static int make_dirs(struct volumes *vs, const struct volume *v, struct err *e)
@@ -275,10 +282,18 @@ static struct volume *read_volume(int fd, const char *name, struct err *e)
     return volume_new(name, created_ns, labels, options);
 }
 
-static bool is_leftover(int fd)
+/* Removes what a crash in make_dirs() has left: an empty _data and nothing beside it. Any other
+ * file may be the user's, restored from a backup. */
+static bool remove_if_leftover(const struct volumes *vs, const char *name)
 {
-    return faccessat(fd, META, F_OK, AT_SYMLINK_NOFOLLOW) < 0 && errno == ENOENT &&
-           unlinkat(fd, DATA, AT_REMOVEDIR) == 0; /* with data in it, it is none of ours to lose */
+    struct stat st;
+    CLEANUP(freep) char *dir = xasprintf("%s/%s", vs->dir, name);
+    CLEANUP(freep) char *data = volumes_path(vs, name);
+    CLEANUP(freep) char *meta = xasprintf("%s/" META, dir);
+    if (lstat(dir, &st) < 0 || !S_ISDIR(st.st_mode) || lstat(meta, &st) == 0 || errno != ENOENT)
+        return false;
+    fs_sweep_unfinished(dir);
+    return !has_entries(dir, DATA) && rmdir(data) == 0 && rmdir(dir) == 0;
 }
 
 static void read_one(struct volumes *vs, const char *name)
@@ -288,10 +303,6 @@ static void read_one(struct volumes *vs, const char *name)
     int fd = openat(vs->dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return; /* no directory, no volume */
-    if (is_leftover(fd)) {
-        (void)fs_remove_tree(vs->dirfd, name, NULL); /* tried again at the next start */
-        return;
-    }
     struct volume *v = read_volume(fd, name, &e);
     if (v == NULL) {
         log_warn("volume %s: %s -> kept without labels and options", name, e.msg);
@@ -335,7 +346,8 @@ int volumes_open(struct volumes **ret, const char *dir, struct err *e)
     map_init(&vs->by_name, 0);
     map_init(&vs->busy_names, 0);
     for (struct dirent *d; (d = readdir(list)) != NULL;)
-        if (d->d_name[0] != '.') /* no volume's name begins with it, ASIDE_PREFIX does */
+        /* No volume's name begins with a dot; ASIDE_PREFIX does. */
+        if (d->d_name[0] != '.' && !remove_if_leftover(vs, d->d_name))
             read_one(vs, d->d_name);
     closedir(list);
     plugin_records_load(vs);

@@ -198,9 +198,21 @@ START_TEST(a_dead_old_server_delays_neither_the_new_one_nor_a_cancel)
 }
 END_TEST
 
+START_TEST(files_beside_an_empty_data_directory_survive_a_restart)
+{
+    setup();
+    put("/tmp/volumes/data", "backup.tar", "1");
+    ck_assert_int_eq(mkdir("/tmp/volumes/data/_data", 0755), 0);
+    restart();
+    ck_assert(has("/tmp/volumes/data", "backup.tar") && has("/tmp/volumes/data", "_data"));
+    teardown();
+}
+END_TEST
+
 UNIT_MAIN("agent/volume/local_mount", old_and_new_tasks_each_get_the_place_that_their_spec_names,
           data_on_this_node_is_never_hidden_by_new_options,
           rbind_shows_submounts_and_leaves_them_mounted,
           a_failed_mount_leaves_nothing_and_names_no_password,
           a_tmpfs_that_the_first_release_mounted_is_shared_with_new_containers,
-          a_dead_old_server_delays_neither_the_new_one_nor_a_cancel)
+          a_dead_old_server_delays_neither_the_new_one_nor_a_cancel,
+          files_beside_an_empty_data_directory_survive_a_restart)
