@@ -89,7 +89,7 @@ static int create_local(struct volumes *vs, const struct volume_spec *spec, cons
     if (rv < 0)
         return rv;
     LOCKED(vs);
-    struct volume *v = volume_set_find(vs, name);
+    struct volume *v = volume_set_find_on_disk(vs, name);
     if (v != NULL)
         return volume_change(vs, v, spec, e);
     v = volume_of(spec, name, now_ns);

@@ -314,6 +314,17 @@ static void read_one(struct volumes *vs, const char *name)
     map_sets(&vs->by_name, v->name, v);
 }
 
+struct volume *volume_set_find_on_disk(struct volumes *vs, const char *name)
+{
+    CLEANUP(freep) char *data = volumes_path(vs, name);
+    if (volume_set_find(vs, name) == NULL)
+        read_one(vs, name);
+    struct volume *v = volume_set_find(vs, name);
+    if (v != NULL && v->driver == NULL && v->options == NULL)
+        (void)mkdir(data, 0755); /* usually it exists; otherwise the mount reports the failure */
+    return v;
+}
+
 int volumes_open(struct volumes **ret, const char *dir, struct err *e)
 {
     int rv = fs_mkdirs(dir, 0700, e);

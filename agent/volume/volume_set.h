@@ -80,6 +80,8 @@ int volume_set_get(const struct volumes *vs, const char *name, struct volume **r
 /* ERR_EXISTS with Docker's message if a container holds it. */
 int volume_check_unused(const struct volume *v, struct err *e);
 struct volume *volume_set_find(const struct volumes *vs, const char *name);
+/* Also takes in a directory of this valid name that appeared since the start, as by a restore. */
+struct volume *volume_set_find_on_disk(struct volumes *vs, const char *name);
 /* All, sorted by name; the array is the caller's to free. */
 struct volume **volume_set_sorted(const struct volumes *vs, size_t *ret_n);
 

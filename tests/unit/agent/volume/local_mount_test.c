@@ -209,10 +209,24 @@ START_TEST(files_beside_an_empty_data_directory_survive_a_restart)
 }
 END_TEST
 
+START_TEST(a_directory_that_was_restored_while_swarmd_runs_becomes_the_volume)
+{
+    setup();
+    put("/tmp/volumes/data/_data", "rows", "1");
+    ck_assert_ptr_null(start("c1", NEW, "s"));
+    ck_assert_msg(strstr(error.msg, "keeps its data on this node") != NULL, "%s", error.msg);
+    CLEANUP(freep) char *path = start("c1", "{}", "s");
+    ck_assert_msg(path != NULL, "%s", error.msg);
+    ck_assert(has(path, "rows"));
+    teardown();
+}
+END_TEST
+
 UNIT_MAIN("agent/volume/local_mount", old_and_new_tasks_each_get_the_place_that_their_spec_names,
           data_on_this_node_is_never_hidden_by_new_options,
           rbind_shows_submounts_and_leaves_them_mounted,
           a_failed_mount_leaves_nothing_and_names_no_password,
           a_tmpfs_that_the_first_release_mounted_is_shared_with_new_containers,
           a_dead_old_server_delays_neither_the_new_one_nor_a_cancel,
-          files_beside_an_empty_data_directory_survive_a_restart)
+          files_beside_an_empty_data_directory_survive_a_restart,
+          a_directory_that_was_restored_while_swarmd_runs_becomes_the_volume)
