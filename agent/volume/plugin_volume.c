@@ -7,6 +7,7 @@
 #include "agent/volume/plugin.h"
 #include "agent/volume/plugin_record.h"
 #include "agent/volume/volume_change.h"
+#include "agent/volume/volume_mount.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/reach.h"
@@ -238,7 +239,12 @@ static int record_created(struct volumes *vs, struct volume **wanted,
 {
     LOCKED(vs);
     struct volume *v = *wanted, *old = volume_set_find(vs, v->name);
-    int rv = old != NULL ? volume_change_check(vs, old, spec, e) : 0;
+    CLEANUP(freep) char *data = volumes_path(vs, v->name);
+    int rv = 0;
+    if (old != NULL && old->driver == NULL && old->options != NULL)
+        rv = volume_mount_undo(data, e); /* so that the check sees the files that it covers */
+    if (rv == 0 && old != NULL)
+        rv = volume_change_check(vs, old, spec, e);
     if (rv < 0)
         return rv;
     rv = plugin_record_save(vs, v, e);

@@ -46,8 +46,13 @@ static int check_local(const struct volumes *vs, const struct volume *v,
                        const struct volume_spec *spec, const char *changes, struct err *e)
 {
     bool keeps_driver = volume_has_driver(v, spec->driver);
-    /* A move to a plugin removes the directory, to which a running container could still write. */
-    if (v->options == NULL && (volume_set_has_files(vs, v) || (!keeps_driver && v->users.len > 0)))
+    CLEANUP(freep) char *data = volumes_path(vs, v->name);
+    bool is_mounted = volume_mount_is_there(data);
+    /* A move to a plugin removes the directory: a running container could still write to it, and a
+     * mount may have covered files in it. A mount on a plain volume is the operator's own disk. */
+    if (v->options == NULL
+            ? is_mounted || volume_set_has_files(vs, v) || (!keeps_driver && v->users.len > 0)
+            : !keeps_driver && !is_mounted && volume_set_has_files(vs, v))
         return err_set(e, ERR_PRECONDITION,
                        "volume %s keeps its data on this node, which the new settings (%s) would "
                        "hide: give the volume a new name, or copy the data from %s/%s/_data and "

@@ -222,6 +222,24 @@ START_TEST(a_directory_that_was_restored_while_swarmd_runs_becomes_the_volume)
 }
 END_TEST
 
+START_TEST(neither_covered_files_nor_an_operators_disk_count_as_empty)
+{
+    const struct volume_spec in_plugin = {.name = "data", .driver = "rclone", .is_of_task = true};
+    setup();
+    free(start("c1", "{}", "s"));
+    stop("c1");
+    ck_assert_int_eq(mount("tmpfs", "/tmp/volumes/data/_data", "tmpfs", 0, NULL), 0);
+    ck_assert_ptr_null(start("c2", NEW, "s"));
+    ck_assert_int_eq(umount("/tmp/volumes/data/_data"), 0);
+    free(start("c2", NEW, "s"));
+    stop("c2");
+    ck_assert_int_eq(volume_check(vs, &in_plugin, &error), 0);
+    put("/tmp/volumes/data/_data", "restored", "1");
+    ck_assert_int_eq(volume_check(vs, &in_plugin, &error), ERR_PRECONDITION);
+    teardown();
+}
+END_TEST
+
 UNIT_MAIN("agent/volume/local_mount", old_and_new_tasks_each_get_the_place_that_their_spec_names,
           data_on_this_node_is_never_hidden_by_new_options,
           rbind_shows_submounts_and_leaves_them_mounted,
@@ -229,4 +247,5 @@ UNIT_MAIN("agent/volume/local_mount", old_and_new_tasks_each_get_the_place_that_
           a_tmpfs_that_the_first_release_mounted_is_shared_with_new_containers,
           a_dead_old_server_delays_neither_the_new_one_nor_a_cancel,
           files_beside_an_empty_data_directory_survive_a_restart,
-          a_directory_that_was_restored_while_swarmd_runs_becomes_the_volume)
+          a_directory_that_was_restored_while_swarmd_runs_becomes_the_volume,
+          neither_covered_files_nor_an_operators_disk_count_as_empty)
