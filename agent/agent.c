@@ -247,6 +247,7 @@ static struct container_defaults container_defaults_of(const struct options *o)
                                        .n_ulimits = o->n_ulimits,
                                        .shm_bytes = o->shm_bytes,
                                        .init = o->init,
+                                       .userns_fallback_host = o->userns_fallback_host,
                                        .no_new_privileges = o->no_new_privileges};
 }
 

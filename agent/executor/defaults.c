@@ -14,6 +14,15 @@ static bool has_ulimit(const ContainerSpec *c, const char *name)
     return false;
 }
 
+/* A spec stored below feature level 8 does not say which role wrote it. */
+static bool may_be_by_deploy_role(const ContainerSpec *c)
+{
+    for (size_t i = 0; i < c->n_mounts; i++)
+        if (c->mounts[i]->type == MOUNT__TYPE__BIND || c->mounts[i]->n_driver_options > 0)
+            return false;
+    return !c->docker_defaults;
+}
+
 void defaults_apply(const struct container_defaults *d, ContainerSpec *c)
 {
     for (size_t i = 0; i < d->n_ulimits; i++) {
@@ -28,6 +37,8 @@ void defaults_apply(const struct container_defaults *d, ContainerSpec *c)
         c->init = CONTAINER_SPEC__TRISTATE__YES;
     if (d->no_new_privileges && !c->allow_new_privileges)
         c->no_new_privileges = true;
+    if (!d->userns_fallback_host && may_be_by_deploy_role(c))
+        c->by_deploy_role = true;
 }
 
 bool defaults_no_new_privileges(const ContainerSpec *c)

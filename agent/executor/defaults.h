@@ -13,6 +13,7 @@ struct container_defaults {
     size_t n_ulimits;
     int64_t shm_bytes; /* 0 = 64 MiB */
     bool init, no_new_privileges;
+    bool userns_fallback_host; /* version 0.1 gave the host's ids to the specs of every role */
 };
 
 /* Fills in what `c` leaves open, when its container is created. */

@@ -207,7 +207,7 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
     spec->task->container->by_deploy_role =
         old != NULL && old->o->spec->task->container->by_deploy_role;
     task_defaults_apply(s, old != NULL ? old->o->spec : NULL, spec->task);
-    userns_spec_mark_role(old, q->role == ROLE_ADMIN, spec->task);
+    userns_spec_mark_role(s, old, q->role == ROLE_ADMIN, spec->task);
     return spec;
 }
 
@@ -415,7 +415,7 @@ void services_update(struct request *q)
     if (!services_check_role(q, spec, svc) || !check_ports(q, spec, svc))
         return;
     if (is_rollback && q->role != ROLE_ADMIN && !goes_back_to_proven(svc->o))
-        userns_spec_mark_role(svc, false, spec->task);
+        userns_spec_mark_role(q->api->store, svc, false, spec->task);
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, version);
     change_require_spec(c, svc->id, spec);

@@ -30,7 +30,7 @@
 #define STORE_LEVEL_STACKS      6 /* their turns and revisions, two kinds of resource */
 #define STORE_LEVEL_GENERIC     7 /* generic resources, and mounts that no node makes */
 #define STORE_LEVEL_RENEWAL     7 /* tasks take other secrets and configs: renewal.h */
-#define STORE_LEVEL_DEFAULTS    8 /* ContainerSpec.docker_defaults */
+#define STORE_LEVEL_DEFAULTS    8 /* ContainerSpec.docker_defaults and by_deploy_role */
 #define STORE_LEVEL_WITHDRAWN   8 /* services keep the addresses of ended tasks: withdrawn.h */
 /* An entry larger than this is refused by store_apply() and must not be proposed. */
 #define STORE_ENTRY_BYTES_MAX (4u << 20)

@@ -53,6 +53,27 @@ START_TEST(the_daemon_forbids_new_privileges_unless_the_spec_allows_them)
 }
 END_TEST
 
+START_TEST(a_spec_of_version_0_1_counts_as_the_role_deploys_if_that_could_write_it)
+{
+    Mount mount = MOUNT__INIT;
+    Mount *mounts[] = {&mount};
+    ContainerSpec c = CONTAINER_SPEC__INIT;
+    c.mounts = mounts;
+    c.n_mounts = 1;
+    mount.type = MOUNT__TYPE__BIND;
+    defaults_apply(&(struct container_defaults){0}, &c);
+    mount.type = MOUNT__TYPE__VOLUME;
+    defaults_apply(&(struct container_defaults){.userns_fallback_host = true}, &c);
+    c.docker_defaults = true;
+    defaults_apply(&(struct container_defaults){0}, &c);
+    ck_assert(!c.by_deploy_role);
+    c.docker_defaults = false;
+    defaults_apply(&(struct container_defaults){0}, &c);
+    ck_assert(c.by_deploy_role);
+}
+END_TEST
+
 UNIT_MAIN("agent/executor/defaults", swap_is_as_large_as_the_memory_limit_unless_a_total_is_given,
           a_spec_of_version_0_1_keeps_no_new_privileges,
-          the_daemon_forbids_new_privileges_unless_the_spec_allows_them)
+          the_daemon_forbids_new_privileges_unless_the_spec_allows_them,
+          a_spec_of_version_0_1_counts_as_the_role_deploys_if_that_could_write_it)

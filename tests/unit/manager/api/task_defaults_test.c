@@ -5,6 +5,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/spec.h"
+#include "manager/api/userns_spec.h"
 #include "manager/store/shared.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"
@@ -78,6 +79,20 @@ START_TEST(an_older_service_keeps_its_defaults_until_its_task_spec_changes)
 }
 END_TEST
 
+START_TEST(the_role_is_recorded_only_once_all_managers_keep_it)
+{
+    for (uint32_t level = 7; level <= STORE_LEVEL_DEFAULTS; level++) {
+        ServiceSpec *spec = stored(level, NULL, "\"Sysctls\":{\"net.core.somaxconn\":\"9\"}", 1);
+        struct given *g = given_new_of_level(level);
+        userns_spec_mark_role(g->store, NULL, false, spec->task);
+        ck_assert(spec->task->container->by_deploy_role == (level == STORE_LEVEL_DEFAULTS));
+        given_free(g);
+        object_free(spec);
+    }
+}
+END_TEST
+
 UNIT_MAIN("manager/api/task_defaults", a_new_service_has_dockers_defaults,
           until_all_managers_are_upgraded_the_container_is_stored_as_version_0_1_did,
-          an_older_service_keeps_its_defaults_until_its_task_spec_changes)
+          an_older_service_keeps_its_defaults_until_its_task_spec_changes,
+          the_role_is_recorded_only_once_all_managers_keep_it)
