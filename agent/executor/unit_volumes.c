@@ -110,6 +110,7 @@ static struct volume_spec volume_spec_of(struct unit *u, const Mount *m)
                                 .labels = object_of(m->labels, m->n_labels),
                                 .is_of_task =
                                     u->standalone == NULL && u->volumes_mode == VOLUMES_FILL,
+                                .by_deploy_role = spec_of(u)->by_deploy_role,
                                 .cancel = &u->volumes.cancel};
 }
 

@@ -58,7 +58,8 @@ struct volume_spec {
     const char *driver;    /* NULL or "": whichever has the volume, otherwise "local" */
     const json_t *options; /* objects of strings, or NULL; borrowed */
     const json_t *labels;
-    bool is_of_task; /* an existing volume must take these options: volume_change.h */
+    bool is_of_task;     /* an existing volume must take these options: volume_change.h */
+    bool by_deploy_role; /* then a difference is an error: that role changes no volume */
     const atomic_bool *cancel;
 };
 

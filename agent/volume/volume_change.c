@@ -84,6 +84,11 @@ int volume_change_check(const struct volumes *vs, const struct volume *v,
         add_differences(&changes, v->options, spec->options);
     if (changes.len == 0)
         return 0;
+    if (spec->by_deploy_role)
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %s has other settings on this node (%s), which only an admin may "
+                       "change: update the service as an admin, or give the volume a new name",
+                       v->name, buf_str(&changes));
     if (v->driver == NULL)
         return check_local(vs, v, spec, buf_str(&changes), e);
     return err_set(

@@ -240,6 +240,20 @@ START_TEST(neither_covered_files_nor_an_operators_disk_count_as_empty)
 }
 END_TEST
 
+START_TEST(the_role_deploy_cannot_take_the_options_from_a_volume)
+{
+    CLEANUP(json_decrefp) json_t *labels = json_pack("{s:s}", "com.docker.stack.namespace", "s");
+    CLEANUP(buf_done) struct buf name = {0};
+    const struct volume_spec spec = {
+        .name = "data", .labels = labels, .is_of_task = true, .by_deploy_role = true};
+    setup();
+    free(start("c1", OLD, "s"));
+    ck_assert_int_eq(volume_create(vs, &spec, 1, &name, &error), ERR_PRECONDITION);
+    ck_assert(has("/tmp/volumes/data/_data", "old"));
+    teardown();
+}
+END_TEST
+
 UNIT_MAIN("agent/volume/local_mount", old_and_new_tasks_each_get_the_place_that_their_spec_names,
           data_on_this_node_is_never_hidden_by_new_options,
           rbind_shows_submounts_and_leaves_them_mounted,
@@ -248,4 +262,5 @@ UNIT_MAIN("agent/volume/local_mount", old_and_new_tasks_each_get_the_place_that_
           a_dead_old_server_delays_neither_the_new_one_nor_a_cancel,
           files_beside_an_empty_data_directory_survive_a_restart,
           a_directory_that_was_restored_while_swarmd_runs_becomes_the_volume,
-          neither_covered_files_nor_an_operators_disk_count_as_empty)
+          neither_covered_files_nor_an_operators_disk_count_as_empty,
+          the_role_deploy_cannot_take_the_options_from_a_volume)
