@@ -64,6 +64,7 @@ class Site:
         return self.sh(f"{program} -S FORWARD").stdout.splitlines()
 
     def restart_with(self, **keys):
+        keys |= json.loads(self.sh("cat /etc/swarm/daemon.json").stdout)
         self.sh(f"echo '{json.dumps(keys)}' >/etc/swarm/daemon.json")
         self.lab.daemon("h1", "restart")
         wait_until(lambda: self.lab.swarm("h1", "net", "verify", check=False).returncode == 0, WAIT_S)

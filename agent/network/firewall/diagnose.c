@@ -244,7 +244,7 @@ static void check_published(struct diagnosis *d, const struct published_port *po
         p.destination = t->subnet;
     bool is_known =
         p.protocol == IPPROTO_TCP || p.protocol == IPPROTO_UDP || p.protocol == IPPROTO_SCTP;
-    if (!is_known || p.out[0] == '\0')
+    if (!is_known || (port->is_ingress && t->ingress_bridge[0] == '\0'))
         return;
     const char *protocol = protocol_name(p.protocol);
     (void)snprintf(subject, sizeof(subject), "published port %u/%s", port->port, protocol);

@@ -134,9 +134,11 @@ static int read_iptables(const struct pass *p, const struct iptables_backend *b,
     int rv = command_run(&c, &out, e);
     if (rv < 0 && rv != ERR_IO)
         return rv;
-    if (strstr(buf_str(&out), "\nCOMMIT\n") == NULL)
-        return rv < 0 ? ERR_NOT_FOUND
-                      : err_set(e, ERR_NOT_FOUND, "%s cannot show table filter", b->name);
+    if (strstr(buf_str(&out), "\nCOMMIT\n") == NULL) {
+        if (rv == 0)
+            err_set(e, ERR_NOT_FOUND, "%s cannot show table filter", b->name);
+        return ERR_NOT_FOUND;
+    }
     ruleset_free(*ret);
     *ret = ruleset_new("filter", b->name, b->family);
     iptables_parse(*ret, buf_str(&out));
@@ -186,8 +188,10 @@ static int read_nftables(const struct pass *p, const struct nft_table_name *tabl
     argv[1] = "-ast"; /* with handles, without counters and elements */
     if (rv == 0)
         rv = command_run(&c, &listing, e);
-    if (rv < 0)
-        return err_wrap(e, "read table %s %s", family, table->name);
+    if (rv < 0) {
+        err_wrap(e, "read table %s %s", family, table->name);
+        return rv;
+    }
     CLEANUP(freep) char *name = xasprintf("%s %s", family, table->name);
     ruleset_free(*ret);
     *ret = ruleset_new(name, NULL, is_inet ? AF_UNSPEC : table->family);
