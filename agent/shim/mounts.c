@@ -244,9 +244,9 @@ static int open_target_for_mode(const struct mounts *m, size_t i)
     if (existing >= 0)
         close(existing);
     if (fd >= 0 && existing >= 0 && fstat(fd, &st) == 0)
-        (void)fchmodat(m->made[i], ".", st.st_mode & 07777, 0); /* else the kernel's 1777 stays */
+        (void)!fchmodat(m->made[i], ".", st.st_mode & 07777, 0); /* else the kernel's 1777 stays */
     else if (fd >= 0 && base == m->root)
-        (void)fchmodat(fd, ".", 01777, 0); /* else the next run has 755 */
+        (void)!fchmodat(fd, ".", 01777, 0); /* else the next run has 755 */
     return fd;
 }
 
