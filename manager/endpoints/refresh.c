@@ -124,6 +124,8 @@ static struct row *put_service(struct endpoints *e, struct net_table *t, const s
     }
     /* Shares move with an update's status, which moves no version. */
     uint64_t changed_at = svc->o->spec->strategy != NULL ? svc->generation : svc->o->version;
+    if (r.n_withdrawn > 0) /* nor do held addresses: a new leader cannot know when they came */
+        changed_at = store_index(e->store);
     return net_table_set(t, ROW_SERVICE, &r.base, index_of(e, changed_at));
 }
 
