@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/executor/docker_paths.h"
 #include "agent/executor/host_dns.h"
 #include "agent/executor/local_id.h"
 #include "agent/executor/resolv_conf.h"
@@ -55,6 +56,17 @@ static bool has_way_out(const struct unit *u)
     return !u->on_overlay || u->record.has_resolver ||
            (u->standalone != NULL && u->standalone->o->keeps_way_out) ||
            (u->n_networks > 0 && !overlay_is_internal(u->runner->overlay, u->id));
+}
+
+/* A proxy that reads the API connects to virtual IPs that it has never looked up. */
+static bool mounts_api_socket(const struct unit *u)
+{
+    const ContainerSpec *c = u->record.spec->spec->container;
+    for (size_t i = 0; i < c->n_mounts; i++)
+        if (c->mounts[i]->type == MOUNT__TYPE__BIND &&
+            docker_paths_is_api_socket(&u->runner->docker_paths, c->mounts[i]->source))
+            return true;
+    return false;
 }
 
 static const char *host_resolv(const struct unit *u)
@@ -160,7 +172,8 @@ static bool join_overlay(struct unit *u)
                                         .places = places,
                                         .n = (size_t)n,
                                         .dns_udp_fd = -1,
-                                        .dns_tcp_fd = -1};
+                                        .dns_tcp_fd = -1,
+                                        .needs_all_vips = mounts_api_socket(u)};
     u->on_overlay = true;
     overlay_attach(u->runner->overlay, &c, on_overlay, unit_ref(u));
     return false;
@@ -343,7 +356,8 @@ static void attach_again(struct again *a, int dns_udp_fd, int dns_tcp_fd)
                                         .n = (size_t)n,
                                         .was_connected = true,
                                         .dns_udp_fd = dns_udp_fd,
-                                        .dns_tcp_fd = dns_tcp_fd};
+                                        .dns_tcp_fd = dns_tcp_fd,
+                                        .needs_all_vips = mounts_api_socket(u)};
     u->on_overlay = true;
     overlay_attach(u->runner->overlay, &c, on_overlay_again, a);
 }

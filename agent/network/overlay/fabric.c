@@ -198,7 +198,7 @@ static void lead_all(struct wire *w, const struct fabric_change *c, const struct
         struct err e = {0};
         struct leads known = {0};
         if (!is_same_for_all)
-            leads_of_change(&known, w, c, w->is_large ? &seat->told : NULL);
+            leads_of_change(&known, w, c, seat_has_all_vips(seat) ? NULL : &seat->told);
         for (size_t i = 0; i < news->forwards.n; i++)
             leads_add_forward(&known, seat, news->forwards.v[i]);
         int rv = lead(seat->guest->balancer, is_same_for_all ? &all : &known, news, &e);
@@ -287,7 +287,8 @@ int fabric_tell(struct fabric *f, const char *container_id, struct id network_id
     const struct fabric_service *s = w != NULL ? map_get(&w->services, &vip, sizeof(vip)) : NULL;
     int rv = 0;
     for (size_t i = 0; g != NULL && s != NULL && i < g->n; i++) {
-        if (g->seats[i].wire != w || !w->is_large || !numbers_add(&g->seats[i].told, vip))
+        if (g->seats[i].wire != w || seat_has_all_vips(&g->seats[i]) ||
+            !numbers_add(&g->seats[i].told, vip))
             continue;
         struct leads l = {0};
         leads_add(&l, w, s);
@@ -371,6 +372,7 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_
     g->seats = xcalloc(c->n + 1, sizeof(*g->seats));
     g->n = c->n;
     g->was_connected = c->was_connected;
+    g->needs_all_vips = c->needs_all_vips;
     map_sets(&f->guests, g->id, g);
     if (rv == 0 && g->netns_fd < 0)
         rv = err_errno(e, errno, "the container's network namespace");

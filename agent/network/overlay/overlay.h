@@ -92,6 +92,8 @@ struct overlay_container {
      * its tables, and for a kernel that refuses, as long as it takes. */
     bool was_connected;
     int dns_udp_fd, dns_tcp_fd; /* its resolver's sockets, if they were kept: taken; else -1 */
+    /* It can learn virtual IPs without DNS, so they all work in it, also on a large network. */
+    bool needs_all_vips;
 };
 
 /* An interface that it got. */

@@ -354,6 +354,11 @@ static const struct forward *forward_for(const struct seat *s, uint32_t address)
     return f != NULL && !numbers_has(&f->exempt, s->member.number) ? f : NULL;
 }
 
+bool seat_has_all_vips(const struct seat *s)
+{
+    return !s->wire->is_large || s->guest->needs_all_vips;
+}
+
 bool seat_recall(struct seat *s, struct ip vip)
 {
     uint32_t number = network_address_number(s->wire->network, vip);
@@ -424,7 +429,7 @@ static bool is_kept(const struct seat *s, uint32_t address)
 
 static bool is_to_lead(const struct seat *s, uint32_t vip)
 {
-    return (!s->wire->is_large || numbers_has(&s->told, vip)) && !is_kept(s, vip);
+    return (seat_has_all_vips(s) || numbers_has(&s->told, vip)) && !is_kept(s, vip);
 }
 
 void leads_of(struct leads *l, const struct guest *g)

@@ -45,6 +45,7 @@ struct guest {
     struct seat *seats;
     size_t n;
     bool was_connected; /* by an earlier swarmd */
+    bool needs_all_vips;
 };
 
 /* Its place on one network. */
@@ -58,6 +59,8 @@ struct seat {
     uint64_t open;       /* on the ingress network: the sum of the ports that clients reach */
 };
 
+/* False: only the virtual IPs in `told` work in the container. */
+bool seat_has_all_vips(const struct seat *s);
 /* True if the address is that of a service or a forward on the seat's network; the container knows
  * it then. On the ingress network containers know none. */
 bool seat_recall(struct seat *s, struct ip vip);

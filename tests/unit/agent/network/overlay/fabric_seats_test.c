@@ -101,7 +101,7 @@ START_TEST(a_network_may_go_while_the_container_is_being_taken_in)
     for (int has_table = 0; has_table < 2; has_table++) {
         CLEANUP(closep) int fd = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
         const struct overlay_container c = {
-            "c1", fd, &(struct overlay_place){id_of(1000), 5, 1}, 1, true, -1, -1};
+            "c1", fd, &(struct overlay_place){id_of(1000), 5, 1}, 1, true, -1, -1, false};
         bool is_attached = false, has_parted = false;
         if (has_table)
             take(FULL);
@@ -135,9 +135,33 @@ START_TEST(an_address_that_was_nobodys_before_a_restart_is_reached_when_it_is_so
 }
 END_TEST
 
+START_TEST(on_a_large_network_a_proxy_reaches_every_vip_without_a_lookup)
+{
+    struct attached proxy;
+    given_container();
+    for (unsigned i = 0; i < 120; i++)
+        leader_service(&leader, 300 + i, "other", 100 + i);
+    leader_task(&leader, 13, 300, HERE, 7);
+    take(DIFFERENCE);
+    loop_manual_run_deferred(loop);
+    buf_done(&story);
+    attach_one((struct overlay_container){.id = "c2", .needs_all_vips = true}, 7, &proxy);
+    loop_manual_run_deferred(loop);
+    ck_assert_ptr_nonnull(strstr(buf_str(&story), "2: 10.0.1.219 >; "));
+    leader_service(&leader, 500, "later", 230);
+    leader_task(&leader, 14, 500, THERE, 8);
+    take(DIFFERENCE);
+    loop_manual_run_deferred(loop);
+    ck_assert_ptr_nonnull(strstr(buf_str(&story), "2: 10.0.1.230 > 10.0.1.8; "));
+    ck_assert_ptr_null(strstr(buf_str(&story), "1: 10.0.1.230"));
+    done();
+}
+END_TEST
+
 UNIT_MAIN("agent/network/overlay/fabric_seats",
           names_and_services_go_with_the_network_and_come_with_it,
           a_join_that_the_kernel_refuses_leaves_nothing,
           a_container_that_ends_while_it_joins_takes_the_network_down,
           a_network_may_go_while_the_container_is_being_taken_in,
-          an_address_that_was_nobodys_before_a_restart_is_reached_when_it_is_somebodys)
+          an_address_that_was_nobodys_before_a_restart_is_reached_when_it_is_somebodys,
+          on_a_large_network_a_proxy_reaches_every_vip_without_a_lookup)
