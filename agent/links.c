@@ -15,6 +15,7 @@
 #include "agent/executor/log_server.h"
 #include "agent/executor/runner.h"
 #include "agent/network/listeners.h"
+#include "agent/network/netns.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/node/identity.h"
 #include "agent/resolver/resolver.h"
@@ -380,7 +381,8 @@ static bool look_up_address(void *arg, const char *container_id, struct ip ip, c
     return overlay_reverse(g->overlay, container_id, ip, ret);
 }
 
-const struct resolver_ops agent_resolver_ops = {.lookup = look_up, .reverse = look_up_address};
+const struct resolver_ops agent_resolver_ops = {
+    .lookup = look_up, .reverse = look_up_address, .socket_beside = netns_socket_beside};
 
 /* ---- the API asks; the node may be closed already while the last answers go out ---- */
 

@@ -108,13 +108,15 @@ static int give_names(struct unit *u, int udp_fd, int tcp_fd, struct err *e)
 {
     struct runner *r = u->runner;
     struct ip servers[RESOLVER_SERVERS_MAX];
+    const ContainerSpec *spec = u->record.spec->spec->container;
     size_t n = servers_of(u, servers);
     runtime_keep(r->runtime, u->id, (const int[]){udp_fd, tcp_fd}, 2, on_kept, unit_ref(u));
     const struct resolver_client c = {.container_id = u->id,
                                       .udp_fd = udp_fd,
                                       .tcp_fd = tcp_fd,
                                       .servers = servers,
-                                      .n_servers = n};
+                                      .n_servers = n,
+                                      .has_own_servers = spec->n_dns_nameservers > 0};
     host_dns_watch(r);
     return resolver_add(r->resolver, &c, e);
 }

@@ -39,8 +39,8 @@ bool resolv_conf_needs_resolver(const AssignedSpec *s, const char *host_text);
 /* The container's file. The caller frees it. */
 char *resolv_conf_text(const AssignedSpec *s, const char *host_text);
 
-/* For the embedded resolver, which asks from the host's namespace. At least one: without any it is
- * 127.0.0.1, as for the host's own programs (resolv.conf(5)). */
+/* For the embedded resolver. At least one: without any it is 127.0.0.1, as for the host's own
+ * programs (resolv.conf(5)). */
 size_t resolv_conf_servers(const AssignedSpec *s, const char *host_text,
                            struct ip ret[RESOLVER_SERVERS_MAX]);
 

@@ -15,4 +15,8 @@ int netns_enter(int netns_fd, struct err *e);
 /* The process ends if there is no way back: it would work on somebody else's interfaces. */
 void netns_return(int home_fd);
 
+/* As socket(2), in the namespace of the socket `neighbour_fd`. Any thread may call it: the thread
+ * is back when it returns. */
+int netns_socket_beside(int neighbour_fd, int family, int type);
+
 #endif

@@ -61,6 +61,7 @@ int client_new(struct client **ret, struct resolver *r, const struct resolver_cl
     c->id = xstrdup(spec->container_id);
     c->udp_fd = -1;
     c->refs = 1; /* until client_close() */
+    c->has_own_servers = spec->has_own_servers;
     c->servers_port = spec->servers_port != 0 ? spec->servers_port : DNS_PORT;
     c->n_servers = spec->n_servers < RESOLVER_SERVERS_MAX ? spec->n_servers : RESOLVER_SERVERS_MAX;
     if (c->n_servers > 0)

@@ -62,6 +62,7 @@ struct client {
     size_t n_lookups, n_exchanges, n_conns;
     bool is_busy; /* it was told that it asks too much, and still does */
     size_t refs;  /* its two sockets, and lookups under way: they end after it was closed */
+    bool has_own_servers;
     uint16_t servers_port;
     size_t n_servers;
     struct ip servers[RESOLVER_SERVERS_MAX];
@@ -102,6 +103,7 @@ struct query {
     bool is_abandoned;       /* nobody waits for its answer any more, but its lookup is under way */
     struct exchange *exchange;
     size_t next_server;
+    bool was_asked_inside; /* `next_server`, from the container's namespace */
     struct question question;
     size_t n;
     uint8_t bytes[MESSAGE_QUERY_BYTES_MAX];

@@ -156,14 +156,18 @@ static void begin_tcp(struct exchange *x)
 /* ---- both -------------------------------------------------------------------------------------
  */
 
-struct exchange *exchange_new(struct loop *loop, enum exchange_way way, struct ip server,
-                              uint16_t port, const struct exchange_question *q, exchange_cb cb,
-                              void *arg)
+int exchange_socket_type(enum exchange_way way)
+{
+    return (way == EXCHANGE_TCP ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC | SOCK_NONBLOCK;
+}
+
+struct exchange *exchange_new(struct loop *loop, int socket_fd, enum exchange_way way,
+                              struct ip server, uint16_t port, const struct exchange_question *q,
+                              exchange_cb cb, void *arg)
 {
     struct sockaddr_storage to;
     const socklen_t len = ip_to_sockaddr(server, port, &to);
-    const int type = way == EXCHANGE_TCP ? SOCK_STREAM : SOCK_DGRAM;
-    CLEANUP(closep) int fd = socket(server.family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    CLEANUP(closep) int fd = socket_fd;
     if (fd < 0 || (connect(fd, (struct sockaddr *)&to, len) < 0 && errno != EINPROGRESS))
         return NULL;
     struct exchange *x = xcalloc(1, sizeof(*x));

@@ -26,13 +26,17 @@ struct exchange_question {
 
 enum exchange_way { EXCHANGE_UDP, EXCHANGE_TCP };
 
+/* The `type` of socket(2) for an exchange. */
+int exchange_socket_type(enum exchange_way way);
+
 /* n = 0: there is no answer. Else the bytes are the callee's to change, until it returns. */
 typedef void (*exchange_cb)(void *arg, uint8_t *answer, size_t n);
 
-/* NULL: the server cannot be asked from here, and `cb` will not be called. */
-struct exchange *exchange_new(struct loop *loop, enum exchange_way way, struct ip server,
-                              uint16_t port, const struct exchange_question *q, exchange_cb cb,
-                              void *arg);
+/* Takes `socket_fd`, a new socket or -1. NULL: the server cannot be asked through it, and `cb` will
+ * not be called. */
+struct exchange *exchange_new(struct loop *loop, int socket_fd, enum exchange_way way,
+                              struct ip server, uint16_t port, const struct exchange_question *q,
+                              exchange_cb cb, void *arg);
 /* Before `cb`, which does not come any more. */
 void exchange_cancel(struct exchange *x);
 

@@ -9,6 +9,8 @@
 #include <assert.h>
 #include <ldns/ldns.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
 
 #include "agent/resolver/client.h"
 #include "agent/resolver/exchange.h"
@@ -38,6 +40,7 @@ struct query *query_new(struct client *c)
     q->is_abandoned = false;
     q->exchange = NULL;
     q->next_server = 0;
+    q->was_asked_inside = false;
     return q;
 }
 
@@ -234,6 +237,31 @@ static void on_answer(void *arg, uint8_t *p, size_t n)
     answer(q, p, n);
 }
 
+/* Could the server be the container itself, or another on its networks? Our own address is none:
+ * the query would come back to us. */
+static bool may_be_inside(const struct client *c, struct ip server)
+{
+    const struct resolver *r = c->resolver;
+    char name[MESSAGE_NAME_BYTES] = "";
+    if (!c->has_own_servers)
+        return false;
+    if (ip_is_loopback(server))
+        return strcmp(ip_text(server).s, RESOLVER_ADDRESS) != 0;
+    return r->ops.reverse(r->arg, c->id, server, name) && name[0] != '\0';
+}
+
+/* A socket for `next_server`, which is then counted as asked unless the host's turn is to come. */
+static int open_next_socket(struct query *q, enum exchange_way way)
+{
+    const struct client *c = q->client;
+    const struct ip server = c->servers[q->next_server];
+    q->was_asked_inside = !q->was_asked_inside && may_be_inside(c, server);
+    if (q->was_asked_inside)
+        return c->resolver->ops.socket_beside(c->udp_fd, server.family, exchange_socket_type(way));
+    q->next_server++;
+    return socket(server.family, exchange_socket_type(way), 0);
+}
+
 /* The query goes on as it came, but for its id: that one we choose, for each server anew. */
 static void ask_next(struct query *q)
 {
@@ -241,14 +269,15 @@ static void ask_next(struct query *q)
     struct loop *loop = c->resolver->loop;
     const struct exchange_question question = {
         .bytes = q->bytes, .n = q->n, .question = &q->question};
+    const enum exchange_way way = q->conn != NULL ? EXCHANGE_TCP : EXCHANGE_UDP;
     assert(q->exchange == NULL);
     while (q->exchange == NULL && q->next_server < c->n_servers) {
         uint16_t id;
         loop_random(loop, &id, sizeof(id));
         ldns_write_uint16(q->bytes, id);
-        q->exchange =
-            exchange_new(loop, q->conn != NULL ? EXCHANGE_TCP : EXCHANGE_UDP,
-                         c->servers[q->next_server++], c->servers_port, &question, on_answer, q);
+        const struct ip server = c->servers[q->next_server];
+        int fd = open_next_socket(q, way);
+        q->exchange = exchange_new(loop, fd, way, server, c->servers_port, &question, on_answer, q);
     }
     if (q->exchange == NULL) {
         leave_outside(q);

@@ -32,7 +32,7 @@
 struct loop;
 struct resolver;
 
-/* Neither calls anything of the resolver's but `done`. */
+/* None calls anything of the resolver's but `done`. */
 struct resolver_ops {
     /* The addresses of `name` (lower case, no dot at the end) as the container sees it: overlay.h's
      * overlay_lookup(). `done` once, now or later: n < 0: not ours, to be asked outside. */
@@ -40,6 +40,8 @@ struct resolver_ops {
                    void (*done)(void *done_arg, int n, const struct ip *ips), void *done_arg);
     /* The name of an address; false: not ours. Empty: ours, without one. */
     bool (*reverse)(void *arg, const char *container_id, struct ip ip, char ret[256]);
+    /* As socket(2), in the network namespace of the socket `fd`. For `has_own_servers` only. */
+    int (*socket_beside)(int fd, int family, int type);
 };
 
 struct resolver *resolver_new(struct loop *loop, const struct resolver_ops *ops, void *arg);
@@ -51,6 +53,9 @@ struct resolver_client {
     const struct ip *servers;
     size_t n_servers;
     uint16_t servers_port; /* 0: 53 */
+    /* Its spec names the servers. One at a loopback address, or at an address of its networks, is
+     * asked from the container's namespace first. */
+    bool has_own_servers;
 };
 /* One that is there already is replaced. The sockets keep the network namespace alive: whoever
  * removes a container removes it here. */

@@ -82,8 +82,9 @@ def write(docker, path, text):
 
 
 @contextlib.contextmanager
-def name_server(docker, listen, answer):
-    with docker.lab.popen("exec", docker.host, "/usr/bin/python3", "-c", NAME_SERVER, listen, answer,
+def name_server(docker, listen, answer, container=None):
+    enter = ("nsenter", "-n", "-t", str(docker.inspect(container)["State"]["Pid"])) if container else ()
+    with docker.lab.popen("exec", docker.host, *enter, "/usr/bin/python3", "-c", NAME_SERVER, listen, answer,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
         assert server.stdout.readline()
         yield
@@ -148,6 +149,18 @@ def test_members_find_each_other_before_they_are_healthy(hosts):
     assert not resolve(h1, client, "etcd2") & {n["IPAddress"] for n in h2.networks(etcd2).values()}
     h2("exec", dbs[0], "touch", "/tmp/healthy")
     resolves(h1, client, "tasks.db", address(h2, dbs[0], "kv_default"))
+
+
+def test_dns_may_name_the_container_itself_another_container_or_the_host(hosts):
+    h1, h2 = hosts
+    server = h2.start("pihole", "sleep 1000", "--network=proxy", "--dns=127.0.0.1")
+    client = h1.start("filtered", "sleep 1000", "--network=proxy", "--dns", address(h2, server))
+    with name_server(h2, "0.0.0.0", "192.0.2.7", container=server):
+        resolves(h2, server, "far.test", "192.0.2.7")
+        resolves(h1, client, "far.test", "192.0.2.7")
+    with name_server(h1, "127.0.0.1", "192.0.2.8"):
+        client = h1.start("hosted", "sleep 1000", "--network=proxy", "--dns=127.0.0.1")
+        resolves(h1, client, "far.test", "192.0.2.8")
 
 
 def test_a_host_without_name_servers_gets_no_public_one(hosts):
