@@ -56,6 +56,12 @@ bool docker_paths_is_api_socket(const struct docker_paths *paths, const char *so
     return is_same_path(source, DOCKER_SOCKET_PATH);
 }
 
+bool docker_paths_contains_volumes(const char *source)
+{
+    CLEANUP(freep) char *path = canonical(source);
+    return below(DOCKER_ROOT "/volumes", path) != NULL;
+}
+
 /* People also keep plain directories below Docker's volumes; those stay where they are. */
 static bool is_our_volume(const char *data_root, const char *rest)
 {

@@ -22,6 +22,9 @@ struct docker_paths {
 
 bool docker_paths_is_api_socket(const struct docker_paths *paths, const char *source);
 
+/* Is it Docker's directory of volumes, or one above that? Docker makes such a bind rslave. */
+bool docker_paths_contains_volumes(const char *source);
+
 /* What to mount for `source`: a copy of it if it is none of these. The caller frees it. */
 char *docker_paths_resolve(const struct docker_paths *paths, const char *source);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/executor/defaults.h"
+#include "agent/executor/docker_paths.h"
 #include "agent/executor/resolv_conf.h"
 #include "common/ip.h"
 #include "common/mem.h"
@@ -79,6 +80,9 @@ static int make_mount(struct container_mount *to, const Mount *m, const char *so
         to->propagation = PROPAGATION_SHARED;
     else if (strstr(m->propagation, "slave") != NULL)
         to->propagation = PROPAGATION_SLAVE;
+    else if (m->type == MOUNT__TYPE__BIND && m->propagation[0] == '\0' &&
+             docker_paths_contains_volumes(m->source))
+        to->propagation = PROPAGATION_SLAVE_IF_UNMAPPED;
     return 0;
 }
 

@@ -28,8 +28,9 @@ enum container_mount_type {
 };
 enum container_propagation {
     PROPAGATION_PRIVATE,
-    PROPAGATION_SLAVE,  /* what the host mounts below it later shows up inside */
-    PROPAGATION_SHARED, /* both ways */
+    PROPAGATION_SLAVE,             /* what the host mounts below it later shows up inside */
+    PROPAGATION_SHARED,            /* both ways */
+    PROPAGATION_SLAVE_IF_UNMAPPED, /* else private: later mounts would not be id-mapped */
 };
 
 struct container_mount {

@@ -468,9 +468,11 @@ static int clone_subpath(const struct container_mount *m, int userns_fd, int *re
 int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_fd, bool *ret_is_dir,
                       struct err *e)
 {
-    static const uint64_t propagation[] = {[PROPAGATION_PRIVATE] = MS_PRIVATE,
-                                           [PROPAGATION_SLAVE] = MS_SLAVE,
-                                           [PROPAGATION_SHARED] = MS_SHARED};
+    const uint64_t propagation[] = {[PROPAGATION_PRIVATE] = MS_PRIVATE,
+                                    [PROPAGATION_SLAVE] = MS_SLAVE,
+                                    [PROPAGATION_SHARED] = MS_SHARED,
+                                    [PROPAGATION_SLAVE_IF_UNMAPPED] =
+                                        userns_fd < 0 ? MS_SLAVE : MS_PRIVATE};
     bool recursive = !m->non_recursive && m->subpath == NULL; /* a volume may be an rbind */
     struct stat st;
     int fd = -1;

@@ -70,6 +70,16 @@ def test_dockers_directories_show_our_logs_and_volumes(docker):
     assert docker.once("cat /d/file", "-v", "/var/lib/docker/volumes/kept/_data:/d") == "stored"
 
 
+def test_a_bind_of_the_root_follows_the_hosts_mounts(lab, docker):
+    lab.exec("h1", "sh", "-ec", "mkdir -p /run/disks/new; mount --bind /run/disks /run/disks; mount --make-shared /run/disks")
+    docker.start("exporter", "sleep 999", "-v", "/:/rootfs:ro")
+    lab.exec("h1", "sh", "-ec", "mount -t tmpfs later /run/disks/new; touch /run/disks/new/file")
+    assert docker("exec", "exporter", "ls", "/rootfs/run/disks/new") == "file"
+    lab.exec("h1", "umount", "/run/disks/new")
+    assert docker("exec", "exporter", "ls", "/rootfs/run/disks/new") == ""
+    docker("rm", "-f", "exporter")
+
+
 def test_beside_another_engine_its_socket_is_left_alone_and_containers_get_ours(lab, docker):
     lab.daemon("h1", "stop")
     other = lab.popen("exec", "h1", "/usr/bin/python3", "-c", f"""
