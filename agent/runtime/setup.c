@@ -213,8 +213,21 @@ static int put_process(struct making *k, int root_fd, struct err *e)
     return put_confinement(k, e);
 }
 
-/* "net.ipv4.ip_forward" is the file net/ipv4/ip_forward. In a network namespace of its own every
- * user may ping and bind any port, as in Docker; the spec's values are written later and win. */
+/* "net.ipv4.ip_forward" is the file net/ipv4/ip_forward. The container's interfaces are made after
+ * this is written, so one of them gets its IPv4 setting as the default for new interfaces. */
+static char *sysctl_path(const char *name)
+{
+    static const char eth[] = "net.ipv4.conf.eth";
+    const char *setting =
+        strncmp(name, eth, strlen(eth)) == 0 ? strchr(name + strlen(eth), '.') : NULL;
+    char *path = setting != NULL ? xasprintf("net.ipv4.conf.default%s", setting) : xstrdup(name);
+    for (char *dot = strchr(path, '.'); dot != NULL; dot = strchr(dot, '.'))
+        *dot = '/';
+    return path;
+}
+
+/* In a network namespace of its own every user may ping and bind any port, as in Docker; the spec's
+ * values are written later and win. */
 static struct plan_ref put_sysctls(struct making *k)
 {
     static const char *const defaults[] = {"net.ipv4.ip_unprivileged_port_start", "0",
@@ -227,9 +240,8 @@ static struct plan_ref put_sysctls(struct making *k)
         return (struct plan_ref){0, 0};
     CLEANUP(freep) char **list = xcalloc(n + 1, sizeof(*list));
     for (size_t i = 0; i < n; i++) {
-        list[i] = xstrdup(i < first ? defaults[i] : k->spec->sysctls[i - first]);
-        for (char *c = list[i]; i % 2 == 0 && *c != '\0'; c++)
-            *c = *c == '.' ? '/' : *c;
+        const char *word = i < first ? defaults[i] : k->spec->sysctls[i - first];
+        list[i] = i % 2 == 0 ? sysctl_path(word) : xstrdup(word);
     }
     struct plan_ref r = plan_put_list(&k->w, (const char *const *)list);
     for (size_t i = 0; i < n; i++)

@@ -71,6 +71,12 @@ def test_an_ordinary_user_pings_unless_a_sysctl_forbids_it(docker):
     assert "not permitted" in docker.once("/opt/ping -c 1 127.0.0.1 2>&1 || true", "--user", "app", *NO_PING_SOCKETS)
 
 
+def test_a_sysctl_for_an_interface_takes_effect(docker):
+    sysctls = ("--sysctl", "net.ipv4.conf.eth0.send_redirects=0", "--sysctl", "net.ipv4.conf.eth0.arp_ignore=2")
+    script = "cd /proc/sys/net/ipv4/conf/eth0; cat send_redirects arp_ignore"
+    assert output_of_service(docker, "vpn", script, *sysctls) == "0\n2"
+
+
 def test_sudo_and_file_capabilities_work_unless_forbidden(docker):
     script = "/usr/bin/sudo id -u; /opt/ping-with-capability -c 1 127.0.0.1 | grep -o '1 received'"
     assert output_of_service(docker, "allowed", script, "--user", "app", *NO_PING_SOCKETS) == "0\n1 received"
