@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "agent/api/api.h"
-#include "agent/executor/docker_paths.h"
 #include "agent/options.h"
+#include "common/docker_paths.h"
 #include "common/log.h"
 #include "common/mem.h"
 

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/executor/docker_paths.h"
 #include "agent/executor/host_dns.h"
 #include "agent/executor/local_id.h"
 #include "agent/executor/resolv_conf.h"
@@ -13,6 +12,7 @@
 #include "agent/network/overlay/names.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/resolver/resolver.h"
+#include "common/docker_paths.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/network_address.h"

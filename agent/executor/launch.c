@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "agent/executor/defaults.h"
-#include "agent/executor/docker_paths.h"
 #include "agent/executor/resolv_conf.h"
+#include "common/docker_paths.h"
 #include "common/ip.h"
 #include "common/mem.h"
 #include "proto/network_address.h"

@@ -21,7 +21,6 @@
 #include <uv.h>
 
 #include "agent/executor/containers.h"
-#include "agent/executor/docker_paths.h"
 #include "agent/executor/files.h"
 #include "agent/executor/health.h"
 #include "agent/executor/host_dns.h"
@@ -35,6 +34,7 @@
 #include "agent/executor/waiter.h"
 #include "agent/network/network.h"
 #include "agent/runtime/runtime.h"
+#include "common/docker_paths.h"
 #include "common/list.h"
 #include "common/loop.h"
 #include "proto/network_address.h"

@@ -3,11 +3,13 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/volume/volume_mount.h"
+#include "common/docker_paths.h"
 #include "common/log.h"
 #include "common/reach.h"
 
@@ -99,6 +101,14 @@ static int place(struct volumes *vs, const struct mounting *k, struct err *e)
     return k->fd < 0 || volume_mount_is_there(k->path) ? 0 : volume_mount_place(k->fd, k->path, e);
 }
 
+/* As for a bind mount, Docker's directories stand for ours. Volumes lie in the data root. */
+static void resolve_docker_path(const struct volumes *vs, struct mount_options *m)
+{
+    CLEANUP(freep) char *dir = xstrdup(vs->dir);
+    CLEANUP(freep) char *written = m->device;
+    m->device = docker_paths_resolve(&(struct docker_paths){.data_root = dirname(dir)}, written);
+}
+
 static int mount_on(struct volumes *vs, const json_t *options, const char *path,
                     const atomic_bool *cancel, struct err *e)
 {
@@ -111,6 +121,8 @@ static int mount_on(struct volumes *vs, const json_t *options, const char *path,
         return rv;
     }
     bool is_bind = (k->options.flags & MS_BIND) != 0;
+    if (is_bind)
+        resolve_docker_path(vs, &k->options);
     CLEANUP(freep) char *key = xasprintf("mount %s", path);
     CLEANUP(freep)
     char *source = xstrdup(k->options.server != NULL ? k->options.server : k->options.device);

@@ -68,6 +68,8 @@ def test_dockers_directories_show_our_logs_and_volumes(docker):
                                      *binds).splitlines()
         assert (stored, json.loads(logged)["log"]) == ("stored", "logged\n")
     assert docker.once("cat /d/file", "-v", "/var/lib/docker/volumes/kept/_data:/d") == "stored"
+    docker("volume", "create", "-o", "type=none", "-o", "o=bind", "-o", "device=/var/lib/docker/volumes/kept/_data", "alias")
+    assert docker.once("cat /d/file", "-v", "alias:/d") == "stored"
 
 
 def test_a_bind_of_the_root_follows_the_hosts_mounts(lab, docker):

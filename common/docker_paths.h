@@ -8,8 +8,8 @@
  *
  * The socket for containers lies in the data root, whose file system can be id-mapped where the
  * tmpfs of /run cannot. Safe in any thread. */
-#ifndef AGENT_EXECUTOR_DOCKER_PATHS_H
-#define AGENT_EXECUTOR_DOCKER_PATHS_H
+#ifndef COMMON_DOCKER_PATHS_H
+#define COMMON_DOCKER_PATHS_H
 
 #include <stdbool.h>
 

@@ -1,5 +1,5 @@
 /* Which bind sources are Docker's own paths, and what is mounted for them. */
-#include "agent/executor/docker_paths.h"
+#include "common/docker_paths.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -52,6 +52,5 @@ START_TEST(dockers_directories_give_ours_and_peoples_own_stay)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/docker_paths",
-          every_spelling_of_an_api_socket_gives_the_one_for_containers,
+UNIT_MAIN("common/docker_paths", every_spelling_of_an_api_socket_gives_the_one_for_containers,
           dockers_directories_give_ours_and_peoples_own_stay)

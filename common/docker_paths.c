@@ -1,5 +1,5 @@
 /* docker_paths.c - see docker_paths.h. */
-#include "agent/executor/docker_paths.h"
+#include "common/docker_paths.h"
 
 #include <string.h>
 #include <unistd.h>
