@@ -68,12 +68,14 @@ def test_dockers_directories_show_our_logs_and_volumes(docker):
                                      *binds).splitlines()
         assert (stored, json.loads(logged)["log"]) == ("stored", "logged\n")
     assert docker.once("cat /d/file", "-v", "/var/lib/docker/volumes/kept/_data:/d") == "stored"
-    docker("volume", "create", "-o", "type=none", "-o", "o=bind", "-o", "device=/var/lib/docker/volumes/kept/_data", "alias")
+    docker("volume", "create", "-o", "type=none", "-o", "o=bind",
+           "-o", "device=/var/lib/docker/volumes/kept/_data", "alias")
     assert docker.once("cat /d/file", "-v", "alias:/d") == "stored"
 
 
 def test_a_bind_of_the_root_follows_the_hosts_mounts(lab, docker):
-    lab.exec("h1", "sh", "-ec", "mkdir -p /run/disks/new; mount --bind /run/disks /run/disks; mount --make-shared /run/disks")
+    lab.exec("h1", "sh", "-ec",
+             "mkdir -p /run/disks/new; mount --bind /run/disks /run/disks; mount --make-shared /run/disks")
     docker.start("exporter", "sleep 999", "-v", "/:/rootfs:ro")
     lab.exec("h1", "sh", "-ec", "mount -t tmpfs later /run/disks/new; touch /run/disks/new/file")
     assert docker("exec", "exporter", "ls", "/rootfs/run/disks/new") == "file"
@@ -91,7 +93,8 @@ s.bind("{SOCKET}")
 s.listen()
 print("listening", flush=True)
 input()
-print("called" if select.select([s], [], [], 0)[0] else "never called")""", stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+print("called" if select.select([s], [], [], 0)[0] else "never called")""",
+                      stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     try:
         assert other.stdout.readline() == "listening\n"
         inode = lab.exec("h1", "stat", "-c", "%i", SOCKET).stdout
