@@ -173,7 +173,8 @@ static void put_tmpfs(struct plan_writer *w, const struct container_mount *m)
             options[n++] = m->tmpfs_options[i];
         has_mode |= strncmp(m->tmpfs_options[i], "mode=", 5) == 0;
     }
-    if (m->tmpfs_target_mode && !has_mode)
+    /* The directory /dev/shm is our own mount point, not the image's: its mode means nothing. */
+    if (m->tmpfs_target_mode && !has_mode && strcmp(m->target, "/dev/shm") != 0)
         flags |= PLAN_MOUNT_TARGET_MODE;
     if ((attrs & MOUNT_ATTR_RDONLY) != 0) /* after its mode and mount points are made */
         flags |= PLAN_MOUNT_SEAL;

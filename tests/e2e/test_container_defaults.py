@@ -137,6 +137,11 @@ def test_a_tmpfs_on_a_new_directory_is_writable_in_every_run(docker):
     assert [docker("start", "-a", "twice") for _ in range(2)] == ["1777", "1777"]
 
 
+def test_a_tmpfs_that_enlarges_dev_shm_is_writable_for_every_user(docker):
+    mount = ("--mount", "type=tmpfs,dst=/dev/shm,tmpfs-size=268435456")
+    assert output_of_service(docker, "shm", "stat -c %a /dev/shm", "--user", "app", *mount) == "1777"
+
+
 if platform.machine() == "x86_64":
 
     def test_a_32_bit_program_runs(docker):
