@@ -86,14 +86,15 @@ def test_a_bind_of_the_root_follows_the_hosts_mounts(lab, docker):
 
 def test_beside_another_engine_its_socket_is_left_alone_and_containers_get_ours(lab, docker):
     lab.daemon("h1", "stop")
-    other = lab.popen("exec", "h1", "/usr/bin/python3", "-c", f"""
+    script = f"""
 import select, socket
 s = socket.socket(socket.AF_UNIX)
 s.bind("{SOCKET}")
 s.listen()
 print("listening", flush=True)
 input()
-print("called" if select.select([s], [], [], 0)[0] else "never called")""",
+print("called" if select.select([s], [], [], 0)[0] else "never called")"""
+    other = lab.popen("exec", "h1", "/usr/bin/python3", "-c", script, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     try:
         assert other.stdout.readline() == "listening\n"

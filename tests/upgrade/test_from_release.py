@@ -73,7 +73,8 @@ def test_a_worker_then_the_manager_then_the_other_worker(lab):
               "box:1", "sh", "-c", "echo kept >/data/kept; " + SERVE)
     lab.swarm("h1", *create, "rolled", "--mode", "global", "--publish", "8080:80", "--update-monitor", "1ms",
               "box:1", "sh", "-c", SERVE)
-    lab.swarm("h1", *create, "idle", "--replicas", 0, "--constraint", "node.hostname==h1", "box:1", "sleep", 999)
+    lab.swarm("h1", *create, "idle", "--replicas", 0, "--constraint", "node.hostname==h1", "--cap-add", "SYS_NICE",
+              "box:1", "sleep", 999)
     steady = {host: task_on(docker, "steady") for host, docker in dockers.items()}
 
     for version, host in enumerate(("h2", "h1", "h3")):
