@@ -95,7 +95,6 @@ print("listening", flush=True)
 input()
 print("called" if select.select([s], [], [], 0)[0] else "never called")"""
     other = lab.popen("exec", "h1", "/usr/bin/python3", "-c", script, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-                      stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     try:
         assert other.stdout.readline() == "listening\n"
         inode = lab.exec("h1", "stat", "-c", "%i", SOCKET).stdout
