@@ -412,6 +412,7 @@ int runtime_new(struct runtime **ret, struct loop *loop, const struct runtime_op
     rt->env.exec_root = xstrdup(options->exec_root);
     rt->env.cgroup_parent = xstrdup(options->cgroup_parent);
     rt->env.layers_by_path = options->layers_by_path;
+    rt->env.only_private_ids = options->userns == USERNS_PRIVATE;
     rt->env.seccomp = seccomp_cache_new();
     map_init(&rt->containers, 0);
     map_init(&rt->jobs, 0);

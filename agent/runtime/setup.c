@@ -166,6 +166,14 @@ static struct plan_ref put_env(struct making *k, const char *home, const char *h
     return plan_put_list(&k->w, all);
 }
 
+/* Whoever insists on private ids wants no capability to count outside the container. */
+static uint32_t intercepted_calls(const struct making *k, uint64_t caps)
+{
+    bool insists = k->env->only_private_ids || k->spec->userns == USERNS_PRIVATE;
+    bool raw = k->spec->net == NET_HOST && !insists && (caps >> CAP_NET_RAW & 1) != 0;
+    return ((caps >> CAP_MKNOD & 1) != 0 ? PLAN_MKNOD : 0U) | (raw ? PLAN_RAW_SOCKETS : 0U);
+}
+
 static int put_confinement(struct making *k, struct err *e)
 {
     const struct container_spec *s = k->spec;
@@ -182,9 +190,9 @@ static int put_confinement(struct making *k, struct err *e)
     if (rv == 0 && filter.len > 0)
         proc->seccomp = plan_put_array(&k->w, filter.data, filter.len / sizeof(struct sock_filter),
                                        sizeof(struct sock_filter));
-    /* A container that asks for no filter gets none, not even the one for mknod. */
-    if (filter.len > 0 && k->id_base != 0 && (proc->caps >> CAP_MKNOD & 1) != 0)
-        k->w.head.flags |= PLAN_MKNOD;
+    /* A container that asks for no filter gets none, not even the one of intercept.h. */
+    if (filter.len > 0 && k->id_base != 0)
+        k->w.head.flags |= intercepted_calls(k, proc->caps);
     return rv;
 }
 

@@ -23,6 +23,7 @@ struct setup_env {
     struct seccomp_cache *seccomp;
     int shim_fd; /* the shim's program in a sealed memfd */
     bool layers_by_path;
+    bool only_private_ids; /* userns-mode is private */
 };
 
 struct setup_result {

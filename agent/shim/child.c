@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 
 #include "agent/shim/confine.h"
-#include "agent/shim/mknod.h"
+#include "agent/shim/intercept.h"
 #include "agent/shim/mounts.h"
 #include "agent/shim/pid1.h"
 #include "agent/shim/report.h"
@@ -138,8 +138,8 @@ _Noreturn void child_run(const struct child *c)
     confine_chdir(c->plan, c->sync, m.root);
 
     report_send(c->sync, REPORT_READY, 0, master);
-    mknod_intercept(c->plan, c->sync); /* while swarmd sets up the network */
-    report_wait(c->sync);              /* the network is up: go */
+    intercept_load(c->plan, c->sync); /* while swarmd sets up the network */
+    report_wait(c->sync);             /* the network is up: go */
 
     confine_process(c->plan, c->plan, c->plan->process.caps, c->sync);
     if ((flags & PLAN_INIT) != 0)

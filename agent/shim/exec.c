@@ -127,7 +127,7 @@ static void join(const struct job *j)
         report_fail(j->sync, "enter the container", NULL);
     confine_chdir(j->plan->process.cwd.len > 0 ? j->plan : s->plan, j->sync, root);
     close(root);
-    mknod_intercept(s->plan, j->sync);
+    intercept_load(s->plan, j->sync);
     confine_join(s->plan, caps_of(j), j->sync);
 }
 
@@ -356,7 +356,7 @@ void exec_on_report(struct shim *s, struct exec_slot *x)
 {
     struct report r;
     int fd = -1;
-    int rv = mknod_receive_report(&s->mknod, x->sync, &r, &fd);
+    int rv = intercept_receive_report(&s->intercept, x->sync, &r, &fd);
     shim_close(&fd);
     if (rv == 0)
         return;

@@ -207,7 +207,7 @@ void launch_start(struct shim *s)
 
 static void on_ready(struct shim *s, int master)
 {
-    mknod_begin(s);
+    intercept_begin(s);
     s->status.state = SHIM_STATE_CREATED;
     s->status.created_ns = shim_now_ns();
     if (master >= 0) {
@@ -221,7 +221,7 @@ void launch_on_report(struct shim *s)
 {
     struct report r;
     int fd = -1;
-    int rv = mknod_receive_report(&s->mknod, s->sync, &r, &fd);
+    int rv = intercept_receive_report(&s->intercept, s->sync, &r, &fd);
     if (rv == 0)
         return;
     if (rv > 0 && r.kind == REPORT_READY && s->status.state == SHIM_STATE_SETUP) {

@@ -29,7 +29,7 @@
 
 #define POLLED_MAX                                                                                 \
     (2 + SHIM_CONNS_MAX + 3 + SHIM_EXECS_MAX + SHIM_CAPTURES_MAX + RELAY_POLLED +                  \
-     MKNOD_LISTENERS_MAX)
+     INTERCEPT_LISTENERS_MAX)
 
 int64_t shim_now_ns(void)
 {
@@ -211,7 +211,7 @@ static void on_child_signal(struct shim *s)
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
         if (pid == s->status.pid && s->status.state != SHIM_STATE_EXITED && !s->ending)
             launch_on_exit(s, status);
-        else if (!mknod_on_exit(&s->mknod, pid, status))
+        else if (!intercept_on_exit(&s->intercept, pid, status))
             (void)exec_on_exit(s, pid, status); /* else an exec helper or an orphan */
 }
 
@@ -259,14 +259,14 @@ static void turn(struct shim *s)
     for (int i = 0; i < SHIM_CAPTURES_MAX; i++)
         outs[i] = watch(&p, s->execs[i].used ? s->execs[i].out : -1);
     struct pollfd *listeners = &p.fds[p.n];
-    nfds_t listener_count = mknod_watch(&s->mknod, listeners);
+    nfds_t listener_count = intercept_watch(&s->intercept, listeners);
     p.n += listener_count;
     struct pollfd *relay = &p.fds[p.n];
     relay_watch(s, relay);
     if (poll(p.fds, p.n + RELAY_POLLED, timeout_ms(s)) < 0)
         return;
     relay_turn(s, relay);
-    mknod_turn(s, listeners, listener_count);
+    intercept_turn(s, listeners, listener_count);
     if (*out != 0)
         (void)relay_pump(s, RELAY_OUT);
     if (*err != 0)

@@ -46,7 +46,9 @@ enum plan_flag {
         1 << 9, /* these three: that namespace is `join_fd`'s, and not in clone_flags */
     PLAN_JOIN_NET = 1 << 10,
     PLAN_JOIN_PIDS = 1 << 11,
-    PLAN_MKNOD = 1 << 12, /* the shim makes device nodes for it: mknod.h */
+    PLAN_MKNOD = 1 << 12,       /* the shim makes device nodes for it: intercept.h */
+    PLAN_RAW_SOCKETS = 1 << 13, /* and raw sockets of the host's network */
+    PLAN_INTERCEPT_ANY = PLAN_MKNOD | PLAN_RAW_SOCKETS,
     PLAN_JOIN_ANY = PLAN_JOIN_USER | PLAN_JOIN_NET | PLAN_JOIN_PIDS,
 };
 

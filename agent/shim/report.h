@@ -15,7 +15,7 @@ enum report_kind {
     REPORT_FAILED = 1,   /* `what` failed with `error`; the child is gone */
     REPORT_READY = 2,    /* set up; waits for the word to exec. With a terminal, its master comes */
     REPORT_PID = 3,      /* the exec helper: `pid` is the process that will exec */
-    REPORT_LISTENER = 4, /* the seccomp listener for mknod comes with it */
+    REPORT_LISTENER = 4, /* the seccomp listener (intercept.h) comes with it */
 };
 
 struct report {

@@ -9,8 +9,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "agent/shim/intercept.h"
 #include "agent/shim/log.h"
-#include "agent/shim/mknod.h"
 #include "agent/shim/plan.h"
 #include "agent/shim/protocol.h"
 #include "agent/shim/relay.h"
@@ -68,7 +68,7 @@ struct shim {
     struct log_stream out, err;
     struct exec_slot execs[SHIM_EXECS_MAX]; /* the captured ones first */
     struct relay relay;
-    struct mknod_server mknod;
+    struct intercept_server intercept;
     char texts[SHIM_CAPTURES_MAX][SHIM_TEXT_MAX];
 };
 

@@ -71,6 +71,21 @@ def test_an_ordinary_user_pings_unless_a_sysctl_forbids_it(docker):
     assert "not permitted" in docker.once("/opt/ping -c 1 127.0.0.1 2>&1 || true", "--user", "app", *NO_PING_SOCKETS)
 
 
+def test_raw_sockets_work_on_the_host_network_with_private_ids(docker):
+    def ping(*options, program="busybox ping"):
+        return docker.once(f"{program} -c 1 -W 2 127.0.0.1 2>&1 || true", "--network", "host", *options)
+
+    assert docker.once("cat /proc/self/uid_map", "--network", "host").split()[1] != "0"
+    assert "1 packets received" in ping()
+    assert "1 received" in ping("--user", "app", program="/opt/ping-with-capability")
+    assert "Received 0 response" in docker.once("arping -c 1 -w 1 -I eth0 10.77.0.99 || true", "--network", "host")
+    for options in (("--user", "app"), ("--cap-drop", "NET_RAW")):
+        assert "permission denied" in ping(*options)
+    private = docker.lab.swarm("h1", "run", "--rm", "--network", "host", "--userns", "private", docker.image,
+                               "busybox", "ping", "-c", 1, "127.0.0.1", check=False)
+    assert "permission denied" in private.stderr
+
+
 def test_a_sysctl_for_an_interface_takes_effect(docker):
     sysctls = ("--sysctl", "net.ipv4.conf.eth0.send_redirects=0", "--sysctl", "net.ipv4.conf.eth0.arp_ignore=2")
     script = "cd /proc/sys/net/ipv4/conf/eth0; cat send_redirects arp_ignore"

@@ -1,8 +1,8 @@
-/* mknod_worker.c - see mknod_worker.h.
+/* intercept_worker.c - see intercept_worker.h.
  *
- * The worker stays in the host's user namespace, where CAP_MKNOD counts. Everything else is the
- * caller's. The path is copied once, and all else comes from /proc of a suspended thread. */
-#include "agent/shim/mknod_worker.h"
+ * The worker stays in the host's user namespace, where the capability counts. Everything else is
+ * the caller's. The path is copied once, and all else comes from /proc of a suspended thread. */
+#include "agent/shim/intercept_worker.h"
 
 #include <errno.h>
 #include <linux/capability.h>
@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 
 #include "agent/shim/shim.h"
@@ -94,19 +95,30 @@ static bool has_capability(const struct caller *c, unsigned capability)
     return (c->caps >> capability & 1) != 0;
 }
 
+/* In a user namespace that it has made itself, a process has every capability for free. */
+static bool is_entitled(int proc, ino_t userns, unsigned capability, struct caller *c)
+{
+    struct stat st;
+    return proc >= 0 && fstatat(proc, "ns/user", &st, 0) == 0 && st.st_ino == userns &&
+           read_status(proc, c) && has_capability(c, capability);
+}
+
+/* If the caller still waits, its pid has not been reused and what was read is its own. */
+static bool still_waits(const struct seccomp_notif *request)
+{
+    return syscall(SYS_ioctl, STDIN_FILENO, SECCOMP_IOCTL_NOTIF_ID_VALID, &request->id) == 0;
+}
+
 static int read_caller(const struct seccomp_notif *request, ino_t userns, struct caller *c)
 {
     bool has_dir = request->data.nr == SYS_mknodat;
     const __u64 *args = request->data.args + (has_dir ? 1 : 0);
     int dir = has_dir ? (int)request->data.args[0] : AT_FDCWD;
     int proc = open_numbered(AT_FDCWD, "/proc/", request->pid);
-    struct stat st;
     c->mode = (uint16_t)args[1];
     c->device = (uint32_t)args[2];
-    /* In a user namespace that it has made itself, a process has every capability for free. */
-    if (proc < 0 || fstatat(proc, "ns/user", &st, 0) < 0 || st.st_ino != userns ||
-        !read_status(proc, c) || !has_capability(c, CAP_MKNOD))
-        return MKNOD_LEAVE_TO_KERNEL;
+    if (!is_entitled(proc, userns, CAP_MKNOD, c))
+        return INTERCEPT_LEAVE_TO_KERNEL;
     ssize_t n = read_text(proc, "mem", args[0], c->path, sizeof(c->path));
     if (n <= 0 || strlen(c->path) == (size_t)n)
         return n == PATH_BYTES - 1 ? ENAMETOOLONG : EFAULT;
@@ -161,7 +173,7 @@ static int make_node(struct caller *c)
     const char *parent = slash == NULL ? "." : slash == c->path ? "/" : c->path;
     const char *name = slash == NULL ? c->path : slash + 1;
     if (*name == '\0') /* no node can have such a name */
-        return MKNOD_LEAVE_TO_KERNEL;
+        return INTERCEPT_LEAVE_TO_KERNEL;
     if (slash != NULL)
         *slash = '\0';
     int dir = (int)syscall(SYS_openat2, c->dir, parent, &how, sizeof(how));
@@ -173,7 +185,33 @@ static int make_node(struct caller *c)
     return syscall(SYS_mknodat, dir, name, c->mode, c->device) < 0 ? errno : 0;
 }
 
-int mknod_worker_run(const struct shim *s, int listener, const struct seccomp_notif *request)
+/* The shim is in the host's network namespace. A caller that has left it needs no help. */
+static int make_socket(const struct seccomp_notif *request, ino_t userns, struct caller *c)
+{
+    int proc = open_numbered(AT_FDCWD, "/proc/", request->pid);
+    struct stat theirs, ours;
+    if (!is_entitled(proc, userns, CAP_NET_RAW, c) || fstatat(proc, "ns/net", &theirs, 0) < 0 ||
+        stat("/proc/self/ns/net", &ours) < 0 || theirs.st_ino != ours.st_ino)
+        return INTERCEPT_LEAVE_TO_KERNEL;
+    if (!still_waits(request))
+        return errno;
+    /* The socket's owner, as the host's firewall and routing rules see it. */
+    syscall(SYS_setfsgid, c->gid);
+    syscall(SYS_setfsuid, c->uid);
+    if (!keep_capabilities(1U << CAP_NET_RAW))
+        return errno;
+    int type = (int)request->data.args[1];
+    int fd = socket((int)request->data.args[0], type, (int)request->data.args[2]);
+    if (fd < 0)
+        return errno;
+    struct seccomp_notif_addfd reply = {.id = request->id,
+                                        .flags = SECCOMP_ADDFD_FLAG_SEND,
+                                        .srcfd = (uint32_t)fd,
+                                        .newfd_flags = (type & SOCK_CLOEXEC) != 0 ? O_CLOEXEC : 0};
+    return syscall(SYS_ioctl, STDIN_FILENO, SECCOMP_IOCTL_NOTIF_ADDFD, &reply) < 0 ? errno : 0;
+}
+
+int intercept_worker_run(const struct shim *s, int listener, const struct seccomp_notif *request)
 {
     struct caller c = {.root = -1, .dir = -1};
     for (size_t i = 0; i < PLAN_TASKS_MAX; i++)
@@ -182,11 +220,12 @@ int mknod_worker_run(const struct shim *s, int listener, const struct seccomp_no
     /* It may wait for long, and must not hold the shim's pipes and connections meanwhile. */
     if (dup2(listener, STDIN_FILENO) < 0 || sys_close_range(STDERR_FILENO + 1, ~0U, 0) < 0)
         return errno;
-    int rv = read_caller(request, s->mknod.userns, &c);
+    if (request->data.nr == SYS_socket)
+        return make_socket(request, s->intercept.userns, &c);
+    int rv = read_caller(request, s->intercept.userns, &c);
     if (rv != 0)
         return rv;
-    /* If the caller still waits, its pid has not been reused and what was read is its own. */
-    if (syscall(SYS_ioctl, STDIN_FILENO, SECCOMP_IOCTL_NOTIF_ID_VALID, &request->id) < 0)
+    if (!still_waits(request))
         return errno;
     return become_caller(&c) ? make_node(&c) : EPERM;
 }
