@@ -49,7 +49,8 @@ def test_a_copy_of_a_host_is_told_that_it_is_one(hosts):
     token = hosts.swarm("h1", "join-token", "-q", "worker").stdout.strip()
     hosts.swarm("h3", "join", "--token", token, hosts.ip("h1"))
     hosts.up(4, "--second-net", "--no-daemon")
-    shutil.copytree(f"{hosts.dir}/h3/data/agent", f"{hosts.dir}/h4/data/agent", dirs_exist_ok=True)
+    shutil.copytree(f"{hosts.dir}/h3/data/agent", f"{hosts.dir}/h4/data/agent", dirs_exist_ok=True,
+                    ignore=shutil.ignore_patterns("*.sock"))
     hosts.daemon("h4", "start")
     wait_until(lambda: "one of the two is a copy" in hosts.run("logs", "h4").stdout, 20, "h4 hears it")
     before = hosts.run("logs", "h3").stdout.count("lost:")

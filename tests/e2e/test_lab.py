@@ -206,10 +206,13 @@ def test_a_registry_with_tls_and_a_password_keeps_strangers_out(own_lab):
     assert status("-u", "ci:secret") == "000", "an unknown CA must not be believed"
 
 
-def namespaces(lab, *names):
-    """The namespaces of hosts, as the kernel numbers them."""
-    return {os.readlink(f"/proc/{lab.init_pid(host)}/ns/{kind}")
-            for host in names for kind in ("net", "mnt", "pid")}
+def namespaces(request, lab, *names):
+    """The namespaces of hosts, as the kernel numbers them. They are held open until the test ends, or
+    another lab's could get their numbers."""
+    paths = [f"/proc/{lab.init_pid(host)}/ns/{kind}" for host in names for kind in ("net", "mnt", "pid")]
+    for path in paths:
+        request.addfinalizer(open(path, "rb").close)
+    return {os.readlink(path) for path in paths}
 
 
 def traces(lab, known):
@@ -232,11 +235,11 @@ def links():
     return sorted(os.listdir("/sys/class/net"))
 
 
-def test_down_leaves_nothing(own_lab):
+def test_down_leaves_nothing(own_lab, request):
     links_before = links()
     own_lab.up(3)
     own_lab.run("registry", "start")
-    known = namespaces(own_lab, "h1", "h2", "h3", "registry")
+    known = namespaces(request, own_lab, "h1", "h2", "h3", "registry")
     own_lab.exec("h1", "sh", "-c", "setsid sleep 1000 >/dev/null 2>&1 & mount -t tmpfs tmpfs /mnt")
     own_lab.kill("h3")
     assert links() == links_before, "the machine's own network must not be touched"
