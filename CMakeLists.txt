@@ -15,9 +15,10 @@ option(FUZZ "build the libFuzzer targets in tests/fuzz (needs clang)" OFF)
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
 endif()
-# Asserts stay in release builds: no NDEBUG. With sanitizers -O2 takes gcc twice as long as -O1.
+# Asserts stay in release builds: no NDEBUG. With sanitizers optimising takes most of the build's
+# time, and their reports need no more than line tables.
 if(SANITIZE OR FUZZ)
-  set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O1 -g")
+  set(CMAKE_C_FLAGS_RELWITHDEBINFO "-Og -g1")
 else()
   set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g")
 endif()
