@@ -18,6 +18,7 @@ def test_root_and_the_sockets_group_reach_the_api_over_a_kill_of_swarmd(machines
     machine.check(start, 120)
     node.load(archive())
     node.init()
+    node.swarm("update --dispatcher-heartbeat 5m")  # an emulated swarmd starts too slowly to stay a ready node
     machine.check(f"swarm -H unix://{SOCKET} node ls")
     # The client in the container is the host's own command line, with the host's libraries.
     paths = (SOCKET, "/swarm", "/usr", "/lib", "/lib64")
