@@ -1,0 +1,38 @@
+# The list of installed files: `cmake --install`, the Debian package and the tarball all use it.
+#
+# It is part of the main build, and also a project of its own for programs that are already built:
+#
+#   cmake -S deploy -B DIR -DSWARM_BIN=build/bin && DESTDIR=ROOT cmake --install DIR --prefix /usr
+cmake_minimum_required(VERSION 3.25)
+if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
+  project(swarm-install LANGUAGES NONE)
+  set(SWARM_BIN "${CMAKE_CURRENT_SOURCE_DIR}/../build/bin" CACHE PATH "the built programs")
+else()
+  set(SWARM_BIN "${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+endif()
+set(SWARM_NATIVE_BIN "$ENV{SWARM_NATIVE_BIN}" CACHE PATH
+    "when cross-compiling: swarm and swarmd for this machine, which write the manual pages")
+
+# swarmd looks for the other four beside its own file.
+install(PROGRAMS "${SWARM_BIN}/swarm" DESTINATION bin)
+foreach(program swarmd swarm-manager swarm-image swarm-probe swarm-shim)
+  install(PROGRAMS "${SWARM_BIN}/${program}" DESTINATION sbin)
+endforeach()
+install(PROGRAMS as-docker DESTINATION lib/swarmd)
+
+file(GLOB pages CONFIGURE_DEPENDS *.md ../docs/*.md)
+list(FILTER pages EXCLUDE REGEX "/README\\.md$")
+install(FILES ${pages} ../README.md DESTINATION share/doc/swarmd)
+install(FILES ../LICENSE DESTINATION share/doc/swarmd RENAME copyright)
+
+if(SWARM_NATIVE_BIN)
+  set(generator_bin "${SWARM_NATIVE_BIN}")
+else()
+  set(generator_bin "${SWARM_BIN}")
+  set(emulator "${CMAKE_CROSSCOMPILING_EMULATOR}")
+endif()
+install(CODE "
+  set(source [[${CMAKE_CURRENT_SOURCE_DIR}]])
+  set(generator_bin [[${generator_bin}]])
+  set(emulator [[${emulator}]])")
+install(SCRIPT generated.cmake)
