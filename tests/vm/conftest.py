@@ -11,6 +11,7 @@ import pytest
 
 from qemu import disk
 from qemu.cable import Switch
+from qemu.debian import DebianMachine, debian_system
 from qemu.kernel import kernel
 from qemu.machine import Machine
 
@@ -83,15 +84,15 @@ def boot_disk(folder):
 
 
 @pytest.fixture(scope="module")
-def machines(boot_disk, folder, request):
-    """A function that makes machines on one cable; all are off after the file's last test."""
+def plug_in(folder, request):
+    """A function that puts a new machine on the file's cable; all are off after its last test."""
     mine = pathlib.Path(tempfile.mkdtemp(dir=folder))
     switch, made = Switch(mine), []
 
-    def make(package=KERNELS[0], packages=(), **options):
+    def make(kind, *system, **options):
         number = len(made) + 1
-        machine = Machine(*boot_disk(package, packages), mine, switch, name=f"vm{number}",
-                          address=f"10.90.0.{number}", **options)
+        machine = kind(*system, mine, switch, name=f"vm{number}", address=f"10.90.0.{number}",
+                       **options)
         made.append(machine)
         return machine
     request.config.stash[MACHINES] = made
@@ -100,6 +101,23 @@ def machines(boot_disk, folder, request):
         machine.power_cut()
     switch.close()
     shutil.rmtree(mine)
+
+
+@pytest.fixture(scope="module")
+def machines(boot_disk, plug_in):
+    """A function that makes machines of busybox and our programs."""
+    def make(package=KERNELS[0], packages=(), **options):
+        return plug_in(Machine, *boot_disk(package, packages), **options)
+    return make
+
+
+@pytest.fixture(scope="module")
+def debian_machines(plug_in):
+    """A function that makes machines that run Debian with systemd. They have `packages`, and what
+    the package files `debs` depend on."""
+    def make(suite="bookworm", architecture="amd64", debs=(), packages=(), **options):
+        return plug_in(DebianMachine, debian_system(suite, architecture, debs, packages), **options)
+    return make
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -14,6 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 CACHE = pathlib.Path(os.environ.get("VM_CACHE", ROOT / "build/vm-kernels")).resolve()
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 HOST_RELEASE = "bookworm"
+HOST_ARCHITECTURE = "amd64"
 
 
 def run(*command: object, cwd: pathlib.Path | None = None) -> str:
@@ -33,17 +34,21 @@ def cache_lock() -> Iterator[None]:
 class Apt:
     """apt with a private state directory in which no package is installed. Hold `cache_lock`."""
 
-    def __init__(self, release: str = HOST_RELEASE) -> None:
+    def __init__(self, release: str = HOST_RELEASE, architecture: str = HOST_ARCHITECTURE) -> None:
         self._release = release
-        self._state = CACHE / f"apt-{release}"
+        self._is_hosts = (release, architecture) == (HOST_RELEASE, HOST_ARCHITECTURE)
+        suffix = "" if architecture == HOST_ARCHITECTURE else f"-{architecture}"
+        self._state = CACHE / f"apt-{release}{suffix}"
         settings = {
+            "APT::Architecture": architecture,
+            "APT::Architectures": architecture,
             "Dir::State": self._state,
             "Dir::State::status": "/dev/null",
             "Dir::Cache": self._state,
             "Dir::Cache::pkgcache": self._state / "pkgcache.bin",
             "APT::Sandbox::User": "root",  # the user _apt may have no access to the cache
         }
-        if release != HOST_RELEASE:
+        if not self._is_hosts:
             settings["Dir::Etc::SourceList"] = self._state / "sources.list"
             settings["Dir::Etc::SourceParts"] = "/dev/null"
         self._options = [f"-o{key}={value}" for key, value in settings.items()]
@@ -52,8 +57,8 @@ class Apt:
 
     def update(self) -> None:
         (self._state / "lists/partial").mkdir(parents=True, exist_ok=True)
-        if self._release != HOST_RELEASE:
-            source = f"deb [signed-by={KEYRING}] {_mirror()} {self._release} main\n"
+        if not self._is_hosts:
+            source = f"deb [signed-by={KEYRING}] {mirror()} {self._release} main\n"
             (self._state / "sources.list").write_text(source)
         run("apt-get", *self._options, "-q", "--error-on=any", "update")
         (self._state / "updated").touch()
@@ -70,19 +75,30 @@ class Apt:
         run("apt-get", *self._options, "-q", "download", package, cwd=folder)
         return next(folder.glob("*.deb"))
 
+    def satisfy(self, dependencies: list[str]) -> list[str]:
+        """All the packages that these Depends fields need in this release."""
+        plan = run("apt-get", *self._options, "-s", "--no-install-recommends", "satisfy", *dependencies)
+        return sorted(re.findall(r"^Inst (\S+)", plan, re.MULTILINE))
+
     def unpack_with_dependencies(self, packages: list[str], tree: pathlib.Path) -> None:
         """Unpacks `packages` and all that they depend on into `tree`. No package script runs."""
+        with self.downloaded(packages) as debs:
+            for deb in debs:
+                run("dpkg-deb", "-x", deb, tree)
+
+    @contextlib.contextmanager
+    def downloaded(self, packages: list[str]) -> Iterator[list[pathlib.Path]]:
+        """The files of `packages` and of all that they depend on, until the block ends."""
         archives = self._state / "archives"
         shutil.rmtree(archives, ignore_errors=True)
         (archives / "partial").mkdir(parents=True)
         fetch = ("-qy", "--download-only", "--no-install-recommends", "install")
         run("apt-get", *self._options, *fetch, *packages)
-        for deb in sorted(archives.glob("*.deb")):
-            run("dpkg-deb", "-x", deb, tree)
+        yield sorted(archives.glob("*.deb"))
         shutil.rmtree(archives)
 
 
-def _mirror() -> str:
+def mirror() -> str:
     """The address of the Debian archive in this host's apt sources."""
     targets = run("apt-get", "indextargets", "--no-release-info", "--format", "$(RELEASE) $(REPO_URI)")
     for line in targets.splitlines():

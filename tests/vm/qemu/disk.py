@@ -32,12 +32,12 @@ def run(*command, **options):
                           stdout=subprocess.PIPE, **options).stdout
 
 
-def initial_ram_disk(kernel, to):
+def initial_ram_disk(kernel, to, busybox=None):
     """Busybox, guest/init and the modules that lead to the root disk, as a cpio at `to`."""
     tree = to.with_suffix(".tree")
     (tree / "bin").mkdir(parents=True)
     (tree / "modules").mkdir()
-    shutil.copy(shutil.which("busybox"), tree / "bin/busybox")
+    shutil.copy(busybox or shutil.which("busybox"), tree / "bin/busybox")
     shutil.copy(GUEST / "init", tree / "init")
     for number, module in enumerate(kernel.with_needs(*BOOT_MODULES)):
         shutil.copy(module, tree / f"modules/{number:02}-{module.name}")
@@ -75,16 +75,16 @@ def root_disk(kernel, to, packages=()):
     if packages:
         add_packages(packages, tree)
     shutil.copytree(kernel.modules, tree / "lib/modules" / kernel.version)
-    _make_ext4(to, 1024, "-d", tree)
+    make_ext4(to, 1024, "-d", tree)
     shutil.rmtree(tree)
 
 
 def empty_disk(to, mib):
     """A disk that is the machine's own, and outlives a power cut."""
-    _make_ext4(to, mib)
+    make_ext4(to, mib)
 
 
-def _make_ext4(to, mib, *options):
+def make_ext4(to, mib, *options):
     run("mke2fs", "-q", "-F", "-t", "ext4", *options, to, f"{mib}M", env={
         "PATH": "/usr/sbin:/sbin:/usr/bin:/bin"})
 

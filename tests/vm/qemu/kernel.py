@@ -5,7 +5,7 @@ import re
 import shutil
 import subprocess
 
-from qemu.apt import CACHE, HOST_RELEASE, Apt, cache_lock, run
+from qemu.apt import CACHE, HOST_ARCHITECTURE, HOST_RELEASE, Apt, cache_lock, run
 
 # What a machine of ours can have a use for: all but the drivers of hardware.
 WANTED = ("arch", "crypto", "fs", "lib", "net", "drivers/block", "drivers/char", "drivers/net",
@@ -35,12 +35,12 @@ class Kernel:
         return [self.modules / module for module in ordered]
 
 
-def kernel(name):
+def kernel(name, architecture=HOST_ARCHITECTURE):
     """The kernel that a meta package stands for today: "linux-image-cloud-amd64" of Debian 12, or
     "linux-image-cloud-amd64/bullseye" of another release."""
     meta_package, _, release = name.partition("/")
     with cache_lock():
-        apt = Apt(release or HOST_RELEASE)
+        apt = Apt(release or HOST_RELEASE, architecture)
         try:
             return _cached(apt, apt.kernel_package(meta_package))
         except subprocess.CalledProcessError:  # what apt knows is too old
@@ -66,7 +66,7 @@ def _unpack(deb, folder):
     deb.unlink()
     (folder / "boot").mkdir()
     shutil.copy(next(whole.glob("boot/vmlinuz-*")), folder / "boot")
-    source = next((whole / "lib/modules").iterdir())
+    source = next(whole.glob("**/lib/modules/*"))  # below /usr since Debian 13
     modules = folder / "lib/modules" / source.name
     for found in source.glob("kernel/**/*.ko*"):
         path = found.relative_to(source)

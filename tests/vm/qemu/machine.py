@@ -44,23 +44,28 @@ class Machine:
         self.console = self.folder / f"{name}.console"
         self.log = self.folder / f"{name}.log"
         self._own_disk = self.folder / f"{name}.disk"
+        self._emulator, self._serial_port = QEMU, "ttyS0"
         self._tokens = itertools.count(1)
         self._process = self._port = None
         self._unread = b""
+        self._drives = self._make_disks()
+
+    def _make_disks(self):
+        """Makes the machine's own disk; returns qemu's options for all of its disks."""
         disk.empty_disk(self._own_disk, 1024)
+        return ("-drive", f"file={self.root},if=virtio,format=raw,snapshot=on",
+                "-drive", f"file={self._own_disk},if=virtio,format=raw,cache=writeback")
 
     def boot(self, timeout_s=120):
         assert self._process is None, f"{self.name} is on"
         port = self.folder / f"{self.name}.port"
         mac = "52:54:00:00:00:{:02x}".format(int(self.address.rsplit(".", 1)[1]))
-        command = QEMU + (
+        command = self._emulator + self._drives + (
             "-m", str(self.memory_mib), "-kernel", str(self.kernel.image),
             "-initrd", str(self.root.with_suffix(".initrd")),
-            "-append", "console=ttyS0 quiet panic=-1 mitigations=off random.trust_cpu=on "
+            "-append", f"console={self._serial_port} quiet panic=-1 mitigations=off random.trust_cpu=on "
                        f"vm_name={self.name} vm_address={self.address}",
             "-chardev", f"file,id=console,path={self.console},append=on", "-serial", "chardev:console",
-            "-drive", f"file={self.root},if=virtio,format=raw,snapshot=on",
-            "-drive", f"file={self._own_disk},if=virtio,format=raw,cache=writeback",
             "-device", "virtio-serial-pci",
             "-chardev", f"socket,id=run,path={port},server=on,wait=off",
             "-device", "virtserialport,chardev=run,name=vm.run",
@@ -118,7 +123,7 @@ class Machine:
     def last_words(self):
         """The ends of what kernel, daemon and emulator said, for the report of a failure."""
         parts = []
-        for kind, size in (("console", 3000), ("log", 6000), ("qemu", 1000)):
+        for kind, size in (("console", 8000), ("log", 6000), ("qemu", 1000)):
             path = self.folder / f"{self.name}.{kind}"
             if path.exists():
                 text = path.read_bytes()[-size:].decode(errors="replace")

@@ -9,18 +9,20 @@ from image_tools import Image, directory, entry, symlink, tar
 IMAGE = "app:1"
 
 
-def busybox_layer():
+def busybox_layer(program=None):
     """A layer with which a shell script runs."""
-    busybox = pathlib.Path(shutil.which("busybox")).read_bytes()
+    busybox = pathlib.Path(program or shutil.which("busybox")).read_bytes()
     applets = subprocess.run(["busybox", "--list"], check=True, text=True,
                              stdout=subprocess.PIPE).stdout.split()
     return tar(directory("bin"), directory("tmp"), (entry("bin/busybox", mode=0o755), busybox),
                *[symlink(f"bin/{name}", "busybox") for name in applets if name != "busybox"])
 
 
-def archive(*more_layers, name=IMAGE):
-    """An image of busybox and `more_layers`, as `docker save` would write it."""
-    image = Image(busybox_layer(), *more_layers, config={"Env": ["PATH=/bin"], "Cmd": ["sh"]})
+def archive(*more_layers, name=IMAGE, busybox=None, architecture="amd64"):
+    """An image of busybox and `more_layers`, as `docker save` would write it. For another
+    architecture, `busybox` is the path of its static program."""
+    image = Image(busybox_layer(busybox), *more_layers, config={"Env": ["PATH=/bin"], "Cmd": ["sh"]},
+                  architecture=architecture)
     return image.docker_archive(name)
 
 
