@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "agent/agent_internal.h"
+#include "agent/disk_collector.h"
 #include "agent/docker_socket.h"
 #include "agent/executor/launch.h"
 #include "agent/executor/log_server.h"
@@ -149,6 +150,7 @@ static int describe_host(struct agent *g, struct err *e)
                                 .labels = o->labels,
                                 .resources = &g->resources,
                                 .engine = &g->engine,
+                                .disk = &g->disk,
                                 .insecure_registries = o->insecure_registries,
                                 .registry_mirrors = o->registry_mirrors,
                                 .no_new_privileges = o->no_new_privileges,
@@ -286,6 +288,8 @@ static int open_parts(struct agent *g, struct err *e)
                                                     .swarm_probe_path = swarm_probe,
                                                     .call_leader = agent_call_for_container,
                                                     .call_leader_arg = g,
+                                                    .make_room = agent_make_room,
+                                                    .make_room_arg = g,
                                                     .defaults = container_defaults_of(o),
                                                     .dns = {g->options->dns, g->options->dns_search,
                                                             g->options->dns_options},
@@ -432,6 +436,7 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
     }
     runner_rebind_api_socket(g->runner);
     runner_sweep(g->runner);
+    agent_open_disk_collector(g);
     g->plugin_watch = plugin_watch_new(g->loop, g->volumes, &g->engine, agent_on_plugins, g);
     log_info("swarmd " SWARM_VERSION " on %s: %zu tasks taken over", g->hostname,
              tasks_count(g->tasks));
@@ -531,5 +536,6 @@ void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
     g->closed_arg = arg;
     step_begin(g, close_api);
     CLOSE(g, session, session_close);
+    CLOSE(g, disk_collector, disk_collector_close);
     step_go(g);
 }

@@ -4,12 +4,14 @@
 #define AGENT_AGENT_INTERNAL_H
 
 #include "agent/api/api.h"
+#include "agent/disk_space.h"
 #include "agent/node/node.h"
 #include "agent/session/session.h"
 #include "common/loop.h"
 #include "proto/node.pb-c.h"
 
 struct runner_event;
+struct disk_collector;
 struct findings;
 struct firewall;
 struct image_store;
@@ -52,11 +54,13 @@ struct agent {
     struct api *api;
     struct node *node;
     struct plugin_watch *plugin_watch;
+    struct disk_collector *disk_collector;
 
     /* What this host is. */
     char hostname[65];
     char *engine_id;
     struct api_host host;
+    struct disk_status disk;
     NodeDescription description;
     Platform platform;
     Resources resources;
@@ -91,6 +95,11 @@ void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t 
 void agent_on_container_event(void *arg, const struct container_view *v, const char *action,
                               const char *const *more);
 void agent_on_other_event(void *arg, const struct runner_event *event);
+
+/* disk_links.c */
+void agent_open_disk_collector(struct agent *g);
+bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, bool has_freed),
+                     void *cb_arg);
 
 /* firewall_links.c */
 int agent_open_firewall(struct agent *g, struct err *e);

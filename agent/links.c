@@ -11,6 +11,7 @@
 
 #include "agent/agent_internal.h"
 #include "agent/api/tell.h"
+#include "agent/disk_collector.h"
 #include "agent/executor/gate_try.h"
 #include "agent/executor/log_server.h"
 #include "agent/executor/runner.h"
@@ -545,6 +546,9 @@ void agent_on_container_event(void *arg, const struct container_view *v, const c
 void agent_on_other_event(void *arg, const struct runner_event *event)
 {
     struct agent *g = arg;
-    if (!g->closing)
-        tell_runner_event(g->api, event);
+    if (g->closing)
+        return;
+    tell_runner_event(g->api, event);
+    if (g->disk_collector != NULL && strcmp(event->type, "image") == 0)
+        disk_collector_check(g->disk_collector);
 }

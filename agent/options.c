@@ -413,6 +413,8 @@ int options_check(struct options *o, struct err *e)
     default_text(&o->bridge, "swarm0");
     default_text(&o->bip, "");
     default_text(&o->metrics_addr, "");
+    default_text(&o->disk_collect_below, DISK_COLLECT_BELOW_DEFAULT);
+    default_text(&o->disk_full_below, DISK_FULL_BELOW_DEFAULT);
     default_text(&o->pids_limit, "0");
     default_text(&o->userns_mode, "auto");
     default_text(&o->shm_size, "64m");
@@ -424,6 +426,10 @@ int options_check(struct options *o, struct err *e)
         (void)list_add(&o->hosts, OPTIONS_DEFAULT_HOST, NULL); /* the first one always fits */
     int rv = check_values(o, e);
     struct options_host metrics;
+    if (rv == 0 && disk_threshold_parse(o->disk_collect_below, &o->disk_limits.collect, e) < 0)
+        rv = err_wrap(e, "disk-collect-below");
+    if (rv == 0 && disk_threshold_parse(o->disk_full_below, &o->disk_limits.full, e) < 0)
+        rv = err_wrap(e, "disk-full-below");
     if (rv == 0 && o->metrics_addr[0] != '\0')
         rv = options_metrics_parse(o->metrics_addr, &metrics, e);
     if (rv == 0)

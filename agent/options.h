@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdio.h>
 
+#include "agent/disk_space.h"
 #include "agent/executor/limits.h"
 #include "common/buf.h"
 #include "common/err.h"
@@ -40,6 +41,8 @@ struct options {
     bool debug, tls, tlsverify, insecure_plain_tcp, userns_fallback_host;
     bool validate, version, help;
     char *group; /* of the API socket */
+    char *disk_collect_below, *disk_full_below;
+    struct disk_limits disk_limits; /* what these two say */
 
     /* Defaults of containers. */
     char *userns_mode; /* "auto", "private" or "host" */

@@ -48,6 +48,8 @@ const struct option_line option_lines[] = {
     {"mtu", 0, "mtu", NUMBER, AT(mtu_text), "of the containers' bridge"},
     {"iptables", 0, "iptables", NEGATED_FLAG, AT(no_iptables), "false: add no rule to the host's firewall (true)"},
     {"group", 'G', "group", TEXT, AT(group), "that may use the API socket (swarm)"},
+    {"disk-collect-below", 0, "disk-collect-below", SIZE, AT(disk_collect_below), "free space below which unused images and ended tasks' containers are removed; 0: never (" DISK_COLLECT_BELOW_DEFAULT ": the lesser)"},
+    {"disk-full-below", 0, "disk-full-below", SIZE, AT(disk_full_below), "free space below which this node takes no new tasks; 0: never (" DISK_FULL_BELOW_DEFAULT ": the lesser)"},
     {"validate", 0, NULL, FLAG, AT(validate), "check flags and file, and leave"},
     {"version", 'v', NULL, FLAG, AT(version), "print the version, and leave"},
     {"help", 'h', NULL, FLAG, AT(help), "print this, and leave"},

@@ -29,12 +29,14 @@ static const struct column columns[] = {
     {"ID", "ID", false},
     {"{{.ID}}{{if .Self}} *{{end}}", NULL, true},
     {"Hostname", "HOSTNAME", true},
-    {"Status", "STATUS", true},
+    {"Status", "STATUS", false},
+    {"{{.Status}}{{if .DiskFull}} (disk full){{end}}", NULL, true},
     {"Availability", "AVAILABILITY", true},
     {"ManagerStatus", "MANAGER STATUS", true},
     {"EngineVersion", "ENGINE VERSION", true},
     {"TLSStatus", "TLS STATUS", false},
     {"Self", "", false},
+    {"DiskFull", "", false},
     {0},
 };
 
@@ -70,6 +72,8 @@ static json_t *node_row(const json_t *node, const char *self, const json_t *trus
                   leader ? "leader" : spec_text(node, "ManagerStatus.Reachability"));
     row_set(row, "EngineVersion", spec_text(node, "Description.Engine.EngineVersion"));
     row_set(row, "TLSStatus", tls_status(node, trusted));
+    json_object_set_new(row, "DiskFull",
+                        json_boolean(json_is_true(spec_get(node, "Status.DiskFull"))));
     json_object_set_new(row, "Self", json_boolean(is_self));
     return row;
 }

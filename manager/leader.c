@@ -12,6 +12,7 @@
 #include "manager/host_ports.h"
 #include "manager/logbroker/logbroker.h"
 #include "manager/managers.h"
+#include "manager/needed_images.h"
 #include "manager/netkeys/netkeys.h"
 #include "manager/orchestrator/orchestrator.h"
 #include "manager/rotator.h"
@@ -200,6 +201,17 @@ static void answer(void *conn, uint64_t call_id, int rv, const char *why)
         wire_rpc.reply(conn, call_id, NULL, 0);
 }
 
+static void answer_needed_images(const struct leader *l, struct rpc *conn, uint64_t call_id,
+                                 const uint8_t *p, size_t n)
+{
+    CLEANUP(buf_done) struct buf needed = {0};
+    struct err e = {0};
+    if (needed_images_answer(l->store, p, n, &needed, &e) < 0)
+        wire_rpc.fail(conn, call_id, e.code, e.msg);
+    else
+        wire_rpc.reply(conn, call_id, needed.data, needed.len);
+}
+
 void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t method,
                     uint64_t call_id, const uint8_t *p, size_t n)
 {
@@ -210,6 +222,8 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
         answer(conn, call_id, rotator_on_kept(l->rotator, node, p, n, &e), e.msg);
     else if (is_for_addresses && dispatcher_has_session(l->dispatcher, conn, node))
         allocator_on_call(l->allocator, &call, p, n);
+    else if (method == METHOD__IMAGES_NEEDED && dispatcher_has_session(l->dispatcher, conn, node))
+        answer_needed_images(l, conn, call_id, p, n);
     else /* which refuses who has no session */
         dispatcher_on_call(l->dispatcher, &wire_rpc, conn, node, method, call_id, p, n);
 }

@@ -24,6 +24,7 @@
 #include "common/listener.h"
 
 struct api;
+struct disk_status;
 struct findings;
 struct image_store;
 struct loop;
@@ -77,6 +78,7 @@ struct api_host {
     char *const *insecure_registries, *const *registry_mirrors;
     const Resources *resources;      /* for its generic ones; may be NULL */
     const EngineDescription *engine; /* for its volume plugins, which change; may be NULL */
+    const struct disk_status *disk;  /* changes; may be NULL */
     bool debug;
     const char *log_driver;        /* the default one; NULL: json-file */
     bool no_new_privileges;        /* the default of its containers */

@@ -7,6 +7,7 @@
 #include "agent/api/manager_ask.h"
 #include "agent/api/metrics_containers.h"
 #include "agent/api/metrics_requests.h"
+#include "agent/disk_space.h"
 #include "common/api_version.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -46,6 +47,21 @@ struct metrics {
 
 /* ---- a round ---- */
 
+static void write_disk(struct buf *out, const struct disk_status *d)
+{
+    static const struct metric collected = {"swarm_disk_collected_total", METRIC_COUNTER,
+                                            "Images and containers removed to free disk space."};
+    metric_single(out, "swarm_disk_size_bytes", METRIC_GAUGE,
+                  "Size of the data root's file system.", d->space.bytes);
+    metric_single(out, "swarm_disk_free_bytes", METRIC_GAUGE,
+                  "Free space of the data root's file system.", d->space.free_bytes);
+    metric_single(out, "swarm_disk_full", METRIC_GAUGE,
+                  "1 while this node takes no new tasks for lack of disk space.", d->is_full);
+    metric_begin(out, &collected);
+    metric_add(out, &collected, LABELS("kind", "image"), d->images_collected);
+    metric_add(out, &collected, LABELS("kind", "container"), d->containers_collected);
+}
+
 static void write_node(struct metrics *m, bool manager_answered)
 {
     static const struct metric about = {"swarm_node_info", METRIC_GAUGE,
@@ -67,6 +83,8 @@ static void write_node(struct metrics *m, bool manager_answered)
     metric_single(&m->text, "swarm_api_connections", METRIC_GAUGE,
                   "Open connections to the API, but for those of attach and exec.",
                   http_server_connections(a->server));
+    if (a->host.disk != NULL)
+        write_disk(&m->text, a->host.disk);
     request_counts_write(&m->requests, &m->text);
 }
 

@@ -15,6 +15,7 @@
 #include "agent/executor/resolve.h"
 #include "agent/executor/unit.h"
 #include "agent/executor/unit_log.h"
+#include "agent/image/reclaim.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -39,6 +40,7 @@ static int take_image(struct unit *u, struct err *e)
     launch_log_defaults(u->record.spec->spec, r->limits.log_driver);
     u->record.image_id = xstrdup(image->id);
     u->layers = image_layer_dirs(r->images, image);
+    image_mark_used(r->images, image->id);
     return 0;
 }
 

@@ -89,13 +89,40 @@ static bool goes_on(struct unit *u)
     return false;
 }
 
+static void pull(struct unit *u);
+
+static void on_room(void *arg, bool has_freed)
+{
+    struct unit *u = arg;
+    struct err why = u->error;
+    u->error = (struct err){0};
+    bool is_wanted = goes_on(u);
+    if (is_wanted && has_freed)
+        pull(u);
+    else if (is_wanted)
+        pull_failed(u, why.code, &why);
+    unit_unref(u);
+}
+
+static bool waits_for_room(struct unit *u, int rv, const struct err *why)
+{
+    const struct runner *r = u->runner;
+    if (r->make_room == NULL || !r->make_room(r->make_room_arg, why, on_room, u))
+        return false;
+    log_info("container %.12s: no disk space for %s -> freeing some", u->id, reference_of(u));
+    unit_ref(u)->error = *why;
+    u->error.code = rv;
+    return true;
+}
+
 static void on_pulled(void *arg, int rv, const struct err *e, const json_t *result)
 {
     (void)result;
     struct unit *u = arg;
     bool is_wanted = goes_on(u);
     if (is_wanted && rv < 0) {
-        pull_failed(u, rv, e);
+        if (!waits_for_room(u, rv, e))
+            pull_failed(u, rv, e);
     } else if (is_wanted) {
         runner_tell(u->runner, &(struct runner_event){
                                    .type = "image", .action = "pull", .name = reference_of(u)});

@@ -8,6 +8,7 @@
 #include "agent/executor/resolve.h"
 #include "agent/executor/unit.h"
 #include "agent/executor/unit_log.h"
+#include "agent/image/reclaim.h"
 #include "agent/volume/volume.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -363,6 +364,7 @@ static void on_torn_down(struct unit *u, int rv, const struct err *e)
         return;
     }
     unit_event(u, "destroy");
+    image_mark_used(r->images, u->record.image_id);
     tell_people(u, UNTIL_EXIT | UNTIL_REMOVED);
     u->phase = UNIT_GONE;
     if (u->stopping && u->step != NULL) {

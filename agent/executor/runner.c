@@ -435,6 +435,8 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     host_dns_init(r, &opt->dns);
     r->bridge = xstrdup(opt->bridge != NULL ? opt->bridge : "swarm0");
     r->limits = opt->limits;
+    r->make_room = opt->make_room;
+    r->make_room_arg = opt->make_room_arg;
     leader_calls_init(&r->leader_calls, loop, opt->call_leader, opt->call_leader_arg);
     r->forwarders = log_forwarders_new(loop, opt->data_root, r->node.hostname);
     probes_init(&r->probes, loop, opt->swarm_probe_path);

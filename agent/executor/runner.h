@@ -40,6 +40,11 @@ struct volumes;
 typedef void runner_call(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
                          rpc_reply_cb cb, void *cb_arg);
 
+/* A pull has failed with `why`. True if that was for lack of disk space: `cb` comes later, once,
+ * from the loop, and says whether another attempt has more. */
+typedef void runner_room_cb(void *arg, bool has_freed);
+typedef bool runner_make_room(void *arg, const struct err *why, runner_room_cb *cb, void *cb_arg);
+
 struct runner_options {
     struct runtime *runtime; /* all borrowed */
     struct network *network;
@@ -58,6 +63,8 @@ struct runner_options {
     struct container_defaults defaults;
     runner_call *call_leader; /* for standalone containers on networks of the swarm */
     void *call_leader_arg;
+    runner_make_room *make_room; /* may be NULL */
+    void *make_room_arg;
 };
 
 struct runner *runner_new(struct loop *loop, const struct runner_options *opt);

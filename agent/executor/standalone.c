@@ -10,6 +10,7 @@
 #include "agent/executor/restart_policy.h"
 #include "agent/executor/unit_log.h"
 #include "agent/executor/visit.h"
+#include "agent/image/reclaim.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/utf8.h"
@@ -166,6 +167,7 @@ static int find_layers(struct unit *u, struct err *e)
     if (image == NULL)
         return e->code;
     u->layers = image_layer_dirs(u->runner->images, image);
+    image_mark_used(u->runner->images, image->id);
     return 0;
 }
 

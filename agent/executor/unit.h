@@ -168,6 +168,8 @@ struct runner {
     size_t n_standalones;
     bool is_resumed; /* all that was there is taken in: standalone containers may move */
     struct leader_calls leader_calls;
+    runner_make_room *make_room;
+    void *make_room_arg;
     struct locals locals;
     struct probes probes;
     struct log_forwarders *forwarders;

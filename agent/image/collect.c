@@ -113,6 +113,8 @@ static void on_deleted(uv_work_t *w, int status)
     struct image_store *s = CONTAINER_OF(w, struct image_store, delete_work);
     (void)status;
     s->deleting = false;
+    if (!s->saving && s->save_err.code < 0 && s->has_freed && !s->closing)
+        image_store_save(s, NULL, NULL); /* the disk may have been full */
     if (s->collect_wanted && !s->closing)
         defer_call(&s->collect);
     image_store_check_closed(s);
@@ -139,7 +141,8 @@ static void on_collect(struct defer *d)
     size_t n = take_away(s, "layers", &layers), m = take_away(s, "blobs/sha256", &blobs);
     map_done(&layers, NULL);
     map_done(&blobs, NULL);
-    if (n + m > 0)
+    s->has_freed = n + m > 0;
+    if (s->has_freed)
         log_info("images: %zu layers and %zu blobs are of no image -> deleted", n, m);
     delete_begin(s);
 }

@@ -282,7 +282,10 @@ struct image *image_store_commit(struct image_store *s, const json_t *announced,
     if (image_from_json(&image, announced, image_store_load_config, s, e) < 0)
         return NULL;
     strv_free(STEAL(image->tags)); /* records_tag() gives them, and takes them from who has them */
-    return records_add(&s->records, image);
+    image = records_add(&s->records, image);
+    image->used_ms = loop_now_ms(s->loop);
+    image->is_fresh = true;
+    return image;
 }
 
 int image_tag(struct image_store *s, const char *reference, const char *new_name,

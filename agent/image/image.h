@@ -51,6 +51,10 @@ struct image {
     char *manifest;    /* "sha256:..." of its manifest, or "" (loaded, imported) */
     char *manifest_type;
     bool hidden; /* deleted, but a container still needs its layers */
+
+    /* In memory only, for reclaim.h. */
+    uint64_t used_ms; /* when it arrived, or last had a container; 0: before swarmd started */
+    bool is_fresh;    /* it has had no container since it arrived */
 };
 
 /* ---- the store ---- */

@@ -218,6 +218,35 @@ bool records_untag(struct image *image, const char *name)
     return names_remove(image->tags, name) || names_remove(image->digests, name);
 }
 
+/* Length of the repository part of "docker.io/library/x:1" or "...@sha256:..". */
+static size_t repository_len(const char *name)
+{
+    const char *at = strchr(name, '@');
+    if (at != NULL)
+        return (size_t)(at - name);
+    const char *slash = strrchr(name, '/'), *colon = strrchr(name, ':');
+    return colon != NULL && (slash == NULL || colon > slash) ? (size_t)(colon - name)
+                                                             : strlen(name);
+}
+
+bool records_same_repository(const char *a, const char *b)
+{
+    size_t n = repository_len(a);
+    return n == repository_len(b) && strncmp(a, b, n) == 0;
+}
+
+bool records_share_layer(const struct records *r, const struct image *image,
+                         const struct digest *chain)
+{
+    for (size_t i = 0; i < r->len; i++) {
+        const struct image *other = r->images[i];
+        for (size_t k = 0; other != image && !other->hidden && k < other->layers_len; k++)
+            if (digest_equal(&other->layers[k].chain, chain))
+                return true;
+    }
+    return false;
+}
+
 void records_repack(struct records *r, const struct digest *chain, const struct digest *blob,
                     int64_t blob_size)
 {

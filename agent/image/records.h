@@ -36,6 +36,12 @@ bool records_tag(struct records *r, struct image *image, const char *tagged, int
 bool records_add_digest(struct image *image, const char *name_at_digest);
 bool records_untag(struct image *image, const char *name); /* a tag or a digest name */
 
+/* Whether two normalised names, by tag or by digest, are of one repository. */
+bool records_same_repository(const char *a, const char *b);
+/* Whether an image other than `image`, and not hidden, has the layer. */
+bool records_share_layer(const struct records *r, const struct image *image,
+                         const struct digest *chain);
+
 /* The layer is another blob now, in all images that have it. */
 void records_repack(struct records *r, const struct digest *chain, const struct digest *blob,
                     int64_t blob_size);

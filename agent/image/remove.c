@@ -15,23 +15,6 @@ static size_t count_names(const struct image *image)
     return strv_len(image->tags) + strv_len(image->digests);
 }
 
-/* Length of the repository part of "docker.io/library/x:1" or "...@sha256:..". */
-static size_t repository_len(const char *name)
-{
-    const char *at = strchr(name, '@');
-    if (at != NULL)
-        return (size_t)(at - name);
-    const char *slash = strrchr(name, '/'), *colon = strrchr(name, ':');
-    return colon != NULL && (slash == NULL || colon > slash) ? (size_t)(colon - name)
-                                                             : strlen(name);
-}
-
-static bool same_repository(const char *a, const char *b)
-{
-    size_t n = repository_len(a);
-    return n == repository_len(b) && strncmp(a, b, n) == 0;
-}
-
 /* At most one tag, and all names of one repository. */
 static bool is_single_reference(const struct image *image)
 {
@@ -41,7 +24,7 @@ static bool is_single_reference(const struct image *image)
     if (strv_len(image->tags) > 1)
         return false;
     for (char **d = image->digests; d != NULL && *d != NULL; d++)
-        if (!same_repository(*d, first))
+        if (!records_same_repository(*d, first))
             return false;
     return true;
 }
@@ -70,19 +53,6 @@ static void untag_all(struct image *image, json_t *records)
     }
 }
 
-/* True if no other image that can be seen has the layer. */
-static bool layer_is_free(const struct image_store *s, const struct image *image,
-                          const struct digest *chain)
-{
-    for (size_t i = 0; i < s->records.len; i++) {
-        const struct image *other = s->records.images[i];
-        for (size_t k = 0; other != image && !other->hidden && k < other->layers_len; k++)
-            if (digest_equal(&other->layers[k].chain, chain))
-                return false;
-    }
-    return true;
-}
-
 /* The image goes: topmost layer first in what is told. Returns the bytes that will be free. */
 static int64_t delete_image(struct image_store *s, struct image *image, json_t *records)
 {
@@ -92,7 +62,7 @@ static int64_t delete_image(struct image_store *s, struct image *image, json_t *
     record(records, "Deleted", image->id);
     for (size_t i = image->layers_len; i-- > 0;) {
         const struct image_layer *l = &image->layers[i];
-        if (!layer_is_free(s, image, &l->chain))
+        if (records_share_layer(&s->records, image, &l->chain))
             break;
         record(records, "Deleted", digest_text(&l->chain).s);
         bytes += l->size;
@@ -141,11 +111,11 @@ static int remove_by_id(struct image_store *s, struct image *image, bool force, 
 static void untag_lone_digests(struct image *image, const char *removed, json_t *records)
 {
     for (char **t = image->tags; t != NULL && *t != NULL; t++)
-        if (same_repository(*t, removed))
+        if (records_same_repository(*t, removed))
             return;
     for (size_t i = strv_len(image->digests); i-- > 0;) {
         CLEANUP(freep) char *name = xstrdup(image->digests[i]);
-        if (same_repository(name, removed))
+        if (records_same_repository(name, removed))
             untag(image, name, records);
     }
 }

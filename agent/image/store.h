@@ -4,7 +4,8 @@
  *     collect.c  what no record names goes: renamed to tmp/ on the loop, deleted in a worker
  *     remove.c   remove and prune          view.c   Docker's JSON
  *     request.c  pulls and loads           job.c    one swarm-image process
- *     lookup.c   which tags are looked up again */
+ *     lookup.c   which tags are looked up again
+ *     reclaim.c  which images go when the disk is nearly full */
 #ifndef AGENT_IMAGE_STORE_H
 #define AGENT_IMAGE_STORE_H
 
@@ -39,7 +40,8 @@ struct image_store {
 
     struct defer collect;
     bool collect_wanted;
-    bool deleting; /* a worker is */
+    bool deleting;  /* a worker is */
+    bool has_freed; /* the last collection found something */
     uv_work_t delete_work;
 
     bool closing;

@@ -338,7 +338,11 @@ void encode_node_open(struct json_writer *w, const struct node *n, const char *t
     encode_description(w, o->description, tls_info);
     jw_key_object(w, "Status");
     jw_key_string(w, "State", node_state_name(o->state));
-    jw_opt_string(w, "Message", o->message);
+    bool is_full = o->description != NULL && o->description->disk_full;
+    jw_opt_string(w, "Message",
+                  is_full && o->message[0] == '\0' ? "its disk is full: it takes no new tasks"
+                                                   : o->message);
+    jw_opt_true(w, "DiskFull", is_full);
     jw_key_string(w, "Addr", o->addr);
     jw_end(w, '}');
 }

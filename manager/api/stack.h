@@ -81,6 +81,10 @@ void stack_revision_end(const struct store *s, const char *stack, struct id turn
 /* Removes the history of other stacks than q's of which nothing runs: docker has removed them. */
 void stack_revisions_sweep(const struct request *q, Change *c);
 
+/* The last two good revisions of each stack: what `stack rollback` returns to by default. */
+void stack_each_rollback_revision(const struct store *s,
+                                  void (*each)(void *arg, const struct resource *r), void *arg);
+
 /* ---- stack_reasons.c */
 
 /* What differs between two specs of a service, in words for people and without a value of the

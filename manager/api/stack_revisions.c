@@ -17,6 +17,7 @@
 
 #include "common/clock.h"
 #include "common/json.h"
+#include "common/map.h"
 #include "common/mem.h"
 #include "common/utf8.h"
 #include "manager/api/confine.h"
@@ -61,6 +62,34 @@ static bool is_good(const struct resource *r)
     const char *outcome = stack_text(about, "Outcome");
     return strcmp(outcome, "converged") == 0 || strcmp(outcome, "detached") == 0 ||
            strcmp(outcome, "found") == 0;
+}
+
+void stack_each_rollback_revision(const struct store *s,
+                                  void (*each)(void *arg, const struct resource *r), void *arg)
+{
+    struct map stacks; /* name -> its two newest good revisions, the newer first */
+    const struct resource **two;
+    map_init(&stacks, 0);
+    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
+         r = store_next_resource(s, r)) {
+        if (r->o->kind != REVISION || !is_good(r))
+            continue;
+        size_t name_len = strcspn(r->o->name, "@");
+        if ((two = map_get(&stacks, r->o->name, name_len)) == NULL) {
+            two = xcalloc(2, sizeof(const struct resource *));
+            map_set(&stacks, r->o->name, name_len, two);
+        }
+        if (number_of(r) > number_of(two[0])) {
+            two[1] = two[0];
+            two[0] = r;
+        } else if (number_of(r) > number_of(two[1])) {
+            two[1] = r;
+        }
+    }
+    for (size_t it = 0; (two = map_next(&stacks, &it, NULL, NULL)) != NULL;)
+        for (size_t i = 0; i < 2 && two[i] != NULL; i++)
+            each(arg, two[i]);
+    map_done(&stacks, free);
 }
 
 static const struct resource *made_in(const struct store *s, const char *stack, const char *turn)

@@ -66,6 +66,18 @@ static void explain_ready(const struct node_view *v, const struct wish *w, struc
         buf_adds(out, a < ARRAY_SIZE(availability) ? availability[a] : "not active");
 }
 
+static bool has_disk_space(const struct node_view *v, const struct wish *w)
+{
+    (void)w;
+    return v->o->description == NULL || !v->o->description->disk_full;
+}
+
+static void explain_disk(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    (void)v, (void)w;
+    buf_adds(out, "its disk is full");
+}
+
 static const GenericResource *lacking(const struct node_view *v, const Resources *r)
 {
     for (size_t i = 0; i < r->n_generic; i++) {
@@ -267,6 +279,9 @@ static const struct filter {
     [FILTER_READY]        = {is_ready, explain_ready, "readiness",
                              "1 node not available for new tasks",
                              "%u nodes not available for new tasks"},
+    [FILTER_DISK]         = {has_disk_space, explain_disk, "disk",
+                             "disk full on 1 node",
+                             "disk full on %u nodes"},
     [FILTER_RESOURCES]    = {has_resources, explain_resources, "resources",
                              "insufficient resources on 1 node",
                              "insufficient resources on %u nodes"},

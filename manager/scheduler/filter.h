@@ -31,6 +31,7 @@ void wish_done(struct wish *w);
 
 enum filter_id {
     FILTER_READY,
+    FILTER_DISK,
     FILTER_RESOURCES,
     FILTER_CONSTRAINTS,
     FILTER_PLATFORM,

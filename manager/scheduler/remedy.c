@@ -27,13 +27,15 @@ enum kind {
     PLATFORM,
     KERNEL,
     GENERIC,
-    MOUNT
+    MOUNT,
+    DISK
 };
 
 /* A reservation costs up to 10 more, by how much of it goes. */
 static const double costs[] = {
-    [ACTIVATE] = 10, [LABEL] = 14,  [REPLICAS] = 12, [CPU] = 10,    [MEMORY] = 10,  [DROP] = 18,
-    [PORT] = 25,     [REVIVE] = 25, [PLATFORM] = 40, [KERNEL] = 40, [GENERIC] = 25, [MOUNT] = 18};
+    [ACTIVATE] = 10, [LABEL] = 14, [REPLICAS] = 12, [CPU] = 10,      [MEMORY] = 10,
+    [DROP] = 18,     [PORT] = 25,  [REVIVE] = 25,   [PLATFORM] = 40, [KERNEL] = 40,
+    [GENERIC] = 25,  [MOUNT] = 18, [DISK] = 25};
 
 /* One node's way to take the task. Gone through once for its cost, and again for its words. */
 struct way {
@@ -190,6 +192,7 @@ static void go_through(struct way *w)
 {
     const Resources *r = w->wish->spec->spec->reservations;
     mend_readiness(w);
+    mend_by_hand(w, FILTER_DISK, DISK, "free disk space on");
     mend_cpus(w, r != NULL ? r->nano_cpus : 0);
     mend_memory(w, r != NULL ? r->memory_bytes : 0);
     mend_generic(w, r);
