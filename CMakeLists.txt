@@ -4,7 +4,8 @@
 #
 # One static library per folder, whose link line says what the folder may use; a new .c file in a
 # folder is picked up by itself. Options: -DSANITIZE=ON (ASan and UBSan), -DTHREAD_SANITIZE=ON,
-# -DFUZZ=ON (libFuzzer targets, needs clang).
+# -DFUZZ=ON (libFuzzer targets, needs clang), -DBUILD_TESTING=ON or OFF (default: ON if the test library
+# check is installed). The target `programs` builds only what is installed.
 cmake_minimum_required(VERSION 3.25)
 project(swarm VERSION 0.2.0 LANGUAGES C)
 
@@ -33,8 +34,27 @@ if(CCACHE)
   set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
 endif()
 
+find_package(PkgConfig REQUIRED)
+if(NOT DEFINED BUILD_TESTING) # not cached: tests are built once their library is installed
+  pkg_check_modules(CHECK QUIET check)
+  set(BUILD_TESTING ${CHECK_FOUND})
+endif()
+
+# A new compiler's warnings must not stop somebody who only wants the programs.
+if(BUILD_TESTING)
+  set(WERROR -Werror)
+endif()
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  set(BRANCH_PROTECTION -fcf-protection)
+else()
+  add_compile_options(-fsigned-char) # as on x86-64, where the tests and fuzzers run
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
+    set(BRANCH_PROTECTION -mbranch-protection=standard)
+  endif()
+endif()
+
 add_compile_definitions(_GNU_SOURCE SWARM_VERSION="${PROJECT_VERSION}")
-add_compile_options(-Wall -Wextra -Wshadow -Wconversion -Werror -fno-omit-frame-pointer
+add_compile_options(-Wall -Wextra -Wshadow -Wconversion ${WERROR} -fno-omit-frame-pointer
                     -fno-strict-aliasing)
 if(CMAKE_C_COMPILER_ID STREQUAL "Clang")
   add_compile_options(-Wno-string-conversion) # assert(!"why this cannot be")
@@ -48,7 +68,7 @@ elseif(THREAD_SANITIZE)
   add_compile_options(-fsanitize=thread)
   add_link_options(-fsanitize=thread)
 elseif(NOT FUZZ)
-  add_compile_options(-fstack-protector-strong -fstack-clash-protection -fcf-protection)
+  add_compile_options(-fstack-protector-strong -fstack-clash-protection ${BRANCH_PROTECTION})
   add_compile_definitions($<$<NOT:$<CONFIG:Debug>>:_FORTIFY_SOURCE=2>)
   add_link_options(-pie -Wl,-z,relro,-z,now -Wl,-z,noexecstack)
 endif()
@@ -60,9 +80,7 @@ endif()
 include(CheckPIESupported)
 check_pie_supported()
 
-find_package(PkgConfig REQUIRED)
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
-pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft)
 pkg_check_modules(SSL REQUIRED IMPORTED_TARGET openssl>=3.0)
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
@@ -75,15 +93,10 @@ pkg_check_modules(NFTNL REQUIRED IMPORTED_TARGET libnftnl)
 pkg_check_modules(LDNS REQUIRED IMPORTED_TARGET ldns)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
-pkg_check_modules(MSGPACK REQUIRED msgpack) # only its packer, which is all in headers
+pkg_search_module(MSGPACK REQUIRED msgpack-c msgpack) # only its packer, which is all in headers
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
-pkg_check_modules(CHECK REQUIRED IMPORTED_TARGET check)
 find_library(HTTP_PARSER http_parser REQUIRED)
-# The shim in manager/raft touches public fields of struct raft that 0.17 hides, and cures defects
-# of exactly this version.
-if(NOT RAFT_VERSION VERSION_GREATER_EQUAL 0.15 OR NOT RAFT_VERSION VERSION_LESS 0.16)
-  message(FATAL_ERROR "libraft 0.15 is needed, found ${RAFT_VERSION}")
-endif()
+include(cmake/raft.cmake)
 
 # folder(NAME DIR [LINK libs...]): the static library of one folder's .c files, main.c aside.
 function(folder name dir)
@@ -99,5 +112,10 @@ add_subdirectory(proto)
 add_subdirectory(manager)
 add_subdirectory(agent)
 add_subdirectory(cli)
-enable_testing()
-add_subdirectory(tests)
+add_custom_target(programs)
+add_dependencies(programs swarm swarmd swarm-manager swarm-image swarm-probe swarm-shim)
+if(BUILD_TESTING)
+  pkg_check_modules(CHECK REQUIRED IMPORTED_TARGET check)
+  enable_testing()
+  add_subdirectory(tests)
+endif()

@@ -4,7 +4,7 @@ folder(manager_store ${D}/store LINK proto common)
 foreach(f orchestrator scheduler allocator dispatcher endpoints netkeys ca logbroker trial api)
   folder(manager_${f} ${D}/${f} LINK manager_store proto common)
 endforeach()
-folder(manager_raft ${D}/raft LINK manager_store PkgConfig::RAFT proto common)
+folder(manager_raft ${D}/raft LINK manager_store Raft::raft proto common)
 folder(manager ${D} LINK manager_api manager_orchestrator manager_scheduler manager_allocator
        manager_dispatcher manager_endpoints manager_netkeys manager_ca manager_logbroker
        manager_trial manager_raft manager_store proto common)

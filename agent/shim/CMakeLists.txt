@@ -1,16 +1,25 @@
 # swarm-shim is built twice from the same files: by musl-gcc as the small static program that runs,
 # and by the ordinary compiler as a library and a program, so that sanitizers and unit tests see it.
-find_program(MUSL_GCC musl-gcc REQUIRED)
+find_path(MUSL_DIR rcrt1.o PATHS /usr/lib REQUIRED
+          PATH_SUFFIXES ${CMAKE_SYSTEM_PROCESSOR}-linux-musl musl/lib)
+if(CMAKE_CROSSCOMPILING) # musl-gcc is gcc with a specs file, whose paths are the target's
+  file(READ ${MUSL_DIR}/musl-gcc.specs specs)
+  string(REPLACE "/usr/" "${CMAKE_SYSROOT}/usr/" specs "${specs}")
+  file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/musl-gcc.specs "${specs}")
+  set(MUSL_GCC ${CMAKE_C_COMPILER} -specs=${CMAKE_CURRENT_BINARY_DIR}/musl-gcc.specs)
+else()
+  find_program(MUSL_GCC musl-gcc REQUIRED)
+endif()
 file(GLOB shim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 file(GLOB shim_headers CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.h)
 
 # musl has no kernel headers of its own: the system's come last, so that its own win. Its CMSG macros
 # mix signs (the ordinary build below warns of ours).
-set(musl_flags -std=gnu17 -Os -g -D_GNU_SOURCE -Wall -Wextra -Wshadow -Wconversion -Werror -Wno-sign-conversion
-    -ffunction-sections -fdata-sections -fno-strict-aliasing
-    -fPIE -fstack-protector-strong -fstack-clash-protection -fcf-protection
-    -I${CMAKE_SOURCE_DIR} -idirafter /usr/include
-    -idirafter /usr/include/${CMAKE_C_LIBRARY_ARCHITECTURE})
+set(musl_flags -std=gnu17 -Os -g -D_GNU_SOURCE -Wall -Wextra -Wshadow -Wconversion ${WERROR} -Wno-sign-conversion
+    -ffunction-sections -fdata-sections -fno-strict-aliasing -fsigned-char
+    -fPIE -fstack-protector-strong -fstack-clash-protection ${BRANCH_PROTECTION}
+    -I${CMAKE_SOURCE_DIR} -idirafter ${CMAKE_SYSROOT}/usr/include
+    -idirafter ${CMAKE_SYSROOT}/usr/include/${CMAKE_C_LIBRARY_ARCHITECTURE})
 set(shim_objects)
 foreach(source ${shim_sources})
   get_filename_component(name ${source} NAME_WE)
@@ -25,7 +34,6 @@ foreach(source ${shim_sources})
 endforeach()
 # Static and position-independent: musl-gcc's specs know only the one or the other, so its start
 # files are named here. (musl has no _FORTIFY_SOURCE.)
-find_path(MUSL_DIR rcrt1.o PATHS /usr/lib PATH_SUFFIXES ${CMAKE_SYSTEM_PROCESSOR}-linux-musl REQUIRED)
 set(shim ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/swarm-shim)
 add_custom_command(
   OUTPUT ${shim}
@@ -40,10 +48,13 @@ add_custom_target(swarm-shim ALL DEPENDS ${shim})
 set(library_sources ${shim_sources})
 list(FILTER library_sources EXCLUDE REGEX "/main\\.c$")
 add_library(agent_shim STATIC ${library_sources})
-add_executable(swarm-shim-glibc main.c)
-target_link_libraries(swarm-shim-glibc PRIVATE agent_shim)
 
 # The runtime writes plans and its tests read them back with the shim's own reader; and it starts
 # the shim, so that whoever builds the one wants the other.
 target_link_libraries(agent_runtime PUBLIC agent_shim)
-add_dependencies(agent_runtime swarm-shim swarm-shim-glibc)
+add_dependencies(agent_runtime swarm-shim)
+if(BUILD_TESTING)
+  add_executable(swarm-shim-glibc main.c)
+  target_link_libraries(swarm-shim-glibc PRIVATE agent_shim)
+  add_dependencies(agent_runtime swarm-shim-glibc)
+endif()

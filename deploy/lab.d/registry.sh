@@ -69,10 +69,9 @@ YAML
 YAML
     [[ -n $3 ]] || return 0
     # The registry knows bcrypt only.
-    python3 -W ignore -c 'import crypt, sys
-user, _, password = sys.argv[1].partition(":")
-print(user + ":" + crypt.crypt(password, crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=2**5)))' \
-        "$3" >"$1/htpasswd"
+    perl -e 'my ($user, $password) = split /:/, $ARGV[0], 2;
+        my $salt = join "", map { ("a" .. "z")[rand 26] } 1 .. 21;
+        print "$user:", crypt($password, "\$2b\$05\$$salt."), "\n"' "$3" >"$1/htpasswd"
     cat <<YAML
 auth:
   htpasswd: {realm: lab, path: $1/htpasswd}

@@ -2,7 +2,7 @@
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(raft-sim ${sim_sources})
 target_link_libraries(raft-sim PRIVATE testlib manager_allocator manager_orchestrator
-                      manager_scheduler manager_raft PkgConfig::RAFT common)
+                      manager_scheduler manager_raft Raft::raft common)
 
 add_test(NAME sim/seeds COMMAND raft-sim --seeds 1..200 --jobs 2)
 add_test(NAME sim/seeds_of_managers COMMAND raft-sim --fsm store --seeds 1..200 --jobs 2)
