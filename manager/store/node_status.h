@@ -1,0 +1,39 @@
+/* node_status.h - what a node's state and status message mean for its tasks.
+ *
+ *     READY ──silence──► SUSPECT ──silence──► DOWN        any state ──new session──► READY
+ *       └──its host shuts down──► SUSPECT, NODE_MESSAGE_SHUTTING_DOWN ──silence──► DOWN
+ *
+ * The dispatcher writes the messages. They are no new format: a manager of an older release treats
+ * such a node like any other that is suspect or down. */
+#ifndef MANAGER_STORE_NODE_STATUS_H
+#define MANAGER_STORE_NODE_STATUS_H
+
+#include <string.h>
+
+#include "manager/store/objects.h"
+
+#define NODE_MESSAGE_SHUTTING_DOWN  "the host is shutting down"
+#define NODE_MESSAGE_SHUT_DOWN      "the host was shut down"
+#define NODE_MESSAGE_DAEMON_STOPPED "swarmd was stopped and has not come back"
+
+/* Its agent still reports, and waits for its tasks to be moved or stopped. */
+static inline bool node_is_shutting_down(const struct node *n)
+{
+    return n->o->state == NODE__STATE__SUSPECT &&
+           strcmp(n->o->message, NODE_MESSAGE_SHUTTING_DOWN) == 0;
+}
+
+/* Its tasks get no new connections, if their services have others that can take them. */
+static inline bool node_is_out_of_service(const struct node *n)
+{
+    return n->o->state == NODE__STATE__SUSPECT || n->o->state == NODE__STATE__DOWN;
+}
+
+/* It is down, and its host may be dead: nobody else will close the connections to its tasks. */
+static inline bool node_is_lost(const struct node *n)
+{
+    return n->o->state == NODE__STATE__DOWN &&
+           strcmp(n->o->message, NODE_MESSAGE_DAEMON_STOPPED) != 0;
+}
+
+#endif
