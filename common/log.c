@@ -1,18 +1,22 @@
 /* log.c - see log.h. */
 #include "common/log.h"
 
+#include <fcntl.h>
 #include <jansson.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "common/err.h"
 #include "common/mem.h"
 #include "common/utf8.h"
 
 static enum log_level min_level = LOG_INFO;
 static bool as_json;
+static char failure_path[PATH_MAX];
 
 static const char *const names[] = {"debug", "info", "warn", "error"};
 
@@ -86,11 +90,29 @@ void log_line(enum log_level level, const char *fmt, ...)
     va_end(ap);
 }
 
+void log_set_failure_dir(const char *dir)
+{
+    (void)snprintf(failure_path, sizeof(failure_path), "%s/" LOG_FAILURE_FILE, dir);
+}
+
+void log_record_failure(int code, const char *msg)
+{
+    if (failure_path[0] == '\0')
+        return;
+    CLEANUP(closep)
+    int fd = open(failure_path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    CLEANUP(freep) char *text = xasprintf("%d %s", code, msg);
+    if (fd >= 0)
+        (void)!write(fd, text, strlen(text)); /* the log has it too */
+}
+
 void fail_stop(const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
-    log_va(LOG_ERROR, fmt, ap);
+    char *msg = xvasprintf(fmt, ap);
     va_end(ap);
+    log_error("%s", msg);
+    log_record_failure(ERR_IO, msg);
     abort();
 }

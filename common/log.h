@@ -28,6 +28,12 @@ bool log_enabled(enum log_level level);
 #define log_warn(...)  log_line(LOG_WARN, __VA_ARGS__)
 #define log_error(...) log_line(LOG_ERROR, __VA_ARGS__)
 
+/* For a program whose supervisor shows users why it ended: from now on log_record_failure() and
+ * fail_stop() write "<err code> <message>" to LOG_FAILURE_FILE in `dir`. Call it once, early. */
+#define LOG_FAILURE_FILE "failure"
+void log_set_failure_dir(const char *dir);
+void log_record_failure(int code, const char *msg);
+
 /* Says why and aborts the process: for a broken disk, or state that cannot be true. */
 void fail_stop(const char *fmt, ...) __attribute__((format(printf, 1, 2), noreturn));
 

@@ -1,6 +1,7 @@
 /* orders.c - what swarmd tells its manager on the control line: to start, new certificates and data
  * keys, to stop. See proto/control.proto. */
 #include <inttypes.h>
+#include <libgen.h>
 
 #include "common/log.h"
 #include "common/mem.h"
@@ -36,6 +37,7 @@ void manager_answer_start(struct manager *m, int rv, const struct err *e)
 
 static void refuse_start(struct manager *m, struct rpc *conn, uint64_t call_id, const struct err *e)
 {
+    log_record_failure(e->code, e->msg); /* swarmd may see the exit before the answer */
     rpc_fail(conn, call_id, e->code, e->msg);
     m->stop(m->stop_arg, e);
 }
@@ -48,6 +50,9 @@ static void start(struct manager *m, struct rpc *conn, uint64_t call_id, const M
         return;
     }
     m->started = true;
+    CLEANUP(freep) char *run_dir = xstrdup(order->api_socket);
+    if (run_dir[0] == '/')
+        log_set_failure_dir(dirname(run_dir));
     if (start_prepare(&m->start, m->loop, order, &e) < 0 || manager_open(m, &e) < 0) {
         refuse_start(m, conn, call_id, &e);
         return;

@@ -21,7 +21,9 @@ void api_no_manager(const struct node_info *info, struct err *ret)
         err_set(ret, ERR_SWARM_STATE, NODE_LOCKED_WORDS);
         return;
     case NODE_ACTIVE:
-        if (info->is_manager)
+        if (info->is_manager && info->error[0] != '\0')
+            err_set(ret, ERR_UNAVAILABLE, "This node's manager is not running: %s", info->error);
+        else if (info->is_manager)
             err_set(ret, ERR_UNAVAILABLE,
                     "This node's manager is starting or does not answer: try again");
         else

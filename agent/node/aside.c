@@ -40,13 +40,23 @@ static void remove_older(int dirfd, const char *prefix)
     }
 }
 
-int aside_move(const char *dir, int64_t now_ns, struct err *e)
+static int move(const char *dir, const char *label, int64_t now_ns, struct err *e)
 {
     struct time_text now = time_rfc3339(now_ns);
-    CLEANUP(freep) char *old = xasprintf("%s" ASIDE "%s", dir, now.s);
+    CLEANUP(freep) char *old = xasprintf("%s%s%s", dir, label, now.s);
     if (rename(dir, old) < 0 && errno != ENOENT)
         return err_errno(e, errno, "move %s to %s", dir, old);
     return 0;
+}
+
+int aside_move(const char *dir, int64_t now_ns, struct err *e)
+{
+    return move(dir, ASIDE, now_ns, e);
+}
+
+int aside_keep_damaged(const char *dir, int64_t now_ns, struct err *e)
+{
+    return move(dir, ".damaged-", now_ns, e);
 }
 
 void aside_sweep(const char *dir)

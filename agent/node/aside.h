@@ -14,6 +14,9 @@
 /* Moves `dir`, an absolute path, aside; nothing there is no error. */
 int aside_move(const char *dir, int64_t now_ns, struct err *e);
 
+/* The same, to <dir>.damaged-<time>, which aside_sweep() leaves alone. */
+int aside_keep_damaged(const char *dir, int64_t now_ns, struct err *e);
+
 /* Deletes what was moved aside of `dir`, but for the newest. Blocks; on any thread. What cannot be
  * deleted stays, with a warning. */
 void aside_sweep(const char *dir);

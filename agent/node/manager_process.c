@@ -3,20 +3,18 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/node/aside.h"
 #include "agent/node/identity.h"
+#include "agent/node/manager_dirs.h"
 #include "agent/node/manager_order.h"
 #include "agent/node/process.h"
 #include "agent/node/pulse.h"
 #include "common/clock.h"
-#include "common/fs.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
@@ -26,7 +24,7 @@
 #include "proto/message.h"
 
 #define BACKOFF_MS_MIN   100
-#define BACKOFF_MS_MAX   2000 /* a manager that is away is a majority in danger */
+#define BACKOFF_MS_MAX   30000
 #define STEADY_MS        3000 /* up for so long: the backoff begins anew */
 #define START_TIMEOUT_MS 15000
 #define CALL_TIMEOUT_MS  5000
@@ -59,6 +57,7 @@ struct manager_process {
     size_t n_alive;    /* connections and a process that libuv still holds */
     struct work sweep; /* of directories that were moved aside before the last one */
     bool sweeping;
+    bool keeps_as_damaged;
 
     bool closing;
     void (*closed)(void *arg);
@@ -74,32 +73,6 @@ static void finish_close_if_done(struct manager_process *m)
 {
     if (m->closing && m->n_alive == 0)
         defer_call(&m->finish_close);
-}
-
-/* ---------------------------------------------------------------- directories */
-
-/* Makes `path`, 0700, for the user that the manager runs as. */
-static int own_directory(const char *path, const struct passwd *pw, struct err *e)
-{
-    if (fs_mkdirs(path, 0711, e) < 0)
-        return ERR_IO;
-    CLEANUP(closep) int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0 || fchmod(fd, 0700) < 0 || (pw != NULL && fchown(fd, pw->pw_uid, pw->pw_gid) < 0))
-        return err_errno(e, errno, "directory %s", path);
-    return 0;
-}
-
-/* What talks to strangers holds no root: without its own user a manager does not start. NULL where
- * swarmd itself is not root, and the manager is as little as it. */
-static int manager_user(const struct manager_process *m, const struct passwd **ret, struct err *e)
-{
-    *ret = geteuid() == 0 ? getpwnam(m->user) : NULL;
-    if (*ret == NULL && geteuid() == 0)
-        return err_set(e, ERR_PRECONDITION,
-                       "there is no user '%s' on this host, and a manager must not run as root: "
-                       "make it with deploy/install-deps --run, or useradd --system %s",
-                       m->user, m->user);
-    return 0;
 }
 
 /* ---------------------------------------------------------------- calls to it */
@@ -323,8 +296,9 @@ static void start_process(struct manager_process *m)
 {
     struct err e = {0};
     const struct passwd *pw;
-    if (manager_user(m, &pw, &e) < 0 || own_directory(m->state_dir, pw, &e) < 0 ||
-        own_directory(m->run_dir, pw, &e) < 0 || spawn(m, pw, &e) < 0) {
+    manager_take_failure(m->run_dir, NULL); /* of one that ended while no swarmd ran */
+    if (manager_user(m->user, &pw, &e) < 0 || manager_own_directory(m->state_dir, pw, &e) < 0 ||
+        manager_own_directory(m->run_dir, pw, &e) < 0 || spawn(m, pw, &e) < 0) {
         m->why = e;
         went_down(m, "could not be started");
         return;
@@ -374,6 +348,7 @@ static void went_down(struct manager_process *m, const char *what)
         return; /* its line is cut; the process ends in a moment */
     bool was_stopping = m->phase == STOPPING;
     bool was_replaced = m->phase == REPLACING;
+    bool was_steady = m->phase == UP && loop_now_ms(m->loop) - m->up_since_ms > STEADY_MS;
     hang_up(m);
     timer_stop(&m->timer);
     m->phase = DOWN;
@@ -392,12 +367,13 @@ static void went_down(struct manager_process *m, const char *what)
     if (m->process != NULL) /* deaf, or it would not start: the next one needs its lock */
         process_kill(m->process);
     struct err why = m->why;
+    manager_take_failure(m->run_dir, &why);
     err_wrap(&why, "swarm-manager %s", what);
     if (m->order->mode == MANAGER_START__MODE__INIT ||
         m->order->mode == MANAGER_START__MODE__FORCE_NEW_CLUSTER) {
         drop_order(m); /* a first start that failed is the user's to try again */
     } else {
-        if (loop_now_ms(m->loop) - m->up_since_ms > STEADY_MS)
+        if (was_steady)
             m->backoff_ms = BACKOFF_MS_MIN;
         log_warn("%s -> again in %llu ms", why.msg, (unsigned long long)m->backoff_ms);
         timer_start(&m->timer, m->backoff_ms);
@@ -571,9 +547,18 @@ static void sweep_done(struct work *w)
     finish_close_if_done(m);
 }
 
+void manager_process_keep_as_damaged(struct manager_process *m, bool keep)
+{
+    m->keeps_as_damaged = keep;
+}
+
 int manager_process_move_aside(struct manager_process *m, struct err *e)
 {
     assert(m->phase == DOWN);
+    if (m->keeps_as_damaged) {
+        m->keeps_as_damaged = false;
+        return aside_keep_damaged(m->state_dir, loop_wall_ns(m->loop), e);
+    }
     if (aside_move(m->state_dir, loop_wall_ns(m->loop), e) < 0)
         return e->code;
     if (!m->sweeping) { /* else what it misses goes the next time */

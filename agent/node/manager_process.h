@@ -2,7 +2,7 @@
  *
  *     DOWN ─► STARTING (spawn, or connect to one that runs; its orders) ─► UP ─► STOPPING ─► DOWN
  *               ▲                                                          │
- *               └────── backoff 100 ms .. 2 s ◄── died, or hung: killed ◄──┘
+ *               └───── backoff 100 ms .. 30 s ◄── died, or hung: killed ◄──┘
  *
  * The manager is a process of its own, of the user swarm-manager (when we are root and there is
  * one), without capabilities, in its own session. Orders go over a socketpair, its descriptor 3;
@@ -76,6 +76,8 @@ const char *manager_process_api_socket(const struct manager_process *m);
 /* Moves <data_root>/manager aside, to manager.old-<time>; when it is DOWN. Nothing there is no
  * error. The last one that was moved is kept; older ones are deleted, on a pool thread. */
 int manager_process_move_aside(struct manager_process *m, struct err *e);
+/* With `keep`, the next move goes to manager.damaged-<time> instead, which is never deleted. */
+void manager_process_keep_as_damaged(struct manager_process *m, bool keep);
 
 /* Lets go of it; it goes on running. Then frees and calls `closed`. */
 void manager_process_close(struct manager_process *m, void (*closed)(void *arg), void *arg);
