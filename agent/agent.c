@@ -115,8 +115,11 @@ static int read_engine_id(struct agent *g, struct err *e)
     return rv;
 }
 
-static void describe_labels(struct agent *g)
+void agent_describe_labels(struct agent *g)
 {
+    free(g->label_texts);
+    free(g->labels);
+    free(g->label_ptrs);
     size_t n = strv_len(g->options->labels), bytes = 1;
     for (size_t i = 0; i < n; i++)
         bytes += strlen(g->options->labels[i]) + 1;
@@ -169,7 +172,7 @@ static int describe_host(struct agent *g, struct err *e)
     g->engine.version = SWARM_VERSION;
     g->engine.log_drivers = (char **)log_driver_names;
     g->engine.n_log_drivers = strv_len(g->engine.log_drivers);
-    describe_labels(g);
+    agent_describe_labels(g);
     g->description = (NodeDescription)NODE_DESCRIPTION__INIT;
     g->description.hostname = g->hostname;
     g->description.platform = &g->platform;
@@ -440,6 +443,9 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
     g->plugin_watch = plugin_watch_new(g->loop, g->volumes, &g->engine, agent_on_plugins, g);
     log_info("swarmd " SWARM_VERSION " on %s: %zu tasks taken over", g->hostname,
              tasks_count(g->tasks));
+    g->is_serving = true;
+    if (g->serving != NULL)
+        g->serving(g->serving_arg);
 }
 
 /* ---- closing: a step at a time, each of parts that do not need each other ---- */

@@ -21,6 +21,18 @@ struct options;
 int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
                void (*failed)(void *arg, const struct err *e), void *arg, struct err *e);
 
+/* `serving` is called once, when the API listens. That needs neither a quorum nor an unlocked
+ * swarm. */
+void agent_on_serving(struct agent *g, void (*serving)(void *arg), void *arg);
+
+/* The node's state in one line, the caller's to free; NULL unless the API is being served. */
+char *agent_status(const struct agent *g);
+
+/* Moves the reloadable values of `fresh` into `current`, the options that the agent was opened
+ * with, and applies them; `fresh` gets the old values. Logs what changed and what needs a restart.
+ * On failure nothing has changed. */
+int agent_reload(struct agent *g, struct options *current, struct options *fresh, struct err *e);
+
 /* Says GOODBYE to the leader, closes and frees, then calls `closed`. Once. */
 void agent_close(struct agent *g, void (*closed)(void *arg), void *arg);
 

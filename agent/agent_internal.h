@@ -74,12 +74,18 @@ struct agent {
 
     void (*failed)(void *arg, const struct err *e);
     void *failed_arg;
+    void (*serving)(void *arg);
+    void *serving_arg;
+    bool is_serving;
     bool closing;
     unsigned parts_closing; /* of the step in hand */
     void (*next_step)(struct agent *g);
     void (*closed)(void *arg);
     void *closed_arg;
 };
+
+/* agent.c: puts the labels of the options into the description, in place of earlier ones. */
+void agent_describe_labels(struct agent *g);
 
 /* links.c: callbacks between the parts; `arg` is the agent. */
 extern const struct node_ops agent_node_ops;

@@ -1,7 +1,7 @@
 /* main.c - swarmd: one per host, root. See agent.h for what it does, options.h for its flags.
  *
  * SIGTERM and SIGINT stop it and leave containers and the manager running; a second one ends it at
- * once. Exit codes: 0 stopped, 1 could not run, 2 wrong flags. */
+ * once. SIGHUP reloads daemon.json. Exit codes: 0 stopped, 1 could not run, 2 wrong flags. */
 #include <assert.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -13,6 +13,7 @@
 #include <uv.h>
 
 #include "agent/agent.h"
+#include "agent/notify.h"
 #include "agent/options.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -26,11 +27,14 @@
 #define POOL_THREADS "16"
 
 struct program {
+    int argc;
+    char **argv;
     struct options options;
     uv_loop_t uv;
-    uv_signal_t term, interrupt;
+    uv_signal_t term, interrupt, hangup;
     struct loop *loop;
     struct agent *agent;
+    struct notify *notify;
     bool closing, has_pidfile;
     int exit_code;
 };
@@ -40,6 +44,7 @@ static void on_agent_closed(void *arg)
     struct program *p = arg;
     uv_close((uv_handle_t *)&p->term, NULL);
     uv_close((uv_handle_t *)&p->interrupt, NULL);
+    uv_close((uv_handle_t *)&p->hangup, NULL);
 }
 
 static void stop(struct program *p, int exit_code)
@@ -48,6 +53,7 @@ static void stop(struct program *p, int exit_code)
         return;
     p->closing = true;
     p->exit_code = exit_code;
+    notify_free(STEAL(p->notify));
     agent_close(p->agent, on_agent_closed, p);
 }
 
@@ -66,6 +72,53 @@ static void on_signal(uv_signal_t *handle, int signum)
     }
     log_info("signal %d -> stopping; containers run on", signum);
     stop(p, EXIT_SUCCESS);
+}
+
+static void log_warnings(struct options *o)
+{
+    const char *line = buf_str(&o->warnings);
+    for (size_t n; *line != '\0'; line += n + 1) {
+        n = strcspn(line, "\n");
+        log_warn("%.*s", (int)n, line);
+    }
+}
+
+/* A pipe was drained at the start: it would now read as an empty file, or block. */
+static int check_rereadable(const char *path, struct err *e)
+{
+    struct stat st;
+    if (stat(path, &st) == 0 && S_ISFIFO(st.st_mode))
+        return err_set(e, ERR_INVALID, "%s is a pipe and cannot be read again", path);
+    return 0;
+}
+
+static void on_hangup(uv_signal_t *handle, int signum)
+{
+    (void)signum;
+    struct program *p = handle->data;
+    struct options fresh = {0};
+    struct err e = {0};
+    if (p->closing)
+        return;
+    if (check_rereadable(p->options.config_file, &e) < 0 ||
+        options_parse(&fresh, p->argc, p->argv, &e) < 0 ||
+        agent_reload(p->agent, &p->options, &fresh, &e) < 0)
+        log_error("cannot reload, the configuration is unchanged: %s", e.msg);
+    else
+        log_warnings(&fresh);
+    options_done(&fresh);
+}
+
+static char *status_line(void *arg)
+{
+    const struct program *p = arg;
+    return agent_status(p->agent);
+}
+
+static void on_serving(void *arg)
+{
+    struct program *p = arg;
+    notify_update(p->notify);
 }
 
 static void raise_file_limit(void)
@@ -104,13 +157,18 @@ static int run(struct program *p)
     p->loop = loop_uv_new(&p->uv);
     uv_signal_init(&p->uv, &p->term);
     uv_signal_init(&p->uv, &p->interrupt);
-    p->term.data = p->interrupt.data = p;
+    uv_signal_init(&p->uv, &p->hangup);
+    p->term.data = p->interrupt.data = p->hangup.data = p;
     uv_signal_start(&p->term, on_signal, SIGTERM);
     uv_signal_start(&p->interrupt, on_signal, SIGINT);
+    uv_signal_start(&p->hangup, on_hangup, SIGHUP);
+    p->notify = notify_new(p->loop, status_line, p);
 
     if (agent_open(&p->agent, p->loop, &p->options, on_failed, p, &e) < 0 ||
         write_pidfile(p, &e) < 0)
         on_failed(p, &e);
+    else
+        agent_on_serving(p->agent, on_serving, p);
     uv_run(&p->uv, UV_RUN_DEFAULT); /* returns once agent_close() has closed every handle */
 
     if (p->has_pidfile) /* else it may be that of another swarmd, which would not let us run */
@@ -121,18 +179,9 @@ static int run(struct program *p)
     return p->exit_code;
 }
 
-static void log_warnings(struct options *o)
-{
-    const char *line = buf_str(&o->warnings);
-    for (size_t n; *line != '\0'; line += n + 1) {
-        n = strcspn(line, "\n");
-        log_warn("%.*s", (int)n, line);
-    }
-}
-
 int main(int argc, char **argv)
 {
-    struct program p = {0};
+    struct program p = {.argc = argc, .argv = argv};
     struct options *o = &p.options;
     struct err e;
     standard_fds_hold();
@@ -140,15 +189,22 @@ int main(int argc, char **argv)
           0); /* no core file: the node's key and the data keys are in our memory */
     /* Secrets go through templates as JSON. */
     json_wipe_freed();
+    log_detect_journal();
     int code = EXIT_SUCCESS;
     enum log_level level;
     if (options_parse(o, argc, argv, &e) < 0) {
-        fprintf(stderr, "swarmd: %s\nSee 'swarmd --help'.\n", e.msg);
+        if (log_is_journal())
+            log_error("%s", e.msg);
+        else
+            fprintf(stderr, "swarmd: %s\nSee 'swarmd --help'.\n", e.msg);
         code = 2;
     } else if (o->help) {
         options_usage(stdout);
     } else if (o->version) {
         printf("swarmd %s\n", SWARM_VERSION);
+    } else if (o->man_page) {
+        options_manual(stdout);
+        code = fflush(stdout) == 0 && !ferror(stdout) ? EXIT_SUCCESS : EXIT_FAILURE;
     } else if (o->validate) {
         fprintf(stderr, "%sconfiguration OK\n", buf_str(&o->warnings));
     } else {

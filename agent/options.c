@@ -467,7 +467,7 @@ int options_parse(struct options *o, int argc, char *const *argv, struct err *e)
     *o = (struct options){0};
     if (options_parse_args(o, argc, argv, set, e) < 0)
         return e->code;
-    if (o->help || o->version)
+    if (o->help || o->version || o->man_page)
         return options_check(o, e);
     const char *path = o->config_file != NULL ? o->config_file : OPTIONS_DEFAULT_CONFIG;
     struct buf text = {0};

@@ -39,7 +39,7 @@ struct options {
     char *tlscacert, *tlscert, *tlskey; /* these are NULL unless given */
     char **tls_names;
     bool debug, tls, tlsverify, insecure_plain_tcp, userns_fallback_host;
-    bool validate, version, help;
+    bool validate, version, help, man_page;
     char *group; /* of the API socket */
     char *disk_collect_below, *disk_full_below;
     struct disk_limits disk_limits; /* what these two say */
@@ -90,6 +90,7 @@ int options_read_log(struct options *o, struct err *e);
 
 void options_done(struct options *o);
 void options_usage(FILE *to);
+void options_manual(FILE *to); /* swarmd(8), as roff */
 
 /* Where a -H points. */
 struct options_host {

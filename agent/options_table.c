@@ -11,7 +11,7 @@ const struct option_line option_lines[] = {
     {"data-root", 0, "data-root", TEXT, AT(data_root), "what must outlive a reboot (/var/lib/swarm)"},
     {"exec-root", 0, "exec-root", TEXT, AT(exec_root), "sockets and mounts (/run/swarm)"},
     {"pidfile", 'p', "pidfile", TEXT, AT(pidfile), "file for the process id"},
-    {"config-file", 0, NULL, TEXT, AT(config_file), "(" OPTIONS_DEFAULT_CONFIG ")"},
+    {"config-file", 0, NULL, TEXT, AT(config_file), "the configuration file (" OPTIONS_DEFAULT_CONFIG ")"},
     {"debug", 'D', "debug", FLAG, AT(debug), "log at level debug"},
     {"log-level", 'l', "log-level", TEXT, AT(log_level), "debug, info, warn, error (info)"},
     {"log-format", 0, "log-format", TEXT, AT(log_format), "text or json (text)"},
@@ -52,6 +52,7 @@ const struct option_line option_lines[] = {
     {"disk-full-below", 0, "disk-full-below", SIZE, AT(disk_full_below), "free space below which this node takes no new tasks; 0: never (" DISK_FULL_BELOW_DEFAULT ": the lesser)"},
     {"validate", 0, NULL, FLAG, AT(validate), "check flags and file, and leave"},
     {"version", 'v', NULL, FLAG, AT(version), "print the version, and leave"},
+    {"man-page", 0, NULL, FLAG, AT(man_page), "print the manual page swarmd(8) as roff, and exit"},
     {"help", 'h', NULL, FLAG, AT(help), "print this, and leave"},
 
     {"add-runtime", 0, "runtimes", DEAD_TEXT, 0, NULL},

@@ -6,7 +6,9 @@
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,11 +16,12 @@
 #include "common/mem.h"
 #include "common/utf8.h"
 
-static enum log_level min_level = LOG_INFO;
-static bool as_json;
+static _Atomic enum log_level min_level = LOG_INFO;
+static bool as_json, to_journal;
 static char failure_path[PATH_MAX];
 
 static const char *const names[] = {"debug", "info", "warn", "error"};
+static const char *const priorities[] = {"<7>", "<6>", "<4>", "<3>"}; /* sd-daemon(3) */
 
 void log_set_level(enum log_level level)
 {
@@ -28,6 +31,23 @@ void log_set_level(enum log_level level)
 void log_set_json(bool json)
 {
     as_json = json;
+}
+
+void log_detect_journal(void)
+{
+    const char *stream = getenv("JOURNAL_STREAM");
+    struct stat st;
+    if (stream == NULL || fstat(STDERR_FILENO, &st) < 0)
+        return;
+    CLEANUP(freep)
+    char *ours =
+        xasprintf("%llu:%llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
+    to_journal = strcmp(stream, ours) == 0;
+}
+
+bool log_is_journal(void)
+{
+    return to_journal;
 }
 
 bool log_level_parse(const char *word, enum log_level *ret)
@@ -73,7 +93,10 @@ static void log_va(enum log_level level, const char *fmt, va_list ap)
                               msg, strlen(msg));
         CLEANUP(freep) char *text = o != NULL ? json_dumps(o, JSON_COMPACT) : NULL;
         json_decref(o);
-        line = xasprintf("%s\n", text != NULL ? text : msg); /* else there is no memory */
+        line = xasprintf("%s%s\n", to_journal ? priorities[level] : "",
+                         text != NULL ? text : msg); /* else there is no memory */
+    } else if (to_journal) {
+        line = xasprintf("%s%-5s %s\n", priorities[level], names[level], msg);
     } else {
         line = xasprintf("%s.%03ldZ %-5s %s\n", when, ts.tv_nsec / 1000000, names[level], msg);
     }

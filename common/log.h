@@ -9,9 +9,14 @@
 
 enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR };
 
-/* Both are set once, by main, before threads start. */
-void log_set_level(enum log_level level);
+void log_set_level(enum log_level level); /* at any time */
+
+/* The format is set once, by main, before threads start. */
 void log_set_json(bool json); /* {"time":...,"level":...,"msg":...} instead of text */
+/* If stderr is systemd's journal ($JOURNAL_STREAM), lines begin with their syslog priority, and
+ * text lines leave the time to the journal. */
+void log_detect_journal(void);
+bool log_is_journal(void);
 
 /* "debug", "info", "warn", "error" -> level; false if the word is none of them. */
 bool log_level_parse(const char *word, enum log_level *ret);

@@ -122,6 +122,7 @@ int main(int argc, char **argv)
     if (rv >= 0)
         return rv;
 
+    log_detect_journal();
     (void)mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);   /* cannot fail: it is in range */
     setenv("UV_THREADPOOL_SIZE", POOL_THREADS, 1); /* before the pool's first use */
     signal(SIGPIPE, SIG_IGN);

@@ -131,6 +131,20 @@ static void on_ping(struct manager *m, struct rpc *conn, uint64_t call_id, const
     rpc_reply(conn, call_id, NULL, 0);
 }
 
+static void on_log_level(struct manager *m, struct rpc *conn, uint64_t call_id, const uint8_t *p,
+                         size_t n)
+{
+    (void)m;
+    enum log_level level;
+    CLEANUP(freep) char *name = xstrndup(n > 0 ? (const char *)p : "", n);
+    if (!log_level_parse(name, &level)) {
+        rpc_fail(conn, call_id, ERR_INVALID, "unknown log level");
+        return;
+    }
+    log_set_level(level);
+    rpc_reply(conn, call_id, NULL, 0);
+}
+
 static void on_stop(struct manager *m, struct rpc *conn, uint64_t call_id, const uint8_t *p,
                     size_t n)
 {
@@ -149,6 +163,7 @@ static const struct control_order {
     {CONTROL_METHOD__MANAGER_START,       false, on_start},
     {CONTROL_METHOD__MANAGER_STOP,        false, on_stop},
     {CONTROL_METHOD__MANAGER_PING,        false, on_ping},
+    {CONTROL_METHOD__MANAGER_LOG_LEVEL,   false, on_log_level},
     {CONTROL_METHOD__CONTROL_HELLO,       true,  on_hello},
     {CONTROL_METHOD__MANAGER_CERTIFICATE, true,  on_certificate},
     {CONTROL_METHOD__MANAGER_KEYS,        true,  on_keys},

@@ -80,6 +80,11 @@ int api_listen_unix(struct api *a, const char *path, gid_t group, struct err *e)
     return 0;
 }
 
+void api_set_host(struct api *a, const struct api_host *host)
+{
+    a->host = *host;
+}
+
 int api_listen_tcp(struct api *a, const char *host, uint16_t port, struct err *e)
 {
     struct listener *ln;

@@ -101,6 +101,9 @@ struct api_options {
 /* Borrows everything in `o`, for its life. Serves nobody before api_listen_unix(). */
 struct api *api_new(const struct api_options *o);
 
+/* Replaces api_options.host; borrows what it points to. */
+void api_set_host(struct api *a, const struct api_host *host);
+
 /* Serves on a unix socket. root alone may open it, or also `group`, unless that is (gid_t)-1. May
  * be called several times. */
 int api_listen_unix(struct api *a, const char *path, gid_t group, struct err *e);

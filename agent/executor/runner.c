@@ -449,6 +449,11 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     return r;
 }
 
+void runner_set_default_shm(struct runner *r, int64_t bytes)
+{
+    r->node.defaults.shm_bytes = bytes;
+}
+
 void runner_set_images(struct runner *r, struct image_store *images)
 {
     r->images = images;

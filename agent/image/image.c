@@ -127,6 +127,15 @@ static void on_finish_close(struct defer *d)
     closed(arg);
 }
 
+void image_store_set_registries(struct image_store *s, char *const *insecure_registries,
+                                char *const *registry_mirrors)
+{
+    strv_free(s->insecure_registries);
+    strv_free(s->registry_mirrors);
+    s->insecure_registries = copy_strings(insecure_registries);
+    s->registry_mirrors = copy_strings(registry_mirrors);
+}
+
 int image_store_open(struct image_store **ret, struct loop *loop,
                      const struct image_store_options *o, struct err *e)
 {
@@ -137,8 +146,7 @@ int image_store_open(struct image_store **ret, struct loop *loop,
     s->root = xasprintf("%s/image", o->data_root);
     s->swarm_image_path = xstrdup(o->swarm_image_path);
     s->certs_dir = o->certs_dir != NULL ? xstrdup(o->certs_dir) : NULL;
-    s->insecure_registries = copy_strings(o->insecure_registries);
-    s->registry_mirrors = copy_strings(o->registry_mirrors);
+    image_store_set_registries(s, o->insecure_registries, o->registry_mirrors);
     s->limits = o->limits != NULL ? json_deep_copy(o->limits) : NULL;
     s->prefers_offline = o->prefers_offline;
     s->in_use = o->in_use;

@@ -83,6 +83,10 @@ typedef void (*image_done_cb)(void *arg, int rv, const struct err *e);
 int image_store_open(struct image_store **ret, struct loop *loop,
                      const struct image_store_options *options, struct err *e);
 
+/* Replaces these two options, for jobs that start from now on. Copies both lists. */
+void image_store_set_registries(struct image_store *s, char *const *insecure_registries,
+                                char *const *registry_mirrors);
+
 /* Cancels all jobs (their callbacks get ERR_CANCELED), waits for the last write, frees the store,
  * then calls `closed`. */
 void image_store_close(struct image_store *s, void (*closed)(void *arg), void *arg);

@@ -89,15 +89,22 @@ static void call(struct manager_process *m, uint16_t method, const ProtobufCMess
     free(p);
 }
 
-static void on_stop_answered(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
+static void ignore_answer(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
 {
-    (void)arg, (void)rv, (void)p, (void)n, (void)e; /* what counts is that it goes */
+    (void)arg, (void)rv, (void)p, (void)n, (void)e; /* a stop is seen by its exit */
 }
 
 static void tell_to_stop(struct manager_process *m)
 {
-    call(m, CONTROL_METHOD__MANAGER_STOP, NULL, CALL_TIMEOUT_MS, on_stop_answered);
+    call(m, CONTROL_METHOD__MANAGER_STOP, NULL, CALL_TIMEOUT_MS, ignore_answer);
     timer_start(&m->timer, STOP_TIMEOUT_MS);
+}
+
+static void send_log_level(struct manager_process *m)
+{
+    if (m->phase == UP && m->conn != NULL)
+        rpc_call(m->conn, CONTROL_METHOD__MANAGER_LOG_LEVEL, m->log_level, strlen(m->log_level),
+                 CALL_TIMEOUT_MS, ignore_answer, m);
 }
 
 static void on_certificate_set(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e);
@@ -124,6 +131,7 @@ static void on_started(void *arg, int rv, const uint8_t *p, size_t n, const stru
     pulse_start(&m->pulse, m->conn, CONTROL_METHOD__MANAGER_PING);
     m->ops->on_up(m->arg, s);
     message_wipe_free(s); /* data keys */
+    send_log_level(m);    /* an adopted one may have another */
     if (m->phase == UP && m->has_old_papers && m->certificate_cb == NULL) {
         m->has_old_papers = false;
         call(m, CONTROL_METHOD__MANAGER_CERTIFICATE, &m->order->certificate->base, CALL_TIMEOUT_MS,
@@ -522,6 +530,13 @@ void manager_process_stop(struct manager_process *m, void (*stopped)(void *arg))
     }
     m->phase = STOPPING;
     timer_start(&m->timer, 0);
+}
+
+void manager_process_set_log_level(struct manager_process *m, const char *level)
+{
+    free(m->log_level);
+    m->log_level = xstrdup(level);
+    send_log_level(m);
 }
 
 bool manager_process_is_up(const struct manager_process *m)

@@ -70,6 +70,9 @@ void manager_process_set_material(struct manager_process *m, const struct identi
  * one that an earlier swarmd left and nobody has adopted is stopped too. */
 void manager_process_stop(struct manager_process *m, void (*stopped)(void *arg));
 
+/* For the manager that runs, and for those started later. */
+void manager_process_set_log_level(struct manager_process *m, const char *level);
+
 bool manager_process_is_up(const struct manager_process *m);
 const char *manager_process_api_socket(const struct manager_process *m);
 

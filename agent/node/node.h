@@ -76,6 +76,9 @@ typedef void (*node_cb)(void *arg, int rv, const struct err *e);
 int node_open(struct node **ret, struct loop *loop, const struct node_options *opt,
               const struct node_ops *ops, void *arg, struct err *e);
 
+/* Changes the log level of the manager process. */
+void node_set_log_level(struct node *n, const char *level);
+
 enum node_state node_state(const struct node *n);
 
 struct node_init_request {

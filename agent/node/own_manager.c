@@ -189,3 +189,8 @@ static void on_manager_down(void *arg, const struct err *why)
 
 const struct manager_process_ops node_manager_ops = {.on_up = on_manager_up,
                                                      .on_down = on_manager_down};
+
+void node_set_log_level(struct node *n, const char *level)
+{
+    manager_process_set_log_level(n->manager, level);
+}

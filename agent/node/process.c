@@ -6,6 +6,7 @@
 #include <pwd.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -78,7 +79,9 @@ static void on_found_exit(uv_poll_t *poll, int status, int events)
 int process_spawn(struct process **ret, struct loop *loop, const struct process_spec *spec,
                   process_exit_cb cb, void *arg, struct err *e)
 {
-    char *env[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
+    const char *stream = getenv("JOURNAL_STREAM"); /* it shares our stderr */
+    CLEANUP(freep) char *journal = stream != NULL ? xasprintf("JOURNAL_STREAM=%s", stream) : NULL;
+    char *env[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", journal, NULL};
     uv_stdio_container_t stdio[] = {{.flags = UV_IGNORE},
                                     {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},
                                     {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},

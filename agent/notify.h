@@ -1,0 +1,24 @@
+/* notify.h - reports readiness and status to systemd, by the protocol of sd_notify(3).
+ *
+ * Without $NOTIFY_SOCKET in the environment every function does nothing. */
+#ifndef AGENT_NOTIFY_H
+#define AGENT_NOTIFY_H
+
+struct loop;
+struct notify;
+
+/* Returns one line for `systemctl status`, which the notifier frees; NULL while not ready. */
+typedef char *(*notify_status_fn)(void *arg);
+
+/* Removes $NOTIFY_SOCKET from the environment, so that no child inherits it: call it before threads
+ * start. From then on it polls `status` and sends each change; the first one reports readiness.
+ * Returns NULL if there is no socket to report to. */
+struct notify *notify_new(struct loop *loop, notify_status_fn status, void *arg);
+
+/* Polls now. */
+void notify_update(struct notify *n);
+
+/* Reports that the daemon is stopping, if it was ready, and frees the notifier. */
+void notify_free(struct notify *n);
+
+#endif

@@ -1,0 +1,34 @@
+/* status.c - the daemon's state in one line: see agent_status() in agent.h. */
+#include "agent/agent.h"
+#include "agent/agent_internal.h"
+#include "common/mem.h"
+
+void agent_on_serving(struct agent *g, void (*serving)(void *arg), void *arg)
+{
+    g->serving = serving;
+    g->serving_arg = arg;
+}
+
+char *agent_status(const struct agent *g)
+{
+    if (!g->is_serving || g->closing)
+        return NULL;
+    struct node_info node;
+    node_info(g->node, &node);
+    switch (node.state) {
+    case NODE_INACTIVE:
+        return xstrdup("Not in a swarm");
+    case NODE_PENDING:
+        return xstrdup("Joining a swarm");
+    case NODE_LOCKED:
+        return xstrdup("The swarm is locked: run `swarm unlock`");
+    case NODE_ERROR:
+    case NODE_ACTIVE:
+        break;
+    }
+    if (node.state == NODE_ERROR || node.error[0] != '\0')
+        return xasprintf("Swarm error: %s", node.error);
+    return xasprintf("Swarm %s, %s", node.is_manager ? "manager" : "worker",
+                     session_is_attached(g->session) ? "connected to the leader"
+                                                     : "not connected to a leader");
+}
