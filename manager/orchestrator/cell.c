@@ -14,6 +14,7 @@
 #include "manager/orchestrator/restart.h"
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update.h"
+#include "manager/orchestrator/volume_fit.h"
 #include "manager/store/job.h"
 #include "manager/store/relocation.h"
 #include "manager/store/renewal.h"
@@ -51,12 +52,18 @@ static enum node_fit fit_of(const struct deciding *d, const struct cell *cell, c
 {
     if (cell->key.slot == 0 || id_is_none(t->node_id))
         return NODE_FITS;
-    return node_fit(store_node(d->store, t->node_id), t->spec->spec);
+    return volume_fit(d->store, t);
+}
+
+static bool serves_on(const struct deciding *d, const struct cell *cell, const struct task *t,
+                      enum node_fit fit)
+{
+    return move_starts_first(cell->svc, t, fit) || volume_fit_serves_on(d->store, t, fit);
 }
 
 bool cell_is_leaving(const struct deciding *d, const struct cell *cell, const struct task *t)
 {
-    return task_is_live(t) && move_starts_first(cell->svc, t, fit_of(d, cell, t));
+    return task_is_live(t) && serves_on(d, cell, t, fit_of(d, cell, t));
 }
 
 bool cell_is_occupied(const struct deciding *d, const struct cell *cell, const struct task *but)
@@ -64,7 +71,7 @@ bool cell_is_occupied(const struct deciding *d, const struct cell *cell, const s
     for (size_t i = 0; i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
         if (t != but && task_state_holds_resources(task_state(t)) && !cell_is_leaving(d, cell, t) &&
-            node_fit(store_node(d->store, t->node_id), t->spec->spec) < NODE_DOWN)
+            volume_fit(d->store, t) < NODE_DOWN)
             return true;
     }
     return false;
@@ -284,10 +291,11 @@ static void end_moves(struct deciding *d, const struct cell *cell, const struct 
     for (size_t i = 0; i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
         enum node_fit fit = task_is_live(t) ? fit_of(d, cell, t) : NODE_FITS;
-        if (!move_starts_first(cell->svc, t, fit))
+        if (!serves_on(d, cell, t, fit))
             continue;
         const struct task *successor = successor_of(cell, v, t);
         int64_t end_ns = move_end_ns(cell->svc, store_node(d->store, t->node_id), successor);
+        end_ns = volume_fit_end_ns(d, t, successor, end_ns);
         bool is_replaced = successor != NULL && task_runs_well(successor);
         if (!is_replaced && d->now_ns < end_ns) {
             deciding_wake_at(d, end_ns);
@@ -323,7 +331,7 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
             add_live(cell, &live, t);
             continue;
         }
-        if (move_starts_first(cell->svc, t, fit)) {
+        if (serves_on(d, cell, t, fit)) {
             moves = true;
             lost = successor_has_ended(d, cell, t) ? NODE_FITS : fit;
             continue;

@@ -25,6 +25,8 @@ const char *node_fit_text(enum node_fit fit)
     switch (fit) {
     case NODE_UNFIT:
         return "assigned node no longer meets constraints";
+    case NODE_LOSES_VOLUME:
+        return "its volume goes to another node";
     case NODE_DRAINED:
         return "node is drained";
     case NODE_DOWN:

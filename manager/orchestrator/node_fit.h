@@ -7,8 +7,9 @@
 
 enum node_fit {
     NODE_FITS,
-    NODE_KEEPS, /* what is there stays, nothing new comes: paused, silent, not yet seen */
-    NODE_UNFIT, /* no longer meets the constraints */
+    NODE_KEEPS,        /* what is there stays, nothing new comes: paused, silent, not yet seen */
+    NODE_UNFIT,        /* no longer meets the constraints */
+    NODE_LOSES_VOLUME, /* volume_fit.h alone says so */
     NODE_DRAINED,
     NODE_DOWN, /* or left */
     NODE_GONE, /* removed */

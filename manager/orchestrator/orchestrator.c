@@ -15,6 +15,7 @@
 #include "manager/store/rollout.h"
 #include "manager/store/store.h"
 #include "manager/store/succession.h"
+#include "manager/store/volume_record.h"
 #include "proto/task_state.h"
 
 struct orchestrator {
@@ -103,6 +104,17 @@ static void on_node_event(struct orchestrator *o, const struct store_event *e)
             mark_cell(o, svc->id, 0, e->id);
 }
 
+/* A claim may have been released, or a move has reached its next step. */
+static void on_volume_event(struct orchestrator *o, const struct store_event *e)
+{
+    const VolumeRecord *r = volume_record(o->store, e->name);
+    for (size_t i = 0; r != NULL && i < r->n_claims; i++) {
+        const struct service *svc = store_service_named(o->store, r->claims[i]->service);
+        if (svc != NULL && !spec_is_global(svc->o->spec))
+            mark_cell(o, svc->id, r->claims[i]->slot, (struct id){0});
+    }
+}
+
 static void on_event(struct store_watcher *w, const struct store_event *e)
 {
     struct orchestrator *o = CONTAINER_OF(w, struct orchestrator, watcher);
@@ -110,6 +122,8 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         on_task_event(o, e);
     else if (e->kind == OBJECT_KIND__OBJECT_NODE)
         on_node_event(o, e);
+    else if (e->kind == OBJECT_KIND__OBJECT_RESOURCE && e->resource == RESOURCE__KIND__VOLUME)
+        on_volume_event(o, e);
     else if (e->kind == OBJECT_KIND__OBJECT_SERVICE && e->type != STORE_REMOVED)
         mark_service(o, e->id);
 }

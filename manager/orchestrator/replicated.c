@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update.h"
+#include "manager/store/volume_use.h"
 
 static int compare_by_node(const void *a, const void *b)
 {
@@ -74,6 +75,12 @@ static int compare_by_slot(const void *a, const void *b)
     return x->slot < y->slot ? -1 : x->slot > y->slot ? 1 : 0;
 }
 
+/* Slots with volumes are not interchangeable: slot 1 keeps its data also while it does not run. */
+static int compare_highest_first(const void *a, const void *b)
+{
+    return -compare_by_slot(a, b);
+}
+
 static void gather_slot(const struct store *s, const struct service *svc, uint64_t slot,
                         struct cell *cell)
 {
@@ -125,7 +132,10 @@ static void scale_down(struct deciding *d, const struct service *svc, struct slo
     size_t excess = slots->n - (size_t)replicas;
     log_info("%s: %zu slots, %" PRIu64 " wanted -> %zu removed", svc->o->spec->name, slots->n,
              replicas, excess);
-    replicated_order_by_worth(slots->v, slots->n);
+    if (volume_use_is_possible(svc, svc->spec->spec))
+        qsort(slots->v, slots->n, sizeof(*slots->v), compare_highest_first);
+    else
+        replicated_order_by_worth(slots->v, slots->n);
     struct cell cell = {0};
     for (size_t i = 0; i < excess && !deciding_is_full(d); i++) {
         gather_slot(d->store, svc, slots->v[i].slot, &cell);

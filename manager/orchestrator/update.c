@@ -15,6 +15,7 @@
 #include "manager/store/renewal.h"
 #include "manager/store/rollout.h"
 #include "manager/store/succession.h"
+#include "manager/store/volume_record.h"
 #include "proto/task_state.h"
 
 #define HEALTH_INTERVAL_NS (INT64_C(30) * 1000000000) /* Docker's defaults */
@@ -312,6 +313,12 @@ static bool only_time_is_missing(const struct update *u)
            u->svc->o->update_status->gate != UPDATE_STATUS__GATE__ASKED;
 }
 
+static bool is_copying_volume(const struct deciding *d, const struct task *t)
+{
+    const VolumeMove *move = t != NULL ? task_volume_move(d->store, t) : NULL;
+    return move != NULL && !move->is_stuck;
+}
+
 /* Progress is a cell more that runs the new spec; what the update waits for on purpose is not held
  * against it. Progress is written down only when the deadline would come without it. True: the
  * status has been moved. */
@@ -329,6 +336,16 @@ static bool minds_deadline(struct deciding *d, const struct update *u, const Upd
     else
         from_ns += (u->running > 0 ? config->delay_ns : 0) +
                    (has_monitored(u, from_ns) ? config->monitor_ns : 0);
+    /* A copy takes as long as it takes, and leaves the task half of the deadline to start. */
+    if (is_copying_volume(d, u->late)) {
+        if (d->now_ns < from_ns + deadline_ns / 2) {
+            deciding_wake_at(d, from_ns + deadline_ns / 2);
+            return false;
+        }
+        status.progress_at_ns = d->now_ns;
+        status_put(d, u->svc, &status);
+        return true;
+    }
     if (d->now_ns < from_ns + deadline_ns) {
         deciding_wake_at(d, from_ns + deadline_ns);
         return false;

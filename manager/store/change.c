@@ -130,6 +130,10 @@ static bool asks_for_renewal(const Operation *op)
 uint32_t change_level(const Change *c)
 {
     for (size_t i = 0; i < c->n_operations; i++)
+        if (c->operations[i]->op_case == OPERATION__OP_PUT_RESOURCE &&
+            c->operations[i]->put_resource->kind == RESOURCE__KIND__VOLUME)
+            return STORE_LEVEL_VOLUMES;
+    for (size_t i = 0; i < c->n_operations; i++)
         if (c->operations[i]->op_case == OPERATION__OP_RELEASE_ADDRESS)
             return STORE_LEVEL_WITHDRAWN;
     for (size_t i = 0; i < c->n_operations; i++)

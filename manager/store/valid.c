@@ -98,7 +98,8 @@ bool resource_is_valid(const Resource *r)
         r->network == NULL || (r->kind == RESOURCE__KIND__NETWORK && network_is_valid(r->network));
     bool is_known =
         protobuf_c_enum_descriptor_get_value(&resource__kind__descriptor, (int)r->kind) != NULL;
-    return id_field_is_valid(r->id) && is_known && r->name[0] != '\0' &&
+    bool volume_fits = (r->volume != NULL) == (r->kind == RESOURCE__KIND__VOLUME);
+    return id_field_is_valid(r->id) && is_known && volume_fits && r->name[0] != '\0' &&
            strnlen(r->name, RESOURCE_NAME_BYTES_MAX + 1) <= RESOURCE_NAME_BYTES_MAX && network_fits;
 }
 

@@ -1,0 +1,50 @@
+/* volume_use.h - which local volumes bind a task to its node, and for how long.
+ *
+ * A mount binds if it names a volume of the local driver and gives no driver options. Anonymous
+ * volumes, plugins, and names that contain the task's id do not. Tasks of global services have
+ * their node anyway. Pure. */
+#ifndef MANAGER_STORE_VOLUME_USE_H
+#define MANAGER_STORE_VOLUME_USE_H
+
+#include "manager/store/store.h"
+
+#define VOLUME_PIN_LABEL      "swarm.volume.pin"      /* "false": tasks go anywhere */
+#define VOLUME_FAILOVER_LABEL "swarm.volume.failover" /* "never", or a duration */
+
+#define VOLUME_FAILOVER_NEVER INT64_MAX
+#define VOLUME_FAILOVER_NS    (INT64_C(60) * 1000000000)
+
+/* Stands in a name for everything that a template takes from the node. */
+#define VOLUME_NODE_PLACEHOLDER "{node}"
+
+struct volume_use {
+    char *name;       /* with its templates filled in */
+    bool is_shared;   /* other replicas use the same name, so each node has its own copy */
+    bool is_per_node; /* the name depends on the node, so it cannot move */
+};
+
+struct volume_uses {
+    struct volume_use *v; /* each name once */
+    size_t n;
+};
+
+/* May tasks of this spec of the service have such volumes? Cheap: it fills in no template. */
+bool volume_use_is_possible(const struct service *svc, const TaskSpec *spec);
+
+/* The volumes of a task of `spec` in `slot`, as the store counts slots. */
+struct volume_uses volume_uses_of_slot(const struct service *svc, const TaskSpec *spec,
+                                       uint64_t slot);
+struct volume_uses volume_uses_of(const struct store *s, const struct task *t);
+void volume_uses_done(struct volume_uses *uses);
+bool task_uses_volume(const struct store *s, const struct task *t, const char *name);
+
+/* How long a slot waits for the node of its volumes when that is down. */
+int64_t volume_failover_ns(const struct service *svc);
+int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e);
+
+/* Where the task records of a slot say that its copy of the volume is; none if they do not. For
+ * slots without a claim (volume_record.h), such as those of an older release. */
+struct id volume_node_by_history(const struct store *s, const struct service *svc, uint64_t slot,
+                                 const char *name);
+
+#endif
