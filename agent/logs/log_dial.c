@@ -6,11 +6,11 @@
 #include <netdb.h>
 #include <sys/stat.h>
 
+#include "common/ca_bundle.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "common/tls.h"
 
-#define SYSTEM_ROOTS  "/etc/ssl/certs/ca-certificates.crt"
 #define PEM_BYTES_MAX ((size_t)4 << 20)
 
 bool log_dial_has_name(const struct log_address *a)
@@ -83,7 +83,7 @@ int log_dial_tls(const struct log_config *c, struct tls_ctx **ret, struct err *e
     CLEANUP(buf_wipe) struct buf key = {0};
     int rv = 0;
     if (!c->tls_skip_verify) {
-        rv = read_pem(SYSTEM_ROOTS, &roots, e);
+        rv = read_pem(ca_bundle_path(), &roots, e);
         if (c->tls_ca != NULL) /* then the host need have none */
             rv = read_pem(c->tls_ca, &roots, e);
     }

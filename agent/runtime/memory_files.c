@@ -13,7 +13,6 @@
 #include "common/mem.h"
 #include "common/mount_attr.h"
 
-#define PAGE_BYTES       UINT64_C(4096)
 #define SEAL_PATIENCE_MS 5000
 #define HARDENED         (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC)
 
@@ -31,10 +30,10 @@ static struct name name_of(size_t i)
 
 static uint64_t bytes_of(const struct container_spec *spec)
 {
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
     for (size_t i = 0; i < spec->mount_count; i++)
         if (spec->mounts[i].type == MOUNT_FILE)
-            bytes += (spec->mounts[i].data_len / PAGE_BYTES + 1) * PAGE_BYTES;
+            bytes += (spec->mounts[i].data_len / page_bytes + 1) * page_bytes;
     return bytes;
 }
 

@@ -10,6 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/ca_bundle.h"
 #include "common/http_parse.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -69,6 +70,8 @@ static BIO *tls_filter(const struct plugin_address *a)
     bool ok = context != NULL && SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
               (a->ca_file != NULL ? SSL_CTX_load_verify_file(context, a->ca_file)
                                   : SSL_CTX_set_default_verify_paths(context)) == 1;
+    if (ok && a->ca_file == NULL && SSL_CTX_load_verify_file(context, ca_bundle_path()) != 1)
+        ERR_clear_error(); /* OpenSSL's default paths remain */
     if (ok && a->cert_file != NULL && a->key_file != NULL)
         ok = SSL_CTX_use_certificate_chain_file(context, a->cert_file) == 1 &&
              SSL_CTX_use_PrivateKey_file(context, a->key_file, SSL_FILETYPE_PEM) == 1;

@@ -3,7 +3,6 @@
 
 #include <ctype.h>
 #include <fcntl.h>
-#include <iconv.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -13,6 +12,7 @@
 #include "cli/compose/yaml.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/utf16.h"
 #include "common/utf8.h"
 
 #define NAME_BYTES_MAX 255
@@ -50,23 +50,6 @@ void compose_done(struct compose *c)
     json_decref(c->places);
 }
 
-/* Windows PowerShell writes UTF-16. False: it has no such byte order mark, or is malformed. */
-static bool from_utf16(const char *text, size_t len, struct buf *ret)
-{
-    if (len < 2 || (memcmp(text, "\xff\xfe", 2) != 0 && memcmp(text, "\xfe\xff", 2) != 0))
-        return false;
-    iconv_t converter = iconv_open("UTF-8", "UTF-16");
-    if ((intptr_t)converter == -1)
-        return false;
-    size_t room = 2 * len;
-    char *in = (char *)text, *out = (char *)buf_reserve(ret, room);
-    bool is_whole = iconv(converter, &in, &len, &out, &room) != (size_t)-1;
-    iconv_close(converter);
-    if (is_whole)
-        ret->len = (size_t)(out - (char *)ret->data);
-    return is_whole;
-}
-
 int compose_read_text(const struct compose *c, const char *path, struct buf *ret, struct err *e)
 {
     static const char byte_order_mark[] = "\xef\xbb\xbf";
@@ -75,7 +58,7 @@ int compose_read_text(const struct compose *c, const char *path, struct buf *ret
     if (rv < 0)
         return rv;
     CLEANUP(buf_wipe) struct buf converted = {0};
-    struct buf *utf8 = from_utf16(buf_str(&bytes), bytes.len, &converted) ? &converted : &bytes;
+    struct buf *utf8 = utf16_to_utf8(buf_str(&bytes), bytes.len, &converted) ? &converted : &bytes;
     const char *text = buf_str(utf8);
     if (strlen(text) != utf8->len)
         return err_set(e, ERR_INVALID, "%s has a NUL in it: save it as UTF-8 text", path);
@@ -110,7 +93,7 @@ int compose_add(struct compose *c, const char *file, const char *text, size_t le
     if (!utf8_is_whole(c->dir))
         return err_set(e, ERR_INVALID, "the path of the directory of %s is no UTF-8", file);
     CLEANUP(buf_wipe) struct buf converted = {0};
-    if (from_utf16(text, len, &converted)) {
+    if (utf16_to_utf8(text, len, &converted)) {
         text = buf_str(&converted);
         len = converted.len;
     }

@@ -7,11 +7,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/ca_bundle.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 
 #define CERTS_BYTES_MAX (1u << 20)
+#define CURL_CA_PATH    "/etc/ssl/certs/"
 #define HUB             "docker.io"
 #define HUB_BASE        "https://registry-1.docker.io"
 
@@ -88,6 +90,11 @@ static void read_certificates(struct endpoint *ep, const char *dir, const char *
             buf_adds(to, "\n");
     }
     closedir(d);
+    /* These authorities replace the system's bundle. Where that is in libcurl's directory, libcurl
+     * finds the same certificates there. */
+    const char *bundle = ca_bundle_path();
+    if (ep->authorities.len > 0 && strncmp(bundle, CURL_CA_PATH, strlen(CURL_CA_PATH)) != 0)
+        (void)fs_read_file(AT_FDCWD, bundle, CA_BUNDLE_BYTES_MAX, &ep->authorities, NULL);
 }
 
 static const char *host_of(const char *base)

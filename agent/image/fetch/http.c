@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/ca_bundle.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -20,6 +21,7 @@ static void set_certificates(CURL *c, const struct endpoint *ep)
         {CURLOPT_SSLCERT_BLOB, &ep->certificate},
         {CURLOPT_SSLKEY_BLOB, &ep->key},
     };
+    curl_easy_setopt(c, CURLOPT_CAINFO, ca_bundle_path()); /* a blob replaces it */
     for (size_t i = 0; i < sizeof(blobs) / sizeof(blobs[0]); i++) {
         struct curl_blob b = {
             .data = blobs[i].pem->data, .len = blobs[i].pem->len, .flags = CURL_BLOB_NOCOPY};

@@ -140,7 +140,7 @@ static const int calls_inflate[] = {
     NR(newfstatat), NR(brk), NR(mmap), NR(munmap), NR(mremap), NR(mprotect), NR(madvise),
     NR(futex), NR(exit), NR(exit_group), NR(rt_sigreturn), NR(rt_sigprocmask), NR(rt_sigaction),
     NR(clock_gettime), NR(getrandom), NR(getpid), NR(gettid), NR(tgkill), NR(poll),
-    NR(restart_syscall),
+    NR(ppoll), NR(restart_syscall), /* arm64 has no poll */
 };
 
 /* Added for making files. */
