@@ -7,17 +7,29 @@
 #include "cli/address.h"
 #include "cli/app.h"
 #include "cli/client.h"
+#include "cli/completion.h"
 #include "cli/format.h"
+#include "cli/grammar.h"
+#include "cli/manual.h"
 #include "cli/summary.h"
 #include "cli/tunnel.h"
 #include "common/mem.h"
 #include "common/units.h"
 #include "common/utf8.h"
 
+/* These need no daemon, and work whatever the environment says about one. */
+static const struct command help_commands[] = {
+    {"", "completion", "bash|zsh|fish", 1, 1, false, NULL, completion_print_script,
+     "Print the completion script for a shell"},
+    {"", "man-pages", "DIRECTORY", 1, 1, false, NULL, manual_write_pages,
+     "Write the manual pages into a directory"},
+    {0},
+};
+
 static const struct command *const tables[] = {
     swarm_commands,       node_commands,  service_commands,   task_commands,       network_commands,
     secret_commands,      image_commands, container_commands, standalone_commands, system_commands,
-    client_cert_commands, audit_commands, stack_commands,     rebalance_commands};
+    client_cert_commands, audit_commands, stack_commands,     rebalance_commands,  help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -137,8 +149,7 @@ static const struct command *find_command(const char *noun, const char *verb)
     return find_exact(noun, verb);
 }
 
-/* Its own name; NULL if it is none. */
-static const char *find_noun(const char *word)
+const char *grammar_noun(const char *word)
 {
     for (size_t i = 0; i < ARRAY_SIZE(nouns); i++)
         if (strcmp(nouns[i].noun, word) == 0 ||
@@ -169,9 +180,46 @@ static const char *word_help(const struct app *a, const char *word)
                : find_command("", word)->help;
 }
 
-static void print_usage(const struct app *a, FILE *f)
+const struct flag *const *grammar_global_flags(void)
 {
     static const struct flag *const flags[] = {global_flags, tunnel_flags, NULL};
+    return flags;
+}
+
+struct grammar_word grammar_verb(const struct app *a, const char *noun, const char *verb)
+{
+    struct grammar_word w = {.word = verb, .command = find_command(noun, verb)};
+    if (w.command != NULL)
+        w.help = noun[0] == '\0' ? word_help(a, verb) : w.command->help;
+    if (noun[0] == '\0' && strcmp(verb, "update") == 0 && strcmp(a->prog, "docker") != 0)
+        w.other = find_exact("swarm", "update");
+    return w;
+}
+
+static void add_word(struct grammar_word **words, size_t *n, struct grammar_word w)
+{
+    *words = xreallocarray(*words, *n + 1, sizeof(**words));
+    (*words)[(*n)++] = w;
+}
+
+size_t grammar_words(const struct app *a, const char *noun, struct grammar_word **ret)
+{
+    size_t n = 0;
+    *ret = NULL;
+    for (size_t i = 0; noun[0] == '\0' && i < ARRAY_SIZE(nouns); i++)
+        add_word(ret, &n, (struct grammar_word){.word = nouns[i].noun, .help = nouns[i].help});
+    for (size_t t = 0; t < ARRAY_SIZE(tables); t++)
+        for (const struct command *c = tables[t]; c->noun != NULL; c++)
+            if (strcmp(c->noun, noun) == 0)
+                add_word(ret, &n, grammar_verb(a, noun, c->verb));
+    for (size_t i = 0; i < ARRAY_SIZE(aliases); i++)
+        if (strcmp(aliases[i].noun, noun) == 0)
+            add_word(ret, &n, grammar_verb(a, noun, aliases[i].verb));
+    return n;
+}
+
+static void print_usage(const struct app *a, FILE *f)
+{
     struct buf b = {0};
     (void)fprintf(f, "\nUsage:  %s [-H ADDRESS] COMMAND\n\nNouns:\n", a->prog);
     for (size_t i = 0; i < ARRAY_SIZE(nouns); i++)
@@ -181,7 +229,7 @@ static void print_usage(const struct app *a, FILE *f)
         if (aliases[i].noun[0] == '\0')
             (void)fprintf(f, "  %-12s %s\n", aliases[i].verb, word_help(a, aliases[i].verb));
     print_verbs(f, "");
-    opts_usage(&b, flags);
+    opts_usage(&b, grammar_global_flags());
     (void)fprintf(
         f,
         "\nOptions:\n%s\nWithout -H: $SWARM_HOST, else $DOCKER_HOST, else %s\n"
@@ -213,12 +261,17 @@ static void print_command_usage(const struct app *a, FILE *f, const struct comma
     buf_done(&b);
 }
 
-static bool ends_as_docker(const struct command *c)
+static bool is_in(const struct command *table, const struct command *c)
 {
-    for (const struct command *s = standalone_commands; s->noun != NULL; s++)
-        if (s == c)
+    for (; table->noun != NULL; table++)
+        if (table == c)
             return true;
     return false;
+}
+
+static bool ends_as_docker(const struct command *c)
+{
+    return is_in(standalone_commands, c);
 }
 
 static int usage_error(const struct app *a, const struct command *c, const struct err *e,
@@ -263,6 +316,11 @@ static int check_args(const struct command *c, const struct opts *o, struct err 
 static int run_connected(struct app *a, const struct command *c, const struct opts *o,
                          struct err *e)
 {
+    if (is_in(help_commands, c))
+        return c->run(a, o, e);
+    int rv = client_new(&a->client, a->host, e);
+    if (rv < 0 || (rv = client_use_tls(a->client, a->global, e)) < 0)
+        return rv;
     const char *timeout = opts_has_flag(o, "timeout") ? opts_text(o, "timeout") : NULL;
     int64_t ns;
     bool has_deadline = timeout != NULL && units_parse_duration(timeout, &ns, NULL) == 0;
@@ -296,9 +354,7 @@ static int run_command(struct app *a, const struct command *c, int argc, char **
     } else if (check_args(c, &o, &e) < 0 || format_check(&o, &e) < 0) {
         has_error = true;
         rv = usage_error(a, c, &e, EXIT_ERROR);
-    } else if ((rv = client_new(&a->client, a->host, &e)) < 0 ||
-               (rv = client_use_tls(a->client, a->global, &e)) < 0 ||
-               (rv = run_connected(a, c, &o, &e)) < 0) {
+    } else if ((rv = run_connected(a, c, &o, &e)) < 0) {
         has_error = true;
         rv = rv == ERR_INVALID ? usage_error(a, c, &e, EXIT_NOT_RUN) : (app_report(a, &e), rv);
         rv = rv < 0 && ends_as_docker(c) ? EXIT_ERROR : rv;
@@ -352,11 +408,15 @@ static int dispatch(struct app *a, int argc, char **argv)
         with_help[n] = (char[]){"--help"};
         return dispatch(a, n + 1, with_help);
     }
+    if (argc > 0 && strcmp(argv[0], COMPLETION_COMMAND) == 0) {
+        completion_print_candidates(a, argc - 1, argv + 1);
+        return EXIT_DONE;
+    }
     if (argc == 0) {
         print_usage(a, a->err);
         return EXIT_USAGE;
     }
-    const char *noun = find_noun(argv[0]);
+    const char *noun = grammar_noun(argv[0]);
     if (noun == NULL) {
         const struct command *c = strcmp(argv[0], "update") == 0
                                       ? find_update(a, argc - 1, argv + 1)
@@ -373,10 +433,9 @@ static int dispatch(struct app *a, int argc, char **argv)
 
 int command_main(struct app *a, int argc, char **argv)
 {
-    static const struct flag *const flags[] = {global_flags, tunnel_flags, NULL};
     struct err e = {0};
     struct opts o;
-    if (opts_parse(&o, flags, true, argc - 1, argv + 1, &e) < 0) {
+    if (opts_parse(&o, grammar_global_flags(), true, argc - 1, argv + 1, &e) < 0) {
         app_report(a, &e);
         print_usage(a, a->err);
         return EXIT_USAGE;

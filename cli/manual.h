@@ -1,0 +1,12 @@
+/* manual.h - `swarm man-pages DIRECTORY`: a manual page for each command, from the tables. */
+#ifndef CLI_MANUAL_H
+#define CLI_MANUAL_H
+
+#include "common/err.h"
+
+struct app;
+struct opts;
+
+int manual_write_pages(struct app *a, const struct opts *o, struct err *e);
+
+#endif
