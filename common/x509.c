@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "common/buf.h"
+#include "common/endorsement.h"
 #include "common/ip.h"
 #include "common/mem.h"
 #include "common/x509_internal.h"
@@ -266,6 +267,8 @@ int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *cs
               x509_add_extension(c, root, NID_ext_key_usage, key_uses[grant->use]) &&
               (san == NULL || x509_add_extension(c, root, NID_subject_alt_name, san)) &&
               x509_add_extension(c, root, NID_authority_key_identifier, "keyid") &&
+              (grant->endorsement_len == 0 ||
+               endorsement_attach(c, grant->endorsement, grant->endorsement_len)) &&
               X509_sign(c, root_key, EVP_sha256()) > 0;
     return ok ? x509_to_pem(c, ret_pem, e) : x509_error(e, ERR_INTERNAL, "issue a certificate");
 }
