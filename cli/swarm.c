@@ -25,8 +25,8 @@
 static const struct flag spec_own[] = {
     {"autolock", 0, FLAG_SWITCH, NULL, "Managers need the unlock key after a restart", NULL},
     {"cert-expiry", 0, FLAG_TEXT, "duration", "Life of node certificates (default 2160h)", NULL},
-    {"dispatcher-heartbeat", 0, FLAG_TEXT, "duration",
-     "Time between heartbeats (default 500ms, shown as 5s)", NULL},
+    {"dispatcher-heartbeat", 0, FLAG_TEXT, "duration", "Time between heartbeats (default 500ms)",
+     NULL},
     {"max-snapshots", 0, FLAG_TEXT, "uint", "Raft snapshots kept besides the newest", NULL},
     {"snapshot-interval", 0, FLAG_TEXT, "uint", "Log entries between Raft snapshots", NULL},
     {"task-history-limit", 0, FLAG_TEXT, "int",

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/sockios.h>
 #include <netdb.h>
 #include <poll.h>
@@ -40,6 +41,8 @@ struct stream *stream_alloc(struct loop *l, const struct stream_options *opt,
         s->opt.handshake_timeout_ms = STREAM_HANDSHAKE_TIMEOUT_MS_DEFAULT;
     if (s->opt.high_bytes == 0)
         s->opt.high_bytes = STREAM_HIGH_BYTES_DEFAULT;
+    if (s->opt.linger_ms == 0)
+        s->opt.linger_ms = STREAM_LINGER_MS;
     timer_init(&s->deadline, l, on_deadline);
     defer_init(&s->kick, l, on_kick);
     list_init(&s->out);
@@ -122,6 +125,13 @@ bool stream_peer_has_all(const struct stream *s)
     int waiting = 0;
     return s->queued == 0 && s->handle_live && uv_fileno(&s->uv.handle, &fd) == 0 &&
            ioctl(fd, SIOCOUTQ, &waiting) == 0 && waiting == 0;
+}
+
+int stream_dup_fd(const struct stream *s)
+{
+    uv_os_fd_t fd;
+    return s->handle_live && uv_fileno(&s->uv.handle, &fd) == 0 ? fcntl(fd, F_DUPFD_CLOEXEC, 0)
+                                                                : -1;
 }
 
 bool stream_peer_has_closed(const struct stream *s)
@@ -335,7 +345,7 @@ void stream_begin_linger(struct stream *s, int rv, const char *why)
     s->state = STREAM_LINGERING;
     s->shut_wanted = true;
     timer_start(&s->deadline,
-                s->shut_done && s->queued == 0 ? STREAM_LINGER_MS : STREAM_FLUSH_STALL_MS);
+                s->shut_done && s->queued == 0 ? s->opt.linger_ms : STREAM_FLUSH_STALL_MS);
     defer_call(&s->kick);
 }
 

@@ -66,6 +66,7 @@ struct stream_options {
      * own (minutes). 5000 suits rpc and raft; a stream whose reader may pause for long, such as
      * `logs --follow`, must leave it 0. */
     unsigned tcp_user_timeout_ms;
+    unsigned linger_ms; /* how long stream_finish() waits for the peer to close */
 };
 
 /* Connect. `host` is a name or a numeric address (also "::1"); its addresses are tried in turn.
@@ -109,7 +110,7 @@ void stream_shutdown_write(struct stream *s);
 
 /* Ends the stream politely: sends what is queued and EOF, reads and drops what still comes (a close
  * with unread bytes would be a reset, and could destroy our last words on their way), and closes
- * when the peer has closed or after STREAM_LINGER_MS. A stream that is not open yet is closed at
+ * when the peer has closed or after `linger_ms`. A stream that is not open yet is closed at
  * once. No callback but on_closed() follows. */
 void stream_finish(struct stream *s);
 
@@ -123,6 +124,9 @@ const char *stream_peer_address(const struct stream *s);
 bool stream_has_address(const struct stream *s);
 /* Has the program at the other end read all that was written? Over TCP: has its kernel. */
 bool stream_peer_has_all(const struct stream *s);
+/* A duplicate of its descriptor, the caller's; -1 if it has none. After stream_close() that keeps
+ * the connection open. */
+int stream_dup_fd(const struct stream *s);
 /* Has the other end of a unix socket been closed? on_eof() may come from one that still reads. */
 bool stream_peer_has_closed(const struct stream *s);
 /* Who is at the other end of a unix socket (SO_PEERCRED). ERR_INVALID on any other. */

@@ -138,7 +138,7 @@ static void on_shut(uv_shutdown_t *r, int status)
     if (s->state == STREAM_CLOSING)
         return;
     if (s->state == STREAM_LINGERING)
-        timer_start(&s->deadline, STREAM_LINGER_MS);
+        timer_start(&s->deadline, s->opt.linger_ms);
     stream_advance(s);
 }
 
@@ -155,7 +155,7 @@ static void start_shutdown(struct stream *s)
     if (uv_shutdown(&s->shutdown, &s->uv.stream, on_shut) != 0) { /* not connected any more */
         s->shut_done = true;
         if (s->state == STREAM_LINGERING)
-            timer_start(&s->deadline, STREAM_LINGER_MS);
+            timer_start(&s->deadline, s->opt.linger_ms);
     }
 }
 

@@ -9,6 +9,7 @@
 #include "agent/session/notes.h"
 #include "agent/session/papers.h"
 #include "agent/session/parts.h"
+#include "agent/session/send.h"
 #include "common/clock.h"
 #include "common/ip.h"
 #include "common/log.h"
@@ -22,7 +23,8 @@
 #define CALL_TIMEOUT_MS    3000
 #define PERIOD_MS_DEFAULT  500
 #define PERIOD_MS_MIN      50
-#define PERIOD_MS_MAX      60000
+#define PERIOD_MS_MAX      3600000
+#define LINGER_MS          200 /* after GOODBYE the leader keeps its end open, to watch this host */
 #define USER_TIMEOUT_MS    5000
 #define BACK_WITHIN_NS     (INT64_C(30) * 1000000000)
 #define WRONG_CLOCK_MS     60000 /* until the next try, where even a new certificate has ended */
@@ -67,35 +69,6 @@ struct session {
 static void advance(struct session *s);
 static void lose(struct session *s, const char *why);
 
-/* ---------------------------------------------------------------- sending messages */
-
-struct packed {
-    uint8_t *p;
-    size_t n;
-};
-
-static struct packed pack(const ProtobufCMessage *m)
-{
-    struct packed out = {.n = protobuf_c_message_get_packed_size(m)};
-    out.p = xmalloc(out.n + 1);
-    protobuf_c_message_pack(m, out.p);
-    return out;
-}
-
-static void note(struct session *s, uint16_t method, const ProtobufCMessage *m)
-{
-    struct packed out = pack(m);
-    (void)rpc_note(s->conn, method, out.p, out.n); /* what is too much is told by silence */
-    free(out.p);
-}
-
-static void call(struct session *s, uint16_t method, const ProtobufCMessage *m, rpc_reply_cb cb)
-{
-    struct packed out = pack(m);
-    rpc_call(s->conn, method, out.p, out.n, CALL_TIMEOUT_MS, cb, s);
-    free(out.p);
-}
-
 /* ---------------------------------------------------------------- the list of managers */
 
 static void take_managers(struct session *s, Manager *const *list, size_t n)
@@ -128,7 +101,7 @@ static void beat(struct session *s)
 {
     Heartbeat h = HEARTBEAT__INIT;
     h.count = ++s->count;
-    note(s, METHOD__HEARTBEAT, &h.base);
+    send_note(s->conn, METHOD__HEARTBEAT, &h.base);
     timer_start(&s->timer, jittered(s, s->period_ms));
 }
 
@@ -289,7 +262,8 @@ static void dial(struct session *s, const char *addr)
     const struct stream_options opt = {.tls = s->papers.tls,
                                        .connect_timeout_ms = CONNECT_TIMEOUT_MS,
                                        .handshake_timeout_ms = CALL_TIMEOUT_MS,
-                                       .tcp_user_timeout_ms = USER_TIMEOUT_MS};
+                                       .tcp_user_timeout_ms = USER_TIMEOUT_MS,
+                                       .linger_ms = LINGER_MS};
     static const struct stream_ops none; /* rpc_new() brings its own */
     struct stream *stream = stream_connect_tcp(s->loop, host, port, &opt, &none, NULL);
     s->conn = rpc_new(stream, NULL, &rpc_ops, s);
@@ -432,6 +406,7 @@ static void attach(struct session *s)
     q.description =
         (NodeDescription *)(s->ops->describe != NULL ? s->ops->describe(s->arg) : &nobody);
     q.takes_more = true;
+    q.shutting_down = s->ops->is_shutting_down != NULL && s->ops->is_shutting_down(s->arg);
     if (s->manager_addr != NULL)
         q.manager_addr = s->manager_addr;
     snprintf(s->data_addr, sizeof(s->data_addr), "%s", data_addr(s));
@@ -442,7 +417,7 @@ static void attach(struct session *s)
     if (s->ops->files != NULL)
         q.files.data = (uint8_t *)s->ops->files(s->arg, &q.files.len);
     s->phase = ATTACHING;
-    call(s, METHOD__SESSION, &q.base, on_session);
+    send_call(s->conn, METHOD__SESSION, &q.base, CALL_TIMEOUT_MS, on_session, s);
 }
 
 /* Begins one try: asks the next manager in turn. */
@@ -549,7 +524,7 @@ void session_stop(struct session *s, bool will_be_back)
     if (s->phase == ATTACHED && will_be_back) {
         Goodbye g = GOODBYE__INIT;
         g.back_within_ns = BACK_WITHIN_NS;
-        note(s, METHOD__GOODBYE, &g.base);
+        send_note(s->conn, METHOD__GOODBYE, &g.base);
     }
     hang_up(s, true);
     s->phase = IDLE;

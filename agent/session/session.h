@@ -49,6 +49,8 @@ struct session;
 struct session_ops {
     /* What the leader is told of this host; borrowed until the loop turns. */
     const NodeDescription *(*describe)(void *arg);
+    /* Is this host going down? Asked when a session begins: see session_renew(). */
+    bool (*is_shutting_down)(void *arg);
     /* A full set is whole, in however many messages it came. Below 0: a new session is made, with a
      * full set. */
     int (*on_assignments)(void *arg, const Assignments *a, struct err *e);

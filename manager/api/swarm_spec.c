@@ -7,9 +7,10 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/store/change.h"
+#include "manager/store/node_status.h"
 
 #define SECOND_NS             INT64_C(1000000000)
-#define HEARTBEAT_NS          (5 * SECOND_NS) /* what is shown where none was asked for */
+#define MS_NS                 INT64_C(1000000)
 #define CERT_EXPIRY_NS        (90 * 24 * 3600 * SECOND_NS)
 #define CERT_EXPIRY_NS_MIN    (3600 * SECOND_NS)
 #define CERT_EXPIRY_HOURS_MAX (20 * 365 * 24) /* the life of the root, see manager/ca/ca.h */
@@ -40,8 +41,11 @@ static int read_dispatcher(const json_t *j, Cluster *c, struct err *e)
         return err_set(e, ERR_INVALID,
                        "heartbeat time period cannot be longer than 1h0m0s, value received: %llds",
                        (long long)(period / SECOND_NS));
-    /* Docker's default, echoed by every client that updates something else, asks for nothing. */
-    c->heartbeat_period_ns = period == HEARTBEAT_NS ? 0 : period;
+    if (period != 0 && period < HEARTBEAT_MS_MIN * MS_NS)
+        return err_set(e, ERR_INVALID,
+                       "heartbeat time period cannot be shorter than %dms, value received: %gms",
+                       HEARTBEAT_MS_MIN, (double)period / MS_NS);
+    c->heartbeat_period_ns = period;
     return 0;
 }
 
@@ -126,7 +130,10 @@ json_t *swarm_spec_json(const Cluster *c)
     fill_zero(raft, "LogEntriesForSlowFollowers", 500);
     fill_zero(raft, "ElectionTick", 10);
     fill_zero(raft, "HeartbeatTick", 1);
-    fill_zero(json_inside(j, "Dispatcher"), "HeartbeatPeriod", HEARTBEAT_NS);
+    /* Not from the stored text: version 0.1 kept 5s there while the default held. */
+    json_object_set_new(
+        json_inside(j, "Dispatcher"), "HeartbeatPeriod",
+        json_integer((json_int_t)heartbeat_period_ms(c->heartbeat_period_ns) * MS_NS));
     fill_zero(json_inside(j, "CAConfig"), "NodeCertExpiry", CERT_EXPIRY_NS);
     json_inside(j, "TaskDefaults");
     json_fill(json_inside(j, "EncryptionConfig"), "AutoLockManagers", json_false());

@@ -7,6 +7,7 @@
 #include "manager/dispatcher/peers.h"
 #include "manager/dispatcher/statuses.h"
 #include "manager/store/change.h"
+#include "manager/store/node_status.h"
 #include "proto/message.h"
 #include "proto/port.h"
 #include "proto/task_state.h"
@@ -39,6 +40,12 @@ NodeReport peer_report_of(const struct node *n, Node__State state, const char *m
     return r;
 }
 
+NodeReport peer_report_heard(const struct peer *p, const struct node *n)
+{
+    return p->is_shutting_down ? peer_report_of(n, NODE__STATE__SUSPECT, NODE_MESSAGE_SHUTTING_DOWN)
+                               : peer_report_of(n, NODE__STATE__READY, p->complaint);
+}
+
 void peer_report(struct peer *p, const NodeReport *r)
 {
     struct dispatcher *d = p->dispatcher;
@@ -58,6 +65,7 @@ struct peer *peer_new(struct dispatcher *d, struct id node)
     p->heard_ms = loop_now_ms(d->loop);
     timer_init(&p->timer, d->loop, peer_on_timer);
     registration_init(p);
+    goodbye_init(p);
     list_init(&p->to_send);
     map_set(&d->peers, node.b, ID_BYTES, p);
     return p;
@@ -72,6 +80,7 @@ static void peer_free(struct peer *p)
     list_remove(&p->to_send);
     timer_stop(&p->timer);
     registration_done(p);
+    goodbye_end(p);
     free(p);
 }
 
@@ -89,6 +98,7 @@ static void adopt_node(struct dispatcher *d, const struct node *n)
         return;
     p->excused_until_ms = p->heard_ms + dispatcher_times(d).down_ms + LIVENESS_NEW_LEADER_MS;
     p->suspect_told = n->o->state == NODE__STATE__SUSPECT;
+    p->is_shutting_down = node_is_shutting_down(n);
     p->suspect_ms = p->heard_ms;
     peer_arm(p);
 }
@@ -198,6 +208,13 @@ static void look_at_roots(struct dispatcher *d)
         dispatcher_tell(d);
 }
 
+static void look_at_period(struct dispatcher *d)
+{
+    size_t it = 0;
+    for (struct peer *p; (p = map_next(&d->peers, &it, NULL, NULL)) != NULL;)
+        peer_push_period(p);
+}
+
 static void on_network_event(struct dispatcher *d)
 {
     size_t it = 0;
@@ -211,6 +228,7 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
     if (ev->kind == OBJECT_KIND__OBJECT_CLUSTER) {
         look_at_certificate_life(d);
         look_at_roots(d);
+        look_at_period(d);
     }
     if (ev->kind == OBJECT_KIND__OBJECT_RESOURCE && ev->resource == RESOURCE__KIND__NETWORK)
         on_network_event(d);

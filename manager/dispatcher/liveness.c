@@ -1,12 +1,11 @@
 /* liveness.c - see liveness.h. */
 #include "manager/dispatcher/liveness.h"
 
-#define MS_NS 1000000
+#include "manager/store/node_status.h"
 
 struct liveness_times liveness_times(int64_t heartbeat_period_ns)
 {
-    uint64_t period =
-        heartbeat_period_ns >= MS_NS ? (uint64_t)(heartbeat_period_ns / MS_NS) : LIVENESS_PERIOD_MS;
+    uint64_t period = heartbeat_period_ms(heartbeat_period_ns);
     /* Down: three periods without a network are no loss. To them comes the age of the last
      * heartbeat before, up to 1.1 periods, and what TCP takes to repeat the next one afterwards
      * (some 200 ms, see tune_tcp() in common/stream_connect.c). */

@@ -1,6 +1,6 @@
 /* liveness.h - when silence means a node is lost: the arithmetic, without clock or timers.
  *
- *     heard ──1.5 s──► suspect (nothing moves) ──0.85 s─► down (its tasks are replaced)
+ *     heard ──1.5 s──► suspect (out of the load balancers) ──0.85 s─► down (tasks are replaced)
  *
  * with agents that send every 500 ms; all of it scales with the swarm's HeartbeatPeriod where that
  * is set. Two things hold it back: a node that said it would be back (a restart of swarmd) is given
@@ -13,7 +13,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define LIVENESS_PERIOD_MS      500
 #define LIVENESS_GOODBYE_MS_MAX 30000
 #define LIVENESS_MASS_WINDOW_MS 10000 /* so many within this time are "at once" */
 #define LIVENESS_MASS_HOLD_MS   15000

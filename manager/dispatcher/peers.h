@@ -23,6 +23,12 @@ struct registration {
     char *addr, *manager_addr, *data_addr;
 };
 
+/* Its swarmd was stopped, and its host is watched. */
+struct goodbye {
+    struct timer timer;
+    struct host_watch *host; /* NULL: it is not */
+};
+
 /* One node of the store, whether it has a session or not. */
 struct peer {
     struct dispatcher *dispatcher;
@@ -33,6 +39,9 @@ struct peer {
     uint64_t reported_ms;      /* when something of it was last proposed, see peer_report() */
     uint64_t raft_id;          /* proposed for it, until the store has it; 0: none */
     uint64_t excused_until_ms; /* said goodbye, or we are a new leader */
+    struct goodbye goodbye;
+    bool is_shutting_down; /* its host: so its last session said */
+    bool is_reading_first; /* its timer came late, and runs again for what waits to be read */
     bool suspect_told, down_told;
     uint64_t suspect_ms; /* when: from suspect to down takes its time even if we were stalled */
     struct registration registration;
@@ -71,6 +80,7 @@ struct dispatcher {
     /* silence.c: how many were judged in this turn of the loop */
     uint64_t judged_at_ms;
     size_t judged;
+    uint64_t stalled_until_ms; /* this process stood still: no silence counts before */
 
     /* mass silence: when the last nodes fell silent */
     uint64_t window_began_ms;
@@ -87,6 +97,8 @@ struct peer *peer_new(struct dispatcher *d, struct id node);
 void peer_ensure_raft_id(struct peer *p, const struct node *n);
 /* A report that leaves all but state and message as they are; borrows from the store. */
 NodeReport peer_report_of(const struct node *n, Node__State state, const char *message);
+/* The same with the state of a node that is heard: READY, unless its host is shutting down. */
+NodeReport peer_report_heard(const struct peer *p, const struct node *n);
 /* Proposes it. Raft may refuse (a disk runs full) or lose it: who reports looks at the store again
  * PEER_REPORT_AGAIN_MS later. */
 void peer_report(struct peer *p, const NodeReport *r);
@@ -95,9 +107,15 @@ void peer_report(struct peer *p, const NodeReport *r);
 void session_on_begin(struct dispatcher *d, const struct wire_ops *wire, void *conn, struct id node,
                       uint64_t call_id, const uint8_t *bytes, size_t n);
 void peer_end_session(struct peer *p, const char *why); /* the connection stays as it is */
+void session_send_ack(struct peer *p, uint64_t count);  /* with the present period */
 void session_on_heartbeat(struct peer *p, const uint8_t *bytes, size_t n);
 void session_on_goodbye(struct peer *p, const uint8_t *bytes, size_t n);
 void session_on_leave(struct peer *p, uint64_t call_id);
+
+/* goodbye.c */
+void goodbye_init(struct peer *p);
+void goodbye_begin(struct peer *p, uint64_t back_within_ms); /* it has a session, which may end */
+void goodbye_end(struct peer *p); /* stops watching its host; any number of times */
 
 /* registration.c */
 void registration_init(struct peer *p);
@@ -126,11 +144,14 @@ NodeSpec__Role dispatcher_role_of(const struct node *n);
 void dispatcher_managers_free(Manager **list, size_t n); /* what dispatcher_ops.managers() gave */
 
 /* silence.c */
+struct liveness_times peer_times(const struct peer *p); /* by the period that it was told last */
 /* Sets the timer to the next moment at which silence would mean something. */
 void peer_arm(struct peer *p);
 /* For an answer to the node: how often it shall send heartbeats. Its silence is measured by that.
  */
 int64_t peer_tell_period_ns(struct peer *p);
+/* The swarm's period may have changed: tells the node now, if it has a session. */
+void peer_push_period(struct peer *p);
 bool peer_is_silent(const struct peer *p); /* for as long as makes it suspect */
 /* A word of the node: it lives. */
 void peer_heard(struct peer *p);

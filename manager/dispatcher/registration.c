@@ -128,7 +128,8 @@ static bool add_news(const struct peer *p, const struct node *n, NodeReport *rep
 {
     const struct registration *r = &p->registration;
     bool news = false;
-    if (n->o->state == NODE__STATE__READY && strcmp(p->complaint, n->o->message) != 0) {
+    if (n->o->state == NODE__STATE__READY && !p->is_shutting_down &&
+        strcmp(p->complaint, n->o->message) != 0) {
         if (p->complaint[0] != '\0')
             log_warn("node %s: %s", dispatcher_name_of(p->dispatcher, p->id), p->complaint);
         report->keep_state = false;
@@ -196,13 +197,13 @@ void registration_take(struct peer *p, const struct node *n, SessionRequest *q, 
     r->manager_addr = xstrdup(is_manager_addr(n, q->manager_addr) ? q->manager_addr : "");
     r->data_addr = xstrdup(is_data_addr(q->data_addr) ? q->data_addr : "");
     look_at_addresses(p, r->addr, data_addr_of(r, n));
-    NodeReport report = peer_report_of(n, NODE__STATE__READY, p->complaint);
+    NodeReport report = peer_report_heard(p, n);
     bool may_tell = now >= r->free_from_ms;
     if (may_tell && add_news(p, n, &report)) {
         propose(p, &report);
         return;
     }
-    if (n->o->state != NODE__STATE__READY)
+    if (n->o->state != NODE__STATE__READY || p->is_shutting_down)
         peer_report(p, &report);
     if (may_tell && !must_wait(p))
         forget(r);

@@ -57,6 +57,7 @@ static void reply_session(struct peer *p, const struct node *n, uint64_t call_id
     r.managers = d->ops->managers(d->arg, &r.n_managers);
     r.certificate_life_ns = d->certificate_life_ns;
     r.roots = d->roots;
+    r.shutting_down = p->is_shutting_down;
     r.data_path_port = cluster != NULL ? cluster->data_path_port : 0;
     size_t len = session_reply__get_packed_size(&r);
     uint8_t *out = xmalloc(len);
@@ -116,6 +117,11 @@ void session_on_begin(struct dispatcher *d, const struct wire_ops *wire, void *c
     char addr[64];
     wire->address(conn, addr, sizeof(addr));
     p->suspect_told = false;
+    if (q->shutting_down && !p->is_shutting_down)
+        throttle_log(&p->goodbyes, loop_now_ms(d->loop), LOG_INFO,
+                     "node %s: its host is shutting down -> its tasks are moved or stopped",
+                     dispatcher_name_of(d, node));
+    p->is_shutting_down = q->shutting_down;
     registration_take(p, o, q, addr);
     peer_heard(p);
     reply_session(p, o, call_id);
@@ -142,18 +148,23 @@ void peer_end_session(struct peer *p, const char *why)
         d->ops->on_session(d->arg, p->id, false, NULL, 0);
 }
 
+void session_send_ack(struct peer *p, uint64_t count)
+{
+    HeartbeatAck ack = HEARTBEAT_ACK__INIT;
+    ack.count = count;
+    ack.period_ns = peer_tell_period_ns(p);
+    uint8_t out[64];
+    size_t len = heartbeat_ack__pack(&ack, out);
+    (void)p->wire->note(p->conn, METHOD__HEARTBEAT, out, len); /* the next one says it again */
+}
+
 void session_on_heartbeat(struct peer *p, const uint8_t *bytes, size_t n)
 {
     Heartbeat *h = message_unpack_within(&heartbeat__descriptor, SMALL_FIELDS_MAX, n, bytes, NULL);
     if (h == NULL)
         return;
-    HeartbeatAck ack = HEARTBEAT_ACK__INIT;
-    ack.count = h->count;
-    ack.period_ns = peer_tell_period_ns(p);
+    session_send_ack(p, h->count);
     peer_heard(p);
-    uint8_t out[64];
-    size_t len = heartbeat_ack__pack(&ack, out);
-    (void)p->wire->note(p->conn, METHOD__HEARTBEAT, out, len); /* the next one says it again */
     heartbeat__free_unpacked(h, NULL);
 }
 
@@ -163,14 +174,7 @@ void session_on_goodbye(struct peer *p, const uint8_t *bytes, size_t n)
     if (g == NULL)
         return;
     uint64_t ms = g->back_within_ns > 0 ? (uint64_t)g->back_within_ns / 1000000 : 0;
-    if (ms > LIVENESS_GOODBYE_MS_MAX)
-        ms = LIVENESS_GOODBYE_MS_MAX;
-    uint64_t now_ms = loop_now_ms(p->dispatcher->loop);
-    p->excused_until_ms = now_ms + ms;
-    peer_arm(p);
-    throttle_log(&p->goodbyes, now_ms, LOG_INFO,
-                 "node %s: restarts, back within %.0f s -> nothing moves until then",
-                 dispatcher_name_of(p->dispatcher, p->id), (double)ms / 1000);
+    goodbye_begin(p, ms);
     goodbye__free_unpacked(g, NULL);
 }
 

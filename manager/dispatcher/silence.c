@@ -6,8 +6,11 @@
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
 #include "manager/store/change.h"
+#include "manager/store/node_status.h"
 
 #define TURN_NODES 128 /* judged in one turn of the loop: 10 ms; all may fall silent at once */
+#define READ_MS                                                                                    \
+    10 /* a timer that is later than this waits as long again: heartbeats may be unread */
 
 static void report_state(struct peer *p, Node__State state, const char *message)
 {
@@ -18,8 +21,16 @@ static void report_state(struct peer *p, Node__State state, const char *message)
     peer_report(p, &r);
 }
 
-/* A shorter period counts from the moment that the node has heard of it. */
-static struct liveness_times times_of(const struct peer *p)
+static void report_heard(struct peer *p)
+{
+    const struct node *n = store_node(p->dispatcher->store, p->id);
+    if (n == NULL)
+        return;
+    NodeReport r = peer_report_heard(p, n);
+    report_state(p, r.state, r.message);
+}
+
+struct liveness_times peer_times(const struct peer *p)
 {
     return p->period_ms != 0 ? liveness_times((int64_t)p->period_ms * 1000000)
                              : dispatcher_times(p->dispatcher);
@@ -31,9 +42,19 @@ int64_t peer_tell_period_ns(struct peer *p)
     return (int64_t)p->period_ms * 1000000;
 }
 
+void peer_push_period(struct peer *p)
+{
+    if (p->conn == NULL || p->suspect_told ||
+        p->period_ms == dispatcher_times(p->dispatcher).period_ms)
+        return;
+    session_send_ack(p, 0);
+    p->heard_ms = loop_now_ms(p->dispatcher->loop); /* the new period counts from now */
+    peer_arm(p);
+}
+
 bool peer_is_silent(const struct peer *p)
 {
-    return loop_now_ms(p->dispatcher->loop) - p->heard_ms >= times_of(p).suspect_ms;
+    return loop_now_ms(p->dispatcher->loop) - p->heard_ms >= peer_times(p).suspect_ms;
 }
 
 static uint64_t down_due_ms(const struct peer *p, const struct liveness_times *t)
@@ -43,16 +64,42 @@ static uint64_t down_due_ms(const struct peer *p, const struct liveness_times *t
     return by_silence > by_suspicion ? by_silence : by_suspicion;
 }
 
+static uint64_t excused_until_ms(const struct peer *p)
+{
+    uint64_t stalled_until_ms = p->dispatcher->stalled_until_ms;
+    return p->excused_until_ms > stalled_until_ms ? p->excused_until_ms : stalled_until_ms;
+}
+
+/* If the node's timer is overdue by a period, this process stood still for so long that agents have
+ * given up their sessions. They get the time to come back that a new leader gives them. */
+static void notice_own_stall(struct peer *p)
+{
+    struct dispatcher *d = p->dispatcher;
+    struct liveness_times t = peer_times(p);
+    uint64_t now = loop_now_ms(d->loop);
+    if (now < p->timer.due_ms + t.period_ms)
+        return;
+    uint64_t until_ms = now + t.down_ms + LIVENESS_NEW_LEADER_MS;
+    if (d->stalled_until_ms <= now)
+        log_warn(
+            "dispatcher: this manager was stalled for at least %.1f s -> no silence counts for "
+            "%.1f s",
+            (double)(now - p->timer.due_ms) / 1000, (double)(until_ms - now) / 1000);
+    if (d->stalled_until_ms < until_ms)
+        d->stalled_until_ms = until_ms;
+}
+
 void peer_arm(struct peer *p)
 {
     struct dispatcher *d = p->dispatcher;
-    struct liveness_times t = times_of(p);
+    struct liveness_times t = peer_times(p);
     uint64_t now = loop_now_ms(d->loop);
     uint64_t due = p->suspect_told ? down_due_ms(p, &t) : p->heard_ms + t.suspect_ms;
-    if (due < p->excused_until_ms)
-        due = p->excused_until_ms;
+    if (due < excused_until_ms(p))
+        due = excused_until_ms(p);
     if (p->suspect_told && due < d->hold_until_ms)
         due = d->hold_until_ms;
+    p->is_reading_first = false;
     timer_start(&p->timer, due > now ? due - now : 1);
 }
 
@@ -85,6 +132,8 @@ static void turn_suspect(struct peer *p)
     struct dispatcher *d = p->dispatcher;
     p->suspect_told = true;
     p->suspect_ms = loop_now_ms(d->loop);
+    if (p->is_shutting_down)
+        return; /* it was announced, and the store says so already */
     note_suspect(d);
     CLEANUP(freep) char *why = d->hold_until_ms > p->suspect_ms ? held_text(d) : NULL;
     log_info("node %s: no heartbeat for %.1f s -> suspect", dispatcher_name_of(d, p->id),
@@ -103,11 +152,20 @@ static void turn_down(struct peer *p, const char *why)
         wire->close(conn); /* it may come back, and says SESSION again */
 }
 
+static char *down_text(const struct peer *p)
+{
+    uint64_t silent_ms = loop_now_ms(p->dispatcher->loop) - p->heard_ms;
+    if (p->is_shutting_down)
+        return xstrdup(NODE_MESSAGE_SHUT_DOWN);
+    if (p->goodbye.host != NULL)
+        return xstrdup(NODE_MESSAGE_DAEMON_STOPPED);
+    return xasprintf("no heartbeat for %.1f s", (double)silent_ms / 1000);
+}
+
 /* Until the store says so nothing replaces its tasks: the timer goes on. */
 static void report_down(struct peer *p)
 {
-    uint64_t silent_ms = loop_now_ms(p->dispatcher->loop) - p->heard_ms;
-    CLEANUP(freep) char *why = xasprintf("no heartbeat for %.1f s", (double)silent_ms / 1000);
+    CLEANUP(freep) char *why = down_text(p);
     if (!p->down_told)
         turn_down(p, why);
     report_state(p, NODE__STATE__DOWN, why);
@@ -133,10 +191,16 @@ void peer_on_timer(struct timer *timer)
     if (n == NULL || n->o->state == NODE__STATE__DOWN || n->o->left)
         return;
     uint64_t now = loop_now_ms(d->loop);
-    struct liveness_times t = times_of(p);
+    struct liveness_times t = peer_times(p);
     enum liveness l = liveness_of(now - p->heard_ms, &t);
-    if (now < p->excused_until_ms || l == LIVENESS_ALIVE) {
+    notice_own_stall(p);
+    if (now < excused_until_ms(p) || l == LIVENESS_ALIVE) {
         peer_arm(p); /* it was excused meanwhile: look again when it would matter */
+        return;
+    }
+    if (now > timer->due_ms + READ_MS && !p->is_reading_first) {
+        p->is_reading_first = true;
+        timer_start(&p->timer, READ_MS);
         return;
     }
     if (!has_room(d)) {
@@ -164,13 +228,16 @@ static void check_again(struct peer *p)
 void peer_heard(struct peer *p)
 {
     struct dispatcher *d = p->dispatcher;
+    if (timer_running(&p->timer))
+        notice_own_stall(p);
+    goodbye_end(p);
     p->heard_ms = loop_now_ms(d->loop);
     p->excused_until_ms = 0;
     p->down_told = false;
     if (p->suspect_told) {
         p->suspect_told = false;
         log_info("node %s: is heard again -> ready", dispatcher_name_of(d, p->id));
-        report_state(p, NODE__STATE__READY, p->complaint);
+        report_heard(p);
     } else if (p->heard_ms - p->reported_ms >= PEER_REPORT_AGAIN_MS) {
         check_again(p);
     }
@@ -185,6 +252,7 @@ void peer_check_state(struct peer *p)
     Node__State is = n->o->state;
     if (p->suspect_told && is == NODE__STATE__READY)
         report_state(p, NODE__STATE__SUSPECT, "no heartbeat");
-    else if (!p->suspect_told && p->conn != NULL && is != NODE__STATE__READY)
-        report_state(p, NODE__STATE__READY, p->complaint);
+    else if (!p->suspect_told && p->conn != NULL &&
+             (is != NODE__STATE__READY || p->is_shutting_down))
+        report_heard(p);
 }

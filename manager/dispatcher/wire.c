@@ -7,6 +7,7 @@
 #include "common/ip.h"
 #include "common/rpc.h"
 #include "common/stream.h"
+#include "manager/dispatcher/host_watch.h"
 
 static int note(void *conn, uint16_t method, const void *p, size_t n)
 {
@@ -42,4 +43,11 @@ static void address(void *conn, char *out, size_t size)
     snprintf(out, size, "%s", host);
 }
 
-const struct wire_ops wire_rpc = {note, reply, fail, close_wire, is_full, address};
+static struct host_watch *watch_host(void *conn)
+{
+    int fd = rpc_stream(conn) != NULL ? stream_dup_fd(rpc_stream(conn)) : -1;
+    rpc_close(conn, false); /* sends nothing: any further byte would be answered with a reset */
+    return fd >= 0 ? host_watch_new(fd) : NULL;
+}
+
+const struct wire_ops wire_rpc = {note, reply, fail, close_wire, is_full, address, watch_host};

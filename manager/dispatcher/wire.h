@@ -9,6 +9,7 @@
 /* On a slow line answers to heartbeats stand behind what waits. */
 #define WIRE_QUEUE_BYTES (128u * 1024)
 
+struct host_watch;
 struct rpc;
 
 struct wire_ops {
@@ -19,6 +20,9 @@ struct wire_ops {
     bool (*is_full)(void *conn); /* WIRE_QUEUE_BYTES wait to be sent: more must wait */
     /* Where the agent is, without port, into `out`; "" if unknown. */
     void (*address)(void *conn, char *out, size_t size);
+    /* Instead of close(): the agent has gone, and its host is watched (host_watch.h). Both the
+     * function and its result may be NULL. */
+    struct host_watch *(*watch_host)(void *conn);
 };
 
 /* For `struct rpc *`. */

@@ -226,6 +226,7 @@ struct endpoints *endpoints_new(struct loop *loop, struct store *store,
     e->arg = arg;
     map_init(&e->tables, 0);
     map_init(&e->hosts, 0);
+    map_init(&e->last_resorts, 0);
     timer_init(&e->gather_timer, loop, on_gather_timer);
     defer_init(&e->turn, loop, on_turn);
     readers_init(e);
@@ -251,6 +252,7 @@ void endpoints_free(struct endpoints *e)
     drains_done(e);
     readers_done(e);
     row_index_done(&e->rows);
+    map_done(&e->last_resorts, free);
     free(e->marks);
     free(e);
 }

@@ -30,7 +30,8 @@ struct host {
     struct id id;
     bool is_known; /* the store has it */
     bool is_down;
-    bool is_there;            /* says the store: ready, or silent for a moment */
+    bool is_lost, is_out_of_service; /* store/node_status.h */
+    bool is_there;                   /* says the store: ready, or silent for a moment */
     struct ip ip;             /* where others send packets for what runs there; none: nowhere */
     uint32_t ingress_address; /* 0: none */
     uint64_t esp;             /* Node.esp */
@@ -83,6 +84,7 @@ struct endpoints {
     struct row_index rows;     /* of all tables */
     struct map tables;         /* network id -> struct net_table */
     struct map hosts;          /* node id -> struct host */
+    struct map last_resorts;   /* last_resort.c's, by service id */
     struct net_table *ingress; /* the one that published ports use; NULL: there is none */
     bool is_open;              /* something is published */
 
@@ -129,6 +131,12 @@ void endpoints_turn_soon(struct endpoints *e);
 size_t refresh(struct endpoints *e, const struct mark *m);
 /* After all of them: every node is a way in while something is published, and only then. */
 void refresh_ingress(struct endpoints *e);
+
+/* last_resort.c */
+/* Do the service's tasks on nodes that are out of service get connections, for lack of others? */
+bool last_resort_is_needed(struct endpoints *e, const struct service *svc);
+/* The service or one of its tasks has changed: marks the tasks whose rows change with that. */
+void last_resort_refresh(struct endpoints *e, struct id service);
 
 /* readers.c */
 void readers_init(struct endpoints *e);

@@ -13,6 +13,7 @@
 #include "manager/store/attachment.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
+#include "manager/store/node_status.h"
 #include "manager/store/rollout.h"
 #include "manager/store/withdrawn.h"
 #include "proto/task_state.h"
@@ -178,6 +179,7 @@ static size_t mark_tasks(struct endpoints *e, const struct service *svc)
 static size_t refresh_service(struct endpoints *e, struct id id)
 {
     const struct service *svc = store_service(e->store, id);
+    last_resort_refresh(e, id);
     refresh_service_rows(e, id, svc != NULL && !service_is_deleted(svc) ? svc : NULL);
     return 1 + (!e->is_made && svc != NULL ? mark_tasks(e, svc) : 0);
 }
@@ -209,15 +211,24 @@ static void remove_task(struct endpoints *e, struct row *r)
     net_table_remove(t, row_id(r), store_index(e->store));
     reader_release(e, rd);
     count_out(e, t, service);
+    last_resort_refresh(e, service);
+}
+
+static bool serves(struct endpoints *e, const struct task *t, const struct host *h)
+{
+    if (task_state(t) != TASK_STATE__RUNNING || task_is_leaving(t))
+        return false;
+    if (task_is_attachment(t)) /* another container may have taken its name */
+        return !h->is_down;
+    return !h->is_out_of_service || last_resort_is_needed(e, store_task_service(e->store, t));
 }
 
 static void put_task(struct endpoints *e, struct net_table *t, const struct task *task,
                      struct host *h, uint32_t address, struct hostnames *hostnames)
 {
-    bool runs = task_state(task) == TASK_STATE__RUNNING && !task_is_leaving(task);
     /* Of a node much changes that is not seen here; that it is lost was a moment ago. */
     uint64_t changed_at =
-        h->is_down && h->changed_at > task->version ? h->changed_at : task->version;
+        h->is_out_of_service && h->changed_at > task->version ? h->changed_at : task->version;
     TaskRow r = TASK_ROW__INIT;
     r.id = bytes_of(&task->id);
     r.service_id = bytes_of(&task->spec->service_id);
@@ -226,11 +237,11 @@ static void put_task(struct endpoints *e, struct net_table *t, const struct task
     r.spec_version = task->spec->version;
     r.address = address;
     r.host = bytes_of_ip(&h->ip);
-    r.serving = runs && !h->is_down;
+    r.serving = serves(e, task, h);
     r.withdrawn = task_state(task) == TASK_STATE__RUNNING && !r.serving && t != e->ingress &&
                   withdrawn_hold_ns(store_task_service(e->store, task)) > 0;
     r.starting = task_state(task) == TASK_STATE__STARTING &&
-                 task_desired(task) < TASK_STATE__SHUTDOWN && !h->is_down;
+                 task_desired(task) < TASK_STATE__SHUTDOWN && !h->is_out_of_service;
     r.hostnames = hostnames->list;
     r.n_hostnames = hostnames->n;
     r.esp = t->is_encrypted ? h->esp : 0;
@@ -272,6 +283,7 @@ static void refresh_task(struct endpoints *e, struct id id)
     size_t n;
     const uint32_t *addresses = task_addresses(t, &n);
     struct hostnames hostnames;
+    last_resort_refresh(e, t->spec->service_id);
     hostnames_of_task(e->store, t, &hostnames);
     for (size_t i = 0; i < n; i++) {
         struct net_table *table = endpoints_table(e, t->spec->networks[i]);
@@ -329,7 +341,7 @@ static void refresh_way_in(struct endpoints *e, struct host *h)
         r.id = bytes_of(&h->id);
         r.address = h->ingress_address;
         r.host = bytes_of_ip(&h->ip);
-        r.lost = h->is_down;
+        r.lost = h->is_lost;
         r.esp = t->is_encrypted ? h->esp : 0;
         (void)net_table_set(t, ROW_NODE, &r.base, index_of(e, h->changed_at));
     } else if (net_table_find(t, h->id) != NULL) {
@@ -359,15 +371,18 @@ static size_t refresh_node(struct endpoints *e, struct id id)
     struct host *h = host_get(e, id);
     struct ip ip = n != NULL ? ip_of(n->o) : (struct ip){0};
     bool is_down = n != NULL && n->o->state == NODE__STATE__DOWN;
+    bool is_out_of_service = n != NULL && node_is_out_of_service(n);
     bool is_new = n != NULL && !h->is_known; /* no task of it was looked at before */
     uint64_t esp = n != NULL ? n->o->esp : 0;
     bool moved = !ip_equal(ip, h->ip) || is_down != h->is_down || (n != NULL) != h->is_known ||
-                 esp != h->esp;
+                 esp != h->esp || is_out_of_service != h->is_out_of_service;
     h->is_known = n != NULL;
     h->changed_at = n != NULL ? n->generation : 0;
     h->ip = ip;
     h->esp = esp;
     h->is_down = is_down;
+    h->is_lost = n != NULL && node_is_lost(n);
+    h->is_out_of_service = is_out_of_service;
     h->is_there =
         n != NULL && (n->o->state == NODE__STATE__READY || n->o->state == NODE__STATE__SUSPECT);
     h->ingress_address = n != NULL && !n->o->left ? n->o->ingress_address : 0;

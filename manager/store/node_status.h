@@ -16,6 +16,19 @@
 #define NODE_MESSAGE_SHUT_DOWN      "the host was shut down"
 #define NODE_MESSAGE_DAEMON_STOPPED "swarmd was stopped and has not come back"
 
+#define HEARTBEAT_MS_DEFAULT 500
+#define HEARTBEAT_MS_MIN     50 /* no agent sends them faster */
+
+/* The time between an agent's heartbeats, for a Cluster.heartbeat_period_ns. Version 0.1 stored
+ * periods below the minimum. */
+static inline uint64_t heartbeat_period_ms(int64_t stored_ns)
+{
+    int64_t ms = stored_ns / 1000000;
+    if (ms <= 0)
+        return HEARTBEAT_MS_DEFAULT;
+    return ms < HEARTBEAT_MS_MIN ? HEARTBEAT_MS_MIN : (uint64_t)ms;
+}
+
 /* Its agent still reports, and waits for its tasks to be moved or stopped. */
 static inline bool node_is_shutting_down(const struct node *n)
 {

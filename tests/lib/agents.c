@@ -269,8 +269,8 @@ static void wire_address(void *c, char *out, size_t size)
     snprintf(out, size, "10.0.0.%zu", (size_t)(conn->agent - conn->agent->all->list) + 1);
 }
 
-static const struct wire_ops wire = {wire_note,  wire_reply,   wire_fail,
-                                     wire_close, wire_is_full, wire_address};
+static const struct wire_ops wire = {wire_note,    wire_reply,   wire_fail, wire_close,
+                                     wire_is_full, wire_address, NULL};
 
 /* ---------------------------------------------------------------- what it says */
 

@@ -9,6 +9,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/dispatcher/dispatcher.h"
+#include "manager/dispatcher/host_watch.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"
 
@@ -29,8 +30,11 @@ struct agent {
     char login[32]; /* of the spec that it was told last */
     NodeSpec__Role role;
     uint32_t data_path_port;
-    const char *address; /* NULL: 10.0.0.9 */
-    struct id session;   /* its last, as it was told */
+    const char *address;     /* NULL: 10.0.0.9 */
+    struct id session;       /* its last, as it was told */
+    int64_t period_ns;       /* as it was told last */
+    bool shutting_down;      /* says its next session */
+    struct host_watch watch; /* after its goodbye; without functions its host cannot be watched */
 };
 
 static struct given *g;
@@ -44,6 +48,11 @@ static inline int wire_note(void *conn, uint16_t method, const void *p, size_t n
         NodeChanged *c = node_changed__unpack(NULL, n, p);
         a->role = c->role;
         node_changed__free_unpacked(c, NULL);
+    }
+    if (method == METHOD__HEARTBEAT) {
+        HeartbeatAck *ack = heartbeat_ack__unpack(NULL, n, p);
+        a->period_ns = ack->period_ns;
+        heartbeat_ack__free_unpacked(ack, NULL);
     }
     if (method != METHOD__ASSIGNMENTS)
         return 0;
@@ -116,8 +125,14 @@ static inline void wire_address(void *conn, char *out, size_t size)
     snprintf(out, size, "%s", addr != NULL ? addr : "10.0.0.9");
 }
 
-static const struct wire_ops wire = {wire_note,  wire_reply,   wire_fail,
-                                     wire_close, wire_is_full, wire_address};
+static inline struct host_watch *wire_watch_host(void *conn)
+{
+    struct agent *a = conn;
+    return a->watch.silent_ms != NULL ? &a->watch : NULL;
+}
+
+static const struct wire_ops wire = {wire_note,    wire_reply,   wire_fail,      wire_close,
+                                     wire_is_full, wire_address, wire_watch_host};
 
 static inline ManagerMaterial *material(void *arg, struct id node)
 {
@@ -167,6 +182,7 @@ static inline void attach(int i)
     SessionRequest q = SESSION_REQUEST__INIT;
     uint8_t out[64];
     q.takes_more = agents[i].takes_more;
+    q.shutting_down = agents[i].shutting_down;
     q.last_session = (ProtobufCBinaryData){ID_BYTES, agents[i].session.b};
     size_t n = session_request__pack(&q, out);
     dispatcher_on_call(d, &wire, &agents[i], agents[i].node, METHOD__SESSION, 1, out, n);

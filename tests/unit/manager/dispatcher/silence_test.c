@@ -1,4 +1,5 @@
 /* silence_test.c - tests manager/dispatcher/silence.c: who is lost, and who only seems to be. */
+#include "manager/store/node_status.h"
 #include "tests/unit/manager/dispatcher/recorder.h"
 
 START_TEST(a_silent_node_is_suspect_after_three_periods_and_down_after_the_fifth)
@@ -48,15 +49,14 @@ static void given_period_ms(int64_t ms)
     given_update(g, c);
 }
 
-START_TEST(a_shorter_period_counts_when_the_node_has_heard_of_it)
+START_TEST(a_new_period_is_sent_at_once_and_counts_from_then)
 {
     begin(1);
     given_period_ms(10000);
     attach(0);
-    given_period_ms(500);
     given_wait(g, 9000);
-    then_node(0, NODE__STATE__READY);
-    beat(0); /* is told */
+    given_period_ms(500);
+    ck_assert_int_eq(agents[0].period_ns, 500000000);
     given_wait(g, 1000);
     then_node(0, NODE__STATE__READY);
     given_wait(g, 1000);
@@ -176,20 +176,99 @@ START_TEST(when_half_fall_silent_at_once_nothing_moves_for_a_while)
 }
 END_TEST
 
-START_TEST(who_says_goodbye_is_given_its_time)
+static void three_of_which_one_says_goodbye(struct host_watch watch)
 {
     begin(3);
     for (int i = 0; i < 3; i++)
         attach(i);
+    agents[2].watch = watch;
     Goodbye q = GOODBYE__INIT;
     q.back_within_ns = INT64_C(20) * 1000000000;
     uint8_t out[64];
     dispatcher_on_note(d, &agents[2], agents[2].node, METHOD__GOODBYE, out, goodbye__pack(&q, out));
     dispatcher_on_closed(d, &agents[2], agents[2].node);
+}
+
+START_TEST(who_says_goodbye_is_given_its_time)
+{
+    three_of_which_one_says_goodbye((struct host_watch){0});
     pass_ms(19000, "ab");
     then_node(2, NODE__STATE__READY);
     pass_ms(4000, "ab");
     then_node(2, NODE__STATE__DOWN);
+    end();
+}
+END_TEST
+
+static int64_t host_silent_ms;
+
+static int64_t watched_silent_ms(struct host_watch *w)
+{
+    (void)w;
+    return host_silent_ms;
+}
+
+static void watched_free(struct host_watch *w)
+{
+    *w = (struct host_watch){0};
+}
+
+static const struct host_watch watched = {watched_silent_ms, watched_free};
+
+START_TEST(a_host_that_dies_after_its_goodbye_is_not_waited_for)
+{
+    host_silent_ms = 2000; /* one probe was lost */
+    three_of_which_one_says_goodbye(watched);
+    pass_ms(5000, "ab");
+    then_node(2, NODE__STATE__READY);
+    host_silent_ms = 2500;
+    pass_ms(1200, "ab");
+    ck_assert(node_is_lost(the_node(g, "c")));
+    end();
+}
+END_TEST
+
+START_TEST(a_host_that_lives_on_without_its_swarmd_is_down_in_the_end_but_not_lost)
+{
+    host_silent_ms = 500;
+    three_of_which_one_says_goodbye(watched);
+    pass_ms(19000, "ab");
+    then_node(2, NODE__STATE__READY);
+    pass_ms(4000, "ab");
+    then_node(2, NODE__STATE__DOWN);
+    ck_assert(!node_is_lost(the_node(g, "c")));
+    ck_assert(agents[2].watch.free == NULL);
+    end();
+}
+END_TEST
+
+START_TEST(a_host_that_has_forgotten_the_connection_keeps_its_time)
+{
+    host_silent_ms = HOST_WATCH_UNKNOWN;
+    three_of_which_one_says_goodbye(watched);
+    pass_ms(19000, "ab");
+    then_node(2, NODE__STATE__READY);
+    end();
+}
+END_TEST
+
+START_TEST(a_shutdown_is_in_the_store_until_the_node_has_booted_and_is_no_mass_silence)
+{
+    begin(4);
+    for (int i = 0; i < 4; i++)
+        attach(i);
+    agents[2].shutting_down = agents[3].shutting_down = true;
+    attach(2);
+    attach(3);
+    pass_ms(6000, "abcd");
+    ck_assert(node_is_shutting_down(the_node(g, "c")));
+    pass_ms(2500, "ab");
+    then_node(3, NODE__STATE__DOWN);
+    ck_assert_str_eq(the_node(g, "c")->o->message, NODE_MESSAGE_SHUT_DOWN);
+    agents[2].shutting_down = false;
+    attach(2);
+    then_node(2, NODE__STATE__READY);
+    ck_assert_str_eq(the_node(g, "c")->o->message, "");
     end();
 }
 END_TEST
@@ -240,7 +319,7 @@ END_TEST
 
 UNIT_MAIN("manager/dispatcher/silence",
           a_silent_node_is_suspect_after_three_periods_and_down_after_the_fifth,
-          a_shorter_period_counts_when_the_node_has_heard_of_it,
+          a_new_period_is_sent_at_once_and_counts_from_then,
           a_silence_of_one_and_a_half_seconds_moves_nothing,
           a_node_heard_while_its_suspicion_is_being_committed_is_ready,
           a_node_that_is_back_while_its_loss_is_being_committed_is_ready,
@@ -248,6 +327,9 @@ UNIT_MAIN("manager/dispatcher/silence",
           a_return_that_was_refused_is_reported_until_the_store_has_it,
           a_new_leader_moves_nothing_and_then_misses_those_who_do_not_come,
           when_half_fall_silent_at_once_nothing_moves_for_a_while,
-          who_says_goodbye_is_given_its_time,
+          who_says_goodbye_is_given_its_time, a_host_that_dies_after_its_goodbye_is_not_waited_for,
+          a_host_that_lives_on_without_its_swarmd_is_down_in_the_end_but_not_lost,
+          a_host_that_has_forgotten_the_connection_keeps_its_time,
+          a_shutdown_is_in_the_store_until_the_node_has_booted_and_is_no_mass_silence,
           a_thousand_that_fall_silent_at_once_do_not_hold_up_the_loop,
           a_broken_connection_alone_is_no_silence)
