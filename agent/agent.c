@@ -19,6 +19,7 @@
 #include "agent/executor/log_server.h"
 #include "agent/executor/runner.h"
 #include "agent/host.h"
+#include "agent/host_check.h"
 #include "agent/image/image.h"
 #include "agent/network/firewall/firewall.h"
 #include "agent/network/listeners.h"
@@ -306,6 +307,7 @@ static int open_parts(struct agent *g, struct err *e)
         return err_wrap(e, "tasks");
     g->log_server = log_server_new(g->loop, g->runner, agent_send_logs, g);
     g->session = session_new(g->loop, agent, &agent_session_ops, g);
+    g->host_check = host_check_new(g);
     g->host.bridge_gateway = network_gateway(g->network);
     g->host.bridge_prefix = network_prefix(g->network);
     g->api = api_new(&(struct api_options){.loop = g->loop,
@@ -542,6 +544,7 @@ void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
     g->closed_arg = arg;
     step_begin(g, close_api);
     CLOSE(g, session, session_close);
+    CLOSE(g, host_check, host_check_close);
     CLOSE(g, disk_collector, disk_collector_close);
     step_go(g);
 }

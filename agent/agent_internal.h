@@ -14,6 +14,7 @@ struct runner_event;
 struct disk_collector;
 struct findings;
 struct firewall;
+struct host_check;
 struct image_store;
 struct listeners;
 struct log_server;
@@ -51,6 +52,7 @@ struct agent {
     struct tasks *tasks;
     struct log_server *log_server;
     struct session *session;
+    struct host_check *host_check;
     struct api *api;
     struct node *node;
     struct plugin_watch *plugin_watch;

@@ -2,12 +2,14 @@
 #include <sys/socket.h>
 
 #include "agent/agent_internal.h"
+#include "agent/host_check.h"
 #include "agent/network/firewall/firewall.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/options.h"
 #include "common/buf.h"
 #include "common/ip.h"
 #include "common/mem.h"
+#include "proto/port.h"
 
 /* A question of the leader that waits for a scan of the firewall. */
 struct pending_verify {
@@ -24,6 +26,9 @@ static struct cluster_ports cluster_ports(void *arg)
     if (g->node == NULL)
         return (struct cluster_ports){0};
     node_info(g->node, &info);
+    if (info.state == NODE_INACTIVE && g->host_check != NULL &&
+        host_check_is_running(g->host_check))
+        return (struct cluster_ports){AF_INET, SWARM_PORT, DATA_PATH_PORT};
     if (info.state != NODE_ACTIVE)
         return (struct cluster_ports){0};
     return (struct cluster_ports){.family =

@@ -15,6 +15,7 @@
 #include "agent/executor/gate_try.h"
 #include "agent/executor/log_server.h"
 #include "agent/executor/runner.h"
+#include "agent/host_check.h"
 #include "agent/network/listeners.h"
 #include "agent/network/netns.h"
 #include "agent/network/overlay/overlay.h"
@@ -58,6 +59,7 @@ static void on_identity(void *arg, const struct identity *id)
     struct session_manager known;
     if (id->joined_addr != NULL && session_managers(g->session, &known, 1) == 0)
         session_add_manager(g->session, (struct id){0}, id->joined_addr); /* the list was lost */
+    host_check_set_certificates(g->host_check, id->certificate_pem, id->root_pem);
     runner_set_node(g->runner, id->node_id);
     overlay_set_node(g->overlay, id->node_id);
     session_start(g->session);
@@ -313,6 +315,7 @@ const struct session_ops agent_session_ops = {
     .on_endpoints = on_endpoints,
     .on_network_verify = agent_on_network_verify,
     .on_network_probe = on_network_probe,
+    .on_host_check = agent_on_host_check,
     .on_gate_ask = on_gate_ask,
     .data_addr = data_addr,
     .endpoints = endpoints,
@@ -506,6 +509,8 @@ const struct api_ops agent_api_ops = {
     .container_pids = container_pids,
     .network_mtu = network_mtu,
     .firewall_findings = agent_firewall_findings,
+    .check_host = agent_check_host,
+    .call_leader = agent_call_for_container,
 };
 
 /* ---- the runner asks, and tells ---- */

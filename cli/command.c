@@ -27,9 +27,10 @@ static const struct command help_commands[] = {
 };
 
 static const struct command *const tables[] = {
-    swarm_commands,       node_commands,  service_commands,   task_commands,       network_commands,
-    secret_commands,      image_commands, container_commands, standalone_commands, system_commands,
-    client_cert_commands, audit_commands, stack_commands,     rebalance_commands,  help_commands};
+    swarm_commands,      node_commands,      service_commands,     task_commands,
+    network_commands,    secret_commands,    image_commands,       container_commands,
+    standalone_commands, system_commands,    client_cert_commands, audit_commands,
+    stack_commands,      rebalance_commands, doctor_commands,      help_commands};
 
 static const struct {
     const char *noun, *help;

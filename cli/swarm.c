@@ -7,6 +7,7 @@
 #include "cli/app.h"
 #include "cli/client.h"
 #include "cli/command.h"
+#include "cli/doctor.h"
 #include "cli/query.h"
 #include "cli/spec.h"
 #include "cli/summary.h"
@@ -259,6 +260,8 @@ static int swarm_join(struct app *a, const struct opts *o, struct err *e)
         (void)fprintf(a->out, "This node joined a swarm as a %s.\n",
                       json_is_true(spec_get(info, "Swarm.ControlAvailable")) ? "manager"
                                                                              : "worker");
+    if (rv == 0)
+        doctor_warn_of_data_path(a);
     return rv;
 }
 

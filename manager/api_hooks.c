@@ -10,6 +10,7 @@
 #include "manager/ca/rotation.h"
 #include "manager/endpoints/endpoints.h"
 #include "manager/gate.h"
+#include "manager/host_checks.h"
 #include "manager/host_ports.h"
 #include "manager/leader.h"
 #include "manager/logbroker/logbroker.h"
@@ -191,6 +192,12 @@ static void probe_stop(void *arg, void *handle)
     endpoints_probe_stop(handle);
 }
 
+static bool check_hosts(void *arg, host_checks_cb *cb, void *cb_arg)
+{
+    struct manager *m = arg;
+    return m->leader != NULL && host_checks_run(leader_host_checks(m->leader), cb, cb_arg);
+}
+
 /* ---------------------------------------------------------------- logs */
 
 /* One log request of the API, on the broker's subscription. */
@@ -315,6 +322,7 @@ const struct api_ops manager_api_ops = {
     .verify_stop = verify_stop,
     .probe = probe,
     .probe_stop = probe_stop,
+    .check_hosts = check_hosts,
     .logs_open = logs_open,
     .logs_pause = logs_pause,
     .logs_resume = logs_resume,

@@ -9,7 +9,9 @@
 #include "manager/collector.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/endpoints/endpoints.h"
+#include "manager/host_checks.h"
 #include "manager/host_ports.h"
+#include "manager/join_probe.h"
 #include "manager/logbroker/logbroker.h"
 #include "manager/managers.h"
 #include "manager/needed_images.h"
@@ -35,6 +37,8 @@ struct leader {
     struct collector *collector;
     struct host_ports *host_ports;
     struct rotator *rotator;
+    struct host_checks *host_checks;
+    struct join_probe *join_probe;
 };
 
 static ManagerMaterial *material(void *arg, struct id node)
@@ -166,6 +170,8 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->netkeys = netkeys_new(loop, store, &netkeys_ops, l);
     l->trials = trials_new(loop, store, send_note, l);
     l->collector = collector_new(loop, store);
+    l->host_checks = host_checks_new(loop, store, send_note, l);
+    l->join_probe = join_probe_new(loop, store, l->endpoints);
     l->rotator = rotator_new(loop, store);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
@@ -185,6 +191,8 @@ void leader_free(struct leader *l)
     trials_free(l->trials);
     collector_free(l->collector);
     rotator_free(l->rotator);
+    join_probe_free(l->join_probe);
+    host_checks_free(l->host_checks);
     netkeys_free(l->netkeys);
     endpoints_free(STEAL(l->endpoints));
     logbroker_free(STEAL(l->logbroker));
@@ -224,6 +232,8 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
         allocator_on_call(l->allocator, &call, p, n);
     else if (method == METHOD__IMAGES_NEEDED && dispatcher_has_session(l->dispatcher, conn, node))
         answer_needed_images(l, conn, call_id, p, n);
+    else if (method == METHOD__DATA_PATH && dispatcher_has_session(l->dispatcher, conn, node))
+        join_probe_on_call(l->join_probe, conn, node, call_id);
     else /* which refuses who has no session */
         dispatcher_on_call(l->dispatcher, &wire_rpc, conn, node, method, call_id, p, n);
 }
@@ -237,6 +247,8 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
         endpoints_on_verified(l->endpoints, node, p, n);
     else if (method == METHOD__NETWORK_PROBED)
         endpoints_on_probed(l->endpoints, node, p, n);
+    else if (method == METHOD__HOST_CHECKED)
+        host_checks_on_answer(l->host_checks, node, p, n);
     else if (method == METHOD__GATE_ANSWER)
         trials_on_answer(l->trials, node, p, n);
     else
@@ -246,6 +258,7 @@ void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t
 void leader_on_closed(struct leader *l, struct rpc *conn, struct id node)
 {
     allocator_on_closed(l->allocator, conn);
+    join_probe_on_closed(l->join_probe, conn);
     dispatcher_on_closed(l->dispatcher, conn, node);
 }
 
@@ -277,6 +290,11 @@ struct endpoints *leader_endpoints(struct leader *l)
 const struct host_ports *leader_host_ports(const struct leader *l)
 {
     return l->host_ports;
+}
+
+struct host_checks *leader_host_checks(struct leader *l)
+{
+    return l->host_checks;
 }
 
 struct allocator *leader_allocator(struct leader *l)

@@ -13,6 +13,7 @@
 struct allocator;
 struct dispatcher;
 struct endpoints;
+struct host_checks;
 struct host_ports;
 struct keys;
 struct leader;
@@ -40,6 +41,7 @@ struct scheduler *leader_scheduler(struct leader *l);
 const struct dispatcher *leader_dispatcher(const struct leader *l);
 struct endpoints *leader_endpoints(struct leader *l);
 const struct host_ports *leader_host_ports(const struct leader *l);
+struct host_checks *leader_host_checks(struct leader *l);
 struct allocator *leader_allocator(struct leader *l);
 
 #endif

@@ -20,7 +20,6 @@
 #include "proto/message.h"
 #include "proto/port.h"
 
-#define DATA_PATH_PORT       4789
 #define DEFAULT_ADDRESS_POOL "10.0.0.0/8" /* of networks, as Docker has it */
 #define FIRST_DATA_KEY       1            /* its id; those of later ones are random */
 

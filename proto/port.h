@@ -5,6 +5,7 @@
 #define PROTO_PORT_H
 
 #define SWARM_PORT       2377
+#define DATA_PATH_PORT   4789           /* VXLAN's, unless `init` names another */
 #define SSH_PORT         22             /* a service gets it with a warning */
 #define HOST_PORTS_MAX   256            /* so many of a host's own ports the leader is told of */
 #define PORT_CLIENTS_MAX 32             /* networks that may call a published port */

@@ -55,6 +55,11 @@ struct api_ops {
     unsigned (*network_mtu)(void *arg, struct id network);
     /* What the host's firewall blocks. Both the function and its result may be NULL. */
     const struct findings *(*firewall_findings)(void *arg);
+    /* As agent_check_host() and session_call(). Both may be NULL. */
+    void (*check_host)(void *arg, void (*cb)(void *cb_arg, const HostChecked *result),
+                       void *cb_arg);
+    void (*call_leader)(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
+                        rpc_reply_cb cb, void *cb_arg);
 };
 
 /* What swarmd found out about this machine. */

@@ -52,4 +52,7 @@ api_handler api_events;
 /* system.c: no plugins, nothing built */
 api_handler api_plugin_list, api_build_prune;
 
+/* doctor.c */
+api_handler api_doctor_host, api_doctor_data_path;
+
 #endif

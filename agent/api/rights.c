@@ -72,6 +72,9 @@ const struct right rights[] = {
     {"POST",   "/swarm.v1/networks/*/subnets",   ROLE_ADMIN,  "network.extend"},
     {"GET",    "/swarm.v1/networks/verify",      ROLE_ADMIN,  NULL},
     {"GET",    "/swarm.v1/networks/*/verify",    ROLE_ADMIN,  NULL},
+    {"GET",    "/swarm.v1/doctor/host",          ROLE_ADMIN,  NULL},
+    {"GET",    "/swarm.v1/doctor/data-path",     ROLE_ADMIN,  NULL},
+    {"GET",    "/swarm.v1/doctor/nodes",         ROLE_ADMIN,  NULL},
     {"GET",    "/swarm.v1/networks/probe",       ROLE_ADMIN,  NULL},
     {"GET",    "/swarm.v1/networks/*/probe",     ROLE_ADMIN,  NULL},
 

@@ -26,6 +26,8 @@ static const struct route routes[] = {
     {"POST",   "/swarm/join",            ROUTE_LOCAL, api_swarm_join,        NULL},
     {"POST",   "/swarm/leave",           ROUTE_LOCAL, api_swarm_leave,       NULL},
     {"POST",   "/swarm/unlock",          ROUTE_LOCAL, api_swarm_unlock,      NULL},
+    {"GET",    "/swarm.v1/doctor/host",  ROUTE_LOCAL, api_doctor_host,       NULL},
+    {"GET",    "/swarm.v1/doctor/data-path", ROUTE_LOCAL, api_doctor_data_path, NULL},
     {"GET",    "/swarm.v1/audit",        ROUTE_LOCAL, api_audit,             NULL},
 
     {"GET",    "/images/json",           ROUTE_LOCAL, api_image_list,        NULL},

@@ -427,6 +427,11 @@ int runtime_new(struct runtime **ret, struct loop *loop, const struct runtime_op
     return 0;
 }
 
+const char *runtime_host_ids_reason(const struct runtime *rt)
+{
+    return rt->userns.mode != USERNS_HOST ? rt->userns.node_reason : NULL;
+}
+
 bool runtime_can_limit_pids(const struct runtime *rt)
 {
     return cgroup_can_limit_pids(rt->env.cgroups, rt->env.cgroup_parent);

@@ -75,6 +75,8 @@ int runtime_new(struct runtime **ret, struct loop *loop, const struct runtime_op
 
 /* False where no container can have container_spec.limits.pids, for want of a controller. */
 bool runtime_can_limit_pids(const struct runtime *rt);
+/* Why no container can have user ids of its own here, though that is wanted; or NULL. */
+const char *runtime_host_ids_reason(const struct runtime *rt);
 
 /* Lets go of everything, without touching any container; then frees and calls `closed`. */
 void runtime_close(struct runtime *rt, void (*closed)(void *arg), void *arg);

@@ -55,6 +55,15 @@ static int on_network_probe(const struct session_ops *ops, void *arg, const Prot
     return 0;
 }
 
+static int on_host_check(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
+                         struct err *e)
+{
+    (void)e;
+    if (ops->on_host_check != NULL)
+        ops->on_host_check(arg, (const HostCheck *)m);
+    return 0;
+}
+
 static int on_gate_ask(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
                        struct err *e)
 {
@@ -84,6 +93,7 @@ static const struct note_kind {
     {METHOD__ENDPOINTS, &endpoints__descriptor, on_endpoints},
     {METHOD__NETWORK_VERIFY, &network_verify__descriptor, on_network_verify},
     {METHOD__NETWORK_PROBE, &network_probe__descriptor, on_network_probe},
+    {METHOD__HOST_CHECK, &host_check__descriptor, on_host_check},
     {METHOD__GATE_ASK, &gate_ask__descriptor, on_gate_ask},
     {METHOD__FILES, &files__descriptor, on_files},
 };

@@ -34,6 +34,7 @@
 #include "common/err.h"
 #include "common/id.h"
 #include "common/rpc.h"
+#include "proto/health.pb-c.h"
 #include "proto/node.pb-c.h"
 
 struct loop;
@@ -78,6 +79,8 @@ struct session_ops {
     void (*on_network_verify)(void *arg, const NetworkVerify *q);
     /* Is the way to other nodes open? Answer with session_note(NETWORK_PROBED). */
     void (*on_network_probe)(void *arg, const NetworkProbe *q);
+    /* Is the host healthy? Answer with session_note(HOST_CHECKED). */
+    void (*on_host_check)(void *arg, const HostCheck *q);
     /* Does a task pass an update's gate? Answer with session_note(GATE_ANSWER). */
     void (*on_gate_ask)(void *arg, const GateAsk *q);
     /* Where others send VXLAN packets for this node: an IP address; "": where it calls from. Asked

@@ -134,6 +134,8 @@ struct api_ops {
     void *(*probe)(void *arg, struct id network, bool all, const struct probe_sink *sink,
                    void *sink_arg);
     void (*probe_stop)(void *arg, void *handle);
+    /* As host_checks_run(); asked on the leader only. May be NULL (then that answers 501). */
+    bool (*check_hosts)(void *arg, void (*cb)(void *cb_arg, const char *json), void *cb_arg);
 
     /* Adds this manager's numbers, in Prometheus's text format. May be NULL. */
     void (*metrics)(void *arg, struct buf *out);

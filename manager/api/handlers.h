@@ -97,5 +97,6 @@ void networks_verify(struct request *q);
 
 /* probe.c: beyond Docker */
 void networks_probe(struct request *q);
+void doctor_nodes(struct request *q);
 
 #endif

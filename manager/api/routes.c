@@ -28,6 +28,7 @@ static const struct route routes[] = {
     {"POST",   "/swarm.v1/networks/*/subnets", ROUTE_WRITE, networks_extend},
     {"GET",    "/swarm.v1/networks/verify", ROUTE_READ, networks_verify},
     {"GET",    "/swarm.v1/networks/*/verify", ROUTE_READ, networks_verify},
+    {"GET",    "/swarm.v1/doctor/nodes", ROUTE_READ,  doctor_nodes},
     {"GET",    "/swarm.v1/networks/probe", ROUTE_READ, networks_probe},
     {"GET",    "/swarm.v1/networks/*/probe", ROUTE_READ, networks_probe},
 

@@ -123,6 +123,10 @@ struct probe;
 /* Calls back from the loop. NULL: another one is under way, and would be disturbed. */
 struct probe *endpoints_probe(struct endpoints *e, struct id network, size_t peers_max,
                               struct endpoints_probe_ops ops, void *arg);
+/* The same between `node` and a few others, only for as long as it takes to see packets pass. */
+#define ENDPOINTS_PROBE_BRIEF_PEERS ((size_t)2)
+struct probe *endpoints_probe_briefly(struct endpoints *e, struct id node,
+                                      struct endpoints_probe_ops ops, void *arg);
 void endpoints_probe_stop(struct probe *p); /* nothing is called any more */
 /* NETWORK_PROBED, as it came; junk is ignored. */
 void endpoints_on_probed(struct endpoints *e, struct id node, const uint8_t *p, size_t n);

@@ -28,6 +28,7 @@ struct probe_node {
 struct probe {
     struct endpoints *endpoints;
     struct id network;
+    bool is_brief;
     struct endpoints_probe_ops ops;
     void *arg;
     struct timer tick;
@@ -119,6 +120,7 @@ static void ask(struct probe *p, size_t i)
     m.number = p->number;
     m.port = c != NULL ? c->data_path_port : 0;
     m.self = (uint32_t)i;
+    m.is_brief = p->is_brief;
     m.nodes = (uint32_t)p->n;
     m.host = bytes_of(&node->host);
     m.peers = ptrs;
@@ -251,22 +253,45 @@ static void on_tick(struct timer *timer)
         timer_start(&p->tick, 0);
 }
 
+static struct probe *probe_new(struct endpoints *e, struct endpoints_probe_ops ops, void *arg)
+{
+    struct probe *p = e->probe = xcalloc(1, sizeof(*p));
+    p->endpoints = e;
+    p->ops = ops;
+    p->arg = arg;
+    p->number = (uint64_t)loop_wall_ns(e->loop);
+    p->due_ms = loop_now_ms(e->loop) + ENDPOINTS_PROBE_MS;
+    timer_init(&p->tick, e->loop, on_tick);
+    timer_start(&p->tick, 0);
+    return p;
+}
+
 struct probe *endpoints_probe(struct endpoints *e, struct id network, size_t peers_max,
                               struct endpoints_probe_ops ops, void *arg)
 {
     if (e->probe != NULL)
         return NULL;
-    struct probe *p = e->probe = xcalloc(1, sizeof(*p));
-    p->endpoints = e;
+    struct probe *p = probe_new(e, ops, arg);
     p->network = network;
-    p->ops = ops;
-    p->arg = arg;
-    p->number = (uint64_t)loop_wall_ns(e->loop);
-    p->due_ms = loop_now_ms(e->loop) + ENDPOINTS_PROBE_MS;
     choose_nodes(p);
     p->n_peers = p->n == 0 ? 0 : p->n - 1 < peers_max ? p->n - 1 : peers_max;
-    timer_init(&p->tick, e->loop, on_tick);
-    timer_start(&p->tick, 0);
+    return p;
+}
+
+struct probe *endpoints_probe_briefly(struct endpoints *e, struct id node,
+                                      struct endpoints_probe_ops ops, void *arg)
+{
+    const struct host *h = host_find(e, node);
+    if (e->probe != NULL || h == NULL)
+        return NULL;
+    struct probe *p = probe_new(e, ops, arg);
+    p->is_brief = true;
+    add(p, h);
+    for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
+        if (p->n <= ENDPOINTS_PROBE_BRIEF_PEERS && h->is_known && h->is_connected &&
+            !id_equal(h->id, node))
+            add(p, h);
+    p->n_peers = p->n - 1;
     return p;
 }
 

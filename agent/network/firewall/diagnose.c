@@ -156,7 +156,10 @@ static void add_finding(struct diagnosis *d, enum finding_kind kind, const char 
     add_location(&text, d->table, where);
     buf_addf(&text, ". %s", remedy);
     /* Comments in rules are arbitrary bytes; JSON and protobuf strings are UTF-8. */
-    d->findings->v[d->findings->n++] = (struct finding){kind, utf8_mend(buf_str(&text))};
+    const char *colon = strstr(remedy, ": ");
+    CLEANUP(freep) char *command = utf8_mend(colon != NULL ? colon + 2 : "");
+    char *line = utf8_mend(buf_str(&text));
+    d->findings->v[d->findings->n++] = (struct finding){kind, line, strlen(line) - strlen(command)};
 }
 
 /* ---- tracing ---- */

@@ -39,7 +39,8 @@ enum finding_kind {
 
 struct finding {
     enum finding_kind kind;
-    char *text; /* one line of UTF-8 */
+    char *text;        /* one line of UTF-8 */
+    size_t command_at; /* where in it the command begins, with which it ends */
 };
 
 struct findings {

@@ -262,6 +262,16 @@ static size_t choose_steps(const struct probe *p, uint32_t ret[ARRAY_SIZE(sizes)
     return n;
 }
 
+static bool all_paths_are_open(const struct probe *p)
+{
+    for (size_t i = 0; i < p->plan->n_peers; i++) {
+        const struct probe_finding *f = &p->found[p->plan->peers[i]];
+        if (f->echoes == 0 || f->heard == 0)
+            return false;
+    }
+    return true;
+}
+
 static int run(struct probe *p, const atomic_bool *stop, struct err *e)
 {
     uint32_t steps[ARRAY_SIZE(sizes) + 1];
@@ -269,16 +279,18 @@ static int run(struct probe *p, const atomic_bool *stop, struct err *e)
     unsigned rounds = ROUNDS, done = 0;
     if (p->plan->n_peers * PER_ROUND * ROUNDS > PACKETS)
         rounds = (unsigned)(PACKETS / (p->plan->n_peers * PER_ROUND)) + 2;
-    uint64_t began = now_ns();
+    uint64_t began = now_ns(), start_ms = p->plan->is_brief ? 0 : START_MS;
     for (uint64_t ms = 0; ms < PROBE_MS; ms = (now_ns() - began) / 1000000) {
         struct pollfd fds[] = {{.fd = p->heard, .events = POLLIN},
                                {.fd = p->seen, .events = POLLIN}};
         if (atomic_load(stop))
             return err_set(e, ERR_CANCELED, "swarmd is stopping");
-        if (done < rounds && ms >= START_MS + done * ROUND_MS)
+        if (done < rounds && ms >= start_ms + done * ROUND_MS)
             send_round(p, done++, steps, n_steps);
         (void)poll(fds, ARRAY_SIZE(fds), 10);
         read_packets(p);
+        if (p->plan->is_brief && all_paths_are_open(p))
+            break;
     }
     return 0;
 }

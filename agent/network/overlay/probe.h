@@ -33,6 +33,7 @@ struct probe_plan {
     const struct ip *hosts; /* by number, of `local`'s family; none: that one is not answered */
     const uint32_t *peers;  /* numbers of those to ask, whose hosts are known */
     size_t n_peers;
+    bool is_brief; /* begins at once, and ends when packets have passed both ways with each peer */
 };
 
 /* What is known of a node; zeroed: nothing. */

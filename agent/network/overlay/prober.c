@@ -123,7 +123,8 @@ static int read_plan(struct probe_job *j, const NetworkProbe *q, struct err *e)
                                 .port = (uint16_t)q->port,
                                 .self = q->self,
                                 .nodes = q->nodes,
-                                .local = ip_of(&q->host)};
+                                .local = ip_of(&q->host),
+                                .is_brief = q->is_brief};
     if (q->nodes > PROBE_NODES_MAX || q->self >= q->nodes || ip_is_none(plan->local) ||
         q->port == 0 || q->port > UINT16_MAX)
         return err_set(e, ERR_CORRUPT, "a measurement that makes no sense");

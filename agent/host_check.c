@@ -1,0 +1,209 @@
+/* host_check.c - see host_check.h. */
+#include "agent/host_check.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/timex.h>
+#include <unistd.h>
+
+#include "agent/agent_internal.h"
+#include "agent/host_findings.h"
+#include "agent/network/listeners.h"
+#include "agent/options.h"
+#include "agent/runtime/runtime.h"
+#include "common/fs.h"
+#include "common/mem.h"
+#include "common/thread_work.h"
+#include "common/x509.h"
+
+#define WAITERS_MAX    16
+#define FILE_BYTES_MAX 65536
+
+struct host_check {
+    struct agent *agent;
+    struct validity certificate, root;
+    struct host_survey survey; /* the thread's, while it runs */
+    struct {
+        host_check_cb *cb;
+        void *arg;
+    } waiters[WAITERS_MAX];
+    size_t n_waiters; /* not 0: a check is running */
+    struct defer finish_close;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+/* ---- on the thread ---- */
+
+static bool file_has_word(const char *path, const char *word)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    if (fs_read_file(AT_FDCWD, path, FILE_BYTES_MAX, &text, NULL) < 0)
+        return false;
+    for (const char *at = buf_str(&text); *at != '\0';) {
+        size_t n = strcspn(at, " \t\n,:");
+        if (n == strlen(word) && strncmp(at, word, n) == 0)
+            return true;
+        at += n + (at[n] != '\0');
+    }
+    return false;
+}
+
+/* Of cgroups v2, or mounted as a hierarchy of v1. */
+static bool has_controller(const char *name)
+{
+    return file_has_word("/sys/fs/cgroup/cgroup.controllers", name) ||
+           file_has_word("/proc/self/cgroup", name);
+}
+
+static void survey(void *arg)
+{
+    struct host_survey *s = &((struct host_check *)arg)->survey;
+    struct timex clock = {0};
+    *s = (struct host_survey){
+        .has_overlayfs = file_has_word("/proc/filesystems", "overlay"),
+        .has_seccomp = prctl(PR_GET_SECCOMP) >= 0,
+        .forwards_ipv4 = file_has_word("/proc/sys/net/ipv4/ip_forward", "1"),
+        .is_clock_synchronized = adjtimex(&clock) != TIME_ERROR,
+        .has_rsync = access("/usr/bin/rsync", X_OK) == 0,
+        .has_memory_cgroup = has_controller("memory"),
+        .has_cpu_cgroup = has_controller("cpu"),
+        .has_pids_cgroup = has_controller("pids"),
+    };
+    (void)network_features_probe(&s->network, &s->network_error); /* which becomes a finding */
+}
+
+/* ---- on the loop ---- */
+
+static HostChecked *judge(const struct host_check *c)
+{
+    const struct agent *g = c->agent;
+    struct host_state h = {.survey = c->survey,
+                           .kernel = g->host.facts.kernel,
+                           .has_esp = g->description.esp_life != 0,
+                           .host_ids_reason = runtime_host_ids_reason(g->runtime),
+                           .firewall = firewall_findings(g->firewall),
+                           .ports = listeners_now(g->listeners),
+                           .data_root = g->options->data_root,
+                           .disk = g->disk,
+                           .has_session = session_is_attached(g->session),
+                           .is_only_node = g->is_only_node,
+                           .certificate = c->certificate,
+                           .root = c->root,
+                           .now_ns = loop_wall_ns(g->loop)};
+    node_info(g->node, &h.node);
+    return host_findings(&h);
+}
+
+static void on_scanned(void *arg)
+{
+    struct host_check *c = arg;
+    HostChecked *result = c->closed == NULL ? judge(c) : NULL;
+    while (c->n_waiters > 0) {
+        c->n_waiters--;
+        c->waiters[c->n_waiters].cb(c->waiters[c->n_waiters].arg, result);
+    }
+    if (result != NULL)
+        host_checked__free_unpacked(result, NULL);
+    if (c->closed != NULL)
+        defer_call(&c->finish_close);
+}
+
+static void on_surveyed(void *arg)
+{
+    struct host_check *c = arg;
+    if (c->closed != NULL)
+        on_scanned(c);
+    else
+        firewall_refresh(c->agent->firewall, on_scanned, c);
+}
+
+void agent_check_host(void *agent, host_check_cb *cb, void *cb_arg)
+{
+    const struct agent *g = agent;
+    struct host_check *c = g->host_check;
+    if (c == NULL || c->n_waiters == WAITERS_MAX) {
+        cb(cb_arg, NULL);
+        return;
+    }
+    c->waiters[c->n_waiters].cb = cb;
+    c->waiters[c->n_waiters].arg = cb_arg;
+    if (c->n_waiters++ == 0)
+        thread_work_start(g->loop, survey, on_surveyed, c);
+}
+
+bool host_check_is_running(const struct host_check *c)
+{
+    return c->n_waiters > 0;
+}
+
+struct leader_request {
+    struct agent *agent;
+    uint64_t number;
+    int64_t received_at_ns;
+};
+
+static void answer_leader(void *arg, const HostChecked *result)
+{
+    CLEANUP(freep) struct leader_request *q = arg;
+    if (result == NULL)
+        return;
+    HostChecked m = *result;
+    m.number = q->number;
+    m.received_at_ns = q->received_at_ns;
+    m.answered_at_ns = loop_wall_ns(q->agent->loop);
+    size_t n = host_checked__get_packed_size(&m);
+    CLEANUP(freep) uint8_t *packed = xmalloc(n);
+    host_checked__pack(&m, packed);
+    (void)session_note(q->agent->session, METHOD__HOST_CHECKED, packed, n); /* else it is silent */
+}
+
+void agent_on_host_check(void *agent, const HostCheck *q)
+{
+    struct agent *g = agent;
+    struct leader_request request = {g, q->number, loop_wall_ns(g->loop)};
+    g->is_only_node = q->is_only_node;
+    agent_check_host(g, answer_leader, xmemdup(&request, sizeof(request)));
+}
+
+static struct validity validity_of(const char *pem)
+{
+    struct x509_facts facts;
+    struct err e = {0};
+    if (x509_facts_pem(pem, &facts, &e) < 0)
+        return (struct validity){0};
+    return (struct validity){facts.not_before_ns, facts.not_after_ns};
+}
+
+void host_check_set_certificates(struct host_check *c, const char *certificate_pem,
+                                 const char *root_pem)
+{
+    c->certificate = validity_of(certificate_pem);
+    c->root = validity_of(root_pem);
+}
+
+static void on_finish_close(struct defer *d)
+{
+    struct host_check *c = CONTAINER_OF(d, struct host_check, finish_close);
+    void (*closed)(void *arg) = c->closed;
+    void *arg = c->closed_arg;
+    free(c);
+    closed(arg);
+}
+
+struct host_check *host_check_new(struct agent *g)
+{
+    struct host_check *c = xcalloc(1, sizeof(*c));
+    c->agent = g;
+    defer_init(&c->finish_close, g->loop, on_finish_close);
+    return c;
+}
+
+void host_check_close(struct host_check *c, void (*closed)(void *arg), void *arg)
+{
+    c->closed = closed;
+    c->closed_arg = arg;
+    if (c->n_waiters == 0)
+        defer_call(&c->finish_close);
+}

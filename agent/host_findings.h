@@ -1,0 +1,43 @@
+/* host_findings.h - what `swarm doctor` says of one host: from facts to findings, each with the
+ * command that fixes it. Pure. */
+#ifndef AGENT_HOST_FINDINGS_H
+#define AGENT_HOST_FINDINGS_H
+
+#include "agent/disk_space.h"
+#include "agent/network/features.h"
+#include "agent/network/firewall/firewall.h"
+#include "agent/node/node.h"
+#include "proto/health.pb-c.h"
+
+struct validity {
+    int64_t not_before_ns, not_after_ns; /* 0, 0: there is no certificate */
+};
+
+/* What is read from the kernel and the file system, off the loop. */
+struct host_survey {
+    struct network_features network;
+    struct err network_error; /* why they could not be tried */
+    bool has_overlayfs, has_seccomp, forwards_ipv4, is_clock_synchronized, has_rsync;
+    bool has_memory_cgroup, has_cpu_cgroup, has_pids_cgroup;
+};
+
+/* All borrowed. */
+struct host_state {
+    struct host_survey survey;
+    const char *kernel; /* "6.1.0-13-amd64" */
+    bool has_esp;
+    const char *host_ids_reason; /* why no container has user ids of its own, or NULL */
+    const struct findings *firewall;
+    const HostPorts *ports; /* NULL: not known yet */
+    const char *data_root;
+    struct disk_status disk;
+    struct node_info node;
+    bool has_session, is_only_node;
+    struct validity certificate, root;
+    int64_t now_ns;
+};
+
+/* At least one finding for each check that applies. The caller's: host_checked__free_unpacked(). */
+HostChecked *host_findings(const struct host_state *h);
+
+#endif

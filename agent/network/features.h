@@ -1,0 +1,18 @@
+/* features.h - which of the network features that containers need this kernel has.
+ *
+ * Each is tried out in a network namespace made for the purpose, which also loads its module. */
+#ifndef AGENT_NETWORK_FEATURES_H
+#define AGENT_NETWORK_FEATURES_H
+
+#include <stdbool.h>
+
+#include "common/err.h"
+
+struct network_features {
+    bool bridge, veth, vxlan, nft_nat, nft_bridge;
+};
+
+/* Blocks; the calling thread is back in its own namespace afterwards. */
+int network_features_probe(struct network_features *ret, struct err *e);
+
+#endif

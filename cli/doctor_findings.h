@@ -1,0 +1,33 @@
+/* doctor_findings.h - what `swarm doctor` makes of the API's answers about the swarm. Pure.
+ *
+ * Each function appends to the array `findings`:
+ *
+ *     {"Node": hostname or "" for the swarm, "Check", "Level": "ok"|"warning"|"error", "Message",
+ *      "Remedy"} */
+#ifndef CLI_DOCTOR_FINDINGS_H
+#define CLI_DOCTOR_FINDINGS_H
+
+#include <jansson.h>
+#include <stdint.h>
+
+struct finding_head {
+    const char *node, *check, *level, *remedy;
+};
+__attribute__((format(printf, 3, 4))) void doctor_add(json_t *findings, struct finding_head head,
+                                                      const char *format, ...);
+
+/* `of_host`: the "Findings" of /swarm.v1/doctor/host, or of a node in /swarm.v1/doctor/nodes. */
+void doctor_add_host(json_t *findings, const char *node, const json_t *of_host);
+
+/* The arguments are the answers to GET of the path that is named. */
+void doctor_judge_quorum(json_t *findings, const json_t *quorum); /* /swarm.v1/quorum */
+void doctor_judge_nodes(json_t *findings, const json_t *nodes);   /* /nodes */
+/* /swarm.v1/doctor/nodes. The host with the id `self` is reported elsewhere, but for its clock. */
+void doctor_judge_hosts(json_t *findings, const json_t *nodes, const json_t *hosts,
+                        const char *self);
+/* /swarm.v1/networks/probe, and the UDP port that it used. */
+void doctor_judge_data_path(json_t *findings, const json_t *probe, long long port);
+/* /swarm.v1/backups */
+void doctor_judge_backups(json_t *findings, const json_t *backups, int64_t now_ns);
+
+#endif

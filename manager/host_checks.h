@@ -1,0 +1,40 @@
+/* host_checks.h - asks every node to check its host, for `swarm doctor`, and compares their clocks
+ * with the leader's.
+ *
+ *     {"Nodes": [{"ID", "Answered",
+ *                 "ClockOffsetMs",   at least so far ahead of the leader; behind if negative
+ *                 "Findings"}]}      warnings and errors: proto/host_finding.h
+ *
+ * Lives on the leader only. */
+#ifndef MANAGER_HOST_CHECKS_H
+#define MANAGER_HOST_CHECKS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/id.h"
+
+struct host_checks;
+struct loop;
+struct store;
+
+#define HOST_CHECKS_MS 4000 /* a node that has not answered by then is reported as silent */
+
+/* As dispatcher_note(). */
+typedef int host_checks_send(void *arg, struct id node, uint16_t method, const void *p, size_t n);
+/* `json` is borrowed; NULL: leadership was lost. */
+typedef void host_checks_cb(void *arg, const char *json);
+
+struct host_checks *host_checks_new(struct loop *loop, const struct store *store,
+                                    host_checks_send *send, void *arg);
+void host_checks_free(struct host_checks *c);
+
+/* Starts a round, or joins the one under way. `cb` comes once, from the loop. False: too many
+ * requests wait already. */
+bool host_checks_run(struct host_checks *c, host_checks_cb *cb, void *arg);
+
+/* HOST_CHECKED, as it came; junk is ignored. */
+void host_checks_on_answer(struct host_checks *c, struct id node, const uint8_t *p, size_t n);
+
+#endif
