@@ -325,7 +325,7 @@ int platform_parse(const char *text, struct platform *ret, struct err *e)
     if (n == 0 && strcmp(parts[0], "linux") == 0)
         p = platform_host();
     else
-        snprintf(p.architecture, sizeof(p.architecture), "%s", parts[n == 0 ? 0 : 1]);
+        snprintf(p.architecture, sizeof(p.architecture), "%.31s", parts[n == 0 ? 0 : 1]);
     if (n > 0)
         snprintf(p.os, sizeof(p.os), "%s", parts[0]);
     snprintf(p.variant, sizeof(p.variant), "%.15s", parts[2]);

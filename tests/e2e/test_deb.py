@@ -66,7 +66,7 @@ def test_it_is_installed_upgraded_and_removed_and_never_hides_a_real_docker(host
     deb = subprocess.run([os.path.join(ROOT, "deploy", "make-deb"), BUILT, tmp_path], check=True, text=True,
                          stdout=subprocess.PIPE).stdout.strip()
     depends = {d.split()[0] for d in sh(f"dpkg-deb --field {deb} Depends").stdout.split(",")}
-    assert {"libraft2", "libcurl4", "libseccomp2", "libyaml-0-2", "passwd"} <= depends
+    assert {"libcurl4", "libseccomp2", "libyaml-0-2", "passwd"} <= depends and "libraft2" not in depends
 
     assert "/usr/bin/docker is there, and is not ours" in dpkg("--install " + deb).stderr  # docker.io's
     assert names() == list(NAMES) and asked() == ["restart"]
