@@ -12,6 +12,7 @@
 #include "manager/raft/raft_node.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/attachment.h"
+#include "manager/store/node_status.h"
 #include "proto/task_state.h"
 
 #define SERVICES_NAMED_MAX 2000 /* so many have series of their own */
@@ -111,9 +112,10 @@ static void write_services(const struct store *s, struct buf *out)
             counts[i] += svc->tasks_in_state[i];
         if (service_is_deleted(svc) || ++services > SERVICES_NAMED_MAX)
             continue;
-        metric_add(out, &wanted, LABELS("service", svc->o->spec->name), svc->tasks_wanted);
+        struct service_counts of_service = service_counts(s, svc);
+        metric_add(out, &wanted, LABELS("service", svc->o->spec->name), of_service.wanted);
         metric_add(&of_running, &running, LABELS("service", svc->o->spec->name),
-                   svc->tasks_running);
+                   of_service.running);
     }
     buf_add(out, of_running.data, of_running.len);
     metric_single(out, "swarm_services", METRIC_GAUGE,

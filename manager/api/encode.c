@@ -12,6 +12,7 @@
 #include "manager/api/swarm_spec.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
+#include "manager/store/node_status.h"
 #include "manager/store/renewal.h"
 #include "manager/store/rollout.h"
 #include "manager/store/roots.h"
@@ -170,8 +171,9 @@ void encode_service_open(struct json_writer *w, const struct store *s, const str
 void encode_service_status(struct json_writer *w, const struct store *s, const struct service *svc)
 {
     const ServiceSpec *spec = svc->o->spec;
-    uint64_t running = svc->tasks_running, completed = 0;
-    uint64_t desired = spec_is_global(spec) ? svc->tasks_wanted : spec->replicas;
+    struct service_counts counts = service_counts(s, svc);
+    uint64_t running = counts.running, completed = 0;
+    uint64_t desired = spec_is_global(spec) ? counts.wanted : spec->replicas;
     if (spec_is_job(spec)) { /* of a global one, clients take desired + completed for the whole */
         struct job_count n = job_count(s, svc);
         running = n.running;

@@ -23,6 +23,7 @@
 #include "manager/api/request.h"
 #include "manager/store/explained.h"
 #include "manager/store/job.h"
+#include "manager/store/node_status.h"
 #include "manager/store/shared.h"
 #include "proto/task_state.h"
 #include "proto/userns.h"
@@ -203,7 +204,7 @@ static void find_full_network(const struct api *api, const TaskSpec *t, struct a
 static uint64_t tasks_to_run(const struct store *s, const struct service *svc)
 {
     if (!spec_is_job(svc->o->spec))
-        return svc->tasks_wanted;
+        return service_counts(s, svc).wanted;
     struct job_count n = job_count(s, svc);
     return n.begun - n.completed;
 }
@@ -258,7 +259,7 @@ static void add_service(struct answer *a, const struct service *svc)
     jw_key_string(&a->w, "Name", svc->o->spec->name);
     jw_key_string(&a->w, "Mode", service_mode_name(svc->o->spec->mode));
     jw_key_uint(&a->w, "Wanted", tasks_to_run(a->store, svc));
-    jw_key_uint(&a->w, "Running", svc->tasks_running);
+    jw_key_uint(&a->w, "Running", service_counts(a->store, svc).running);
     add_all_waiting(&a->w, a->store, svc);
 }
 

@@ -10,6 +10,7 @@
 #include "manager/orchestrator/handover.h"
 #include "manager/orchestrator/move.h"
 #include "manager/orchestrator/node_fit.h"
+#include "manager/orchestrator/outage.h"
 #include "manager/orchestrator/reaper.h"
 #include "manager/orchestrator/restart.h"
 #include "manager/orchestrator/task_new.h"
@@ -20,7 +21,11 @@
 #include "manager/store/renewal.h"
 #include "manager/store/rollout.h"
 #include "manager/store/succession.h"
+#include "manager/store/volume_record.h"
 #include "proto/task_state.h"
+
+/* The scheduler's reason why a task waits does not wake the orchestrator. */
+#define PLACEMENT_POLL_NS INT64_C(200000000)
 
 void cell_add(struct cell *cell, const struct task *t)
 {
@@ -47,17 +52,33 @@ bool task_is_live(const struct task *t)
     return t->desired <= TASK_STATE__COMPLETE && !task_state_is_over(task_state(t));
 }
 
+static bool is_only_live(const struct cell *cell, const struct task *t)
+{
+    for (size_t i = 0; i < cell->n; i++)
+        if (cell->tasks[i] != t && task_is_live(cell->tasks[i]))
+            return false;
+    return true;
+}
+
 /* May `t` stay where it is? Of a global service the cell is the node, and was asked before. */
 static enum node_fit fit_of(const struct deciding *d, const struct cell *cell, const struct task *t)
 {
     if (cell->key.slot == 0 || id_is_none(t->node_id))
         return NODE_FITS;
-    return volume_fit(d->store, t);
+    enum node_fit fit = volume_fit(d->store, t);
+    /* An update counts on its successors, also on those that have no node. */
+    bool stays = fit == NODE_DOWN && !rollout_is_under_way(cell->svc->o) && is_only_live(cell, t) &&
+                 outage_has_no_alternative(d, t);
+    return stays ? NODE_KEEPS : fit;
 }
 
 static bool serves_on(const struct deciding *d, const struct cell *cell, const struct task *t,
                       enum node_fit fit)
 {
+    if (fit == NODE_DOWN)
+        return outage_awaits_successor(d, t);
+    if (fit == NODE_SHUTTING_DOWN && task_holds_volume(d->store, t))
+        return false; /* its successor will run on this node, after the boot */
     return move_starts_first(cell->svc, t, fit) || volume_fit_serves_on(d->store, t, fit);
 }
 
@@ -71,7 +92,8 @@ bool cell_is_occupied(const struct deciding *d, const struct cell *cell, const s
     for (size_t i = 0; i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
         if (t != but && task_state_holds_resources(task_state(t)) && !cell_is_leaving(d, cell, t) &&
-            volume_fit(d->store, t) < NODE_DOWN)
+            (volume_fit(d->store, t) < NODE_DOWN ||
+             (but != NULL && id_equal(t->node_id, but->node_id))))
             return true;
     }
     return false;
@@ -294,9 +316,13 @@ static void end_moves(struct deciding *d, const struct cell *cell, const struct 
         if (!serves_on(d, cell, t, fit))
             continue;
         const struct task *successor = successor_of(cell, v, t);
+        bool is_replaced = successor != NULL && task_runs_well(successor);
+        if (fit == NODE_DOWN && !is_replaced)
+            continue;
+        if (fit == NODE_SHUTTING_DOWN && (successor == NULL || id_is_none(successor->node_id)))
+            deciding_wake_at(d, d->now_ns + PLACEMENT_POLL_NS);
         int64_t end_ns = move_end_ns(cell->svc, store_node(d->store, t->node_id), successor);
         end_ns = volume_fit_end_ns(d, t, successor, end_ns);
-        bool is_replaced = successor != NULL && task_runs_well(successor);
         if (!is_replaced && d->now_ns < end_ns) {
             deciding_wake_at(d, end_ns);
             continue;
@@ -321,6 +347,7 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
     enum node_fit lost = NODE_FITS;
     TaskState desired = TASK_STATE__RUNNING; /* of a successor */
     bool moves = false;
+    const struct task *silent = NULL; /* waits for its successor on a node that is down */
     struct live live = {0};
     for (size_t i = 0; i < cell->n; i++) {
         const struct task *t = cell->tasks[i];
@@ -332,7 +359,8 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
             continue;
         }
         if (serves_on(d, cell, t, fit)) {
-            moves = true;
+            moves = moves || fit != NODE_DOWN;
+            silent = fit == NODE_DOWN ? t : silent;
             lost = successor_has_ended(d, cell, t) ? NODE_FITS : fit;
             continue;
         }
@@ -349,6 +377,11 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
     if (live.n == 0 && !moves && !rollout_may_start_first(cell->svc->o) &&
         cell_is_occupied(d, cell, NULL))
         desired = TASK_STATE__READY; /* also for one that is still starting, or stopping */
+    /* If the silent node returns, the scheduler may choose it before the successor is given up.
+     * Two tasks must not write to one directory, so the successor is held until it is ready. */
+    bool holds = silent != NULL && move_writes_to_mount(silent);
+    if (holds)
+        desired = TASK_STATE__READY;
     if (live.n == 2 && move_is_asked_for(cell->svc, live.oldest, live.newest))
         settle_relocation(d, cell, &live, &v);
     else if (live.n == 2 && task_is_held(live.newest) && !task_is_held(live.oldest))
@@ -359,9 +392,10 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
         v.live = live.best;
     else if (want == CELL_WANTED)
         replace(d, cell, lost, desired, &v);
-    if (moves)
+    if (moves || silent != NULL)
         end_moves(d, cell, &v);
-    if (v.live != NULL && v.live->desired < TASK_STATE__RUNNING)
+    if (v.live != NULL && v.live->desired < TASK_STATE__RUNNING &&
+        (!holds || v.live->state >= TASK_STATE__READY))
         release(d, cell, &v);
     if (live.n == 1 && want == CELL_WANTED && v.live->spec == cell->svc->spec && !v.acted &&
         rollout_step(cell->svc->o) != NULL)

@@ -11,12 +11,15 @@
 /* "Keep all" means so many: who fails every few seconds shall fill no manager. */
 #define DECIDING_HISTORY_MAX 100u
 
+struct outage;
+
 struct deciding {
     const struct store *store;
     struct loop *loop; /* random ids for new tasks */
     Change *change;
     int64_t now_ns;
     uint64_t history_limit; /* ended tasks kept per cell */
+    struct outage *outage;  /* outage.h */
     int64_t wake_ns;        /* look at this service again then; 0: no need */
 };
 

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "manager/orchestrator/job.h"
 #include "manager/orchestrator/node_fit.h"
+#include "manager/orchestrator/outage.h"
 #include "manager/orchestrator/update.h"
 #include "manager/store/job.h"
 #include "manager/store/rollout.h"
@@ -60,6 +61,7 @@ static enum cell_want want_of(enum node_fit fit)
         return CELL_REMOVED;
     case NODE_UNFIT:
     case NODE_DRAINED:
+    case NODE_SHUTTING_DOWN:
     case NODE_DOWN:
     default:
         return CELL_STOPPED;
@@ -89,6 +91,8 @@ static void decide_cell(struct deciding *d, const struct cell *cell, enum exclud
         job_decide_node(d, cell, fit);
         return;
     }
+    if (want == CELL_STOPPED && fit == NODE_DOWN && outage_keeps_global(d, cell))
+        want = CELL_KEPT;
     enum node_fit before = fit == NODE_UNFIT && excluded != EXCLUDED_STOP
                                ? node_fit(n, rollout_proven_spec(svc->o)->task)
                                : NODE_UNFIT;

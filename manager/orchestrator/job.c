@@ -2,6 +2,7 @@
 #include "manager/orchestrator/job.h"
 
 #include "common/log.h"
+#include "manager/orchestrator/outage.h"
 #include "manager/orchestrator/reaper.h"
 #include "manager/orchestrator/restart.h"
 #include "manager/orchestrator/task_new.h"
@@ -39,6 +40,9 @@ static const char *why_stop(const struct deciding *d, const struct cell *cell, c
     if (t->spec != cell->svc->spec && t->state < TASK_STATE__STARTING)
         return "the job was put on the ingress network";
     enum node_fit fit = fit_of(d, t);
+    if (fit == NODE_DOWN &&
+        (t->slot == 0 ? outage_keeps_global(d, cell) : outage_has_no_alternative(d, t)))
+        return NULL;
     return fit >= NODE_UNFIT ? node_fit_text(fit) : NULL;
 }
 

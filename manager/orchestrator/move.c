@@ -2,11 +2,13 @@
 #include "manager/orchestrator/move.h"
 
 #include "manager/orchestrator/update.h"
+#include "manager/store/node_status.h"
 #include "manager/store/relocation.h"
 #include "manager/store/rollout.h"
 
-static bool writes_to_mount(const ContainerSpec *c)
+bool move_writes_to_mount(const struct task *t)
 {
+    const ContainerSpec *c = t->spec->spec->container;
     for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
         if (c->mounts[i]->type != MOUNT__TYPE__TMPFS && !c->mounts[i]->read_only)
             return true;
@@ -16,11 +18,11 @@ static bool writes_to_mount(const ContainerSpec *c)
 bool move_starts_first(const struct service *svc, const struct task *t, enum node_fit fit)
 {
     const ServiceSpec *spec = svc->o->spec;
-    if ((fit != NODE_DRAINED && fit != NODE_UNFIT) || t->state != TASK_STATE__RUNNING ||
-        spec->mode != SERVICE_SPEC__MODE__REPLICATED)
+    if ((fit != NODE_DRAINED && fit != NODE_UNFIT && fit != NODE_SHUTTING_DOWN) ||
+        t->state != TASK_STATE__RUNNING || spec->mode != SERVICE_SPEC__MODE__REPLICATED)
         return false;
     return rollout_may_start_first(svc->o) ||
-           (spec->replicas > 1 && !writes_to_mount(t->spec->spec->container));
+           ((spec->replicas > 1 || fit == NODE_SHUTTING_DOWN) && !move_writes_to_mount(t));
 }
 
 static int64_t patience_ns(const struct service *svc, const struct task *successor)
@@ -40,7 +42,10 @@ int64_t move_end_ns(const struct service *svc, const struct node *from,
         return since_ns + MOVE_PATIENCE_NS;
     if (successor->created_at_ns < since_ns)
         since_ns = successor->created_at_ns;
-    return since_ns + patience_ns(svc, successor);
+    if (!node_is_shutting_down(from))
+        return since_ns + patience_ns(svc, successor);
+    bool has_no_place = successor->state < TASK_STATE__ASSIGNED && successor->error[0] != '\0';
+    return has_no_place ? 0 : since_ns + MOVE_PATIENCE_NS;
 }
 
 bool move_is_asked_for(const struct service *svc, const struct task *old,

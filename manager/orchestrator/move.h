@@ -4,7 +4,10 @@
  * It goes in the end whatever becomes of the successor, for a node that is drained is about to be
  * switched off: after MOVE_PATIENCE_NS if that has no node or has failed, else at the deadline of
  * the service's updates. Time counts from the node's last change, or from the making of the
- * successor if that was earlier: a new leader goes on. Pure. */
+ * successor if that was earlier: a new leader goes on.
+ *
+ * A host that is shutting down waits for no successor that has no place, and for no other longer
+ * than MOVE_PATIENCE_NS. Pure. */
 #ifndef MANAGER_ORCHESTRATOR_MOVE_H
 #define MANAGER_ORCHESTRATOR_MOVE_H
 
@@ -12,9 +15,12 @@
 
 #define MOVE_PATIENCE_NS (INT64_C(30) * 1000000000)
 
+/* Has it a volume or a directory of the host to write to, which may be one slot's own? */
+bool move_writes_to_mount(const struct task *t);
+
 /* May `t`, which has to leave its node for `fit`, wait for its successor? Yes if its service says
- * that updates start first; or if it has several replicas anyway, and no volume or directory of the
- * host to write to, which may be one slot's own. */
+ * that updates start first; or if it writes to no mount, and has several replicas anyway or a host
+ * that is shutting down. */
 bool move_starts_first(const struct service *svc, const struct task *t, enum node_fit fit);
 
 /* When a task on `from` waits no longer. `successor` is NULL if it is only being made. */

@@ -2,13 +2,10 @@
 #include "manager/orchestrator/node_fit.h"
 
 #include "manager/store/constraint.h"
+#include "manager/store/node_status.h"
 
-enum node_fit node_fit(const struct node *n, const TaskSpec *spec)
+static enum node_fit fit_if_up(const struct node *n, const TaskSpec *spec)
 {
-    if (n == NULL || n->o == NULL)
-        return NODE_GONE;
-    if (n->o->state == NODE__STATE__DOWN || n->o->state == NODE__STATE__DISCONNECTED || n->o->left)
-        return NODE_DOWN;
     if (n->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN)
         return NODE_DRAINED;
     const Placement *p = spec->placement;
@@ -20,6 +17,21 @@ enum node_fit node_fit(const struct node *n, const TaskSpec *spec)
     return open ? NODE_FITS : NODE_KEEPS;
 }
 
+enum node_fit node_fit(const struct node *n, const TaskSpec *spec)
+{
+    if (n == NULL || n->o == NULL)
+        return NODE_GONE;
+    if (n->o->state == NODE__STATE__DOWN || n->o->state == NODE__STATE__DISCONNECTED || n->o->left)
+        return NODE_DOWN;
+    return node_is_shutting_down(n) ? NODE_SHUTTING_DOWN : fit_if_up(n, spec);
+}
+
+bool node_may_return(const struct node *n, const TaskSpec *spec)
+{
+    return n != NULL && n->o != NULL && n->o->state == NODE__STATE__DOWN && !n->o->left &&
+           fit_if_up(n, spec) < NODE_UNFIT;
+}
+
 const char *node_fit_text(enum node_fit fit)
 {
     switch (fit) {
@@ -29,6 +41,8 @@ const char *node_fit_text(enum node_fit fit)
         return "its volume goes to another node";
     case NODE_DRAINED:
         return "node is drained";
+    case NODE_SHUTTING_DOWN:
+        return "node is shutting down";
     case NODE_DOWN:
         return "node is down";
     case NODE_GONE:

@@ -11,12 +11,16 @@ enum node_fit {
     NODE_UNFIT,        /* no longer meets the constraints */
     NODE_LOSES_VOLUME, /* volume_fit.h alone says so */
     NODE_DRAINED,
-    NODE_DOWN, /* or left */
-    NODE_GONE, /* removed */
+    NODE_SHUTTING_DOWN, /* its host; its agent still reports */
+    NODE_DOWN,          /* or left */
+    NODE_GONE,          /* removed */
 };
 
 /* `n` is NULL for a node that was removed. */
 enum node_fit node_fit(const struct node *n, const TaskSpec *spec);
+
+/* It is down, and could keep such a task if it were heard again. */
+bool node_may_return(const struct node *n, const TaskSpec *spec);
 
 /* What has happened, for the log ("node is down") and for the task. */
 const char *node_fit_text(enum node_fit fit);

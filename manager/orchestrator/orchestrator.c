@@ -7,9 +7,11 @@
 #include "manager/orchestrator/job.h"
 #include "manager/orchestrator/marks.h"
 #include "manager/orchestrator/node_fit.h"
+#include "manager/orchestrator/outage.h"
 #include "manager/orchestrator/replicated.h"
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
+#include "manager/store/node_status.h"
 #include "manager/store/pass.h"
 #include "manager/store/relocation.h"
 #include "manager/store/rollout.h"
@@ -25,6 +27,7 @@ struct orchestrator {
     struct pass pass;
     struct marks marks;
     struct map sleeping; /* service id -> itself: looked at again when `wake` fires */
+    struct map stranded; /* the same: when a node changes, for tasks have no other (outage.h) */
     struct timer wake;
     uint64_t wake_ms; /* when it is due */
 };
@@ -50,6 +53,19 @@ static void mark_cell(struct orchestrator *o, struct id service_id, uint64_t slo
     else
         marks_cell(&o->marks, service_id, slot, slot == 0 ? node_id : (struct id){0});
     pass_mark(&o->pass);
+}
+
+/* Marks the services of a set, and empties it. */
+static void mark_services_of(struct orchestrator *o, struct map *set)
+{
+    size_t it = 0;
+    const void *key;
+    while (map_next(set, &it, &key, NULL) != NULL) {
+        struct id id;
+        memcpy(id.b, key, ID_BYTES);
+        (void)map_del(set, id.b, ID_BYTES);
+        mark_service(o, id);
+    }
 }
 
 static void mark_all(struct orchestrator *o)
@@ -87,13 +103,15 @@ static void on_task_event(struct orchestrator *o, const struct store_event *e)
 
 static void on_node_event(struct orchestrator *o, const struct store_event *e)
 {
-    if (e->type == STORE_UPDATED &&
+    const struct node *n = store_node(o->store, e->id);
+    if (e->type == STORE_UPDATED && (n == NULL || !node_is_shutting_down(n)) &&
         (e->changed & (CHANGED_SPEC | CHANGED_STATE | CHANGED_DESCRIPTION)) == 0)
         return;
+    mark_services_of(o, &o->stranded);
     for (const struct task *t = store_tasks_on(o->store, e->id); t != NULL;
          t = store_next_of_node(o->store, t)) {
         const struct service *svc = store_service(o->store, t->spec->service_id);
-        if (t->slot == 0 && task_is_live(t) && t->spec != svc->spec)
+        if (task_is_live(t) && t->spec != svc->spec)
             mark_service(o, svc->id); /* it has missed an update, which only all cells can begin */
         else
             mark_cell(o, svc->id, t->slot, t->node_id);
@@ -208,21 +226,16 @@ static void sleep_until(struct orchestrator *o, struct id service_id, int64_t un
 static void on_wake(struct timer *t)
 {
     struct orchestrator *o = CONTAINER_OF(t, struct orchestrator, wake);
-    size_t it = 0;
-    const void *key;
-    while (map_next(&o->sleeping, &it, &key, NULL) != NULL) {
-        struct id id;
-        memcpy(id.b, key, ID_BYTES);
-        (void)map_del(&o->sleeping, id.b, ID_BYTES);
-        mark_service(o, id);
-    }
+    mark_services_of(o, &o->sleeping);
 }
 
 static bool decide(struct pass *p, Change *c)
 {
     struct orchestrator *o = CONTAINER_OF(p, struct orchestrator, pass);
     const Cluster *cluster = store_cluster(o->store);
+    struct outage outage = {0};
     struct deciding d = {.store = o->store,
+                         .outage = &outage,
                          .loop = o->loop,
                          .change = c,
                          .now_ns = loop_wall_ns(o->loop),
@@ -235,6 +248,7 @@ static bool decide(struct pass *p, Change *c)
         bool more = false;
         size_t bytes = change_bytes(c);
         d.wake_ns = 0;
+        outage.awaits_node = false;
         if (svc != NULL && service_is_attachment(svc))
             decide_attachment(&d, svc);
         else if (svc != NULL)
@@ -245,6 +259,8 @@ static bool decide(struct pass *p, Change *c)
             change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, svc->o->version);
         if (d.wake_ns != 0)
             sleep_until(o, mark->service_id, d.wake_ns);
+        if (outage.awaits_node)
+            (void)map_set(&o->stranded, mark->service_id.b, ID_BYTES, o);
         if (!more)
             marks_remove(&o->marks, mark);
     }
@@ -263,6 +279,7 @@ struct orchestrator *orchestrator_new(struct loop *loop, struct store *store)
     o->store = store;
     marks_init(&o->marks);
     map_init(&o->sleeping, 0);
+    map_init(&o->stranded, 0);
     timer_init(&o->wake, loop, on_wake);
     pass_init(&o->pass, loop, store, "orchestrator", decide, failed);
     o->watcher = (struct store_watcher){.on_event = on_event, .on_reset = on_reset};
@@ -280,5 +297,6 @@ void orchestrator_free(struct orchestrator *o)
     timer_stop(&o->wake);
     marks_done(&o->marks);
     map_done(&o->sleeping, NULL);
+    map_done(&o->stranded, NULL);
     free(o);
 }

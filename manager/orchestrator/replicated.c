@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update.h"
+#include "manager/store/node_status.h"
 #include "manager/store/volume_use.h"
 
 static int compare_by_node(const void *a, const void *b)
@@ -61,7 +62,7 @@ static struct slots slots_of(const struct store *s, const struct service *svc)
             slots.v[slots.n++] = (struct slot_use){.slot = t->slot};
         }
         struct slot_use *use = &slots.v[slots.n - 1];
-        bool runs = task_is_live(t) && task_runs_well(t);
+        bool runs = task_is_live(t) && task_runs_well(t) && !task_is_on_down_node(s, t);
         if (runs || (task_is_live(t) && !use->runs))
             use->node_id = t->node_id;
         use->runs = use->runs || runs;

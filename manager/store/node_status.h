@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#include "manager/store/objects.h"
+#include "manager/store/store.h"
 
 #define NODE_MESSAGE_SHUTTING_DOWN  "the host is shutting down"
 #define NODE_MESSAGE_SHUT_DOWN      "the host was shut down"
@@ -48,5 +48,18 @@ static inline bool node_is_lost(const struct node *n)
     return n->o->state == NODE__STATE__DOWN &&
            strcmp(n->o->message, NODE_MESSAGE_DAEMON_STOPPED) != 0;
 }
+
+static inline bool task_is_on_down_node(const struct store *s, const struct task *t)
+{
+    const struct node *n = store_node(s, t->node_id);
+    return n != NULL && n->o->state == NODE__STATE__DOWN;
+}
+
+/* service.tasks_wanted and .tasks_running as people see them: a task that is kept on a node that
+ * is down does not run, and is wanted only if it is the last of its slot. */
+struct service_counts {
+    uint32_t wanted, running;
+};
+struct service_counts service_counts(const struct store *s, const struct service *svc);
 
 #endif
