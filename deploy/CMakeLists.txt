@@ -12,6 +12,7 @@ else()
 endif()
 set(SWARM_NATIVE_BIN "$ENV{SWARM_NATIVE_BIN}" CACHE PATH
     "when cross-compiling: swarm and swarmd for this machine, which write the manual pages")
+set(SWARM_ZSH_DIR share/zsh/site-functions CACHE STRING "zsh's completions, below the prefix")
 
 # swarmd looks for the other four beside its own file.
 install(PROGRAMS "${SWARM_BIN}/swarm" DESTINATION bin)
@@ -25,6 +26,20 @@ list(FILTER pages EXCLUDE REGEX "/README\\.md$")
 install(FILES ${pages} ../README.md DESTINATION share/doc/swarmd)
 install(FILES ../LICENSE DESTINATION share/doc/swarmd RENAME copyright)
 
+# The licences of what is linked in statically, as the build host has them.
+function(install_licence name)
+  foreach(file ${ARGN})
+    if(EXISTS "${file}")
+      install(FILES "${file}" DESTINATION share/doc/swarmd/third-party RENAME ${name})
+      return()
+    endif()
+  endforeach()
+endfunction()
+install_licence(libraft ${RAFT_COPYRIGHT} "${SWARM_BIN}/../libraft/copyright"
+                /usr/share/doc/libraft-dev/copyright)
+install_licence(musl /usr/share/doc/musl/copyright)
+install_licence(msgpack-c /usr/share/doc/libmsgpack-dev/copyright /usr/share/doc/libmsgpack-c-dev/copyright)
+
 if(SWARM_NATIVE_BIN)
   set(generator_bin "${SWARM_NATIVE_BIN}")
 else()
@@ -34,5 +49,6 @@ endif()
 install(CODE "
   set(source [[${CMAKE_CURRENT_SOURCE_DIR}]])
   set(generator_bin [[${generator_bin}]])
+  set(zsh_dir [[${SWARM_ZSH_DIR}]])
   set(emulator [[${emulator}]])")
 install(SCRIPT generated.cmake)

@@ -23,7 +23,7 @@ cat >/usr/bin/systemctl <<'END'
 #!/bin/sh
 case "$*" in
 *start*swarmd* | *stop*swarmd*) echo "$*" | grep -oE '(re)?start|stop' >>/run/asked ;;
-*swarmd*) SYSTEMD_OFFLINE=1 exec systemctl.real "$@" ;;
+*swarm*) SYSTEMD_OFFLINE=1 exec systemctl.real "$@" ;;
 esac
 END
 chmod +x /usr/bin/systemctl

@@ -10,6 +10,7 @@ import tempfile
 import pytest
 
 from qemu import disk
+from qemu.apt import ROOT, run
 from qemu.cable import Switch
 from qemu.debian import DebianMachine, debian_system
 from qemu.kernel import kernel
@@ -23,6 +24,9 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "lib"))  # ima
 KERNELS = ("linux-image-cloud-amd64", "linux-image-amd64", "linux-image-6.12-cloud-amd64")
 # Debian 11's 5.10: no id-mapped mounts, mount_setattr or cgroup.kill.
 OLD_KERNEL = "linux-image-cloud-amd64/bullseye"
+
+# tests/run says so if it could not build the release.
+collect_ignore = [] if "RELEASE_BIN" in os.environ else ["test_package_upgrade.py"]
 
 PREFIX = "swarm-vm-"
 MACHINES = pytest.StashKey()  # those of the file whose tests run
@@ -64,6 +68,12 @@ def folder():
         os.environ["TMPDIR"] = path  # qemu's throw-away writes to root disks
         yield pathlib.Path(path)
         os.close(fd)
+
+
+@pytest.fixture(scope="session")
+def deb(folder):
+    """The Debian package of the programs under test."""
+    return pathlib.Path(run(ROOT / "deploy/make-deb", disk.BUILD / "bin", folder).strip())
 
 
 @pytest.fixture(scope="session")
