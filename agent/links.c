@@ -101,13 +101,21 @@ static void on_manager(void *arg, const char *manager_addr)
     struct id self = {0};
     if (g->session == NULL)
         return;
-    session_set_manager_addr(g->session, manager_addr);
-    if (manager_addr == NULL || g->node == NULL)
+    if (manager_addr == NULL || g->node == NULL) {
+        session_set_own_manager(g->session, self, NULL, NULL);
         return;
+    }
     node_info(g->node, &info);
     (void)id_parse(info.node_id, &self);
-    session_add_manager(g->session, self, manager_addr);
+    session_set_own_manager(g->session, self, manager_addr, node_manager_local_addr(g->node));
     session_start(g->session);
+}
+
+static void on_rejoin(void *arg, struct id manager, const char *addr)
+{
+    struct agent *g = arg;
+    if (g->session != NULL)
+        session_rejoin(g->session, manager, addr);
 }
 
 static void call(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
@@ -124,6 +132,7 @@ const struct node_ops agent_node_ops = {
     .on_locked = on_locked,
     .on_left = on_left,
     .on_manager = on_manager,
+    .on_rejoin = on_rejoin,
     .call = call,
 };
 
@@ -441,6 +450,13 @@ static void api_join(void *arg, const struct node_join_request *q, node_cb cb, v
         node_join(g->node, q, cb, cb_arg);
 }
 
+static void api_rejoin(void *arg, const struct node_rejoin_request *q, node_cb cb, void *cb_arg)
+{
+    struct agent *g = arg;
+    if (!is_closing(g, cb, cb_arg))
+        node_rejoin(g->node, q, cb, cb_arg);
+}
+
 static void api_leave(void *arg, bool force, node_cb cb, void *cb_arg)
 {
     struct agent *g = arg;
@@ -500,6 +516,7 @@ const struct api_ops agent_api_ops = {
     .has_session = api_has_session,
     .init = api_init,
     .join = api_join,
+    .rejoin = api_rejoin,
     .leave = api_leave,
     .unlock = api_unlock,
     .each_container = each_container,

@@ -57,6 +57,7 @@ static const struct {
     /* clang-format off */
     {"", "init", "swarm", "init"},
     {"", "join", "swarm", "join"},
+    {"", "rejoin", "swarm", "rejoin"},
     {"", "leave", "swarm", "leave"},
     {"", "join-token", "swarm", "join-token"},
     {"", "ca", "swarm", "ca"},

@@ -12,6 +12,7 @@
 #include "cli/spec.h"
 #include "cli/summary.h"
 #include "cli/swarm_ca.h"
+#include "cli/swarm_rejoin.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/units.h"
@@ -203,13 +204,14 @@ static int init_body(const struct opts *o, json_t **ret, struct err *e)
     json_t *pools = json_array();
     while ((pool = opts_next(o, "default-addr-pool", &it)) != NULL)
         json_array_append_new(pools, json_string(pool));
-    *ret = json_pack("{ss ss ss sI sb sO sb ss so sI}", "ListenAddr", opts_text(o, "listen-addr"),
-                     "AdvertiseAddr", text_or_empty(o, "advertise-addr"), "DataPathAddr",
-                     text_or_empty(o, "data-path-addr"), "DataPathPort", (json_int_t)port,
-                     "ForceNewCluster", opts_switch(o, "force-new-cluster"), "Spec", spec,
-                     "AutoLockManagers", opts_switch(o, "autolock"), "Availability",
-                     text_or_empty(o, "availability"), "DefaultAddrPool", pools, "SubnetSize",
-                     (json_int_t)mask);
+    bool keeps_listen = opts_switch(o, "force-new-cluster") && !opts_is_set(o, "listen-addr");
+    *ret = json_pack(
+        "{ss ss ss sI sb sO sb ss so sI}", "ListenAddr",
+        keeps_listen ? "" : opts_text(o, "listen-addr"), "AdvertiseAddr",
+        text_or_empty(o, "advertise-addr"), "DataPathAddr", text_or_empty(o, "data-path-addr"),
+        "DataPathPort", (json_int_t)port, "ForceNewCluster", opts_switch(o, "force-new-cluster"),
+        "Spec", spec, "AutoLockManagers", opts_switch(o, "autolock"), "Availability",
+        text_or_empty(o, "availability"), "DefaultAddrPool", pools, "SubnetSize", (json_int_t)mask);
     return *ret != NULL ? 0 : err_set(e, ERR_INVALID, "an option is not UTF-8");
 }
 
@@ -437,6 +439,7 @@ const struct command swarm_commands[] = {
     /* clang-format off */
     {"swarm", "init", "", 0, 0, false, init_flags, swarm_init, "Make a swarm; this node is its first manager"},
     {"swarm", "join", "HOST:PORT", 1, 1, false, join_flags, swarm_join, "Enter a swarm"},
+    {"swarm", "rejoin", "[HOST:PORT]", 0, 1, false, swarm_rejoin_flags, swarm_rejoin, "Find the swarm again after addresses have changed"},
     {"swarm", "leave", "", 0, 0, false, leave_flags, swarm_leave, "Leave the swarm"},
     {"swarm", "join-token", "worker|manager", 1, 1, false, rotate_flags, swarm_join_token, "Show how others join"},
     {"swarm", "update", "", 0, 0, false, update_flags, swarm_update, "Change the swarm's settings"},

@@ -22,6 +22,7 @@ int tls_ctx_new(struct tls_ctx **ret, const struct tls_options *opt, struct err 
     c->server = opt->server;
     c->verify = opt->root_digest != NULL ? TLS_VERIFY_REQUIRE : opt->verify;
     c->expired_grace_s = opt->expired_grace_s;
+    c->ignores_not_before = opt->ignores_not_before;
     c->check_peer = opt->check_peer;
     c->arg = opt->arg;
     if (opt->root_digest != NULL) {

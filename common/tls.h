@@ -46,6 +46,9 @@ struct tls_options {
      * For peers whose every use is checked elsewhere, so that those who were switched off for long
      * can come back and renew. */
     int64_t expired_grace_s;
+    /* Accept certificates, CAs' included, that are not valid yet. For a private CA, which dates
+     * nothing ahead on purpose: its clock was wrong then, or ours is now. */
+    bool ignores_not_before;
 
     /* The last word on a peer whose chain is good, during the handshake, so that a refusal is told
      * to the peer: 0, or an error that on_closed() will carry. Runs in the thread of the stream's

@@ -14,6 +14,7 @@ struct tls_ctx {
     enum tls_verify verify;
     bool pinned;
     int64_t expired_grace_s;
+    bool ignores_not_before;
     uint8_t root_digest[TLS_DIGEST_BYTES];
     uint8_t *alpn; /* as on the wire: a length byte before each name */
     size_t alpn_len;

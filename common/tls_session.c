@@ -296,6 +296,18 @@ static int forgive_expired(int ok, X509_STORE_CTX *sc)
     return 1;
 }
 
+static int forgive_times(int ok, X509_STORE_CTX *sc)
+{
+    SSL *ssl = X509_STORE_CTX_get_ex_data(sc, SSL_get_ex_data_X509_STORE_CTX_idx());
+    const struct tls_session *t = SSL_get_app_data(ssl);
+    if (ok != 1 && t->ctx->ignores_not_before &&
+        X509_STORE_CTX_get_error(sc) == X509_V_ERR_CERT_NOT_YET_VALID) {
+        X509_STORE_CTX_set_error(sc, X509_V_OK);
+        return 1;
+    }
+    return t->ctx->expired_grace_s > 0 ? forgive_expired(ok, sc) : ok;
+}
+
 static int judge(struct tls_session *t, X509_STORE_CTX *sc, struct err *e)
 {
     const struct tls_ctx *c = t->ctx;
@@ -312,8 +324,8 @@ static int judge(struct tls_session *t, X509_STORE_CTX *sc, struct err *e)
             abort(); /* out of memory, like mem.c */
         X509_STORE_CTX_set0_trusted_stack(sc, only_root);
     }
-    if (c->expired_grace_s > 0)
-        X509_STORE_CTX_set_verify_cb(sc, forgive_expired);
+    if (c->expired_grace_s > 0 || c->ignores_not_before)
+        X509_STORE_CTX_set_verify_cb(sc, forgive_times);
     bool good = X509_verify_cert(sc) == 1;
     int rv = good ? 0 : chain_err(sc, t->server_name, e);
     if (good && c->check_peer != NULL) {

@@ -108,7 +108,7 @@ static bool is_reachable(void *arg, const struct node *n)
     size_t count = raft_node_servers(m->raft, servers, ARRAY_SIZE(servers));
     for (size_t i = 0; i < count && i < ARRAY_SIZE(servers); i++)
         if (servers[i].raft_id == n->o->raft_id)
-            return servers[i].healthy;
+            return servers[i].healthy && n->o->membership >= NODE__MEMBERSHIP__STANDBY;
     return false;
 }
 

@@ -385,6 +385,7 @@ static int client_tls(struct tls_ctx **ret, const char *alpn, const char *certif
                               .alpn = offered,
                               .expired_grace_s =
                                   check != NULL ? X509_CLOCKS_APART_S : X509_NODE_GRACE_S,
+                              .ignores_not_before = true,
                               .check_peer = check,
                               .arg = g};
     return tls_ctx_new(ret, &opt, e);
@@ -404,7 +405,8 @@ int gate_set_certificate(struct gate *g, const char *certificate_pem, const char
                               .roots_pem = root_pem,
                               .verify = TLS_VERIFY_REQUEST,
                               .alpn = protocols,
-                              .expired_grace_s = X509_NODE_GRACE_S};
+                              .expired_grace_s = X509_NODE_GRACE_S,
+                              .ignores_not_before = true};
     if (tls_ctx_new(&server, &opt, e) < 0 ||
         client_tls(&raft, "swarm-raft", certificate_pem, key_pem, root_pem, NULL, g, e) < 0 ||
         client_tls(&api, "swarm-api", certificate_pem, key_pem, root_pem, check_manager, g, e) < 0)

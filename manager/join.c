@@ -192,11 +192,12 @@ static int check_request(const JoinRequest *q, NodeSpec__Role role, struct err *
 }
 
 /* Where the newcomer's manager will be found: as it says, or where it comes from. */
-static char *manager_addr(const char *advertised, const char *host)
+static char *manager_addr(const JoinRequest *q, const char *host)
 {
-    if (advertised[0] != '\0')
-        return xstrdup(advertised);
-    return host_port_text(host, SWARM_PORT);
+    if (q->advertise_addr[0] != '\0')
+        return xstrdup(q->advertise_addr);
+    bool has_port = q->listen_port != 0 && q->listen_port <= UINT16_MAX;
+    return host_port_text(host, has_port ? (uint16_t)q->listen_port : SWARM_PORT);
 }
 
 static Node *new_node(struct joins *j, const JoinRequest *q, struct id id, NodeSpec__Role role,
@@ -205,7 +206,7 @@ static Node *new_node(struct joins *j, const JoinRequest *q, struct id id, NodeS
     Node o = NODE__INIT;
     NodeSpec spec = NODE_SPEC__INIT;
     NodeDescription no_description = NODE_DESCRIPTION__INIT;
-    CLEANUP(freep) char *addr = manager_addr(q->advertise_addr, host);
+    CLEANUP(freep) char *addr = manager_addr(q, host);
     spec.role = role;
     spec.availability = q->availability;
     o.id = (ProtobufCBinaryData){ID_BYTES, id.b};

@@ -23,6 +23,8 @@
 #include "manager/raft/transport.h"
 #include "manager/store/change.h"
 #include "proto/control.pb-c.h"
+#include "proto/message.h"
+#include "proto/port.h"
 
 /* ---------------------------------------------------------------- who is where */
 
@@ -58,7 +60,9 @@ const char *manager_leader_addr(const struct manager *m)
     if (m->leader != NULL)
         return NULL;
     uint64_t id = raft_node_leader(m->raft);
-    return id == 0 || id == m->start.raft_id ? "" : manager_addr_of(m, id);
+    if (id == 0 || id == m->start.raft_id)
+        return "";
+    return address_book_best(&m->relocate.book, id, manager_addr_of(m, id));
 }
 
 /* ---------------------------------------------------------------- the port */
@@ -79,6 +83,7 @@ static uint8_t *who_leads(const struct manager *m, size_t *ret_len)
     const char *addr = manager_leader_addr(m);
     r.leader_addr = (char *)(addr != NULL ? addr : m->start.advertise_addr);
     r.managers = managers_list(m->store, &r.n_managers);
+    relocate_correct_list(m, r.managers, r.n_managers);
     *ret_len = who_leads__get_packed_size(&r);
     uint8_t *p = xmalloc(*ret_len);
     who_leads__pack(&r, p);
@@ -175,6 +180,20 @@ static void propose_cluster(struct manager *m)
     store_update(m->store, c, on_first_change, m);
 }
 
+/* The join command that init prints is read from the store, before any session has begun. */
+static void report_own_address(const struct manager *m, Change *c)
+{
+    NodeReport r = NODE_REPORT__INIT;
+    char host[HOST_BYTES] = "";
+    uint16_t port;
+    (void)host_port_parse(m->start.advertise_addr, SWARM_PORT, host, &port, NULL); /* else kept */
+    r.node_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)m->start.node_id.b};
+    r.keep_state = true;
+    r.addr = host;
+    r.manager_addr = m->start.advertise_addr;
+    change_report_node(c, message_copy(&r.base));
+}
+
 /* --force-new-cluster: a new epoch in which nobody else is a manager. */
 static void propose_new_epoch(struct manager *m)
 {
@@ -190,6 +209,7 @@ static void propose_new_epoch(struct manager *m)
         o->spec->role = NODE_SPEC__ROLE__WORKER;
         change_put_node(c, o);
     }
+    report_own_address(m, c);
     store_update(m->store, c, on_first_change, m);
 }
 
@@ -341,6 +361,7 @@ struct manager *manager_new(struct loop *loop, int control_fd)
     struct manager *m = xcalloc(1, sizeof(*m));
     m->loop = loop;
     defer_init(&m->check_peers, loop, on_check_peers);
+    relocate_init(m);
     m->control = control_new(loop, control_fd, &manager_control_ops, m);
     return m;
 }
@@ -381,6 +402,7 @@ static void close_parts(void *arg)
     }
     leader_free(STEAL(m->leader));
     defer_cancel(&m->check_peers);
+    relocate_stop(m);
     m->closing_parts = 1;
     control_close(m->control, on_part_closed, m);
     if (m->gate != NULL) {

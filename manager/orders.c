@@ -117,6 +117,33 @@ static void on_keys(struct manager *m, struct rpc *conn, uint64_t call_id, const
     rpc_reply(conn, call_id, NULL, 0);
 }
 
+static void on_addresses(struct manager *m, struct rpc *conn, uint64_t call_id, const uint8_t *p,
+                         size_t n)
+{
+    ManagerAddresses *order = manager_addresses__unpack(NULL, n, p);
+    if (order == NULL) {
+        rpc_fail(conn, call_id, ERR_CORRUPT, "the addresses cannot be read");
+        return;
+    }
+    bool goes_on = relocate_on_order(m, order);
+    manager_addresses__free_unpacked(order, NULL);
+    rpc_reply(conn, call_id, NULL, 0);
+    if (!goes_on)
+        m->stop(m->stop_arg, NULL); /* swarmd starts it again, with the new listen address */
+}
+
+/* By this manager's own store, which proves that the log arrives here. */
+static void on_is_member(struct manager *m, struct rpc *conn, uint64_t call_id, const uint8_t *p,
+                         size_t n)
+{
+    (void)p, (void)n;
+    const struct node *self = manager_node_of(m, m->start.raft_id);
+    if (self != NULL && self->o->membership >= NODE__MEMBERSHIP__STANDBY)
+        rpc_reply(conn, call_id, NULL, 0);
+    else
+        rpc_fail(conn, call_id, ERR_UNAVAILABLE, "this manager has no role in raft yet");
+}
+
 static void on_hello(struct manager *m, struct rpc *conn, uint64_t call_id, const uint8_t *p,
                      size_t n)
 {
@@ -167,6 +194,8 @@ static const struct control_order {
     {CONTROL_METHOD__CONTROL_HELLO,       true,  on_hello},
     {CONTROL_METHOD__MANAGER_CERTIFICATE, true,  on_certificate},
     {CONTROL_METHOD__MANAGER_KEYS,        true,  on_keys},
+    {CONTROL_METHOD__MANAGER_ADDRESSES,   true,  on_addresses},
+    {CONTROL_METHOD__MANAGER_IS_MEMBER,   true,  on_is_member},
 };
 /* clang-format on */
 

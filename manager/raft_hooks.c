@@ -17,7 +17,7 @@
 static bool resolve(void *arg, uint64_t raft_id, char *host, uint16_t *port)
 {
     struct manager *m = arg;
-    const char *addr = manager_addr_of(m, raft_id);
+    const char *addr = address_book_next(&m->relocate.book, raft_id, manager_addr_of(m, raft_id));
     return addr[0] != '\0' && host_port_parse(addr, SWARM_PORT, host, port, NULL) == 0;
 }
 
@@ -110,12 +110,24 @@ static void keys_take_given(void *arg, uint64_t raft_id, const RaftHello *answer
     keys_hello_take(m->keys, answer);
 }
 
+static void fill_hello(void *arg, RaftHello *hello)
+{
+    relocate_fill_hello(arg, hello);
+}
+
+static void on_hello(void *arg, uint64_t raft_id, const RaftHello *hello)
+{
+    relocate_on_hello(arg, raft_id, hello);
+}
+
 const struct transport_ops manager_transport_ops = {.resolve = resolve,
                                                     .tls = client_tls,
                                                     .identify = identify,
                                                     .check_peer = check_peer,
                                                     .check_level = check_level,
                                                     .broken = broken,
+                                                    .fill_hello = fill_hello,
+                                                    .on_hello = on_hello,
                                                     .keys_ask = keys_ask,
                                                     .keys_give = keys_give,
                                                     .keys_take = keys_take_given};

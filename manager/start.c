@@ -209,7 +209,7 @@ int start_prepare(struct start *s, struct loop *loop, const ManagerStart *order,
                                                 : prepare_member(s, order, e);
 }
 
-static const Manager *listed(const struct start *s, struct id node)
+const Manager *start_peer(const struct start *s, struct id node)
 {
     for (size_t i = 0; i < s->material->n_peers; i++) {
         const Manager *peer = s->material->peers[i];
@@ -227,7 +227,7 @@ int start_identify(const struct start *s, X509 *certificate, struct id *ret_node
         return err_set(e, ERR_UNAUTHENTICATED, "no certificate was shown");
     if (x509_node_id(certificate, &node, e) < 0)
         return ERR_UNAUTHENTICATED;
-    if (listed(s, node) == NULL)
+    if (start_peer(s, node) == NULL)
         return err_set(e, ERR_DENIED, "node %s is no manager that this one was told of",
                        id_text(node).s);
     *ret_node = node;
@@ -240,7 +240,7 @@ int start_check_peer(const struct start *s, uint64_t raft_id, X509 *certificate,
     int rv = start_identify(s, certificate, &node, e);
     if (rv < 0)
         return rv;
-    return listed(s, node)->raft_id == raft_id
+    return start_peer(s, node)->raft_id == raft_id
                ? 0
                : err_set(e, ERR_DENIED, "node %s is not the raft server that this one was told of",
                          id_text(node).s);

@@ -36,6 +36,9 @@ struct start {
 int start_prepare(struct start *s, struct loop *loop, const ManagerStart *order, struct err *e);
 void start_done(struct start *s); /* wipes */
 
+/* That node among the managers that the start order lists; NULL if it is not. Borrowed. */
+const Manager *start_peer(const struct start *s, struct id node);
+
 /* Whose certificate is this, and is it that of raft server `raft_id`, as far as the start order
  * knows? ERR_DENIED if it names none of the managers that it lists. Only until the store knows
  * better. */

@@ -39,6 +39,7 @@ struct api_ops {
     bool (*has_session)(void *arg);
     void (*init)(void *arg, const struct node_init_request *q, node_cb cb, void *cb_arg);
     void (*join)(void *arg, const struct node_join_request *q, node_cb cb, void *cb_arg);
+    void (*rejoin)(void *arg, const struct node_rejoin_request *q, node_cb cb, void *cb_arg);
     void (*leave)(void *arg, bool force, node_cb cb, void *cb_arg);
     void (*unlock)(void *arg, const char *key, node_cb cb, void *cb_arg);
     void (*each_container)(void *arg, void (*each)(void *each_arg, const struct container_view *v),

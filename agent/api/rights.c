@@ -90,6 +90,7 @@ const struct right rights[] = {
     {"POST",   "/swarm/join",                    ROLE_ADMIN,  "swarm.join"},
     {"POST",   "/swarm/leave",                   ROLE_ADMIN,  "swarm.leave"},
     {"POST",   "/swarm/unlock",                  ROLE_ADMIN,  "swarm.unlock"},
+    {"POST",   "/swarm.v1/rejoin",               ROLE_ADMIN,  "swarm.rejoin"},
     {"GET",    "/swarm.v1/client-certs",         ROLE_ADMIN,  NULL},
     {"POST",   "/swarm.v1/client-certs/create",  ROLE_ADMIN,  "client-cert.create"},
     {"DELETE", "/swarm.v1/client-certs/*",       ROLE_ADMIN,  "client-cert.revoke"},

@@ -52,11 +52,11 @@ static int of_interface(const struct local_address *all, size_t n, const char *n
 }
 
 /* An address or an interface, as given, to "address:port". */
-static int resolve(const struct local_address *all, size_t n, const char *given, struct ip *ret,
-                   uint16_t *ret_port, struct err *e)
+static int resolve(const struct local_address *all, size_t n, const char *given,
+                   uint16_t default_port, struct ip *ret, uint16_t *ret_port, struct err *e)
 {
     char host[HOST_BYTES];
-    if (host_port_parse(given, SWARM_PORT, host, ret_port, e) < 0)
+    if (host_port_parse(given, default_port, host, ret_port, e) < 0)
         return ERR_INVALID;
     if (ip_parse(host, ret))
         return 0;
@@ -104,9 +104,9 @@ int addresses_choose_advertised(const struct local_address *all, size_t n, const
                                 const char *listen_addr, char **ret, struct err *e)
 {
     struct ip ip;
-    uint16_t port = SWARM_PORT;
+    uint16_t port = listen_addr != NULL ? addresses_port_of(listen_addr) : SWARM_PORT;
     if (given != NULL && given[0] != '\0') {
-        if (resolve(all, n, given, &ip, &port, e) < 0)
+        if (resolve(all, n, given, port, &ip, &port, e) < 0)
             return err_wrap(e, "advertise address must be a non-zero IP address or network "
                                "interface (with optional port number)");
         if (ip_is_unspecified(ip))
@@ -160,9 +160,78 @@ int addresses_choose_listen(const struct local_address *all, size_t n, const cha
     uint16_t port;
     if (given == NULL || given[0] == '\0')
         given = SWARM_LISTEN_ANY;
-    if (resolve(all, n, given, &ip, &port, e) < 0)
+    if (resolve(all, n, given, SWARM_PORT, &ip, &port, e) < 0)
         return err_wrap(e, "listen address must be an IP address or network interface (with "
                            "optional port number)");
     *ret = text(ip, port);
     return 0;
+}
+
+struct ip addresses_ip_of(const char *addr)
+{
+    char host[HOST_BYTES];
+    uint16_t port;
+    struct ip ip;
+    if (host_port_parse(addr, SWARM_PORT, host, &port, NULL) < 0 || !ip_parse(host, &ip))
+        return (struct ip){0};
+    return ip;
+}
+
+uint16_t addresses_port_of(const char *addr)
+{
+    char host[HOST_BYTES];
+    uint16_t port;
+    return host_port_parse(addr, SWARM_PORT, host, &port, NULL) == 0 ? port : SWARM_PORT;
+}
+
+const char *addresses_interface_of(const struct local_address *all, size_t n, struct ip ip)
+{
+    for (size_t i = 0; i < n; i++)
+        if (ip_equal(all[i].cidr.ip, ip))
+            return all[i].name;
+    return NULL;
+}
+
+struct ip addresses_follow(const struct local_address *all, size_t n, struct ip configured,
+                           const char *interface, struct ip current)
+{
+    if (addresses_interface_of(all, n, configured) != NULL)
+        return configured;
+    if (interface == NULL) {
+        const struct local_address *candidates[CANDIDATES_MAX];
+        size_t len = candidates_of(all, n, configured.family, candidates);
+        return len == 1 ? candidates[0]->cidr.ip : current;
+    }
+    const struct local_address *first = NULL;
+    for (size_t i = 0; i < n; i++) {
+        const struct local_address *a = &all[i];
+        if (!usable(a) || a->cidr.ip.family != configured.family || strcmp(a->name, interface) != 0)
+            continue;
+        if (ip_equal(a->cidr.ip, current))
+            return current;
+        if (first == NULL)
+            first = a;
+    }
+    return first != NULL ? first->cidr.ip : current;
+}
+
+char *addresses_bind(const char *listen, const char *advertise)
+{
+    struct ip ip = addresses_ip_of(listen);
+    if (ip.family == AF_INET && ip_is_unspecified(ip) &&
+        addresses_ip_of(advertise).family == AF_INET6)
+        return host_port_text("::", addresses_port_of(listen));
+    return xstrdup(listen);
+}
+
+char *addresses_own_manager(const struct local_address *all, size_t n, const char *listen,
+                            const char *advertise)
+{
+    struct ip ip = addresses_ip_of(listen);
+    if (!ip_is_none(ip) && !ip_is_unspecified(ip))
+        return xstrdup(listen);
+    ip = addresses_ip_of(advertise);
+    if (addresses_interface_of(all, n, ip) != NULL) /* the leader sees the call come from there */
+        return text(ip, addresses_port_of(listen));
+    return host_port_text("127.0.0.1", addresses_port_of(listen));
 }

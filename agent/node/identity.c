@@ -126,6 +126,18 @@ static int read_id(const json_t *j, const char *key, struct id *ret, struct err 
     return id_parse(text, ret) ? 0 : err_set(e, ERR_CORRUPT, "%s is not an id", key);
 }
 
+static int read_interface(const json_t *j, const char *key, char ret[IDENTITY_INTERFACE_BYTES],
+                          struct err *e)
+{
+    const char *name = "";
+    if (json_get_string(j, key, &name, e) < 0)
+        return ERR_CORRUPT;
+    if (strlen(name) >= IDENTITY_INTERFACE_BYTES)
+        return err_set(e, ERR_CORRUPT, "%s is not the name of an interface", key);
+    memcpy(ret, name, strlen(name) + 1);
+    return 0;
+}
+
 static int parse_json(struct identity *id, const char *text, size_t n, struct err *e)
 {
     const char *role = "", *advertise = "", *listen = "", *joined = NULL, *data = "";
@@ -136,6 +148,10 @@ static int parse_json(struct identity *id, const char *text, size_t n, struct er
         json_get_string(j, "AdvertiseAddr", &advertise, e) < 0 ||
         json_get_string(j, "ListenAddr", &listen, e) < 0 ||
         json_get_string(j, "DataPathAddr", &data, e) < 0 ||
+        read_interface(j, "AdvertiseInterface", id->advertise_interface, e) < 0 ||
+        read_interface(j, "ListenInterface", id->listen_interface, e) < 0 ||
+        read_interface(j, "DataPathInterface", id->data_interface, e) < 0 ||
+        json_get_bool(j, "AdvertiseGiven", &id->is_advertise_given, e) < 0 ||
         json_get_string(j, "JoinedAddr", &joined, e) < 0)
         return ERR_CORRUPT;
     if (strcmp(role, "manager") != 0 && strcmp(role, "worker") != 0)
@@ -292,6 +308,10 @@ static int write_json(int dirfd, const struct identity *id, struct err *e)
                           id->role == NODE_SPEC__ROLE__MANAGER ? "manager" : "worker",
                           "AdvertiseAddr", id->advertise_addr, "ListenAddr", id->listen_addr,
                           "DataPathAddr", id->data_addr, "JoinedAddr", id->joined_addr);
+    json_object_set_new(j, "AdvertiseInterface", json_string(id->advertise_interface));
+    json_object_set_new(j, "ListenInterface", json_string(id->listen_interface));
+    json_object_set_new(j, "DataPathInterface", json_string(id->data_interface));
+    json_object_set_new(j, "AdvertiseGiven", json_boolean(id->is_advertise_given));
     CLEANUP(freep) char *text = json_text(j);
     return write_text(dirfd, json_file, text, 0600, e);
 }

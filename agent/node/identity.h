@@ -26,7 +26,8 @@
 #include "proto/node.pb-c.h"
 #include "proto/unlock_key.h"
 
-#define MATERIAL_KEYS_MAX 64
+#define MATERIAL_KEYS_MAX        64
+#define IDENTITY_INTERFACE_BYTES 16
 
 struct identity {
     struct id node_id, cluster_id;
@@ -36,7 +37,12 @@ struct identity {
     char *advertise_addr; /* host:port of our manager, or that we would have; never NULL */
     char *listen_addr;    /* host:port; never NULL */
     char *data_addr;      /* for VXLAN packets, as given: IP or interface, or ""; never NULL */
-    char *joined_addr;    /* host:port of the manager that let us in; NULL: we made the swarm */
+    /* The interfaces that had these three addresses; "": none ever had (own_addresses.h). */
+    char advertise_interface[IDENTITY_INTERFACE_BYTES];
+    char listen_interface[IDENTITY_INTERFACE_BYTES];
+    char data_interface[IDENTITY_INTERFACE_BYTES];
+    bool is_advertise_given; /* by the user; else a promotion takes what the leader sees */
+    char *joined_addr;       /* host:port of the manager that let us in; NULL: we made the swarm */
     ManagerMaterial *material; /* NULL: not a manager */
     Manager **managers;        /* of the answer to JOIN; not kept on disk (the session does) */
     size_t n_managers;

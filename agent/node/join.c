@@ -287,6 +287,7 @@ static int make_request(struct join *j, const struct join_options *opt, struct e
     q.description = (NodeDescription *)opt->description;
     q.availability = opt->availability;
     q.advertise_addr = (char *)opt->advertise_addr;
+    q.listen_port = opt->listen_port;
     q.request_id = (ProtobufCBinaryData){ID_BYTES, request_id.b};
     j->request_len = join_request__get_packed_size(&q);
     j->request = xmalloc(j->request_len);
@@ -346,8 +347,10 @@ int join_new(struct join **ret, struct loop *loop, const struct join_options *op
     j->arg = arg;
     timer_init(&j->pause, loop, on_pause);
     defer_init(&j->finish_close, loop, on_finish_close);
-    struct tls_options tls = {
-        .root_digest = token.root_digest, .alpn = alpn, .check_peer = check_manager};
+    struct tls_options tls = {.root_digest = token.root_digest,
+                              .alpn = alpn,
+                              .ignores_not_before = true,
+                              .check_peer = check_manager};
     int rv = add_addresses(j, opt->remote_addrs, e);
     if (rv == 0)
         rv = make_request(j, opt, e);

@@ -32,6 +32,7 @@ struct join_options {
     const char *const *remote_addrs; /* NULL-terminated */
     const char *token;
     const char *advertise_addr; /* "" = where the connection comes from */
+    uint16_t listen_port;       /* advertised with that address; 0: 2377 */
     NodeSpec__Availability availability;
     const NodeDescription *description;
 };

@@ -39,3 +39,17 @@ void manager_order_renew(ManagerStart **order, const struct identity *id)
     manager_order_free(*order);
     *order = copy;
 }
+
+bool manager_order_move(ManagerStart **order, const ManagerAddresses *a)
+{
+    ManagerStart o = **order;
+    if (strcmp(o.listen_addr, a->listen_addr) == 0 &&
+        strcmp(o.advertise_addr, a->advertise_addr) == 0)
+        return false;
+    o.listen_addr = a->listen_addr;
+    o.advertise_addr = a->advertise_addr;
+    ManagerStart *copy = manager_order_copy(&o);
+    manager_order_free(*order);
+    *order = copy;
+    return true;
+}

@@ -3,6 +3,8 @@
 #ifndef AGENT_NODE_MANAGER_ORDER_H
 #define AGENT_NODE_MANAGER_ORDER_H
 
+#include <stdbool.h>
+
 #include "proto/control.pb-c.h"
 
 struct identity;
@@ -16,5 +18,8 @@ void manager_order_renew(ManagerStart **order, const struct identity *id);
 
 /* Certificate, key and root of `id`; borrowed from it. */
 Certificate manager_order_certificate(const struct identity *id);
+
+/* Gives the order these listen and advertised addresses. False if it has them already. */
+bool manager_order_move(ManagerStart **order, const ManagerAddresses *a);
 
 #endif

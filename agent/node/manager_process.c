@@ -8,10 +8,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/node/aside.h"
 #include "agent/node/identity.h"
 #include "agent/node/manager_dirs.h"
 #include "agent/node/manager_order.h"
+#include "agent/node/manager_process_internal.h"
 #include "agent/node/process.h"
 #include "agent/node/pulse.h"
 #include "common/clock.h"
@@ -20,7 +20,6 @@
 #include "common/mem.h"
 #include "common/rpc.h"
 #include "common/stream.h"
-#include "common/work.h"
 #include "proto/message.h"
 
 #define BACKOFF_MS_MIN   100
@@ -31,45 +30,11 @@
 #define STOP_TIMEOUT_MS  8000
 #define HELLO_TIMEOUT_MS (PULSE_BEATS_MAX * PULSE_BEAT_MS) /* one that is adopted, and may hang */
 
-enum phase { DOWN, CONNECTING, REPLACING, STARTING, UP, STOPPING };
-
-struct manager_process {
-    struct loop *loop;
-    const struct manager_process_ops *ops;
-    void *arg;
-    char *program, *user, *state_dir, *run_dir, *api_socket, *control_socket, *log_level;
-    bool log_json;
-
-    enum phase phase;
-    ManagerStart *order; /* NULL: not to run */
-    bool tried_to_adopt; /* in this try */
-    bool has_old_papers; /* it was given others than are in `order`, or we cannot know */
-    struct rpc *conn;
-    struct process *process; /* NULL: none, or one to adopt that we could not get hold of */
-    struct pulse pulse;      /* while it is UP */
-    uint64_t backoff_ms, up_since_ms;
-    struct timer timer; /* backoff; the patience with a stop, and with one that hung up */
-    struct err why;
-    void (*certificate_cb)(void *arg, int rv, const struct err *e);
-    void (*keys_cb)(void *arg, int rv, const struct err *e);
-    void (*stopped)(void *arg);
-
-    size_t n_alive;    /* connections and a process that libuv still holds */
-    struct work sweep; /* of directories that were moved aside before the last one */
-    bool sweeping;
-    bool keeps_as_damaged;
-
-    bool closing;
-    void (*closed)(void *arg);
-    void *closed_arg;
-    struct defer finish_close;
-};
-
 static void on_process_exit(void *arg, const char *how);
 static void went_down(struct manager_process *m, const char *what);
 static void advance(struct manager_process *m);
 
-static void finish_close_if_done(struct manager_process *m)
+void manager_process_finish_close(struct manager_process *m)
 {
     if (m->closing && m->n_alive == 0)
         defer_call(&m->finish_close);
@@ -91,7 +56,7 @@ static void call(struct manager_process *m, uint16_t method, const ProtobufCMess
 
 static void ignore_answer(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
 {
-    (void)arg, (void)rv, (void)p, (void)n, (void)e; /* a stop is seen by its exit */
+    (void)arg, (void)rv, (void)p, (void)n, (void)e; /* a stop or a failure is seen by its exit */
 }
 
 static void tell_to_stop(struct manager_process *m)
@@ -239,7 +204,7 @@ static void on_conn_closed(struct rpc *conn, void *arg, int rv, const struct err
             timer_start(&m->timer, STOP_TIMEOUT_MS);
         }
     }
-    finish_close_if_done(m);
+    manager_process_finish_close(m);
 }
 
 static const struct rpc_ops rpc_ops = {.on_open = on_conn_open, .on_closed = on_conn_closed};
@@ -259,7 +224,7 @@ static void on_process_closed(void *arg)
 {
     struct manager_process *m = arg;
     m->n_alive--;
-    finish_close_if_done(m);
+    manager_process_finish_close(m);
 }
 
 static void on_process_exit(void *arg, const char *how)
@@ -506,6 +471,21 @@ void manager_process_set_material(struct manager_process *m, const struct identi
     call(m, CONTROL_METHOD__MANAGER_KEYS, &id->material->base, CALL_TIMEOUT_MS, on_keys_set);
 }
 
+void manager_process_set_addresses(struct manager_process *m, const ManagerAddresses *a)
+{
+    bool moved = m->order != NULL && manager_order_move(&m->order, a);
+    if (m->phase == UP && m->conn != NULL)
+        call(m, CONTROL_METHOD__MANAGER_ADDRESSES, &a->base, CALL_TIMEOUT_MS, ignore_answer);
+    else if (m->phase == DOWN && moved) /* the old address may be why it does not start */
+        timer_start(&m->timer, 0);
+}
+
+void manager_process_ask(struct manager_process *m, uint16_t method, rpc_reply_cb cb)
+{
+    if (m->phase == UP && m->conn != NULL)
+        rpc_call(m->conn, method, NULL, 0, CALL_TIMEOUT_MS, cb, m->arg);
+}
+
 void manager_process_stop(struct manager_process *m, void (*stopped)(void *arg))
 {
     assert(m->stopped == NULL);
@@ -549,41 +529,6 @@ const char *manager_process_api_socket(const struct manager_process *m)
     return m->api_socket;
 }
 
-static void sweep_run(struct work *w)
-{
-    aside_sweep(CONTAINER_OF(w, struct manager_process, sweep)->state_dir);
-}
-
-static void sweep_done(struct work *w)
-{
-    struct manager_process *m = CONTAINER_OF(w, struct manager_process, sweep);
-    m->sweeping = false;
-    m->n_alive--;
-    finish_close_if_done(m);
-}
-
-void manager_process_keep_as_damaged(struct manager_process *m, bool keep)
-{
-    m->keeps_as_damaged = keep;
-}
-
-int manager_process_move_aside(struct manager_process *m, struct err *e)
-{
-    assert(m->phase == DOWN);
-    if (m->keeps_as_damaged) {
-        m->keeps_as_damaged = false;
-        return aside_keep_damaged(m->state_dir, loop_wall_ns(m->loop), e);
-    }
-    if (aside_move(m->state_dir, loop_wall_ns(m->loop), e) < 0)
-        return e->code;
-    if (!m->sweeping) { /* else what it misses goes the next time */
-        m->sweeping = true;
-        m->n_alive++;
-        work_start(&m->sweep, m->loop, sweep_run, sweep_done);
-    }
-    return 0;
-}
-
 void manager_process_close(struct manager_process *m, void (*closed)(void *arg), void *arg)
 {
     assert(!m->closing);
@@ -595,5 +540,5 @@ void manager_process_close(struct manager_process *m, void (*closed)(void *arg),
     hang_up(m);
     if (m->process != NULL)
         process_close(STEAL(m->process), on_process_closed);
-    finish_close_if_done(m);
+    manager_process_finish_close(m);
 }

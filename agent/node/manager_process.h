@@ -26,6 +26,7 @@
 #include <stdbool.h>
 
 #include "common/err.h"
+#include "common/rpc.h"
 #include "proto/control.pb-c.h"
 
 struct identity;
@@ -65,6 +66,12 @@ void manager_process_set_certificate(struct manager_process *m, const struct ide
  * them, or at once when it is not UP: it will have them when it is. */
 void manager_process_set_material(struct manager_process *m, const struct identity *id,
                                   void (*cb)(void *arg, int rv, const struct err *e));
+
+/* Hands over its addresses and those of peers; its own are kept for restarts. */
+void manager_process_set_addresses(struct manager_process *m, const ManagerAddresses *a);
+
+/* A call without arguments; `cb` gets the owner's `arg`. Nothing happens when it is not UP. */
+void manager_process_ask(struct manager_process *m, uint16_t method, rpc_reply_cb cb);
 
 /* Tells it to stop, kills it after some seconds, then calls `stopped`. Also when it is DOWN:
  * one that an earlier swarmd left and nobody has adopted is stopped too. */

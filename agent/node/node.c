@@ -83,17 +83,9 @@ void node_take_request(struct node *n, enum node_request request, node_cb cb, vo
     n->cb_arg = arg;
 }
 
-void node_answer_join(struct node *n)
-{
-    bool is_manager = n->id.role == NODE_SPEC__ROLE__MANAGER;
-    if (n->request == REQUEST_JOIN && n->state == NODE_ACTIVE && n->is_counted_in &&
-        (!is_manager || manager_process_is_up(n->manager)))
-        node_answer(n, 0, NULL);
-}
-
 /* ---------------------------------------------------------------- states */
 
-static void note_texts(struct node *n)
+void node_note_texts(struct node *n)
 {
     uint16_t port;
     n->addr_text[0] = n->node_text[0] = n->cluster_text[0] = '\0';
@@ -101,27 +93,8 @@ static void note_texts(struct node *n)
         return;
     snprintf(n->node_text, sizeof(n->node_text), "%s", id_text(n->id.node_id).s);
     snprintf(n->cluster_text, sizeof(n->cluster_text), "%s", id_text(n->id.cluster_id).s);
-    if (host_port_parse(n->id.advertise_addr, SWARM_PORT, n->addr_text, &port, NULL) < 0)
+    if (host_port_parse(n->addresses.advertise, SWARM_PORT, n->addr_text, &port, NULL) < 0)
         n->addr_text[0] = '\0';
-}
-
-static void set_text(char **at, const char *text)
-{
-    char *copy = xstrdup(text);
-    free(*at);
-    *at = copy;
-}
-
-/* Where the others find our manager: what was said, or what the leader has of us. */
-void node_learn_own_addr(struct node *n, Manager *const *list, size_t len)
-{
-    for (size_t i = 0; i < len; i++) {
-        struct id id;
-        if (id_from_bytes(list[i]->node_id.data, list[i]->node_id.len, &id) &&
-            id_equal(id, n->id.node_id) && list[i]->addr[0] != '\0')
-            set_text(&n->id.advertise_addr, list[i]->addr);
-    }
-    note_texts(n);
 }
 
 static void finish_close(struct defer *d);
@@ -131,11 +104,11 @@ void node_become(struct node *n, enum node_state state)
     if (state != n->state)
         log_info("node: %s -> %s", node_state_name(n->state), node_state_name(state));
     n->state = state;
-    note_texts(n);
+    node_note_texts(n);
 }
 
-/* True if it is on the disk. That it is not is said once, however often it is tried. */
-static bool save(struct node *n)
+/* A failure is logged once, however often it is tried. */
+bool node_save(struct node *n)
 {
     struct err e = {0};
     bool is_told = n->unsaved;
@@ -150,19 +123,29 @@ static bool save(struct node *n)
 
 /* ---------------------------------------------------------------- opening */
 
+void node_publish_identity(struct node *n)
+{
+    n->ops->on_identity(n->arg, &n->id);
+    while (n->id.n_managers > 0)
+        manager__free_unpacked(n->id.managers[--n->id.n_managers], NULL);
+}
+
 void node_activate(struct node *n)
 {
     node_become(n, NODE_ACTIVE);
     renew_schedule(n);
-    n->ops->on_identity(n->arg, &n->id);
+    node_publish_identity(n);
 }
 
 void node_resume(struct node *n)
 {
     bool has_state = node_has_raft_state(n);
     n->lock_changes = identity_lock_changes(&n->id);
-    if (n->id.key_pem != NULL)
+    if (n->id.key_pem != NULL) {
+        if (own_addresses_start(n))
+            (void)node_save(n); /* it logs a failure */
         node_activate(n);
+    }
     if (n->id.role == NODE_SPEC__ROLE__MANAGER) {
         node_start_manager(n, has_state ? MANAGER_START__MODE__RESUME : MANAGER_START__MODE__JOIN);
     } else if (has_state) {
@@ -186,10 +169,19 @@ static void on_impatient(struct timer *t)
 {
     struct node *n = CONTAINER_OF(t, struct node, patience);
     struct err e = {0};
+    if (n->request == REQUEST_REJOIN) {
+        rejoin_on_timeout(n);
+        return;
+    }
+    CLEANUP(freep)
+    char *hint = xasprintf(" This manager does not take part in raft yet: check that the other "
+                           "managers can connect to %s.",
+                           n->addresses.advertise);
     err_set(&e, ERR_TIMEOUT,
             "Timeout was reached before node joined. The attempt to join the swarm will continue "
             "in the background. Use the \"docker info\" command to see the current swarm status "
-            "of your node.");
+            "of your node.%s",
+            n->is_counted_in && manager_process_is_up(n->manager) ? hint : "");
     node_answer(n, ERR_TIMEOUT, &e);
 }
 
@@ -211,7 +203,9 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
     defer_init(&n->answer, loop, on_answer);
     defer_init(&n->begin, loop, on_begin);
     defer_init(&n->finish_close, loop, finish_close);
+    timer_init(&n->ask_member, loop, node_on_ask_member);
     renew_init(n);
+    own_addresses_init(n);
     const struct manager_process_options mopt = {
         .program = opt->manager_path,
         .user = opt->manager_user != NULL ? opt->manager_user : "swarm-manager",
@@ -240,7 +234,7 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
 
 /* ---------------------------------------------------------------- leave, and being thrown out */
 
-static void part_closed(struct node *n)
+void node_part_closed(struct node *n)
 {
     if (--n->parts == 0 && n->closing)
         defer_call(&n->finish_close);
@@ -248,7 +242,7 @@ static void part_closed(struct node *n)
 
 static void on_join_closed(void *arg)
 {
-    part_closed(arg);
+    node_part_closed(arg);
 }
 
 void node_drop_join(struct node *n)
@@ -268,6 +262,8 @@ static void drop_promotion(struct node *n)
 void node_left(struct node *n)
 {
     drop_promotion(n);
+    own_addresses_stop(n);
+    rejoin_stop(n);
     n->unsaved = false;
     n->lock_changes = 0;
     identity_done(&n->id);
@@ -280,7 +276,7 @@ void node_left(struct node *n)
     n->ops->on_manager(n->arg, NULL);
     if (n->request == REQUEST_LEAVE)
         node_answer(n, 0, NULL);
-    else if (n->request == REQUEST_JOIN ||
+    else if (n->request == REQUEST_JOIN || n->request == REQUEST_REJOIN ||
              n->request == REQUEST_UNLOCK) /* thrown out before it was wholly in */
         node_answer(n, ERR_UNKNOWN, &n->error);
 }
@@ -394,11 +390,14 @@ static bool keep_material(struct node *n, const NodeChanged *c, bool *ret_news)
                 n->id.role != NODE_SPEC__ROLE__MANAGER || n->unsaved;
     message_wipe_free(n->id.material);
     n->id.material = merged;
+    if (n->id.role != NODE_SPEC__ROLE__MANAGER) {
+        node_learn_own_addr(n, c->managers, c->n_managers);
+        (void)own_addresses_start(n); /* saved below */
+    }
     n->id.role = NODE_SPEC__ROLE__MANAGER;
     if (!*ret_news)
         return true;
-    node_learn_own_addr(n, c->managers, c->n_managers);
-    return save(n);
+    return node_save(n);
 }
 
 /* Demoted and promoted again while we were away: to raft this is another server, and what ours has
@@ -469,12 +468,13 @@ void node_on_changed(struct node *n, const NodeChanged *c)
         log_info("node: demoted to worker -> its manager stops");
         n->id.role = NODE_SPEC__ROLE__WORKER;
         message_wipe_free(STEAL(n->id.material));
-        (void)save(n);
+        (void)node_save(n);
         node_end_manager(n);
         renew_now(n); /* its certificate still says manager */
     }
     n->is_counted_in = true; /* it comes over a session: the leader counts us among its nodes */
     node_answer_join(n);
+    rejoin_on_session(n);
 }
 
 /* ---------------------------------------------------------------- looking */
@@ -530,7 +530,7 @@ static void finish_close(struct defer *d)
 
 static void on_manager_closed(void *arg)
 {
-    part_closed(arg);
+    node_part_closed(arg);
 }
 
 void node_close(struct node *n, void (*closed)(void *arg), void *arg)
@@ -540,6 +540,9 @@ void node_close(struct node *n, void (*closed)(void *arg), void *arg)
     n->closed = closed;
     n->closed_arg = arg;
     timer_stop(&n->patience);
+    timer_stop(&n->ask_member);
+    own_addresses_stop(n);
+    rejoin_stop(n);
     drop_promotion(n);
     renew_stop(n);
     defer_cancel(&n->begin);

@@ -7,8 +7,8 @@
  *
  * A manager of a swarm with autolock begins LOCKED, and is ACTIVE after node_unlock().
  *
- * A join is answered later than ACTIVE: when the leader has this node's session, and its manager is
- * up if it is to be one. The node is ready then for all to see.
+ * A join is answered later than ACTIVE: when the leader has this node's session, and its manager
+ * has its role in raft if it is to be one. The node is ready then for all to see.
  *
  * Kept in <data_root>/agent/ (identity.h). The node makes no session itself: it says through
  * node_ops when there is an identity to make one with, and uses the session's line, by
@@ -61,8 +61,11 @@ struct node_ops {
     /* Not a member any more: stop and forget the session, stop and remove all tasks, then call
      * node_cleared(). */
     void (*on_left)(void *arg);
-    /* The manager process came (advertised address) or went (NULL). */
+    /* The manager process came or has a new address (the advertised one), or went (NULL). */
     void (*on_manager)(void *arg, const char *manager_addr);
+    /* Begin a new session, first at `manager`, which is at `addr`; NULL: at those that are known.
+     */
+    void (*on_rejoin)(void *arg, struct id manager, const char *addr);
     /* session_call() */
     void (*call)(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
                  rpc_reply_cb cb, void *cb_arg);
@@ -94,7 +97,8 @@ struct node_init_request {
     uint32_t subnet_size, data_path_port;    /* 0 = default */
 };
 /* Makes a swarm with this node as its manager. ERR_SWARM_STATE: it is in one already. The request
- * is borrowed for the call. */
+ * is borrowed for the call. With force_new_cluster a manager makes a new cluster of its state, and
+ * keeps the addresses that are not given; a host that is in no swarm makes a new one. */
 void node_init(struct node *n, const struct node_init_request *q, node_cb cb, void *arg);
 
 struct node_join_request {
@@ -106,6 +110,14 @@ struct node_join_request {
 };
 /* ERR_TIMEOUT after NODE_JOIN_TIMEOUT_MS: the attempt goes on in the background. */
 void node_join(struct node *n, const struct node_join_request *q, node_cb cb, void *arg);
+
+struct node_rejoin_request {
+    const char *remote_addr; /* host[:port] of a manager; "": those that are known */
+    const char *listen_addr, *advertise_addr, *data_path_addr; /* as above; "": unchanged */
+};
+/* See rejoin.h. Answered when the leader has a new session of this node; or, while there is no
+ * leader, with 0 and a warning in `e`. The request is borrowed for the call. */
+void node_rejoin(struct node *n, const struct node_rejoin_request *q, node_cb cb, void *arg);
 
 /* ERR_SWARM_STATE: in no swarm, or a manager, locked or not, without `force`, in Docker's words. A
  * node that leaves already, because it was removed, is waited for. */
@@ -140,6 +152,9 @@ void node_info(const struct node *n, struct node_info *ret);
  * interface, the one that the interface has now (or had last, while it has none). "": where it
  * calls from. Borrowed until the next call. */
 const char *node_data_addr(struct node *n);
+
+/* host:port at which this host reaches its own manager; borrowed until the loop turns. */
+const char *node_manager_local_addr(const struct node *n);
 
 /* The unix socket of the manager's API for the proxy; NULL where no manager runs (or is starting).
  */

@@ -4,6 +4,8 @@
 
 #include "agent/node/identity.h"
 #include "agent/node/node.h"
+#include "agent/node/own_addresses.h"
+#include "agent/node/rejoin.h"
 #include "common/ip.h"
 #include "common/loop.h"
 
@@ -11,7 +13,14 @@ struct join;
 struct manager_process;
 
 /* The one request of a user that is on its way. */
-enum node_request { REQUEST_NONE, REQUEST_INIT, REQUEST_JOIN, REQUEST_LEAVE, REQUEST_UNLOCK };
+enum node_request {
+    REQUEST_NONE,
+    REQUEST_INIT,
+    REQUEST_JOIN,
+    REQUEST_LEAVE,
+    REQUEST_UNLOCK,
+    REQUEST_REJOIN
+};
 
 enum leave_phase { LEAVE_NOT, LEAVE_TELLING, LEAVE_CLEARING, LEAVE_STOPPING };
 
@@ -28,6 +37,8 @@ struct node {
     struct identity id;   /* ACTIVE; LOCKED: without its keys */
     char *data_addr_now;  /* of the interface id.data_addr; NULL: not looked up yet */
     struct identity made; /* INIT: key and addresses, before the manager has given the rest */
+    struct own_addresses addresses;
+    struct rejoin rejoin;
     char addr_text[HOST_BYTES];
     char node_text[ID_CHARS + 1], cluster_text[ID_CHARS + 1];
 
@@ -36,9 +47,11 @@ struct node {
     struct err not_whole; /* it is there, but for this */
     node_cb cb;
     void *cb_arg;
-    struct timer patience; /* of a join */
-    bool is_counted_in;    /* since the join: the leader has a session of ours */
-    struct defer answer;   /* a request that is answered from the loop */
+    struct timer patience;   /* of a join or a rejoin */
+    bool is_counted_in;      /* since the join: the leader has a session of ours */
+    bool is_raft_member;     /* since the join: our manager has its role in raft */
+    struct timer ask_member; /* asks it */
+    struct defer answer;     /* a request that is answered from the loop */
     int answer_rv;
     struct err answer_error;
 
@@ -75,6 +88,17 @@ void node_left(struct node *n); /* leave.c has finished */
 
 /* Moves to a state, with a line in the log. */
 void node_become(struct node *n, enum node_state state);
+/* Updates the texts that node_info() returns. */
+void node_note_texts(struct node *n);
+/* Saves n->id; false, with a line in the log, if that fails. */
+bool node_save(struct node *n);
+/* on_identity(). The managers that came with the identity are passed on once: they may move. */
+void node_publish_identity(struct node *n);
+/* One of `parts` has closed. */
+void node_part_closed(struct node *n);
+/* enter.c: address_choice_make() with this host's and this node's addresses. */
+int node_choose_new_addresses(const struct node *n, const struct address_request *wanted,
+                              struct address_choice *ret, struct err *e);
 /* With n->id whole: ACTIVE, and the session may begin. */
 void node_activate(struct node *n);
 
@@ -94,9 +118,10 @@ void node_take_request(struct node *n, enum node_request request, node_cb cb, vo
 void node_answer(struct node *n, int rv, const struct err *e);
 /* Answers, from the loop, a request that was refused at once, possibly beside another. */
 void node_refuse(struct node *n, node_cb cb, void *arg, const struct err *e);
-/* The join on its way is answered once the leader has our session, and our manager is up if we are
- * to have one: whoever then looks at the swarm's nodes finds this one ready. */
+/* The join on its way is answered once the leader has our session, and our manager has its role in
+ * raft if we are to have one: whoever then looks at the swarm's nodes finds this one ready. */
 void node_answer_join(struct node *n);
+void node_on_ask_member(struct timer *t);
 
 /* own_manager.c: starts our manager, with n->id's papers; not for INIT. */
 void node_start_manager(struct node *n, ManagerStart__Mode mode);
@@ -107,7 +132,8 @@ void node_end_manager(struct node *n);
  * say what is wrong with it. */
 bool node_has_raft_state(const struct node *n);
 extern const struct manager_process_ops node_manager_ops;
-/* Takes our own address from a list of managers, where the leader knows it. */
+/* Unless the user has given one, advertises the IP that the leader has of us in a list of managers.
+ * Call own_addresses_start() after it. */
 void node_learn_own_addr(struct node *n, Manager *const *list, size_t len);
 void node_drop_join(struct node *n);
 

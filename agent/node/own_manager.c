@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "agent/node/addresses.h"
 #include "agent/node/leave.h"
 #include "agent/node/manager_order.h"
 #include "agent/node/manager_process.h"
@@ -33,8 +34,12 @@ void node_start_manager(struct node *n, ManagerStart__Mode mode)
     o.mode = mode;
     o.node_id = (ProtobufCBinaryData){ID_BYTES, n->id.node_id.b};
     o.certificate = &c;
-    o.listen_addr = n->id.listen_addr;
-    o.advertise_addr = n->id.advertise_addr;
+    bool is_forced = mode == MANAGER_START__MODE__FORCE_NEW_CLUSTER;
+    o.advertise_addr = is_forced ? n->made.advertise_addr : n->addresses.advertise;
+    CLEANUP(freep)
+    char *listen =
+        addresses_bind(is_forced ? n->made.listen_addr : n->addresses.listen, o.advertise_addr);
+    o.listen_addr = listen;
     o.material = n->id.material;
     o.description = (NodeDescription *)n->ops->describe(n->arg);
     n->manager_wanted = true;
@@ -81,6 +86,11 @@ static int take_started(struct node *n, const ManagerStarted *s, struct err *e)
     id.listen_addr = STEAL(n->made.listen_addr);
     id.data_addr = STEAL(n->made.data_addr);
     id.advertise_addr = STEAL(n->made.advertise_addr);
+    id.is_advertise_given = n->made.is_advertise_given;
+    memcpy(id.advertise_interface, n->made.advertise_interface, IDENTITY_INTERFACE_BYTES);
+    memcpy(id.listen_interface, n->made.listen_interface, IDENTITY_INTERFACE_BYTES);
+    memcpy(id.data_interface, n->made.data_interface, IDENTITY_INTERFACE_BYTES);
+    identity_done(&n->made);
     id.certificate_pem = xstrndup((const char *)s->certificate->certificate_pem.data,
                                   s->certificate->certificate_pem.len);
     id.root_pem =
@@ -94,6 +104,8 @@ static int take_started(struct node *n, const ManagerStarted *s, struct err *e)
     id.managers[id.n_managers++] = self;
     identity_done(&n->id);
     n->id = id;
+    free(STEAL(n->data_addr_now));
+    (void)own_addresses_start(n); /* saved next */
     int rv = identity_save(&n->id, n->dir, e);
     if (rv == 0)
         node_note_lock(n);
@@ -137,7 +149,7 @@ static void on_manager_up(void *arg, const ManagerStarted *s)
         return;
     }
     n->error = (struct err){0};
-    n->ops->on_manager(n->arg, n->id.advertise_addr);
+    own_addresses_publish(n);
     node_answer_join(n);
     node_answer_unlock(n);
 }
@@ -157,8 +169,8 @@ static void on_certificate_given(void *arg, int rv, const struct err *e)
     n->n_managers = 1;
     node_become(n, NODE_ACTIVE);
     renew_schedule(n);
-    n->ops->on_manager(n->arg, n->id.advertise_addr);
-    n->ops->on_identity(n->arg, &n->id);
+    n->ops->on_manager(n->arg, n->addresses.advertise);
+    node_publish_identity(n);
     /* A manager that died meanwhile has its papers when it is up again. */
     const struct err *why = rv < 0 ? e : n->not_whole.code != 0 ? &n->not_whole : NULL;
     node_answer(n, why != NULL ? why->code : 0, why);

@@ -83,15 +83,18 @@ static void save(struct managers *m)
     m->unsaved = false;
 }
 
-/* By node or, where that is not known, by address. */
+/* By node or, where that is not known, by address: two nodes may have swapped theirs. */
 static struct manager_entry *find(struct managers *m, struct id node_id, const char *addr)
 {
+    struct manager_entry *unnamed = NULL;
     for (size_t i = 0; i < m->len; i++) {
         struct manager_entry *it = &m->entries[i];
-        if ((!id_is_none(node_id) && id_equal(it->node_id, node_id)) || strcmp(it->addr, addr) == 0)
+        if (!id_is_none(node_id) && id_equal(it->node_id, node_id))
             return it;
+        if ((id_is_none(node_id) || id_is_none(it->node_id)) && strcmp(it->addr, addr) == 0)
+            unnamed = it;
     }
-    return NULL;
+    return unnamed;
 }
 
 static bool put(struct managers *m, struct id node_id, const char *addr)
@@ -119,6 +122,16 @@ bool managers_add(struct managers *m, struct id node_id, const char *addr)
     bool news = put(m, node_id, addr);
     m->unsaved |= news;
     return news;
+}
+
+void managers_prefer(struct managers *m, struct id node_id, const char *addr)
+{
+    (void)managers_add(m, node_id, addr); /* `unsaved` says whether it is news */
+    const struct manager_entry *it = find(m, node_id, addr);
+    if (it != NULL)
+        m->next = (size_t)(it - m->entries);
+    if (m->unsaved)
+        save(m);
 }
 
 bool managers_replace(struct managers *m, const struct manager_entry *entries, size_t n)
@@ -168,6 +181,13 @@ const char *managers_take(struct managers *m)
 
 void managers_blame(struct managers *m, const char *addr)
 {
+    for (size_t i = 0; i < m->len; i++) {
+        if (strcmp(m->entries[i].addr, addr) != 0)
+            continue;
+        /* Two entries may have one address for a while: the turn must not stick between them. */
+        if ((i + 1) % m->len == m->next)
+            return;
+    }
     for (size_t i = 0; i < m->len; i++)
         if (strcmp(m->entries[i].addr, addr) == 0)
             m->next = (i + 1) % m->len;

@@ -32,6 +32,8 @@ void managers_done(struct managers *m);
 
 /* Adds or moves a manager. True if that changed anything. */
 bool managers_add(struct managers *m, struct id node_id, const char *addr);
+/* The same, and asks it next. Writes the file. */
+void managers_prefer(struct managers *m, struct id node_id, const char *addr);
 /* Takes the leader's word in place of ours; an empty list is ignored. True if anything is new. */
 bool managers_replace(struct managers *m, const struct manager_entry *entries, size_t n);
 void managers_clear(struct managers *m); /* also the file */

@@ -58,6 +58,7 @@ int papers_set(struct papers *p, const char *certificate_pem, const char *key_pe
                               .verify = TLS_VERIFY_REQUIRE,
                               .alpn = alpn,
                               .expired_grace_s = X509_NODE_GRACE_S,
+                              .ignores_not_before = true,
                               .check_peer = check_manager,
                               .arg = p};
     struct tls_ctx *tls = NULL;

@@ -7,6 +7,7 @@
 #include "agent/session/calls.h"
 #include "agent/session/managers.h"
 #include "agent/session/notes.h"
+#include "agent/session/own_manager.h"
 #include "agent/session/papers.h"
 #include "agent/session/parts.h"
 #include "agent/session/send.h"
@@ -44,7 +45,7 @@ struct session {
     void *arg;
     struct managers managers;
     struct papers papers;
-    char *manager_addr;         /* of the manager beside us, NULL */
+    struct own_manager own;
     char data_addr[HOST_BYTES]; /* as the leader was told */
     struct id last;             /* session, by its leader's number */
 
@@ -68,25 +69,6 @@ struct session {
 
 static void advance(struct session *s);
 static void lose(struct session *s, const char *why);
-
-/* ---------------------------------------------------------------- the list of managers */
-
-static void take_managers(struct session *s, Manager *const *list, size_t n)
-{
-    struct manager_entry entries[SESSION_MANAGERS_MAX];
-    size_t len = 0;
-    for (size_t i = 0; i < n && len < SESSION_MANAGERS_MAX; i++) {
-        char host[HOST_BYTES];
-        uint16_t port;
-        if (host_port_parse(list[i]->addr, SWARM_PORT, host, &port, NULL) < 0)
-            continue;
-        entries[len] = (struct manager_entry){.addr = list[i]->addr};
-        (void)id_from_bytes(list[i]->node_id.data, list[i]->node_id.len, &entries[len].node_id);
-        len++;
-    }
-    if (managers_replace(&s->managers, entries, len))
-        log_info("session: %zu manager(s) known", s->managers.len);
-}
 
 /* ---------------------------------------------------------------- heartbeats */
 
@@ -115,7 +97,8 @@ static void set_period(struct session *s, int64_t period_ns)
 
 static const char *data_addr(const struct session *s)
 {
-    return s->ops->data_addr != NULL ? s->ops->data_addr(s->arg) : "";
+    const char *given = s->ops->data_addr != NULL ? s->ops->data_addr(s->arg) : "";
+    return given[0] == '\0' && own_manager_is_at(&s->own, s->addr) ? s->own.other_host : given;
 }
 
 static void on_timer(struct timer *t)
@@ -178,7 +161,7 @@ static void removed(struct session *s, const char *why)
 static void on_node_changed(struct session *s, ProtobufCMessage *m)
 {
     const NodeChanged *c = (const NodeChanged *)m;
-    take_managers(s, c->managers, c->n_managers);
+    own_manager_take_list(&s->own, &s->managers, c->managers, c->n_managers);
     if (c->removed)
         removed(s, "this node was removed from the swarm");
     else if (s->ops->on_node_changed != NULL)
@@ -256,7 +239,7 @@ static void dial(struct session *s, const char *addr)
 {
     char host[HOST_BYTES];
     uint16_t port = SWARM_PORT;
-    if (host_port_parse(addr, SWARM_PORT, host, &port, NULL) < 0)
+    if (host_port_parse(own_manager_route(&s->own, addr), SWARM_PORT, host, &port, NULL) < 0)
         host[0] = '\0'; /* cannot be: it was looked at before; the stream says so then */
     snprintf(s->addr, sizeof(s->addr), "%s", addr);
     const struct stream_options opt = {.tls = s->papers.tls,
@@ -317,7 +300,8 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const st
         lose(s, rv < 0 ? e->msg : "an answer that cannot be read");
         return;
     }
-    take_managers(s, w->managers, w->n_managers);
+    if (w->leader_addr[0] != '\0' || !own_manager_is_at(&s->own, s->addr)) /* else we know more */
+        own_manager_take_list(&s->own, &s->managers, w->managers, w->n_managers);
     char host[HOST_BYTES];
     uint16_t port;
     if (w->leader_addr[0] == '\0') {
@@ -386,7 +370,7 @@ static void on_session(void *arg, int rv, const uint8_t *p, size_t n, const stru
         s->backoff_ms = SESSION_BACKOFF_MS_MIN;
         s->period_ms = PERIOD_MS_DEFAULT;
         set_period(s, r->heartbeat_period_ns);
-        take_managers(s, r->managers, r->n_managers);
+        own_manager_take_list(&s->own, &s->managers, r->managers, r->n_managers);
         beat(s);
         if (s->ops->on_attached != NULL)
             s->ops->on_attached(s->arg, r);
@@ -407,8 +391,7 @@ static void attach(struct session *s)
         (NodeDescription *)(s->ops->describe != NULL ? s->ops->describe(s->arg) : &nobody);
     q.takes_more = true;
     q.shutting_down = s->ops->is_shutting_down != NULL && s->ops->is_shutting_down(s->arg);
-    if (s->manager_addr != NULL)
-        q.manager_addr = s->manager_addr;
+    q.manager_addr = s->own.addr;
     snprintf(s->data_addr, sizeof(s->data_addr), "%s", data_addr(s));
     q.data_addr = s->data_addr;
     q.last_session = (ProtobufCBinaryData){ID_BYTES, s->last.b};
@@ -445,7 +428,6 @@ static void on_finish_close(struct defer *d)
     void *arg = s->closed_arg;
     managers_done(&s->managers);
     papers_done(&s->papers);
-    free(s->manager_addr);
     free(s);
     closed(arg);
 }
@@ -503,10 +485,22 @@ void session_add_manager(struct session *s, struct id node_id, const char *addr)
     (void)managers_add(&s->managers, node_id, addr); /* written with the leader's own list */
 }
 
-void session_set_manager_addr(struct session *s, const char *addr)
+void session_set_own_manager(struct session *s, struct id node_id, const char *addr,
+                             const char *local_addr)
 {
-    free(s->manager_addr);
-    s->manager_addr = addr != NULL && addr[0] != '\0' ? xstrdup(addr) : NULL;
+    own_manager_set(&s->own, node_id, addr, local_addr);
+    if (s->own.addr[0] != '\0' &&
+        (managers_add(&s->managers, node_id, addr) || s->phase == WAITING))
+        session_rejoin(s, node_id, addr);
+}
+
+void session_rejoin(struct session *s, struct id node_id, const char *addr)
+{
+    if (addr != NULL)
+        managers_prefer(&s->managers, node_id, addr);
+    session_stop(s, false);
+    if (s->papers.tls != NULL)
+        session_start(s);
 }
 
 void session_start(struct session *s)

@@ -104,8 +104,13 @@ int session_set_certificate(struct session *s, const char *certificate_pem, cons
                             const char *root_pem, struct err *e);
 /* Adds to the list of managers to ask (from JOIN, from the own manager). */
 void session_add_manager(struct session *s, struct id node_id, const char *addr);
-/* Where this node's manager listens, told to the leader in SESSION; NULL or "": it runs none. */
-void session_set_manager_addr(struct session *s, const char *addr);
+/* This node's manager is advertised at `addr`, which the leader is told, and is reached from this
+ * host at `local_addr`. `addr` NULL: it runs none. A new address begins a new session. */
+void session_set_own_manager(struct session *s, struct id node_id, const char *addr,
+                             const char *local_addr);
+/* Begins a new session at once: at that manager, which is trusted from now on, or, if `addr` is
+ * NULL, at the next one of the list. */
+void session_rejoin(struct session *s, struct id node_id, const char *addr);
 
 /* What describe() says is another: the leader hears it in a new session. */
 void session_renew(struct session *s);

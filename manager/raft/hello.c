@@ -3,6 +3,7 @@
 
 #include "common/err.h"
 #include "common/mem.h"
+#include "proto/message.h"
 
 #define LENGTH_BYTES 4
 
@@ -33,6 +34,31 @@ int hello_read(const struct buf *in, RaftHello **ret, size_t *ret_n)
     *ret = h;
     *ret_n = LENGTH_BYTES + len;
     return 1;
+}
+
+int hello_check_cluster(const RaftHello *h, struct id cluster_id, uint64_t epoch, struct err *e)
+{
+    struct id cluster;
+    if (h->protocol != HELLO_PROTOCOL)
+        return err_set(e, ERR_INVALID, "raft protocol %u, we speak %d", h->protocol,
+                       HELLO_PROTOCOL);
+    if (!id_from_bytes(h->cluster_id.data, h->cluster_id.len, &cluster) ||
+        !id_equal(cluster, cluster_id))
+        return err_set(e, ERR_DENIED, "another cluster");
+    if (h->epoch != epoch)
+        return err_set(e, ERR_DENIED,
+                       "epoch %llu of this cluster, which is now in epoch %llu: it was re-created "
+                       "with --force-new-cluster; leave and join again",
+                       (unsigned long long)h->epoch, (unsigned long long)epoch);
+    return 0;
+}
+
+void hello_free_keys(RaftHello *h)
+{
+    free(h->data_key_ids);
+    for (size_t i = 0; i < h->n_data_keys; i++)
+        message_wipe_free(h->data_keys[i]);
+    free(h->data_keys);
 }
 
 void hello_forget(struct buf *in)

@@ -7,6 +7,8 @@
 #include <stdint.h>
 
 #include "common/buf.h"
+#include "common/err.h"
+#include "common/id.h"
 #include "proto/node.pb-c.h"
 
 #define HELLO_PROTOCOL  1
@@ -18,6 +20,12 @@ uint8_t *hello_write(const RaftHello *h, size_t *ret_n);
 /* 1: *ret is the hello that `in` begins with, in its first *ret_n bytes; message_wipe_free() it.
  * 0: not all of it is there yet. ERR_LIMIT, ERR_CORRUPT: it is no hello. */
 int hello_read(const struct buf *in, RaftHello **ret, size_t *ret_n);
+
+/* 0 if the hello is of our protocol, cluster and epoch; else why not. */
+int hello_check_cluster(const RaftHello *h, struct id cluster_id, uint64_t epoch, struct err *e);
+
+/* Frees the data keys and their ids, which were added to a hello on the stack. */
+void hello_free_keys(RaftHello *h);
 
 /* Wipes and empties what was read: a hello may hold data keys. */
 void hello_forget(struct buf *in);

@@ -19,9 +19,28 @@
 #define PEERS_MAX 1024 /* ids we remember having heard from */
 
 struct peer {
-    uint64_t heard_ms;
+    uint64_t healthy_until_ms;
     raft_index last_index; /* as its last AppendEntries result said */
 };
+
+/* Does the message show that its sender gets our log, or we its? A manager that nobody can connect
+ * to still asks for votes, and one whose disk hangs still answers heartbeats. */
+static bool shows_health(const struct raft_node *n, const struct peer *p,
+                         const struct raft_message *m)
+{
+    const struct raft_append_entries_result *r = &m->append_entries_result;
+    switch (m->type) {
+    case RAFT_IO_REQUEST_VOTE:
+        return false;
+    case RAFT_IO_REQUEST_VOTE_RESULT:
+        return m->request_vote_result.term != 0; /* term 0: raft_disk_redial() */
+    case RAFT_IO_APPEND_ENTRIES_RESULT:
+        return r->rejected == 0 &&
+               (r->last_log_index != p->last_index || r->last_log_index >= n->raft.commit_index);
+    default:
+        return true;
+    }
+}
 
 /* From inside raft: only takes notes. */
 void members_on_heard(void *arg, raft_id from, const struct raft_message *m)
@@ -35,7 +54,9 @@ void members_on_heard(void *arg, raft_id from, const struct raft_message *m)
         p = xcalloc(1, sizeof(*p));
         map_set(&n->peers, &key, sizeof(key), p);
     }
-    p->heard_ms = loop_now_ms(n->loop);
+    if (shows_health(n, p, m))
+        p->healthy_until_ms =
+            loop_now_ms(n->loop) + (uint64_t)HEALTHY_TIMEOUTS * n->election_timeout_ms;
     if (m->type == RAFT_IO_APPEND_ENTRIES_RESULT && m->append_entries_result.rejected == 0)
         p->last_index = m->append_entries_result.last_log_index;
 }
@@ -60,7 +81,7 @@ static bool is_healthy(const struct raft_node *n, uint64_t raft_id, raft_index *
     if (p == NULL)
         return false;
     *ret_last = p->last_index;
-    return loop_now_ms(n->loop) - p->heard_ms < HEALTHY_TIMEOUTS * n->election_timeout_ms;
+    return loop_now_ms(n->loop) < p->healthy_until_ms;
 }
 
 /* Everybody who is in raft's configuration or should be. */
@@ -126,16 +147,22 @@ static NodeReport *membership_report(const struct node *node, Node__Membership m
     return message_copy(&r.base);
 }
 
-/* The store shows each manager's place in raft; all differences travel in one change. */
-static void tell_store(struct raft_node *n, const struct member *members, size_t len)
+/* The store shows each manager's place in raft; all differences travel in one change. True
+ * if it is up to date: no new manager is waited for. */
+static bool tell_store(struct raft_node *n, const struct member *members, size_t len)
 {
+    bool is_settled = true;
     Change *c = NULL;
     for (const struct node *node = store_next_node(n->store, NULL); node != NULL;
          node = store_next_node(n->store, node)) {
         enum member_role role = MEMBER_ABSENT;
-        for (size_t i = 0; i < len; i++)
-            if (node->o->raft_id != 0 && members[i].raft_id == node->o->raft_id)
-                role = members[i].role;
+        bool is_new = node->o->membership < NODE__MEMBERSHIP__STANDBY;
+        for (size_t i = 0; i < len; i++) {
+            if (node->o->raft_id == 0 || members[i].raft_id != node->o->raft_id)
+                continue;
+            role = is_new ? member_first_role(&members[i], &n->step) : members[i].role;
+            is_settled &= role == members[i].role;
+        }
         if (node->o->membership == membership_of(role))
             continue;
         if (c == NULL)
@@ -144,6 +171,7 @@ static void tell_store(struct raft_node *n, const struct member *members, size_t
     }
     if (c != NULL)
         store_update(n->store, c, NULL, NULL);
+    return is_settled;
 }
 
 static void look_again(struct raft_node *n, unsigned delay_ms)
@@ -241,15 +269,15 @@ static void on_member_timer(struct timer *t)
         return;
     struct member members[RAFT_NODE_SERVERS_MAX];
     size_t len = gather(n, members);
-    tell_store(n, members, len);
     n->step = member_next(members, len, n->raft.id);
+    bool is_settled = tell_store(n, members, len);
     if (n->step.act == MEMBER_REMOVE && is_handing_over(n, n->step.raft_id))
         return;
     if (n->step.act == MEMBER_NOTHING) {
         if (n->step.why != NULL && n->step.why != n->last_why)
             log_info("raft: membership waits: %s", n->step.why);
         n->last_why = n->step.why;
-        if (n->step.why == NULL)
+        if (n->step.why == NULL && is_settled)
             look_again(n, LOOK_IDLY_MS);
         return;
     }

@@ -178,3 +178,14 @@ struct member_step member_next(const struct member *members, size_t n, uint64_t 
         return count;
     return leave.why != NULL ? leave : enter;
 }
+
+enum member_role member_first_role(const struct member *m, const struct member_step *next)
+{
+    if (m->role == MEMBER_ABSENT)
+        return MEMBER_ABSENT;
+    bool is_growing =
+        next->act == MEMBER_ADD || next->act == MEMBER_TO_STANDBY || next->act == MEMBER_TO_VOTER;
+    if (is_growing || (m->role == MEMBER_STANDBY && !(m->healthy && m->caught_up)))
+        return MEMBER_SPARE;
+    return m->role;
+}

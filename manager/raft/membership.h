@@ -38,7 +38,7 @@ struct member {
     uint64_t raft_id;
     enum member_role role; /* as raft has it now; MEMBER_ABSENT: not in */
     bool wanted;           /* the store wants it to be a manager */
-    bool healthy;          /* heard from within the last few heartbeats */
+    bool healthy;          /* has taken the log within the last few heartbeats */
     bool caught_up;        /* its log is close behind ours */
     int64_t since_ns;      /* when its node was created: the youngest stays standby */
 };
@@ -61,6 +61,11 @@ struct member_step {
 
 /* The next step, seen by the leader `self`. Pure: the same members always give the same step. */
 struct member_step member_next(const struct member *members, size_t n, uint64_t self);
+
+/* The role that the store shows for a manager that has been a spare at most, when `next` is the
+ * next step. It stays a spare until it takes the log and all who can vote do: a join returns, and a
+ * promoted node becomes Reachable, on that word. */
+enum member_role member_first_role(const struct member *m, const struct member_step *next);
 
 /* True if the voters other than `leaving` (0: nobody leaves) have a healthy majority among them. */
 bool member_quorum_without(const struct member *members, size_t n, uint64_t leaving);

@@ -138,14 +138,6 @@ static struct link *link_new(struct transport *t, enum link_state state)
     return k;
 }
 
-static void done_keys(RaftHello *h)
-{
-    free(h->data_key_ids);
-    for (size_t i = 0; i < h->n_data_keys; i++)
-        message_wipe_free(h->data_keys[i]);
-    free(h->data_keys);
-}
-
 /* `asked`: the hello that this one answers, welcoming it; NULL if it answers none. */
 static void send_hello(struct link *k, const char *refusal, const RaftHello *asked)
 {
@@ -162,9 +154,11 @@ static void send_hello(struct link *k, const char *refusal, const RaftHello *ask
         t->ops->keys_ask(t->arg, &h);
     if (asked != NULL && t->ops->keys_give != NULL)
         t->ops->keys_give(t->arg, k->peer, asked, &h);
+    if (refusal == NULL && t->ops->fill_hello != NULL)
+        t->ops->fill_hello(t->arg, &h);
     size_t n;
     uint8_t *p = hello_write(&h, &n);
-    done_keys(&h);
+    hello_free_keys(&h);
     stream_write_take(k->tls, p, n);
 }
 
@@ -182,28 +176,19 @@ static int take_hello(struct link *k, const uint8_t *p, size_t n, RaftHello **re
 static int check_hello(const struct link *k, const RaftHello *h, struct err *e)
 {
     const struct transport *t = k->t;
-    struct id cluster;
-    if (h->protocol != HELLO_PROTOCOL)
-        return err_set(e, ERR_INVALID, "raft protocol %u, we speak %d", h->protocol,
-                       HELLO_PROTOCOL);
-    if (!id_from_bytes(h->cluster_id.data, h->cluster_id.len, &cluster) ||
-        !id_equal(cluster, t->cluster_id))
-        return err_set(e, ERR_DENIED, "another cluster");
-    if (h->epoch != t->epoch)
-        return err_set(e, ERR_DENIED,
-                       "epoch %llu of this cluster, which is now in epoch %llu: it was re-created "
-                       "with --force-new-cluster; leave and join again",
-                       (unsigned long long)h->epoch, (unsigned long long)t->epoch);
+    int rv = hello_check_cluster(h, t->cluster_id, t->epoch, e);
+    if (rv < 0)
+        return rv;
     if (h->to_raft_id != t->raft_id || (k->dialled && h->from_raft_id != k->peer))
         return err_set(e, ERR_DENIED, "meant for server %016llx, this is %016llx",
                        (unsigned long long)h->to_raft_id, (unsigned long long)t->raft_id);
     if (k->dialled) { /* who is accepted was asked before its hello */
         struct id node;
-        int rv = t->ops->identify(t->arg, stream_peer_certificate(k->tls), &node, e);
+        rv = t->ops->identify(t->arg, stream_peer_certificate(k->tls), &node, e);
         if (rv < 0)
             return rv;
     }
-    int rv = t->ops->check_peer(t->arg, h->from_raft_id, stream_peer_certificate(k->tls), e);
+    rv = t->ops->check_peer(t->arg, h->from_raft_id, stream_peer_certificate(k->tls), e);
     return rv < 0 ? rv : t->ops->check_level(t->arg, h->from_raft_id, h->feature_level, e);
 }
 
@@ -260,6 +245,8 @@ static void on_answer(struct link *k, const RaftHello *h)
         link_close(k);
         return;
     }
+    if (k->t->ops->on_hello != NULL)
+        k->t->ops->on_hello(k->t->arg, k->peer, h);
     if (k->t->ops->keys_take != NULL)
         k->t->ops->keys_take(k->t->arg, k->peer, h);
     free(map_del(&k->t->refusals, &k->peer, sizeof(k->peer)));
@@ -299,6 +286,8 @@ static void on_greeting(struct link *k, const RaftHello *h)
         refuse(k, e.code != 0 ? e.msg : "not ready yet");
         return;
     }
+    if (t->ops->on_hello != NULL)
+        t->ops->on_hello(t->arg, k->peer, h);
     send_hello(k, NULL, h);
     t->unproven--;
     struct uv_stream_s *stream = open_pump(k);
@@ -583,6 +572,16 @@ void transport_check_again(struct transport *t)
             t->ops->check_peer(t->arg, k->peer, stream_peer_certificate(k->tls), &e) == 0)
             continue;
         log_info("raft: server %016llx: %s -> closed", (unsigned long long)k->peer, e.msg);
+        link_close(k);
+    }
+}
+
+void transport_hang_up(struct transport *t, uint64_t raft_id)
+{
+    LIST_FOR_EACH(k, &t->links, struct link, link) {
+        if (!k->dialled || (raft_id != 0 && k->peer != raft_id))
+            continue;
+        k->broken = true;
         link_close(k);
     }
 }

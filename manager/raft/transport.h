@@ -60,6 +60,10 @@ struct transport_ops {
     void (*keys_ask)(void *arg, RaftHello *hello);
     void (*keys_give)(void *arg, uint64_t raft_id, const RaftHello *asked, RaftHello *answer);
     void (*keys_take)(void *arg, uint64_t raft_id, const RaftHello *answer);
+    /* Both may be NULL. Adds borrowed fields to a hello that is no refusal; and sees the hello of
+     * a peer that has passed all checks. */
+    void (*fill_hello)(void *arg, RaftHello *hello);
+    void (*on_hello)(void *arg, uint64_t raft_id, const RaftHello *hello);
     /* May be NULL: a connection that we dialled has broken, and libraft, which only writes there,
      * does not know. From the loop. */
     void (*broken)(void *arg, uint64_t raft_id);
@@ -80,6 +84,10 @@ void transport_accept(struct transport *t, struct stream *stream);
 /* The store has news of nodes: asks check_peer() again for each open connection and closes those of
  * servers that were removed, demoted, or whose certificates were revoked. */
 void transport_check_again(struct transport *t);
+
+/* Closes the connections that we have dialled to `raft_id` (0: to anybody), as if they had broken.
+ */
+void transport_hang_up(struct transport *t, uint64_t raft_id);
 
 /* After raft_close()'s callback (or before raft_init()). */
 void transport_free(struct transport *t);
