@@ -67,8 +67,11 @@ static enum node_fit fit_of(const struct deciding *d, const struct cell *cell, c
         return NODE_FITS;
     enum node_fit fit = volume_fit(d->store, t);
     /* An update counts on its successors, also on those that have no node. */
-    bool stays = fit == NODE_DOWN && !rollout_is_under_way(cell->svc->o) && is_only_live(cell, t) &&
-                 outage_has_no_alternative(d, t);
+    const struct service *svc = cell->svc;
+    bool is_settled =
+        t->spec == svc->spec ? !rollout_is_under_way(svc->o) : rollout_is_paused(svc->o);
+    bool stays =
+        fit == NODE_DOWN && is_settled && is_only_live(cell, t) && outage_has_no_alternative(d, t);
     return stays ? NODE_KEEPS : fit;
 }
 

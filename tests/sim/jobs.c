@@ -2,7 +2,7 @@
  * whoever leads run them. What must hold is in jobs_oracle.c.
  *
  *     people    create jobs, run them anew with other numbers, remove them; change the history
- *     workers   come, go down, come back, are paused, drained and removed
+ *     workers   come, fall silent, shut down, go down, come back, are paused, drained and removed
  *     agents    take their tasks a step further, by what the leader has committed
  *
  * The nodes of managers (swarm.c) take tasks too, and are down while their server is. */
@@ -118,8 +118,7 @@ static void agents_act(struct sim *sim, const struct store *s, Change *c)
     struct sim_jobs *j = sim->jobs;
     for (const struct task *t = store_next_task(s, NULL); t != NULL; t = store_next_task(s, t)) {
         const struct node *n = store_node(s, t->node_id);
-        if (!task_state_holds_resources(task_state(t)) || n == NULL ||
-            n->o->state != NODE__STATE__READY || roll(j, 4) != 0)
+        if (!task_state_holds_resources(task_state(t)) || !load_node_reports(n) || roll(j, 4) != 0)
             continue;
         TaskStatus status = TASK_STATUS__INIT;
         status.state = next_state(j, t, c->at_ns);
@@ -142,6 +141,9 @@ static void on_tick(struct sim *sim, void *arg)
         load_act(sim, people_act);
     if (!j->quiet && roll(j, j->workers_every) == 0)
         load_act(sim, load_worker_acts);
+    if (!j->quiet && roll(j, j->workers_every) == 0)
+        load_act(sim, load_worker_departs);
+    load_act(sim, j->quiet ? load_workers_finish : load_workers_settle);
 }
 
 void jobs_begin(struct sim *sim)

@@ -2,6 +2,8 @@
 #include "tests/sim/load.h"
 
 #include "common/mem.h"
+#include "manager/store/node_status.h"
+#include "proto/task_state.h"
 
 #define WORKERS 3 /* at a time */
 
@@ -61,12 +63,18 @@ static void add_worker(struct sim *sim, Change *c)
     change_put_node(c, message_copy(&o.base));
 }
 
-static void set_state(Change *c, const struct node *n, Node__State state)
+static void set_status(Change *c, const struct node *n, Node__State state, const char *message)
 {
     NodeReport r = NODE_REPORT__INIT;
     r.node_id = n->o->id;
     r.state = state;
+    r.message = (char *)message;
     change_report_node(c, message_copy(&r.base));
+}
+
+static void set_state(Change *c, const struct node *n, Node__State state)
+{
+    set_status(c, n, state, "");
 }
 
 static void set_availability(Change *c, const struct node *n, NodeSpec__Availability availability)
@@ -77,12 +85,19 @@ static void set_availability(Change *c, const struct node *n, NodeSpec__Availabi
     change_put_node(c, o);
 }
 
-void load_worker_acts(struct sim *sim, const struct store *s, Change *c)
+/* NULL: there is room for another. */
+static const struct node *some_worker(struct sim *sim, const struct store *s)
 {
     const struct node *n = store_next_node(s, NULL);
     for (uint64_t i = sim_rng_below(&sim->rng, WORKERS); n != NULL && (i > 0 || !is_worker(n));
          n = store_next_node(s, n))
         i -= is_worker(n);
+    return n;
+}
+
+void load_worker_acts(struct sim *sim, const struct store *s, Change *c)
+{
+    const struct node *n = some_worker(sim, s);
     if (n == NULL)
         add_worker(sim, c);
     else if (n->o->state == NODE__STATE__DOWN && sim_rng_below(&sim->rng, 4) == 0)
@@ -96,4 +111,59 @@ void load_worker_acts(struct sim *sim, const struct store *s, Change *c)
         set_state(c, n, NODE__STATE__DOWN);
     else
         set_availability(c, n, (NodeSpec__Availability)sim_rng_below(&sim->rng, 3));
+}
+
+void load_worker_departs(struct sim *sim, const struct store *s, Change *c)
+{
+    const struct node *n = some_worker(sim, s);
+    if (n != NULL && n->o->state == NODE__STATE__READY)
+        set_status(c, n, NODE__STATE__SUSPECT,
+                   sim_rng_below(&sim->rng, 2) == 0 ? NODE_MESSAGE_SHUTTING_DOWN : "no heartbeat");
+}
+
+static bool has_tasks(const struct store *s, const struct node *n)
+{
+    for (const struct task *t = store_node_tasks(s, n); t != NULL; t = store_next_of_node(s, t))
+        if (task_state_holds_resources(task_state(t)))
+            return true;
+    return false;
+}
+
+static bool is_departing(const struct node *n)
+{
+    return is_worker(n) && n->o->state == NODE__STATE__SUSPECT;
+}
+
+void load_workers_finish(struct sim *sim, const struct store *s, Change *c)
+{
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        if (!is_departing(n) || sim_rng_below(&sim->rng, 8) != 0)
+            continue;
+        if (!node_is_shutting_down(n))
+            set_state(c, n, NODE__STATE__READY);
+        else if (!has_tasks(s, n))
+            set_status(c, n, NODE__STATE__DOWN, NODE_MESSAGE_SHUT_DOWN);
+    }
+}
+
+void load_workers_settle(struct sim *sim, const struct store *s, Change *c)
+{
+    const struct node *n = some_worker(sim, s);
+    if (n != NULL && is_departing(n) && sim_rng_below(&sim->rng, 40) == 0)
+        set_state(c, n, NODE__STATE__DOWN);
+    else
+        load_workers_finish(sim, s, c);
+}
+
+bool load_node_reports(const struct node *n)
+{
+    return n != NULL && (n->o->state == NODE__STATE__READY || node_is_shutting_down(n));
+}
+
+bool load_has_departing_worker(const struct store *s)
+{
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (is_departing(n))
+            return true;
+    return false;
 }

@@ -19,4 +19,16 @@ void *load_book(struct map *m, const void *key, size_t key_len, size_t size);
 void load_set_history(struct sim *sim, const struct store *s, Change *c);
 void load_worker_acts(struct sim *sim, const struct store *s, Change *c);
 
+/* For load_act(): a worker falls silent for a moment, or begins to shut down; such a one returns or
+ * goes down. A shutdown ends when the worker has no task left, or in between by a power cut. */
+void load_worker_departs(struct sim *sim, const struct store *s, Change *c);
+void load_workers_settle(struct sim *sim, const struct store *s, Change *c);
+/* The same in the quiet, where no power is cut: a shutdown that never ends keeps the run from
+ * ending. */
+void load_workers_finish(struct sim *sim, const struct store *s, Change *c);
+/* Does its agent report? */
+bool load_node_reports(const struct node *n);
+/* Is a worker still silent or shutting down? */
+bool load_has_departing_worker(const struct store *s);
+
 #endif

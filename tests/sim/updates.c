@@ -3,8 +3,8 @@
  *
  *     people    create services, give them good and bad versions with any settings, scale them,
  *               roll them back, remove them; pause, resume, promote, abort; at any moment
- *     workers   come, go down, come back, are paused, drained and removed (load.c)
- *     agents    take their tasks a step further, as the version allows; now and then one dies
+ *     workers   come, fall silent, shut down, go down, come back, are paused, drained and removed
+ * (load.c) agents    take their tasks a step further, as the version allows; now and then one dies
  *     gates     say yes, no or nothing */
 #include "tests/sim/updates.h"
 
@@ -293,7 +293,7 @@ static void agents_act(struct sim *sim, const struct store *s, Change *c)
         const struct node *n = store_node(s, t->node_id);
         TaskStatus status = TASK_STATUS__INIT;
         status.state = next_state(sim, t, c->at_ns);
-        if (n != NULL && n->o->state == NODE__STATE__READY && status.state > task_state(t))
+        if (load_node_reports(n) && status.state > task_state(t))
             change_report_task(c, t->id, t->node_id, &status);
     }
 }
@@ -312,6 +312,9 @@ static void on_tick(struct sim *sim, void *arg)
         load_act(sim, u->quiet ? people_promote : people_act);
     if (!u->quiet && roll(sim, u->workers_every) == 0)
         load_act(sim, load_worker_acts);
+    if (!u->quiet && roll(sim, u->workers_every) == 0)
+        load_act(sim, load_worker_departs);
+    load_act(sim, u->quiet ? load_workers_finish : load_workers_settle);
 }
 
 void updates_begin(struct sim *sim)
@@ -324,6 +327,7 @@ void updates_begin(struct sim *sim)
     map_init(&u->services, 0);
     map_init(&u->cells, 0);
     map_init(&u->tasks, 0);
+    map_init(&u->outages, 0);
     map_init(&u->proven, 0);
     map_init(&u->proposed, 0);
     sim_after(sim, 1, NULL, on_tick, u);

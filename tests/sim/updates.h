@@ -29,7 +29,7 @@ struct sim_updates {
     struct map proposed;      /* a change's time -> the index that its proposer had applied */
     uint64_t seen;            /* the lowest of these for the entry that is judged; 0: none */
     lately since;             /* the states from that one on */
-    struct map services, cells, tasks;
+    struct map services, cells, tasks, outages;
     struct map proven;       /* image -> the last `era` of its service in which it may come back */
     char why[SIM_WORDS_MAX]; /* of updates_unfinished() */
 };
@@ -49,7 +49,7 @@ void updates_look(struct sim_updates *u, const struct store *s, uint64_t index);
 /* What is still to be done, by the leader's store; NULL: nothing. */
 const char *updates_unfinished(struct sim_updates *u);
 
-/* ---- between the oracle's two files ---- */
+/* ---- between the oracle's files ---- */
 
 static inline void note(lately *fact, bool now)
 {
@@ -93,6 +93,8 @@ bool updates_is_proven(const struct sim_updates *u, const struct service_book *b
 void updates_prove(struct sim_updates *u, const struct service_book *b, const TaskSpec *spec);
 /* The status was b->before's and is svc's: is what it says true? */
 void updates_judge_status(struct sim_updates *u, struct service_book *b, const struct service *svc);
+/* outages_oracle.c: judges what was done to the service's tasks because of their nodes. */
+void outages_look(struct sim_updates *u, const struct store *s, const struct service *svc);
 /* Ends the run. */
 void updates_harm(const struct sim_updates *u, const struct service *svc, const char *fmt, ...)
     __attribute__((format(printf, 3, 4), noreturn));

@@ -164,6 +164,8 @@ const char *updates_unfinished(struct sim_updates *u)
     if (sv == NULL)
         return "no manager serves, though all is healed";
     const struct store *s = manager_store(sv);
+    if (load_has_departing_worker(s))
+        return "a worker shuts down for ever";
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
         const char *why = unfinished(u, s, svc);

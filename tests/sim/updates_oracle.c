@@ -17,6 +17,7 @@
 
 #include "common/mem.h"
 #include "manager/store/job.h"
+#include "manager/store/node_status.h"
 #include "manager/store/rollout.h"
 #include "manager/store/succession.h"
 #include "proto/task_state.h"
@@ -188,7 +189,7 @@ static void note_task(struct look *l, struct task_book *b, const struct task *t)
     note(&b->is_ready, is_live(t) && t->state >= TASK_STATE__READY);
     note(&b->serves, is_live(t) && t->state == TASK_STATE__RUNNING);
     note(&b->must_leave,
-         is_lost || fits_nowhere ||
+         is_lost || fits_nowhere || (is_placed && node_is_shutting_down(n)) ||
              (is_placed && n->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN));
     if (is_placed && !b->is_placed)
         look_at_placing(l, t);
@@ -455,6 +456,7 @@ static void look_at_service(struct sim_updates *u, const struct store *s, const 
         look_at_task(&l, t);
     for (size_t i = 0; i < l.n && !spec_is_global(svc->o->spec); i++)
         l.cells[i].counts = l.cells[i].is_used;
+    outages_look(u, s, svc);
     judge_serving(&l);
     judge_cells(&l);
     if (is_same_version(b->before->spec->task, svc->o->spec->task)) {

@@ -290,6 +290,34 @@ START_TEST(nothing_leads_to_a_host_that_is_lost)
 }
 END_TEST
 
+START_TEST(a_task_on_a_silent_node_serves_only_while_its_service_has_no_other)
+{
+    begin(2);
+    struct id net = given_network(g, "front", "10.0.1.0/24");
+    (void)service_on("web", &net, 1);
+    struct id task = task_at("web", 1, 5, 0, TASK_STATE__RUNNING);
+    struct id other = task_at("web", 2, 6, 1, TASK_STATE__RUNNING);
+    struct id next = task_at("web", 3, 7, 1, TASK_STATE__STARTING);
+    given_node_state(g, "n0", NODE__STATE__SUSPECT);
+    pass_ms(SOON_MS);
+    ck_assert(!task_row(1, net, task)->serving);
+    given_report(g, other, TASK_STATE__FAILED);
+    pass_ms(SOON_MS);
+    ck_assert(task_row(1, net, task)->serving);
+    given_node_state(g, "n0", NODE__STATE__DOWN);
+    pass_ms(SOON_MS);
+    ck_assert(task_row(1, net, task)->serving);
+    given_report(g, next, TASK_STATE__RUNNING);
+    pass_ms(SOON_MS);
+    ck_assert(!task_row(1, net, task)->serving);
+    given_node_state(g, "n1", NODE__STATE__SUSPECT);
+    pass_ms(SOON_MS);
+    ck_assert(task_row(1, net, task)->serving);
+    ck_assert(task_row(1, net, next)->serving);
+    end();
+}
+END_TEST
+
 START_TEST(a_network_that_is_extended_is_told_again)
 {
     begin(1);
@@ -438,6 +466,7 @@ UNIT_MAIN("manager/endpoints", a_task_is_known_where_its_network_is_and_serves_w
           a_service_that_is_deleted_has_no_name_while_its_tasks_stop,
           a_host_that_moves_is_found_where_it_is,
           an_agent_beside_the_leader_is_where_its_manager_is, nothing_leads_to_a_host_that_is_lost,
+          a_task_on_a_silent_node_serves_only_while_its_service_has_no_other,
           a_network_that_is_extended_is_told_again,
           every_node_is_a_way_in_while_something_is_published,
           a_swarm_without_networks_is_told_nothing,

@@ -21,7 +21,7 @@ START_TEST(every_node_gets_one_also_those_that_come_later)
 }
 END_TEST
 
-START_TEST(a_node_that_was_down_gets_its_task_again)
+START_TEST(a_node_that_was_down_keeps_its_task)
 {
     struct given *g = given_new();
     given_node(g, "a");
@@ -30,11 +30,9 @@ START_TEST(a_node_that_was_down_gets_its_task_again)
     lead_for(g, 200);
     given_node_state(g, "a", NODE__STATE__DOWN);
     lead_for(g, 200);
-    then_tasks(g, "log.0 running a -> shutdown\n");
     given_node_state(g, "a", NODE__STATE__READY);
     lead_for(g, 200);
-    then_tasks(g, "log.0 shutdown a -> shutdown\n"
-                  "log.0 running a\n");
+    then_tasks(g, "log.0 running a\n");
     leader_done(&l);
     given_free(g);
 }
@@ -211,6 +209,6 @@ UNIT_MAIN("manager/orchestrator/global",
           an_update_that_no_node_meets_stops_nothing_and_fails_at_its_deadline,
           it_goes_on_when_a_node_comes_and_if_it_starts_first_the_old_task_stays_to_its_end,
           one_constraint_stops_it_on_purpose, every_node_gets_one_also_those_that_come_later,
-          a_node_that_was_down_gets_its_task_again, a_paused_node_gets_none_but_keeps_its_own,
+          a_node_that_was_down_keeps_its_task, a_paused_node_gets_none_but_keeps_its_own,
           a_task_that_does_not_fit_its_node_says_so_and_waits,
           a_removed_node_takes_its_records_with_it, a_deleted_global_service_goes)

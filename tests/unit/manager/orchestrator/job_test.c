@@ -218,8 +218,9 @@ START_TEST(what_waits_in_the_place_of_a_lost_task_is_not_started_once_that_has_c
 {
     begin(job_spec(1, 1));
     struct id lost = task_in(g, "job", 1);
+    given_node(g, "b");
     given_node_state(g, "a", NODE__STATE__DOWN);
-    lead_for(g, 200);
+    given_wait(g, 200);
     given_report(g, lost, TASK_STATE__COMPLETE);
     given_node_state(g, "a", NODE__STATE__READY);
     given_wait(g, 200);
@@ -315,7 +316,7 @@ START_TEST(a_node_that_comes_back_is_asked_before_its_task_is_run_again)
     given_node_state(g, "a", NODE__STATE__READY);
     given_wait(g, 200);
     when_ends(0, TASK_STATE__COMPLETE);
-    then_tasks(g, "job.0 complete a -> shutdown\n");
+    then_tasks(g, "job.0 complete a -> complete\n");
     end();
 }
 END_TEST

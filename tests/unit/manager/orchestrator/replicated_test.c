@@ -51,10 +51,11 @@ START_TEST(tasks_of_a_node_that_is_down_run_elsewhere_and_do_not_come_back_doubl
     given_node(g, "b");
     given_node_state(g, "a", NODE__STATE__DOWN);
     given_wait(g, 50);
+    agents_work(g);
     then_tasks(g, "web.1 running a -> shutdown\n"
-                  "web.1 assigned b\n"
+                  "web.1 running b\n"
                   "web.2 running a -> shutdown\n"
-                  "web.2 assigned b\n");
+                  "web.2 running b\n");
     given_node_state(g, "a", NODE__STATE__READY);
     agents_work(g);
     then_tasks(g, "web.1 shutdown a -> shutdown\n"

@@ -1,0 +1,199 @@
+/* outage_test.c - what becomes of tasks while their node is down, and when its host shuts down. */
+#include "manager/orchestrator/move.h"
+#include "manager/store/node_status.h"
+#include "proto/message.h"
+#include "tests/lib/unit.h"
+#include "tests/unit/manager/orchestrator/leading.h"
+
+static struct given *g;
+static struct leader l;
+
+/* The service runs on a. No agent does anything by itself from now on. */
+static void begin(ServiceSpec *take)
+{
+    g = given_new();
+    given_node(g, "a");
+    given_service_of(g, take);
+    l = leader_of(g);
+    lead_for(g, 200);
+}
+
+static void end(void)
+{
+    leader_done(&l);
+    given_free(g);
+}
+
+static ServiceSpec *one_that_writes_to_its_host(void)
+{
+    ServiceSpec *spec = given_spec("web", 1);
+    Mount mount = MOUNT__INIT;
+    mount.source = mount.target = (char *)"/data";
+    spec->task->container->mounts = xcalloc(1, sizeof(*spec->task->container->mounts));
+    spec->task->container->mounts[spec->task->container->n_mounts++] = message_copy(&mount.base);
+    return spec;
+}
+
+static void when_a_is(Node__State state, const char *message)
+{
+    NodeReport r = NODE_REPORT__INIT;
+    r.node_id = the_node(g, "a")->o->id;
+    r.state = state;
+    r.message = (char *)message;
+    Change *c = given_change(g);
+    change_report_node(c, message_copy(&r.base));
+    given_update(g, c);
+    given_wait(g, 50);
+}
+
+static void when_newest_is(TaskState state)
+{
+    given_report(g, task_in(g, "web", 1), state);
+    given_wait(g, 50);
+}
+
+START_TEST(nothing_is_replaced_until_there_is_another_node)
+{
+    begin(given_spec("web", 1));
+    when_a_is(NODE__STATE__DOWN, "");
+    given_wait(g, 3600000);
+    then_tasks(g, "web.1 running a\n");
+    struct service_counts counts = service_counts(g->store, the_service(g, "web"));
+    ck_assert_uint_eq(counts.running, 0);
+    ck_assert_uint_eq(counts.wanted, 1);
+    given_node(g, "b");
+    lead_for(g, 200);
+    then_tasks(g, "web.1 running a -> shutdown\n"
+                  "web.1 running b\n");
+    end();
+}
+END_TEST
+
+START_TEST(a_successor_that_does_not_run_yet_is_given_up_when_the_node_returns)
+{
+    begin(given_spec("web", 1));
+    given_node(g, "b");
+    when_a_is(NODE__STATE__DOWN, "");
+    when_newest_is(TASK_STATE__STARTING);
+    given_wait(g, 3600000);
+    ck_assert_uint_eq(service_counts(g->store, the_service(g, "web")).wanted, 1);
+    when_a_is(NODE__STATE__READY, "");
+    then_tasks(g, "web.1 running a\n"
+                  "web.1 starting b -> shutdown\n");
+    end();
+}
+END_TEST
+
+START_TEST(a_successor_without_room_replaces_nothing)
+{
+    ServiceSpec *spec = given_spec("web", 1);
+    Resources two_cpus = RESOURCES__INIT;
+    two_cpus.nano_cpus = 2000000000;
+    object_free(spec->task->reservations);
+    spec->task->reservations = message_copy(&two_cpus.base);
+    begin(spec);
+    struct id first = task_in(g, "web", 1);
+    given_node(g, "b");
+    given_resources(g, "b", 1, INT64_C(1) << 30);
+    when_a_is(NODE__STATE__DOWN, "");
+    lead_for(g, 500);
+    when_a_is(NODE__STATE__READY, "");
+    lead_for(g, 500);
+    ck_assert_int_eq(store_task(g->store, first)->desired, TASK_STATE__RUNNING);
+    ck_assert_int_eq(store_task(g->store, task_in(g, "web", 1))->state, TASK_STATE__SHUTDOWN);
+    end();
+}
+END_TEST
+
+START_TEST(the_successor_of_a_task_that_writes_to_its_host_is_held_until_it_is_ready)
+{
+    begin(one_that_writes_to_its_host());
+    given_node(g, "b");
+    when_a_is(NODE__STATE__DOWN, "");
+    then_tasks(g, "web.1 running a\n"
+                  "web.1 assigned b -> ready\n");
+    lead_for(g, 300);
+    then_tasks(g, "web.1 running a -> shutdown\n"
+                  "web.1 running b\n");
+    end();
+}
+END_TEST
+
+START_TEST(a_drain_gives_up_the_tasks_of_a_node_that_is_down)
+{
+    begin(given_spec("web", 1));
+    when_a_is(NODE__STATE__DOWN, "");
+    given_availability(g, "a", NODE_SPEC__AVAILABILITY__DRAIN);
+    given_wait(g, 50);
+    then_tasks(g, "web.1 running a -> shutdown\n"
+                  "web.1 pending -\n");
+    end();
+}
+END_TEST
+
+START_TEST(at_a_shutdown_an_only_stateless_replica_serves_until_its_successor_runs)
+{
+    begin(given_spec("web", 1));
+    given_node(g, "b");
+    when_a_is(NODE__STATE__SUSPECT, NODE_MESSAGE_SHUTTING_DOWN);
+    given_wait(g, 5000);
+    then_tasks(g, "web.1 running a\n"
+                  "web.1 assigned b\n");
+    when_newest_is(TASK_STATE__RUNNING);
+    then_tasks(g, "web.1 running a -> shutdown\n"
+                  "web.1 running b\n");
+    end();
+}
+END_TEST
+
+START_TEST(a_shutdown_waits_for_a_slow_successor_only_so_long)
+{
+    begin(given_spec("web", 1));
+    given_node(g, "b");
+    when_a_is(NODE__STATE__SUSPECT, NODE_MESSAGE_SHUTTING_DOWN);
+    given_wait(g, (uint64_t)MOVE_PATIENCE_NS / 1000000 + 100);
+    then_tasks(g, "web.1 running a -> shutdown\n"
+                  "web.1 assigned b\n");
+    end();
+}
+END_TEST
+
+START_TEST(at_a_shutdown_a_task_that_writes_to_its_host_stops_first)
+{
+    begin(one_that_writes_to_its_host());
+    given_node(g, "b");
+    when_a_is(NODE__STATE__SUSPECT, NODE_MESSAGE_SHUTTING_DOWN);
+    then_tasks(g, "web.1 running a -> shutdown\n"
+                  "web.1 assigned b -> ready\n");
+    end();
+}
+END_TEST
+
+START_TEST(a_lone_node_shuts_down_without_waiting_and_gets_its_task_back_after_the_boot)
+{
+    begin(given_spec("web", 1));
+    struct id first = task_in(g, "web", 1);
+    when_a_is(NODE__STATE__SUSPECT, NODE_MESSAGE_SHUTTING_DOWN);
+    given_wait(g, 500);
+    then_tasks(g, "web.1 running a -> shutdown\n"
+                  "web.1 pending -\n");
+    given_report(g, first, TASK_STATE__SHUTDOWN);
+    when_a_is(NODE__STATE__DOWN, NODE_MESSAGE_SHUT_DOWN);
+    when_a_is(NODE__STATE__READY, "");
+    lead_for(g, 200);
+    then_tasks(g, "web.1 shutdown a -> shutdown\n"
+                  "web.1 running a\n");
+    ck_assert_uint_eq(store_task(g->store, task_in(g, "web", 1))->attempt, 0);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("manager/orchestrator/outage", nothing_is_replaced_until_there_is_another_node,
+          a_successor_that_does_not_run_yet_is_given_up_when_the_node_returns,
+          a_successor_without_room_replaces_nothing,
+          the_successor_of_a_task_that_writes_to_its_host_is_held_until_it_is_ready,
+          a_drain_gives_up_the_tasks_of_a_node_that_is_down,
+          at_a_shutdown_an_only_stateless_replica_serves_until_its_successor_runs,
+          a_shutdown_waits_for_a_slow_successor_only_so_long,
+          at_a_shutdown_a_task_that_writes_to_its_host_stops_first,
+          a_lone_node_shuts_down_without_waiting_and_gets_its_task_back_after_the_boot)
