@@ -1,0 +1,266 @@
+/* acknowledged.c - see acknowledged.h. The record is nine little-endian words: the magic, the
+ * members of struct acknowledged in their order, and the CRC of all that. */
+#include "manager/raft/acknowledged.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/fs.h"
+#include "common/mem.h"
+#include "manager/raft/segment.h"
+
+#define MAGIC           UINT64_C(0x314b434154464152) /* "RAFTACK1" */
+#define RECORD_WORDS    ((size_t)9)
+#define METADATA_BYTES  32
+#define SMALL_BYTES_MAX 4096
+
+static uint64_t word_of(const struct buf *b, size_t i)
+{
+    return raft_file_word(b->data, b->len, i * sizeof(uint64_t));
+}
+
+int acknowledged_read(int dirfd, struct acknowledged *ret, struct err *e)
+{
+    CLEANUP(buf_done) struct buf b = {0};
+    int rv = fs_read_file(dirfd, ACKNOWLEDGED_FILE, SMALL_BYTES_MAX, &b, e);
+    if (rv < 0)
+        return rv;
+    if (word_of(&b, 0) == 0 && word_of(&b, RECORD_WORDS - 1) == 0)
+        return err_set(e, ERR_NOT_FOUND, "it is empty");
+    if (b.len != RECORD_WORDS * sizeof(uint64_t) || word_of(&b, 0) != MAGIC ||
+        word_of(&b, RECORD_WORDS - 1) != raft_file_crc(b.data, b.len - sizeof(uint64_t)))
+        return err_set(e, ERR_CORRUPT, "its checksum does not match");
+    *ret = (struct acknowledged){.last_index = word_of(&b, 1),
+                                 .snapshot_index = word_of(&b, 2),
+                                 .marked_index = word_of(&b, 3),
+                                 .fingerprint = word_of(&b, 4),
+                                 .metadata = {word_of(&b, 5), word_of(&b, 6), word_of(&b, 7)}};
+    return 0;
+}
+
+int raft_metadata_read(int dirfd, const char *name, struct raft_metadata *ret, struct err *e)
+{
+    CLEANUP(buf_done) struct buf b = {0};
+    *ret = (struct raft_metadata){0};
+    int rv = fs_read_file(dirfd, name, SMALL_BYTES_MAX, &b, e);
+    if (rv == ERR_NOT_FOUND || (rv == 0 && b.len == 0))
+        return 0;
+    if (rv < 0)
+        return rv;
+    if (b.len != METADATA_BYTES || word_of(&b, 0) != RAFT_FILE_FORMAT || word_of(&b, 1) == 0)
+        return err_set(e, ERR_CORRUPT, "its size, format or version is wrong");
+    *ret = (struct raft_metadata){word_of(&b, 1), word_of(&b, 2), word_of(&b, 3)};
+    return 0;
+}
+
+/* ---------------------------------------------------------------- writing */
+
+static struct acknowledged_io *of(struct raft_io *io)
+{
+    return CONTAINER_OF(io, struct acknowledged_io, io);
+}
+
+/* Into the page cache. A failure leaves an older record, which is still a lower bound. */
+static bool write_record(const struct acknowledged_io *a)
+{
+    const struct acknowledged *r = &a->record;
+    uint64_t words[RECORD_WORDS] = {
+        MAGIC,          r->last_index,       r->snapshot_index, r->marked_index,
+        r->fingerprint, r->metadata.version, r->metadata.term,  r->metadata.vote};
+    for (size_t i = 0; i < RECORD_WORDS - 1; i++)
+        words[i] = htole64(words[i]);
+    words[RECORD_WORDS - 1] = htole64(raft_file_crc(words, sizeof(words) - sizeof(words[0])));
+    return pwrite(a->fd, words, sizeof(words), 0) == (ssize_t)sizeof(words);
+}
+
+static int sync_record(struct acknowledged_io *a)
+{
+    if (a->fd >= 0 && write_record(a) && fdatasync(a->fd) == 0)
+        return 0;
+    (void)snprintf(a->io.errmsg, sizeof(a->io.errmsg), "write " ACKNOWLEDGED_FILE ": %s",
+                   strerror(errno));
+    return RAFT_IOERR;
+}
+
+/* Takes the last command of `entries`, whose first has the index `first`, as the marked one. */
+static void mark_last_command(struct acknowledged *r, const struct raft_entry *entries, size_t n,
+                              uint64_t first)
+{
+    while (n > 0 && entries[n - 1].type != RAFT_COMMAND)
+        n--;
+    if (n == 0)
+        return;
+    r->marked_index = first + n - 1;
+    r->fingerprint = entry_fingerprint(entries[n - 1].buf.base, entries[n - 1].buf.len);
+}
+
+static int load(struct raft_io *io, raft_term *term, raft_id *vote, struct raft_snapshot **snapshot,
+                raft_index *start, struct raft_entry *entries[], size_t *n)
+{
+    struct acknowledged_io *a = of(io);
+    struct raft_metadata one, two;
+    int rv = a->inner.load(io, term, vote, snapshot, start, entries, n);
+    if (rv != 0)
+        return rv;
+    (void)raft_metadata_read(a->dirfd, "metadata1", &one, NULL); /* libraft has just read them */
+    (void)raft_metadata_read(a->dirfd, "metadata2", &two, NULL);
+    a->next_index = *start + *n;
+    a->record = (struct acknowledged){.last_index = a->next_index - 1,
+                                      .snapshot_index = *snapshot != NULL ? (*snapshot)->index : 0,
+                                      .metadata = one.version > two.version ? one : two};
+    mark_last_command(&a->record, *entries, *n, *start);
+    (void)write_record(a);
+    return 0;
+}
+
+static int note_metadata(struct acknowledged_io *a, uint64_t term, uint64_t vote)
+{
+    a->record.metadata = (struct raft_metadata){a->record.metadata.version + 1, term, vote};
+    (void)write_record(a);
+    return 0;
+}
+
+static int set_term(struct raft_io *io, raft_term term)
+{
+    int rv = of(io)->inner.set_term(io, term);
+    return rv != 0 ? rv : note_metadata(of(io), term, 0);
+}
+
+static int set_vote(struct raft_io *io, raft_id vote)
+{
+    int rv = of(io)->inner.set_vote(io, vote);
+    return rv != 0 ? rv : note_metadata(of(io), of(io)->record.metadata.term, vote);
+}
+
+struct appending {
+    struct raft_io_append req;
+    struct acknowledged_io *a;
+    struct raft_io_append *outer;
+    raft_io_append_cb cb;
+    uint64_t truncations;
+    struct acknowledged written;
+};
+
+static void on_appended(struct raft_io_append *req, int status)
+{
+    CLEANUP(freep) struct appending *w = CONTAINER_OF(req, struct appending, req);
+    struct acknowledged *r = &w->a->record;
+    if (status == 0 && w->truncations == w->a->truncations) {
+        r->last_index = w->written.last_index;
+        if (w->written.marked_index != 0) {
+            r->marked_index = w->written.marked_index;
+            r->fingerprint = w->written.fingerprint;
+        }
+        (void)write_record(w->a);
+    }
+    w->cb(w->outer, status);
+}
+
+static int append(struct raft_io *io, struct raft_io_append *req, const struct raft_entry entries[],
+                  unsigned n, raft_io_append_cb cb)
+{
+    struct acknowledged_io *a = of(io);
+    struct appending *w = xmalloc(sizeof(*w));
+    *w = (struct appending){.a = a,
+                            .outer = req,
+                            .cb = cb,
+                            .truncations = a->truncations,
+                            .written.last_index = a->next_index + n - 1};
+    mark_last_command(&w->written, entries, n, a->next_index);
+    int rv = a->inner.append(io, &w->req, entries, n, on_appended);
+    if (rv == 0)
+        a->next_index += n;
+    else
+        free(w);
+    return rv;
+}
+
+/* The entries from `index` on are about to be removed. */
+static int lower(struct acknowledged_io *a, uint64_t index)
+{
+    a->truncations++;
+    a->next_index = index;
+    if (a->record.last_index < index)
+        return 0;
+    a->record.last_index = index - 1;
+    a->record.marked_index = a->record.fingerprint = 0;
+    return sync_record(a);
+}
+
+static int truncate_log(struct raft_io *io, raft_index index)
+{
+    int rv = lower(of(io), index);
+    return rv != 0 ? rv : of(io)->inner.truncate(io, index);
+}
+
+struct putting {
+    struct raft_io_snapshot_put req;
+    struct acknowledged_io *a;
+    struct raft_io_snapshot_put *outer;
+    raft_io_snapshot_put_cb cb;
+    uint64_t index;
+};
+
+static void on_put(struct raft_io_snapshot_put *req, int status)
+{
+    CLEANUP(freep) struct putting *w = CONTAINER_OF(req, struct putting, req);
+    struct acknowledged *r = &w->a->record;
+    if (status == 0) {
+        r->snapshot_index = w->index;
+        r->last_index = r->last_index > w->index ? r->last_index : w->index;
+        (void)write_record(w->a);
+    }
+    w->cb(w->outer, status);
+}
+
+/* Without trailing entries it is a leader's snapshot, which replaces the whole log. */
+static int snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *req,
+                        const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb)
+{
+    struct acknowledged_io *a = of(io);
+    int rv = trailing == 0 ? lower(a, snapshot->index + 1) : 0;
+    if (rv != 0)
+        return rv;
+    struct putting *w = xmalloc(sizeof(*w));
+    *w = (struct putting){.a = a, .outer = req, .cb = cb, .index = snapshot->index};
+    rv = a->inner.snapshot_put(io, trailing, &w->req, snapshot, on_put);
+    if (rv != 0)
+        free(w);
+    return rv;
+}
+
+static int init(struct raft_io *io, raft_id id, const char *address)
+{
+    struct acknowledged_io *a = of(io);
+    a->fd = openat(a->dirfd, ACKNOWLEDGED_FILE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (a->fd >= 0)
+        return a->inner.init(io, id, address);
+    (void)snprintf(io->errmsg, sizeof(io->errmsg), "open " ACKNOWLEDGED_FILE ": %s",
+                   strerror(errno));
+    return RAFT_IOERR;
+}
+
+void acknowledged_io_init(struct acknowledged_io *a, int dirfd)
+{
+    a->inner = a->io;
+    a->dirfd = dirfd;
+    a->fd = -1;
+    a->io.init = init;
+    a->io.load = load;
+    a->io.set_term = set_term;
+    a->io.set_vote = set_vote;
+    a->io.append = append;
+    a->io.truncate = truncate_log;
+    a->io.snapshot_put = snapshot_put;
+}
+
+void acknowledged_io_done(struct acknowledged_io *a)
+{
+    if (a->fd >= 0)
+        (void)fdatasync(a->fd); /* an older record is valid too */
+    closep(&a->fd);
+}

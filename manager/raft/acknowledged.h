@@ -1,0 +1,52 @@
+/* acknowledged.h - the file `acknowledged` in the raft directory: what libraft has reported as
+ * written. Without it a log that has lost its end looks like a shorter log, and libraft's metadata
+ * files have no checksum at all.
+ *
+ *     libraft has synced a write -> the record is overwritten -> raft learns of the write
+ *
+ * The record is a lower bound, so raising it needs no fsync: after a power cut it may be as old as
+ * the kernel's writeback delay, but it is never ahead of the log. It is synced before the log is
+ * shortened. libraft and older releases ignore the file. */
+#ifndef MANAGER_RAFT_ACKNOWLEDGED_H
+#define MANAGER_RAFT_ACKNOWLEDGED_H
+
+#include <raft.h>
+#include <stdint.h>
+
+#include "common/err.h"
+
+#define ACKNOWLEDGED_FILE "acknowledged"
+
+/* libraft writes metadata1 and metadata2 in turn, with a rising version. */
+struct raft_metadata {
+    uint64_t version; /* 0: none */
+    uint64_t term, vote;
+};
+
+struct acknowledged {
+    uint64_t last_index;
+    uint64_t snapshot_index;
+    uint64_t marked_index, fingerprint; /* of the last command (segment.h); 0: none */
+    struct raft_metadata metadata;
+};
+
+/* ERR_NOT_FOUND: missing, or never written. ERR_CORRUPT: damaged. */
+int acknowledged_read(int dirfd, struct acknowledged *ret, struct err *e);
+/* A missing or empty file has version 0. ERR_CORRUPT: wrong size or format. */
+int raft_metadata_read(int dirfd, const char *name, struct raft_metadata *ret, struct err *e);
+
+/* A raft_io that keeps the record up to date. */
+struct acknowledged_io {
+    struct raft_io io;
+    struct raft_io inner; /* the functions that were replaced */
+    int dirfd, fd;
+    struct acknowledged record;
+    uint64_t next_index;
+    uint64_t truncations; /* a write that began before the last one proves nothing */
+};
+
+/* Replaces functions of a->io, which raft_uv_init() has filled. Borrows `dirfd`. */
+void acknowledged_io_init(struct acknowledged_io *a, int dirfd);
+void acknowledged_io_done(struct acknowledged_io *a);
+
+#endif
