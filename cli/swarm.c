@@ -212,6 +212,8 @@ static int init_body(const struct opts *o, json_t **ret, struct err *e)
         "DataPathPort", (json_int_t)port, "ForceNewCluster", opts_switch(o, "force-new-cluster"),
         "Spec", spec, "AutoLockManagers", opts_switch(o, "autolock"), "Availability",
         text_or_empty(o, "availability"), "DefaultAddrPool", pools, "SubnetSize", (json_int_t)mask);
+    if (*ret != NULL && opts_switch(o, "discard-damaged-log"))
+        json_object_set_new(*ret, "DiscardDamagedLog", json_true());
     return *ret != NULL ? 0 : err_set(e, ERR_INVALID, "an option is not UTF-8");
 }
 
@@ -400,6 +402,8 @@ static const struct flag init_own[] = {
     {"default-addr-pool", 0, FLAG_LIST, "ipNetSlice", "Address pools of networks, in CIDR", NULL},
     {"default-addr-pool-mask-length", 0, FLAG_TEXT, "uint32", "Mask of each network (default 24)",
      NULL},
+    {"discard-damaged-log", 0, FLAG_SWITCH, NULL,
+     "With --force-new-cluster: lose the Raft log from its damage on", NULL},
     {"force-new-cluster", 0, FLAG_SWITCH, NULL, "Make a swarm of one from what this manager knows",
      NULL},
     {0},

@@ -17,6 +17,7 @@
 #include "manager/needed_images.h"
 #include "manager/netkeys/netkeys.h"
 #include "manager/orchestrator/orchestrator.h"
+#include "manager/rebuild.h"
 #include "manager/rotator.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
@@ -24,6 +25,7 @@
 #include "proto/node.pb-c.h"
 
 struct leader {
+    struct loop *loop;
     struct store *store;
     struct keys *keys;
     struct orchestrator *orchestrator;
@@ -161,6 +163,7 @@ static const struct netkeys_ops netkeys_ops = {.are_set = are_keys_set};
 struct leader *leader_new(struct loop *loop, struct store *store, struct keys *keys)
 {
     struct leader *l = xcalloc(1, sizeof(*l));
+    l->loop = loop;
     l->store = store;
     l->keys = keys;
     l->host_ports = host_ports_new(store);
@@ -228,6 +231,8 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
     struct err e = {0};
     if (method == METHOD__ROOTS_KEPT && dispatcher_has_session(l->dispatcher, conn, node))
         answer(conn, call_id, rotator_on_kept(l->rotator, node, p, n, &e), e.msg);
+    else if (method == METHOD__REBUILD_MANAGER && dispatcher_has_session(l->dispatcher, conn, node))
+        answer(conn, call_id, rebuild_on_call(l->loop, l->store, node, p, n, &e), e.msg);
     else if (is_for_addresses && dispatcher_has_session(l->dispatcher, conn, node))
         allocator_on_call(l->allocator, &call, p, n);
     else if (method == METHOD__IMAGES_NEEDED && dispatcher_has_session(l->dispatcher, conn, node))

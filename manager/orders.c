@@ -113,6 +113,7 @@ static void on_keys(struct manager *m, struct rpc *conn, uint64_t call_id, const
         return;
     }
     keys_take(m->keys, material);
+    start_take_peers(&m->start, material);
     message_wipe_free(material);
     rpc_reply(conn, call_id, NULL, 0);
 }

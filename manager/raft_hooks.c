@@ -70,7 +70,8 @@ static int check_peer(void *arg, uint64_t raft_id, X509 *certificate, struct err
     int rv = identify_member(m, certificate, &n, e);
     if (rv < 0)
         return rv;
-    if (n->o->raft_id != raft_id)
+    /* A manager that was rebuilt has a new id, which swarmd may know before our log does. */
+    if (n->o->raft_id != raft_id && start_check_peer(&m->start, raft_id, certificate, NULL) < 0)
         return err_set(e, ERR_DENIED, "node %s is not raft server %016" PRIx64, id_text(n->id).s,
                        raft_id);
     return 0;

@@ -196,7 +196,7 @@ static int prepare_init(struct start *s, struct loop *loop, const ManagerStart *
 
 int start_prepare(struct start *s, struct loop *loop, const ManagerStart *order, struct err *e)
 {
-    *s = (struct start){.mode = order->mode};
+    *s = (struct start){.mode = order->mode, .discard_damaged_log = order->discard_damaged_log};
     if (order->state_dir[0] != '/' || order->api_socket[0] != '/' ||
         order->advertise_addr[0] == '\0')
         return err_set(e, ERR_INVALID, "start order without directory, socket or address");
@@ -268,6 +268,18 @@ uint8_t *start_reply(const struct start *s, const Cluster *cluster, size_t *ret_
     uint8_t *p = xmalloc(*ret_len);
     manager_started__pack(&r, p);
     return p;
+}
+
+void start_take_peers(struct start *s, ManagerMaterial *news)
+{
+    if (news->n_peers == 0)
+        return;
+    Manager **old = s->material->peers;
+    size_t n_old = s->material->n_peers;
+    s->material->peers = news->peers;
+    s->material->n_peers = news->n_peers;
+    news->peers = old;
+    news->n_peers = n_old;
 }
 
 void start_done(struct start *s)

@@ -16,6 +16,7 @@ struct loop;
 /* Everything a manager needs to begin, on the heap of the struct. */
 struct start {
     ManagerStart__Mode mode;
+    bool discard_damaged_log;
     struct id node_id, cluster_id;
     uint64_t raft_id, epoch;
     struct keyring keys;
@@ -49,5 +50,8 @@ int start_check_peer(const struct start *s, uint64_t raft_id, X509 *certificate,
  * the heap; wipe it. With the lock of `cluster` (may be NULL), so that the keys of a new or forced
  * swarm are locked as it says from their first moment on a disk. */
 uint8_t *start_reply(const struct start *s, const Cluster *cluster, size_t *ret_len);
+
+/* Exchanges the list of peers for the newer one in `news`, if that has any. */
+void start_take_peers(struct start *s, ManagerMaterial *news);
 
 #endif

@@ -98,6 +98,10 @@ void api_swarm_init(struct api *a, struct http_request *r, const char *name)
     if (rv == 0)
         rv = json_get_bool(body, "ForceNewCluster", &q.force_new_cluster, &e);
     if (rv == 0)
+        rv = json_get_bool(body, "DiscardDamagedLog", &q.discard_damaged_log, &e);
+    if (rv == 0 && q.discard_damaged_log && !q.force_new_cluster)
+        rv = err_set(&e, ERR_INVALID, "--discard-damaged-log needs --force-new-cluster");
+    if (rv == 0)
         rv = json_get_bool(body, "AutoLockManagers", &q.autolock, &e);
     if (rv == 0)
         rv = json_get_object(body, "Spec", &spec, &e);

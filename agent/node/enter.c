@@ -226,6 +226,7 @@ void node_init(struct node *n, const struct node_init_request *q, node_cb cb, vo
         }
         node_take_request(n, REQUEST_INIT, cb, arg);
         n->forcing = true;
+        n->discard_damaged_log = q->discard_damaged_log;
         log_warn("node: a new cluster is forced from this manager's state");
         manager_process_stop(n->manager, on_stopped_to_force);
         return;

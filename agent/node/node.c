@@ -147,7 +147,7 @@ void node_resume(struct node *n)
         node_activate(n);
     }
     if (n->id.role == NODE_SPEC__ROLE__MANAGER) {
-        node_start_manager(n, has_state ? MANAGER_START__MODE__RESUME : MANAGER_START__MODE__JOIN);
+        node_start_manager(n, MANAGER_START__MODE__RESUME); /* which notices a lost log */
     } else if (has_state) {
         log_warn("node: an init or a demotion was cut off -> what is left of its manager goes");
         node_end_manager(n);
@@ -205,6 +205,7 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
     defer_init(&n->finish_close, loop, finish_close);
     timer_init(&n->ask_member, loop, node_on_ask_member);
     renew_init(n);
+    rebuild_init(n);
     own_addresses_init(n);
     const struct manager_process_options mopt = {
         .program = opt->manager_path,
@@ -225,7 +226,13 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
         defer_call(&n->begin);
     } else {
         err_wrap(&n->error, "this node's identity in %s is unusable", n->dir);
-        log_error("%s -> leave the swarm with --force, and join again", n->error.msg);
+        const struct err cause = n->error;
+        err_set(&n->error, cause.code,
+                "%s. Restore that file from a copy and restart swarmd; or run `swarm leave "
+                "--force`, which removes this node's tasks, and join again; the only manager of a "
+                "swarm needs `swarm restore FILE` instead of the join",
+                cause.msg);
+        log_error("%s", n->error.msg);
         n->state = NODE_ERROR;
     }
     *ret = n;
@@ -431,7 +438,9 @@ static void be_manager(struct node *n, const NodeChanged *c)
     bool another = is_another_server(n, c->manager);
     bool news, kept = keep_material(n, c, &news);
     if (another) {
-        log_info("node: demoted and promoted meanwhile -> its manager begins anew");
+        log_info("node: %s -> its manager begins anew",
+                 n->rebuild.raft_id != 0 ? "the leader has given it a new raft id"
+                                         : "demoted and promoted meanwhile");
         node_end_manager(n);
     }
     if (!kept && (another || !is_manager)) {
@@ -545,6 +554,7 @@ void node_close(struct node *n, void (*closed)(void *arg), void *arg)
     rejoin_stop(n);
     drop_promotion(n);
     renew_stop(n);
+    rebuild_stop(n);
     defer_cancel(&n->begin);
     if (n->request != REQUEST_NONE) {
         struct err e = {0};

@@ -90,6 +90,7 @@ struct node_init_request {
     const char
         *data_path_addr; /* IP or interface, for overlay networks; "" = as the leader sees us */
     bool force_new_cluster;
+    bool discard_damaged_log; /* with it: keep the part of the raft log that precedes damage */
     bool autolock;
     const char *spec_json; /* Spec of POST /swarm/init, NULL = {} */
     NodeSpec__Availability availability;

@@ -5,6 +5,7 @@
 #include "agent/node/identity.h"
 #include "agent/node/node.h"
 #include "agent/node/own_addresses.h"
+#include "agent/node/rebuild.h"
 #include "agent/node/rejoin.h"
 #include "common/ip.h"
 #include "common/loop.h"
@@ -58,6 +59,8 @@ struct node {
     struct join *join;
     char *join_listen, *join_advertise, *join_data;
     struct manager_process *manager;
+    struct rebuild rebuild;
+    bool discard_damaged_log; /* of the last --force-new-cluster */
     bool manager_wanted;
     bool demoting; /* our manager stops; what comes next waits for it */
     bool unsaved;  /* the disk has an older identity than we: written at the next occasion */

@@ -32,6 +32,7 @@ void node_start_manager(struct node *n, ManagerStart__Mode mode)
     ManagerStart o = MANAGER_START__INIT;
     Certificate c = manager_order_certificate(&n->id);
     o.mode = mode;
+    o.discard_damaged_log = n->discard_damaged_log;
     o.node_id = (ProtobufCBinaryData){ID_BYTES, n->id.node_id.b};
     o.certificate = &c;
     bool is_forced = mode == MANAGER_START__MODE__FORCE_NEW_CLUSTER;
@@ -127,6 +128,7 @@ static void on_manager_up(void *arg, const ManagerStarted *s)
 {
     struct node *n = arg;
     struct err e = {0};
+    rebuild_stop(n);
     if (n->request == REQUEST_INIT) {
         if (take_started(n, s, &e) < 0) {
             if (n->forcing && e.code != ERR_CORRUPT) { /* it is made, and in memory */
@@ -184,6 +186,7 @@ static void on_manager_down(void *arg, const struct err *why)
     bool came_up = n->made.key_pem == NULL; /* take_started() has taken it */
     if (n->request != REQUEST_INIT || came_up) {
         n->error = *why; /* shown until it is up: it is started again by itself */
+        rebuild_on_manager_down(n, why);
         node_answer_unlock(n);
         return;
     }
