@@ -16,6 +16,8 @@ foreach(t ${unit_tests})
   string(REPLACE "/" "_" name ${name})
   add_executable(${name} ${t})
   target_link_libraries(${name} PRIVATE testlib)
+  # Optimising the tests themselves would take a quarter of the whole build.
+  target_compile_options(${name} PRIVATE -O0 -g1 -U_FORTIFY_SOURCE)
   if(rel MATCHES "^agent/image/fetch/")
     target_link_libraries(${name} PRIVATE image_fetch)
   elseif(rel MATCHES "^manager/")
