@@ -32,6 +32,7 @@
 #include "agent/roots.h"
 #include "agent/runtime/runtime.h"
 #include "agent/secret/secrets.h"
+#include "agent/shutdown.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
 #include "agent/volume/volume.h"
@@ -337,6 +338,7 @@ int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
     if (roots_check(o->data_root, o->exec_root, e) < 0 || make_dirs(o, e) < 0 ||
         take_lock(g, e) < 0 || describe_host(g, e) < 0 || open_parts(g, e) < 0)
         return e->code;
+    g->shutdown = shutdown_new(g);
     runtime_adopt_all(g->runtime, on_adopted, g);
     return 0;
 }
@@ -542,6 +544,7 @@ void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
     g->closing = true;
     g->closed = closed;
     g->closed_arg = arg;
+    shutdown_free(STEAL(g->shutdown));
     step_begin(g, close_api);
     CLOSE(g, session, session_close);
     CLOSE(g, host_check, host_check_close);

@@ -29,6 +29,7 @@ struct resolver_ops;
 struct runner;
 struct runtime;
 struct secrets;
+struct shutdown;
 struct tasks;
 struct volumes;
 
@@ -56,6 +57,7 @@ struct agent {
     struct api *api;
     struct node *node;
     struct plugin_watch *plugin_watch;
+    struct shutdown *shutdown;
     struct disk_collector *disk_collector;
 
     /* What this host is. */

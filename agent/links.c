@@ -22,6 +22,7 @@
 #include "agent/node/identity.h"
 #include "agent/resolver/resolver.h"
 #include "agent/secret/secrets.h"
+#include "agent/shutdown.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
 #include "agent/used_ports.h"
@@ -141,7 +142,7 @@ const struct node_ops agent_node_ops = {
 static int on_assignments(void *arg, const Assignments *a, struct err *e)
 {
     struct agent *g = arg;
-    return tasks_assign(g->tasks, a, e);
+    return shutdown_ignores_assignments(g->shutdown) ? 0 : tasks_assign(g->tasks, a, e);
 }
 
 static void on_statuses_answered(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
@@ -192,6 +193,7 @@ static void on_attached(void *arg, const SessionReply *reply)
     g->data_path_port = (uint16_t)reply->data_path_port;
     overlay_set_port(g->overlay, g->data_path_port);
     tell_ports(g);
+    shutdown_on_attached(g->shutdown, reply);
     reporter_online(g->reporter, send_statuses, g);
 }
 
@@ -312,6 +314,7 @@ static EndpointsSet *const *endpoints(void *arg, size_t *ret_n)
 
 const struct session_ops agent_session_ops = {
     .describe = describe,
+    .is_shutting_down = agent_is_shutting_down,
     .on_assignments = on_assignments,
     .on_attached = on_attached,
     .on_detached = on_detached,

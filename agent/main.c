@@ -15,6 +15,8 @@
 #include "agent/agent.h"
 #include "agent/notify.h"
 #include "agent/options.h"
+#include "agent/shutdown.h"
+#include "agent/shutdown_command.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -36,6 +38,7 @@ struct program {
     struct agent *agent;
     struct notify *notify;
     bool closing, has_pidfile;
+    bool is_for_shutdown; /* the daemon runs only to empty the host */
     int exit_code;
 };
 
@@ -121,6 +124,20 @@ static void on_serving(void *arg)
     notify_update(p->notify);
 }
 
+static void on_shut_down(void *arg, bool is_complete)
+{
+    stop(arg, is_complete ? EXIT_SUCCESS : EXIT_FAILURE);
+}
+
+static void begin(struct program *p)
+{
+    agent_on_serving(p->agent, on_serving, p);
+    if (p->is_for_shutdown)
+        agent_shut_down(p->agent, on_shut_down, p);
+    else
+        shutdown_save_arguments(p->options.exec_root, p->argc, p->argv);
+}
+
 static void raise_file_limit(void)
 {
     struct rlimit files;
@@ -149,6 +166,11 @@ static int write_pidfile(struct program *p, struct err *e)
 static int run(struct program *p)
 {
     struct err e;
+    enum log_level level;
+    if (log_level_parse(p->options.log_level, &level))
+        log_set_level(level);
+    log_set_json(strcmp(p->options.log_format, "json") == 0);
+    log_warnings(&p->options);
     setenv("UV_THREADPOOL_SIZE", POOL_THREADS, 1); /* before the pool's first use */
     signal(SIGPIPE, SIG_IGN);
     umask(0022);
@@ -168,7 +190,7 @@ static int run(struct program *p)
         write_pidfile(p, &e) < 0)
         on_failed(p, &e);
     else
-        agent_on_serving(p->agent, on_serving, p);
+        begin(p);
     uv_run(&p->uv, UV_RUN_DEFAULT); /* returns once agent_close() has closed every handle */
 
     if (p->has_pidfile) /* else it may be that of another swarmd, which would not let us run */
@@ -177,6 +199,58 @@ static int run(struct program *p)
     int rv = uv_loop_close(&p->uv);
     assert(rv == 0); /* a leaked handle is a bug: here we hear of it */
     return p->exit_code;
+}
+
+/* Becomes the daemon for the shutdown, with p->argv. */
+static int take_over(struct program *p)
+{
+    struct err e;
+    options_done(&p->options);
+    if (options_parse(&p->options, p->argc, p->argv, &e) < 0) {
+        log_error("cannot stop the containers: swarmd is not running, and cannot start: %s", e.msg);
+        return EXIT_FAILURE;
+    }
+    shutdown_evict_daemon(p->options.data_root);
+    p->is_for_shutdown = true;
+    return run(p);
+}
+
+/* --shutdown. The options may be only partly read: a daemon.json that has become invalid does not
+ * keep the running daemon from being asked. */
+static int shut_down(struct program *p)
+{
+    const char *given = p->options.exec_root;
+    const char *exec_root = given != NULL && given[0] != '\0' ? given : OPTIONS_DEFAULT_EXEC_ROOT;
+    if (geteuid() != 0) {
+        log_error("--shutdown needs root");
+        return EXIT_FAILURE;
+    }
+    signal(SIGPIPE, SIG_IGN);
+    enum shutdown_answer answer = shutdown_ask(exec_root);
+    if (answer != SHUTDOWN_NOT_ANSWERED)
+        return answer == SHUTDOWN_IS_COMPLETE ? EXIT_SUCCESS : EXIT_FAILURE;
+    if (!shutdown_has_work(exec_root)) {
+        log_info("no swarmd has used %s since the boot -> nothing to stop", exec_root);
+        return EXIT_SUCCESS;
+    }
+    char **saved = shutdown_load_arguments(exec_root);
+    if (saved != NULL) {
+        p->argv = saved;
+        p->argc = (int)strv_len(saved);
+    }
+    int code = take_over(p);
+    strv_free(saved);
+    return code;
+}
+
+static bool are_arguments_valid(int argc, char **argv)
+{
+    bool set[OPTIONS_MAX] = {false};
+    struct options o = {0};
+    struct err e;
+    bool are_valid = options_parse_args(&o, argc, argv, set, &e) == 0;
+    options_done(&o);
+    return are_valid;
 }
 
 int main(int argc, char **argv)
@@ -191,8 +265,12 @@ int main(int argc, char **argv)
     json_wipe_freed();
     log_detect_journal();
     int code = EXIT_SUCCESS;
-    enum log_level level;
-    if (options_parse(o, argc, argv, &e) < 0) {
+    int rv = options_parse(o, argc, argv, &e);
+    /* A mistake in the arguments themselves is no reason to stop anything. */
+    if (o->shutdown && !o->help && !o->version && !o->man_page && !o->validate &&
+        (rv == 0 || are_arguments_valid(argc, argv))) {
+        code = shut_down(&p);
+    } else if (rv < 0) {
         if (log_is_journal())
             log_error("%s", e.msg);
         else
@@ -208,10 +286,6 @@ int main(int argc, char **argv)
     } else if (o->validate) {
         fprintf(stderr, "%sconfiguration OK\n", buf_str(&o->warnings));
     } else {
-        if (log_level_parse(o->log_level, &level))
-            log_set_level(level);
-        log_set_json(strcmp(o->log_format, "json") == 0);
-        log_warnings(o);
         code = run(&p);
     }
     options_done(o);

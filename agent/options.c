@@ -404,7 +404,7 @@ static void default_text(char **text, const char *value)
 int options_check(struct options *o, struct err *e)
 {
     default_text(&o->data_root, "/var/lib/swarm");
-    default_text(&o->exec_root, "/run/swarm");
+    default_text(&o->exec_root, OPTIONS_DEFAULT_EXEC_ROOT);
     default_text(&o->pidfile, "");
     default_text(&o->config_file, OPTIONS_DEFAULT_CONFIG);
     default_text(&o->log_level, o->debug ? "debug" : "info");

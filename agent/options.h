@@ -20,9 +20,10 @@
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 
-#define OPTIONS_DEFAULT_SOCKET "/run/swarm/swarm.sock"
-#define OPTIONS_DEFAULT_HOST   "unix://" OPTIONS_DEFAULT_SOCKET
-#define OPTIONS_DEFAULT_CONFIG "/etc/swarm/daemon.json"
+#define OPTIONS_DEFAULT_EXEC_ROOT "/run/swarm"
+#define OPTIONS_DEFAULT_SOCKET    "/run/swarm/swarm.sock"
+#define OPTIONS_DEFAULT_HOST      "unix://" OPTIONS_DEFAULT_SOCKET
+#define OPTIONS_DEFAULT_CONFIG    "/etc/swarm/daemon.json"
 
 /* All texts are never NULL once options_parse() succeeded; lists are NULL-terminated. */
 struct options {
@@ -39,7 +40,7 @@ struct options {
     char *tlscacert, *tlscert, *tlskey; /* these are NULL unless given */
     char **tls_names;
     bool debug, tls, tlsverify, insecure_plain_tcp, userns_fallback_host;
-    bool validate, version, help, man_page;
+    bool shutdown, validate, version, help, man_page;
     char *group; /* of the API socket */
     char *disk_collect_below, *disk_full_below;
     struct disk_limits disk_limits; /* what these two say */

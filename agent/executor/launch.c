@@ -6,6 +6,7 @@
 
 #include "agent/executor/defaults.h"
 #include "agent/executor/resolv_conf.h"
+#include "agent/executor/resolve.h"
 #include "common/docker_paths.h"
 #include "common/ip.h"
 #include "common/mem.h"
@@ -203,6 +204,14 @@ static const char *or_null(const char *text)
     return text[0] != '\0' ? text : NULL;
 }
 
+static int32_t grace_ms(const ContainerSpec *c)
+{
+    int64_t ns = resolve_grace_ns(c), ms = ns / 1000000;
+    if (ns < 0)
+        return -1;
+    return ms < INT32_MAX ? (int32_t)ms : INT32_MAX;
+}
+
 int launch_make(struct launch *l, const char *id, const char *note, const struct record *r,
                 const struct limits *limits, char *const *layers, char *const *mount_sources,
                 const struct files *files, const char *host_resolv, struct err *e)
@@ -231,6 +240,8 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
                                       .user = or_null(c->user),
                                       .groups = (const char *const *)groups,
                                       .tty = c->tty,
+                                      .stop_signal = resolve_signal(c->stop_signal),
+                                      .stop_grace_ms = grace_ms(c),
                                       .open_stdin = c->open_stdin,
                                       .init = c->init == CONTAINER_SPEC__TRISTATE__YES,
                                       .hostname = or_null(c->hostname),

@@ -321,3 +321,9 @@ int resolve_spec(const struct executor_task *t, const struct resolve_node *node,
     *ret = s;
     return 0;
 }
+
+int64_t resolve_grace_ns(const ContainerSpec *c)
+{
+    static const int64_t default_ns = INT64_C(10) * 1000000000;
+    return c->has_stop_grace_period ? c->stop_grace_period_ns : default_ns;
+}

@@ -53,4 +53,7 @@ char *resolve_name(const struct executor_task *t, struct id node_id);
 /* "SIGTERM", "term", "15" -> 15; "" -> SIGTERM; -1 if there is no such signal. */
 int resolve_signal(const char *name);
 
+/* Between the stop signal and SIGKILL; below 0: no limit. */
+int64_t resolve_grace_ns(const ContainerSpec *c);
+
 #endif

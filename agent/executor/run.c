@@ -14,10 +14,9 @@
 #include "common/mem.h"
 #include "proto/probe_target.h"
 
-#define GRACE_NS_DEFAULT (INT64_C(10) * 1000000000)
-#define MS_NS            INT64_C(1000000)
-#define PATIENCE_MS      1000 /* one eager probe waits so long for a port to open */
-#define SHELL            "/bin/sh"
+#define MS_NS       INT64_C(1000000)
+#define PATIENCE_MS 1000 /* one eager probe waits so long for a port to open */
+#define SHELL       "/bin/sh"
 
 static const ContainerSpec *spec_of(const struct unit *u)
 {
@@ -315,8 +314,7 @@ int run_stop_signal(const struct unit *u)
 
 int64_t run_grace_ns(const struct unit *u)
 {
-    const ContainerSpec *c = spec_of(u);
-    return c->has_stop_grace_period ? c->stop_grace_period_ns : GRACE_NS_DEFAULT;
+    return resolve_grace_ns(spec_of(u));
 }
 
 void run_halt(struct unit *u, int signo, int64_t grace_ns)

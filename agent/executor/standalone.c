@@ -285,7 +285,7 @@ static void plan_next(struct standalone *s)
     if (s->by_command)
         return;
     o->is_wanted = restart_after_exit(o);
-    if (!o->is_wanted)
+    if (!o->is_wanted || s->unit->runner->holds_restarts)
         return;
     o->restarts++;
     s->delay_ms =
@@ -382,7 +382,8 @@ static void advance_idle(struct standalone *s)
         if (list_empty(&u->visits)) /* they were mounted to be filled */
             (void)unit_volumes_detach(u, NULL);
         waiters_settle(&u->waiters, UNTIL_AT_REST, s->o->exit_code, NULL);
-    } else if (!timer_running(&s->delay) && !visits_hold(u)) {
+    } else if (!timer_running(&s->delay) && !visits_hold(u) &&
+               (s->by_command || !u->runner->holds_restarts)) {
         s->began_ns = loop_wall_ns(u->runner->loop);
         enter(s, STAGE_ADDRESSING);
     }

@@ -166,7 +166,8 @@ struct runner {
     size_t n_again;    /* containers that are not yet taken in on the swarm's networks */
     struct list units; /* oldest first */
     size_t n_standalones;
-    bool is_resumed; /* all that was there is taken in: standalone containers may move */
+    bool holds_restarts; /* the host is shutting down: shutdown.h */
+    bool is_resumed;     /* all that was there is taken in: standalone containers may move */
     struct leader_calls leader_calls;
     runner_make_room *make_room;
     void *make_room_arg;

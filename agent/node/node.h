@@ -161,6 +161,11 @@ const char *node_manager_local_addr(const struct node *n);
  */
 const char *node_manager_socket(const struct node *n);
 
+/* The host goes down: the manager, if there is one, transfers leadership and stops. Its data stays,
+ * and the next swarmd starts it again. After the session has ended. */
+void node_stop_manager(struct node *n);
+bool node_is_stopping_manager(const struct node *n);
+
 /* Leaves the manager process running; frees, then calls `closed`. Requests on their way get
  * ERR_CANCELED first. */
 void node_close(struct node *n, void (*closed)(void *arg), void *arg);

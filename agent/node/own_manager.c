@@ -72,6 +72,28 @@ void node_end_manager(struct node *n)
     node_answer_unlock(n);
 }
 
+static void on_stopped_for_shutdown(void *arg)
+{
+    struct node *n = arg;
+    n->demoting = false;
+    if (n->leave != LEAVE_NOT)
+        on_demoted(n);
+}
+
+void node_stop_manager(struct node *n)
+{
+    if (!n->manager_wanted || n->demoting || n->leave != LEAVE_NOT || n->request != REQUEST_NONE)
+        return;
+    n->manager_wanted = false;
+    n->demoting = true;
+    manager_process_stop(n->manager, on_stopped_for_shutdown);
+}
+
+bool node_is_stopping_manager(const struct node *n)
+{
+    return n->demoting;
+}
+
 static void on_certificate_given(void *arg, int rv, const struct err *e);
 
 /* The answer to INIT and FORCE_NEW_CLUSTER brings what is to be kept. */

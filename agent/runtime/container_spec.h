@@ -86,6 +86,8 @@ struct container_spec {
     const char *user;          /* "uid[:gid]", names from the image's /etc/passwd and /etc/group */
     const char *const *groups; /* more groups, ids or names */
     bool tty, open_stdin, init;
+    int stop_signal;       /* these two: for a shim that gets SIGTERM. 0 = SIGTERM */
+    int32_t stop_grace_ms; /* below 0 = no limit */
 
     const char *hostname, *domainname; /* hostname NULL = the first 12 characters of the id */
     const char *const *extra_hosts;    /* lines for /etc/hosts: "10.0.0.5\tdb" */

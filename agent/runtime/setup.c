@@ -284,6 +284,8 @@ static void put_flags(struct making *k)
     p->flags |= s->net != NET_HOST && !s->beside.net ? PLAN_LOOPBACK_UP : 0;
     p->flags |= s->oom_score_adj != 0 ? PLAN_OOM_SCORE : 0;
     p->oom_score_adj = s->oom_score_adj;
+    p->stop_signal = s->stop_signal;
+    p->stop_grace_ms = s->stop_grace_ms;
     p->clone_flags = CLONE_NEWNS;
     p->clone_flags |= !s->host_pids ? CLONE_NEWPID : 0;
     p->clone_flags |= !s->host_names ? CLONE_NEWUTS : 0;

@@ -25,6 +25,7 @@
 #include "agent/shim/launch.h"
 #include "agent/shim/shim.h"
 #include "agent/shim/sys.h"
+#include "agent/shim/terminate.h"
 #include "agent/shim/text.h"
 
 #define POLLED_MAX                                                                                 \
@@ -198,12 +199,14 @@ static void on_message(struct shim *s, int conn, struct control_message *m)
 /* ---- the loop ---------------------------------------------------------------------------------
  */
 
-static void on_child_signal(struct shim *s)
+static void on_signal(struct shim *s)
 {
     struct signalfd_siginfo info;
     int status;
     pid_t pid;
-    (void)!read(s->signals, &info, sizeof(info)); /* how many does not matter: ask below */
+    while (read(s->signals, &info, sizeof(info)) == (ssize_t)sizeof(info))
+        if (info.ssi_signo == SIGTERM) /* of SIGCHLD, how many does not matter: ask below */
+            terminate_begin(s);
     /* Helpers speak before they end: hear them first, so that every pid has a name. */
     for (int i = 0; i < SHIM_EXECS_MAX; i++)
         if (s->execs[i].used && s->execs[i].pid == 0 && s->execs[i].sync >= 0)
@@ -230,7 +233,7 @@ static int sooner(int a, int b)
 static int timeout_ms(struct shim *s)
 {
     int execs = exec_check_deadlines(s), relay = relay_timeout_ms(&s->relay);
-    return sooner(sooner(execs, relay), beside_check_start(s));
+    return sooner(sooner(execs, relay), sooner(beside_check_start(s), terminate_check_grace(s)));
 }
 
 struct polled {
@@ -287,7 +290,7 @@ static void turn(struct shim *s)
     if (*listener != 0)
         control_accept(s);
     if (*signals != 0)
-        on_child_signal(s);
+        on_signal(s);
     if (s->ending)
         launch_finish(s);
 }
@@ -298,6 +301,14 @@ static bool is_connected(const struct shim *s)
         if (s->conns[i] >= 0)
             return true;
     return false;
+}
+
+/* Without a swarmd nobody will reap it: the exit record is all that is left to do. */
+static bool has_work(const struct shim *s)
+{
+    bool is_idle = s->status.state == SHIM_STATE_EMPTY ||
+                   (s->is_terminating && s->status.state == SHIM_STATE_EXITED);
+    return !s->reaped && (!is_idle || is_connected(s));
 }
 
 static bool begin(struct shim *s)
@@ -322,9 +333,10 @@ static bool begin(struct shim *s)
     setsid(); /* fails if we lead a session already: the same to us */
     umask(077);
     sigfillset(&all);
-    sigprocmask(SIG_BLOCK, &all, NULL); /* nothing but SIGKILL ends a shim before its time */
+    sigprocmask(SIG_BLOCK, &all, NULL); /* nothing but SIGKILL ends a shim before its container */
     sigemptyset(&all);
     sigaddset(&all, SIGCHLD);
+    sigaddset(&all, SIGTERM);
     s->signals = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
     /* Not dumpable: a container's process that has not exec'd yet is us, and nobody's to trace. */
     return s->signals >= 0 && prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) == 0 &&
@@ -336,7 +348,7 @@ int main(void)
     static struct shim shim; /* zeroed pages that cost nothing until touched */
     if (!begin(&shim))
         return EXIT_FAILURE;
-    while (!shim.reaped && (shim.status.state != SHIM_STATE_EMPTY || is_connected(&shim)))
+    while (has_work(&shim))
         turn(&shim);
     return EXIT_SUCCESS;
 }

@@ -22,7 +22,7 @@
 #include <stdint.h>
 
 #define PLAN_MAGIC        0x6e6c7073u /* "spln" */
-#define PLAN_VERSION      2u
+#define PLAN_VERSION      3u
 #define PLAN_VERSION_EXEC 1u
 #define PLAN_BYTES_MAX    (4u << 20)
 #define PLAN_FDS_MAX      250 /* the kernel takes 253 descriptors in one message */
@@ -124,7 +124,9 @@ struct plan {
     struct plan_ref log_name;      /* text: the newest file in the log directory */
     struct plan_ref log_attrs;     /* text: a JSON object for each line; may be absent */
     uint32_t log_pad;
-    int32_t join_fd; /* with PLAN_JOIN_*: a pidfd of another container's first process */
+    int32_t join_fd;       /* with PLAN_JOIN_*: a pidfd of another container's first process */
+    int32_t stop_signal;   /* these two: terminate.h. 0 = SIGTERM */
+    int32_t stop_grace_ms; /* below 0 = no limit */
 };
 
 _Static_assert(offsetof(struct plan, hostname) == 96 && offsetof(struct plan, log_numbered) == 260,

@@ -42,7 +42,9 @@ struct shim {
 
     int conns[SHIM_CONNS_MAX]; /* -1 = free */
     int listener, signals;
-    bool reaped; /* we may go */
+    bool reaped;         /* we may go */
+    bool is_terminating; /* terminate.h */
+    int64_t kill_at_ms;  /* monotonic, 0 = never */
 
     /* The request that waits for the container's child: PLAN, then START. */
     int waiting_conn;

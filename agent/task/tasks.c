@@ -315,3 +315,38 @@ size_t tasks_count(const struct tasks *ts)
 {
     return ts->by_id.len;
 }
+
+/* ---------------------------------------------------------------- the host's shutdown */
+
+static bool is_at_work(const struct task *t)
+{
+    return task_identity(t)->spec->spec->attachment == NULL &&
+           !task_state_is_over(task_status(t)->state);
+}
+
+static bool is_wanted(const struct task *t)
+{
+    return is_at_work(t) && task_desired(t) <= TASK_STATE__COMPLETE && !task_is_forgotten(t);
+}
+
+size_t tasks_count_wanted(struct tasks *ts)
+{
+    size_t n = 0;
+    for (struct list *l = ts->all.next; l != &ts->all; l = l->next)
+        n += is_wanted(task_of_link(l)) ? 1 : 0;
+    return n;
+}
+
+size_t tasks_stop_all(struct tasks *ts)
+{
+    size_t n = 0;
+    for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
+        struct task *t = task_of_link(l);
+        if (is_wanted(t)) {
+            task_want(t, TASK_STATE__SHUTDOWN, 0);
+            put_task(ts, t);
+        }
+        n += is_at_work(t) ? 1 : 0;
+    }
+    return n;
+}

@@ -48,6 +48,12 @@ void tasks_on_detached(struct tasks *ts);
 
 size_t tasks_count(const struct tasks *ts);
 
+/* For the shutdown of the host; both leave out the tasks of standalone containers. The first counts
+ * those that have not ended and were not told to stop. The second tells them, and counts those that
+ * have not ended. */
+size_t tasks_count_wanted(struct tasks *ts);
+size_t tasks_stop_all(struct tasks *ts);
+
 /* This node is no longer part of the swarm: stops and removes every task, forgets them, on disk
  * too, and calls `done` once. Nothing may be assigned meanwhile. */
 void tasks_clear(struct tasks *ts, void (*done)(void *arg), void *arg);

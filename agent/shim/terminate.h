@@ -1,0 +1,16 @@
+/* terminate.h - SIGTERM to the shim stops its container: with the container's own stop signal, and
+ * with SIGKILL after its grace period. The shim then exits as soon as no swarmd is connected.
+ *
+ * It is the last resort at a shutdown, when init signals whatever is still running. */
+#ifndef AGENT_SHIM_TERMINATE_H
+#define AGENT_SHIM_TERMINATE_H
+
+#include "agent/shim/shim.h"
+
+/* A second SIGTERM changes nothing. */
+void terminate_begin(struct shim *s);
+
+/* Kills the container if its grace period is over. Returns the ms until then, or -1. */
+int terminate_check_grace(struct shim *s);
+
+#endif
