@@ -112,6 +112,7 @@ int plugin_record_drop(struct volumes *vs, struct volume *v, struct err *e)
     CLEANUP(freep) char *path = path_of(vs, v);
     if (unlink(path) < 0 && errno != ENOENT)
         return err_errno(e, errno, "delete %s", path);
+    volume_set_changed(vs, v);
     map_dels(&vs->by_name, v->name);
     volume_free(v);
     return 0;

@@ -125,6 +125,7 @@ static void record_discovered(struct volumes *vs, const char *name, const char *
     v->driver = xstrdup(plugin);
     v->has_unknown_options = true;
     map_sets(&vs->by_name, v->name, v);
+    volume_set_changed(vs, v);
     if (plugin_record_save(vs, v, &e) < 0)
         log_warn("volume %s: %s -> saved again when it is mounted", name, e.msg);
 }
@@ -260,6 +261,7 @@ static int record_created(struct volumes *vs, struct volume **wanted,
         heir->users = users;
         heir->attachments = attachments;
     }
+    volume_set_changed(vs, v);
     if (rv == 0)
         map_sets(&vs->by_name, v->name, STEAL(*wanted));
     return rv;

@@ -10,6 +10,7 @@
 #include "agent/volume/mount_options.h"
 #include "agent/volume/plugin_volume.h"
 #include "agent/volume/volume_change.h"
+#include "agent/volume/volume_marks.h"
 #include "agent/volume/volume_set.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -19,7 +20,7 @@
 
 /* --- making ---------------------------------------------------------------------------------- */
 
-static int check_name(const char *name, struct err *e)
+int volume_check_name(const char *name, struct err *e)
 {
     size_t n = strlen(name);
     bool ok = isalnum((unsigned char)name[0]);
@@ -85,13 +86,16 @@ static struct volume *volume_of(const struct volume_spec *spec, const char *name
 static int create_local(struct volumes *vs, const struct volume_spec *spec, const char *name,
                         int64_t now_ns, struct err *e)
 {
-    int rv = check_name(name, e);
+    int rv = volume_check_name(name, e);
     if (rv < 0)
         return rv;
     LOCKED(vs);
     struct volume *v = volume_set_find_on_disk(vs, name);
-    if (v != NULL)
+    if (v != NULL && !(spec->is_of_task && v->mark.state == MARK_SUPERSEDED))
         return volume_change(vs, v, spec, e);
+    rv = v != NULL ? volume_set_aside(vs, v, e) : 0; /* a task never gets outdated data */
+    if (rv < 0)
+        return rv;
     v = volume_of(spec, name, now_ns);
     rv = volume_set_make(vs, v, e);
     if (rv < 0) {
@@ -147,6 +151,8 @@ int volume_check(struct volumes *vs, const struct volume_spec *spec, struct err 
     const struct volume *v = volume_set_find(vs, spec->name);
     if (v == NULL || (v->driver != NULL && v->users.len == 0)) /* its plugin may have lost it */
         return 0;
+    if (v->mark.state == MARK_SUPERSEDED) /* a task gets a new one */
+        return 0;
     int rv = volume_change_check(vs, v, spec, &why);
     return rv == ERR_PRECONDITION ? err_set(e, rv, "%s", why.msg) : 0;
 }
@@ -194,6 +200,11 @@ static json_t *describe(const struct volumes *vs, const struct volume *v)
     json_object_set_new(o, "Name", json_string(v->name));
     json_object_set_new(o, "Options", or_null(v->options));
     json_object_set_new(o, "Scope", json_string("local"));
+    if (v->mark.state == MARK_FROZEN || v->mark.state == MARK_SUPERSEDED)
+        json_object_set_new(o, "Status",
+                            json_pack("{s:s s:s}", "State",
+                                      v->mark.state == MARK_FROZEN ? "moving" : "superseded",
+                                      "MovedTo", v->mark.peer_name));
     return o;
 }
 
@@ -241,7 +252,7 @@ static bool fits(const void *volume, const char *key, const char *wanted)
     if (strcmp(key, "label!") == 0)
         return !has_label(v, wanted);
     if (strcmp(key, "dangling") == 0)
-        return (v->users.len == 0) == (strcmp(wanted, "true") == 0);
+        return (volume_check_unused(v, NULL) == 0) == (strcmp(wanted, "true") == 0);
     return true; /* all: the caller's */
 }
 
@@ -345,7 +356,8 @@ static char **take_out_unused(struct volumes *vs, enum volume_prune_scope scope,
     char **asides = xcalloc(n + 1, sizeof(*asides));
     for (size_t i = 0; i < n; i++) {
         struct volume *v = all[i];
-        if (v->users.len > 0 || v->driver != NULL || !filters_match_all(f, fits, v) ||
+        if (volume_check_unused(v, NULL) < 0 || v->driver != NULL ||
+            !filters_match_all(f, fits, v) ||
             (scope == VOLUME_PRUNE_ANONYMOUS && !has_label(v, VOLUME_ANONYMOUS_LABEL)))
             continue;
         CLEANUP(freep) char *name = xstrdup(v->name);
@@ -367,7 +379,7 @@ void volume_prune(struct volumes *vs, enum volume_prune_scope scope, const struc
     *ret_bytes = 0;
     char **asides = take_out_unused(vs, scope, f, *ret_names);
     for (char **at = asides; *at != NULL; at++) {
-        *ret_bytes += volume_set_bytes(vs, *at);
+        *ret_bytes += volume_set_bytes(vs, *at, NULL);
         volume_set_delete(vs, *at);
     }
     strv_free(asides);

@@ -53,6 +53,9 @@ bool volumes_have_plugin_files(const struct volumes *vs);
  * one call that waits for nobody. */
 char *volumes_path(const struct volumes *vs, const char *name);
 
+/* ERR_INVALID unless a local volume may have this name. */
+int volume_check_name(const char *name, struct err *e);
+
 struct volume_spec {
     const char *name;      /* NULL or "": an anonymous one, 64 hex digits */
     const char *driver;    /* NULL or "": whichever has the volume, otherwise "local" */

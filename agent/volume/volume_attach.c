@@ -8,6 +8,7 @@
 #include "agent/volume/populate.h"
 #include "agent/volume/volume.h"
 #include "agent/volume/volume_change.h"
+#include "agent/volume/volume_marks.h"
 #include "agent/volume/volume_mount.h"
 #include "agent/volume/volume_set.h"
 #include "common/reach.h"
@@ -75,6 +76,8 @@ static int plan_attachment(struct volumes *vs, const struct volume_spec *spec,
     struct volume *v;
     LOCKED(vs);
     int rv = volume_set_get(vs, spec->name, &v, e);
+    if (rv == 0)
+        rv = volume_admit_container(vs, v, e);
     if (rv == 0)
         rv = volume_change(vs, v, spec, e);
     if (rv < 0)

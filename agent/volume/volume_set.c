@@ -108,7 +108,12 @@ int volume_check_unused(const struct volume *v, struct err *e)
             buf_adds(&ids, ", ");
         buf_add(&ids, id, len);
     }
-    if (v->users.len == 0)
+    if (v->mark.state == MARK_FROZEN)
+        return err_set(e, ERR_EXISTS, "remove %s: volume is being moved to node %s", v->name,
+                       v->mark.peer_name);
+    if (v->users.len == 0 ||
+        (v->mark.state == MARK_SUPERSEDED && !v->mark.is_used &&
+         memmem(ids.data, ids.len, VOLUME_BACKUP_HOLDER, strlen(VOLUME_BACKUP_HOLDER)) == NULL))
         return 0;
     return err_set(e, ERR_EXISTS, "remove %s: volume is in use - [%s]", v->name, buf_str(&ids));
 }
@@ -159,8 +164,22 @@ static int write_meta(int fd, const struct volume *v, struct err *e)
 
 int volume_set_save(const struct volumes *vs, const struct volume *v, struct err *e)
 {
-    CLEANUP(closep) int fd = openat(vs->dirfd, v->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    volume_set_changed(vs, v);
+    return volume_set_save_in(vs, v, v->name, e);
+}
+
+int volume_set_save_in(const struct volumes *vs, const struct volume *v, const char *dir,
+                       struct err *e)
+{
+    CLEANUP(closep) int fd = openat(vs->dirfd, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     return fd < 0 ? err_errno(e, errno, "open the volume's directory") : write_meta(fd, v, e);
+}
+
+void volume_set_changed(const struct volumes *vs, const struct volume *v)
+{
+    bool is_anonymous = v != NULL && json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) != NULL;
+    if (vs->changed != NULL && !is_anonymous)
+        vs->changed(vs->changed_arg);
 }
 
 /* Other than `except`. True if it cannot be read. */
@@ -204,7 +223,20 @@ int volume_set_make(struct volumes *vs, struct volume *v, struct err *e)
         return rv;
     }
     map_sets(&vs->by_name, v->name, v);
+    volume_set_changed(vs, v);
     return 0;
+}
+
+char *volume_set_discard(const struct volumes *vs, const char *dir, struct err *e)
+{
+    uint64_t number = 0;
+    (void)!getrandom(&number, sizeof(number), 0); /* only has to differ from what lies there */
+    CLEANUP(freep) char *aside = xasprintf(ASIDE_PREFIX "%016" PRIx64, number);
+    /* ENOENT: somebody was quicker with his own hands */
+    if (renameat(vs->dirfd, dir, vs->dirfd, aside) == 0 || errno == ENOENT)
+        return STEAL(aside);
+    (void)err_errno(e, errno, "rename %s to %s", dir, aside);
+    return NULL;
 }
 
 int volume_set_take_out(struct volumes *vs, struct volume *v, char **ret_aside, struct err *e)
@@ -216,12 +248,10 @@ int volume_set_take_out(struct volumes *vs, struct volume *v, char **ret_aside, 
         rv = err_set(e, ERR_PRECONDITION, "something is mounted on it");
     if (rv < 0)
         return rv;
-    uint64_t number = 0;
-    (void)!getrandom(&number, sizeof(number), 0); /* only has to differ from what lies there */
-    CLEANUP(freep) char *aside = xasprintf(ASIDE_PREFIX "%016" PRIx64, number);
-    /* ENOENT: somebody was quicker with his own hands */
-    if (renameat(vs->dirfd, v->name, vs->dirfd, aside) < 0 && errno != ENOENT)
-        return err_errno(e, errno, "rename %s to %s", v->name, aside);
+    CLEANUP(freep) char *aside = volume_set_discard(vs, v->name, e);
+    if (aside == NULL)
+        return e != NULL ? e->code : ERR_IO;
+    volume_set_changed(vs, v);
     map_dels(&vs->by_name, v->name);
     volume_free(v);
     *ret_aside = STEAL(aside);
@@ -237,7 +267,7 @@ void volume_set_delete(const struct volumes *vs, const char *aside)
                  aside, e.msg);
 }
 
-static uint64_t bytes_below(int dirfd, const char *name, unsigned depth)
+static uint64_t bytes_below(int dirfd, const char *name, unsigned depth, const atomic_bool *cancel)
 {
     int fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     DIR *dir = fd < 0 ? NULL : fdopendir(fd);
@@ -247,22 +277,22 @@ static uint64_t bytes_below(int dirfd, const char *name, unsigned depth)
     }
     uint64_t sum = 0;
     struct stat st;
-    for (struct dirent *d; (d = readdir(dir)) != NULL;) {
+    for (struct dirent *d; (cancel == NULL || !*cancel) && (d = readdir(dir)) != NULL;) {
         if (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0 ||
             fstatat(fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
             continue;
         sum += (uint64_t)st.st_blocks * 512;
         if (S_ISDIR(st.st_mode) && depth < WALK_DEPTH_MAX)
-            sum += bytes_below(fd, d->d_name, depth + 1);
+            sum += bytes_below(fd, d->d_name, depth + 1, cancel);
     }
     closedir(dir);
     return sum;
 }
 
-uint64_t volume_set_bytes(const struct volumes *vs, const char *aside)
+uint64_t volume_set_bytes(const struct volumes *vs, const char *aside, const atomic_bool *cancel)
 {
     CLEANUP(freep) char *path = xasprintf("%s/" DATA, aside);
-    return bytes_below(vs->dirfd, path, 0);
+    return bytes_below(vs->dirfd, path, 0, cancel);
 }
 
 /* --- reading at start ------------------------------------------------------------------------ */
@@ -311,7 +341,9 @@ static void read_one(struct volumes *vs, const char *name)
     CLEANUP(freep) char *dir = volume_set_dir(vs, v);
     if (populate_finish(dir, &e) < 0)
         log_warn("volume %s: what the image has for it is not all there: %s", name, e.msg);
+    v->mark = move_mark_read(vs->dirfd, name);
     map_sets(&vs->by_name, v->name, v);
+    volume_set_changed(vs, v);
 }
 
 struct volume *volume_set_find_on_disk(struct volumes *vs, const char *name)

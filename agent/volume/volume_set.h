@@ -10,9 +10,12 @@
 
 #include <pthread.h>
 
+#include "agent/volume/move_mark.h"
 #include "agent/volume/volume.h"
 #include "common/map.h"
 #include "common/mem.h"
+
+#define VOLUME_BACKUP_HOLDER "backup-" /* and a ticket, in place of a container's id */
 
 struct plugins;
 struct reach;
@@ -33,6 +36,7 @@ struct volume {
     bool has_unknown_options; /* it was found at its plugin: somebody else made it */
     struct map users;         /* container ids */
     struct map attachments;   /* by container id */
+    struct move_mark mark;
 };
 
 struct volumes {
@@ -44,7 +48,9 @@ struct volumes {
     char *dir;
     int dirfd;
     struct map by_name;
-    struct map busy_names; /* a plugin is being asked to change them: plugin_volume.h */
+    struct map busy_names;      /* a plugin is being asked to change them: plugin_volume.h */
+    void (*changed)(void *arg); /* volumes_watch() */
+    void *changed_arg;
 };
 
 static inline void volume_set_unlockp(pthread_mutex_t **m)
@@ -72,12 +78,18 @@ char *volume_set_digest(const char *text);
 
 /* Writes a local volume's volume.json again. */
 int volume_set_save(const struct volumes *vs, const struct volume *v, struct err *e);
+/* The same into `dir`, relative to `dirfd`, for a volume that does not have its name yet. */
+int volume_set_save_in(const struct volumes *vs, const struct volume *v, const char *dir,
+                       struct err *e);
+/* Notifies the watcher, unless `v` is anonymous. `v` may be NULL. */
+void volume_set_changed(const struct volumes *vs, const struct volume *v);
 /* Of a volume without a mount: is there a file in _data? True if it cannot be read. */
 bool volume_set_has_files(const struct volumes *vs, const struct volume *v);
 
 /* ERR_NOT_FOUND with Docker's message. */
 int volume_set_get(const struct volumes *vs, const char *name, struct volume **ret, struct err *e);
-/* ERR_EXISTS with Docker's message if a container holds it. */
+/* ERR_EXISTS with Docker's message if a container holds it, or a move. Containers that ended before
+ * it moved away do not hold a superseded volume. */
 int volume_check_unused(const struct volume *v, struct err *e);
 struct volume *volume_set_find(const struct volumes *vs, const char *name);
 /* Also takes in a directory of this valid name that appeared since the start, as by a restore. */
@@ -91,13 +103,18 @@ int volume_set_make(struct volumes *vs, struct volume *v, struct err *e);
  * `dirfd`, the caller's to delete and then to free. */
 int volume_set_take_out(struct volumes *vs, struct volume *v, char **ret_aside, struct err *e);
 
+/* Renames `dir`, relative to `dirfd`, aside. Returns the new name, which the caller frees, or NULL.
+ */
+char *volume_set_discard(const struct volumes *vs, const char *dir, struct err *e);
+
 /* Without `lock`: deletes what was taken out. What cannot be deleted is told in the log, and tried
  * again by volumes_sweep(). */
 void volume_set_delete(const struct volumes *vs, const char *aside);
 
 char *volume_set_dir(const struct volumes *vs, const struct volume *v); /* <dir>/<name> */
 
-/* Without `lock`: what the data of one that was taken out uses of the disk. */
-uint64_t volume_set_bytes(const struct volumes *vs, const char *aside);
+/* Without `lock`: what the data of one that was taken out uses of the disk. It stops
+ * counting when `cancel`, which may be NULL, is set. */
+uint64_t volume_set_bytes(const struct volumes *vs, const char *aside, const atomic_bool *cancel);
 
 #endif

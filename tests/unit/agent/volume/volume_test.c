@@ -255,7 +255,7 @@ START_TEST(a_removed_volume_is_gone_before_its_files_are_deleted_without_the_loc
     snprintf(path, sizeof(path), "%s/db/_data/file", store);
     ck_assert_int_eq(stat(path, &st), -1);
     pthread_mutex_lock(&vs->lock);
-    ck_assert_uint_ge(volume_set_bytes(vs, aside), 1);
+    ck_assert_uint_ge(volume_set_bytes(vs, aside, NULL), 1);
     volume_set_delete(vs, aside);
     pthread_mutex_unlock(&vs->lock);
     ck_assert_uint_eq(count_aside(), 0);

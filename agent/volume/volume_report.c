@@ -1,0 +1,82 @@
+/* volume_report.c - see volume_move.h: this node's volumes as the leader sees them. */
+#include <dirent.h>
+
+#include "agent/volume/mount_options.h"
+#include "agent/volume/volume_marks.h"
+
+static NodeVolume__Kind kind_of(const struct volume *v)
+{
+    if (v->driver != NULL)
+        return NODE_VOLUME__KIND__PLUGIN;
+    if (v->options == NULL)
+        return NODE_VOLUME__KIND__DIRECTORY;
+    if (mount_options_name_memory(v->options))
+        return NODE_VOLUME__KIND__MEMORY;
+    struct mount_options m;
+    bool is_on_host = mount_options_parse(v->options, &m, NULL) < 0 ||
+                      (m.server == NULL && m.device != NULL && m.device[0] == '/' &&
+                       m.device[1] != '/'); /* not host:/export, :/export or //host/share */
+    mount_options_done(&m);
+    return is_on_host ? NODE_VOLUME__KIND__HOST : NODE_VOLUME__KIND__FILE_SERVER;
+}
+
+static NodeVolume *add(VolumeReport *report, const char *name, const char *driver)
+{
+    NodeVolume *row = xmalloc(sizeof(*row));
+    node_volume__init(row);
+    row->name = xstrdup(name);
+    row->driver = xstrdup(driver != NULL ? driver : "local");
+    row->bytes = -1;
+    report->volumes = xreallocarray(report->volumes, report->n_volumes + 1, sizeof(NodeVolume *));
+    report->volumes[report->n_volumes++] = row;
+    return row;
+}
+
+static void add_incoming(const struct volumes *vs, VolumeReport *report)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/" VOLUME_INCOMING_DIR, vs->dir);
+    DIR *list = opendir(path);
+    if (list == NULL)
+        return;
+    for (const struct dirent *d; (d = readdir(list)) != NULL;)
+        if (d->d_name[0] != '.')
+            add(report, d->d_name, NULL)->state = NODE_VOLUME__STATE__INCOMING;
+    closedir(list);
+}
+
+VolumeReport *volumes_report(struct volumes *vs)
+{
+    VolumeReport *report = xmalloc(sizeof(*report));
+    volume_report__init(report);
+    size_t n = 0;
+    LOCKED(vs);
+    struct volume **all = volume_set_sorted(vs, &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct volume *v = all[i];
+        if (json_object_get(v->labels, VOLUME_ANONYMOUS_LABEL) != NULL)
+            continue;
+        NodeVolume *row = add(report, v->name, v->driver);
+        row->kind = kind_of(v);
+        if (v->mark.state == MARK_SUPERSEDED) {
+            row->state = NODE_VOLUME__STATE__SUPERSEDED;
+            row->moved_to = (ProtobufCBinaryData){ID_BYTES, xmemdup(v->mark.peer.b, ID_BYTES)};
+        }
+    }
+    free((void *)all);
+    add_incoming(vs, report);
+    return report;
+}
+
+int64_t volume_measure(const struct volumes *vs, const char *name, bool is_incoming,
+                       const atomic_bool *cancel)
+{
+    CLEANUP(freep) char *dir = xasprintf("%s%s", is_incoming ? VOLUME_INCOMING_DIR "/" : "", name);
+    return (int64_t)volume_set_bytes(vs, dir, cancel);
+}
+
+void volumes_watch(struct volumes *vs, void (*changed)(void *arg), void *arg)
+{
+    LOCKED(vs);
+    vs->changed = changed;
+    vs->changed_arg = arg;
+}
