@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "manager/allocator/allocator.h"
 #include "manager/ca/ca.h"
+#include "manager/clock_watch.h"
 #include "manager/collector.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/endpoints/endpoints.h"
@@ -37,6 +38,7 @@ struct leader {
     struct netkeys *netkeys;
     struct trials *trials;
     struct collector *collector;
+    struct clock_watch *clock_watch;
     struct host_ports *host_ports;
     struct rotator *rotator;
     struct host_checks *host_checks;
@@ -173,6 +175,7 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->netkeys = netkeys_new(loop, store, &netkeys_ops, l);
     l->trials = trials_new(loop, store, send_note, l);
     l->collector = collector_new(loop, store);
+    l->clock_watch = clock_watch_new(loop, store);
     l->host_checks = host_checks_new(loop, store, send_note, l);
     l->join_probe = join_probe_new(loop, store, l->endpoints);
     l->rotator = rotator_new(loop, store);
@@ -193,6 +196,7 @@ void leader_free(struct leader *l)
     orchestrator_free(l->orchestrator);
     trials_free(l->trials);
     collector_free(l->collector);
+    clock_watch_free(l->clock_watch);
     rotator_free(l->rotator);
     join_probe_free(l->join_probe);
     host_checks_free(l->host_checks);

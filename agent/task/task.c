@@ -11,6 +11,7 @@
 #include "proto/userns.h"
 
 #define MS_NS             INT64_C(1000000)
+#define CLOCKS_APART_NS   (INT64_C(600) * 1000000000)
 #define WAIT_MS_MAX       (UINT64_C(3600) * 1000) /* a timer longer than this looks again */
 #define REMOVE_WAIT_MS    1000                    /* until a removal that failed is tried again */
 #define RENEW_WAIT_MS     500                     /* the same for a renewal; it doubles */
@@ -182,11 +183,19 @@ static void begin_end(struct task *t, executor_step *step)
     step(t->executor, &t->identity, &t->end);
 }
 
+/* A wait far longer than the restart delay comes from a clock that was wrong, or is. */
+static bool is_implausible(const struct task *t, int64_t wait_ns)
+{
+    const RestartPolicy *policy = t->identity.spec->spec->restart;
+    int64_t delay_ns = policy != NULL && policy->has_delay ? policy->delay_ns : 0;
+    return wait_ns > CLOCKS_APART_NS && wait_ns - CLOCKS_APART_NS > delay_ns;
+}
+
 /* True once not_before has come; if it has not, the timer brings us back. */
 static bool is_due(struct task *t)
 {
     int64_t wait_ns = t->not_before_ns - loop_wall_ns(t->loop);
-    if (wait_ns <= 0) {
+    if (wait_ns <= 0 || is_implausible(t, wait_ns)) {
         timer_stop(&t->timer); /* it goes by another clock, and would come into the next step */
         return true;
     }

@@ -48,12 +48,17 @@ char *ca_new_token(struct loop *loop, const RootCa *ca)
     return text;
 }
 
+int64_t ca_valid_from_ns(int64_t now_ns)
+{
+    return now_ns - CA_BACKDATE_NS < CA_VALID_FROM_NS ? now_ns - CA_BACKDATE_NS : CA_VALID_FROM_NS;
+}
+
 int ca_new_pair(int64_t now_ns, char **ret_pem, char **ret_key_pem, struct err *e)
 {
     char *key = NULL;
     if (x509_key_new(&key, e) < 0)
         return e != NULL ? e->code : ERR_INTERNAL;
-    int rv = x509_root_new(key, "swarm-ca", now_ns - CA_BACKDATE_NS,
+    int rv = x509_root_new(key, "swarm-ca", ca_valid_from_ns(now_ns),
                            now_ns + CA_ROOT_YEARS * YEAR_NS, ret_pem, e);
     if (rv < 0) {
         x509_wipe_free(key);
@@ -162,7 +167,7 @@ int ca_certify(const Cluster *cluster, struct loop *loop, const void *csr_der, s
     struct x509_grant whole = *grant;
     whole.organization = organization.s;
     whole.serial = (UINT64_C(1) << 62) + loop_random_below(loop, UINT64_C(1) << 62);
-    whole.not_before_ns = loop_wall_ns(loop) - CA_BACKDATE_NS;
+    whole.not_before_ns = ca_valid_from_ns(loop_wall_ns(loop));
     return sign(cluster, csr_der, csr_len, &whole, ret_pem, e);
 }
 

@@ -34,7 +34,12 @@ struct x509_grant;
 
 #define CA_ROOT_YEARS       20
 #define CA_CERTIFICATE_DAYS 90 /* unless the swarm's spec says otherwise */
-#define CA_BACKDATE_NS      (INT64_C(3600) * 1000000000) /* for clocks that lag */
+#define CA_BACKDATE_NS      (INT64_C(3600) * 1000000000)       /* for clocks that lag */
+#define CA_VALID_FROM_NS    (INT64_C(1735689600) * 1000000000) /* 2025-01-01 */
+
+/* The start date of roots and of the API's certificates. Other programs check it, so it is fixed:
+ * one that was made while the clock was ahead is valid when the clock is right. */
+int64_t ca_valid_from_ns(int64_t now_ns);
 
 /* Makes root certificate, root key and both tokens of a new cluster, from the loop's randomness.
  * On the heap, protobuf-c's way. */

@@ -65,16 +65,21 @@ static int try_out(const char *root, const char *next, const char *next_key, con
     CLEANUP(freep) uint8_t *csr = NULL;
     CLEANUP(freep) char *leaf = NULL;
     size_t csr_len;
+    struct x509_facts old;
+    if (x509_facts_pem(root, &old, e) < 0)
+        return e->code;
+    /* Nodes accept a root that a wrong clock has dated ahead, and it must be replaceable. */
+    int64_t old_valid_ns = old.not_before_ns > now_ns ? old.not_before_ns + 1000000000 : now_ns;
     const struct x509_grant grant = {.common_name = "trial",
                                      .serial = 1,
                                      .not_before_ns = now_ns - CA_BACKDATE_NS,
-                                     .not_after_ns = now_ns + CA_BACKDATE_NS};
+                                     .not_after_ns = old_valid_ns + CA_BACKDATE_NS};
     if (x509_key_new(&key, e) < 0 || x509_csr_new(key, &csr, &csr_len, e) < 0 ||
         x509_issue(next, next_key, csr, csr_len, &grant, &leaf, e) < 0)
         return e->code;
     CLEANUP(freep) char *chain = xasprintf("%s%s", leaf, bridge);
     if (x509_check_chain(chain, next, now_ns, e) < 0 ||
-        x509_check_chain(chain, root, now_ns, e) < 0)
+        x509_check_chain(chain, root, old_valid_ns, e) < 0)
         return err_wrap(e, "TLS would not take what this CA certificate signs");
     return 0;
 }
@@ -99,7 +104,7 @@ static int bring(RootCa *ca, struct loop *loop, const char *next, const char *ne
     CLEANUP(freep) char *bridge = NULL;
     int64_t now_ns = loop_wall_ns(loop);
     uint64_t serial = (UINT64_C(1) << 62) + loop_random_below(loop, UINT64_C(1) << 62);
-    if (x509_bridge(root, root_key, next, serial, now_ns - CA_BACKDATE_NS, &bridge, e) < 0 ||
+    if (x509_bridge(root, root_key, next, serial, ca_valid_from_ns(now_ns), &bridge, e) < 0 ||
         try_out(root, next, next_key, bridge, now_ns, e) < 0)
         return e->code;
     count_step(ca);

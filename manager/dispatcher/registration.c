@@ -68,6 +68,16 @@ static const char *data_addr_of(const struct registration *r, const struct node 
     return r->data_addr[0] == '\0' && n->o->data_addr[0] != '\0' ? r->addr : r->data_addr;
 }
 
+/* Has the node said that it has left the data path address that the store has of it? Two that swap
+ * theirs would otherwise wait for each other. */
+static bool is_moving(const struct dispatcher *d, const struct node *n, struct ip from)
+{
+    const struct peer *p = dispatcher_peer(d, n->id);
+    struct ip to;
+    return p != NULL && p->registration.data_addr != NULL &&
+           ip_parse(p->registration.data_addr, &to) && !ip_equal(to, from);
+}
+
 /* Who has that address already, and is there. */
 static const struct node *owner_of(const struct peer *p, const char *data_addr)
 {
@@ -80,7 +90,7 @@ static const struct node *owner_of(const struct peer *p, const char *data_addr)
         if (n != own &&
             (n->o->state == NODE__STATE__READY || n->o->state == NODE__STATE__SUSPECT) &&
             ip_parse(n->o->data_addr[0] != '\0' ? n->o->data_addr : n->o->addr, &ip) &&
-            ip_equal(ip, wanted))
+            ip_equal(ip, wanted) && !is_moving(p->dispatcher, n, ip))
             return n;
     return NULL;
 }
@@ -185,6 +195,19 @@ static void on_timer(struct timer *t)
         forget(&p->registration);
 }
 
+/* The agent beside the leader calls from a loopback address where the advertised one is a NAT's. */
+static char *host_addr(const struct node *n, const SessionRequest *q, const char *seen)
+{
+    char host[HOST_BYTES];
+    uint16_t port;
+    struct ip ip;
+    bool is_local =
+        ip_parse(seen, &ip) && ip_is_loopback(ip) && is_manager_addr(n, q->manager_addr);
+    if (is_local && host_port_parse(q->manager_addr, SWARM_PORT, host, &port, NULL) == 0)
+        return xstrdup(host);
+    return xstrdup(seen);
+}
+
 void registration_take(struct peer *p, const struct node *n, SessionRequest *q, const char *addr)
 {
     struct registration *r = &p->registration;
@@ -192,7 +215,7 @@ void registration_take(struct peer *p, const struct node *n, SessionRequest *q, 
     timer_stop(&r->timer);
     forget(r);
     r->description = STEAL(q->description);
-    r->addr = xstrdup(addr);
+    r->addr = host_addr(n, q, addr);
     /* What a worker says of it is not kept: it may be a manager when it is looked at again. */
     r->manager_addr = xstrdup(is_manager_addr(n, q->manager_addr) ? q->manager_addr : "");
     r->data_addr = xstrdup(is_data_addr(q->data_addr) ? q->data_addr : "");

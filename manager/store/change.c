@@ -134,6 +134,9 @@ uint32_t change_level(const Change *c)
             c->operations[i]->put_resource->kind == RESOURCE__KIND__VOLUME)
             return STORE_LEVEL_VOLUMES;
     for (size_t i = 0; i < c->n_operations; i++)
+        if (c->operations[i]->op_case == OPERATION__OP_REWIND_TIMES)
+            return STORE_LEVEL_REWIND;
+    for (size_t i = 0; i < c->n_operations; i++)
         if (c->operations[i]->op_case == OPERATION__OP_RELEASE_ADDRESS)
             return STORE_LEVEL_WITHDRAWN;
     for (size_t i = 0; i < c->n_operations; i++)
@@ -348,6 +351,11 @@ void change_release_address(Change *c, struct id service, struct id network, uin
     r->address = address;
     add(c, OPERATION__OP_RELEASE_ADDRESS)->release_address = r;
     count_object(c, &r->base);
+}
+
+void change_rewind_times(Change *c)
+{
+    add(c, OPERATION__OP_REWIND_TIMES)->rewind_times = true;
 }
 
 void change_update_status(Change *c, struct id service, const UpdateStatus *status)

@@ -103,6 +103,8 @@ void change_put_service(Change *c, Service *take);
 void change_allocate_service(Change *c, const AllocateService *a);
 /* Frees an address that the service has kept (withdrawn.h). Skipped if it does not hold it. */
 void change_release_address(Change *c, struct id service, struct id network, uint32_t address);
+/* Moves the times that lie after the change's own back to it: future_times.h. */
+void change_rewind_times(Change *c);
 void change_update_status(Change *c, struct id service, const UpdateStatus *status);
 /* DELETE /services: hides it at once, frees its name and ports, and desires REMOVE of all its
  * tasks. The object goes with its last task (at once if it has none). */

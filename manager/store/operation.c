@@ -489,6 +489,9 @@ void operation_do(struct store *s, struct moment now, Operation *op)
     case OPERATION__OP_ALLOCATE_SERVICE:
         allocate_service(s, now, op->allocate_service);
         return;
+    case OPERATION__OP_REWIND_TIMES:
+        rewind_times(s, now);
+        return;
     case OPERATION__OP_RELEASE_ADDRESS:
         withdrawn_release(s, op->release_address);
         return;

@@ -23,6 +23,15 @@ void allocate_tasks(struct store *s, struct moment now, const AllocateTasks *a);
 void report_task(struct store *s, struct moment now, const TaskReport *r);
 void remove_tasks(struct store *s, struct moment now, ProtobufCBinaryData ids);
 
+struct task_times {
+    int64_t created_at_ns, status_at_ns, not_before_ns;
+};
+/* Returns the task, which may be a copy now. */
+const struct task *set_task_times(struct store *s, struct moment now, const struct task *t,
+                                  const struct task_times *times);
+/* future_times.c */
+void rewind_times(struct store *s, struct moment now);
+
 /* All tasks of `old`, ended ones too, are of `new` from now on: renewal.h. */
 void renew_tasks(struct store *s, struct moment now, struct service *svc,
                  const struct spec_version *old, struct spec_version *new);

@@ -7,6 +7,7 @@
 
 #include "common/mem.h"
 #include "manager/store/change.h"
+#include "manager/store/future_times.h"
 #include "manager/store/operation.h"
 #include "manager/store/order.h"
 #include "manager/store/withdrawn.h"
@@ -334,6 +335,17 @@ static void report_renewal(struct store *s, struct moment now, const struct task
     done(s, now, &x, CHANGED_STATUS);
 }
 
+const struct task *set_task_times(struct store *s, struct moment now, const struct task *t,
+                                  const struct task_times *times)
+{
+    struct touched x = touch(s, t);
+    x.t->created_at_ns = times->created_at_ns;
+    x.t->status_at_ns = times->status_at_ns;
+    x.t->not_before_ns = times->not_before_ns;
+    done(s, now, &x, CHANGED_STATUS);
+    return x.t;
+}
+
 void report_task(struct store *s, struct moment now, const TaskReport *r)
 {
     const struct task *t = store_task(s, field_id(r->task_id));
@@ -348,7 +360,9 @@ void report_task(struct store *s, struct moment now, const TaskReport *r)
     bool was_failing = task_is_failing(t);
     struct touched x = touch(s, t);
     x.t->state = (uint8_t)status->state;
-    x.t->status_at_ns = status->at_ns != 0 ? status->at_ns : now.at_ns;
+    bool is_ahead =
+        store_has_level(s, STORE_LEVEL_REWIND) && time_is_far_ahead(status->at_ns, now.at_ns);
+    x.t->status_at_ns = status->at_ns != 0 && !is_ahead ? status->at_ns : now.at_ns;
     x.t->pid = status->pid;
     x.t->exit_code = status->exit_code;
     set_text(s, &x.t->message, status->message);

@@ -32,6 +32,7 @@
 #define STORE_LEVEL_RENEWAL     7 /* tasks take other secrets and configs: renewal.h */
 #define STORE_LEVEL_DEFAULTS    8 /* ContainerSpec.docker_defaults and by_deploy_role */
 #define STORE_LEVEL_WITHDRAWN   8 /* services keep the addresses of ended tasks: withdrawn.h */
+#define STORE_LEVEL_REWIND      9 /* times in the future are moved back: future_times.h */
 #define STORE_LEVEL_VOLUMES     9 /* which node holds a local volume: volume_record.h */
 /* An entry larger than this is refused by store_apply() and must not be proposed. */
 #define STORE_ENTRY_BYTES_MAX (4u << 20)

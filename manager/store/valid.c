@@ -142,6 +142,8 @@ bool operation_is_valid(const Operation *op)
     case OPERATION__OP_ALLOCATE_SERVICE:
         return id_field_is_valid(op->allocate_service->service_id) &&
                are_vips(op->allocate_service->vips, op->allocate_service->n_vips);
+    case OPERATION__OP_REWIND_TIMES:
+        return true;
     case OPERATION__OP_RELEASE_ADDRESS:
         return id_field_is_valid(op->release_address->service_id) &&
                id_field_is_valid(op->release_address->network_id);

@@ -40,6 +40,8 @@ struct esp {
     size_t n_states; /* that must be there */
     uint8_t family;  /* of what is guarded; 0: nothing is, as far as we know */
     uint16_t udp_port;
+    struct ip self; /* of the last plan */
+    bool has_moved; /* in this life */
 };
 
 /* ---------------------------------------------------------------- life */
@@ -305,6 +307,7 @@ static int end_states(struct esp *s, struct err *e)
     if (rv == 0) {
         s->n_states = 0;
         s->life = new_life();
+        s->has_moved = false;
     }
     return rv;
 }
@@ -317,10 +320,21 @@ int esp_set(struct esp *s, const struct esp_plan *plan, bool *ret_set, struct er
     if (s->xfrm == NULL || plan->n_keys == 0 || esp_life(plan->self.esp) != s->life)
         return 0;
     int rv = xfrm_list(s->xfrm, s->life, &have, &n, e);
-    if (rv == 0 && n < s->n_states) {
-        log_warn("encrypted networks: %zu of %zu ESP states of ours were deleted by somebody -> "
-                 "all are made anew",
-                 s->n_states - n, s->n_states);
+    bool moves = !ip_is_none(s->self) && !ip_equal(s->self, plan->self.ip);
+    /* Keys are derived from addresses: back at an earlier one, a state would count from the
+     * beginning under a key that it has used. */
+    bool may_be_back = moves && s->has_moved;
+    s->has_moved |= moves;
+    s->self = plan->self.ip;
+    if (rv == 0 && (n < s->n_states || may_be_back)) {
+        if (may_be_back)
+            log_info(
+                "encrypted networks: this host has moved again -> all ESP states are replaced");
+        else
+            log_warn(
+                "encrypted networks: %zu of %zu ESP states of ours were deleted by somebody -> "
+                "all are made anew",
+                s->n_states - n, s->n_states);
         rv = end_states(s, e);
         return rv < 0 || s->family == 0 ? rv : esp_guard(s, s->family, s->udp_port, e);
     }

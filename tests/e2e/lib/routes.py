@@ -126,6 +126,8 @@ GOOD = {
     "POST /swarm/init": Good(host="h2", body={**ADDRESSES, "ForceNewCluster": False, "AutoLockManagers": False, "Spec": SWARM,
                                               "DefaultAddrPool": ["10.20.0.0/16"], "SubnetSize": 24, "DataPathPort": 4789}),
     "POST /swarm/join": Good(500, host="h2", body={**ADDRESSES, "RemoteAddrs": ["127.0.0.1:1"], "JoinToken": "none"}),
+    "POST /swarm.v1/rejoin": Good(503, host="h2", body={"RemoteAddr": "127.0.0.1:1", "ListenAddr": "", "AdvertiseAddr": "<h2>",
+                                                        "DataPathAddr": ""}),
     "POST /swarm/leave": Good(503),
     "POST /swarm/unlock": Good(409, body={"UnlockKey": "SWMKEY-1-" + "A" * 43}),
     "POST /swarm/update": Good(query="version=<version>&rotateWorkerToken=", body=SWARM),

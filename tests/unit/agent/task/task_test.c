@@ -98,6 +98,20 @@ START_TEST(a_task_runs_to_its_end)
 }
 END_TEST
 
+START_TEST(a_restart_delay_from_a_clock_that_was_ahead_is_not_waited_for)
+{
+    given_task(TASK_STATE__RUNNING);
+    task_want(task, TASK_STATE__RUNNING, loop_wall_ns(loop) + INT64_C(86400) * 1000000000);
+    task_begin(task);
+    loop_manual_run_deferred(loop);
+    fake_finish(&fake, 0, NULL);
+    then("accepted preparing ready starting ", "prepare start ");
+    fake_finish(&fake, 0, NULL);
+    fake_exit(&fake, 0, 0, false);
+    done();
+}
+END_TEST
+
 START_TEST(an_exit_code_makes_it_fail_in_dockers_words)
 {
     running();
@@ -540,7 +554,8 @@ START_TEST(the_next_agent_ends_what_was_failing)
 }
 END_TEST
 
-UNIT_MAIN("agent/task/task", a_renewal_may_end_between_the_end_of_the_restart_delay_and_its_timer,
+UNIT_MAIN("agent/task/task", a_restart_delay_from_a_clock_that_was_ahead_is_not_waited_for,
+          a_renewal_may_end_between_the_end_of_the_restart_delay_and_its_timer,
           one_whose_container_ended_before_it_started_does_not_wait_for_a_renewal,
           the_end_of_a_container_that_ran_is_no_failure_of_its_renewal,
           it_does_not_start_with_old_files_nor_get_new_ones_while_it_starts,

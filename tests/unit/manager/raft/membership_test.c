@@ -195,7 +195,34 @@ START_TEST(a_dead_voter_does_not_keep_a_demoted_one_when_a_standby_is_ready)
 }
 END_TEST
 
-UNIT_MAIN("manager/raft/membership", a_lone_manager_is_left_alone, a_second_manager_stays_standby,
+static enum member_role first_role_of(size_t i)
+{
+    const struct member_step next = member_next(members, n_members, 1);
+    return member_first_role(&members[i], &next);
+}
+
+START_TEST(a_new_manager_is_announced_when_it_takes_the_log_and_all_who_can_vote_do)
+{
+    given("1:voter 2:standby,down");
+    ck_assert_int_eq(first_role_of(1), MEMBER_SPARE);
+    given("1:voter 2:standby,behind");
+    ck_assert_int_eq(first_role_of(1), MEMBER_SPARE);
+    given("1:voter 2:standby");
+    ck_assert_int_eq(first_role_of(1), MEMBER_STANDBY);
+    given("1:voter 2:standby 3:standby");
+    ck_assert_int_eq(first_role_of(2), MEMBER_SPARE);
+    given("1:voter 2:voter 3:standby");
+    ck_assert_int_eq(first_role_of(1), MEMBER_SPARE);
+    given("1:voter 2:voter 3:voter");
+    ck_assert_int_eq(first_role_of(2), MEMBER_VOTER);
+    given("1:voter 2:standby,down 3:standby");
+    ck_assert_int_eq(first_role_of(2), MEMBER_STANDBY);
+}
+END_TEST
+
+UNIT_MAIN("manager/raft/membership",
+          a_new_manager_is_announced_when_it_takes_the_log_and_all_who_can_vote_do,
+          a_lone_manager_is_left_alone, a_second_manager_stays_standby,
           a_third_makes_three_voters_but_only_when_both_are_ready,
           four_managers_have_three_voters_and_five_have_five,
           a_demoted_voter_leaves_and_the_rest_becomes_odd_again,
