@@ -23,6 +23,7 @@
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
 #include "manager/trial/trial.h"
+#include "manager/volumes/volumes.h"
 #include "proto/node.pb-c.h"
 
 struct leader {
@@ -41,6 +42,7 @@ struct leader {
     struct clock_watch *clock_watch;
     struct host_ports *host_ports;
     struct rotator *rotator;
+    struct volumes *volumes;
     struct host_checks *host_checks;
     struct join_probe *join_probe;
 };
@@ -77,6 +79,8 @@ static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *
         logbroker_on_session(l->logbroker, node, up);
     if (l->endpoints != NULL)
         endpoints_on_session(l->endpoints, node, up, has, n_has);
+    if (l->volumes != NULL)
+        volumes_on_session(l->volumes, node);
     if (!up)
         host_ports_forget(l->host_ports, node);
 }
@@ -162,6 +166,14 @@ static bool are_keys_set(void *arg)
 
 static const struct netkeys_ops netkeys_ops = {.are_set = are_keys_set};
 
+static void on_volumes_report(void *arg)
+{
+    struct leader *l = arg;
+    scheduler_try_again(l->scheduler);
+}
+
+static const struct volumes_ops volumes_ops = {.send = send_note, .on_report = on_volumes_report};
+
 struct leader *leader_new(struct loop *loop, struct store *store, struct keys *keys)
 {
     struct leader *l = xcalloc(1, sizeof(*l));
@@ -179,11 +191,13 @@ struct leader *leader_new(struct loop *loop, struct store *store, struct keys *k
     l->host_checks = host_checks_new(loop, store, send_note, l);
     l->join_probe = join_probe_new(loop, store, l->endpoints);
     l->rotator = rotator_new(loop, store);
+    l->volumes = volumes_new(loop, store, &volumes_ops, l);
     l->orchestrator = orchestrator_new(loop, store);
     l->allocator = allocator_new(loop, store);
     allocator_ask_ports(l->allocator, each_port, l);
     l->scheduler = scheduler_new(loop, store);
     scheduler_ask_ports(l->scheduler, port_user, l);
+    scheduler_read_volumes(l->scheduler, volumes_reports(l->volumes));
     return l;
 }
 
@@ -194,6 +208,7 @@ void leader_free(struct leader *l)
     scheduler_free(l->scheduler);
     allocator_free(l->allocator);
     orchestrator_free(l->orchestrator);
+    volumes_free(STEAL(l->volumes));
     trials_free(l->trials);
     collector_free(l->collector);
     clock_watch_free(l->clock_watch);
@@ -250,7 +265,11 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
 void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t method,
                     const uint8_t *p, size_t n)
 {
-    if (method == METHOD__LOGS_DATA)
+    bool is_about_volumes = method == METHOD__VOLUMES || method == METHOD__VOLUME_MOVES ||
+                            method == METHOD__VOLUME_REMOVED;
+    if (is_about_volumes && dispatcher_has_session(l->dispatcher, conn, node))
+        volumes_on_note(l->volumes, node, method, p, n);
+    else if (method == METHOD__LOGS_DATA)
         logbroker_on_note(l->logbroker, node, method, p, n);
     else if (method == METHOD__NETWORK_VERIFIED)
         endpoints_on_verified(l->endpoints, node, p, n);
@@ -309,4 +328,9 @@ struct host_checks *leader_host_checks(struct leader *l)
 struct allocator *leader_allocator(struct leader *l)
 {
     return l->allocator;
+}
+
+struct volumes *leader_volumes(struct leader *l)
+{
+    return l->volumes;
 }

@@ -22,6 +22,7 @@ struct loop;
 struct rpc;
 struct scheduler;
 struct store;
+struct volumes;
 
 /* Borrows all three. */
 struct leader *leader_new(struct loop *loop, struct store *store, struct keys *keys);
@@ -43,5 +44,6 @@ struct endpoints *leader_endpoints(struct leader *l);
 const struct host_ports *leader_host_ports(const struct leader *l);
 struct host_checks *leader_host_checks(struct leader *l);
 struct allocator *leader_allocator(struct leader *l);
+struct volumes *leader_volumes(struct leader *l);
 
 #endif

@@ -12,6 +12,7 @@
 #include "manager/api/userns_spec.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"
+#include "manager/store/volume_use.h"
 #include "manager/store/withdrawn.h"
 #include "proto/update_gate.h"
 
@@ -57,6 +58,20 @@ static int read_hold(const char *value, ServiceSpec *o, struct err *e)
     if (rv == 0 && (hold_ns < 0 || hold_ns > TIME_NS_MAX))
         return err_set(e, ERR_INVALID, "%s is out of range: 0s (off) to 720h", value);
     return rv;
+}
+
+static int read_failover(const char *value, ServiceSpec *o, struct err *e)
+{
+    int64_t ns = 0;
+    (void)o;
+    return volume_failover_parse(value, &ns, e);
+}
+
+static int read_pin(const char *value, ServiceSpec *o, struct err *e)
+{
+    bool pins = false;
+    (void)o;
+    return units_parse_bool(value, &pins, e);
 }
 
 static UpdateStep *add_step(UpdateStrategy *s, uint32_t tasks_percent, uint32_t traffic_percent)
@@ -220,6 +235,8 @@ static const struct label {
     {"swarm.update.steps",    false, read_steps},
     {"swarm.update.strategy", false, read_strategy},
     {USERNS_LABEL,            true,  userns_spec_read_label},
+    {VOLUME_FAILOVER_LABEL,   true,  read_failover},
+    {VOLUME_PIN_LABEL,        true,  read_pin},
 };
 /* clang-format on */
 

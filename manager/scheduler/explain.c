@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "manager/scheduler/filter.h"
+#include "manager/scheduler/homes.h"
 #include "manager/scheduler/nodeset.h"
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/remedy.h"
@@ -156,6 +157,11 @@ static char *why_here(const struct asked *a, uint32_t takers)
     struct buf out = {0};
     if (spec_is_global(a->q->svc->o->spec))
         return xstrdup("the service is global: it has a task on each node that takes one");
+    CLEANUP(freep) char *volume = task_held_volume(a->set->store, a->q->task);
+    if (volume != NULL)
+        return xasprintf("its volume %s is on this node, and it stays with its data; `swarm volume "
+                         "move %s NODE` moves both",
+                         volume, volume);
     if (task_is_relocated(a->q->task))
         buf_adds(&out, "it was moved here on request; ");
     if (filter_first_refusal(a->here, &a->wish) != FILTERS) {
@@ -190,6 +196,15 @@ void explain_task(struct nodeset *set, const struct explain_question *q, struct 
     bool waits = t == NULL || t->state < TASK_STATE__ASSIGNED;
     if (t != NULL && !task_state_is_over(task_state(t)))
         a.here = nodeset_find(set, t->node_id);
+    CLEANUP(freep) char *volume = NULL;
+    struct id home = t != NULL ? homes_of_task(set->store, t, &volume) : (struct id){0};
+    const struct node_list only_home = {.v = &home, .n = 1};
+    if (volume != NULL)
+        a.wish.volume_nodes = (struct volume_nodes){.only = &only_home, .volume = volume};
+    if (volume != NULL && waits && a.here == NULL) {
+        a.here = nodeset_find(set, home);
+        a.is_bound = true;
+    }
     a.is_bound = a.is_bound || (waits && a.here != NULL);
     if (a.here != NULL && !waits) {
         if (t->desired > TASK_STATE__COMPLETE) /* holds resources, and is not counted */

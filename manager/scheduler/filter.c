@@ -269,6 +269,22 @@ static void explain_replicas(const struct node_view *v, const struct wish *w, st
              replicas_there(v, w), w->replicas_max);
 }
 
+static bool suits_volumes(const struct node_view *v, const struct wish *w)
+{
+    const struct volume_nodes *nodes = &w->volume_nodes;
+    return (nodes->only == NULL || node_list_has(nodes->only, v->id)) &&
+           (nodes->barred == NULL || !node_list_has(nodes->barred, v->id));
+}
+
+static void explain_volumes(const struct node_view *v, const struct wish *w, struct buf *out)
+{
+    (void)v;
+    if (w->volume_nodes.only != NULL)
+        buf_addf(out, "does not hold the data of volume %s", w->volume_nodes.volume);
+    else
+        buf_adds(out, "its copy of a volume is outdated, or is being moved");
+}
+
 /* clang-format off */
 static const struct filter {
     bool (*accepts)(const struct node_view *v, const struct wish *w);
@@ -309,6 +325,9 @@ static const struct filter {
     [FILTER_MAX_REPLICAS] = {has_room_for_replica, explain_replicas, "replicas per node",
                              "max replicas per node limit exceed",
                              "max replicas per node limit exceed"},
+    [FILTER_VOLUMES]      = {suits_volumes, explain_volumes, "volumes",
+                             "1 node does not hold the current volume",
+                             "%u nodes do not hold the current volume"},
 };
 /* clang-format on */
 

@@ -8,8 +8,15 @@
 #include <stdbool.h>
 
 #include "common/buf.h"
+#include "manager/scheduler/node_list.h"
 #include "manager/scheduler/nodeset.h"
 #include "manager/store/constraint.h"
+
+/* Where the local volumes of the task at hand allow it to go (homes.h). {0}: anywhere. */
+struct volume_nodes {
+    const struct node_list *only, *barred; /* either may be NULL */
+    const char *volume;                    /* the one that `only` is about */
+};
 
 /* What tasks of one spec ask of a node, prepared once for all of them. */
 struct wish {
@@ -21,6 +28,7 @@ struct wish {
     bool is_unreadable;         /* a constraint cannot be parsed: no node meets it */
     bool needs_esp;             /* it is on an encrypted network */
     const Mount *foreign_mount; /* one that no node makes; NULL: it has none */
+    struct volume_nodes volume_nodes;
 };
 
 /* Borrows `spec`. `svc` is its service: a start-first update has the old tasks beside the new, so
@@ -41,6 +49,7 @@ enum filter_id {
     FILTER_LOG_DRIVER,
     FILTER_HOST_PORTS,
     FILTER_MAX_REPLICAS,
+    FILTER_VOLUMES,
     FILTERS,
 };
 

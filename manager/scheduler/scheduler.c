@@ -6,9 +6,11 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/scheduler/backlog.h"
+#include "manager/scheduler/evacuate.h"
 #include "manager/scheduler/explain.h"
 #include "manager/scheduler/filter.h"
 #include "manager/scheduler/foresee.h"
+#include "manager/scheduler/homes.h"
 #include "manager/scheduler/nodeset.h"
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/rebalance.h"
@@ -28,6 +30,9 @@
 /* Of more tasks at once the log says only how many. */
 #define LOG_EACH_MAX 8u
 
+/* How long a new slot waits for ready nodes to report which volumes they have. */
+#define REPORTS_WAIT_MS 10000u
+
 struct scheduler {
     struct loop *loop;
     struct store *store;
@@ -36,7 +41,12 @@ struct scheduler {
     struct nodeset nodes;
     struct backlog backlog;
     struct scheduler_numbers numbers;
-    bool retry;   /* something changed that may help those who wait */
+    struct volume_edits edits;            /* of the present pass */
+    const struct volume_reports *reports; /* NULL: nobody reports */
+    struct map moving;                    /* names of volumes that may have a move under way */
+    struct timer reports_timer;           /* runs while reports are waited for */
+    bool reports_are_late;                /* it has fired, and they are still not complete */
+    bool retry;                           /* something changed that may help those who wait */
     bool requeue; /* the backlog is made anew when all events of the entry are told */
 };
 
@@ -55,6 +65,9 @@ static void queue_all(struct scheduler *s)
 {
     backlog_clear(&s->backlog);
     nodeset_mark_all(&s->nodes);
+    for (const struct resource *r = volume_next_record(s->store, NULL); r != NULL;
+         r = volume_next_record(s->store, r))
+        (void)map_sets(&s->moving, r->o->name, s);
     for (const struct service *svc = store_next_service(s->store, NULL); svc != NULL;
          svc = store_next_service(s->store, svc)) {
         if (svc->tasks_in_state[TASK_STATE__PENDING] == 0)
@@ -106,6 +119,13 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
         /* What is on its way to that node will be skipped, and has left the backlog. */
         if (e->type == STORE_REMOVED && s->pass.flight != NULL)
             s->requeue = true;
+    } else if (e->kind == OBJECT_KIND__OBJECT_RESOURCE) {
+        if (e->resource != RESOURCE__KIND__VOLUME)
+            return;
+        (void)map_sets(&s->moving, e->name, s);
+        retry(s);
+    } else if ((e->changed & CHANGED_SPEC) != 0) {
+        retry(s); /* a label about volumes, a user of the same volume, the feature level */
     }
 }
 
@@ -146,17 +166,20 @@ static void tell(Change *c, const struct task *t, const char *error)
 /* One group, while its tasks are placed. */
 struct placing {
     struct scheduler *scheduler;
-    const struct wish *wish;
+    struct wish *wish;
     struct picker *picker;
     char *error; /* once no node is left */
     struct successors successors;
     size_t looks;
+    Change *change;
+    const struct task *task; /* the one at hand */
+    bool has_volumes, reports_are_due;
 };
 
-/* The task's node is given (a global service): is there room? */
-static struct node_view *confirm(struct placing *p, const struct task *t, char **ret_error)
+/* The task's node is given (a global service, a volume): is there room? */
+static struct node_view *confirm(struct placing *p, struct id node, char **ret_error)
 {
-    struct node_view *v = nodeset_find(&p->scheduler->nodes, t->node_id);
+    struct node_view *v = nodeset_find(&p->scheduler->nodes, node);
     struct refusals refusals = {0};
     enum filter_id refused_by = v != NULL ? filter_first_refusal(v, p->wish) : FILTER_READY;
     if (refused_by == FILTERS) {
@@ -185,9 +208,10 @@ static struct node_view *pick(struct placing *p)
     return v;
 }
 
-/* Assigns the task and returns its node, or writes why it waits and returns NULL. */
-static struct node_view *place_task(struct placing *p, Change *c, const struct task *t)
+/* Finds room for the task at hand: on the node `only`, or with none on the best one. */
+static struct node_view *find_room(struct placing *p, struct id only, char **ret_why)
 {
+    const struct task *t = p->task;
     struct successors *successors = &p->successors;
     const struct task *old = succession_predecessor(p->scheduler->store, t);
     if (old != NULL && successors->set == NULL) {
@@ -198,10 +222,9 @@ static struct node_view *place_task(struct placing *p, Change *c, const struct t
     if (is_discounted)
         picker_free(STEAL(p->picker));
     CLEANUP(freep) char *refusal = NULL;
-    bool has_node = !id_is_none(t->node_id);
-    struct node_view *v = has_node ? confirm(p, t, &refusal) : pick(p);
+    struct node_view *v = !id_is_none(only) ? confirm(p, only, &refusal) : pick(p);
     if (old != NULL && v != NULL && successors->starts_first) {
-        change_desire(c, t->id, TASK_STATE__RUNNING, NULL);
+        change_desire(p->change, t->id, TASK_STATE__RUNNING, NULL);
         successors->room_is_coming = true;
     }
     if (old != NULL && v == NULL)
@@ -211,22 +234,103 @@ static struct node_view *place_task(struct placing *p, Change *c, const struct t
         picker_free(STEAL(p->picker));
     }
     if (v == NULL)
-        tell(c, t, has_node ? refusal : p->error);
-    else if (has_node)
-        change_advance_task(c, t->id, TASK_STATE__ASSIGNED, MESSAGE_CONFIRMED, "");
-    else
-        change_assign(c, t->id, v->id);
+        *ret_why = refusal != NULL ? STEAL(refusal) : xstrdup(p->error);
     return v;
+}
+
+/* What a picker has found holds for one set of allowed nodes, and for views that it alone changes.
+ */
+static struct node_view *find_room_for_volumes(void *arg, struct id only, char **ret_why)
+{
+    struct placing *p = arg;
+    if (p->wish->volume_nodes.only == NULL && p->wish->volume_nodes.barred == NULL)
+        return find_room(p, only, ret_why);
+    size_t looks = p->looks;
+    char *error = STEAL(p->error);
+    picker_free(STEAL(p->picker));
+    struct node_view *v = find_room(p, only, ret_why);
+    picker_free(STEAL(p->picker));
+    free(p->error);
+    p->error = error;
+    if (v == NULL)
+        p->looks = looks; /* tasks that wait stay first in their group: they must not end a pass */
+    return v;
+}
+
+static struct node_view *find_home(struct placing *p, char **ret_why)
+{
+    struct scheduler *s = p->scheduler;
+    struct homing h = {.set = &s->nodes,
+                       .edits = &s->edits,
+                       .reports = s->reports,
+                       .reports_are_due = p->reports_are_due,
+                       .task = p->task,
+                       .wish = p->wish,
+                       .place = find_room_for_volumes,
+                       .arg = p};
+    struct node_view *v = homes_place(&h);
+    if (h.has_moved)
+        picker_free(STEAL(p->picker));
+    if (v != NULL)
+        p->looks += s->nodes.n;
+    *ret_why = h.why;
+    return v;
+}
+
+/* Assigns the task and returns its node, or writes why it waits and returns NULL. */
+static struct node_view *place_task(struct placing *p, Change *c, const struct task *t)
+{
+    CLEANUP(freep) char *why = NULL;
+    bool has_node = !id_is_none(t->node_id);
+    p->task = t;
+    struct node_view *v =
+        p->has_volumes && !has_node ? find_home(p, &why) : find_room(p, t->node_id, &why);
+    if (v != NULL && has_node)
+        change_advance_task(c, t->id, TASK_STATE__ASSIGNED, MESSAGE_CONFIRMED, "");
+    else if (v != NULL)
+        change_assign(c, t->id, v->id);
+    else if (why != NULL)
+        tell(c, t, why);
+    return v;
+}
+
+static void on_reports_late(struct timer *t)
+{
+    struct scheduler *s = CONTAINER_OF(t, struct scheduler, reports_timer);
+    s->reports_are_late = true;
+    retry(s);
+}
+
+/* A new leader does not know yet which volumes exist outside of its records. */
+static bool reports_are_due(struct scheduler *s)
+{
+    if (s->reports == NULL || volume_reports_are_complete(s->reports, s->store)) {
+        timer_stop(&s->reports_timer);
+        s->reports_are_late = false;
+        return false;
+    }
+    if (!s->reports_are_late && !timer_running(&s->reports_timer))
+        timer_start(&s->reports_timer, REPORTS_WAIT_MS);
+    return !s->reports_are_late;
+}
+
+static bool is_full(const struct scheduler *s, const Change *c)
+{
+    return change_bytes(c) >= CHANGE_BYTES_GOOD || volume_edits_are_full(&s->edits);
 }
 
 /* Finds places for the group's tasks, oldest first. Those that found none stay in it. True: the
  * pass has done enough. */
-static bool place_group(struct scheduler *s, Change *c, struct group *g, const struct wish *wish)
+static bool place_group(struct scheduler *s, Change *c, struct group *g, struct wish *wish)
 {
     const struct service *svc = store_service(s->store, g->service_id);
-    struct placing p = {.scheduler = s, .wish = wish};
+    struct placing p = {.scheduler = s,
+                        .wish = wish,
+                        .change = c,
+                        .has_volumes = volume_use_is_possible(svc, wish->spec->spec)};
+    p.reports_are_due = p.has_volumes && reports_are_due(s);
     size_t n = g->n, kept = 0, at = 0, placed = 0;
-    for (; at < n && change_bytes(c) < CHANGE_BYTES_GOOD && p.looks < LOOKS_MAX; at++) {
+    for (; at < n && !is_full(s, c) && p.looks < LOOKS_MAX; at++) {
         const struct task *t = store_task(s->store, g->tasks[at]);
         const struct node_view *v = place_task(&p, c, t);
         if (v == NULL)
@@ -271,6 +375,17 @@ static bool decide_group(struct scheduler *s, Change *c, struct group *g)
     return full;
 }
 
+static void reserve_for_moves(struct scheduler *s)
+{
+    const void *key;
+    size_t n;
+    for (size_t it = 0; map_next(&s->moving, &it, &key, &n) != NULL;) {
+        CLEANUP(freep) char *name = xstrndup(key, n);
+        if (!evacuate_reserve(&s->nodes, name))
+            (void)map_dels(&s->moving, name);
+    }
+}
+
 static bool decide(struct pass *p, Change *c)
 {
     struct scheduler *s = CONTAINER_OF(p, struct scheduler, pass);
@@ -281,11 +396,13 @@ static bool decide(struct pass *p, Change *c)
         return false;
     uint64_t began_ns = metrics_now_ns();
     nodeset_refresh(&s->nodes, loop_wall_ns(s->loop));
+    reserve_for_moves(s);
     struct group *g;
     for (size_t looks = 0; looks < LOOKS_MAX && (g = backlog_first(&s->backlog)) != NULL;
          looks += s->nodes.n + 1)
-        if (decide_group(s, c, g) || change_bytes(c) >= CHANGE_BYTES_GOOD)
+        if (decide_group(s, c, g) || is_full(s, c))
             break;
+    volume_edits_commit(&s->edits, c);
     histogram_note(&s->numbers.passes, metrics_now_ns() - began_ns);
     return backlog_first(&s->backlog) != NULL;
 }
@@ -302,6 +419,9 @@ struct scheduler *scheduler_new(struct loop *loop, struct store *store)
     s->store = store;
     nodeset_init(&s->nodes, store);
     backlog_init(&s->backlog);
+    volume_edits_init(&s->edits, store, loop);
+    map_init(&s->moving, 0);
+    timer_init(&s->reports_timer, loop, on_reports_late);
     pass_init(&s->pass, loop, store, "scheduler", decide, failed);
     s->watcher =
         (struct store_watcher){.on_event = on_event, .on_commit = on_commit, .on_reset = on_reset};
@@ -316,6 +436,11 @@ void scheduler_ask_ports(struct scheduler *s, scheduler_port_user user, void *ar
     s->nodes.port_user_arg = arg;
 }
 
+void scheduler_read_volumes(struct scheduler *s, const struct volume_reports *reports)
+{
+    s->reports = reports;
+}
+
 void scheduler_try_again(struct scheduler *s)
 {
     retry(s);
@@ -327,6 +452,9 @@ void scheduler_free(struct scheduler *s)
         return;
     store_unwatch(s->store, &s->watcher);
     pass_done(&s->pass);
+    timer_stop(&s->reports_timer);
+    map_done(&s->moving, NULL);
+    volume_edits_done(&s->edits);
     backlog_done(&s->backlog);
     nodeset_done(&s->nodes);
     free(s);

@@ -22,6 +22,7 @@ struct rebalance_plan;
 struct rebalance_question;
 struct scheduler;
 struct store;
+struct volume_reports;
 
 /* Makes a scheduler and queues every task already pending. Borrows `loop` and `store`, which must
  * outlive it. Cannot fail. */
@@ -31,6 +32,8 @@ struct scheduler *scheduler_new(struct loop *loop, struct store *store);
  * free; NULL: nobody. The store does not know them. */
 typedef char *(*scheduler_port_user)(void *arg, struct id node, const PortConfig *port);
 void scheduler_ask_ports(struct scheduler *s, scheduler_port_user user, void *arg);
+/* Which volumes the nodes have; borrowed. The store knows only those that tasks have used. */
+void scheduler_read_volumes(struct scheduler *s, const struct volume_reports *reports);
 /* It has other answers now: tasks that wait may find a place. */
 void scheduler_try_again(struct scheduler *s);
 

@@ -73,20 +73,26 @@ bool volume_claim_binds_to(const VolumeClaim *claim, struct id node)
     return !claim->is_released && id_equal(field_id(claim->node_id), node);
 }
 
-const struct service *volume_claim_user(const struct store *s, const VolumeClaim *claim)
+const struct service *volume_claim_user(const struct store *s, const char *name,
+                                        const VolumeClaim *claim)
 {
     const struct service *svc = store_service_named(s, claim->service);
+    const struct task *newest = NULL;
     for (const struct task *t = svc != NULL ? store_slot_tasks(s, svc, claim->slot) : NULL;
-         t != NULL; t = store_next_of_slot(s, t))
-        if (t->desired != TASK_STATE__REMOVE)
+         t != NULL; t = store_next_of_slot(s, t)) {
+        if (t->desired <= TASK_STATE__COMPLETE && task_uses_volume(s, t, name))
             return svc;
-    return NULL;
+        newest = t->desired != TASK_STATE__REMOVE ? t : newest;
+    }
+    return newest != NULL && task_uses_volume(s, newest, name) ? svc : NULL;
 }
 
-bool volume_is_used_on(const struct store *s, const VolumeRecord *r, struct id node)
+bool volume_is_used_on(const struct store *s, const char *name, const VolumeRecord *r,
+                       struct id node)
 {
     for (size_t i = 0; r != NULL && i < r->n_claims; i++)
-        if (volume_claim_binds_to(r->claims[i], node) && volume_claim_user(s, r->claims[i]) != NULL)
+        if (volume_claim_binds_to(r->claims[i], node) &&
+            volume_claim_user(s, name, r->claims[i]) != NULL)
             return true;
     return false;
 }

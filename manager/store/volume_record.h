@@ -28,10 +28,12 @@ size_t volume_claim_position(const VolumeRecord *r, const char *service, uint64_
 bool volume_is_arriving_at(const VolumeRecord *r, struct id node);
 /* Is it not released, and on that node? */
 bool volume_claim_binds_to(const VolumeClaim *claim, struct id node);
-/* The claim's service, if that exists and has a task in the slot that is not to be removed. */
-const struct service *volume_claim_user(const struct store *s, const VolumeClaim *claim);
+/* The service of a claim on the volume `name`, if the slot is in use and still mounts it. */
+const struct service *volume_claim_user(const struct store *s, const char *name,
+                                        const VolumeClaim *claim);
 /* Does a claim with a user bind to the node? */
-bool volume_is_used_on(const struct store *s, const VolumeRecord *r, struct id node);
+bool volume_is_used_on(const struct store *s, const char *name, const VolumeRecord *r,
+                       struct id node);
 
 /* The node that the slot is bound to by the volume `name`, whose record is `r`: by its claim, or
  * without one by its history. None: it is not bound. */

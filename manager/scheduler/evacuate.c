@@ -1,0 +1,317 @@
+/* evacuate.c - see evacuate.h. */
+#include "manager/scheduler/evacuate.h"
+
+#include <inttypes.h>
+
+#include "manager/scheduler/pick.h"
+#include "manager/store/job.h"
+#include "manager/store/volume_group.h"
+#include "manager/store/volume_wait.h"
+
+/* What a target may have against it. */
+enum {
+    BEARS_NAMESAKE =
+        1 << 0,            /* it has a volume of that name: its agent replaces only an empty one */
+    BEARS_MISFIT = 1 << 1, /* another user of the volumes cannot run there */
+};
+
+static bool is_drained(const struct node *n)
+{
+    return n->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN;
+}
+
+static bool excludes(const struct homing *h, struct id node)
+{
+    const struct node *n = store_node(h->set->store, node);
+    return n != NULL && (is_drained(n) || !volume_node_suits(n, h->task->spec->spec));
+}
+
+bool evacuate_is_needed(const struct homing *h)
+{
+    struct id first = {0};
+    for (size_t i = 0; i < h->uses.n; i++) {
+        if (id_is_none(h->homes[i]))
+            continue;
+        first = id_is_none(first) ? h->homes[i] : first;
+        if (!id_equal(h->homes[i], first) || excludes(h, first))
+            return true;
+    }
+    return false;
+}
+
+/* In an update's step a slot has tasks of two specs. Only the new one decides where volumes go. */
+static bool speaks_for_slot(const struct homing *h)
+{
+    const struct store *s = h->set->store;
+    for (const struct task *t = store_slot_tasks(s, h->svc, h->task->slot);
+         t != NULL && h->task->spec != h->svc->spec; t = store_next_of_slot(s, t))
+        if (t->spec == h->svc->spec && t->desired <= TASK_STATE__COMPLETE &&
+            !task_state_is_over(task_state(t)))
+            return false;
+    return true;
+}
+
+static void gather(const struct homing *h, struct volume_group *g)
+{
+    g->edits = h->edits;
+    g->reports = h->reports;
+    for (size_t i = 0; i < h->uses.n; i++)
+        if (!id_is_none(h->homes[i]) && !h->uses.v[i].is_per_node &&
+            !(h->uses.v[i].is_shared && g->leaves_shared))
+            volume_group_add(g, h->uses.v[i].name, h->homes[i]);
+}
+
+/* Why the node is no target, for the caller to free; NULL: it is one. */
+static char *target_refusal(const struct homing *h, const struct volume_group *g,
+                            const struct node *n, unsigned bears)
+{
+    const char *host = volume_node_name(h->set->store, NULL, n->id);
+    char *refusal = volume_group_target_refusal(g, n);
+    if (refusal != NULL)
+        return refusal;
+    const struct service *misfit = volume_group_misfit(g, n, h->svc);
+    if (misfit != NULL && (bears & BEARS_MISFIT) == 0)
+        return xasprintf("service %s also uses it, and cannot run on node %s",
+                         misfit->o->spec->name, host);
+    const char *namesake = volume_group_namesake(g, n->id);
+    if (namesake != NULL && (bears & BEARS_NAMESAKE) == 0)
+        return xasprintf("node %s has another volume named %s", host, namesake);
+    return NULL;
+}
+
+static struct node_view *pick_among(struct homing *h, const struct node_list *nodes)
+{
+    h->wish->volume_nodes = (struct volume_nodes){.only = nodes, .volume = ""};
+    struct picker *p = picker_new(h->set, h->wish);
+    struct node_view *v = picker_next(p);
+    picker_free(p);
+    h->wish->volume_nodes = (struct volume_nodes){0};
+    if (v != NULL) {
+        v->dirty = true; /* no task of the store is there */
+        h->has_moved = true;
+    }
+    return v;
+}
+
+/* A node that has some of the volumes comes first: those need not move. */
+static struct node_view *pick_target(struct homing *h, const struct volume_group *g, unsigned bears)
+{
+    CLEANUP(node_list_done) struct node_list all = {0}, holding = {0};
+    for (size_t i = 0; i < h->set->n; i++) {
+        const struct node_view *v = h->set->views[i];
+        if (filter_first_refusal(v, h->wish) != FILTERS)
+            continue;
+        CLEANUP(freep)
+        char *refusal = target_refusal(h, g, store_node(h->set->store, v->id), bears);
+        if (refusal == NULL)
+            node_list_add(&all, v->id);
+    }
+    for (size_t i = 0; i < h->uses.n; i++)
+        if (!h->uses.v[i].is_shared && node_list_has(&all, h->homes[i]))
+            node_list_add(&holding, h->homes[i]);
+    return all.n > 0 ? pick_among(h, holding.n > 0 ? &holding : &all) : NULL;
+}
+
+static void say_moving(struct homing *h, const struct volume_group *g)
+{
+    for (size_t i = 0; i < g->n_members && h->why == NULL; i++) {
+        const struct volume_member *m = &g->members[i];
+        const VolumeRecord *r = volume_edits_read(h->edits, m->name);
+        if (volume_move_from(r, m->source) != NULL)
+            h->why = volume_wait_for_move(h->set->store, NULL, r, m->name, m->source);
+    }
+}
+
+static void start(struct homing *h, struct volume_group *g, const struct node_view *target)
+{
+    const struct node *source = store_node(h->set->store, g->members[0].source);
+    VolumeMove like = VOLUME_MOVE__INIT;
+    like.service = h->svc->o->spec->name;
+    like.slot = h->task->slot;
+    CLEANUP(freep)
+    char *reason = xasprintf("%s.%" PRIu64 " %s", like.service, task_slot_shown(h->task),
+                             is_drained(source)        ? "leaves a drained node"
+                             : excludes(h, source->id) ? "has constraints that exclude its node"
+                                                       : "needs its volumes on one node");
+    volume_group_start(g, target->id, &like, reason);
+    say_moving(h, g);
+}
+
+static char *cannot_move(const struct homing *h, const struct volume_group *g, const char *why)
+{
+    const char *name = g->members[0].name;
+    struct buf out = {0};
+    buf_addf(&out, "no suitable node (cannot move volume %s: %s)", name, why);
+    if (store_has_level(h->set->store, STORE_LEVEL_VOLUMES))
+        buf_addf(&out, "; to start without its data, run: swarm volume release %s", name);
+    return buf_steal_str(&out);
+}
+
+/* Why no node is a target: in the ordinary words if none would take the task at all. */
+static char *why_no_target(struct homing *h, const struct volume_group *g, unsigned bears)
+{
+    struct refusals refusals = {0};
+    for (size_t i = 0; i < h->set->n; i++) {
+        const struct node_view *v = h->set->views[i];
+        enum filter_id by = filter_first_refusal(v, h->wish);
+        if (by != FILTERS) {
+            refusals_add(&refusals, by, v, h->wish);
+            continue;
+        }
+        CLEANUP(freep)
+        char *refusal = target_refusal(h, g, store_node(h->set->store, v->id), bears);
+        return cannot_move(h, g, refusal);
+    }
+    return refusals_error(&refusals);
+}
+
+/* Would a node take the task, and receive volumes? */
+static bool has_capable_node(const struct homing *h)
+{
+    for (size_t i = 0; i < h->set->n; i++)
+        if (filter_first_refusal(h->set->views[i], h->wish) == FILTERS &&
+            volume_node_can_move(h->set->store, store_node(h->set->store, h->set->views[i]->id)))
+            return true;
+    return false;
+}
+
+/* The slot goes on with the copies of the node `stay` (none: of any node), and these stay behind.
+ */
+static void leave_per_node_copies(struct homing *h, struct id stay, bool shared_too)
+{
+    for (size_t i = 0; i < h->uses.n; i++) {
+        const struct volume_use *use = &h->uses.v[i];
+        if (id_is_none(h->homes[i]) || id_equal(h->homes[i], stay) ||
+            !(use->is_per_node || (use->is_shared && shared_too)))
+            continue;
+        CLEANUP(freep)
+        char *reason =
+            xasprintf("%s.%" PRIu64 " leaves the node, and the others have their own copy",
+                      h->svc->o->spec->name, task_slot_shown(h->task));
+        volume_edit_release(h->edits, use->name, h->svc->o->spec->name, h->task->slot);
+        volume_edit_event(h->edits, use->name, "release", h->homes[i], (struct id){0}, reason);
+        h->homes[i] = (struct id){0};
+    }
+}
+
+/* The node that all members are on, if the task may stay there; else none. */
+static struct id common_source(const struct homing *h, const struct volume_group *g)
+{
+    for (size_t i = 1; i < g->n_members; i++)
+        if (!id_equal(g->members[i].source, g->members[0].source))
+            return (struct id){0};
+    return g->n_members > 0 && !excludes(h, g->members[0].source) ? g->members[0].source
+                                                                  : (struct id){0};
+}
+
+/* For the volumes that the slot cannot do without. On a drain the other users must go anyway. */
+static void start_by_all_means(struct homing *h, struct volume_group *g)
+{
+    bool drains = is_drained(store_node(h->set->store, g->members[0].source));
+    unsigned bears = 0, bears_max = BEARS_NAMESAKE | (drains ? BEARS_MISFIT : 0);
+    struct node_view *target = pick_target(h, g, bears);
+    while (target == NULL && bears < bears_max)
+        target = pick_target(h, g, ++bears);
+    if (target == NULL) {
+        h->why = why_no_target(h, g, bears_max);
+        return;
+    }
+    leave_per_node_copies(h, target->id, true);
+    start(h, g, target);
+}
+
+bool evacuate_start(struct homing *h)
+{
+    CLEANUP(volume_group_done) struct volume_group all = {0}, own = {.leaves_shared = true};
+    gather(h, &all);
+    gather(h, &own);
+    if (!speaks_for_slot(h)) {
+        h->why = xstrdup("no suitable node (its volumes follow the task of the new spec)");
+        return true;
+    }
+    if (all.n_members == 0 || !id_is_none(common_source(h, &all))) {
+        leave_per_node_copies(h, common_source(h, &all), false);
+        return false;
+    }
+    CLEANUP(freep) char *refusal = volume_group_source_refusal(&all, (struct id){0});
+    if (refusal != NULL) {
+        h->why = cannot_move(h, &all, refusal);
+        return true;
+    }
+    struct node_view *target = pick_target(h, &all, 0);
+    if (target != NULL) {
+        leave_per_node_copies(h, target->id, false);
+        start(h, &all, target);
+    } else if (!id_is_none(common_source(h, &own)) || (own.n_members == 0 && has_capable_node(h))) {
+        leave_per_node_copies(h, common_source(h, &own), true);
+        return false;
+    } else if (own.n_members == 0) {
+        h->why = why_no_target(h, &all, 0);
+    } else {
+        start_by_all_means(h, &own);
+    }
+    return true;
+}
+
+/* True: it has another target now. */
+static bool retarget(struct homing *h, struct id group)
+{
+    CLEANUP(volume_group_done) struct volume_group g = {0};
+    gather(h, &g);
+    CLEANUP(freep) char *refusal = volume_group_source_refusal(&g, group);
+    struct node_view *target = refusal == NULL ? pick_target(h, &g, 0) : NULL;
+    if (target == NULL)
+        return false;
+    volume_edit_abort(h->edits, group, "the target does not receive it");
+    start(h, &g, target);
+    return true;
+}
+
+bool evacuate_follow(struct homing *h)
+{
+    for (size_t i = 0; i < h->uses.n; i++) {
+        const char *name = h->uses.v[i].name;
+        const VolumeMove *move = volume_move_from(volume_edits_read(h->edits, name), h->homes[i]);
+        if (move == NULL)
+            continue;
+        struct id group = field_id(move->group);
+        bool is_ours = strcmp(move->service, h->svc->o->spec->name) == 0 &&
+                       move->slot == h->task->slot && speaks_for_slot(h);
+        bool is_needed = evacuate_is_needed(h);
+        if (is_ours && (move->step != VOLUME_MOVE__STEP__COMMIT || move->is_stuck) &&
+            (!is_needed || excludes(h, field_id(move->target)))) {
+            volume_edit_abort(h->edits, group,
+                              is_needed ? "the target no longer takes the task"
+                                        : "the task can stay on its node");
+            continue;
+        }
+        if (is_ours && move->is_stuck && retarget(h, group))
+            return true;
+        if (!is_ours && !is_needed && move->step == VOLUME_MOVE__STEP__COPY)
+            continue; /* the source is still in use */
+        h->why = volume_wait_for_move(h->set->store, NULL, volume_edits_read(h->edits, name), name,
+                                      h->homes[i]);
+        return true;
+    }
+    return false;
+}
+
+bool evacuate_reserve(struct nodeset *set, const char *volume)
+{
+    const VolumeRecord *r = volume_record(set->store, volume);
+    bool has_move = false;
+    for (size_t i = 0; r != NULL && i < r->n_copies; i++) {
+        const VolumeMove *move = r->copies[i]->move;
+        if (move == NULL || r->copies[i]->state != VOLUME_COPY__STATE__CURRENT ||
+            !id_equal(field_id(move->id), field_id(move->group)))
+            continue;
+        has_move = true;
+        const struct service *svc = store_service_named(set->store, move->service);
+        struct node_view *v = nodeset_find(set, field_id(move->target));
+        if (svc != NULL && v != NULL) {
+            nodeset_place(v, svc->spec);
+            v->dirty = true;
+        }
+    }
+    return has_move;
+}

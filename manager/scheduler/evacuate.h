@@ -1,0 +1,25 @@
+/* evacuate.h - moving the volumes of a pending task to a node that takes it (homes.h).
+ *
+ * The scheduler chooses the target and writes the move; manager/volumes/ takes it through its
+ * steps. The task stays pending until the volumes are there. */
+#ifndef MANAGER_SCHEDULER_EVACUATE_H
+#define MANAGER_SCHEDULER_EVACUATE_H
+
+#include "manager/scheduler/homes.h"
+
+/* Is a node of its volumes drained or excluded by the task's constraints, or are there several? */
+bool evacuate_is_needed(const struct homing *h);
+
+/* Starts a move, or says in h->why why none can start. False: the volumes that had to move are
+ * those that each node has its own copy of, and the slot is no longer bound by them. */
+bool evacuate_start(struct homing *h);
+
+/* Does the task wait for a move that is under way? Then h->why says so. A move that was started for
+ * this slot is given up if it is not needed any more, and gets another target if it is stuck. */
+bool evacuate_follow(struct homing *h);
+
+/* Keeps room on their targets for the tasks that wait for moves of the volume, until the next
+ * refresh of `set`. False: it has no such move. */
+bool evacuate_reserve(struct nodeset *set, const char *volume);
+
+#endif

@@ -1,0 +1,380 @@
+/* homes.c - see homes.h. */
+#include "manager/scheduler/homes.h"
+
+#include <inttypes.h>
+
+#include "common/mem.h"
+#include "manager/scheduler/evacuate.h"
+#include "manager/store/rollout.h"
+#include "manager/store/volume_group.h"
+#include "manager/store/volume_wait.h"
+
+static const char *service_name(const struct homing *h)
+{
+    return h->svc->o->spec->name;
+}
+
+static const VolumeRecord *record_of(const struct homing *h, size_t use)
+{
+    return volume_edits_read(h->edits, h->uses.v[use].name);
+}
+
+static const VolumeClaim *claim_of(const struct homing *h, size_t use)
+{
+    return volume_claim_of(record_of(h, use), service_name(h), h->task->slot);
+}
+
+static bool may_claim(const struct homing *h, size_t use)
+{
+    const VolumeRecord *r = record_of(h, use);
+    return r == NULL || r->n_claims * h->uses.n < VOLUME_CLAIMS_MAX || claim_of(h, use) != NULL;
+}
+
+/* ---- slots that are not bound */
+
+static bool has_data(const struct homing *h, size_t use, struct id node)
+{
+    const VolumeCopy *copy = volume_copy_on(record_of(h, use), node);
+    if (copy != NULL)
+        return copy->state == VOLUME_COPY__STATE__CURRENT;
+    const NodeVolume *v =
+        volume_reports_find(h->reports, node, h->uses.v[use].name, NODE_VOLUME__STATE__CURRENT);
+    return v != NULL && v->kind == NODE_VOLUME__KIND__DIRECTORY &&
+           !volume_is_arriving_at(record_of(h, use), node);
+}
+
+static bool has_other_slot(const struct homing *h, size_t use, struct id node)
+{
+    const VolumeRecord *r = record_of(h, use);
+    for (size_t i = volume_claim_position(r, service_name(h), 0);
+         r != NULL && i < r->n_claims && strcmp(r->claims[i]->service, service_name(h)) == 0; i++)
+        if (r->claims[i]->slot != h->task->slot && volume_claim_binds_to(r->claims[i], node))
+            return true;
+    return false;
+}
+
+/* The nodes that meet the task's constraints and have the volume. Replicas that share the name
+ * still spread. Copies that a service uses come before those that merely exist. */
+static struct node_list holders_of(const struct homing *h, size_t use)
+{
+    const struct store *s = h->set->store;
+    const struct volume_use *u = &h->uses.v[use];
+    struct node_list used = {0}, unused = {0};
+    for (size_t i = 0; i < h->set->n; i++) {
+        const struct node_view *v = h->set->views[i];
+        if ((u->is_shared && node_view_wanted(v, h->svc->id, 0) > 0) || v->o->left ||
+            !has_data(h, use, v->id) || (u->is_shared && has_other_slot(h, use, v->id)) ||
+            !volume_node_suits(store_node(s, v->id), h->task->spec->spec))
+            continue;
+        node_list_add(volume_is_used_on(s, u->name, record_of(h, use), v->id) ? &used : &unused,
+                      v->id);
+    }
+    for (size_t i = 0; i < unused.n && (used.n == 0 || u->is_shared); i++)
+        node_list_add(&used, unused.v[i]);
+    node_list_done(&unused);
+    return used;
+}
+
+/* Is existing data reason enough for the slot to wait for its node? */
+static bool needs_existing(const struct homing *h, size_t use)
+{
+    const VolumeClaim *claim = claim_of(h, use);
+    bool cannot_be_released = !store_has_level(h->set->store, STORE_LEVEL_VOLUMES) &&
+                              volume_failover_ns(h->svc) != VOLUME_FAILOVER_NEVER;
+    return !h->uses.v[use].is_shared && (claim == NULL || !claim->is_released) &&
+           !cannot_be_released;
+}
+
+/* The slot's only task was rejected, so its claim stands for no data. */
+static void forget_void_claim(struct homing *h, size_t use)
+{
+    const VolumeClaim *claim = claim_of(h, use);
+    if (claim == NULL || claim->is_released || claim->only_task.len == 0)
+        return;
+    const VolumeRecord *r = record_of(h, use);
+    struct id node = field_id(claim->node_id);
+    size_t claims = 0;
+    for (size_t i = 0; i < r->n_claims; i++)
+        claims += id_equal(field_id(r->claims[i]->node_id), node);
+    const VolumeCopy *copy = volume_copy_on(r, node);
+    if (claims == 1 && copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT &&
+        copy->move == NULL)
+        volume_edit_remove_copy(h->edits, h->uses.v[use].name, node);
+}
+
+/* Sets h->homes. False: a volume may exist on a node that has not reported yet. */
+static bool find_homes(struct homing *h)
+{
+    for (size_t i = 0; i < h->uses.n; i++) {
+        const char *name = h->uses.v[i].name;
+        h->homes[i] = volume_home(h->set->store, record_of(h, i), h->svc, h->task->slot, name);
+        if (id_is_none(h->homes[i]) && claim_of(h, i) == NULL && h->reports_are_due)
+            return false;
+        if (id_is_none(h->homes[i]))
+            forget_void_claim(h, i);
+        if (id_is_none(h->homes[i]) && needs_existing(h, i)) {
+            CLEANUP(node_list_done) struct node_list holders = holders_of(h, i);
+            h->homes[i] = holders.n == 1 ? holders.v[0] : h->homes[i];
+        }
+        const VolumeClaim *claim = claim_of(h, i);
+        if (!id_is_none(h->homes[i]) && may_claim(h, i) &&
+            (claim == NULL || !volume_claim_binds_to(claim, h->homes[i])))
+            (void)volume_edit_claim(h->edits, name, service_name(h), h->task->slot, h->homes[i]);
+    }
+    return true;
+}
+
+/* Why the task may not use the node for a volume that it is not bound by; NULL: it may. */
+static char *why_barred(const struct homing *h, size_t use, struct id node)
+{
+    const VolumeRecord *r = record_of(h, use);
+    const VolumeCopy *copy = volume_copy_on(r, node);
+    const char *name = h->uses.v[use].name, *host = volume_node_name(h->set->store, r, node);
+    if (volume_is_arriving_at(r, node) || (copy != NULL && copy->move != NULL))
+        return xasprintf("node %s takes part in a move of volume %s", host, name);
+    if (copy != NULL && copy->state == VOLUME_COPY__STATE__ABANDONED && !h->uses.v[use].is_shared)
+        return xasprintf("node %s has an outdated copy of volume %s: use it with `swarm volume "
+                         "release --to %s %s`, or delete it with `swarm volume rm --node %s %s`",
+                         host, name, host, name, host, name);
+    return NULL;
+}
+
+static void bar(const struct homing *h, size_t use, struct id node, struct node_list *barred,
+                char **first_why)
+{
+    CLEANUP(freep) char *why = why_barred(h, use, node);
+    const struct node_view *v = nodeset_find(h->set, node);
+    if (why == NULL || v == NULL)
+        return;
+    node_list_add(barred, node);
+    if (*first_why == NULL && filter_first_refusal(v, h->wish) == FILTERS)
+        *first_why = STEAL(why);
+}
+
+static struct node_list barred_nodes(const struct homing *h, char **ret_why)
+{
+    struct node_list barred = {0};
+    for (size_t i = 0; i < h->uses.n; i++) {
+        const VolumeRecord *r = record_of(h, i);
+        for (size_t k = 0; r != NULL && k < r->n_copies; k++) {
+            const VolumeCopy *copy = r->copies[k];
+            if (copy->move != NULL || copy->state != VOLUME_COPY__STATE__CURRENT)
+                bar(h, i, field_id(copy->node_id), &barred, ret_why);
+            if (copy->move != NULL)
+                bar(h, i, field_id(copy->move->target), &barred, ret_why);
+        }
+    }
+    return barred;
+}
+
+static struct node_view *place_within(struct homing *h, struct volume_nodes nodes, struct id only)
+{
+    free(STEAL(h->why));
+    h->wish->volume_nodes = nodes;
+    struct node_view *v = h->place(h->arg, only, &h->why);
+    h->wish->volume_nodes = (struct volume_nodes){0};
+    return v;
+}
+
+static void append_reason(struct homing *h, const char *reason)
+{
+    CLEANUP(freep) char *before = h->why;
+    h->why = xasprintf("%s; %s", before != NULL ? before : "no suitable node", reason);
+}
+
+static struct node_view *place_unbound(struct homing *h)
+{
+    CLEANUP(freep) char *barred_why = NULL;
+    CLEANUP(node_list_done) struct node_list barred = barred_nodes(h, &barred_why);
+    for (size_t i = 0; i < h->uses.n; i++) {
+        CLEANUP(node_list_done) struct node_list holders = holders_of(h, i);
+        CLEANUP(node_list_done) struct node_list open = {0};
+        for (size_t k = 0; k < holders.n; k++)
+            if (!node_list_has(&barred, holders.v[k]))
+                node_list_add(&open, holders.v[k]);
+        const char *name = h->uses.v[i].name;
+        struct node_view *v =
+            open.n > 0 ? place_within(h, (struct volume_nodes){.only = &open, .volume = name},
+                                      (struct id){0})
+                       : NULL;
+        if (v != NULL)
+            return v;
+        if (holders.n > 0 && needs_existing(h, i)) {
+            CLEANUP(freep)
+            char *reason = xasprintf("to start on a node without the data of volume %s, run: swarm "
+                                     "volume release %s",
+                                     name, name);
+            append_reason(h, barred_why != NULL ? barred_why : reason);
+            return NULL;
+        }
+    }
+    struct node_view *v = place_within(
+        h, (struct volume_nodes){.barred = barred.n > 0 ? &barred : NULL}, (struct id){0});
+    if (v == NULL && barred_why != NULL)
+        append_reason(h, barred_why);
+    return v;
+}
+
+/* ---- slots that are bound */
+
+/* Unless the service starts first, two of its tasks never write to one volume at once. The
+ * orchestrator holds back a successor that it knows to have a predecessor; this is for the rest. */
+static const struct task *task_in_the_way(const struct homing *h, struct id home)
+{
+    const struct store *s = h->set->store;
+    if (h->task->desired < TASK_STATE__RUNNING || rollout_may_start_first(h->svc->o))
+        return NULL;
+    for (const struct task *t = store_slot_tasks(s, h->svc, h->task->slot); t != NULL;
+         t = store_next_of_slot(s, t))
+        if (task_state_holds_resources(task_state(t)) &&
+            !volume_node_is_lost(store_node(s, t->node_id)))
+            return t;
+    for (const struct task *t = id_is_none(home) ? NULL : store_tasks_on(s, home); t != NULL;
+         t = store_next_of_node(s, t)) {
+        if (t->desired != TASK_STATE__REMOVE || !task_state_holds_resources(task_state(t)))
+            continue;
+        for (size_t i = 0; i < h->uses.n; i++)
+            if (task_uses_volume(s, t, h->uses.v[i].name))
+                return t;
+    }
+    return NULL;
+}
+
+static bool waits_for_task(struct homing *h, struct id home)
+{
+    const struct task *t = task_in_the_way(h, home);
+    if (t == NULL)
+        return false;
+    free(h->why);
+    h->why = xasprintf("waiting for task %s to stop using its volumes", id_text(t->id).s);
+    return true;
+}
+
+/* May it go without the node's copies, because another replica goes on using all of them? */
+static bool leaves_nothing_behind(const struct homing *h)
+{
+    for (size_t i = 0; i < h->uses.n; i++)
+        if (!id_is_none(h->homes[i]) &&
+            (!h->uses.v[i].is_shared || !has_other_slot(h, i, h->homes[i])))
+            return false;
+    return true;
+}
+
+static struct node_view *place_at_home(struct homing *h, size_t use)
+{
+    struct id home = h->homes[use];
+    const char *name = h->uses.v[use].name;
+    for (size_t i = 0; i < h->uses.n && h->why == NULL; i++)
+        if (id_is_none(h->homes[i]) || volume_is_arriving_at(record_of(h, i), home))
+            h->why = why_barred(h, i, home);
+    if (h->why != NULL || waits_for_task(h, home))
+        return NULL;
+    const struct node_list only = {.v = &home, .n = 1};
+    struct node_view *v =
+        place_within(h, (struct volume_nodes){.only = &only, .volume = name}, home);
+    if (v != NULL)
+        return v;
+    if (leaves_nothing_behind(h))
+        return place_unbound(h);
+    const struct node_view *there = nodeset_find(h->set, home);
+    CLEANUP(buf_done) struct buf figures = {0};
+    filter_explain(there, h->wish, &figures);
+    CLEANUP(freep) char *refusal = h->why;
+    h->why = xasprintf("no suitable node (%s); volume %s is on node %s: %s; make room there, or "
+                       "run: swarm volume move %s NODE",
+                       refusal, name, node_view_name(there), buf_str(&figures), name);
+    return NULL;
+}
+
+/* True, with h->why set, if a node that holds one of its volumes is not ready. */
+static bool waits_for_node(struct homing *h)
+{
+    const struct store *s = h->set->store;
+    for (size_t i = 0; i < h->uses.n; i++) {
+        const struct node *n = store_node(s, h->homes[i]);
+        if (id_is_none(h->homes[i]) ||
+            (!volume_node_is_lost(n) && n->o->state == NODE__STATE__READY))
+            continue;
+        h->why = volume_wait_for_node(s, h->svc, record_of(h, i), h->uses.v[i].name, h->homes[i]);
+        return true;
+    }
+    return false;
+}
+
+/* ---- claims */
+
+static void abandon_released_copy(struct homing *h, size_t use, struct id from)
+{
+    const struct volume_use *u = &h->uses.v[use];
+    const VolumeCopy *copy = volume_copy_on(record_of(h, use), from);
+    if (u->is_shared || u->is_per_node || copy == NULL ||
+        copy->state != VOLUME_COPY__STATE__CURRENT ||
+        volume_is_used_on(h->set->store, u->name, record_of(h, use), from))
+        return;
+    if (copy->move != NULL)
+        volume_edit_abort(h->edits, field_id(copy->move->group), "the volume was released");
+    volume_edit_copy(h->edits, u->name, from)->state = VOLUME_COPY__STATE__ABANDONED;
+}
+
+static void claim(struct homing *h, size_t use, struct id node)
+{
+    const struct volume_use *u = &h->uses.v[use];
+    const VolumeClaim *old = claim_of(h, use);
+    volume_edits_require(h->edits, u->name);
+    if (!may_claim(h, use) ||
+        (old != NULL && volume_claim_binds_to(old, node) && old->only_task.len == 0 &&
+         volume_copy_on(record_of(h, use), node)->state != VOLUME_COPY__STATE__ABANDONED))
+        return;
+    struct id from = old != NULL && old->is_released ? field_id(old->node_id) : (struct id){0};
+    bool is_first =
+        id_is_none(h->homes[use]) && (u->is_shared || !has_data(h, use, node)) && id_is_none(from);
+    VolumeClaim *new = volume_edit_claim(h->edits, u->name, service_name(h), h->task->slot, node);
+    if (is_first)
+        field_set_id(&new->only_task, h->task->id);
+    VolumeCopy *copy = volume_edit_copy(h->edits, u->name, node);
+    if (copy->state == VOLUME_COPY__STATE__ABANDONED)
+        copy->state = VOLUME_COPY__STATE__CURRENT;
+    if (!id_is_none(from) && !id_equal(from, node))
+        abandon_released_copy(h, use, from);
+}
+
+static struct node_view *decide(struct homing *h)
+{
+    if (!find_homes(h) || evacuate_follow(h) || waits_for_node(h))
+        return NULL;
+    if (evacuate_is_needed(h) && evacuate_start(h))
+        return NULL;
+    for (size_t i = 0; i < h->uses.n; i++)
+        if (!id_is_none(h->homes[i]))
+            return place_at_home(h, i);
+    return waits_for_task(h, (struct id){0}) ? NULL : place_unbound(h);
+}
+
+struct node_view *homes_place(struct homing *h)
+{
+    h->svc = store_task_service(h->set->store, h->task);
+    h->uses = volume_uses_of(h->set->store, h->task);
+    h->homes = xcalloc(h->uses.n + 1, sizeof(*h->homes));
+    struct node_view *v = h->uses.n > 0 ? decide(h) : h->place(h->arg, (struct id){0}, &h->why);
+    for (size_t i = 0; i < h->uses.n && v != NULL; i++)
+        claim(h, i, v->id);
+    free(STEAL(h->homes));
+    volume_uses_done(&h->uses);
+    return v;
+}
+
+struct id homes_of_task(const struct store *s, const struct task *t, char **ret_volume)
+{
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
+    *ret_volume = NULL;
+    for (size_t i = 0; i < uses.n; i++) {
+        const char *name = uses.v[i].name;
+        struct id home =
+            volume_home(s, volume_record(s, name), store_task_service(s, t), t->slot, name);
+        if (!id_is_none(home)) {
+            *ret_volume = STEAL(uses.v[i].name);
+            return home;
+        }
+    }
+    return (struct id){0};
+}

@@ -1,0 +1,45 @@
+/* homes.h - placing a task that has local volumes (store/volume_record.h).
+ *
+ *     its slot is bound to a node that takes it        -> there
+ *     ... that is down, or has no room                 -> it waits
+ *     ... that is drained or excluded; to several      -> the volumes move (evacuate.h); it waits
+ *     not bound, and one eligible node has the volume  -> it is bound to that node
+ *     not bound                                        -> a node with the volume, else any
+ *
+ * The claim is written in the change that assigns the task. */
+#ifndef MANAGER_SCHEDULER_HOMES_H
+#define MANAGER_SCHEDULER_HOMES_H
+
+#include "manager/scheduler/filter.h"
+#include "manager/store/volume_edit.h"
+#include "manager/store/volume_reports.h"
+
+/* One pending task, while it is placed. */
+struct homing {
+    struct nodeset *set;
+    struct volume_edits *edits;
+    const struct volume_reports *reports; /* may be NULL */
+    bool reports_are_due;                 /* nodes have not reported yet, and are waited for */
+    const struct task *task;
+    struct wish *wish; /* of its spec; its `volume_nodes` are set while `place` runs */
+    /* The scheduler's ordinary placement: on the node `only`, or with none on the best. NULL, and
+     * why in `ret_why`, if there is no room. */
+    struct node_view *(*place)(void *arg, struct id only, char **ret_why);
+    void *arg;
+
+    /* set by homes_place() */
+    const struct service *svc;
+    struct volume_uses uses;
+    struct id *homes; /* for each use; none: not bound */
+    char *why;        /* why it waits, the caller's to free; NULL: it waits for reports */
+    bool has_moved;   /* a move was started, and the views have changed */
+};
+
+/* The task's node, or NULL. */
+struct node_view *homes_place(struct homing *h);
+
+/* The node that one of the task's volumes binds it to, and that volume's name, for the caller to
+ * free. None, and NULL, if there is none. */
+struct id homes_of_task(const struct store *s, const struct task *t, char **ret_volume);
+
+#endif

@@ -1,0 +1,56 @@
+/* volume_group.h - the volumes that have to move together, and where they can go.
+ *
+ * A task needs all of its volumes on one node, and services that share a volume need the same node.
+ * So a group grows from one volume over its users to their other volumes. */
+#ifndef MANAGER_STORE_VOLUME_GROUP_H
+#define MANAGER_STORE_VOLUME_GROUP_H
+
+#include "manager/store/volume_edit.h"
+#include "manager/store/volume_reports.h"
+
+struct volume_group {
+    struct volume_edits *edits;
+    const struct volume_reports *reports;
+    bool leaves_shared; /* it does not grow to volumes of which each node has its own copy */
+
+    struct volume_member {
+        char *name;
+        struct id source;
+    } * members;
+    size_t n_members;
+    const struct service **users;
+    size_t n_users;
+};
+
+/* The group begins with its first three members set, and the rest 0. */
+void volume_group_add(struct volume_group *g, const char *name, struct id source);
+void volume_group_done(struct volume_group *g);
+
+/* The texts below say why not, and are the caller's to free. NULL: nothing speaks against it.
+ * Members that are on `target` already count for nothing. */
+
+/* Can the members leave their nodes now? Moves of the group `replaced` (may be none) are ignored.
+ */
+char *volume_group_source_refusal(const struct volume_group *g, struct id replaced);
+/* Can the node receive them? */
+char *volume_group_target_refusal(const struct volume_group *g, const struct node *target);
+/* A user other than `but` whose constraints or platforms exclude the node; NULL: none. */
+const struct service *volume_group_misfit(const struct volume_group *g, const struct node *target,
+                                          const struct service *but);
+/* A member's name that another volume on the node has; NULL: none. */
+const char *volume_group_namesake(const struct volume_group *g, struct id target);
+
+/* Starts the moves. `like` gives service, slot and sets_aside; a copy that was abandoned on the
+ * target is always set aside. */
+void volume_group_start(struct volume_group *g, struct id target, const VolumeMove *like,
+                        const char *reason);
+
+/* Does the node meet the constraints and platforms of the spec? */
+bool volume_node_suits(const struct node *n, const TaskSpec *spec);
+
+/* A running container that uses the copy and that no move stops: a standalone one, a job's, a
+ * global service's. NULL: none. */
+const char *volume_blocking_user(const struct store *s, const struct volume_reports *reports,
+                                 const char *name, struct id node);
+
+#endif

@@ -1,0 +1,45 @@
+/* volume_reports.h - what the agents report about their volumes and moves (proto/volume.proto).
+ *
+ * It is in the leader's memory alone, not in the replicated state: every agent reports again to a
+ * new leader. manager/volumes/ writes it; the scheduler and the API read it. The reading functions
+ * take NULL for one that is empty. */
+#ifndef MANAGER_STORE_VOLUME_REPORTS_H
+#define MANAGER_STORE_VOLUME_REPORTS_H
+
+#include "manager/store/store.h"
+#include "proto/volume.pb-c.h"
+
+struct volume_reports;
+
+struct volume_reports *volume_reports_new(void);
+void volume_reports_free(struct volume_reports *r);
+
+/* The notes VOLUMES and VOLUME_MOVES as they came. False: the bytes are no such message. */
+bool volume_reports_take_volumes(struct volume_reports *r, struct id node, const uint8_t *p,
+                                 size_t n);
+bool volume_reports_take_moves(struct volume_reports *r, struct id node, const uint8_t *p,
+                               size_t n);
+/* Its volumes stay known, but are not fresh any more. */
+void volume_reports_end_session(struct volume_reports *r, struct id node);
+void volume_reports_forget(struct volume_reports *r, struct id node);
+
+/* The node's volumes, sorted by name; NULL: it has not reported to this leader. */
+const VolumeReport *volume_reports_of(const struct volume_reports *r, struct id node);
+/* Has the node reported its volumes in its present session? */
+bool volume_reports_are_fresh(const struct volume_reports *r, struct id node);
+/* Has every node done so that is ready and able to? */
+bool volume_reports_are_complete(const struct volume_reports *r, const struct store *s);
+
+/* The node's volume of that name and state; NULL: none is known. */
+const NodeVolume *volume_reports_find(const struct volume_reports *r, struct id node,
+                                      const char *name, NodeVolume__State state);
+/* Is it certain that the node has no such volume, neither current nor incoming? */
+bool volume_reports_rule_out(const struct volume_reports *r, struct id node, const char *name);
+/* What the node says about the move's present step; NULL: nothing yet. */
+const VolumeMoveStatus *volume_reports_status(const struct volume_reports *r, struct id node,
+                                              struct id move, VolumeMove__Step step);
+
+/* The task that has the container of this name (NodeVolume.users); NULL: it is no task's. */
+const struct task *volume_user_task(const struct store *s, const char *container);
+
+#endif

@@ -1,0 +1,189 @@
+/* claims.c - see claims.h. */
+#include "manager/volumes/claims.h"
+
+#include <inttypes.h>
+
+#include "common/mem.h"
+#include "common/units.h"
+
+/* The slot's task, if it is the only one that is wanted, and runs on a node that is ready. */
+static const struct task *settled_task(const struct store *s, const struct service *svc,
+                                       uint64_t slot)
+{
+    const struct task *only = NULL;
+    for (const struct task *t = store_slot_tasks(s, svc, slot); t != NULL;
+         t = store_next_of_slot(s, t)) {
+        if (t->desired > TASK_STATE__COMPLETE || task_state_is_over(task_state(t)))
+            continue;
+        if (only != NULL)
+            return NULL;
+        only = t;
+    }
+    const struct node *n = only != NULL ? store_node(s, only->node_id) : NULL;
+    return n != NULL && n->o->state == NODE__STATE__READY && only->state == TASK_STATE__RUNNING
+               ? only
+               : NULL;
+}
+
+static void adopt_task(struct volume_edits *edits, const struct service *svc, const struct task *t,
+                       bool is_settled)
+{
+    const char *service = svc->o->spec->name;
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(edits->store, t);
+    for (size_t i = 0; i < uses.n; i++) {
+        const char *name = uses.v[i].name;
+        const VolumeRecord *r = volume_edits_read(edits, name);
+        const VolumeClaim *claim = volume_claim_of(r, service, t->slot);
+        const VolumeCopy *copy = volume_copy_on(r, t->node_id);
+        struct id node = {0};
+        if (is_settled && (copy == NULL || copy->state == VOLUME_COPY__STATE__CURRENT))
+            node = t->node_id;
+        else if (claim == NULL)
+            node = volume_home(edits->store, r, svc, t->slot, name);
+        bool has_room = r == NULL || claim != NULL || r->n_claims * uses.n < VOLUME_CLAIMS_MAX;
+        if (store_node(edits->store, node) != NULL && has_room &&
+            (claim == NULL || !volume_claim_binds_to(claim, node)))
+            (void)volume_edit_claim(edits, name, service, t->slot, node);
+    }
+}
+
+void claims_adopt_slot(struct volume_edits *edits, const struct service *svc, uint64_t slot)
+{
+    const struct store *s = edits->store;
+    const struct task *settled = settled_task(s, svc, slot), *newest = NULL;
+    for (const struct task *t = store_slot_tasks(s, svc, slot); t != NULL;
+         t = store_next_of_slot(s, t))
+        newest = t->desired != TASK_STATE__REMOVE ? t : newest;
+    if (settled != NULL)
+        adopt_task(edits, svc, settled, true);
+    else if (newest != NULL)
+        adopt_task(edits, svc, newest, false);
+}
+
+static void release_overdue(struct review *r, const char *name, const VolumeRecord *record,
+                            struct id node)
+{
+    r->depends_on_tasks = true;
+    for (size_t i = 0; i < record->n_claims; i++) {
+        const VolumeClaim *claim = record->claims[i];
+        const struct service *svc =
+            volume_claim_binds_to(claim, node) ? volume_claim_user(r->store, name, claim) : NULL;
+        int64_t limit_ns = svc != NULL ? volume_failover_ns(svc) : VOLUME_FAILOVER_NEVER;
+        if (limit_ns == VOLUME_FAILOVER_NEVER ||
+            !review_has_lasted(r, node, (uint64_t)limit_ns / 1000000))
+            continue;
+        CLEANUP(freep) char *limit = units_duration_text(limit_ns);
+        CLEANUP(freep)
+        char *reason = xasprintf("the node has been down for %s, so %s.%" PRIu64
+                                 " starts elsewhere without its data",
+                                 limit, claim->service, claim->slot);
+        volume_edit_release(r->edits, name, claim->service, claim->slot);
+        volume_edit_event(r->edits, name, "release", node, (struct id){0}, reason);
+    }
+}
+
+/* A host that leaves and joins again is a new node, with the same name and the same volumes. */
+static const struct node *rejoined_host(const struct review *r, const char *name,
+                                        const VolumeRecord *record, const VolumeCopy *copy)
+{
+    for (const struct node *n = store_next_node(r->store, NULL); n != NULL;
+         n = store_next_node(r->store, n)) {
+        const NodeVolume *v =
+            volume_reports_find(r->reports, n->id, name, NODE_VOLUME__STATE__CURRENT);
+        const VolumeCopy *known = v != NULL ? volume_copy_on(record, n->id) : NULL;
+        if (v != NULL && !volume_node_is_lost(n) && !volume_is_arriving_at(record, n->id) &&
+            (known == NULL ||
+             (known->state == VOLUME_COPY__STATE__CURRENT && known->move == NULL)) &&
+            strcmp(volume_node_name(r->store, NULL, n->id), copy->hostname) == 0)
+            return n;
+    }
+    return NULL;
+}
+
+static bool is_claimed_by_a_service(const struct store *s, const VolumeRecord *record,
+                                    struct id node)
+{
+    for (size_t i = 0; i < record->n_claims; i++)
+        if (id_equal(field_id(record->claims[i]->node_id), node) &&
+            store_service_named(s, record->claims[i]->service) != NULL)
+            return true;
+    return false;
+}
+
+/* A mount that names no options uses whatever the node has under that name. */
+static void note_kind(struct review *r, const char *name, const VolumeCopy *copy)
+{
+    struct id node = field_id(copy->node_id);
+    const NodeVolume *v = volume_reports_find(r->reports, node, name, NODE_VOLUME__STATE__CURRENT);
+    if (v == NULL)
+        return;
+    bool is_mount = v->kind != NODE_VOLUME__KIND__DIRECTORY;
+    if (is_mount != (copy->state == VOLUME_COPY__STATE__MOUNT))
+        volume_edit_copy(r->edits, name, node)->state =
+            is_mount ? VOLUME_COPY__STATE__MOUNT : VOLUME_COPY__STATE__CURRENT;
+}
+
+/* The claims of a service that still exists stay, released: without them its history would bind
+ * it to the node again. */
+static void forget_abandoned(struct review *r, const char *name, const VolumeRecord *record,
+                             struct id node)
+{
+    volume_edit_remove_copy(r->edits, name, node);
+    for (size_t i = 0; i < record->n_claims; i++) {
+        const VolumeClaim *claim = record->claims[i];
+        if (id_equal(field_id(claim->node_id), node) &&
+            store_service_named(r->store, claim->service) != NULL)
+            volume_edit_release(r->edits, name, claim->service, claim->slot);
+    }
+}
+
+static void review_copy(struct review *r, const char *name, const VolumeRecord *record,
+                        const VolumeCopy *copy)
+{
+    struct id node = field_id(copy->node_id);
+    const struct node *n = store_node(r->store, node);
+    bool is_current = copy->state == VOLUME_COPY__STATE__CURRENT;
+    bool is_committing = copy->move != NULL && copy->move->step == VOLUME_MOVE__STEP__COMMIT;
+    if (is_current && !is_committing && volume_node_is_lost(n))
+        release_overdue(r, name, record, node);
+    if (copy->move != NULL || volume_is_arriving_at(record, node))
+        return; /* moves.c */
+    const struct node *host =
+        is_current && (n == NULL || n->o->left) ? rejoined_host(r, name, record, copy) : NULL;
+    bool is_gone = n == NULL || volume_reports_rule_out(r->reports, node, name);
+    if (host != NULL) {
+        volume_edit_event(r->edits, name, "adopt", node, host->id, "its host has joined again");
+        volume_edit_rebind(r->edits, name, node, host->id);
+        volume_edit_remove_copy(r->edits, name, node);
+    } else if (is_gone && copy->state == VOLUME_COPY__STATE__ABANDONED) {
+        forget_abandoned(r, name, record, node);
+    } else if (is_gone && !is_claimed_by_a_service(r->store, record, node)) {
+        volume_edit_remove_copy(r->edits, name, node);
+    } else {
+        note_kind(r, name, copy);
+    }
+}
+
+/* A released claim of a removed service says nothing about the next service of that name. */
+static void drop_obsolete_releases(struct review *r, const char *name)
+{
+    const VolumeRecord *seen = volume_edits_read(r->edits, name);
+    for (size_t i = seen->n_claims; i-- > 0;) {
+        const VolumeClaim *claim = seen->claims[i];
+        if (!claim->is_released || store_service_named(r->store, claim->service) != NULL)
+            continue;
+        VolumeRecord *record = volume_edits_write(r->edits, name);
+        object_free(record->claims[i]);
+        memmove(record->claims + i, record->claims + i + 1,
+                (--record->n_claims - i) * sizeof(VolumeClaim *));
+        seen = record;
+    }
+}
+
+void claims_review(struct review *r, const struct resource *record)
+{
+    const VolumeRecord *o = record->o->volume;
+    for (size_t i = 0; i < o->n_copies; i++)
+        review_copy(r, record->o->name, o, o->copies[i]);
+    drop_obsolete_releases(r, record->o->name);
+}

@@ -1,0 +1,15 @@
+/* claims.h - keeps claims and copies in step with tasks and nodes. Pure. */
+#ifndef MANAGER_VOLUMES_CLAIMS_H
+#define MANAGER_VOLUMES_CLAIMS_H
+
+#include "manager/volumes/review.h"
+
+/* Writes the claims of a slot whose task the scheduler did not place with one: it comes from an
+ * older release, was not pinned, or has outlasted its release. */
+void claims_adopt_slot(struct volume_edits *edits, const struct service *svc, uint64_t slot);
+
+/* Releases claims on nodes that stay down, follows a host that has joined anew, and forgets copies
+ * that no longer exist. */
+void claims_review(struct review *r, const struct resource *record);
+
+#endif

@@ -1,0 +1,220 @@
+/* moves.c - see moves.h. */
+#include "manager/volumes/moves.h"
+
+#include <assert.h>
+
+#include "common/mem.h"
+#include "manager/store/volume_group.h"
+#include "manager/store/volume_wait.h"
+
+struct member {
+    const char *name;
+    struct id source;
+    const VolumeMove *move;
+};
+
+/* Moves that take each step together. They have one target, step and cause. */
+struct group {
+    const struct member *v;
+    size_t n;
+    struct id id, target;
+    const VolumeMove *move; /* the first one's */
+};
+
+static const VolumeMoveStatus *status_of(const struct review *r, const struct member *m,
+                                         struct id node)
+{
+    return volume_reports_status(r->reports, node, field_id(m->move->id), m->move->step);
+}
+
+static bool is_in_use(const struct review *r, const struct member *m)
+{
+    for (const struct task *t = store_tasks_on(r->store, m->source); t != NULL;
+         t = store_next_of_node(r->store, t))
+        if (task_state_holds_resources(task_state(t)) && task_uses_volume(r->store, t, m->name))
+            return true;
+    return false;
+}
+
+static bool is_awaited(const struct store *s, const VolumeMove *move)
+{
+    const struct service *svc = store_service_named(s, move->service);
+    for (const struct task *t = svc != NULL ? store_slot_tasks(s, svc, move->slot) : NULL;
+         t != NULL; t = store_next_of_slot(s, t))
+        if (t->state < TASK_STATE__ASSIGNED && t->desired <= TASK_STATE__COMPLETE)
+            return true;
+    return move->service[0] == '\0';
+}
+
+/* Why the group cannot go on at all; NULL: it can. */
+static const char *why_void(const struct review *r, const struct group *g)
+{
+    const struct node *target = store_node(r->store, g->target);
+    if (target == NULL || target->o->left)
+        return "the target has left the swarm";
+    if (g->move->step == VOLUME_MOVE__STEP__COMMIT)
+        return NULL;
+    if (!is_awaited(r->store, g->move))
+        return "no task waits for it any more";
+    for (size_t i = 0; i < g->n; i++) {
+        const struct node *source = store_node(r->store, g->v[i].source);
+        if (source == NULL || source->o->left)
+            return "the source has left the swarm";
+    }
+    return NULL;
+}
+
+/* The volume was deleted on its node, or no task ever got as far as creating it. */
+static bool drops_missing(struct review *r, const struct group *g)
+{
+    for (size_t i = 0; i < g->n && g->move->step != VOLUME_MOVE__STEP__COMMIT; i++) {
+        const struct member *m = &g->v[i];
+        const VolumeMoveStatus *sent = status_of(r, m, m->source),
+                               *got = status_of(r, m, g->target);
+        bool has_failed = (sent != NULL && sent->is_failed) || (got != NULL && got->is_failed);
+        if (!has_failed || !volume_reports_rule_out(r->reports, m->source, m->name) ||
+            is_in_use(r, m) || !review_has_lasted(r, g->id, MOVES_FAILURE_MS))
+            continue;
+        volume_edit_abort(r->edits, g->id, "the source has no such volume");
+        volume_edit_copy(r->edits, m->name, m->source)->state = VOLUME_COPY__STATE__ABANDONED;
+        return true;
+    }
+    return false;
+}
+
+/* The member that has been in trouble for too long; NULL: none. A source that is down is no reason
+ * to give up what was copied: no other target would do better. */
+static const struct member *stuck_member(struct review *r, const struct group *g)
+{
+    if (volume_node_is_lost(store_node(r->store, g->target)))
+        return review_has_lasted(r, g->id, MOVES_TROUBLE_MS) ? &g->v[0] : NULL;
+    for (size_t i = 0; i < g->n; i++) {
+        const struct member *m = &g->v[i];
+        const VolumeMoveStatus *sent = status_of(r, m, m->source),
+                               *got = status_of(r, m, g->target);
+        bool has_failed = (sent != NULL && sent->is_failed) || (got != NULL && got->is_failed);
+        bool has_error = got != NULL && got->error[0] != '\0' &&
+                         !volume_node_is_lost(store_node(r->store, m->source)) &&
+                         (m->move->step == VOLUME_MOVE__STEP__COPY || !is_in_use(r, m));
+        if ((has_failed || has_error) &&
+            review_has_lasted(r, g->id, has_failed ? MOVES_FAILURE_MS : MOVES_TROUBLE_MS))
+            return m;
+    }
+    return NULL;
+}
+
+static bool is_step_done(const struct review *r, const struct group *g)
+{
+    for (size_t i = 0; i < g->n; i++) {
+        const struct member *m = &g->v[i];
+        const VolumeMoveStatus *got = status_of(r, m, g->target);
+        if (got == NULL || !got->is_done)
+            return false;
+        /* Tasks are not stopped for a final copy that could not begin. */
+        if (m->move->step == VOLUME_MOVE__STEP__COPY &&
+            (!volume_reports_are_fresh(r->reports, m->source) ||
+             volume_blocking_user(r->store, r->reports, m->name, m->source) != NULL))
+            return false;
+        if (m->move->step == VOLUME_MOVE__STEP__FINAL && is_in_use(r, m))
+            return false;
+    }
+    return true;
+}
+
+static void set_all(struct review *r, const struct group *g, VolumeMove__Step step, bool is_stuck)
+{
+    assert(step == g->move->step || step == g->move->step + 1);
+    for (size_t i = 0; i < g->n; i++) {
+        VolumeMove *move = volume_edit_copy(r->edits, g->v[i].name, g->v[i].source)->move;
+        move->step = step;
+        move->is_stuck = is_stuck;
+    }
+}
+
+static void finish(struct review *r, const struct group *g)
+{
+    assert(g->move->step == VOLUME_MOVE__STEP__COMMIT);
+    for (size_t i = 0; i < g->n; i++) {
+        const struct member *m = &g->v[i];
+        volume_edit_rebind(r->edits, m->name, m->source, g->target);
+        volume_edit_copy(r->edits, m->name, m->source)->state = VOLUME_COPY__STATE__MOVED;
+        volume_edit_event(r->edits, m->name, "move", m->source, g->target, "copied and verified");
+    }
+}
+
+static void advance(struct review *r, const struct group *g)
+{
+    const char *why = why_void(r, g);
+    if (why != NULL) {
+        volume_edit_abort(r->edits, g->id, why);
+        return;
+    }
+    if (is_step_done(r, g)) {
+        if (g->move->step == VOLUME_MOVE__STEP__COMMIT)
+            finish(r, g);
+        else
+            set_all(r, g, g->move->step + 1, false);
+        return;
+    }
+    if (drops_missing(r, g))
+        return;
+    const struct member *stuck = stuck_member(r, g);
+    /* While the tasks still run, a requested move can wait for its target. */
+    bool can_wait = g->move->step == VOLUME_MOVE__STEP__COPY &&
+                    volume_node_is_lost(store_node(r->store, g->target));
+    if (stuck != NULL && g->move->service[0] == '\0' && !can_wait) {
+        CLEANUP(freep)
+        char *error =
+            volume_move_progress(r->store, r->reports, stuck->name, stuck->source, stuck->move);
+        volume_edit_abort(r->edits, g->id, error);
+    } else if ((stuck != NULL) != (g->move->is_stuck != 0)) {
+        set_all(r, g, g->move->step, stuck != NULL);
+    }
+}
+
+static void forget_if_marked(struct review *r, const struct member *m)
+{
+    const struct node *n = store_node(r->store, m->source);
+    const VolumeMoveStatus *status = status_of(r, m, m->source);
+    if (n == NULL || n->o->left || (status != NULL && status->is_done))
+        volume_edit_remove_copy(r->edits, m->name, m->source);
+}
+
+static int compare_by_group(const void *a, const void *b)
+{
+    const struct member *x = a, *y = b;
+    int by_group = id_compare(field_id(x->move->group), field_id(y->move->group));
+    return by_group != 0 ? by_group : strcmp(x->name, y->name);
+}
+
+void moves_review(struct review *r)
+{
+    CLEANUP(freep) struct member *all = NULL;
+    size_t n = 0;
+    for (const struct resource *record = volume_next_record(r->store, NULL); record != NULL;
+         record = volume_next_record(r->store, record)) {
+        for (size_t i = 0; i < record->o->volume->n_copies; i++) {
+            const VolumeCopy *copy = record->o->volume->copies[i];
+            const struct member m = {record->o->name, field_id(copy->node_id), copy->move};
+            if (m.move != NULL && copy->state == VOLUME_COPY__STATE__MOVED) {
+                forget_if_marked(r, &m);
+            } else if (m.move != NULL) {
+                all = xreallocarray(all, n + 1, sizeof(*all));
+                all[n++] = m;
+            }
+        }
+    }
+    if (n == 0)
+        return;
+    r->depends_on_tasks = true;
+    qsort(all, n, sizeof(*all), compare_by_group);
+    for (size_t at = 0; at < n && !volume_edits_are_full(r->edits);) {
+        struct group g = {.v = all + at,
+                          .id = field_id(all[at].move->group),
+                          .target = field_id(all[at].move->target),
+                          .move = all[at].move};
+        for (; at < n && id_equal(field_id(all[at].move->group), g.id); at++)
+            g.n++;
+        advance(r, &g);
+    }
+}

@@ -1,0 +1,25 @@
+/* orders.h - what each agent has to do about moves: computed from the store, sent when it differs
+ * from what the agent got last. */
+#ifndef MANAGER_VOLUMES_ORDERS_H
+#define MANAGER_VOLUMES_ORDERS_H
+
+#include "common/map.h"
+#include "manager/store/volume_reports.h"
+#include "manager/volumes/volumes.h"
+
+struct volume_orders {
+    struct map sent; /* node id -> struct buf: the packed VolumeOrders of this session */
+};
+
+void volume_orders_init(struct volume_orders *o);
+void volume_orders_done(struct volume_orders *o);
+/* The node gets its orders again, also if there are none. */
+void volume_orders_forget(struct volume_orders *o, struct id node);
+
+/* To the nodes that have reported their volumes in their present session. False: a note could not
+ * be sent, and this is to be called again. */
+bool volume_orders_send(struct volume_orders *o, const struct store *s,
+                        const struct volume_reports *reports, const struct volumes_ops *ops,
+                        void *arg);
+
+#endif

@@ -1,0 +1,306 @@
+/* volumes.c - see volumes.h. What is marked, and when; the decisions are next door. */
+#include "manager/volumes/volumes.h"
+
+#include "common/mem.h"
+#include "manager/store/pass.h"
+#include "manager/volumes/claims.h"
+#include "manager/volumes/moves.h"
+#include "manager/volumes/orders.h"
+#include "proto/node.pb-c.h"
+
+#define RESEND_MS     500
+#define REMOVALS_KEPT 64 /* the newest ones: requests of the API wait for their answers */
+
+/* A slot to adopt; slot 0: all of the service. */
+struct slot_key {
+    struct id service;
+    uint64_t slot;
+};
+
+struct removal {
+    struct id request, node;
+    char *answer; /* NULL: none yet */
+};
+
+struct volumes {
+    struct loop *loop;
+    struct store *store;
+    const struct volumes_ops *ops;
+    void *arg;
+    struct store_watcher watcher;
+    struct pass pass;
+    struct timer wake;
+    struct volume_reports *reports;
+    struct volume_orders orders;
+    struct map slots; /* struct slot_key -> anything */
+    struct map seen;  /* review.h */
+    bool must_review, depends_on_tasks;
+    struct removal removals[REMOVALS_KEPT]; /* a ring */
+    size_t next_removal;
+};
+
+static void mark_review(struct volumes *v)
+{
+    v->must_review = true;
+    pass_mark(&v->pass);
+}
+
+static void mark_slot(struct volumes *v, struct id service, uint64_t slot)
+{
+    const struct slot_key key = {service, slot};
+    (void)map_set(&v->slots, &key, sizeof(key), v);
+    pass_mark(&v->pass);
+}
+
+static void mark_all(struct volumes *v)
+{
+    for (const struct service *svc = store_next_service(v->store, NULL); svc != NULL;
+         svc = store_next_service(v->store, svc))
+        if (volume_use_is_possible(svc, svc->spec->spec))
+            mark_slot(v, svc->id, 0);
+    mark_review(v);
+}
+
+static void mark_task(struct volumes *v, const struct task *t)
+{
+    if (t == NULL || !volume_use_is_possible(store_task_service(v->store, t), t->spec->spec))
+        return;
+    mark_slot(v, t->spec->service_id, t->slot);
+}
+
+static void on_task_event(struct volumes *v, const struct store_event *e)
+{
+    bool has_ended = e->type == STORE_REMOVED || task_state_is_over(e->state);
+    if (has_ended || (e->changed & CHANGED_DESIRED) != 0)
+        mark_task(v, store_task(v->store, e->id));
+    if (v->depends_on_tasks && (has_ended || e->type == STORE_CREATED ||
+                                (e->changed & (CHANGED_DESIRED | CHANGED_NODE)) != 0))
+        mark_review(v);
+}
+
+static void on_node_event(struct volumes *v, const struct store_event *e)
+{
+    const struct node *n = store_node(v->store, e->id);
+    if (n == NULL) {
+        volume_reports_forget(v->reports, e->id);
+        volume_orders_forget(&v->orders, e->id);
+    } else if ((e->changed & CHANGED_STATE) != 0 && n->o->state == NODE__STATE__READY) {
+        free(map_del(&v->seen, e->id.b, ID_BYTES)); /* if it goes down again, time begins anew */
+        for (const struct task *t = store_node_tasks(v->store, n); t != NULL;
+             t = store_next_of_node(v->store, t))
+            mark_task(v, t);
+    }
+    mark_review(v);
+}
+
+static void on_event(struct store_watcher *w, const struct store_event *e)
+{
+    struct volumes *v = CONTAINER_OF(w, struct volumes, watcher);
+    bool is_asked_for = e->type != STORE_UPDATED || (e->changed & CHANGED_STATUS) == 0;
+    if (e->kind == OBJECT_KIND__OBJECT_TASK) {
+        on_task_event(v, e);
+    } else if (e->kind == OBJECT_KIND__OBJECT_NODE) {
+        on_node_event(v, e);
+    } else if (e->kind == OBJECT_KIND__OBJECT_CLUSTER) {
+        mark_all(v); /* the feature level may have risen */
+    } else if (e->kind == OBJECT_KIND__OBJECT_SERVICE && is_asked_for) {
+        const struct service *svc = store_service(v->store, e->id);
+        if (svc != NULL && volume_use_is_possible(svc, svc->spec->spec))
+            mark_slot(v, e->id, 0);
+        mark_review(v);
+    } else if (e->kind == OBJECT_KIND__OBJECT_RESOURCE && e->resource == RESOURCE__KIND__VOLUME) {
+        mark_review(v);
+    }
+}
+
+static void on_reset(struct store_watcher *w)
+{
+    mark_all(CONTAINER_OF(w, struct volumes, watcher));
+}
+
+/* False: the change is full. */
+static bool adopt(struct volume_edits *edits, const struct slot_key *key)
+{
+    const struct service *svc = store_service(edits->store, key->service);
+    if (svc == NULL || service_is_deleted(svc))
+        return true;
+    if (key->slot != 0) {
+        claims_adopt_slot(edits, svc, key->slot);
+        return true;
+    }
+    uint64_t last = 0;
+    for (const struct task *t = store_service_tasks(edits->store, svc); t != NULL;
+         t = store_next_of_service(edits->store, t)) {
+        if (volume_edits_are_full(edits))
+            return false;
+        if (t->slot != last)
+            claims_adopt_slot(edits, svc, t->slot);
+        last = t->slot;
+    }
+    return true;
+}
+
+static void adopt_marked(struct volumes *v, struct volume_edits *edits)
+{
+    const void *p;
+    for (size_t it = 0;
+         !volume_edits_are_full(edits) && map_next(&v->slots, &it, &p, NULL) != NULL;) {
+        struct slot_key key;
+        memcpy(&key, p, sizeof(key));
+        if (!store_has_level(v->store, STORE_LEVEL_VOLUMES) || adopt(edits, &key))
+            (void)map_del(&v->slots, &key, sizeof(key));
+    }
+}
+
+static void review(struct volumes *v, struct volume_edits *edits)
+{
+    struct map was_seen = v->seen;
+    map_init(&v->seen, 0);
+    struct review r = {.store = v->store,
+                       .reports = v->reports,
+                       .edits = edits,
+                       .now_ms = loop_now_ms(v->loop),
+                       .was_seen = &was_seen,
+                       .is_seen = &v->seen};
+    moves_review(&r);
+    /* A record that has just been edited is looked at when that is committed. */
+    bool is_whole = edits->n == 0;
+    for (const struct resource *record = volume_next_record(v->store, NULL);
+         record != NULL && is_whole; record = volume_next_record(v->store, record)) {
+        claims_review(&r, record);
+        is_whole = !volume_edits_are_full(edits);
+    }
+    const void *key;
+    uint64_t *since_ms;
+    for (size_t it = 0; !is_whole && (since_ms = map_next(&was_seen, &it, &key, NULL)) != NULL;) {
+        struct id subject;
+        memcpy(subject.b, key, ID_BYTES);
+        free(map_set(&v->seen, subject.b, ID_BYTES, xmemdup(since_ms, sizeof(*since_ms))));
+    }
+    map_done(&was_seen, free);
+    v->depends_on_tasks = r.depends_on_tasks;
+    v->must_review = !is_whole;
+    if (!volume_orders_send(&v->orders, v->store, v->reports, v->ops, v->arg))
+        timer_start(&v->wake, RESEND_MS);
+    else if (r.wake_ms != 0)
+        timer_start(&v->wake, r.wake_ms - r.now_ms);
+}
+
+/* Claims come first: a move must know all users of its volume. */
+static bool decide(struct pass *p, Change *c)
+{
+    struct volumes *v = CONTAINER_OF(p, struct volumes, pass);
+    struct volume_edits edits;
+    volume_edits_init(&edits, v->store, v->loop);
+    adopt_marked(v, &edits);
+    if (edits.n == 0 && v->must_review)
+        review(v, &edits);
+    volume_edits_commit(&edits, c);
+    volume_edits_done(&edits);
+    return v->slots.len > 0 || v->must_review;
+}
+
+static void failed(struct pass *p)
+{
+    mark_all(CONTAINER_OF(p, struct volumes, pass));
+}
+
+static void on_wake(struct timer *t)
+{
+    mark_review(CONTAINER_OF(t, struct volumes, wake));
+}
+
+struct volumes *volumes_new(struct loop *loop, struct store *store, const struct volumes_ops *ops,
+                            void *arg)
+{
+    struct volumes *v = xcalloc(1, sizeof(*v));
+    v->loop = loop;
+    v->store = store;
+    v->ops = ops;
+    v->arg = arg;
+    v->reports = volume_reports_new();
+    volume_orders_init(&v->orders);
+    map_init(&v->slots, 0);
+    map_init(&v->seen, 0);
+    timer_init(&v->wake, loop, on_wake);
+    pass_init(&v->pass, loop, store, "volumes", decide, failed);
+    v->watcher = (struct store_watcher){.on_event = on_event, .on_reset = on_reset};
+    store_watch(store, &v->watcher);
+    mark_all(v);
+    return v;
+}
+
+void volumes_free(struct volumes *v)
+{
+    if (v == NULL)
+        return;
+    store_unwatch(v->store, &v->watcher);
+    pass_done(&v->pass);
+    timer_stop(&v->wake);
+    map_done(&v->slots, NULL);
+    map_done(&v->seen, free);
+    volume_orders_done(&v->orders);
+    volume_reports_free(v->reports);
+    for (size_t i = 0; i < REMOVALS_KEPT; i++)
+        free(v->removals[i].answer);
+    free(v);
+}
+
+static struct removal *find_removal(struct volumes *v, struct id request, struct id node)
+{
+    for (size_t i = 0; i < REMOVALS_KEPT; i++)
+        if (id_equal(v->removals[i].request, request) && id_equal(v->removals[i].node, node))
+            return &v->removals[i];
+    return NULL;
+}
+
+static void on_removed(struct volumes *v, struct id node, const uint8_t *p, size_t n)
+{
+    VolumeRemoval *said = message_unpack_within(&volume_removal__descriptor, 8, n, p, NULL);
+    struct removal *r = said != NULL ? find_removal(v, field_id(said->request_id), node) : NULL;
+    if (r != NULL && r->answer == NULL)
+        r->answer = xstrndup(said->error, STORE_TEXT_BYTES_MAX);
+    object_free(said);
+}
+
+void volumes_on_note(struct volumes *v, struct id node, uint16_t method, const uint8_t *p, size_t n)
+{
+    if (method == METHOD__VOLUME_REMOVED) {
+        on_removed(v, node, p, n);
+    } else if (method == METHOD__VOLUME_MOVES &&
+               volume_reports_take_moves(v->reports, node, p, n)) {
+        mark_review(v);
+    } else if (method == METHOD__VOLUMES && volume_reports_take_volumes(v->reports, node, p, n)) {
+        mark_review(v);
+        v->ops->on_report(v->arg);
+    }
+}
+
+void volumes_on_session(struct volumes *v, struct id node)
+{
+    volume_reports_end_session(v->reports, node);
+    volume_orders_forget(&v->orders, node);
+}
+
+const struct volume_reports *volumes_reports(const struct volumes *v)
+{
+    return v->reports;
+}
+
+const char *volumes_remove(struct volumes *v, struct id request, struct id node, const char *name)
+{
+    struct removal *r = find_removal(v, request, node);
+    if (r != NULL)
+        return r->answer;
+    VolumeRemoval ask = VOLUME_REMOVAL__INIT;
+    ask.request_id = (ProtobufCBinaryData){ID_BYTES, request.b};
+    ask.volume = (char *)name;
+    CLEANUP(freep) uint8_t *packed = xmalloc(volume_removal__get_packed_size(&ask));
+    if (v->ops->send(v->arg, node, METHOD__VOLUME_REMOVE, packed,
+                     volume_removal__pack(&ask, packed)) < 0)
+        return "the node has no connection to the leader";
+    r = &v->removals[v->next_removal++ % REMOVALS_KEPT];
+    free(r->answer);
+    *r = (struct removal){.request = request, .node = node};
+    return NULL;
+}
