@@ -43,6 +43,7 @@ struct peer {
     bool is_shutting_down; /* its host: so its last session said */
     bool is_reading_first; /* its timer came late, and runs again for what waits to be read */
     bool suspect_told, down_told;
+    bool is_stalled;     /* when it was declared down its host answered, and swarmd did not */
     uint64_t suspect_ms; /* when: from suspect to down takes its time even if we were stalled */
     struct registration registration;
     char *complaint; /* what a node that is READY should know of itself; "": all is well */

@@ -133,7 +133,9 @@ static void turn_suspect(struct peer *p)
     p->suspect_told = true;
     p->suspect_ms = loop_now_ms(d->loop);
     if (p->is_shutting_down)
-        return; /* it was announced, and the store says so already */
+        return;          /* it was announced, and the store says so already */
+    if (p->conn != NULL) /* an empty HeartbeatAck: a host that lives acknowledges its bytes */
+        (void)p->wire->note(p->conn, METHOD__HEARTBEAT, "", 0);
     note_suspect(d);
     CLEANUP(freep) char *why = d->hold_until_ms > p->suspect_ms ? held_text(d) : NULL;
     log_info("node %s: no heartbeat for %.1f s -> suspect", dispatcher_name_of(d, p->id),
@@ -159,12 +161,17 @@ static char *down_text(const struct peer *p)
         return xstrdup(NODE_MESSAGE_SHUT_DOWN);
     if (p->goodbye.host != NULL)
         return xstrdup(NODE_MESSAGE_DAEMON_STOPPED);
+    if (p->is_stalled)
+        return xstrdup(NODE_MESSAGE_DAEMON_STALLED);
     return xasprintf("no heartbeat for %.1f s", (double)silent_ms / 1000);
 }
 
 /* Until the store says so nothing replaces its tasks: the timer goes on. */
 static void report_down(struct peer *p)
 {
+    if (!p->down_told)
+        p->is_stalled =
+            p->conn != NULL && p->wire->is_delivered != NULL && p->wire->is_delivered(p->conn);
     CLEANUP(freep) char *why = down_text(p);
     if (!p->down_told)
         turn_down(p, why);

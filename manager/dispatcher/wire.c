@@ -50,4 +50,10 @@ static struct host_watch *watch_host(void *conn)
     return fd >= 0 ? host_watch_new(fd) : NULL;
 }
 
-const struct wire_ops wire_rpc = {note, reply, fail, close_wire, is_full, address, watch_host};
+static bool is_delivered(void *conn)
+{
+    return rpc_stream(conn) != NULL && stream_peer_has_all(rpc_stream(conn));
+}
+
+const struct wire_ops wire_rpc = {note,    reply,   fail,       close_wire,
+                                  is_full, address, watch_host, is_delivered};

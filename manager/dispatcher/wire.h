@@ -23,6 +23,8 @@ struct wire_ops {
     /* Instead of close(): the agent has gone, and its host is watched (host_watch.h). Both the
      * function and its result may be NULL. */
     struct host_watch *(*watch_host)(void *conn);
+    /* The agent's kernel has acknowledged all that was sent. May be NULL: not known. */
+    bool (*is_delivered)(void *conn);
 };
 
 /* For `struct rpc *`. */

@@ -15,6 +15,7 @@
 #define NODE_MESSAGE_SHUTTING_DOWN  "the host is shutting down"
 #define NODE_MESSAGE_SHUT_DOWN      "the host was shut down"
 #define NODE_MESSAGE_DAEMON_STOPPED "swarmd was stopped and has not come back"
+#define NODE_MESSAGE_DAEMON_STALLED "no heartbeat, although the host answers"
 
 #define HEARTBEAT_MS_DEFAULT 500
 #define HEARTBEAT_MS_MIN     50 /* no agent sends them faster */
@@ -46,7 +47,8 @@ static inline bool node_is_out_of_service(const struct node *n)
 static inline bool node_is_lost(const struct node *n)
 {
     return n->o->state == NODE__STATE__DOWN &&
-           strcmp(n->o->message, NODE_MESSAGE_DAEMON_STOPPED) != 0;
+           strcmp(n->o->message, NODE_MESSAGE_DAEMON_STOPPED) != 0 &&
+           strcmp(n->o->message, NODE_MESSAGE_DAEMON_STALLED) != 0;
 }
 
 static inline bool task_is_on_down_node(const struct store *s, const struct task *t)

@@ -300,13 +300,15 @@ def test_without_a_manager_names_and_addresses_go_on(story):
 def test_a_lost_host_is_led_to_no_more(story):
     lab = story.lab
     lost = node_id(lab, "h3")
+    [other] = [t["ID"] for t in tasks_of(lab, "h1", "other")]
     lab.kill("h3")
     wait_until(lambda: running(lab, "h1", "web") == 3 and lost not in nodes_of(lab, "h1", "web"), 20,
                "three tasks of web on the hosts that are left")
     answers = story.hosts_that_answer("client", "http://web/")
     assert "failed" not in answers and len(set(answers)) == 3
     lab.restart("h3")
-    wait_until(lambda: running(lab, "h1", "other") == 1, 30, "the task that is wanted on h3 alone")
+    wait_until(lambda: [t["Status"]["State"] for t in tasks_of(lab, "h1", "other") if t["ID"] != other] == ["running"],
+               30, "a new task in the place of the one that is wanted on h3 alone")
     assert story.inside("other", "timeout", 2, "wget", "-q", "-O", "-", "http://web/").strip() in answers
 
 

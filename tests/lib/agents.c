@@ -270,7 +270,7 @@ static void wire_address(void *c, char *out, size_t size)
 }
 
 static const struct wire_ops wire = {wire_note,    wire_reply,   wire_fail, wire_close,
-                                     wire_is_full, wire_address, NULL};
+                                     wire_is_full, wire_address, NULL,      NULL};
 
 /* ---------------------------------------------------------------- what it says */
 

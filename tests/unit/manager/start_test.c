@@ -48,7 +48,7 @@ START_TEST(a_new_swarm_reads_its_spec_as_an_update_does)
                    &e);
     ck_assert_msg(rv == 0, "%s", e.msg);
     ck_assert_uint_eq(start.cluster->task_history_limit, UINT64_MAX); /* all that can be */
-    ck_assert_int_eq(start.cluster->heartbeat_period_ns, 0);          /* Docker's default: ours */
+    ck_assert_int_eq(start.cluster->heartbeat_period_ns, INT64_C(5000000000));
     ck_assert_int_eq(start.cluster->certificate_expiry_ns, INT64_C(7200000000000));
     ck_assert_str_eq(start.cluster->spec_json,
                      "{\"Orchestration\":{\"TaskHistoryRetentionLimit\":-1},"

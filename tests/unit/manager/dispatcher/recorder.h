@@ -21,7 +21,7 @@ struct agent {
     size_t replies, fails, notes;
     int last_code;
     char last_why[200];
-    bool closed, full, broken;
+    bool closed, full, broken, host_answers;
     bool takes_more, filling; /* a full set whose rest is to come */
     size_t parts;             /* of the last full set */
     bool full_after_one;      /* its wire is, after the next message */
@@ -131,8 +131,14 @@ static inline struct host_watch *wire_watch_host(void *conn)
     return a->watch.silent_ms != NULL ? &a->watch : NULL;
 }
 
-static const struct wire_ops wire = {wire_note,    wire_reply,   wire_fail,      wire_close,
-                                     wire_is_full, wire_address, wire_watch_host};
+static inline bool wire_is_delivered(void *conn)
+{
+    return ((struct agent *)conn)->host_answers;
+}
+
+static const struct wire_ops wire = {wire_note,       wire_reply,       wire_fail,
+                                     wire_close,      wire_is_full,     wire_address,
+                                     wire_watch_host, wire_is_delivered};
 
 static inline ManagerMaterial *material(void *arg, struct id node)
 {

@@ -242,6 +242,19 @@ START_TEST(a_host_that_lives_on_without_its_swarmd_is_down_in_the_end_but_not_lo
 }
 END_TEST
 
+START_TEST(a_node_whose_swarmd_is_stalled_is_down_but_not_lost)
+{
+    begin(3);
+    for (int i = 0; i < 3; i++)
+        attach(i);
+    agents[2].host_answers = true;
+    pass_ms(5000, "ab");
+    then_node(2, NODE__STATE__DOWN);
+    ck_assert(!node_is_lost(the_node(g, "c")));
+    end();
+}
+END_TEST
+
 START_TEST(a_host_that_has_forgotten_the_connection_keeps_its_time)
 {
     host_silent_ms = HOST_WATCH_UNKNOWN;
@@ -329,6 +342,7 @@ UNIT_MAIN("manager/dispatcher/silence",
           when_half_fall_silent_at_once_nothing_moves_for_a_while,
           who_says_goodbye_is_given_its_time, a_host_that_dies_after_its_goodbye_is_not_waited_for,
           a_host_that_lives_on_without_its_swarmd_is_down_in_the_end_but_not_lost,
+          a_node_whose_swarmd_is_stalled_is_down_but_not_lost,
           a_host_that_has_forgotten_the_connection_keeps_its_time,
           a_shutdown_is_in_the_store_until_the_node_has_booted_and_is_no_mass_silence,
           a_thousand_that_fall_silent_at_once_do_not_hold_up_the_loop,
