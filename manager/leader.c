@@ -295,6 +295,11 @@ void leader_tell(struct leader *l)
     dispatcher_tell(l->dispatcher);
 }
 
+void leader_hold(struct leader *l, struct id node, uint64_t hold_ms)
+{
+    dispatcher_hold(l->dispatcher, node, hold_ms);
+}
+
 struct logbroker *leader_logbroker(struct leader *l)
 {
     return l->logbroker;

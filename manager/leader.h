@@ -37,6 +37,9 @@ void leader_on_closed(struct leader *l, struct rpc *conn, struct id node);
 /* Every node hears again what it is told at a change: what its manager is to keep is new. */
 void leader_tell(struct leader *l);
 
+/* dispatcher_hold() */
+void leader_hold(struct leader *l, struct id node, uint64_t hold_ms);
+
 struct logbroker *leader_logbroker(struct leader *l);
 struct scheduler *leader_scheduler(struct leader *l);
 const struct dispatcher *leader_dispatcher(const struct leader *l);

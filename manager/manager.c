@@ -239,6 +239,7 @@ static void on_leadership(void *arg, bool is_leader)
     else
         manager_answer_start(m, 0, NULL);
     m->leader = leader_new(m->loop, m->store, m->keys);
+    relocate_hold_nodes(m);
     keys_lead(m->keys, true);
     levels_lead(m->levels, true);
     api_on_leadership(m->api, true);

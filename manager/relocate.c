@@ -6,6 +6,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/leader.h"
 #include "manager/parts.h"
 #include "manager/raft/raft_disk.h"
 #include "manager/raft/raft_node.h"
@@ -131,11 +132,46 @@ bool relocate_on_order(struct manager *m, const ManagerAddresses *order)
         log_info("the advertised address is now %s", order->advertise_addr);
         free(m->start.advertise_addr);
         m->start.advertise_addr = xstrdup(order->advertise_addr);
+        relocate_hold_nodes(m);
         redial_all(m);
     }
     for (size_t i = 0; i < order->n_peers; i++)
         suggest(m, raft_id_of(m, order->peers[i]->node_id), order->peers[i]->addr);
     return true;
+}
+
+/* Is a manager alive at the address that the other nodes have of it? */
+static bool is_any_manager_in_place(const struct manager *m)
+{
+    struct raft_node_server servers[RAFT_NODE_SERVERS_MAX];
+    size_t n = raft_node_servers(m->raft, servers, ARRAY_SIZE(servers));
+    for (size_t i = 0; i < n && i < ARRAY_SIZE(servers); i++) {
+        uint64_t raft_id = servers[i].raft_id;
+        const char *stored = manager_addr_of(m, raft_id);
+        const char *addr = raft_id == m->start.raft_id
+                               ? m->start.advertise_addr
+                               : address_book_best(&m->relocate.book, raft_id, stored);
+        if (servers[i].healthy && strcmp(addr, stored) == 0)
+            return true;
+    }
+    return false;
+}
+
+void relocate_hold_nodes(struct manager *m)
+{
+    if (m->leader == NULL || manager_node_of(m, m->start.raft_id) == NULL ||
+        is_any_manager_in_place(m))
+        return;
+    log_warn("no manager is at its former address -> the other nodes have %d minutes to run `swarm "
+             "rejoin %s` before their tasks are replaced",
+             RELOCATE_HOLD_MS / 60000, m->start.advertise_addr);
+    /* Whoever forces a new cluster has given the other managers up. */
+    bool is_forced =
+        store_cluster(m->store) != NULL && store_cluster(m->store)->epoch < m->start.epoch;
+    for (const struct node *n = store_next_node(m->store, NULL); n != NULL;
+         n = store_next_node(m->store, n))
+        if (!is_forced || n->o->raft_id == 0)
+            leader_hold(m->leader, n->id, RELOCATE_HOLD_MS);
 }
 
 void relocate_correct_list(const struct manager *m, Manager **list, size_t n)

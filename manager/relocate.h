@@ -15,6 +15,7 @@
 
 struct manager;
 
+#define RELOCATE_HOLD_MS   300000
 #define RELOCATE_MOVED_MAX 16 /* addresses of others in one hello */
 
 /* Part of struct manager. */
@@ -38,6 +39,10 @@ void relocate_on_hello(struct manager *m, uint64_t raft_id, const RaftHello *hel
 
 /* Takes swarmd's order. False if the listen address has changed: the process must restart. */
 bool relocate_on_order(struct manager *m, const ManagerAddresses *order);
+
+/* On the leader: if no manager is known to be where the store says, the other nodes cannot find one
+ * and need `swarm rejoin`. They get RELOCATE_HOLD_MS for it before their tasks are replaced. */
+void relocate_hold_nodes(struct manager *m);
 
 /* Corrects a list from the store with what is known first-hand. */
 void relocate_correct_list(const struct manager *m, Manager **list, size_t n);

@@ -77,6 +77,10 @@ size_t dispatcher_sessions(const struct dispatcher *d);
 /* What material() gives has changed: every node is told again, soon. */
 void dispatcher_tell(struct dispatcher *d);
 
+/* The node may be alive and unable to find a manager: it is not declared down for `hold_ms`, unless
+ * it is heard first. */
+void dispatcher_hold(struct dispatcher *d, struct id node, uint64_t hold_ms);
+
 /* may_stop() has another answer for this task. */
 void dispatcher_look_at(struct dispatcher *d, struct id task);
 

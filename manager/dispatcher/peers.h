@@ -40,8 +40,9 @@ struct peer {
     uint64_t raft_id;          /* proposed for it, until the store has it; 0: none */
     uint64_t excused_until_ms; /* said goodbye, or we are a new leader */
     struct goodbye goodbye;
-    bool is_shutting_down; /* its host: so its last session said */
-    bool is_reading_first; /* its timer came late, and runs again for what waits to be read */
+    bool is_shutting_down;  /* its host: so its last session said */
+    bool is_reading_first;  /* its timer came late, and runs again for what waits to be read */
+    uint64_t held_until_ms; /* dispatcher_hold(): suspect at most */
     bool suspect_told, down_told;
     bool is_stalled;     /* when it was declared down its host answered, and swarmd did not */
     uint64_t suspect_ms; /* when: from suspect to down takes its time even if we were stalled */

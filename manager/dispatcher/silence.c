@@ -8,6 +8,8 @@
 #include "manager/store/change.h"
 #include "manager/store/node_status.h"
 
+#define HELD_MESSAGE                                                                               \
+    "no heartbeat since all managers have new addresses: run `swarm rejoin ADDR` on this node"
 #define TURN_NODES 128 /* judged in one turn of the loop: 10 ms; all may fall silent at once */
 #define READ_MS                                                                                    \
     10 /* a timer that is later than this waits as long again: heartbeats may be unread */
@@ -61,7 +63,15 @@ static uint64_t down_due_ms(const struct peer *p, const struct liveness_times *t
 {
     uint64_t by_silence = p->heard_ms + t->down_ms;
     uint64_t by_suspicion = p->suspect_ms + t->down_ms - t->suspect_ms;
-    return by_silence > by_suspicion ? by_silence : by_suspicion;
+    uint64_t due_ms = by_silence > by_suspicion ? by_silence : by_suspicion;
+    return due_ms > p->held_until_ms ? due_ms : p->held_until_ms;
+}
+
+void dispatcher_hold(struct dispatcher *d, struct id node, uint64_t hold_ms)
+{
+    struct peer *p = dispatcher_peer(d, node);
+    if (p != NULL && !p->down_told && !p->is_shutting_down)
+        p->held_until_ms = loop_now_ms(d->loop) + hold_ms;
 }
 
 static uint64_t excused_until_ms(const struct peer *p)
@@ -140,7 +150,10 @@ static void turn_suspect(struct peer *p)
     CLEANUP(freep) char *why = d->hold_until_ms > p->suspect_ms ? held_text(d) : NULL;
     log_info("node %s: no heartbeat for %.1f s -> suspect", dispatcher_name_of(d, p->id),
              (double)(loop_now_ms(d->loop) - p->heard_ms) / 1000);
-    report_state(p, NODE__STATE__SUSPECT, why != NULL ? why : "no heartbeat");
+    report_state(p, NODE__STATE__SUSPECT,
+                 why != NULL                        ? why
+                 : p->held_until_ms > p->suspect_ms ? HELD_MESSAGE
+                                                    : "no heartbeat");
 }
 
 static void turn_down(struct peer *p, const char *why)
@@ -239,7 +252,7 @@ void peer_heard(struct peer *p)
         notice_own_stall(p);
     goodbye_end(p);
     p->heard_ms = loop_now_ms(d->loop);
-    p->excused_until_ms = 0;
+    p->excused_until_ms = p->held_until_ms = 0;
     p->down_told = false;
     if (p->suspect_told) {
         p->suspect_told = false;

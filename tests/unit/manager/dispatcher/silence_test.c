@@ -40,6 +40,23 @@ START_TEST(a_silence_of_one_and_a_half_seconds_moves_nothing)
 }
 END_TEST
 
+START_TEST(a_node_that_cannot_find_the_managers_is_held_until_it_is_heard_or_the_time_is_over)
+{
+    begin(4);
+    for (int i = 0; i < 4; i++)
+        attach(i);
+    dispatcher_hold(d, agents[2].node, 60000);
+    dispatcher_hold(d, agents[3].node, 60000);
+    pass_ms(30000, "abd");
+    then_node(2, NODE__STATE__SUSPECT);
+    pass_ms(3000, "ab");
+    then_node(3, NODE__STATE__DOWN);
+    pass_ms(28000, "ab");
+    then_node(2, NODE__STATE__DOWN);
+    end();
+}
+END_TEST
+
 static void given_period_ms(int64_t ms)
 {
     Cluster *cluster = cluster_copy(store_cluster(g->store));
@@ -331,6 +348,7 @@ START_TEST(a_thousand_that_fall_silent_at_once_do_not_hold_up_the_loop)
 END_TEST
 
 UNIT_MAIN("manager/dispatcher/silence",
+          a_node_that_cannot_find_the_managers_is_held_until_it_is_heard_or_the_time_is_over,
           a_silent_node_is_suspect_after_three_periods_and_down_after_the_fifth,
           a_new_period_is_sent_at_once_and_counts_from_then,
           a_silence_of_one_and_a_half_seconds_moves_nothing,
