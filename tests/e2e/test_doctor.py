@@ -1,0 +1,84 @@
+"""docs/troubleshooting.md: `swarm doctor` finds what is wrong, and its commands fix it."""
+import json
+
+import pytest
+
+from lib.wait import wait_until
+
+DROP = "add table inet own; add chain inet own c { type filter hook input priority 0; }; add rule inet own c udp dport 4789 drop"
+
+
+@pytest.fixture(scope="module")
+def hosts(lab):
+    lab.up(3)
+    return lab
+
+
+def doctor(lab, host, *options):
+    done = lab.swarm(host, "doctor", "--json", *options, check=False)
+    report = json.loads(done.stdout)
+    assert done.returncode == (1 if report["Errors"] else 0)
+    assert all(f["Remedy"] for f in report["Findings"] if f["Level"] != "ok")
+    return report["Findings"]
+
+
+def errors(lab, host, *options):
+    return {(f["Node"], f["Check"]): f for f in doctor(lab, host, *options) if f["Level"] == "error"}
+
+
+def test_a_host_is_checked_before_init(hosts):
+    findings = doctor(hosts, "h1")
+    assert {f["Check"] for f in findings} == {"kernel", "cgroups", "firewall", "ports", "clock", "disk", "membership"}
+    assert not [f for f in findings if f["Level"] == "error"]
+
+    hosts.exec("h1", "nft", DROP)
+    closed = [f for f in doctor(hosts, "h1") if f["Check"] == "firewall"]
+    assert [(f["Level"], "4789/udp" in f["Message"]) for f in closed] == [("warning", True)]
+    assert hosts.swarm("h1", "doctor", "--strict", check=False).returncode == 1
+    hosts.exec("h1", "sh", "-c", closed[0]["Remedy"].replace("NODE_IP", "0.0.0.0/0"))
+    assert [f["Level"] for f in doctor(hosts, "h1") if f["Check"] == "firewall"] == ["ok"]
+    hosts.exec("h1", "nft", "delete", "table", "inet", "own")
+
+
+def test_join_says_that_the_data_path_is_closed(hosts):
+    hosts.form_cluster(managers=("h1",))
+    join = ("join", "--token", hosts.swarm("h1", "join-token", "-q", "worker").stdout.strip(), hosts.ip("h1"))
+    assert hosts.swarm("h2", *join).stderr == ""
+    hosts.exec("h3", "nft", DROP)
+    said = hosts.swarm("h3", *join)
+    assert said.stdout == "This node joined a swarm as a worker.\n"
+    assert "the data path is closed" in said.stderr and "h1 -> h3: 4789/udp arrives at h3 and is dropped there" in said.stderr
+    hosts.exec("h3", "nft", "delete", "table", "inet", "own")
+
+
+def test_a_manager_finds_what_is_wrong_on_other_nodes(hosts):
+    hosts.exec("h3", "nft", DROP)
+    hosts.exec("h2", "sysctl", "-w", "net.ipv4.ip_forward=0")
+    found = errors(hosts, "h1")
+    assert found.keys() >= {("h3", "firewall"), ("h1", "data path"), ("h2", "data path")}
+    assert not errors(hosts, "h1", "--local")
+    hosts.exec("h3", "nft", "delete", "table", "inet", "own")
+    hosts.exec("h2", "sh", "-c", found["h2", "firewall"]["Remedy"])
+
+    hosts.exec("h3", "ip", "link", "set", "eth0", "mtu", "1400")
+    assert "mtu 1400" in errors(hosts, "h1")["h1", "mtu"]["Remedy"]
+    hosts.exec("h3", "ip", "link", "set", "eth0", "mtu", "1500")
+
+    healthy = hosts.swarm("h1", "doctor").stdout
+    for line in ("ok       swarm: nodes: 3 of 3 are ready", "ok       swarm: data path: 4789/udp passes",
+                 "ok       swarm: clock: the clocks of 3 nodes", "ok       swarm: versions: all nodes run",
+                 "ok       swarm: quorum: 1 of 1", "ok       h1: certificates:", "warning  swarm: backups: no backups", "Errors: 0"):
+        assert line in healthy
+
+
+def test_a_lost_node_and_a_lost_quorum_are_named(hosts):
+    hosts.swarm("h1", "node", "promote", "h2")
+    wait_until(lambda: "with two managers" in str(doctor(hosts, "h1")), 30, "two voters")
+    hosts.kill("h3")
+    wait_until(lambda: "is down" in errors(hosts, "h1")["h3", "nodes"]["Message"], 30, "a node that is down")
+    hosts.kill("h2")
+    found = wait_until(lambda: (e := errors(hosts, "h1")) and ("", "quorum") in e and e, 30, "no quorum")
+    assert found["", "quorum"]["Remedy"] == "swarm recover" and ("h2", "quorum") in found
+    hosts.daemon("h1", "stop")
+    assert "systemctl start swarmd" in errors(hosts, "h1")["", "daemon"]["Remedy"]
+    hosts.kill("h1")
