@@ -14,10 +14,11 @@ folder(agent_secret ${D}/secret LINK proto common)
 folder(agent_executor ${D}/executor
        LINK agent_runtime agent_image agent_network agent_overlay agent_resolver agent_volume agent_logs
             agent_secret proto common)
+folder(agent_transfer ${D}/transfer LINK agent_volume proto common PkgConfig::SECCOMP PkgConfig::CAPNG)
 folder(agent_task ${D}/task LINK proto common)
 folder(agent_session ${D}/session LINK proto common)
 folder(agent_node ${D}/node LINK proto common)
-folder(agent_api ${D}/api LINK agent_executor agent_session agent_node proto common)
+folder(agent_api ${D}/api LINK agent_executor agent_session agent_node agent_transfer proto common)
 folder(agent ${D} LINK agent_firewall agent_api agent_node agent_session agent_task agent_executor proto common)
 add_executable(swarmd main.c)
 target_link_libraries(swarmd PRIVATE agent)

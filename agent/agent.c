@@ -35,6 +35,7 @@
 #include "agent/shutdown.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
+#include "agent/transfer/transfers.h"
 #include "agent/volume/volume.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -436,6 +437,7 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
         g->failed(g->failed_arg, e);
         return;
     }
+    agent_open_transfers(g);
     if (tasks_load(g->tasks, &failure) < 0 || open_node(g, &failure) < 0 ||
         listen_for_metrics(g, &failure) < 0 || listen_all(g, &failure) < 0) {
         g->failed(g->failed_arg, &failure);
@@ -533,6 +535,7 @@ static void close_api(struct agent *g)
 {
     step_begin(g, close_runner);
     CLOSE(g, api, api_close);
+    CLOSE(g, transfers, transfers_close);
     CLOSE(g, log_server, log_server_close);
     CLOSE(g, node, node_close);
     step_go(g);

@@ -31,6 +31,7 @@ struct runtime;
 struct secrets;
 struct shutdown;
 struct tasks;
+struct transfers;
 struct volumes;
 
 struct agent {
@@ -57,6 +58,7 @@ struct agent {
     struct api *api;
     struct node *node;
     struct plugin_watch *plugin_watch;
+    struct transfers *transfers;
     struct shutdown *shutdown;
     struct disk_collector *disk_collector;
 
@@ -110,6 +112,14 @@ void agent_on_other_event(void *arg, const struct runner_event *event);
 void agent_open_disk_collector(struct agent *g);
 bool agent_make_room(void *arg, const struct err *why, void (*cb)(void *arg, bool has_freed),
                      void *cb_arg);
+
+/* volume_links.c */
+void agent_open_transfers(struct agent *g);
+void agent_transfers_on_identity(struct agent *g, const struct identity *id);
+void agent_transfers_on_container(struct agent *g, const struct container_view *v,
+                                  const char *action);
+void agent_on_volume_note(void *arg, const ProtobufCMessage *m);
+struct transfers *agent_transfers(void *arg); /* NULL while swarmd stops */
 
 /* firewall_links.c */
 int agent_open_firewall(struct agent *g, struct err *e);

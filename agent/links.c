@@ -25,6 +25,7 @@
 #include "agent/shutdown.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
+#include "agent/transfer/transfers.h"
 #include "agent/used_ports.h"
 #include "common/id.h"
 #include "common/log.h"
@@ -61,6 +62,7 @@ static void on_identity(void *arg, const struct identity *id)
     if (id->joined_addr != NULL && session_managers(g->session, &known, 1) == 0)
         session_add_manager(g->session, (struct id){0}, id->joined_addr); /* the list was lost */
     host_check_set_certificates(g->host_check, id->certificate_pem, id->root_pem);
+    agent_transfers_on_identity(g, id);
     runner_set_node(g->runner, id->node_id);
     overlay_set_node(g->overlay, id->node_id);
     session_start(g->session);
@@ -92,6 +94,7 @@ static void on_left(void *arg)
     session_stop(g->session, false);
     session_forget(g->session);
     secrets_clear(g->secrets);
+    transfers_on_left(g->transfers);
     tasks_clear(g->tasks, on_tasks_cleared, g);
 }
 
@@ -194,6 +197,7 @@ static void on_attached(void *arg, const SessionReply *reply)
     overlay_set_port(g->overlay, g->data_path_port);
     tell_ports(g);
     shutdown_on_attached(g->shutdown, reply);
+    transfers_on_session(g->transfers);
     reporter_online(g->reporter, send_statuses, g);
 }
 
@@ -329,6 +333,7 @@ const struct session_ops agent_session_ops = {
     .on_network_probe = on_network_probe,
     .on_host_check = agent_on_host_check,
     .on_gate_ask = on_gate_ask,
+    .on_volume_note = agent_on_volume_note,
     .data_addr = data_addr,
     .endpoints = endpoints,
     .on_files = on_files,
@@ -529,6 +534,7 @@ const struct api_ops agent_api_ops = {
     .container_pids = container_pids,
     .network_mtu = network_mtu,
     .firewall_findings = agent_firewall_findings,
+    .transfers = agent_transfers,
     .check_host = agent_check_host,
     .call_leader = agent_call_for_container,
 };
@@ -556,6 +562,7 @@ void agent_on_container_event(void *arg, const struct container_view *v, const c
     struct agent *g = arg;
     if (g->closing)
         return;
+    agent_transfers_on_container(g, v, action);
     if (strcmp(action, "die") == 0)
         log_server_writer_gone(g->log_server, v->id);
     if (v->standalone != NULL && v->task->n_host_ports > 0)

@@ -17,6 +17,7 @@
 #include "agent/options.h"
 #include "agent/shutdown.h"
 #include "agent/shutdown_command.h"
+#include "agent/transfer/helper.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -259,6 +260,8 @@ int main(int argc, char **argv)
     struct options *o = &p.options;
     struct err e;
     standard_fds_hold();
+    if (argc > 1 && strcmp(argv[1], HELPER_COMMAND) == 0)
+        return helper_main(argc, argv);
     prctl(PR_SET_DUMPABLE,
           0); /* no core file: the node's key and the data keys are in our memory */
     /* Secrets go through templates as JSON. */

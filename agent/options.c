@@ -13,6 +13,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/units.h"
 #include "proto/generic.h"
 #include "proto/message.h"
 
@@ -421,6 +422,7 @@ int options_check(struct options *o, struct err *e)
     default_text(&o->log_driver, "json-file");
     default_text(&o->host_gateway_ip, "");
     default_text(&o->mtu_text, "0");
+    default_text(&o->volume_port_text, "7946");
     default_text(&o->group, "swarm");
     if (strv_len(o->hosts) == 0)
         (void)list_add(&o->hosts, OPTIONS_DEFAULT_HOST, NULL); /* the first one always fits */
@@ -432,6 +434,12 @@ int options_check(struct options *o, struct err *e)
         rv = err_wrap(e, "disk-full-below");
     if (rv == 0 && o->metrics_addr[0] != '\0')
         rv = options_metrics_parse(o->metrics_addr, &metrics, e);
+    uint64_t port = 0;
+    if (rv == 0 &&
+        (units_parse_uint(o->volume_port_text, UINT16_MAX, &port, NULL) < 0 || port == 0))
+        rv = err_set(e, ERR_INVALID, "--volume-port %.40s: must be a number from 1 to 65535",
+                     o->volume_port_text);
+    o->volume_port = (uint16_t)port;
     if (rv == 0)
         rv = check_registries(o, e);
     if (rv == 0)

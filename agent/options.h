@@ -42,6 +42,8 @@ struct options {
     bool debug, tls, tlsverify, insecure_plain_tcp, userns_fallback_host;
     bool shutdown, validate, version, help, man_page;
     char *group; /* of the API socket */
+    char *volume_port_text;
+    uint16_t volume_port;
     char *disk_collect_below, *disk_full_below;
     struct disk_limits disk_limits; /* what these two say */
 

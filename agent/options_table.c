@@ -18,6 +18,7 @@ const struct option_line option_lines[] = {
     {"label", 0, "labels", LIST, AT(labels), "K=V: a label of this engine (repeatable)"},
     {"node-generic-resource", 0, "node-generic-resources", LIST, AT(generic_texts), "KIND=NUMBER: so many of something that tasks may reserve (repeatable)"},
     {"metrics-addr", 0, "metrics-addr", TEXT, AT(metrics_addr), "IP:PORT that serves /metrics and nothing else, to all who reach it"},
+    {"volume-port", 0, "volume-port", NUMBER, AT(volume_port_text), "TCP port on which other nodes copy volumes of this one (7946)"},
     {"cgroup-parent", 0, "cgroup-parent", TEXT, AT(cgroup_parent), "of containers (/swarm)"},
     {"default-pids-limit", 0, "default-pids-limit", NUMBER, AT(pids_limit), "processes and threads of a container whose service sets no limit (0: any number)"},
     {"log-opt", 0, "log-opts", LIST, AT(log_opts), "KEY=VALUE: an option of the default log driver (max-size=20m, max-file=5; repeatable)"},

@@ -23,6 +23,7 @@
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
 #include "manager/trial/trial.h"
+#include "manager/volume_access.h"
 #include "manager/volumes/volumes.h"
 #include "proto/node.pb-c.h"
 
@@ -242,6 +243,19 @@ static void answer_needed_images(const struct leader *l, struct rpc *conn, uint6
         wire_rpc.reply(conn, call_id, needed.data, needed.len);
 }
 
+static void answer_volume_access(struct leader *l, struct rpc *conn, struct id node,
+                                 uint64_t call_id, const uint8_t *p, size_t n)
+{
+    const struct volume_access_call call = {node, p, n, send_note, l};
+    CLEANUP(buf_done) struct buf reply = {0};
+    struct err e = {0};
+    int rv = volume_access_grant(l->store, &call, &reply, &e);
+    if (rv < 0)
+        wire_rpc.fail(conn, call_id, rv, e.msg);
+    else
+        wire_rpc.reply(conn, call_id, reply.data, reply.len);
+}
+
 void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t method,
                     uint64_t call_id, const uint8_t *p, size_t n)
 {
@@ -258,6 +272,8 @@ void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t
         answer_needed_images(l, conn, call_id, p, n);
     else if (method == METHOD__DATA_PATH && dispatcher_has_session(l->dispatcher, conn, node))
         join_probe_on_call(l->join_probe, conn, node, call_id);
+    else if (method == METHOD__VOLUME_ACCESS && dispatcher_has_session(l->dispatcher, conn, node))
+        answer_volume_access(l, conn, node, call_id, p, n);
     else /* which refuses who has no session */
         dispatcher_on_call(l->dispatcher, &wire_rpc, conn, node, method, call_id, p, n);
 }

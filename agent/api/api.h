@@ -29,6 +29,7 @@ struct findings;
 struct image_store;
 struct loop;
 struct stream;
+struct transfers;
 struct volumes;
 
 /* Questions to the rest of the agent; all from the loop. */
@@ -56,6 +57,8 @@ struct api_ops {
     unsigned (*network_mtu)(void *arg, struct id network);
     /* What the host's firewall blocks. Both the function and its result may be NULL. */
     const struct findings *(*firewall_findings)(void *arg);
+    /* For backups of volumes. Both the function and its result may be NULL. */
+    struct transfers *(*transfers)(void *arg);
     /* As agent_check_host() and session_call(). Both may be NULL. */
     void (*check_host)(void *arg, void (*cb)(void *cb_arg, const HostChecked *result),
                        void *cb_arg);

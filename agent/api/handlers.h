@@ -46,6 +46,9 @@ api_handler api_exec_create, api_exec_start, api_exec_inspect, api_exec_resize;
 /* volumes.c */
 api_handler api_volume_list, api_volume_create, api_volume_inspect, api_volume_remove,
     api_volume_prune;
+
+/* volume_archive.c */
+api_handler api_volume_backup, api_volume_restore;
 /* networks.c */
 api_handler api_network_list, api_network_inspect, api_network_remove, api_network_create,
     api_network_prune;

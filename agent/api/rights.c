@@ -141,6 +141,8 @@ const struct right rights[] = {
     {"POST",   "/build",                         ROLE_ADMIN,  "image.build"},
     {"POST",   "/build/prune",                   ROLE_ADMIN,  "build.prune"},
 
+    {"GET",    "/swarm.v1/volumes/*/archive",    ROLE_ADMIN,  "volume.backup"},
+    {"PUT",    "/swarm.v1/volumes/*/archive",    ROLE_ADMIN,  "volume.restore"},
     {"GET",    "/volumes",                       ROLE_ADMIN,  NULL},
     {"GET",    "/volumes/*",                     ROLE_ADMIN,  NULL},
     {"POST",   "/volumes/create",                ROLE_ADMIN,  "volume.create"},

@@ -78,6 +78,8 @@ static const struct route routes[] = {
     {"GET",    "/containers/*/changes",  ROUTE_LOCAL, api_container_changes, NULL},
     {"GET",    "/containers/*/export",   ROUTE_LOCAL, api_container_export,  NULL},
 
+    {"GET",    "/swarm.v1/volumes/*/archive", ROUTE_LOCAL, api_volume_backup, NULL},
+    {"PUT",    "/swarm.v1/volumes/*/archive", ROUTE_HEAD, api_volume_restore, NULL},
     {"GET",    "/volumes",               ROUTE_LOCAL, api_volume_list,       NULL},
     {"POST",   "/volumes/create",        ROUTE_LOCAL, api_volume_create,     NULL},
     {"POST",   "/volumes/prune",         ROUTE_LOCAL, api_volume_prune,      NULL},

@@ -3,6 +3,8 @@
 
 #include "common/mem.h"
 #include "proto/message.h"
+#include "proto/volume.pb-c.h"
+#include "proto/volume_record.pb-c.h"
 
 static int on_logs_start(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
                          struct err *e)
@@ -82,6 +84,15 @@ static int on_files(const struct session_ops *ops, void *arg, const ProtobufCMes
     return 0;
 }
 
+static int on_volume_note(const struct session_ops *ops, void *arg, const ProtobufCMessage *m,
+                          struct err *e)
+{
+    (void)e;
+    if (ops->on_volume_note != NULL)
+        ops->on_volume_note(arg, m);
+    return 0;
+}
+
 static const struct note_kind {
     uint16_t method;
     const ProtobufCMessageDescriptor *type;
@@ -95,6 +106,9 @@ static const struct note_kind {
     {METHOD__NETWORK_PROBE, &network_probe__descriptor, on_network_probe},
     {METHOD__HOST_CHECK, &host_check__descriptor, on_host_check},
     {METHOD__GATE_ASK, &gate_ask__descriptor, on_gate_ask},
+    {METHOD__VOLUME_ORDERS, &volume_orders__descriptor, on_volume_note},
+    {METHOD__VOLUME_GRANT, &volume_access__descriptor, on_volume_note},
+    {METHOD__VOLUME_REMOVE, &volume_removal__descriptor, on_volume_note},
     {METHOD__FILES, &files__descriptor, on_files},
 };
 

@@ -81,6 +81,8 @@ struct session_ops {
     void (*on_network_probe)(void *arg, const NetworkProbe *q);
     /* Is the host healthy? Answer with session_note(HOST_CHECKED). */
     void (*on_host_check)(void *arg, const HostCheck *q);
+    /* VolumeOrders, VolumeAccess or VolumeRemoval. */
+    void (*on_volume_note)(void *arg, const ProtobufCMessage *m);
     /* Does a task pass an update's gate? Answer with session_note(GATE_ANSWER). */
     void (*on_gate_ask)(void *arg, const GateAsk *q);
     /* Where others send VXLAN packets for this node: an IP address; "": where it calls from. Asked

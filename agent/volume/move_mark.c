@@ -1,11 +1,13 @@
 /* move_mark.c - see move_mark.h. */
 #include "agent/volume/move_mark.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -41,18 +43,18 @@ struct move_mark move_mark_read(int dirfd, const char *dir)
     CLEANUP(buf_done) struct buf text = {0};
     struct move_mark mark = {0};
     struct err e = {0};
-    int rv = fs_read_file(dirfd, path, MARK_BYTES_MAX, &text, &e);
-    if (rv == 0 && text.len > 0 && parse(&text, &mark))
+    int rv = checksum_read_file(dirfd, path, CHECKSUM_JSON, MARK_BYTES_MAX, &text, &e);
+    if (rv == ERR_NOT_FOUND || (rv == 0 && text.len > 0 && parse(&text, &mark)))
         return mark;
-    if (rv != ERR_NOT_FOUND)
-        log_warn("volume %s: cannot read " MARK_FILE ": %s -> treated as never moved; it may be an "
-                 "outdated copy",
-                 dir, rv < 0 ? e.msg : "it is damaged");
-    return (struct move_mark){0};
+    log_warn("volume %s: cannot read " MARK_FILE
+             ": %s -> it may be an outdated copy, and no container gets it",
+             dir, rv < 0 ? e.msg : "it is damaged");
+    return (struct move_mark){.state = MARK_DAMAGED};
 }
 
 int move_mark_write(int dirfd, const char *dir, const struct move_mark *mark, struct err *e)
 {
+    assert(mark->state != MARK_DAMAGED);
     CLEANUP(closep) int fd = openat(dirfd, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_errno(e, errno, "open the directory of volume %s", dir);
@@ -67,5 +69,5 @@ int move_mark_write(int dirfd, const char *dir, const struct move_mark *mark, st
         "move", id_text(mark->move).s, "peer", id_text(mark->peer).s, "peer_name",
         peer_name != NULL ? peer_name : json_string(""), "used", (int)mark->is_used);
     CLEANUP(freep) char *text = json_text(o);
-    return fs_write_file(fd, MARK_FILE, text, strlen(text), 0600, e);
+    return checksum_write_file(fd, MARK_FILE, CHECKSUM_JSON, text, strlen(text), e);
 }

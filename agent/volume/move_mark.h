@@ -11,7 +11,7 @@
 #include "common/err.h"
 #include "common/id.h"
 
-enum move_mark_state { MARK_NONE, MARK_ARRIVED, MARK_FROZEN, MARK_SUPERSEDED };
+enum move_mark_state { MARK_NONE, MARK_ARRIVED, MARK_FROZEN, MARK_SUPERSEDED, MARK_DAMAGED };
 
 struct move_mark {
     enum move_mark_state state;
@@ -20,8 +20,8 @@ struct move_mark {
     bool is_used; /* SUPERSEDED: a container has had it since, and may have written to it */
 };
 
-/* `dir` is the volume's directory below `dirfd`. A missing file is MARK_NONE, as is, with a warning
- * in the log, one that cannot be read. */
+/* `dir` is the volume's directory below `dirfd`. A missing file is MARK_NONE; one that cannot be
+ * read is MARK_DAMAGED, which is never written. */
 struct move_mark move_mark_read(int dirfd, const char *dir);
 /* Durably. MARK_NONE removes the file. */
 int move_mark_write(int dirfd, const char *dir, const struct move_mark *mark, struct err *e);

@@ -12,6 +12,20 @@
 
 #define OLD_NAME_STEM_MAX (VOLUME_NAME_MAX - 16) /* leaves room for ".old-<n>" */
 
+/* Reads a damaged mark again: the operator may have removed it. */
+static int check_mark(const struct volumes *vs, struct volume *v, struct err *e)
+{
+    if (v->mark.state == MARK_DAMAGED)
+        v->mark = move_mark_read(vs->dirfd, v->name);
+    if (v->mark.state != MARK_DAMAGED)
+        return 0;
+    return err_set(
+        e, ERR_PRECONDITION,
+        "%s/%s/move.json is damaged, so this copy of volume %s may be outdated: if it is "
+        "the current one, delete that file; otherwise remove the volume",
+        vs->dir, v->name, v->name);
+}
+
 static int find_movable(const struct volumes *vs, const char *name, struct volume **ret,
                         struct err *e)
 {
@@ -29,7 +43,7 @@ static int find_movable(const struct volumes *vs, const char *name, struct volum
         return err_set(e, ERR_PRECONDITION,
                        "the source has only an outdated copy of volume %s, which moved to %s", name,
                        v->mark.peer_name);
-    return 0;
+    return check_mark(vs, v, e);
 }
 
 int volume_move_check(struct volumes *vs, const VolumeOrder *order, bool is_final,
@@ -117,6 +131,9 @@ int volume_set_mark(struct volumes *vs, struct volume *v, struct move_mark mark,
 
 int volume_admit_container(struct volumes *vs, struct volume *v, struct err *e)
 {
+    int rv = check_mark(vs, v, e);
+    if (rv < 0)
+        return rv;
     struct move_mark mark = v->mark;
     if (mark.state == MARK_FROZEN)
         return err_set(e, ERR_UNAVAILABLE,

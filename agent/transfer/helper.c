@@ -1,0 +1,353 @@
+/* helper.c - see helper.h. */
+#include "agent/transfer/helper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/magic.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "agent/transfer/sandbox.h"
+#include "agent/transfer/survey.h"
+#include "common/fs.h"
+#include "common/mem.h"
+#include "common/units.h"
+
+#define SURVEY_BYTES_MAX ((SURVEY_ENTRIES_MAX + 1) * sizeof(struct survey_entry))
+#define SETTLE_S         2                    /* a write that began so long ago has ended */
+#define SPARE_BYTES      ((uint64_t)32 << 20) /* stay free on the target */
+#define RSYNC_PARTIAL    23
+#define RSYNC_VANISHED   24
+#define TAR_FILE_CHANGED 1
+#define TAR_END_BYTES    1024 /* two blocks of zeros */
+#define PIPE_BYTES       ((size_t)128 * 1024)
+#define SOCKET_FD        3 /* of rsync's "remote shell" */
+
+struct call {
+    const char *dir;
+    char **words; /* NULL-terminated */
+};
+
+static int fail(const struct err *e)
+{
+    dprintf(STDERR_FILENO, "%s\n", e->msg);
+    return HELPER_FAILED;
+}
+
+static int fail_errno(const char *what, const char *path)
+{
+    struct err e;
+    (void)err_errno(&e, errno, "%s %s", what, path);
+    return fail(&e);
+}
+
+static bool has_word(const struct call *c, const char *word)
+{
+    for (char **w = c->words; *w != NULL; w++)
+        if (strcmp(*w, word) == 0)
+            return true;
+    return false;
+}
+
+static int run_sandbox(const struct sandbox *s)
+{
+    struct err e = {0};
+    pid_t pid = sandbox_start(s, &e);
+    return pid < 0 ? fail(&e) : sandbox_wait(pid);
+}
+
+/* syncfs() reports the write errors since its descriptor was opened, so that comes first. */
+static int open_dir(const char *path)
+{
+    return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+/* ---- survey and compare ---- */
+
+static int write_survey(void *arg)
+{
+    struct err e = {0};
+    return survey_write(STDOUT_FILENO, arg, &e) < 0 ? fail(&e) : HELPER_DONE;
+}
+
+/* A write through a mapping moves the change time only if the page was clean. So a live volume is
+ * synced first, and what has changed around that time gets no stamp; in memory, where pages are
+ * never cleaned, nothing does. A reboot may lose data and keep the time: it changes the salt. */
+static int verb_survey(const struct call *c)
+{
+    CLEANUP(buf_done) struct buf salt = {0};
+    struct survey_options opt = {.settled_s = INT64_MAX};
+    struct err e = {0};
+    if (fs_read_file(AT_FDCWD, "/proc/sys/kernel/random/boot_id", 64, &salt, &e) < 0)
+        return fail(&e);
+    buf_adds(&salt, c->words[0] != NULL ? c->words[0] : "");
+    opt.salt = buf_str(&salt);
+    if (!has_word(c, "frozen")) {
+        CLEANUP(closep) int fd = open_dir(c->dir);
+        struct statfs fs;
+        opt.settled_s = time(NULL) - SETTLE_S;
+        if (fd < 0 || fstatfs(fd, &fs) < 0)
+            return fail_errno("open", c->dir);
+        if (fs.f_type == TMPFS_MAGIC || syncfs(fd) < 0)
+            opt.settled_s = INT64_MIN;
+    }
+    return run_sandbox(&(struct sandbox){.dir = c->dir, .run = write_survey, .arg = &opt});
+}
+
+struct survey_files {
+    int synced, next; /* `synced` is -1 before the first pass */
+};
+
+static int check_space(const struct survey *source, const struct survey_findings *copy)
+{
+    struct statfs fs;
+    if (source->totals.bytes <= copy->bytes || statfs(".", &fs) < 0)
+        return HELPER_DONE;
+    uint64_t missing = source->totals.bytes - copy->bytes;
+    uint64_t available = fs.f_bavail * (uint64_t)fs.f_bsize;
+    if (available >= SPARE_BYTES && missing <= available - SPARE_BYTES)
+        return HELPER_DONE;
+    CLEANUP(freep) char *needed = units_size_text((int64_t)((missing + SPARE_BYTES) & INT64_MAX));
+    CLEANUP(freep) char *has = units_size_text((int64_t)available);
+    dprintf(STDERR_FILENO,
+            "not enough space on the target: the volume needs %s more, and %s is free; free space "
+            "there, or choose another node\n",
+            needed, has);
+    return HELPER_NO_SPACE;
+}
+
+static int compare_with_survey(void *arg)
+{
+    const struct survey_files *files = arg;
+    CLEANUP(buf_done) struct buf now_bytes = {0};
+    CLEANUP(buf_done) struct buf synced_bytes = {0};
+    struct survey now = {0}, synced = {0};
+    struct survey_findings found = {0};
+    struct err e = {0};
+    if (files->synced >= 0 && fs_read_fd(files->synced, SURVEY_BYTES_MAX, &synced_bytes, NULL) == 0)
+        (void)survey_parse(&synced_bytes, &synced, NULL); /* without it every file is stale */
+    if (fs_read_fd(STDIN_FILENO, SURVEY_BYTES_MAX, &now_bytes, &e) < 0 ||
+        survey_parse(&now_bytes, &now, &e) < 0 || survey_compare(&now, &synced, &found, &e) < 0)
+        return fail(&e);
+    if (check_space(&now, &found) != HELPER_DONE)
+        return HELPER_NO_SPACE;
+    if (fs_write_all(files->next, now_bytes.data, now_bytes.len, &e) < 0)
+        return fail(&e);
+    dprintf(STDERR_FILENO, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %s", now.totals.bytes,
+            now.totals.hole_bytes,
+            found.bytes > found.stale_bytes ? found.bytes - found.stale_bytes : 0,
+            found.difference);
+    return HELPER_DONE;
+}
+
+bool helper_parse_comparison(const char *text, struct helper_comparison *ret)
+{
+    uint64_t *const numbers[] = {&ret->bytes, &ret->hole_bytes, &ret->current_bytes};
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+        char *end;
+        *numbers[i] = strtoull(text, &end, 10);
+        if (end == text || (*end != ' ' && *end != '\0'))
+            return false;
+        text = end + (*end == ' ');
+    }
+    ret->difference = text;
+    return true;
+}
+
+static int verb_compare(const struct call *c)
+{
+    CLEANUP(freep) char *data = xasprintf("%s/_data", c->dir);
+    if (chdir(c->dir) < 0)
+        return fail_errno("enter", c->dir);
+    CLEANUP(closep) int synced = open(HELPER_SURVEY_FILE, O_RDONLY | O_CLOEXEC);
+    CLEANUP(closep)
+    int next = open(HELPER_NEXT_SURVEY_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (next < 0)
+        return fail_errno("write in", c->dir);
+    struct survey_files files = {synced, next};
+    return run_sandbox(&(struct sandbox){
+        .dir = data, .is_writable = true, .run = compare_with_survey, .arg = &files});
+}
+
+/* ---- rsync ---- */
+
+/* What the client in verb_receive() would ask for, with the capabilities that every rsync has since
+ * 3.2. Nothing in it comes from the other node. */
+static int verb_send(const struct call *c)
+{
+    const char *flags =
+        has_word(c, "compress") ? "-lHogDtpAXXrze.iLsfxCIv" : "-lHogDtpAXXre.iLsfxCIv";
+    const char *const argv[] = {"rsync",     "--server", "--sender",         flags, "--numeric-ids",
+                                "--inplace", ".",        SANDBOX_VOLUME "/", NULL};
+    int code = run_sandbox(&(struct sandbox){.dir = c->dir, .argv = argv});
+    /* The receiver learns of those two from rsync itself. */
+    return code == 0 || code == RSYNC_PARTIAL || code == RSYNC_VANISHED ? HELPER_DONE
+                                                                        : HELPER_FAILED;
+}
+
+static int move_socket(void *arg)
+{
+    (void)arg;
+    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    int high_null = fcntl(null, F_DUPFD_CLOEXEC, SOCKET_FD + 1);
+    if (high_null < 0 || dup2(STDIN_FILENO, SOCKET_FD) < 0 || dup2(high_null, STDIN_FILENO) < 0 ||
+        dup2(STDERR_FILENO, STDOUT_FILENO) < 0)
+        return fail_errno("prepare", "rsync");
+    return HELPER_DONE;
+}
+
+static int verb_receive(const struct call *c)
+{
+    CLEANUP(freep) char *data = xasprintf("%s/_data", c->dir);
+    const char *const argv[] = {
+        "rsync", "-aHAXX", "--numeric-ids", "--delete", "--inplace", "--modify-window=-1",
+        has_word(c, "compress") ? "--compress" : "--no-compress",
+        has_word(c, "sparse") ? "--sparse" : "--no-sparse",
+        /* The extended attributes that survey.c compares; -A copies the ACLs. */
+        "--filter=+x user.*", "--filter=+x trusted.*", "--filter=+x security.capability",
+        "--filter=-x *",
+        /* In place of ssh: the connection is there already. */
+        "--blocking-io", "--rsh=sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'",
+        "source:" SANDBOX_VOLUME "/", SANDBOX_VOLUME "/", NULL};
+    CLEANUP(closep) int dir = open_dir(c->dir);
+    if (dir < 0)
+        return fail_errno("open", c->dir);
+    int code = run_sandbox(
+        &(struct sandbox){.dir = data, .is_writable = true, .run = move_socket, .argv = argv});
+    if (code != 0 && code != RSYNC_PARTIAL && code != RSYNC_VANISHED)
+        return HELPER_FAILED;
+    /* rsync sets the time of a file only once its checksum is right, so the others stay stale. */
+    if (syncfs(dir) < 0 || renameat(dir, HELPER_NEXT_SURVEY_FILE, dir, HELPER_SURVEY_FILE) < 0 ||
+        fsync(dir) < 0)
+        return fail_errno("sync", c->dir);
+    return code == 0 ? HELPER_DONE : HELPER_PARTIAL;
+}
+
+/* ---- tar ---- */
+
+#define TAR_ATTRIBUTES                                                                             \
+    "--numeric-owner", "--acls", "--xattrs", "--xattrs-include=user.*",                            \
+        "--xattrs-include=trusted.*", "--xattrs-include=security.capability"
+
+static int verb_pack(const struct call *c)
+{
+    const char *const argv[] = {
+        "tar",         "--create",          "--file=-",       "--format=posix", "--sparse",
+        "--sort=name", "--record-size=64K", "--warning=none", TAR_ATTRIBUTES,   ".",
+        NULL};
+    int code = run_sandbox(&(struct sandbox){.dir = c->dir, .argv = argv});
+    return code == 0 || code == TAR_FILE_CHANGED ? HELPER_DONE : HELPER_FAILED;
+}
+
+/* tar does not detect the compression of a pipe. NULL: none. */
+static const char *decompress_flag(const uint8_t *head, size_t n)
+{
+    static const struct {
+        const char *magic, *flag;
+    } formats[] = {{"\x1f\x8b\x08", "--gzip"},
+                   {"\x28\xb5\x2f\xfd", "--zstd"},
+                   {"\xfd\x37\x7a\x58\x5a", "--xz"},
+                   {"BZh", "--bzip2"}};
+    for (size_t i = 0; i < ARRAY_SIZE(formats); i++)
+        if (n >= strlen(formats[i].magic) &&
+            memcmp(head, formats[i].magic, strlen(formats[i].magic)) == 0)
+            return formats[i].flag;
+    return NULL;
+}
+
+/* Fills `p` unless the input ends. */
+static size_t read_input(uint8_t *p, size_t size)
+{
+    size_t n = 0;
+    while (n < size) {
+        ssize_t got = read(STDIN_FILENO, p + n, size - n);
+        if (got == 0 || (got < 0 && errno != EINTR))
+            break;
+        n += got > 0 ? (size_t)got : 0;
+    }
+    return n;
+}
+
+static size_t count_trailing_zeros(size_t before, const uint8_t *p, size_t n)
+{
+    size_t zeros = 0;
+    while (zeros < n && p[n - 1 - zeros] == 0)
+        zeros++;
+    return zeros == n ? before + n : zeros;
+}
+
+static int read_from_pipe(void *arg)
+{
+    const int *ends = arg;
+    (void)signal(SIGPIPE, SIG_DFL);
+    if (dup2(ends[0], STDIN_FILENO) < 0 || dup2(STDERR_FILENO, STDOUT_FILENO) < 0)
+        return fail_errno("prepare", "tar");
+    return HELPER_DONE;
+}
+
+/* The archive passes through here, because tar accepts one that is cut off between two files. */
+static int verb_unpack(const struct call *c)
+{
+    CLEANUP(freep) uint8_t *chunk = xmalloc(PIPE_BYTES);
+    size_t n = read_input(chunk, PIPE_BYTES), zeros = 0;
+    const char *compression = decompress_flag(chunk, n);
+    const char *const argv[] = {"tar",
+                                "--extract",
+                                "--file=-",
+                                "--same-owner",
+                                "--same-permissions",
+                                "--warning=no-timestamp",
+                                "--warning=no-unknown-keyword",
+                                TAR_ATTRIBUTES,
+                                compression,
+                                NULL};
+    CLEANUP(closep) int dir = open_dir(c->dir);
+    struct err e = {0};
+    int ends[2];
+    if (dir < 0 || pipe2(ends, O_CLOEXEC) < 0)
+        return fail_errno("open", c->dir);
+    (void)signal(SIGPIPE, SIG_IGN);
+    pid_t tar = sandbox_start(
+        &(struct sandbox){
+            .dir = c->dir, .is_writable = true, .run = read_from_pipe, .arg = ends, .argv = argv},
+        &e);
+    close(ends[0]);
+    for (; tar > 0 && n > 0 && fs_write_all(ends[1], chunk, n, NULL) == 0;
+         n = read_input(chunk, PIPE_BYTES))
+        zeros = count_trailing_zeros(zeros, chunk, n);
+    close(ends[1]);
+    if (tar < 0)
+        return fail(&e);
+    if (sandbox_wait(tar) != 0)
+        return HELPER_FAILED;
+    for (; n > 0; n = read_input(chunk, PIPE_BYTES)) /* tar stops at the end mark */
+        zeros = count_trailing_zeros(zeros, chunk, n);
+    if (compression == NULL && zeros < TAR_END_BYTES) {
+        dprintf(STDERR_FILENO, "the archive is incomplete: it has no end mark\n");
+        return HELPER_FAILED;
+    }
+    return syncfs(dir) < 0 ? fail_errno("sync", c->dir) : HELPER_DONE;
+}
+
+int helper_main(int argc, char **argv)
+{
+    static const struct {
+        const char *name;
+        int (*run)(const struct call *c);
+    } verbs[] = {{"survey", verb_survey},   {"compare", verb_compare}, {"send", verb_send},
+                 {"receive", verb_receive}, {"pack", verb_pack},       {"unpack", verb_unpack}};
+    prctl(PR_SET_NAME, HELPER_COMMAND);
+    prctl(PR_SET_DUMPABLE, 0);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    for (size_t i = 0; argc >= 4 && i < ARRAY_SIZE(verbs); i++)
+        if (strcmp(argv[2], verbs[i].name) == 0)
+            return verbs[i].run(&(struct call){.dir = argv[3], .words = argv + 4});
+    dprintf(STDERR_FILENO, "swarmd: " HELPER_COMMAND " is for swarmd's own use\n");
+    return HELPER_FAILED;
+}

@@ -1,0 +1,45 @@
+/* helper.h - the process that touches a volume's files: swarmd, started again as
+ *
+ *     swarmd volume-helper VERB DIR [WORD...]
+ *
+ *     verb      on      DIR                 words               data
+ *     survey    source  the data            SALT live|frozen    out: survey.h
+ *     send      source  the data            [compress]          rsync's protocol
+ *     compare   target  incoming directory                      in: survey.h
+ *     receive   target  incoming directory  [compress] [sparse] rsync's protocol
+ *     pack              the data                                out: tar
+ *     unpack            an empty directory                      in: tar, perhaps compressed
+ *
+ * The data goes over one socket, which is standard input and output. Standard error has the reason
+ * of a failure, or the result of `compare`. The work is done in a sandbox (sandbox.h), and what it
+ * has written is on disk when the helper exits with HELPER_DONE or HELPER_PARTIAL. */
+#ifndef AGENT_TRANSFER_HELPER_H
+#define AGENT_TRANSFER_HELPER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define HELPER_COMMAND          "volume-helper"
+#define HELPER_SURVEY_FILE      "survey" /* in the incoming directory: of the last synced pass */
+#define HELPER_NEXT_SURVEY_FILE "survey.next" /* of the pass that is under way */
+
+enum helper_exit {
+    HELPER_DONE = 0,
+    HELPER_FAILED = 1,
+    HELPER_NO_SPACE = 3,
+    HELPER_PARTIAL = 4, /* receive: some files changed, vanished or were refused */
+};
+
+/* What `compare` prints: the three numbers, and the difference. */
+struct helper_comparison {
+    uint64_t bytes, hole_bytes; /* of the source */
+    uint64_t current_bytes;     /* of the copy, without its stale files */
+    const char *difference;     /* "": none */
+};
+/* `ret` borrows from `text`. */
+bool helper_parse_comparison(const char *text, struct helper_comparison *ret);
+
+/* argv[1] is HELPER_COMMAND. Returns the exit code. */
+int helper_main(int argc, char **argv);
+
+#endif

@@ -1,0 +1,32 @@
+/* sandbox.h - a process that can reach one volume's files and nothing else of the host.
+ *
+ * Its root has the volume as /volume, where no device opens and no program runs, and the host's
+ * programs and libraries read-only. It has no network, sees no other process, and may make only the
+ * system calls that copying files needs. So neither an archive, nor another node, nor a container
+ * that swaps a directory for a link during a copy leads it to a file of the host. */
+#ifndef AGENT_TRANSFER_SANDBOX_H
+#define AGENT_TRANSFER_SANDBOX_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "common/err.h"
+
+#define SANDBOX_VOLUME "/volume" /* also its working directory */
+#define SANDBOX_FAILED 125       /* exit code: it has written the reason to standard error */
+
+struct sandbox {
+    const char *dir;
+    bool is_writable;
+    /* Runs first, or alone if `argv` is NULL; may be NULL. Anything but 0 is the exit code. */
+    int (*run)(void *arg);
+    void *arg;
+    const char *const *argv; /* a program in /usr/bin or /bin */
+};
+
+/* Starts it with the caller's descriptors. It dies with the caller, which must have one thread. */
+pid_t sandbox_start(const struct sandbox *s, struct err *e);
+/* Returns the exit code; 128 and the signal if it was killed. */
+int sandbox_wait(pid_t pid);
+
+#endif

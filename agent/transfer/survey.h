@@ -1,0 +1,65 @@
+/* survey.h - which files of a copy can be trusted, and whether the copy is complete.
+ *
+ * rsync skips a file whose size and modification time are equal, and programs can keep both. So the
+ * source sends a survey before each pass: one entry for each file, with a *stamp* that changes
+ * whenever the content may have (inode and change time, which no program can set). The target keeps
+ * the survey of its last pass that reached the disk. A file whose stamp is not the same in both is
+ * *stale*: it gets another modification time, and rsync compares its content block by block. That
+ * also covers whatever a power cut has left of an interrupted pass.
+ *
+ * The entries have a hash of each file's attributes, too. A copy is verified when a new survey
+ * finds no stale file and no difference.
+ *
+ * On the wire and on disk: the entries, then the totals; numbers are big-endian. No paths travel.
+ * Both functions work on the current directory, and block. */
+#ifndef AGENT_TRANSFER_SURVEY_H
+#define AGENT_TRANSFER_SURVEY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/buf.h"
+#include "common/err.h"
+
+#define SURVEY_ENTRIES_MAX ((size_t)100 * 1000 * 1000)
+
+struct survey_entry {
+    uint8_t path[16];    /* a hash */
+    uint64_t attributes; /* type, mode, owner, size, device, link target, extended attributes */
+    uint64_t stamp;      /* 0: the file was being written */
+};
+
+struct survey_totals {
+    uint64_t entries;
+    uint64_t bytes;      /* on disk */
+    uint64_t hole_bytes; /* of sparse files */
+    uint64_t links;      /* a hash of which paths are the same file */
+};
+
+struct survey {
+    struct survey_entry *entries; /* sorted by path; inside the parsed bytes */
+    struct survey_totals totals;
+};
+
+struct survey_options {
+    const char *salt;  /* stamps with different salts never match: the move, and the boot */
+    int64_t settled_s; /* a file that changed in this second or later gets no stamp */
+};
+
+int survey_write(int fd, const struct survey_options *opt, struct err *e);
+
+/* Sorts `bytes` in place, and borrows them. ERR_CORRUPT unless they are a whole survey. */
+int survey_parse(struct buf *bytes, struct survey *ret, struct err *e);
+
+struct survey_findings {
+    uint64_t bytes;       /* what the copy has on disk */
+    uint64_t stale_bytes; /* of those, in stale files */
+    char difference[256]; /* the first one; "": the copy is identical */
+};
+
+/* Compares the copy with `now`, and invalidates its stale files. `synced` may be empty. */
+int survey_compare(const struct survey *now, const struct survey *synced,
+                   struct survey_findings *ret, struct err *e);
+
+#endif

@@ -1,0 +1,82 @@
+/* transfers.h - this node's volumes and the rest of the swarm: reports them to the leader, moves
+ * them as it orders, and serves backups and restores. proto/volume.proto has the protocol.
+ *
+ * Lives as long as swarmd, on its loop, which must be a libuv one. */
+#ifndef AGENT_TRANSFER_TRANSFERS_H
+#define AGENT_TRANSFER_TRANSFERS_H
+
+#include <protobuf-c/protobuf-c.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/err.h"
+#include "common/id.h"
+#include "common/rpc.h"
+
+struct channel_ops;
+struct loop;
+struct transfers;
+struct volumes;
+
+typedef void (*volume_user_cb)(void *arg, const char *volume, const char *container);
+
+struct transfers_ops {
+    /* Every named volume of every container that runs, or is about to. */
+    void (*each_user)(void *arg, volume_user_cb each, void *each_arg);
+    /* To the leader, as session_note() and session_call(). */
+    void (*note)(void *arg, uint16_t method, const void *p, size_t n);
+    void (*call)(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
+                 rpc_reply_cb cb, void *cb_arg);
+};
+
+/* All borrowed. */
+struct transfers_options {
+    struct loop *loop;
+    struct volumes *volumes;
+    const char *program; /* whose main() calls helper_main() */
+    uint16_t port;
+    const struct transfers_ops *ops;
+    void *arg;
+};
+
+/* Before volumes_sweep(), and once each_user() knows every container. */
+struct transfers *transfers_new(const struct transfers_options *opt);
+
+/* For new connections; the texts are borrowed. */
+int transfers_set_certificate(struct transfers *t, struct id node, const char *certificate_pem,
+                              const char *key_pem, const char *root_pem, struct err *e);
+
+/* A session has begun: the leader gets the whole state. */
+void transfers_on_session(struct transfers *t);
+/* A note of the leader: VolumeOrders, VolumeAccess or VolumeRemoval; borrowed. */
+void transfers_on_note(struct transfers *t, const ProtobufCMessage *m);
+/* The node has left the swarm: every move is aborted. */
+void transfers_on_left(struct transfers *t);
+/* A container with a volume has started or ended. */
+void transfers_on_users(struct transfers *t);
+
+/* ---- archive.c: backup and restore, for the API ---- */
+
+struct archive;
+
+struct archive_request {
+    const char *volume;
+    const char *node; /* id or hostname; NULL: this one. Only a manager may name another */
+    bool is_restore, replaces;
+};
+
+/* `ops` as for a client of channel.h, and so are the functions below; all but
+ * archive_close() only after on_accepted(). The archive lives until its
+ * on_closed() returns, which transfers_close() waits for. */
+struct archive *archive_open(struct transfers *t, const struct archive_request *q,
+                             const struct channel_ops *ops, void *arg);
+bool archive_send(struct archive *a, const void *p, size_t n);
+void archive_end(struct archive *a);
+void archive_pause(struct archive *a);
+void archive_resume(struct archive *a);
+void archive_close(struct archive *a);
+
+/* Interrupts the copies, which the next swarmd resumes; frees, then calls `closed`. */
+void transfers_close(struct transfers *t, void (*closed)(void *arg), void *arg);
+
+#endif
