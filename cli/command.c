@@ -27,10 +27,10 @@ static const struct command help_commands[] = {
 };
 
 static const struct command *const tables[] = {
-    swarm_commands,      node_commands,      service_commands,     task_commands,
-    network_commands,    secret_commands,    image_commands,       container_commands,
-    standalone_commands, system_commands,    client_cert_commands, audit_commands,
-    stack_commands,      rebalance_commands, doctor_commands,      help_commands};
+    swarm_commands,       node_commands,  service_commands,   task_commands,       network_commands,
+    secret_commands,      image_commands, container_commands, standalone_commands, system_commands,
+    client_cert_commands, audit_commands, stack_commands,     rebalance_commands,  doctor_commands,
+    volume_commands,      help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -46,6 +46,7 @@ static const struct {
     {"config", "settings of services: a file in their containers", NULL},
     {"image", "images in this node's store", NULL},
     {"container", "containers on this node", NULL},
+    {"volume", "data that outlasts containers, and the nodes that hold it", NULL},
     {"client-cert", "who may use the API from afar, over TLS", NULL},
     {"system", "the daemon", NULL},
 };

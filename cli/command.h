@@ -31,6 +31,7 @@ extern const struct command container_commands[], image_commands[], network_comm
     task_commands[];
 extern const struct command audit_commands[], client_cert_commands[], stack_commands[];
 extern const struct command rebalance_commands[], doctor_commands[];
+extern const struct command volume_commands[];
 /* These end with docker's exit codes, not with ours: see cli/README.md. */
 extern const struct command standalone_commands[];
 

@@ -14,12 +14,13 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define POLL_MS   200
-#define NAMES_MAX 20
+#define POLL_MS     200
+#define NAMES_MAX   20
+#define PROGRESS_MS 2000 /* between two lines about volumes */
 
 /* What one look finds left to do. */
 struct left {
-    size_t n, n_stuck;
+    size_t n, n_stuck, n_copying;
     struct buf words;
 };
 
@@ -121,6 +122,11 @@ static void note(struct left *left, const json_t *service, const json_t *task, c
     buf_addf(&left->words, ": %s", what);
 }
 
+static bool begins_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
 /* Notes the replicas that do not run elsewhere yet, and puts their ids into `noted`. */
 static int look_at_replicas(struct app *a, const json_t *node, const json_t *before, json_t *known,
                             json_t *noted, struct left *left, struct err *e)
@@ -140,7 +146,9 @@ static int look_at_replicas(struct app *a, const json_t *node, const json_t *bef
         if (why == NULL)
             continue;
         note(left, service, t, why[0] != '\0' ? why : "its successor does not run yet");
-        left->n_stuck += why[0] != '\0';
+        bool is_copying = begins_with(why, "moving volume"); /* manager/store/volume_wait.h */
+        left->n_copying += is_copying;
+        left->n_stuck += why[0] != '\0' && !is_copying && !begins_with(why, "waiting for task");
         json_object_set_new(noted, spec_text(t, "ID"), json_true());
     }
     return 0;
@@ -180,10 +188,20 @@ static int tell_stuck(struct app *a, const char *node, struct left *left)
     if (a->summary != NULL)
         spec_set(a->summary, "Message", json_string(e.msg));
     (void)fprintf(a->err,
-                  "What still runs there is stopped 30 s after the drain began.\n"
+                  "What still runs there is stopped 30 s after the drain began, unless its volume "
+                  "is being copied.\n"
                   "next: make room, or `%s node update --availability active %s`\n",
                   a->prog, node);
     return EXIT_PLACEMENT;
+}
+
+static void tell_copying(struct app *a, struct left *left, int64_t now_ms, int64_t *told_ms)
+{
+    if (left->n_copying == 0 || a->summary != NULL || now_ms - *told_ms < PROGRESS_MS)
+        return;
+    CLEANUP(freep) char *line = app_escaped(buf_str(&left->words));
+    (void)fprintf(a->err, "%s\n", line);
+    *told_ms = now_ms;
 }
 
 int node_drain_wait(struct app *a, const char *node, const json_t *before, int64_t timeout_ms,
@@ -192,6 +210,7 @@ int node_drain_wait(struct app *a, const char *node, const json_t *before, int64
     struct outage outage = {0};
     CLEANUP(freep) char *told = NULL;
     int64_t began_ms = app_monotonic_ms(), moved_ms = began_ms; /* when not all was stuck */
+    int64_t copying_ms = began_ms - PROGRESS_MS;
     for (;; (void)poll(NULL, 0, POLL_MS)) {
         struct left left = {0};
         int rv = look(a, node, before, &left, e);
@@ -204,6 +223,7 @@ int node_drain_wait(struct app *a, const char *node, const json_t *before, int64
             summary_event(a, "drain",
                           json_pack("{sI ss}", "Left", (json_int_t)left.n, "Message", told));
         }
+        tell_copying(a, &left, now_ms, &copying_ms);
         if (rv < 0 || left.n_stuck < left.n)
             moved_ms = now_ms;
         if (rv == 0 && left.n > 0 && now_ms - moved_ms >= PROGRESS_PLACEMENT_MS)

@@ -17,6 +17,7 @@
 #include "manager/parts.h"
 #include "manager/raft/raft_node.h"
 #include "manager/scheduler/scheduler.h"
+#include "manager/volumes/volumes.h"
 #include "proto/port.h"
 
 #define DIAL_MS   1000 /* about as long as it takes until another leads */
@@ -131,6 +132,19 @@ static char *port_user(void *arg, struct id node, const PortConfig *port, bool *
     return m->leader != NULL
                ? host_ports_user(leader_host_ports(m->leader), node, port, ret_refuses)
                : NULL;
+}
+
+static const struct volume_reports *volume_reports(void *arg)
+{
+    struct manager *m = arg;
+    return m->leader != NULL ? volumes_reports(leader_volumes(m->leader)) : NULL;
+}
+
+static const char *remove_volume(void *arg, struct id request, struct id node, const char *name)
+{
+    struct manager *m = arg;
+    return m->leader != NULL ? volumes_remove(leader_volumes(m->leader), request, node, name)
+                             : NULL;
 }
 
 /* ---------------------------------------------------------------- why here, why not there */
@@ -318,6 +332,8 @@ const struct api_ops manager_api_ops = {
     .allocate_network = allocate_network,
     .network_use = network_use,
     .port_user = port_user,
+    .volume_reports = volume_reports,
+    .remove_volume = remove_volume,
     .verify = verify,
     .verify_stop = verify_stop,
     .probe = probe,

@@ -148,6 +148,11 @@ const struct right rights[] = {
     {"POST",   "/volumes/create",                ROLE_ADMIN,  "volume.create"},
     {"POST",   "/volumes/prune",                 ROLE_ADMIN,  "volume.prune"},
     {"DELETE", "/volumes/*",                     ROLE_ADMIN,  "volume.remove"},
+    {"GET",    "/swarm.v1/volumes",              ROLE_ADMIN,  NULL},
+    {"GET",    "/swarm.v1/volumes/*",            ROLE_ADMIN,  NULL},
+    {"DELETE", "/swarm.v1/volumes/*",            ROLE_ADMIN,  "volume.remove"},
+    {"POST",   "/swarm.v1/volumes/*/move",       ROLE_ADMIN,  "volume.move"},
+    {"POST",   "/swarm.v1/volumes/*/release",    ROLE_ADMIN,  "volume.release"},
     {0},
 };
 // clang-format on

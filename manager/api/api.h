@@ -29,6 +29,7 @@ struct loop;
 struct store;
 struct stream;
 struct stream_ops;
+struct volume_reports;
 struct x509_grant;
 
 /* Whose logs, and which lines of them. Exactly one of the first three is given. */
@@ -122,6 +123,11 @@ struct api_ops {
      * words: the caller's to free. NULL: none; asked on the leader only. `ret_refuses`: a port for
      * every node is refused for its sake. May be NULL. */
     char *(*port_user)(void *arg, struct id node, const PortConfig *port, bool *ret_refuses);
+
+    /* Which volumes the nodes have, NULL unless this manager leads; and volumes_remove() of
+     * manager/volumes/volumes.h. Both may be NULL. */
+    const struct volume_reports *(*volume_reports)(void *arg);
+    const char *(*remove_volume)(void *arg, struct id request, struct id node, const char *name);
 
     /* Compares what nodes have of a network in their kernels (none: of all) with what they should
      * have; asked on the leader only. The handle is for verify_stop(), until on_end(). NULL:

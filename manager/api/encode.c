@@ -195,7 +195,7 @@ static void encode_task_status(struct json_writer *w, const struct task *t, cons
     jw_key_time(w, "Timestamp", t->status_at_ns);
     jw_key_string(w, "State", task_state_name(task_state(t)));
     jw_opt_string(w, "Message", t->message);
-    jw_opt_string(w, "Err", t->error[0] == '\0' && trouble != NULL ? trouble : t->error);
+    jw_opt_string(w, "Err", trouble != NULL ? trouble : t->error);
     if (userns_status_reason(t->message) != NULL)
         jw_key_string(w, "UsernsReason", userns_status_reason(t->message));
     if (renewal_is_pending(t))

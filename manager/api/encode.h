@@ -22,7 +22,7 @@ void encode_service_open(struct json_writer *w, const struct store *s, const str
 void encode_service_status(struct json_writer *w, const struct store *s, const struct service *svc);
 
 /* A task from '{' up to its last '}', without its networks. `spec_json`: what it was made from.
- * `trouble`: what is wrong although it runs, or NULL. */
+ * `trouble`: shown instead of its error, or NULL. */
 void encode_task_open(struct json_writer *w, const struct task *t, const char *spec_json,
                       const char *trouble);
 

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "manager/api/leadership_events.h"
 #include "manager/store/attachment.h"
+#include "manager/store/volume_record.h"
 #include "proto/filters.h"
 
 #include <assert.h>
@@ -267,6 +268,32 @@ static void on_leadership(void *arg, const struct node *n, const char *what, con
          &w);
 }
 
+/* A record names what its last change did. An action is kept as one of these texts. */
+static void keep_volume_events(struct events *ev, const struct store_event *e)
+{
+    static const char *const actions[] = {"adopt", "move", "move-abort", "move-start", "release"};
+    const VolumeRecord *r = volume_record(ev->api->store, e->name);
+    for (size_t i = 0; r != NULL && i < r->n_events; i++) {
+        const VolumeEvent *event = r->events[i];
+        const char *action = "update";
+        for (size_t k = 0; k < ARRAY_SIZE(actions); k++)
+            action = strcmp(actions[k], event->action) == 0 ? actions[k] : action;
+        struct json_writer w = {0};
+        jw_begin(&w, '{');
+        jw_key_string(&w, "driver", "local");
+        jw_key_string(&w, "node", event->node);
+        jw_key_string(&w, "reason", event->reason);
+        jw_opt_string(&w, "target", event->target);
+        keep(ev,
+             (struct event){.at_ns = moment_of(ev, e),
+                            .type = "volume",
+                            .action = action,
+                            .id = xstrdup(e->name),
+                            .name = xstrdup(e->name)},
+             &w);
+    }
+}
+
 static const char *type_of(const struct store_event *e)
 {
     static const char *const resources[] = {"network", "secret", "config"};
@@ -311,6 +338,8 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
     const char *action = type != NULL ? action_of(e) : NULL;
     if (action != NULL && !is_told_already(ev, e))
         keep_change(ev, e, type, action);
+    if (e->kind == OBJECT_KIND__OBJECT_RESOURCE && e->resource == RESOURCE__KIND__VOLUME)
+        keep_volume_events(ev, e);
     if (type != NULL)
         event_memory_note(&ev->memory, ev->api->store, e);
 }

@@ -8,6 +8,7 @@
 #include "manager/api/clients.h"
 #include "manager/api/handlers.h"
 #include "manager/api/request.h"
+#include "manager/api/volumes.h"
 
 /* clang-format off */
 static const struct route routes[] = {
@@ -31,6 +32,12 @@ static const struct route routes[] = {
     {"GET",    "/swarm.v1/doctor/nodes", ROUTE_READ,  doctor_nodes},
     {"GET",    "/swarm.v1/networks/probe", ROUTE_READ, networks_probe},
     {"GET",    "/swarm.v1/networks/*/probe", ROUTE_READ, networks_probe},
+
+    {"GET",    "/swarm.v1/volumes",      ROUTE_READ,  volumes_list},
+    {"GET",    "/swarm.v1/volumes/*",    ROUTE_READ,  volumes_list},
+    {"DELETE", "/swarm.v1/volumes/*",    ROUTE_WRITE, volumes_delete},
+    {"POST",   "/swarm.v1/volumes/*/move", ROUTE_WRITE, volumes_move},
+    {"POST",   "/swarm.v1/volumes/*/release", ROUTE_WRITE, volumes_release},
 
     {"GET",    "/swarm.v1/client-certs", ROUTE_READ,  clients_list},
     {"POST",   "/swarm.v1/client-certs/create", ROUTE_WRITE, clients_create},

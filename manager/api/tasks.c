@@ -9,8 +9,10 @@
 #include "manager/api/json_cache.h"
 #include "manager/api/ports.h"
 #include "manager/api/request.h"
+#include "manager/api/volumes.h"
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
+#include "manager/store/volume_wait.h"
 #include "proto/filters.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
@@ -128,7 +130,9 @@ static void add_networks(struct request *q, const struct task *t, struct json_wr
 
 static void show_task(struct request *q, const struct task *t, struct json_writer *w)
 {
-    CLEANUP(freep) char *trouble = ports_trouble(q, t);
+    CLEANUP(freep) char *trouble = volume_wait_of_task(q->api->store, volumes_reported(q), t);
+    if (trouble == NULL && t->error[0] == '\0')
+        trouble = ports_trouble(q, t);
     encode_task_open(w, t, json_cache_task_spec(q->api->cache, t), trouble);
     add_networks(q, t, w);
     jw_end(w, '}');

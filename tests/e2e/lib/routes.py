@@ -148,6 +148,11 @@ GOOD = {
     **{f"POST /swarm.v1/services/*/{verb}": Good(400, "version=<version>", name="idle")  # it has no update
        for verb in ("pause", "resume", "promote", "abort")},
     "GET /swarm.v1/services/*/explain": Good(query="node="),
+    "GET /swarm.v1/volumes": Good(),
+    "GET /swarm.v1/volumes/*": Good(404, name="nowhere"),
+    "DELETE /swarm.v1/volumes/*": Good(404, "node=nobody&superseded=", name="nowhere"),
+    "POST /swarm.v1/volumes/*/move": Good(404, "to=h1&from=&force=", name="nowhere"),
+    "POST /swarm.v1/volumes/*/release": Good(404, "to=&from=", name="nowhere"),
     "GET /swarm.v1/rebalance": Good(query="services=&from="),
     "POST /swarm.v1/services/*/move": Good(400, "slot=1&from=h1&to=h1", name="idle"),  # it has no task
     "GET /tasks": Good(query=FILTERS),

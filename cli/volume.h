@@ -1,0 +1,27 @@
+/* volume.h - what the files of the noun `volume` share. */
+#ifndef CLI_VOLUME_H
+#define CLI_VOLUME_H
+
+#include <jansson.h>
+
+#include "cli/opt.h"
+#include "common/err.h"
+
+struct app;
+
+/* The row of GET /swarm.v1/volumes/NAME for the volume's copy on `node` (an id or a hostname), or
+ * with NULL for the current copy: the only one, or the only one in use. The caller's. `flag` is
+ * what an error tells the user to choose a node with. */
+int volume_find_copy(struct app *a, const char *volume, const char *node, const char *flag,
+                     json_t **ret, struct err *e);
+
+/* volume_list.c */
+extern const struct flag volume_list_flags[];
+int volume_list(struct app *a, const struct opts *o, struct err *e);
+
+/* volume_move.c */
+extern const struct flag volume_move_flags[], volume_release_flags[];
+int volume_move(struct app *a, const struct opts *o, struct err *e);
+int volume_release(struct app *a, const struct opts *o, struct err *e);
+
+#endif
