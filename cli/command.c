@@ -27,10 +27,11 @@ static const struct command help_commands[] = {
 };
 
 static const struct command *const tables[] = {
-    swarm_commands,       node_commands,  service_commands,   task_commands,       network_commands,
-    secret_commands,      image_commands, container_commands, standalone_commands, system_commands,
-    client_cert_commands, audit_commands, stack_commands,     rebalance_commands,  doctor_commands,
-    volume_commands,      help_commands};
+    swarm_commands,      node_commands,      service_commands,     task_commands,
+    network_commands,    secret_commands,    image_commands,       container_commands,
+    standalone_commands, system_commands,    client_cert_commands, audit_commands,
+    stack_commands,      rebalance_commands, doctor_commands,      backup_commands,
+    restore_commands,    recover_commands,   volume_commands,      help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -48,6 +49,7 @@ static const struct {
     {"container", "containers on this node", NULL},
     {"volume", "data that outlasts containers, and the nodes that hold it", NULL},
     {"client-cert", "who may use the API from afar, over TLS", NULL},
+    {"backup", "backups of the swarm's state: `backup FILE` writes one", NULL},
     {"system", "the daemon", NULL},
 };
 
@@ -59,6 +61,8 @@ static const struct {
     {"", "init", "swarm", "init"},
     {"", "join", "swarm", "join"},
     {"", "rejoin", "swarm", "rejoin"},
+    {"", "restore", "swarm", "restore"},
+    {"", "recover", "swarm", "recover"},
     {"", "leave", "swarm", "leave"},
     {"", "join-token", "swarm", "join-token"},
     {"", "ca", "swarm", "ca"},
@@ -319,7 +323,7 @@ static int check_args(const struct command *c, const struct opts *o, struct err 
 static int run_connected(struct app *a, const struct command *c, const struct opts *o,
                          struct err *e)
 {
-    if (is_in(help_commands, c))
+    if (is_in(help_commands, c) || c == find_exact("backup", "verify"))
         return c->run(a, o, e);
     int rv = client_new(&a->client, a->host, e);
     if (rv < 0 || (rv = client_use_tls(a->client, a->global, e)) < 0)
@@ -426,6 +430,9 @@ static int dispatch(struct app *a, int argc, char **argv)
                                       : find_command("", argv[0]);
         return c != NULL ? run_command(a, c, argc - 1, argv + 1) : unknown_command(a, "", argv[0]);
     }
+    if (strcmp(noun, "backup") == 0 &&
+        (argc == 1 || (strcmp(argv[1], "--help") != 0 && find_command(noun, argv[1]) == NULL)))
+        return run_command(a, find_exact(noun, "create"), argc - 1, argv + 1);
     if (argc == 1 || strcmp(argv[1], "--help") == 0) {
         print_noun_usage(a, argc == 1 ? a->err : a->out, noun);
         return argc == 1 ? EXIT_USAGE : EXIT_DONE;

@@ -30,6 +30,7 @@ extern const struct command container_commands[], image_commands[], network_comm
     node_commands[], secret_commands[], service_commands[], swarm_commands[], system_commands[],
     task_commands[];
 extern const struct command audit_commands[], client_cert_commands[], stack_commands[];
+extern const struct command backup_commands[], restore_commands[], recover_commands[];
 extern const struct command rebalance_commands[], doctor_commands[];
 extern const struct command volume_commands[];
 /* These end with docker's exit codes, not with ours: see cli/README.md. */

@@ -329,6 +329,7 @@ const struct api_ops manager_api_ops = {
     .rebalance = rebalance,
     .foresee = foresee,
     .metrics = manager_write_metrics,
+    .recovery = &manager_recovery_ops,
     .allocate_network = allocate_network,
     .network_use = network_use,
     .port_user = port_user,

@@ -16,6 +16,7 @@
 #include "common/x509.h"
 #include "manager/ca/ca.h"
 #include "manager/guests.h"
+#include "manager/store/recovery.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
 
@@ -123,6 +124,8 @@ static void on_node_call(struct peer *p, uint16_t method, uint64_t call_id, cons
         return;
     }
     size_t max = method == METHOD__STATUSES ? GATE_STATUSES_BYTES : GATE_CALL_BYTES;
+    if (method == METHOD__SESSION && store_is_in_grace(g->store))
+        max = GATE_STATUSES_BYTES; /* it lists the node's tasks */
     bool is_way_back = method == METHOD__RENEW || method == METHOD__WHO_LEADS;
     if (!is_way_back && ca_check_age(c, loop_wall_ns(g->loop), &e) < 0) {
         rpc_fail(p->conn, call_id, e.code, e.msg);
@@ -157,6 +160,9 @@ static void on_call(struct rpc *conn, void *arg, uint16_t method, uint64_t call_
 {
     struct peer *p = arg;
     struct err e = {0};
+    const struct gate *g = p->gate;
+    if (g->ops->intercept != NULL && g->ops->intercept(g->arg, conn, method, call_id, payload, n))
+        return;
     if (p->refusal != NULL) {
         refuse_call(p, call_id, p->refusal);
     } else if (is_node(p)) {

@@ -61,6 +61,9 @@ struct stream;
 #define GATE_NODE_CALLS     8 /* in flight; an agent has one of each kind */
 
 struct gate_ops {
+    /* Sees every call first, whoever makes it. True: it has answered. May be NULL. */
+    bool (*intercept)(void *arg, struct rpc *conn, uint16_t method, uint64_t call_id,
+                      const uint8_t *p, size_t n);
     /* A call: answer with rpc_reply() or rpc_fail(). `node` is none for swarm-join. */
     void (*on_call)(void *arg, struct rpc *conn, struct id node, uint16_t method, uint64_t call_id,
                     const uint8_t *p, size_t n);

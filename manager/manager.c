@@ -22,6 +22,7 @@
 #include "manager/raft/raft_node.h"
 #include "manager/raft/transport.h"
 #include "manager/store/change.h"
+#include "manager/store/recovery.h"
 #include "proto/control.pb-c.h"
 #include "proto/message.h"
 #include "proto/port.h"
@@ -83,6 +84,7 @@ static uint8_t *who_leads(const struct manager *m, size_t *ret_len)
     const char *addr = manager_leader_addr(m);
     r.leader_addr = (char *)(addr != NULL ? addr : m->start.advertise_addr);
     r.managers = managers_list(m->store, &r.n_managers);
+    r.wants_tasks = store_is_in_grace(m->store);
     relocate_correct_list(m, r.managers, r.n_managers);
     *ret_len = who_leads__get_packed_size(&r);
     uint8_t *p = xmalloc(*ret_len);
@@ -155,7 +157,8 @@ static void on_gate_api(void *arg, struct stream *s, struct id node)
     api_add(m->api, s);
 }
 
-static const struct gate_ops gate_ops = {.on_call = on_gate_call,
+static const struct gate_ops gate_ops = {.intercept = recovery_intercept,
+                                         .on_call = on_gate_call,
                                          .on_note = on_gate_note,
                                          .on_closed = on_gate_closed,
                                          .on_raft = on_gate_raft,
@@ -218,6 +221,7 @@ static void on_leadership_lost(struct manager *m)
     size_t len;
     keys_lead(m->keys, false);
     levels_lead(m->levels, false);
+    recovery_lead(m, false);
     leader_free(STEAL(m->leader));
     api_on_leadership(m->api, false);
     CLEANUP(freep) uint8_t *p = who_leads(m, &len);
@@ -242,6 +246,7 @@ static void on_leadership(void *arg, bool is_leader)
     relocate_hold_nodes(m);
     keys_lead(m->keys, true);
     levels_lead(m->levels, true);
+    recovery_lead(m, true);
     api_on_leadership(m->api, true);
 }
 
@@ -337,8 +342,10 @@ int manager_open(struct manager *m, struct err *e)
     m->levels = levels_new(m->loop, m->store, s->raft_id);
     m->joins = joins_new(m->loop, m->store, m->keys);
     m->gate = gate_new(m->loop, m->store, &gate_ops, m);
+    recovery_open(m);
     if (s->key_pem != NULL &&
-        gate_set_certificate(m->gate, s->certificate_pem, s->key_pem, s->root_pem, e) < 0)
+        (gate_set_certificate(m->gate, s->certificate_pem, s->key_pem, s->root_pem, e) < 0 ||
+         recovery_set_certificate(m, s->certificate_pem, s->key_pem, s->root_pem, e) < 0))
         return e->code;
     if (open_raft(m, e) < 0)
         return e->code;
@@ -404,6 +411,7 @@ static void close_parts(void *arg)
     leader_free(STEAL(m->leader));
     defer_cancel(&m->check_peers);
     relocate_stop(m);
+    recovery_stop(m);
     m->closing_parts = 1;
     control_close(m->control, on_part_closed, m);
     if (m->gate != NULL) {
@@ -437,6 +445,7 @@ void manager_free(struct manager *m)
         return;
     control_free(m->control);
     api_free(m->api);
+    recovery_done(m);
     gate_free(m->gate);
     joins_free(m->joins);
     keys_free(m->keys);

@@ -144,6 +144,7 @@ void manager_write_metrics(void *arg, struct buf *out)
         return;
     write_raft(m, out);
     write_store(m->store, out);
+    recovery_write_metrics(m, out);
     if (m->leader == NULL)
         return;
     const struct dispatcher *d = leader_dispatcher(m->leader);

@@ -83,6 +83,8 @@ static int take_certificate(struct manager *m, const Certificate *c, struct err 
     char *key = xstrndup((char *)c->key_pem.data, c->key_pem.len);
     CLEANUP(freep) char *root = xstrndup((char *)c->root_pem.data, c->root_pem.len);
     int rv = gate_set_certificate(m->gate, pem, key, root, e);
+    if (rv == 0)
+        rv = recovery_set_certificate(m, pem, key, root, e);
     mem_wipe(key, strlen(key));
     free(key);
     if (rv < 0 || gate_port(m->gate) != 0)

@@ -12,6 +12,7 @@
 #include "manager/api/api.h"
 #include "manager/manager.h"
 #include "manager/parting.h"
+#include "manager/recovery_hooks.h"
 #include "manager/relocate.h"
 #include "manager/start.h"
 #include "manager/store/store.h"
@@ -29,6 +30,7 @@ struct manager {
     struct store_watcher watcher;
     struct defer check_peers; /* nodes have changed: raft's connections are looked at again */
     struct relocate relocate;
+    struct recovery recovery;
     struct transport *transport;
     struct raft_disk *disk;
     struct raft_node *raft;

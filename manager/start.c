@@ -15,6 +15,7 @@
 #include "manager/api/swarm_spec.h"
 #include "manager/ca/ca.h"
 #include "manager/managers.h"
+#include "manager/restore.h"
 #include "manager/store/change.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
@@ -201,10 +202,13 @@ int start_prepare(struct start *s, struct loop *loop, const ManagerStart *order,
         order->advertise_addr[0] == '\0')
         return err_set(e, ERR_INVALID, "start order without directory, socket or address");
     s->state_dir = xstrdup(order->state_dir);
+    s->backup_dir = xstrdup(order->backup_dir);
     s->api_socket = xstrdup(order->api_socket);
     s->advertise_addr = xstrdup(order->advertise_addr);
     if (parse_listen(s, order->listen_addr, e) < 0)
         return ERR_INVALID;
+    if (s->mode == MANAGER_START__MODE__RESTORE)
+        return restore_prepare(s, loop, order, e);
     return s->mode == MANAGER_START__MODE__INIT ? prepare_init(s, loop, order, e)
                                                 : prepare_member(s, order, e);
 }
@@ -291,6 +295,7 @@ void start_done(struct start *s)
     free(s->listen_host);
     free(s->advertise_addr);
     free(s->state_dir);
+    free(s->backup_dir);
     free(s->api_socket);
     message_wipe_free(s->material);
     message_wipe_free(s->cluster);

@@ -24,7 +24,7 @@ struct start {
     char *listen_host;
     uint16_t listen_port;
     char *advertise_addr;
-    char *state_dir, *api_socket;
+    char *state_dir, *backup_dir, *api_socket;
     ManagerMaterial *material; /* the peers we know before the store does */
     /* INIT only: what the first change puts into the store */
     Cluster *cluster;

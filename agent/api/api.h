@@ -28,6 +28,7 @@ struct disk_status;
 struct findings;
 struct image_store;
 struct loop;
+struct node_restore_request;
 struct stream;
 struct transfers;
 struct volumes;
@@ -41,6 +42,7 @@ struct api_ops {
     void (*init)(void *arg, const struct node_init_request *q, node_cb cb, void *cb_arg);
     void (*join)(void *arg, const struct node_join_request *q, node_cb cb, void *cb_arg);
     void (*rejoin)(void *arg, const struct node_rejoin_request *q, node_cb cb, void *cb_arg);
+    void (*restore)(void *arg, const struct node_restore_request *q, node_cb cb, void *cb_arg);
     void (*leave)(void *arg, bool force, node_cb cb, void *cb_arg);
     void (*unlock)(void *arg, const char *key, node_cb cb, void *cb_arg);
     void (*each_container)(void *arg, void (*each)(void *each_arg, const struct container_view *v),

@@ -12,6 +12,8 @@ api_handler api_disk_usage;
 api_handler api_swarm_init, api_swarm_join, api_swarm_leave, api_swarm_unlock;
 /* rejoin.c */
 api_handler api_swarm_rejoin;
+/* restore.c */
+api_handler api_swarm_restore;
 /* images.c */
 api_handler api_image_list, api_image_inspect, api_image_history, api_image_tag, api_image_remove,
     api_image_prune;

@@ -69,6 +69,11 @@ struct api_stream {
     void (*stop)(struct api_stream *s);
 };
 
+/* ---- swarm.c ---- */
+
+/* "" is active. */
+int api_parse_availability(const char *word, NodeSpec__Availability *ret, struct err *e);
+
 /* ---- reply.c ---- */
 
 /* The version that the client speaks (it was checked before). */

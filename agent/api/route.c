@@ -29,6 +29,7 @@ static const struct route routes[] = {
     {"GET",    "/swarm.v1/doctor/host",  ROUTE_LOCAL, api_doctor_host,       NULL},
     {"GET",    "/swarm.v1/doctor/data-path", ROUTE_LOCAL, api_doctor_data_path, NULL},
     {"POST",   "/swarm.v1/rejoin",       ROUTE_LOCAL, api_swarm_rejoin,      NULL},
+    {"POST",   "/swarm.v1/restore",      ROUTE_HEAD,  api_swarm_restore,     NULL},
     {"GET",    "/swarm.v1/audit",        ROUTE_LOCAL, api_audit,             NULL},
 
     {"GET",    "/images/json",           ROUTE_LOCAL, api_image_list,        NULL},

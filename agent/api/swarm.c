@@ -39,14 +39,11 @@ static struct change *change_new(struct api *a, struct http_request *r, bool say
     return c;
 }
 
-static int read_availability(const json_t *body, NodeSpec__Availability *ret, struct err *e)
+int api_parse_availability(const char *word, NodeSpec__Availability *ret, struct err *e)
 {
     static const char *const names[] = {[NODE_SPEC__AVAILABILITY__ACTIVE] = "active",
                                         [NODE_SPEC__AVAILABILITY__PAUSE] = "pause",
                                         [NODE_SPEC__AVAILABILITY__DRAIN] = "drain"};
-    const char *word = "";
-    if (json_get_string(body, "Availability", &word, e) < 0)
-        return e->code;
     *ret = NODE_SPEC__AVAILABILITY__ACTIVE;
     if (word[0] == '\0')
         return 0;
@@ -57,6 +54,14 @@ static int read_availability(const json_t *body, NodeSpec__Availability *ret, st
         }
     }
     return err_set(e, ERR_INVALID, "invalid Availability: \"%.40s\"", word);
+}
+
+static int read_availability(const json_t *body, NodeSpec__Availability *ret, struct err *e)
+{
+    const char *word = "";
+    if (json_get_string(body, "Availability", &word, e) < 0)
+        return e->code;
+    return api_parse_availability(word, ret, e);
 }
 
 static int read_number(const json_t *body, const char *key, uint64_t max, uint32_t *ret,

@@ -118,16 +118,13 @@ static int begin_init(struct node *n, const struct node_init_request *q, struct 
     CLEANUP(freep) uint8_t *csr = NULL;
     size_t csr_len = 0;
     struct identity *id = &n->made;
-    if (choose_addresses(q->listen_addr, q->advertise_addr, true, &id->listen_addr,
-                         &id->advertise_addr, e) < 0 ||
-        take_data_address(q->data_path_addr, &id->data_addr, e) < 0)
+    if (node_choose_manager_addresses(n, q, e) < 0)
         return ERR_INVALID;
     if (x509_key_new(&id->key_pem, e) < 0 || x509_csr_new(id->key_pem, &csr, &csr_len, e) < 0 ||
         manager_process_move_aside(n->manager, e) < 0)
         return err_wrap(e, "prepare a new swarm");
     ManagerStart o = MANAGER_START__INIT;
     o.mode = MANAGER_START__MODE__INIT;
-    id->is_advertise_given = true;
     CLEANUP(freep) char *listen = addresses_bind(id->listen_addr, id->advertise_addr);
     o.listen_addr = listen;
     o.advertise_addr = id->advertise_addr;
@@ -205,6 +202,19 @@ static int choose_forced_addresses(struct node *n, const struct node_init_reques
     memcpy(made->listen_interface, n->id.listen_interface, IDENTITY_INTERFACE_BYTES);
     memcpy(made->data_interface, n->id.data_interface, IDENTITY_INTERFACE_BYTES);
     (void)address_choice_apply(&choice, made); /* saved whether it differs or not */
+    return 0;
+}
+
+int node_choose_manager_addresses(struct node *n, const struct node_init_request *q, struct err *e)
+{
+    struct identity *id = &n->made;
+    if (n->state == NODE_ACTIVE && n->addresses.advertise[0] != '\0')
+        return choose_forced_addresses(n, q, e);
+    id->is_advertise_given = true;
+    if (choose_addresses(q->listen_addr, q->advertise_addr, true, &id->listen_addr,
+                         &id->advertise_addr, e) < 0 ||
+        take_data_address(q->data_path_addr, &id->data_addr, e) < 0)
+        return ERR_INVALID;
     return 0;
 }
 

@@ -276,6 +276,7 @@ static void start_process(struct manager_process *m)
         went_down(m, "could not be started");
         return;
     }
+    (void)manager_own_directory(m->backup_dir, pw, &e); /* a scheduled backup will report it */
     log_info("swarm-manager: started (pid %d)", (int)process_pid(m->process));
     m->phase = STARTING;
     m->has_old_papers = false;
@@ -343,6 +344,7 @@ static void went_down(struct manager_process *m, const char *what)
     manager_take_failure(m->run_dir, &why);
     err_wrap(&why, "swarm-manager %s", what);
     if (m->order->mode == MANAGER_START__MODE__INIT ||
+        m->order->mode == MANAGER_START__MODE__RESTORE ||
         m->order->mode == MANAGER_START__MODE__FORCE_NEW_CLUSTER) {
         drop_order(m); /* a first start that failed is the user's to try again */
     } else {
@@ -398,6 +400,7 @@ static void on_finish_close(struct defer *d)
     free(m->program);
     free(m->user);
     free(m->state_dir);
+    free(m->backup_dir);
     free(m->run_dir);
     free(m->api_socket);
     free(m->control_socket);
@@ -417,6 +420,7 @@ struct manager_process *manager_process_new(struct loop *loop,
     m->program = xstrdup(opt->program);
     m->user = xstrdup(opt->user);
     m->state_dir = xasprintf("%s/manager", opt->data_root);
+    m->backup_dir = xasprintf("%s/backups", opt->data_root);
     m->run_dir = xasprintf("%s/manager", opt->exec_root);
     m->api_socket = xasprintf("%s/api.sock", m->run_dir);
     m->control_socket = xasprintf("%s/control.sock", m->run_dir);
@@ -434,6 +438,7 @@ void manager_process_start(struct manager_process *m, const ManagerStart *order)
     assert(m->phase == DOWN && m->order == NULL && !m->closing);
     ManagerStart o = *order;
     o.state_dir = m->state_dir;
+    o.backup_dir = m->backup_dir;
     o.api_socket = m->api_socket;
     m->order = manager_order_copy(&o);
     m->backoff_ms = BACKOFF_MS_MIN;

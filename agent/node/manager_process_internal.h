@@ -13,7 +13,8 @@ struct manager_process {
     struct loop *loop;
     const struct manager_process_ops *ops;
     void *arg;
-    char *program, *user, *state_dir, *run_dir, *api_socket, *control_socket, *log_level;
+    char *program, *user, *state_dir, *backup_dir, *run_dir, *api_socket, *control_socket,
+        *log_level;
     bool log_json;
 
     enum phase phase;

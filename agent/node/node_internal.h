@@ -59,6 +59,7 @@ struct node {
     struct join *join;
     char *join_listen, *join_advertise, *join_data;
     struct manager_process *manager;
+    struct restore *restore; /* while the request is one: restore.h */
     struct rebuild rebuild;
     bool discard_damaged_log; /* of the last --force-new-cluster */
     bool manager_wanted;
@@ -102,6 +103,9 @@ void node_part_closed(struct node *n);
 /* enter.c: address_choice_make() with this host's and this node's addresses. */
 int node_choose_new_addresses(const struct node *n, const struct address_request *wanted,
                               struct address_choice *ret, struct err *e);
+/* Puts into n->made the addresses of a manager that is to start here: those given, else those in
+ * use, else this host's. */
+int node_choose_manager_addresses(struct node *n, const struct node_init_request *q, struct err *e);
 /* With n->id whole: ACTIVE, and the session may begin. */
 void node_activate(struct node *n);
 

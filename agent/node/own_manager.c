@@ -10,6 +10,7 @@
 #include "agent/node/manager_order.h"
 #include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
+#include "agent/node/restore.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
@@ -210,6 +211,10 @@ static void on_manager_down(void *arg, const struct err *why)
         n->error = *why; /* shown until it is up: it is started again by itself */
         rebuild_on_manager_down(n, why);
         node_answer_unlock(n);
+        return;
+    }
+    if (n->restore != NULL) {
+        restore_on_failure(n, why);
         return;
     }
     if (n->forcing) {

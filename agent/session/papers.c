@@ -5,6 +5,7 @@
 
 #include "agent/session/managers.h"
 #include "common/clock.h"
+#include "common/endorsement.h"
 #include "common/loop.h"
 #include "common/tls.h"
 #include "common/x509.h"
@@ -28,6 +29,15 @@ bool papers_have_ended(const struct papers *p)
     return loop_wall_ns(p->loop) > p->ends_ns;
 }
 
+/* A manager that was restored from the backup of one that we know. */
+static bool is_endorsed(const struct papers *p, const X509 *leaf, struct id id)
+{
+    struct endorsement by;
+    return endorsement_of_certificate(leaf, id, &by) &&
+           by.at_ns > loop_wall_ns(p->loop) - ENDORSEMENT_LIFE_NS &&
+           managers_trust(p->managers, p->addr, by.signer, false);
+}
+
 /* TLS has proved that it is a node of our cluster, and a worker is one too; so is a manager that
  * has been removed, and it knows the root's key. */
 static int check_manager(void *arg, X509 *leaf, struct err *e)
@@ -37,7 +47,8 @@ static int check_manager(void *arg, X509 *leaf, struct err *e)
     struct id id;
     if (x509_facts(leaf, &f, e) < 0 || x509_node_id(leaf, &id, e) < 0)
         return ERR_DENIED;
-    if (!managers_trust(p->managers, p->addr, id, strcmp(f.unit, X509_UNIT_MANAGER) == 0))
+    if (!managers_trust(p->managers, p->addr, id, strcmp(f.unit, X509_UNIT_MANAGER) == 0) &&
+        !is_endorsed(p, leaf, id))
         return err_set(e, ERR_DENIED, "node \"%s\" answers there, which is no manager",
                        f.common_name);
     int64_t now_ns = loop_wall_ns(p->loop);

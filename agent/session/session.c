@@ -48,6 +48,7 @@ struct session {
     struct own_manager own;
     char data_addr[HOST_BYTES]; /* as the leader was told */
     struct id last;             /* session, by its leader's number */
+    bool wants_tasks;           /* the manager asked last: SESSION is to report them */
 
     enum phase phase;
     struct rpc *conn;          /* from ASKING on; NULL otherwise, and while an old one is closing */
@@ -300,6 +301,7 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const st
         lose(s, rv < 0 ? e->msg : "an answer that cannot be read");
         return;
     }
+    s->wants_tasks = w->wants_tasks;
     if (w->leader_addr[0] != '\0' || !own_manager_is_at(&s->own, s->addr)) /* else we know more */
         own_manager_take_list(&s->own, &s->managers, w->managers, w->n_managers);
     char host[HOST_BYTES];
@@ -399,6 +401,10 @@ static void attach(struct session *s)
         q.endpoints = (EndpointsSet **)s->ops->endpoints(s->arg, &q.n_endpoints);
     if (s->ops->files != NULL)
         q.files.data = (uint8_t *)s->ops->files(s->arg, &q.files.len);
+    CLEANUP(buf_done) struct buf tasks = {0};
+    q.reports_tasks = s->wants_tasks && s->ops->tasks != NULL && s->ops->tasks(s->arg, &tasks);
+    if (q.reports_tasks)
+        q.running_tasks = (ProtobufCBinaryData){tasks.len, tasks.data};
     s->phase = ATTACHING;
     send_call(s->conn, METHOD__SESSION, &q.base, CALL_TIMEOUT_MS, on_session, s);
 }

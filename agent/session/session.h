@@ -31,6 +31,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/buf.h"
 #include "common/err.h"
 #include "common/id.h"
 #include "common/rpc.h"
@@ -52,6 +53,8 @@ struct session_ops {
     const NodeDescription *(*describe)(void *arg);
     /* Is this host going down? Asked when a session begins: see session_renew(). */
     bool (*is_shutting_down)(void *arg);
+    /* Appends a packed RunningTasks, for a leader that was restored. False: there is none. */
+    bool (*tasks)(void *arg, struct buf *ret);
     /* A full set is whole, in however many messages it came. Below 0: a new session is made, with a
      * full set. */
     int (*on_assignments)(void *arg, const Assignments *a, struct err *e);

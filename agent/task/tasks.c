@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "agent/task/reporter.h"
+#include "agent/task/running_tasks.h"
 #include "agent/task/task.h"
 #include "agent/task/task_files.h"
 #include "common/list.h"
@@ -349,4 +350,14 @@ size_t tasks_stop_all(struct tasks *ts)
         n += is_at_work(t) ? 1 : 0;
     }
     return n;
+}
+
+bool tasks_report_all(struct tasks *ts, uint32_t newest_network_key, struct buf *ret)
+{
+    for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
+        const struct task *t = task_of_link(l);
+        if (task_status(t)->state > TASK_STATE__ASSIGNED)
+            reporter_note(ts->reporter, task_identity(t)->id, task_status(t));
+    }
+    return running_tasks_pack(&ts->all, newest_network_key, ret);
 }

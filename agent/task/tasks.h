@@ -18,6 +18,7 @@
 #include <stdint.h>
 
 #include "agent/task/executor.h"
+#include "common/buf.h"
 #include "common/err.h"
 #include "proto/node.pb-c.h"
 
@@ -47,6 +48,10 @@ int tasks_assign(struct tasks *ts, const Assignments *a, struct err *e);
 void tasks_on_detached(struct tasks *ts);
 
 size_t tasks_count(const struct tasks *ts);
+
+/* For a leader that was restored from a backup: as running_tasks_pack(). It also gets every status
+ * again, because it may have only an earlier one. */
+bool tasks_report_all(struct tasks *ts, uint32_t newest_network_key, struct buf *ret);
 
 /* For the shutdown of the host; both leave out the tasks of standalone containers. The first counts
  * those that have not ended and were not told to stop. The second tells them, and counts those that

@@ -26,6 +26,7 @@
 struct api;
 struct buf;
 struct loop;
+struct recovery_ops;
 struct store;
 struct stream;
 struct stream_ops;
@@ -145,6 +146,9 @@ struct api_ops {
 
     /* Adds this manager's numbers, in Prometheus's text format. May be NULL. */
     void (*metrics)(void *arg, struct buf *out);
+
+    /* Backups and the state of the quorum: recovery.h. May be NULL (then those answer 501). */
+    const struct recovery_ops *recovery;
 
     /* Logs; asked on the leader only. logs_open() may be NULL (then logs answer 501), and returns
      * a handle that logs_close() ends, also after on_end(). `sink` is static; `q` is copied. A

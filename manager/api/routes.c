@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "manager/api/clients.h"
 #include "manager/api/handlers.h"
+#include "manager/api/recovery.h"
 #include "manager/api/request.h"
 #include "manager/api/volumes.h"
 
@@ -43,6 +44,14 @@ static const struct route routes[] = {
     {"POST",   "/swarm.v1/client-certs/create", ROUTE_WRITE, clients_create},
     {"DELETE", "/swarm.v1/client-certs/*", ROUTE_WRITE, clients_revoke},
     {"GET",    API_ACCESS_PATH,          ROUTE_READ,  clients_watch},
+
+    {"GET",    "/swarm.v1/backups",              ROUTE_LOCAL, backups_show},
+    {"POST",   "/swarm.v1/backups/create",       ROUTE_READ,  backups_create},
+    {"POST",   "/swarm.v1/backups/create-local", ROUTE_LOCAL, backups_create},
+    {"POST",   "/swarm.v1/backups/schedule",     ROUTE_WRITE, backups_schedule},
+    {"DELETE", "/swarm.v1/backups/schedule",     ROUTE_WRITE, backups_unschedule},
+    {"GET",    "/swarm.v1/quorum",               ROUTE_LOCAL, quorum_show},
+    {"POST",   "/swarm.v1/quorum/fence",         ROUTE_WRITE, quorum_fence},
 
     {"GET",    "/swarm.v1/stacks/*",           ROUTE_READ,  stacks_history},
     {"DELETE", "/swarm.v1/stacks/*",           ROUTE_WRITE, stacks_forget},

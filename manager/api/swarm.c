@@ -13,6 +13,7 @@
 #include "manager/api/shape.h"
 #include "manager/api/swarm_ca.h"
 #include "manager/api/swarm_spec.h"
+#include "manager/store/recovery.h"
 #include "manager/store/roots.h"
 #include "proto/port.h"
 
@@ -112,7 +113,8 @@ static uint64_t encode_managers(struct json_writer *w, const struct store *s)
 
 static void encode_warnings(struct json_writer *w, const struct store *s)
 {
-    CLEANUP(freep) char *waiting = roots_waiting_text(s);
+    CLEANUP(freep)
+    char *waiting = store_is_in_grace(s) ? grace_waiting_text(s) : roots_waiting_text(s);
     if (waiting == NULL)
         return;
     CLEANUP(freep) char *text = xasprintf("WARNING: %s", waiting);

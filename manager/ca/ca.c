@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "common/clock.h"
 #include "common/loop.h"
@@ -153,6 +154,12 @@ int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, con
         .not_before_ns = now_ns - CA_BACKDATE_NS,
         .not_after_ns = now_ns + ca_life_ns(cluster),
     };
+    const Recovery *r = cluster->recovery;
+    if (r != NULL && role == NODE_SPEC__ROLE__MANAGER && r->node_id.len == ID_BYTES &&
+        memcmp(r->node_id.data, node_id.b, ID_BYTES) == 0) {
+        grant.endorsement = r->endorsement.data;
+        grant.endorsement_len = r->endorsement.len;
+    }
     return sign(cluster, csr_der, csr_len, &grant, ret_pem, e);
 }
 

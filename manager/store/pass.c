@@ -3,7 +3,10 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/store/recovery.h"
 #include "manager/store/store.h"
+
+#define GRACE_LOOK_MS 100 /* whether the grace period after a restore has ended */
 
 /* Outlives its module if it must: the one thing a verdict finds. */
 struct flight {
@@ -37,6 +40,10 @@ static void on_verdict(void *arg, int rv, const struct err *e)
 static void on_timer(struct timer *t)
 {
     struct pass *p = CONTAINER_OF(t, struct pass, timer);
+    if (store_is_in_grace(p->store)) {
+        timer_start(t, GRACE_LOOK_MS);
+        return;
+    }
     p->marked = false;
     Change *c = change_new(loop_wall_ns(t->loop));
     bool more = p->decide(p, c);

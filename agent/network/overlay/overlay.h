@@ -54,6 +54,9 @@ uint32_t overlay_esp_life(const struct overlay *o);
  * none of them. */
 unsigned overlay_mtu(const struct overlay *o, struct id network);
 
+/* The id of the newest key of encrypted networks that this node has; 0: it has none. */
+uint32_t overlay_newest_key(const struct overlay *o);
+
 /* Who we are: our own tasks' rows are local. From the identity; known again after a restart. */
 void overlay_set_node(struct overlay *o, struct id node_id);
 

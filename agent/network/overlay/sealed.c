@@ -100,6 +100,11 @@ void sealed_take(struct overlay *o, const Endpoints *m)
             note_all(n);
 }
 
+uint32_t overlay_newest_key(const struct overlay *o)
+{
+    return o->sealed.n_keys > 0 ? o->sealed.keys[o->sealed.n_keys - 1].id : 0;
+}
+
 bool sealed_has_keys(const struct overlay *o)
 {
     return o->sealed.n_keys > 0 && esp_life(o->sealed.self.at.esp) == o->sealed.life;

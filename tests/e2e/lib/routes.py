@@ -108,6 +108,7 @@ def wanted(**data):
 
 
 FILTERS = "filters="
+RECIPIENT = "11" + "00" * 16 + "09" + "00" * 31  # scrypt's cost, a salt, an X25519 public key
 LOGS = "stdout=1&stderr=&since=&until=&tail=&timestamps=&details="
 
 # A route that is not here is a GET without parameters that answers 200.
@@ -129,6 +130,13 @@ GOOD = {
     "POST /swarm.v1/rejoin": Good(503, host="h2", body={"RemoteAddr": "127.0.0.1:1", "ListenAddr": "", "AdvertiseAddr": "<h2>",
                                                         "DataPathAddr": ""}),
     "POST /swarm/leave": Good(503),
+    "POST /swarm.v1/restore": Good(400, host="h2", body=bytes(64),
+                                   query="advertiseAddr=&listenAddr=&dataPathAddr=&availability=&grace=&force=&isolated="),
+    "POST /swarm.v1/backups/create": Good(body={"Recipient": RECIPIENT}),
+    "POST /swarm.v1/backups/create-local": Good(body={"Recipient": RECIPIENT}),
+    "POST /swarm.v1/backups/schedule": Good(204, body={"Interval": 10**14, "Keep": 1, "Recipient": RECIPIENT}),
+    "DELETE /swarm.v1/backups/schedule": Good(204),
+    "POST /swarm.v1/quorum/fence": Good(204, body={"Managers": [{"ID": "1" * 25, "Addr": "127.0.0.1:1"}]}),
     "POST /swarm/unlock": Good(409, body={"UnlockKey": "SWMKEY-1-" + "A" * 43}),
     "POST /swarm/update": Good(query="version=<version>&rotateWorkerToken=", body=SWARM),
     "POST /swarm.v1/client-certs/create": Good(201, body={"Name": "new", "Role": "read", "Request": "<csr>", "Expiry": 10**13}),

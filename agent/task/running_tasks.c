@@ -1,0 +1,58 @@
+/* running_tasks.c - see running_tasks.h. */
+#include "agent/task/running_tasks.h"
+
+#include "agent/task/task.h"
+#include "common/list.h"
+#include "common/mem.h"
+#include "proto/recovery.pb-c.h"
+#include "proto/spec_digest.h"
+
+#define STOP_GRACE_NS_DEFAULT (INT64_C(10) * 1000000000)
+
+/* Packed messages can be concatenated: repeated fields add up. */
+static void append(const RunningTasks *m, struct buf *out)
+{
+    size_t n = running_tasks__get_packed_size(m);
+    out->len += running_tasks__pack(m, buf_reserve(out, n + 1));
+}
+
+static void append_task(struct task *t, struct buf *out)
+{
+    const struct executor_task *identity = task_identity(t);
+    struct task_spec *latest = task_spec_of(t);
+    const ContainerSpec *container = latest->spec->spec->container;
+    uint8_t digest[SPEC_DIGEST_BYTES];
+    RunningTask r = RUNNING_TASK__INIT;
+    r.id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)identity->id.b};
+    r.state = task_desired(t) > TASK_STATE__COMPLETE ? TASK_STATE__SHUTDOWN : task_status(t)->state;
+    if (r.state <= TASK_STATE__RUNNING) {
+        spec_digest(latest->spec->spec, digest);
+        r.service_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)identity->service_id.b};
+        r.service_name = latest->spec->service_name;
+        r.slot = identity->slot;
+        r.spec_digest = (ProtobufCBinaryData){sizeof(digest), digest};
+        r.addresses = (uint32_t *)identity->addresses;
+        r.n_addresses = identity->n_addresses;
+        r.stop_grace_ns = container->has_stop_grace_period ? container->stop_grace_period_ns
+                                                           : STOP_GRACE_NS_DEFAULT;
+    }
+    RunningTask *list[] = {&r};
+    RunningTasks m = RUNNING_TASKS__INIT;
+    m.tasks = list;
+    m.n_tasks = ARRAY_SIZE(list);
+    append(&m, out);
+    task_spec_unref(latest);
+}
+
+bool running_tasks_pack(struct list *all, uint32_t newest_network_key, struct buf *ret)
+{
+    RunningTasks m = RUNNING_TASKS__INIT;
+    m.newest_network_key = newest_network_key;
+    append(&m, ret);
+    for (struct list *l = all->next; l != all && ret->len <= RUNNING_TASKS_BYTES_MAX; l = l->next) {
+        struct task *t = task_of_link(l);
+        if (!task_is_forgotten(t) && task_identity(t)->spec->spec->attachment == NULL)
+            append_task(t, ret);
+    }
+    return ret->len <= RUNNING_TASKS_BYTES_MAX;
+}

@@ -1,0 +1,33 @@
+/* recovery.h - the routes of backups and of a lost quorum, and what they need from the manager.
+ * docs/backup-and-restore.md and docs/recovery.md describe them. */
+#ifndef MANAGER_API_RECOVERY_H
+#define MANAGER_API_RECOVERY_H
+
+#include <jansson.h>
+
+#include "common/backup_file.h"
+
+struct request;
+
+/* The callee may take the file's bytes. */
+typedef void (*backup_cb)(void *arg, int rv, struct buf *file, const struct err *e);
+/* `report` is borrowed; NULL: `e` says why there is none. */
+typedef void (*report_cb)(void *arg, const json_t *report, const struct err *e);
+
+/* `arg` is that of api_ops. Each callback comes once; a report's may come from inside the call. */
+struct recovery_ops {
+    /* Below 0: it was not begun, and `done` is not called. */
+    int (*backup)(void *arg, const struct backup_recipient *to, backup_cb done, void *done_arg,
+                  struct err *e);
+    void (*report_backups)(void *arg, report_cb done, void *done_arg);
+    void (*report_quorum)(void *arg, report_cb done, void *done_arg);
+};
+
+void backups_create(struct request *q);
+void backups_show(struct request *q);
+void backups_schedule(struct request *q);
+void backups_unschedule(struct request *q);
+void quorum_show(struct request *q);
+void quorum_fence(struct request *q);
+
+#endif

@@ -1,0 +1,112 @@
+/* log_tail.c - see log_tail.h. */
+#include "manager/raft/log_tail.h"
+
+#include <inttypes.h>
+
+#include "common/mem.h"
+#include "manager/raft/raft_node_internal.h"
+#include "manager/raft/shim_message.h"
+#include "proto/message.h"
+
+struct tail_entry {
+    uint64_t index;
+    void *data;
+    size_t len;
+};
+
+struct log_tail {
+    struct keyring keys;
+    struct tail_entry *entries;
+    size_t n;
+};
+
+/* The ring's layout is described in shim_message.c. */
+static const struct raft_entry *entry_at(const struct raft_log *log, raft_index index)
+{
+    return &log->entries[(log->front + (size_t)(index - log->offset - 1)) % log->size];
+}
+
+static int64_t time_of(const struct raft_node *n, const struct raft_entry *sealed)
+{
+    uint8_t *plain = NULL;
+    size_t len = 0;
+    if (unseal(&n->keys, SEAL_ENTRY, sealed->buf.base, sealed->buf.len, &plain, &len, NULL) < 0)
+        return 0;
+    Entry *entry = entry__unpack(NULL, len, plain);
+    bool has_change = entry != NULL && entry->n_changes > 0;
+    int64_t at_ns = has_change ? entry->changes[entry->n_changes - 1]->at_ns : 0;
+    message_wipe_free(entry);
+    mem_wipe(plain, len);
+    free(plain);
+    return at_ns;
+}
+
+struct log_end raft_node_log_end(const struct raft_node *n)
+{
+    const struct raft_log *log = &n->raft.log;
+    struct log_end end = {.index = shim_log_last_index(log)};
+    end.term = shim_log_term(log, end.index);
+    for (raft_index i = end.index; i > log->offset; i--) {
+        if (entry_at(log, i)->type == RAFT_COMMAND) {
+            end.changed_at_ns = time_of(n, entry_at(log, i));
+            break;
+        }
+    }
+    return end;
+}
+
+/* A manager that does not vote keeps naming its last leader, however long that is silent. */
+bool raft_node_has_quorum(const struct raft_node *n)
+{
+    struct raft_node_server servers[RAFT_NODE_SERVERS_MAX];
+    size_t count = raft_node_servers(n, servers, ARRAY_SIZE(servers));
+    for (size_t i = 0; i < count && i < ARRAY_SIZE(servers); i++)
+        if (servers[i].raft_id == raft_node_leader(n))
+            return servers[i].healthy;
+    return false;
+}
+
+struct log_tail *log_tail_new(const struct raft_node *n)
+{
+    const struct raft_log *log = &n->raft.log;
+    raft_index last = shim_log_last_index(log);
+    raft_index applied = n->raft.last_applied > log->offset ? n->raft.last_applied : log->offset;
+    struct log_tail *t = xcalloc(1, sizeof(*t));
+    t->keys = n->keys;
+    t->entries = xcalloc(last > applied ? last - applied : 1, sizeof(*t->entries));
+    for (raft_index i = applied + 1; i <= last; i++) {
+        const struct raft_entry *entry = entry_at(log, i);
+        if (entry->type == RAFT_COMMAND)
+            t->entries[t->n++] =
+                (struct tail_entry){i, xmemdup(entry->buf.base, entry->buf.len), entry->buf.len};
+    }
+    return t;
+}
+
+int log_tail_apply(const struct log_tail *t, struct store *copy, struct err *e)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        const struct tail_entry *entry = &t->entries[i];
+        uint8_t *plain = NULL;
+        size_t len = 0;
+        if (unseal(&t->keys, SEAL_ENTRY, entry->data, entry->len, &plain, &len, e) < 0)
+            return err_wrap(e, "raft entry %" PRIu64, entry->index);
+        int rv = store_apply(copy, entry->index, plain, len, NULL, e);
+        mem_wipe(plain, len);
+        free(plain);
+        if (rv < 0)
+            return rv;
+    }
+    return 0;
+}
+
+void log_tail_free(struct log_tail *t)
+{
+    if (t == NULL)
+        return;
+    for (size_t i = 0; i < t->n; i++)
+        free(t->entries[i].data);
+    free(t->entries);
+    keyring_done(&t->keys);
+    free(t);
+}

@@ -1,0 +1,265 @@
+/* adoption.c - see adoption.h. */
+#include "manager/recovery/adoption.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "common/map.h"
+#include "common/mem.h"
+#include "manager/store/attachment.h"
+#include "manager/store/change.h"
+#include "manager/store/job.h"
+#include "manager/store/recovery.h"
+#include "proto/network_address.h"
+#include "proto/spec_digest.h"
+
+#define ENDED "ended after the backup was taken"
+
+struct address_key {
+    struct id network;
+    uint32_t number;
+};
+
+struct slot_key {
+    struct id service;
+    uint64_t slot;
+};
+
+/* Who has, in the store, an address that a reported task uses. */
+struct owner {
+    const struct task *task;       /* of the backup: it must have ended since */
+    const struct service *service; /* that holds the address, or will when `task` ends */
+    bool is_kept;                  /* it cannot be taken away */
+};
+
+struct decision {
+    const struct store *store;
+    struct id node;
+    int64_t restored_at_ns; /* also the creation time of every adopted task */
+    struct map reported;    /* task id -> RunningTask */
+    struct map owners;      /* address_key -> owner */
+    struct map slots;       /* slot_key -> RunningTask adopted in this change */
+    Change *change;
+};
+
+static bool is_adopted(const struct decision *d, const struct task *t)
+{
+    return t->created_at_ns == d->restored_at_ns;
+}
+
+static bool is_newer_and_live(const struct store *s, const RunningTask *r)
+{
+    struct id id = field_id(r->id);
+    return !id_is_none(id) && r->state <= TASK_STATE__RUNNING && store_task(s, id) == NULL;
+}
+
+/* ---------------------------------------------------------------- addresses */
+
+static struct owner *owner_of(const struct decision *d, struct id network, uint32_t number)
+{
+    const struct address_key key = {network, number};
+    return map_get(&d->owners, &key, sizeof(key));
+}
+
+static void want_addresses(struct decision *d, const RunningTask *r)
+{
+    const struct service *svc = store_service(d->store, field_id(r->service_id));
+    for (size_t i = 0; svc != NULL && i < r->n_addresses && i < svc->spec->n_networks; i++) {
+        const struct address_key key = {svc->spec->networks[i], r->addresses[i]};
+        free(map_set(&d->owners, &key, sizeof(key), xcalloc(1, sizeof(struct owner))));
+    }
+}
+
+static void keep(const struct decision *d, struct id network, uint32_t number)
+{
+    struct owner *o = owner_of(d, network, number);
+    if (o != NULL)
+        o->is_kept = true;
+}
+
+static void find_task_owners(const struct decision *d)
+{
+    const struct store *s = d->store;
+    for (const struct task *t = store_next_task(s, NULL); t != NULL; t = store_next_task(s, t)) {
+        size_t n = 0;
+        const uint32_t *numbers = task_addresses(t, &n);
+        for (size_t i = 0; i < n && !task_state_is_over(task_state(t)); i++) {
+            struct owner *o = owner_of(d, t->spec->networks[i], numbers[i]);
+            if (o == NULL)
+                continue;
+            o->task = t;
+            o->service = store_task_service(s, t);
+            o->is_kept |= task_is_attachment(t) || is_adopted(d, t);
+        }
+    }
+}
+
+static void find_owners(const struct decision *d)
+{
+    const struct store *s = d->store;
+    find_task_owners(d);
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc)) {
+        for (size_t i = 0; i < svc->o->n_vips; i++)
+            keep(d, field_id(svc->o->vips[i]->network_id), svc->o->vips[i]->address);
+        for (size_t i = 0; i < svc->o->n_withdrawn; i++) {
+            const WithdrawnAddress *w = svc->o->withdrawn[i];
+            struct owner *o = owner_of(d, field_id(w->network_id), w->address);
+            if (o != NULL)
+                o->service = svc;
+        }
+    }
+    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
+         r = store_next_resource(s, r)) {
+        if (r->o->network == NULL || !r->o->network->ingress)
+            continue;
+        for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+            keep(d, r->id, n->o->ingress_address);
+    }
+}
+
+static bool addresses_fit(const struct decision *d, const struct service *svc, const RunningTask *r)
+{
+    if (r->n_addresses != svc->spec->n_networks)
+        return false;
+    for (size_t i = 0; i < r->n_addresses; i++) {
+        const struct resource *network = store_resource(d->store, svc->spec->networks[i]);
+        if (network == NULL || network->o->network == NULL ||
+            !network_address_can_be_owned(network->o->network, r->addresses[i]) ||
+            owner_of(d, network->id, r->addresses[i])->is_kept)
+            return false;
+    }
+    return true;
+}
+
+static void take_addresses(const struct decision *d, const struct service *svc,
+                           const RunningTask *r)
+{
+    for (size_t i = 0; i < r->n_addresses; i++) {
+        struct owner *o = owner_of(d, svc->spec->networks[i], r->addresses[i]);
+        if (o->task != NULL)
+            change_remove_task(d->change, o->task->id);
+        if (o->service != NULL)
+            change_release_address(d->change, o->service->id, svc->spec->networks[i],
+                                   r->addresses[i]);
+        o->is_kept = true;
+    }
+}
+
+/* ---------------------------------------------------------------- slots */
+
+/* The wanted tasks of a slot; all tasks of a global service are in slot 0, one for each node. */
+static bool holds_slot(const struct decision *d, const struct task *t)
+{
+    return task_desired(t) <= TASK_STATE__COMPLETE &&
+           (t->slot != 0 || id_equal(t->node_id, d->node));
+}
+
+static bool slot_is_open(const struct decision *d, const struct service *svc, uint64_t slot)
+{
+    const struct slot_key key = {svc->id, slot};
+    bool is_global = spec_is_global(svc->o->spec);
+    if (is_global != (slot == 0) || map_get(&d->slots, &key, sizeof(key)) != NULL)
+        return false;
+    bool exists = is_global || slot <= svc->o->spec->replicas;
+    for (const struct task *t = store_slot_tasks(d->store, svc, slot); t != NULL;
+         t = store_next_of_slot(d->store, t)) {
+        if (holds_slot(d, t) && is_adopted(d, t))
+            return false;
+        exists |= holds_slot(d, t);
+    }
+    return exists;
+}
+
+/* ---------------------------------------------------------------- the decision */
+
+/* NULL: it can be adopted. */
+static const char *obstacle(const struct decision *d, const struct service *svc,
+                            const RunningTask *r)
+{
+    uint8_t digest[SPEC_DIGEST_BYTES];
+    if (svc == NULL || service_is_deleted(svc) || service_is_attachment(svc))
+        return "the service is not in the backup";
+    spec_digest(svc->spec->spec, digest);
+    if (r->spec_digest.len != sizeof(digest) ||
+        memcmp(r->spec_digest.data, digest, sizeof(digest)) != 0)
+        return "the service has another spec in the backup";
+    if (spec_is_job(svc->o->spec))
+        return "the job continues from the backup";
+    if (!slot_is_open(d, svc, r->slot))
+        return "the service has fewer replicas in the backup";
+    return addresses_fit(d, svc, r) ? NULL : "its address is in use in the backup";
+}
+
+static void adopt(struct decision *d, const struct service *svc, const RunningTask *r)
+{
+    const struct slot_key key = {svc->id, r->slot};
+    const struct new_task task = {.id = field_id(r->id),
+                                  .service_id = svc->id,
+                                  .slot = r->slot,
+                                  .state = TASK_STATE__NEW,
+                                  .desired = TASK_STATE__RUNNING,
+                                  .created_at_ns = d->restored_at_ns};
+    take_addresses(d, svc, r);
+    for (const struct task *t = store_slot_tasks(d->store, svc, r->slot); t != NULL;
+         t = store_next_of_slot(d->store, t))
+        if (holds_slot(d, t))
+            change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, ENDED);
+    change_create_task(d->change, &task);
+    change_allocate_task(d->change, task.id, r->addresses, r->n_addresses, "adopted");
+    change_assign(d->change, task.id, d->node); /* the agent's next status makes it RUNNING */
+    (void)map_set(&d->slots, &key, sizeof(key), (void *)r);
+}
+
+/* Otherwise the agent would start them again. */
+static void end_missing(const struct decision *d)
+{
+    for (const struct task *t = store_tasks_on(d->store, d->node);
+         t != NULL && change_bytes(d->change) < CHANGE_BYTES_GOOD;
+         t = store_next_of_node(d->store, t))
+        if (task_state(t) >= TASK_STATE__ASSIGNED && !task_state_is_over(task_state(t)) &&
+            !task_is_attachment(t) && map_get(&d->reported, t->id.b, ID_BYTES) == NULL)
+            change_advance_task(d->change, t->id, TASK_STATE__SHUTDOWN, ENDED, "");
+}
+
+struct adoption
+adoption_decide(const struct store *s, struct id node, const RunningTasks *report, Change *c,
+                void (*on_dropped)(void *arg, const RunningTask *t, const char *why), void *arg)
+{
+    assert(store_is_in_grace(s));
+    struct adoption result = {.stop_grace_ns = -1};
+    struct decision d = {
+        .store = s, .node = node, .restored_at_ns = store_cluster(s)->recovery->at_ns, .change = c};
+    map_init(&d.reported, store_index(s));
+    map_init(&d.owners, store_index(s));
+    map_init(&d.slots, store_index(s));
+    for (size_t i = 0; i < report->n_tasks; i++) {
+        RunningTask *r = report->tasks[i];
+        (void)map_set(&d.reported, field_id(r->id).b, ID_BYTES, r);
+        if (is_newer_and_live(s, r))
+            want_addresses(&d, r);
+    }
+    if (d.owners.len > 0)
+        find_owners(&d);
+    for (size_t i = 0; i < report->n_tasks && change_bytes(c) < CHANGE_BYTES_GOOD; i++) {
+        const RunningTask *r = report->tasks[i];
+        if (!is_newer_and_live(s, r))
+            continue;
+        const struct service *svc = store_service(s, field_id(r->service_id));
+        const char *why = obstacle(&d, svc, r);
+        if (why == NULL) {
+            adopt(&d, svc, r);
+            result.adopted++;
+            continue;
+        }
+        on_dropped(arg, r, why);
+        result.dropped++;
+        if (svc != NULL && r->stop_grace_ns > result.stop_grace_ns)
+            result.stop_grace_ns = r->stop_grace_ns;
+    }
+    end_missing(&d);
+    map_done(&d.reported, NULL);
+    map_done(&d.owners, free);
+    map_done(&d.slots, NULL);
+    return result;
+}

@@ -1,0 +1,36 @@
+/* returns.h - receives the nodes that return after a restore, and ends the grace period
+ * (store/recovery.h) when all are back or its time is over.
+ *
+ * Lives as long as the manager, and acts while that leads. A new leader starts the time anew. */
+#ifndef MANAGER_RECOVERY_RETURNS_H
+#define MANAGER_RECOVERY_RETURNS_H
+
+#include <stdbool.h>
+
+#include "common/err.h"
+#include "common/id.h"
+#include "proto/node.pb-c.h"
+
+/* The grace period lasts at least this long: the backup does not know nodes that joined later. */
+#define RETURNS_GRACE_MS_MIN 5000
+/* For how long after a restore such nodes are admitted. */
+#define RETURNS_ADMIT_NS (INT64_C(24) * 3600 * 1000000000)
+
+struct loop;
+struct returns;
+struct store;
+
+struct returns *returns_new(struct loop *loop, struct store *store); /* borrows both */
+void returns_lead(struct returns *r, bool leads);
+void returns_free(struct returns *r); /* after every verdict has come; NULL is fine */
+
+/* A node asks for a session during the grace period. 0: it may have one. ERR_UNAVAILABLE: its tasks
+ * are being adopted (adoption.h), and it should ask again. */
+int returns_on_session(struct returns *r, struct id node, const SessionRequest *q, struct err *e);
+
+/* A node with a valid certificate is not in the store. Soon after a restore it becomes a paused
+ * worker: it gets no task, and so no secret, before an operator activates it. True: it is
+ * being admitted, and should ask again. */
+bool returns_on_unknown_node(struct returns *r, struct id node);
+
+#endif

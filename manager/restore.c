@@ -1,0 +1,127 @@
+/* restore.c - see restore.h. */
+#include "manager/restore.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/backup_file.h"
+#include "common/clock.h"
+#include "common/endorsement.h"
+#include "common/fs.h"
+#include "common/log.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "common/x509.h"
+#include "manager/ca/ca.h"
+#include "manager/raft/seed.h"
+#include "manager/recovery/restored.h"
+#include "manager/store/change.h"
+#include "manager/store/store.h"
+
+static uint64_t random_id(struct loop *loop)
+{
+    uint64_t id = 0;
+    loop_random(loop, &id, sizeof(id));
+    return id >> 1 | 1;
+}
+
+/* Loads the backup into `store`, and has its author endorse this node. */
+static int load(const struct start *s, const RestoreOrder *order, int64_t now_ns,
+                struct store *store, struct backup_header *ret, struct buf *ret_endorsement,
+                struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf file = {0};
+    CLEANUP(freep) char *path = xasprintf("%s/%s", s->state_dir, order->file);
+    struct backup_contents c;
+    int rv = fs_read_file(AT_FDCWD, path, BACKUP_BYTES_MAX, &file, e);
+    (void)unlink(path); /* the operator has the original */
+    if (rv < 0 || backup_check(&file, ret, e) < 0 ||
+        backup_open(&file, order->file_key.data, &c, e) < 0 ||
+        store_restore(store, c.snapshot.data, c.snapshot.len, e) < 0)
+        return e->code;
+    char *key_pem = xstrndup(c.node_key.data, c.node_key.len);
+    rv = endorsement_sign(key_pem, s->node_id, now_ns, ret_endorsement, e);
+    x509_wipe_free(key_pem);
+    return rv;
+}
+
+/* The former managers know every data key that there was. Returns the new one's id. */
+static uint32_t make_data_key(struct start *s, struct loop *loop, struct id cluster)
+{
+    uint8_t bytes[SEAL_KEY_BYTES];
+    uint32_t id = (uint32_t)random_id(loop) | 2; /* neither none nor a new swarm's first */
+    loop_random(loop, bytes, sizeof(bytes));
+    keyring_init(&s->keys, cluster);
+    keyring_add(&s->keys, id, bytes);
+    mem_wipe(bytes, sizeof(bytes));
+    return id;
+}
+
+static int make_credentials(struct start *s, struct loop *loop, const ManagerStart *order,
+                            const Cluster *c, struct err *e)
+{
+    if (ca_issue(c, s->node_id, NODE_SPEC__ROLE__MANAGER, order->csr_der.data, order->csr_der.len,
+                 random_id(loop), loop_wall_ns(loop), &s->certificate_pem, e) < 0)
+        return err_wrap(e, "this node's certificate");
+    s->root_pem = ca_roots(c->ca);
+    s->key_pem = ca_text(order->certificate->key_pem);
+    s->epoch = c->epoch;
+
+    DataKey key = DATA_KEY__INIT;
+    DataKey *keys[] = {&key};
+    key.id = s->keys.keys[0].id;
+    key.key = (ProtobufCBinaryData){SEAL_KEY_BYTES, s->keys.keys[0].bytes};
+    ManagerMaterial m = MANAGER_MATERIAL__INIT;
+    m.raft_id = s->raft_id;
+    m.epoch = s->epoch;
+    m.n_data_keys = ARRAY_SIZE(keys);
+    m.data_keys = keys;
+    s->material = message_copy(&m.base);
+    return 0;
+}
+
+static int restore(struct start *s, struct loop *loop, const ManagerStart *order,
+                   struct store *store, struct err *e)
+{
+    CLEANUP(buf_done) struct buf endorsement = {0};
+    struct backup_header header = {0};
+    int64_t now_ns = loop_wall_ns(loop);
+    if (load(s, order->restore, now_ns, store, &header, &endorsement, e) < 0)
+        return e->code;
+    s->cluster_id = header.swarm;
+    s->raft_id = random_id(loop);
+    const struct restored_manager self = {.node = s->node_id,
+                                          .raft_id = s->raft_id,
+                                          .addr = s->advertise_addr,
+                                          .description = order->description,
+                                          .availability = order->availability,
+                                          .data_key = make_data_key(s, loop, header.swarm),
+                                          .endorsement = {endorsement.len, endorsement.data},
+                                          .now_ns = now_ns,
+                                          .backup_at_ns = header.created_at_ns,
+                                          .grace_ns = order->restore->grace_ns,
+                                          .is_isolated = order->restore->isolated};
+    CLEANUP(freep) char *dir = xasprintf("%s/raft", s->state_dir);
+    if (restored_take_over(store, &self, e) < 0 ||
+        make_credentials(s, loop, order, store_cluster(store), e) < 0 ||
+        raft_seed(dir, s->raft_id, store, &s->keys, loop, e) < 0)
+        return e->code;
+    log_warn("restore: swarm %s is restored from its backup of %s (index %" PRIu64 ")",
+             id_text(header.swarm).s, time_rfc3339(header.created_at_ns).s, header.index);
+    return 0;
+}
+
+int restore_prepare(struct start *s, struct loop *loop, const ManagerStart *order, struct err *e)
+{
+    if (order->restore == NULL || order->restore->file_key.len != BACKUP_KEY_BYTES ||
+        order->certificate == NULL)
+        return err_set(e, ERR_INVALID, "start order without a backup, its key or the node's key");
+    if (x509_csr_id(order->csr_der.data, order->csr_der.len, &s->node_id, e) < 0)
+        return err_wrap(e, "start order");
+    struct store *store = store_new();
+    int rv = restore(s, loop, order, store, e);
+    store_free(store);
+    return rv < 0 ? err_wrap(e, "restore") : 0;
+}
