@@ -450,8 +450,7 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
     log_info("swarmd " SWARM_VERSION " on %s: %zu tasks taken over", g->hostname,
              tasks_count(g->tasks));
     g->is_serving = true;
-    if (g->serving != NULL)
-        g->serving(g->serving_arg);
+    g->serving_since_ms = loop_now_ms(g->loop);
 }
 
 /* ---- closing: a step at a time, each of parts that do not need each other ---- */

@@ -21,11 +21,9 @@ struct options;
 int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
                void (*failed)(void *arg, const struct err *e), void *arg, struct err *e);
 
-/* `serving` is called once, when the API listens. That needs neither a quorum nor an unlocked
- * swarm. */
-void agent_on_serving(struct agent *g, void (*serving)(void *arg), void *arg);
-
-/* The node's state in one line, the caller's to free; NULL unless the API is being served. */
+/* The node's state in one line, the caller's to free. NULL until the API serves: it listens, and
+ * this node's own manager answers or has failed. That needs neither a quorum nor an unlocked swarm.
+ */
 char *agent_status(const struct agent *g);
 
 /* Moves the reloadable values of `fresh` into `current`, the options that the agent was opened

@@ -80,9 +80,8 @@ struct agent {
 
     void (*failed)(void *arg, const struct err *e);
     void *failed_arg;
-    void (*serving)(void *arg);
-    void *serving_arg;
     bool is_serving;
+    uint64_t serving_since_ms;
     bool closing;
     unsigned parts_closing; /* of the step in hand */
     void (*next_step)(struct agent *g);

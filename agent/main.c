@@ -119,12 +119,6 @@ static char *status_line(void *arg)
     return agent_status(p->agent);
 }
 
-static void on_serving(void *arg)
-{
-    struct program *p = arg;
-    notify_update(p->notify);
-}
-
 static void on_shut_down(void *arg, bool is_complete)
 {
     stop(arg, is_complete ? EXIT_SUCCESS : EXIT_FAILURE);
@@ -132,7 +126,6 @@ static void on_shut_down(void *arg, bool is_complete)
 
 static void begin(struct program *p)
 {
-    agent_on_serving(p->agent, on_serving, p);
     if (p->is_for_shutdown)
         agent_shut_down(p->agent, on_shut_down, p);
     else

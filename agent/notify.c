@@ -13,7 +13,8 @@
 #include "common/loop.h"
 #include "common/mem.h"
 
-#define POLL_MS 1000
+#define POLL_STARTING_MS 10
+#define POLL_MS          1000
 
 struct notify {
     int fd;
@@ -26,10 +27,7 @@ struct notify {
     struct timer poll;
 };
 
-static void on_poll(struct timer *t)
-{
-    notify_update(CONTAINER_OF(t, struct notify, poll));
-}
+static void on_poll(struct timer *t);
 
 struct notify *notify_new(struct loop *loop, notify_status_fn status, void *arg)
 {
@@ -60,7 +58,7 @@ struct notify *notify_new(struct loop *loop, notify_status_fn status, void *arg)
                          .status = status,
                          .arg = arg};
     timer_init(&n->poll, loop, on_poll);
-    timer_start(&n->poll, POLL_MS);
+    timer_start(&n->poll, POLL_STARTING_MS);
     return n;
 }
 
@@ -77,12 +75,11 @@ static bool send_message(struct notify *n, const char *message)
 }
 
 /* A message that could not be sent is sent again at the next poll. */
-void notify_update(struct notify *n)
+static void on_poll(struct timer *t)
 {
-    if (n == NULL)
-        return;
-    timer_start(&n->poll, POLL_MS);
+    struct notify *n = CONTAINER_OF(t, struct notify, poll);
     CLEANUP(freep) char *status = n->status(n->arg);
+    timer_start(t, status == NULL && n->sent == NULL ? POLL_STARTING_MS : POLL_MS);
     if (status == NULL)
         return;
     for (char *c = status; *c != '\0'; c++) /* a line break would begin another assignment */

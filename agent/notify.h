@@ -15,9 +15,6 @@ typedef char *(*notify_status_fn)(void *arg);
  * Returns NULL if there is no socket to report to. */
 struct notify *notify_new(struct loop *loop, notify_status_fn status, void *arg);
 
-/* Polls now. */
-void notify_update(struct notify *n);
-
 /* Reports that the daemon is stopping, if it was ready, and frees the notifier. */
 void notify_free(struct notify *n);
 

@@ -3,15 +3,13 @@
 #include "agent/agent_internal.h"
 #include "common/mem.h"
 
-void agent_on_serving(struct agent *g, void (*serving)(void *arg), void *arg)
-{
-    g->serving = serving;
-    g->serving_arg = arg;
-}
+#define MANAGER_WAIT_MS 20000 /* after this, the host's own part of the API counts as ready */
 
 char *agent_status(const struct agent *g)
 {
     if (!g->is_serving || g->closing)
+        return NULL;
+    if (node_is_starting(g->node) && loop_now_ms(g->loop) - g->serving_since_ms < MANAGER_WAIT_MS)
         return NULL;
     struct node_info node;
     node_info(g->node, &node);

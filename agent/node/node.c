@@ -157,6 +157,7 @@ void node_resume(struct node *n)
 static void on_begin(struct defer *d)
 {
     struct node *n = CONTAINER_OF(d, struct node, begin);
+    n->has_begun = true;
     if (n->state != NODE_LOCKED)
         node_resume(n);
     else if (n->leave == LEAVE_NOT)

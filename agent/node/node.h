@@ -79,6 +79,10 @@ typedef void (*node_cb)(void *arg, int rv, const struct err *e);
 int node_open(struct node **ret, struct loop *loop, const struct node_options *opt,
               const struct node_ops *ops, void *arg, struct err *e);
 
+/* True until the stored membership is resumed and, on a manager, its process has come up or failed.
+ * Neither needs another node. */
+bool node_is_starting(const struct node *n);
+
 /* Changes the log level of the manager process. */
 void node_set_log_level(struct node *n, const char *level);
 

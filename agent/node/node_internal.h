@@ -68,6 +68,7 @@ struct node {
     NodeChanged *promotion;  /* or new keys, not on the disk yet: until then a worker stays one */
     struct timer keep_again; /* tries it */
     struct defer begin;      /* after node_open() */
+    bool has_begun;
 
     uint64_t lock_changes; /* of the lock that the log has told of, or that we began with */
 

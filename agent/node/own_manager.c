@@ -236,3 +236,11 @@ void node_set_log_level(struct node *n, const char *level)
 {
     manager_process_set_log_level(n->manager, level);
 }
+
+bool node_is_starting(const struct node *n)
+{
+    if (!n->has_begun)
+        return n->state != NODE_ERROR;
+    return n->state == NODE_ACTIVE && n->manager_wanted && n->error.code == 0 &&
+           !manager_process_is_up(n->manager);
+}

@@ -1,6 +1,7 @@
 """swarmd under a service manager: readiness, journal priorities, and SIGHUP. tests/vm has the real systemd."""
 import json
 import pathlib
+import select
 import socket
 import tempfile
 
@@ -124,6 +125,18 @@ def test_the_log_level_changes_for_the_running_manager_too(host):
     assert manager_pid(host, "h1") == manager
     reload(host, {"labels": ["disk=ssd"], "debug": True})
     assert info(host)["Debug"] is True
+
+
+def test_a_restarted_manager_is_ready_when_its_swarm_routes_answer(host, systemd):
+    host.daemon("h1", "stop")
+    await_message(systemd, "STOPPING=1\n")
+    manager = manager_pid(host, "h1")
+    host.exec("h1", "kill", "-STOP", manager)
+    host.daemon("h1", "start")
+    assert not select.select([systemd], [], [], 0.3)[0]
+    host.exec("h1", "kill", "-CONT", manager)
+    assert systemd.recv(4096).startswith(b"READY=1\nSTATUS=Swarm manager")
+    assert host.swarm("h1", "node", "ls", "--format", "{{.Hostname}}").stdout == "h1\n"
 
 
 def test_a_locked_swarm_does_not_delay_readiness(host, systemd):

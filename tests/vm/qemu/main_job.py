@@ -4,7 +4,7 @@ from lib.wait import wait_until
 
 from qemu.node import IMAGE, Node, archive
 
-SERVE = "echo started; cat /run/secrets/key >/tmp/index.html; echo $VERSION >>/tmp/index.html; exec httpd -f -p 80 -h /tmp"
+SERVE = "echo started; echo $VERSION | cat /run/secrets/key - >/tmp/index.html; exec httpd -f -p 80 -h /tmp"
 
 
 def page(node: Node) -> list[str]:
