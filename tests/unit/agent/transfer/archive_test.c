@@ -1,0 +1,174 @@
+/* archive_test.c - backups and restores of a node's own volumes. */
+#include "agent/transfer/channel.h"
+#include "tests/unit/agent/transfer/two_nodes.h"
+
+#define DATA "a/data/_data"
+
+struct client {
+    struct archive *archive; /* NULL: closed */
+    bool is_restore, hangs_up;
+    struct buf bytes;
+    struct err result;
+};
+
+static void on_accepted(void *arg, const TransferResult *r)
+{
+    struct client *c = arg;
+    (void)r;
+    if (!c->is_restore)
+        return;
+    (void)archive_send(c->archive, c->bytes.data, c->bytes.len);
+    if (c->hangs_up)
+        archive_close(c->archive);
+    else
+        archive_end(c->archive);
+}
+
+static void on_data(void *arg, const uint8_t *p, size_t n)
+{
+    buf_add(&((struct client *)arg)->bytes, p, n);
+}
+
+static void on_drain(void *arg)
+{
+    (void)arg;
+}
+
+static void on_closed(void *arg, int rv, const struct err *e)
+{
+    struct client *c = arg;
+    (void)rv;
+    c->archive = NULL;
+    c->result = *e;
+}
+
+static void run(struct two_nodes *w, struct client *c, const struct archive_request *q)
+{
+    static const struct channel_ops ops = {.on_accepted = on_accepted,
+                                           .on_data = on_data,
+                                           .on_drain = on_drain,
+                                           .on_closed = on_closed};
+    c->is_restore = q->is_restore;
+    c->archive = archive_open(w->a.transfers, q, &ops, c);
+    for (uint64_t until = deadline(w); c->archive != NULL;)
+        turn(w, until, "the archive ends");
+}
+
+static void back_up(struct two_nodes *w, const char *volume, const char *file)
+{
+    struct client c = {0};
+    run(w, &c, &(struct archive_request){.volume = volume});
+    ck_assert_msg(c.result.code == 0, "%s", c.result.msg);
+    ck_assert_int_eq(fs_write_file(AT_FDCWD, file, c.bytes.data, c.bytes.len, 0600, NULL), 0);
+    buf_done(&c.bytes);
+}
+
+enum restore_mode { GENTLY, BY_FORCE, HANGING_UP };
+
+/* `refusal` is a part of the expected error; NULL: it must succeed. */
+static void restore(struct two_nodes *w, const char *volume, const char *file,
+                    enum restore_mode mode, const char *refusal)
+{
+    struct client c = {.hangs_up = mode == HANGING_UP};
+    ck_assert_int_eq(fs_read_file(AT_FDCWD, file, INT32_MAX, &c.bytes, NULL), 0);
+    run(w, &c,
+        &(struct archive_request){
+            .volume = volume, .is_restore = true, .replaces = mode != GENTLY});
+    ck_assert_msg(refusal == NULL ? c.result.code == 0
+                                  : c.result.code < 0 && strstr(c.result.msg, refusal) != NULL,
+                  "%s: %d %s", file, c.result.code, c.result.msg);
+    buf_done(&c.bytes);
+}
+
+static struct two_nodes *with_backup(void)
+{
+    struct two_nodes *w = two_nodes_new("true");
+    ck_assert_int_eq(create_volume(&w->a, "data", false), 0);
+    furnish(DATA);
+    back_up(w, "data", "data.tar");
+    return w;
+}
+
+START_TEST(a_backup_is_a_plain_tar_and_a_restore_brings_back_everything)
+{
+    struct two_nodes *w = with_backup();
+    shell("test $(stat -c %s data.tar) -lt 4000000 && mkdir by-tar && gzip -1k data.tar && "
+          "tar -xpf data.tar -C by-tar --numeric-owner --acls --xattrs --xattrs-include='*'");
+    assert_same_tree(DATA, "by-tar");
+    restore(w, "copy", "data.tar", GENTLY, NULL);
+    assert_same_tree(DATA, "a/copy/_data");
+    shell("echo later >a/copy/_data/later");
+    restore(w, "copy", "data.tar.gz", GENTLY, "use --force");
+    restore(w, "copy", "data.tar.gz", BY_FORCE, NULL);
+    assert_same_tree(DATA, "a/copy/_data");
+    ck_assert(volume_exists(w->a.volumes, "copy"));
+    two_nodes_free(w);
+}
+END_TEST
+
+START_TEST(a_restore_that_fails_changes_nothing)
+{
+    struct two_nodes *w = with_backup();
+    shell("cp -a " DATA " before && : >empty.tar && head -c 1M /dev/urandom >junk.tar && "
+          "head -c 1000000 data.tar >cut.tar && gzip -1c data.tar | head -c 1000000 >cut.tar.gz && "
+          "echo one >one && tar -cf - one | head -c 1024 >cut-between-files.tar");
+    const char *const bad[] = {"empty.tar", "junk.tar", "cut.tar", "cut.tar.gz",
+                               "cut-between-files.tar"};
+    for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
+        restore(w, "data", bad[i], BY_FORCE, "volume data is unchanged");
+    restore(w, "new", "cut.tar", GENTLY, "cannot unpack the archive");
+    restore(w, "new", "data.tar", HANGING_UP, "canceled");
+    restore(w, "../new", "data.tar", GENTLY, "invalid characters");
+    w->a.user = "db.1";
+    restore(w, "data", "data.tar", BY_FORCE, "in use by container db.1");
+    node_stop(w, &w->a);
+    shell("test \"$(ls a)\" = data && test -z \"$(ls -A a/.restoring)\"");
+    assert_same_tree("before", DATA);
+    node_start(w, &w->a);
+    two_nodes_free(w);
+}
+END_TEST
+
+START_TEST(an_archive_writes_nothing_outside_its_volume)
+{
+    struct two_nodes *w = two_nodes_new(
+        "mkdir outside && echo kept >outside/file && /usr/bin/python3 -c \"import os, tarfile\n"
+        "outside = os.path.abspath('outside')\n"
+        "with tarfile.open('bad.tar', 'w') as t:\n"
+        "    for name, kind, to in (('s', tarfile.SYMTYPE, outside), ('s/new', tarfile.REGTYPE, "
+        "''),\n"
+        "            (outside + '/file', tarfile.REGTYPE, ''), ('../../../../outside/up', "
+        "tarfile.REGTYPE, ''),\n"
+        "            ('h', tarfile.LNKTYPE, outside + '/file')):\n"
+        "        entry = tarfile.TarInfo(name)\n"
+        "        entry.type, entry.linkname = kind, to\n"
+        "        t.addfile(entry)\"");
+    restore(w, "new", "bad.tar", GENTLY, "cannot unpack the archive");
+    shell("test \"$(ls outside)\" = file && grep -q kept outside/file && test $(stat -c %h "
+          "outside/file) = 1");
+    two_nodes_free(w);
+}
+END_TEST
+
+START_TEST(a_volume_that_is_a_mount_can_be_backed_up)
+{
+    struct two_nodes *w = two_nodes_new("mkdir disk && echo bound >disk/file");
+    CLEANUP(freep) char *device = xasprintf("%s/disk", w->dir);
+    CLEANUP(json_decrefp)
+    json_t *options = json_pack("{s:s s:s s:s}", "type", "none", "o", "bind", "device", device);
+    CLEANUP(buf_done) struct buf name = {0};
+    struct err e = {0};
+    ck_assert_int_eq(volume_create(w->a.volumes,
+                                   &(struct volume_spec){.name = "bound", .options = options}, 1,
+                                   &name, &e),
+                     0);
+    back_up(w, "bound", "bound.tar");
+    shell("tar -xOf bound.tar ./file | grep -q bound");
+    restore(w, "bound", "bound.tar", BY_FORCE, "has a driver or mount options");
+    two_nodes_free(w);
+}
+END_TEST
+
+UNIT_MAIN("agent/transfer/archive", a_backup_is_a_plain_tar_and_a_restore_brings_back_everything,
+          a_restore_that_fails_changes_nothing, an_archive_writes_nothing_outside_its_volume,
+          a_volume_that_is_a_mount_can_be_backed_up)
