@@ -223,6 +223,12 @@ static int archive_close(struct archive *f, int rv, struct err *e)
 
 int image_download(struct app *a, const char *path, const char *output, struct err *e)
 {
+    return image_download_with_headers(a, path, output, NULL, e);
+}
+
+int image_download_with_headers(struct app *a, const char *path, const char *output,
+                                json_t **ret_headers, struct err *e)
+{
     struct archive file;
     if (output == NULL && a->out_is_tty)
         return err_set(e, ERR_INVALID,
@@ -231,7 +237,7 @@ int image_download(struct app *a, const char *path, const char *output, struct e
     struct request r = {.method = "GET", .path = path};
     int rv = archive_open(&file, output, e);
     if (rv == 0)
-        rv = client_stream(a->client, &r, archive_write, &file, NULL, e);
+        rv = client_stream(a->client, &r, archive_write, &file, ret_headers, e);
     return archive_close(&file, rv, e);
 }
 

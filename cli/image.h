@@ -2,6 +2,8 @@
 #ifndef CLI_IMAGE_H
 #define CLI_IMAGE_H
 
+#include <jansson.h>
+
 #include "cli/opt.h"
 #include "common/err.h"
 
@@ -19,5 +21,8 @@ int image_fetch(struct app *a, const char *image, const struct opts *o, struct e
 int image_run_stream(struct app *a, const struct request *r, bool quiet, struct err *e);
 /* GETs an archive into the file `output`, whole or not at all; NULL: to stdout. */
 int image_download(struct app *a, const char *path, const char *output, struct err *e);
+/* The same; `*ret_headers` is the answer's, as with client_stream(). */
+int image_download_with_headers(struct app *a, const char *path, const char *output,
+                                json_t **ret_headers, struct err *e);
 
 #endif

@@ -229,22 +229,26 @@ static const struct flag prune_own[] = {
      "Instead, remove the sources of finished moves from all nodes (not in docker)", NULL},
     {0},
 };
+static const struct flag *const backup_flags[] = {volume_backup_flags, NULL};
 static const struct flag *const create_flags[] = {create_own, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const ls_flags[] = {volume_list_flags, format_flags, NULL};
 static const struct flag *const move_flags[] = {volume_move_flags, NULL};
 static const struct flag *const prune_flags[] = {prune_own, NULL};
 static const struct flag *const release_flags[] = {volume_release_flags, NULL};
+static const struct flag *const restore_flags[] = {volume_restore_flags, NULL};
 static const struct flag *const rm_flags[] = {rm_own, NULL};
 
 const struct command volume_commands[] = {
     /* clang-format off */
+    {"volume", "backup", "VOLUME", 1, 1, false, backup_flags, volume_backup, "Write a volume of any node as a tar archive (not in docker)"},
     {"volume", "create", "[VOLUME]", 0, 1, false, create_flags, volume_create, "Create a volume on this host"},
     {"volume", "inspect", "VOLUME [VOLUME...]", 1, ARGS_ANY, false, inspect_flags, volume_inspect, "Show the details of volumes"},
     {"volume", "ls", "", 0, 0, false, ls_flags, volume_list, "List volumes; on a manager those of all nodes, with size and users"},
     {"volume", "move", "VOLUME NODE", 2, 2, false, move_flags, volume_move, "Move a volume, and the tasks that use it, to another node (not in docker)"},
     {"volume", "prune", "", 0, 0, false, prune_flags, volume_prune, "Remove unused volumes"},
     {"volume", "release", "VOLUME", 1, 1, false, release_flags, volume_release, "Let the tasks that wait for a volume start without its data (not in docker)"},
+    {"volume", "restore", "VOLUME FILE|-", 2, 2, false, restore_flags, volume_restore, "Create or replace a volume on any node from a tar archive (not in docker)"},
     {"volume", "rm", "VOLUME [VOLUME...]", 1, ARGS_ANY, false, rm_flags, volume_rm, "Remove volumes"},
     {0},
     /* clang-format on */

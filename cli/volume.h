@@ -15,6 +15,11 @@ struct app;
 int volume_find_copy(struct app *a, const char *volume, const char *node, const char *flag,
                      json_t **ret, struct err *e);
 
+/* volume_archive.c */
+extern const struct flag volume_backup_flags[], volume_restore_flags[];
+int volume_backup(struct app *a, const struct opts *o, struct err *e);
+int volume_restore(struct app *a, const struct opts *o, struct err *e);
+
 /* volume_list.c */
 extern const struct flag volume_list_flags[];
 int volume_list(struct app *a, const struct opts *o, struct err *e);

@@ -40,7 +40,7 @@ static int grant(const struct store *s, const struct volume_access_call *call,
                        d->hostname);
     VolumeAccessReply reply = VOLUME_ACCESS_REPLY__INIT;
     reply.node_id = node->o->id;
-    reply.host = node->o->addr;
+    reply.host = node->o->data_addr[0] != '\0' ? node->o->data_addr : node->o->addr;
     reply.port = d->volume_port;
     reply.hostname = d->hostname;
     pack(ret, &reply.base);

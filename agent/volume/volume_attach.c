@@ -1,6 +1,7 @@
 /* volume_attach.c - see volume.h: containers hold volumes, mount them and fill them. */
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 
 #include "agent/volume/local_mount.h"
 #include "agent/volume/mount_options.h"
@@ -14,6 +15,8 @@
 #include "common/reach.h"
 
 #define COPY_PATIENCE_MS (3600 * 1000)
+#define THAW_PATIENCE_MS 5000
+#define THAW_POLL_MS     50
 
 /* What volume_attach() learns with the lock, and does without it. */
 struct attaching {
@@ -99,6 +102,14 @@ int volume_attach(struct volumes *vs, const struct volume_spec *spec, const char
 {
     struct attaching plan = {0};
     int rv = plan_attachment(vs, spec, container_id, &plan, e);
+    /* After an aborted move, the task may be here before the volume is thawed. */
+    for (unsigned waited_ms = 0;
+         rv == ERR_UNAVAILABLE && spec->is_of_task && waited_ms < THAW_PATIENCE_MS &&
+         (spec->cancel == NULL || !*spec->cancel);
+         waited_ms += THAW_POLL_MS) {
+        (void)poll(NULL, 0, THAW_POLL_MS);
+        rv = plan_attachment(vs, spec, container_id, &plan, e);
+    }
     if (rv < 0)
         return rv;
     CLEANUP(json_decrefp) json_t *options = plan.options;
