@@ -7,7 +7,8 @@
 #include "tests/sim/updates.h"
 
 struct outage_book {
-    lately serves, is_current;
+    lately serves;
+    lately is_current;                /* global: no task of an older spec is wanted on its node */
     lately is_down, is_shutting_down; /* its node, which is not drained */
     lately is_relieved;               /* another task of its slot serves */
     lately has_no_successor_placed;
@@ -17,6 +18,17 @@ struct outage_book {
 static bool serves(const struct task *t)
 {
     return t->desired <= TASK_STATE__COMPLETE && t->state == TASK_STATE__RUNNING;
+}
+
+static bool has_outdated_task(const struct store *s, const struct task *t)
+{
+    const struct service *svc = store_task_service(s, t);
+    for (const struct task *x = store_tasks_on(s, t->node_id); x != NULL;
+         x = store_next_of_node(s, x))
+        if (id_equal(x->spec->service_id, svc->id) && x->spec != svc->spec &&
+            (x == t || x->desired <= TASK_STATE__COMPLETE))
+            return true;
+    return false;
 }
 
 static void note_slot(struct outage_book *b, const struct store *s, const struct task *t)
@@ -38,7 +50,7 @@ static void note_task(struct outage_book *b, const struct store *s, const struct
     const struct node *n = store_node(s, t->node_id);
     bool may_stay = n != NULL && n->o->spec->availability != NODE_SPEC__AVAILABILITY__DRAIN;
     note(&b->serves, serves(t));
-    note(&b->is_current, t->spec == store_task_service(s, t)->spec);
+    note(&b->is_current, t->slot == 0 && !has_outdated_task(s, t));
     note(&b->is_down, may_stay && n->o->state == NODE__STATE__DOWN);
     note(&b->is_shutting_down, n != NULL && node_is_shutting_down(n));
     if ((b->is_shutting_down & (NOW | BEFORE)) == NOW)

@@ -112,11 +112,12 @@ static bool is_live(const struct task *t)
     return task_desired(t) <= TASK_STATE__RUNNING && !task_state_is_over(task_state(t));
 }
 
-/* It ran when its node was drained, and may be waiting for its successor. */
+/* It ran when its node was drained or fell silent, and may be waiting for its successor. */
 static bool may_be_moving(const struct task *t)
 {
     const struct node *n = store_node(g->store, t->node_id);
-    return t->state == TASK_STATE__RUNNING && n != NULL && n->o->version > t->version;
+    return t->state == TASK_STATE__RUNNING && n != NULL &&
+           (n->generation > t->version || n->o->state == NODE__STATE__DOWN);
 }
 
 /* Two of a slot may be there, but only one that is meant to go on. */
