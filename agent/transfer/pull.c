@@ -49,7 +49,7 @@ struct pull {
     struct channel *channel;
     struct relay *relay;
     char *description; /* NULL: not accepted yet */
-    bool is_prepared, has_helper;
+    bool is_prepared, has_helper, is_source_in_use;
     struct relay_result result;
     struct err error;
 
@@ -164,6 +164,7 @@ static void on_accepted(void *arg, const TransferResult *r)
 {
     struct pull *p = arg;
     p->description = xstrdup(r->description);
+    p->is_source_in_use = r->n_users > 0;
     channel_pause(p->channel);
     advance(p);
 }
@@ -365,7 +366,7 @@ static void after_copy(struct pull *p)
     p->last_took_ms = took_ms;
     p->bytes_done = p->bytes_total;
     p->has_final_copy = p->is_final;
-    if (!p->is_final && (took_ms <= SHORT_PASS_MS || !is_converging || p->rounds == ROUNDS_MAX))
+    if (!p->is_final && (!p->is_source_in_use || took_ms <= SHORT_PASS_MS || !is_converging || p->rounds == ROUNDS_MAX))
         p->done_step = VOLUME_ORDER__STEP__COPY;
     end_pass(p);
     if (p->failure.code != ERR_CORRUPT) /* only a verified copy ends that one */

@@ -239,6 +239,8 @@ GOOD = {
                         body=tar(("Dockerfile", "FROM scratch\nCOPY Dockerfile /\n"))),
     "POST /build/prune": Good(),
 
+    "GET /swarm.v1/volumes/*/archive": Good(query="node=", name="vol", endless=True),
+    "PUT /swarm.v1/volumes/*/archive": Good(204, "node=&force=1", name="vol", body=tar(("file", "x"))),
     "GET /volumes": Good(query=FILTERS),
     "POST /volumes/create": Good(201, body={"Name": "new", "Driver": "local", "Labels": LABELS,
                                             "DriverOpts": {"type": "tmpfs", "device": "tmpfs", "o": "size=1m"}}),
