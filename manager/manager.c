@@ -18,6 +18,7 @@
 #include "manager/levels.h"
 #include "manager/managers.h"
 #include "manager/parts.h"
+#include "manager/raft/raft_check.h"
 #include "manager/raft/raft_disk.h"
 #include "manager/raft/raft_node.h"
 #include "manager/raft/transport.h"
@@ -308,12 +309,20 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
 
 /* ---------------------------------------------------------------- start */
 
+static enum raft_check_mode check_mode(const struct start *s)
+{
+    if (s->mode == MANAGER_START__MODE__FORCE_NEW_CLUSTER)
+        return s->discard_damaged_log ? RAFT_CHECK_DISCARD : RAFT_CHECK_RESUME;
+    return s->mode == MANAGER_START__MODE__RESUME ? RAFT_CHECK_RESUME : RAFT_CHECK_NEW;
+}
+
 static int open_raft(struct manager *m, struct err *e)
 {
     m->transport =
         transport_new(m->loop, m->start.cluster_id, m->start.epoch, &manager_transport_ops, m);
     CLEANUP(freep) char *dir = xasprintf("%s/raft", m->start.state_dir);
-    if (raft_disk_open(&m->disk, m->loop, dir, m->transport, &disk_ops, m, e) < 0)
+    if (raft_check(dir, &m->start.keys, check_mode(&m->start), loop_wall_ns(m->loop), e) < 0 ||
+        raft_disk_open(&m->disk, m->loop, dir, m->transport, &disk_ops, m, e) < 0)
         return e->code;
     struct raft_node_options opt = {.loop = m->loop,
                                     .store = m->store,

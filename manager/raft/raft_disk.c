@@ -15,6 +15,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "manager/raft/acknowledged.h"
 #include "manager/raft/membership.h"
 #include "manager/raft/transport.h"
 
@@ -23,7 +24,7 @@
 #define MIB              (1024.0 * 1024.0)
 
 struct raft_disk {
-    struct raft_io io;
+    struct acknowledged_io log;
     void (*uv_close)(struct raft_io *io, raft_io_close_cb cb);
     raft_io_close_cb raft_closed;
     struct loop *loop;
@@ -133,7 +134,7 @@ static void on_timer(struct timer *t)
  * same turn of the loop, and raft has freed its memory at the first. */
 static void on_uv_closed(struct raft_io *io)
 {
-    struct raft_disk *d = CONTAINER_OF(io, struct raft_disk, io);
+    struct raft_disk *d = CONTAINER_OF(io, struct raft_disk, log.io);
     raft_io_close_cb cb = STEAL(d->raft_closed);
     if (cb != NULL)
         cb(io);
@@ -141,7 +142,7 @@ static void on_uv_closed(struct raft_io *io)
 
 static void close_once(struct raft_io *io, raft_io_close_cb cb)
 {
-    struct raft_disk *d = CONTAINER_OF(io, struct raft_disk, io);
+    struct raft_disk *d = CONTAINER_OF(io, struct raft_disk, log.io);
     d->raft_closed = cb;
     d->uv_close(io, on_uv_closed);
 }
@@ -168,27 +169,28 @@ int raft_disk_open(struct raft_disk **ret, struct loop *loop, const char *dir,
     d->ops = ops;
     d->arg = arg;
     timer_init(&d->timer, loop, on_timer);
-    int rv = raft_uv_init(&d->io, loop_uv(loop), dir, transport_for_raft(transport));
+    int rv = raft_uv_init(&d->log.io, loop_uv(loop), dir, transport_for_raft(transport));
     if (rv != 0) {
-        err_set(e, ERR_IO, "raft directory %s: %s", dir, d->io.errmsg);
+        err_set(e, ERR_IO, "raft directory %s: %s", dir, d->log.io.errmsg);
         close(fd);
         free(d->dir);
         free(d);
         return ERR_IO;
     }
-    d->uv_close = d->io.close;
-    d->io.close = close_once;
-    d->io.version = 2;                        /* raft_uv has async_work, and forgets to say so */
-    raft_uv_set_auto_recovery(&d->io, false); /* it would drop acknowledged entries */
-    raft_uv_set_snapshot_compression(&d->io, false); /* sealed bytes do not compress */
-    raft_uv_set_connect_retry_delay(&d->io, CONNECT_RETRY_MS);
+    acknowledged_io_init(&d->log, fd);
+    d->uv_close = d->log.io.close;
+    d->log.io.close = close_once;
+    d->log.io.version = 2; /* raft_uv has async_work, and forgets to say so */
+    raft_uv_set_auto_recovery(&d->log.io, false);        /* it would drop acknowledged entries */
+    raft_uv_set_snapshot_compression(&d->log.io, false); /* sealed bytes do not compress */
+    raft_uv_set_connect_retry_delay(&d->log.io, CONNECT_RETRY_MS);
     *ret = d;
     return 0;
 }
 
 struct raft_io *raft_disk_io(struct raft_disk *d)
 {
-    return &d->io;
+    return &d->log.io;
 }
 
 static void on_sent(struct raft_io_send *req, int status)
@@ -205,7 +207,7 @@ void raft_disk_redial(struct raft_disk *d, uint64_t raft_id)
     struct raft_message nothing = {
         .type = RAFT_IO_REQUEST_VOTE_RESULT, .server_id = raft_id, .server_address = address};
     struct raft_io_send *req = xcalloc(1, sizeof(*req));
-    if (d->io.send(&d->io, req, &nothing, on_sent) != 0)
+    if (d->log.io.send(&d->log.io, req, &nothing, on_sent) != 0)
         free(req);
 }
 
@@ -219,7 +221,8 @@ void raft_disk_close(struct raft_disk *d)
     if (d == NULL)
         return;
     timer_stop(&d->timer);
-    raft_uv_close(&d->io);
+    raft_uv_close(&d->log.io);
+    acknowledged_io_done(&d->log);
     close(d->dirfd);
     free(d->dir);
     free(d);

@@ -395,7 +395,10 @@ static int scan_metadata(struct raft_scan *s, struct err *e)
     else if (!agrees(&m[newer], recorded))
         damage(s, metadata_names[newer], 16,
                "the term or the vote is not what was written (term %" PRIu64 ")", recorded->term);
-    else if (m[newer].term < s->term_max || m[newer].term < m[!newer].term)
+    else if (m[newer].term < m[!newer].term && m[newer].version != recorded->version)
+        damage(s, metadata_names[newer], 16, "its term is older than that of %s",
+               metadata_names[!newer]);
+    else if (m[newer].term < s->term_max)
         damage(s, metadata_names[newer], 16, "the term is missing, or older than the log");
     return 0;
 }

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from lib.services import create, leader, node_id, running, service_spec, tasks_of
+from lib.services import create, leader, running, service_spec, tasks_of
 from lib.wait import wait_until
 
 HOSTS = ("h1", "h2", "h3")
@@ -225,7 +225,7 @@ def flip(lab, host, path, at=40):
 
 
 def test_a_flipped_byte_in_a_log_keeps_its_manager_out_and_the_cluster_goes_on(swarm):
-    """What the operator does then: remove the node from the swarm, leave there, and join again."""
+    """Until it has rebuilt the log from the others, which it does by itself."""
     victim = next(h for h in ("h1", "h2") if h != leader(swarm, HOSTS))
     rest = [h for h in HOSTS if h != victim]
     swarm.daemon(victim, "stop")
@@ -239,13 +239,6 @@ def test_a_flipped_byte_in_a_log_keeps_its_manager_out_and_the_cluster_goes_on(s
     wait_until(lambda: re.search(r"cannot start:.*(log|segment|corrupt|checksum)", log_of(swarm, victim)[marks:],
                                  re.I), 15, "words about the log")
     assert answers_everywhere(swarm, rest)
-    gone = node_id(swarm, victim)
-    swarm.swarm(rest[0], "node", "demote", gone)
-    wait_until(lambda: swarm.swarm(rest[0], "node", "rm", "--force", gone), 10, "out of raft, and removed")
-    wait_until(lambda: swarm.api(victim).get("/v1.47/info").json["Swarm"]["LocalNodeState"] == "inactive"
-               or swarm.swarm(victim, "leave", "--force"), 15, "it has left")
-    token = swarm.swarm(rest[0], "join-token", "-q", "manager").stdout.strip()
-    swarm.swarm(victim, "join", "--token", token, swarm.ip(rest[0]) + ":2377")
     wait_until(lambda: answers_everywhere(swarm), 20, "it is a manager again")
 
 
