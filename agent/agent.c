@@ -37,6 +37,7 @@
 #include "agent/task/tasks.h"
 #include "agent/transfer/transfers.h"
 #include "agent/volume/volume.h"
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -108,10 +109,15 @@ static int read_engine_id(struct agent *g, struct err *e)
     CLEANUP(freep) char *path = below(g->options->data_root, "agent/engine-id");
     struct buf text = {0};
     struct id id = {0};
-    int rv = fs_read_file(AT_FDCWD, path, 64, &text, e);
-    if (rv == ERR_NOT_FOUND || (rv == 0 && !id_parse(buf_str(&text), &id))) {
+    int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_TEXT, 64, &text, e);
+    bool is_damaged = rv == ERR_CORRUPT || (rv == 0 && !id_parse(buf_str(&text), &id));
+    if (is_damaged) {
+        log_warn("%s is damaged -> kept as engine-id.bad; this host gets a new engine ID", path);
+        checksum_keep_damaged(AT_FDCWD, path);
+    }
+    if (rv == ERR_NOT_FOUND || is_damaged) {
         id = id_new(g->loop);
-        rv = fs_write_file(AT_FDCWD, path, id_text(id).s, ID_CHARS, 0600, e);
+        rv = checksum_write_file(AT_FDCWD, path, CHECKSUM_TEXT, id_text(id).s, ID_CHARS, e);
     }
     buf_done(&text);
     g->engine_id = xstrdup(id_text(id).s);

@@ -100,14 +100,31 @@ int checksum_read_file(int dirfd, const char *path, enum checksum_format format,
 {
     assert(ret->len == 0);
     int rv = fs_read_file(dirfd, path, max_bytes + frame_bytes(format), ret, e);
-    return rv < 0 ? rv : checksum_verify(format, ret, e);
+    if (rv == 0)
+        rv = checksum_verify(format, ret, e);
+    if (rv == 0 && ret->len > max_bytes)
+        return err_set(e, ERR_LIMIT, "read %s: larger than the allowed %zu bytes", path, max_bytes);
+    return rv;
 }
 
-/* A second name is enough: these files are replaced by rename, never changed in place. */
-void checksum_keep_damaged(int dirfd, const char *path)
+/* A second name is enough: these files are never changed in place. */
+static void keep(int dirfd, const char *path, const char *copy)
 {
-    CLEANUP(freep) char *copy = xasprintf("%s.bad", path);
     (void)unlinkat(dirfd, copy, 0); /* of earlier damage, if any */
     if (linkat(dirfd, path, dirfd, copy, 0) < 0)
         log_warn("cannot keep %s as %s: %s", path, copy, strerror(errno));
+}
+
+void checksum_keep_damaged(int dirfd, const char *path)
+{
+    CLEANUP(freep) char *copy = xasprintf("%s.bad", path);
+    keep(dirfd, path, copy);
+}
+
+void checksum_keep_damaged_as(int dirfd, const char *path, const char *data_root, const char *name)
+{
+    CLEANUP(freep) char *dir = xasprintf("%s/damaged", data_root);
+    CLEANUP(freep) char *copy = xasprintf("%s/%s", dir, name);
+    (void)fs_mkdirs(dir, 0700, NULL); /* keep() reports a failure */
+    keep(dirfd, path, copy);
 }

@@ -33,5 +33,10 @@ int checksum_read_file(int dirfd, const char *path, enum checksum_format format,
 
 /* Keeps a damaged file that is about to be replaced as <path>.bad. A failure is logged. */
 void checksum_keep_damaged(int dirfd, const char *path);
+/* The same as <data_root>/damaged/<name>, for a file whose directory is going to be removed. */
+void checksum_keep_damaged_as(int dirfd, const char *path, const char *data_root, const char *name);
+
+/* For the message about a JSON file that cannot be rebuilt. */
+#define CHECKSUM_JSON_REMEDY "correct it and delete its \"checksum\" member"
 
 #endif

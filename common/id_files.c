@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/list.h"
 #include "common/log.h"
@@ -94,7 +95,7 @@ static void work(struct id_files *f)
     LIST_FOR_EACH(j, &f->working, struct job, link) {
         struct err e = {0};
         if (j->p != NULL)
-            j->rv = fs_write_file(f->dirfd, j->name, j->p, j->n, 0600, &e);
+            j->rv = checksum_write_file(f->dirfd, j->name, CHECKSUM_PROTOBUF, j->p, j->n, &e);
         else if (unlinkat(f->dirfd, j->name, 0) < 0 && errno != ENOENT)
             j->rv = err_errno(&e, errno, "remove %s", j->name);
         else
@@ -238,10 +239,10 @@ int id_files_read(struct id_files *f, struct id id, const char *suffix, size_t b
     struct err why = {0};
     char name[NAME_BYTES];
     make_name(name, id, suffix);
-    int rv = fs_read_file(f->dirfd, name, bytes_max, ret, &why);
-    if (rv == ERR_LIMIT)
+    int rv = checksum_read_file(f->dirfd, name, CHECKSUM_PROTOBUF, bytes_max, ret, &why);
+    if (rv == ERR_LIMIT || rv == ERR_CORRUPT)
         id_files_move_aside(f, id, suffix, why.msg);
-    if (rv == ERR_LIMIT || rv == ERR_NOT_FOUND)
+    if (rv == ERR_LIMIT || rv == ERR_CORRUPT || rv == ERR_NOT_FOUND)
         return 0;
     return rv < 0 ? err_set(e, rv, "%s: %s", name, why.msg) : 1;
 }

@@ -5,7 +5,7 @@
  * For what a daemon must know again after a restart and need not wait for: a crash may lose the
  * last moments. A write that fails is logged and tried again a second later. On a loop without
  * libuv (tests) files are written at once. Contents may be secret: the files are 0600, the
- * directory 0700, and memory is wiped. */
+ * directory 0700, and memory is wiped. Each has a checksum, as a protobuf field (checksum.h). */
 #ifndef COMMON_ID_FILES_H
 #define COMMON_ID_FILES_H
 
@@ -37,8 +37,8 @@ void id_files_close(struct id_files *f, void (*closed)(void *arg), void *arg);
 int id_files_each(struct id_files *f, const char *suffix,
                   int (*each)(void *arg, struct id id, struct err *e), void *arg, struct err *e);
 
-/* 1: read. 0: there is none, or none that could be of use: what is too large is moved aside. Less:
- * it cannot be read now, which is not to be taken for that. */
+/* 1: read. 0: there is none, or none that could be of use: what is too large or damaged is moved
+ * aside. Less: it cannot be read now, which is not to be taken for that. */
 int id_files_read(struct id_files *f, struct id id, const char *suffix, size_t bytes_max,
                   struct buf *ret, struct err *e);
 

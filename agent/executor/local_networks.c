@@ -7,7 +7,7 @@
 
 #include "agent/executor/local_subnet.h"
 #include "agent/executor/standalone.h"
-#include "common/fs.h"
+#include "common/checksum.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
@@ -75,15 +75,23 @@ int locals_load(struct runner *r, struct err *e)
 {
     CLEANUP(freep) char *path = path_of(r);
     CLEANUP(buf_done) struct buf bytes = {0};
-    int rv = fs_read_file(AT_FDCWD, path, FILE_BYTES_MAX, &bytes, e);
+    int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_PROTOBUF, FILE_BYTES_MAX, &bytes, e);
+    if (rv == ERR_CORRUPT)
+        return err_set(
+            e, rv,
+            "%s is damaged: its checksum does not match -> put back a copy of it; or move "
+            "it away, and create this host's bridge networks again",
+            path);
     if (rv < 0)
         return rv == ERR_NOT_FOUND ? 0 : err_wrap(e, "%s", path);
     LocalNetworks *file = local_networks__unpack(NULL, bytes.len, bytes.data);
     for (size_t i = 0; file != NULL && i < file->n_networks; i++)
         if (makes_sense(file->networks[i]))
             append(&r->locals, message_copy(&file->networks[i]->base));
-    if (file == NULL || file->n_networks != r->locals.n)
+    if (file == NULL || file->n_networks != r->locals.n) {
         log_error("%s makes no sense -> networks of this host are missing: make them again", path);
+        checksum_keep_damaged(AT_FDCWD, path);
+    }
     r->locals.n_made = r->locals.n;
     message_wipe_free(file);
     return 0;
@@ -112,7 +120,8 @@ static void save(struct runner *r);
 static void write_file(uv_work_t *work)
 {
     struct writing *w = CONTAINER_OF(work, struct writing, work);
-    w->rv = fs_write_file(AT_FDCWD, w->path, w->bytes.data, w->bytes.len, 0600, &w->e);
+    w->rv = checksum_write_file(AT_FDCWD, w->path, CHECKSUM_PROTOBUF, w->bytes.data, w->bytes.len,
+                                &w->e);
 }
 
 static void on_written(uv_work_t *work, int status)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/executor/standalone.h"
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -48,21 +49,36 @@ static Standalone *stand_in(const char *id)
     return o;
 }
 
-static int load(int dir, const char *id, Standalone **ret, struct err *e)
+/* Whatever can still be read of the mounts keeps the volumes from being pruned. */
+static void move_mounts(ContainerSpec *to, ContainerSpec *from)
+{
+    to->mounts = STEAL(from->mounts);
+    to->n_mounts = from->n_mounts;
+    from->n_mounts = 0;
+}
+
+static int load(const struct runner *r, int dir, const char *id, Standalone **ret, struct err *e)
 {
     CLEANUP(buf_wipe) struct buf bytes = {0};
-    int rv = fs_read_file(dir, id, FILE_BYTES_MAX, &bytes, e);
-    if (rv < 0 && rv != ERR_LIMIT)
+    int rv = checksum_read_file(dir, id, CHECKSUM_PROTOBUF, FILE_BYTES_MAX, &bytes, e);
+    if (rv < 0 && rv != ERR_LIMIT && rv != ERR_CORRUPT)
         return rv; /* its container would be taken for nobody's */
-    *ret = rv == 0 ? standalone__unpack(NULL, bytes.len, bytes.data) : NULL;
-    if (makes_sense(*ret, id))
+    Standalone *read = rv != ERR_LIMIT ? standalone__unpack(NULL, bytes.len, bytes.data) : NULL;
+    if (rv == 0 && makes_sense(read, id)) {
+        *ret = read;
         return 0;
-    message_wipe_free(*ret);
+    }
     *ret = stand_in(id);
-    log_error(
-        "container %.12s: its file standalone/%s makes no sense -> it is called %s, and cannot be "
-        "started again; its volumes count as unused",
-        id, id, (*ret)->name);
+    bool has_mounts = read != NULL && read->spec != NULL && read->spec->container != NULL;
+    if (has_mounts)
+        move_mounts((*ret)->spec->container, read->spec->container);
+    message_wipe_free(read);
+    CLEANUP(freep) char *copy = xasprintf("standalone-%s", id);
+    checksum_keep_damaged_as(dir, id, r->data_root, copy);
+    log_error("container %.12s: its file standalone/%s is damaged -> kept as damaged/%s; the "
+              "container is called %s and cannot be started again: copy its files out, and create "
+              "it again%s",
+              id, id, copy, (*ret)->name, has_mounts ? "" : "; its volumes count as unused");
     return 0;
 }
 
@@ -80,7 +96,7 @@ int standalone_load_all(struct runner *r, struct err *e)
         if (strlen(d->d_name) != EXECUTOR_CONTAINER_ID_CHARS)
             continue;
         all = xreallocarray(all, n + 1, sizeof(*all));
-        rv = load(dirfd(dir), d->d_name, &all[n], e);
+        rv = load(r, dirfd(dir), d->d_name, &all[n], e);
         n += rv == 0;
     }
     closedir(dir);
@@ -108,7 +124,8 @@ static void write_file(uv_work_t *work)
     struct writing *w = CONTAINER_OF(work, struct writing, work);
     CLEANUP(freep) char *path = xasprintf("%s/%s", w->dir, w->unit->id);
     if (fs_mkdirs(w->dir, 0700, &w->e) == 0 &&
-        fs_write_file(AT_FDCWD, path, w->bytes.data, w->bytes.len, 0600, &w->e) == 0)
+        checksum_write_file(AT_FDCWD, path, CHECKSUM_PROTOBUF, w->bytes.data, w->bytes.len,
+                            &w->e) == 0)
         w->e.code = 0;
 }
 

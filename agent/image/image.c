@@ -11,6 +11,7 @@
 
 #include "agent/image/job.h"
 #include "agent/image/store.h"
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -61,7 +62,7 @@ static int load_records(struct image_store *s, struct err *e)
 {
     struct buf text = {0};
     CLEANUP(freep) char *path = xasprintf("%s/images.json", s->root);
-    int rv = fs_read_file(AT_FDCWD, path, RECORDS_BYTES_MAX, &text, e);
+    int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_JSON, RECORDS_BYTES_MAX, &text, e);
     if (rv == ERR_NOT_FOUND)
         return 0; /* a new store */
     CLEANUP(json_decrefp)
@@ -74,7 +75,8 @@ static int load_records(struct image_store *s, struct err *e)
             return e->code;
         struct err cause = *e;
         return err_set(e, ERR_CORRUPT,
-                       "%s -> put back a copy of it; or, where no container is left, move it away: "
+                       "%s -> put back a copy of it; or " CHECKSUM_JSON_REMEDY
+                       "; or, where no container is left, move it away: "
                        "nothing else says which layers containers stand on",
                        cause.msg);
     }
@@ -218,7 +220,8 @@ static void save_in_worker(uv_work_t *w)
     struct image_store *s = CONTAINER_OF(w, struct image_store, save_work);
     CLEANUP(freep) char *path = xasprintf("%s/images.json", s->root);
     s->save_err = (struct err){0};
-    (void)fs_write_file(AT_FDCWD, path, s->save_text, strlen(s->save_text), 0600, &s->save_err);
+    (void)checksum_write_file(AT_FDCWD, path, CHECKSUM_JSON, s->save_text, strlen(s->save_text),
+                              &s->save_err);
 }
 
 static void on_saved(uv_work_t *w, int status)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "agent/network/port.h"
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -162,7 +163,7 @@ int ledger_save(const struct ledger *rs, const char *dir, struct err *e)
     CLEANUP(closep) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_errno(e, errno, "open %s", dir);
-    int rv = fs_write_file(fd, FILE_NAME, text, strlen(text), 0600, e);
+    int rv = checksum_write_file(fd, FILE_NAME, CHECKSUM_JSON, text, strlen(text), e);
     return rv < 0 ? err_wrap(e, "save the network's state in %s", dir) : 0;
 }
 
@@ -260,15 +261,17 @@ int ledger_load(struct ledger *rs, const char *dir, struct err *e)
         return err_errno(e, errno, "open %s", dir);
     fs_sweep_unfinished(dir);
     CLEANUP(buf_done) struct buf text = {0};
-    int rv = fs_read_file(fd, FILE_NAME, FILE_BYTES_MAX, &text, e);
+    int rv = checksum_read_file(fd, FILE_NAME, CHECKSUM_JSON, FILE_BYTES_MAX, &text, e);
     if (rv == ERR_NOT_FOUND)
         return 0;
     struct err why = {0};
-    if (rv == 0 && parse(rs, &text, &why) < 0)
-        return err_set(
-            e, ERR_CORRUPT,
-            "read %s/%s: %s -> put back a copy of it; or, where no container is left, move "
-            "it away: nothing else says which addresses and ports are in use",
-            dir, FILE_NAME, why.msg);
+    if (rv == ERR_CORRUPT)
+        (void)err_set(&why, rv, "its checksum does not match");
+    if (rv == ERR_CORRUPT || (rv == 0 && parse(rs, &text, &why) < 0))
+        return err_set(e, ERR_CORRUPT,
+                       "read %s/%s: %s -> put back a copy of it; or " CHECKSUM_JSON_REMEDY
+                       "; or, where no container is left, move "
+                       "it away: nothing else says which addresses and ports are in use",
+                       dir, FILE_NAME, why.msg);
     return rv < 0 ? err_wrap(e, "read %s/%s", dir, FILE_NAME) : 0;
 }

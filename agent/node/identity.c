@@ -8,10 +8,12 @@
 #include <unistd.h>
 
 #include "agent/node/vault.h"
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/x509.h"
+#include "common/x509_intact.h"
 #include "proto/message.h"
 
 #define PEM_BYTES_MAX      (256u * 1024)
@@ -167,7 +169,7 @@ static int parse_json(struct identity *id, const char *text, size_t n, struct er
 static int read_json(int dirfd, struct identity *id, struct err *e)
 {
     struct buf b = {0};
-    int rv = fs_read_file(dirfd, json_file, JSON_BYTES_MAX, &b, e);
+    int rv = checksum_read_file(dirfd, json_file, CHECKSUM_JSON, JSON_BYTES_MAX, &b, e);
     if (rv == ERR_NOT_FOUND)
         return ERR_NOT_FOUND;
     if (rv == 0)
@@ -184,9 +186,9 @@ static int read_material(int dirfd, struct identity *id, struct err *e)
         return 0;
     }
     struct buf b = {0};
-    int rv = fs_read_file(dirfd, material_file, MATERIAL_BYTES_MAX, &b, e);
+    int rv = checksum_read_file(dirfd, material_file, CHECKSUM_PROTOBUF, MATERIAL_BYTES_MAX, &b, e);
     if (rv == 0) {
-        id->material = manager_material__unpack(NULL, b.len, b.data);
+        id->material = b.len > 0 ? manager_material__unpack(NULL, b.len, b.data) : NULL;
         if (id->material == NULL)
             rv = err_set(e, ERR_CORRUPT, "not what was written there");
     }
@@ -234,16 +236,27 @@ static int read_keys(int dirfd, struct identity *id, struct err *e)
 static int check(const struct identity *id, struct err *e)
 {
     struct x509_facts f;
-    if (x509_facts_pem(id->certificate_pem, &f, e) < 0 ||
+    if (x509_certificates_are_intact(id->root_pem, NULL, e) < 0)
+        return corrupt(e, root_file);
+    if (!id->is_locked && x509_key_is_intact(id->key_pem, e) < 0)
+        return corrupt(e, key_file);
+    if (x509_certificates_are_intact(id->certificate_pem, id->root_pem, e) < 0 ||
+        x509_facts_pem(id->certificate_pem, &f, e) < 0 ||
         (!id->is_locked && x509_check_pair(id->certificate_pem, id->key_pem, e) < 0))
         return corrupt(e, certificate_file);
     if (strcmp(f.common_name, id_text(id->node_id).s) != 0 ||
         strcmp(f.organization, id_text(id->cluster_id).s) != 0)
         return err_set(e, ERR_CORRUPT, "%s is for node %s of cluster %s, %s says otherwise",
                        certificate_file, f.common_name, f.organization, json_file);
-    if (x509_facts_pem(id->root_pem, &f, e) < 0)
-        return corrupt(e, root_file);
     return 0;
+}
+
+/* The session's list of managers is written after a join, and removed before a leave: beside it a
+ * missing identity.json is not the trace of a crash. */
+static bool has_had_session(int dirfd)
+{
+    return faccessat(dirfd, "managers.json", F_OK, 0) == 0 &&
+           faccessat(dirfd, certificate_file, F_OK, 0) == 0;
 }
 
 int identity_load(struct identity *ret, const char *dir, struct err *e)
@@ -253,6 +266,8 @@ int identity_load(struct identity *ret, const char *dir, struct err *e)
     if (dirfd < 0)
         return err_errno(e, errno, "open %s", dir);
     int rv = read_json(dirfd, &id, e);
+    if (rv == ERR_NOT_FOUND && has_had_session(dirfd))
+        rv = err_set(e, ERR_CORRUPT, "%s: the file is missing", json_file);
     if (rv == 0)
         rv = read_keys(dirfd, &id, e);
     if (rv == 0)
@@ -313,7 +328,7 @@ static int write_json(int dirfd, const struct identity *id, struct err *e)
     json_object_set_new(j, "DataPathInterface", json_string(id->data_interface));
     json_object_set_new(j, "AdvertiseGiven", json_boolean(id->is_advertise_given));
     CLEANUP(freep) char *text = json_text(j);
-    return write_text(dirfd, json_file, text, 0600, e);
+    return checksum_write_file(dirfd, json_file, CHECKSUM_JSON, text, strlen(text), e);
 }
 
 static int write_material(int dirfd, const struct identity *id, struct err *e)
@@ -321,7 +336,7 @@ static int write_material(int dirfd, const struct identity *id, struct err *e)
     size_t n = manager_material__get_packed_size(id->material);
     uint8_t *p = xmalloc(n + 1);
     manager_material__pack(id->material, p);
-    int rv = fs_write_file(dirfd, material_file, p, n, 0600, e);
+    int rv = checksum_write_file(dirfd, material_file, CHECKSUM_PROTOBUF, p, n, e);
     mem_wipe(p, n);
     free(p);
     return rv;

@@ -268,7 +268,11 @@ static void look_at(struct adopt *a, const char *id)
     int rv = state_read(data, &f->record, &e);
     if (rv == 0 && strcmp(f->record.id, id) != 0)
         rv = err_set(&e, ERR_CORRUPT, "its record is that of %s", f->record.id);
-    if ((rv == ERR_NOT_FOUND || rv == ERR_CORRUPT) && !state_is_lasting(data)) {
+    if (rv == ERR_CORRUPT)
+        state_keep_damaged(env->data_root, data, id);
+    /* The record is written before the shim starts, so with a shim it was whole once. */
+    bool may_be_unfinished = rv == ERR_NOT_FOUND || (rv == ERR_CORRUPT && f->control_fd < 0);
+    if (may_be_unfinished && !state_is_lasting(data)) {
         remove_half_made(a, id, f->pidfd, &e);
         found_free(f);
         return;

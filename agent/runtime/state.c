@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -32,7 +33,7 @@ static int write_lasting(const char *data_dir, const char *path, const char *tex
                          struct err *e)
 {
     CLEANUP(freep) char *lasting = xasprintf("%s/" LASTING_FILE, data_dir);
-    int rv = fs_write_file(AT_FDCWD, path, text, strlen(text), 0600, e);
+    int rv = checksum_write_file(AT_FDCWD, path, CHECKSUM_JSON, text, strlen(text), e);
     if (rv == 0)
         rv = mark(lasting, e);
     return rv == 0 && run == 1 ? state_sync_list(data_dir, e) : rv;
@@ -63,7 +64,9 @@ int state_write(const char *data_dir, const struct container_state_record *r, st
     CLEANUP(closep) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_errno(e, errno, "create %s", path);
-    return fs_write_all(fd, text, len, e) < 0 ? err_wrap(e, "%s", path) : 0;
+    CLEANUP(buf_done) struct buf checked = {0};
+    checksum_add(CHECKSUM_JSON, text, len, &checked);
+    return fs_write_all(fd, checked.data, checked.len, e) < 0 ? err_wrap(e, "%s", path) : 0;
 }
 
 int state_read(const char *data_dir, struct container_state_record *ret, struct err *e)
@@ -74,10 +77,12 @@ int state_read(const char *data_dir, struct container_state_record *ret, struct 
     int64_t created = 0;
     uint64_t base = 0, run = 0;
     bool has_log = true;
-    int rv = fs_read_file(AT_FDCWD, path, STATE_BYTES_MAX, &text, e);
+    int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_JSON, STATE_BYTES_MAX, &text, e);
     json_t *parsed = rv == 0 ? json_parse(buf_str(&text), text.len, e) : NULL;
     CLEANUP(json_decrefp) json_t *j = parsed;
     buf_done(&text);
+    if (rv == ERR_CORRUPT)
+        return err_set(e, rv, "%s is damaged: its checksum does not match", path);
     if (rv < 0)
         return rv;
     if (j == NULL || json_get_string(j, "id", &id, e) < 0 ||
@@ -100,6 +105,15 @@ int state_read(const char *data_dir, struct container_state_record *ret, struct 
                                         .log_file = log_file != NULL ? xstrdup(log_file) : NULL,
                                         .run = run};
     return 0;
+}
+
+void state_keep_damaged(const char *data_root, const char *data_dir, const char *id)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/" STATE_FILE, data_dir);
+    CLEANUP(freep) char *name = xasprintf("container-%s.json", id);
+    struct stat st;
+    if (stat(path, &st) == 0 && st.st_size > 0) /* an empty one is what a power cut leaves */
+        checksum_keep_damaged_as(AT_FDCWD, path, data_root, name);
 }
 
 void state_record_done(struct container_state_record *r)
@@ -165,7 +179,7 @@ int state_read_exit(const char *dir, uint64_t run, struct shim_status *ret, char
     struct buf text = {0};
     struct shim_status s = {.state = SHIM_STATE_EXITED};
     int error = 0, at = 0;
-    int rv = fs_read_file(AT_FDCWD, path, RECORD_MAX, &text, e);
+    int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_TEXT, RECORD_MAX, &text, e);
     if (rv < 0) {
         buf_done(&text);
         return rv;
@@ -196,10 +210,12 @@ int state_keep_exit(const char *run_dir, const char *data_dir, uint64_t run, str
     if (run > 0) {
         CLEANUP(freep) char *before = numbered(data_dir, SHIM_EXIT_RECORD, run - 1);
         (void)unlink(before); /* there may be none */
-        return fs_write_file(AT_FDCWD, to, record.data, record.len, 0600, e);
+        return checksum_write_file(AT_FDCWD, to, CHECKSUM_TEXT, record.data, record.len, e);
     }
     CLEANUP(closep) int fd = open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0)
         return err_errno(e, errno, "create %s", to);
-    return fs_write_all(fd, record.data, record.len, e) < 0 ? err_wrap(e, "%s", to) : 0;
+    CLEANUP(buf_done) struct buf checked = {0};
+    checksum_add(CHECKSUM_TEXT, record.data, record.len, &checked);
+    return fs_write_all(fd, checked.data, checked.len, e) < 0 ? err_wrap(e, "%s", to) : 0;
 }

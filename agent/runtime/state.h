@@ -27,6 +27,8 @@ struct container_state_record {
  * before, and is on the disk on return. */
 int state_write(const char *data_dir, const struct container_state_record *r, struct err *e);
 int state_read(const char *data_dir, struct container_state_record *ret, struct err *e);
+/* After ERR_CORRUPT: keeps the file as <data_root>/damaged/container-<id>.json. */
+void state_keep_damaged(const char *data_root, const char *data_dir, const char *id);
 void state_record_done(struct container_state_record *r);
 
 /* Whether these are a lasting container's files, even if its record cannot be read. */

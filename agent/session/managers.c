@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "common/fs.h"
+#include "common/checksum.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -58,12 +58,15 @@ void managers_init(struct managers *m, const char *dir)
     *m = (struct managers){.path = xasprintf("%s/managers.json", dir)};
     struct buf b = {0};
     struct err e = {0};
-    int rv = fs_read_file(AT_FDCWD, m->path, FILE_BYTES_MAX, &b, &e);
-    if (rv == 0)
-        rv = managers_parse(m, buf_str(&b), b.len, &e);
-    m->unsaved = false;
+    int rv = checksum_read_file(AT_FDCWD, m->path, CHECKSUM_JSON, FILE_BYTES_MAX, &b, &e);
+    /* A wrong address or id only fails a handshake, and the others may be the only way back. */
+    if ((rv == 0 || rv == ERR_CORRUPT) && managers_parse(m, buf_str(&b), b.len, &e) < 0)
+        rv = ERR_CORRUPT;
+    m->unsaved = rv == ERR_CORRUPT;
+    if (rv == ERR_CORRUPT)
+        checksum_keep_damaged(AT_FDCWD, m->path);
     if (rv < 0 && rv != ERR_NOT_FOUND)
-        log_warn("%s: %s -> as good as none", m->path, e.msg);
+        log_warn("%s: %s -> the leader's list will replace it", m->path, e.msg);
     buf_done(&b);
 }
 
@@ -78,7 +81,7 @@ static void save(struct managers *m)
 {
     CLEANUP(freep) char *text = managers_text(m);
     struct err e = {0};
-    if (fs_write_file(AT_FDCWD, m->path, text, strlen(text), 0600, &e) < 0)
+    if (checksum_write_file(AT_FDCWD, m->path, CHECKSUM_JSON, text, strlen(text), &e) < 0)
         log_warn("list of managers not written: %s", e.msg);
     m->unsaved = false;
 }

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -57,14 +58,19 @@ static void load(struct volumes *vs, int dir, const char *file)
     CLEANUP(buf_wipe) struct buf text = {0};
     CLEANUP(json_decrefp) json_t *j = NULL;
     struct err e = {0};
-    if (fs_read_file(dir, file, RECORD_BYTES_MAX, &text, &e) == 0)
+    if (checksum_read_file(dir, file, CHECKSUM_JSON, RECORD_BYTES_MAX, &text, &e) == 0)
         j = json_parse((const char *)text.data, text.len,
                        NULL); /* its error could quote a password */
     struct volume *v = j != NULL ? parse_record(j, &e) : NULL;
-    if (v == NULL)
-        log_warn("volumes: " RECORDS_DIR "/%s: %s -> ignored", file,
-                 e.code != 0 ? e.msg : "not valid JSON");
-    else if (volume_set_find(vs, v->name) != NULL)
+    if (v == NULL) {
+        log_warn("volumes: " RECORDS_DIR
+                 "/%s: %s -> ignored, and kept as .bad; the data stays with "
+                 "the plugin",
+                 file, e.code != 0 ? e.msg : "not valid JSON");
+        checksum_keep_damaged(dir, file);
+        return;
+    }
+    if (volume_set_find(vs, v->name) != NULL)
         volume_free(v); /* a local volume has the name */
     else
         map_sets(&vs->by_name, v->name, v);
@@ -78,7 +84,7 @@ void plugin_records_load(struct volumes *vs)
     if (list == NULL)
         return; /* no plugin was ever used */
     for (const struct dirent *d; (d = readdir(list)) != NULL;)
-        if (d->d_name[0] != '.')
+        if (strchr(d->d_name, '.') == NULL) /* a digest, not a copy of a damaged one */
             load(vs, dirfd(list), d->d_name);
     closedir(list);
 }
@@ -102,7 +108,7 @@ int plugin_record_save(const struct volumes *vs, const struct volume *v, struct 
         return err_errno(e, errno, "make %s/" RECORDS_DIR, vs->dir);
     CLEANUP(freep) char *path = path_of(vs, v);
     CLEANUP(freep) char *text = json_text(j);
-    int rv = fs_write_file(AT_FDCWD, path, text, strlen(text), 0600, e);
+    int rv = checksum_write_file(AT_FDCWD, path, CHECKSUM_JSON, text, strlen(text), e);
     mem_wipe(text, strlen(text));
     return rv;
 }

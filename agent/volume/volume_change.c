@@ -5,6 +5,7 @@
 
 #include "agent/volume/local_mount.h"
 #include "agent/volume/volume_mount.h"
+#include "common/checksum.h"
 #include "common/log.h"
 #include "proto/mount.h"
 
@@ -71,6 +72,12 @@ static int check_local(const struct volumes *vs, const struct volume *v,
 int volume_change_check(const struct volumes *vs, const struct volume *v,
                         const struct volume_spec *spec, struct err *e)
 {
+    if (v->is_damaged)
+        return err_set(e, ERR_PRECONDITION,
+                       "volume %s: %s/%s/volume.json is damaged, so the driver options are "
+                       "unknown: " CHECKSUM_JSON_REMEDY
+                       ", then restart swarmd; or remove the volume and create it again",
+                       v->name, vs->dir, v->name);
     CLEANUP(buf_done) struct buf changes = {0};
     bool names_driver = spec->driver != NULL && spec->driver[0] != '\0';
     bool is_described = spec->is_of_task && describes_volume(v, spec);

@@ -14,6 +14,7 @@
 #include "agent/volume/plugin_record.h"
 #include "agent/volume/populate.h"
 #include "agent/volume/volume_mount.h"
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/hex.h"
 #include "common/json.h"
@@ -159,7 +160,7 @@ static int write_meta(int fd, const struct volume *v, struct err *e)
     if (v->options != NULL)
         json_object_set(o, "options", v->options);
     CLEANUP(freep) char *text = json_text(o);
-    return fs_write_file(fd, META, text, strlen(text), 0600, e);
+    return checksum_write_file(fd, META, CHECKSUM_JSON, text, strlen(text), e);
 }
 
 int volume_set_save(const struct volumes *vs, const struct volume *v, struct err *e)
@@ -302,7 +303,7 @@ static struct volume *read_volume(int fd, const char *name, struct err *e)
     CLEANUP(buf_done) struct buf text = {0};
     json_t *labels = NULL, *options = NULL;
     int64_t created_ns = 0;
-    if (fs_read_file(fd, META, META_BYTES_MAX, &text, e) < 0)
+    if (checksum_read_file(fd, META, CHECKSUM_JSON, META_BYTES_MAX, &text, e) < 0)
         return NULL;
     CLEANUP(json_decrefp) json_t *o = json_parse((const char *)text.data, text.len, e);
     if (o == NULL || json_get_int64(o, "created_ns", &created_ns, e) < 0 ||
@@ -326,6 +327,23 @@ static bool remove_if_leftover(const struct volumes *vs, const char *name)
     return !has_entries(dir, DATA) && rmdir(data) == 0 && rmdir(dir) == 0;
 }
 
+/* The _data of a volume with options is empty. Were the options just dropped, containers would get
+ * that empty directory in place of their mount. */
+static struct volume *without_record(const struct volumes *vs, int fd, const char *name,
+                                     const struct err *why)
+{
+    struct volume *v = volume_new(name, 0, NULL, NULL);
+    CLEANUP(freep) char *data = volumes_path(vs, name);
+    if (why->code != ERR_NOT_FOUND) {
+        checksum_keep_damaged(fd, META);
+        v->is_damaged = volume_mount_is_there(data) || !volume_set_has_files(vs, v);
+    }
+    log_warn("volume %s: " META ": %s -> %s", name, why->msg,
+             v->is_damaged ? "kept, but new containers cannot use it"
+                           : "kept without labels and options");
+    return v;
+}
+
 static void read_one(struct volumes *vs, const char *name)
 {
     struct err e = {0};
@@ -334,10 +352,8 @@ static void read_one(struct volumes *vs, const char *name)
     if (fd < 0)
         return; /* no directory, no volume */
     struct volume *v = read_volume(fd, name, &e);
-    if (v == NULL) {
-        log_warn("volume %s: %s -> kept without labels and options", name, e.msg);
-        v = volume_new(name, 0, NULL, NULL);
-    }
+    if (v == NULL)
+        v = without_record(vs, fd, name, &e);
     CLEANUP(freep) char *dir = volume_set_dir(vs, v);
     if (populate_finish(dir, &e) < 0)
         log_warn("volume %s: what the image has for it is not all there: %s", name, e.msg);

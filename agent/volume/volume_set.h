@@ -34,6 +34,7 @@ struct volume {
     int64_t created_ns;
     json_t *labels, *options; /* NULL: none */
     bool has_unknown_options; /* it was found at its plugin: somebody else made it */
+    bool is_damaged;          /* its options are lost: no container may use it */
     struct map users;         /* container ids */
     struct map attachments;   /* by container id */
     struct move_mark mark;

@@ -12,6 +12,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "common/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/map.h"
@@ -30,8 +31,11 @@ json_t *layer_find(const struct job *job, const struct digest *chain)
     struct buf text = {0};
     CLEANUP(freep) char *path = layer_path(job, chain, "/layer.json");
     json_t *meta = NULL;
-    if (fs_read_file(AT_FDCWD, path, META_BYTES_MAX, &text, NULL) == 0)
+    int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_JSON, META_BYTES_MAX, &text, NULL);
+    if (rv == 0)
         meta = json_parse((const char *)text.data, text.len, NULL);
+    if (rv == ERR_CORRUPT)
+        checksum_keep_damaged(AT_FDCWD, path); /* the layer is fetched again, which replaces it */
     buf_done(&text);
     return meta;
 }
@@ -148,14 +152,14 @@ int layer_keep(const struct job *job, const char *dir, const struct digest *chai
     CLEANUP(freep) char *file = xasprintf("%s/layer.json", dir);
     CLEANUP(freep) char *to = layer_path(job, chain, "");
     json_decref(meta);
-    if (fs_write_file(AT_FDCWD, file, text, strlen(text), 0600, e) < 0)
+    if (checksum_write_file(AT_FDCWD, file, CHECKSUM_JSON, text, strlen(text), e) < 0)
         return e->code;
     if (rename(dir, to) == 0)
         return 0;
     if (errno != EEXIST && errno != ENOTEMPTY)
         return err_errno(e, errno, "rename %s to %s", dir, to);
     CLEANUP(freep) char *noted = layer_path(job, chain, "/layer.json");
-    return fs_write_file(AT_FDCWD, noted, text, strlen(text), 0600, e);
+    return checksum_write_file(AT_FDCWD, noted, CHECKSUM_JSON, text, strlen(text), e);
 }
 
 int layer_set_blob(const struct job *job, const struct digest *chain, const struct descriptor *blob,
@@ -168,5 +172,5 @@ int layer_set_blob(const struct job *job, const struct digest *chain, const stru
     json_object_set_new(meta, "blob", json_string(digest_text(&blob->digest).s));
     json_object_set_new(meta, "blob_size", json_integer(blob->size));
     CLEANUP(freep) char *text = json_text(meta);
-    return fs_write_file(AT_FDCWD, path, text, strlen(text), 0600, e);
+    return checksum_write_file(AT_FDCWD, path, CHECKSUM_JSON, text, strlen(text), e);
 }

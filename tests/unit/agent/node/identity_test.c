@@ -129,8 +129,7 @@ START_TEST(junk_is_told_by_the_name_of_its_file)
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         given_identity(NODE_SPEC__ROLE__MANAGER);
         overwrite(cases[i].file, cases[i].text);
-        /* a bad key shows when it is held against its certificate */
-        then_corrupt(strcmp(cases[i].file, "node.key") == 0 ? "node.crt" : cases[i].file);
+        then_corrupt(cases[i].file);
         done();
         memcpy(dir + strlen(dir) - 6, "XXXXXX", 6);
     }

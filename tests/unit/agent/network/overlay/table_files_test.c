@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include "common/fs.h"
+#include "common/log.h"
 #include "common/loop.h"
+#include "tests/lib/flip.h"
 #include "tests/unit/agent/network/overlay/leader.h"
 
 static struct leader leader;
@@ -139,6 +141,25 @@ START_TEST(a_file_that_makes_no_sense_is_moved_aside)
 }
 END_TEST
 
+static void then_moved_aside(const char *name, size_t offset)
+{
+    CLEANUP(freep) char *copy = xasprintf("%s/%s.bad", dir, name);
+    close_files();
+    open_files();
+    ck_assert_msg(loaded == NULL && unlink(copy) == 0, "byte %zu was not noticed", offset);
+}
+
+START_TEST(a_table_with_any_flipped_byte_is_moved_aside)
+{
+    given();
+    log_set_level(LOG_ERROR);
+    CLEANUP(freep) char *name = xasprintf("%s.table", id_text(id_of(1000)).s);
+    table_files_put(files, table, true);
+    flip_each_byte(dir, name, then_moved_aside);
+    done();
+}
+END_TEST
+
 UNIT_MAIN("agent/network/overlay/table_files", a_table_comes_back_as_the_leader_sent_it,
           what_a_later_leader_says_comes_back_too, what_the_kernel_did_not_have_has_no_version,
-          a_file_that_makes_no_sense_is_moved_aside)
+          a_file_that_makes_no_sense_is_moved_aside, a_table_with_any_flipped_byte_is_moved_aside)
