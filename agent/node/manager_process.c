@@ -22,13 +22,14 @@
 #include "common/stream.h"
 #include "proto/message.h"
 
-#define BACKOFF_MS_MIN   100
-#define BACKOFF_MS_MAX   30000
-#define STEADY_MS        3000 /* up for so long: the backoff begins anew */
-#define START_TIMEOUT_MS 15000
-#define CALL_TIMEOUT_MS  5000
-#define STOP_TIMEOUT_MS  8000
-#define HELLO_TIMEOUT_MS (PULSE_BEATS_MAX * PULSE_BEAT_MS) /* one that is adopted, and may hang */
+#define BACKOFF_MS_MIN     100
+#define BACKOFF_MS_MAX     30000
+#define STEADY_MS          3000 /* up for so long: the backoff begins anew */
+#define START_TIMEOUT_MS   15000
+#define RESTORE_TIMEOUT_MS 300000 /* it decrypts, loads and writes the whole state */
+#define CALL_TIMEOUT_MS    5000
+#define STOP_TIMEOUT_MS    8000
+#define HELLO_TIMEOUT_MS   (PULSE_BEATS_MAX * PULSE_BEAT_MS) /* one that is adopted, and may hang */
 
 static void on_process_exit(void *arg, const char *how);
 static void went_down(struct manager_process *m, const char *what);
@@ -280,7 +281,9 @@ static void start_process(struct manager_process *m)
     log_info("swarm-manager: started (pid %d)", (int)process_pid(m->process));
     m->phase = STARTING;
     m->has_old_papers = false;
-    call(m, CONTROL_METHOD__MANAGER_START, &m->order->base, START_TIMEOUT_MS, on_started);
+    bool restores = m->order->mode == MANAGER_START__MODE__RESTORE;
+    call(m, CONTROL_METHOD__MANAGER_START, &m->order->base,
+         restores ? RESTORE_TIMEOUT_MS : START_TIMEOUT_MS, on_started);
 }
 
 /* ---------------------------------------------------------------- the story */
