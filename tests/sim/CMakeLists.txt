@@ -2,14 +2,16 @@
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(raft-sim ${sim_sources})
 target_link_libraries(raft-sim PRIVATE testlib manager_allocator manager_orchestrator
-                      manager_scheduler manager_raft Raft::raft common)
+                      manager_scheduler manager_volumes manager_raft Raft::raft common)
 
 add_test(NAME sim/seeds COMMAND raft-sim --seeds 1..200 --jobs 2)
 add_test(NAME sim/seeds_of_managers COMMAND raft-sim --fsm store --seeds 1..200 --jobs 2)
 add_test(NAME sim/seeds_of_jobs COMMAND raft-sim --fsm jobs --seeds 1..40 --jobs 2)
 add_test(NAME sim/seeds_of_updates COMMAND raft-sim --fsm updates --seeds 1..100 --jobs 2)
+add_test(NAME sim/seeds_of_volumes COMMAND raft-sim --fsm volumes --seeds 1..60 --jobs 2)
 # Seconds here; the time limit is for a build with sanitizers on a busy machine.
 set_tests_properties(sim/seeds sim/seeds_of_managers sim/seeds_of_jobs sim/seeds_of_updates
+                     sim/seeds_of_volumes
                      PROPERTIES LABELS sim TIMEOUT 280)
 
 # Each schedule passes with the shim, and fails when the rule that it is about is switched off.

@@ -9,6 +9,7 @@
 #include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/updates.h"
+#include "tests/sim/volumes.h"
 
 #define TROUBLE_MS 60000
 #define QUIET_MS   15000
@@ -265,6 +266,8 @@ static void heal(struct chaos *c)
         sim->jobs->quiet = true;
     if (sim->updates != NULL)
         sim->updates->quiet = true;
+    if (sim->volumes != NULL)
+        sim->volumes->quiet = true;
     sim_tell(sim, "all is healed");
     for (raft_id a = 1; a <= sim->n_servers; a++) {
         struct sim_disk *d = &sim->servers[a].disk;
@@ -296,7 +299,7 @@ static void choose(struct chaos *c)
         c->operator_every_ms = rate(c, 1000);
         c->low_every_ms = rate(c, 2500);
     }
-    if (sim->options.jobs || (sim->options.updates && roll(c, 3) == 0))
+    if (sim->options.jobs || ((sim->options.updates || sim->options.volumes) && roll(c, 3) == 0))
         sim->skew_ms_max = 20000;
     c->crash_every_ms = rate(c, 1500);
     c->cut_every_ms = rate(c, 1500);
@@ -376,6 +379,8 @@ void chaos_run(const struct sim_options *options)
         jobs_begin(sim);
     else if (options->updates)
         updates_begin(sim);
+    else if (options->volumes)
+        sim_volumes_begin(sim);
     else
         begin(&c, 40, on_client);
     begin(&c, 300, on_supervisor);
@@ -396,8 +401,11 @@ void chaos_run(const struct sim_options *options)
         run_until_settled(&c, end_ms + SETTLE_MS);
     if (options->jobs)
         jobs_finish(sim, sim->now_ms + SETTLE_MS);
-    if (options->updates) {
+    if (options->volumes)
+        sim_volumes_finish(sim);
+    if (options->updates)
         updates_finish(sim);
+    if (options->updates || options->volumes) {
         /* The leader may have committed just now, which followers hear with a heartbeat. */
         for (int i = 0; i < 10 && !oracle_has_recovered(sim); i++)
             sim_run_until(sim, sim->now_ms + 100);

@@ -12,6 +12,7 @@
  *     --fsm store       managers: manager/raft over the store; else bare servers with registers
  *     --fsm jobs        managers that run jobs, with orchestrator and scheduler
  *     --fsm updates     the same with services, which are updated
+ *     --fsm volumes     the same with services that have local volumes
  *     --bare            with --fsm store: bare servers with the store
  *     --disable S3,S4   switches rules of the shim off     --plain   leaves the shim out
  *     --jobs 2          processes at a time
@@ -312,7 +313,8 @@ static bool parse_options(struct options *o, int argc, char **argv)
         case 'm':
             o->sim.jobs = strcmp(optarg, "jobs") == 0;
             o->sim.updates = strcmp(optarg, "updates") == 0;
-            if (o->sim.jobs || o->sim.updates || strcmp(optarg, "store") == 0)
+            o->sim.volumes = strcmp(optarg, "volumes") == 0;
+            if (o->sim.jobs || o->sim.updates || o->sim.volumes || strcmp(optarg, "store") == 0)
                 o->sim.fsm = &store_fsm;
             else if (strcmp(optarg, "register") != 0)
                 return false;
@@ -329,7 +331,7 @@ static bool parse_options(struct options *o, int argc, char **argv)
         }
     }
     o->jobs = (unsigned)jobs;
-    bool has_tasks = o->sim.jobs || o->sim.updates;
+    bool has_tasks = o->sim.jobs || o->sim.updates || o->sim.volumes;
     o->sim.managers = o->sim.fsm == &store_fsm && !o->bare && !o->sim.plain && o->schedule == NULL;
     if (o->sim.managers && !o->sim.verbose)
         log_set_level(LOG_ERROR); /* else some ninety lines for each seed */
@@ -343,7 +345,7 @@ int main(int argc, char **argv)
     if (!parse_options(&o, argc, argv)) {
         fputs("usage: raft-sim [--seed N | --seeds A..B | --schedule NAME [--must-fail] | --story "
               "NAME |\n"
-              "                 --list] [--fsm register|store|jobs|updates] [--bare]\n"
+              "                 --list] [--fsm register|store|jobs|updates|volumes] [--bare]\n"
               "                [--disable S3,S4,...] [--plain] [--jobs N] [-v]\n",
               stderr);
         return 2;

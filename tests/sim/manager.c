@@ -15,10 +15,12 @@
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/change.h"
 #include "manager/store/store.h"
+#include "manager/volumes/volumes.h"
 #include "tests/lib/owned_twice.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/updates.h"
+#include "tests/sim/volumes.h"
 
 #define DIGEST_EVERY 16 /* indices: it reads the whole state, on every server */
 
@@ -30,6 +32,8 @@ struct sim_manager {
     struct allocator *allocator;       /* while it serves */
     struct orchestrator *orchestrator; /* the same, with jobs or updates */
     struct scheduler *scheduler;
+    struct volumes *volumes;
+    uint64_t leadership; /* the term in which it leads */
     struct keyring keys;
     int (*apply)(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result);
     int (*restore)(struct raft_fsm *fsm, struct raft_buffer *buf);
@@ -106,6 +110,8 @@ static int on_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **
             jobs_look(sv->sim->jobs, m->store, index);
         if (sv->sim->updates != NULL)
             updates_look(sv->sim->updates, m->store, index);
+        if (sv->sim->volumes != NULL)
+            sim_volumes_look(sv->sim->volumes, m->store, index);
     }
     return rv;
 }
@@ -130,6 +136,22 @@ static void on_propose(struct proposer *p, Change *change, update_cb cb, void *a
 
 /* ---- life ---- */
 
+static int send_orders(void *arg, struct id node, uint16_t method, const void *p, size_t n)
+{
+    struct sim_manager *m = arg;
+    (void)method;
+    sim_volumes_order(m->boot->server->sim->volumes, m->leadership, node, p, n);
+    return 0;
+}
+
+static void on_volumes_report(void *arg)
+{
+    struct sim_manager *m = arg;
+    scheduler_try_again(m->scheduler);
+}
+
+static const struct volumes_ops volumes_ops = {.send = send_orders, .on_report = on_volumes_report};
+
 static void on_leadership(void *arg, bool is_leader)
 {
     struct sim_manager *m = arg;
@@ -138,12 +160,19 @@ static void on_leadership(void *arg, bool is_leader)
     if (is_leader) {
         oracle_serves(m->boot->server, store_index(m->store));
         m->allocator = allocator_new(m->loop, m->store);
-        if (m->boot->server->sim->options.jobs || m->boot->server->sim->options.updates) {
+        const struct sim_options *options = &m->boot->server->sim->options;
+        if (options->jobs || options->updates || options->volumes) {
             m->orchestrator = orchestrator_new(m->loop, m->store);
             m->scheduler = scheduler_new(m->loop, m->store);
         }
+        if (options->volumes) {
+            m->leadership = m->boot->raft->current_term;
+            m->volumes = volumes_new(m->loop, m->store, &volumes_ops, m);
+            scheduler_read_volumes(m->scheduler, volumes_reports(m->volumes));
+        }
     } else {
         scheduler_free(STEAL(m->scheduler));
+        volumes_free(STEAL(m->volumes));
         orchestrator_free(STEAL(m->orchestrator));
         allocator_free(STEAL(m->allocator));
     }
@@ -263,6 +292,19 @@ struct sim_server *manager_leader(struct sim *sim)
             best = sv;
     }
     return best;
+}
+
+struct loop *manager_loop(struct sim_server *sv)
+{
+    const struct sim_manager *m = manager_node(sv)->arg;
+    return m->loop;
+}
+
+struct volumes *manager_volumes(struct sim_server *sv, uint64_t *ret_leadership)
+{
+    const struct sim_manager *m = manager_node(sv)->arg;
+    *ret_leadership = m->leadership;
+    return m->volumes;
 }
 
 void manager_set_disk_low(struct sim_server *sv, bool low)

@@ -13,6 +13,7 @@
  *     schedules.c, schedules_members.c  stories told by hand (by_hand.h)
  *     stories.c   of managers, by the clock
  *     jobs.c, jobs_oracle.c  jobs as the load of managers (jobs.h)
+ *     volumes*.c  services with local volumes as that load (volumes.h)
  *     updates*.c  services and their updates as that load (updates.h)     load.c  what both share
  *
  * Time is in simulated milliseconds. A simulated crash abandons the struct raft, its memory and its
@@ -52,6 +53,7 @@ struct sim_report {
 };
 
 struct sim;
+struct volumes;
 struct sim_server;
 
 /* ---- event.c: the clock ---- */
@@ -208,6 +210,9 @@ int manager_boot(struct sim_boot *boot, bool first);
 void manager_pump_all(struct sim *sim);
 /* The manager that leads and takes proposals, by its own lights; of two the newer. NULL: none. */
 struct sim_server *manager_leader(struct sim *sim);
+struct loop *manager_loop(struct sim_server *sv);
+/* Its manager/volumes while it leads, else NULL; and a number that no other leadership has. */
+struct volumes *manager_volumes(struct sim_server *sv, uint64_t *ret_leadership);
 struct store *manager_store(const struct sim_server *sv);
 struct raft_node *manager_node(const struct sim_server *sv);
 int64_t manager_wall_ns(const struct sim_server *sv); /* by its own clock */
@@ -303,6 +308,7 @@ struct sim_options {
     const struct sim_fsm_ops *fsm;
     bool managers;             /* the real managers over the store, not bare servers */
     bool jobs;                 /* managers: their load is jobs (jobs.h), not random changes */
+    bool volumes;              /* the same: services with local volumes (volumes.h) */
     bool updates;              /* the same: services that are updated (updates.h) */
     struct sim_report *report; /* NULL but in a schedule */
 };
@@ -321,6 +327,7 @@ struct sim {
     struct sim_link links[SIM_SERVERS_MAX + 1][SIM_SERVERS_MAX + 1];
     struct sim_oracle oracle;
     struct sim_jobs *jobs;       /* NULL: there are none */
+    struct sim_volumes *volumes; /* the same */
     struct sim_updates *updates; /* the same */
     unsigned ids;                /* made so far by load_new_id() */
 

@@ -168,7 +168,7 @@ void swarm_operate(struct sim_swarm *w)
     switch (sim_rng_below(rng, 5)) {
     case 0:
         /* Its id would come again, as no real node's does. */
-        if (!w->sim->options.jobs && !w->sim->options.updates)
+        if (!w->sim->options.jobs && !w->sim->options.updates && !w->sim->options.volumes)
             (void)swarm_remove(w, node);
         break;
     case 1:

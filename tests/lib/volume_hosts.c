@@ -1,0 +1,263 @@
+/* volume_hosts.c - see volume_hosts.h. */
+#include "tests/lib/volume_hosts.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+#include "common/mem.h"
+#include "manager/store/change.h"
+#include "proto/node.pb-c.h"
+
+void volume_hosts_init(struct volume_hosts *all)
+{
+    *all = (struct volume_hosts){0};
+    map_init(&all->hosts, 0);
+}
+
+static void host_free(void *p)
+{
+    struct volume_host *h = p;
+    for (size_t i = 0; i < HOST_CONTAINERS_MAX; i++)
+        volume_uses_done(&h->containers[i].uses);
+    object_free(h->orders);
+    buf_done(&h->told_volumes);
+    buf_done(&h->told_moves);
+    free(h);
+}
+
+void volume_hosts_done(struct volume_hosts *all)
+{
+    map_done(&all->hosts, host_free);
+}
+
+struct volume_host *volume_host(struct volume_hosts *all, struct id node)
+{
+    struct volume_host *h = map_get(&all->hosts, node.b, ID_BYTES);
+    if (h == NULL) {
+        h = xcalloc(1, sizeof(*h));
+        h->node = node;
+        (void)map_set(&all->hosts, node.b, ID_BYTES, h);
+    }
+    return h;
+}
+
+static struct host_volume *place_of(struct volume_host *h, const char *name)
+{
+    size_t i = 0;
+    while (h->volumes[i].name[0] != '\0' && strcmp(h->volumes[i].name, name) != 0)
+        i++;
+    assert(i + 1 < HOST_VOLUMES_MAX);
+    if (h->volumes[i].name[0] == '\0')
+        snprintf(h->volumes[i].name, sizeof(h->volumes[i].name), "%s", name);
+    return &h->volumes[i];
+}
+
+struct host_volume *volume_host_find(struct volume_host *h, const char *name)
+{
+    struct host_volume *v = place_of(h, name);
+    return v->exists && !v->is_superseded ? v : NULL;
+}
+
+struct host_volume *volume_host_create(struct volume_hosts *all, struct volume_host *h,
+                                       const char *name)
+{
+    struct host_volume *v = place_of(h, name);
+    if (volume_host_find(h, name) == NULL)
+        v->content = (struct content){.origin = ++all->origins};
+    v->exists = true;
+    v->is_superseded = false;
+    return v;
+}
+
+static const VolumeOrder *order_for(const struct volume_host *h, const char *name)
+{
+    for (size_t i = 0; h->orders != NULL && i < h->orders->n_orders; i++)
+        if (strcmp(h->orders->orders[i]->volume, name) == 0)
+            return h->orders->orders[i];
+    return NULL;
+}
+
+bool volume_host_start(struct volume_hosts *all, struct volume_host *h, const struct store *s,
+                       const struct task *t)
+{
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
+    for (size_t i = 0; i < uses.n; i++) {
+        const VolumeOrder *o = order_for(h, uses.v[i].name);
+        if (o != NULL && o->role == VOLUME_ORDER__ROLE__SOURCE &&
+            o->step == VOLUME_ORDER__STEP__FINAL)
+            return false;
+    }
+    for (size_t i = 0; i < uses.n; i++)
+        (void)volume_host_create(all, h, uses.v[i].name);
+    struct host_container *c = volume_host_container(h, (struct id){0});
+    assert(c != NULL);
+    *c = (struct host_container){.task = t->id, .uses = uses};
+    uses = (struct volume_uses){0};
+    return true;
+}
+
+void volume_host_stop(struct volume_host *h, struct id task)
+{
+    struct host_container *c = volume_host_container(h, task);
+    if (c == NULL)
+        return;
+    volume_uses_done(&c->uses);
+    c->task = (struct id){0};
+}
+
+struct host_container *volume_host_container(struct volume_host *h, struct id task)
+{
+    for (size_t i = 0; i < HOST_CONTAINERS_MAX; i++)
+        if (id_equal(h->containers[i].task, task))
+            return &h->containers[i];
+    return NULL;
+}
+
+void volume_host_write(struct volume_host *h)
+{
+    for (size_t i = 0; i < HOST_CONTAINERS_MAX; i++)
+        for (size_t k = 0; k < h->containers[i].uses.n; k++)
+            place_of(h, h->containers[i].uses.v[k].name)->content.writes++;
+}
+
+bool volume_host_uses(const struct volume_host *h, const struct host_volume *v)
+{
+    for (size_t i = 0; i < HOST_CONTAINERS_MAX; i++)
+        for (size_t k = 0; k < h->containers[i].uses.n; k++)
+            if (strcmp(h->containers[i].uses.v[k].name, v->name) == 0)
+                return true;
+    return v->has_stranger;
+}
+
+void volume_host_take_orders(struct volume_host *h, const void *p, size_t n)
+{
+    object_free(h->orders);
+    h->orders = volume_orders__unpack(NULL, n, p);
+    assert(h->orders != NULL);
+    for (size_t i = 0; i < h->orders->n_orders; i++)
+        assert(order_for(h, h->orders->orders[i]->volume) == h->orders->orders[i]);
+    for (struct host_volume *v = h->volumes; v->name[0] != '\0'; v++) {
+        const VolumeOrder *o = order_for(h, v->name);
+        v->has_copy = v->has_copy && o != NULL && id_equal(field_id(o->move_id), v->move);
+    }
+    h->told_moves.len = 0;
+}
+
+static void fail(VolumeMoveStatus *status, const char *why)
+{
+    status->is_failed = true;
+    status->error = (char *)why;
+}
+
+static void pull(struct volume_hosts *all, struct volume_host *h, const VolumeOrder *o,
+                 VolumeMoveStatus *status)
+{
+    struct volume_host *source = volume_host(all, field_id(o->peer_id));
+    const VolumeOrder *its = order_for(source, o->volume);
+    const struct host_volume *original = volume_host_find(source, o->volume);
+    struct host_volume *v = place_of(h, o->volume);
+    if (h->is_full)
+        fail(status, "no space left");
+    else if (!source->is_reachable)
+        status->error = (char *)"cannot connect";
+    else if (its == NULL || !id_equal(field_id(its->move_id), field_id(o->move_id)))
+        status->error = (char *)"the source knows no such move";
+    else if (original == NULL)
+        fail(status, "no such volume");
+    if (status->error[0] != '\0')
+        return;
+    status->bytes_done = 1000;
+    status->bytes_total = 4000;
+    if (h->is_slow ||
+        (o->step == VOLUME_ORDER__STEP__FINAL &&
+         (its->step != VOLUME_ORDER__STEP__FINAL || volume_host_uses(source, original))))
+        return;
+    v->has_copy = true;
+    status->is_done = true;
+    v->move = field_id(o->move_id);
+    v->copy_step = o->step;
+    v->copy = original->content;
+}
+
+static void receive(struct volume_hosts *all, struct volume_host *h, const VolumeOrder *o,
+                    VolumeMoveStatus *status)
+{
+    struct host_volume *v = place_of(h, o->volume);
+    if (v->has_copy && v->copy_step == o->step) {
+        status->is_done = true;
+    } else if (volume_host_find(h, o->volume) != NULL &&
+               (volume_host_uses(h, v) || (v->content.writes > 0 && !o->sets_aside))) {
+        fail(status, "the name is taken");
+    } else if (o->step != VOLUME_ORDER__STEP__COMMIT) {
+        pull(all, h, o, status);
+    } else {
+        assert(v->has_copy && v->copy_step == VOLUME_ORDER__STEP__FINAL);
+        v->content = v->copy;
+        v->copy_step = o->step;
+        v->exists = true;
+        status->is_done = true;
+        v->is_superseded = false;
+    }
+}
+
+static void tell(const struct volume_host *h, struct buf *told, uint16_t method,
+                 const ProtobufCMessage *m, volume_host_note *note, void *arg)
+{
+    struct buf now = {0};
+    uint8_t *at = buf_reserve(&now, protobuf_c_message_get_packed_size(m) + 1);
+    now.len = protobuf_c_message_pack(m, at);
+    if (h->must_tell || now.len != told->len ||
+        (now.len > 0 && memcmp(at, told->data, now.len) != 0))
+        note(arg, h->node, method, now.data, now.len);
+    buf_done(told);
+    *told = now;
+}
+
+static void tell_volumes(struct volume_host *h, volume_host_note *note, void *arg)
+{
+    static const char *const strangers[] = {"stranger"};
+    NodeVolume rows[2 * HOST_VOLUMES_MAX], *list[2 * HOST_VOLUMES_MAX];
+    VolumeReport report = VOLUME_REPORT__INIT;
+    report.volumes = list;
+    for (struct host_volume *v = h->volumes; v->name[0] != '\0'; v++) {
+        for (int is_copy = 0; is_copy <= 1; is_copy++) {
+            if (is_copy ? !v->has_copy || v->copy_step == VOLUME_ORDER__STEP__COMMIT : !v->exists)
+                continue;
+            NodeVolume *row = list[report.n_volumes] = &rows[report.n_volumes];
+            report.n_volumes++;
+            node_volume__init(row);
+            row->name = v->name;
+            row->kind = v->is_nfs ? NODE_VOLUME__KIND__FILE_SERVER : NODE_VOLUME__KIND__DIRECTORY;
+            row->state = is_copy            ? NODE_VOLUME__STATE__INCOMING
+                         : v->is_superseded ? NODE_VOLUME__STATE__SUPERSEDED
+                                            : NODE_VOLUME__STATE__CURRENT;
+            row->users = (char **)strangers;
+            row->n_users = v->has_stranger ? 1 : 0;
+        }
+    }
+    tell(h, &h->told_volumes, METHOD__VOLUMES, &report.base, note, arg);
+}
+
+void volume_host_work(struct volume_hosts *all, struct volume_host *h, volume_host_note *note,
+                      void *arg)
+{
+    VolumeMoveStatus rows[HOST_VOLUMES_MAX], *list[HOST_VOLUMES_MAX];
+    VolumeMoveReport report = VOLUME_MOVE_REPORT__INIT;
+    report.moves = list;
+    for (size_t i = 0; h->orders != NULL && i < h->orders->n_orders; i++) {
+        const VolumeOrder *o = h->orders->orders[i];
+        VolumeMoveStatus *status = list[report.n_moves++] = &rows[i];
+        volume_move_status__init(status);
+        status->move_id = o->move_id;
+        status->step = o->step;
+        if (o->role == VOLUME_ORDER__ROLE__TARGET) {
+            receive(all, h, o, status);
+        } else if (o->step == VOLUME_ORDER__STEP__COMMIT) {
+            place_of(h, o->volume)->is_superseded = true;
+            status->is_done = true;
+        }
+    }
+    tell_volumes(h, note, arg);
+    tell(h, &h->told_moves, METHOD__VOLUME_MOVES, &report.base, note, arg);
+    h->must_tell = false;
+}

@@ -1,0 +1,79 @@
+/* volume_hosts.h - the disks, containers and agents of nodes, as far as volumes go
+ * (proto/volume.proto), for tests of the leader's side. A volume's content is two numbers. */
+#ifndef TESTS_LIB_VOLUME_HOSTS_H
+#define TESTS_LIB_VOLUME_HOSTS_H
+
+#include "common/map.h"
+#include "manager/store/store.h"
+#include "manager/store/volume_use.h"
+#include "proto/volume.pb-c.h"
+
+#define HOST_VOLUMES_MAX    32
+#define HOST_CONTAINERS_MAX 64
+
+struct content {
+    uint64_t origin; /* numbers the volumes that were created empty */
+    uint64_t writes;
+};
+
+struct host_volume {
+    char name[32]; /* "": the place is free */
+    struct content content;
+    bool is_superseded, is_nfs;
+    bool has_stranger; /* a standalone container runs with it */
+    /* what it receives as the target of a move */
+    bool exists, has_copy;
+    struct id move;
+    VolumeOrder__Step copy_step;
+    struct content copy;
+};
+
+struct host_container {
+    struct id task; /* none: the place is free */
+    struct volume_uses uses;
+};
+
+struct volume_host {
+    struct id node;
+    bool is_reachable, is_full;
+    bool is_slow;     /* no copy ends */
+    uint64_t session; /* its user's to number; 0: none */
+    VolumeOrders *orders;
+    struct host_volume volumes[HOST_VOLUMES_MAX];
+    struct host_container containers[HOST_CONTAINERS_MAX];
+    struct buf told_volumes, told_moves;
+    bool must_tell;
+};
+
+struct volume_hosts {
+    struct map hosts; /* struct volume_host, by node */
+    uint64_t origins;
+};
+
+typedef void volume_host_note(void *arg, struct id node, uint16_t method, const uint8_t *p,
+                              size_t n);
+
+void volume_hosts_init(struct volume_hosts *all);
+void volume_hosts_done(struct volume_hosts *all);
+struct volume_host *volume_host(struct volume_hosts *all, struct id node); /* made if necessary */
+
+/* The volume that containers would get; NULL: there is none. */
+struct host_volume *volume_host_find(struct volume_host *h, const char *name);
+struct host_volume *volume_host_create(struct volume_hosts *all, struct volume_host *h,
+                                       const char *name);
+
+/* False: a volume of it is in the last step of a move. */
+bool volume_host_start(struct volume_hosts *all, struct volume_host *h, const struct store *s,
+                       const struct task *t);
+void volume_host_stop(struct volume_host *h, struct id task);
+struct host_container *volume_host_container(struct volume_host *h, struct id task); /* or NULL */
+bool volume_host_uses(const struct volume_host *h, const struct host_volume *v);
+/* Every container writes to its volumes. */
+void volume_host_write(struct volume_host *h);
+
+void volume_host_take_orders(struct volume_host *h, const void *p, size_t n);
+/* Does what its orders allow now, and reports what has changed; everything if h->must_tell. */
+void volume_host_work(struct volume_hosts *all, struct volume_host *h, volume_host_note *note,
+                      void *arg);
+
+#endif

@@ -1,0 +1,131 @@
+/* volumes_oracle.c - what must hold of local volumes:
+ *
+ *   A task starts only on a volume that has every write of its slot's last task, unless the slot
+ *   was released in between.
+ *   A slot is released only by a person, or if its service has a failover time.
+ *   Two tasks of a slot never run on one node at once, for no service here starts first.
+ *
+ * Replicas that share a name may go on with another node's copy; of their own they lose nothing. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/mem.h"
+#include "manager/store/volume_record.h"
+#include "tests/sim/load.h"
+#include "tests/sim/volumes.h"
+
+/* One volume of one slot, as the slot's last task left it. */
+struct slot_book {
+    char service[16], volume[32];
+    uint64_t slot;
+    struct id node, task;
+    struct content content;
+    bool is_shared, may_fail_over, is_released;
+};
+
+static void look_at_slot(struct sim_volumes *v, const struct store *s, struct slot_book *b)
+{
+    const VolumeRecord *r = volume_record(s, b->volume);
+    const VolumeClaim *claim = volume_claim_of(r, b->service, b->slot);
+    if (b->is_released || (claim != NULL && !claim->is_released))
+        return;
+    bool is_forgotten = claim == NULL && store_node(s, b->node) == NULL;
+    bool has_moved_on =
+        claim == NULL && volume_host_find(volume_host(&v->hosts, b->node), b->volume) == NULL;
+    if (claim == NULL && !is_forgotten && !has_moved_on)
+        return;
+    if (claim != NULL && !b->is_shared && !b->may_fail_over &&
+        map_gets(&v->asked, b->service) == NULL)
+        sim_end(v->sim, SIM_UNSAFE, "%s.%" PRIu64 " was released from %s, and nobody asked",
+                b->service, b->slot, b->volume);
+    b->is_released = true;
+}
+
+void sim_volumes_look(struct sim_volumes *v, const struct store *s, uint64_t index)
+{
+    if (index <= v->index)
+        return;
+    v->index = index;
+    struct slot_book *b;
+    for (size_t it = 0; (b = map_next(&v->slots, &it, NULL, NULL)) != NULL;)
+        look_at_slot(v, s, b);
+}
+
+static void judge(struct sim_volumes *v, const struct slot_book *b, struct volume_host *h,
+                  struct content found)
+{
+    if (id_equal(b->node, h->node) && volume_host_container(h, b->task) != NULL)
+        sim_end(v->sim, SIM_UNSAFE, "two tasks of %s.%" PRIu64 " run with %s at once", b->service,
+                b->slot, b->volume);
+    bool is_same = found.origin == b->content.origin;
+    v->moves += is_same && !id_equal(b->node, h->node);
+    if (b->is_released || (b->is_shared && !is_same) ||
+        (is_same && found.writes >= b->content.writes))
+        return;
+    sim_end(v->sim, SIM_UNSAFE,
+            "%s.%" PRIu64 " starts without its data in %s: it left %" PRIu64 "/%" PRIu64
+            " on %s, and finds %" PRIu64 "/%" PRIu64 " on %s",
+            b->service, b->slot, b->volume, b->content.origin, b->content.writes,
+            id_text(b->node).s, found.origin, found.writes, id_text(h->node).s);
+}
+
+void sim_volumes_judge_start(struct sim_volumes *v, const struct store *s, const struct task *t,
+                             struct volume_host *h)
+{
+    const struct service *svc = store_task_service(s, t);
+    const struct volume_uses *uses = &volume_host_container(h, t->id)->uses;
+    v->starts++;
+    for (size_t i = 0; i < uses->n; i++) {
+        CLEANUP(freep)
+        char *key = xasprintf("%s.%" PRIu64 " %s", svc->o->spec->name, t->slot, uses->v[i].name);
+        struct slot_book *b = load_book(&v->slots, key, strlen(key), sizeof(*b));
+        struct content found = volume_host_find(h, uses->v[i].name)->content;
+        if (!id_is_none(b->task))
+            judge(v, b, h, found);
+        *b = (struct slot_book){.slot = t->slot,
+                                .node = h->node,
+                                .task = t->id,
+                                .content = found,
+                                .is_shared = uses->v[i].is_shared,
+                                .may_fail_over = volume_failover_ns(svc) != VOLUME_FAILOVER_NEVER};
+        snprintf(b->service, sizeof(b->service), "%s", svc->o->spec->name);
+        snprintf(b->volume, sizeof(b->volume), "%s", uses->v[i].name);
+        look_at_slot(v, s, b); /* it may have been released while it was on its way */
+    }
+}
+
+void sim_volumes_note_writes(struct sim_volumes *v)
+{
+    struct slot_book *b;
+    for (size_t it = 0; (b = map_next(&v->slots, &it, NULL, NULL)) != NULL;) {
+        struct volume_host *h = volume_host(&v->hosts, b->node);
+        if (volume_host_container(h, b->task) == NULL)
+            continue;
+        const struct host_volume *volume = volume_host_find(h, b->volume);
+        if (volume == NULL)
+            sim_end(v->sim, SIM_UNSAFE, "%s was superseded under a running task", b->volume);
+        b->content = volume->content;
+    }
+}
+
+const char *sim_volumes_unfinished(struct sim_volumes *v)
+{
+    struct sim_server *sv = manager_leader(v->sim);
+    if (sv == NULL)
+        return "there is no leader";
+    const struct store *s = manager_store(sv);
+    for (const struct task *t = store_next_task(s, NULL); t != NULL; t = store_next_task(s, t)) {
+        if (t->desired > TASK_STATE__COMPLETE || t->state >= TASK_STATE__RUNNING)
+            continue;
+        snprintf(v->why, sizeof(v->why), "%s.%" PRIu64 " is %s: %.150s",
+                 store_task_service(s, t)->o->spec->name, t->slot, task_state_name(task_state(t)),
+                 t->error);
+        return v->why;
+    }
+    for (const struct resource *r = volume_next_record(s, NULL); r != NULL;
+         r = volume_next_record(s, r))
+        for (size_t i = 0; i < r->o->volume->n_copies; i++)
+            if (volume_move_from(r->o->volume, field_id(r->o->volume->copies[i]->node_id)) != NULL)
+                return "a move does not end";
+    return NULL;
+}

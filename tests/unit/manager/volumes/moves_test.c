@@ -1,0 +1,270 @@
+/* moves_test.c - on a drain or a change of constraints the volume goes along. */
+#include "manager/store/rollout.h"
+#include "manager/volumes/moves.h"
+#include "tests/unit/manager/volumes/rig.h"
+
+#define ACTIVE NODE_SPEC__AVAILABILITY__ACTIVE
+#define DRAIN  NODE_SPEC__AVAILABILITY__DRAIN
+
+static struct rig *with_database(void)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    return r;
+}
+
+static const VolumeMove *move_from(struct rig *r, const char *node)
+{
+    return volume_move_from(volume_record(r->g->store, "data"), the_node(r->g, node)->id);
+}
+
+START_TEST(the_task_runs_while_its_volume_is_copied_however_long_that_takes)
+{
+    struct rig *r = with_database();
+    host(r, "b")->is_slow = true;
+    set_availability(r, "a", DRAIN);
+    run_for(r, 120000);
+    ck_assert_str_eq(nodes_of(r, "db"), "a-");
+    ck_assert_str_eq(error_of(r, "db"), "moving volume data from a to b: copied 1kB of 4kB");
+    host(r, "b")->is_slow = false;
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    then_moved(r, "data", "a", "b");
+    ck_assert_uint_eq(volume_record(r->g->store, "data")->n_copies, 1);
+
+    given_availability(r->g, "a", ACTIVE);
+    set_availability(r, "b", DRAIN);
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    then_moved(r, "data", "b", "a");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_change_of_constraints_moves_it_and_outlasts_the_update_s_deadline)
+{
+    struct rig *r = with_database();
+    host(r, "c")->is_slow = true;
+    deploy(r, with_constraint(database(), "node.hostname==c"));
+    for (int minute = 0; minute < 60; minute++)
+        given_wait(r->g, 60000);
+    ck_assert_str_eq(nodes_of(r, "db"), "a-");
+    host(r, "c")->is_slow = false;
+    run_for(r, 10000);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    then_moved(r, "data", "a", "c");
+    ck_assert_int_eq(rollout_state(the_service(r->g, "db")->o), UPDATE_STATUS__STATE__COMPLETED);
+    rig_free(r);
+}
+END_TEST
+
+/* A step of the agents takes 50 ms, and a move fewer than twelve. */
+START_TEST(a_move_survives_a_new_leader_and_the_loss_of_either_node_at_each_step)
+{
+    static const char *const victims[] = {NULL, "a", "b"};
+    for (uint64_t i = 0; i < 12 * ARRAY_SIZE(victims); i++) {
+        const char *victim = victims[i % ARRAY_SIZE(victims)];
+        struct rig *r = with_database();
+        given_availability(r->g, "a", DRAIN);
+        run_for(r, 50 * (i / ARRAY_SIZE(victims)));
+        resign(r);
+        lead(r);
+        if (victim != NULL) {
+            set_state(r, victim, NODE__STATE__DOWN);
+            given_node_state(r->g, victim, NODE__STATE__READY);
+        }
+        run_for(r, 2000);
+        const char *node = strcmp(nodes_of(r, "db"), "b") == 0 ? "b" : "c";
+        ck_assert_str_eq(nodes_of(r, "db"), node);
+        then_moved(r, "data", "a", node);
+        ck_assert_uint_eq(r->hosts.origins, 1);
+        rig_free(r);
+    }
+}
+END_TEST
+
+START_TEST(a_drain_that_is_called_off_leaves_task_and_volume_where_they_are)
+{
+    struct rig *r = with_database();
+    struct id task = task_in(r->g, "db", 1);
+    host(r, "b")->is_slow = true;
+    set_availability(r, "a", DRAIN);
+    set_availability(r, "a", ACTIVE);
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    ck_assert_ptr_nonnull(volume_host_container(host(r, "a"), task));
+    ck_assert_ptr_null(move_from(r, "a"));
+    ck_assert_uint_eq(host(r, "b")->orders->n_orders, 0);
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(all_volumes_and_all_their_users_go_together)
+{
+    struct rig *r = rig_new();
+    deploy(r, with_volume(database(), "socket"));
+    deploy(r, with_volume(with_volume(given_spec("app", 1), "socket"), "uploads"));
+    deploy(r, with_constraint(with_volume(database(), "socket"), "node.hostname==c"));
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    ck_assert_str_eq(nodes_of(r, "app"), "c");
+    then_moved(r, "data", "a", "c");
+    then_moved(r, "socket", "a", "c");
+    then_moved(r, "uploads", "a", "c");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_volume_is_not_taken_from_a_service_that_cannot_follow)
+{
+    struct rig *r = with_database();
+    deploy(r, with_constraint(with_volume(given_spec("app", 1), "data"), "node.hostname==a"));
+    deploy(r, with_constraint(database(), "node.hostname==c"));
+    ck_assert_str_eq(nodes_of(r, "db"), "a-");
+    assert_contains(error_of(r, "db"), "service app also uses it, and cannot run on node c");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_task_whose_volumes_are_on_two_nodes_gets_them_together)
+{
+    struct rig *r = with_database();
+    deploy(r, with_volume(given_spec("app", 1), "uploads"));
+    ck_assert_str_eq(nodes_of(r, "app"), "b");
+    deploy(r, with_volume(with_volume(given_spec("backup", 1), "data"), "uploads"));
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "backup"), "a");
+    ck_assert_str_eq(nodes_of(r, "app"), "a");
+    then_moved(r, "uploads", "b", "a");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(another_volume_of_the_name_is_avoided_and_never_overwritten)
+{
+    struct rig *r = with_database();
+    volume_host_create(&r->hosts, host(r, "b"), "data")->content.writes = 7;
+    run_for(r, 100);
+    set_availability(r, "a", DRAIN);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    set_availability(r, "c", DRAIN);
+    run_for(r, MOVES_FAILURE_MS);
+    ck_assert_str_eq(nodes_of(r, "db"), "c-");
+    ck_assert_str_eq(error_of(r, "db"),
+                     "cannot move volume data from c to b: the name is taken; to set that volume "
+                     "aside, run: swarm volume move --force data b");
+    ck_assert_uint_eq(volume_host_find(host(r, "b"), "data")->content.writes, 7);
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_target_that_fails_or_stays_down_is_replaced)
+{
+    struct rig *r = with_database();
+    host(r, "b")->is_full = true;
+    set_availability(r, "a", DRAIN);
+    assert_contains(error_of(r, "db"), "no space left");
+    run_for(r, MOVES_FAILURE_MS);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    then_moved(r, "data", "a", "c");
+    rig_free(r);
+
+    r = with_database();
+    host(r, "b")->is_slow = true;
+    set_availability(r, "a", DRAIN);
+    set_state(r, "b", NODE__STATE__DOWN);
+    run_for(r, MOVES_TROUBLE_MS);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(an_old_agent_makes_the_task_wait_until_it_is_upgraded)
+{
+    struct rig *r = with_database();
+    set_port(r, the_node(r->g, "a")->id, 0);
+    set_availability(r, "a", DRAIN);
+    ck_assert_str_eq(nodes_of(r, "db"), "-");
+    assert_contains(error_of(r, "db"), "the swarmd of node a is too old to copy volumes");
+    set_port(r, the_node(r->g, "a")->id, 2378);
+    run_for(r, 1000);
+    then_moved(r, "data", "a", "b");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(replicas_with_one_name_take_their_copy_along_if_a_node_has_none)
+{
+    struct rig *r = rig_new();
+    deploy(r, with_volume(given_spec("web", 2), "data"));
+    set_availability(r, "a", DRAIN);
+    ck_assert_str_eq(nodes_of(r, "web"), "cb");
+    then_moved(r, "data", "a", "c");
+    set_availability(r, "c", DRAIN);
+    ck_assert_str_eq(nodes_of(r, "web"), "bb");
+    ck_assert_ptr_nonnull(volume_host_find(host(r, "c"), "data"));
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(the_task_is_not_stopped_while_another_container_uses_the_volume)
+{
+    struct rig *r = with_database();
+    volume_host_find(host(r, "a"), "data")->has_stranger = true;
+    set_availability(r, "a", DRAIN);
+    ck_assert_str_eq(nodes_of(r, "db"), "a-");
+    assert_contains(error_of(r, "db"), "waiting for container stranger");
+    volume_host_find(host(r, "a"), "data")->has_stranger = false;
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_volume_that_was_deleted_holds_up_no_drain)
+{
+    struct rig *r = with_database();
+    deploy(r, with_volume(given_spec("db", 0), "data"));
+    volume_host_find(host(r, "a"), "data")->exists = false;
+    given_availability(r->g, "a", DRAIN);
+    deploy(r, database());
+    run_for(r, MOVES_FAILURE_MS);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(the_target_s_room_is_kept_while_the_volume_is_copied)
+{
+    struct rig *r = rig_new();
+    Resources all_cpus = RESOURCES__INIT;
+    all_cpus.nano_cpus = INT64_C(4000000000);
+    ServiceSpec *db = database(),
+                *late = with_constraint(given_spec("late", 1), "node.hostname==b");
+    db->task->reservations = message_copy(&all_cpus.base);
+    late->task->reservations = message_copy(&all_cpus.base);
+    deploy(r, db);
+    host(r, "b")->is_slow = true;
+    set_availability(r, "a", DRAIN);
+    deploy(r, late);
+    ck_assert_str_eq(nodes_of(r, "late"), "-");
+    host(r, "b")->is_slow = false;
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    rig_free(r);
+}
+END_TEST
+
+UNIT_MAIN("manager/volumes/moves", the_task_runs_while_its_volume_is_copied_however_long_that_takes,
+          a_change_of_constraints_moves_it_and_outlasts_the_update_s_deadline,
+          a_move_survives_a_new_leader_and_the_loss_of_either_node_at_each_step,
+          a_drain_that_is_called_off_leaves_task_and_volume_where_they_are,
+          all_volumes_and_all_their_users_go_together,
+          a_volume_is_not_taken_from_a_service_that_cannot_follow,
+          a_task_whose_volumes_are_on_two_nodes_gets_them_together,
+          another_volume_of_the_name_is_avoided_and_never_overwritten,
+          a_target_that_fails_or_stays_down_is_replaced,
+          an_old_agent_makes_the_task_wait_until_it_is_upgraded,
+          replicas_with_one_name_take_their_copy_along_if_a_node_has_none,
+          the_task_is_not_stopped_while_another_container_uses_the_volume,
+          a_volume_that_was_deleted_holds_up_no_drain,
+          the_target_s_room_is_kept_while_the_volume_is_copied)
