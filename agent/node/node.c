@@ -229,9 +229,9 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
         err_wrap(&n->error, "this node's identity in %s is unusable", n->dir);
         const struct err cause = n->error;
         err_set(&n->error, cause.code,
-                "%s. Restore that file from a copy and restart swarmd; or run `swarm leave "
-                "--force`, which removes this node's tasks, and join again; the only manager of a "
-                "swarm needs `swarm restore FILE` instead of the join",
+                "%s. Put back a copy of that file and restart swarmd. Otherwise, on a swarm's only "
+                "manager run `swarm restore FILE`; on any other node run `swarm leave --force`, "
+                "which removes its tasks, and join again",
                 cause.msg);
         log_error("%s", n->error.msg);
         n->state = NODE_ERROR;

@@ -17,6 +17,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/x509.h"
+#include "common/x509_intact.h"
 
 #define FILE_NAME     "backup"
 #define KEY_BYTES_MAX 4096
@@ -191,12 +192,10 @@ static char *surviving_key(const struct node *n)
 {
     CLEANUP(freep) char *path = xasprintf("%s/node.key", n->dir);
     CLEANUP(buf_wipe) struct buf text = {0};
-    CLEANUP(freep) uint8_t *csr = NULL;
-    size_t csr_len = 0;
     if (n->state == NODE_ACTIVE)
         return xstrdup(n->id.key_pem);
     if (n->state != NODE_ERROR || fs_read_file(AT_FDCWD, path, KEY_BYTES_MAX, &text, NULL) < 0 ||
-        x509_csr_new(buf_str(&text), &csr, &csr_len, NULL) < 0)
+        x509_key_is_intact(buf_str(&text), NULL) < 0)
         return NULL;
     return xstrdup(buf_str(&text));
 }

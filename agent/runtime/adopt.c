@@ -11,6 +11,8 @@
  *                                                      once is taken for running until it has
  *          unreadable                                  nobody knows whose it is, and it will be
  *                                                      replaced -> killed, as the one above
+ *          damaged     no                              may be cut short by a power cut -> removed,
+ *                                                      and the record kept in <data_root>/damaged
  *
  * Of a lasting container only a run is ever removed, never its files: one that is half made, or
  * that its record does not speak of yet. It is then what it was before, or lost. */

@@ -12,6 +12,7 @@ from lib.standalone import Docker
 from lib.wait import never, wait_until
 
 HOSTS = ("h1", "h2", "h3")
+PASSPHRASE = "correct horse battery staple"
 DISCARD = "swarm init --force-new-cluster --discard-damaged-log"
 
 
@@ -69,11 +70,13 @@ def error_of(lab, host):
     return lab.api(host).get("/v1.47/info").json["Swarm"]["Error"]
 
 
-def test_a_lone_manager_refuses_a_damaged_log_says_why_and_can_keep_its_prefix(own_lab):
+def test_a_lone_manager_refuses_a_damaged_log_says_why_and_has_two_ways_out(own_lab):
     lab = own_lab
     lab.up(1)
     lab.form_cluster(managers=("h1",))
     add_secrets(lab, "h1", range(20))
+    backup = f"{lab.dir}/h1/state.backup"
+    lab.swarm("h1", "backup", backup, stdin=PASSPHRASE)
     lab.kill("h1")
     segment = damage_log(lab, "h1", 0.8)
     evidence = digests(segment.parent)
@@ -98,6 +101,14 @@ def test_a_lone_manager_refuses_a_damaged_log_says_why_and_can_keep_its_prefix(o
     add_secrets(lab, "h1", [20])
     lab.restart("h1")
     wait_until(lambda: secrets(lab, "h1") == kept | {20}, 15, "the same state after a reboot")
+
+    lab.kill("h1")
+    for path in (data(lab, "h1") / "manager/raft").iterdir():
+        path.unlink()
+    lab.restart("h1")
+    wait_until(lambda: "is missing or empty" in error_of(lab, "h1"), 15, "a lost log is no new one")
+    lab.swarm("h1", "restore", backup, stdin=PASSPHRASE)
+    wait_until(lambda: secrets(lab, "h1") == set(range(20)), 15, "the state of the backup")
 
 
 def all_reachable(lab):
