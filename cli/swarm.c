@@ -13,9 +13,11 @@
 #include "cli/summary.h"
 #include "cli/swarm_ca.h"
 #include "cli/swarm_rejoin.h"
+#include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/units.h"
+#include "proto/port.h"
 
 #define DATA_PATH_PORT 4789LL /* where init names none */
 
@@ -112,7 +114,8 @@ static int print_unlock_key(struct app *a, bool quiet, struct err *e)
 
 /* ---- join tokens ---- */
 
-static int print_join_command(struct app *a, const char *role, struct err *e)
+/* `ret_port`, which may be NULL, gets the port that the command names. */
+static int print_join_command(struct app *a, const char *role, uint16_t *ret_port, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *info = NULL, *node = NULL, *swarm = NULL;
     int rv = app_get(a, "/info", &info, e);
@@ -129,6 +132,10 @@ static int print_join_command(struct app *a, const char *role, struct err *e)
                   role, app_swarm(a),
                   spec_text(swarm, worker ? "JoinTokens.Worker" : "JoinTokens.Manager"),
                   spec_text(node, "ManagerStatus.Addr"));
+    char host[HOST_BYTES];
+    if (ret_port != NULL) /* it stays as it is if there is no address */
+        (void)host_port_parse(spec_text(node, "ManagerStatus.Addr"), *ret_port, host, ret_port,
+                              NULL);
     return 0;
 }
 
@@ -152,7 +159,7 @@ static int swarm_join_token(struct app *a, const struct opts *o, struct err *e)
     if (rv < 0)
         return rv;
     if (!quiet)
-        return print_join_command(a, role, e);
+        return print_join_command(a, role, NULL, e);
     (void)fprintf(a->out, "%s\n",
                   spec_text(swarm, worker ? "JoinTokens.Worker" : "JoinTokens.Manager"));
     return 0;
@@ -228,14 +235,15 @@ static int swarm_init(struct app *a, const struct opts *o, struct err *e)
     long long data_port = (long long)json_integer_value(json_get(body, "DataPathPort"));
     (void)fprintf(a->out, "Swarm initialized: current node (%s) is now a manager.\n\n",
                   json_is_string(node_id) ? json_string_value(node_id) : "?");
-    rv = print_join_command(a, "worker", e);
+    uint16_t port = SWARM_PORT;
+    rv = print_join_command(a, "worker", &port, e);
     if (rv < 0)
         return rv;
     (void)fprintf(a->out,
                   "To add a manager to this swarm, run '%s join-token manager' and follow "
                   "the instructions.\n"
-                  "Open between nodes: 2377/tcp, and %lld/udp for networks.\n",
-                  app_swarm(a), data_port != 0 ? data_port : DATA_PATH_PORT);
+                  "Open between nodes: %u/tcp, and %lld/udp for networks.\n",
+                  app_swarm(a), port, data_port != 0 ? data_port : DATA_PATH_PORT);
     return opts_switch(o, "autolock") ? print_unlock_key(a, false, e) : 0;
 }
 

@@ -130,6 +130,15 @@ def test_a_machine_that_was_on_no_encrypted_network_comes_back(nodes):
     assert SECRET in ask(nodes, "after-a-while")
 
 
+def test_a_machine_moves_to_another_address_and_back(nodes):
+    home = nodes[1].machine.address
+    for number, address in enumerate((home.rsplit(".", 1)[0] + ".77", home)):
+        nodes[1].machine.check(f"ip -4 addr flush dev eth0 && ip addr add {address}/24 dev eth0")
+        wait_until(lambda address=address: json.loads(nodes[0].swarm("node inspect vm2"))[0]["Status"]["Addr"] == address,
+                   120, "the leader knows the address")
+        assert SECRET in ask(nodes, f"after-move-{number}")
+
+
 def test_neither_other_keys_nor_a_restart_cost_a_packet(nodes):
     """Half a day passes again and again, and the agent of the one who answers is another."""
     nodes[0].service("pinger", "until ping -c 1 tasks.server.secret; do sleep 1; done; "
