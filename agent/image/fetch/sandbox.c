@@ -2,10 +2,10 @@
 #include "agent/image/fetch/sandbox.h"
 
 #include <assert.h>
-#include <cap-ng.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <linux/close_range.h>
 #include <linux/landlock.h>
 #include <poll.h>
@@ -27,6 +27,10 @@
 /* Room for the decoders' windows (zstd up to 128 MiB, xz) and nothing like a bomb. */
 #define CHILD_MEMORY_BYTES (UINT64_C(1) << 30)
 #define CHILD_FILES        1024
+
+#define FILE_CAPABILITIES                                                                          \
+    (1u << CAP_CHOWN | 1u << CAP_DAC_OVERRIDE | 1u << CAP_FOWNER | 1u << CAP_FSETID |              \
+     1u << CAP_SETFCAP)
 
 #if defined(__SANITIZE_ADDRESS__)
 #define SANITIZED true /* the sanitizer maps terabytes, and makes calls of its own */
@@ -74,24 +78,18 @@ static int enter_root(const char *root, struct err *e)
     return 0;
 }
 
-static int drop_capabilities(enum sandbox kind, struct err *e)
+/* Capabilities are dropped by system calls, not by libcap-ng: that reads /proc, which a sandbox
+ * does not have and a container can fake. */
+static int clear_bounding_set(struct err *e)
 {
-    capng_clear(CAPNG_SELECT_BOTH);
-    if (kind == SANDBOX_UNTAR &&
-        capng_updatev(CAPNG_ADD, CAPNG_EFFECTIVE | CAPNG_PERMITTED, CAP_CHOWN, CAP_DAC_OVERRIDE,
-                      CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, -1) < 0)
-        return err_set(e, ERR_INTERNAL, "capng_updatev");
-    if (capng_apply(CAPNG_SELECT_BOTH) < 0)
-        return err_set(e, ERR_IO, "drop capabilities: %s", strerror(errno));
+    for (unsigned long cap = 0; prctl(PR_CAPBSET_READ, cap, 0, 0, 0) >= 0; cap++)
+        if (prctl(PR_CAPBSET_DROP, cap, 0, 0, 0) < 0)
+            return err_errno(e, errno, "drop the bounding set");
     return 0;
 }
 
-/* Not by libcap-ng, which would read a /proc that is the container's to fake. No bounding set
- * matters where nothing can be executed. */
-static int drop_capabilities_inside(struct err *e)
+static int keep_capabilities(uint32_t kept, struct err *e)
 {
-    const uint32_t kept = 1u << CAP_CHOWN | 1u << CAP_DAC_OVERRIDE | 1u << CAP_FOWNER |
-                          1u << CAP_FSETID | 1u << CAP_SETFCAP;
     struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct sets[2] = {{.effective = kept, .permitted = kept}};
     return syscall(SYS_capset, &head, sets) < 0 ? err_errno(e, errno, "drop capabilities") : 0;
@@ -203,17 +201,16 @@ static int confine(enum sandbox kind, const char *root, uint64_t file_bytes_max,
         return e->code;
     if (set_limits(kind, file_bytes_max, e) < 0)
         return e->code;
-    if (kind == SANDBOX_UNTAR || kind == SANDBOX_INSIDE) {
+    /* First, for it needs a capability. No bounding set matters where nothing can be executed. */
+    if (kind != SANDBOX_INSIDE && clear_bounding_set(e) < 0)
+        return e->code;
+    bool makes_files = kind == SANDBOX_UNTAR || kind == SANDBOX_INSIDE;
+    if (makes_files)
         umask(0); /* modes are the archive's */
-        if ((kind == SANDBOX_UNTAR ? drop_capabilities(kind, e) : drop_capabilities_inside(e)) < 0)
-            return e->code;
-    } else {
-        /* the bounding set first: clearing it needs a capability */
-        capng_clear(CAPNG_SELECT_BOUNDS);
-        if (capng_apply(CAPNG_SELECT_BOUNDS) < 0 || become_nobody(e) < 0 ||
-            drop_capabilities(kind, e) < 0)
-            return e->code != 0 ? e->code : err_set(e, ERR_IO, "drop the bounding set");
-    }
+    else if (become_nobody(e) < 0)
+        return e->code;
+    if (keep_capabilities(makes_files ? FILE_CAPABILITIES : 0, e) < 0)
+        return e->code;
     /* after the change of credentials, which clears it */
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || prctl(PR_SET_DUMPABLE, 0) < 0 ||
         prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)
