@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import shutil
 
 import pytest
 
@@ -68,6 +69,7 @@ def fixture_old(debian_machines, tmp_path_factory):
     """A node that is installed from the tarball, and runs the service web."""
     tarball = run(ROOT / "deploy/make-tarball", BUILD / "bin", tmp_path_factory.mktemp("tarball")).strip()
     machine = debian_machines("bullseye", packages=("rsync", "openssl", "libnss-myhostname"))
+    machine.busybox = shutil.which("busybox")  # for images: Debian 11's static one resolves no names
     machine.boot()
     assert machine.check("getconf GNU_LIBC_VERSION") == "glibc 2.31"
     machine.put("/root/swarm.tar.gz", pathlib.Path(tarball).read_bytes())
@@ -82,7 +84,7 @@ def test_the_tarball_runs_the_main_job(old):
     then_replicas_share_a_port(old)
     then_the_sandboxes_work(old)
     assert old.machine.check("ps -o user:20= -C swarm-manager") == "swarm-manager"
-    assert old.machine.check("systemctl is-active swarmd swarm-shutdown").split() == ["active", "active"]
+    assert old.machine.check("systemctl is-active swarmd swarm-shutdown docker").split() == ["active"] * 3
     assert old.machine.check("docker service ls --format '{{.Name}}'") == "web"
 
 
