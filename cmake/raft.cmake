@@ -17,8 +17,11 @@ else()
   set(raft_includes ${raft_dir}/include)
   set(RAFT_COPYRIGHT ${raft_dir}/copyright)
   if(NOT EXISTS ${raft_library})
+    if(CMAKE_SYSROOT)
+      set(raft_flags CFLAGS=--sysroot=${CMAKE_SYSROOT})
+    endif()
     execute_process(
-      COMMAND ${CMAKE_COMMAND} -E env CC=${CMAKE_C_COMPILER} AR=${CMAKE_AR}
+      COMMAND ${CMAKE_COMMAND} -E env CC=${CMAKE_C_COMPILER} AR=${CMAKE_AR} ${raft_flags}
               ${CMAKE_SOURCE_DIR}/deploy/fetch-libraft ${raft_dir} ${RAFT_MIRROR}
       COMMAND_ERROR_IS_FATAL ANY)
   endif()

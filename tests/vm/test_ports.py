@@ -17,10 +17,9 @@ PREFIX = "/srv/swarm"
 SERVE = "hostname >/tmp/index.html; exec httpd -f -p 80 -h /tmp"
 
 
-def package_for(architecture, folder):
-    if architecture == "arm64":
-        return run(ROOT / "deploy/cross-build", "arm64", ARM64_BUILD).splitlines()[0]
-    return run(ROOT / "deploy/make-deb", BUILD / "bin", folder).strip()
+@pytest.fixture(scope="module", name="arm64_deb")
+def fixture_arm64_deb():
+    return run(ROOT / "deploy/cross-build", "arm64", ARM64_BUILD).splitlines()[0]
 
 
 def then_replicas_share_a_port(node):
@@ -49,8 +48,8 @@ def then_the_sandboxes_work(node):
 
 
 @pytest.mark.parametrize("suite, architecture", [("trixie", "amd64"), ("bookworm", "arm64"), ("trixie", "arm64")])
-def test_the_package_runs_the_main_job(debian_machines, tmp_path, suite, architecture):
-    deb = package_for(architecture, tmp_path)
+def test_the_package_runs_the_main_job(debian_machines, request, suite, architecture):
+    deb = request.getfixturevalue("arm64_deb" if architecture == "arm64" else "deb")
     machine = debian_machines(suite, architecture, debs=[deb])
     machine.boot()
     machine.install(deb)
@@ -86,6 +85,7 @@ def test_the_tarball_runs_the_main_job(old):
     assert old.machine.check("ps -o user:20= -C swarm-manager") == "swarm-manager"
     assert old.machine.check("systemctl is-active swarmd swarm-shutdown docker").split() == ["active"] * 3
     assert old.machine.check("docker service ls --format '{{.Name}}'") == "web"
+    old.machine.check("test -f /usr/local/share/man/man8/swarmd.8 -a -f /usr/local/share/bash-completion/completions/swarm")
 
 
 def test_the_tarball_uses_the_hosts_name_service_and_a_ca_bundle_at_rhels_path(old):
