@@ -100,6 +100,10 @@ static void forget_void_claim(struct homing *h, size_t use)
     if (claims == 1 && copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT &&
         copy->move == NULL)
         volume_edit_remove_copy(h->edits, h->uses.v[use].name, node);
+    /* Without any claim, the slot's history would bind it to a node that it was released from. */
+    volume_edit_release(h->edits, h->uses.v[use].name, service_name(h), h->task->slot);
+    field_set_id(&volume_claim_of(record_of(h, use), service_name(h), h->task->slot)->node_id,
+                 (struct id){0});
 }
 
 /* Sets h->homes. False: a volume may exist on a node that has not reported yet. */
@@ -326,8 +330,7 @@ static void claim(struct homing *h, size_t use, struct id node)
          volume_copy_on(record_of(h, use), node)->state != VOLUME_COPY__STATE__ABANDONED))
         return;
     struct id from = old != NULL && old->is_released ? field_id(old->node_id) : (struct id){0};
-    bool is_first =
-        id_is_none(h->homes[use]) && (u->is_shared || !has_data(h, use, node)) && id_is_none(from);
+    bool is_first = id_is_none(h->homes[use]) && (u->is_shared || !has_data(h, use, node));
     VolumeClaim *new = volume_edit_claim(h->edits, u->name, service_name(h), h->task->slot, node);
     if (is_first)
         field_set_id(&new->only_task, h->task->id);
