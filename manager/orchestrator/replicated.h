@@ -2,7 +2,8 @@
  *
  * A replica has a slot, 1.., and keeps it: a slot is in use while it has a record that is not to be
  * removed. More replicas take the lowest slots that are free. Fewer give up slots in this order:
- * those that do not run, then those on the node with most of the service, then the highest. */
+ * those that do not run, then those on the node with most of the service, then the highest.
+ * A service with local volumes gives up the highest. */
 #ifndef MANAGER_ORCHESTRATOR_REPLICATED_H
 #define MANAGER_ORCHESTRATOR_REPLICATED_H
 

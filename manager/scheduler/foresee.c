@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "manager/scheduler/pick.h"
 #include "manager/store/job.h"
+#include "manager/store/volume_group.h"
 #include "proto/network_address.h"
 #include "proto/task_state.h"
 
@@ -50,6 +51,49 @@ static uint64_t place_some(struct nodeset *set, const struct wish *wish, uint64_
     return count;
 }
 
+/* The node that a volume would keep the slot on; NULL: none, or its volumes would move. */
+static struct node_view *home_of(struct nodeset *set, const struct service *svc, uint64_t slot)
+{
+    const TaskSpec *spec = svc->o->spec->task;
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of_slot(svc, spec, slot);
+    for (size_t i = 0; i < uses.n; i++) {
+        const VolumeClaim *claim =
+            volume_claim_of(volume_record(set->store, uses.v[i].name), svc->o->spec->name, slot);
+        const struct node *n = claim != NULL && !claim->is_released
+                                   ? store_node(set->store, field_id(claim->node_id))
+                                   : NULL;
+        if (n != NULL && n->o->spec->availability != NODE_SPEC__AVAILABILITY__DRAIN &&
+            volume_node_suits(n, spec))
+            return nodeset_find(set, n->id);
+    }
+    return NULL;
+}
+
+/* Slots that volumes bind come first. Returns how many found no node. */
+static uint64_t place_slots(struct nodeset *set, const struct wish *wish, const struct service *svc,
+                            uint64_t slots, struct refusals *r)
+{
+    struct refusals at_home = {0};
+    uint64_t bound = 0, refused = 0;
+    for (uint64_t slot = 1; slot <= slots && volume_use_is_possible(svc, wish->spec->spec);
+         slot++) {
+        struct node_view *v = home_of(set, svc, slot);
+        if (v == NULL)
+            continue;
+        bound++;
+        enum filter_id by = filter_first_refusal(v, wish);
+        if (by == FILTERS)
+            nodeset_place(v, wish->spec);
+        else
+            refusals_add(&at_home, by, v, wish);
+        refused += by != FILTERS;
+    }
+    uint64_t unplaced = place_some(set, wish, slots - bound, r);
+    if (unplaced == 0)
+        *r = at_home;
+    return refused + unplaced;
+}
+
 static uint64_t tasks_at_once(const ServiceSpec *spec)
 {
     if (!spec_is_job(spec))
@@ -67,9 +111,11 @@ static void place(struct nodeset *set, ServiceSpec *spec, size_t i, foreseen_cb 
     const Service o = {.spec = spec};
     struct refusals r = {0};
     struct wish wish;
-    wish_init(&wish, set->store, &(struct service){.o = &o}, &version);
-    uint64_t unplaced = spec_is_global(spec) ? place_everywhere(set, &wish, &r)
-                                             : place_some(set, &wish, tasks_at_once(spec), &r);
+    const struct service svc = {.o = &o};
+    wish_init(&wish, set->store, &svc, &version);
+    uint64_t unplaced = spec_is_global(spec)
+                            ? place_everywhere(set, &wish, &r)
+                            : place_slots(set, &wish, &svc, tasks_at_once(spec), &r);
     wish_done(&wish);
     for (size_t k = 0; k < set->n; k++) {
         struct node_view *v = set->views[k];

@@ -103,7 +103,7 @@ def test_after_a_blip_the_same_container_serves(swarm):
 
 
 def test_the_volume_follows_a_drain_and_a_change_of_constraints(swarm):
-    documented(swarm, "swarm node drain h2")
+    documented(swarm, "swarm node update --availability drain --wait h2")
     assert shell(swarm, "h3", "cat /data/rows; echo more >>/data/rows") == "precious\n"
     await_copies(swarm, h2=("superseded", ""), h3=("current", "db.1"))
     assert actions(swarm) == ["move-start pgdata h2", "move pgdata h2"]

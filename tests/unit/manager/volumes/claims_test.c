@@ -1,4 +1,5 @@
 /* claims_test.c - a slot stays with the node that holds its volume. */
+#include "manager/store/explained.h"
 #include "tests/unit/manager/volumes/rig.h"
 
 #define DOWN  NODE__STATE__DOWN
@@ -296,7 +297,38 @@ START_TEST(scaling_down_keeps_the_lowest_slots_also_while_they_wait)
 }
 END_TEST
 
-UNIT_MAIN("manager/volumes/claims", updates_in_either_order_stay_on_the_node,
+static void note_foreseen(void *arg, size_t service, struct id node, uint64_t tasks,
+                          const char *why)
+{
+    (void)service;
+    ck_assert(tasks == 1 && why == NULL);
+    *(struct id *)arg = node;
+}
+
+START_TEST(plans_and_explanations_know_of_the_volume)
+{
+    struct rig *r = with_database(database());
+    ServiceSpec *spec = database();
+    struct id node = {0};
+    const struct service *svc = the_service(r->g, "db");
+    scheduler_foresee(r->leader.s, &(struct foreseen){.old = svc, .spec = spec}, 1, note_foreseen,
+                      &node);
+    ck_assert(id_equal(node, the_node(r->g, "a")->id));
+    object_free(spec);
+
+    struct explanation x = {0};
+    const struct explain_question q = {.svc = svc, .task = store_service_tasks(r->g->store, svc)};
+    scheduler_explain(r->leader.s, &q, &x);
+    assert_contains(x.why_here, "its volume data is on this node");
+    ck_assert_uint_eq(x.takers, 1);
+    ck_assert_str_eq(x.nodes[1].refusals[0].figures, "does not hold the data of volume data");
+    explanation_done(&x);
+    rig_free(r);
+}
+END_TEST
+
+UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
+          updates_in_either_order_stay_on_the_node,
           so_do_restarts_and_scaling_to_zero_without_any_history,
           a_service_deployed_again_waits_for_its_old_container_to_stop,
           one_replica_waits_for_its_node_and_keeps_its_task,
