@@ -14,7 +14,7 @@ folder(agent_secret ${D}/secret LINK proto common)
 folder(agent_executor ${D}/executor
        LINK agent_runtime agent_image agent_network agent_overlay agent_resolver agent_volume agent_logs
             agent_secret proto common)
-folder(agent_transfer ${D}/transfer LINK agent_volume proto common PkgConfig::SECCOMP PkgConfig::CAPNG)
+folder(agent_transfer ${D}/transfer LINK agent_volume proto common PkgConfig::SECCOMP)
 folder(agent_task ${D}/task LINK proto common)
 folder(agent_session ${D}/session LINK proto common)
 folder(agent_node ${D}/node LINK proto common)

@@ -1,7 +1,6 @@
 /* sandbox.c - see sandbox.h. */
 #include "agent/transfer/sandbox.h"
 
-#include <cap-ng.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -17,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/capabilities.h"
 #include "common/mem.h"
 
 #define NAMESPACES       (CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWPID)
@@ -109,14 +109,11 @@ static int enter_root(const struct sandbox *s, struct err *e)
 /* CAP_SYS_ADMIN is for trusted.* attributes; the system call filter leaves it no other use. */
 static int drop_capabilities(const struct sandbox *s, struct err *e)
 {
-    const capng_type_t sets = CAPNG_EFFECTIVE | CAPNG_PERMITTED | CAPNG_BOUNDING_SET;
-    capng_clear(CAPNG_SELECT_BOTH);
-    if (capng_updatev(CAPNG_ADD, sets, CAP_DAC_OVERRIDE, CAP_SYS_ADMIN, -1) < 0 ||
-        (s->is_writable && capng_updatev(CAPNG_ADD, sets, CAP_CHOWN, CAP_FOWNER, CAP_FSETID,
-                                         CAP_SETFCAP, CAP_MKNOD, -1) < 0) ||
-        capng_apply(CAPNG_SELECT_BOTH) < 0)
-        return err_errno(e, errno, "drop capabilities");
-    return 0;
+    uint64_t kept = CAPABILITY(CAP_DAC_OVERRIDE) | CAPABILITY(CAP_SYS_ADMIN);
+    if (s->is_writable)
+        kept |= CAPABILITY(CAP_CHOWN) | CAPABILITY(CAP_FOWNER) | CAPABILITY(CAP_FSETID) |
+                CAPABILITY(CAP_SETFCAP) | CAPABILITY(CAP_MKNOD);
+    return capabilities_bound(kept, e) < 0 ? e->code : capabilities_keep(kept, e);
 }
 
 static int filter_calls(struct err *e)

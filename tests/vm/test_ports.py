@@ -44,6 +44,7 @@ def then_the_sandboxes_work(node):
     node.machine.check("echo text >/root/grüße && tar -C /root --format=pax -c grüße | swarm cp - box:/tmp")
     assert node.machine.check("swarm cp box:/tmp/grüße - | tar -xO") == "text"
     node.swarm("rm box")
+    node.machine.check("swarm volume backup data | swarm volume restore --node $(uname -n) copy -", 180)
     assert IMAGE in node.machine.check(f"swarm save {IMAGE} | gzip -1 | swarm load -q", 120)
 
 
@@ -85,7 +86,7 @@ def test_the_tarball_runs_the_main_job(old):
     assert old.machine.check("ps -o user:20= -C swarm-manager") == "swarm-manager"
     assert old.machine.check("systemctl is-active swarmd swarm-shutdown docker").split() == ["active"] * 3
     assert old.machine.check("docker service ls --format '{{.Name}}'") == "web"
-    old.machine.check("test -f /usr/local/share/man/man8/swarmd.8 -a -f /usr/local/share/bash-completion/completions/swarm")
+    old.machine.check("cd /usr/local/share && test -f man/man8/swarmd.8 -a -f bash-completion/completions/swarm")
 
 
 def test_the_tarball_uses_the_hosts_name_service_and_a_ca_bundle_at_rhels_path(old):

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
-#include <linux/capability.h>
 #include <linux/close_range.h>
 #include <linux/landlock.h>
 #include <poll.h>
@@ -22,6 +21,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/capabilities.h"
 #include "common/mem.h"
 
 /* Room for the decoders' windows (zstd up to 128 MiB, xz) and nothing like a bomb. */
@@ -29,8 +29,8 @@
 #define CHILD_FILES        1024
 
 #define FILE_CAPABILITIES                                                                          \
-    (1u << CAP_CHOWN | 1u << CAP_DAC_OVERRIDE | 1u << CAP_FOWNER | 1u << CAP_FSETID |              \
-     1u << CAP_SETFCAP)
+    (CAPABILITY(CAP_CHOWN) | CAPABILITY(CAP_DAC_OVERRIDE) | CAPABILITY(CAP_FOWNER) |               \
+     CAPABILITY(CAP_FSETID) | CAPABILITY(CAP_SETFCAP))
 
 #if defined(__SANITIZE_ADDRESS__)
 #define SANITIZED true /* the sanitizer maps terabytes, and makes calls of its own */
@@ -76,23 +76,6 @@ static int enter_root(const char *root, struct err *e)
     if (chdir("/") < 0)
         return err_errno(e, errno, "chdir /");
     return 0;
-}
-
-/* Capabilities are dropped by system calls, not by libcap-ng: that reads /proc, which a sandbox
- * does not have and a container can fake. */
-static int clear_bounding_set(struct err *e)
-{
-    for (unsigned long cap = 0; prctl(PR_CAPBSET_READ, cap, 0, 0, 0) >= 0; cap++)
-        if (prctl(PR_CAPBSET_DROP, cap, 0, 0, 0) < 0)
-            return err_errno(e, errno, "drop the bounding set");
-    return 0;
-}
-
-static int keep_capabilities(uint32_t kept, struct err *e)
-{
-    struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
-    struct __user_cap_data_struct sets[2] = {{.effective = kept, .permitted = kept}};
-    return syscall(SYS_capset, &head, sets) < 0 ? err_errno(e, errno, "drop capabilities") : 0;
 }
 
 static int become_nobody(struct err *e)
@@ -202,14 +185,14 @@ static int confine(enum sandbox kind, const char *root, uint64_t file_bytes_max,
     if (set_limits(kind, file_bytes_max, e) < 0)
         return e->code;
     /* First, for it needs a capability. No bounding set matters where nothing can be executed. */
-    if (kind != SANDBOX_INSIDE && clear_bounding_set(e) < 0)
+    if (kind != SANDBOX_INSIDE && capabilities_bound(0, e) < 0)
         return e->code;
     bool makes_files = kind == SANDBOX_UNTAR || kind == SANDBOX_INSIDE;
     if (makes_files)
         umask(0); /* modes are the archive's */
     else if (become_nobody(e) < 0)
         return e->code;
-    if (keep_capabilities(makes_files ? FILE_CAPABILITIES : 0, e) < 0)
+    if (capabilities_keep(makes_files ? FILE_CAPABILITIES : 0, e) < 0)
         return e->code;
     /* after the change of credentials, which clears it */
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || prctl(PR_SET_DUMPABLE, 0) < 0 ||
