@@ -1,0 +1,180 @@
+/* returns_test.c - tests manager/recovery/returns.c and adoption.c */
+#include "manager/recovery/returns.h"
+
+#include "common/loop.h"
+#include "common/mem.h"
+#include "manager/orchestrator/orchestrator.h"
+#include "manager/store/change.h"
+#include "manager/store/recovery.h"
+#include "proto/recovery.pb-c.h"
+#include "proto/spec_digest.h"
+#include "tests/lib/given.h"
+#include "tests/lib/owned_twice.h"
+#include "tests/lib/unit.h"
+
+#define GRACE_MS 60000
+
+static struct given *g;
+static struct returns *returns;
+
+static void given_running(uint64_t slot, const char *host, uint32_t address)
+{
+    struct id task = given_task(g, "web", slot, TASK_STATE__NEW, NULL);
+    given_addresses(g, task, &address, 1);
+    Change *c = given_change(g);
+    change_assign(c, task, the_node(g, host)->id);
+    given_update(g, c);
+    given_report(g, task, TASK_STATE__RUNNING);
+}
+
+/* web.1 runs on a with address 10, web.2 on b with 11; the service has address 2. */
+static void given_restored(void)
+{
+    g = given_new();
+    given_node(g, "a");
+    given_node(g, "b");
+    struct id network = given_network(g, "inside", "10.1.0.0/24");
+    ServiceSpec *spec = given_spec("web", 2);
+    given_attached(spec, network);
+    given_service_of(g, spec);
+    given_vips(g, "web", network, 2, 1);
+    given_running(1, "a", 10);
+    given_running(2, "b", 11);
+    given_node_state(g, "a", NODE__STATE__UNKNOWN);
+    given_node_state(g, "b", NODE__STATE__UNKNOWN);
+    given_wait(g, 1000);
+
+    Recovery r = RECOVERY__INIT;
+    r.at_ns = loop_wall_ns(g->loop);
+    r.backup_at_ns = GIVEN_WALL_NS;
+    r.grace_ns = INT64_C(1000000) * GRACE_MS;
+    Cluster *cluster = cluster_copy(store_cluster(g->store));
+    cluster->recovery = message_copy(&r.base);
+    Change *c = given_change(g);
+    change_put_cluster(c, cluster);
+    given_update(g, c);
+    returns = returns_new(g->loop, g->store);
+    returns_lead(returns, true);
+}
+
+static void finish(void)
+{
+    ck_assert_ptr_null(owned_twice(g->store));
+    returns_free(returns);
+    given_free(g);
+}
+
+struct newer {
+    uint64_t slot; /* 0: the node has no task */
+    uint32_t address;
+    bool has_other_spec;
+    uint32_t network_key;
+};
+
+/* The node has lost its task of the backup, and runs a newer one. */
+static void when_it_returns(const char *host, struct newer newer)
+{
+    const struct service *web = the_service(g, "web");
+    struct id id = id_new(g->loop);
+    struct id service = web->id;
+    uint8_t digest[SPEC_DIGEST_BYTES];
+    uint8_t packed[256];
+    spec_digest(web->spec->spec, digest);
+    digest[0] ^= newer.has_other_spec;
+    RunningTask t = RUNNING_TASK__INIT;
+    RunningTask *list[] = {&t};
+    t.id = (ProtobufCBinaryData){ID_BYTES, id.b};
+    t.service_id = (ProtobufCBinaryData){ID_BYTES, service.b};
+    t.spec_digest = (ProtobufCBinaryData){sizeof(digest), digest};
+    t.slot = newer.slot;
+    t.state = TASK_STATE__RUNNING;
+    t.addresses = &newer.address;
+    t.n_addresses = 1;
+    t.stop_grace_ns = INT64_C(20) * 1000000000;
+    RunningTasks report = RUNNING_TASKS__INIT;
+    report.tasks = list;
+    report.n_tasks = newer.slot != 0;
+    report.newest_network_key = newer.network_key;
+    SessionRequest q = SESSION_REQUEST__INIT;
+    q.reports_tasks = true;
+    q.running_tasks = (ProtobufCBinaryData){running_tasks__pack(&report, packed), packed};
+    for (int tries = 0; returns_on_session(returns, the_node(g, host)->id, &q, NULL) < 0; tries++) {
+        ck_assert_int_lt(tries, 2);
+        given_settle(g);
+    }
+    given_node_state(g, host, NODE__STATE__READY);
+}
+
+START_TEST(a_newer_task_with_the_same_spec_takes_its_slot_and_address)
+{
+    given_restored();
+    when_it_returns("a", (struct newer){.slot = 1, .address = 11});
+    then_tasks(g, "web.1 shutdown a -> shutdown\n"
+                  "web.1 assigned a\n"); /* web.2 had that address, so it has ended */
+    when_it_returns("b", (struct newer){.slot = 2, .address = 10});
+    then_tasks(g, "web.1 shutdown a -> shutdown\n"
+                  "web.1 assigned a\n"
+                  "web.2 assigned b\n");
+    given_wait(g, RETURNS_GRACE_MS_MIN + 200);
+    ck_assert(!store_is_in_grace(g->store));
+    finish();
+}
+END_TEST
+
+START_TEST(a_task_is_not_adopted_with_another_spec_slot_or_a_virtual_ip)
+{
+    const struct newer cases[] = {{.slot = 1, .address = 12, .has_other_spec = true},
+                                  {.slot = 3, .address = 12},
+                                  {.slot = 1, .address = 2}};
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        given_restored();
+        when_it_returns("a", cases[i]);
+        when_it_returns("b", (struct newer){0});
+        then_tasks(g, "web.1 shutdown a\n"
+                      "web.2 shutdown b\n");
+        given_wait(g, 20000);
+        ck_assert_msg(store_is_in_grace(g->store), "the dropped task may still be stopping");
+        given_wait(g, 10000);
+        ck_assert(!store_is_in_grace(g->store));
+        finish();
+    }
+}
+END_TEST
+
+START_TEST(nothing_is_replaced_until_the_missing_node_has_had_its_time)
+{
+    given_restored();
+    struct orchestrator *o = orchestrator_new(g->loop, g->store);
+    when_it_returns("a", (struct newer){.network_key = 40});
+    given_wait(g, GRACE_MS - 1000);
+    then_tasks(g, "web.1 shutdown a\n"
+                  "web.2 running b\n");
+
+    given_wait(g, 2000);
+    ck_assert_int_eq(the_node(g, "b")->o->state, NODE__STATE__DOWN);
+    ck_assert_uint_gt(store_task_count(g->store), 2);
+    ck_assert_uint_gt(store_cluster(g->store)->network_keys[0]->id, 40);
+    orchestrator_free(o);
+    finish();
+}
+END_TEST
+
+START_TEST(a_node_that_joined_later_is_admitted_paused_and_only_for_a_day)
+{
+    const struct id early = {{1}};
+    given_restored();
+    ck_assert(returns_on_unknown_node(returns, early));
+    given_settle(g);
+    const NodeSpec *spec = store_node(g->store, early)->o->spec;
+    ck_assert(spec->role == NODE_SPEC__ROLE__WORKER);
+    ck_assert(spec->availability == NODE_SPEC__AVAILABILITY__PAUSE);
+    given_wait(g, RETURNS_ADMIT_NS / 1000000 + 1);
+    ck_assert(!returns_on_unknown_node(returns, (struct id){{2}}));
+    finish();
+}
+END_TEST
+
+UNIT_MAIN("manager/recovery/returns", a_newer_task_with_the_same_spec_takes_its_slot_and_address,
+          a_task_is_not_adopted_with_another_spec_slot_or_a_virtual_ip,
+          nothing_is_replaced_until_the_missing_node_has_had_its_time,
+          a_node_that_joined_later_is_admitted_paused_and_only_for_a_day)
