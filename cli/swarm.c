@@ -19,8 +19,6 @@
 #include "common/units.h"
 #include "proto/port.h"
 
-#define DATA_PATH_PORT 4789LL /* where init names none */
-
 #define LISTEN_DEFAULT "0.0.0.0:2377"
 #define KEY_CHARS_MAX  256
 
