@@ -50,18 +50,18 @@ static bool is_set(const json_t *object, const char *path)
     return json_is_true(spec_get(object, path));
 }
 
-static void count_voters(json_t *findings, size_t voters, size_t answering)
+static void count_voters(json_t *findings, size_t managers, size_t voters, size_t answering)
 {
     if (answering < voters)
         return;
-    if (voters == 2)
+    if (managers == 2)
         doctor_add(findings,
                    (struct finding_head){"", "quorum", "warning", "swarm node promote NODE"},
-                   "with two managers, the loss of either one loses the quorum");
+                   "two managers are no safer than one: it takes three to survive the loss of any");
     else
         doctor_add(findings, (struct finding_head){"", "quorum", "ok", ""},
-                   "%zu of %zu managers answer; the swarm survives the loss of %zu", answering,
-                   voters, voters > 0 ? (voters - 1) / 2 : 0);
+                   "%zu of %zu voting managers answer; the swarm survives the loss of %zu",
+                   answering, voters, voters > 0 ? (voters - 1) / 2 : 0);
 }
 
 void doctor_judge_quorum(json_t *findings, const json_t *quorum)
@@ -85,7 +85,7 @@ void doctor_judge_quorum(json_t *findings, const json_t *quorum)
             "this manager does not answer at %s: %s", spec_text(m, "Addr"), spec_text(m, "Error"));
     }
     if (is_set(quorum, "HasQuorum"))
-        count_voters(findings, voters, answering);
+        count_voters(findings, json_array_size(json_get(quorum, "Managers")), voters, answering);
 }
 
 static const char *version_of(const json_t *node)

@@ -73,7 +73,9 @@ def test_a_manager_finds_what_is_wrong_on_other_nodes(hosts):
 
 def test_a_lost_node_and_a_lost_quorum_are_named(hosts):
     hosts.swarm("h1", "node", "promote", "h2")
-    wait_until(lambda: "with two managers" in str(doctor(hosts, "h1")), 30, "two voters")
+    wait_until(lambda: "two managers are no safer" in str(doctor(hosts, "h1")), 30, "two managers")
+    hosts.swarm("h1", "node", "promote", "h3")
+    wait_until(lambda: "3 of 3 voting managers" in str(doctor(hosts, "h1")), 30, "three voters")
     hosts.kill("h3")
     wait_until(lambda: "is down" in errors(hosts, "h1")["h3", "nodes"]["Message"], 30, "a node that is down")
     hosts.kill("h2")
