@@ -2,6 +2,9 @@
  * and what becomes of it when certificates have ended. */
 #include "tests/unit/agent/session/rig.h"
 
+#include "common/endorsement.h"
+#include "common/x509_internal.h"
+
 static struct tls_ctx *shows(const struct cert *cert, const struct cert *ca)
 {
     static const char *const names[] = {"swarm-rpc", NULL};
@@ -120,6 +123,58 @@ START_TEST(one_who_is_listed_is_obeyed_though_its_certificate_still_says_worker)
 }
 END_TEST
 
+/* ---- Managers that were restored from a backup ---- */
+
+enum signer { LISTED_MANAGER, ANOTHER_NODE };
+
+static void given_restored_manager(struct manager *m, enum signer signer, int64_t age_ns)
+{
+    given_session();
+    struct cert listed = cert_in_unit(NULL, X509_UNIT_MANAGER, &root, -3600, 3600);
+    struct cert restored = cert_in_unit(NULL, X509_UNIT_MANAGER, &root, -3600, 3600);
+    struct buf bytes = {0};
+    int64_t at_ns = time(NULL) * INT64_C(1000000000) - age_ns;
+    const char *key = signer == LISTED_MANAGER ? listed.key_pem : restored.key_pem;
+    ck_assert_int_eq(endorsement_sign(key, named(&restored), at_ns, &bytes, NULL), 0);
+    ck_assert(endorsement_attach(restored.x, bytes.data, bytes.len));
+    ck_assert_int_gt(X509_sign(restored.x, root.key, EVP_sha256()), 0);
+    free(restored.pem);
+    ck_assert_int_eq(x509_to_pem(restored.x, &restored.pem, NULL), 0);
+    given_shown(m, &restored, &root, named(&listed));
+    buf_done(&bytes);
+    cert_done(&restored);
+    cert_done(&listed);
+}
+
+START_TEST(one_that_a_listed_manager_has_endorsed_is_obeyed)
+{
+    struct manager m = {0};
+    given_restored_manager(&m, LISTED_MANAGER, 0);
+    run_until(attached == 1);
+    close_session();
+    manager_stop(&m);
+    done();
+}
+END_TEST
+
+START_TEST(an_endorsement_by_another_node_does_not_count)
+{
+    struct manager m = {.refuse = ERR_DENIED};
+    given_restored_manager(&m, ANOTHER_NODE, 0);
+    then_not_obeyed(&m);
+    done();
+}
+END_TEST
+
+START_TEST(an_old_endorsement_does_not_count)
+{
+    struct manager m = {.refuse = ERR_DENIED};
+    given_restored_manager(&m, LISTED_MANAGER, ENDORSEMENT_LIFE_NS);
+    then_not_obeyed(&m);
+    done();
+}
+END_TEST
+
 /* ---- Certificates that have ended ---- */
 
 static struct manager *renewing_at; /* it shows `fresh_shown` once we have renewed; may be NULL */
@@ -234,6 +289,8 @@ UNIT_MAIN("agent/session/papers", somebody_with_another_root_cannot_make_a_node_
           one_who_was_a_manager_and_is_listed_no_more_is_not_obeyed,
           the_roots_key_makes_nobody_a_manager_that_is_listed,
           one_who_is_listed_is_obeyed_though_its_certificate_still_says_worker,
+          one_that_a_listed_manager_has_endorsed_is_obeyed,
+          an_endorsement_by_another_node_does_not_count, an_old_endorsement_does_not_count,
           after_all_were_off_for_long_a_node_renews_and_attaches,
           a_node_renews_when_the_leader_says_that_its_certificate_has_ended,
           a_host_whose_clock_is_wrong_does_not_renew_without_end,
