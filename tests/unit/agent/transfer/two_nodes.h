@@ -42,7 +42,7 @@ struct test_node {
 struct two_nodes {
     uv_loop_t uv;
     struct loop *loop;
-    struct timer tick;
+    uv_timer_t tick; /* keeps the loop alive, as swarmd's signal handlers do */
     char dir[64], program[PATH_MAX];
     char *root;
     struct test_node a, b;
@@ -67,9 +67,9 @@ static inline void take_note(void *arg, uint16_t method, const void *p, size_t l
     }
 }
 
-static inline void on_tick(struct timer *t)
+static inline void on_tick(uv_timer_t *t)
 {
-    timer_start(t, 10);
+    (void)t;
 }
 
 /* Runs the loop for a moment; fails once `deadline_ms` is over. */
@@ -149,8 +149,8 @@ static inline struct two_nodes *two_nodes_new(const char *prepare)
     shell(prepare);
     uv_loop_init(&w->uv);
     w->loop = loop_uv_new(&w->uv);
-    timer_init(&w->tick, w->loop, on_tick);
-    on_tick(&w->tick);
+    uv_timer_init(&w->uv, &w->tick);
+    uv_timer_start(&w->tick, on_tick, 10, 10);
     ck_assert_int_eq(x509_key_new(&root_key, NULL), 0);
     ck_assert_int_eq(
         x509_root_new(root_key, "swarm-ca", 0, loop_wall_ns(w->loop) + DAY_NS, &w->root, NULL), 0);
@@ -171,7 +171,7 @@ static inline void two_nodes_free(struct two_nodes *w)
         free(nodes[i]->certificate);
         (void)umount2(nodes[i]->name, MNT_DETACH); /* if the test has mounted one */
     }
-    timer_stop(&w->tick);
+    uv_close((uv_handle_t *)&w->tick, NULL);
     loop_free(w->loop);
     ck_assert_int_eq(uv_loop_close(&w->uv), 0);
     ck_assert_int_eq(fs_remove_tree(AT_FDCWD, w->dir, NULL), 0);
