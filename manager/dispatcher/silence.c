@@ -129,6 +129,15 @@ static void note_suspect(struct dispatcher *d)
              d->window_suspects, d->peers.len, LIVENESS_MASS_HOLD_MS / 1000);
 }
 
+/* A node that is heard again is no part of a mass silence. */
+static void uncount_suspect(struct peer *p)
+{
+    struct dispatcher *d = p->dispatcher;
+    if (p->is_counted && p->suspect_ms >= d->window_began_ms && d->window_suspects > 0)
+        d->window_suspects--;
+    p->is_counted = false;
+}
+
 /* For the events of the nodes that are held: why nothing of theirs moves. */
 static char *held_text(const struct dispatcher *d)
 {
@@ -147,6 +156,7 @@ static void turn_suspect(struct peer *p)
     if (p->conn != NULL) /* an empty HeartbeatAck: a host that lives acknowledges its bytes */
         (void)p->wire->note(p->conn, METHOD__HEARTBEAT, "", 0);
     note_suspect(d);
+    p->is_counted = true;
     CLEANUP(freep) char *why = d->hold_until_ms > p->suspect_ms ? held_text(d) : NULL;
     log_info("node %s: no heartbeat for %.1f s -> suspect", dispatcher_name_of(d, p->id),
              (double)(loop_now_ms(d->loop) - p->heard_ms) / 1000);
@@ -251,6 +261,7 @@ void peer_heard(struct peer *p)
     if (timer_running(&p->timer))
         notice_own_stall(p);
     goodbye_end(p);
+    uncount_suspect(p);
     p->heard_ms = loop_now_ms(d->loop);
     p->excused_until_ms = p->held_until_ms = 0;
     p->down_told = false;

@@ -202,7 +202,6 @@ def test_when_half_the_hosts_fall_silent_at_once_nothing_moves_and_an_event_says
         unmoved.heal(host)
     heard = events.stop()
     told = [e["Actor"]["Attributes"].get("message", "") for e in heard]
-    # 2 of 4, and those who were silent for a moment in a test before
     assert any("of 4 nodes fell silent at once: nothing moves" in m for m in told), heard
 
 
@@ -244,8 +243,7 @@ def test_what_cannot_be_prepared_is_tried_again_at_the_pace_of_its_restart_polic
 
 
 def test_a_demoted_leader_lets_its_agents_go_at_once(swarm):
-    """By its silence alone they would know after four heartbeats: nothing new would run for 40 s.
-    The last story: agents hear of the usual period with their next heartbeat only."""
+    """By its silence alone they would know after four heartbeats: nothing new would run for 40 s."""
     wait_until(lambda: all_well(swarm), 40, "the swarm is well")
     first = leader(swarm, MANAGERS)
     other = follower(swarm)

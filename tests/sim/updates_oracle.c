@@ -43,6 +43,7 @@ struct cell_now {
     bool counts; /* it is asked for: a slot in use, a node that takes tasks */
     bool is_used, is_given_up, is_excused;
     unsigned live, staying, at_work, serving, served_lately, ready_lately;
+    unsigned silent; /* live ones on a node that is down: they wait for a successor to run */
     unsigned live_new, serving_new, old_staying;
     bool is_added_to, new_is_made, new_is_coming, had_new;
     bool is_served_to_stay, loses_server, loses_proven, keeps_proven;
@@ -241,6 +242,7 @@ static void look_at_task(struct look *l, const struct task *t)
     c->is_given_up = is_over && l->svc->o->spec->task->restart->max_attempts > 0; /* the newest */
     c->is_excused |= is_live(t) && is_excused(l, t);
     c->live += is_live(t);
+    c->silent += is_live(t) && task_is_on_down_node(l->s, t);
     c->staying += is_live(t) && stays;
     c->old_staying += is_live(t) && stays && !is_new;
     c->at_work += t->state >= TASK_STATE__STARTING && !is_over && !b->is_lost;
@@ -376,9 +378,10 @@ static void shift(int64_t values[STATES], int64_t now)
 static void sum_up(const struct look *l)
 {
     struct service_book *b = l->b;
-    uint64_t cells = 0, serving = 0, failed = 0, others = 0, whole = 0;
+    uint64_t cells = 0, serving = 0, failed = 0, others = 0, whole = 0, silent = 0;
     for (const struct cell_now *c = l->cells; c < l->cells + l->n; c++) {
         others += c->live - c->serving_new;
+        silent += c->silent;
         if (!c->is_used)
             c->book->failed_in = 0;
         if (!c->counts)
@@ -386,8 +389,8 @@ static void sum_up(const struct look *l)
         cells++;
         serving += c->serving_new > 0;
         failed += c->book->failed_in == b->attempt;
-        whole += c->live == 0 ? c->is_given_up
-                              : c->old_staying == 0 && (c->serving_new > 0 || c->is_excused);
+        whole += (c->live == c->silent && c->is_given_up) ||
+                 (c->live > 0 && c->old_staying == 0 && (c->serving_new > 0 || c->is_excused));
     }
     const ServiceSpec *spec = l->svc->o->spec;
     note(&b->is_whole, whole >= (spec_is_global(spec) ? cells : spec->replicas));
@@ -401,7 +404,8 @@ static void sum_up(const struct look *l)
     note(&b->has_failed_too_often, are_too_many && !is_scaled);
     note(&b->may_have_failed_too_often, is_scaled ? failed > 0 : are_too_many);
     shift(b->newest_ns, l->newest_made_ns);
-    shift(b->progress_ns, serving > b->most_serving    ? l->newest_made_ns
+    shift(b->progress_ns, silent > 0                   ? 0
+                          : serving > b->most_serving  ? l->newest_made_ns
                           : serving == b->most_serving ? b->progress_ns[0]
                                                        : 0);
     b->most_serving = serving > b->most_serving ? serving : b->most_serving;

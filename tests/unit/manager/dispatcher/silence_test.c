@@ -193,6 +193,20 @@ START_TEST(when_half_fall_silent_at_once_nothing_moves_for_a_while)
 }
 END_TEST
 
+START_TEST(a_node_that_falls_silent_twice_is_no_mass_silence)
+{
+    begin(3);
+    for (int i = 0; i < 3; i++)
+        attach(i);
+    pass_ms(2000, "ab");
+    then_node(2, NODE__STATE__SUSPECT);
+    pass_ms(1000, "abc");
+    pass_ms(2500, "ab");
+    then_node(2, NODE__STATE__DOWN);
+    end();
+}
+END_TEST
+
 static void three_of_which_one_says_goodbye(struct host_watch watch)
 {
     begin(3);
@@ -358,7 +372,8 @@ UNIT_MAIN("manager/dispatcher/silence",
           a_return_that_was_refused_is_reported_until_the_store_has_it,
           a_new_leader_moves_nothing_and_then_misses_those_who_do_not_come,
           when_half_fall_silent_at_once_nothing_moves_for_a_while,
-          who_says_goodbye_is_given_its_time, a_host_that_dies_after_its_goodbye_is_not_waited_for,
+          a_node_that_falls_silent_twice_is_no_mass_silence, who_says_goodbye_is_given_its_time,
+          a_host_that_dies_after_its_goodbye_is_not_waited_for,
           a_host_that_lives_on_without_its_swarmd_is_down_in_the_end_but_not_lost,
           a_node_whose_swarmd_is_stalled_is_down_but_not_lost,
           a_host_that_has_forgotten_the_connection_keeps_its_time,
