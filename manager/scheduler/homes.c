@@ -305,6 +305,24 @@ static bool waits_for_node(struct homing *h)
     return false;
 }
 
+/* A restored record may name a node whose copy has moved on since. manager/volumes corrects that.
+ */
+static bool waits_for_report(const struct homing *h)
+{
+    const struct store *s = h->set->store;
+    for (size_t i = 0; i < h->uses.n; i++) {
+        struct id home = h->homes[i];
+        if (id_is_none(home))
+            continue;
+        bool is_due = h->reports_are_due && volume_node_can_move(s, store_node(s, home)) &&
+                      volume_reports_of(h->reports, home) == NULL;
+        if (is_due || !id_is_none(volume_reports_unknown_move(h->reports, s, record_of(h, i),
+                                                              h->uses.v[i].name, home)))
+            return true;
+    }
+    return false;
+}
+
 /* ---- claims */
 
 static void abandon_released_copy(struct homing *h, size_t use, struct id from)
@@ -343,7 +361,7 @@ static void claim(struct homing *h, size_t use, struct id node)
 
 static struct node_view *decide(struct homing *h)
 {
-    if (!find_homes(h) || evacuate_follow(h) || waits_for_node(h))
+    if (!find_homes(h) || evacuate_follow(h) || waits_for_node(h) || waits_for_report(h))
         return NULL;
     if (evacuate_is_needed(h) && evacuate_start(h))
         return NULL;

@@ -97,6 +97,14 @@ bool volume_is_used_on(const struct store *s, const char *name, const VolumeReco
     return false;
 }
 
+bool volume_has_task_on(const struct store *s, const char *name, struct id node)
+{
+    for (const struct task *t = store_tasks_on(s, node); t != NULL; t = store_next_of_node(s, t))
+        if (task_state_holds_resources(task_state(t)) && task_uses_volume(s, t, name))
+            return true;
+    return false;
+}
+
 static bool is_void(const struct store *s, const VolumeClaim *claim)
 {
     const struct task *only = store_task(s, field_id(claim->only_task));

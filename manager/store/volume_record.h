@@ -35,6 +35,9 @@ const struct service *volume_claim_user(const struct store *s, const char *name,
 bool volume_is_used_on(const struct store *s, const char *name, const VolumeRecord *r,
                        struct id node);
 
+/* May a task on the node, wanted or not, still be using the volume? */
+bool volume_has_task_on(const struct store *s, const char *name, struct id node);
+
 /* The node that the slot is bound to by the volume `name`, whose record is `r`: by its claim, or
  * without one by its history. None: it is not bound. */
 struct id volume_home(const struct store *s, const VolumeRecord *r, const struct service *svc,

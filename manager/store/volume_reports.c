@@ -171,6 +171,24 @@ bool volume_reports_rule_out(const struct volume_reports *r, struct id node, con
            volume_reports_find(r, node, name, NODE_VOLUME__STATE__INCOMING) == NULL;
 }
 
+struct id volume_reports_unknown_move(const struct volume_reports *r, const struct store *s,
+                                      const VolumeRecord *record, const char *name, struct id node)
+{
+    const VolumeCopy *copy = volume_copy_on(record, node);
+    if (copy == NULL || copy->state != VOLUME_COPY__STATE__CURRENT || copy->move != NULL ||
+        !store_has_level(s, STORE_LEVEL_VOLUMES) || volume_is_arriving_at(record, node))
+        return (struct id){0};
+    for (size_t hops = 0; hops < store_node_count(s); hops++) {
+        const NodeVolume *v = volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED);
+        if (v == NULL)
+            break;
+        node = field_id(v->moved_to);
+    }
+    bool is_known = volume_copy_on(record, node) != NULL || volume_is_arriving_at(record, node);
+    bool is_gone = store_node(s, node) == NULL || volume_reports_rule_out(r, node, name);
+    return is_known || is_gone ? (struct id){0} : node;
+}
+
 const VolumeMoveStatus *volume_reports_status(const struct volume_reports *r, struct id node,
                                               struct id move, VolumeMove__Step step)
 {

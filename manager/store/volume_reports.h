@@ -35,6 +35,10 @@ const NodeVolume *volume_reports_find(const struct volume_reports *r, struct id 
                                       const char *name, NodeVolume__State state);
 /* Is it certain that the node has no such volume, neither current nor incoming? */
 bool volume_reports_rule_out(const struct volume_reports *r, struct id node, const char *name);
+/* The node that the copy on `node` has gone to by moves that its record does not know, as after the
+ * restore of an older backup. None: there is no sign of that. */
+struct id volume_reports_unknown_move(const struct volume_reports *r, const struct store *s,
+                                      const VolumeRecord *record, const char *name, struct id node);
 /* What the node says about the move's present step; NULL: nothing yet. */
 const VolumeMoveStatus *volume_reports_status(const struct volume_reports *r, struct id node,
                                               struct id move, VolumeMove__Step step);

@@ -151,9 +151,15 @@ static void review_copy(struct review *r, const char *name, const VolumeRecord *
     const struct node *host =
         is_current && (n == NULL || n->o->left) ? rejoined_host(r, name, record, copy) : NULL;
     bool is_gone = n == NULL || volume_reports_rule_out(r->reports, node, name);
-    if (host != NULL) {
-        volume_edit_event(r->edits, name, "adopt", node, host->id, "its host has joined again");
-        volume_edit_rebind(r->edits, name, node, host->id);
+    struct id heir = host != NULL
+                         ? host->id
+                         : volume_reports_unknown_move(r->reports, r->store, record, name, node);
+    r->depends_on_tasks = r->depends_on_tasks || !id_is_none(heir);
+    if (!id_is_none(heir) && (host != NULL || !volume_has_task_on(r->store, name, node))) {
+        volume_edit_event(r->edits, name, "adopt", node, heir,
+                          host != NULL ? "its host has joined again"
+                                       : "the node says it has moved");
+        volume_edit_rebind(r->edits, name, node, heir);
         volume_edit_remove_copy(r->edits, name, node);
     } else if (is_gone && copy->state == VOLUME_COPY__STATE__ABANDONED) {
         forget_abandoned(r, name, record, node);

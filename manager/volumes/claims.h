@@ -8,8 +8,8 @@
  * older release, was not pinned, or has outlasted its release. */
 void claims_adopt_slot(struct volume_edits *edits, const struct service *svc, uint64_t slot);
 
-/* Releases claims on nodes that stay down, follows a host that has joined anew, and forgets copies
- * that no longer exist. */
+/* Releases claims on nodes that stay down, follows a host that has joined anew or a volume that has
+ * moved unrecorded, and forgets copies that no longer exist. */
 void claims_review(struct review *r, const struct resource *record);
 
 #endif

@@ -29,11 +29,7 @@ static const VolumeMoveStatus *status_of(const struct review *r, const struct me
 
 static bool is_in_use(const struct review *r, const struct member *m)
 {
-    for (const struct task *t = store_tasks_on(r->store, m->source); t != NULL;
-         t = store_next_of_node(r->store, t))
-        if (task_state_holds_resources(task_state(t)) && task_uses_volume(r->store, t, m->name))
-            return true;
-    return false;
+    return volume_has_task_on(r->store, m->name, m->source);
 }
 
 static bool is_awaited(const struct store *s, const VolumeMove *move)

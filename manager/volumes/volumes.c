@@ -71,7 +71,8 @@ static void mark_task(struct volumes *v, const struct task *t)
 static void on_task_event(struct volumes *v, const struct store_event *e)
 {
     bool has_ended = e->type == STORE_REMOVED || task_state_is_over(e->state);
-    if (has_ended || (e->changed & CHANGED_DESIRED) != 0)
+    bool is_adopted = e->type == STORE_CREATED && e->state > TASK_STATE__PENDING;
+    if (has_ended || is_adopted || (e->changed & CHANGED_DESIRED) != 0)
         mark_task(v, store_task(v->store, e->id));
     if (v->depends_on_tasks && (has_ended || e->type == STORE_CREATED ||
                                 (e->changed & (CHANGED_DESIRED | CHANGED_NODE)) != 0))

@@ -34,7 +34,8 @@ def serving(lab, host):
 
     def only_task():
         tasks = tasks_of(lab, "h1", "db")
-        assert [(t.get("NodeID"), t["Status"]["State"], t["Status"].get("Err")) for t in tasks] == [(node, "running", None)]
+        seen = [(t.get("NodeID"), t["Status"]["State"], t["Status"].get("Err")) for t in tasks]
+        assert seen == [(node, "running", None)]
         return tasks[0]["ID"]
     return wait_until(only_task, PATIENCE_S, f"db runs on {host}")
 
@@ -76,8 +77,8 @@ def swarm(lab):
     assert lab.swarm("h2", "volume", "create", "--label", "app=db", "pgdata").stdout == "pgdata\n"
     await_copies(lab, h2=("current", ""))
     lab.swarm("h1", "service", "create", "-d", "--name", "ballast", "--constraint", "node.hostname==h2", lab.box)
-    lab.swarm("h1", "service", "create", "-d", "--name", "db", "--constraint", "node.role==worker", "--update-monitor", "1ms",
-              "--mount", "type=volume,src=pgdata,dst=/data", lab.box)
+    lab.swarm("h1", "service", "create", "-d", "--name", "db", "--constraint", "node.role==worker",
+              "--update-monitor", "1ms", "--mount", "type=volume,src=pgdata,dst=/data", lab.box)
     shell(lab, "h2", "echo precious >/data/rows")
     return lab
 
@@ -121,7 +122,8 @@ def test_a_volume_is_moved_on_request_and_its_source_pruned(swarm):
     assert shell(swarm, "h3", "cat /data/rows") == "precious\nmore\n"
     assert swarm.swarm("h3", "volume", "inspect", "-f", "{{.Labels.app}}", "pgdata").stdout == "db\n"
     await_copies(swarm, h2=("superseded", ""), h3=("current", "db.1"))
-    wait_until(lambda: "pgdata on h2" in documented(swarm, "swarm volume prune --superseded --force").stdout, PATIENCE_S)
+    prune = "swarm volume prune --superseded --force"
+    wait_until(lambda: "pgdata on h2" in documented(swarm, prune).stdout, PATIENCE_S, "the source is pruned")
     await_copies(swarm, h3=("current", "db.1"))
 
 
@@ -149,8 +151,8 @@ def test_mistakes_are_refused_and_lose_nothing(swarm):
     assert "no node has a volume named nothing" in refusal(swarm, "volume", "move", "nothing", "h2")
     assert "not found" in refusal(swarm, "volume", "move", "pgdata", "h9")
     assert "invalid filter" in refusal(swarm, "volume", "ls", "--filter", "colour=red")
-    assert "neither never nor a duration" in refusal(swarm, "service", "update", "--label-add", "swarm.volume.failover=soon", "db")
-    assert "label swarm.volume.pin" in refusal(swarm, "service", "update", "--label-add", "swarm.volume.pin=maybe", "db")
+    for label in ("swarm.volume.failover", "swarm.volume.pin"):
+        assert f"label {label}:" in refusal(swarm, "service", "update", "--label-add", f"{label}=maybe", "db")
     assert serving(swarm, "h3") == before
 
 

@@ -231,6 +231,7 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
             row->state = is_copy            ? NODE_VOLUME__STATE__INCOMING
                          : v->is_superseded ? NODE_VOLUME__STATE__SUPERSEDED
                                             : NODE_VOLUME__STATE__CURRENT;
+            row->moved_to = (ProtobufCBinaryData){ID_BYTES, v->moved_to.b};
             row->users = (char **)strangers;
             row->n_users = v->has_stranger ? 1 : 0;
         }
@@ -254,6 +255,7 @@ void volume_host_work(struct volume_hosts *all, struct volume_host *h, volume_ho
             receive(all, h, o, status);
         } else if (o->step == VOLUME_ORDER__STEP__COMMIT) {
             place_of(h, o->volume)->is_superseded = true;
+            place_of(h, o->volume)->moved_to = field_id(o->peer_id);
             status->is_done = true;
         }
     }

@@ -20,6 +20,7 @@ struct host_volume {
     char name[32]; /* "": the place is free */
     struct content content;
     bool is_superseded, is_nfs;
+    struct id moved_to;
     bool has_stranger; /* a standalone container runs with it */
     /* what it receives as the target of a move */
     bool exists, has_copy;

@@ -254,7 +254,32 @@ START_TEST(the_target_s_room_is_kept_while_the_volume_is_copied)
 }
 END_TEST
 
-UNIT_MAIN("manager/volumes/moves", the_task_runs_while_its_volume_is_copied_however_long_that_takes,
+START_TEST(a_store_restored_from_before_a_move_follows_the_volume)
+{
+    struct rig *r = with_database();
+    deploy(r, with_volume(given_spec("db", 0), "data"));
+    Resource *before =
+        message_copy(&store_resource_named(r->g->store, RESOURCE__KIND__VOLUME, "data")->o->base);
+    deploy(r, with_constraint(database(), "node.hostname==b"));
+    deploy(r, with_constraint(database(), "node.hostname==c"));
+    then_moved(r, "data", "b", "c");
+    deploy(r, with_volume(given_spec("db", 0), "data"));
+    resign(r);
+    Change *c = given_change(r->g);
+    change_put_resource(c, before);
+    given_update(r->g, c);
+    given_update_service(r->g, database());
+    lead(r);
+    given_wait(r->g, 500); /* no node has reported */
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    ck_assert_uint_eq(r->hosts.origins, 1);
+    rig_free(r);
+}
+END_TEST
+
+UNIT_MAIN("manager/volumes/moves", a_store_restored_from_before_a_move_follows_the_volume,
+          the_task_runs_while_its_volume_is_copied_however_long_that_takes,
           a_change_of_constraints_moves_it_and_outlasts_the_update_s_deadline,
           a_move_survives_a_new_leader_and_the_loss_of_either_node_at_each_step,
           a_drain_that_is_called_off_leaves_task_and_volume_where_they_are,
