@@ -10,6 +10,7 @@
 #include "manager/store/volume_wait.h"
 
 #define REPORTS_WAIT_MS 1500 /* a new leader gives agents so long to report */
+#define CLEANUP_WAIT_MS 5000 /* and an agent so long to remove the containers of ended tasks */
 
 struct row {
     const char *name;
@@ -243,6 +244,39 @@ static int check_delete(const struct request *q, const struct node **ret, struct
     return 0;
 }
 
+static void on_history_dropped(struct request *q)
+{
+    if (!request_wait(q))
+        reply_verdict(q, ERR_UNAVAILABLE, "the manager is stopping; run the command again");
+}
+
+/* The containers of ended tasks keep a volume in use, and stay as long as their records do. The
+ * newest record of a slot must stay. True: a change was proposed. */
+static bool drops_history(struct request *q, const struct node *n)
+{
+    const struct store *s = q->api->store;
+    const VolumeCopy *copy = volume_copy_on(volume_record(s, q->word), n->id);
+    if (q->was_applied || q->done_index != 0 || copy == NULL)
+        return false;
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    for (const struct task *t = store_node_tasks(s, n); t != NULL; t = store_next_of_node(s, t))
+        if (task_state_is_over(task_state(t)) && t->spec->spec->job == NULL &&
+            store_next_of_slot(s, t) != NULL && task_uses_volume(s, t, q->word))
+            change_remove_task(c, t->id);
+    if (change_is_empty(c)) {
+        change_free(c);
+        return false;
+    }
+    propose(q, c, on_history_dropped);
+    return true;
+}
+
+static bool is_cleaning_up(const struct request *q)
+{
+    return q->was_applied &&
+           loop_now_ms(q->api->loop) + REQUEST_WAIT_MS < q->wait_until_ms + CLEANUP_WAIT_MS;
+}
+
 /* Runs again and again until the agent has answered. */
 void volumes_delete(struct request *q)
 {
@@ -252,9 +286,11 @@ void volumes_delete(struct request *q)
         reply_error(q, &e);
         return;
     }
+    if (!request_flag(q, "superseded") && drops_history(q, n))
+        return;
     const char *host = volume_node_name(q->api->store, NULL, n->id);
     const char *answer = q->api->ops->remove_volume(q->api->arg, q->id, n->id, q->word);
-    if (answer == NULL && request_wait(q))
+    if ((answer == NULL || (answer[0] != '\0' && is_cleaning_up(q))) && request_wait(q))
         return;
     if (answer != NULL && answer[0] == '\0') {
         reply_nothing(q, 204);

@@ -291,6 +291,8 @@ const struct volume_reports *volumes_reports(const struct volumes *v)
 const char *volumes_remove(struct volumes *v, struct id request, struct id node, const char *name)
 {
     struct removal *r = find_removal(v, request, node);
+    if (r != NULL && r->answer != NULL)
+        r->request = (struct id){0};
     if (r != NULL)
         return r->answer;
     VolumeRemoval ask = VOLUME_REMOVAL__INIT;

@@ -217,7 +217,8 @@ START_TEST(a_first_task_that_was_rejected_binds_nothing)
     struct rig *r = rig_new();
     r->rejects_on = "a";
     deploy(r, database());
-    run_for(r, 40000);
+    given_availability(r->g, "a", NODE_SPEC__AVAILABILITY__PAUSE);
+    run_for(r, 6000);
     ck_assert_str_eq(nodes_of(r, "db"), "b");
     rig_free(r);
 }
