@@ -17,7 +17,9 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/units.h"
-#include "proto/port.h"
+
+#define MANAGER_PORT   2377
+#define DATA_PATH_PORT 4789LL /* where init names none */
 
 #define LISTEN_DEFAULT "0.0.0.0:2377"
 #define KEY_CHARS_MAX  256
@@ -233,7 +235,7 @@ static int swarm_init(struct app *a, const struct opts *o, struct err *e)
     long long data_port = (long long)json_integer_value(json_get(body, "DataPathPort"));
     (void)fprintf(a->out, "Swarm initialized: current node (%s) is now a manager.\n\n",
                   json_is_string(node_id) ? json_string_value(node_id) : "?");
-    uint16_t port = SWARM_PORT;
+    uint16_t port = MANAGER_PORT;
     rv = print_join_command(a, "worker", &port, e);
     if (rv < 0)
         return rv;
