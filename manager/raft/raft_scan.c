@@ -276,6 +276,10 @@ static size_t find_closed_run(struct raft_scan *s, uint64_t snapshot_index)
 {
     if (s->n_closed == 0)
         return 0;
+    for (size_t k = 1; k < s->n_closed; k++)
+        if (s->segments[k - 1].last >= s->segments[k].first)
+            damage(s, s->segments[k - 1].name, 0, "its entries overlap those of %s",
+                   s->segments[k].name);
     size_t i = s->n_closed - 1;
     while (i > 0 && s->segments[i - 1].last + 1 == s->segments[i].first)
         i--;
@@ -392,6 +396,8 @@ static int scan_metadata(struct raft_scan *s, struct err *e)
     else if (s->has_metadata && m[newer].version != m[!newer].version + 1)
         damage(s, metadata_names[newer], 8, "its version does not follow that of %s",
                metadata_names[!newer]);
+    else if (m[newer].version < recorded->version)
+        damage(s, metadata_names[!newer], 8, "it is older than what was written");
     else if (!agrees(&m[newer], recorded))
         damage(s, metadata_names[newer], 16,
                "the term or the vote is not what was written (term %" PRIu64 ")", recorded->term);
