@@ -34,7 +34,8 @@ struct filters;
 struct volumes;
 
 /* Reads what is there; makes `dir` if it is missing. A volume whose volume.json cannot be read is
- * told in the log and kept, under its name, without labels. */
+ * told in the log and kept, under its name, without labels; if it may have had options, new
+ * containers cannot use it. */
 int volumes_open(struct volumes **ret, const char *dir, struct err *e);
 void volumes_free(struct volumes *vs); /* leaves mounts as they are: containers run on */
 

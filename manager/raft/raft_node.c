@@ -230,6 +230,7 @@ struct raft_node *raft_node_new(const struct raft_node_options *opt, struct err 
     struct raft_shim_options shim = {.disabled_rules = opt->disabled_shim_rules,
                                      .on_state = on_shim_state,
                                      .on_heard = members_on_heard,
+                                     .check_snapshot = snapshot_check,
                                      .on_failure = on_shim_failure,
                                      .owner_ticks = true,
                                      .arg = n};

@@ -64,6 +64,7 @@ struct raft_node {
     unsigned fixed_threshold;
     uint64_t entries_seen;
     uint64_t mean_entry_bytes;
+    bool snapshot_is_damaged;  /* the next one is due at once */
     uint64_t next_snapshot_ms; /* back-off after a failed one */
 
     /* members.c */
@@ -97,6 +98,7 @@ void batches_note_verdicts(struct raft_node *n, raft_index index, const struct v
 
 /* snapshot.c */
 void snapshot_init(struct raft_node *n);
+bool snapshot_check(void *arg, const struct raft_snapshot *snapshot);
 void log_size_note(struct raft_node *n, size_t entry_bytes);
 void log_size_apply(struct raft_node *n);
 

@@ -224,6 +224,8 @@ static int shim_send(struct raft_io *io, struct raft_io_send *req, const struct 
     struct raft_message copy = *m;
     bool pass = !s->failed;
 
+    if (copy.type == RAFT_IO_INSTALL_SNAPSHOT && s->withholds_snapshot)
+        return RAFT_NOCONNECTION;
     if (pass && copy.type == RAFT_IO_APPEND_ENTRIES_RESULT) {
         pass = shim_s5_has_someone_to_answer(s) &&
                shim_s4_say_what_matches(s, &copy.append_entries_result);
@@ -459,7 +461,7 @@ static int shim_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *re
                              raft_io_snapshot_get_cb cb)
 {
     struct raft_shim *s = io->impl;
-    return pass_error(s, s->inner->snapshot_get(s->inner, req, cb));
+    return pass_error(s, shim_read_snapshot(s, req, cb));
 }
 
 static raft_time shim_time(struct raft_io *io)

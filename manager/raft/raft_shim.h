@@ -48,6 +48,10 @@ struct raft_shim_options {
      * and how far its log goes. For the health of members. May be NULL; must only take notes. */
     void (*on_heard)(void *arg, raft_id from, const struct raft_message *message);
 
+    /* A snapshot was read to be sent; `snapshot` is NULL if that failed. With false it is not sent.
+     * May be NULL; must not call raft. */
+    bool (*check_snapshot)(void *arg, const struct raft_snapshot *snapshot);
+
     /* S11: the disk failed or raft gave up; `msg` says how. Must end the process (a supervisor
      * restarts it), for memory and disk may disagree from here on. If it returns, as in the
      * simulator, the shim passes nothing on any more and the raft must be abandoned. NULL means

@@ -64,6 +64,14 @@ static int fsm_snapshot_async(struct raft_fsm *fsm, struct raft_buffer *bufs[], 
     return out != NULL ? 0 : RAFT_NOMEM;
 }
 
+static void set_damaged(struct raft_node *n, bool is_damaged)
+{
+    if (n->snapshot_is_damaged == is_damaged)
+        return;
+    n->snapshot_is_damaged = is_damaged;
+    log_size_apply(n);
+}
+
 static int fsm_snapshot_finalize(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct raft_node *n = fsm->data;
@@ -78,10 +86,12 @@ static int fsm_snapshot_finalize(struct raft_fsm *fsm, struct raft_buffer *bufs[
     }
     if (job == NULL)
         return 0;
-    if (len == 0 || raft_shim_metrics(n->shim).snapshot_failures != job->failures_before)
+    if (len == 0 || raft_shim_metrics(n->shim).snapshot_failures != job->failures_before) {
         n->next_snapshot_ms = loop_now_ms(n->loop) + FAILED_BACKOFF_MS;
-    else
+    } else {
         log_info("raft: snapshot at index %" PRIu64 ", %zu bytes", frozen_index(job->frozen), len);
+        set_damaged(n, false);
+    }
     raft_set_install_snapshot_timeout(&n->raft,
                                       INSTALL_TIMEOUT_MS + (unsigned)(len / INSTALL_BYTES_PER_MS));
     frozen_unref(job->frozen);
@@ -115,6 +125,28 @@ static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
     return 0;
 }
 
+/* The store in memory is intact, so a new snapshot repairs the damage. libraft takes one only after
+ * an entry: another barrier is the cheapest. */
+bool snapshot_check(void *arg, const struct raft_snapshot *snapshot)
+{
+    struct raft_node *n = arg;
+    CLEANUP(freep) uint8_t *plain = NULL;
+    size_t len = 0;
+    if (snapshot != NULL && unseal(&n->keys, SEAL_SNAPSHOT, snapshot->bufs[0].base,
+                                   snapshot->bufs[0].len, &plain, &len, NULL) == 0) {
+        mem_wipe(plain, len);
+        return true;
+    }
+    if (!n->snapshot_is_damaged) {
+        log_error("raft: the newest snapshot on disk is damaged -> not sent, and replaced by a new "
+                  "one; check this host's disk");
+        set_damaged(n, true);
+        n->barrier_term = 0;
+        defer_call(&n->look);
+    }
+    return false;
+}
+
 void snapshot_init(struct raft_node *n)
 {
     n->fsm.snapshot = fsm_snapshot;
@@ -143,7 +175,7 @@ void log_size_apply(struct raft_node *n)
         keep = (unsigned)(LOG_BYTES_MAX / 2 / n->mean_entry_bytes);
     if (n->fixed_threshold == 0 && keep < TRAILING_MIN)
         keep = TRAILING_MIN;
-    raft_set_snapshot_threshold(&n->raft, keep);
+    raft_set_snapshot_threshold(&n->raft, n->snapshot_is_damaged ? 1 : keep);
     raft_set_snapshot_trailing(&n->raft,
                                keep); /* at least as many: the older snapshot stays usable */
 }

@@ -1,4 +1,6 @@
 /* raft_node_test.c - tests manager/raft/raft_node.c over real files and real TLS connections. */
+#include <glob.h>
+
 #include "tests/unit/manager/raft/raft_node_rig.h"
 
 START_TEST(what_was_acknowledged_is_there_after_a_restart)
@@ -240,6 +242,46 @@ START_TEST(so_does_one_that_gets_a_snapshot_under_a_key_it_lacks)
 }
 END_TEST
 
+static void damage_snapshots(int i)
+{
+    CLEANUP(freep) char *pattern = xasprintf("%s/%d/snapshot-*[0-9]", dir, i);
+    glob_t found;
+    ck_assert_int_eq(glob(pattern, 0, NULL, &found), 0);
+    for (size_t k = 0; k < found.gl_pathc; k++) {
+        CLEANUP(closep) int fd = open(found.gl_pathv[k], O_WRONLY | O_CLOEXEC);
+        ck_assert_int_eq(pwrite(fd, "damaged!", 8, 40), 8);
+    }
+    globfree(&found);
+}
+
+static bool second_knows_first_node(void)
+{
+    return servers[1].failed || store_node(servers[1].store, NODE(20)) != NULL;
+}
+
+START_TEST(a_leader_replaces_a_damaged_snapshot_instead_of_sending_it)
+{
+    struct err e = {0};
+    setup();
+    snapshot_threshold = 8;
+    ck_assert_int_eq(server_open(0, true, &e), 0);
+    ck_assert_int_eq(put_node(0, NODE_SPEC__ROLE__MANAGER), 0);
+    for (int i = 0; i < 40; i++)
+        ck_assert_int_eq(put_node(20 + i, NODE_SPEC__ROLE__WORKER), 0);
+    server_close(0);
+    snapshot_threshold = 1000; /* none is due by itself */
+    ck_assert_int_eq(server_open(0, false, &e), 0);
+    damage_snapshots(0);
+    ck_assert_int_eq(server_open(1, false, &e), 0);
+    ck_assert_int_eq(put_node(1, NODE_SPEC__ROLE__MANAGER), 0);
+    until(second_knows_first_node);
+    ck_assert_msg(!servers[1].failed, "%s", last_failure);
+    server_close(1);
+    server_close(0);
+    teardown();
+}
+END_TEST
+
 START_TEST(a_key_in_use_that_is_not_there_is_a_failure)
 {
     setup();
@@ -262,4 +304,5 @@ UNIT_MAIN("manager/raft/raft_node", what_was_acknowledged_is_there_after_a_resta
           a_manager_that_lacks_the_key_in_use_ends_in_words_and_goes_on_with_it,
           so_does_one_that_gets_a_snapshot_under_a_key_it_lacks,
           a_key_in_use_that_is_not_there_is_a_failure,
+          a_leader_replaces_a_damaged_snapshot_instead_of_sending_it,
           a_flipped_byte_in_the_log_is_refused_in_words_and_nothing_is_dropped)
