@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "manager/scheduler/evacuate.h"
 #include "manager/store/rollout.h"
+#include "manager/store/succession.h"
 #include "manager/store/volume_group.h"
 #include "manager/store/volume_wait.h"
 
@@ -226,10 +227,10 @@ static struct node_view *place_unbound(struct homing *h)
 static const struct task *task_in_the_way(const struct homing *h, struct id home)
 {
     const struct store *s = h->set->store;
-    if (h->task->desired < TASK_STATE__RUNNING || rollout_may_start_first(h->svc->o))
+    if (rollout_may_start_first(h->svc->o))
         return NULL;
-    for (const struct task *t = store_slot_tasks(s, h->svc, h->task->slot); t != NULL;
-         t = store_next_of_slot(s, t))
+    for (const struct task *t = store_slot_tasks(s, h->svc, h->task->slot);
+         t != NULL && !task_is_held(h->task); t = store_next_of_slot(s, t))
         if (task_state_holds_resources(task_state(t)) &&
             !volume_node_is_lost(store_node(s, t->node_id)))
             return t;

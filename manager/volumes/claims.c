@@ -137,9 +137,18 @@ static void forget_abandoned(struct review *r, const char *name, const VolumeRec
     }
 }
 
-static void review_copy(struct review *r, const char *name, const VolumeRecord *record,
-                        const VolumeCopy *copy)
+/* A node reports a new volume a moment after its task has created it. */
+static bool has_been_missing(struct review *r, struct id record, struct id node)
 {
+    for (size_t i = 0; i < ID_BYTES; i++)
+        record.b[i] ^= node.b[i];
+    return review_has_lasted(r, record, CLAIMS_MISSING_MS);
+}
+
+static void review_copy(struct review *r, const struct resource *resource, const VolumeCopy *copy)
+{
+    const char *name = resource->o->name;
+    const VolumeRecord *record = resource->o->volume;
     struct id node = field_id(copy->node_id);
     const struct node *n = store_node(r->store, node);
     bool is_current = copy->state == VOLUME_COPY__STATE__CURRENT;
@@ -163,7 +172,8 @@ static void review_copy(struct review *r, const char *name, const VolumeRecord *
         volume_edit_remove_copy(r->edits, name, node);
     } else if (is_gone && copy->state == VOLUME_COPY__STATE__ABANDONED) {
         forget_abandoned(r, name, record, node);
-    } else if (is_gone && !is_claimed_by_a_service(r->store, record, node)) {
+    } else if (is_gone && !is_claimed_by_a_service(r->store, record, node) &&
+               (n == NULL || has_been_missing(r, resource->id, node))) {
         volume_edit_remove_copy(r->edits, name, node);
     } else {
         note_kind(r, name, copy);
@@ -190,6 +200,6 @@ void claims_review(struct review *r, const struct resource *record)
 {
     const VolumeRecord *o = record->o->volume;
     for (size_t i = 0; i < o->n_copies; i++)
-        review_copy(r, record->o->name, o, o->copies[i]);
+        review_copy(r, record, o->copies[i]);
     drop_obsolete_releases(r, record->o->name);
 }

@@ -4,6 +4,9 @@
 
 #include "manager/volumes/review.h"
 
+/* An unused copy is forgotten when its node has not listed it for so long. */
+#define CLAIMS_MISSING_MS 10000u
+
 /* Writes the claims of a slot whose task the scheduler did not place with one: it comes from an
  * older release, was not pinned, or has outlasted its release. */
 void claims_adopt_slot(struct volume_edits *edits, const struct service *svc, uint64_t slot);

@@ -155,10 +155,13 @@ static void advance(struct review *r, const struct group *g)
     if (drops_missing(r, g))
         return;
     const struct member *stuck = stuck_member(r, g);
-    /* While the tasks still run, a requested move can wait for its target. */
-    bool can_wait = g->move->step == VOLUME_MOVE__STEP__COPY &&
-                    volume_node_is_lost(store_node(r->store, g->target));
-    if (stuck != NULL && g->move->service[0] == '\0' && !can_wait) {
+    /* While the tasks still run, a requested move can wait for its target. A commit that fails
+     * cannot succeed later: the scheduler begins anew. */
+    bool is_target_lost = volume_node_is_lost(store_node(r->store, g->target));
+    bool gives_up = g->move->service[0] == '\0'
+                        ? g->move->step != VOLUME_MOVE__STEP__COPY || !is_target_lost
+                        : g->move->step == VOLUME_MOVE__STEP__COMMIT && !is_target_lost;
+    if (stuck != NULL && gives_up) {
         CLEANUP(freep)
         char *error =
             volume_move_progress(r->store, r->reports, stuck->name, stuck->source, stuck->move);

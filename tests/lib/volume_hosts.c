@@ -190,8 +190,9 @@ static void receive(struct volume_hosts *all, struct volume_host *h, const Volum
         fail(status, "the name is taken");
     } else if (o->step != VOLUME_ORDER__STEP__COMMIT) {
         pull(all, h, o, status);
+    } else if (!v->has_copy || v->copy_step != VOLUME_ORDER__STEP__FINAL) {
+        fail(status, "there is no final copy"); /* a deposed leader has sent older orders */
     } else {
-        assert(v->has_copy && v->copy_step == VOLUME_ORDER__STEP__FINAL);
         v->content = v->copy;
         v->copy_step = o->step;
         v->exists = true;

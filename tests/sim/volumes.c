@@ -56,6 +56,7 @@ static ServiceSpec *spec_of(struct sim_volumes *v, const struct kind *kind, char
         mounts[i].source = (char *)kind->volumes[i];
         container.n_mounts++;
     }
+    container.image = (char *)"busybox";
     container.mounts = mount_list;
     placement.constraints = &constraint;
     placement.n_constraints = constraint != NULL;
@@ -111,9 +112,10 @@ static void release(struct sim_volumes *v, struct volume_edits *edits, const str
 {
     const char *service = store_task_service(edits->store, t)->o->spec->name;
     CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(edits->store, t);
-    (void)map_sets(&v->asked, service, v);
-    for (size_t i = 0; i < uses.n; i++)
+    for (size_t i = 0; i < uses.n; i++) {
+        (void)map_sets(&v->asked, uses.v[i].name, v);
         volume_edit_release(edits, uses.v[i].name, service, t->slot);
+    }
 }
 
 static bool is_wanted(const struct task *t)

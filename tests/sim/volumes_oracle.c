@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
+#include "manager/store/change.h"
 #include "manager/store/volume_record.h"
 #include "tests/sim/load.h"
 #include "tests/sim/volumes.h"
@@ -19,6 +20,7 @@ struct slot_book {
     char service[16], volume[32];
     uint64_t slot;
     struct id node, task;
+    struct id claimed; /* where its claim was last */
     struct content content;
     bool is_shared, may_fail_over, is_released;
 };
@@ -27,15 +29,18 @@ static void look_at_slot(struct sim_volumes *v, const struct store *s, struct sl
 {
     const VolumeRecord *r = volume_record(s, b->volume);
     const VolumeClaim *claim = volume_claim_of(r, b->service, b->slot);
-    if (b->is_released || (claim != NULL && !claim->is_released))
+    if (b->is_released)
         return;
-    bool is_forgotten = claim == NULL && store_node(s, b->node) == NULL;
-    bool has_moved_on =
-        claim == NULL && volume_host_find(volume_host(&v->hosts, b->node), b->volume) == NULL;
-    if (claim == NULL && !is_forgotten && !has_moved_on)
+    if (claim == NULL) { /* forgotten with its node and its service, or lost */
+        b->is_released = store_node(s, b->claimed) == NULL;
         return;
-    if (claim != NULL && !b->is_shared && !b->may_fail_over &&
-        map_gets(&v->asked, b->service) == NULL)
+    }
+    b->claimed = field_id(claim->node_id);
+    const VolumeCopy *copy = volume_copy_on(r, b->claimed);
+    bool is_abandoned = copy != NULL && copy->state == VOLUME_COPY__STATE__ABANDONED;
+    if (!claim->is_released && !is_abandoned)
+        return;
+    if (!b->is_shared && !b->may_fail_over && map_gets(&v->asked, b->volume) == NULL)
         sim_end(v->sim, SIM_UNSAFE, "%s.%" PRIu64 " was released from %s, and nobody asked",
                 b->service, b->slot, b->volume);
     b->is_released = true;
@@ -59,7 +64,7 @@ static void judge(struct sim_volumes *v, const struct slot_book *b, struct volum
                 b->slot, b->volume);
     bool is_same = found.origin == b->content.origin;
     v->moves += is_same && !id_equal(b->node, h->node);
-    if (b->is_released || (b->is_shared && !is_same) ||
+    if (b->is_released || b->content.writes == 0 || (b->is_shared && !is_same) ||
         (is_same && found.writes >= b->content.writes))
         return;
     sim_end(v->sim, SIM_UNSAFE,
@@ -85,6 +90,7 @@ void sim_volumes_judge_start(struct sim_volumes *v, const struct store *s, const
         *b = (struct slot_book){.slot = t->slot,
                                 .node = h->node,
                                 .task = t->id,
+                                .claimed = h->node,
                                 .content = found,
                                 .is_shared = uses->v[i].is_shared,
                                 .may_fail_over = volume_failover_ns(svc) != VOLUME_FAILOVER_NEVER};

@@ -1,5 +1,6 @@
 /* claims_test.c - a slot stays with the node that holds its volume. */
 #include "manager/store/explained.h"
+#include "manager/volumes/claims.h"
 #include "tests/unit/manager/volumes/rig.h"
 
 #define DOWN  NODE__STATE__DOWN
@@ -276,7 +277,7 @@ START_TEST(a_record_goes_with_its_last_volume_and_service)
     run_for(r, 500);
     ck_assert_ptr_nonnull(volume_record(r->g->store, "data"));
     volume_host_find(host(r, "a"), "data")->exists = false;
-    run_for(r, 500);
+    run_for(r, CLAIMS_MISSING_MS + 500);
     ck_assert_ptr_null(volume_record(r->g->store, "data"));
     rig_free(r);
 }
