@@ -133,8 +133,9 @@ static Change *decide(struct returns *r, struct id node, const RunningTasks *rep
     Change *c = change_new(loop_wall_ns(r->loop));
     struct adoption a = adoption_decide(r->store, node, report, c, on_dropped, &note);
     if (!change_is_empty(c)) {
-        log_info("restore: node %s: adopting %zu task(s) newer than the backup", id_text(node).s,
-                 a.adopted);
+        if (a.adopted > 0)
+            log_info("restore: node %s: adopting %zu task(s) newer than the backup",
+                     id_text(node).s, a.adopted);
         return c;
     }
     note.is_logged = true; /* now the decision is final */

@@ -1,4 +1,4 @@
-"""docs/backup-and-restore.md: a backup is written and verified, and restored on another host after the only manager is lost.
+"""docs/backup-and-restore.md: a backup is written and verified, and restored on another host.
 
 h1 is the manager, h2 and h3 are workers, h4 is a spare host, and h5 joins after the backup.
 """
@@ -22,8 +22,8 @@ def image(lab):
     made = lab.image("web:v1", "/www/index.html=hello")
     lab.swarm("h1", "secret", "create", "kept", "-", stdin="the secret's own text")
     lab.swarm("h1", "network", "create", "-d", "overlay", "inside")
-    lab.swarm("h1", "service", "create", *ON_WORKERS, "--name", "web", "--replicas", 2, "--network", "inside", "-p", "8080:80",
-              "--secret", "kept", made)
+    lab.swarm("h1", "service", "create", *ON_WORKERS, "--name", "web", "--replicas", 2, "--network", "inside",
+              "-p", "8080:80", "--secret", "kept", made)
     lab.swarm("h1", "service", "create", *ON_WORKERS, "--name", "changed", "--env", "V=1", made)
     return made
 
@@ -80,8 +80,12 @@ def test_a_restore_on_another_host_keeps_containers_and_fences_the_old_manager(l
     def running(service):
         return {host: processes(lab, host, service) for host in ("h2", "h3", "h5")}
 
+    def containers(service):
+        return set().union(*running(service).values())
+
     def tasks(service):
-        return [t for t in lab.api("h4").get(f'/tasks?filters={{"service":["{service}"]}}').json if t["DesiredState"] == "running"]
+        every = lab.api("h4").get(f'/tasks?filters={{"service":["{service}"]}}').json
+        return [t for t in every if t["DesiredState"] == "running"]
 
     path, passphrase = f"{lab.dir}/swarm.backup", write_passphrase(lab)
     lab.swarm("h1", "backup", "schedule", "--passphrase-file", passphrase)
@@ -93,7 +97,7 @@ def test_a_restore_on_another_host_keeps_containers_and_fences_the_old_manager(l
     # After the backup: a task is replaced, a service is updated, one is created, and a node joins.
     (victim, _), = before = processes(lab, "h2", "web")
     lab.swarm("h2", "kill", victim)
-    wait_until(lambda: (now := set().union(*running("web").values())) and len(now) == 2 and not now & before, 15, "a new task")
+    wait_until(lambda: (now := containers("web")) and len(now) == 2 and not now & before, 15, "a new task")
     lab.swarm("h1", "service", "update", "-q", "--update-monitor", "1ms", "--env-add", "V=2", "changed")
     lab.swarm("h1", "service", "create", *ON_WORKERS, "--name", "later", image)
     lab.swarm("h5", "join", "--token", lab.swarm("h1", "join-token", "-q", "worker").stdout.strip(), lab.ip("h1"))
@@ -109,7 +113,8 @@ def test_a_restore_on_another_host_keeps_containers_and_fences_the_old_manager(l
 
     # The old manager returns, with a quorum of its own. It refers h3 to the new one, and becomes a worker.
     lab.restart("h1")
-    wait_until(lambda: nodes(lab, "h4") == {"h1": "Ready", "h2": "Ready", "h3": "Ready", "h4": "Ready Leader", "h5": "Ready"}, 30)
+    all_back = {"h1": "Ready", "h2": "Ready", "h3": "Ready", "h4": "Ready Leader", "h5": "Ready"}
+    wait_until(lambda: nodes(lab, "h4") == all_back, 30)
     wait_until(lambda: "not a swarm manager" in lab.swarm("h1", "node", "ls", check=False).stderr, 10, "h1 is a worker")
     assert lab.swarm("h4", "node", "inspect", "-f", "{{.Spec.Availability}}", "h5").stdout.strip() == "pause"
 
@@ -118,8 +123,9 @@ def test_a_restore_on_another_host_keeps_containers_and_fences_the_old_manager(l
     assert tasks("changed")[0]["Spec"]["ContainerSpec"]["Env"] == ["V=1"]
     wait_until(lambda: not any(running("later").values()), 10, "the later service is removed")
     assert running("web") == web
-    assert {t["Status"]["ContainerStatus"]["ContainerID"] for t in tasks("web")} == {c for c, _ in set().union(*web.values())}
-    wait_until(lambda: "hello" in lab.exec("h4", "busybox", "wget", "-qO-", f"http://{lab.ip('h4')}:8080").stdout, 10, "the mesh")
+    assert {t["Status"]["ContainerStatus"]["ContainerID"] for t in tasks("web")} == {c for c, _ in containers("web")}
+    url = f"http://{lab.ip('h4')}:8080"
+    wait_until(lambda: "hello" in lab.exec("h4", "busybox", "wget", "-qO-", url).stdout, 10, "the mesh")
 
     lab.swarm("h4", "node", "promote", "h1")
     wait_until(lambda: nodes(lab, "h1")["h1"] == "Ready Reachable", 15, "the old manager follows the new one")

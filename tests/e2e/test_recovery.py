@@ -18,7 +18,8 @@ def web(lab):
     lab.run("registry", "start")
     lab.up(4)
     lab.form_cluster(workers=("h4",))
-    lab.swarm("h1", "service", "create", "-q", "--name", "web", "--constraint", "node.hostname==h4", lab.image("web:v1"))
+    image = lab.image("web:v1")
+    lab.swarm("h1", "service", "create", "-q", "--name", "web", "--constraint", "node.hostname==h4", image)
     return processes(lab, "h4", "web")
 
 
@@ -91,7 +92,8 @@ def test_a_manager_with_a_damaged_log_is_restored_and_keeps_its_id(lab, web):
     lab.swarm("h1", "restore", "--passphrase-file", passphrase, path)
     assert lab.api("h1").get("/info").json["Swarm"]["NodeID"] == node_id
     kept, = glob.glob(f"{lab.dir}/h1/data/before-restore-*")
-    assert glob.glob(f"{kept}/manager/raft/{segment.rsplit('/', 1)[1]}") and glob.glob(f"{kept}/agent/manager.bin")
+    assert glob.glob(f"{kept}/manager/raft/{segment.rsplit('/', 1)[1]}")
+    assert glob.glob(f"{kept}/agent/manager.bin")
     wait_until(lambda: nodes(lab, "h1") == {"h1": "Ready Leader", "h2": "Ready", "h3": "Ready", "h4": "Ready"}, 20)
     assert secrets(lab, "h1") == ["after", "late"]
     assert processes(lab, "h4", "web") == web

@@ -1,4 +1,7 @@
-"""Backups and recovery with five managers, a large state, a damaged identity and a terminal. The tests follow each other."""
+"""Backups and recovery with five managers, a large state, a damaged identity and a terminal.
+
+The tests follow each other.
+"""
 import json
 import os
 import pty
@@ -39,7 +42,8 @@ def test_a_follower_includes_the_last_change_and_a_rehearsal_leaves_the_swarm_al
 
 def test_the_passphrase_is_typed_without_echo(lab, backup):
     ours, theirs = pty.openpty()
-    process = lab.popen("swarm", "h6", "backup", "verify", backup[-1], stdin=theirs, stderr=theirs, stdout=subprocess.PIPE)
+    process = lab.popen("swarm", "h6", "backup", "verify", backup[-1], stdin=theirs, stderr=theirs,
+                        stdout=subprocess.PIPE)
     os.close(theirs)
     assert b"passphrase" in os.read(ours, 100)
     os.write(ours, PASSPHRASE.encode() + b"\n")
@@ -52,12 +56,15 @@ def test_recover_refuses_on_a_survivor_that_is_behind(lab, backup):
     def report(host, *flags):
         return json.loads(lab.swarm(host, "recover", "--json", *flags, check=False).stdout)
 
+    def quorum():
+        return lab.api("h4").get("/swarm.v1/quorum").json
+
     lab.kill("h5")
     wait_until(lambda: lab.swarm("h4", "secret", "create", "second", "-", stdin="x"), 15)
-    wait_until(lambda: len({m["Index"] for m in lab.api("h4").get("/swarm.v1/quorum").json["Managers"] if m["Answers"]}) == 1, 15)
+    wait_until(lambda: len({m["Index"] for m in quorum()["Managers"] if m["Answers"]}) == 1, 15)
     for host in ("h1", "h2", "h3"):
         lab.kill(host)
-    wait_until(lambda: not lab.api("h4").get("/swarm.v1/quorum").json["HasQuorum"], 15)
+    wait_until(lambda: not quorum()["HasQuorum"], 15)
     lab.restart("h5")
 
     behind = wait_until(lambda: report("h5", "--force"), 15)
@@ -72,8 +79,8 @@ def test_recover_refuses_on_a_survivor_that_is_behind(lab, backup):
 def test_a_large_state_is_restored_on_a_manager_that_has_lost_its_data_keys(lab, backup):
     node_id = lab.api("h4").get("/info").json["Swarm"]["NodeID"]
     for i in range(10):
-        lab.swarm("h4", "service", "create", "-d", "--no-resolve-image", "--name", f"many{i}", "--replicas", TASKS // 10,
-                  "--constraint", "node.labels.nowhere==1", "none:1")
+        lab.swarm("h4", "service", "create", "-d", "--no-resolve-image", "--name", f"many{i}",
+                  "--replicas", TASKS // 10, "--constraint", "node.labels.nowhere==1", "none:1")
     wait_until(lambda: f'{{kind="task"}} {TASKS}\n'.encode() in lab.api("h4").get("/metrics").body, 120)
     lab.swarm("h4", "backup", *backup)
     assert contents(lab, backup)["Tasks"] == TASKS

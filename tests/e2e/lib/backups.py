@@ -17,14 +17,15 @@ def write_passphrase(lab, text=PASSPHRASE + "\n", name="passphrase"):
 def nodes(lab, host):
     """{hostname: "Ready Leader"} of the nodes that are not down."""
     rows = [json.loads(line) for line in lab.swarm(host, "node", "ls", "--json").stdout.splitlines()]
-    return {row["Hostname"]: f"{row['Status']} {row['ManagerStatus']}".strip() for row in rows if row["Status"] != "Down"}
+    return {row["Hostname"]: f"{row['Status']} {row['ManagerStatus']}".strip()
+            for row in rows if row["Status"] != "Down"}
 
 
 def processes(lab, host, service):
     """The running containers of a service on a host, with their pids: a restart changes these."""
     api = lab.api(host)
-    return {(c["Id"], api.get(f"/containers/{c['Id']}/json").json["State"]["Pid"]) for c in api.get("/containers/json").json
-            if c["Labels"].get("com.docker.swarm.service.name") == service}
+    return {(c["Id"], api.get(f"/containers/{c['Id']}/json").json["State"]["Pid"])
+            for c in api.get("/containers/json").json if c["Labels"].get("com.docker.swarm.service.name") == service}
 
 
 def secrets(lab, host):
