@@ -53,7 +53,7 @@ static void note_task(struct outage_book *b, const struct store *s, const struct
     note(&b->is_current, t->slot == 0 && !has_outdated_task(s, t));
     note(&b->is_down, may_stay && n->o->state == NODE__STATE__DOWN);
     note(&b->is_shutting_down, n != NULL && node_is_shutting_down(n));
-    if ((b->is_shutting_down & (NOW | BEFORE)) == NOW)
+    if (n != NULL && (b->is_shutting_down & (NOW | BEFORE)) == NOW)
         b->waits_since_ns = n->o->updated_at_ns;
     if (t->slot != 0)
         note_slot(b, s, t);
