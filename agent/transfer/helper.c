@@ -183,8 +183,8 @@ static int verb_send(const struct call *c)
 {
     const char *flags =
         has_word(c, "compress") ? "-lHogDtpAXXrze.iLsfxCIv" : "-lHogDtpAXXre.iLsfxCIv";
-    const char *const argv[] = {"rsync",     "--server", "--sender",         flags, "--numeric-ids",
-                                "--inplace", ".",        SANDBOX_VOLUME "/", NULL};
+    const char *const argv[] = {"rsync",     "--server", "--sender", flags, "--numeric-ids",
+                                "--inplace", ".",        "./",       NULL};
     int code = run_sandbox(&(struct sandbox){.dir = c->dir, .argv = argv});
     /* The receiver learns of those two from rsync itself. */
     return code == 0 || code == RSYNC_PARTIAL || code == RSYNC_VANISHED ? HELPER_DONE
@@ -213,8 +213,8 @@ static int verb_receive(const struct call *c)
         "--filter=+x user.*", "--filter=+x trusted.*", "--filter=+x security.capability",
         "--filter=-x *",
         /* In place of ssh: the connection is there already. */
-        "--blocking-io", "--rsh=sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'",
-        "source:" SANDBOX_VOLUME "/", SANDBOX_VOLUME "/", NULL};
+        "--blocking-io", "--rsh=sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'", "source:./", "./",
+        NULL};
     CLEANUP(closep) int dir = open_dir(c->dir);
     if (dir < 0)
         return fail_errno("open", c->dir);

@@ -366,7 +366,8 @@ static void after_copy(struct pull *p)
     p->last_took_ms = took_ms;
     p->bytes_done = p->bytes_total;
     p->has_final_copy = p->is_final;
-    if (!p->is_final && (!p->is_source_in_use || took_ms <= SHORT_PASS_MS || !is_converging || p->rounds == ROUNDS_MAX))
+    if (!p->is_final && (!p->is_source_in_use || took_ms <= SHORT_PASS_MS || !is_converging ||
+                         p->rounds == ROUNDS_MAX))
         p->done_step = VOLUME_ORDER__STEP__COPY;
     end_pass(p);
     if (p->failure.code != ERR_CORRUPT) /* only a verified copy ends that one */

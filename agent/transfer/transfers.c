@@ -266,14 +266,6 @@ static void take_orders(struct transfers *t, const VolumeOrders *note)
         }
     }
     VolumeOrders *orders = message_copy(&note->base);
-    LIST_FOR_EACH(m, &t->moves, struct move, link) {
-        size_t i = 0;
-        while (m->order != NULL && i < orders->n_orders &&
-               !is_same_move(m->order, orders->orders[i]))
-            i++;
-        if (m->order != NULL && i == orders->n_orders)
-            withdraw(m);
-    }
     for (size_t i = 0; i < orders->n_orders; i++) {
         const VolumeOrder *o = orders->orders[i];
         struct move *m = find_move(t, o);
@@ -285,6 +277,13 @@ static void take_orders(struct transfers *t, const VolumeOrders *note)
         m->order = o;
         if (m->pull != NULL)
             pull_set_order(m->pull, o);
+    }
+    LIST_FOR_EACH(m, &t->moves, struct move, link) {
+        bool is_ordered = false;
+        for (size_t i = 0; i < orders->n_orders; i++)
+            is_ordered = is_ordered || m->order == orders->orders[i];
+        if (!is_ordered)
+            withdraw(m);
     }
     server_set_orders(t->context.server, orders);
     volume_orders__free_unpacked(t->orders, NULL);

@@ -1,0 +1,83 @@
+"""The commands of "Backup and restore" in docs/volumes.md, on the manager h1 for volumes of the worker h2."""
+
+import os
+import pathlib
+import tarfile
+
+import pytest
+
+from lib.programs import BUILT
+from lib.services import running
+from lib.wait import wait_until
+
+
+@pytest.fixture(scope="module")
+def work(lab):
+    """A directory for archives. The service db runs on h2 with the volume pgdata."""
+    lab.run("registry", "start")
+    lab.up(2)
+    lab.form_cluster(managers=("h1",), workers=("h2",))
+    lab.swarm("h1", "service", "create", "-d", "--name", "db", "--constraint", "node.hostname==h2",
+              "--stop-grace-period", "0s", "--mount", "source=pgdata,target=/data",
+              lab.image("box:v1"), "sleep", "1000")
+    wait_until(lambda: lab.api("h1").get("/swarm.v1/volumes/pgdata").json["Volumes"][0]["Users"], 30,
+               "db has its volume")
+    wait_until(lambda: running(lab, "h1", "db") == 1, 30, "db runs")
+    file = data(lab, "h2", "pgdata") / "table"
+    file.write_bytes(os.urandom(20 << 20))
+    os.chown(file, 999, 998)
+    os.setxattr(file, "user.note", b"kept")
+    return pathlib.Path(lab.dir, "h1")
+
+
+def data(lab, host, volume):
+    return pathlib.Path(lab.dir, host, "data", "volumes", volume, "_data")
+
+
+def refusal(lab, host, *args):
+    done = lab.swarm(host, "volume", *args, check=False)
+    assert done.returncode != 0, done.stdout
+    return done.stderr
+
+
+def test_a_manager_backs_up_and_restores_a_volume_of_a_worker(lab, work):
+    archive, table = work / "pgdata.tar", data(lab, "h2", "pgdata") / "table"
+    content = table.read_bytes()
+    assert "in use by db.1." in lab.swarm("h1", "volume", "backup", "pgdata", "-o", archive).stderr
+    assert "use --force" in refusal(lab, "h1", "restore", "pgdata", archive)
+    assert "in use by container db.1." in refusal(lab, "h1", "restore", "--force", "pgdata", archive)
+
+    lab.swarm("h1", "service", "scale", "db=0")
+    wait_until(lambda: not lab.api("h2").get("/containers/json").json, 30, "db has stopped")
+    assert lab.swarm("h1", "volume", "backup", "pgdata", "-o", archive).stderr == ""
+    with tarfile.open(archive) as tar:
+        assert tar.extractfile("./table").read() == content
+    table.write_text("damaged")
+    assert "on node h2" in lab.swarm("h1", "volume", "restore", "--force", "pgdata", archive).stdout
+    assert table.read_bytes() == content
+    assert (table.stat().st_uid, table.stat().st_gid, os.getxattr(table, "user.note")) == (999, 998, b"kept")
+    lab.swarm("h1", "service", "scale", "db=1")
+    assert lab.swarm("h2", "exec", lab.swarm("h2", "ps", "-q").stdout.strip(), "ls", "/data").stdout == "table\n"
+
+
+def test_a_pipe_copies_a_volume_to_another_node(lab, work):
+    swarm = f"{BUILT}/swarm -H unix:///run/swarm/swarm.sock"
+    lab.exec("h1", "bash", "-o", "pipefail", "-c",
+             f"{swarm} volume backup pgdata | gzip -1 | {swarm} volume restore --node h1 pgcopy -")
+    assert (data(lab, "h1", "pgcopy") / "table").read_bytes() == (data(lab, "h2", "pgdata") / "table").read_bytes()
+
+
+def test_what_cannot_be_done_says_why_and_leaves_no_file(lab, work):
+    out = work / "none.tar"
+    assert "no such volume" in refusal(lab, "h1", "backup", "--node", "h2", "nothing", "-o", out)
+    assert "not found" in refusal(lab, "h1", "backup", "--node", "nobody", "pgdata", "-o", out)
+    assert "only a manager" in refusal(lab, "h2", "backup", "--node", "h1", "pgcopy", "-o", out)
+    lab.exec("h2", "nft", "add table inet closed; add chain inet closed in { type filter hook input priority 0; }; "
+             "add rule inet closed in tcp dport 7946 reject with tcp reset")
+    try:
+        assert "open TCP port 7946" in refusal(lab, "h1", "backup", "pgdata", "-o", out)
+    finally:
+        lab.exec("h2", "nft", "delete table inet closed")
+    assert not list(work.glob("none.tar*"))
+    lab.swarm("h2", "volume", "backup", "pgdata", "-o", out)  # a worker, of its own volume
+    assert tarfile.is_tarfile(out)

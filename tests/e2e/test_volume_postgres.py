@@ -1,0 +1,143 @@
+"""PostgreSQL follows its volume from node to node, through drains and power cuts, and loses no row that it has
+acknowledged. h1 manages and is the client; the database runs on h2 or h3. With SWARM_TEST_LONG=1 it has 1 GB."""
+
+import contextlib
+import os
+import pathlib
+import shlex
+import signal
+import subprocess
+
+import pytest
+
+from lib import postgres
+from lib.wait import wait_until
+
+WORKERS = ("h2", "h3")
+ROW_BYTES = 1000
+ROWS = 1_000_000 if os.environ.get("SWARM_TEST_LONG") == "1" else 10_000
+PATIENCE_S = 60 + ROWS // 4000
+DIGEST = "select count(*), sum(hashtext(id || body)::bigint) from bulk"
+
+
+class Database:
+    def __init__(self, lab):
+        self.lab = lab
+        self.psql = postgres.psql([lab.ip(host) for host in WORKERS])
+        self.digest = None
+        self.written = 0
+
+    def sql(self, statement):
+        return self.lab.exec("h1", *self.psql, statement, timeout_s=PATIENCE_S).stdout.strip()
+
+    def volumes(self, host):
+        return pathlib.Path(self.lab.dir, host, "data", "volumes")
+
+    def copies(self):
+        return {row["Node"]: row for row in self.lab.api("h1").get("/swarm.v1/volumes/pgdata").json["Volumes"]}
+
+    def ends(self):
+        """The host that has the volume, and the other one."""
+        source = next(host for host, row in self.copies().items() if row["State"] == "current")
+        return source, next(host for host in WORKERS if host != source)
+
+    @contextlib.contextmanager
+    def writing(self):
+        """A client inserts rows all the time. Afterwards every row that was acknowledged must be there."""
+        acknowledged, stop = (pathlib.Path(self.lab.dir, "h1", name) for name in ("acknowledged", "stop"))
+        stop.unlink(missing_ok=True)
+        acknowledged.write_text("")
+        self.written += 1_000_000
+        loop = (f"i={self.written}; until [ -e {stop} ]; do i=$((i + 1)); sleep 0.02; "
+                f'{shlex.join(self.psql)} "insert into log values ($i)" && echo $i >>{acknowledged}; done')
+        with self.lab.popen("exec", "h1", "sh", "-c", loop, stderr=subprocess.DEVNULL):
+            try:
+                wait_until(acknowledged.read_text, PATIENCE_S, "the client writes")
+                yield
+                so_far = acknowledged.read_text()
+                wait_until(lambda: acknowledged.read_text() != so_far, PATIENCE_S, "the client writes again")
+            finally:
+                stop.touch()
+        assert set(acknowledged.read_text().split()) <= set(self.sql("select id from log").split())
+        assert self.sql(DIGEST) == self.digest
+
+    def await_moved(self, source, target):
+        def has_moved():
+            copies = self.copies()
+            assert (copies[source]["State"], copies[target]["State"]) == ("superseded", "current"), copies
+            return self.sql("select 1") and not any("Move" in row for row in copies.values())
+        wait_until(has_moved, PATIENCE_S, f"the database has moved from {source} to {target}")
+        assert self.lab.api(target).get("/containers/json").json
+        assert not self.lab.api(source).get("/containers/json").json
+
+
+@pytest.fixture(scope="module")
+def db(lab):
+    lab.up(3)
+    lab.form_cluster(managers=("h1",), workers=WORKERS)
+    postgres.load(lab, WORKERS)
+    lab.swarm("h1", "service", "create", "-d", "--no-resolve-image", "--name", "db", "--restart-delay", "100ms",
+              "--stop-grace-period", "60s", "--constraint", "node.role==worker",
+              "--mount", "source=pgdata,target=/data", "--publish", "mode=host,published=5432,target=5432",
+              postgres.IMAGE)
+    made = Database(lab)
+    wait_until(lambda: made.sql("select 1"), 60, "PostgreSQL answers")
+    made.sql(f"create table log (id int primary key); create table bulk as select id, "
+             f"repeat(md5(id::text), {ROW_BYTES // 32}) as body from generate_series(1, {ROWS}) id")
+    made.digest = made.sql(DIGEST)
+    assert made.digest.startswith(f"{ROWS}|")
+    return made
+
+
+@pytest.mark.timeout(1200)
+def test_postgres_follows_a_drain_with_every_row(lab, db):
+    source, target = db.ends()
+    with db.writing():
+        lab.swarm("h1", "node", "update", "--availability", "drain", source)
+        db.await_moved(source, target)
+    lab.swarm("h1", "node", "update", "--availability", "active", source)
+    assert (db.volumes(source) / "pgdata/_data/pg/PG_VERSION").exists()
+    assert (db.volumes(target) / "pgdata/_data/pg/PG_VERSION").stat().st_uid == postgres.UID
+    wait_until(lambda: db.copies()[target]["Size"] > ROWS * ROW_BYTES, PATIENCE_S, "the size is reported")
+
+
+def says(path, word):
+    try:
+        return word in path.read_text()
+    except FileNotFoundError:
+        return False
+
+
+# What the disks of source and target show once the move has reached a step.
+STEPS = {
+    "copy": lambda source, target: (target / ".incoming/pgdata/survey.next").exists(),
+    "final": lambda source, target: says(source / "pgdata/move.json", "frozen"),
+    "commit": lambda source, target: (says(target / ".incoming/pgdata/move.json", "arrived")
+                                      or says(target / "pgdata/move.json", "arrived")),
+    "supersede": lambda source, target: says(target / "pgdata/move.json", "arrived"),
+}
+EVERY_RUN = {("copy", "target"), ("final", "source"), ("commit", "target")}
+
+
+def daemon_pid(lab, host):
+    """As this process counts."""
+    found = subprocess.run(["pgrep", "-x", "swarmd", "--ns", str(lab.init_pid(host)), "--nslist", "pid"],
+                           check=True, text=True, stdout=subprocess.PIPE).stdout.split()
+    assert len(found) == 1
+    return int(found[0])
+
+
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("step, victim", [
+    pytest.param(step, victim, marks=() if (step, victim) in EVERY_RUN else pytest.mark.long)
+    for step in STEPS for victim in ("source", "target")])
+def test_a_power_cut_during_a_move_loses_no_row(lab, db, step, victim):
+    source, target = db.ends()
+    host = source if victim == "source" else target
+    pid = daemon_pid(lab, host)
+    with db.writing():
+        lab.swarm("h1", "volume", "move", "-d", "pgdata", target)
+        wait_until(lambda: STEPS[step](db.volumes(source), db.volumes(target)), PATIENCE_S, f"the step {step}", 0.001)
+        os.kill(pid, signal.SIGSTOP)  # the lab takes longer to cut the power than a step may last
+        lab.restart(host)
+        db.await_moved(source, target)
