@@ -244,6 +244,7 @@ END_TEST
 START_TEST(a_move_back_reuses_the_superseded_copy_which_no_task_gets)
 {
     struct two_nodes *w = with_volume("true");
+    shell("truncate -s 300M " SOURCE "/sparse"); /* enough holes for compression */
     const ino_t first = stat_of(SOURCE "/large").st_ino;
     struct test_move there = move_new(w, &w->a, &w->b), back = move_new(w, &w->b, &w->a);
     finish_move(&there);
