@@ -2,6 +2,7 @@
  * and what the store's record says about it. */
 #include "manager/api/volumes.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 #include "common/mem.h"
@@ -286,6 +287,7 @@ void volumes_delete(struct request *q)
         reply_error(q, &e);
         return;
     }
+    assert(n != NULL);
     if (!request_flag(q, "superseded") && drops_history(q, n))
         return;
     const char *host = volume_node_name(q->api->store, NULL, n->id);

@@ -1,6 +1,7 @@
 /* evacuate.c - see evacuate.h. */
 #include "manager/scheduler/evacuate.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 #include "manager/scheduler/pick.h"
@@ -124,6 +125,7 @@ static void say_moving(struct homing *h, const struct volume_group *g)
 
 static void start(struct homing *h, struct volume_group *g, const struct node_view *target)
 {
+    assert(g->n_members > 0);
     const struct node *source = store_node(h->set->store, g->members[0].source);
     VolumeMove like = VOLUME_MOVE__INIT;
     like.service = h->svc->o->spec->name;
@@ -258,6 +260,8 @@ static bool retarget(struct homing *h, struct id group)
 {
     CLEANUP(volume_group_done) struct volume_group g = {0};
     gather(h, &g);
+    if (g.n_members == 0)
+        return false;
     CLEANUP(freep) char *refusal = volume_group_source_refusal(&g, group);
     struct node_view *target = refusal == NULL ? pick_target(h, &g, 0) : NULL;
     if (target == NULL)

@@ -72,6 +72,8 @@ char *volume_group_source_refusal(const struct volume_group *g, struct id replac
             return xasprintf("node %s is down", node);
         if (!volume_node_can_move(s, store_node(s, m->source)))
             return xasprintf("the swarmd of node %s is too old to copy volumes: upgrade it", node);
+        if (volume_is_arriving_at(r, m->source))
+            return xasprintf("node %s is the target of another move of volume %s", node, m->name);
         if (move != NULL && !id_equal(field_id(move->group), replaced))
             return xasprintf("volume %s is already moving to node %s", m->name,
                              volume_node_name(s, r, field_id(move->target)));

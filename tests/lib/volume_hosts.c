@@ -80,19 +80,20 @@ static const VolumeOrder *order_for(const struct volume_host *h, const char *nam
 bool volume_host_start(struct volume_hosts *all, struct volume_host *h, const struct store *s,
                        const struct task *t)
 {
-    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
+    struct volume_uses uses = volume_uses_of(s, t);
     for (size_t i = 0; i < uses.n; i++) {
         const VolumeOrder *o = order_for(h, uses.v[i].name);
         if (o != NULL && o->role == VOLUME_ORDER__ROLE__SOURCE &&
-            o->step == VOLUME_ORDER__STEP__FINAL)
+            o->step == VOLUME_ORDER__STEP__FINAL) {
+            volume_uses_done(&uses);
             return false;
+        }
     }
     for (size_t i = 0; i < uses.n; i++)
         (void)volume_host_create(all, h, uses.v[i].name);
     struct host_container *c = volume_host_container(h, (struct id){0});
     assert(c != NULL);
     *c = (struct host_container){.task = t->id, .uses = uses};
-    uses = (struct volume_uses){0};
     return true;
 }
 

@@ -171,7 +171,7 @@ static void delete_abandoned(struct sim_volumes *v, const struct store *s)
             struct volume_host *h = volume_host(&v->hosts, field_id(copy->node_id));
             struct host_volume *volume = volume_host_find(h, r->o->name);
             if (copy->state == VOLUME_COPY__STATE__ABANDONED && volume != NULL &&
-                !volume_host_uses(h, volume))
+                !volume_host_uses(h, volume) && !volume_is_arriving_at(r->o->volume, h->node))
                 volume->exists = false;
         }
     }

@@ -85,6 +85,7 @@ void sim_volumes_judge_start(struct sim_volumes *v, const struct store *s, const
         char *key = xasprintf("%s.%" PRIu64 " %s", svc->o->spec->name, t->slot, uses->v[i].name);
         struct slot_book *b = load_book(&v->slots, key, strlen(key), sizeof(*b));
         struct content found = volume_host_find(h, uses->v[i].name)->content;
+        b->is_shared = b->is_shared || uses->v[i].is_shared; /* it was being scaled to 0 */
         if (!id_is_none(b->task))
             judge(v, b, h, found);
         *b = (struct slot_book){.slot = t->slot,

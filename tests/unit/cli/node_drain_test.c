@@ -59,5 +59,13 @@ START_TEST(nor_is_one_that_ended_in_an_update_before_the_drain)
 }
 END_TEST
 
-UNIT_MAIN("cli/node_drain", a_task_that_was_last_heard_to_run_on_a_lost_node_is_no_successor,
+START_TEST(the_copy_of_a_volume_is_shown_while_it_is_waited_for)
+{
+    then_is_left(TASK("", "40", "running", "pending", "moving volume d from a to b: copying"),
+                 "web.1: moving volume d from a to b: copying\nswarm: node a is not empty");
+}
+END_TEST
+
+UNIT_MAIN("cli/node_drain", the_copy_of_a_volume_is_shown_while_it_is_waited_for,
+          a_task_that_was_last_heard_to_run_on_a_lost_node_is_no_successor,
           nor_is_one_that_ended_in_an_update_before_the_drain)
