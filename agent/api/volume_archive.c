@@ -17,7 +17,7 @@ struct exchange {
     struct http_request *r;
     struct archive *archive;
     char *volume;
-    bool is_restore, is_accepted, has_body_ended, is_abandoned;
+    bool is_restore, is_accepted, has_begun, has_body_ended, is_abandoned;
 };
 
 static void add_users_header(struct http_request *r, const TransferResult *accepted)
@@ -36,20 +36,23 @@ static void on_accepted(void *arg, const TransferResult *accepted)
 {
     struct exchange *x = arg;
     x->is_accepted = true;
-    if (!x->is_restore) {
+    if (!x->is_restore)
         add_users_header(x->r, accepted);
-        (void)http_reply_begin(x->r, 200, "application/x-tar"); /* the queue is empty */
-    } else if (x->has_body_ended) {
+    else if (x->has_body_ended)
         archive_end(x->archive);
-    } else {
+    else
         http_body_resume(x->r);
-    }
 }
 
 static void on_data(void *arg, const uint8_t *p, size_t n)
 {
     struct exchange *x = arg;
-    if (!x->is_restore && !http_reply_chunk(x->r, p, n))
+    if (x->is_restore)
+        return;
+    if (!x->has_begun)
+        (void)http_reply_begin(x->r, 200, "application/x-tar"); /* the chunk tells if it is full */
+    x->has_begun = true;
+    if (!http_reply_chunk(x->r, p, n))
         archive_pause(x->archive);
 }
 
@@ -63,14 +66,13 @@ static void on_drain(void *arg)
 static void on_closed(void *arg, int rv, const struct err *e)
 {
     struct exchange *x = arg;
-    bool has_begun = x->is_accepted && !x->is_restore;
-    if (rv < 0 && has_begun && !x->is_abandoned)
+    if (rv < 0 && x->has_begun && !x->is_abandoned)
         log_error("backup of volume %s: %s -> the answer ends early", x->volume, e->msg);
-    if (rv < 0 && (has_begun || x->is_abandoned))
+    if (rv < 0 && (x->has_begun || x->is_abandoned))
         http_drop(x->r);
     else if (rv < 0)
         api_reply_err(x->r, e);
-    else if (has_begun)
+    else if (x->has_begun)
         http_reply_end(x->r);
     else
         api_reply_empty(x->r, 204);

@@ -33,11 +33,10 @@ struct channel {
 
 static bool send_frame(struct channel *c, enum frame_type type, const void *p, size_t n)
 {
-    uint8_t *frame = xmalloc(FRAME_HEADER_BYTES + n);
-    frame_write_header(frame, type, n);
-    if (n > 0)
-        memcpy(frame + FRAME_HEADER_BYTES, p, n);
-    return stream_write_take(c->stream, frame, FRAME_HEADER_BYTES + n);
+    uint8_t header[FRAME_HEADER_BYTES];
+    frame_write_header(header, type, n);
+    bool has_room = stream_write(c->stream, header, sizeof(header));
+    return n > 0 ? stream_write(c->stream, p, n) : has_room;
 }
 
 static void pack(struct buf *out, const ProtobufCMessage *m)

@@ -5,10 +5,12 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <linux/magic.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
@@ -22,6 +24,7 @@
 #define SURVEY_BYTES_MAX ((SURVEY_ENTRIES_MAX + 1) * sizeof(struct survey_entry))
 #define SETTLE_S         2                    /* a write that began so long ago has ended */
 #define SPARE_BYTES      ((uint64_t)32 << 20) /* stay free on the target */
+#define FLUSH_MS         500
 #define RSYNC_PARTIAL    23
 #define RSYNC_VANISHED   24
 #define TAR_FILE_CHANGED 1
@@ -60,6 +63,20 @@ static int run_sandbox(const struct sandbox *s)
     struct err e = {0};
     pid_t pid = sandbox_start(s, &e);
     return pid < 0 ? fail(&e) : sandbox_wait(pid);
+}
+
+/* The disk writes while the data arrives, which leaves little for the sync at the end. */
+static int run_sandbox_and_flush(const struct sandbox *s)
+{
+    struct err e = {0};
+    pid_t pid = sandbox_start(s, &e);
+    if (pid < 0)
+        return fail(&e);
+    CLEANUP(closep) int ended = (int)syscall(SYS_pidfd_open, pid, 0);
+    CLEANUP(closep) int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    while (ended >= 0 && poll(&(struct pollfd){.fd = ended, .events = POLLIN}, 1, FLUSH_MS) == 0)
+        (void)syncfs(dir); /* the last sync reports the errors */
+    return sandbox_wait(pid);
 }
 
 /* syncfs() reports the write errors since its descriptor was opened, so that comes first. */
@@ -218,7 +235,7 @@ static int verb_receive(const struct call *c)
     CLEANUP(closep) int dir = open_dir(c->dir);
     if (dir < 0)
         return fail_errno("open", c->dir);
-    int code = run_sandbox(
+    int code = run_sandbox_and_flush(
         &(struct sandbox){.dir = data, .is_writable = true, .run = move_socket, .argv = argv});
     if (code != 0 && code != RSYNC_PARTIAL && code != RSYNC_VANISHED)
         return HELPER_FAILED;

@@ -248,7 +248,8 @@ START_TEST(a_move_back_reuses_the_superseded_copy_which_no_task_gets)
     const ino_t first = stat_of(SOURCE "/large").st_ino;
     struct test_move there = move_new(w, &w->a, &w->b), back = move_new(w, &w->b, &w->a);
     finish_move(&there);
-    shell("echo later >" TARGET "/d/file");
+    shell("cd " TARGET " && echo later >d/file && touch -r large fifo && "
+          "echo hidden | dd of=large conv=notrunc status=none && touch -r fifo large");
     finish_move(&back);
     assert_same_tree(TARGET, SOURCE);
     ck_assert_uint_eq(stat_of(SOURCE "/large").st_ino, first);
