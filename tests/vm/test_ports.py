@@ -42,7 +42,7 @@ def then_the_sandboxes_work(node):
     assert node.swarm(f"run --name box {IMAGE} sh -c '{script}'").split() == ["Seccomp:", "2", "denied"]
     assert node.swarm("diff box") == "A /made"
     node.machine.check("echo text >/root/grüße && tar -C /root --format=pax -c grüße | swarm cp - box:/tmp")
-    assert node.machine.check("swarm cp box:/tmp/grüße - | tar -xO") == "text"
+    assert node.machine.check("swarm cp box:/tmp/grüße - | tar -xO --warning=no-unknown-keyword") == "text"
     node.swarm("rm box")
     node.machine.check("swarm volume backup data | swarm volume restore --node $(uname -n) copy -", 180)
     assert IMAGE in node.machine.check(f"swarm save {IMAGE} | gzip -1 | swarm load -q", 120)
