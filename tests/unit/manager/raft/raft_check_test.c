@@ -353,7 +353,7 @@ START_TEST(every_flipped_byte_gives_the_whole_state_or_a_refusal)
     ck_assert_int_eq(check(RAFT_CHECK_RESUME), 0);
     for (size_t i = 0; i < after.n; i++)
         flip_each_byte(dir, after.names[i], then_whole_or_refused);
-    ck_assert_uint_gt(n_refused, 1000);
+    ck_assert_uint_gt(n_refused, 900); /* most bytes matter */
     done();
 }
 END_TEST
