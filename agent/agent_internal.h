@@ -4,9 +4,9 @@
 #define AGENT_AGENT_INTERNAL_H
 
 #include "agent/api/api.h"
-#include "agent/disk_space.h"
 #include "agent/node/node.h"
 #include "agent/session/session.h"
+#include "common/disk_space.h"
 #include "common/loop.h"
 #include "proto/node.pb-c.h"
 

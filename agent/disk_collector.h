@@ -10,8 +10,8 @@
 #ifndef AGENT_DISK_COLLECTOR_H
 #define AGENT_DISK_COLLECTOR_H
 
-#include "agent/disk_space.h"
 #include "agent/executor/runner.h"
+#include "common/disk_space.h"
 
 struct disk_collector;
 

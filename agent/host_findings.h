@@ -3,10 +3,10 @@
 #ifndef AGENT_HOST_FINDINGS_H
 #define AGENT_HOST_FINDINGS_H
 
-#include "agent/disk_space.h"
 #include "agent/network/features.h"
 #include "agent/network/firewall/firewall.h"
 #include "agent/node/node.h"
+#include "common/disk_space.h"
 #include "proto/health.pb-c.h"
 
 struct validity {

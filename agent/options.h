@@ -14,9 +14,9 @@
 #include <stddef.h>
 #include <stdio.h>
 
-#include "agent/disk_space.h"
 #include "agent/executor/limits.h"
 #include "common/buf.h"
+#include "common/disk_space.h"
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 

@@ -1,5 +1,5 @@
-/* disk_space_test.c - tests agent/disk_space.c. */
-#include "agent/disk_space.h"
+/* disk_space_test.c - tests common/disk_space.c. */
+#include "common/disk_space.h"
 
 #include "common/mem.h"
 #include "tests/lib/unit.h"
@@ -59,6 +59,6 @@ START_TEST(a_disk_without_inodes_is_full_unless_that_is_turned_off)
 }
 END_TEST
 
-UNIT_MAIN("agent/disk_space", a_threshold_is_the_lesser_of_a_share_and_a_size,
+UNIT_MAIN("common/disk_space", a_threshold_is_the_lesser_of_a_share_and_a_size,
           what_is_no_amount_is_refused, a_low_disk_needs_a_third_more_to_recover,
           a_disk_without_inodes_is_full_unless_that_is_turned_off)

@@ -1,5 +1,5 @@
 /* disk_space.c - see disk_space.h. */
-#include "agent/disk_space.h"
+#include "common/disk_space.h"
 
 #include <errno.h>
 #include <string.h>

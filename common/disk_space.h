@@ -1,6 +1,6 @@
 /* disk_space.h - free space of a file system, and the thresholds that swarmd compares it with. */
-#ifndef AGENT_DISK_SPACE_H
-#define AGENT_DISK_SPACE_H
+#ifndef COMMON_DISK_SPACE_H
+#define COMMON_DISK_SPACE_H
 
 #include <stdbool.h>
 #include <stdint.h>
