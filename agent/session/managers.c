@@ -2,6 +2,7 @@
 #include "agent/session/managers.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "common/checksum.h"
@@ -11,6 +12,7 @@
 #include "common/mem.h"
 #include "proto/port.h"
 
+#define FALLBACK_TURNS 64 /* even: the first one is the fallback's */
 #define FILE_BYTES_MAX (64u * 1024)
 
 static void drop_entries(struct managers *m)
@@ -137,6 +139,12 @@ void managers_prefer(struct managers *m, struct id node_id, const char *addr)
         save(m);
 }
 
+void managers_keep_trying(struct managers *m, const char *addr)
+{
+    (void)snprintf(m->fallback, sizeof(m->fallback), "%s", addr);
+    m->fallback_turns = FALLBACK_TURNS;
+}
+
 bool managers_replace(struct managers *m, const struct manager_entry *entries, size_t n)
 {
     bool same = n == m->len;
@@ -156,6 +164,7 @@ bool managers_replace(struct managers *m, const struct manager_entry *entries, s
 
 void managers_clear(struct managers *m)
 {
+    m->fallback_turns = 0;
     drop_entries(m);
     (void)unlink(m->path); /* if it stays, the node that it belonged to is gone all the same */
 }
@@ -177,6 +186,10 @@ const char *managers_take(struct managers *m)
 {
     if (m->len == 0)
         return NULL;
+    if (m->fallback_turns > 0 && find(m, (struct id){0}, m->fallback) == NULL) {
+        if (m->fallback_turns-- % 2 == 0)
+            return m->fallback;
+    }
     const struct manager_entry *it = &m->entries[m->next % m->len];
     m->next = (m->next + 1) % m->len;
     return it->addr;

@@ -12,6 +12,7 @@
 #include "agent/session/session.h"
 #include "common/err.h"
 #include "common/id.h"
+#include "common/ip.h"
 
 struct manager_entry {
     struct id node_id; /* none: not known yet */
@@ -22,8 +23,10 @@ struct managers {
     char *path;
     struct manager_entry entries[SESSION_MANAGERS_MAX];
     size_t len;
-    size_t next;  /* who is asked next */
-    bool unsaved; /* somebody was added since the file was written */
+    size_t next;                   /* who is asked next */
+    bool unsaved;                  /* somebody was added since the file was written */
+    char fallback[HOST_BYTES + 8]; /* managers_keep_trying() */
+    unsigned fallback_turns;
 };
 
 /* Reads the file. Blocks for one small file. */
@@ -34,6 +37,9 @@ void managers_done(struct managers *m);
 bool managers_add(struct managers *m, struct id node_id, const char *addr);
 /* The same, and asks it next. Writes the file. */
 void managers_prefer(struct managers *m, struct id node_id, const char *addr);
+/* A leader's list may be older than an address that has just worked. While the list lacks `addr`,
+ * every other try goes there, for a limited number of tries. */
+void managers_keep_trying(struct managers *m, const char *addr);
 /* Takes the leader's word in place of ours; an empty list is ignored. True if anything is new. */
 bool managers_replace(struct managers *m, const struct manager_entry *entries, size_t n);
 void managers_clear(struct managers *m); /* also the file */

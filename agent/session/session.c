@@ -504,6 +504,8 @@ void session_rejoin(struct session *s, struct id node_id, const char *addr)
 {
     if (addr != NULL)
         managers_prefer(&s->managers, node_id, addr);
+    if (addr != NULL && !own_manager_is_at(&s->own, addr))
+        managers_keep_trying(&s->managers, addr);
     session_stop(s, false);
     if (s->papers.tls != NULL)
         session_start(s);

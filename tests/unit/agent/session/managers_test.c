@@ -1,0 +1,42 @@
+/* managers_test.c - tests the order in which agent/session/managers.c has managers asked. */
+#include "agent/session/managers.h"
+
+#include "tests/lib/unit.h"
+
+START_TEST(an_address_that_worked_survives_a_list_that_is_out_of_date)
+{
+    const struct id moved = {{1}};
+    const struct id other = {{2}};
+    struct managers m;
+    managers_init(&m, "/nonexistent");
+    managers_prefer(&m, moved, "new:1");
+    managers_keep_trying(&m, "new:1");
+    const struct manager_entry stale[] = {{moved, (char *)"old:1"}, {other, (char *)"old:2"}};
+    ck_assert(managers_replace(&m, stale, 2));
+    static const char *const expected[] = {"new:1", "old:1", "new:1", "old:2"};
+    for (size_t i = 0; i < 4; i++) {
+        const char *addr = managers_take(&m);
+        ck_assert_str_eq(addr, expected[i]);
+        managers_blame(&m, addr);
+    }
+    managers_done(&m);
+}
+END_TEST
+
+START_TEST(two_managers_can_swap_their_addresses)
+{
+    const struct id a = {{1}};
+    const struct id b = {{2}};
+    struct managers m;
+    managers_init(&m, "/nonexistent");
+    ck_assert(managers_add(&m, a, "h:1"));
+    ck_assert(managers_add(&m, b, "h:2"));
+    ck_assert(managers_add(&m, b, "h:1"));
+    ck_assert(managers_trust(&m, "h:2", a, true));
+    ck_assert(managers_trust(&m, "h:1", b, true));
+    managers_done(&m);
+}
+END_TEST
+
+UNIT_MAIN("agent/session/managers", an_address_that_worked_survives_a_list_that_is_out_of_date,
+          two_managers_can_swap_their_addresses)
