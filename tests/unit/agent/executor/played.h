@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "agent/image/image.h"
+#include "agent/image/reclaim.h"
 #include "agent/network/network.h"
 #include "agent/runtime/access.h"
 #include "agent/runtime/runtime.h"
@@ -293,6 +294,11 @@ bool image_has_digest(struct image_store *s, const char *reference, const char *
 void image_request_cancel(struct image_request *r)
 {
     (void)r;
+}
+
+void image_mark_used(struct image_store *s, const char *image_id)
+{
+    (void)s, (void)image_id;
 }
 
 void image_gc(struct image_store *s)
