@@ -86,7 +86,8 @@ def test_a_manager_with_a_damaged_log_is_restored_and_keeps_its_id(lab, web):
     wait_until(lambda: lab.api("h1").get("/info").json["Swarm"]["Error"], 10, "the manager refuses its log")
 
     # A restore that fails leaves the node as it was.
-    taken = lab.swarm("h1", "restore", "--passphrase-file", passphrase, "--listen-addr", "0.0.0.0:80", path, check=False)
+    taken = lab.swarm("h1", "restore", "--passphrase-file", passphrase, "--listen-addr", "0.0.0.0:80", path,
+                      check=False)
     assert "this node is as it was" in taken.stderr and glob.glob(segment)
 
     lab.swarm("h1", "restore", "--passphrase-file", passphrase, path)
