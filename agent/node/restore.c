@@ -175,6 +175,10 @@ static int check(const struct node *n, const struct node_restore_request *q, str
                        "this node is part of swarm %s, and the backup is of swarm %s: run `swarm "
                        "leave` first",
                        id_text(n->id.cluster_id).s, id_text(q->swarm).s);
+    if (q->is_isolated && n->state != NODE_INACTIVE)
+        return err_set(e, ERR_SWARM_STATE,
+                       "a rehearsal would take this node out of its swarm: use --isolated on a "
+                       "host that is in none");
     if (n->state == NODE_LOCKED && !q->force)
         return err_set(e, ERR_SWARM_STATE,
                        "this manager is locked, and its state may be newer than the backup: run "

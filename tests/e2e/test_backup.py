@@ -93,6 +93,7 @@ def test_a_restore_on_another_host_keeps_containers_and_fences_the_old_manager(l
         assert lab.popen("swarm", "h1", "backup", "--scheduled-passphrase", "-", stdout=out).wait() == 0
     restore = ("restore", "--passphrase-file", passphrase, "--advertise-addr", lab.ip("h4"), path)
     assert "still answers" in lab.swarm("h4", *restore, check=False).stderr
+    assert "out of its swarm" in lab.swarm("h2", *restore, "--isolated", check=False).stderr
 
     # After the backup: a task is replaced, a service is updated, one is created, and a node joins.
     (victim, _), = before = processes(lab, "h2", "web")
