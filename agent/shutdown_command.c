@@ -32,16 +32,16 @@ static int send_request(const char *exec_root)
     struct sockaddr_un addr = {.sun_family = AF_UNIX};
     const struct timeval silence = {.tv_sec = SILENCE_S};
     int len = snprintf(addr.sun_path, sizeof(addr.sun_path), "%s/" SHUTDOWN_SOCKET, exec_root);
-    CLEANUP(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || len < 0 || (size_t)len >= sizeof(addr.sun_path) ||
         setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &silence, sizeof(silence)) < 0 ||
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &silence, sizeof(silence)) < 0 ||
         connect(fd, (struct sockaddr *)&addr, sizeof(addr)) < 0 ||
-        send(fd, SHUTDOWN_REQUEST, strlen(SHUTDOWN_REQUEST), MSG_NOSIGNAL) < 0)
+        send(fd, SHUTDOWN_REQUEST, strlen(SHUTDOWN_REQUEST), MSG_NOSIGNAL) < 0) {
+        closep(&fd);
         return -1;
-    int connected = fd;
-    fd = -1; /* handed on */
-    return connected;
+    }
+    return fd;
 }
 
 static bool begins_with(const char *line, const char *word)
