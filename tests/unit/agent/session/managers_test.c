@@ -8,7 +8,7 @@ START_TEST(an_address_that_worked_survives_a_list_that_is_out_of_date)
     const struct id moved = {{1}};
     const struct id other = {{2}};
     struct managers m;
-    managers_init(&m, "/nonexistent");
+    managers_init(&m, "/dev/null"); /* no file can be written there */
     managers_prefer(&m, moved, "new:1");
     managers_keep_trying(&m, "new:1");
     const struct manager_entry stale[] = {{moved, (char *)"old:1"}, {other, (char *)"old:2"}};
@@ -28,7 +28,7 @@ START_TEST(two_managers_can_swap_their_addresses)
     const struct id a = {{1}};
     const struct id b = {{2}};
     struct managers m;
-    managers_init(&m, "/nonexistent");
+    managers_init(&m, "/dev/null"); /* no file can be written there */
     ck_assert(managers_add(&m, a, "h:1"));
     ck_assert(managers_add(&m, b, "h:2"));
     ck_assert(managers_add(&m, b, "h:1"));
