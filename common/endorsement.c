@@ -86,6 +86,11 @@ bool endorsement_verify(const uint8_t *p, size_t n, struct id successor, struct 
     return true;
 }
 
+bool endorsement_is_after_epoch(const struct endorsement *by, uint64_t epoch)
+{
+    return by->at_ns > 0 && (uint64_t)by->at_ns / 1000000000 > epoch;
+}
+
 /* An extension's value must be DER, so the bytes are wrapped in an OCTET STRING. */
 bool endorsement_attach(X509 *c, const uint8_t *p, size_t n)
 {

@@ -34,6 +34,11 @@ int endorsement_sign(const char *key_pem, struct id successor, int64_t at_ns, st
 /* False unless the bytes are a valid endorsement of `successor`. */
 bool endorsement_verify(const uint8_t *p, size_t n, struct id successor, struct endorsement *ret);
 
+/* Whether it comes from a restore after the one that began `epoch`. A restore's epoch is at least
+ * its time in seconds, so its own endorsement is not: that must not let the restored manager take
+ * the swarm back after it was demoted or removed. */
+bool endorsement_is_after_epoch(const struct endorsement *by, uint64_t epoch);
+
 /* Adds an endorsement to a certificate that is not signed yet. */
 bool endorsement_attach(X509 *c, const uint8_t *p, size_t n);
 /* endorsement_verify() of the one in a certificate. */

@@ -125,10 +125,9 @@ static bool may_supersede(const struct manager *m, struct id caller, const Super
         return false;
     if (is_manager(m, caller))
         return true;
-    /* A restore's epoch is its time in seconds: an endorsement from an earlier one has expired. */
     return endorsement_verify(q->endorsement.data, q->endorsement.len, caller, &endorsement) &&
            is_manager(m, endorsement.signer) &&
-           endorsement.at_ns / 1000000000 >= (int64_t)m->start.epoch;
+           endorsement_is_after_epoch(&endorsement, m->start.epoch);
 }
 
 static void be_superseded(struct manager *m, struct id successor, const char *addr)

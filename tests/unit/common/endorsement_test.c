@@ -32,4 +32,19 @@ START_TEST(an_endorsement_names_its_signer_and_holds_for_one_successor)
 }
 END_TEST
 
-UNIT_MAIN("common/endorsement", an_endorsement_names_its_signer_and_holds_for_one_successor)
+START_TEST(an_endorsement_does_not_hold_against_the_epoch_of_its_own_restore)
+{
+    const uint64_t epoch = 1800000000;
+    const struct endorsement own = {.at_ns = INT64_C(1800000000999999999)};
+    const struct endorsement later = {.at_ns = own.at_ns + 1};
+    const struct endorsement negative = {.at_ns = -1};
+    ck_assert(endorsement_is_after_epoch(&own, 1));
+    ck_assert(!endorsement_is_after_epoch(&own, epoch));
+    ck_assert(!endorsement_is_after_epoch(&own, epoch + 1));
+    ck_assert(endorsement_is_after_epoch(&later, epoch));
+    ck_assert(!endorsement_is_after_epoch(&negative, 1));
+}
+END_TEST
+
+UNIT_MAIN("common/endorsement", an_endorsement_names_its_signer_and_holds_for_one_successor,
+          an_endorsement_does_not_hold_against_the_epoch_of_its_own_restore)
