@@ -256,18 +256,32 @@ static int release_waiting(struct steering *st, struct err *e)
                    "no task waits for volume %s, so there is nothing to release", st->name);
 }
 
+static int note_home(const struct steering *st, struct id home, struct id *only, struct err *e)
+{
+    if (id_is_none(home) || id_equal(home, st->to) || id_equal(home, *only))
+        return 0;
+    if (!id_is_none(*only))
+        return err_set(e, ERR_INVALID,
+                       "tasks use volume %s on several nodes: choose one with --from", st->name);
+    *only = home;
+    return 0;
+}
+
+/* Without a task the claims count: they bind a service that is scaled up or deployed again. */
 static int find_only_home(struct steering *st, struct err *e)
 {
     struct id only = {0};
-    for (const struct task *t = next_user(st, NULL); t != NULL; t = next_user(st, t)) {
-        struct id home = home_of(st, t, st->name);
-        if (id_is_none(home) || id_equal(home, st->to) || id_equal(home, only))
-            continue;
-        if (!id_is_none(only))
-            return err_set(e, ERR_INVALID,
-                           "tasks use volume %s on several nodes: choose one with --from",
-                           st->name);
-        only = home;
+    const struct task *first = next_user(st, NULL);
+    for (const struct task *t = first; t != NULL; t = next_user(st, t))
+        if (note_home(st, home_of(st, t, st->name), &only, e) < 0)
+            return e->code;
+    for (size_t i = 0; first == NULL && st->record != NULL && i < st->record->n_claims; i++) {
+        const VolumeClaim *claim = st->record->claims[i];
+        struct id node = field_id(claim->node_id);
+        const VolumeCopy *copy = volume_copy_on(st->record, node);
+        if (!claim->is_released && copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT &&
+            note_home(st, node, &only, e) < 0)
+            return e->code;
     }
     st->from = only;
     return 0;

@@ -54,6 +54,8 @@ struct world {
     bool is_full;   /* every network; and any node would take a task */
     bool is_user_s; /* that program */
 
+    const struct volume_reports *reports; /* may be NULL */
+
     const char *auth;       /* X-Registry-Auth of the next requests; NULL: none */
     const char *client_key; /* and their API_CLIENT_HEADER */
     const char *key;        /* and API_KEY_HEADER */
@@ -187,6 +189,11 @@ static char *port_user(void *arg, struct id node, const PortConfig *port, bool *
     return port->published_port == w->busy_port && is_there ? xstrdup("sshd has it") : NULL;
 }
 
+static const struct volume_reports *reported_volumes(void *arg)
+{
+    return ((const struct manager *)arg)->world->reports;
+}
+
 static void on_lines(struct timer *t)
 {
     struct world *w = CONTAINER_OF(t, struct world, lines);
@@ -234,6 +241,7 @@ static const struct api_ops ops = {.is_leader = is_leader,
                                    .allocate_network = allocate_network,
                                    .network_use = network_use,
                                    .port_user = port_user,
+                                   .volume_reports = reported_volumes,
                                    .is_reachable = is_never,
                                    .logs_open = logs_open,
                                    .logs_pause = logs_ignore,
