@@ -382,7 +382,7 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
         desired = TASK_STATE__READY; /* also for one that is still starting, or stopping */
     /* If the silent node returns, the scheduler may choose it before the successor is given up.
      * Two tasks must not write to one directory, so the successor is held until it is ready. */
-    bool holds = silent != NULL && move_writes_to_mount(silent);
+    bool holds = silent != NULL && task_writes_to_mount(silent);
     if (holds)
         desired = TASK_STATE__READY;
     if (live.n == 2 && move_is_asked_for(cell->svc, live.oldest, live.newest))

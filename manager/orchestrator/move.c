@@ -5,15 +5,7 @@
 #include "manager/store/node_status.h"
 #include "manager/store/relocation.h"
 #include "manager/store/rollout.h"
-
-bool move_writes_to_mount(const struct task *t)
-{
-    const ContainerSpec *c = t->spec->spec->container;
-    for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
-        if (c->mounts[i]->type != MOUNT__TYPE__TMPFS && !c->mounts[i]->read_only)
-            return true;
-    return false;
-}
+#include "manager/store/volume_use.h"
 
 bool move_starts_first(const struct service *svc, const struct task *t, enum node_fit fit)
 {
@@ -22,7 +14,7 @@ bool move_starts_first(const struct service *svc, const struct task *t, enum nod
         t->state != TASK_STATE__RUNNING || spec->mode != SERVICE_SPEC__MODE__REPLICATED)
         return false;
     return rollout_may_start_first(svc->o) ||
-           ((spec->replicas > 1 || fit == NODE_SHUTTING_DOWN) && !move_writes_to_mount(t));
+           ((spec->replicas > 1 || fit == NODE_SHUTTING_DOWN) && !task_writes_to_mount(t));
 }
 
 static int64_t patience_ns(const struct service *svc, const struct task *successor)

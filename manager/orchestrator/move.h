@@ -15,9 +15,6 @@
 
 #define MOVE_PATIENCE_NS (INT64_C(30) * 1000000000)
 
-/* Has it a volume or a directory of the host to write to, which may be one slot's own? */
-bool move_writes_to_mount(const struct task *t);
-
 /* May `t`, which has to leave its node for `fit`, wait for its successor? Yes if its service says
  * that updates start first; or if it writes to no mount, and has several replicas anyway or a host
  * that is shutting down. */

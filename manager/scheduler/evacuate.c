@@ -167,13 +167,20 @@ static char *why_no_target(struct homing *h, const struct volume_group *g, unsig
     return refusals_error(&refusals);
 }
 
-/* Would a node take the task, and receive volumes? */
-static bool has_capable_node(const struct homing *h)
+/* May a replica leave its copies behind? Only for a node that takes it and could receive volumes.
+ * Except on a drain, that node must have a copy of its own: other obstacles pass, such as a user of
+ * the volume whose constraints are changed a moment later. */
+static bool may_leave_copies(const struct homing *h, const struct volume_group *g)
 {
-    for (size_t i = 0; i < h->set->n; i++)
-        if (filter_first_refusal(h->set->views[i], h->wish) == FILTERS &&
-            volume_node_can_move(h->set->store, store_node(h->set->store, h->set->views[i]->id)))
+    const struct store *s = h->set->store;
+    bool drains = is_drained(store_node(s, g->members[0].source));
+    for (size_t i = 0; i < h->set->n; i++) {
+        const struct node_view *v = h->set->views[i];
+        if (filter_first_refusal(v, h->wish) == FILTERS &&
+            volume_node_can_move(s, store_node(s, v->id)) &&
+            (drains || volume_group_namesake(g, v->id) != NULL))
             return true;
+    }
     return false;
 }
 
@@ -244,7 +251,8 @@ bool evacuate_start(struct homing *h)
     if (target != NULL) {
         leave_per_node_copies(h, target->id, false);
         start(h, &all, target);
-    } else if (!id_is_none(common_source(h, &own)) || (own.n_members == 0 && has_capable_node(h))) {
+    } else if (!id_is_none(common_source(h, &own)) ||
+               (own.n_members == 0 && may_leave_copies(h, &all))) {
         leave_per_node_copies(h, common_source(h, &own), true);
         return false;
     } else if (own.n_members == 0) {

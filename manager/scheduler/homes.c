@@ -54,8 +54,29 @@ static bool has_other_slot(const struct homing *h, size_t use, struct id node)
     return false;
 }
 
+/* Is existing data reason enough for the slot to wait for its node? */
+static bool needs_existing(const struct homing *h, size_t use)
+{
+    const VolumeClaim *claim = claim_of(h, use);
+    bool cannot_be_released = !store_has_level(h->set->store, STORE_LEVEL_VOLUMES) &&
+                              volume_failover_ns(h->svc) != VOLUME_FAILOVER_NEVER;
+    return !h->uses.v[use].is_shared && (claim == NULL || !claim->is_released) &&
+           !cannot_be_released;
+}
+
+/* Was a slot last bound to the node's copy, such as one of a service that has been removed? */
+static bool was_used_last(const struct homing *h, size_t use, struct id node)
+{
+    const VolumeRecord *r = record_of(h, use);
+    for (size_t i = 0; r != NULL && i < r->n_claims; i++)
+        if (volume_claim_binds_to(r->claims[i], node))
+            return !volume_reports_rule_out(h->reports, node, h->uses.v[use].name);
+    return false;
+}
+
 /* The nodes that meet the task's constraints and have the volume. Replicas that share the name
- * still spread. Copies that a service uses come before those that merely exist. */
+ * still spread. Copies that a service uses come first, then those that one used last, then those
+ * that merely exist. */
 static struct node_list holders_of(const struct homing *h, size_t use)
 {
     const struct store *s = h->set->store;
@@ -70,20 +91,15 @@ static struct node_list holders_of(const struct homing *h, size_t use)
         node_list_add(volume_is_used_on(s, u->name, record_of(h, use), v->id) ? &used : &unused,
                       v->id);
     }
-    for (size_t i = 0; i < unused.n && (used.n == 0 || u->is_shared); i++)
+    bool prefers_last = used.n == 0 && needs_existing(h, use);
+    for (size_t i = 0; i < unused.n && prefers_last; i++)
+        if (was_used_last(h, use, unused.v[i]))
+            node_list_add(&used, unused.v[i]);
+    bool takes_all = used.n == 0 || u->is_shared;
+    for (size_t i = 0; i < unused.n && takes_all; i++)
         node_list_add(&used, unused.v[i]);
     node_list_done(&unused);
     return used;
-}
-
-/* Is existing data reason enough for the slot to wait for its node? */
-static bool needs_existing(const struct homing *h, size_t use)
-{
-    const VolumeClaim *claim = claim_of(h, use);
-    bool cannot_be_released = !store_has_level(h->set->store, STORE_LEVEL_VOLUMES) &&
-                              volume_failover_ns(h->svc) != VOLUME_FAILOVER_NEVER;
-    return !h->uses.v[use].is_shared && (claim == NULL || !claim->is_released) &&
-           !cannot_be_released;
 }
 
 /* The slot's only task was rejected, so its claim stands for no data. */
@@ -223,7 +239,8 @@ static struct node_view *place_unbound(struct homing *h)
 /* ---- slots that are bound */
 
 /* Unless the service starts first, two of its tasks never write to one volume at once. The
- * orchestrator holds back a successor that it knows to have a predecessor; this is for the rest. */
+ * orchestrator holds back a successor that it knows to have a predecessor; this is for the rest.
+ * A task that only reads may be serving until this one runs, so it is not waited for. */
 static const struct task *task_in_the_way(const struct homing *h, struct id home)
 {
     const struct store *s = h->set->store;
@@ -231,7 +248,7 @@ static const struct task *task_in_the_way(const struct homing *h, struct id home
         return NULL;
     for (const struct task *t = store_slot_tasks(s, h->svc, h->task->slot);
          t != NULL && !task_is_held(h->task); t = store_next_of_slot(s, t))
-        if (task_state_holds_resources(task_state(t)) &&
+        if (task_state_holds_resources(task_state(t)) && task_writes_to_mount(t) &&
             !volume_node_is_lost(store_node(s, t->node_id)))
             return t;
     for (const struct task *t = id_is_none(home) ? NULL : store_tasks_on(s, home); t != NULL;

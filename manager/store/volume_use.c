@@ -134,6 +134,15 @@ bool task_uses_volume(const struct store *s, const struct task *t, const char *n
     return has_name(&uses, name);
 }
 
+bool task_writes_to_mount(const struct task *t)
+{
+    const ContainerSpec *c = t->spec->spec->container;
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
+        if (c->mounts[i]->type != MOUNT__TYPE__TMPFS && !c->mounts[i]->read_only)
+            return true;
+    return false;
+}
+
 int64_t volume_failover_ns(const struct service *svc)
 {
     const char *label = label_of(svc, VOLUME_FAILOVER_LABEL);

@@ -38,6 +38,9 @@ struct volume_uses volume_uses_of(const struct store *s, const struct task *t);
 void volume_uses_done(struct volume_uses *uses);
 bool task_uses_volume(const struct store *s, const struct task *t, const char *name);
 
+/* Has it a volume or a directory of the host to write to, which may be one slot's own? */
+bool task_writes_to_mount(const struct task *t);
+
 /* How long a slot waits for the node of its volumes when that is down. */
 int64_t volume_failover_ns(const struct service *svc);
 int volume_failover_parse(const char *text, int64_t *ret_ns, struct err *e);

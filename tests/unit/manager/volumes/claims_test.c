@@ -184,6 +184,18 @@ START_TEST(a_new_service_goes_where_its_volume_exists_also_under_a_new_leader)
 }
 END_TEST
 
+START_TEST(a_renamed_service_gets_the_copy_that_was_used_last)
+{
+    struct rig *r = with_database(database());
+    (void)volume_host_create(&r->hosts, host(r, "b"), "data");
+    remove_service(r, "db");
+    run_for(r, 500);
+    deploy(r, with_volume(given_spec("postgres", 1), "data"));
+    ck_assert_str_eq(nodes_of(r, "postgres"), "a");
+    rig_free(r);
+}
+END_TEST
+
 START_TEST(services_share_a_volume_unless_constraints_keep_them_apart)
 {
     struct rig *r = with_database(database());
@@ -337,6 +349,7 @@ UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           after_a_release_the_old_copy_is_never_taken_for_the_current_one,
           several_replicas_spread_and_go_on_after_a_minute_with_an_event, labels_choose_otherwise,
           a_new_service_goes_where_its_volume_exists_also_under_a_new_leader,
+          a_renamed_service_gets_the_copy_that_was_used_last,
           services_share_a_volume_unless_constraints_keep_them_apart,
           what_is_not_a_named_local_directory_binds_nothing,
           a_first_task_that_was_rejected_binds_nothing,

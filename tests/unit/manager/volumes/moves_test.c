@@ -125,6 +125,44 @@ START_TEST(a_volume_is_not_taken_from_a_service_that_cannot_follow)
 }
 END_TEST
 
+static ServiceSpec *sharing(const char *service, const char *constraint)
+{
+    return with_constraint(with_volume(given_spec(service, 2), "data"), constraint);
+}
+
+START_TEST(replicas_keep_their_data_when_a_stack_is_moved_one_service_at_a_time)
+{
+    struct rig *r = rig_new();
+    deploy(r, sharing("app", "node.hostname==a"));
+    deploy(r, sharing("web", "node.hostname==a"));
+    deploy(r, sharing("app", "node.hostname==b"));
+    ck_assert_ptr_null(volume_host_find(host(r, "b"), "data"));
+    deploy(r, sharing("web", "node.hostname==b"));
+    run_for(r, 20000);
+    ck_assert_str_eq(nodes_of(r, "app"), "bb");
+    ck_assert_str_eq(nodes_of(r, "web"), "bb");
+    then_moved(r, "data", "a", "b");
+    ck_assert_uint_eq(r->hosts.origins, 1);
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_replica_that_reads_a_file_server_s_volume_is_replaced_at_once_on_a_drain)
+{
+    struct rig *r = rig_new();
+    for (const char *const *node = (const char *const[]){"a", "b", "c", NULL}; *node != NULL;
+         node++)
+        volume_host_create(&r->hosts, host(r, *node), "data")->is_nfs = true;
+    ServiceSpec *spec = with_volume(given_spec("web", 2), "data");
+    spec->task->container->mounts[0]->read_only = true;
+    deploy(r, spec);
+    ck_assert_str_eq(nodes_of(r, "web"), "ab");
+    set_availability(r, "a", DRAIN);
+    ck_assert_str_eq(nodes_of(r, "web"), "cb");
+    rig_free(r);
+}
+END_TEST
+
 START_TEST(a_task_whose_volumes_are_on_two_nodes_gets_them_together)
 {
     struct rig *r = with_database();
@@ -285,6 +323,8 @@ UNIT_MAIN("manager/volumes/moves", a_store_restored_from_before_a_move_follows_t
           a_drain_that_is_called_off_leaves_task_and_volume_where_they_are,
           all_volumes_and_all_their_users_go_together,
           a_volume_is_not_taken_from_a_service_that_cannot_follow,
+          replicas_keep_their_data_when_a_stack_is_moved_one_service_at_a_time,
+          a_replica_that_reads_a_file_server_s_volume_is_replaced_at_once_on_a_drain,
           a_task_whose_volumes_are_on_two_nodes_gets_them_together,
           another_volume_of_the_name_is_avoided_and_never_overwritten,
           a_target_that_fails_or_stays_down_is_replaced,
