@@ -294,6 +294,8 @@ def test_the_id_of_an_object_of_another_kind(sweep):
         ("secrets", "/secrets/spare", "ID"), ("configs", "/configs/spare", "ID"), ("networks", "/networks/spare", "Id"))}
     ids.update({kind: swarm.words[kind] for kind in ("nodes", "tasks", "exec")})
     for request in (r for r in REQUESTS if r.kind and r.kind not in ("distribution", "stacks")):  # any word may name these
+        if request.route == "PUT /swarm.v1/volumes/*/archive":  # creates a volume of any name
+            continue
         for kind, id_ in ids.items():
             for name in (id_, id_[:12]) if kind != request.kind else ():
                 sweep.ask(request, f"the id of one of {kind}", [404] if request.kind != "images" else [400, 404], name=name)
