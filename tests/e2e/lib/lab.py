@@ -77,7 +77,8 @@ class Lab:
         return self.run("ip", host).stdout.strip()
 
     def socket(self, host):
-        return self.run("sock", host).stdout.strip()
+        """As `deploy/lab sock`, without starting a shell: tests ask for it in every poll."""
+        return f"{self.dir}/{host}/run/swarm/swarm.sock"
 
     def init_pid(self, host):
         """The pid of the host's init, as this process counts."""
