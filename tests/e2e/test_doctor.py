@@ -73,12 +73,15 @@ def test_a_manager_finds_what_is_wrong_on_other_nodes(hosts):
 
 def test_a_lost_node_and_a_lost_quorum_are_named(hosts):
     hosts.swarm("h1", "node", "promote", "h2")
-    wait_until(lambda: "two managers are no safer" in str(doctor(hosts, "h1")), 30, "two managers")
+    wait_until(lambda: "Reachable" in hosts.swarm("h1", "node", "ls").stdout, 30, "a second manager")
+    assert "two managers are no safer" in str(doctor(hosts, "h1"))
     hosts.swarm("h1", "node", "promote", "h3")
-    wait_until(lambda: "3 of 3 voting managers" in str(doctor(hosts, "h1")), 30, "three voters")
+    wait_until(lambda: hosts.api("h1").get("/swarm.v1/quorum").json["Voters"] == 3, 30, "three voters")
     hosts.kill("h3")
-    wait_until(lambda: "is down" in errors(hosts, "h1")["h3", "nodes"]["Message"], 30, "a node that is down")
+    wait_until(lambda: hosts.api("h1").get("/nodes/h3").json["Status"]["State"] == "down", 30, "h3 is down")
+    assert errors(hosts, "h1").keys() == {("h3", "nodes"), ("h3", "quorum")}
     hosts.kill("h2")
+    wait_until(lambda: not hosts.api("h1").get("/swarm.v1/quorum").json["HasQuorum"], 30, "no leader")
     found = wait_until(lambda: (e := errors(hosts, "h1")) and ("", "quorum") in e and e, 30, "no quorum")
     assert found["", "quorum"]["Remedy"] == "swarm recover" and ("h2", "quorum") in found
     hosts.daemon("h1", "stop")
