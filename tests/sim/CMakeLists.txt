@@ -4,11 +4,18 @@ add_executable(raft-sim ${sim_sources})
 target_link_libraries(raft-sim PRIVATE testlib manager_allocator manager_orchestrator
                       manager_scheduler manager_volumes manager_raft Raft::raft common)
 
-add_test(NAME sim/seeds COMMAND raft-sim --seeds 1..200 --jobs 2)
-add_test(NAME sim/seeds_of_managers COMMAND raft-sim --fsm store --seeds 1..200 --jobs 2)
-add_test(NAME sim/seeds_of_jobs COMMAND raft-sim --fsm jobs --seeds 1..40 --jobs 2)
-add_test(NAME sim/seeds_of_updates COMMAND raft-sim --fsm updates --seeds 1..100 --jobs 2)
-add_test(NAME sim/seeds_of_volumes COMMAND raft-sim --fsm volumes --seeds 1..60 --jobs 2)
+# Sanitizers make a seed four times as slow, so their build repeats the first quarter.
+function(seeds name count)
+  if(SANITIZE)
+    math(EXPR count "${count} / 4")
+  endif()
+  add_test(NAME sim/${name} COMMAND raft-sim ${ARGN} --seeds 1..${count} --jobs 2)
+endfunction()
+seeds(seeds 200)
+seeds(seeds_of_managers 200 --fsm store)
+seeds(seeds_of_jobs 40 --fsm jobs)
+seeds(seeds_of_updates 100 --fsm updates)
+seeds(seeds_of_volumes 60 --fsm volumes)
 # Seconds here; the time limit is for a build with sanitizers on a busy machine.
 set_tests_properties(sim/seeds sim/seeds_of_managers sim/seeds_of_jobs sim/seeds_of_updates
                      sim/seeds_of_volumes
