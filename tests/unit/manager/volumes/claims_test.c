@@ -186,12 +186,13 @@ END_TEST
 
 START_TEST(a_renamed_service_gets_the_copy_that_was_used_last)
 {
-    struct rig *r = with_database(database());
-    (void)volume_host_create(&r->hosts, host(r, "b"), "data");
+    struct rig *r = rig_new();
+    deploy(r, with_constraint(database(), "node.hostname==b"));
+    (void)volume_host_create(&r->hosts, host(r, "a"), "data");
     remove_service(r, "db");
     run_for(r, 500);
     deploy(r, with_volume(given_spec("postgres", 1), "data"));
-    ck_assert_str_eq(nodes_of(r, "postgres"), "a");
+    ck_assert_str_eq(nodes_of(r, "postgres"), "b");
     rig_free(r);
 }
 END_TEST
