@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "common/json.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/api/stack.h"
@@ -40,15 +39,19 @@ static void consider_spec(struct search *q, const ServiceSpec *spec)
         consider(q, spec->task->container->image);
 }
 
+/* Parsing every stack's revisions would hold up the loop. A member named Image that is not a
+ * container's can only keep an image too many. */
 static void consider_revision(void *arg, const struct resource *r)
 {
-    CLEANUP(json_decrefp)
-    json_t *wanted = json_parse((const char *)r->o->data.data, r->o->data.len, NULL);
-    size_t i;
-    json_t *service;
-    json_array_foreach(json_get(wanted, "Services"), i, service) {
-        const json_t *task = json_get(json_get(service, "Spec"), "TaskTemplate");
-        consider(arg, json_string_value(json_get(json_get(task, "ContainerSpec"), "Image")));
+    static const char key[] = "\"Image\"";
+    CLEANUP(freep) char *json = xstrndup((const char *)r->o->data.data, r->o->data.len);
+    for (const char *at = strcasestr(json, key); at != NULL; at = strcasestr(at, key)) {
+        at += strlen(key);
+        at += strspn(at, ": ");
+        if (*at != '"')
+            continue;
+        CLEANUP(freep) char *reference = xstrndup(at + 1, strcspn(at + 1, "\""));
+        consider(arg, reference);
     }
 }
 

@@ -29,8 +29,8 @@ void returns_free(struct returns *r); /* after every verdict has come; NULL is f
 int returns_on_session(struct returns *r, struct id node, const SessionRequest *q, struct err *e);
 
 /* A node with a valid certificate is not in the store. Soon after a restore it becomes a paused
- * worker: it gets no task, and so no secret, before an operator activates it. True: it is
- * being admitted, and should ask again. */
+ * worker: it gets no new task before an operator activates it, but those that it runs may be
+ * adopted. True: it is being admitted, and should ask again. */
 bool returns_on_unknown_node(struct returns *r, struct id node);
 
 #endif
