@@ -238,6 +238,12 @@ uint8_t *assignments_next(struct assignments *a, const struct store *store, size
         p = xmalloc(*ret_len);
         assignments__pack(&d.msg, p);
     }
+    /* An agent drops a spec with its last task, and the store no longer says which spec a removed
+     * task had. So each is sent once more, with the next task that needs it. */
+    if (d.msg.n_removed > 0) {
+        map_done(&a->specs, NULL);
+        map_init(&a->specs, 0);
+    }
     draft_done(&d);
     return p;
 }

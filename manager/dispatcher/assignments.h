@@ -35,7 +35,7 @@ struct assignments {
     bool (*may_stop)(void *arg, struct id task); /* dispatcher.h; NULL: always */
     void *may_stop_arg;
     struct id_table sent;    /* task id -> desired state + 1, as the agent knows it */
-    struct map specs;        /* (service id, spec version) the agent has */
+    struct map specs;        /* (service id, spec version) sent since the last removal */
     struct id_table dirty;   /* task ids to look at again */
     struct id_table renewed; /* of those: to be sent, whatever is desired */
     struct id_table unsent;  /* of the full set under way */

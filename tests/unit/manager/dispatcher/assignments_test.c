@@ -39,6 +39,28 @@ START_TEST(an_agent_hears_what_to_run_what_to_stop_and_what_to_forget)
 }
 END_TEST
 
+START_TEST(a_spec_is_sent_again_after_its_last_task_was_removed)
+{
+    begin(1);
+    given_service(g, "db", 2);
+    struct id first = given_task(g, "db", 1, TASK_STATE__ASSIGNED, "a");
+    attach(0);
+    Change *c = given_change(g);
+    change_remove_task(c, first);
+    given_update(g, c);
+    given_wait(g, 50);
+    ck_assert_uint_eq(agents[0].tasks.len, 0);
+    for (uint64_t slot = 1; slot <= 2; slot++) {
+        given_task(g, "db", slot, TASK_STATE__ASSIGNED, "a");
+        given_wait(g, 50);
+        ck_assert_uint_eq(agents[0].tasks.len, slot);
+        ck_assert(!agents[0].broken);
+        ck_assert_uint_eq(agents[0].specs_sent, 2);
+    }
+    end();
+}
+END_TEST
+
 START_TEST(a_slow_agent_gets_one_difference_when_it_has_room_again)
 {
     begin(1);
@@ -344,6 +366,7 @@ UNIT_MAIN("manager/dispatcher/assignments", a_failing_task_is_stopped_when_the_o
           an_agent_hears_the_addresses_of_its_tasks, a_running_task_is_stopped_when_the_others_know,
           a_task_of_an_older_spec_is_not_given_the_login_of_another_registry,
           an_agent_hears_what_to_run_what_to_stop_and_what_to_forget,
+          a_spec_is_sent_again_after_its_last_task_was_removed,
           a_slow_agent_gets_one_difference_when_it_has_room_again, a_full_set_comes_in_parts,
           an_older_agent_gets_its_full_set_in_one_message,
           what_changes_between_the_parts_is_told_after_the_last,

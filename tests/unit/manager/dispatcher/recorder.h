@@ -17,6 +17,8 @@
 struct agent {
     struct id node;
     struct map tasks; /* id -> desired + 1 */
+    struct map specs; /* task id -> spec_mark(): an agent keeps only the specs of its tasks */
+    size_t specs_sent;
     uint64_t sequence;
     size_t replies, fails, notes;
     int last_code;
@@ -40,6 +42,23 @@ struct agent {
 static struct given *g;
 static struct dispatcher *d;
 
+static inline void *spec_mark(ProtobufCBinaryData service, uint64_t version)
+{
+    return (void *)(uintptr_t)(hash_bytes(service.data, service.len, version) | 1);
+}
+
+static inline bool knows_spec(const struct agent *a, const Assignments *m, const void *mark)
+{
+    for (size_t i = 0; i < m->n_specs; i++)
+        if (spec_mark(m->specs[i]->service_id, m->specs[i]->spec_version) == mark)
+            return true;
+    const void *held;
+    for (size_t it = 0; (held = map_next(&a->specs, &it, NULL, NULL)) != NULL;)
+        if (held == mark)
+            return true;
+    return false;
+}
+
 static inline int wire_note(void *conn, uint16_t method, const void *p, size_t n)
 {
     struct agent *a = conn;
@@ -61,6 +80,8 @@ static inline int wire_note(void *conn, uint16_t method, const void *p, size_t n
     if (m->full && !a->filling) {
         map_done(&a->tasks, NULL);
         map_init(&a->tasks, 0);
+        map_done(&a->specs, NULL);
+        map_init(&a->specs, 0);
         a->parts = 0;
     } else if (m->full) {
         a->broken |= m->sequence != a->sequence;
@@ -72,17 +93,23 @@ static inline int wire_note(void *conn, uint16_t method, const void *p, size_t n
     a->full |= a->full_after_one;
     a->parts += m->full ? 1 : 0;
     a->sequence = m->sequence;
+    a->specs_sent += m->n_specs;
     if (m->n_specs > 0)
         snprintf(a->login, sizeof(a->login), "%s", m->specs[m->n_specs - 1]->registry_auth);
     for (size_t i = 0; i < m->n_tasks; i++) {
         const AssignedTask *t = m->tasks[i];
         map_set(&a->tasks, t->id.data, ID_BYTES, (void *)(uintptr_t)(t->desired + 1));
+        void *mark = spec_mark(t->service_id, t->spec_version);
+        a->broken |= !knows_spec(a, m, mark);
+        map_set(&a->specs, t->id.data, ID_BYTES, mark);
         a->n_addresses = t->n_addresses;
         for (size_t k = 0; k < t->n_addresses && k < ARRAY_SIZE(a->addresses); k++)
             a->addresses[k] = t->addresses[k];
     }
-    for (size_t i = 0; i < m->n_removed; i++)
+    for (size_t i = 0; i < m->n_removed; i++) {
         map_del(&a->tasks, m->removed[i].data, ID_BYTES);
+        map_del(&a->specs, m->removed[i].data, ID_BYTES);
+    }
     assignments__free_unpacked(m, NULL);
     return 0;
 }
@@ -161,13 +188,16 @@ static struct agent agents[8];
 static inline void begin_over(struct given *swarm, int n)
 {
     g = swarm;
-    for (size_t i = 0; i < ARRAY_SIZE(agents); i++)
+    for (size_t i = 0; i < ARRAY_SIZE(agents); i++) {
         map_done(&agents[i].tasks, NULL); /* of the story before */
+        map_done(&agents[i].specs, NULL);
+    }
     memset(agents, 0, sizeof(agents));
     for (int i = 0; i < n; i++) {
         char name[2] = {(char)('a' + i), '\0'};
         agents[i].node = given_node(g, name);
         map_init(&agents[i].tasks, 0);
+        map_init(&agents[i].specs, 0);
     }
     d = dispatcher_new(g->loop, g->store, &ops, NULL);
 }
