@@ -343,6 +343,7 @@ static bool place_group(struct scheduler *s, Change *c, struct group *g, struct 
                      node_view_name(v));
     }
     picker_free(p.picker);
+    successors_done(&p.successors);
     bool full = at < g->n;
     s->numbers.placements += at - kept;
     s->numbers.refusals += kept;

@@ -32,15 +32,17 @@ static bool is_room_coming(const struct successors *s, const struct service *svc
     return false;
 }
 
-static void discount_all(const struct successors *s, const struct service *svc)
+static void for_predecessors(const struct successors *s,
+                             void (*change)(struct node_view *v, const struct spec_version *spec))
 {
     const struct store *store = s->set->store;
+    const struct service *svc = store_service(store, s->wish->spec->service_id);
     for (const struct task *t = store_service_tasks(store, svc); t != NULL;
          t = store_next_of_service(store, t)) {
         const struct task *old = succession_predecessor(store, t);
         struct node_view *v = old != NULL ? nodeset_find(s->set, old->node_id) : NULL;
         if (v != NULL && !id_equal(t->node_id, v->id)) /* a pair on one node counts once already */
-            nodeset_uncount(v, old->spec);
+            change(v, old->spec);
     }
 }
 
@@ -52,7 +54,13 @@ void successors_init(struct successors *s, struct nodeset *set, const struct wis
     if (s->starts_first)
         s->room_is_coming = is_room_coming(s, svc);
     else if (wish->replicas_max == 0)
-        discount_all(s, svc);
+        for_predecessors(s, nodeset_uncount);
+}
+
+void successors_done(struct successors *s)
+{
+    if (s->set != NULL && !s->starts_first && s->wish->replicas_max == 0)
+        for_predecessors(s, nodeset_count);
 }
 
 bool successors_discount(struct successors *s, const struct task *predecessor)

@@ -18,8 +18,11 @@ struct successors {
 };
 
 /* Borrows `set` and `wish`. Unless the service limits its replicas per node, its predecessors no
- * longer count for spreading, until the next refresh of `set`. */
+ * longer count for spreading, until successors_done(). */
 void successors_init(struct successors *s, struct nodeset *set, const struct wish *wish);
+/* Counts the predecessors again: the next group may be of an older spec that has a limit of
+ * replicas per node. `s` may be all zero. */
+void successors_done(struct successors *s);
 
 /* With a limit of replicas per node, a predecessor is discounted for its own successor alone. True:
  * that was done, so a picker is out of date, and successors_recount() must follow. */

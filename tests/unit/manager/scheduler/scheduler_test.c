@@ -299,7 +299,44 @@ START_TEST(a_task_that_comes_in_one_entry_with_a_nodes_removal_is_placed_once)
 }
 END_TEST
 
-UNIT_MAIN("manager/scheduler/scheduler", a_service_spreads_over_the_emptiest_nodes,
+static ServiceSpec *web_only_on(const char *hostname, uint64_t max_replicas)
+{
+    ServiceSpec *spec = given_spec("web", 2);
+    Placement *p = placement_of(spec);
+    p->max_replicas = max_replicas;
+    p->n_constraints = 1;
+    p->constraints = xcalloc(1, sizeof(char *));
+    p->constraints[0] = xasprintf("node.hostname==%s", hostname);
+    return spec;
+}
+
+START_TEST(an_older_spec_keeps_its_limit_while_an_update_lifts_it)
+{
+    struct given *g = given_new();
+    given_node(g, "a");
+    given_node(g, "b");
+    struct id web = given_service_of(g, web_only_on("a", 1));
+    given_task(g, "web", 1, TASK_STATE__RUNNING, "a");
+    given_pending(g, "web", 2, 2);
+    given_update_service(g, web_only_on("b", 0));
+    Change *c = given_change(g);
+    change_create_task(c, &(struct new_task){.id = id_new(g->loop),
+                                             .service_id = web,
+                                             .slot = 1,
+                                             .state = TASK_STATE__PENDING,
+                                             .desired = TASK_STATE__READY});
+    given_update(g, c);
+    struct scheduler *s = scheduler_new(g->loop, g->store);
+    given_wait(g, 20);
+    ck_assert_uint_eq(placed_on(g, "web", "b"), 1);
+    ck_assert_uint_eq(placed_on(g, "web", "a"), 1);
+    scheduler_free(s);
+    given_free(g);
+}
+END_TEST
+
+UNIT_MAIN("manager/scheduler/scheduler", an_older_spec_keeps_its_limit_while_an_update_lifts_it,
+          a_service_spreads_over_the_emptiest_nodes,
           a_task_whose_node_is_removed_while_it_is_assigned_gets_another,
           a_task_that_comes_in_one_entry_with_a_nodes_removal_is_placed_once,
           racks_get_equal_shares_however_many_nodes_they_have,
