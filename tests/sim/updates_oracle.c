@@ -58,6 +58,7 @@ struct look {
     struct cell_now cells[UPDATES_CELLS_MAX];
     size_t n;
     int64_t newest_made_ns;
+    bool update_begins; /* in this state */
 };
 
 void updates_harm(const struct sim_updates *u, const struct service *svc, const char *fmt, ...)
@@ -212,6 +213,15 @@ static void look_at_new_task(struct look *l, struct cell_now *c, const struct ta
         l->newest_made_ns = t->status_at_ns;
 }
 
+/* The update that made a task which is seen for the first time. One entry can hold both the start
+ * of an update and a task that was decided before it. */
+static uint64_t update_of(const struct look *l, const struct task *t)
+{
+    bool is_earlier =
+        l->update_begins && t->created_at_ns < l->svc->o->update_status->started_at_ns;
+    return l->b->update - is_earlier;
+}
+
 static void look_at_task(struct look *l, const struct task *t)
 {
     struct task_book *b = load_book(&l->u->tasks, t->id.b, ID_BYTES, sizeof(*b));
@@ -226,7 +236,7 @@ static void look_at_task(struct look *l, const struct task *t)
         (t->state == TASK_STATE__COMPLETE && (attempts == 0 || t->attempt < attempts));
     c->is_added_to |= b->made_in == 0;
     c->new_is_made |= is_new && b->made_in == 0;
-    b->made_in = b->made_in != 0 ? b->made_in : l->b->update;
+    b->made_in = b->made_in != 0 ? b->made_in : update_of(l, t);
     const UpdateStatus *status = l->svc->o->update_status;
     bool is_forgiven = status != NULL && t->status_at_ns < status->resumed_at_ns;
     if (has_failed && !is_forgiven && !b->is_over && is_new && b->made_in == l->b->update)
@@ -453,7 +463,9 @@ static void look_at_service(struct sim_updates *u, const struct store *s, const 
     bool has_changed = svc->generation != b->generation;
     if (has_changed)
         tell_service(u, svc);
+    uint64_t update = b->update;
     note_service(b, svc->o);
+    l.update_begins = b->update != update;
     add_cells(&l);
     for (const struct task *t = store_service_tasks(s, svc); t != NULL;
          t = store_next_of_service(s, t))
