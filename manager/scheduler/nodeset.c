@@ -178,6 +178,11 @@ void nodeset_uncount(struct node_view *v, const struct spec_version *spec)
     }
 }
 
+void nodeset_count_paired(struct node_view *v, const struct spec_version *spec)
+{
+    on_node_of(v, spec)->paired++;
+}
+
 void nodeset_release(struct node_view *v, const TaskSpec *t)
 {
     v->dirty = true;
@@ -230,6 +235,7 @@ static void merge_pairs(const struct store *s, struct node_view *v)
         if (old == NULL || !id_equal(old->node_id, v->id))
             continue;
         nodeset_uncount(v, old->spec);
+        nodeset_count_paired(v, old->spec);
         nodeset_share(v, old->spec->spec, t->spec->spec);
     }
 }
@@ -318,7 +324,7 @@ uint32_t node_view_wanted(const struct node_view *v, struct id service_id, uint6
          at < v->n_on_node && id_equal(v->on_node[at].service_id, service_id) &&
          (version == 0 || v->on_node[at].spec_version == version);
          at++)
-        wanted += v->on_node[at].wanted;
+        wanted += v->on_node[at].wanted + (version != 0 ? v->on_node[at].paired : 0);
     return wanted;
 }
 

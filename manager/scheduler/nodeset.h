@@ -25,6 +25,7 @@ struct on_node {
     uint64_t spec_version;
     uint32_t wanted; /* desired <= COMPLETE and not over */
     uint32_t failures;
+    uint32_t paired; /* not in `wanted`: their held successors on this node are */
 };
 
 struct host_port {
@@ -83,6 +84,9 @@ void nodeset_unplace(struct node_view *v, const struct spec_version *spec);
 
 /* The parts of those: a task's count; its reservations and host ports; its host ports alone. */
 void nodeset_uncount(struct node_view *v, const struct spec_version *spec);
+/* A predecessor that was uncounted for a held successor on the same node still counts for its own
+ * spec version: it stays if the update is given up. */
+void nodeset_count_paired(struct node_view *v, const struct spec_version *spec);
 void nodeset_hold(struct node_view *v, const TaskSpec *spec);
 void nodeset_release(struct node_view *v, const TaskSpec *spec);
 void nodeset_hold_ports(struct node_view *v, const TaskSpec *spec);

@@ -78,6 +78,8 @@ void successors_recount(struct successors *s, const struct task *predecessor,
     struct node_view *v = nodeset_find(s->set, predecessor->node_id);
     if (v != chosen)
         nodeset_count(v, predecessor->spec);
+    else
+        nodeset_count_paired(v, predecessor->spec);
 }
 
 /* Applies `change` to the host ports that other updates on the node are about to give up and that

@@ -335,7 +335,39 @@ START_TEST(an_older_spec_keeps_its_limit_while_an_update_lifts_it)
 }
 END_TEST
 
-UNIT_MAIN("manager/scheduler/scheduler", an_older_spec_keeps_its_limit_while_an_update_lifts_it,
+START_TEST(a_task_with_a_held_successor_counts_for_the_limit_of_its_version)
+{
+    struct given *g = given_new();
+    struct id a = given_node(g, "a");
+    struct id web = given_service_of(g, web_only_on("a", 1));
+    given_task(g, "web", 1, TASK_STATE__RUNNING, "a");
+    given_pending(g, "web", 2, 2);
+    ServiceSpec *spec = web_only_on("a", 2);
+    spec->update = xmalloc(sizeof(*spec->update));
+    update_config__init(spec->update);
+    spec->update->order = UPDATE_CONFIG__ORDER__START_FIRST;
+    given_update_service(g, spec);
+    Change *c = given_change(g);
+    change_create_task(c, &(struct new_task){.id = id_new(g->loop),
+                                             .service_id = web,
+                                             .slot = 1,
+                                             .node_id = a,
+                                             .state = TASK_STATE__ASSIGNED,
+                                             .desired = TASK_STATE__READY});
+    given_update(g, c);
+    struct scheduler *s = scheduler_new(g->loop, g->store);
+    given_wait(g, 20);
+    ck_assert_uint_eq(placed_on(g, "web", "a"), 2);
+    const struct task *t = store_slot_tasks(g->store, the_service(g, "web"), 2);
+    ck_assert_str_eq(t->error, "no suitable node (max replicas per node limit exceed)");
+    scheduler_free(s);
+    given_free(g);
+}
+END_TEST
+
+UNIT_MAIN("manager/scheduler/scheduler",
+          a_task_with_a_held_successor_counts_for_the_limit_of_its_version,
+          an_older_spec_keeps_its_limit_while_an_update_lifts_it,
           a_service_spreads_over_the_emptiest_nodes,
           a_task_whose_node_is_removed_while_it_is_assigned_gets_another,
           a_task_that_comes_in_one_entry_with_a_nodes_removal_is_placed_once,
