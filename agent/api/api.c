@@ -137,6 +137,8 @@ static void on_head(struct http_request *r, void *arg)
     const struct route *route = api_admit(a, r, &role) ? find(r, &name) : NULL;
     if (route == NULL)
         return;
+    if (route->kind == ROUTE_CLUSTER && api_manager_is_starting(a))
+        return; /* on_request() waits for it */
     if (route->kind == ROUTE_CLUSTER || is_for_the_swarm_alone(r, route, role))
         api_proxy(a, r);
     else if (route->kind == ROUTE_HEAD)
@@ -147,8 +149,12 @@ static void on_request(struct http_request *r, void *arg)
 {
     CLEANUP(freep) char *name = NULL;
     const struct route *route = find(r, &name);
-    assert(route != NULL && route->kind == ROUTE_LOCAL); /* on_head() has answered the others */
-    route->handler(arg, r, name);
+    assert(route != NULL); /* on_head() has answered the others */
+    assert(route->kind == ROUTE_LOCAL || route->kind == ROUTE_CLUSTER);
+    if (route->kind == ROUTE_CLUSTER)
+        api_proxy_when_started(arg, r);
+    else
+        route->handler(arg, r, name);
 }
 
 /* ---- the end ---- */

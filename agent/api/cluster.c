@@ -10,6 +10,18 @@
 #include "common/mem.h"
 #include "common/stream.h"
 
+#define START_WAIT_MS 5000
+#define START_POLL_MS 10
+
+/* A request that waits for the manager to start. */
+struct held_request {
+    struct api_stream stream;
+    struct api *api;
+    struct http_request *r;
+    struct timer poll;
+    uint64_t until_ms;
+};
+
 void api_no_manager(const struct node_info *info, struct err *ret)
 {
     switch (info->state) {
@@ -84,4 +96,50 @@ void api_proxy(struct api *a, struct http_request *r)
     }
     api_set_caller(r);
     http_proxy_unix(r, socket, &a->to_manager);
+}
+
+bool api_manager_is_starting(const struct api *a)
+{
+    struct node_info info;
+    if (a->closing || a->ops->manager_socket(a->ops_arg) != NULL)
+        return false;
+    a->ops->node_info(a->ops_arg, &info);
+    return info.state == NODE_ACTIVE && info.is_manager && info.error[0] == '\0';
+}
+
+static void release(struct api_stream *s)
+{
+    CLEANUP(freep) struct held_request *h = CONTAINER_OF(s, struct held_request, stream);
+    timer_stop(&h->poll);
+    if (http_request_stream(h->r) == NULL)
+        http_drop(h->r);
+    else if (h->api->closing)
+        http_reply_error(h->r, 503, "swarmd is stopping");
+    else
+        api_proxy(h->api, h->r);
+}
+
+static void on_poll(struct timer *t)
+{
+    struct held_request *h = CONTAINER_OF(t, struct held_request, poll);
+    if (api_manager_is_starting(h->api) && loop_now_ms(h->api->loop) < h->until_ms) {
+        timer_start(t, START_POLL_MS);
+        return;
+    }
+    list_remove(&h->stream.link);
+    release(&h->stream);
+}
+
+void api_proxy_when_started(struct api *a, struct http_request *r)
+{
+    if (!api_manager_is_starting(a)) {
+        api_proxy(a, r);
+        return;
+    }
+    struct held_request *h = xcalloc(1, sizeof(*h));
+    *h = (struct held_request){
+        .stream.stop = release, .api = a, .r = r, .until_ms = loop_now_ms(a->loop) + START_WAIT_MS};
+    list_add_tail(&a->streams, &h->stream.link);
+    timer_init(&h->poll, a->loop, on_poll);
+    timer_start(&h->poll, START_POLL_MS);
 }

@@ -9,7 +9,8 @@ from lib.wait import wait_until
 
 from image_tools import entry
 
-QUICKLY = ("--no-resolve-image", "--stop-grace-period", "0s", "--update-monitor", "100ms", "--rollback-monitor", "100ms")
+QUICKLY = ("--no-resolve-image", "--stop-grace-period", "0s", "--update-monitor", "100ms",
+           "--rollback-monitor", "100ms")
 ON_H2 = ("--constraint", "node.hostname==h2")
 MIB = 1 << 20
 
@@ -36,7 +37,8 @@ def images(lab):
 
 
 def metric(lab, name):
-    return float(next(line for line in lab.api("h2").get("/metrics").text.splitlines() if line.startswith(name)).split()[-1])
+    lines = lab.api("h2").get("/metrics").text.splitlines()
+    return float(next(line for line in lines if line.startswith(name)).split()[-1])
 
 
 def fill(lab):
@@ -51,8 +53,8 @@ def test_a_pipeline_goes_through_more_versions_than_the_disk_holds(lab, registry
     lab.swarm("h1", "swarm", "update", "--task-history-limit", "1")
     lab.exec("h2", "sh", "-c", "tar -c /etc/hostname | docker -H unix:///run/swarm/swarm.sock import - own:1")
     versions = [publish(registry, "app", str(n)) for n in range(9)]
-    lab.swarm("h1", "service", "create", "--name", "app", *QUICKLY, *ON_H2, "--mount", "src=kept,dst=/data", versions[0],
-              "sleep", "1000")
+    lab.swarm("h1", "service", "create", "--name", "app", *QUICKLY, *ON_H2, "--mount", "src=kept,dst=/data",
+              versions[0], "sleep", "1000")
     for image in versions[1:]:
         lab.swarm("h1", "service", "update", "--no-resolve-image", "--image", image, "app")
     assert versions[0] not in images(lab)

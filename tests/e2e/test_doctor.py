@@ -5,7 +5,8 @@ import pytest
 
 from lib.wait import wait_until
 
-DROP = "add table inet own; add chain inet own c { type filter hook input priority 0; }; add rule inet own c udp dport 4789 drop"
+DROP = ("add table inet own; add chain inet own c { type filter hook input priority 0; }; "
+        "add rule inet own c udp dport 4789 drop")
 
 
 @pytest.fixture(scope="module")
@@ -47,7 +48,8 @@ def test_join_says_that_the_data_path_is_closed(hosts):
     hosts.exec("h3", "nft", DROP)
     said = hosts.swarm("h3", *join)
     assert said.stdout == "This node joined a swarm as a worker.\n"
-    assert "the data path is closed" in said.stderr and "h1 -> h3: 4789/udp arrives at h3 and is dropped there" in said.stderr
+    assert "the data path is closed" in said.stderr
+    assert "h1 -> h3: 4789/udp arrives at h3 and is dropped there" in said.stderr
     hosts.exec("h3", "nft", "delete", "table", "inet", "own")
 
 
@@ -67,7 +69,8 @@ def test_a_manager_finds_what_is_wrong_on_other_nodes(hosts):
     healthy = hosts.swarm("h1", "doctor").stdout
     for line in ("ok       swarm: nodes: 3 of 3 are ready", "ok       swarm: data path: 4789/udp passes",
                  "ok       swarm: clock: the clocks of 3 nodes", "ok       swarm: versions: all nodes run",
-                 "ok       swarm: quorum: 1 of 1", "ok       h1: certificates:", "warning  swarm: backups: no backups", "Errors: 0"):
+                 "ok       swarm: quorum: 1 of 1", "ok       h1: certificates:",
+                 "warning  swarm: backups: no backups", "Errors: 0"):
         assert line in healthy
 
 
