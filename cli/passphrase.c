@@ -10,6 +10,7 @@
 
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/utf16.h"
 
 #define FLAG "passphrase-file"
 
@@ -21,6 +22,13 @@ const struct flag passphrase_flags[] = {
 void passphrase_normalize(struct buf *text)
 {
     static const uint8_t bom[] = {0xef, 0xbb, 0xbf};
+    struct buf utf8 = {0};
+    if (utf16_to_utf8((const char *)text->data, text->len, &utf8)) {
+        buf_wipe(text);
+        *text = utf8;
+    } else {
+        buf_wipe(&utf8); /* it may hold a part */
+    }
     size_t from = text->len >= sizeof(bom) && memcmp(text->data, bom, sizeof(bom)) == 0 ? 3 : 0;
     size_t to = 0;
     for (; from < text->len; from++)
