@@ -236,7 +236,7 @@ def test_a_flipped_byte_in_a_log_keeps_its_manager_out_and_the_cluster_goes_on(s
     flip(swarm, victim, segment)
     marks = len(log_of(swarm, victim))
     swarm.daemon(victim, "start")
-    wait_until(lambda: re.search(r"cannot start:.*(log|segment|corrupt|checksum)", log_of(swarm, victim)[marks:],
+    wait_until(lambda: re.search(r"did not start:.*(log|segment|corrupt|checksum)", log_of(swarm, victim)[marks:],
                                  re.I), 15, "words about the log")
     assert answers_everywhere(swarm, rest)
     wait_until(lambda: answers_everywhere(swarm), 20, "it is a manager again")
@@ -254,7 +254,7 @@ def test_a_flipped_byte_in_a_lone_managers_log_is_not_papered_over(lab):
     assert segment
     flip(lab, "h4", segment)
     lab.daemon("h4", "start")
-    wait_until(lambda: "cannot start:" in log_of(lab, "h4"), 15, "words about the log")
+    wait_until(lambda: "did not start:" in log_of(lab, "h4"), 15, "words about the log")
     answer = lab.api("h4", timeout_s=10).get("/v1.47/services")
     assert answer.status >= 500 and answer.json["message"], answer
     info = lab.api("h4").get("/v1.47/info").json["Swarm"]

@@ -1,4 +1,5 @@
 """A network of the swarm over two hosts: names, one address for a service, and what may happen to it."""
+import collections
 import re
 import time
 
@@ -231,7 +232,8 @@ def test_it_reaches_the_outside_too(story):
 def test_nobody_notices_that_tasks_go(story):
     host, _, pid = story.task("client")
     load = story.lab.popen("exec", host, "nsenter", "-t", str(pid), "-a", "/bin/busybox", "sh", "-c",
-                           "n=0; while [ ! -e /tmp/stop ]; do timeout 2 wget -q -O /dev/null http://web/ || echo failed;"
+                           "n=0; while [ ! -e /tmp/stop ] || [ $n -le 20 ]; do"
+                           " timeout 2 wget -q -O /dev/null http://web/ || echo failed;"
                            " n=$((n+1)); done; echo $n", stdout=-1)
     story.scale("web", 2)
     wait_until(lambda: len(story.addresses("tasks.web", "other")) == 2, 20, "two tasks of web left")
@@ -254,8 +256,12 @@ def test_swarmd_restarts_under_load_and_no_packet_is_lost(story):
     time.sleep(1)  # it is up, and killed without a goodbye
     story.lab.daemon(host, "kill9")
     story.lab.daemon(host, "start")
-    sent, back = map(int, re.search(r"(\d+) packets transmitted, (\d+)", ping.communicate(timeout=20)[0]).groups())
-    assert sent > 100 and sent - back <= 1  # the last may have been on its way
+    pinged = ping.communicate(timeout=20)[0]
+    sent, back = map(int, re.search(r"(\d+) packets transmitted, (\d+)", pinged).groups())
+    answered = collections.Counter(map(int, re.findall(r"seq=(\d+)", pinged)))
+    # After a late reply ping keeps several requests in flight: only the very last ones may be unanswered.
+    assert sent > 100 and sent - back <= 5
+    assert not collections.Counter(seq % 65536 for seq in range(sent - 5)) - answered
     assert names.communicate(timeout=20)[0].split() == ["ended"]
     story.scale("web", 3)  # and what changes afterwards is heard of
     wait_until(lambda: len(story.addresses("tasks.web", "client")) == 3, 20, "three tasks of web")
