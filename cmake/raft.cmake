@@ -3,7 +3,7 @@
 # manager/raft uses public fields of struct raft that 0.17 hides, and works around defects of exactly
 # this version. Debian 12 has it. Elsewhere deploy/fetch-libraft puts it into the build directory.
 # RAFT_COPYRIGHT is the file with its copyright and licence.
-set(RAFT_MIRROR "" CACHE STRING "Debian mirror to fetch libraft from (default: apt's, then Debian's)")
+set(RAFT_MIRROR "" CACHE STRING "Debian mirror to fetch libraft from (default: the environment's RAFT_MIRROR, or apt's)")
 
 pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
 pkg_check_modules(SYSTEM_RAFT QUIET raft=0.15.0)

@@ -2,6 +2,7 @@
 
 import hashlib
 import io
+import os
 import pathlib
 import re
 import subprocess
@@ -40,26 +41,65 @@ def fixture_pool(tmp_path):
     return pool
 
 
-def fetch(script, folder):
-    return subprocess.run(["bash", script, folder / "out", f"file://{folder}/mirror"], text=True,
-                          capture_output=True, check=False)
-
-
-@pytest.mark.usefixtures("pool")
-def test_a_file_with_another_checksum_is_refused(tmp_path):
-    done = fetch(SCRIPT, tmp_path)
-    assert done.returncode == 1 and "wrong checksum" in done.stderr and "RAFT_MIRROR" in done.stderr
-    assert not list((tmp_path / "out").iterdir())
-
-
-def test_the_pinned_source_is_patched_and_compiled(pool, tmp_path):
+@pytest.fixture(name="repinned")
+def fixture_repinned(pool, tmp_path):
+    """The script with the checksums of the tiny library."""
     text = SCRIPT.read_text(encoding="utf-8")
     for name in SOURCE_PACKAGE:
         text = re.sub(rf"(?<=\[{name}\]=)\w+", hashlib.sha256((pool / name).read_bytes()).hexdigest(), text)
     (tmp_path / "repinned").write_text(text)
-    done = fetch(tmp_path / "repinned", tmp_path)
+    return tmp_path / "repinned"
+
+
+def fetch(script, folder, *mirrors, **environment):
+    return subprocess.run(["bash", script, folder / "out", *mirrors], text=True, capture_output=True,
+                          check=False, env={**os.environ, "RAFT_MIRROR": "", **environment})
+
+
+def configure_apt(folder, uri, origin):
+    """Returns the environment of an apt whose only source is `uri`, which is `folder`/mirror."""
+    suite = folder / "mirror/dists/stable"
+    index = b"Package: any\nVersion: 1\nArchitecture: amd64\n"
+    (suite / "main/binary-amd64").mkdir(parents=True)
+    (suite / "main/binary-amd64/Packages").write_bytes(index)
+    (suite / "Release").write_text(
+        f"Origin: {origin}\nLabel: {origin}\nSuite: stable\nDate: Sat, 10 Jun 2023 00:00:00 UTC\n"
+        f"SHA256:\n {hashlib.sha256(index).hexdigest()} {len(index)} main/binary-amd64/Packages\n")
+    apt = folder / "apt"
+    (apt / "lists/partial").mkdir(parents=True)
+    (apt / "sources.list").write_text(f"deb [trusted=yes arch=amd64] {uri} stable main\n")
+    (apt / "private.conf").write_text("".join(f'Dir::{name} "{apt}";\n' for name in ("Etc", "State", "Cache")))
+    environment = {"APT_CONFIG": str(apt / "private.conf")}
+    subprocess.run(["apt-get", "update"], env={**os.environ, **environment}, check=True)
+    return environment
+
+
+@pytest.mark.usefixtures("pool")
+def test_a_file_with_another_checksum_is_refused(tmp_path):
+    done = fetch(SCRIPT, tmp_path, f"file://{tmp_path}/mirror")
+    assert done.returncode == 1 and "wrong checksum" in done.stderr and "RAFT_MIRROR" in done.stderr
+    assert not list((tmp_path / "out").iterdir())
+
+
+def test_the_pinned_source_is_patched_and_compiled(repinned, tmp_path):
+    done = fetch(repinned, tmp_path, f"file://{tmp_path}/mirror")
     assert done.returncode == 0, done.stderr
     out = tmp_path / "out"
     assert sorted(path.name for path in out.rglob("*")) == ["copyright", "include", "libraft.a", "raft.h"]
     symbols = subprocess.check_output(["nm", out / "libraft.a"], text=True)
     assert "raft_start" in symbols and "raft_patched" in symbols
+
+
+@pytest.mark.parametrize("uri", ["file:{}/mirror", "mirror+file:{}/mirrors.list"])
+def test_the_default_is_the_mirror_that_apt_uses(repinned, tmp_path, uri):
+    (tmp_path / "mirrors.list").write_text(f"# comment\nfile:{tmp_path}/mirror\tpriority:1\n")
+    done = fetch(repinned, tmp_path, **configure_apt(tmp_path, uri.format(tmp_path), "Debian"))
+    assert done.returncode == 0, done.stderr
+
+
+def test_without_a_debian_mirror_in_apt_one_must_be_named(repinned, tmp_path):
+    apt = configure_apt(tmp_path, f"file:{tmp_path}/mirror", "Ubuntu")
+    done = fetch(repinned, tmp_path, **apt)
+    assert done.returncode == 1 and "no Debian mirror" in done.stderr and "RAFT_MIRROR" in done.stderr
+    done = fetch(repinned, tmp_path, RAFT_MIRROR=f"file://{tmp_path}/mirror", **apt)
+    assert done.returncode == 0, done.stderr
