@@ -98,6 +98,8 @@ extern const struct session_ops agent_session_ops;
 extern const struct api_ops agent_api_ops;
 extern const struct overlay_ops agent_overlay_ops;
 extern const struct resolver_ops agent_resolver_ops;
+/* An answer to the leader; without a session nobody waits for it any more. */
+void agent_send_answer(const struct agent *g, uint16_t method, const ProtobufCMessage *m);
 void agent_on_listeners(void *arg);
 void agent_on_plugins(void *arg);
 int agent_send_logs(void *arg, const void *p, size_t n);
@@ -128,7 +130,7 @@ bool agent_report_tasks(void *arg, struct buf *ret);
 int agent_open_firewall(struct agent *g, struct err *e);
 const struct findings *agent_firewall_findings(void *arg); /* NULL while swarmd stops */
 void agent_on_network_verify(void *arg, const NetworkVerify *q);
-/* `error` ("": none) and the firewall's findings, one a line; the caller's to free. */
-char *agent_verify_error(struct agent *g, const char *error);
+/* Answers the leader, with the firewall's findings added. */
+void agent_on_network_verified(void *arg, const NetworkVerified *v);
 
 #endif

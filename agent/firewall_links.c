@@ -9,13 +9,13 @@
 #include "common/buf.h"
 #include "common/ip.h"
 #include "common/mem.h"
+#include "proto/message.h"
 #include "proto/port.h"
 
-/* A question of the leader that waits for a scan of the firewall. */
-struct pending_verify {
+/* An answer to the leader that waits for a scan of the firewall. */
+struct pending_answer {
     struct agent *agent;
-    uint64_t number;
-    struct id network;
+    NetworkVerified *answer;
 };
 
 static struct cluster_ports cluster_ports(void *arg)
@@ -52,34 +52,35 @@ const struct findings *agent_firewall_findings(void *arg)
     return g->firewall != NULL ? firewall_findings(g->firewall) : NULL;
 }
 
-static void on_refreshed(void *arg)
-{
-    CLEANUP(freep) struct pending_verify *p = arg;
-    NetworkVerify q = NETWORK_VERIFY__INIT;
-    q.number = p->number;
-    q.network_id = (ProtobufCBinaryData){ID_BYTES, p->network.b};
-    if (!p->agent->closing)
-        overlay_verify(p->agent->overlay, &q);
-}
-
+/* The overlay is asked at once: the leader expects the table that it had sent when it asked. */
 void agent_on_network_verify(void *arg, const NetworkVerify *q)
 {
     struct agent *g = arg;
-    struct pending_verify *p = xcalloc(1, sizeof(*p));
-    p->agent = g;
-    p->number = q->number;
-    (void)id_from_bytes(q->network_id.data, q->network_id.len, &p->network); /* none: all zeros */
     g->is_only_node = q->is_only_node;
-    firewall_refresh(g->firewall, on_refreshed, p);
+    overlay_verify(g->overlay, q);
 }
 
-char *agent_verify_error(struct agent *g, const char *error)
+static void on_refreshed(void *arg)
 {
-    CLEANUP(buf_done) struct buf text = {0};
-    const struct findings *f = agent_firewall_findings(g);
-    buf_adds(&text, error);
+    CLEANUP(freep) struct pending_answer *p = arg;
+    const struct findings *f = agent_firewall_findings(p->agent);
+    CLEANUP(buf_done) struct buf errors = {0};
+    NetworkVerified m = *p->answer;
+    buf_adds(&errors, m.error);
     for (size_t i = 0; f != NULL && i < f->n; i++)
-        if (f->v[i].kind == FINDING_FORWARD || !g->is_only_node)
-            buf_addf(&text, "%s%s", text.len > 0 ? "\n" : "", f->v[i].text);
-    return xstrdup(buf_str(&text));
+        if (f->v[i].kind == FINDING_FORWARD || !p->agent->is_only_node)
+            buf_addf(&errors, "%s%s", errors.len > 0 ? "\n" : "", f->v[i].text);
+    m.error = (char *)buf_str(&errors);
+    agent_send_answer(p->agent, METHOD__NETWORK_VERIFIED, &m.base);
+    network_verified__free_unpacked(p->answer, NULL);
+}
+
+void agent_on_network_verified(void *arg, const NetworkVerified *v)
+{
+    struct agent *g = arg;
+    if (g->closing)
+        return;
+    struct pending_answer *p = xmalloc(sizeof(*p));
+    *p = (struct pending_answer){g, message_copy(&v->base)};
+    firewall_refresh(g->firewall, on_refreshed, p);
 }

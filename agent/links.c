@@ -267,8 +267,7 @@ static void on_network_probe(void *arg, const NetworkProbe *q)
     overlay_probe(g->overlay, q);
 }
 
-/* An answer to the leader; without a session nobody waits for it any more. */
-static void send_answer(const struct agent *g, uint16_t method, const ProtobufCMessage *m)
+void agent_send_answer(const struct agent *g, uint16_t method, const ProtobufCMessage *m)
 {
     size_t n = protobuf_c_message_get_packed_size(m);
     CLEANUP(freep) uint8_t *packed = xmalloc(n);
@@ -279,7 +278,7 @@ static void send_answer(const struct agent *g, uint16_t method, const ProtobufCM
 
 static void on_gate_tried(void *arg, const GateAnswer *a)
 {
-    send_answer(arg, METHOD__GATE_ANSWER, &a->base);
+    agent_send_answer(arg, METHOD__GATE_ANSWER, &a->base);
 }
 
 static void on_gate_ask(void *arg, const GateAsk *q)
@@ -370,23 +369,15 @@ void agent_on_plugins(void *arg)
         session_renew(g->session);
 }
 
-static void on_network_verified(void *arg, const NetworkVerified *v)
-{
-    CLEANUP(freep) char *error = agent_verify_error(arg, v->error);
-    NetworkVerified m = *v;
-    m.error = error;
-    send_answer(arg, METHOD__NETWORK_VERIFIED, &m.base);
-}
-
 static void on_network_probed(void *arg, const NetworkProbed *p)
 {
-    send_answer(arg, METHOD__NETWORK_PROBED, &p->base);
+    agent_send_answer(arg, METHOD__NETWORK_PROBED, &p->base);
 }
 
 const struct overlay_ops agent_overlay_ops = {
     .on_set = on_endpoints_set,
     .on_esp_life = on_esp_life,
-    .on_verified = on_network_verified,
+    .on_verified = agent_on_network_verified,
     .on_probed = on_network_probed,
 };
 

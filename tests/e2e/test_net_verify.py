@@ -1,6 +1,9 @@
 """`swarm net verify`: what every node has in its kernel, beside what it should have."""
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
+from lib.networks import what_differs
 from lib.services import create, node_id, running, service_spec, tasks_of
 from lib.wait import wait_until
 
@@ -51,6 +54,25 @@ def test_a_swarm_is_as_it_should_be(swarm):
     assert len({a["Checksum"] for a in answer["Answers"]}) == 1  # all have the same table
     assert "not found" in swarm.swarm("h1", "net", "verify", "nowhere", check=False).stderr
     assert "not a swarm manager" in swarm.swarm("h3", "net", "verify", check=False).stderr
+
+
+def test_tables_that_change_meanwhile_are_no_finding(swarm):
+    """A service without tasks changes the table of every node, and nothing else."""
+    api = swarm.api("h1")
+    spec = service_spec("passing", "box:v1", 0)
+    spec["TaskTemplate"]["Networks"] = [{"Target": NET}]
+
+    def change_tables():
+        for _ in range(100):
+            assert api.delete("/v1.47/services/" + api.post("/v1.47/services/create", spec).json["ID"]).status == 200
+
+    with ThreadPoolExecutor(1) as pool:
+        changing = pool.submit(change_tables)
+        while True:
+            assert not what_differs(swarm)
+            if changing.done():
+                break
+        changing.result()
 
 
 def test_rows_that_differ_are_told_node_by_node_and_mended(swarm):
