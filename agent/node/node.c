@@ -482,7 +482,7 @@ void node_on_changed(struct node *n, const NodeChanged *c)
         node_end_manager(n);
         renew_now(n); /* its certificate still says manager */
     }
-    n->is_counted_in = true; /* it comes over a session: the leader counts us among its nodes */
+    n->is_counted_in |= !c->is_pending;
     node_answer_join(n);
     rejoin_on_session(n);
 }

@@ -49,7 +49,7 @@ struct node {
     node_cb cb;
     void *cb_arg;
     struct timer patience;   /* of a join or a rejoin */
-    bool is_counted_in;      /* since the join: the leader has a session of ours */
+    bool is_counted_in;      /* since the join: the leader lists this node as ready */
     bool is_raft_member;     /* since the join: our manager has its role in raft */
     struct timer ask_member; /* asks it */
     struct defer answer;     /* a request that is answered from the loop */

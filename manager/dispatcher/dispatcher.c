@@ -148,6 +148,8 @@ static void on_node_event(struct dispatcher *d, const struct store_event *ev)
     else if ((ev->changed & CHANGED_STATE) != 0)
         peer_check_state(p);
     peer_ensure_raft_id(p, n);
+    if (p->is_pending && n->o->state != NODE__STATE__UNKNOWN)
+        peer_tell_soon(p);
     if (ev->type != STORE_CREATED && (ev->changed & (CHANGED_SPEC | CHANGED_MEMBERSHIP)) == 0)
         return;
     /* All know all managers; what a worker is called concerns the worker. */

@@ -59,6 +59,7 @@ struct peer {
     struct files files;
     struct list to_send; /* in dispatcher.senders, or in .slow: there is something to say */
     bool to_tell;        /* NODE_CHANGED */
+    bool is_pending;     /* it was told NodeChanged.is_pending last */
 };
 
 struct dispatcher {

@@ -57,6 +57,7 @@ static void reply_session(struct peer *p, const struct node *n, uint64_t call_id
     r.managers = d->ops->managers(d->arg, &r.n_managers);
     r.certificate_life_ns = d->certificate_life_ns;
     r.roots = d->roots;
+    r.is_pending = p->is_pending = n->o->state == NODE__STATE__UNKNOWN;
     r.shutting_down = p->is_shutting_down;
     r.data_path_port = cluster != NULL ? cluster->data_path_port : 0;
     size_t len = session_reply__get_packed_size(&r);

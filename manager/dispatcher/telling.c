@@ -97,6 +97,7 @@ static void send_node_changed(struct peer *p, bool removed, Manager **managers, 
         c.role = dispatcher_role_of(n);
         c.certificate_life_ns = d->certificate_life_ns;
         c.roots = d->roots;
+        c.is_pending = p->is_pending = n->o->state == NODE__STATE__UNKNOWN;
         c.n_node_labels = n->o->spec->n_labels;
         c.node_labels = n->o->spec->labels;
         if (c.role == NODE_SPEC__ROLE__MANAGER)

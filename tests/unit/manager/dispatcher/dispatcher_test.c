@@ -203,6 +203,23 @@ START_TEST(who_leaves_is_told_when_the_store_has_it)
 }
 END_TEST
 
+START_TEST(a_new_node_is_pending_until_the_store_lists_it_as_ready)
+{
+    begin(2);
+    given_node_state(g, "a", NODE__STATE__UNKNOWN);
+    loopback_fail(g->loopback, ERR_UNAVAILABLE);
+    attach(0);
+    attach(1);
+    pass_ms(500, "ab");
+    ck_assert(agents[0].is_pending && !agents[1].is_pending);
+    loopback_fail(g->loopback, 0);
+    pass_ms(3000, "ab");
+    then_node(0, NODE__STATE__READY);
+    ck_assert(!agents[0].is_pending);
+    end();
+}
+END_TEST
+
 static size_t said_to_have, sets;
 
 static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *has, size_t n_has)
@@ -271,6 +288,7 @@ UNIT_MAIN("manager/dispatcher", what_an_agent_has_of_the_networks_is_handed_on,
           a_host_that_restarts_takes_its_session_at_once,
           a_status_is_answered_when_it_is_committed_and_only_the_owner_is_believed,
           junk_and_calls_without_a_session_are_refused,
+          a_new_node_is_pending_until_the_store_lists_it_as_ready,
           a_promoted_node_hears_of_it_and_gets_a_raft_id,
           a_node_that_says_the_same_for_ever_does_not_fill_the_log,
           a_raft_id_that_was_refused_is_proposed_again, who_leaves_is_told_when_the_store_has_it)

@@ -35,6 +35,7 @@ struct agent {
     const char *address;     /* NULL: 10.0.0.9 */
     struct id session;       /* its last, as it was told */
     int64_t period_ns;       /* as it was told last */
+    bool is_pending;         /* as it was told last */
     bool shutting_down;      /* says its next session */
     struct host_watch watch; /* after its goodbye; without functions its host cannot be watched */
 };
@@ -66,6 +67,7 @@ static inline int wire_note(void *conn, uint16_t method, const void *p, size_t n
     if (method == METHOD__NODE_CHANGED) {
         NodeChanged *c = node_changed__unpack(NULL, n, p);
         a->role = c->role;
+        a->is_pending = c->is_pending;
         node_changed__free_unpacked(c, NULL);
     }
     if (method == METHOD__HEARTBEAT) {
@@ -122,6 +124,7 @@ static inline void wire_reply(void *conn, uint64_t call_id, const void *p, size_
         return;
     SessionReply *r = session_reply__unpack(NULL, n, p);
     a->role = r->role;
+    a->is_pending = r->is_pending;
     a->data_path_port = r->data_path_port;
     (void)id_from_bytes(r->session_id.data, r->session_id.len, &a->session);
     session_reply__free_unpacked(r, NULL);
