@@ -1,10 +1,10 @@
 /* outage.h - the tasks of a node that is down, and may only be stalled or cut off.
  *
  *     no other node could run it    it stays, and no successor is made
- *     it runs, in a slot            it stays wanted until its successor runs, however long that
- * takes; if the node returns first, the successor is given up global                        it
- * stays, unless its service has changed since anything else                 it is stopped and
- * replaced at once
+ *     it runs, in a slot            it stays wanted until its successor runs; if the node returns
+ *                                   first, the successor is given up
+ *     global                        it stays, unless its service has changed since
+ *     anything else                 it is stopped and replaced at once
  *
  * None of this holds for a node that has left, is drained or no longer meets the constraints. Pure.
  */

@@ -125,7 +125,8 @@ def untouched(lab):
 
 def wait_until_h2_is_down_and_out_of_service(lab):
     wait_until(lambda: status(lab, "h2")["State"] == "down", PATIENCE_S)
-    assert (endpoints(lab, "agent"), endpoints(lab, "tied")) == (2, 1)
+    wait_until(lambda: endpoints(lab, "agent") == 2, PATIENCE_S)
+    assert endpoints(lab, "tied") == 1
 
 
 def test_a_stall_loses_no_request_and_replaces_nothing_that_has_no_other_place(swarm):
