@@ -4,7 +4,8 @@
  *     people    create services, give them good and bad versions with any settings, scale them,
  *               roll them back, remove them; pause, resume, promote, abort; at any moment
  *     workers   come, fall silent, shut down, go down, come back, are paused, drained and removed
- * (load.c) agents    take their tasks a step further, as the version allows; now and then one dies
+ *               (load.c)
+ *     agents    take their tasks a step further, as the version allows; now and then one dies
  *     gates     say yes, no or nothing */
 #include "tests/sim/updates.h"
 
