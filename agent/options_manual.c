@@ -95,7 +95,8 @@ void options_manual(FILE *to)
     roff_item(&out, OPTIONS_DEFAULT_SOCKET, NULL, "The API, for root and the group swarm.");
     roff_item(&out, "/var/lib/swarm", NULL, "Images, volumes, containers and the swarm's state.");
     roff_section(&out, "SEE ALSO");
-    roff_paragraph(&out, "swarm(1), and the guides in /usr/share/doc/swarmd");
+    roff_paragraph(&out, "swarm(1), and the guides in share/doc/swarmd below the installation's "
+                         "prefix, such as /usr or /opt/swarm");
     (void)fputs(buf_str(&out), to); /* the caller checks the stream */
     buf_done(&out);
 }

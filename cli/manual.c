@@ -174,7 +174,8 @@ static int write_main(const char *directory, const struct grammar_word *words, s
     roff_paragraph(&out, "run, exec, start, stop and the other commands for containers use the "
                          "exit codes of the docker CLI.");
     roff_section(&out, "SEE ALSO");
-    roff_paragraph(&out, "swarmd(8), and the guides in /usr/share/doc/swarmd");
+    roff_paragraph(&out, "swarmd(8), and the guides in share/doc/swarmd below the installation's "
+                         "prefix, such as /usr or /opt/swarm");
     return save(directory, "swarm", &out, e);
 }
 

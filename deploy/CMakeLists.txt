@@ -21,9 +21,21 @@ foreach(program swarmd swarm-manager swarm-image swarm-probe swarm-shim)
 endforeach()
 install(PROGRAMS as-docker DESTINATION lib/swarmd)
 
-file(GLOB pages CONFIGURE_DEPENDS *.md ../docs/*.md)
-list(FILTER pages EXCLUDE REGEX "/README\\.md$")
-install(FILES ${pages} ../README.md DESTINATION share/doc/swarmd)
+# The guides and all that they link to, in the layout of the source tree.
+get_filename_component(top .. ABSOLUTE)
+file(GLOB pages CONFIGURE_DEPENDS RELATIVE "${top}"
+     "${top}/docs/*.md" "${top}/deploy/*.md" "${top}/cli/*.md")
+foreach(folder . agent agent/network/overlay cli/compose common deploy/ci deploy/stacks/voting
+               manager proto tests)
+  list(APPEND pages ${folder}/README.md)
+endforeach()
+foreach(example Jenkinsfile deploy.sh github-actions.yml gitlab-ci.yml pre-receive)
+  list(APPEND pages deploy/ci/${example})
+endforeach()
+foreach(page ${pages})
+  get_filename_component(folder ${page} DIRECTORY)
+  install(FILES "${top}/${page}" DESTINATION share/doc/swarmd/${folder})
+endforeach()
 install(FILES ../LICENSE DESTINATION share/doc/swarmd RENAME copyright)
 
 # The licences of what is linked in statically, as the build host has them.

@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 
+from lib.guides import broken_links
 from lib.lab import ROOT, Lab
 from lib.programs import BUILT
 from lib.wait import wait_until
@@ -50,7 +51,23 @@ def fixture_host():
         lab.down()
 
 
-def test_it_is_installed_upgraded_and_removed_and_never_hides_a_real_docker(host, tmp_path):
+def make_deb(folder, **maintainer):
+    env = {**os.environ, "DEBFULLNAME": "", "DEBEMAIL": "", **maintainer}
+    return subprocess.run([os.path.join(ROOT, "deploy", "make-deb"), BUILT, folder], check=True, text=True,
+                          stdout=subprocess.PIPE, env=env).stdout.strip()
+
+
+@pytest.fixture(scope="module", name="deb")
+def fixture_deb(tmp_path_factory):
+    return make_deb(tmp_path_factory.mktemp("deb"))
+
+
+def test_the_links_between_its_guides_resolve(deb, tmp_path):
+    subprocess.run(["dpkg-deb", "--extract", deb, tmp_path], check=True)
+    assert broken_links(tmp_path / "usr/share/doc/swarmd") == []
+
+
+def test_it_is_installed_upgraded_and_removed_and_never_hides_a_real_docker(host, deb):
     def sh(text, **kwargs):
         return host.exec("h1", "sh", "-ec", text, **kwargs)
 
@@ -63,8 +80,6 @@ def test_it_is_installed_upgraded_and_removed_and_never_hides_a_real_docker(host
     def asked():
         return sh("cat /run/asked; : >/run/asked").stdout.split()
 
-    deb = subprocess.run([os.path.join(ROOT, "deploy", "make-deb"), BUILT, tmp_path], check=True, text=True,
-                         stdout=subprocess.PIPE).stdout.strip()
     depends = {d.split()[0] for d in sh(f"dpkg-deb --field {deb} Depends").stdout.split(",")}
     assert {"libcurl4", "libseccomp2", "libyaml-0-2", "passwd"} <= depends and "libraft2" not in depends
 

@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 
+from lib.guides import broken_links
 from lib.lab import ROOT, Lab
 from lib.programs import BUILT
 from lib.terminal import Terminal
@@ -58,8 +59,12 @@ def test_everything_is_below_the_prefix_and_the_units_name_it(root, prefix):
     units = "".join(path.read_text() for path in prefix.glob("lib/systemd/system/*.service"))
     assert "ExecStart=/opt/swarm/sbin/swarmd " in units and "ExecStop=/opt/swarm/sbin/swarmd " in units
     assert "/usr/" not in units
+
+
+def test_the_guides_are_installed_and_their_links_resolve(prefix):
+    assert broken_links(prefix / "share/doc/swarmd") == []
     guides = {path.name for path in pathlib.Path(ROOT, "docs").glob("*.md")}
-    assert guides <= {path.name for path in (prefix / "share/doc/swarmd").iterdir()}
+    assert guides == {path.name for path in (prefix / "share/doc/swarmd/docs").iterdir()}
 
 
 def listed_commands(swarm, *noun):

@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 
+from lib.guides import broken_links
 from lib.lab import ROOT
 from lib.programs import BUILT
 
@@ -44,6 +45,7 @@ def test_every_library_and_symbol_version_comes_from_the_prefix(install, tmp_pat
     for package in ("libc6", "libraft-dev", "musl"):
         assert "opyright" in (prefix / "share/licenses" / package).read_text()
         assert f"\n{package}\t" in (prefix / "share/licenses/SOURCES").read_text()
+    assert broken_links(prefix / "share/doc/swarmd") == []
 
     assert run(prefix / "uninstall").returncode == 0
     assert not prefix.exists()
