@@ -57,6 +57,10 @@ def make_deb(folder, **maintainer):
                           stdout=subprocess.PIPE, env=env).stdout.strip()
 
 
+def maintainer_of(deb):
+    return subprocess.check_output(["dpkg-deb", "--field", deb, "Maintainer"], text=True).strip()
+
+
 @pytest.fixture(scope="module", name="deb")
 def fixture_deb(tmp_path_factory):
     return make_deb(tmp_path_factory.mktemp("deb"))
@@ -65,6 +69,12 @@ def fixture_deb(tmp_path_factory):
 def test_the_links_between_its_guides_resolve(deb, tmp_path):
     subprocess.run(["dpkg-deb", "--extract", deb, tmp_path], check=True)
     assert broken_links(tmp_path / "usr/share/doc/swarmd") == []
+
+
+def test_it_names_no_maintainer_unless_the_builder_does(deb, tmp_path):
+    assert maintainer_of(deb) == "Unofficial build <no-maintainer@swarmd.invalid>"
+    named = make_deb(tmp_path, DEBEMAIL="R&D | Ops <ops@example.org>")
+    assert maintainer_of(named) == "R&D | Ops <ops@example.org>"
 
 
 def test_it_is_installed_upgraded_and_removed_and_never_hides_a_real_docker(host, deb):
