@@ -26,7 +26,7 @@ get_filename_component(top .. ABSOLUTE)
 file(GLOB pages CONFIGURE_DEPENDS RELATIVE "${top}"
      "${top}/docs/*.md" "${top}/deploy/*.md" "${top}/cli/*.md")
 foreach(folder . agent agent/network/overlay cli/compose common deploy/ci deploy/stacks/voting
-               manager proto tests)
+               manager proto tests tests/bench)
   list(APPEND pages ${folder}/README.md)
 endforeach()
 foreach(example Jenkinsfile deploy.sh github-actions.yml gitlab-ci.yml pre-receive)
