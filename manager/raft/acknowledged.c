@@ -1,4 +1,4 @@
-/* acknowledged.c - see acknowledged.h. The record is nine little-endian words: the magic, the
+/* acknowledged.c - see acknowledged.h. The record is ten little-endian words: the magic, the
  * members of struct acknowledged in their order, and the CRC of all that. */
 #include "manager/raft/acknowledged.h"
 
@@ -14,7 +14,7 @@
 #include "manager/raft/segment.h"
 
 #define MAGIC           UINT64_C(0x314b434154464152) /* "RAFTACK1" */
-#define RECORD_WORDS    ((size_t)9)
+#define RECORD_WORDS    ((size_t)10)
 #define METADATA_BYTES  32
 #define SMALL_BYTES_MAX 4096
 
@@ -38,7 +38,8 @@ int acknowledged_read(int dirfd, struct acknowledged *ret, struct err *e)
                                  .snapshot_index = word_of(&b, 2),
                                  .marked_index = word_of(&b, 3),
                                  .fingerprint = word_of(&b, 4),
-                                 .metadata = {word_of(&b, 5), word_of(&b, 6), word_of(&b, 7)}};
+                                 .metadata = {word_of(&b, 5), word_of(&b, 6), word_of(&b, 7)},
+                                 .truncation_index = word_of(&b, 8)};
     return 0;
 }
 
@@ -68,9 +69,15 @@ static struct acknowledged_io *of(struct raft_io *io)
 static bool write_record(const struct acknowledged_io *a)
 {
     const struct acknowledged *r = &a->record;
-    uint64_t words[RECORD_WORDS] = {
-        MAGIC,          r->last_index,       r->snapshot_index, r->marked_index,
-        r->fingerprint, r->metadata.version, r->metadata.term,  r->metadata.vote};
+    uint64_t words[RECORD_WORDS] = {MAGIC,
+                                    r->last_index,
+                                    r->snapshot_index,
+                                    r->marked_index,
+                                    r->fingerprint,
+                                    r->metadata.version,
+                                    r->metadata.term,
+                                    r->metadata.vote,
+                                    r->truncation_index};
     for (size_t i = 0; i < RECORD_WORDS - 1; i++)
         words[i] = htole64(words[i]);
     words[RECORD_WORDS - 1] = htole64(raft_file_crc(words, sizeof(words) - sizeof(words[0])));
@@ -151,6 +158,7 @@ static void on_appended(struct raft_io_append *req, int status)
     struct acknowledged *r = &w->a->record;
     if (status == 0 && w->truncations == w->a->truncations) {
         r->last_index = w->written.last_index;
+        r->truncation_index = 0; /* libraft appends only after it has finished that */
         if (w->written.marked_index != 0) {
             r->marked_index = w->written.marked_index;
             r->fingerprint = w->written.fingerprint;
@@ -184,10 +192,13 @@ static int lower(struct acknowledged_io *a, uint64_t index)
 {
     a->truncations++;
     a->next_index = index;
-    if (a->record.last_index < index)
-        return 0;
-    a->record.last_index = index - 1;
-    a->record.marked_index = a->record.fingerprint = 0;
+    struct acknowledged *r = &a->record;
+    if (r->truncation_index == 0 || index < r->truncation_index)
+        r->truncation_index = index;
+    if (r->last_index >= index) {
+        r->last_index = index - 1;
+        r->marked_index = r->fingerprint = 0;
+    }
     return sync_record(a);
 }
 

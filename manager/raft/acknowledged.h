@@ -28,6 +28,7 @@ struct acknowledged {
     uint64_t snapshot_index;
     uint64_t marked_index, fingerprint; /* of the last command (segment.h); 0: none */
     struct raft_metadata metadata;
+    uint64_t truncation_index; /* entries from here on are being removed; 0: none */
 };
 
 /* ERR_NOT_FOUND: missing, or never written. ERR_CORRUPT: damaged. */

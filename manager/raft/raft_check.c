@@ -79,6 +79,19 @@ static int repair_tail(const struct raft_scan *s, const struct segment_file *f, 
     return 0;
 }
 
+/* Newest first, so that another power cut leaves a state that raft_scan() knows. */
+static int finish_truncation(const struct raft_scan *s, int64_t now_ns, struct err *e)
+{
+    for (size_t i = s->n_obsolete; i-- > 0;) {
+        const char *name = s->obsolete[i];
+        CLEANUP(freep) char *copy = xasprintf("torn-%s-%s", time_rfc3339(now_ns).s, name);
+        if (renameat(s->dirfd, name, s->dirfd, copy) < 0)
+            return err_errno(e, errno, "rename %s/%s", s->dir, name);
+        log_warn("raft: %s/%s: its deletion did not finish -> moved to %s", s->dir, name, copy);
+    }
+    return s->n_obsolete > 0 ? fs_sync_dir(s->dirfd, e) : 0;
+}
+
 static int repair(const struct raft_scan *s, int64_t now_ns, struct err *e)
 {
     if (s->acknowledged_rv < 0 && s->acknowledged_rv != ERR_NOT_FOUND) {
@@ -90,7 +103,7 @@ static int repair(const struct raft_scan *s, int64_t now_ns, struct err *e)
                  " is damaged -> moved to %s, and rebuilt from the log",
                  s->dir, copy);
     }
-    int rv = 0;
+    int rv = finish_truncation(s, now_ns, e);
     for (size_t i = s->n_closed; rv == 0 && i < s->n_segments; i++)
         rv = repair_tail(s, &s->segments[i], now_ns, e);
     return rv;

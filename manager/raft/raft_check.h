@@ -4,6 +4,7 @@
  *
  *     intact                       nothing happens
  *     a torn, unacknowledged write it is cut off; a copy stays as torn-<time>-<segment>
+ *     an unfinished truncation     it is finished; the segments stay under such names
  *     anything else                ERR_CORRUPT, and no file is changed
  *
  * Blocks, and reads every file that libraft will load. See docs/damaged-data.md. */

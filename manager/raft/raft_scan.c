@@ -270,6 +270,43 @@ static int read_segment(struct raft_scan *s, struct segment_file *f, struct err 
     return 0;
 }
 
+/* libraft shortens the log in steps: it writes the segment that remains, or the leader's snapshot,
+ * then deletes the old segments, oldest first. Returns the first closed segment that a power cut
+ * between two steps has left behind, or n_closed. */
+static size_t find_obsolete(const struct raft_scan *s, uint64_t snapshot_index)
+{
+    if (s->n_closed == 0 || s->acknowledged_rv < 0 || s->damage.code != 0)
+        return s->n_closed;
+    for (size_t i = s->n_closed; i < s->n_segments; i++)
+        if (s->segments[i].intact.entries > 0 || s->segments[i].tail.kind != TAIL_EMPTY)
+            return s->n_closed; /* nothing is appended before the last step */
+    if (s->segments[s->n_closed - 1].last < snapshot_index)
+        return 0;
+    uint64_t last = snapshot_index;
+    for (size_t i = 0; i < s->n_closed && s->acknowledged.truncation_index != 0; i++) {
+        const struct segment_file *f = &s->segments[i];
+        bool is_replaced = i > 0 && f->first == s->segments[i - 1].first;
+        if (last + 1 >= s->acknowledged.truncation_index && (is_replaced || f->first > last + 1))
+            return i;
+        last = larger(last, f->last);
+    }
+    return s->n_closed;
+}
+
+static void take_obsolete(struct raft_scan *s, size_t from)
+{
+    s->n_obsolete = s->n_closed - from;
+    if (s->n_obsolete == 0)
+        return;
+    s->obsolete = xcalloc(s->n_obsolete, sizeof(*s->obsolete));
+    for (size_t i = 0; i < s->n_obsolete; i++)
+        s->obsolete[i] = s->segments[from + i].name;
+    memmove(&s->segments[from], &s->segments[s->n_closed],
+            (s->n_segments - s->n_closed) * sizeof(*s->segments));
+    s->n_segments -= s->n_obsolete;
+    s->n_closed = from;
+}
+
 /* libraft loads the last run of closed segments without a gap, and needs it to reach back to the
  * snapshot. Returns where that run begins. */
 static size_t find_closed_run(struct raft_scan *s, uint64_t snapshot_index)
@@ -349,13 +386,13 @@ static void check_end(struct raft_scan *s, uint64_t last)
 static int scan_segments(struct raft_scan *s, struct err *e)
 {
     uint64_t snapshot_index = newest_snapshot_index(s);
-    size_t run = find_closed_run(s, snapshot_index);
-    for (size_t i = 0; i < s->n_segments; i++) {
+    for (size_t i = 0; i < s->n_segments; i++)
         if (read_segment(s, &s->segments[i], e) < 0)
             return ERR_DENIED;
-        if (i < s->n_closed)
-            check_closed(s, &s->segments[i], i >= run);
-    }
+    take_obsolete(s, find_obsolete(s, snapshot_index));
+    size_t run = find_closed_run(s, snapshot_index);
+    for (size_t i = 0; i < s->n_closed; i++)
+        check_closed(s, &s->segments[i], i >= run);
     uint64_t last = s->n_closed > 0 ? s->segments[s->n_closed - 1].last : snapshot_index;
     s->known_index = larger(larger(last, snapshot_index), s->acknowledged.last_index);
     check_end(s, larger(check_open(s, last), snapshot_index));
@@ -452,6 +489,9 @@ void raft_scan_done(struct raft_scan *s)
         free(s->segments[i].name);
     for (size_t i = 0; i < s->n_snapshots; i++)
         free(s->snapshots[i].name);
+    for (size_t i = 0; i < s->n_obsolete; i++)
+        free(s->obsolete[i]);
+    free(s->obsolete);
     free(s->segments);
     free(s->snapshots);
     closep(&s->dirfd);

@@ -36,6 +36,8 @@ struct raft_scan {
 
     struct segment_file *segments; /* closed ones by index, then open ones by counter */
     size_t n_segments, n_closed;
+    char **obsolete; /* closed segments that libraft was about to delete; not among `segments` */
+    size_t n_obsolete;
     struct snapshot_file *snapshots; /* newest first */
     size_t n_snapshots;
     struct acknowledged acknowledged; /* zeros if there is no usable record */
