@@ -13,49 +13,38 @@
 #include "common/mem.h"
 #include "manager/raft/segment.h"
 
-#define MAGIC           UINT64_C(0x314b434154464152) /* "RAFTACK1" */
-#define RECORD_WORDS    ((size_t)10)
-#define METADATA_BYTES  32
-#define SMALL_BYTES_MAX 4096
+#define MAGIC          UINT64_C(0x314b434154464152) /* "RAFTACK1" */
+#define RECORD_WORDS   ((size_t)10)
+#define METADATA_BYTES 32
 
 static uint64_t word_of(const struct buf *b, size_t i)
 {
     return raft_file_word(b->data, b->len, i * sizeof(uint64_t));
 }
 
-int acknowledged_read(int dirfd, struct acknowledged *ret, struct err *e)
+int acknowledged_parse(const struct buf *b, struct acknowledged *ret)
 {
-    CLEANUP(buf_done) struct buf b = {0};
-    int rv = fs_read_file(dirfd, ACKNOWLEDGED_FILE, SMALL_BYTES_MAX, &b, e);
-    if (rv < 0)
-        return rv;
-    if (word_of(&b, 0) == 0 && word_of(&b, RECORD_WORDS - 1) == 0)
-        return err_set(e, ERR_NOT_FOUND, "it is empty");
-    if (b.len != RECORD_WORDS * sizeof(uint64_t) || word_of(&b, 0) != MAGIC ||
-        word_of(&b, RECORD_WORDS - 1) != raft_file_crc(b.data, b.len - sizeof(uint64_t)))
-        return err_set(e, ERR_CORRUPT, "its checksum does not match");
-    *ret = (struct acknowledged){.last_index = word_of(&b, 1),
-                                 .snapshot_index = word_of(&b, 2),
-                                 .marked_index = word_of(&b, 3),
-                                 .fingerprint = word_of(&b, 4),
-                                 .metadata = {word_of(&b, 5), word_of(&b, 6), word_of(&b, 7)},
-                                 .truncation_index = word_of(&b, 8)};
+    if (word_of(b, 0) == 0 && word_of(b, RECORD_WORDS - 1) == 0)
+        return ERR_NOT_FOUND;
+    if (b->len != RECORD_WORDS * sizeof(uint64_t) || word_of(b, 0) != MAGIC ||
+        word_of(b, RECORD_WORDS - 1) != raft_file_crc(b->data, b->len - sizeof(uint64_t)))
+        return ERR_CORRUPT;
+    *ret = (struct acknowledged){.last_index = word_of(b, 1),
+                                 .snapshot_index = word_of(b, 2),
+                                 .marked_index = word_of(b, 3),
+                                 .fingerprint = word_of(b, 4),
+                                 .metadata = {word_of(b, 5), word_of(b, 6), word_of(b, 7)},
+                                 .truncation_index = word_of(b, 8)};
     return 0;
 }
 
-int raft_metadata_read(int dirfd, const char *name, struct raft_metadata *ret, struct err *e)
+bool raft_metadata_parse(const struct buf *b, struct raft_metadata *ret)
 {
-    CLEANUP(buf_done) struct buf b = {0};
     *ret = (struct raft_metadata){0};
-    int rv = fs_read_file(dirfd, name, SMALL_BYTES_MAX, &b, e);
-    if (rv == ERR_NOT_FOUND || (rv == 0 && b.len == 0))
-        return 0;
-    if (rv < 0)
-        return rv;
-    if (b.len != METADATA_BYTES || word_of(&b, 0) != RAFT_FILE_FORMAT || word_of(&b, 1) == 0)
-        return err_set(e, ERR_CORRUPT, "its size, format or version is wrong");
-    *ret = (struct raft_metadata){word_of(&b, 1), word_of(&b, 2), word_of(&b, 3)};
-    return 0;
+    if (b->len != METADATA_BYTES || word_of(b, 0) != RAFT_FILE_FORMAT || word_of(b, 1) == 0)
+        return b->len == 0;
+    *ret = (struct raft_metadata){word_of(b, 1), word_of(b, 2), word_of(b, 3)};
+    return true;
 }
 
 /* ---------------------------------------------------------------- writing */
@@ -105,16 +94,28 @@ static void mark_last_command(struct acknowledged *r, const struct raft_entry *e
     r->fingerprint = entry_fingerprint(entries[n - 1].buf.base, entries[n - 1].buf.len);
 }
 
+static bool read_metadata(struct acknowledged_io *a, const char *name, struct raft_metadata *ret)
+{
+    CLEANUP(buf_done) struct buf b = {0};
+    struct err e = {0};
+    int rv = fs_read_file(a->dirfd, name, METADATA_BYTES, &b, &e);
+    (void)raft_metadata_parse(&b, ret); /* libraft has accepted it */
+    if (rv == 0 || rv == ERR_NOT_FOUND)
+        return true;
+    (void)snprintf(a->io.errmsg, sizeof(a->io.errmsg), "%.200s", e.msg);
+    return false;
+}
+
 static int load(struct raft_io *io, raft_term *term, raft_id *vote, struct raft_snapshot **snapshot,
                 raft_index *start, struct raft_entry *entries[], size_t *n)
 {
     struct acknowledged_io *a = of(io);
     struct raft_metadata one, two;
+    if (!read_metadata(a, "metadata1", &one) || !read_metadata(a, "metadata2", &two))
+        return RAFT_IOERR;
     int rv = a->inner.load(io, term, vote, snapshot, start, entries, n);
     if (rv != 0)
         return rv;
-    (void)raft_metadata_read(a->dirfd, "metadata1", &one, NULL); /* libraft has just read them */
-    (void)raft_metadata_read(a->dirfd, "metadata2", &two, NULL);
     a->next_index = *start + *n;
     a->record = (struct acknowledged){.last_index = a->next_index - 1,
                                       .snapshot_index = *snapshot != NULL ? (*snapshot)->index : 0,

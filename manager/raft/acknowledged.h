@@ -11,8 +11,10 @@
 #define MANAGER_RAFT_ACKNOWLEDGED_H
 
 #include <raft.h>
+#include <stdbool.h>
 #include <stdint.h>
 
+#include "common/buf.h"
 #include "common/err.h"
 
 #define ACKNOWLEDGED_FILE "acknowledged"
@@ -31,10 +33,10 @@ struct acknowledged {
     uint64_t truncation_index; /* entries from here on are being removed; 0: none */
 };
 
-/* ERR_NOT_FOUND: missing, or never written. ERR_CORRUPT: damaged. */
-int acknowledged_read(int dirfd, struct acknowledged *ret, struct err *e);
-/* A missing or empty file has version 0. ERR_CORRUPT: wrong size or format. */
-int raft_metadata_read(int dirfd, const char *name, struct raft_metadata *ret, struct err *e);
+/* Both take a file's content. ERR_NOT_FOUND: it was never written. ERR_CORRUPT: damaged. */
+int acknowledged_parse(const struct buf *b, struct acknowledged *ret);
+/* An empty file has version 0. False: wrong size, format or version. */
+bool raft_metadata_parse(const struct buf *b, struct raft_metadata *ret);
 
 /* A raft_io that keeps the record up to date. */
 struct acknowledged_io {

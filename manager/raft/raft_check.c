@@ -17,6 +17,7 @@
 
 /* libraft reads this much of an open segment's next batch, and fails if the file is shorter. */
 #define PREAMBLE_BYTES 16
+#define DISK_ERROR_S   60 /* after so long it is damage */
 
 static int refuse(const struct raft_scan *s, struct err *e)
 {
@@ -177,6 +178,33 @@ static int discard(const struct raft_scan *s, int64_t now_ns, struct err *e)
     return fs_sync_dir(parent, e);
 }
 
+/* ---------------------------------------------------------------- a disk error */
+
+/* A disk that was briefly away reports the same error as a bad sector; only time tells them apart.
+ * Each start is a new process, so the time of the first error is kept as that of an empty file. If
+ * that cannot be made, the whole disk is failing, and a rebuild on it would not help. */
+static int check_disk_error(const struct raft_scan *s, int64_t now_ns, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("%s.unreadable", s->dir);
+    const struct timespec now = {now_ns / 1000000000, 0};
+    struct stat st;
+    if (s->disk_error.code == 0) {
+        (void)unlink(path); /* usually there is none */
+        return 0;
+    }
+    if (stat(path, &st) < 0 || st.st_mtime > now.tv_sec) {
+        CLEANUP(closep) int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        if (fd >= 0)
+            (void)futimens(fd, (const struct timespec[]){now, now}); /* or the kernel's time */
+    } else if (now.tv_sec - st.st_mtime >= DISK_ERROR_S) {
+        return 0;
+    }
+    return err_set(e, ERR_IO,
+                   "%s. Check the disk. The manager tries again, and treats the file as damaged if "
+                   "the error lasts for %d s",
+                   s->disk_error.msg, DISK_ERROR_S);
+}
+
 int raft_check(const char *dir, const struct keyring *keys, enum raft_check_mode mode,
                int64_t now_ns, struct err *e)
 {
@@ -184,6 +212,8 @@ int raft_check(const char *dir, const struct keyring *keys, enum raft_check_mode
     int rv = raft_scan(&s, dir, keys, e);
     if (rv < 0 && rv != ERR_NOT_FOUND)
         return rv;
+    if (check_disk_error(&s, now_ns, e) < 0)
+        return ERR_IO;
     bool is_empty = s.acknowledged_rv == ERR_NOT_FOUND && !s.has_metadata && s.known_index == 0;
     if (is_empty && s.damage.code == 0 && mode != RAFT_CHECK_NEW)
         (void)err_set(&s.damage, ERR_CORRUPT, "%s is missing or empty", dir);

@@ -5,6 +5,7 @@
  *     intact                       nothing happens
  *     a torn, unacknowledged write it is cut off; a copy stays as torn-<time>-<segment>
  *     an unfinished truncation     it is finished; the segments stay under such names
+ *     a read error                 ERR_IO; a disk error that lasts for a minute is damage
  *     anything else                ERR_CORRUPT, and no file is changed
  *
  * Blocks, and reads every file that libraft will load. See docs/damaged-data.md. */

@@ -39,25 +39,65 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-int raft_scan_read(const struct raft_scan *s, const char *name, struct buf *ret, struct err *e)
+/* Returns 0 or an errno. */
+static int read_whole(int dirfd, const char *name, struct buf *ret)
 {
     struct stat st;
-    if (fstatat(s->dirfd, name, &st, 0) == 0 && (uint64_t)st.st_size <= FILE_BYTES_MAX)
-        (void)buf_reserve(ret, (size_t)st.st_size + READ_SLACK_BYTES); /* one allocation */
-    return fs_read_file(s->dirfd, name, FILE_BYTES_MAX, ret, e);
+    CLEANUP(closep) int fd = openat(dirfd, name, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    if (fd < 0 || fstat(fd, &st) < 0)
+        return errno;
+    if ((uint64_t)st.st_size > FILE_BYTES_MAX)
+        return EFBIG;
+    (void)buf_reserve(ret, (size_t)st.st_size + READ_SLACK_BYTES); /* one allocation */
+    int rv = fs_read_fd(fd, FILE_BYTES_MAX, ret, NULL);
+    return rv == 0 ? 0 : rv == ERR_LIMIT ? EFBIG : errno;
 }
 
-/* A file that the disk cannot deliver is damaged, and reads as empty. */
+int raft_scan_read(const struct raft_scan *s, const char *name, struct buf *ret, struct err *e)
+{
+    int error = read_whole(s->dirfd, name, ret);
+    return error == 0 ? 0 : err_errno(e, error, "read %s/%s", s->dir, name);
+}
+
+/* A bad sector, a file system's own checksum, or a size that no raft file has. */
+static bool is_disk_error(int error)
+{
+    return error == EIO || error == EBADMSG || error == EUCLEAN || error == EFBIG;
+}
+
+/* A missing file reads as empty, and so does one that the disk fails to deliver: ERR_CORRUPT. Any
+ * other error says nothing about the file: ERR_IO. */
+static int try_read(struct raft_scan *s, const char *name, struct buf *ret, struct err *e)
+{
+    int error = read_whole(s->dirfd, name, ret);
+    if (error == 0 || error == ENOENT)
+        return 0;
+    (void)err_errno(e, error, "read %s/%s", s->dir, name);
+    if (!is_disk_error(error))
+        return e->code = ERR_IO;
+    if (s->disk_error.code == 0)
+        s->disk_error = *e;
+    ret->len = 0;
+    return ERR_CORRUPT;
+}
+
 static int read_file(struct raft_scan *s, const char *name, struct buf *ret, struct err *e)
 {
     struct err why = {0};
-    int rv = raft_scan_read(s, name, ret, &why);
-    if (rv == ERR_DENIED)
-        return err_set(e, rv, "%s: %s", s->dir, why.msg);
-    if (rv < 0) {
-        damage(s, name, ret->len, "%s", why.msg);
-        ret->len = 0;
-    }
+    int rv = try_read(s, name, ret, &why);
+    if (rv == ERR_CORRUPT)
+        damage(s, name, 0, "the disk cannot read the file");
+    return rv == ERR_IO ? err_set(e, rv, "%s", why.msg) : 0;
+}
+
+static int read_acknowledged(struct raft_scan *s, struct err *e)
+{
+    CLEANUP(buf_done) struct buf b = {0};
+    struct err why = {0};
+    int rv = try_read(s, ACKNOWLEDGED_FILE, &b, &why);
+    if (rv == ERR_IO)
+        return err_set(e, rv, "%s", why.msg);
+    s->acknowledged_rv = rv < 0 ? rv : acknowledged_parse(&b, &s->acknowledged);
     return 0;
 }
 
@@ -204,7 +244,7 @@ static int check_snapshot(struct raft_scan *s, const struct snapshot_file *f, st
     if (!is_whole(f))
         return 0;
     if (read_file(s, meta_name, &meta, e) < 0 || read_file(s, f->name, &data, e) < 0)
-        return ERR_DENIED;
+        return ERR_IO;
     if (!is_intact_meta(&meta))
         damage(s, meta_name, 0, "the checksum does not match");
     else if (!is_intact_snapshot(s->keys, &data))
@@ -246,7 +286,7 @@ static int scan_snapshots(struct raft_scan *s, struct err *e)
     for (size_t i = 0; s->base == NULL && i < s->n_snapshots; i++)
         if (!(is_misnamed && s->snapshots[i].index > s->acknowledged.snapshot_index) &&
             check_snapshot(s, &s->snapshots[i], e) < 0)
-            return ERR_DENIED;
+            return ERR_IO;
     s->term_max = s->base != NULL ? s->base->term : 0;
     return 0;
 }
@@ -257,7 +297,7 @@ static int read_segment(struct raft_scan *s, struct segment_file *f, struct err 
 {
     CLEANUP(buf_done) struct buf b = {0};
     if (read_file(s, f->name, &b, e) < 0)
-        return ERR_DENIED;
+        return ERR_IO;
     f->size = b.len;
     f->intact = segment_read(b.data, b.len, s->acknowledged.fingerprint);
     if (f->is_open)
@@ -388,7 +428,7 @@ static int scan_segments(struct raft_scan *s, struct err *e)
     uint64_t snapshot_index = newest_snapshot_index(s);
     for (size_t i = 0; i < s->n_segments; i++)
         if (read_segment(s, &s->segments[i], e) < 0)
-            return ERR_DENIED;
+            return ERR_IO;
     take_obsolete(s, find_obsolete(s, snapshot_index));
     size_t run = find_closed_run(s, snapshot_index);
     for (size_t i = 0; i < s->n_closed; i++)
@@ -418,12 +458,11 @@ static int scan_metadata(struct raft_scan *s, struct err *e)
 {
     struct raft_metadata m[2];
     for (size_t i = 0; i < 2; i++) {
-        struct err why = {0};
-        int rv = raft_metadata_read(s->dirfd, metadata_names[i], &m[i], &why);
-        if (rv == ERR_DENIED)
-            return err_set(e, rv, "%s: %s", s->dir, why.msg);
-        if (rv < 0)
-            damage(s, metadata_names[i], 0, "%s", why.msg);
+        CLEANUP(buf_done) struct buf b = {0};
+        if (read_file(s, metadata_names[i], &b, e) < 0)
+            return ERR_IO;
+        if (!raft_metadata_parse(&b, &m[i]))
+            damage(s, metadata_names[i], 0, "its size, format or version is wrong");
     }
     size_t newer = m[1].version > m[0].version;
     const struct raft_metadata *recorded = &s->acknowledged.metadata;
@@ -470,8 +509,9 @@ int raft_scan(struct raft_scan *s, const char *dir, const struct keyring *keys, 
     s->dirfd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (s->dirfd < 0)
         return err_errno(e, errno, "open raft directory %s", dir);
-    s->acknowledged_rv = acknowledged_read(s->dirfd, &s->acknowledged, NULL);
-    int rv = list_files(s, e);
+    int rv = read_acknowledged(s, e);
+    if (rv == 0)
+        rv = list_files(s, e);
     if (rv == 0)
         rv = scan_snapshots(s, e);
     if (rv == 0)

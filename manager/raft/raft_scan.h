@@ -41,18 +41,20 @@ struct raft_scan {
     struct snapshot_file *snapshots; /* newest first */
     size_t n_snapshots;
     struct acknowledged acknowledged; /* zeros if there is no usable record */
-    int acknowledged_rv;              /* of acknowledged_read() */
+    int acknowledged_rv;              /* of acknowledged_parse() */
     bool has_metadata;
     uint64_t term_max; /* of entries and snapshots */
 
+    struct err disk_error;            /* the first file that the disk failed to deliver */
     struct err damage;                /* code 0: none. Names the file and the offset. */
     const struct snapshot_file *base; /* the newest intact one; NULL: none */
     uint64_t kept_index;              /* the undamaged prefix ends here; 0: it holds no state */
     uint64_t known_index;             /* the log went at least this far */
 };
 
-/* Borrows `dir` and `keys`. Damage is no error; a directory or file that may not be read is, and
- * ERR_NOT_FOUND a missing directory. Call raft_scan_done() in any case. */
+/* Borrows `dir` and `keys`. Damage is no error, and a file with a `disk_error` counts as damaged.
+ * Any other failure to read is an error; ERR_NOT_FOUND: no directory. Call raft_scan_done() in any
+ * case. */
 int raft_scan(struct raft_scan *s, const char *dir, const struct keyring *keys, struct err *e);
 void raft_scan_done(struct raft_scan *s);
 

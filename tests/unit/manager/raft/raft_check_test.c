@@ -309,6 +309,65 @@ START_TEST(an_installed_snapshot_replaces_the_log_after_a_power_cut)
 }
 END_TEST
 
+/* Reading this file at offset 0 fails with EIO. */
+#define UNREADABLE "/proc/self/mem"
+#define MINUTE_NS  (INT64_C(60) * 1000000000)
+
+static void given_link(const char *name, const char *target)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/%s", dir, name);
+    remove_file(name);
+    ck_assert_int_eq(symlink(target, path), 0);
+}
+
+static void then_start_fails(const char *name, int64_t now_ns, int code)
+{
+    int rv = raft_check(dir, &keys, RAFT_CHECK_RESUME, now_ns, &refusal);
+    ck_assert_msg(rv == code && strstr(refusal.msg, name) != NULL, "%s: %d, %s", name, rv,
+                  refusal.msg);
+    ck_assert_uint_eq(count_files(dir, ""), after.n);
+}
+
+START_TEST(a_read_error_fails_the_start_and_is_no_damage)
+{
+    static const char *const files[][2] = {{"open-", ""},        {"0000000000000005", ""},
+                                           {"snapshot-2-4", ""}, {"snapshot-2-4", ".meta"},
+                                           {"metadata1", ""},    {ACKNOWLEDGED_FILE, ""}};
+    given_log(13);
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+        const char *name = after.names[find(&after, files[i][0], files[i][1])];
+        restore(&after);
+        given_link(name, name); /* ELOOP stands for all errors that say nothing about the file */
+        then_start_fails(name, 1, ERR_IO);
+        then_start_fails(name, 10 * MINUTE_NS, ERR_IO);
+        given_link(name, UNREADABLE);
+        then_start_fails(name, 1, ERR_IO);
+        ck_assert_int_eq(check(RAFT_CHECK_DISCARD), ERR_IO);
+    }
+    done();
+}
+END_TEST
+
+START_TEST(a_file_that_the_disk_fails_to_read_for_a_minute_is_damaged)
+{
+    given_log(13);
+    const char *name = after.names[find(&after, "open-", "")];
+    given_link(name, UNREADABLE);
+    then_start_fails(name, MINUTE_NS, ERR_IO);
+    remove_file(name);
+    put_later_file(name, "");
+    ck_assert_int_eq(check(RAFT_CHECK_RESUME), 0); /* the time begins anew after this */
+
+    given_link(name, UNREADABLE);
+    then_start_fails(name, 5 * MINUTE_NS, ERR_IO);
+    then_start_fails(name, 6 * MINUTE_NS - 1, ERR_IO);
+    then_start_fails(name, 6 * MINUTE_NS, ERR_CORRUPT);
+    ck_assert_int_eq(raft_check(dir, &keys, RAFT_CHECK_DISCARD, 7 * MINUTE_NS, &refusal), 0);
+    ck_assert_uint_eq(load().last_index, 5);
+    done();
+}
+END_TEST
+
 UNIT_MAIN("manager/raft/raft_check", every_flipped_byte_gives_the_whole_state_or_a_refusal,
           without_the_record_no_flipped_bit_of_the_last_write_passes_for_a_tear,
           every_truncation_of_the_last_write_gives_all_that_was_acknowledged,
@@ -321,4 +380,6 @@ UNIT_MAIN("manager/raft/raft_check", every_flipped_byte_gives_the_whole_state_or
           a_truncation_inside_a_segment_is_finished_after_a_power_cut,
           a_truncation_between_segments_is_finished_after_a_power_cut,
           a_truncation_explains_no_other_gap,
-          an_installed_snapshot_replaces_the_log_after_a_power_cut)
+          an_installed_snapshot_replaces_the_log_after_a_power_cut,
+          a_read_error_fails_the_start_and_is_no_damage,
+          a_file_that_the_disk_fails_to_read_for_a_minute_is_damaged)
