@@ -2,12 +2,14 @@
  * members of struct acknowledged in their order, and the CRC of all that. */
 #include "manager/raft/acknowledged.h"
 
+#include <assert.h>
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "common/fs.h"
 #include "common/mem.h"
@@ -15,6 +17,7 @@
 
 #define MAGIC          UINT64_C(0x314b434154464152) /* "RAFTACK1" */
 #define RECORD_WORDS   ((size_t)10)
+#define SYNC_DELAY_MS  1000
 #define METADATA_BYTES 32
 
 static uint64_t word_of(const struct buf *b, size_t i)
@@ -82,6 +85,58 @@ static int sync_record(struct acknowledged_io *a)
     return RAFT_IOERR;
 }
 
+/* May outlive its owner, and so has its own descriptor. */
+struct record_sync {
+    uv_work_t req;
+    struct acknowledged_io *a; /* NULL: gone */
+    int fd;
+};
+
+/* During a sync the write waits: on some file systems it would block the loop. */
+static void note_change(struct acknowledged_io *a)
+{
+    a->is_dirty = true;
+    if (a->sync != NULL)
+        return;
+    (void)write_record(a);
+    if (!a->is_closing && !timer_running(&a->sync_timer))
+        timer_start(&a->sync_timer, SYNC_DELAY_MS);
+}
+
+static void run_sync(uv_work_t *req)
+{
+    (void)fdatasync(CONTAINER_OF(req, struct record_sync, req)->fd); /* an older record is valid */
+}
+
+static void on_synced(uv_work_t *req, int status)
+{
+    (void)status; /* it is never canceled */
+    CLEANUP(freep) struct record_sync *sync = CONTAINER_OF(req, struct record_sync, req);
+    closep(&sync->fd);
+    if (sync->a == NULL)
+        return;
+    sync->a->sync = NULL;
+    if (sync->a->is_dirty)
+        note_change(sync->a);
+}
+
+/* Not work_start(): this must not wait behind computations. */
+static void on_sync_timer(struct timer *t)
+{
+    struct acknowledged_io *a = CONTAINER_OF(t, struct acknowledged_io, sync_timer);
+    assert(a->sync == NULL);
+    int fd = fcntl(a->fd, F_DUPFD_CLOEXEC, 0);
+    if (fd < 0) {
+        timer_start(t, SYNC_DELAY_MS);
+        return;
+    }
+    a->is_dirty = false;
+    a->sync = xmalloc(sizeof(*a->sync));
+    *a->sync = (struct record_sync){.a = a, .fd = fd};
+    int rv = uv_queue_work(loop_uv(t->loop), &a->sync->req, run_sync, on_synced);
+    assert(rv == 0);
+}
+
 /* Takes the last command of `entries`, whose first has the index `first`, as the marked one. */
 static void mark_last_command(struct acknowledged *r, const struct raft_entry *entries, size_t n,
                               uint64_t first)
@@ -121,14 +176,14 @@ static int load(struct raft_io *io, raft_term *term, raft_id *vote, struct raft_
                                       .snapshot_index = *snapshot != NULL ? (*snapshot)->index : 0,
                                       .metadata = one.version > two.version ? one : two};
     mark_last_command(&a->record, *entries, *n, *start);
-    (void)write_record(a);
+    note_change(a);
     return 0;
 }
 
 static int note_metadata(struct acknowledged_io *a, uint64_t term, uint64_t vote)
 {
     a->record.metadata = (struct raft_metadata){a->record.metadata.version + 1, term, vote};
-    (void)write_record(a);
+    note_change(a);
     return 0;
 }
 
@@ -164,7 +219,7 @@ static void on_appended(struct raft_io_append *req, int status)
             r->marked_index = w->written.marked_index;
             r->fingerprint = w->written.fingerprint;
         }
-        (void)write_record(w->a);
+        note_change(w->a);
     }
     w->cb(w->outer, status);
 }
@@ -224,7 +279,7 @@ static void on_put(struct raft_io_snapshot_put *req, int status)
     if (status == 0) {
         r->snapshot_index = w->index;
         r->last_index = r->last_index > w->index ? r->last_index : w->index;
-        (void)write_record(w->a);
+        note_change(w->a);
     }
     w->cb(w->outer, status);
 }
@@ -256,12 +311,22 @@ static int init(struct raft_io *io, raft_id id, const char *address)
     return RAFT_IOERR;
 }
 
-void acknowledged_io_init(struct acknowledged_io *a, int dirfd)
+static void close_io(struct raft_io *io, raft_io_close_cb cb)
+{
+    struct acknowledged_io *a = of(io);
+    a->is_closing = true;
+    timer_stop(&a->sync_timer);
+    a->inner.close(io, cb);
+}
+
+void acknowledged_io_init(struct acknowledged_io *a, struct loop *loop, int dirfd)
 {
     a->inner = a->io;
     a->dirfd = dirfd;
     a->fd = -1;
+    timer_init(&a->sync_timer, loop, on_sync_timer);
     a->io.init = init;
+    a->io.close = close_io;
     a->io.load = load;
     a->io.set_term = set_term;
     a->io.set_vote = set_vote;
@@ -272,7 +337,10 @@ void acknowledged_io_init(struct acknowledged_io *a, int dirfd)
 
 void acknowledged_io_done(struct acknowledged_io *a)
 {
-    if (a->fd >= 0)
-        (void)fdatasync(a->fd); /* an older record is valid too */
+    timer_stop(&a->sync_timer);
+    if (a->sync != NULL)
+        a->sync->a = NULL;
+    if (a->is_dirty || a->sync != NULL)
+        (void)sync_record(a); /* an older record is valid too */
     closep(&a->fd);
 }

@@ -4,9 +4,10 @@
  *
  *     libraft has synced a write -> the record is overwritten -> raft learns of the write
  *
- * The record is a lower bound, so raising it needs no fsync: after a power cut it may be as old as
- * the kernel's writeback delay, but it is never ahead of the log. It is synced before the log is
- * shortened. libraft and older releases ignore the file. */
+ * The record is a lower bound, so no write waits for its sync: that follows on a thread, a second
+ * after the first change. After a power cut the record may lack that second, but it is never ahead
+ * of the log. It is synced at once before the log is shortened. libraft and older releases ignore
+ * the file. */
 #ifndef MANAGER_RAFT_ACKNOWLEDGED_H
 #define MANAGER_RAFT_ACKNOWLEDGED_H
 
@@ -16,6 +17,7 @@
 
 #include "common/buf.h"
 #include "common/err.h"
+#include "common/loop.h"
 
 #define ACKNOWLEDGED_FILE "acknowledged"
 
@@ -46,10 +48,15 @@ struct acknowledged_io {
     struct acknowledged record;
     uint64_t next_index;
     uint64_t truncations; /* a write that began before the last one proves nothing */
+
+    struct timer sync_timer;
+    struct record_sync *sync; /* in flight; the record is written after it */
+    bool is_dirty;            /* changed since the last sync began */
+    bool is_closing;
 };
 
-/* Replaces functions of a->io, which raft_uv_init() has filled. Borrows `dirfd`. */
-void acknowledged_io_init(struct acknowledged_io *a, int dirfd);
+/* Replaces functions of a->io, which raft_uv_init() has filled. Borrows `loop` and `dirfd`. */
+void acknowledged_io_init(struct acknowledged_io *a, struct loop *loop, int dirfd);
 void acknowledged_io_done(struct acknowledged_io *a);
 
 #endif

@@ -177,7 +177,7 @@ int raft_disk_open(struct raft_disk **ret, struct loop *loop, const char *dir,
         free(d);
         return ERR_IO;
     }
-    acknowledged_io_init(&d->log, fd);
+    acknowledged_io_init(&d->log, loop, fd);
     d->uv_close = d->log.io.close;
     d->log.io.close = close_once;
     d->log.io.version = 2; /* raft_uv has async_work, and forgets to say so */
