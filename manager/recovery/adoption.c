@@ -3,11 +3,13 @@
 
 #include <assert.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/store/attachment.h"
 #include "manager/store/change.h"
+#include "manager/store/constraint.h"
 #include "manager/store/job.h"
 #include "manager/store/recovery.h"
 #include "proto/network_address.h"
@@ -171,6 +173,45 @@ static bool slot_is_open(const struct decision *d, const struct service *svc, ui
     return exists;
 }
 
+/* ---------------------------------------------------------------- secrets and configs */
+
+static bool has_had_all_secrets(const struct store *s, const struct node *n)
+{
+    const Recovery *r = store_cluster(s)->recovery;
+    for (size_t i = 0; i < r->n_former; i++)
+        if (id_equal(field_id(r->former[i]->node_id), n->id))
+            return true;
+    return node_manages(n);
+}
+
+/* The other keys are what a node reports about itself: they keep no node out, and the backup has
+ * them from an earlier time, or not at all. */
+static bool is_set_by_operator(const char *key)
+{
+    static const char labels[] = "node.labels.";
+    return strcasecmp(key, "node.id") == 0 || strcasecmp(key, "node.role") == 0 ||
+           strncasecmp(key, labels, sizeof(labels) - 1) == 0;
+}
+
+/* The digest shows only that the node once had the spec, perhaps before an operator barred it. */
+static bool may_receive_secrets(const struct decision *d, const TaskSpec *spec)
+{
+    const struct node *n = store_node(d->store, d->node);
+    const ContainerSpec *container = spec->container;
+    if (container == NULL || container->n_secrets + container->n_configs == 0 ||
+        has_had_all_secrets(d->store, n))
+        return true;
+    bool may = n->o->spec->availability != NODE_SPEC__AVAILABILITY__DRAIN;
+    for (size_t i = 0; may && spec->placement != NULL && i < spec->placement->n_constraints; i++) {
+        struct constraint c;
+        if (constraint_parse(spec->placement->constraints[i], &c, NULL) < 0)
+            return false;
+        may = !is_set_by_operator(c.key) || constraint_matches(&c, n->o);
+        constraint_done(&c);
+    }
+    return may;
+}
+
 /* ---------------------------------------------------------------- the decision */
 
 /* NULL: it can be adopted. */
@@ -186,6 +227,10 @@ static const char *obstacle(const struct decision *d, const struct service *svc,
         return "the service has another spec in the backup";
     if (spec_is_job(svc->o->spec))
         return "the job continues from the backup";
+    if (store_node(d->store, d->node)->o->left)
+        return "the node had left the swarm before the backup";
+    if (!may_receive_secrets(d, svc->spec->spec))
+        return "it has secrets or configs, and the backup does not allow it on this node";
     if (!slot_is_open(d, svc, r->slot))
         return "the service has fewer replicas in the backup";
     return addresses_fit(d, svc, r) ? NULL : "its address is in use in the backup";

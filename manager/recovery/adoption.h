@@ -8,7 +8,8 @@
  *                                   agent removes it, as it does any task that is not assigned
  *
  * A node proves with a digest that it was given the spec. So it cannot obtain a service's
- * environment or secrets by claiming a task. */
+ * environment by claiming a task. For secrets and configs the backup must also allow the task on
+ * that node: it is not drained, and its id, role and labels meet the constraints. */
 #ifndef MANAGER_RECOVERY_ADOPTION_H
 #define MANAGER_RECOVERY_ADOPTION_H
 

@@ -27,14 +27,13 @@ static void given_running(uint64_t slot, const char *host, uint32_t address)
     given_report(g, task, TASK_STATE__RUNNING);
 }
 
-/* web.1 runs on a with address 10, web.2 on b with 11; the service has address 2. */
-static void given_restored(void)
+/* web.1 runs on a with address 10, web.2 on b with 11; the service has address 2. Takes `spec`. */
+static void given_restored_with(ServiceSpec *spec)
 {
     g = given_new();
     given_node(g, "a");
     given_node(g, "b");
     struct id network = given_network(g, "inside", "10.1.0.0/24");
-    ServiceSpec *spec = given_spec("web", 2);
     given_attached(spec, network);
     given_service_of(g, spec);
     given_vips(g, "web", network, 2, 1);
@@ -55,6 +54,11 @@ static void given_restored(void)
     given_update(g, c);
     returns = returns_new(g->loop, g->store);
     returns_lead(returns, true);
+}
+
+static void given_restored(void)
+{
+    given_restored_with(given_spec("web", 2));
 }
 
 static void finish(void)
@@ -174,7 +178,72 @@ START_TEST(a_node_that_joined_later_is_admitted_paused_and_only_for_a_day)
 }
 END_TEST
 
+enum claimant { WORKER, LABELLED, DRAINED, LEFT, FORMER_MANAGER };
+
+static void given_claimant(enum claimant who)
+{
+    struct id id = given_node(g, "c");
+    if (who == LABELLED)
+        given_node_label(g, "c", "trusted", "yes");
+    if (who == DRAINED)
+        given_availability(g, "c", NODE_SPEC__AVAILABILITY__DRAIN);
+    Change *c = given_change(g);
+    Node *node = node_copy(the_node(g, "c")->o);
+    Cluster *cluster = cluster_copy(store_cluster(g->store));
+    node->left = who == LEFT;
+    if (who == FORMER_MANAGER)
+        recovery_add_former(cluster->recovery, id, "10.0.0.3:2377");
+    change_put_node(c, node);
+    change_put_cluster(c, cluster);
+    given_update(g, c);
+}
+
+static ServiceSpec *constrained_spec(const char *constraint, bool has_secret)
+{
+    ServiceSpec *spec = given_spec("web", 2);
+    Placement placement = PLACEMENT__INIT;
+    placement.constraints = (char **)&constraint;
+    placement.n_constraints = 1;
+    spec->task->placement = message_copy(&placement.base);
+    if (has_secret) {
+        FileReference secret = FILE_REFERENCE__INIT;
+        ContainerSpec *container = spec->task->container;
+        container->secrets = xmalloc(sizeof(*container->secrets));
+        container->secrets[container->n_secrets++] = message_copy(&secret.base);
+    }
+    return spec;
+}
+
+START_TEST(a_task_with_secrets_is_adopted_only_where_the_backup_allows_it)
+{
+    static const struct {
+        const char *constraint;
+        enum claimant who;
+        bool has_secret, is_adopted;
+    } cases[] = {
+        {"node.labels.trusted==yes", LABELLED, true, true},
+        {"node.labels.trusted==yes", WORKER, true, false},
+        {"node.labels.trusted==yes", WORKER, false, true},
+        {"Node.Role==manager", WORKER, true, false},
+        {"node.id==other", WORKER, true, false},
+        {"node.role==manager", FORMER_MANAGER, true, true},
+        {"node.hostname==renamed", WORKER, true, true},
+        {"node.role==worker", DRAINED, true, false},
+        {"node.role==worker", LEFT, false, false},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        given_restored_with(constrained_spec(cases[i].constraint, cases[i].has_secret));
+        given_claimant(cases[i].who);
+        when_it_returns("c", (struct newer){.slot = 1, .address = 12});
+        bool is_adopted = store_tasks_on(g->store, the_node(g, "c")->id) != NULL;
+        ck_assert_msg(is_adopted == cases[i].is_adopted, "case %zu", i);
+        finish();
+    }
+}
+END_TEST
+
 UNIT_MAIN("manager/recovery/returns", a_newer_task_with_the_same_spec_takes_its_slot_and_address,
           a_task_is_not_adopted_with_another_spec_slot_or_a_virtual_ip,
           nothing_is_replaced_until_the_missing_node_has_had_its_time,
-          a_node_that_joined_later_is_admitted_paused_and_only_for_a_day)
+          a_node_that_joined_later_is_admitted_paused_and_only_for_a_day,
+          a_task_with_secrets_is_adopted_only_where_the_backup_allows_it)
