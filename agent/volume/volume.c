@@ -93,7 +93,9 @@ static int create_local(struct volumes *vs, const struct volume_spec *spec, cons
     struct volume *v = volume_set_find_on_disk(vs, name);
     if (v != NULL && !(spec->is_of_task && v->mark.state == MARK_SUPERSEDED))
         return volume_change(vs, v, spec, e);
-    rv = v != NULL ? volume_set_aside(vs, v, e) : 0; /* a task never gets outdated data */
+    /* A task never gets outdated data. That may be the last copy, so no prune of superseded
+     * volumes may take it. */
+    rv = v != NULL ? volume_set_aside(vs, v, (struct move_mark){0}, e) : 0;
     if (rv < 0)
         return rv;
     v = volume_of(spec, name, now_ns);

@@ -76,13 +76,6 @@ static struct volume *volume_of_description(const char *name, const char *descri
     return volume_new(name, created_ns, labels, NULL);
 }
 
-/* The creation time travels with a volume, and tells it from others of its name. */
-static bool is_earlier_copy(const struct volume *v, const struct volume *wanted)
-{
-    return v != NULL && v->mark.state == MARK_SUPERSEDED && !v->mark.is_used &&
-           v->created_ns != 0 && v->created_ns == wanted->created_ns;
-}
-
 static int sync_both_dirs(const struct volumes *vs, struct err *e)
 {
     CLEANUP(closep)
@@ -106,16 +99,10 @@ static int prepare(struct volumes *vs, const VolumeOrder *order, const struct vo
     CLEANUP(freep) char *dir = relative_dir(wanted->name);
     CLEANUP(freep) char *data = xasprintf("%s/_data", dir);
     LOCKED(vs);
-    struct volume *v = volume_set_find_on_disk(vs, wanted->name);
+    const struct volume *v = volume_set_find_on_disk(vs, wanted->name);
     if (check_name_is_free(vs, v, order, is_in_use, e) < 0 ||
         make_dir(vs, VOLUME_INCOMING_DIR, 0700, e) < 0)
         return e->code;
-    if (is_earlier_copy(v, wanted) &&
-        renameat2(vs->dirfd, v->name, vs->dirfd, dir, RENAME_NOREPLACE) == 0) {
-        log_info("volume %s: moves back -> its superseded copy is updated", v->name);
-        map_dels(&vs->by_name, v->name);
-        volume_free(v);
-    }
     volume_set_changed(vs, wanted);
     if (make_dir(vs, dir, 0700, e) < 0 || make_dir(vs, data, 0755, e) < 0 ||
         volume_set_save_in(vs, wanted, dir, e) < 0)
@@ -145,7 +132,8 @@ static int free_name(struct volumes *vs, struct volume *v, struct err *e)
 {
     CLEANUP(freep) char *aside = NULL;
     if (v->users.len > 0 || volume_set_has_files(vs, v))
-        return volume_set_aside(vs, v, e);
+        return volume_set_aside(
+            vs, v, v->mark.state == MARK_SUPERSEDED ? v->mark : (struct move_mark){0}, e);
     int rv = volume_set_take_out(vs, v, &aside, e);
     if (rv == 0)
         volume_set_delete(vs, aside); /* two entries */

@@ -16,7 +16,7 @@ int volume_set_mark(struct volumes *vs, struct volume *v, struct move_mark mark,
 /* A container is about to get the volume: an error while it is frozen. */
 int volume_admit_container(struct volumes *vs, struct volume *v, struct err *e);
 
-/* Frees the name: `v` becomes the ordinary volume <name>.old-<n>, which nobody holds. */
-int volume_set_aside(struct volumes *vs, struct volume *v, struct err *e);
+/* Frees the name: `v` becomes the volume <name>.old-<n> with `mark`, and nobody holds it. */
+int volume_set_aside(struct volumes *vs, struct volume *v, struct move_mark mark, struct err *e);
 
 #endif

@@ -148,7 +148,7 @@ int volume_admit_container(struct volumes *vs, struct volume *v, struct err *e)
     return volume_set_mark(vs, v, mark, e);
 }
 
-int volume_set_aside(struct volumes *vs, struct volume *v, struct err *e)
+int volume_set_aside(struct volumes *vs, struct volume *v, struct move_mark mark, struct err *e)
 {
     CLEANUP(freep) char *name = NULL;
     assert(v->driver == NULL && v->options == NULL);
@@ -170,5 +170,5 @@ int volume_set_aside(struct volumes *vs, struct volume *v, struct err *e)
     map_done(&v->users, NULL);
     map_init(&v->users, 0);
     int rv = fs_sync_dir(vs->dirfd, e);
-    return rv < 0 ? rv : volume_set_mark(vs, v, (struct move_mark){0}, e);
+    return rv < 0 ? rv : volume_set_mark(vs, v, mark, e);
 }

@@ -36,8 +36,8 @@ int volumes_thaw(struct volumes *vs, const VolumeOrders *orders, struct err *e);
 enum volume_arrival { ARRIVAL_PARTIAL, ARRIVAL_COMPLETE, ARRIVAL_COMMITTED };
 enum volume_arrival volume_incoming_state(struct volumes *vs, const VolumeOrder *order);
 
-/* Makes or finds the directory that receives the volume in its _data. The superseded copy of the
- * same volume becomes that directory. Fails if volume_incoming_commit() would. */
+/* Makes or finds the directory that receives the volume in its _data. It changes no volume.
+ * Fails if volume_incoming_commit() would. */
 int volume_incoming_prepare(struct volumes *vs, const VolumeOrder *order, const char *description,
                             bool is_in_use, struct err *e);
 /* Waits for nobody. The caller frees the path. */
@@ -47,7 +47,7 @@ char *volume_incoming_dir(const struct volumes *vs, const char *name);
 int volume_incoming_complete(struct volumes *vs, const VolumeOrder *order, struct err *e);
 
 /* Gives it its name: ARRIVAL_COMMITTED. A volume that had this name is kept as <name>.old-<n>,
- * unless it is empty. */
+ * unless it is empty; a superseded one stays superseded. */
 int volume_incoming_commit(struct volumes *vs, const VolumeOrder *order, bool is_in_use,
                            struct err *e);
 

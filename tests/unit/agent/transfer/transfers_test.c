@@ -241,20 +241,38 @@ START_TEST(a_volume_of_the_same_name_on_the_target_is_never_destroyed)
 }
 END_TEST
 
-START_TEST(a_move_back_reuses_the_superseded_copy_which_no_task_gets)
+static bool is_superseded(struct test_node *n, const char *name)
+{
+    CLEANUP(json_decrefp) json_t *v = NULL;
+    ck_assert_msg(volume_inspect(n->volumes, name, NULL, &v, NULL) == 0, "%s is gone", name);
+    const char *state = json_string_value(json_get(json_get(v, "Status"), "State"));
+    return state != NULL && strcmp(state, "superseded") == 0;
+}
+
+START_TEST(a_superseded_copy_outlives_a_move_back_and_no_task_gets_it)
 {
     struct two_nodes *w = with_volume("true");
     shell("truncate -s 300M " SOURCE "/sparse"); /* enough holes for compression */
-    const ino_t first = stat_of(SOURCE "/large").st_ino;
-    struct test_move there = move_new(w, &w->a, &w->b), back = move_new(w, &w->b, &w->a);
+    struct test_move there = move_new(w, &w->a, &w->b);
     finish_move(&there);
-    shell("cd " TARGET " && echo later >d/file && touch -r large fifo && "
-          "echo hidden | dd of=large conv=notrunc status=none && touch -r fifo large");
+    shell("cp -a " SOURCE " before && echo later >" TARGET "/d/file");
+
+    struct test_move aborted = move_new(w, &w->b, &w->a);
+    run_step(&aborted, COPY);
+    withdraw_orders(w, &w->a);
+    withdraw_orders(w, &w->b);
+    ck_assert(is_superseded(&w->a, "data"));
+    assert_same_tree("before", SOURCE);
+
+    struct test_move back = move_new(w, &w->b, &w->a);
     finish_move(&back);
     assert_same_tree(TARGET, SOURCE);
-    ck_assert_uint_eq(stat_of(SOURCE "/large").st_ino, first);
+    ck_assert(is_superseded(&w->a, "data.old-1"));
+    assert_same_tree("before", "a/data.old-1/_data");
+
     ck_assert_int_eq(create_volume(&w->b, "data", true), 0);
     shell("test -z \"$(ls -A " TARGET ")\" && grep -q later b/data.old-1/_data/d/file");
+    ck_assert(!is_superseded(&w->b, "data.old-1")); /* it may be the last copy */
     two_nodes_free(w);
 }
 END_TEST
@@ -311,7 +329,7 @@ UNIT_MAIN("agent/transfer/transfers",
           a_move_resumes_after_restarts_and_repairs_what_a_power_cut_left,
           the_final_pass_waits_for_containers_and_an_abort_frees_the_volume,
           a_volume_of_the_same_name_on_the_target_is_never_destroyed,
-          a_move_back_reuses_the_superseded_copy_which_no_task_gets,
+          a_superseded_copy_outlives_a_move_back_and_no_task_gets_it,
           a_target_without_space_says_so_before_it_copies,
           only_the_node_that_the_order_names_gets_the_volume,
           a_damaged_mark_keeps_containers_away_until_it_is_deleted)
