@@ -70,6 +70,9 @@ static int check_replaceable(const struct volumes *vs, const struct volume *v,
     if (v->mark.state == MARK_FROZEN)
         return err_set(e, ERR_EXISTS, "volume %s is being moved to node %s: restore it there",
                        v->name, v->mark.peer_name);
+    if (volume_is_being_backed_up(v)) /* tar would skip the deleted files, and succeed */
+        return err_set(e, ERR_EXISTS,
+                       "volume %s is being backed up: restore it when that has ended", v->name);
     if (!r->replaces && volume_set_has_files(vs, v))
         return err_set(e, ERR_EXISTS,
                        "volume %s has files: use --force to replace them, or restore under another "

@@ -99,6 +99,16 @@ int volume_set_get(const struct volumes *vs, const char *name, struct volume **r
     return ERR_NOT_FOUND;
 }
 
+bool volume_is_being_backed_up(const struct volume *v)
+{
+    const size_t prefix = strlen(VOLUME_BACKUP_HOLDER);
+    const void *id;
+    for (size_t it = 0, len; map_next(&v->users, &it, &id, &len) != NULL;)
+        if (len >= prefix && memcmp(id, VOLUME_BACKUP_HOLDER, prefix) == 0)
+            return true;
+    return false;
+}
+
 int volume_check_unused(const struct volume *v, struct err *e)
 {
     CLEANUP(buf_done) struct buf ids = {0};
@@ -113,8 +123,7 @@ int volume_check_unused(const struct volume *v, struct err *e)
         return err_set(e, ERR_EXISTS, "remove %s: volume is being moved to node %s", v->name,
                        v->mark.peer_name);
     if (v->users.len == 0 ||
-        (v->mark.state == MARK_SUPERSEDED && !v->mark.is_used &&
-         memmem(ids.data, ids.len, VOLUME_BACKUP_HOLDER, strlen(VOLUME_BACKUP_HOLDER)) == NULL))
+        (v->mark.state == MARK_SUPERSEDED && !v->mark.is_used && !volume_is_being_backed_up(v)))
         return 0;
     return err_set(e, ERR_EXISTS, "remove %s: volume is in use - [%s]", v->name, buf_str(&ids));
 }

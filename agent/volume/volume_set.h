@@ -89,6 +89,7 @@ bool volume_set_has_files(const struct volumes *vs, const struct volume *v);
 
 /* ERR_NOT_FOUND with Docker's message. */
 int volume_set_get(const struct volumes *vs, const char *name, struct volume **ret, struct err *e);
+bool volume_is_being_backed_up(const struct volume *v);
 /* ERR_EXISTS with Docker's message if a container holds it, or a move. Containers that ended before
  * it moved away do not hold a superseded volume. */
 int volume_check_unused(const struct volume *v, struct err *e);

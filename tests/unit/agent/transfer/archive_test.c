@@ -1,5 +1,6 @@
 /* archive_test.c - backups and restores of a node's own volumes. */
 #include "agent/transfer/channel.h"
+#include "agent/volume/volume_move.h"
 #include "tests/unit/agent/transfer/two_nodes.h"
 
 #define DATA "a/data/_data"
@@ -129,6 +130,20 @@ START_TEST(a_restore_that_fails_changes_nothing)
 }
 END_TEST
 
+START_TEST(a_restore_does_not_delete_the_files_that_a_backup_is_reading)
+{
+    struct two_nodes *w = with_backup();
+    const struct id ticket = id_new(w->loop);
+    CLEANUP(freep) char *path = NULL;
+    struct err e = {0};
+    ck_assert_int_eq(volume_backup_begin(w->a.volumes, "data", ticket, NULL, &path, &e), 0);
+    restore(w, "data", "data.tar", BY_FORCE, "is being backed up");
+    volume_backup_end(w->a.volumes, "data", ticket, NULL);
+    restore(w, "data", "data.tar", BY_FORCE, NULL);
+    two_nodes_free(w);
+}
+END_TEST
+
 START_TEST(an_archive_writes_nothing_outside_its_volume)
 {
     struct two_nodes *w = two_nodes_new(
@@ -170,5 +185,6 @@ START_TEST(a_volume_that_is_a_mount_can_be_backed_up)
 END_TEST
 
 UNIT_MAIN("agent/transfer/archive", a_backup_is_a_plain_tar_and_a_restore_brings_back_everything,
-          a_restore_that_fails_changes_nothing, an_archive_writes_nothing_outside_its_volume,
-          a_volume_that_is_a_mount_can_be_backed_up)
+          a_restore_that_fails_changes_nothing,
+          a_restore_does_not_delete_the_files_that_a_backup_is_reading,
+          an_archive_writes_nothing_outside_its_volume, a_volume_that_is_a_mount_can_be_backed_up)
