@@ -50,6 +50,12 @@ static bool has_no_finding(const struct report *r)
     return n == 0 || strcmp(r->all->findings[n - 1]->check, r->check) != 0;
 }
 
+static void check_daemon(struct report *r, const struct host_state *h)
+{
+    if (h->daemon_problem != NULL)
+        add(r, ERROR, h->daemon_remedy, "%s", h->daemon_problem);
+}
+
 static void check_modules(struct report *r, const struct host_state *h)
 {
     const struct network_features *f = &h->survey.network;
@@ -111,17 +117,23 @@ static void check_cgroups(struct report *r, const struct host_state *h)
         add(r, OK, "", "the memory, cpu and pids controllers are available");
 }
 
+/* A swarmd that starts turns forwarding on, and adds its rules to iptables and firewalld. */
 static void check_firewall(struct report *r, const struct host_state *h)
 {
     bool is_alone = h->is_only_node || h->node.state == NODE_INACTIVE;
-    if (!h->survey.forwards_ipv4)
+    bool is_running = h->daemon_problem == NULL;
+    if (is_running && !h->survey.forwards_ipv4)
         add(r, ERROR, "sysctl -w net.ipv4.ip_forward=1",
             "IP forwarding is off: published ports and outbound traffic do not work");
     for (size_t i = 0; h->firewall != NULL && i < h->firewall->n; i++) {
         const struct finding *f = &h->firewall->v[i];
-        add(r, f->kind != FINDING_FORWARD && is_alone ? WARNING : ERROR, f->text + f->command_at,
-            "%.*s", (int)f->command_at, f->text);
+        bool is_forward = f->kind == FINDING_FORWARD;
+        add(r, is_running && (is_forward || !is_alone) ? ERROR : WARNING, f->text + f->command_at,
+            "%s%.*s", is_forward && !is_running ? "unless swarmd opens it when it starts, " : "",
+            (int)f->command_at, f->text);
     }
+    if (h->firewall_error != NULL)
+        add(r, WARNING, "nft list ruleset", "the rules were not checked: %s", h->firewall_error);
     if (has_no_finding(r))
         add(r, OK, "", "no rule of this host blocks the swarm's traffic");
 }
@@ -201,6 +213,8 @@ static void check_certificates(struct report *r, const struct host_state *h)
 static void check_membership(struct report *r, const struct host_state *h)
 {
     const struct node_info *n = &h->node;
+    if (h->daemon_problem != NULL)
+        return;
     if (n->state == NODE_INACTIVE)
         add(r, OK, "", "this host is not in a swarm");
     else if (n->state == NODE_LOCKED)
@@ -224,6 +238,7 @@ HostChecked *host_findings(const struct host_state *h)
         const char *name;
         void (*run)(struct report *r, const struct host_state *h);
     } checks[] = {
+        {"daemon", check_daemon},
         {"kernel", check_kernel},
         {"cgroups", check_cgroups},
         {"firewall", check_firewall},

@@ -3,7 +3,7 @@
 #ifndef AGENT_HOST_FINDINGS_H
 #define AGENT_HOST_FINDINGS_H
 
-#include "agent/network/features.h"
+#include "agent/host_survey.h"
 #include "agent/network/firewall/firewall.h"
 #include "agent/node/node.h"
 #include "common/disk_space.h"
@@ -13,22 +13,16 @@ struct validity {
     int64_t not_before_ns, not_after_ns; /* 0, 0: there is no certificate */
 };
 
-/* What is read from the kernel and the file system, off the loop. */
-struct host_survey {
-    struct network_features network;
-    struct err network_error; /* why they could not be tried */
-    bool has_overlayfs, has_seccomp, forwards_ipv4, is_clock_synchronized, has_rsync;
-    bool has_memory_cgroup, has_cpu_cgroup, has_pids_cgroup;
-};
-
 /* All borrowed. */
 struct host_state {
+    const char *daemon_problem, *daemon_remedy; /* NULL: swarmd itself is asking */
     struct host_survey survey;
     const char *kernel; /* "6.1.0-13-amd64" */
     bool has_esp;
     const char *host_ids_reason; /* why no container has user ids of its own, or NULL */
     const struct findings *firewall;
-    const HostPorts *ports; /* NULL: not known yet */
+    const char *firewall_error; /* why that may be incomplete, or NULL */
+    const HostPorts *ports;     /* NULL: not known */
     const char *data_root;
     struct disk_status disk;
     struct node_info node;

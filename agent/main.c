@@ -13,6 +13,8 @@
 #include <uv.h>
 
 #include "agent/agent.h"
+#include "agent/doctor_command.h"
+#include "agent/last_exit.h"
 #include "agent/notify.h"
 #include "agent/options.h"
 #include "agent/shutdown.h"
@@ -51,10 +53,12 @@ static void on_agent_closed(void *arg)
     uv_close((uv_handle_t *)&p->hangup, NULL);
 }
 
-static void stop(struct program *p, int exit_code)
+/* `reason` and `detail`: as for last_exit_save(). */
+static void stop(struct program *p, int exit_code, const char *reason, const char *detail)
 {
     if (p->closing)
         return;
+    last_exit_save(&p->options, reason, detail);
     p->closing = true;
     p->exit_code = exit_code;
     notify_free(STEAL(p->notify));
@@ -64,7 +68,7 @@ static void stop(struct program *p, int exit_code)
 static void on_failed(void *arg, const struct err *e)
 {
     log_error("cannot start: %s", e->msg);
-    stop(arg, EXIT_FAILURE);
+    stop(arg, EXIT_FAILURE, "could not start", e->msg);
 }
 
 static void on_signal(uv_signal_t *handle, int signum)
@@ -75,7 +79,7 @@ static void on_signal(uv_signal_t *handle, int signum)
         _exit(EXIT_FAILURE);
     }
     log_info("signal %d -> stopping; containers run on", signum);
-    stop(p, EXIT_SUCCESS);
+    stop(p, EXIT_SUCCESS, "was stopped", NULL);
 }
 
 static void log_warnings(struct options *o)
@@ -121,11 +125,13 @@ static char *status_line(void *arg)
 
 static void on_shut_down(void *arg, bool is_complete)
 {
-    stop(arg, is_complete ? EXIT_SUCCESS : EXIT_FAILURE);
+    stop(arg, is_complete ? EXIT_SUCCESS : EXIT_FAILURE, "was stopped",
+         "the host was shutting down");
 }
 
 static void begin(struct program *p)
 {
+    last_exit_clear(&p->options);
     if (p->is_for_shutdown)
         agent_shut_down(p->agent, on_shut_down, p);
     else
@@ -262,10 +268,11 @@ int main(int argc, char **argv)
     log_detect_journal();
     int code = EXIT_SUCCESS;
     int rv = options_parse(o, argc, argv, &e);
-    /* A mistake in the arguments themselves is no reason to stop anything. */
-    if (o->shutdown && !o->help && !o->version && !o->man_page && !o->validate &&
-        (rv == 0 || are_arguments_valid(argc, argv))) {
-        code = shut_down(&p);
+    /* A mistake in the arguments themselves is no reason to stop or to check anything. */
+    bool runs_command = (o->shutdown || o->doctor) && !o->help && !o->version && !o->man_page &&
+                        !o->validate && (rv == 0 || are_arguments_valid(argc, argv));
+    if (runs_command) {
+        code = o->doctor ? doctor_command(argc, argv) : shut_down(&p);
     } else if (rv < 0) {
         if (log_is_journal())
             log_error("%s", e.msg);

@@ -52,6 +52,7 @@ const struct option_line option_lines[] = {
     {"disk-collect-below", 0, "disk-collect-below", SIZE, AT(disk_collect_below), "free space below which unused images and ended tasks' containers are removed; 0: never (" DISK_COLLECT_BELOW_DEFAULT ": the lesser)"},
     {"disk-full-below", 0, "disk-full-below", SIZE, AT(disk_full_below), "free space below which this node takes no new tasks; 0: never (" DISK_FULL_BELOW_DEFAULT ": the lesser)"},
     {"shutdown", 0, NULL, FLAG, AT(shutdown), "move or stop this host's containers because it is about to go down, and leave"},
+    {"doctor", 0, NULL, FLAG, AT(doctor), "print as JSON why swarmd is not running and what this host lacks, and exit; `swarm doctor` runs it"},
     {"validate", 0, NULL, FLAG, AT(validate), "check flags and file, and leave"},
     {"version", 'v', NULL, FLAG, AT(version), "print the version, and leave"},
     {"man-page", 0, NULL, FLAG, AT(man_page), "print the manual page swarmd(8) as roff, and exit"},

@@ -3,10 +3,12 @@
 
 #include <string.h>
 
+#include "cli/address.h"
 #include "cli/app.h"
 #include "cli/client.h"
 #include "cli/command.h"
 #include "cli/doctor_findings.h"
+#include "cli/doctor_offline.h"
 #include "cli/format.h"
 #include "cli/spec.h"
 #include "common/json.h"
@@ -65,16 +67,41 @@ static void check_swarm(struct app *a, const json_t *info, json_t *findings)
                                json_integer_value(spec_get(info, "Swarm.Cluster.DataPathPort")));
 }
 
+/* Any other address may be that of another host, or of a swarmd with flags of its own. */
+static void check_without_daemon(const struct app *a, const struct err *why, json_t *findings)
+{
+    CLEANUP(json_decrefp) json_t *host = NULL;
+    struct err e = {0};
+    if (strcmp(client_host(a->client), ADDRESS_DEFAULT) != 0)
+        doctor_add(
+            findings,
+            (struct finding_head){
+                "", "daemon", "error",
+                "as root on that host: swarm doctor (or, with swarmd's flags: swarmd --doctor)"},
+            "%s", why->msg);
+    else if (doctor_offline(&host, &e) < 0)
+        doctor_add(findings,
+                   (struct finding_head){"", "daemon", "error", "as root on a node: swarm doctor"},
+                   "%s. The host was not checked: %s", why->msg, e.msg);
+    else
+        doctor_add_host(findings, spec_text(host, "Name"), json_get(host, "Findings"));
+}
+
 static void check_all(struct app *a, const struct opts *o, json_t *findings)
 {
-    CLEANUP(json_decrefp) json_t *info = NULL, *host = NULL;
+    CLEANUP(json_decrefp) json_t *info = NULL;
     struct err e = {0};
-    if (app_get(a, "/info", &info, &e) < 0 || app_get(a, "/swarm.v1/doctor/host", &host, &e) < 0) {
+    if (app_get(a, "/info", &info, &e) < 0) {
+        check_without_daemon(a, &e, findings);
+        return;
+    }
+    CLEANUP(json_decrefp) json_t *host = NULL;
+    if (app_get(a, "/swarm.v1/doctor/host", &host, &e) < 0) {
         doctor_add(findings,
                    (struct finding_head){"", "daemon", "error",
-                                         "as root: systemctl start swarmd || journalctl -u swarmd "
-                                         "-n 50"},
-                   "%s", e.msg);
+                                         e.code == ERR_NOT_FOUND ? "upgrade swarmd, and restart it"
+                                                                 : "journalctl -u swarmd -n 50"},
+                   "the host was not checked: %s", e.msg);
         return;
     }
     doctor_add_host(findings, spec_text(info, "Name"), json_get(host, "Findings"));

@@ -5,8 +5,8 @@ import pytest
 
 from lib.wait import wait_until
 
-DROP = ("add table inet own; add chain inet own c { type filter hook input priority 0; }; "
-        "add rule inet own c udp dport 4789 drop")
+CHAIN = "add table inet own; add chain inet own c { type filter hook input priority 0; }; "
+DROP = CHAIN + "add rule inet own c udp dport 4789 drop"
 
 
 @pytest.fixture(scope="module")
@@ -39,6 +39,43 @@ def test_a_host_is_checked_before_init(hosts):
     hosts.exec("h1", "sh", "-c", closed[0]["Remedy"].replace("NODE_IP", "0.0.0.0/0"))
     assert [f["Level"] for f in doctor(hosts, "h1") if f["Check"] == "firewall"] == ["ok"]
     hosts.exec("h1", "nft", "delete", "table", "inet", "own")
+
+
+def without_swarmd(lab, host):
+    """`swarm doctor` on the host itself. Returns its findings by check."""
+    done = lab.exec(host, "env", "-u", "SWARM_HOST", "-u", "DOCKER_HOST", "/run/lab-bin/swarm", "doctor", "--json",
+                    check=False)
+    assert done.returncode == 1
+    return {f["Check"]: f for f in json.loads(done.stdout)["Findings"]}
+
+
+def test_a_host_is_checked_while_swarmd_does_not_run(hosts):
+    def configure(text):
+        hosts.exec("h2", "sh", "-c", 'echo "$0" >/etc/swarm/daemon.json', text)
+
+    configuration = hosts.exec("h2", "cat", "/etc/swarm/daemon.json").stdout
+    hosts.daemon("h2", "kill9")
+    assert "crashed or was killed" in without_swarmd(hosts, "h2")["daemon"]["Message"]
+    hosts.daemon("h2", "start")
+    hosts.daemon("h2", "stop")
+    hosts.exec("h2", "nft", DROP)
+    hosts.exec("h2", "sysctl", "-w", "net.ipv4.ip_forward=0")  # which swarmd turns on
+    found = without_swarmd(hosts, "h2")
+    assert found.keys() == {"daemon", "kernel", "cgroups", "firewall", "ports", "clock", "disk"}
+    assert [check for check, f in found.items() if f["Level"] == "error"] == ["daemon"]
+    assert "was stopped at 20" in found["daemon"]["Message"] and found["daemon"]["Node"] == "h2"
+    assert "4789/udp" in found["firewall"]["Message"]
+    hosts.exec("h2", "nft", "delete", "table", "inet", "own")
+
+    configure('{"volume-port": 0}')
+    found = without_swarmd(hosts, "h2")
+    assert "volume-port" in found["daemon"]["Message"] and found["disk"]["Level"] != "error"
+    configure('{"metrics-addr": "192.0.2.1:9323"}')  # not an address of the host
+    hosts.run("daemon", "h2", "start", check=False)
+    wait_until(lambda: "could not start" in without_swarmd(hosts, "h2")["daemon"]["Message"], 20, "the failure")
+    assert "192.0.2.1" in without_swarmd(hosts, "h2")["daemon"]["Message"]
+    configure(configuration)
+    hosts.daemon("h2", "start")
 
 
 def test_join_says_that_the_data_path_is_closed(hosts):
@@ -88,5 +125,6 @@ def test_a_lost_node_and_a_lost_quorum_are_named(hosts):
     found = wait_until(lambda: (e := errors(hosts, "h1")) and ("", "quorum") in e and e, 30, "no quorum")
     assert found["", "quorum"]["Remedy"] == "swarm recover" and ("h2", "quorum") in found
     hosts.daemon("h1", "stop")
-    assert "systemctl start swarmd" in errors(hosts, "h1")["", "daemon"]["Remedy"]
+    assert "swarmd --doctor" in errors(hosts, "h1")["", "daemon"]["Remedy"]  # from outside the host
+    assert "ports" not in without_swarmd(hosts, "h1")  # its manager process still has 2377/tcp
     hosts.kill("h1")

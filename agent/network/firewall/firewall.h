@@ -27,6 +27,7 @@ struct cluster_ports {
 struct firewall_options {
     const char *bridge; /* of network.h */
     bool read_only;     /* report, but change no rule */
+    bool keeps_sysctls; /* leave bridge-nf-call-* alone, too */
     struct cluster_ports (*cluster_ports)(void *arg);
     void *arg;
 };

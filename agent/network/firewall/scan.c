@@ -33,7 +33,7 @@
 
 struct scanner {
     char *bridge;
-    bool read_only;
+    bool read_only, keeps_sysctls;
     struct nft *bridge_table, *ingress_table;
     int cancel_fd;
 
@@ -68,6 +68,7 @@ int scanner_open(struct scanner **ret, const struct firewall_options *options, s
     struct scanner *s = xcalloc(1, sizeof(*s));
     s->bridge = xstrdup(options->bridge);
     s->read_only = options->read_only;
+    s->keeps_sysctls = options->keeps_sysctls;
     s->cancel_fd = eventfd(0, EFD_CLOEXEC);
     int rv = s->cancel_fd < 0 ? err_errno(e, errno, "eventfd") : nft_open(&s->bridge_table, e);
     if (rv == 0)
@@ -300,7 +301,8 @@ int scanner_run(struct scanner *s, const struct cluster_ports *ports, struct fin
 
     /* A Docker that starts writes its rules and switches this back on. A failure is reported by
      * the bridge's periodic check, which does the same. */
-    (void)host_leave_bridged_frames(NULL);
+    if (!s->keeps_sysctls)
+        (void)host_leave_bridged_frames(NULL);
     CLEANUP(freep) struct pass *p = xcalloc(1, sizeof(*p));
     p->scanner = s;
     p->findings = ret;
