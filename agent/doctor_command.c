@@ -168,8 +168,9 @@ int doctor_command(int argc, char **argv)
     read_daemon_options(&o, argc, argv, &configuration);
     HostChecked *result = check_host(&o, &configuration, host.release);
     CLEANUP(json_decrefp)
-    json_t *report = json_pack("{so? so}", "Name", json_string(host.nodename), "Findings",
-                               host_findings_json(result, HOST_FINDING__LEVEL__OK));
+    json_t *report = json_pack(
+        "{so? so}", "Name", json_string(host.nodename), "Findings",
+        host_findings_json(result->findings, result->n_findings, HOST_FINDING__LEVEL__OK));
     CLEANUP(freep) char *text = json_text(report);
     host_checked__free_unpacked(result, NULL);
     options_done(&o);

@@ -4,13 +4,18 @@
 #include "agent/agent_internal.h"
 #include "agent/host_findings.h"
 #include "agent/network/listeners.h"
+#include "agent/network/peer_probe.h"
 #include "agent/options.h"
+#include "agent/peer_check.h"
 #include "agent/runtime/runtime.h"
+#include "agent/transfer/transfers.h"
 #include "common/mem.h"
 #include "common/thread_work.h"
 #include "common/x509.h"
+#include "proto/message.h"
 
-#define WAITERS_MAX 16
+#define PORT_OPEN_MS (2 * PEER_PROBE_MS) /* a peer may begin later than this node */
+#define WAITERS_MAX  16
 
 struct host_check {
     struct agent *agent;
@@ -20,7 +25,8 @@ struct host_check {
         host_check_cb *cb;
         void *arg;
     } waiters[WAITERS_MAX];
-    size_t n_waiters; /* not 0: a check is running */
+    size_t n_waiters;  /* not 0: a check is running */
+    bool is_answering; /* the leader */
     struct defer finish_close;
     void (*closed)(void *arg);
     void *closed_arg;
@@ -51,6 +57,12 @@ static HostChecked *judge(const struct host_check *c)
     return host_findings(&h);
 }
 
+static void close_if_idle(struct host_check *c)
+{
+    if (c->closed != NULL && c->n_waiters == 0 && !c->is_answering)
+        defer_call(&c->finish_close);
+}
+
 static void on_scanned(void *arg)
 {
     struct host_check *c = arg;
@@ -61,8 +73,7 @@ static void on_scanned(void *arg)
     }
     if (result != NULL)
         host_checked__free_unpacked(result, NULL);
-    if (c->closed != NULL)
-        defer_call(&c->finish_close);
+    close_if_idle(c);
 }
 
 static void on_surveyed(void *arg)
@@ -93,33 +104,78 @@ bool host_check_is_running(const struct host_check *c)
     return c->n_waiters > 0;
 }
 
+/* The host and the paths to its peers are checked at the same time. */
 struct leader_request {
-    struct agent *agent;
-    uint64_t number;
+    struct host_check *check;
+    HostCheck *request;
+    char *listen_error;
     int64_t received_at_ns;
+    unsigned parts_running;
+    HostChecked *of_host; /* NULL: it was not checked */
+    HostChecked *of_peers;
 };
 
-static void answer_leader(void *arg, const HostChecked *result)
+static void answer_leader(const struct leader_request *q)
 {
-    CLEANUP(freep) struct leader_request *q = arg;
-    if (result == NULL)
-        return;
-    HostChecked m = *result;
-    m.number = q->number;
+    const struct agent *g = q->check->agent;
+    HostChecked m = *q->of_host;
+    m.number = q->request->number;
     m.received_at_ns = q->received_at_ns;
-    m.answered_at_ns = loop_wall_ns(q->agent->loop);
+    m.answered_at_ns = loop_wall_ns(g->loop);
+    m.peer_findings = q->of_peers->peer_findings;
+    m.n_peer_findings = q->of_peers->n_peer_findings;
     size_t n = host_checked__get_packed_size(&m);
     CLEANUP(freep) uint8_t *packed = xmalloc(n);
     host_checked__pack(&m, packed);
-    (void)session_note(q->agent->session, METHOD__HOST_CHECKED, packed, n); /* else it is silent */
+    (void)session_note(g->session, METHOD__HOST_CHECKED, packed, n); /* else it is silent */
 }
 
-void agent_on_host_check(void *agent, const HostCheck *q)
+static void on_part_done(void *arg)
+{
+    struct leader_request *q = arg;
+    if (--q->parts_running > 0)
+        return;
+    if (q->of_host != NULL && q->check->closed == NULL)
+        answer_leader(q);
+    q->check->is_answering = false;
+    close_if_idle(q->check);
+    host_check__free_unpacked(q->request, NULL);
+    host_checked__free_unpacked(q->of_host, NULL);
+    host_checked__free_unpacked(q->of_peers, NULL);
+    free(q->listen_error);
+    free(q);
+}
+
+static void on_host_checked(void *arg, const HostChecked *result)
+{
+    struct leader_request *q = arg;
+    q->of_host = result != NULL ? message_copy(&result->base) : NULL;
+    on_part_done(q);
+}
+
+static void check_peers(void *arg)
+{
+    struct leader_request *q = arg;
+    q->of_peers = peer_check_run(q->request, q->listen_error);
+}
+
+void agent_on_host_check(void *agent, const HostCheck *request)
 {
     struct agent *g = agent;
-    struct leader_request request = {g, q->number, loop_wall_ns(g->loop)};
-    g->is_only_node = q->is_only_node;
-    agent_check_host(g, answer_leader, xmemdup(&request, sizeof(request)));
+    g->is_only_node = request->is_only_node;
+    if (g->host_check == NULL || g->host_check->is_answering)
+        return; /* the leader reports this node as not checked */
+    bool opens_port = request->n_peers > 0 && g->transfers != NULL;
+    struct leader_request *q = xmalloc(sizeof(*q));
+    *q = (struct leader_request){
+        .check = g->host_check,
+        .request = message_copy(&request->base),
+        .listen_error = xstrdup(opens_port ? transfers_open_port(g->transfers, PORT_OPEN_MS) : ""),
+        .received_at_ns = loop_wall_ns(g->loop),
+        .parts_running = 2};
+    g->host_check->is_answering = true;
+    thread_work_start(g->loop, check_peers, on_part_done, q);
+    agent_check_host(g, on_host_checked, q);
 }
 
 static struct validity validity_of(const char *pem)
@@ -159,6 +215,5 @@ void host_check_close(struct host_check *c, void (*closed)(void *arg), void *arg
 {
     c->closed = closed;
     c->closed_arg = arg;
-    if (c->n_waiters == 0)
-        defer_call(&c->finish_close);
+    close_if_idle(c);
 }

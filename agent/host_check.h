@@ -24,7 +24,7 @@ bool host_check_is_running(const struct host_check *c);
 
 /* For api_ops and session_ops; `agent` is the struct agent. `cb` comes once, maybe in the call. */
 void agent_check_host(void *agent, host_check_cb *cb, void *cb_arg);
-void agent_on_host_check(void *agent, const HostCheck *q);
+void agent_on_host_check(void *agent, const HostCheck *request);
 
 /* Waits for a check that is running, frees, then calls `closed` once, from the loop. */
 void host_check_close(struct host_check *c, void (*closed)(void *arg), void *arg);

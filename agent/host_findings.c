@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/mem.h"
 #include "common/units.h"
+#include "proto/host_finding.h"
 #include "proto/port.h"
 
 #define OK      HOST_FINDING__LEVEL__OK
@@ -28,20 +29,12 @@ struct report {
 __attribute__((format(printf, 4, 5))) static void add(struct report *r, HostFinding__Level level,
                                                       const char *remedy, const char *format, ...)
 {
-    HostFinding *f = xmalloc(sizeof(*f));
     char message[1024];
     va_list ap;
     va_start(ap, format);
     (void)vsnprintf(message, sizeof(message), format, ap);
     va_end(ap);
-    host_finding__init(f);
-    f->check = xstrdup(r->check);
-    f->level = level;
-    f->message = xstrdup(message);
-    f->remedy = xstrdup(remedy);
-    r->all->findings =
-        xreallocarray(r->all->findings, r->all->n_findings + 1, sizeof(HostFinding *));
-    r->all->findings[r->all->n_findings++] = f;
+    host_finding_add(&r->all->findings, &r->all->n_findings, r->check, level, message, remedy);
 }
 
 static bool has_no_finding(const struct report *r)

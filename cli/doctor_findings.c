@@ -29,15 +29,19 @@ void doctor_add(json_t *findings, struct finding_head head, const char *format, 
                                     "Remedy", head.remedy));
 }
 
+static void add_of_host(json_t *findings, const char *node, const json_t *f)
+{
+    const struct finding_head head = {node, spec_text(f, "Check"), spec_text(f, "Level"),
+                                      spec_text(f, "Remedy")};
+    doctor_add(findings, head, "%s", spec_text(f, "Message"));
+}
+
 void doctor_add_host(json_t *findings, const char *node, const json_t *of_host)
 {
     size_t i;
     json_t *f;
-    json_array_foreach(of_host, i, f) {
-        const struct finding_head head = {node, spec_text(f, "Check"), spec_text(f, "Level"),
-                                          spec_text(f, "Remedy")};
-        doctor_add(findings, head, "%s", spec_text(f, "Message"));
-    }
+    json_array_foreach(of_host, i, f)
+        add_of_host(findings, node, f);
 }
 
 static long long number_at(const json_t *object, const char *path)
@@ -183,8 +187,15 @@ void doctor_judge_hosts(json_t *findings, const json_t *nodes, const json_t *hos
         }
         answered++;
         clocks_agree &= judge_clock(findings, hostname_of(one), number_at(host, "ClockOffsetMs"));
-        if (strcmp(spec_text(one, "ID"), self) != 0)
+        bool is_self = strcmp(spec_text(one, "ID"), self) == 0;
+        if (!is_self)
             doctor_add_host(findings, hostname_of(one), json_get(host, "Findings"));
+        size_t k;
+        json_t *f;
+        json_array_foreach(json_get(host, "PeerFindings"), k, f) {
+            if (is_self || strcmp(spec_text(f, "Level"), "ok") != 0)
+                add_of_host(findings, hostname_of(one), f);
+        }
     }
     if (clocks_agree && answered > 1)
         doctor_add(findings, (struct finding_head){"", "clock", "ok", ""},

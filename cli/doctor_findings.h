@@ -22,7 +22,8 @@ void doctor_add_host(json_t *findings, const char *node, const json_t *of_host);
 /* The arguments are the answers to GET of the path that is named. */
 void doctor_judge_quorum(json_t *findings, const json_t *quorum); /* /swarm.v1/quorum */
 void doctor_judge_nodes(json_t *findings, const json_t *nodes);   /* /nodes */
-/* /swarm.v1/doctor/nodes. The host with the id `self` is reported elsewhere, but for its clock. */
+/* /swarm.v1/doctor/nodes. The host with the id `self` is reported elsewhere, but for its clock
+ * and its paths to other nodes. */
 void doctor_judge_hosts(json_t *findings, const json_t *nodes, const json_t *hosts,
                         const char *self);
 /* /swarm.v1/networks/probe, and the UDP port that it used. */

@@ -3,7 +3,10 @@
  *
  *     {"Nodes": [{"ID", "Answered",
  *                 "ClockOffsetMs",   at least so far ahead of the leader; behind if negative
- *                 "Findings"}]}      warnings and errors: proto/host_finding.h
+ *                 "Findings",        warnings and errors: proto/host_finding.h
+ *                 "PeerFindings"}]}  of all levels, about its paths to other nodes
+ *
+ * The ready nodes form a ring, and each tests the paths to its nearest neighbours on both sides.
  *
  * Lives on the leader only. */
 #ifndef MANAGER_HOST_CHECKS_H
@@ -19,7 +22,7 @@ struct host_checks;
 struct loop;
 struct store;
 
-#define HOST_CHECKS_MS 4000 /* a node that has not answered by then is reported as silent */
+#define HOST_CHECKS_MS 5000 /* a node that has not answered by then is reported as silent */
 
 /* As dispatcher_note(). */
 typedef int host_checks_send(void *arg, struct id node, uint16_t method, const void *p, size_t n);

@@ -1,4 +1,4 @@
-/* host_finding.h - a finding of `swarm doctor` as the API shows it. */
+/* host_finding.h - a finding of `swarm doctor` as agents make it and the API shows it. */
 #ifndef PROTO_HOST_FINDING_H
 #define PROTO_HOST_FINDING_H
 
@@ -6,8 +6,14 @@
 
 #include "proto/health.pb-c.h"
 
-/* The findings of at least level `least`: [{"Check", "Level": "ok"|"warning"|"error", "Message",
+#define HOST_CHECK_PEERS_MAX 16
+
+/* Appends a finding to the array `*all`, which has `*n`. Copies the texts. */
+void host_finding_add(HostFinding ***all, size_t *n, const char *check, HostFinding__Level level,
+                      const char *message, const char *remedy);
+
+/* Those of at least level `least`: [{"Check", "Level": "ok"|"warning"|"error", "Message",
  * "Remedy"}], the caller's. */
-json_t *host_findings_json(const HostChecked *m, HostFinding__Level least);
+json_t *host_findings_json(HostFinding *const *findings, size_t n, HostFinding__Level least);
 
 #endif

@@ -17,9 +17,10 @@ static void on_checked(void *arg, const HostChecked *result)
     if (result == NULL)
         http_reply_error(arg, 503, "swarmd is stopping, or busy with other checks: try again");
     else
-        api_reply_json(
-            arg, 200,
-            json_pack("{so}", "Findings", host_findings_json(result, HOST_FINDING__LEVEL__OK)));
+        api_reply_json(arg, 200,
+                       json_pack("{so}", "Findings",
+                                 host_findings_json(result->findings, result->n_findings,
+                                                    HOST_FINDING__LEVEL__OK)));
 }
 
 void api_doctor_host(struct api *a, struct http_request *r, const char *name)

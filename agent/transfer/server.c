@@ -28,6 +28,7 @@ struct server {
     const VolumeOrders *orders; /* NULL: none yet */
     struct list grants, responders;
     size_t n_grants;
+    uint64_t open_until_ms; /* for server_open_port() */
     struct listener *listener;
     struct err listen_error;
     struct timer timer; /* for grants that end, and a port that is taken */
@@ -166,7 +167,7 @@ static void on_listener_closed(void *context)
 
 static void listen_if_needed(struct server *s)
 {
-    bool is_needed = s->n_grants > 0;
+    bool is_needed = s->n_grants > 0 || loop_now_ms(s->timer.loop) < s->open_until_ms;
     for (size_t i = 0; s->orders != NULL && i < s->orders->n_orders; i++)
         is_needed = is_needed || is_readable(s->orders->orders[i]);
     if (is_needed && s->listener == NULL && s->context->server_tls != NULL)
@@ -177,7 +178,8 @@ static void listen_if_needed(struct server *s)
         context_hold(s->context);
         listener_close(STEAL(s->listener), on_listener_closed, s->context);
     }
-    if (s->n_grants > 0 || s->listen_error.code < 0)
+    if (s->n_grants > 0 || s->listen_error.code < 0 ||
+        loop_now_ms(s->timer.loop) < s->open_until_ms)
         timer_start(&s->timer, CHECK_MS);
 }
 
@@ -228,6 +230,12 @@ void server_grant(struct server *s, const VolumeAccess *access)
     listen_if_needed(s);
 }
 
+void server_open_port(struct server *s, uint32_t duration_ms)
+{
+    s->open_until_ms = loop_now_ms(s->timer.loop) + duration_ms;
+    listen_if_needed(s);
+}
+
 void server_on_certificate(struct server *s)
 {
     if (s->listener != NULL)
@@ -246,6 +254,7 @@ void server_stop(struct server *s)
         drop_grant(s, g);
     LIST_FOR_EACH(client, &s->responders, struct responder_client, link)
         responder_cancel(client);
+    s->open_until_ms = 0;
     server_set_orders(s, NULL);
     timer_stop(&s->timer);
 }

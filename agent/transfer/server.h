@@ -18,6 +18,8 @@ struct server *server_new(struct transfer_context *c,
 /* Borrows `orders` until the next call. Ends the requests that they no longer allow. */
 void server_set_orders(struct server *s, const VolumeOrders *orders);
 void server_grant(struct server *s, const VolumeAccess *access);
+/* Listens for so long, without allowing any request. */
+void server_open_port(struct server *s, uint32_t duration_ms);
 /* The context has new TLS credentials. */
 void server_on_certificate(struct server *s);
 

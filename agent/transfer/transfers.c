@@ -402,6 +402,12 @@ void transfers_on_users(struct transfers *t)
     (void)inventory_refresh(t->inventory, NULL);
 }
 
+const char *transfers_open_port(struct transfers *t, uint32_t duration_ms)
+{
+    server_open_port(t->context.server, duration_ms);
+    return server_error(t->context.server);
+}
+
 void transfers_close(struct transfers *t, void (*closed)(void *arg), void *arg)
 {
     t->context.is_closing = true;

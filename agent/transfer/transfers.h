@@ -55,6 +55,10 @@ void transfers_on_left(struct transfers *t);
 /* A container with a volume has started or ended. */
 void transfers_on_users(struct transfers *t);
 
+/* Listens on the volume port for so long, so that other nodes can test it; no request is allowed by
+ * that. Returns why it cannot, or "", borrowed until the loop turns. */
+const char *transfers_open_port(struct transfers *t, uint32_t duration_ms);
+
 /* ---- archive.c: backup and restore, for the API ---- */
 
 struct archive;

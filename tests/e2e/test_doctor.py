@@ -107,8 +107,22 @@ def test_a_manager_finds_what_is_wrong_on_other_nodes(hosts):
     for line in ("ok       swarm: nodes: 3 of 3 are ready", "ok       swarm: data path: 4789/udp passes",
                  "ok       swarm: clock: the clocks of 3 nodes", "ok       swarm: versions: all nodes run",
                  "ok       swarm: quorum: 1 of 1", "ok       h1: certificates:",
+                 "ok       h1: ports: reaches the volume port of 2 other nodes",
                  "warning  swarm: backups: no backups", "Errors: 0"):
         assert line in healthy
+
+
+def test_the_volume_port_and_esp_are_measured_between_nodes(hosts):
+    hosts.swarm("h1", "network", "create", "-d", "overlay", "--opt", "encrypted", "private")
+    assert "ok       h1: esp: ESP passes between this node and 2 others" in hosts.swarm("h1", "doctor").stdout
+    hosts.exec("h3", "nft", CHAIN + "add rule inet own c tcp dport 7946 drop; add rule inet own c meta l4proto esp drop")
+    found = errors(hosts, "h1")
+    hosts.exec("h3", "nft", "delete", "table", "inet", "own")
+    hosts.swarm("h1", "network", "rm", "private")
+    assert {node for node, check in found if check == "ports"} == {"h1", "h2"}
+    assert f"h3 ({hosts.ip('h3')}:7946: " in found["h2", "ports"]["Message"]
+    assert "h1" not in found["h2", "ports"]["Message"] and "port 7946" in found["h2", "ports"]["Remedy"]
+    assert "h1" in found["h3", "esp"]["Message"] and "h2" in found["h3", "esp"]["Message"]
 
 
 def test_a_lost_node_and_a_lost_quorum_are_named(hosts):
