@@ -8,6 +8,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "common/backup_file.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "common/utf16.h"
@@ -18,6 +19,11 @@ const struct flag passphrase_flags[] = {
     {FLAG, 0, FLAG_TEXT, "file", "Read the passphrase from a file (default: standard input)", NULL},
     {0},
 };
+
+static bool is_blank(uint8_t c)
+{
+    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
 
 void passphrase_normalize(struct buf *text)
 {
@@ -34,7 +40,7 @@ void passphrase_normalize(struct buf *text)
     for (; from < text->len; from++)
         if (text->data[from] != '\r' || from + 1 == text->len || text->data[from + 1] != '\n')
             text->data[to++] = text->data[from];
-    while (to > 0 && (text->data[to - 1] == '\n' || text->data[to - 1] == '\r'))
+    while (to > 0 && is_blank(text->data[to - 1]))
         to--;
     text->len = to;
 }
@@ -105,6 +111,14 @@ int passphrase_read(const struct opts *o, enum passphrase_use use, struct buf *r
     if ((is_file ? fs_read_file(AT_FDCWD, path, PASSPHRASE_BYTES_MAX, ret, e)
                  : fs_read_fd(STDIN_FILENO, PASSPHRASE_BYTES_MAX, ret, e)) < 0)
         return err_wrap(e, "passphrase");
+    const char *source = is_file ? path : "standard input";
+    const size_t magic_len = strlen(BACKUP_MAGIC);
+    if (ret->len > magic_len + 1 && memcmp(ret->data, BACKUP_MAGIC, magic_len) == 0 &&
+        ret->data[magic_len + 1] == 0) /* a byte of the format number, which no text has */
+        return err_set(e, ERR_INVALID, "%s is a backup, not a passphrase: check the arguments",
+                       source);
     passphrase_normalize(ret);
+    if (is_file && ret->len == 0)
+        return err_set(e, ERR_INVALID, "%s holds no passphrase: write one into it", path);
     return check(ret, use, e);
 }

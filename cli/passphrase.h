@@ -20,7 +20,7 @@ enum passphrase_use {
 /* End `ret` with buf_wipe(), also after a failure. */
 int passphrase_read(const struct opts *o, enum passphrase_use use, struct buf *ret, struct err *e);
 
-/* Removes what editors add: a byte order mark, the CR of each CRLF, and line ends at the end. */
+/* Removes what editors add: a byte order mark, the CR of each CRLF, and white space at the end. */
 void passphrase_normalize(struct buf *text);
 
 #endif
