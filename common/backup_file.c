@@ -38,6 +38,8 @@ enum {
 #define SCRYPT_R            8
 #define STEP_BYTES          ((size_t)1 << 24) /* OpenSSL counts in int */
 #define SECOND_NS           INT64_C(1000000000)
+#define TAR_MAGIC_AT        257
+#define USE_ANOTHER         "; use another copy, or an earlier backup"
 #define NAME_TIME           "%Y%m%dT%H%M%SZ"
 
 static void put_number(uint8_t *at, size_t bytes, uint64_t value)
@@ -249,15 +251,35 @@ int backup_write(const struct backup_header *h, const struct backup_recipient *t
     return x509_error(e, ERR_INTERNAL, "encrypt the backup");
 }
 
+static bool has_at(const struct buf *file, size_t at, const char *magic)
+{
+    return file->len >= at + strlen(magic) && memcmp(file->data + at, magic, strlen(magic)) == 0;
+}
+
+static const char *what_else(const struct buf *file)
+{
+    if (has_at(file, 0, "\x1f\x8b") || has_at(file, 0, "\x28\xb5\x2f\xfd") ||
+        has_at(file, 0, "\3757zXZ") || has_at(file, 0, "PK\3\4"))
+        return "not a swarm backup but a compressed file: unpack it first";
+    if (has_at(file, TAR_MAGIC_AT, "ustar"))
+        return "not a swarm backup but a tar archive: unpack it, or use `swarm volume restore` if "
+               "it is the backup of a volume";
+    if (has_at(file, 0, "\xff\xfeS") || has_at(file, 0, "\xef\xbb\xbf" BACKUP_MAGIC))
+        return "the backup was converted to text, as by PowerShell's `>`, and cannot be read: "
+               "write backups with `swarm backup FILE`, and copy them as binary files";
+    return "not a swarm backup, or its first bytes are damaged";
+}
+
 static int check_whole(const struct buf *file, struct err *e)
 {
     uint8_t checksum[CHECKSUM_BYTES];
     if (file->len == 0)
-        return err_set(e, ERR_CORRUPT, "the file is empty");
+        return err_set(e, ERR_CORRUPT, "the file is empty" USE_ANOTHER);
     if (memcmp(file->data, BACKUP_MAGIC, file->len < AT_FORMAT ? file->len : AT_FORMAT) != 0)
-        return err_set(e, ERR_CORRUPT, "not a swarm backup, or its first bytes are damaged");
+        return err_set(e, ERR_CORRUPT, "%s", what_else(file));
     if (file->len < OVERHEAD_BYTES)
-        return err_set(e, ERR_CORRUPT, "the backup is truncated: it has %zu bytes", file->len);
+        return err_set(e, ERR_CORRUPT, "the backup is truncated: it has %zu bytes" USE_ANOTHER,
+                       file->len);
     bool is_intact = checksum_of(file, checksum) &&
                      memcmp(checksum, file->data + file->len - CHECKSUM_BYTES, CHECKSUM_BYTES) == 0;
     uint64_t format = get_number(file->data + AT_FORMAT, 4);
@@ -269,9 +291,11 @@ static int check_whole(const struct buf *file, struct err *e)
     if (length != file->len - OVERHEAD_BYTES)
         return err_set(e, ERR_CORRUPT,
                        "the backup is truncated or damaged: it has %zu bytes, its header says "
-                       "%" PRIu64,
+                       "%" PRIu64 USE_ANOTHER,
                        file->len, length + OVERHEAD_BYTES);
-    return is_intact ? 0 : err_set(e, ERR_CORRUPT, "the backup is damaged: its checksum differs");
+    return is_intact
+               ? 0
+               : err_set(e, ERR_CORRUPT, "the backup is damaged: its checksum differs" USE_ANOTHER);
 }
 
 int backup_check(const struct buf *file, struct backup_header *ret, struct err *e)

@@ -101,6 +101,28 @@ START_TEST(a_change_with_a_new_checksum_is_refused_too)
 }
 END_TEST
 
+static void then_refused(const void *p, size_t n, const char *advice)
+{
+    struct backup_header h;
+    struct err e = {0};
+    ck_assert_int_eq(backup_check(&(struct buf){(uint8_t *)p, n, n}, &h, &e), ERR_CORRUPT);
+    ck_assert_msg(strstr(e.msg, advice) != NULL, "%s", e.msg);
+}
+
+START_TEST(the_refusal_of_a_wrong_or_incomplete_file_says_what_to_do)
+{
+    static const char tar[512] = {[257] = 'u', 's', 't', 'a', 'r'};
+    CLEANUP(buf_done) struct buf file = given_file(PART("state"));
+    then_refused("\x1f\x8b\x08", 3, "unpack it");
+    then_refused(tar, sizeof(tar), "swarm volume restore");
+    then_refused("\xff\xfeS\0W\0", 6, "converted to text");
+    then_refused("a passphrase\n", 13, "not a swarm backup");
+    then_refused(file.data, 0, "another copy");
+    then_refused(file.data, 100, "another copy");
+    then_refused(file.data, file.len - 1, "another copy");
+}
+END_TEST
+
 START_TEST(a_recipient_that_protects_nothing_is_refused)
 {
     struct backup_recipient r = {.cost = BACKUP_COST, .public_key = {9}};
@@ -127,4 +149,5 @@ END_TEST
 UNIT_MAIN("common/backup_file", a_large_backup_opens_with_its_passphrase_only,
           every_flipped_bit_truncation_and_addition_is_damage,
           a_change_with_a_new_checksum_is_refused_too, a_recipient_that_protects_nothing_is_refused,
-          only_this_swarms_names_are_recognised)
+          only_this_swarms_names_are_recognised,
+          the_refusal_of_a_wrong_or_incomplete_file_says_what_to_do)
