@@ -325,6 +325,20 @@ static int swarm_unlock_key(struct app *a, const struct opts *o, struct err *e)
     return print_unlock_key(a, opts_switch(o, "quiet"), e);
 }
 
+/* The first line that is not blank. A key is ASCII, so a byte order mark and the zeros of UTF-16
+ * can be left out. Reads no further: the writer may keep the pipe open. */
+static void read_key_line(bool is_typed, char *line, int size)
+{
+    int n = 0;
+    for (int c = getchar(); c != EOF && n < size - 1; c = getchar()) {
+        if ((c == '\n' || c == '\r') && (n > 0 || is_typed))
+            break;
+        if (c != '\0' && (n > 0 || (c > ' ' && c <= '~')))
+            line[n++] = (char)(c <= '~' ? c : '?');
+    }
+    line[n] = '\0';
+}
+
 /* A line from stdin, not echoed if that is a terminal. */
 static bool read_secret_line(struct app *a, char *line, int size)
 {
@@ -337,13 +351,12 @@ static bool read_secret_line(struct app *a, char *line, int size)
         (void)fflush(a->err);
         (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
     }
-    bool got = fgets(line, size, stdin) != NULL;
+    read_key_line(tty, line, size);
     if (tty) {
         (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &old);
         (void)fputc('\n', a->err);
     }
-    line[got ? strcspn(line, "\r\n") : 0] = '\0';
-    return got && line[0] != '\0';
+    return line[0] != '\0';
 }
 
 static int swarm_unlock(struct app *a, const struct opts *o, struct err *e)

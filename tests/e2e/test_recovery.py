@@ -115,6 +115,7 @@ def test_workers_find_a_new_host_at_the_old_address_after_a_scheduled_backup_wit
     wait_until(lambda: nodes(lab, "h1") == {"h1": "Ready Leader", "h2": "Ready", "h3": "Ready", "h4": "Ready"}, 20)
     key = lab.swarm("h1", "unlock-key", "-q").stdout
     lab.restart("h1")
-    lab.swarm("h1", "unlock", stdin=key)
+    with open(write_passphrase(lab, f"\r\n{key}", "unlock-key.txt", "utf-16"), "rb") as from_powershell:
+        assert lab.popen("swarm", "h1", "unlock", stdin=from_powershell).wait() == 0
     wait_until(lambda: secrets(lab, "h1") == ["after", "late"], 15, "the restored state survives a power cut")
     assert processes(lab, "h4", "web") == web

@@ -6,10 +6,10 @@ from lib.wait import wait_until
 PASSPHRASE = "correct horse battery staple"
 
 
-def write_passphrase(lab, text=PASSPHRASE + "\n", name="passphrase"):
+def write_passphrase(lab, text=PASSPHRASE + "\n", name="passphrase", encoding="utf-8"):
     """A file that every host sees."""
     path = f"{lab.dir}/{name}"
-    with open(path, "w", encoding="utf-8", newline="") as f:
+    with open(path, "w", encoding=encoding, newline="") as f:
         f.write(text)
     return path
 
