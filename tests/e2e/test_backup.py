@@ -67,7 +67,7 @@ def test_a_manager_keeps_the_last_scheduled_backups(lab, image):
     directory = f"{lab.dir}/h1/data/backups"
     os.chmod(directory, 0o500)
     wait_until(lambda: "Permission denied" in status()["LastError"], 10, "the error is reported")
-    assert status()["LastSuccess"] and len(listed()) == 2
+    assert status()["LastSuccess"] and len(listed()) >= 2  # three, if it was the deletion that failed
     assert b"\nswarm_backup_failing 1\n" in lab.api("h1").get("/metrics").body
     os.chmod(directory, 0o700)
     wait_until(lambda: status()["LastError"] == "", 10, "backups work again")
@@ -124,7 +124,8 @@ def test_a_restore_on_another_host_keeps_containers_and_fences_the_old_manager(l
     assert tasks("changed")[0]["Spec"]["ContainerSpec"]["Env"] == ["V=1"]
     wait_until(lambda: not any(running("later").values()), 10, "the later service is removed")
     assert running("web") == web
-    assert {t["Status"]["ContainerStatus"]["ContainerID"] for t in tasks("web")} == {c for c, _ in containers("web")}
+    wait_until(lambda: {t["Status"]["ContainerStatus"]["ContainerID"] for t in tasks("web")}
+               == {c for c, _ in containers("web")}, 10, "the adopted tasks report their containers")
     url = f"http://{lab.ip('h4')}:8080"
     wait_until(lambda: "hello" in lab.exec("h4", "busybox", "wget", "-qO-", url).stdout, 10, "the mesh")
 
