@@ -484,10 +484,32 @@ bool volumes_have_plugin_files(const struct volumes *vs)
 
 /* ---- removing ---- */
 
-static int check_unused(const struct name_lock *l, struct err *e)
+/* Holding a volume does not take the lock of its name, so the check and the mark are one step. */
+static int begin_removal(const struct name_lock *l, struct err *e)
 {
     LOCKED(l->vs);
-    return volume_check_unused(volume_set_find(l->vs, l->name), e);
+    struct volume *v = volume_set_find(l->vs, l->name);
+    int rv = volume_check_unused(v, e);
+    v->is_being_removed = rv == 0;
+    return rv;
+}
+
+static int send_remove(const struct name_lock *l, enum volume_remove_mode mode, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *stale = stale_mounts(l->vs);
+    unmount_all(l, json_object_get(stale, l->name));
+    struct err why = {0};
+    struct plugin_request q = request_for(l, "Remove");
+    q.start_ms = 0;
+    int rv = plugin_call(l->vs->plugins, &q, NULL, &why);
+    if (rv == ERR_UNKNOWN && get(l->vs, q, NULL, NULL) == ERR_UNKNOWN)
+        rv = 0; /* another node has removed it */
+    if (rv == ERR_UNKNOWN || rv == ERR_CANCELED)
+        return err_set(e, rv, "remove %s: %s", l->name, why.msg);
+    if (rv < 0 && mode != VOLUME_REMOVE_FORCE)
+        return err_set(e, ERR_UNAVAILABLE, "remove %s: %s; with --force this node only forgets it",
+                       l->name, why.msg);
+    return 0;
 }
 
 int plugin_volume_remove(struct volumes *vs, const char *name, enum volume_remove_mode mode,
@@ -498,22 +520,12 @@ int plugin_volume_remove(struct volumes *vs, const char *name, enum volume_remov
     if (rv == 0 && l.driver == NULL)
         rv = err_set(e, ERR_NOT_FOUND, "get %s: no such volume", name);
     if (rv == 0)
-        rv = check_unused(&l, e);
+        rv = begin_removal(&l, e);
     if (rv < 0)
         return rv;
-    CLEANUP(json_decrefp) json_t *stale = stale_mounts(vs);
-    unmount_all(&l, json_object_get(stale, name));
-    struct err why = {0};
-    struct plugin_request q = request_for(&l, "Remove");
-    q.start_ms = 0;
-    rv = plugin_call(vs->plugins, &q, NULL, &why);
-    if (rv == ERR_UNKNOWN && get(vs, q, NULL, NULL) == ERR_UNKNOWN)
-        rv = 0; /* another node has removed it */
-    if (rv == ERR_UNKNOWN || rv == ERR_CANCELED)
-        return err_set(e, rv, "remove %s: %s", name, why.msg);
-    if (rv < 0 && mode != VOLUME_REMOVE_FORCE)
-        return err_set(e, ERR_UNAVAILABLE, "remove %s: %s; with --force this node only forgets it",
-                       name, why.msg);
+    rv = send_remove(&l, mode, e);
     LOCKED(vs);
-    return plugin_record_drop(vs, volume_set_find(vs, name), e);
+    struct volume *v = volume_set_find(vs, name);
+    v->is_being_removed = false;
+    return rv < 0 ? rv : plugin_record_drop(vs, v, e);
 }

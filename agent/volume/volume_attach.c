@@ -35,6 +35,8 @@ static int hold(struct volumes *vs, const char *name, const char *container_id, 
                 struct err *e)
 {
     int rv = volume_set_get(vs, name, ret, e);
+    if (rv == 0 && (*ret)->is_being_removed)
+        return err_set(e, ERR_EXISTS, "volume %s is being removed", name);
     if (rv == 0)
         map_sets(&(*ret)->users, container_id, *ret); /* a set: any value will do */
     return rv;

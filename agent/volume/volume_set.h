@@ -35,6 +35,7 @@ struct volume {
     json_t *labels, *options; /* NULL: none */
     bool has_unknown_options; /* it was found at its plugin: somebody else made it */
     bool is_damaged;          /* its options are lost: no container may use it */
+    bool is_being_removed;    /* by its plugin: it gets no new user */
     struct map users;         /* container ids */
     struct map attachments;   /* by container id */
     struct move_mark mark;

@@ -3,6 +3,7 @@ import concurrent.futures
 import json
 import pathlib
 import shlex
+import socket
 
 import pytest
 
@@ -192,6 +193,21 @@ def test_a_copy_that_waits_for_a_mount_does_not_hold_up_the_removal(boxes, plugi
         finally:
             (plugin.dir / "hang-Mount").unlink()
     wait_until(lambda: not plugin.mounts("copied"), 20, "the abandoned mount is unmounted")
+
+
+def test_a_volume_that_its_plugin_is_removing_gets_no_new_user(boxes, plugin):
+    lab = boxes.lab
+    docker(lab, "volume", "create", "-d", "disks", "leaving")
+    (plugin.dir / "hang-Remove").touch()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        try:
+            removal = pool.submit(docker, lab, "volume", "rm", "leaving")
+            wait_until(lambda: plugin.requests("Remove", "leaving"), 10, "the plugin has the request")
+            backup = pool.submit(lab.api("h1").get, "/swarm.v1/volumes/leaving/archive")
+            assert "is being removed" in backup.result(10).text
+        finally:
+            (plugin.dir / "hang-Remove").unlink()
+        assert removal.result(20) == "leaving"
 
 
 def test_a_plugin_that_hangs_delays_its_own_tasks_alone(boxes, plugin):
