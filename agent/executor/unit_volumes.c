@@ -5,6 +5,7 @@
 
 #include "agent/executor/fill.h"
 #include "agent/executor/unit.h"
+#include "agent/executor/visit.h"
 #include "agent/volume/volume.h"
 #include "common/json.h"
 #include "common/log.h"
@@ -254,7 +255,8 @@ static void detach_all(struct unit *u)
 
 bool unit_volumes_detach(struct unit *u, unit_volumes_fn *done)
 {
-    if (u->volumes.job.run != NULL || !u->volumes.is_attached || unit_is_dead(u))
+    if (u->volumes.job.run != NULL || !u->volumes.is_attached || unit_is_dead(u) ||
+        visits_use_volumes(u))
         return false;
     u->volumes.is_attached = false;
     unit_volumes_run(u, (struct unit_volumes_job){.run = detach_all, .done = done});

@@ -82,6 +82,14 @@ bool visits_hold(const struct unit *u)
     return false;
 }
 
+bool visits_use_volumes(const struct unit *u)
+{
+    LIST_FOR_EACH(v, &u->visits, struct visit, link)
+        if ((v->wants & ACCESS_MOUNTS) != 0 && v->step >= OPENING)
+            return true;
+    return false;
+}
+
 void visits_wake(struct unit *u)
 {
     LIST_FOR_EACH(v, &u->visits, struct visit, link)

@@ -36,6 +36,8 @@ void visit_end(struct visit *v);
 /* ---- for the executor ---- */
 
 bool visits_hold(const struct unit *u);
+/* Is a visitor at the files of its volumes? The last one who leaves unmounts them. */
+bool visits_use_volumes(const struct unit *u);
 /* The container has moved on: who waits looks again. */
 void visits_wake(struct unit *u);
 /* False if there are none; else teardown_go_on() is called when the last has left. */

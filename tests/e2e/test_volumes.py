@@ -195,6 +195,22 @@ def test_a_copy_that_waits_for_a_mount_does_not_hold_up_the_removal(boxes, plugi
     wait_until(lambda: not plugin.mounts("copied"), 20, "the abandoned mount is unmounted")
 
 
+def test_a_volume_stays_mounted_under_a_copy_when_its_container_ends(boxes, plugin):
+    lab = boxes.lab
+    docker(lab, "run", "-d", "--name", "ending", "--volume-driver", "disks", "-v", "ending:/v", boxes.image,
+           "sleep", "1000")
+    (plugin.dir / "volumes/ending/large").write_bytes(bytes(32 << 20))
+    with socket.socket(socket.AF_UNIX) as copy:
+        copy.connect(lab.socket("h1"))
+        copy.sendall(b"GET /containers/ending/archive?path=/v HTTP/1.1\r\nHost: h1\r\n\r\n")
+        assert copy.recv(12) == b"HTTP/1.1 200"
+        docker(lab, "kill", "ending")
+        docker(lab, "wait", "ending")
+        assert plugin.mounts("ending")
+    wait_until(lambda: not plugin.mounts("ending"), 20, "the unmount after the copy")
+    docker(lab, "rm", "ending")
+
+
 def test_a_volume_that_its_plugin_is_removing_gets_no_new_user(boxes, plugin):
     lab = boxes.lab
     docker(lab, "volume", "create", "-d", "disks", "leaving")
