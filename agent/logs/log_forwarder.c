@@ -280,6 +280,7 @@ static void on_finish_close(struct defer *d)
     void (*closed)(void *arg) = all->closed;
     void *arg = all->closed_arg;
     map_done(&all->active, NULL);
+    log_lookups_done(&all->lookups);
     free(all->dir);
     free(all->hostname);
     free(all);

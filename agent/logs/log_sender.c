@@ -11,12 +11,14 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/reach.h"
 #include "common/stream.h"
 #include "common/tls.h"
 
 #define RETRY_MS_FIRST   100
 #define RETRY_MS_MAX     5000
 #define LOOKUP_WAIT_MS   20
+#define LOOKUP_MS_MAX    120000
 #define POLL_MS_MAX      200
 #define WRITE_TIMEOUT_MS 120000
 #define ACK_TIMEOUT_MS   60000
@@ -41,6 +43,7 @@ struct log_sender {
     void *arg;
 
     uv_work_t work;
+    atomic_bool cancels_lookup;
     bool is_looking_up; /* the worker owns the next four */
     struct log_targets targets;
     struct tls_ctx *tls;
@@ -104,10 +107,41 @@ static void poll_later(struct log_sender *s)
 
 /* ---- looking up ---- */
 
+/* getaddrinfo() cannot be interrupted: its thread keeps this if nobody waits for it any more. */
+struct resolving {
+    struct log_address address;
+    struct log_targets targets;
+    struct err error;
+};
+
+static void resolve(void *arg)
+{
+    struct resolving *r = arg;
+    (void)log_dial_resolve(&r->address, &r->targets, &r->error);
+}
+
+static int resolve_cancelably(struct log_sender *s)
+{
+    struct resolving *r = xmalloc(sizeof(*r));
+    *r = (struct resolving){.address = s->config->address};
+    const struct reach_call call = {.key = s->config->address.host,
+                                    .run = resolve,
+                                    .free = free,
+                                    .arg = r,
+                                    .patience_ms = LOOKUP_MS_MAX,
+                                    .cancel = &s->cancels_lookup};
+    if (reach_run(s->lookups->reach, &call, &s->lookup_error) < 0)
+        return err_wrap(&s->lookup_error, "resolve %s", s->config->address.host);
+    s->targets = r->targets;
+    s->lookup_error = r->error;
+    free(r);
+    return s->lookup_error.code;
+}
+
 static void look_up(uv_work_t *w)
 {
     struct log_sender *s = CONTAINER_OF(w, struct log_sender, work);
-    s->lookup_rv = log_dial_resolve(&s->config->address, &s->targets, &s->lookup_error);
+    s->lookup_rv = resolve_cancelably(s);
     if (s->lookup_rv == 0 && s->config->address.transports == LOG_TRANSPORT_TLS && s->tls == NULL)
         s->lookup_rv = log_dial_tls(s->config, &s->tls, &s->lookup_error);
 }
@@ -117,7 +151,7 @@ static void on_looked_up(uv_work_t *w, int status)
     struct log_sender *s = CONTAINER_OF(w, struct log_sender, work);
     (void)status; /* never canceled */
     s->is_looking_up = s->lookups->is_busy = false;
-    if (s->lookup_rv < 0) {
+    if (s->lookup_rv < 0 && s->closed == NULL) {
         s->targets.count = 0;
         fail(s, s->lookup_error.msg);
     } else {
@@ -139,6 +173,8 @@ static void find_targets(struct log_sender *s)
             tls_ctx_unref(STEAL(s->tls));
         s->is_tls_stale = false;
         s->next_target = 0;
+        if (s->lookups->reach == NULL)
+            s->lookups->reach = reach_new();
         s->is_looking_up = s->lookups->is_busy = true;
         int rv = uv_queue_work(loop_uv(s->loop), &s->work, look_up, on_looked_up);
         assert(rv == 0);
@@ -378,6 +414,13 @@ static void on_timer(struct timer *t)
     advance(CONTAINER_OF(t, struct log_sender, timer));
 }
 
+void log_lookups_done(struct log_lookups *l)
+{
+    assert(!l->is_busy);
+    if (l->reach != NULL)
+        reach_free(STEAL(l->reach));
+}
+
 struct log_sender *log_sender_new(struct loop *loop, const struct log_config *config,
                                   struct log_lookups *lookups, const char *container_id)
 {
@@ -412,6 +455,7 @@ void log_sender_close(struct log_sender *s, void (*closed)(void *arg), void *arg
     if (s->stream != NULL && s->batch != NULL)
         hang_up(s); /* at once: the receiver is not keeping up */
     s->batch = NULL;
+    s->cancels_lookup = true;
     s->closed = closed;
     s->closed_arg = arg;
     timer_start(&s->timer, 0);

@@ -12,12 +12,17 @@
 
 struct loop;
 struct log_sender;
+struct reach;
 
 /* Shared by all senders of a loop. One looks up a name at a time: a dead name server takes one of
  * libuv's workers, however many containers there are. */
 struct log_lookups {
     bool is_busy;
+    struct reach *reach; /* NULL: no name was looked up yet */
 };
+
+/* After the last sender has closed. */
+void log_lookups_done(struct log_lookups *l);
 
 /* Borrows all that it is given. `container_id` is for swarmd's own log. */
 struct log_sender *log_sender_new(struct loop *loop, const struct log_config *config,
@@ -30,7 +35,8 @@ void log_sender_send(struct log_sender *s, const struct log_batch *batch,
 /* Why the last attempt has failed, borrowed until the loop turns; NULL if it has not. */
 const char *log_sender_failure(const struct log_sender *s);
 
-/* Gives up the batch on its way, whose callback then never comes. Frees, and calls `closed`. */
+/* Gives up the batch on its way, whose callback then never comes. Waits for no name server. Frees,
+ * and calls `closed`. */
 void log_sender_close(struct log_sender *s, void (*closed)(void *arg), void *arg);
 
 #endif
