@@ -162,26 +162,34 @@ static int add_item(struct options *o, const struct option_line *l, const json_t
     return set_value(o, l, text, e);
 }
 
-/* {"max-size":"20m"}: written as the flag has it. */
-static int add_log_opts(struct options *o, const struct option_line *l, const json_t *value,
-                        struct err *e)
+/* {"max-size":"20m"} */
+static char *log_opt_text(const char *key, const json_t *item, struct err *e)
 {
-    const char *key;
-    json_t *item;
-    if (!json_is_object(value))
-        return err_set(e, ERR_INVALID, "must be an object");
-    json_object_foreach((json_t *)value, key, item) {
-        if (!json_is_string(item))
-            return err_set(e, ERR_INVALID, "\"%.40s\" must be a string", key);
-        CLEANUP(freep) char *text = xasprintf("%s=%s", key, json_string_value(item));
-        if (set_value(o, l, text, e) < 0)
-            return e->code;
-    }
-    return 0;
+    if (json_is_string(item))
+        return xasprintf("%s=%s", key, json_string_value(item));
+    (void)err_set(e, ERR_INVALID, "\"%.40s\" must be a string", key);
+    return NULL;
 }
 
-/* {"nofile":{"Name":"nofile","Soft":1024,"Hard":2048}}: written as the flag has it. */
-static int add_ulimits(struct options *o, const struct option_line *l, const json_t *value,
+/* {"nofile":{"Name":"nofile","Soft":1024,"Hard":2048}} */
+static char *ulimit_text(const char *key, const json_t *item, struct err *e)
+{
+    const char *name = key;
+    int64_t soft = 0, hard = 0;
+    if (!json_is_object(item)) {
+        (void)err_set(e, ERR_INVALID, "\"%.40s\" must be an object with Soft and Hard", key);
+        return NULL;
+    }
+    if (json_get_string(item, "Name", &name, e) < 0 || json_get_int64(item, "Soft", &soft, e) < 0 ||
+        json_get_int64(item, "Hard", &hard, e) < 0)
+        return NULL;
+    return xasprintf("%s=%lld:%lld", name[0] != '\0' ? name : key, (long long)soft,
+                     (long long)hard);
+}
+
+/* Adds each member of an object, which `text_of` writes as the flag has it. */
+static int add_members(struct options *o, const struct option_line *l, const json_t *value,
+                       char *(*text_of)(const char *key, const json_t *item, struct err *e),
                        struct err *e)
 {
     const char *key;
@@ -189,18 +197,8 @@ static int add_ulimits(struct options *o, const struct option_line *l, const jso
     if (!json_is_object(value))
         return err_set(e, ERR_INVALID, "must be an object");
     json_object_foreach((json_t *)value, key, item) {
-        const char *name = key;
-        int64_t soft = 0, hard = 0;
-        if (!json_is_object(item))
-            return err_set(e, ERR_INVALID, "\"%.40s\" must be an object with Soft and Hard", key);
-        if (json_get_string(item, "Name", &name, e) < 0 ||
-            json_get_int64(item, "Soft", &soft, e) < 0 ||
-            json_get_int64(item, "Hard", &hard, e) < 0)
-            return e->code;
-        CLEANUP(freep)
-        char *text = xasprintf("%s=%lld:%lld", name[0] != '\0' ? name : key, (long long)soft,
-                               (long long)hard);
-        if (set_value(o, l, text, e) < 0)
+        CLEANUP(freep) char *text = text_of(key, item, e);
+        if (text == NULL || set_value(o, l, text, e) < 0)
             return e->code;
     }
     return 0;
@@ -231,9 +229,9 @@ static int apply_key(struct options *o, const struct option_line *l, const json_
                                       : err_set(e, ERR_INVALID, "must be true or false");
     case LIST:
         if (l->at == AT(log_opts))
-            return add_log_opts(o, l, value, e);
+            return add_members(o, l, value, log_opt_text, e);
         if (l->at == AT(ulimit_texts))
-            return add_ulimits(o, l, value, e);
+            return add_members(o, l, value, ulimit_text, e);
         if (!json_is_array(value))
             return err_set(e, ERR_INVALID, "must be a list of strings");
         json_array_foreach(value, i, item)
