@@ -135,9 +135,15 @@ def test_a_power_cut_during_a_move_loses_no_row(lab, db, step, victim):
     source, target = db.ends()
     host = source if victim == "source" else target
     pid = daemon_pid(lab, host)
+    moves_back = target in db.copies()
     with db.writing():
         lab.swarm("h1", "volume", "move", "-d", "pgdata", target)
         wait_until(lambda: STEPS[step](db.volumes(source), db.volumes(target)), PATIENCE_S, f"the step {step}", 0.001)
         os.kill(pid, signal.SIGSTOP)  # the lab takes longer to cut the power than a step may last
         lab.restart(host)
         db.await_moved(source, target)
+    if moves_back:  # the old copy is kept, until someone removes it
+        assert (db.volumes(target) / "pgdata.old-1/_data/pg/PG_VERSION").exists()
+        wait_until(lambda: lab.api("h1").get("/swarm.v1/volumes/pgdata.old-1").json["Volumes"][0]["State"]
+                   == "superseded", 30, "the old copy is listed")
+        lab.swarm("h1", "volume", "rm", "--node", target, "pgdata.old-1")
