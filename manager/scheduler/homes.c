@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "manager/scheduler/evacuate.h"
+#include "manager/scheduler/first_claim.h"
 #include "manager/store/rollout.h"
 #include "manager/store/succession.h"
 #include "manager/store/volume_group.h"
@@ -33,6 +34,17 @@ static bool may_claim(const struct homing *h, size_t use)
 
 /* ---- slots that are not bound */
 
+/* A node may create the volume before it rejects the task. */
+static bool is_left_by_rejection(const struct homing *h, size_t use, struct id node)
+{
+    const struct store *s = h->set->store;
+    for (const struct task *t = store_slot_tasks(s, h->svc, h->task->slot);
+         t != NULL && first_claim_was_dropped(claim_of(h, use)); t = store_next_of_slot(s, t))
+        if (t->state == TASK_STATE__REJECTED && id_equal(t->node_id, node))
+            return true;
+    return false;
+}
+
 static bool has_data(const struct homing *h, size_t use, struct id node)
 {
     const VolumeCopy *copy = volume_copy_on(record_of(h, use), node);
@@ -41,7 +53,7 @@ static bool has_data(const struct homing *h, size_t use, struct id node)
     const NodeVolume *v =
         volume_reports_find(h->reports, node, h->uses.v[use].name, NODE_VOLUME__STATE__CURRENT);
     return v != NULL && v->kind == NODE_VOLUME__KIND__DIRECTORY &&
-           !volume_is_arriving_at(record_of(h, use), node);
+           !volume_is_arriving_at(record_of(h, use), node) && !is_left_by_rejection(h, use, node);
 }
 
 static bool has_other_slot(const struct homing *h, size_t use, struct id node)
@@ -60,8 +72,8 @@ static bool needs_existing(const struct homing *h, size_t use)
     const VolumeClaim *claim = claim_of(h, use);
     bool cannot_be_released = !store_has_level(h->set->store, STORE_LEVEL_VOLUMES) &&
                               volume_failover_ns(h->svc) != VOLUME_FAILOVER_NEVER;
-    return !h->uses.v[use].is_shared && (claim == NULL || !claim->is_released) &&
-           !cannot_be_released;
+    return !h->uses.v[use].is_shared && !cannot_be_released &&
+           (claim == NULL || !claim->is_released || first_claim_was_dropped(claim));
 }
 
 /* Was a slot last bound to the node's copy, such as one of a service that has been removed? */
@@ -102,45 +114,58 @@ static struct node_list holders_of(const struct homing *h, size_t use)
     return used;
 }
 
-/* The slot's only task was rejected, so its claim stands for no data. */
-static void forget_void_claim(struct homing *h, size_t use)
+/* Would the slot's claim on the node stand for no data, if its task were rejected? */
+static bool is_first_on(const struct homing *h, size_t use, struct id node)
 {
-    const VolumeClaim *claim = claim_of(h, use);
-    if (claim == NULL || claim->is_released || claim->only_task.len == 0)
-        return;
-    const VolumeRecord *r = record_of(h, use);
-    struct id node = field_id(claim->node_id);
-    size_t claims = 0;
-    for (size_t i = 0; i < r->n_claims; i++)
-        claims += id_equal(field_id(r->claims[i]->node_id), node);
-    const VolumeCopy *copy = volume_copy_on(r, node);
-    if (claims == 1 && copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT &&
-        copy->move == NULL)
-        volume_edit_remove_copy(h->edits, h->uses.v[use].name, node);
-    /* Without any claim, the slot's history would bind it to a node that it was released from. */
-    volume_edit_release(h->edits, h->uses.v[use].name, service_name(h), h->task->slot);
-    field_set_id(&volume_claim_of(record_of(h, use), service_name(h), h->task->slot)->node_id,
-                 (struct id){0});
+    return h->uses.v[use].is_shared || !has_data(h, use, node) ||
+           first_claims_only(h->set->store, record_of(h, use), node);
 }
 
-/* Sets h->homes. False: a volume may exist on a node that has not reported yet. */
+static void bind_to(struct homing *h, size_t use, struct id node, bool is_first)
+{
+    VolumeClaim *new =
+        volume_edit_claim(h->edits, h->uses.v[use].name, service_name(h), h->task->slot, node);
+    if (is_first)
+        field_set_id(&new->only_task, h->task->id);
+}
+
+/* Users whose tasks are rejected in turn would keep each other on the node for ever. */
+static bool waits_for_other_user(struct homing *h, size_t use, struct id node)
+{
+    const struct task *t = first_claim_was_dropped(claim_of(h, use))
+                               ? first_claim_undecided(h->set->store, record_of(h, use), node)
+                               : NULL;
+    if (t == NULL || volume_node_is_lost(store_node(h->set->store, node)))
+        return false;
+    h->awaits_start = true;
+    h->why = xasprintf("waiting for task %s, which also uses volume %s, to start", id_text(t->id).s,
+                       h->uses.v[use].name);
+    return true;
+}
+
+/* Sets h->homes. False: a volume may exist on a node that has not reported yet, or h->why. */
 static bool find_homes(struct homing *h)
 {
     for (size_t i = 0; i < h->uses.n; i++) {
         const char *name = h->uses.v[i].name;
         h->homes[i] = volume_home(h->set->store, record_of(h, i), h->svc, h->task->slot, name);
-        if (id_is_none(h->homes[i]) && claim_of(h, i) == NULL && h->reports_are_due)
+        if (id_is_none(h->homes[i]) && (claim_of(h, i) != NULL || !h->uses.v[i].is_shared))
+            first_claims_drop_rejected(h->edits, name);
+    }
+    for (size_t i = 0; i < h->uses.n; i++) {
+        bool is_new = id_is_none(h->homes[i]);
+        if (is_new && claim_of(h, i) == NULL && h->reports_are_due)
             return false;
-        if (id_is_none(h->homes[i]))
-            forget_void_claim(h, i);
-        if (id_is_none(h->homes[i]) && needs_existing(h, i)) {
+        if (is_new && needs_existing(h, i)) {
             CLEANUP(node_list_done) struct node_list holders = holders_of(h, i);
+            if (holders.n == 1 && waits_for_other_user(h, i, holders.v[0]))
+                return false;
             h->homes[i] = holders.n == 1 ? holders.v[0] : h->homes[i];
         }
         const VolumeClaim *claim = claim_of(h, i);
         if (!id_is_none(h->homes[i]) && may_claim(h, i) &&
             (claim == NULL || !volume_claim_binds_to(claim, h->homes[i])))
-            (void)volume_edit_claim(h->edits, name, service_name(h), h->task->slot, h->homes[i]);
+            bind_to(h, i, h->homes[i], is_new && is_first_on(h, i, h->homes[i]));
     }
     return true;
 }
@@ -366,10 +391,10 @@ static void claim(struct homing *h, size_t use, struct id node)
          volume_copy_on(record_of(h, use), node)->state != VOLUME_COPY__STATE__ABANDONED))
         return;
     struct id from = old != NULL && old->is_released ? field_id(old->node_id) : (struct id){0};
-    bool is_first = id_is_none(h->homes[use]) && (u->is_shared || !has_data(h, use, node));
-    VolumeClaim *new = volume_edit_claim(h->edits, u->name, service_name(h), h->task->slot, node);
-    if (is_first)
-        field_set_id(&new->only_task, h->task->id);
+    bool is_first = id_is_none(h->homes[use])
+                        ? is_first_on(h, use, node)
+                        : old != NULL && id_equal(field_id(old->only_task), h->task->id);
+    bind_to(h, use, node, is_first);
     VolumeCopy *copy = volume_edit_copy(h->edits, u->name, node);
     if (copy->state == VOLUME_COPY__STATE__ABANDONED)
         copy->state = VOLUME_COPY__STATE__CURRENT;

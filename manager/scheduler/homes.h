@@ -30,9 +30,10 @@ struct homing {
     /* set by homes_place() */
     const struct service *svc;
     struct volume_uses uses;
-    struct id *homes; /* for each use; none: not bound */
-    char *why;        /* why it waits, the caller's to free; NULL: it waits for reports */
-    bool has_moved;   /* a move was started, and the views have changed */
+    struct id *homes;  /* for each use; none: not bound */
+    char *why;         /* why it waits, the caller's to free; NULL: it waits for reports */
+    bool awaits_start; /* it is to be tried again when another task has been prepared */
+    bool has_moved;    /* a move was started, and the views have changed */
 };
 
 /* The task's node, or NULL. */

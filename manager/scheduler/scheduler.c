@@ -46,6 +46,7 @@ struct scheduler {
     struct map moving;                    /* names of volumes that may have a move under way */
     struct timer reports_timer;           /* runs while reports are waited for */
     bool reports_are_late;                /* it has fired, and they are still not complete */
+    bool awaits_start;                    /* a task waits until another has been prepared */
     bool retry;                           /* something changed that may help those who wait */
     bool requeue; /* the backlog is made anew when all events of the entry are told */
 };
@@ -102,7 +103,8 @@ static void on_task_event(struct scheduler *s, const struct store_event *e)
         held = task_state_holds_resources(e->state);
     if (held != holds || (e->changed & CHANGED_DESIRED) != 0)
         nodeset_mark(&s->nodes, e->node_id);
-    if ((held && !holds) || (e->changed & CHANGED_DESIRED) != 0)
+    if ((held && !holds) || (e->changed & CHANGED_DESIRED) != 0 ||
+        (s->awaits_start && e->old_state < TASK_STATE__READY && e->state >= TASK_STATE__READY))
         retry(s);
 }
 
@@ -269,6 +271,7 @@ static struct node_view *find_home(struct placing *p, char **ret_why)
                        .place = find_room_for_volumes,
                        .arg = p};
     struct node_view *v = homes_place(&h);
+    s->awaits_start = s->awaits_start || h.awaits_start;
     if (h.has_moved)
         picker_free(STEAL(p->picker));
     if (v != NULL)
@@ -392,6 +395,7 @@ static bool decide(struct pass *p, Change *c)
     struct scheduler *s = CONTAINER_OF(p, struct scheduler, pass);
     if (s->retry)
         backlog_unblock(&s->backlog);
+    s->awaits_start = s->awaits_start && !s->retry;
     s->retry = false;
     if (backlog_first(&s->backlog) == NULL)
         return false;

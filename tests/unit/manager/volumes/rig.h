@@ -19,6 +19,8 @@ struct rig {
     struct volumes *volumes;
     struct volume_hosts hosts;
     const char *rejects_on; /* a node that rejects every task; NULL: none */
+    const char *pulling;    /* a service whose tasks stay ASSIGNED; NULL: none */
+    bool rejects_late;      /* after it has created the task's volumes */
     bool stops_slowly;      /* no container ends */
     char text[1024];        /* what the last function that returns a text has made */
 };
@@ -115,8 +117,12 @@ static inline bool rig_step_task(struct rig *r)
         if (next <= task_state(t) || (next == TASK_STATE__SHUTDOWN && r->stops_slowly))
             continue;
         struct volume_host *h = volume_host(&r->hosts, t->node_id);
+        if (r->pulling != NULL && store_task_service(s, t) == the_service(r->g, r->pulling))
+            continue;
         if (r->rejects_on != NULL && h == host(r, r->rejects_on))
             next = TASK_STATE__REJECTED;
+        if (next == TASK_STATE__REJECTED && r->rejects_late)
+            (void)volume_host_start(&r->hosts, h, s, t);
         if (next == TASK_STATE__RUNNING && !volume_host_start(&r->hosts, h, s, t))
             continue;
         if (task_state_is_over(next))

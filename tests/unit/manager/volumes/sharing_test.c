@@ -1,0 +1,69 @@
+/* sharing_test.c - services, replicas and jobs that use one volume name. */
+#include "manager/volumes/moves.h"
+#include "tests/unit/manager/volumes/rig.h"
+
+#define DRAIN NODE_SPEC__AVAILABILITY__DRAIN
+
+static ServiceSpec *user(const char *service, uint64_t replicas, const char *volume)
+{
+    return with_volume(given_spec(service, replicas), volume);
+}
+
+START_TEST(new_services_leave_a_node_that_rejects_them_together)
+{
+    for (int is_late = 0; is_late <= 1; is_late++) {
+        struct rig *r = rig_new();
+        r->rejects_on = "a";
+        r->rejects_late = is_late;
+        given_service_of(r->g, database());
+        deploy(r, user("backup", 1, "data"));
+        given_availability(r->g, "a", NODE_SPEC__AVAILABILITY__PAUSE);
+        run_for(r, 1000);
+        ck_assert_str_eq(nodes_of(r, "db"), "b");
+        ck_assert_str_eq(nodes_of(r, "backup"), "b");
+        rig_free(r);
+    }
+}
+END_TEST
+
+START_TEST(a_rejected_task_waits_to_see_whether_the_other_user_starts)
+{
+    for (int is_rejected = 0; is_rejected <= 1; is_rejected++) {
+        struct rig *r = rig_new();
+        r->rejects_on = "a";
+        r->pulling = "db";
+        given_service_of(r->g, database());
+        given_wait(r->g, 50);
+        deploy(r, user("backup", 1, "data"));
+        ck_assert_str_eq(nodes_of(r, "backup"), "-");
+        assert_contains(error_of(r, "backup"), "which also uses volume data");
+        if (is_rejected)
+            given_availability(r->g, "a", NODE_SPEC__AVAILABILITY__PAUSE);
+        else
+            r->rejects_on = NULL;
+        r->pulling = NULL;
+        run_for(r, 6000);
+        ck_assert_str_eq(nodes_of(r, "db"), is_rejected ? "b" : "a");
+        ck_assert_str_eq(nodes_of(r, "backup"), is_rejected ? "b" : "a");
+        rig_free(r);
+    }
+}
+END_TEST
+
+START_TEST(rejections_do_not_separate_a_service_from_existing_data)
+{
+    struct rig *r = rig_new();
+    (void)volume_host_create(&r->hosts, host(r, "a"), "data");
+    r->rejects_on = "a";
+    run_for(r, 100);
+    given_service_of(r->g, database());
+    deploy(r, user("backup", 1, "data"));
+    ck_assert_ptr_null(volume_host_find(host(r, "b"), "data"));
+    ck_assert_ptr_null(volume_host_find(host(r, "c"), "data"));
+    rig_free(r);
+}
+END_TEST
+
+UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them_together,
+          a_rejected_task_waits_to_see_whether_the_other_user_starts,
+          rejections_do_not_separate_a_service_from_existing_data)
