@@ -348,8 +348,23 @@ static bool waits_for_node(struct homing *h)
     return false;
 }
 
-/* A restored record may name a node whose copy has moved on since. manager/volumes corrects that.
- */
+/* Was the slot's copy deleted, while another node has the volume, such as a restored one? */
+static bool has_replacement(const struct homing *h, size_t use)
+{
+    if (h->uses.v[use].is_shared ||
+        !volume_reports_miss_copy(h->reports, h->set->store,
+                                  volume_record(h->set->store, h->uses.v[use].name),
+                                  h->uses.v[use].name, h->homes[use]))
+        return false;
+    for (size_t i = 0; i < h->set->n; i++)
+        if (volume_reports_find(h->reports, h->set->views[i]->id, h->uses.v[use].name,
+                                NODE_VOLUME__STATE__CURRENT) != NULL)
+            return true;
+    return false;
+}
+
+/* A record may name a node whose copy was deleted, or has moved on since the record was backed up.
+ * manager/volumes corrects that. */
 static bool waits_for_report(const struct homing *h)
 {
     const struct store *s = h->set->store;
@@ -359,8 +374,9 @@ static bool waits_for_report(const struct homing *h)
             continue;
         bool is_due = h->reports_are_due && volume_node_can_move(s, store_node(s, home)) &&
                       volume_reports_of(h->reports, home) == NULL;
-        if (is_due || !id_is_none(volume_reports_unknown_move(h->reports, s, record_of(h, i),
-                                                              h->uses.v[i].name, home)))
+        if (is_due || has_replacement(h, i) ||
+            !id_is_none(volume_reports_unknown_move(h->reports, s, record_of(h, i),
+                                                    h->uses.v[i].name, home)))
             return true;
     }
     return false;

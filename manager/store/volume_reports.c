@@ -171,6 +171,17 @@ bool volume_reports_rule_out(const struct volume_reports *r, struct id node, con
            volume_reports_find(r, node, name, NODE_VOLUME__STATE__INCOMING) == NULL;
 }
 
+bool volume_reports_miss_copy(const struct volume_reports *r, const struct store *s,
+                              const VolumeRecord *record, const char *name, struct id node)
+{
+    const VolumeCopy *copy = volume_copy_on(record, node);
+    return copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT && copy->move == NULL &&
+           volume_reports_rule_out(r, node, name) && store_has_level(s, STORE_LEVEL_VOLUMES) &&
+           volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED) == NULL &&
+           strstr(name, VOLUME_NODE_PLACEHOLDER) == NULL && !volume_is_arriving_at(record, node) &&
+           !volume_node_is_lost(store_node(s, node)) && !volume_has_task_on(s, name, node);
+}
+
 struct id volume_reports_unknown_move(const struct volume_reports *r, const struct store *s,
                                       const VolumeRecord *record, const char *name, struct id node)
 {

@@ -35,6 +35,10 @@ const NodeVolume *volume_reports_find(const struct volume_reports *r, struct id 
                                       const char *name, NodeVolume__State state);
 /* Is it certain that the node has no such volume, neither current nor incoming? */
 bool volume_reports_rule_out(const struct volume_reports *r, struct id node, const char *name);
+/* Is the record's current copy missing on its node, with no task there that is about to create it?
+ * A node reports a new volume a moment late, so this may hold briefly for one that exists. */
+bool volume_reports_miss_copy(const struct volume_reports *r, const struct store *s,
+                              const VolumeRecord *record, const char *name, struct id node);
 /* The node that the copy on `node` has gone to by moves that its record does not know, as after the
  * restore of an older backup. None: there is no sign of that. */
 struct id volume_reports_unknown_move(const struct volume_reports *r, const struct store *s,

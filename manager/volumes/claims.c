@@ -125,8 +125,8 @@ static void note_kind(struct review *r, const char *name, const VolumeCopy *copy
 
 /* The claims of a service that still exists stay, released: without them its history would bind
  * it to the node again. */
-static void forget_abandoned(struct review *r, const char *name, const VolumeRecord *record,
-                             struct id node)
+static void forget_copy(struct review *r, const char *name, const VolumeRecord *record,
+                        struct id node)
 {
     volume_edit_remove_copy(r->edits, name, node);
     for (size_t i = 0; i < record->n_claims; i++) {
@@ -163,7 +163,8 @@ static void review_copy(struct review *r, const struct resource *resource, const
     struct id heir = host != NULL
                          ? host->id
                          : volume_reports_unknown_move(r->reports, r->store, record, name, node);
-    r->depends_on_tasks = r->depends_on_tasks || !id_is_none(heir);
+    r->depends_on_tasks = r->depends_on_tasks || !id_is_none(heir) ||
+                          (is_gone && strstr(name, VOLUME_NODE_PLACEHOLDER) == NULL);
     if (!id_is_none(heir) && (host != NULL || !volume_has_task_on(r->store, name, node))) {
         volume_edit_event(r->edits, name, "adopt", node, heir,
                           host != NULL ? "its host has joined again"
@@ -171,10 +172,15 @@ static void review_copy(struct review *r, const struct resource *resource, const
         volume_edit_rebind(r->edits, name, node, heir);
         volume_edit_remove_copy(r->edits, name, node);
     } else if (is_gone && copy->state == VOLUME_COPY__STATE__ABANDONED) {
-        forget_abandoned(r, name, record, node);
+        forget_copy(r, name, record, node);
     } else if (is_gone && !is_claimed_by_a_service(r->store, record, node) &&
                (n == NULL || has_been_missing(r, resource->id, node))) {
         volume_edit_remove_copy(r->edits, name, node);
+    } else if (volume_reports_miss_copy(r->reports, r->store, record, name, node) &&
+               has_been_missing(r, resource->id, node)) {
+        volume_edit_event(r->edits, name, "release", node, (struct id){0},
+                          "the node no longer has the volume");
+        forget_copy(r, name, record, node);
     } else {
         note_kind(r, name, copy);
     }

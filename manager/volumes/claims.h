@@ -4,7 +4,7 @@
 
 #include "manager/volumes/review.h"
 
-/* An unused copy is forgotten when its node has not listed it for so long. */
+/* A copy without a task is forgotten when its node has not listed it for so long. */
 #define CLAIMS_MISSING_MS 10000u
 
 /* Writes the claims of a slot whose task the scheduler did not place with one: it comes from an

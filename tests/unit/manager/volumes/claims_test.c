@@ -342,6 +342,40 @@ START_TEST(plans_and_explanations_know_of_the_volume)
 }
 END_TEST
 
+START_TEST(a_deleted_volume_binds_nothing_and_a_restored_one_takes_its_place)
+{
+    for (int is_restored = 0; is_restored <= 1; is_restored++) {
+        struct rig *r = with_database(database());
+        deploy(r, with_volume(given_spec("db", 0), "data"));
+        volume_host_find(host(r, "a"), "data")->exists = false;
+        if (is_restored)
+            (void)volume_host_create(&r->hosts, host(r, "c"), "data");
+        else
+            given_availability(r->g, "a", NODE_SPEC__AVAILABILITY__PAUSE);
+        run_for(r, 100);
+        deploy(r, database());
+        run_for(r, CLAIMS_MISSING_MS);
+        ck_assert_str_eq(nodes_of(r, "db"), is_restored ? "c" : "b");
+        rig_free(r);
+    }
+}
+END_TEST
+
+START_TEST(a_slow_pull_and_a_name_of_the_node_do_not_count_as_deleted)
+{
+    struct rig *r = rig_new();
+    r->pulling = "db";
+    deploy(r, database());
+    deploy(r, with_volume(given_spec("log", 1), "log-{{.Node.Hostname}}"));
+    deploy(r, with_volume(given_spec("log", 0), "log-{{.Node.Hostname}}"));
+    volume_host_find(host(r, "b"), "log-{node}")->exists = false; /* it is reported as log-b */
+    run_for(r, 2 * CLAIMS_MISSING_MS);
+    ck_assert(!volume_record(r->g->store, "data")->claims[0]->is_released);
+    ck_assert(!volume_record(r->g->store, "log-{node}")->claims[0]->is_released);
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           updates_in_either_order_stay_on_the_node,
           so_do_restarts_and_scaling_to_zero_without_any_history,
@@ -357,4 +391,6 @@ UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           slots_of_an_older_release_are_bound_before_and_after_the_level_rises,
           a_removed_holder_is_waited_for_and_followed_when_its_host_joins_again,
           a_record_goes_with_its_last_volume_and_service,
-          scaling_down_keeps_the_lowest_slots_also_while_they_wait)
+          scaling_down_keeps_the_lowest_slots_also_while_they_wait,
+          a_deleted_volume_binds_nothing_and_a_restored_one_takes_its_place,
+          a_slow_pull_and_a_name_of_the_node_do_not_count_as_deleted)
