@@ -6,6 +6,7 @@
 
 #include "manager/scheduler/pick.h"
 #include "manager/store/job.h"
+#include "manager/store/rollout.h"
 #include "manager/store/volume_group.h"
 #include "manager/store/volume_wait.h"
 
@@ -40,14 +41,42 @@ bool evacuate_is_needed(const struct homing *h)
     return false;
 }
 
-/* In an update's step a slot has tasks of two specs. Only the new one decides where volumes go. */
+static bool is_live_and_new(const struct homing *h, const struct task *t)
+{
+    return t->spec == h->svc->spec && t->desired <= TASK_STATE__COMPLETE &&
+           !task_state_is_over(task_state(t));
+}
+
+/* Is the volume on a node that only the new spec accepts, and is that spec still being tried? */
+static bool is_with_new_spec(const struct homing *h, size_t use)
+{
+    const struct store *s = h->set->store;
+    const struct node *n = store_node(s, h->homes[use]);
+    if (n == NULL || is_drained(n) || volume_node_suits(n, h->task->spec->spec) ||
+        !volume_node_suits(n, h->svc->spec->spec))
+        return false;
+    if (rollout_is_under_way(h->svc->o))
+        return true;
+    for (const struct task *t = store_service_tasks(s, h->svc); t != NULL;
+         t = store_next_of_service(s, t))
+        if (is_live_and_new(h, t) && task_uses_volume(s, t, h->uses.v[use].name))
+            return true;
+    return false;
+}
+
+/* In an update's step a service has tasks of two specs. Only the new one decides where volumes go.
+ */
 static bool speaks_for_slot(const struct homing *h)
 {
     const struct store *s = h->set->store;
-    for (const struct task *t = store_slot_tasks(s, h->svc, h->task->slot);
-         t != NULL && h->task->spec != h->svc->spec; t = store_next_of_slot(s, t))
-        if (t->spec == h->svc->spec && t->desired <= TASK_STATE__COMPLETE &&
-            !task_state_is_over(task_state(t)))
+    if (h->task->spec == h->svc->spec)
+        return true;
+    for (const struct task *t = store_slot_tasks(s, h->svc, h->task->slot); t != NULL;
+         t = store_next_of_slot(s, t))
+        if (is_live_and_new(h, t))
+            return false;
+    for (size_t i = 0; i < h->uses.n; i++)
+        if (is_with_new_spec(h, i))
             return false;
     return true;
 }

@@ -187,6 +187,19 @@ static inline ServiceSpec *with_constraint(ServiceSpec *spec, const char *constr
     return spec;
 }
 
+/* A step of a canary or blue-green update that lasts until it is promoted. */
+static inline ServiceSpec *with_step(ServiceSpec *spec, uint32_t tasks_percent)
+{
+    UpdateStep step = UPDATE_STEP__INIT, *steps[] = {&step};
+    UpdateStrategy strategy = UPDATE_STRATEGY__INIT;
+    step.tasks_percent = tasks_percent;
+    step.by_hand = true;
+    strategy.steps = steps;
+    strategy.n_steps = 1;
+    spec->strategy = message_copy(&strategy.base);
+    return spec;
+}
+
 static inline ServiceSpec *database(void)
 {
     return with_volume(given_spec("db", 1), "data");

@@ -64,6 +64,24 @@ START_TEST(rejections_do_not_separate_a_service_from_existing_data)
 }
 END_TEST
 
+START_TEST(a_canary_on_another_node_moves_a_shared_volume_once)
+{
+    struct rig *r = rig_new();
+    deploy(r, with_constraint(user("web", 2, "data"), "node.hostname==a"));
+    deploy(r, with_step(with_constraint(user("web", 2, "data"), "node.hostname==b"), 50));
+    run_for(r, 1000);
+    for (int i = 0; i < 40; i++) {
+        run_for(r, 50);
+        ck_assert_ptr_null(volume_host_find(host(r, "a"), "data"));
+        ck_assert(!volume_is_arriving_at(volume_record(r->g->store, "data"), host(r, "a")->node));
+    }
+    assert_contains(nodes_of(r, "web"), "b");
+    then_moved(r, "data", "a", "b");
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them_together,
           a_rejected_task_waits_to_see_whether_the_other_user_starts,
-          rejections_do_not_separate_a_service_from_existing_data)
+          rejections_do_not_separate_a_service_from_existing_data,
+          a_canary_on_another_node_moves_a_shared_volume_once)
