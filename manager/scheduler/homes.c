@@ -390,7 +390,7 @@ static void abandon_released_copy(struct homing *h, size_t use, struct id from)
     const VolumeCopy *copy = volume_copy_on(record_of(h, use), from);
     if (u->is_shared || u->is_per_node || copy == NULL ||
         copy->state != VOLUME_COPY__STATE__CURRENT ||
-        volume_is_used_on(h->set->store, u->name, record_of(h, use), from))
+        volume_is_wanted_on(h->set->store, u->name, record_of(h, use), from))
         return;
     if (copy->move != NULL)
         volume_edit_abort(h->edits, field_id(copy->move->group), "the volume was released");

@@ -97,6 +97,26 @@ bool volume_is_used_on(const struct store *s, const char *name, const VolumeReco
     return false;
 }
 
+static bool has_live_task(const struct store *s, const char *name, const VolumeClaim *claim)
+{
+    const struct service *svc = store_service_named(s, claim->service);
+    for (const struct task *t = svc != NULL ? store_slot_tasks(s, svc, claim->slot) : NULL;
+         t != NULL; t = store_next_of_slot(s, t))
+        if (t->desired <= TASK_STATE__COMPLETE && !task_state_is_over(task_state(t)) &&
+            task_uses_volume(s, t, name))
+            return true;
+    return false;
+}
+
+bool volume_is_wanted_on(const struct store *s, const char *name, const VolumeRecord *r,
+                         struct id node)
+{
+    for (size_t i = 0; r != NULL && i < r->n_claims; i++)
+        if (volume_claim_binds_to(r->claims[i], node) && has_live_task(s, name, r->claims[i]))
+            return true;
+    return false;
+}
+
 bool volume_has_task_on(const struct store *s, const char *name, struct id node)
 {
     for (const struct task *t = store_tasks_on(s, node); t != NULL; t = store_next_of_node(s, t))

@@ -35,6 +35,10 @@ const struct service *volume_claim_user(const struct store *s, const char *name,
 bool volume_is_used_on(const struct store *s, const char *name, const VolumeRecord *r,
                        struct id node);
 
+/* The same, but not counting slots whose tasks have all ended, such as those of a finished job. */
+bool volume_is_wanted_on(const struct store *s, const char *name, const VolumeRecord *r,
+                         struct id node);
+
 /* May a task on the node, wanted or not, still be using the volume? */
 bool volume_has_task_on(const struct store *s, const char *name, struct id node);
 

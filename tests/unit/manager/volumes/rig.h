@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
+#include "manager/store/job.h"
 #include "manager/store/volume_group.h"
 #include "manager/store/volume_wait.h"
 #include "manager/volumes/volumes.h"
@@ -200,6 +201,15 @@ static inline ServiceSpec *with_step(ServiceSpec *spec, uint32_t tasks_percent)
     return spec;
 }
 
+static inline ServiceSpec *as_job(ServiceSpec *spec, uint64_t concurrent, uint64_t total)
+{
+    spec->mode = total > 0 ? SERVICE_SPEC__MODE__REPLICATED_JOB : SERVICE_SPEC__MODE__GLOBAL_JOB;
+    spec->replicas = 0;
+    spec->max_concurrent = concurrent;
+    spec->total_completions = total;
+    return spec;
+}
+
 static inline ServiceSpec *database(void)
 {
     return with_volume(given_spec("db", 1), "data");
@@ -207,10 +217,29 @@ static inline ServiceSpec *database(void)
 
 static inline void deploy(struct rig *r, ServiceSpec *take)
 {
-    if (store_service_named(r->g->store, take->name) != NULL)
+    const struct service *old = store_service_named(r->g->store, take->name);
+    if (spec_is_job(take))
+        job_begin_run(take, old != NULL ? old->o->spec : NULL, loop_wall_ns(r->g->loop));
+    if (old != NULL)
         given_update_service(r->g, take);
     else
         given_service_of(r->g, take);
+    run_for(r, 1000);
+}
+
+/* The running tasks of the service exit with 0. */
+static inline void complete(struct rig *r, const char *service)
+{
+    const struct store *s = r->g->store;
+    for (const struct task *t = store_service_tasks(s, the_service(r->g, service)); t != NULL;) {
+        if (t->state != TASK_STATE__RUNNING) {
+            t = store_next_of_service(s, t);
+            continue;
+        }
+        volume_host_stop(volume_host(&r->hosts, t->node_id), t->id);
+        given_report(r->g, t->id, TASK_STATE__COMPLETE);
+        t = store_service_tasks(s, the_service(r->g, service));
+    }
     run_for(r, 1000);
 }
 

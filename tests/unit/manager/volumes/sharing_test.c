@@ -81,7 +81,24 @@ START_TEST(a_canary_on_another_node_moves_a_shared_volume_once)
 }
 END_TEST
 
+START_TEST(a_finished_backup_job_follows_its_database_after_a_release)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    deploy(r, as_job(user("backup", 0, "data"), 1, 1));
+    complete(r, "backup");
+    set_state(r, "a", NODE__STATE__DOWN);
+    release_slot(r, "data", "db");
+    set_state(r, "a", NODE__STATE__READY);
+    deploy(r, as_job(user("backup", 0, "data"), 1, 1));
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    ck_assert_str_eq(nodes_of(r, "backup"), "b");
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them_together,
           a_rejected_task_waits_to_see_whether_the_other_user_starts,
           rejections_do_not_separate_a_service_from_existing_data,
-          a_canary_on_another_node_moves_a_shared_volume_once)
+          a_canary_on_another_node_moves_a_shared_volume_once,
+          a_finished_backup_job_follows_its_database_after_a_release)
