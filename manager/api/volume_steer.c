@@ -154,7 +154,9 @@ static int start_move(struct steering *st, struct err *e)
         return err_set(e, ERR_CONFLICT,
                        "it is a mount or belongs to a plugin; only directories move");
     CLEANUP(volume_group_done)
-    struct volume_group g = {.edits = &st->edits, .reports = volumes_reported(st->q)};
+    struct volume_group g = {.edits = &st->edits,
+                             .reports = volumes_reported(st->q),
+                             .sets_aside = request_flag(st->q, "force")};
     volume_group_add(&g, st->name, st->from);
     CLEANUP(freep) char *refusal = volume_group_source_refusal(&g, (struct id){0});
     if (refusal == NULL)
@@ -165,7 +167,6 @@ static int start_move(struct steering *st, struct err *e)
         if (check_room(st, g.users[i], e) < 0)
             return e->code;
     VolumeMove like = VOLUME_MOVE__INIT;
-    like.sets_aside = request_flag(st->q, "force");
     volume_group_start(&g, st->to, &like, st->reason);
     return 0;
 }

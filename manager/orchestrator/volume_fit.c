@@ -2,10 +2,11 @@
 #include "manager/orchestrator/volume_fit.h"
 
 #include "manager/store/rollout.h"
-#include "manager/store/volume_record.h"
+#include "manager/store/volume_wait.h"
 
 /* The scheduler's reason why a task waits does not wake the orchestrator. */
-#define POLL_NS INT64_C(100000000)
+#define POLL_NS          INT64_C(100000000)
+#define OBSTACLE_POLL_NS (10 * POLL_NS)
 /* The end of a copy does, so this is only a bound. */
 #define COPY_POLL_NS (INT64_C(3600) * 1000000000)
 
@@ -41,6 +42,9 @@ int64_t volume_fit_end_ns(struct deciding *d, const struct task *t, const struct
         return end_ns;
     if (task_volume_move(d->store, t) != NULL)
         return d->now_ns + COPY_POLL_NS;
+    if (successor != NULL && successor->state < TASK_STATE__ASSIGNED &&
+        strncmp(successor->error, VOLUME_WAIT_CANNOT_MOVE, strlen(VOLUME_WAIT_CANNOT_MOVE)) == 0)
+        return d->now_ns + OBSTACLE_POLL_NS; /* only its volume keeps the service from running */
     if (rollout_may_start_first(store_task_service(d->store, t)->o))
         return end_ns;
     if (successor != NULL && successor->error[0] != '\0')

@@ -87,7 +87,7 @@ static void gather(const struct homing *h, struct volume_group *g)
     g->reports = h->reports;
     for (size_t i = 0; i < h->uses.n; i++)
         if (!id_is_none(h->homes[i]) && !h->uses.v[i].is_per_node &&
-            !(h->uses.v[i].is_shared && g->leaves_shared))
+            !volume_group_leaves(g, &h->uses.v[i], h->homes[i]))
             volume_group_add(g, h->uses.v[i].name, h->homes[i]);
 }
 
@@ -171,56 +171,23 @@ static void start(struct homing *h, struct volume_group *g, const struct node_vi
 static char *cannot_move(const struct homing *h, const struct volume_group *g, const char *why)
 {
     const char *name = g->members[0].name;
+    if (strstr(why, "run: swarm volume") != NULL) /* a remedy that loses nothing */
+        return xasprintf(VOLUME_WAIT_CANNOT_MOVE "s: %s)", why);
     struct buf out = {0};
-    buf_addf(&out, "no suitable node (cannot move volume %s: %s)", name, why);
+    buf_addf(&out, VOLUME_WAIT_CANNOT_MOVE " %s: %s)", name, why);
     if (store_has_level(h->set->store, STORE_LEVEL_VOLUMES))
         buf_addf(&out, "; to start without its data, run: swarm volume release %s", name);
     return buf_steal_str(&out);
 }
 
-/* Why no node is a target: in the ordinary words if none would take the task at all. */
-static char *why_no_target(struct homing *h, const struct volume_group *g, unsigned bears)
-{
-    struct refusals refusals = {0};
-    for (size_t i = 0; i < h->set->n; i++) {
-        const struct node_view *v = h->set->views[i];
-        enum filter_id by = filter_first_refusal(v, h->wish);
-        if (by != FILTERS) {
-            refusals_add(&refusals, by, v, h->wish);
-            continue;
-        }
-        CLEANUP(freep)
-        char *refusal = target_refusal(h, g, store_node(h->set->store, v->id), bears);
-        return cannot_move(h, g, refusal);
-    }
-    return refusals_error(&refusals);
-}
-
-/* May a replica leave its copies behind? Only for a node that takes it and could receive volumes.
- * Except on a drain, that node must have a copy of its own: other obstacles pass, such as a user of
- * the volume whose constraints are changed a moment later. */
-static bool may_leave_copies(const struct homing *h, const struct volume_group *g)
-{
-    const struct store *s = h->set->store;
-    bool drains = is_drained(store_node(s, g->members[0].source));
-    for (size_t i = 0; i < h->set->n; i++) {
-        const struct node_view *v = h->set->views[i];
-        if (filter_first_refusal(v, h->wish) == FILTERS &&
-            volume_node_can_move(s, store_node(s, v->id)) &&
-            (drains || volume_group_namesake(g, v->id) != NULL))
-            return true;
-    }
-    return false;
-}
-
 /* The slot goes on with the copies of the node `stay` (none: of any node), and these stay behind.
  */
-static void leave_per_node_copies(struct homing *h, struct id stay, bool shared_too)
+static void leave_copies(struct homing *h, const struct volume_group *g, struct id stay)
 {
     for (size_t i = 0; i < h->uses.n; i++) {
         const struct volume_use *use = &h->uses.v[i];
         if (id_is_none(h->homes[i]) || id_equal(h->homes[i], stay) ||
-            !(use->is_per_node || (use->is_shared && shared_too)))
+            !(use->is_per_node || volume_group_leaves(g, use, h->homes[i])))
             continue;
         CLEANUP(freep)
         char *reason =
@@ -242,53 +209,117 @@ static struct id common_source(const struct homing *h, const struct volume_group
                                                                   : (struct id){0};
 }
 
-/* For the volumes that the slot cannot do without. On a drain the other users must go anyway. */
-static void start_by_all_means(struct homing *h, struct volume_group *g)
+static bool has_all_on(const struct volume_group *g, struct id node)
 {
-    bool drains = is_drained(store_node(h->set->store, g->members[0].source));
-    unsigned bears = 0, bears_max = BEARS_NAMESAKE | (drains ? BEARS_MISFIT : 0);
-    struct node_view *target = pick_target(h, g, bears);
-    while (target == NULL && bears < bears_max)
-        target = pick_target(h, g, ++bears);
-    if (target == NULL) {
-        h->why = why_no_target(h, g, bears_max);
-        return;
+    for (size_t i = 0; i < g->n_members; i++)
+        if (!id_equal(g->members[i].source, node))
+            return false;
+    return true;
+}
+
+/* Why the task cannot go to the node even if it uses the copies there that it can, for the caller
+ * to free. NULL: it can, and `*ret_left` volumes stay behind. */
+static char *settling_refusal(const struct homing *h, struct id node, unsigned bears,
+                              size_t *ret_left)
+{
+    CLEANUP(volume_group_done) struct volume_group g = {.settles_on = node};
+    gather(h, &g);
+    *ret_left = 0;
+    for (size_t i = 0; i < h->uses.n; i++)
+        *ret_left +=
+            !id_is_none(h->homes[i]) && volume_group_leaves(&g, &h->uses.v[i], h->homes[i]);
+    if (has_all_on(&g, node))
+        return NULL;
+    CLEANUP(freep) char *refusal = volume_group_source_refusal(&g, (struct id){0});
+    if (refusal == NULL)
+        refusal = target_refusal(h, &g, store_node(h->set->store, node), bears);
+    return refusal != NULL ? cannot_move(h, &g, refusal) : NULL;
+}
+
+/* Of the nodes that take the task, one for which the fewest volumes stay behind. NULL, with h->why
+ * set, if there is none. */
+static struct node_view *pick_settling(struct homing *h, unsigned bears)
+{
+    CLEANUP(node_list_done) struct node_list best = {0};
+    CLEANUP(freep) char *why = NULL;
+    struct refusals refusals = {0};
+    size_t fewest = SIZE_MAX;
+    for (size_t i = 0; i < h->set->n; i++) {
+        const struct node_view *v = h->set->views[i];
+        enum filter_id by = filter_first_refusal(v, h->wish);
+        if (by != FILTERS) {
+            refusals_add(&refusals, by, v, h->wish);
+            continue;
+        }
+        size_t left = 0;
+        CLEANUP(freep) char *refusal = settling_refusal(h, v->id, bears, &left);
+        if (refusal == NULL && left <= fewest) {
+            best.n = left < fewest ? 0 : best.n;
+            fewest = left;
+            node_list_add(&best, v->id);
+        } else if (why == NULL) {
+            why = STEAL(refusal);
+        }
     }
-    leave_per_node_copies(h, target->id, true);
-    start(h, g, target);
+    free(STEAL(h->why));
+    if (best.n == 0)
+        h->why = why != NULL ? STEAL(why) : refusals_error(&refusals);
+    return best.n > 0 ? pick_among(h, &best) : NULL;
+}
+
+/* No node can receive all of the volumes. On a drain their other users must go anyway. Returns as
+ * evacuate_start(). */
+static bool settle(struct homing *h, bool drains)
+{
+    unsigned bears_max = BEARS_NAMESAKE | (drains ? BEARS_MISFIT : 0);
+    struct node_view *target = NULL;
+    for (unsigned bears = 0; target == NULL && bears <= bears_max; bears++)
+        target = pick_settling(h, bears);
+    if (target == NULL)
+        return true;
+    CLEANUP(volume_group_done) struct volume_group g = {.settles_on = target->id};
+    gather(h, &g);
+    leave_copies(h, &g, target->id);
+    if (has_all_on(&g, target->id)) {
+        nodeset_unplace(target, h->wish->spec); /* the caller places it */
+        return false;
+    }
+    start(h, &g, target);
+    return true;
+}
+
+/* Is it only an upgrade that keeps the members from leaving their nodes? */
+static bool lacks_upgrade(const struct volume_group *g)
+{
+    const struct store *s = g->edits->store;
+    for (size_t i = 0; i < g->n_members; i++)
+        if (!volume_node_can_move(s, store_node(s, g->members[i].source)))
+            return true;
+    return false;
 }
 
 bool evacuate_start(struct homing *h)
 {
-    CLEANUP(volume_group_done) struct volume_group all = {0}, own = {.leaves_shared = true};
-    gather(h, &all);
-    gather(h, &own);
     if (!speaks_for_slot(h)) {
         h->why = xstrdup("no suitable node (its volumes follow the task of the new spec)");
         return true;
     }
+    CLEANUP(volume_group_done) struct volume_group all = {0};
+    gather(h, &all);
     if (all.n_members == 0 || !id_is_none(common_source(h, &all))) {
-        leave_per_node_copies(h, common_source(h, &all), false);
+        leave_copies(h, &all, common_source(h, &all));
         return false;
     }
     CLEANUP(freep) char *refusal = volume_group_source_refusal(&all, (struct id){0});
-    if (refusal != NULL) {
+    if (refusal != NULL && !lacks_upgrade(&all)) {
         h->why = cannot_move(h, &all, refusal);
         return true;
     }
-    struct node_view *target = pick_target(h, &all, 0);
-    if (target != NULL) {
-        leave_per_node_copies(h, target->id, false);
-        start(h, &all, target);
-    } else if (!id_is_none(common_source(h, &own)) ||
-               (own.n_members == 0 && may_leave_copies(h, &all))) {
-        leave_per_node_copies(h, common_source(h, &own), true);
-        return false;
-    } else if (own.n_members == 0) {
-        h->why = why_no_target(h, &all, 0);
-    } else {
-        start_by_all_means(h, &own);
-    }
+    struct node_view *target = refusal == NULL ? pick_target(h, &all, 0) : NULL;
+    if (target == NULL)
+        return settle(h, is_drained(store_node(h->set->store, all.members[0].source)));
+    leave_copies(h, &all, target->id);
+    start(h, &all, target);
     return true;
 }
 

@@ -10,8 +10,8 @@
 /* Is a node of its volumes drained or excluded by the task's constraints, or are there several? */
 bool evacuate_is_needed(const struct homing *h);
 
-/* Starts a move, or says in h->why why none can start. False: the volumes that had to move are
- * those that each node has its own copy of, and the slot is no longer bound by them. */
+/* Starts a move, or says in h->why why none can start. False: the slot can use another node's
+ * copies of the volumes that had to move, and is no longer bound by its own. */
 bool evacuate_start(struct homing *h);
 
 /* Does the task wait for a move that is under way? Then h->why says so. A move that was started for

@@ -388,7 +388,7 @@ static void abandon_released_copy(struct homing *h, size_t use, struct id from)
 {
     const struct volume_use *u = &h->uses.v[use];
     const VolumeCopy *copy = volume_copy_on(record_of(h, use), from);
-    if (u->is_shared || u->is_per_node || copy == NULL ||
+    if (u->is_shared || u->is_per_node || !u->is_written || copy == NULL ||
         copy->state != VOLUME_COPY__STATE__CURRENT ||
         volume_is_wanted_on(h->set->store, u->name, record_of(h, use), from))
         return;

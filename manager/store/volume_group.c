@@ -21,7 +21,7 @@ static void add_user(struct volume_group *g, const struct service *svc, uint64_t
     for (size_t i = 0; i < uses.n; i++) {
         const struct volume_use *use = &uses.v[i];
         const VolumeRecord *r = volume_edits_read(g->edits, use->name);
-        if (!use->is_per_node && !(use->is_shared && g->leaves_shared) &&
+        if (!use->is_per_node && !volume_group_leaves(g, use, source) &&
             id_equal(volume_home(g->edits->store, r, svc, slot, use->name), source))
             add_member(g, use->name, source);
     }
@@ -56,6 +56,40 @@ void volume_group_done(struct volume_group *g)
     free(STEAL(g->members));
     free(STEAL(g->users));
     g->n_members = g->n_users = 0;
+}
+
+static bool is_wanted_by_slots(const struct volume_group *g, const char *name, struct id node)
+{
+    const VolumeRecord *r = volume_edits_read(g->edits, name);
+    const VolumeCopy *copy = volume_copy_on(r, node);
+    return copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT &&
+           volume_is_wanted_on(g->edits->store, name, r, node);
+}
+
+/* By any container, such as a global service's. */
+static bool has_files_in_use(const struct volume_group *g, const char *name, struct id node)
+{
+    const NodeVolume *v = volume_reports_find(g->reports, node, name, NODE_VOLUME__STATE__CURRENT);
+    return v != NULL && v->n_users > 0 && v->bytes > 0;
+}
+
+static bool has_namesake(const struct volume_group *g, const char *name, struct id node)
+{
+    return volume_copy_on(volume_edits_read(g->edits, name), node) != NULL ||
+           volume_reports_find(g->reports, node, name, NODE_VOLUME__STATE__CURRENT) != NULL;
+}
+
+bool volume_group_leaves(const struct volume_group *g, const struct volume_use *use,
+                         struct id source)
+{
+    struct id node = g->settles_on;
+    if (id_is_none(node) || id_equal(node, source))
+        return false;
+    if (use->is_shared) /* below STORE_LEVEL_VOLUMES only the tasks tell */
+        return has_namesake(g, use->name, node) ||
+               volume_has_task_on(g->edits->store, use->name, node);
+    return !use->is_written &&
+           (is_wanted_by_slots(g, use->name, node) || has_files_in_use(g, use->name, node));
 }
 
 char *volume_group_source_refusal(const struct volume_group *g, struct id replaced)
@@ -95,9 +129,14 @@ char *volume_group_target_refusal(const struct volume_group *g, const struct nod
             continue;
         if (volume_is_arriving_at(r, target->id) || (there != NULL && there->move != NULL))
             return xasprintf("node %s takes part in another move of volume %s", node, m->name);
-        if (there != NULL && there->state == VOLUME_COPY__STATE__CURRENT &&
-            volume_is_used_on(s, m->name, r, target->id))
-            return xasprintf("node %s has its own volume %s, which a service uses", node, m->name);
+        if (is_wanted_by_slots(g, m->name, target->id))
+            return xasprintf("node %s has its own volume %s, which a service uses; to go on with "
+                             "that copy, run: swarm volume release --from %s --to %s %s",
+                             node, m->name, volume_node_name(s, r, m->source), node, m->name);
+        if (!g->sets_aside && has_files_in_use(g, m->name, target->id))
+            return xasprintf("node %s has its own volume %s, which a container uses; to set that "
+                             "copy aside, run: swarm volume move --force %s %s",
+                             node, m->name, m->name, node);
     }
     return NULL;
 }
@@ -115,9 +154,7 @@ const char *volume_group_namesake(const struct volume_group *g, struct id target
 {
     for (size_t i = 0; i < g->n_members; i++) {
         const struct volume_member *m = &g->members[i];
-        if (!id_equal(m->source, target) &&
-            (volume_copy_on(volume_edits_read(g->edits, m->name), target) != NULL ||
-             volume_reports_find(g->reports, target, m->name, NODE_VOLUME__STATE__CURRENT) != NULL))
+        if (!id_equal(m->source, target) && has_namesake(g, m->name, target))
             return m->name;
     }
     return NULL;
@@ -138,8 +175,8 @@ void volume_group_start(struct volume_group *g, struct id target, const VolumeMo
         field_set_id(&move->id, id);
         field_set_id(&move->group, group);
         field_set_id(&move->target, target);
-        if (there != NULL && there->state == VOLUME_COPY__STATE__ABANDONED)
-            move->sets_aside = true;
+        move->sets_aside =
+            g->sets_aside || (there != NULL && there->state == VOLUME_COPY__STATE__ABANDONED);
         VolumeCopy *copy = volume_edit_copy(g->edits, m->name, m->source);
         object_free(copy->move);
         copy->move = move;

@@ -11,7 +11,8 @@
 struct volume_group {
     struct volume_edits *edits;
     const struct volume_reports *reports;
-    bool leaves_shared; /* it does not grow to volumes of which each node has its own copy */
+    struct id settles_on; /* it does not grow to volumes that volume_group_leaves(); may be none */
+    bool sets_aside;      /* the target's volumes of the same names are to be renamed */
 
     struct volume_member {
         char *name;
@@ -22,9 +23,14 @@ struct volume_group {
     size_t n_users;
 };
 
-/* The group begins with its first three members set, and the rest 0. */
+/* The group begins with its first four members set, and the rest 0. */
 void volume_group_add(struct volume_group *g, const char *name, struct id source);
 void volume_group_done(struct volume_group *g);
+
+/* Can a task with this volume on `source` use the copy that `settles_on` has instead? Replicas that
+ * share the name can, and so can a task that only reads, if that copy is in use. */
+bool volume_group_leaves(const struct volume_group *g, const struct volume_use *use,
+                         struct id source);
 
 /* The texts below say why not, and are the caller's to free. NULL: nothing speaks against it.
  * Members that are on `target` already count for nothing. */
@@ -40,7 +46,7 @@ const struct service *volume_group_misfit(const struct volume_group *g, const st
 /* A member's name that another volume on the node has; NULL: none. */
 const char *volume_group_namesake(const struct volume_group *g, struct id target);
 
-/* Starts the moves. `like` gives service, slot and sets_aside; a copy that was abandoned on the
+/* Starts the moves. `like` gives service and slot; a copy that was abandoned on the
  * target is always set aside. */
 void volume_group_start(struct volume_group *g, struct id target, const VolumeMove *like,
                         const char *reason);

@@ -76,26 +76,33 @@ static char *fill_name(const struct service *svc, const char *text, uint64_t slo
     return task_template_fill(&t, &out, &e) < 0 ? NULL : buf_steal_str(&out);
 }
 
-static bool has_name(const struct volume_uses *uses, const char *name)
+static struct volume_use *find_use(const struct volume_uses *uses, const char *name)
 {
     for (size_t i = 0; i < uses->n; i++)
         if (strcmp(uses->v[i].name, name) == 0)
-            return true;
-    return false;
+            return &uses->v[i];
+    return NULL;
 }
 
 /* What a name depends on is found by filling it in for another task, and for another slot. */
-static void add_use(struct volume_uses *uses, const struct service *svc, const char *text,
+static void add_use(struct volume_uses *uses, const struct service *svc, const Mount *m,
                     uint64_t slot_shown)
 {
+    const char *text = m->source;
     CLEANUP(freep) char *name = fill_name(svc, text, slot_shown, "a");
     CLEANUP(freep) char *of_next_task = fill_name(svc, text, slot_shown, "b");
     CLEANUP(freep) char *of_next_slot = fill_name(svc, text, slot_shown + 1, "a");
     if (name == NULL || name[0] == '\0' || strlen(name) > NAME_BYTES_MAX || of_next_task == NULL ||
-        strcmp(name, of_next_task) != 0 || has_name(uses, name))
+        strcmp(name, of_next_task) != 0)
         return;
+    struct volume_use *known = find_use(uses, name);
+    if (known != NULL) {
+        known->is_written = known->is_written || !m->read_only;
+        return;
+    }
     struct volume_use use = {.is_shared = tasks_at_once(svc->o->spec) > 1 && of_next_slot != NULL &&
                                           strcmp(name, of_next_slot) == 0,
+                             .is_written = !m->read_only,
                              .is_per_node = strstr(name, VOLUME_NODE_PLACEHOLDER) != NULL};
     use.name = STEAL(name);
     uses->v = xreallocarray(uses->v, uses->n + 1, sizeof(*uses->v));
@@ -110,7 +117,7 @@ struct volume_uses volume_uses_of_slot(const struct service *svc, const TaskSpec
         return uses;
     for (size_t i = 0; i < spec->container->n_mounts; i++)
         if (is_named_and_local(spec->container->mounts[i]))
-            add_use(&uses, svc, spec->container->mounts[i]->source,
+            add_use(&uses, svc, spec->container->mounts[i],
                     spec->job != NULL ? slot - 1 : slot); /* task_slot_shown() */
     return uses;
 }
@@ -131,7 +138,7 @@ void volume_uses_done(struct volume_uses *uses)
 bool task_uses_volume(const struct store *s, const struct task *t, const char *name)
 {
     CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(s, t);
-    return has_name(&uses, name);
+    return find_use(&uses, name) != NULL;
 }
 
 bool task_writes_to_mount(const struct task *t)

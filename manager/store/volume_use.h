@@ -20,6 +20,7 @@
 struct volume_use {
     char *name;       /* with its templates filled in */
     bool is_shared;   /* other replicas use the same name, so each node has its own copy */
+    bool is_written;  /* a mount of it is not read-only */
     bool is_per_node; /* the name depends on the node, so it cannot move */
 };
 

@@ -5,6 +5,9 @@
 #include "manager/store/volume_record.h"
 #include "manager/store/volume_reports.h"
 
+/* Begins the scheduler's reason if a node would take the task, but its volumes cannot go there. */
+#define VOLUME_WAIT_CANNOT_MOVE "no suitable node (cannot move volume"
+
 /* The node that holds the volume, whose record is `r`, is not ready, or is removed. */
 char *volume_wait_for_node(const struct store *s, const struct service *svc, const VolumeRecord *r,
                            const char *name, struct id node);

@@ -169,6 +169,13 @@ static inline ServiceSpec *with_volume(ServiceSpec *spec, const char *name)
     return spec;
 }
 
+static inline ServiceSpec *read_only(ServiceSpec *spec)
+{
+    ContainerSpec *c = spec->task->container;
+    c->mounts[c->n_mounts - 1]->read_only = true;
+    return spec;
+}
+
 static inline ServiceSpec *with_label(ServiceSpec *spec, const char *key, const char *value)
 {
     KeyValue kv = KEY_VALUE__INIT;

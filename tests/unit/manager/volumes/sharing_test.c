@@ -97,8 +97,85 @@ START_TEST(a_finished_backup_job_follows_its_database_after_a_release)
 }
 END_TEST
 
+START_TEST(replicas_leave_behind_only_the_volume_that_the_target_has)
+{
+    struct rig *r = rig_new();
+    deploy(r, with_constraint(with_volume(user("web", 2, "uploads"), "logs"), "node.hostname==a"));
+    deploy(r, with_constraint(user("proxy", 1, "logs"), "node.hostname==b"));
+    deploy(r, with_constraint(with_volume(user("web", 2, "uploads"), "logs"), "node.hostname==b"));
+    run_for(r, 2000);
+    ck_assert_str_eq(nodes_of(r, "web"), "bb");
+    then_moved(r, "uploads", "a", "b");
+    ck_assert_ptr_nonnull(volume_host_find(host(r, "a"), "logs"));
+    rig_free(r);
+}
+END_TEST
+
+/* Every node has its own volume `logs`, and db is on a. */
+static struct rig *with_logs_everywhere(ServiceSpec *db)
+{
+    struct rig *r = rig_new();
+    deploy(r, db);
+    deploy(r, user("web", 3, "logs"));
+    ck_assert_str_eq(nodes_of(r, "db"), "a");
+    set_availability(r, "a", DRAIN);
+    return r;
+}
+
+START_TEST(a_single_replica_takes_its_data_and_reads_the_target_s_logs)
+{
+    struct rig *r = with_logs_everywhere(read_only(with_volume(database(), "logs")));
+    run_for(r, 1000);
+    char node[2] = {nodes_of(r, "db")[0]};
+    ck_assert_str_eq(nodes_of(r, "db"), node);
+    then_moved(r, "data", "a", node);
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(one_that_writes_them_serves_on_until_a_person_chooses_the_copy)
+{
+    struct rig *r = with_logs_everywhere(with_volume(database(), "logs"));
+    run_for(r, 120000);
+    ck_assert_str_eq(nodes_of(r, "db"), "a-");
+    assert_contains(error_of(r, "db"), "run: swarm volume release --from a --to b logs");
+
+    struct volume_edits edits;
+    volume_edits_init(&edits, r->g->store, r->g->loop);
+    volume_edit_rebind(&edits, "logs", host(r, "a")->node, host(r, "b")->node);
+    volume_edit_copy(&edits, "logs", host(r, "a")->node)->state = VOLUME_COPY__STATE__ABANDONED;
+    Change *c = given_change(r->g);
+    volume_edits_commit(&edits, c);
+    volume_edits_done(&edits);
+    given_update(r->g, c);
+    run_for(r, 2000);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    then_moved(r, "data", "a", "b");
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(replicas_leave_a_node_that_is_drained_for_its_upgrade)
+{
+    static const uint32_t levels[] = {7, STORE_LEVEL_VOLUMES};
+    for (size_t i = 0; i < ARRAY_SIZE(levels); i++) {
+        struct rig *r = rig_of_level(levels[i]);
+        set_port(r, the_node(r->g, "a")->id, 0);
+        lead(r);
+        deploy(r, user("web", 2, "cache"));
+        set_availability(r, "a", DRAIN);
+        ck_assert(strcmp(nodes_of(r, "web"), "bb") == 0 || strcmp(nodes_of(r, "web"), "cb") == 0);
+        rig_free(r);
+    }
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them_together,
           a_rejected_task_waits_to_see_whether_the_other_user_starts,
           rejections_do_not_separate_a_service_from_existing_data,
           a_canary_on_another_node_moves_a_shared_volume_once,
-          a_finished_backup_job_follows_its_database_after_a_release)
+          a_finished_backup_job_follows_its_database_after_a_release,
+          replicas_leave_behind_only_the_volume_that_the_target_has,
+          a_single_replica_takes_its_data_and_reads_the_target_s_logs,
+          one_that_writes_them_serves_on_until_a_person_chooses_the_copy,
+          replicas_leave_a_node_that_is_drained_for_its_upgrade)
