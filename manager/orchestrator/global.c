@@ -10,6 +10,7 @@
 #include "manager/orchestrator/update.h"
 #include "manager/store/job.h"
 #include "manager/store/rollout.h"
+#include "manager/store/volume_pause.h"
 
 /* Who asks for this wants no node to fit: `swarm stack stop` does. */
 #define STOPPED "node.id==stopped"
@@ -60,6 +61,7 @@ static enum cell_want want_of(enum node_fit fit)
     case NODE_GONE:
         return CELL_REMOVED;
     case NODE_UNFIT:
+    case NODE_LOSES_VOLUME:
     case NODE_DRAINED:
     case NODE_SHUTTING_DOWN:
     case NODE_DOWN:
@@ -86,6 +88,8 @@ static void decide_cell(struct deciding *d, const struct cell *cell, enum exclud
     const struct service *svc = cell->svc;
     const struct node *n = store_node(d->store, cell->key.node_id);
     enum node_fit fit = node_fit(n, svc->o->spec->task);
+    if (fit <= NODE_UNFIT && volume_pause_holds(d->store, svc, cell->key.node_id))
+        fit = NODE_LOSES_VOLUME;
     enum cell_want want = service_is_deleted(svc) ? CELL_REMOVED : want_of(fit);
     if (spec_is_job(svc->o->spec) && want != CELL_REMOVED) {
         job_decide_node(d, cell, fit);

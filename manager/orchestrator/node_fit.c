@@ -38,7 +38,7 @@ const char *node_fit_text(enum node_fit fit)
     case NODE_UNFIT:
         return "assigned node no longer meets constraints";
     case NODE_LOSES_VOLUME:
-        return "its volume goes to another node";
+        return "its volume is being moved";
     case NODE_DRAINED:
         return "node is drained";
     case NODE_SHUTTING_DOWN:

@@ -17,7 +17,7 @@
 #include "manager/store/rollout.h"
 #include "manager/store/store.h"
 #include "manager/store/succession.h"
-#include "manager/store/volume_record.h"
+#include "manager/store/volume_pause.h"
 #include "proto/task_state.h"
 
 struct orchestrator {
@@ -131,6 +131,11 @@ static void on_volume_event(struct orchestrator *o, const struct store_event *e)
         if (svc != NULL && !spec_is_global(svc->o->spec))
             mark_cell(o, svc->id, r->claims[i]->slot, (struct id){0});
     }
+    for (const struct service *svc = store_next_service(o->store, NULL); svc != NULL;
+         svc = store_next_service(o->store, svc))
+        for (const struct spec_version *v = svc->specs; v != NULL; v = v->next)
+            if (volume_pause_applies(svc, v->spec, e->name))
+                mark_service(o, svc->id);
 }
 
 static void on_event(struct store_watcher *w, const struct store_event *e)

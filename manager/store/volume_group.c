@@ -3,6 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/store/constraint.h"
+#include "manager/store/volume_pause.h"
 
 static void add_member(struct volume_group *g, const char *name, struct id source)
 {
@@ -198,6 +199,8 @@ const char *volume_blocking_user(const struct store *s, const struct volume_repo
     const NodeVolume *v = volume_reports_find(reports, node, name, NODE_VOLUME__STATE__CURRENT);
     for (size_t i = 0; v != NULL && i < v->n_users; i++) {
         const struct task *t = volume_user_task(s, v->users[i]);
+        if (t != NULL && volume_pause_applies(store_task_service(s, t), t->spec->spec, name))
+            continue;
         if (t == NULL || (t->desired <= TASK_STATE__COMPLETE &&
                           (t->spec->spec->job != NULL || !task_uses_volume(s, t, name))))
             return v->users[i];

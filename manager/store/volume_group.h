@@ -54,8 +54,8 @@ void volume_group_start(struct volume_group *g, struct id target, const VolumeMo
 /* Does the node meet the constraints and platforms of the spec? */
 bool volume_node_suits(const struct node *n, const TaskSpec *spec);
 
-/* A running container that uses the copy and that no move stops: a standalone one, a job's, a
- * global service's. NULL: none. */
+/* A running container that uses the copy and that no move stops: a standalone one, a job's, or
+ * that of a service that is not pinned. NULL: none. */
 const char *volume_blocking_user(const struct store *s, const struct volume_reports *reports,
                                  const char *name, struct id node);
 

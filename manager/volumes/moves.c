@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "manager/store/volume_group.h"
+#include "manager/store/volume_pause.h"
 #include "manager/store/volume_wait.h"
 
 struct member {
@@ -29,7 +30,8 @@ static const VolumeMoveStatus *status_of(const struct review *r, const struct me
 
 static bool is_in_use(const struct review *r, const struct member *m)
 {
-    return volume_has_task_on(r->store, m->name, m->source);
+    return volume_has_task_on(r->store, m->name, m->source) ||
+           volume_pause_awaits_task(r->store, m->name, m->source);
 }
 
 static bool is_awaited(const struct store *s, const VolumeMove *move)

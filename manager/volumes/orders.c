@@ -3,7 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/store/change.h"
-#include "manager/store/volume_record.h"
+#include "manager/store/volume_pause.h"
 #include "proto/node.pb-c.h"
 
 static void buf_free(void *p)
@@ -59,8 +59,9 @@ static void add_move(struct map *wanted, const struct store *s, const struct res
     order.peer_id = move->target;
     order.peer_name = (char *)volume_node_name(s, record->o->volume, target);
     add_order(wanted, source, &order);
-    if (has_moved)
-        return;
+    if (has_moved || (move->step == VOLUME_MOVE__STEP__COPY && !move->is_stuck &&
+                      volume_pause_awaits_task(s, record->o->name, target)))
+        return; /* the target would refuse while a container uses the name */
     const struct node *n = store_node(s, source);
     order.role = VOLUME_ORDER__ROLE__TARGET;
     order.step = (VolumeOrder__Step)move->step;

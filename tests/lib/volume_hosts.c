@@ -77,10 +77,23 @@ static const VolumeOrder *order_for(const struct volume_host *h, const char *nam
     return NULL;
 }
 
+/* Also those of a global service, which bind nothing. */
+static struct volume_uses uses_of(const struct store *s, const struct task *t)
+{
+    struct volume_uses uses = volume_uses_of(s, t);
+    const ContainerSpec *c = t->spec->spec->container;
+    for (size_t i = 0; t->slot == 0 && i < c->n_mounts; i++) {
+        uses.v = xreallocarray(uses.v, uses.n + 1, sizeof(*uses.v));
+        uses.v[uses.n++] = (struct volume_use){.name = xstrdup(c->mounts[i]->source),
+                                               .is_written = !c->mounts[i]->read_only};
+    }
+    return uses;
+}
+
 bool volume_host_start(struct volume_hosts *all, struct volume_host *h, const struct store *s,
                        const struct task *t)
 {
-    struct volume_uses uses = volume_uses_of(s, t);
+    struct volume_uses uses = uses_of(s, t);
     for (size_t i = 0; i < uses.n; i++) {
         const VolumeOrder *o = order_for(h, uses.v[i].name);
         if (o != NULL && o->role == VOLUME_ORDER__ROLE__SOURCE &&
@@ -94,6 +107,8 @@ bool volume_host_start(struct volume_hosts *all, struct volume_host *h, const st
     struct host_container *c = volume_host_container(h, (struct id){0});
     assert(c != NULL);
     *c = (struct host_container){.task = t->id, .uses = uses};
+    if (t->slot == 0)
+        snprintf(c->global_name, sizeof(c->global_name), "global.%s", id_text(t->id).s);
     return true;
 }
 
@@ -118,7 +133,8 @@ void volume_host_write(struct volume_host *h)
 {
     for (size_t i = 0; i < HOST_CONTAINERS_MAX; i++)
         for (size_t k = 0; k < h->containers[i].uses.n; k++)
-            place_of(h, h->containers[i].uses.v[k].name)->content.writes++;
+            place_of(h, h->containers[i].uses.v[k].name)->content.writes +=
+                h->containers[i].uses.v[k].is_written;
 }
 
 bool volume_host_uses(const struct volume_host *h, const struct host_volume *v)
@@ -215,9 +231,20 @@ static void tell(const struct volume_host *h, struct buf *told, uint16_t method,
     *told = now;
 }
 
+/* A user that is not a slot's task; NULL: none. */
+static const char *other_user(const struct volume_host *h, const struct host_volume *v)
+{
+    for (const struct host_container *c = h->containers; c < h->containers + HOST_CONTAINERS_MAX;
+         c++)
+        for (size_t k = 0; k < c->uses.n && c->global_name[0] != '\0'; k++)
+            if (strcmp(c->uses.v[k].name, v->name) == 0)
+                return c->global_name;
+    return v->has_stranger ? "stranger" : NULL;
+}
+
 static void tell_volumes(struct volume_host *h, volume_host_note *note, void *arg)
 {
-    static const char *const strangers[] = {"stranger"};
+    const char *users[HOST_VOLUMES_MAX];
     NodeVolume rows[2 * HOST_VOLUMES_MAX], *list[2 * HOST_VOLUMES_MAX];
     VolumeReport report = VOLUME_REPORT__INIT;
     report.volumes = list;
@@ -234,8 +261,10 @@ static void tell_volumes(struct volume_host *h, volume_host_note *note, void *ar
                          : v->is_superseded ? NODE_VOLUME__STATE__SUPERSEDED
                                             : NODE_VOLUME__STATE__CURRENT;
             row->moved_to = (ProtobufCBinaryData){ID_BYTES, v->moved_to.b};
-            row->users = (char **)strangers;
-            row->n_users = v->has_stranger ? 1 : 0;
+            row->bytes = v->content.writes > 0;
+            users[v - h->volumes] = other_user(h, v);
+            row->users = (char **)&users[v - h->volumes];
+            row->n_users = row->users[0] != NULL;
         }
     }
     tell(h, &h->told_volumes, METHOD__VOLUMES, &report.base, note, arg);

@@ -32,6 +32,7 @@ struct host_volume {
 struct host_container {
     struct id task; /* none: the place is free */
     struct volume_uses uses;
+    char global_name[48]; /* "": it is not a global service's */
 };
 
 struct volume_host {

@@ -170,6 +170,62 @@ START_TEST(replicas_leave_a_node_that_is_drained_for_its_upgrade)
 }
 END_TEST
 
+static ServiceSpec *agent(void)
+{
+    ServiceSpec *spec = user("agent", 0, "data");
+    spec->mode = SERVICE_SPEC__MODE__GLOBAL;
+    return spec;
+}
+
+START_TEST(a_global_backup_agent_holds_up_neither_a_drain_nor_an_update)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    deploy(r, read_only(agent()));
+    deploy(r, with_constraint(database(), "node.hostname==c"));
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    ck_assert_uint_eq(volume_host_find(host(r, "c"), "data")->content.origin, 1);
+    ck_assert_uint_eq(strlen(nodes_of(r, "agent")), 3);
+
+    deploy(r, with_constraint(database(), "node.hostname!=a"));
+    set_availability(r, "c", DRAIN);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    then_moved(r, "data", "c", "b");
+    ck_assert_uint_eq(strlen(nodes_of(r, "agent")), 2);
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_global_service_with_files_of_its_own_is_not_stopped)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    deploy(r, agent());
+    size_t tasks = service_task_count(the_service(r->g, "agent"));
+    set_availability(r, "a", DRAIN);
+    run_for(r, 2 * MOVES_FAILURE_MS);
+    ck_assert_str_eq(nodes_of(r, "db"), "a-");
+    assert_contains(error_of(r, "db"), "swarm volume move --force data b");
+    ck_assert_uint_eq(service_task_count(the_service(r->g, "agent")), tasks);
+    rig_free(r);
+}
+END_TEST
+
+START_TEST(a_global_service_runs_again_when_the_move_is_stuck)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    deploy(r, read_only(agent()));
+    host(r, "c")->is_full = true;
+    deploy(r, with_constraint(database(), "node.hostname==c"));
+    ck_assert_uint_eq(strlen(nodes_of(r, "agent")), 2);
+    run_for(r, MOVES_FAILURE_MS);
+    ck_assert_uint_eq(strlen(nodes_of(r, "agent")), 3);
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them_together,
           a_rejected_task_waits_to_see_whether_the_other_user_starts,
           rejections_do_not_separate_a_service_from_existing_data,
@@ -178,4 +234,7 @@ UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them
           replicas_leave_behind_only_the_volume_that_the_target_has,
           a_single_replica_takes_its_data_and_reads_the_target_s_logs,
           one_that_writes_them_serves_on_until_a_person_chooses_the_copy,
-          replicas_leave_a_node_that_is_drained_for_its_upgrade)
+          replicas_leave_a_node_that_is_drained_for_its_upgrade,
+          a_global_backup_agent_holds_up_neither_a_drain_nor_an_update,
+          a_global_service_with_files_of_its_own_is_not_stopped,
+          a_global_service_runs_again_when_the_move_is_stuck)
