@@ -86,9 +86,16 @@ static bool was_used_last(const struct homing *h, size_t use, struct id node)
     return false;
 }
 
+static bool has_files(const struct homing *h, size_t use, struct id node)
+{
+    const NodeVolume *v =
+        volume_reports_find(h->reports, node, h->uses.v[use].name, NODE_VOLUME__STATE__CURRENT);
+    return v != NULL && v->bytes != 0; /* or is not measured yet */
+}
+
 /* The nodes that meet the task's constraints and have the volume. Replicas that share the name
  * still spread. Copies that a service uses come first, then those that one used last, then those
- * that merely exist. */
+ * with files, then empty ones. */
 static struct node_list holders_of(const struct homing *h, size_t use)
 {
     const struct store *s = h->set->store;
@@ -106,6 +113,10 @@ static struct node_list holders_of(const struct homing *h, size_t use)
     bool prefers_last = used.n == 0 && needs_existing(h, use);
     for (size_t i = 0; i < unused.n && prefers_last; i++)
         if (was_used_last(h, use, unused.v[i]))
+            node_list_add(&used, unused.v[i]);
+    bool prefers_files = used.n == 0 && needs_existing(h, use);
+    for (size_t i = 0; i < unused.n && prefers_files; i++)
+        if (has_files(h, use, unused.v[i]))
             node_list_add(&used, unused.v[i]);
     bool takes_all = used.n == 0 || u->is_shared;
     for (size_t i = 0; i < unused.n && takes_all; i++)

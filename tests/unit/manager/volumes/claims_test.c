@@ -376,6 +376,18 @@ START_TEST(a_slow_pull_and_a_name_of_the_node_do_not_count_as_deleted)
 }
 END_TEST
 
+START_TEST(a_new_service_prefers_the_copy_with_files_to_empty_ones)
+{
+    struct rig *r = rig_new();
+    (void)volume_host_create(&r->hosts, host(r, "a"), "data");
+    volume_host_create(&r->hosts, host(r, "c"), "data")->content.writes = 7;
+    run_for(r, 100);
+    deploy(r, database());
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           updates_in_either_order_stay_on_the_node,
           so_do_restarts_and_scaling_to_zero_without_any_history,
@@ -393,4 +405,5 @@ UNIT_MAIN("manager/volumes/claims", plans_and_explanations_know_of_the_volume,
           a_record_goes_with_its_last_volume_and_service,
           scaling_down_keeps_the_lowest_slots_also_while_they_wait,
           a_deleted_volume_binds_nothing_and_a_restored_one_takes_its_place,
-          a_slow_pull_and_a_name_of_the_node_do_not_count_as_deleted)
+          a_slow_pull_and_a_name_of_the_node_do_not_count_as_deleted,
+          a_new_service_prefers_the_copy_with_files_to_empty_ones)
