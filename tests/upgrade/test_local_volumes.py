@@ -1,0 +1,96 @@
+"""Services with local volumes are updated and drained while a manager, then only a worker, runs the released programs."""
+import os
+
+import pytest
+
+from lib.lab import Lab, take_down_orphans
+from lib.programs import BUILT
+from lib.services import leader, node_id, tasks_of
+from lib.wait import wait_until
+
+PATIENCE_S = 60
+
+
+@pytest.fixture
+def lab():
+    take_down_orphans()
+    made = Lab(LAB_BIN=os.environ["RELEASE_BIN"])
+    yield made
+    print(made.log_tails())  # shown beside a failure
+    made.down()
+
+
+def await_tasks(lab, service, *hosts):
+    """Waits until the service's wanted tasks are those that run on the hosts, and returns the first."""
+    nodes = sorted((node_id(lab, host), "running") for host in hosts)
+
+    def first_task():
+        tasks = tasks_of(lab, "h1", service)
+        assert sorted((t.get("NodeID", ""), t["Status"]["State"]) for t in tasks) == nodes
+        return tasks[0]["ID"]
+    return wait_until(first_task, PATIENCE_S, f"{service} runs on {hosts}")
+
+
+def shell(lab, host, script):
+    return lab.swarm(host, "exec", f"db.1.{await_tasks(lab, 'db', host)}", "sh", "-c", script).stdout
+
+
+def await_message(lab, text):
+    def is_shown():
+        assert text in lab.swarm("h1", "service", "ps", "--no-trunc", "db").stdout
+        return True
+    wait_until(is_shown, PATIENCE_S, text)
+
+
+def upgrade(lab, host):
+    lab.use_programs(BUILT)
+    lab.daemon(host, "restart")
+    wait_until(lambda: lab.swarm("h1", "node", "ls", check=False).stdout.count("Ready") == 3, PATIENCE_S,
+               "all nodes are ready")
+
+
+def make_upgraded_manager_lead(lab):
+    """Restarts the old manager h2 until it loses an election."""
+    lab.use_programs(os.environ["RELEASE_BIN"])
+    for _ in range(30):
+        if wait_until(lambda: leader(lab, ("h1",)), PATIENCE_S, "a leader") == "h1":
+            break
+        lab.daemon("h2", "restart")
+    lab.use_programs(BUILT)
+    assert leader(lab, ("h1",)) == "h1"
+
+
+def update_and_drain(lab, reason):
+    before = await_tasks(lab, "db", "h3")
+    lab.swarm("h1", "service", "update", "--force", "db")
+    assert await_tasks(lab, "db", "h3") != before
+    assert shell(lab, "h3", "cat /data/rows") == "precious\n"
+    lab.swarm("h1", "node", "update", "--availability", "drain", "h3")
+    await_message(lab, reason)
+    await_tasks(lab, "web", "h2", "h2")
+
+
+def test_data_stays_until_its_node_is_upgraded_and_then_moves(lab):
+    lab.run("registry", "start")
+    lab.up(3)
+    lab.form_cluster(("h1",), ("h2", "h3"))
+    box = lab.image("box:v1")
+    create = ("service", "create", "-d", "--constraint", "node.hostname!=h1", "--update-monitor", "1ms", "--name")
+    lab.swarm("h1", "node", "update", "--availability", "pause", "h2")
+    lab.swarm("h1", *create, "db", "--mount", "src=pgdata,dst=/data", box)
+    shell(lab, "h3", "echo precious >/data/rows")
+    lab.swarm("h1", "node", "update", "--availability", "active", "h2")
+    lab.swarm("h1", *create, "web", "--replicas", 2, "--mount", "src=cache,dst=/cache", box)
+    await_tasks(lab, "web", "h2", "h3")
+
+    lab.swarm("h1", "node", "promote", "h2")
+    wait_until(lambda: "Reachable" in lab.swarm("h1", "node", "ls").stdout, PATIENCE_S, "h2 is a manager")
+    upgrade(lab, "h1")
+    make_upgraded_manager_lead(lab)
+    update_and_drain(lab, "only after all managers are upgraded")
+    lab.swarm("h1", "node", "update", "--availability", "active", "h3")
+
+    upgrade(lab, "h2")
+    update_and_drain(lab, "the swarmd of node h3 is too old to copy volumes")
+    upgrade(lab, "h3")
+    assert shell(lab, "h2", "cat /data/rows") == "precious\n"
