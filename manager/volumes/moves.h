@@ -1,10 +1,10 @@
-/* moves.h - takes the moves of volumes through their steps.
+/* moves.h - takes the moves of volumes through their steps, and the nodes' orders in each.
  *
- *     step    source's order  target's order  tasks that use it     left when
- *     COPY    COPY            COPY            run on the source     the target is done
- *     FINAL   FINAL           FINAL           are stopped           it is done, and they have ended
- *     COMMIT  FINAL           COMMIT          are pending           it is done: claims go to the
- * target (MOVED) COMMIT          -               run on the target     the source is done
+ *     step     source  target  tasks that use it   left when
+ *     COPY     COPY    COPY    run on the source   the target is done
+ *     FINAL    FINAL   FINAL   are stopped         it is done, and they have ended
+ *     COMMIT   FINAL   COMMIT  are pending         it is done: the claims go to the target
+ *     (MOVED)  COMMIT  -       run on the target   the source is done
  *
  * Each step is committed before its orders are sent. Until the claims have gone to the target, the
  * source is whole and current, so a move can be given up at any step. Pure. */
