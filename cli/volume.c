@@ -23,6 +23,19 @@ static bool is_candidate(const json_t *row, const char *node)
             (node[0] != '\0' && strncmp(spec_text(row, "NodeID"), node, strlen(node)) == 0));
 }
 
+/* 2: a slot ("db.1") is bound to the copy, or it is moving. 1: other containers use it. */
+static int use_of(const json_t *row)
+{
+    size_t i;
+    json_t *user;
+    json_array_foreach(json_get(row, "Users"), i, user) {
+        const char *dot = json_is_string(user) ? strrchr(json_string_value(user), '.') : NULL;
+        if (dot != NULL && dot[1] != '\0' && dot[1 + strspn(dot + 1, "0123456789")] == '\0')
+            return 2;
+    }
+    return json_get(row, "Move") != NULL ? 2 : json_array_size(json_get(row, "Users")) > 0;
+}
+
 int volume_find_copy(struct app *a, const char *volume, const char *node, const char *flag,
                      json_t **ret, struct err *e)
 {
@@ -31,17 +44,17 @@ int volume_find_copy(struct app *a, const char *volume, const char *node, const 
     int rv = app_getf(a, "/swarm.v1/volumes/%s", volume, &answer, e);
     if (rv < 0)
         return rv;
-    json_t *row, *any = NULL, *used = NULL;
-    size_t i, n = 0, n_used = 0;
+    json_t *row, *best = NULL;
+    size_t i, n = 0, n_best = 0;
     json_array_foreach(json_get(answer, "Volumes"), i, row) {
         if (!is_candidate(row, node))
             continue;
         buf_addf(&nodes, "%s%s", n++ > 0 ? ", " : "", spec_text(row, "Node"));
-        any = row;
-        if (json_array_size(json_get(row, "Users")) > 0 || json_get(row, "Move") != NULL) {
-            used = row;
-            n_used++;
+        if (best == NULL || use_of(row) > use_of(best)) {
+            best = row;
+            n_best = 0;
         }
+        n_best += use_of(row) == use_of(best);
     }
     if (n == 0 && node != NULL)
         return err_set(e, ERR_NOT_FOUND, "node %s has no volume named %s", node, volume);
@@ -49,11 +62,11 @@ int volume_find_copy(struct app *a, const char *volume, const char *node, const 
         return err_set(e, ERR_NOT_FOUND,
                        "volume %s has no current copy: see `%s volume ls`, and choose one with %s",
                        volume, a->prog, flag);
-    if (n > 1 && n_used != 1)
+    if (n_best > 1)
         return err_set(e, ERR_INVALID,
                        "several nodes have a volume named %s: choose one with %s (%s)", volume,
                        flag, buf_str(&nodes));
-    *ret = json_incref(n_used == 1 ? used : any);
+    *ret = json_incref(best);
     return 0;
 }
 

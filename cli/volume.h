@@ -10,8 +10,8 @@
 struct app;
 
 /* The row of GET /swarm.v1/volumes/NAME for the volume's copy on `node` (an id or a hostname), or
- * with NULL for the current copy: the only one, or the only one in use. The caller's. `flag` is
- * what an error tells the user to choose a node with. */
+ * with NULL for the current copy: the only one, else the only one that a slot uses, else the only
+ * one in use. The caller's. `flag` is what an error tells the user to choose a node with. */
 int volume_find_copy(struct app *a, const char *volume, const char *node, const char *flag,
                      json_t **ret, struct err *e);
 

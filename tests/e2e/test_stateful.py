@@ -10,7 +10,7 @@ import time
 import pytest
 
 from lib.lab import ROOT
-from lib.services import node_id, tasks_of
+from lib.services import node_id, running, tasks_of
 from lib.wait import wait_until
 
 PATIENCE_S = 60
@@ -165,3 +165,14 @@ def test_dockers_verbs_act_on_the_local_host(swarm):
     assert swarm.swarm("h2", "volume", "prune", "-f").stdout.split()[:3] == ["Deleted", "Volumes:", anonymous]
     assert swarm.swarm("h2", "volume", "prune", "-af").stdout.split()[:3] == ["Deleted", "Volumes:", "two"]
     assert swarm.swarm("h1", "volume", "ls", "--local", "-q").stdout == ""
+
+
+def test_a_global_agent_pauses_for_a_move_and_a_namesake_is_set_aside(swarm):
+    swarm.swarm("h2", "run", "--rm", "-v", "pgdata:/data", swarm.box, "touch", "/data/other")
+    swarm.swarm("h1", "service", "create", "-d", "--name", "agent", "--mode", "global",
+                "--mount", "src=pgdata,dst=/data,ro", swarm.box)
+    await_copies(swarm, h1=("current", "agent"), h2=("current", "agent"), h3=("current", "db.1,agent"))
+    swarm.swarm("h1", "volume", "move", "--force", "pgdata", "h2")
+    assert shell(swarm, "h2", "ls /data; cat /data/rows") == "rows\nprecious\nmore\n"
+    assert swarm.swarm("h2", "run", "--rm", "-v", "pgdata.old-1:/old", swarm.box, "ls", "/old").stdout == "other\n"
+    wait_until(lambda: running(swarm, "h1", "agent") == 3, PATIENCE_S, "the agent runs on all nodes again")
