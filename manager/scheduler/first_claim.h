@@ -6,6 +6,7 @@
 #define MANAGER_SCHEDULER_FIRST_CLAIM_H
 
 #include "manager/store/volume_edit.h"
+#include "manager/store/volume_reports.h"
 
 /* Is the node's copy claimed, and only by first tasks that have not started? */
 bool first_claims_only(const struct store *s, const VolumeRecord *r, struct id node);
@@ -19,5 +20,10 @@ const struct task *first_claim_undecided(const struct store *s, const VolumeReco
 void first_claims_drop_rejected(struct volume_edits *e, const char *name);
 /* Has that happened to the claim, which may be NULL? */
 bool first_claim_was_dropped(const VolumeClaim *claim);
+
+/* The volume's first writer goes to `node`. Services that only read it, were placed before, and can
+ * run there too, follow: their copy is abandoned, unless it has files. */
+void first_claims_follow_writer(struct volume_edits *e, const struct volume_reports *reports,
+                                const char *name, struct id node);
 
 #endif

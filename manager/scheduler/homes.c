@@ -138,6 +138,8 @@ static void bind_to(struct homing *h, size_t use, struct id node, bool is_first)
         volume_edit_claim(h->edits, h->uses.v[use].name, service_name(h), h->task->slot, node);
     if (is_first)
         field_set_id(&new->only_task, h->task->id);
+    if (is_first && h->uses.v[use].is_written && !h->uses.v[use].is_shared)
+        first_claims_follow_writer(h->edits, h->reports, h->uses.v[use].name, node);
 }
 
 /* Users whose tasks are rejected in turn would keep each other on the node for ever. */

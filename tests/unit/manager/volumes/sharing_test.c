@@ -226,6 +226,21 @@ START_TEST(a_global_service_runs_again_when_the_move_is_stuck)
 }
 END_TEST
 
+START_TEST(a_backup_that_was_placed_first_follows_its_constrained_database)
+{
+    for (uint64_t has_files = 0; has_files <= 1; has_files++) {
+        struct rig *r = rig_new();
+        deploy(r, read_only(user("backup", 1, "data")));
+        volume_host_find(host(r, "a"), "data")->content.writes = has_files;
+        run_for(r, 100);
+        deploy(r, with_constraint(database(), "node.hostname==c"));
+        ck_assert_str_eq(nodes_of(r, "db"), "c");
+        ck_assert_str_eq(nodes_of(r, "backup"), has_files ? "a" : "c");
+        rig_free(r);
+    }
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them_together,
           a_rejected_task_waits_to_see_whether_the_other_user_starts,
           rejections_do_not_separate_a_service_from_existing_data,
@@ -237,4 +252,5 @@ UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them
           replicas_leave_a_node_that_is_drained_for_its_upgrade,
           a_global_backup_agent_holds_up_neither_a_drain_nor_an_update,
           a_global_service_with_files_of_its_own_is_not_stopped,
-          a_global_service_runs_again_when_the_move_is_stuck)
+          a_global_service_runs_again_when_the_move_is_stuck,
+          a_backup_that_was_placed_first_follows_its_constrained_database)
