@@ -46,7 +46,7 @@ def shell(lab, host, script):
 
 def copies(lab):
     lines = lab.swarm("h1", "volume", "ls", "--json", "--filter", "name=pgdata").stdout.splitlines()
-    return {row["Node"]: (row["State"], row["Users"]) for row in map(json.loads, lines)}
+    return {row["Node"]: (row["State"], row["Users"]) for row in map(json.loads, lines) if row["Name"] == "pgdata"}
 
 
 def await_copies(lab, **expected):
