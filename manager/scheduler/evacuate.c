@@ -22,10 +22,51 @@ static bool is_drained(const struct node *n)
     return n->o->spec->availability == NODE_SPEC__AVAILABILITY__DRAIN;
 }
 
+static void gather(const struct homing *h, struct volume_group *g)
+{
+    g->edits = h->edits;
+    g->reports = h->reports;
+    for (size_t i = 0; i < h->uses.n; i++)
+        if (!id_is_none(h->homes[i]) && !h->uses.v[i].is_per_node &&
+            !volume_group_leaves(g, &h->uses.v[i], h->homes[i]))
+            volume_group_add(g, h->uses.v[i].name, h->homes[i]);
+}
+
+static uint64_t other_slots_on(const struct homing *h, struct id node)
+{
+    const struct store *s = h->set->store;
+    uint64_t n = 0, last = h->task->slot;
+    for (const struct task *t = store_service_tasks(s, h->svc); t != NULL;
+         t = store_next_of_service(s, t)) {
+        if (t->slot == h->task->slot || t->slot == last || !id_equal(t->node_id, node) ||
+            t->desired > TASK_STATE__COMPLETE || task_state_is_over(task_state(t)))
+            continue;
+        last = t->slot;
+        n++;
+    }
+    return n;
+}
+
+/* Has the node its limit of replicas, and can the slot leave without taking others along? */
+static bool is_at_limit(const struct homing *h, struct id node)
+{
+    if (h->wish->replicas_max == 0 || spec_is_job(h->svc->o->spec))
+        return false;
+    for (size_t i = 0; i < h->uses.n; i++)
+        if (h->uses.v[i].is_shared)
+            return false;
+    if (other_slots_on(h, node) < h->wish->replicas_max)
+        return false;
+    CLEANUP(volume_group_done) struct volume_group g = {0};
+    gather(h, &g);
+    return g.n_members <= h->uses.n;
+}
+
 static bool excludes(const struct homing *h, struct id node)
 {
     const struct node *n = store_node(h->set->store, node);
-    return n != NULL && (is_drained(n) || !volume_node_suits(n, h->task->spec->spec));
+    return n != NULL &&
+           (is_drained(n) || !volume_node_suits(n, h->task->spec->spec) || is_at_limit(h, node));
 }
 
 bool evacuate_is_needed(const struct homing *h)
@@ -79,16 +120,6 @@ static bool speaks_for_slot(const struct homing *h)
         if (is_with_new_spec(h, i))
             return false;
     return true;
-}
-
-static void gather(const struct homing *h, struct volume_group *g)
-{
-    g->edits = h->edits;
-    g->reports = h->reports;
-    for (size_t i = 0; i < h->uses.n; i++)
-        if (!id_is_none(h->homes[i]) && !h->uses.v[i].is_per_node &&
-            !volume_group_leaves(g, &h->uses.v[i], h->homes[i]))
-            volume_group_add(g, h->uses.v[i].name, h->homes[i]);
 }
 
 /* Why the node is no target, for the caller to free; NULL: it is one. */

@@ -7,7 +7,8 @@
 
 #include "manager/scheduler/homes.h"
 
-/* Is a node of its volumes drained or excluded by the task's constraints, or are there several? */
+/* Is a node of its volumes drained, excluded by the task's constraints or its limit of replicas, or
+ * are there several? */
 bool evacuate_is_needed(const struct homing *h);
 
 /* Starts a move, or says in h->why why none can start. False: the slot can use another node's

@@ -240,6 +240,19 @@ START_TEST(one_service_per_node_keeps_its_own_volume_of_the_common_name)
 }
 END_TEST
 
+START_TEST(a_lower_limit_per_node_moves_a_shard_with_its_volume)
+{
+    struct rig *r = rig_new();
+    deploy(r, with_constraint(with_volume(given_spec("db", 2), SHARD), "node.hostname==a"));
+    deploy(r, one_per_node(with_volume(given_spec("db", 2), SHARD)));
+    run_for(r, 7000);
+    ck_assert_str_eq(nodes_of(r, "db"), "ba");
+    then_moved(r, "shard-1", "a", "b");
+    then_update_is(r, UPDATE_STATUS__STATE__COMPLETED);
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/modes", blue_green_runs_both_tasks_with_the_one_volume,
           a_step_with_other_constraints_is_promoted_or_rolled_back_with_the_data,
           a_drain_during_a_step_takes_both_tasks_along,
@@ -251,4 +264,5 @@ UNIT_MAIN("manager/volumes/modes", blue_green_runs_both_tasks_with_the_one_volum
           every_completion_and_every_run_of_a_job_finds_the_database,
           a_job_that_is_drained_starts_again_with_its_volume,
           the_empty_volumes_of_finished_jobs_hold_up_no_drain,
-          one_service_per_node_keeps_its_own_volume_of_the_common_name)
+          one_service_per_node_keeps_its_own_volume_of_the_common_name,
+          a_lower_limit_per_node_moves_a_shard_with_its_volume)
