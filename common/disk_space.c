@@ -22,6 +22,7 @@ int disk_space_read(const char *path, struct disk_space *ret, struct err *e)
     return 0;
 }
 
+/* A size of a few bytes is a share without its percent sign. */
 static bool parse_part(const char *text, size_t len, struct disk_threshold *t)
 {
     bool is_share = len > 0 && text[len - 1] == '%';
@@ -29,7 +30,7 @@ static bool parse_part(const char *text, size_t len, struct disk_threshold *t)
     int64_t bytes;
     if (is_share)
         return units_parse_uint(number, 100, &t->percent, NULL) == 0;
-    if (units_parse_size(number, &bytes, NULL) < 0 || bytes < 0)
+    if (units_parse_size(number, &bytes, NULL) < 0 || bytes < 0 || (bytes > 0 && bytes <= 100))
         return false;
     t->bytes = (uint64_t)bytes;
     return true;
@@ -42,7 +43,10 @@ int disk_threshold_parse(const char *text, struct disk_threshold *ret, struct er
     const char *second = text[first] == ',' ? text + first + 1 : NULL;
     if (second != NULL)
         second += strspn(second, " ");
-    if (!parse_part(text, first, &t) || (second != NULL && !parse_part(second, strlen(second), &t)))
+    bool is_one_kind_twice =
+        second != NULL && (memchr(text, '%', first) != NULL) == (strchr(second, '%') != NULL);
+    if (is_one_kind_twice || !parse_part(text, first, &t) ||
+        (second != NULL && !parse_part(second, strlen(second), &t)))
         return err_set(e, ERR_INVALID,
                        "\"%.100s\" is not an amount of free space: write a share (15%%), a size "
                        "(20GiB), both (15%%,20GiB) for the lesser of them, or 0 to turn it off",

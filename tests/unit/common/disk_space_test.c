@@ -31,7 +31,8 @@ END_TEST
 
 START_TEST(what_is_no_amount_is_refused)
 {
-    static const char *const bad[] = {"%", "101%", "-1", "lots", "15%,", "1%,2%,3%", "5 percent"};
+    static const char *const bad[] = {"%",        "101%",      "-1", "lots",    "15%,",
+                                      "1%,2%,3%", "5 percent", "15", "10%,20%", "1g,2g"};
     struct disk_threshold t;
     struct err e = {0};
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
