@@ -115,7 +115,8 @@ def test_a_manager_finds_what_is_wrong_on_other_nodes(hosts):
 def test_the_volume_port_and_esp_are_measured_between_nodes(hosts):
     hosts.swarm("h1", "network", "create", "-d", "overlay", "--opt", "encrypted", "private")
     assert "ok       h1: esp: ESP passes between this node and 2 others" in hosts.swarm("h1", "doctor").stdout
-    hosts.exec("h3", "nft", CHAIN + "add rule inet own c tcp dport 7946 drop; add rule inet own c meta l4proto esp drop")
+    hosts.exec("h3", "nft", CHAIN + "add rule inet own c tcp dport 7946 drop; "
+                                    "add rule inet own c meta l4proto esp drop")
     found = errors(hosts, "h1")
     hosts.exec("h3", "nft", "delete", "table", "inet", "own")
     hosts.swarm("h1", "network", "rm", "private")
