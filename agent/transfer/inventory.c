@@ -46,7 +46,10 @@ struct inventory {
 
 static char *key_of(const NodeVolume *v)
 {
-    return xasprintf("%s%s", v->state == NODE_VOLUME__STATE__INCOMING ? "." : "", v->name);
+    const char *prefix = v->state == NODE_VOLUME__STATE__INCOMING     ? "."
+                         : v->state == NODE_VOLUME__STATE__SUPERSEDED ? "/"
+                                                                      : "";
+    return xasprintf("%s%s", prefix, v->name);
 }
 
 static void send_report(struct inventory *inv)

@@ -78,7 +78,8 @@ static void fill_status(struct move *m, VolumeMoveStatus *s)
     } else if (m->pull != NULL) {
         pull_status(m->pull, s);
     }
-    if (m->pull != NULL && s->is_done && s->step == VOLUME_ORDER__STEP__COMMIT) {
+    /* The leader acts on "done", so it must know what has become of the volume by then. */
+    if (s->is_done && s->step == VOLUME_ORDER__STEP__COMMIT) {
         if (m->commit_refresh == 0)
             m->commit_refresh = inventory_refresh(t->inventory, m->volume);
         s->is_done = inventory_has_reported(t->inventory, m->commit_refresh);

@@ -176,3 +176,6 @@ def test_a_global_agent_pauses_for_a_move_and_a_namesake_is_set_aside(swarm):
     assert shell(swarm, "h2", "ls /data; cat /data/rows") == "rows\nprecious\nmore\n"
     assert swarm.swarm("h2", "run", "--rm", "-v", "pgdata.old-1:/old", swarm.box, "ls", "/old").stdout == "other\n"
     wait_until(lambda: running(swarm, "h1", "agent") == 3, PATIENCE_S, "the agent runs on all nodes again")
+    await_copies(swarm, h1=("current", "agent"), h2=("current", "db.1,agent"), h3=("current", "agent"))
+    swarm.swarm("h1", "volume", "move", "pgdata", "h3")  # the agent's new volume there is empty
+    assert shell(swarm, "h3", "cat /data/rows") == "precious\nmore\n"
