@@ -23,17 +23,21 @@ static bool is_candidate(const json_t *row, const char *node)
             (node[0] != '\0' && strncmp(spec_text(row, "NodeID"), node, strlen(node)) == 0));
 }
 
-/* 2: a slot ("db.1") is bound to the copy, or it is moving. 1: other containers use it. */
-static int use_of(const json_t *row)
+bool volume_copy_is_bound(const json_t *row)
 {
     size_t i;
     json_t *user;
     json_array_foreach(json_get(row, "Users"), i, user) {
         const char *dot = json_is_string(user) ? strrchr(json_string_value(user), '.') : NULL;
         if (dot != NULL && dot[1] != '\0' && dot[1 + strspn(dot + 1, "0123456789")] == '\0')
-            return 2;
+            return true;
     }
-    return json_get(row, "Move") != NULL ? 2 : json_array_size(json_get(row, "Users")) > 0;
+    return json_get(row, "Move") != NULL;
+}
+
+static int use_of(const json_t *row)
+{
+    return volume_copy_is_bound(row) ? 2 : json_array_size(json_get(row, "Users")) > 0;
 }
 
 int volume_find_copy(struct app *a, const char *volume, const char *node, const char *flag,

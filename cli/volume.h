@@ -9,6 +9,9 @@
 
 struct app;
 
+/* Of a row of GET /swarm.v1/volumes: does a slot ("db.1") use the copy, or is it moving? */
+bool volume_copy_is_bound(const json_t *row);
+
 /* The row of GET /swarm.v1/volumes/NAME for the volume's copy on `node` (an id or a hostname), or
  * with NULL for the current copy: the only one, else the only one that a slot uses, else the only
  * one in use. The caller's. `flag` is what an error tells the user to choose a node with. */

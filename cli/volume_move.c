@@ -61,10 +61,10 @@ static const json_t *copy_on(const json_t *answer, const char *node_id)
 static int outcome(const json_t *source, const json_t *target, const char *name, struct err *e)
 {
     const char *why = source != NULL ? spec_text(source, "LastMoveError") : "";
-    /* A requested move that is given up leaves its reason. Without one, a current copy on the
-     * source is the new volume of a global service that has started there again. */
-    if (why[0] == '\0' && target != NULL && !spec_says(target, "State", "abandoned") &&
-        (source == NULL || json_get(source, "Move") == NULL))
+    /* A global service that starts again on the source gets a new volume there. */
+    bool has_left = source == NULL || spec_says(source, "State", "superseded") ||
+                    (why[0] == '\0' && !volume_copy_is_bound(source));
+    if (has_left && target != NULL)
         return 0;
     return err_set(e, ERR_UNKNOWN, "volume %s was not moved: %s%s", name,
                    why[0] != '\0' ? why : "the move was given up; see `swarm events`",
