@@ -316,6 +316,23 @@ START_TEST(a_store_restored_from_before_a_move_follows_the_volume)
 }
 END_TEST
 
+START_TEST(the_commit_waits_until_the_store_knows_that_the_task_has_ended)
+{
+    struct rig *r = with_database();
+    struct id task = task_in(r->g, "db", 1);
+    r->stops_slowly = true;
+    set_availability(r, "a", DRAIN);
+    volume_host_stop(host(r, "a"), task);
+    run_for(r, 1000);
+    ck_assert_ptr_nonnull(move_from(r, "a"));
+    ck_assert_int_eq(move_from(r, "a")->step, VOLUME_MOVE__STEP__FINAL);
+    r->stops_slowly = false;
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "db"), "b");
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/moves", a_store_restored_from_before_a_move_follows_the_volume,
           the_task_runs_while_its_volume_is_copied_however_long_that_takes,
           a_change_of_constraints_moves_it_and_outlasts_the_update_s_deadline,
@@ -332,4 +349,5 @@ UNIT_MAIN("manager/volumes/moves", a_store_restored_from_before_a_move_follows_t
           replicas_with_one_name_take_their_copy_along_if_a_node_has_none,
           the_task_is_not_stopped_while_another_container_uses_the_volume,
           a_volume_that_was_deleted_holds_up_no_drain,
-          the_target_s_room_is_kept_while_the_volume_is_copied)
+          the_target_s_room_is_kept_while_the_volume_is_copied,
+          the_commit_waits_until_the_store_knows_that_the_task_has_ended)

@@ -37,10 +37,14 @@ START_TEST(a_rejected_task_waits_to_see_whether_the_other_user_starts)
         deploy(r, user("backup", 1, "data"));
         ck_assert_str_eq(nodes_of(r, "backup"), "-");
         assert_contains(error_of(r, "backup"), "which also uses volume data");
-        if (is_rejected)
+        if (is_rejected) {
             given_availability(r->g, "a", NODE_SPEC__AVAILABILITY__PAUSE);
-        else
+        } else {
             r->rejects_on = NULL;
+            given_report(r->g, task_in(r->g, "db", 1), TASK_STATE__READY);
+            given_wait(r->g, 50);
+            ck_assert_str_eq(nodes_of(r, "backup"), "a");
+        }
         r->pulling = NULL;
         run_for(r, 6000);
         ck_assert_str_eq(nodes_of(r, "db"), is_rejected ? "b" : "a");
@@ -58,8 +62,9 @@ START_TEST(rejections_do_not_separate_a_service_from_existing_data)
     run_for(r, 100);
     given_service_of(r->g, database());
     deploy(r, user("backup", 1, "data"));
-    ck_assert_ptr_null(volume_host_find(host(r, "b"), "data"));
-    ck_assert_ptr_null(volume_host_find(host(r, "c"), "data"));
+    set_availability(r, "a", NODE_SPEC__AVAILABILITY__PAUSE);
+    ck_assert_str_eq(nodes_of(r, "db"), "-");
+    ck_assert_str_eq(nodes_of(r, "backup"), "-");
     rig_free(r);
 }
 END_TEST
@@ -241,6 +246,22 @@ START_TEST(a_backup_that_was_placed_first_follows_its_constrained_database)
 }
 END_TEST
 
+START_TEST(a_global_task_that_stops_slowly_does_not_fail_the_move)
+{
+    struct rig *r = rig_new();
+    deploy(r, database());
+    deploy(r, read_only(agent()));
+    r->stops_slowly = true;
+    deploy(r, with_constraint(database(), "node.hostname==c"));
+    run_for(r, 2 * MOVES_FAILURE_MS);
+    ck_assert_str_eq(error_of(r, "db"), "moving volume data from a to c: copying");
+    r->stops_slowly = false;
+    run_for(r, 1000);
+    ck_assert_str_eq(nodes_of(r, "db"), "c");
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them_together,
           a_rejected_task_waits_to_see_whether_the_other_user_starts,
           rejections_do_not_separate_a_service_from_existing_data,
@@ -253,4 +274,5 @@ UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them
           a_global_backup_agent_holds_up_neither_a_drain_nor_an_update,
           a_global_service_with_files_of_its_own_is_not_stopped,
           a_global_service_runs_again_when_the_move_is_stuck,
-          a_backup_that_was_placed_first_follows_its_constrained_database)
+          a_backup_that_was_placed_first_follows_its_constrained_database,
+          a_global_task_that_stops_slowly_does_not_fail_the_move)
