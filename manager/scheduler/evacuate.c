@@ -201,6 +201,7 @@ static void start(struct homing *h, struct volume_group *g, const struct node_vi
 
 static char *cannot_move(const struct homing *h, const struct volume_group *g, const char *why)
 {
+    assert(g->n_members > 0);
     const char *name = g->members[0].name;
     if (strstr(why, "run: swarm volume") != NULL) /* a remedy that loses nothing */
         return xasprintf(VOLUME_WAIT_CANNOT_MOVE "s: %s)", why);

@@ -1,4 +1,4 @@
-"""Services with local volumes are updated and drained while a manager, then only a worker, runs the released programs."""
+"""Services with local volumes are updated and drained while a manager, then only a worker, runs the release."""
 import os
 
 import pytest
