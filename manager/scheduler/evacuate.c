@@ -98,9 +98,12 @@ static bool is_with_new_spec(const struct homing *h, size_t use)
         return false;
     if (rollout_is_under_way(h->svc->o))
         return true;
+    const char *name = h->uses.v[use].name;
+    const VolumeRecord *r = volume_edits_read(h->edits, name);
     for (const struct task *t = store_service_tasks(s, h->svc); t != NULL;
          t = store_next_of_service(s, t))
-        if (is_live_and_new(h, t) && task_uses_volume(s, t, h->uses.v[use].name))
+        if (is_live_and_new(h, t) && task_uses_volume(s, t, name) &&
+            id_equal(volume_home(s, r, h->svc, t->slot, name), n->id))
             return true;
     return false;
 }

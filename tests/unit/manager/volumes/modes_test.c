@@ -253,6 +253,27 @@ START_TEST(a_lower_limit_per_node_moves_a_shard_with_its_volume)
 }
 END_TEST
 
+static void pause_update(Service *o, int64_t now_ns)
+{
+    (void)now_ns;
+    rollout_pause(o, "test");
+}
+
+START_TEST(in_a_paused_update_an_old_replica_still_moves_its_own_copy)
+{
+    struct rig *r = rig_new();
+    deploy(r, with_constraint(with_volume(given_spec("db", 2), "data"), "node.labels.old!=yes"));
+    deploy(r, with_step(with_volume(given_spec("db", 2), "data"), 50));
+    steer_update(r, pause_update);
+    ck_assert_str_eq(nodes_of(r, "db"), "aab");
+    given_node_label(r->g, "b", "old", "yes");
+    run_for(r, 2000);
+    ck_assert_str_eq(nodes_of(r, "db"), "aac");
+    then_moved(r, "data", "b", "c");
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/modes", blue_green_runs_both_tasks_with_the_one_volume,
           a_step_with_other_constraints_is_promoted_or_rolled_back_with_the_data,
           a_drain_during_a_step_takes_both_tasks_along,
@@ -265,4 +286,5 @@ UNIT_MAIN("manager/volumes/modes", blue_green_runs_both_tasks_with_the_one_volum
           a_job_that_is_drained_starts_again_with_its_volume,
           the_empty_volumes_of_finished_jobs_hold_up_no_drain,
           one_service_per_node_keeps_its_own_volume_of_the_common_name,
-          a_lower_limit_per_node_moves_a_shard_with_its_volume)
+          a_lower_limit_per_node_moves_a_shard_with_its_volume,
+          in_a_paused_update_an_old_replica_still_moves_its_own_copy)
