@@ -440,7 +440,14 @@ static struct node_view *decide(struct homing *h)
     for (size_t i = 0; i < h->uses.n; i++)
         if (!id_is_none(h->homes[i]))
             return place_at_home(h, i);
-    return waits_for_task(h, (struct id){0}) ? NULL : place_unbound(h);
+    if (waits_for_task(h, (struct id){0}))
+        return NULL;
+    struct node_view *v = place_unbound(h);
+    if (v == NULL || !waits_for_task(h, v->id))
+        return v;
+    nodeset_unplace(v, h->wish->spec);
+    v->dirty = h->has_moved = true;
+    return NULL;
 }
 
 struct node_view *homes_place(struct homing *h)

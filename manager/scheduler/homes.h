@@ -33,7 +33,7 @@ struct homing {
     struct id *homes;  /* for each use; none: not bound */
     char *why;         /* why it waits, the caller's to free; NULL: it waits for reports */
     bool awaits_start; /* it is to be tried again when another task has been prepared */
-    bool has_moved;    /* a move was started, and the views have changed */
+    bool has_moved;    /* the views have changed, as when a move was started */
 };
 
 /* The task's node, or NULL. */

@@ -262,6 +262,22 @@ START_TEST(a_global_task_that_stops_slowly_does_not_fail_the_move)
 }
 END_TEST
 
+START_TEST(an_unbound_replica_waits_for_a_removed_task_on_the_node_that_it_chooses)
+{
+    struct rig *r = rig_new();
+    deploy(r, with_constraint(user("web", 2, "data"), "node.hostname==a"));
+    r->stops_slowly = true;
+    remove_service(r, "web");
+    deploy(r, with_constraint(user("site", 2, "data"), "node.hostname==a"));
+    ck_assert_str_eq(nodes_of(r, "site"), "--");
+    assert_contains(error_of(r, "site"), "to stop using its volumes");
+    r->stops_slowly = false;
+    run_for(r, 500);
+    ck_assert_str_eq(nodes_of(r, "site"), "aa");
+    rig_free(r);
+}
+END_TEST
+
 UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them_together,
           a_rejected_task_waits_to_see_whether_the_other_user_starts,
           rejections_do_not_separate_a_service_from_existing_data,
@@ -275,4 +291,5 @@ UNIT_MAIN("manager/volumes/sharing", new_services_leave_a_node_that_rejects_them
           a_global_service_with_files_of_its_own_is_not_stopped,
           a_global_service_runs_again_when_the_move_is_stuck,
           a_backup_that_was_placed_first_follows_its_constrained_database,
-          a_global_task_that_stops_slowly_does_not_fail_the_move)
+          a_global_task_that_stops_slowly_does_not_fail_the_move,
+          an_unbound_replica_waits_for_a_removed_task_on_the_node_that_it_chooses)
