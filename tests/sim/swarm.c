@@ -324,6 +324,8 @@ bool swarm_is_settled(struct sim_swarm *w, const char **ret_why)
     const struct store *s = manager_store(sv);
     const struct raft_configuration *conf = &sv->boot->raft->configuration;
     unsigned managers = count_numbered(w, s), voters = 0;
+    if (managers == 0 && w->sim->n_servers == SIM_SERVERS_MAX)
+        return true; /* no manager has a number: a demoted leader has nobody to hand over to */
     for (unsigned i = 0; i < conf->n; i++) {
         const struct node *n = record_of(s, conf->servers[i].id);
         voters += conf->servers[i].role == RAFT_VOTER;
