@@ -32,8 +32,10 @@ static char *take_if_absolute(char **path)
 /* If the configuration is invalid, `ret` has the defaults and the roots that could be read. */
 static int read_options(struct options *ret, int argc, char **argv, struct err *e)
 {
-    if (options_parse(ret, argc, argv, e) == 0)
+    if (options_parse(ret, argc, argv, e) == 0) {
+        *e = (struct err){0}; /* it may name a daemon.json that is missing, which is allowed */
         return 0;
+    }
     struct options defaults = {.data_root = take_if_absolute(&ret->data_root),
                                .exec_root = take_if_absolute(&ret->exec_root)};
     struct err unexpected = {0};
@@ -51,7 +53,6 @@ static void read_daemon_options(struct options *ret, int argc, char **argv, stru
     if (saved == NULL)
         return;
     options_done(ret);
-    *ret_error = (struct err){0};
     (void)read_options(ret, (int)strv_len(saved), saved, ret_error);
     strv_free(saved);
 }

@@ -67,6 +67,8 @@ def test_a_host_is_checked_while_swarmd_does_not_run(hosts):
     assert "4789/udp" in found["firewall"]["Message"]
     hosts.exec("h2", "nft", "delete", "table", "inet", "own")
 
+    hosts.exec("h2", "rm", "/etc/swarm/daemon.json")  # optional, where no flag names it
+    assert "was stopped at 20" in hosts.exec("h2", "/run/lab-bin/swarmd", "--doctor", "--exec-root=/run/swarm").stdout
     configure('{"volume-port": 0}')
     found = without_swarmd(hosts, "h2")
     assert "volume-port" in found["daemon"]["Message"] and found["disk"]["Level"] != "error"
