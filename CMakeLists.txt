@@ -2,8 +2,8 @@
 #
 #   cmake -B build -G Ninja && cmake --build build    ->  build/bin/{swarm,swarmd,swarm-manager,...}
 #
-# One static library per folder, whose link line says what the folder may use; a new .c file in a
-# folder is picked up by itself. Options: -DSANITIZE=ON (ASan and UBSan), -DTHREAD_SANITIZE=ON,
+# One static library per module, whose link line says what the module may use; a new .c file or
+# subfolder is picked up by itself. Options: -DSANITIZE=ON (ASan and UBSan), -DTHREAD_SANITIZE=ON,
 # -DFUZZ=ON (libFuzzer targets, needs clang), -DBUILD_TESTING=ON or OFF (default: ON if the test library
 # check is installed). The target `programs` builds only what is installed.
 cmake_minimum_required(VERSION 3.25)
@@ -98,11 +98,15 @@ pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 find_library(HTTP_PARSER http_parser REQUIRED)
 include(cmake/raft.cmake)
 
-# folder(NAME DIR [LINK libs...]): the static library of one folder's .c files, main.c aside.
+# folder(NAME DIR [LINK libs...]): a static library of the .c files in and below DIR, without main.c
+# and without the subfolders that an earlier call has made libraries of their own.
 function(folder name dir)
   cmake_parse_arguments(F "" "" "LINK" ${ARGN})
-  file(GLOB sources CONFIGURE_DEPENDS ${dir}/*.c)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${dir}/*.c)
   list(FILTER sources EXCLUDE REGEX "/main\\.c$")
+  get_property(taken GLOBAL PROPERTY FOLDER_SOURCES)
+  list(REMOVE_ITEM sources ${taken})
+  set_property(GLOBAL APPEND PROPERTY FOLDER_SOURCES ${sources})
   add_library(${name} STATIC ${sources})
   target_link_libraries(${name} PUBLIC ${F_LINK})
 endfunction()

@@ -1,6 +1,3 @@
-folder(cli ${CMAKE_CURRENT_SOURCE_DIR} LINK common)
-file(GLOB compose_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/compose/*.c)
-target_sources(cli PRIVATE ${compose_sources})
-target_link_libraries(cli PRIVATE PkgConfig::YAML)
+folder(cli ${CMAKE_CURRENT_SOURCE_DIR} LINK common PkgConfig::YAML)
 add_executable(swarm main.c)
 target_link_libraries(swarm PRIVATE cli)

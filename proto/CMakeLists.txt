@@ -11,7 +11,7 @@ foreach(p ${protos})
     DEPENDS ${protos})
   list(APPEND generated ${CMAKE_BINARY_DIR}/proto/${n}.pb-c.c ${CMAKE_BINARY_DIR}/proto/${n}.pb-c.h)
 endforeach()
-file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_library(proto STATIC ${sources} ${generated})
 # Generated code is not ours to warn about.
 set_source_files_properties(${generated} PROPERTIES COMPILE_OPTIONS "-w")

@@ -3,4 +3,3 @@ folder(agent_probe ${CMAKE_CURRENT_SOURCE_DIR} LINK proto common PkgConfig::SECC
 add_executable(swarm-probe main.c)
 target_link_libraries(swarm-probe PRIVATE agent_probe)
 target_link_options(swarm-probe PRIVATE -Wl,--as-needed)
-add_dependencies(swarmd swarm-probe)

@@ -10,8 +10,8 @@ if(CMAKE_CROSSCOMPILING) # musl-gcc is gcc with a specs file, whose paths are th
 else()
   find_program(MUSL_GCC musl-gcc REQUIRED)
 endif()
-file(GLOB shim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-file(GLOB shim_headers CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.h)
+file(GLOB_RECURSE shim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
+file(GLOB_RECURSE shim_headers CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.h)
 
 # musl has no kernel headers of its own: the system's come last, so that its own win. Its CMSG macros
 # mix signs (the ordinary build below warns of ours).
@@ -45,9 +45,7 @@ add_custom_command(
   COMMENT "Linking bin/swarm-shim")
 add_custom_target(swarm-shim ALL DEPENDS ${shim})
 
-set(library_sources ${shim_sources})
-list(FILTER library_sources EXCLUDE REGEX "/main\\.c$")
-add_library(agent_shim STATIC ${library_sources})
+folder(agent_shim ${CMAKE_CURRENT_SOURCE_DIR})
 
 # The runtime writes plans and its tests read them back with the shim's own reader; and it starts
 # the shim, so that whoever builds the one wants the other.
