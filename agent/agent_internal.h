@@ -6,7 +6,7 @@
 #include "agent/api/api.h"
 #include "agent/node/node.h"
 #include "agent/session/session.h"
-#include "common/disk_space.h"
+#include "common/disk/disk_space.h"
 #include "common/loop.h"
 #include "proto/node.pb-c.h"
 

@@ -11,7 +11,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "proto/health.pb-c.h"
 #include "proto/message.h"
 

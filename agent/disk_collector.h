@@ -11,7 +11,7 @@
 #define AGENT_DISK_COLLECTOR_H
 
 #include "agent/executor/runner.h"
-#include "common/disk_space.h"
+#include "common/disk/disk_space.h"
 
 struct disk_collector;
 

@@ -6,7 +6,7 @@
 
 #include "agent/api/api.h"
 #include "agent/options.h"
-#include "common/docker_paths.h"
+#include "common/linux/docker_paths.h"
 #include "common/log.h"
 #include "common/mem.h"
 

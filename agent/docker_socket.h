@@ -10,7 +10,8 @@
 struct api;
 struct options;
 
-/* Listens on the socket that containers get for a bind of Docker's (common/docker_paths.h). */
+/* Listens on the socket that containers get for a bind of Docker's (common/linux/docker_paths.h).
+ */
 int docker_socket_listen_for_containers(struct api *api, const char *data_root, gid_t group,
                                         struct err *e);
 

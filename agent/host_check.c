@@ -9,9 +9,9 @@
 #include "agent/peer_check.h"
 #include "agent/runtime/runtime.h"
 #include "agent/transfer/transfers.h"
+#include "common/crypto/x509.h"
 #include "common/mem.h"
 #include "common/thread_work.h"
-#include "common/x509.h"
 #include "proto/message.h"
 
 #define PORT_OPEN_MS (2 * PEER_PROBE_MS) /* a peer may begin later than this node */

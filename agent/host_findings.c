@@ -9,7 +9,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "proto/host_finding.h"
 #include "proto/port.h"
 

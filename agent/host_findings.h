@@ -6,7 +6,7 @@
 #include "agent/host_survey.h"
 #include "agent/network/firewall/firewall.h"
 #include "agent/node/node.h"
-#include "common/disk_space.h"
+#include "common/disk/disk_space.h"
 #include "proto/health.pb-c.h"
 
 struct validity {

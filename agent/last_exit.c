@@ -14,7 +14,7 @@
 #include "common/clock.h"
 #include "common/fs.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define TEXT_BYTES_MAX  4096
 #define LOCKS_BYTES_MAX ((size_t)64 << 20)

@@ -22,10 +22,10 @@
 #include "agent/transfer/helper.h"
 #include "common/fs.h"
 #include "common/json.h"
+#include "common/linux/standard_fds.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/standard_fds.h"
 
 /* Mounts, disk and volumes block in libuv's pool: its four threads would queue behind one another.
  */

@@ -13,7 +13,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "proto/generic.h"
 #include "proto/message.h"
 

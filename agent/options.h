@@ -16,7 +16,7 @@
 
 #include "agent/executor/limits.h"
 #include "common/buf.h"
-#include "common/disk_space.h"
+#include "common/disk/disk_space.h"
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 

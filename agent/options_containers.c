@@ -6,7 +6,7 @@
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define MTU_MIN 68 /* of IPv4 */
 #define MTU_MAX 65535

@@ -2,10 +2,10 @@
 #include <string.h>
 
 #include "agent/options.h"
+#include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/x509.h"
 
 #define PORT_PLAIN    2375
 #define PORT_TLS      2376

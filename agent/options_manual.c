@@ -2,7 +2,7 @@
 #include "agent/options_reload.h"
 #include "agent/options_table.h"
 #include "common/mem.h"
-#include "common/roff.h"
+#include "common/text/roff.h"
 
 static bool is_ignored(const struct option_line *l)
 {

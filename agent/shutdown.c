@@ -9,10 +9,10 @@
 #include "agent/options.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
-#include "common/listener.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/listener.h"
+#include "common/net/stream.h"
 
 #define LOOK_MS     50
 #define PROGRESS_MS 1000

@@ -17,7 +17,7 @@
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define ARGUMENTS_FILE      "swarmd.args"
 #define ARGUMENTS_BYTES_MAX ((size_t)4 << 20)

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define PORT_PLAIN "2375"
 

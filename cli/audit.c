@@ -5,7 +5,7 @@
 #include "cli/query.h"
 #include "cli/spec.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 static const struct column columns[] = {{"Time", "TIME", true},
                                         {"Who", "WHO", true},

@@ -16,10 +16,10 @@
 #include "cli/spec.h"
 #include "common/clock.h"
 #include "common/fs.h"
-#include "common/hex.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/hex.h"
+#include "common/text/units.h"
 
 #define BACKUPS          "/swarm.v1/backups"
 #define EVERY_NS_DEFAULT (INT64_C(24) * 3600 * 1000000000)

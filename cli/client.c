@@ -14,11 +14,11 @@
 #include "cli/address.h"
 #include "cli/retry.h"
 #include "cli/tunnel.h"
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/tls/tls.h"
 
 #define READ_BYTES         65536
 #define HEADER_BYTES_MAX   65536 /* all names and values of one answer */

@@ -9,13 +9,13 @@
 #include "cli/format.h"
 #include "cli/query.h"
 #include "cli/spec.h"
+#include "common/api/role.h"
 #include "common/clock.h"
+#include "common/crypto/x509.h"
 #include "common/fs.h"
-#include "common/hex.h"
 #include "common/mem.h"
-#include "common/role.h"
-#include "common/units.h"
-#include "common/x509.h"
+#include "common/text/hex.h"
+#include "common/text/units.h"
 
 #define CERTS "/swarm.v1/client-certs"
 

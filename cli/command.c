@@ -14,7 +14,7 @@
 #include "cli/summary.h"
 #include "cli/tunnel.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "common/utf8.h"
 
 /* These need no daemon, and work whatever the environment says about one. */

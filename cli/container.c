@@ -10,7 +10,7 @@
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define ID_SHOWN      12
 #define COMMAND_SHOWN 20

@@ -12,7 +12,7 @@
 #include "cli/spec_values.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define H "HostConfig."
 

@@ -7,10 +7,10 @@
 
 #include "cli/spec.h"
 #include "common/clock.h"
+#include "common/crypto/x509.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
-#include "common/x509.h"
+#include "common/text/units.h"
 
 #define CLOCK_WARNING_MS 1000
 #define WAYS_SHOWN_MAX   20

@@ -8,7 +8,7 @@
 #include "cli/spec_items.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 const struct flag endpoints_create_flags[] = {
     /* clang-format off */

@@ -9,7 +9,7 @@
 #include "cli/opt.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/template.h"
+#include "common/template/template.h"
 
 #define CELL_MIN   10
 #define CELL_SPACE 3

@@ -21,7 +21,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 /* nginx -> docker.io/library/nginx, as docker names it to the daemon. The caller's. */
 static char *full_name(const char *name)

@@ -8,7 +8,7 @@
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define NS_PER_S      INT64_C(1000000000)
 #define ID_SHOWN      12

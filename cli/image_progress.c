@@ -8,7 +8,7 @@
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 void image_progress_init(struct image_progress *p, FILE *out, bool tty, bool quiet)
 {

@@ -13,7 +13,7 @@
 #include "cli/task_list.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "common/utf8.h"
 
 #define LINE_BYTES_MAX ((size_t)1 << 20) /* a longer line is cut in two */

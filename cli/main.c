@@ -6,7 +6,7 @@
 
 #include "cli/app.h"
 #include "cli/command.h"
-#include "common/standard_fds.h"
+#include "common/linux/standard_fds.h"
 
 int main(int argc, char **argv)
 {

@@ -10,7 +10,7 @@
 #include "cli/grammar.h"
 #include "common/fs.h"
 #include "common/mem.h"
-#include "common/roff.h"
+#include "common/text/roff.h"
 
 struct entry {
     const char *term, *text;

@@ -9,7 +9,7 @@
 #include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 enum value_kind { V_TEXT, V_TRUE, V_SIZE, V_OCTAL, V_PAIR, V_RECURSIVE };
 

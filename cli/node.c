@@ -14,7 +14,7 @@
 #include "cli/task_list.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 /* "self" is resolved here; the server does not know the word. */
 static int resolve(struct app *a, const char *name, char **ret, struct err *e)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 struct opt_value {
     const struct flag *flag;

@@ -8,10 +8,10 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "common/backup_file.h"
+#include "common/crypto/backup_file.h"
 #include "common/fs.h"
 #include "common/mem.h"
-#include "common/utf16.h"
+#include "common/text/utf16.h"
 
 #define FLAG "passphrase-file"
 

@@ -7,7 +7,7 @@
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define PORT_MAX 65535
 

@@ -9,10 +9,10 @@
 #include "cli/opt.h"
 #include "cli/service.h"
 #include "cli/spec.h"
-#include "common/api_version.h"
-#include "common/hex.h"
+#include "common/api/api_version.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/hex.h"
 
 void rerun_done(struct rerun *r)
 {

@@ -16,7 +16,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 /* Fills `fd` with the request's body while the file is still encrypted, then opens the file. */
 static int prepare(struct backup_input *in, const struct opts *o, int fd, struct err *e)

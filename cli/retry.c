@@ -9,9 +9,9 @@
 #include "cli/app.h"
 #include "cli/client.h"
 #include "cli/outage.h"
-#include "common/api_version.h"
-#include "common/hex.h"
+#include "common/api/api_version.h"
 #include "common/mem.h"
+#include "common/text/hex.h"
 
 #define KEY_BYTES      16
 #define PAUSE_MS       200

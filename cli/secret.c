@@ -17,7 +17,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define DATA_BYTES_MAX (1u << 20) /* more than the server takes: it has the words */
 

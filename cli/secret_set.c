@@ -7,7 +7,7 @@
 #include "cli/rerun.h"
 #include "cli/service.h"
 #include "cli/spec.h"
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/json.h"
 #include "common/mem.h"
 

@@ -12,7 +12,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 static long long number_at(const json_t *object, const char *key)
 {

@@ -9,7 +9,7 @@
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define U "UpdateStatus."
 #define T "Spec.TaskTemplate."

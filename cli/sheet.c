@@ -9,7 +9,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 static bool is_empty(const json_t *v)
 {

@@ -12,7 +12,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define ENV_FILE_BYTES_MAX ((size_t)1 << 20)
 

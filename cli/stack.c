@@ -21,7 +21,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 const struct stack_kind stack_services = {"service", "/services", "ID", "Spec.Name", "Services"},
                         stack_networks = {"network", "/networks", "Id", "Name", "Networks"},

@@ -18,7 +18,7 @@
 #include "cli/stack_target.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define FORCE_UPDATE "TaskTemplate.ForceUpdate"
 

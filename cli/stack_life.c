@@ -12,7 +12,7 @@
 #include "cli/stack_roll.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define STOPPED_LABEL "stack.stopped"    /* the replicas that it had, or "global" */
 #define NOWHERE       "node.id==stopped" /* the one for which managers wait for no node */

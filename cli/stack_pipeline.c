@@ -17,7 +17,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "common/utf8.h"
 
 #define POLL_MS      200

@@ -15,7 +15,7 @@
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 static void print_line(const struct app *a, const char *text)
 {

@@ -16,7 +16,7 @@
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define MANAGER_PORT   2377
 #define DATA_PATH_PORT 4789LL /* where init names none */

@@ -11,10 +11,10 @@
 #include "cli/spec.h"
 #include "cli/summary.h"
 #include "common/buf.h"
+#include "common/crypto/x509.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/x509.h"
 
 #define PEM_BYTES_MAX (32u << 10)
 #define POLL_US       200000

@@ -10,12 +10,12 @@
 #include "cli/json_stream.h"
 #include "cli/query.h"
 #include "cli/spec.h"
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/clock.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 /* ---- events ---- */
 

@@ -12,7 +12,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define ID_SHOWN    12
 #define ERROR_SHOWN 30

@@ -11,10 +11,10 @@
 #include <unistd.h>
 
 #include "common/fs.h"
-#include "common/http_message.h"
+#include "common/http/http_message.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/tls_session.h"
+#include "common/tls/tls.h"
+#include "common/tls/tls_session.h"
 
 #define PEM_BYTES_MAX (1u << 20)
 #define HANDSHAKE_MS  30000

@@ -12,7 +12,7 @@
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 static bool is_candidate(const json_t *row, const char *node)
 {

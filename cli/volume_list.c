@@ -8,7 +8,7 @@
 #include "cli/volume.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 const struct flag volume_list_flags[] = {
     {"filter", 'f', FLAG_LIST, "filter",

@@ -3,7 +3,7 @@
 #include "common/ip.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 #include "manager/allocator/allocator.h"
 #include "manager/allocator/subnets.h"
 #include "manager/ca/ca.h"

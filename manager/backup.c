@@ -3,11 +3,11 @@
 
 #include <string.h>
 
+#include "common/crypto/x509.h"
 #include "common/json.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/thread_work.h"
-#include "common/x509.h"
 #include "manager/raft/log_tail.h"
 #include "manager/store/attachment.h"
 #include "manager/store/change.h"

@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include "common/list.h"
-#include "common/listener.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/rpc.h"
+#include "common/net/listener.h"
+#include "common/net/rpc.h"
 
 #define LINES_MAX 8 /* one is normal; two for a moment when swarmd is restarted */
 

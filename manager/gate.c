@@ -5,15 +5,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/crypto/x509.h"
 #include "common/list.h"
-#include "common/listener.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/rpc.h"
-#include "common/throttle.h"
-#include "common/tls.h"
-#include "common/x509.h"
+#include "common/net/listener.h"
+#include "common/net/rpc.h"
+#include "common/net/throttle.h"
+#include "common/tls/tls.h"
 #include "manager/ca/ca.h"
 #include "manager/guests.h"
 #include "manager/store/recovery.h"

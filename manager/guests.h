@@ -16,7 +16,7 @@
 #include "common/id.h"
 #include "common/list.h"
 #include "common/map.h"
-#include "common/throttle.h"
+#include "common/net/throttle.h"
 
 /* Of one node, swarm-rpc. An agent has one, and for a moment two when it looks for the leader anew;
  * those of a host that lost its power stay until TCP gives them up. */

@@ -3,16 +3,16 @@
 
 #include <stdio.h>
 
+#include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/list.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/rpc.h"
-#include "common/stream.h"
-#include "common/throttle.h"
-#include "common/x509.h"
+#include "common/net/rpc.h"
+#include "common/net/stream.h"
+#include "common/net/throttle.h"
 #include "manager/ca/ca.h"
 #include "manager/managers.h"
 #include "manager/store/change.h"

@@ -3,7 +3,7 @@
  * Each manager tells of its raft and its store. The swarm's numbers are told by the leader alone,
  * so that a sum over all hosts counts nothing twice. No task is looked at: the store counts them
  * for each service as they change. */
-#include "common/metrics.h"
+#include "common/text/metrics.h"
 #include "common/mem.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/leader.h"

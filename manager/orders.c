@@ -5,7 +5,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/rpc.h"
+#include "common/net/rpc.h"
 #include "manager/control.h"
 #include "manager/gate.h"
 #include "manager/keys.h"

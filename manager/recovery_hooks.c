@@ -3,14 +3,14 @@
 
 #include <string.h>
 
-#include "common/endorsement.h"
+#include "common/crypto/endorsement.h"
+#include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/rpc.h"
-#include "common/stream.h"
-#include "common/tls.h"
-#include "common/x509.h"
+#include "common/net/rpc.h"
+#include "common/net/stream.h"
+#include "common/tls/tls.h"
 #include "manager/backup.h"
 #include "manager/ca/ca.h"
 #include "manager/gate.h"

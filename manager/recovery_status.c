@@ -5,7 +5,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/metrics.h"
+#include "common/text/metrics.h"
 #include "common/thread_work.h"
 #include "manager/parts.h"
 #include "manager/raft/log_tail.h"

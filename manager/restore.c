@@ -6,14 +6,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/backup_file.h"
 #include "common/clock.h"
-#include "common/endorsement.h"
+#include "common/crypto/backup_file.h"
+#include "common/crypto/endorsement.h"
+#include "common/crypto/x509.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/x509.h"
 #include "manager/ca/ca.h"
 #include "manager/raft/seed.h"
 #include "manager/recovery/restored.h"

@@ -1,10 +1,10 @@
 /* rotator.c - see rotator.h. */
 #include "manager/rotator.h"
 
+#include "common/crypto/x509_root.h"
 #include "common/log.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/x509_root.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/rotation.h"
 #include "manager/store/pass.h"

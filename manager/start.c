@@ -3,11 +3,11 @@
 
 #include <stdio.h>
 
+#include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/x509.h"
 #include "manager/allocator/ingress.h"
 #include "manager/allocator/subnets.h"
 #include "manager/api/autolock.h"

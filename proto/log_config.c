@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "common/utf8.h"
 #include "proto/log_fields.h"
 

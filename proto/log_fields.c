@@ -7,7 +7,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/mem.h"
-#include "common/template.h"
+#include "common/template/template.h"
 #include "common/utf8.h"
 #include "proto/log_config.h"
 

@@ -1,6 +1,6 @@
 /* task_template.h - texts that each task fills in its own way: "{{.Node.Hostname}}".
  *
- * Go's templates (common/template.h) over what is known of a task, as Docker has it for a
+ * Go's templates (common/template/template.h) over what is known of a task, as Docker has it for a
  * container's host name, its environment, its mounts, and for configs and secrets that were made
  * with a template driver:
  *
@@ -16,7 +16,7 @@
 #include <stddef.h>
 
 #include "common/err.h"
-#include "common/template.h"
+#include "common/template/template.h"
 #include "proto/objects.pb-c.h"
 
 #define TASK_TEMPLATE_BYTES_MAX 65536 /* of one text, filled in */

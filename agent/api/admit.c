@@ -7,9 +7,9 @@
 #include "agent/api/internal.h"
 #include "agent/api/remote.h"
 #include "agent/api/rights.h"
-#include "common/api_version.h"
-#include "common/hex.h"
-#include "common/stream.h"
+#include "common/api/api_version.h"
+#include "common/net/stream.h"
+#include "common/text/hex.h"
 
 static int identify(struct api *a, struct stream *s, struct caller *ret, struct err *e)
 {

@@ -10,7 +10,7 @@
 #include "agent/api/metrics.h"
 #include "agent/api/remote.h"
 #include "agent/api/route.h"
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/log.h"
 #include "common/mem.h"
 

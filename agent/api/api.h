@@ -21,7 +21,7 @@
 #include "agent/node/node.h"
 #include "agent/session/session.h"
 #include "common/err.h"
-#include "common/listener.h"
+#include "common/net/listener.h"
 
 struct api;
 struct disk_status;

@@ -5,10 +5,10 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "common/http_server.h"
+#include "common/http/http_server.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 
 #define STDIN_QUEUE_BYTES (64 * 1024)
 #define FRAME_BYTES       8

@@ -7,10 +7,10 @@
 #include "agent/api/internal.h"
 #include "agent/api/journal.h"
 #include "agent/api/rights.h"
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/clock.h"
 #include "common/json.h"
-#include "common/throttle.h"
+#include "common/net/throttle.h"
 #include "proto/filters.h"
 
 #define FILE_BYTES        (4u << 20)

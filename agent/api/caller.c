@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "common/clock.h"
-#include "common/hex.h"
 #include "common/mem.h"
+#include "common/text/hex.h"
 
 void caller_of_certificate(struct caller *c, X509 *certificate, struct x509_facts *ret_facts)
 {

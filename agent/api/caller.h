@@ -5,9 +5,9 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#include "common/api/role.h"
+#include "common/crypto/x509.h"
 #include "common/err.h"
-#include "common/role.h"
-#include "common/x509.h"
 
 struct caller {
     char who[X509_NAME_BYTES]; /* the name in a certificate; "uid=0"; "anybody" on plain TCP */

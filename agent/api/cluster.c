@@ -5,10 +5,10 @@
 
 #include "agent/api/internal.h"
 #include "agent/api/rights.h"
-#include "common/api_version.h"
-#include "common/http_proxy.h"
+#include "common/api/api_version.h"
+#include "common/http/http_proxy.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 
 #define START_WAIT_MS 5000
 #define START_POLL_MS 10

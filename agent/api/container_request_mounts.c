@@ -5,8 +5,8 @@
 
 #include "agent/api/container_request.h"
 #include "common/json.h"
-#include "common/path.h"
-#include "common/tmpfs_option.h"
+#include "common/linux/tmpfs_option.h"
+#include "common/text/path.h"
 #include "proto/message.h"
 #include "proto/mount.h"
 #include "proto/spec_json.h"

@@ -11,11 +11,11 @@
 #include "agent/api/event.h"
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
-#include "common/api_version.h"
-#include "common/http_client.h"
+#include "common/api/api_version.h"
+#include "common/http/http_client.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 
 #define LINE_BYTES_MAX (1u << 20)
 #define MANAGER_MS_MAX                                                                             \

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "agent/network/firewall/firewall.h"
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"

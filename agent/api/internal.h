@@ -7,11 +7,11 @@
 #include <stdatomic.h>
 
 #include "agent/api/api.h"
-#include "common/http_proxy.h"
-#include "common/http_server.h"
+#include "common/api/role.h"
+#include "common/http/http_proxy.h"
+#include "common/http/http_server.h"
 #include "common/list.h"
 #include "common/loop.h"
-#include "common/role.h"
 
 #define API_EVENTS_KEPT 256
 #define API_LISTENERS   18   /* 16 of -H, and the two of agent/docker_socket.h */

@@ -2,12 +2,12 @@
 #include "agent/api/manager_ask.h"
 
 #include "agent/api/internal.h"
-#include "common/api_version.h"
-#include "common/http_client.h"
+#include "common/api/api_version.h"
+#include "common/http/http_client.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 
 #define ANSWER_BYTES_MAX (4u << 20)
 

@@ -7,12 +7,12 @@
 #include "agent/api/manager_ask.h"
 #include "agent/api/metrics_containers.h"
 #include "agent/api/metrics_requests.h"
-#include "common/api_version.h"
-#include "common/disk_space.h"
+#include "common/api/api_version.h"
+#include "common/disk/disk_space.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/metrics.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
+#include "common/text/metrics.h"
 
 #define PORT_CONNECTIONS_MAX 32
 #define PORT_HEAD_MS         5000

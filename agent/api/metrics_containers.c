@@ -7,7 +7,7 @@
 #include "agent/api/metrics.h"
 #include "agent/api/stats_json.h"
 #include "common/mem.h"
-#include "common/metrics.h"
+#include "common/text/metrics.h"
 
 enum use { CPU, MEMORY, MEMORY_LIMIT, OOM_KILLS, PIDS, RX_BYTES, TX_BYTES, RX_LOST, TX_LOST, USES };
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "agent/api/route.h"
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/mem.h"
-#include "common/metrics.h"
+#include "common/text/metrics.h"
 
 static const char other[] = "other";
 static const char *const codes[] = {"1xx", "2xx", "3xx", "4xx", "5xx"};

@@ -13,7 +13,7 @@
 #include "agent/api/tell.h"
 #include "agent/executor/local_networks.h"
 #include "agent/network/addr.h"
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"

@@ -8,14 +8,14 @@
 
 #include "agent/api/internal.h"
 #include "agent/api/manager_ask.h"
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/fs.h"
-#include "common/hex.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/log.h"
-#include "common/throttle.h"
-#include "common/tls.h"
+#include "common/net/throttle.h"
+#include "common/text/hex.h"
+#include "common/tls/tls.h"
 
 #define ASK_MS        (API_ACCESS_WAIT_MS + 2000)
 #define AGAIN_MS      250   /* after a question without answer, and where no manager is */

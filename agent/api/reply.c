@@ -5,11 +5,11 @@
 #include <uv.h>
 
 #include "agent/api/internal.h"
-#include "common/api_version.h"
-#include "common/base64_header.h"
+#include "common/api/api_version.h"
+#include "common/api/base64_header.h"
+#include "common/api/json_shape.h"
 #include "common/clock.h"
 #include "common/json.h"
-#include "common/json_shape.h"
 #include "common/mem.h"
 #include "common/thread_work.h"
 #include "proto/filters.h"

@@ -1,5 +1,5 @@
-/* restore.c - POST /swarm.v1/restore. The body is the file's key (common/backup_file.h) followed by
- * the backup, so that the key is in no URL, header or log.
+/* restore.c - POST /swarm.v1/restore. The body is the file's key (common/crypto/backup_file.h)
+ * followed by the backup, so that the key is in no URL, header or log.
  *
  *     receive ─► write and verify, on a thread ─► do the backup's managers answer? ─► the node
  *
@@ -16,8 +16,8 @@
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/stream.h"
-#include "common/units.h"
+#include "common/net/stream.h"
+#include "common/text/units.h"
 #include "proto/port.h"
 
 #define PROBE_MS      1000

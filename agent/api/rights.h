@@ -8,8 +8,8 @@
 
 #include <stddef.h>
 
+#include "common/api/role.h"
 #include "common/err.h"
-#include "common/role.h"
 
 struct right {
     const char *method;

@@ -1,7 +1,7 @@
 /* shapes.c - see shapes.h. The tables follow docker's api/types/container and network. */
 #include "agent/api/shapes.h"
 
-#include "common/json_shape_table.h"
+#include "common/api/json_shape_table.h"
 
 // clang-format off
 const struct shape api_host_config_shape[] = {

@@ -3,7 +3,7 @@
 #ifndef AGENT_API_SHAPES_H
 #define AGENT_API_SHAPES_H
 
-#include "common/json_shape.h"
+#include "common/api/json_shape.h"
 
 extern const struct shape api_container_shape[];   /* create, commit */
 extern const struct shape api_host_config_shape[]; /* update */

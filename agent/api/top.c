@@ -17,7 +17,7 @@
 #include "agent/api/tell.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 #include "common/utf8.h"
 
 #define ARGS_MAX     64

@@ -1,7 +1,7 @@
 /* api_mounts.c - runner_rebind_api_socket(): containers that outlived the last swarmd get the new
  * API socket. */
 #include "agent/executor/unit.h"
-#include "common/docker_paths.h"
+#include "common/linux/docker_paths.h"
 #include "common/log.h"
 
 static void on_rebound(void *arg, int rv, const struct err *e)

@@ -12,7 +12,7 @@
 #include "agent/network/overlay/names.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/resolver/resolver.h"
-#include "common/docker_paths.h"
+#include "common/linux/docker_paths.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/network_address.h"

@@ -8,7 +8,7 @@
 #include "agent/secret/secrets.h"
 #include "common/buf.h"
 #include "common/mem.h"
-#include "common/path.h"
+#include "common/text/path.h"
 #include "proto/message.h"
 #include "proto/mount.h"
 #include "proto/task_template.h"

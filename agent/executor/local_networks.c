@@ -7,7 +7,7 @@
 
 #include "agent/executor/local_subnet.h"
 #include "agent/executor/standalone.h"
-#include "common/checksum.h"
+#include "common/disk/checksum.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"

@@ -16,11 +16,11 @@
 #include "agent/executor/unit.h"
 #include "agent/executor/unit_log.h"
 #include "agent/image/reclaim.h"
+#include "common/disk/reach.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/reach.h"
 
 static void advance(struct unit *u);
 static void undo(struct unit *u, int rv, const struct err *e);

@@ -7,7 +7,7 @@
 
 #include "agent/executor/unit.h"
 #include "agent/image/image.h"
-#include "common/base64_header.h"
+#include "common/api/base64_header.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"

@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 #include "agent/executor/launch.h"
-#include "common/linux_names.h"
+#include "common/linux/linux_names.h"
 #include "common/mem.h"
-#include "common/path.h"
+#include "common/text/path.h"
 #include "proto/generic.h"
 #include "proto/message.h"
 #include "proto/mount.h"

@@ -16,9 +16,9 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/secret/secrets.h"
 #include "agent/volume/volume.h"
+#include "common/disk/reach.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/reach.h"
 #include "proto/network_address.h"
 
 /* ---------------------------------------------------------------- the executor's verbs */

@@ -22,7 +22,7 @@
 #include "agent/task/executor.h"
 #include "common/err.h"
 #include "common/id.h"
-#include "common/rpc.h"
+#include "common/net/rpc.h"
 
 struct container_view;
 struct loop;

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "agent/executor/standalone.h"
-#include "common/checksum.h"
+#include "common/disk/checksum.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"

@@ -34,7 +34,7 @@
 #include "agent/executor/waiter.h"
 #include "agent/network/network.h"
 #include "agent/runtime/runtime.h"
-#include "common/docker_paths.h"
+#include "common/linux/docker_paths.h"
 #include "common/list.h"
 #include "common/loop.h"
 #include "proto/network_address.h"

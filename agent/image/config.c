@@ -8,7 +8,7 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/path.h"
+#include "common/text/path.h"
 
 static int read_text(const json_t *j, const char *key, char **ret, struct err *e)
 {

@@ -11,7 +11,7 @@
 
 #include "agent/image/job.h"
 #include "agent/image/store.h"
-#include "common/checksum.h"
+#include "common/disk/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"

@@ -6,10 +6,10 @@
 #include <netdb.h>
 #include <sys/stat.h>
 
-#include "common/ca_bundle.h"
 #include "common/fs.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/tls/ca_bundle.h"
+#include "common/tls/tls.h"
 
 #define PEM_BYTES_MAX ((size_t)4 << 20)
 

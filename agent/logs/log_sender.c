@@ -8,12 +8,12 @@
 #include <uv.h>
 
 #include "agent/logs/log_dial.h"
+#include "common/disk/reach.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/reach.h"
-#include "common/stream.h"
-#include "common/tls.h"
+#include "common/net/stream.h"
+#include "common/tls/tls.h"
 
 #define RETRY_MS_FIRST   100
 #define RETRY_MS_MAX     5000

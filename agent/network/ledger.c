@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "agent/network/port.h"
-#include "common/checksum.h"
+#include "common/disk/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"

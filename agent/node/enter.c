@@ -6,9 +6,9 @@
 #include "agent/node/join.h"
 #include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
+#include "common/crypto/x509.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/x509.h"
 #include "proto/port.h"
 
 #define ASK_MEMBER_MS 25

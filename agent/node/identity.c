@@ -8,12 +8,12 @@
 #include <unistd.h>
 
 #include "agent/node/vault.h"
-#include "common/checksum.h"
+#include "common/crypto/x509.h"
+#include "common/crypto/x509_intact.h"
+#include "common/disk/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/x509.h"
-#include "common/x509_intact.h"
 #include "proto/message.h"
 
 #define PEM_BYTES_MAX      (256u * 1024)

@@ -4,14 +4,14 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/rpc.h"
-#include "common/stream.h"
-#include "common/tls.h"
-#include "common/x509.h"
+#include "common/net/rpc.h"
+#include "common/net/stream.h"
+#include "common/tls/tls.h"
 #include "proto/join_token.h"
 #include "proto/message.h"
 #include "proto/port.h"

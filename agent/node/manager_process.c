@@ -18,8 +18,8 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/rpc.h"
-#include "common/stream.h"
+#include "common/net/rpc.h"
+#include "common/net/stream.h"
 #include "proto/message.h"
 
 #define BACKOFF_MS_MIN     100

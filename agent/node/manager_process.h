@@ -26,7 +26,7 @@
 #include <stdbool.h>
 
 #include "common/err.h"
-#include "common/rpc.h"
+#include "common/net/rpc.h"
 #include "proto/control.pb-c.h"
 
 struct identity;

@@ -8,10 +8,10 @@
 #include "agent/node/leave.h"
 #include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
+#include "common/crypto/x509.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/x509.h"
 #include "proto/message.h"
 #include "proto/port.h"
 

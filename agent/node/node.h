@@ -25,7 +25,7 @@
 
 #include "common/err.h"
 #include "common/id.h"
-#include "common/rpc.h"
+#include "common/net/rpc.h"
 #include "proto/control.pb-c.h"
 #include "proto/node.pb-c.h"
 

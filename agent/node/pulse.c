@@ -4,7 +4,7 @@
 #include <stddef.h>
 
 #include "common/mem.h"
-#include "common/rpc.h"
+#include "common/net/rpc.h"
 
 static void on_answer(void *arg, int rv, const uint8_t *bytes, size_t n, const struct err *e)
 {

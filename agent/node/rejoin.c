@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "agent/node/node_internal.h"
+#include "common/crypto/x509.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/rpc.h"
-#include "common/stream.h"
-#include "common/tls.h"
-#include "common/x509.h"
+#include "common/net/rpc.h"
+#include "common/net/stream.h"
+#include "common/tls/tls.h"
 #include "proto/port.h"
 
 #define CONNECT_TIMEOUT_MS 3000

@@ -10,9 +10,9 @@
 #include "agent/node/node_internal.h"
 #include "agent/node/renew.h"
 #include "common/clock.h"
+#include "common/crypto/x509.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/x509.h"
 
 #define MS_NS           UINT64_C(1000000)
 #define RETRY_MS_MIN    5000

@@ -13,11 +13,11 @@
 #include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
 #include "common/clock.h"
+#include "common/crypto/x509.h"
+#include "common/crypto/x509_intact.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/x509.h"
-#include "common/x509_intact.h"
 
 #define FILE_NAME     "backup"
 #define KEY_BYTES_MAX 4096

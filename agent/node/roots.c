@@ -4,9 +4,9 @@
  * it on the disk and the leader waits for that, we say so. Nothing of this is remembered over a
  * restart: each session begins with the leader's word. */
 #include "agent/node/node_internal.h"
+#include "common/crypto/x509_root.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/x509_root.h"
 #include "proto/message.h"
 
 #define AGAIN_MS        5000

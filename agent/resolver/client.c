@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/listener.h"
 #include "common/mem.h"
+#include "common/net/listener.h"
 
 #define DNS_PORT        53
 #define CONNS_BEFORE_US 32 /* accepted and not yet ours; see conn.c for how many stay */

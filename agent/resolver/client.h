@@ -17,7 +17,7 @@
 #include "common/list.h"
 #include "common/loop.h"
 #include "common/map.h"
-#include "common/throttle.h"
+#include "common/net/throttle.h"
 
 struct client;
 struct exchange;

@@ -6,7 +6,7 @@
 #include "agent/resolver/client.h"
 #include "common/buf.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 
 #define CONNS_MAX     16    /* of a container; the oldest goes for a new one */
 #define PATIENCE_MS   10000 /* for the next question, and for our answer to be read */

@@ -13,7 +13,7 @@
 #include "common/buf.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 
 #define DATAGRAMS_AT_ONCE 16 /* somebody may be guessing: the loop has others to serve */
 

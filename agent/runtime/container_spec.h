@@ -43,7 +43,7 @@ struct container_mount {
     uint64_t tmpfs_bytes;       /* 0 = half of the memory, as the kernel has it */
     uint32_t tmpfs_mode;        /* 0 = 01777 */
     bool tmpfs_target_mode;     /* without a mode it takes that of the directory it covers */
-    char *const *tmpfs_options; /* common/tmpfs_option.h; they override all of the above */
+    char *const *tmpfs_options; /* common/linux/tmpfs_option.h; they override all of the above */
     size_t tmpfs_option_count;
     const void *data; /* these five: MOUNT_FILE */
     size_t data_len;

@@ -14,8 +14,8 @@
 #include "agent/shim/sys.h"
 #include "common/buf.h"
 #include "common/fs.h"
+#include "common/linux/mount_attr.h"
 #include "common/mem.h"
-#include "common/mount_attr.h"
 
 #define HIGH_COUNT    (IDMAP_ID_LIMIT - IDRANGE_SIZE)
 #define HIGH_ON_HOST  0x80000000u

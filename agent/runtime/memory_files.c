@@ -10,8 +10,8 @@
 #include "agent/runtime/idmap.h"
 #include "agent/shim/sys.h"
 #include "common/fs.h"
+#include "common/linux/mount_attr.h"
 #include "common/mem.h"
-#include "common/mount_attr.h"
 
 #define SEAL_PATIENCE_MS 5000
 #define HARDENED         (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC)

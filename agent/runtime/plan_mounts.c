@@ -12,8 +12,8 @@
 #include "agent/runtime/rootfs.h"
 #include "agent/runtime/userns.h"
 #include "agent/shim/sys.h"
+#include "common/linux/tmpfs_option.h"
 #include "common/mem.h"
-#include "common/tmpfs_option.h"
 
 #define HARDENED    (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC)
 #define SYSTEM      (PLAN_MOUNT_NO_SYMLINKS | PLAN_MOUNT_MAKE_DIR)

@@ -14,8 +14,8 @@
 #include "agent/shim/sys.h"
 #include "common/buf.h"
 #include "common/fs.h"
+#include "common/linux/mount_attr.h"
 #include "common/mem.h"
-#include "common/mount_attr.h"
 
 #define LAYERS_MAX        128
 #define DEV_DEPTH_MAX     8

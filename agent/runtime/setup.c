@@ -27,7 +27,7 @@
 #include "agent/shim/sys.h"
 #include "common/buf.h"
 #include "common/fs.h"
-#include "common/linux_names.h"
+#include "common/linux/linux_names.h"
 #include "common/log.h"
 #include "common/mem.h"
 

@@ -4,7 +4,7 @@
 #include <limits.h>
 #include <string.h>
 
-#include "common/linux_names.h"
+#include "common/linux/linux_names.h"
 
 bool spec_id_ok(const char *id)
 {

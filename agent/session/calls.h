@@ -7,7 +7,7 @@
 
 #include "common/list.h"
 #include "common/loop.h"
-#include "common/rpc.h"
+#include "common/net/rpc.h"
 
 struct calls {
     struct loop *loop;

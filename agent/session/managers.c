@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/checksum.h"
+#include "common/disk/checksum.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/log.h"

@@ -5,10 +5,10 @@
 
 #include "agent/session/managers.h"
 #include "common/clock.h"
-#include "common/endorsement.h"
+#include "common/crypto/endorsement.h"
+#include "common/crypto/x509.h"
 #include "common/loop.h"
-#include "common/tls.h"
-#include "common/x509.h"
+#include "common/tls/tls.h"
 
 static const char *const alpn[] = {"swarm-rpc", NULL};
 

@@ -4,7 +4,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-#include "common/rpc.h"
+#include "common/net/rpc.h"
 
 /* A note that does not fit the queue is dropped: the leader notices the silence. */
 void send_note(struct rpc *conn, uint16_t method, const ProtobufCMessage *m);

@@ -16,7 +16,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 #include "proto/message.h"
 #include "proto/port.h"
 

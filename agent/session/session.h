@@ -34,7 +34,7 @@
 #include "common/buf.h"
 #include "common/err.h"
 #include "common/id.h"
-#include "common/rpc.h"
+#include "common/net/rpc.h"
 #include "proto/health.pb-c.h"
 #include "proto/node.pb-c.h"
 

@@ -1,7 +1,7 @@
 /* task_files.c - see task_files.h. */
 #include "agent/task/task_files.h"
 
-#include "common/id_files.h"
+#include "common/disk/id_files.h"
 #include "common/mem.h"
 
 #define SUFFIX_TASK   ".task"

@@ -4,8 +4,8 @@
  *     <dir>/<task id>.status   how it is: TaskStatus
  *
  * Two, because the first is written once and the second at each step. A worker writes them
- * (common/id_files.h): a full disk must not stop what runs, and what is lost by a crash meanwhile
- * is sent again by the leader. */
+ * (common/disk/id_files.h): a full disk must not stop what runs, and what is lost by a crash
+ * meanwhile is sent again by the leader. */
 #ifndef AGENT_TASK_TASK_FILES_H
 #define AGENT_TASK_TASK_FILES_H
 

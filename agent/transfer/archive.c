@@ -7,7 +7,7 @@
 #include "agent/transfer/context.h"
 #include "agent/transfer/server.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 #include "proto/node.pb-c.h"
 
 #define ACCESS_TIMEOUT_MS 10000

@@ -4,10 +4,10 @@
 #include <assert.h>
 
 #include "agent/transfer/frame.h"
+#include "common/crypto/x509.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/stream.h"
-#include "common/x509.h"
+#include "common/net/stream.h"
 
 #define PING_MS        1000
 #define DATA_BYTES_MAX ((size_t)256 * 1024)

@@ -19,7 +19,7 @@
 #include "agent/transfer/survey.h"
 #include "common/fs.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define SURVEY_BYTES_MAX ((SURVEY_ENTRIES_MAX + 1) * sizeof(struct survey_entry))
 #define SETTLE_S         2                    /* a write that began so long ago has ended */

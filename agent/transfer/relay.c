@@ -12,7 +12,7 @@
 #include "common/buf.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 
 #define WORDS_MAX      8
 #define TEXT_BYTES_MAX 600 /* the first errors are the cause of the others */

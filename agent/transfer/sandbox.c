@@ -16,7 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/capabilities.h"
+#include "common/linux/capabilities.h"
 #include "common/mem.h"
 
 #define NAMESPACES       (CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWPID)

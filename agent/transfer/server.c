@@ -3,10 +3,10 @@
 
 #include "agent/transfer/context.h"
 #include "agent/transfer/responder.h"
-#include "common/listener.h"
+#include "common/crypto/x509.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/x509.h"
+#include "common/net/listener.h"
 
 #define GRANT_MS        30000
 #define GRANTS_MAX      256

@@ -12,7 +12,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/tls.h"
+#include "common/tls/tls.h"
 #include "proto/message.h"
 #include "proto/node.pb-c.h"
 #include "proto/volume_record.pb-c.h"

@@ -11,7 +11,7 @@
 
 #include "common/err.h"
 #include "common/id.h"
-#include "common/rpc.h"
+#include "common/net/rpc.h"
 
 struct channel_ops;
 struct loop;

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "agent/volume/volume_mount.h"
-#include "common/docker_paths.h"
+#include "common/disk/reach.h"
+#include "common/linux/docker_paths.h"
 #include "common/log.h"
-#include "common/reach.h"
 
 #define MOUNTS_DIR        ".mounts"
 #define MOUNT_PATIENCE_MS 60000

@@ -4,8 +4,8 @@
 #include <ctype.h>
 #include <sys/mount.h>
 
-#include "common/hex.h"
 #include "common/mem.h"
+#include "common/text/hex.h"
 
 /* mount(2) reads one page and silently drops the rest; the server's address is still to come. */
 #define DATA_BYTES_MAX 4000

@@ -7,10 +7,10 @@
 #include "agent/volume/mount_options.h"
 #include "agent/volume/plugin_address.h"
 #include "agent/volume/plugin_http.h"
+#include "common/disk/reach.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/reach.h"
 #include "proto/mount.h"
 
 #define RETRY_MS 100

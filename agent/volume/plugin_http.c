@@ -10,10 +10,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "common/ca_bundle.h"
-#include "common/http_parse.h"
+#include "common/http/http_parse.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/tls/ca_bundle.h"
 #include "common/utf8.h"
 
 #define MEDIA_TYPE      "application/vnd.docker.plugins.v1.2+json"

@@ -8,9 +8,9 @@
 #include "agent/volume/plugin_record.h"
 #include "agent/volume/volume_change.h"
 #include "agent/volume/volume_mount.h"
+#include "common/disk/reach.h"
 #include "common/json.h"
 #include "common/log.h"
-#include "common/reach.h"
 
 #define UNMOUNT_MS   30000 /* a task's end is reported no later than this */
 #define BUSY_POLL_MS 20

@@ -12,7 +12,7 @@
 #include "agent/volume/volume_marks.h"
 #include "agent/volume/volume_mount.h"
 #include "agent/volume/volume_set.h"
-#include "common/reach.h"
+#include "common/disk/reach.h"
 
 #define COPY_PATIENCE_MS (3600 * 1000)
 #define THAW_PATIENCE_MS 5000

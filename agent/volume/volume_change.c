@@ -5,7 +5,7 @@
 
 #include "agent/volume/local_mount.h"
 #include "agent/volume/volume_mount.h"
-#include "common/checksum.h"
+#include "common/disk/checksum.h"
 #include "common/log.h"
 #include "proto/mount.h"
 

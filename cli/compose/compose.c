@@ -12,7 +12,7 @@
 #include "cli/compose/yaml.h"
 #include "common/fs.h"
 #include "common/mem.h"
-#include "common/utf16.h"
+#include "common/text/utf16.h"
 #include "common/utf8.h"
 
 #define NAME_BYTES_MAX 255

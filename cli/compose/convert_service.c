@@ -11,7 +11,7 @@
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 /* clang-format off */
 static const struct member of_container[] = {

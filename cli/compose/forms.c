@@ -12,7 +12,7 @@
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "common/utf8.h"
 
 #define PORT_MAX    65535

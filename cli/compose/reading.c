@@ -12,7 +12,7 @@
 #include "cli/compose/variables.h"
 #include "cli/compose/yaml.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 #define NOTES_MAX     200
 #define PLACES_LEVELS 3 /* services.web.networks */

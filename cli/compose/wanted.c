@@ -10,7 +10,7 @@
 #include "cli/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 static bool is_zero(const json_t *v)
 {

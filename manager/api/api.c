@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/listener.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/listener.h"
+#include "common/net/stream.h"
 #include "manager/api/clients.h"
 #include "manager/api/events.h"
 #include "manager/api/json_cache.h"

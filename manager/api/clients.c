@@ -1,11 +1,11 @@
 /* clients.c - see clients.h. */
 #include "manager/api/clients.h"
 
-#include "common/api_version.h"
-#include "common/hex.h"
+#include "common/api/api_version.h"
+#include "common/crypto/x509.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/x509.h"
+#include "common/text/hex.h"
 #include "manager/api/request.h"
 #include "proto/spec_json.h"
 

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/x509.h"
 #include "manager/api/spec.h"
 #include "manager/api/swarm_spec.h"
 #include "manager/store/change.h"

@@ -17,7 +17,7 @@
  *
  * Of the remedies the smallest is first. */
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "manager/api/encode.h"
 #include "manager/api/handlers.h"
 #include "manager/api/request.h"

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "common/near_miss.h"
-#include "common/units.h"
+#include "common/text/near_miss.h"
+#include "common/text/units.h"
 #include "manager/api/ports.h"
 #include "manager/api/spec.h"
 #include "manager/api/userns_spec.h"

@@ -7,7 +7,7 @@
 
 #include "common/ip.h"
 #include "common/mem.h"
-#include "common/near_miss.h"
+#include "common/text/near_miss.h"
 #include "manager/api/json_write.h"
 #include "manager/api/request.h"
 #include "manager/api/spec.h"

@@ -17,7 +17,7 @@
 #include "common/log.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "manager/api/clients.h"
 #include "manager/api/handlers.h"
 #include "manager/api/services.h"

@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#include "common/hex.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/hex.h"
 #include "manager/api/request.h"
 #include "manager/store/recovery.h"
 #include "proto/port.h"

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "common/backup_file.h"
+#include "common/crypto/backup_file.h"
 
 struct request;
 

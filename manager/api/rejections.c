@@ -7,9 +7,9 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "common/linux_names.h"
+#include "common/linux/linux_names.h"
 #include "common/mem.h"
-#include "common/path.h"
+#include "common/text/path.h"
 #include "manager/api/stack.h"
 #include "proto/mount.h"
 

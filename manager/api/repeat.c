@@ -5,7 +5,7 @@
 #include <openssl/sha.h>
 #include <string.h>
 
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/mem.h"
 #include "manager/api/request.h"
 #include "manager/api/subject.h"

@@ -7,13 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/api_version.h"
-#include "common/http_proxy.h"
+#include "common/api/api_version.h"
+#include "common/api/json_shape.h"
+#include "common/http/http_proxy.h"
 #include "common/json.h"
-#include "common/json_shape.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 #include "manager/api/clients.h"
 #include "manager/api/stack.h"
 #include "manager/api/subject.h"

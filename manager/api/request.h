@@ -19,12 +19,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/api/role.h"
 #include "common/err.h"
-#include "common/http_server.h"
+#include "common/http/http_server.h"
 #include "common/id.h"
 #include "common/list.h"
 #include "common/loop.h"
-#include "common/role.h"
 #include "manager/api/api.h"
 #include "manager/api/json_write.h"
 #include "manager/api/listing.h"

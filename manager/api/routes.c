@@ -2,7 +2,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/api/clients.h"

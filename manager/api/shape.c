@@ -3,8 +3,8 @@
 
 #include <stddef.h>
 
+#include "common/api/json_shape_table.h"
 #include "common/json.h"
-#include "common/json_shape_table.h"
 
 /* clang-format off */
 static const struct shape spread[] = {TEXT("SpreadDescriptor"), {0}};

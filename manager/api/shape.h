@@ -7,7 +7,7 @@
 #ifndef MANAGER_API_SHAPE_H
 #define MANAGER_API_SHAPE_H
 
-#include "common/json_shape.h"
+#include "common/api/json_shape.h"
 
 extern const struct shape service_shape[];
 extern const struct shape swarm_shape[];

@@ -2,7 +2,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/base64_header.h"
+#include "common/api/base64_header.h"
 #include "common/id.h"
 #include "common/json.h"
 #include "common/mem.h"

@@ -3,8 +3,8 @@
 
 #include <ctype.h>
 
+#include "common/api/json_shape.h"
 #include "common/json.h"
-#include "common/json_shape.h"
 #include "common/mem.h"
 #include "common/utf8.h"
 #include "manager/api/clients.h"

@@ -1,7 +1,7 @@
 /* subject.c - see subject.h. */
 #include "manager/api/subject.h"
 
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "manager/api/request.h"
 
 void subject_set(struct request *q, const char *name, ProtobufCBinaryData id)

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/request.h"

@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/crypto/x509.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/tls.h"
-#include "common/x509.h"
+#include "common/tls/tls.h"
 #include "manager/store/roots.h"
 #include "manager/store/store.h"
 #include "proto/join_token.h"

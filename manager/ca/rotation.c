@@ -3,9 +3,9 @@
 
 #include <assert.h>
 
+#include "common/crypto/x509_root.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/x509_root.h"
 #include "manager/ca/ca.h"
 #include "manager/store/change.h"
 #include "manager/store/roots.h"

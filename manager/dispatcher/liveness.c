@@ -8,7 +8,7 @@ struct liveness_times liveness_times(int64_t heartbeat_period_ns)
     uint64_t period = heartbeat_period_ms(heartbeat_period_ns);
     /* Down: three periods without a network are no loss. To them comes the age of the last
      * heartbeat before, up to 1.1 periods, and what TCP takes to repeat the next one afterwards
-     * (some 200 ms, see tune_tcp() in common/stream_connect.c). */
+     * (some 200 ms, see tune_tcp() in common/net/stream_connect.c). */
     return (struct liveness_times){period, period * 3, period * 47 / 10};
 }
 

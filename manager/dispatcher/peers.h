@@ -5,7 +5,7 @@
 
 #include "common/loop.h"
 #include "common/map.h"
-#include "common/throttle.h"
+#include "common/net/throttle.h"
 #include "manager/dispatcher/assignments.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/dispatcher/files.h"

@@ -4,7 +4,7 @@
 #include "common/list.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/throttle.h"
+#include "common/net/throttle.h"
 #include "manager/store/change.h"
 #include "manager/store/store.h"
 #include "manager/store/valid.h"

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/ip.h"
-#include "common/rpc.h"
-#include "common/stream.h"
+#include "common/net/rpc.h"
+#include "common/net/stream.h"
 #include "manager/dispatcher/host_watch.h"
 
 static int note(void *conn, uint16_t method, const void *p, size_t n)

@@ -6,7 +6,7 @@
 #include "common/ip.h"
 #include "common/loop.h"
 #include "common/map.h"
-#include "common/throttle.h"
+#include "common/net/throttle.h"
 #include "manager/endpoints/endpoints.h"
 #include "manager/endpoints/net_table.h"
 #include "manager/store/store.h"

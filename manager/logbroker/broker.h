@@ -4,7 +4,7 @@
 
 #include "common/list.h"
 #include "common/map.h"
-#include "common/throttle.h"
+#include "common/net/throttle.h"
 #include "manager/logbroker/logbroker.h"
 #include "manager/store/store.h"
 

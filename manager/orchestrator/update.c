@@ -6,7 +6,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "manager/orchestrator/handover.h"
 #include "manager/orchestrator/restart.h"
 #include "manager/orchestrator/steps.h"

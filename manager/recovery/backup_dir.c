@@ -10,7 +10,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/backup_file.h"
+#include "common/crypto/backup_file.h"
 #include "common/fs.h"
 #include "common/mem.h"
 

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/backup_file.h"
+#include "common/crypto/backup_file.h"
 #include "manager/recovery/backup_dir.h"
 
 struct backup_schedule;

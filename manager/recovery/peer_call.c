@@ -1,12 +1,12 @@
 /* peer_call.c - see peer_call.h. */
 #include "manager/recovery/peer_call.h"
 
+#include "common/crypto/x509.h"
 #include "common/ip.h"
 #include "common/mem.h"
-#include "common/rpc.h"
-#include "common/stream.h"
-#include "common/tls.h"
-#include "common/x509.h"
+#include "common/net/rpc.h"
+#include "common/net/stream.h"
+#include "common/tls/tls.h"
 #include "proto/port.h"
 
 #define REPLY_BYTES_MAX 4096

@@ -11,7 +11,7 @@
 #define MANAGER_SCHEDULER_SCHEDULER_H
 
 #include "common/id.h"
-#include "common/metrics.h"
+#include "common/text/metrics.h"
 #include "manager/store/foreseen.h"
 #include "proto/objects.pb-c.h"
 

@@ -15,7 +15,7 @@
 
 #include "common/err.h"
 #include "common/loop.h"
-#include "common/throttle.h"
+#include "common/net/throttle.h"
 #include "manager/store/change.h"
 
 struct store;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "manager/store/job.h"
 #include "proto/mount.h"
 #include "proto/task_template.h"

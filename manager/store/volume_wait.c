@@ -2,7 +2,7 @@
 #include "manager/store/volume_wait.h"
 
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "manager/store/volume_group.h"
 
 char *volume_wait_for_node(const struct store *s, const struct service *svc, const VolumeRecord *r,

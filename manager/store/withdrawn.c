@@ -4,7 +4,7 @@
 #include <assert.h>
 
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 #include "manager/store/attachment.h"
 #include "manager/store/change.h"
 #include "manager/store/job.h"

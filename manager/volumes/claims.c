@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "common/mem.h"
-#include "common/units.h"
+#include "common/text/units.h"
 
 /* The slot's task, if it is the only one that is wanted, and runs on a node that is ready. */
 static const struct task *settled_task(const struct store *s, const struct service *svc,

@@ -12,7 +12,7 @@
 #include <uv.h>
 
 #include "common/err.h"
-#include "common/http_server.h"
+#include "common/http/http_server.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/api/api.h"

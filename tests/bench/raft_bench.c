@@ -23,14 +23,14 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "common/crypto/x509.h"
 #include "common/fs.h"
-#include "common/listener.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/stream.h"
-#include "common/tls.h"
-#include "common/x509.h"
+#include "common/net/listener.h"
+#include "common/net/stream.h"
+#include "common/tls/tls.h"
 #include "manager/raft/raft_disk.h"
 #include "manager/raft/raft_node.h"
 #include "manager/raft/transport.h"

@@ -43,7 +43,7 @@ def manager_told(method):
                                 pass_fds=[theirs.fileno()], stderr=subprocess.PIPE, text=True)
         theirs.close()
         ours.settimeout(10)
-        ours.sendall(struct.pack(">IBBHQ", 0, CALL, 0, method, 1))  # common/rpc.h
+        ours.sendall(struct.pack(">IBBHQ", 0, CALL, 0, method, 1))  # common/net/rpc.h
         answer = ours.recv(16)
         words = done.communicate(timeout=10)[1]
         return done.returncode, words, answer[4]

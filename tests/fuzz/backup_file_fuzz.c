@@ -4,8 +4,8 @@
 #include <openssl/evp.h>
 #include <string.h>
 
-#include "common/backup_file.h"
-#include "common/endorsement.h"
+#include "common/crypto/backup_file.h"
+#include "common/crypto/endorsement.h"
 #include "common/mem.h"
 
 #define HEADER_BYTES   136

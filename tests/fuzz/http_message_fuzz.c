@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "common/http_parse.h"
-#include "common/http_server.h"
+#include "common/http/http_parse.h"
+#include "common/http/http_server.h"
 #include "common/mem.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

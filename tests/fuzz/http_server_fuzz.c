@@ -9,10 +9,10 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "common/http_server.h"
+#include "common/http/http_server.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 
 #define INPUT_MAX 4096
 #define BODY_MAX  1000

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/query.h"
-#include "common/http_message.h"
+#include "common/http/http_message.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/filters.h"

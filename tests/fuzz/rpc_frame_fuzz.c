@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "common/rpc.h"
+#include "common/net/rpc.h"
 
 #define MAX_PAYLOAD 4096
 

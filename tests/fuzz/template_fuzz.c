@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "common/template.h"
+#include "common/template/template.h"
 
 #define WORK_MAX 65536
 

@@ -7,10 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/ca_bundle.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/tls/ca_bundle.h"
 
 #define CERTS_BYTES_MAX (1u << 20)
 #define CURL_CA_PATH    "/etc/ssl/certs/"

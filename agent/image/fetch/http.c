@@ -4,9 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/ca_bundle.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/tls/ca_bundle.h"
 
 #define CONNECT_MS_MAX 15000
 #define REDIRECTS_MAX  5

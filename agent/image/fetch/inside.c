@@ -19,8 +19,8 @@
 #include "agent/image/fetch/sandbox.h"
 #include "common/fs.h"
 #include "common/json.h"
+#include "common/linux/mount_attr.h"
 #include "common/mem.h"
-#include "common/mount_attr.h"
 #include "common/utf8.h"
 
 #define ATTACH (MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH)

@@ -12,7 +12,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "common/checksum.h"
+#include "common/disk/checksum.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/map.h"

@@ -21,7 +21,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "common/capabilities.h"
+#include "common/linux/capabilities.h"
 #include "common/mem.h"
 
 /* Room for the decoders' windows (zstd up to 128 MiB, xz) and nothing like a bomb. */

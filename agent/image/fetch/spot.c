@@ -10,7 +10,7 @@
 #include "common/clock.h"
 #include "common/fs.h"
 #include "common/mem.h"
-#include "common/path.h"
+#include "common/text/path.h"
 #include "common/utf8.h"
 
 #define LINKS_MAX   40                  /* the kernel's */

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "common/id_files.h"
+#include "common/disk/id_files.h"
 #include "common/log.h"
 #include "common/mem.h"
 

@@ -5,8 +5,8 @@
  *                                 the kernel did not have all of it
  *     <dir>/<node id>.node        who we were: whose tasks are on this host
  *
- * A worker writes them (common/id_files.h). A table that makes no sense is moved aside: the leader
- * sends it again. */
+ * A worker writes them (common/disk/id_files.h). A table that makes no sense is moved aside: the
+ * leader sends it again. */
 #ifndef AGENT_NETWORK_OVERLAY_TABLE_FILES_H
 #define AGENT_NETWORK_OVERLAY_TABLE_FILES_H
 

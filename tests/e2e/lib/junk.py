@@ -24,7 +24,7 @@ def noise(n):
 
 
 def frame(kind, method, call_id, payload, length=None):
-    """A frame as common/rpc.h has it; `length` may lie."""
+    """A frame as common/net/rpc.h has it; `length` may lie."""
     head = struct.pack(">IBBHQ", len(payload) if length is None else length, kind, 0, method, call_id)
     return head + payload
 

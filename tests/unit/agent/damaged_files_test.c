@@ -9,7 +9,7 @@
 #include "agent/runtime/state.h"
 #include "agent/session/managers.h"
 #include "agent/task/task_files.h"
-#include "common/checksum.h"
+#include "common/disk/checksum.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "tests/lib/flip.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/err.h"
-#include "common/http_message.h"
+#include "common/http/http_message.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"
 

@@ -3,12 +3,12 @@
 
 #include <time.h>
 
-#include "common/x509.h"
+#include "common/crypto/x509.h"
 #include "manager/ca/ca.h"
 #include "manager/parts.h"
 #include "proto/message.h"
 #include "tests/lib/given.h"
-#include "tests/unit/common/net_fixture.h"
+#include "tests/unit/common/net/net_fixture.h"
 
 #define EVENTS "GET /events HTTP/1.1\r\nHost: x\r\n\r\n"
 

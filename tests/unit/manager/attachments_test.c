@@ -5,8 +5,8 @@
 
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/rpc.h"
-#include "common/stream.h"
+#include "common/net/rpc.h"
+#include "common/net/stream.h"
 #include "manager/leader.h"
 #include "proto/node.pb-c.h"
 #include "tests/lib/given.h"

@@ -5,14 +5,14 @@
 
 #include <time.h>
 
-#include "common/rpc.h"
-#include "common/x509.h"
+#include "common/crypto/x509.h"
+#include "common/net/rpc.h"
 #include "manager/ca/ca.h"
 #include "manager/gate.h"
 #include "manager/join.h"
 #include "proto/node.pb-c.h"
 #include "tests/lib/given.h"
-#include "tests/unit/common/net_fixture.h"
+#include "tests/unit/common/net/net_fixture.h"
 
 static struct given *g;
 static struct gate *gate;

@@ -1,9 +1,9 @@
 /* start_test.c - tests manager/start.c: what a new swarm begins with. */
 #include "manager/start.h"
 
+#include "common/crypto/x509.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/x509.h"
 #include "proto/network_address.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"

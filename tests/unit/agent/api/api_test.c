@@ -3,9 +3,9 @@
 #include "agent/api/api.h"
 
 #include "agent/api/info.h"
-#include "common/http_server.h"
+#include "common/http/http_server.h"
 #include "common/json.h"
-#include "tests/unit/common/net_fixture.h"
+#include "tests/unit/common/net/net_fixture.h"
 
 static struct node_info node;
 static const char *manager_path;

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "common/json.h"
-#include "tests/unit/common/net_fixture.h"
+#include "tests/unit/common/net/net_fixture.h"
 
 static struct api *api;
 static struct heard client;

@@ -2,7 +2,7 @@
 #include "agent/api/metrics.h"
 
 #include "agent/api/api.h"
-#include "tests/unit/common/net_fixture.h"
+#include "tests/unit/common/net/net_fixture.h"
 
 #define CONTAINERS (METRICS_CONTAINERS_MAX + 100)
 #define LAST_LINE  "# TYPE swarm_container_network_transmit_drops_total counter\n"

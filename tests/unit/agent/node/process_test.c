@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "common/fs.h"
-#include "tests/unit/common/net_fixture.h"
+#include "tests/unit/common/net/net_fixture.h"
 
 static char dir[] = "/tmp/process-test-XXXXXX";
 static char *program, *other;

@@ -3,8 +3,8 @@
 #define TESTS_UNIT_AGENT_NODE_RIG_H
 
 #include "agent/node/identity.h"
+#include "common/crypto/x509.h"
 #include "common/mem.h"
-#include "common/x509.h"
 #include "proto/message.h"
 #include "tests/lib/unit.h"
 

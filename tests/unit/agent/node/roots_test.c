@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "agent/node/node_internal.h"
+#include "common/crypto/x509_root.h"
 #include "common/fs.h"
-#include "common/x509_root.h"
 #include "tests/unit/agent/node/rig.h"
 
 static struct node node;

@@ -17,7 +17,7 @@
 #include <poll.h>
 
 #include "tests/unit/agent/resolver/dns.h"
-#include "tests/unit/common/net_fixture.h"
+#include "tests/unit/common/net/net_fixture.h"
 
 #define BOXES   3
 #define SERVERS 2

@@ -2,8 +2,8 @@
  * and what becomes of it when certificates have ended. */
 #include "tests/unit/agent/session/rig.h"
 
-#include "common/endorsement.h"
-#include "common/x509_internal.h"
+#include "common/crypto/endorsement.h"
+#include "common/crypto/x509_internal.h"
 
 static struct tls_ctx *shows(const struct cert *cert, const struct cert *ca)
 {

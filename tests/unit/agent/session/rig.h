@@ -7,10 +7,10 @@
 
 #include "agent/session/managers.h"
 #include "agent/session/session.h"
+#include "common/crypto/x509.h"
 #include "common/fs.h"
-#include "common/rpc.h"
-#include "common/x509.h"
-#include "tests/unit/common/net_fixture.h"
+#include "common/net/rpc.h"
+#include "tests/unit/common/net/net_fixture.h"
 
 /* ---- A manager that answers as the test says ---- */
 

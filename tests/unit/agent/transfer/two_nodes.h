@@ -15,10 +15,10 @@
 
 #include "agent/transfer/transfers.h"
 #include "agent/volume/volume.h"
+#include "common/crypto/x509.h"
 #include "common/fs.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/x509.h"
 #include "proto/node.pb-c.h"
 #include "proto/volume.pb-c.h"
 #include "tests/lib/shell.h"

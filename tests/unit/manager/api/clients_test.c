@@ -1,7 +1,7 @@
 /* clients_test.c - client certificates, and what the leader lets their holders do. */
-#include "common/hex.h"
+#include "common/crypto/x509.h"
 #include "common/json.h"
-#include "common/x509.h"
+#include "common/text/hex.h"
 #include "manager/ca/ca.h"
 #include "tests/unit/manager/api/two_managers.h"
 

@@ -1,9 +1,9 @@
 /* listing_test.c - tests manager/api/listing.c, over a socket pair and a list of numbers. */
 #include "manager/api/listing.h"
 
-#include "common/http_client.h"
+#include "common/http/http_client.h"
 #include "manager/api/request.h"
-#include "tests/unit/common/net_fixture.h"
+#include "tests/unit/common/net/net_fixture.h"
 
 #define LONG_LIST 20000
 

@@ -1,4 +1,4 @@
-/* rejections_test.c - tests manager/api/rejections.c, and with it common/linux_names.c. */
+/* rejections_test.c - tests manager/api/rejections.c, and with it common/linux/linux_names.c. */
 #include "manager/api/rejections.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* rotate_test.c - tests manager/api/rotate.c. */
-#include "common/x509.h"
+#include "common/crypto/x509.h"
 #include "manager/store/rollout.h"
 #include "manager/store/versions.h"
 #include "tests/unit/manager/api/two_managers.h"

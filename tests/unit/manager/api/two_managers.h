@@ -9,13 +9,13 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "common/api_version.h"
+#include "common/api/api_version.h"
 #include "common/buf.h"
-#include "common/http_client.h"
-#include "common/http_server.h"
+#include "common/http/http_client.h"
+#include "common/http/http_server.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/stream.h"
+#include "common/net/stream.h"
 #include "manager/api/api.h"
 #include "manager/ca/ca.h"
 #include "manager/store/change.h"

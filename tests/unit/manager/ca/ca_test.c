@@ -5,9 +5,9 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
+#include "common/crypto/x509.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/x509.h"
 #include "proto/message.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"

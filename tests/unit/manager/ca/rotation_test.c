@@ -1,9 +1,9 @@
 /* rotation_test.c - tests manager/ca/rotation.c */
 #include "manager/ca/rotation.h"
 
+#include "common/crypto/x509_root.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/x509_root.h"
 #include "manager/ca/ca.h"
 #include "manager/store/roots.h"
 #include "proto/spec_json.h"

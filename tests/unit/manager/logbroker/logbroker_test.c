@@ -1,6 +1,6 @@
 /* logbroker_test.c - tests what is asked of agents, in which order their lines come, and who is
  * left out: manager/logbroker over rig.h. */
-#include "common/throttle.h"
+#include "common/net/throttle.h"
 #include "tests/lib/log_count.h"
 #include "tests/unit/manager/logbroker/rig.h"
 

@@ -12,13 +12,13 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "common/crypto/x509.h"
 #include "common/fs.h"
-#include "common/listener.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "common/stream.h"
-#include "common/tls.h"
-#include "common/x509.h"
+#include "common/net/listener.h"
+#include "common/net/stream.h"
+#include "common/tls/tls.h"
 #include "manager/raft/raft_disk.h"
 #include "manager/raft/transport.h"
 #include "manager/store/change.h"

@@ -5,9 +5,9 @@
 #include <raft.h>
 #include <raft/uv.h>
 
-#include "common/x509.h"
+#include "common/crypto/x509.h"
 #include "proto/node.pb-c.h"
-#include "tests/unit/common/net_fixture.h"
+#include "tests/unit/common/net/net_fixture.h"
 
 #define SELF 1
 

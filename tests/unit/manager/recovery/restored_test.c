@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "common/backup_file.h"
+#include "common/crypto/backup_file.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "manager/store/change.h"

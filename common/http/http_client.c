@@ -1,0 +1,341 @@
+/* http_client.c - see http_client.h. */
+#include "common/http/http_client.h"
+
+#include <assert.h>
+#include <strings.h>
+
+#include "common/buf.h"
+#include "common/http/http_parse.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "common/net/stream.h"
+
+struct http_client {
+    struct stream *stream; /* NULL when closed or hijacked */
+    struct buf in;         /* read; the first `at` bytes of it are parsed */
+    size_t at;
+    struct defer kick;
+
+    bool asked; /* a request is in hand, until its on_end() */
+    const struct http_client_ops *ops;
+    void *arg;
+    struct http_parse parse;
+    struct http_response resp;
+    bool is_head, head_told, paused, ended;
+    bool chunked, body_sent; /* of the request */
+    bool keep_alive;         /* by the words of both sides */
+
+    bool eof, closing; /* closing: http_client_close() was called */
+    int rv;            /* what ended the connection */
+    struct err why;
+};
+
+static const struct stream_ops client_stream_ops;
+static void on_kick(struct defer *d);
+
+struct http_client *http_client_new(struct stream *s)
+{
+    struct http_client *c = xcalloc(1, sizeof(*c));
+    c->stream = s;
+    defer_init(&c->kick, stream_loop(s), on_kick);
+    stream_set_ops(s, &client_stream_ops, c);
+    stream_resume_read(s);
+    return c;
+}
+
+/* ---- The request ---- */
+
+void http_client_request(struct http_client *c, const struct http_client_request *q,
+                         const struct http_client_ops *ops, void *arg)
+{
+    assert(c->ops == NULL && !c->closing);
+    c->asked = true;
+    c->ops = ops;
+    c->arg = arg;
+    c->is_head = strcasecmp(q->method, "HEAD") == 0;
+    c->chunked = q->stream_body && q->content_length < 0;
+    c->body_sent = !q->stream_body;
+    c->keep_alive = q->keep_alive;
+    http_parse_start(&c->parse, false, c->is_head, HTTP_CLIENT_MAX_HEAD_BYTES);
+    defer_call(&c->kick);
+    if (c->stream == NULL)
+        return; /* told in on_end() */
+
+    struct buf out = {0};
+    buf_addf(&out, "%s %s HTTP/1.1\r\n", q->method, q->target);
+    if (q->headers == NULL || http_header_get(q->headers, "Host") == NULL)
+        buf_adds(&out, "Host: localhost\r\n");
+    if (q->headers != NULL)
+        http_fields_write(q->headers, &out);
+    if (c->chunked)
+        buf_adds(&out, "Transfer-Encoding: chunked\r\n");
+    else if (q->stream_body)
+        buf_addf(&out, "Content-Length: %lld\r\n", (long long)q->content_length);
+    else if (q->body_len > 0 || strcasecmp(q->method, "POST") == 0)
+        buf_addf(&out, "Content-Length: %zu\r\n", q->body_len);
+    if (q->upgrade != NULL)
+        buf_addf(&out, "Connection: Upgrade\r\nUpgrade: %s\r\n", q->upgrade);
+    else if (!q->keep_alive)
+        buf_adds(&out, "Connection: close\r\n");
+    buf_adds(&out, "\r\n");
+    buf_add(&out, q->body, q->body_len);
+    (void)stream_write_take(c->stream, out.data, out.len);
+}
+
+bool http_client_body(struct http_client *c, const void *p, size_t n)
+{
+    assert(!c->body_sent);
+    if (c->stream == NULL || n == 0)
+        return true;
+    struct buf out = {0};
+    if (c->chunked)
+        buf_addf(&out, "%zx\r\n", n);
+    buf_add(&out, p, n);
+    if (c->chunked)
+        buf_adds(&out, "\r\n");
+    return stream_write_take(c->stream, out.data, out.len);
+}
+
+void http_client_body_end(struct http_client *c)
+{
+    assert(!c->body_sent);
+    c->body_sent = true;
+    if (c->chunked && c->stream != NULL)
+        (void)stream_write(c->stream, "0\r\n\r\n", 5);
+    defer_call(&c->kick);
+}
+
+/* ---- The response ---- */
+
+static void tell_end(struct http_client *c, int rv, const struct err *e)
+{
+    assert(c->asked);
+    c->asked = false;
+    http_parse_done(&c->parse);
+    http_fields_done(&c->resp.headers);
+    if (c->ops->on_end != NULL)
+        c->ops->on_end(c, c->arg, rv, e);
+}
+
+static void on_head(struct http_client *c)
+{
+    struct http_parse *m = &c->parse;
+    c->resp = (struct http_response){
+        .status = m->status, .headers = m->headers, .until_eof = m->until_eof};
+    m->headers = (struct http_fields){0};
+    c->head_told = true;
+    c->keep_alive &= m->keep_alive;
+    if (c->ops->on_head != NULL)
+        c->ops->on_head(c, c->arg, &c->resp);
+}
+
+/* At the head the parser stops before the last byte of it. It is taken at once, for who hijacks the
+ * stream must not find it there; a message without body ends with it. */
+static bool take_last_byte(struct http_client *c, struct err *e)
+{
+    size_t used;
+    assert(c->at < c->in.len);
+    enum http_event event = http_parse_step(&c->parse, c->in.data + c->at, 1, &used, e);
+    c->at += used;
+    c->ended = event == HTTP_EVENT_END && c->parse.status / 100 != 1;
+    return event != HTTP_EVENT_BAD;
+}
+
+static void restart(struct http_client *c)
+{
+    http_parse_done(&c->parse);
+    http_parse_start(&c->parse, false, c->is_head, HTTP_CLIENT_MAX_HEAD_BYTES);
+}
+
+static void fail(struct http_client *c, int rv, const struct err *e)
+{
+    if (c->stream != NULL)
+        stream_close(c->stream);
+    tell_end(c, rv, e);
+}
+
+/* One event. False if there is nothing to do until something comes. */
+static bool parse_some(struct http_client *c)
+{
+    struct err e = {0};
+    size_t used;
+    if (!c->asked || c->ended || c->paused || c->at == c->in.len || c->closing)
+        return false;
+    enum http_event event =
+        http_parse_step(&c->parse, c->in.data + c->at, c->in.len - c->at, &used, &e);
+    c->at += used;
+    switch (event) {
+    case HTTP_EVENT_MORE:
+        return false;
+    case HTTP_EVENT_HEAD:
+        if (!take_last_byte(c, &e))
+            break;
+        if (c->parse.status / 100 == 1 && c->parse.status != 101)
+            restart(c); /* 100 Continue and its kin come before the response itself */
+        else
+            on_head(c);
+        return true;
+    case HTTP_EVENT_BODY:
+        if (c->ops->on_data != NULL)
+            c->ops->on_data(c, c->arg, c->parse.body, c->parse.body_len);
+        return true;
+    case HTTP_EVENT_END:
+        c->ended = true;
+        return true;
+    case HTTP_EVENT_BAD:
+        break;
+    }
+    e.code = ERR_CORRUPT;
+    fail(c, e.code, &e);
+    return false;
+}
+
+/* Nothing more will come. */
+static void take_end(struct http_client *c)
+{
+    struct err e = {0};
+    if (c->closing) {
+        (void)err_set(&e, ERR_CANCELED, "closed");
+    } else if (c->eof && c->parse.begun && http_parse_eof(&c->parse, &e) == HTTP_EVENT_END) {
+        c->ended = true;
+        return;
+    } else if (c->stream == NULL && c->rv != ERR_EOF) {
+        e = c->why;
+    } else {
+        (void)err_set(&e, ERR_EOF, "the server closed the connection before it had answered");
+    }
+    fail(c, e.code, &e);
+}
+
+/* Frees the client when nothing refers to it: its owner has closed it, its stream has gone. */
+static void free_if_done(struct http_client *c)
+{
+    if (!c->closing || c->stream != NULL || c->asked)
+        return;
+    defer_cancel(&c->kick);
+    buf_wipe(&c->in);
+    free(c);
+}
+
+static void advance(struct http_client *c)
+{
+    while (parse_some(c))
+        ;
+    buf_consume(&c->in, c->at);
+    c->at = 0;
+    bool over = c->closing || c->eof || c->stream == NULL;
+    if (c->asked && !c->ended && over && (c->closing || (c->in.len == 0 && !c->paused)))
+        take_end(c);
+    if (c->asked && c->ended)
+        tell_end(c, 0, NULL);
+    free_if_done(c);
+}
+
+static void on_kick(struct defer *d)
+{
+    advance(CONTAINER_OF(d, struct http_client, kick));
+}
+
+static void on_stream_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
+{
+    struct http_client *c = arg;
+    (void)s;
+    if (c->ended) { /* behind the answer: nobody's */
+        c->keep_alive = false;
+        return;
+    }
+    buf_add(&c->in, p, n);
+    advance(c);
+}
+
+static void on_stream_eof(struct stream *s, void *arg)
+{
+    struct http_client *c = arg;
+    (void)s;
+    c->eof = true;
+    advance(c);
+}
+
+static void on_stream_drain(struct stream *s, void *arg)
+{
+    struct http_client *c = arg;
+    (void)s;
+    if (c->asked && c->ops->on_drain != NULL)
+        c->ops->on_drain(c, c->arg);
+}
+
+static void on_stream_closed(struct stream *s, void *arg, int rv, const struct err *e)
+{
+    struct http_client *c = arg;
+    (void)s;
+    c->stream = NULL;
+    c->rv = rv;
+    c->why = *e;
+    advance(c);
+}
+
+static const struct stream_ops client_stream_ops = {.on_data = on_stream_data,
+                                                    .on_eof = on_stream_eof,
+                                                    .on_drain = on_stream_drain,
+                                                    .on_closed = on_stream_closed};
+
+/* ---- The rest ---- */
+
+void http_client_pause(struct http_client *c)
+{
+    c->paused = true;
+    if (c->stream != NULL)
+        stream_pause_read(c->stream);
+}
+
+void http_client_resume(struct http_client *c)
+{
+    c->paused = false;
+    if (c->stream != NULL)
+        stream_resume_read(c->stream);
+    defer_call(&c->kick);
+}
+
+struct stream *http_client_hijack(struct http_client *c, const struct stream_ops *ops, void *arg)
+{
+    assert(c->asked && c->head_told && c->resp.until_eof);
+    struct stream *s = STEAL(c->stream);
+    if (s != NULL) {
+        stream_set_ops(s, ops, arg);
+        stream_unread(s, c->in.data + c->at, c->in.len - c->at);
+        stream_resume_read(s);
+    }
+    c->asked = false; /* no on_end(): the exchange has become the stream */
+    c->closing = true;
+    http_parse_done(&c->parse);
+    http_fields_done(&c->resp.headers);
+    defer_call(&c->kick); /* frees it */
+    return s;
+}
+
+struct stream *http_client_stream(const struct http_client *c)
+{
+    return c->stream;
+}
+
+void http_client_close(struct http_client *c)
+{
+    assert(!c->closing);
+    c->closing = true;
+    if (c->stream != NULL)
+        stream_close(c->stream);
+    defer_call(&c->kick);
+}
+
+struct stream *http_client_release(struct http_client *c, const struct stream_ops *ops, void *arg)
+{
+    assert(c->ended && !c->asked);
+    bool is_fit = c->keep_alive && c->body_sent && !c->eof && c->in.len == 0;
+    struct stream *s = is_fit ? STEAL(c->stream) : NULL;
+    if (s != NULL) {
+        stream_set_ops(s, ops, arg);
+        stream_resume_read(s);
+    }
+    http_client_close(c);
+    return s;
+}

@@ -1,0 +1,24 @@
+/* hex.c - see hex.h. */
+#include "common/text/hex.h"
+
+#include <openssl/crypto.h>
+#include <openssl/err.h>
+#include <stdio.h>
+
+#include "common/mem.h"
+
+char *hex_text(const void *p, size_t n)
+{
+    char *text = xcalloc(2 * n + 1, 1);
+    for (size_t i = 0; i < n; i++)
+        snprintf(text + 2 * i, 3, "%02x", ((const uint8_t *)p)[i]);
+    return text;
+}
+
+bool hex_parse(const char *text, uint8_t *out, size_t cap, size_t *ret_n)
+{
+    if (text != NULL && text[0] != '\0' && OPENSSL_hexstr2buf_ex(out, cap, ret_n, text, '\0') == 1)
+        return true;
+    ERR_clear_error();
+    return false;
+}
