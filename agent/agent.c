@@ -43,8 +43,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/text/units.h"
-#include "proto/description.h"
-#include "proto/log_config.h"
+#include "proto/logs/log_config.h"
+#include "proto/node/description.h"
 
 #define CERTS_DIR "/etc/swarm/certs.d"
 

@@ -19,7 +19,7 @@
 #include "agent/shutdown_command.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "proto/host_finding.h"
+#include "proto/node/host_finding.h"
 #include "proto/port.h"
 
 #define START "systemctl start swarmd"

@@ -10,7 +10,7 @@
 #include "common/clock.h"
 #include "common/mem.h"
 #include "common/text/units.h"
-#include "proto/host_finding.h"
+#include "proto/node/host_finding.h"
 #include "proto/port.h"
 
 #define OK      HOST_FINDING__LEVEL__OK

@@ -30,7 +30,7 @@
 #include "common/id.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/description.h"
+#include "proto/node/description.h"
 
 #define STATUSES_TIMEOUT_MS 10000
 

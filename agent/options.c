@@ -14,8 +14,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/text/units.h"
-#include "proto/generic.h"
 #include "proto/message.h"
+#include "proto/spec/generic.h"
 
 #define CONFIG_BYTES_MAX (1024 * 1024)
 #define LIST_MAX         256

@@ -2,9 +2,9 @@
 #include "agent/options.h"
 #include "common/mem.h"
 #include "common/utf8.h"
-#include "proto/log_config.h"
+#include "proto/logs/log_config.h"
 #include "proto/message.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 #define LOG_BYTES_DEFAULT (UINT64_C(20) << 20)
 #define LOG_FILES_DEFAULT 5

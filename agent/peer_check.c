@@ -6,7 +6,7 @@
 #include "agent/network/peer_probe.h"
 #include "common/buf.h"
 #include "common/mem.h"
-#include "proto/host_finding.h"
+#include "proto/node/host_finding.h"
 
 struct check {
     struct peer_probe probe;

@@ -9,7 +9,7 @@
 #include "agent/options_reload.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/description.h"
+#include "proto/node/description.h"
 
 static void apply(struct agent *g)
 {

@@ -7,9 +7,9 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/store/store.h"
-#include "proto/host_finding.h"
 #include "proto/message.h"
 #include "proto/node.pb-c.h"
+#include "proto/node/host_finding.h"
 
 #define WAITERS_MAX       16
 #define REQUESTS_PER_TURN 250

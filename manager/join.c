@@ -18,9 +18,9 @@
 #include "manager/store/change.h"
 #include "manager/store/check.h"
 #include "manager/store/store.h"
-#include "proto/description.h"
 #include "proto/message.h"
 #include "proto/node.pb-c.h"
+#include "proto/node/description.h"
 #include "proto/port.h"
 
 #define WRONG_TOKENS_MAX 5

@@ -22,8 +22,8 @@
 #include "manager/recovery/peer_call.h"
 #include "manager/recovery/returns.h"
 #include "manager/store/recovery.h"
-#include "proto/description.h"
 #include "proto/message.h"
+#include "proto/node/description.h"
 #include "proto/port.h"
 
 #define BACKUPS_MAX          4 /* at a time: each holds the whole state in memory */

@@ -10,7 +10,7 @@
 #include "manager/store/pass.h"
 #include "manager/store/roots.h"
 #include "manager/store/store.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 #define KEPT_FIELDS_MAX 16
 #define FIRST_TELL_MS   10000

@@ -6,9 +6,9 @@
 #include "agent/api/host_config.h"
 #include "common/ip.h"
 #include "common/json.h"
-#include "proto/log_config.h"
+#include "proto/logs/log_config.h"
 #include "proto/message.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 #define SECOND_NS          INT64_C(1000000000)
 #define CPU_PERIOD_DEFAULT 100000 /* µs, as the next two */

@@ -8,8 +8,8 @@
 #include "common/linux/tmpfs_option.h"
 #include "common/text/path.h"
 #include "proto/message.h"
-#include "proto/mount.h"
-#include "proto/spec_json.h"
+#include "proto/spec/mount.h"
+#include "proto/spec/spec_json.h"
 
 #define MOUNTS_MAX        180 /* as many as the runtime takes */
 #define DEVICES_MAX       64

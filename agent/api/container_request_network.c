@@ -8,9 +8,9 @@
 #include "common/json.h"
 #include "common/utf8.h"
 #include "proto/message.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "proto/port.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 /* ---------------------------------------------------------------- networks */
 

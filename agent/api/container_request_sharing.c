@@ -5,7 +5,7 @@
 #include "agent/api/container_request.h"
 #include "common/json.h"
 #include "proto/message.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 #define PREFIX           "container:"
 #define VOLUMES_FROM_MAX 64

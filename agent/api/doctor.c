@@ -1,13 +1,13 @@
 /* doctor.c - this host's part of `swarm doctor`.
  *
- *     GET /swarm.v1/doctor/host        {"Findings": [...]}: proto/host_finding.h
+ *     GET /swarm.v1/doctor/host        {"Findings": [...]}: proto/node/host_finding.h
  *     GET /swarm.v1/doctor/data-path   {"Problems": ["h2 -> h1: ..."]}: whether VXLAN packets pass
  *                                      between a node that has just joined and others */
 #include "agent/api/handlers.h"
 #include "agent/api/internal.h"
 #include "common/json.h"
-#include "proto/host_finding.h"
 #include "proto/message.h"
+#include "proto/node/host_finding.h"
 
 #define DATA_PATH_MS 8000
 #define PROBLEMS_MAX 64

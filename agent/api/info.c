@@ -8,8 +8,8 @@
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "proto/generic.h"
-#include "proto/log_config.h"
+#include "proto/logs/log_config.h"
+#include "proto/spec/generic.h"
 
 #define DOCKER_HUB "https://index.docker.io/v1/"
 

@@ -11,9 +11,9 @@
 #include "common/json.h"
 #include "proto/dns_name.h"
 #include "proto/message.h"
-#include "proto/network_address.h"
-#include "proto/network_ipam.h"
-#include "proto/spec_json.h"
+#include "proto/network/network_address.h"
+#include "proto/network/network_ipam.h"
+#include "proto/spec/spec_json.h"
 
 #define BRIDGE_OPTION "com.docker.network.bridge."
 

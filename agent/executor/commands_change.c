@@ -3,7 +3,7 @@
 #include "agent/executor/commands_internal.h"
 #include "common/mem.h"
 #include "proto/message.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 static bool is_known_to_the_swarm(const Standalone *o)
 {

@@ -15,8 +15,8 @@
 #include "common/linux/docker_paths.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/network_address.h"
-#include "proto/stack_label.h"
+#include "proto/network/network_address.h"
+#include "proto/spec/stack_label.h"
 
 static void advance(struct unit *u);
 

@@ -10,8 +10,8 @@
 #include "common/mem.h"
 #include "common/text/path.h"
 #include "proto/message.h"
-#include "proto/mount.h"
-#include "proto/task_template.h"
+#include "proto/spec/mount.h"
+#include "proto/spec/task_template.h"
 
 static const char *kind_of(const struct file *f)
 {

@@ -5,7 +5,7 @@
 
 #include "agent/executor/unit.h"
 #include "common/mem.h"
-#include "proto/update_gate.h"
+#include "proto/gate/update_gate.h"
 
 #define QUOTED_BYTES 400 /* of what a command says, the last */
 

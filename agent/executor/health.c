@@ -5,7 +5,7 @@
 
 #include "common/mem.h"
 #include "common/utf8.h"
-#include "proto/probe_target.h"
+#include "proto/gate/probe_target.h"
 
 #define MS_NS INT64_C(1000000)
 

@@ -7,9 +7,9 @@
  * failures do not count and checks come every `start_interval`; a check that takes longer than
  * `timeout` has failed. The last HEALTH_LOG_MAX results are kept for inspect.
  *
- * A probe (proto/probe_target.h) costs the container next to nothing. So without a `start_interval`
- * it is *eager* in the start period: begun every few milliseconds at first, later every
- * HEALTH_EAGER_MS_MAX.
+ * A probe (proto/gate/probe_target.h) costs the container next to nothing. So without a
+ * `start_interval` it is *eager* in the start period: begun every few milliseconds at first, later
+ * every HEALTH_EAGER_MS_MAX.
  *
  * Embedded in its container; who runs the check and who hears of it is given by ops. */
 #ifndef AGENT_EXECUTOR_HEALTH_H

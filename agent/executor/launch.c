@@ -10,8 +10,8 @@
 #include "common/ip.h"
 #include "common/linux/docker_paths.h"
 #include "common/mem.h"
-#include "proto/network_address.h"
-#include "proto/userns.h"
+#include "proto/network/network_address.h"
+#include "proto/spec/userns.h"
 
 enum container_net launch_net_of(const TaskSpec *t)
 {

@@ -7,10 +7,10 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/utf8.h"
-#include "proto/log_config.h"
-#include "proto/log_fields.h"
+#include "proto/logs/log_config.h"
+#include "proto/logs/log_fields.h"
 #include "proto/message.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 #define SHORT_ID_CHARS 12
 

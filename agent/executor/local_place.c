@@ -9,7 +9,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/dns_name.h"
-#include "proto/endpoints.h"
+#include "proto/network/endpoints.h"
 
 #define ALIASES_MAX 64 /* of a container on one network, as on those of the swarm */
 

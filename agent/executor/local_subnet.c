@@ -2,8 +2,8 @@
 #include "agent/executor/local_subnet.h"
 
 #include "common/mem.h"
-#include "proto/network_address.h"
-#include "proto/spec_json.h"
+#include "proto/network/network_address.h"
+#include "proto/spec/spec_json.h"
 
 static const struct pool {
     uint32_t first, prefix, count;

@@ -3,7 +3,7 @@
 #include "agent/executor/standalone.h"
 #include "common/mem.h"
 #include "proto/message.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 bool places_make_sense(const Standalone *o)
 {

@@ -9,7 +9,7 @@
 
 #include "agent/executor/unit.h"
 #include "common/mem.h"
-#include "proto/probe_target.h"
+#include "proto/gate/probe_target.h"
 
 #define TURN_MS 1
 

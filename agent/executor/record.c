@@ -6,7 +6,7 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 #define RECORD_VERSION 1
 

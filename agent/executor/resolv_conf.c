@@ -7,7 +7,7 @@
 #include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 #define BLANKS " \t\r\v\f"
 #define BOM    "\xef\xbb\xbf"

@@ -8,10 +8,10 @@
 #include "common/linux/linux_names.h"
 #include "common/mem.h"
 #include "common/text/path.h"
-#include "proto/generic.h"
+#include "proto/gate/probe_target.h"
 #include "proto/message.h"
-#include "proto/mount.h"
-#include "proto/probe_target.h"
+#include "proto/spec/generic.h"
+#include "proto/spec/mount.h"
 
 _Static_assert(TASK_MOUNTS_MAX == CONTAINER_MOUNTS_MAX, "the managers warn of the nodes' limit");
 

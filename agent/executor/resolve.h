@@ -6,7 +6,7 @@
  * and health check are the image's where the spec is silent; the image's volumes become anonymous
  * ones where nothing is mounted. Labels of both, and those that Docker gives to a task. On the
  * host's network a container has the host's name, if it has none of its own. Templates
- * (proto/task_template.h) in the spec are filled in; the image's own texts hold none. */
+ * (proto/spec/task_template.h) in the spec are filled in; the image's own texts hold none. */
 #ifndef AGENT_EXECUTOR_RESOLVE_H
 #define AGENT_EXECUTOR_RESOLVE_H
 
@@ -14,7 +14,7 @@
 #include "agent/image/config.h"
 #include "agent/task/executor.h"
 #include "common/err.h"
-#include "proto/task_template.h"
+#include "proto/spec/task_template.h"
 
 /* The node that a task runs on, as templates and names speak of it. */
 struct resolve_node {

@@ -20,7 +20,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 #define WAITING_MAX (2 * TASK_NETWORKS_MAX)
 

@@ -12,7 +12,7 @@
 #include "agent/volume/volume.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/probe_target.h"
+#include "proto/gate/probe_target.h"
 
 #define MS_NS       INT64_C(1000000)
 #define PATIENCE_MS 1000 /* one eager probe waits so long for a port to open */

@@ -19,7 +19,7 @@
 #include "common/disk/reach.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 /* ---------------------------------------------------------------- the executor's verbs */
 

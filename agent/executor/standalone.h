@@ -11,7 +11,7 @@
 #define AGENT_EXECUTOR_STANDALONE_H
 
 #include "agent/executor/unit.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "proto/standalone.pb-c.h"
 
 #define PLACE_SHORT_ID_CHARS 12           /* of a network or a container, as people see it */

@@ -12,7 +12,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 #define FILE_BYTES_MAX (32u << 20) /* a request and an image's config, with room to spare */
 #define SAVE_AGAIN_MS  5000

@@ -37,7 +37,7 @@
 #include "common/linux/docker_paths.h"
 #include "common/list.h"
 #include "common/loop.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "proto/standalone.pb-c.h"
 
 enum unit_phase {

@@ -4,7 +4,7 @@
 #include "agent/executor/launch_log.h"
 #include "agent/executor/standalone.h"
 #include "agent/logs/log_forwarder.h"
-#include "proto/log_config.h"
+#include "proto/logs/log_config.h"
 
 int unit_log_launch(struct unit *u, struct err *e)
 {

@@ -12,7 +12,7 @@
 #include "common/mem.h"
 #include "common/thread_work.h"
 #include "proto/message.h"
-#include "proto/mount.h"
+#include "proto/spec/mount.h"
 
 static const ContainerSpec *spec_of(const struct unit *u)
 {

@@ -4,7 +4,7 @@
 #define AGENT_LOGS_LOG_DIAL_H
 
 #include "common/ip.h"
-#include "proto/log_config.h"
+#include "proto/logs/log_config.h"
 
 #define LOG_TARGETS_MAX 8
 

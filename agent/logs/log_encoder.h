@@ -11,7 +11,7 @@
 
 #include "agent/logs/log_reader.h"
 #include "common/buf.h"
-#include "proto/log_config.h"
+#include "proto/logs/log_config.h"
 
 #define LOG_SEED_BYTES 16
 #define LOG_ACK_CHARS  24

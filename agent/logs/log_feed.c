@@ -10,7 +10,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/utf8.h"
-#include "proto/log_fields.h"
+#include "proto/logs/log_fields.h"
 
 #define DESCRIPTION_BYTES_MAX ((size_t)32 << 20)
 #define POSITION_FORMAT       1

@@ -24,7 +24,7 @@
 #include "common/err.h"
 #include "common/id.h"
 #include "proto/node.pb-c.h"
-#include "proto/unlock_key.h"
+#include "proto/node/unlock_key.h"
 
 #define MATERIAL_KEYS_MAX        64
 #define IDENTITY_INTERFACE_BYTES 16

@@ -12,8 +12,8 @@
 #include "common/net/rpc.h"
 #include "common/net/stream.h"
 #include "common/tls/tls.h"
-#include "proto/join_token.h"
 #include "proto/message.h"
+#include "proto/node/join_token.h"
 #include "proto/port.h"
 
 #define CONNECT_TIMEOUT_MS 3000

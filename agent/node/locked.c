@@ -10,7 +10,7 @@
 #include "agent/node/node_internal.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/unlock_key.h"
+#include "proto/node/unlock_key.h"
 
 /* The key may have come meanwhile, or the wish to leave. */
 static void on_manager_stopped(void *arg)

@@ -16,7 +16,7 @@
 #include "common/err.h"
 #include "common/id.h"
 #include "proto/node.pb-c.h"
-#include "proto/unlock_key.h"
+#include "proto/node/unlock_key.h"
 
 /* Adds the vault to `out`, which is empty. */
 int vault_close(const LockedKeys *keys, struct id node, const uint8_t key[UNLOCK_KEY_BYTES],

@@ -8,7 +8,7 @@
 #include "agent/probe/knock.h"
 #include "agent/probe/reply.h"
 #include "common/mem.h"
-#include "proto/probe_target.h"
+#include "proto/gate/probe_target.h"
 
 #define USAGE                                                                                      \
     "Usage: swarm-probe URL REACH PATIENCE_MS [EXPRESSION]\n\n"                                    \

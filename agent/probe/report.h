@@ -2,15 +2,16 @@
  *
  *     swarm-probe URL REACH PATIENCE_MS [EXPRESSION]     3< the container's network namespace
  *
- * URL as in proto/probe_target.h. REACH is "any", or PROBE_PUBLISHED: loopback does not count. For
- * PATIENCE_MS a port where nobody listens is tried again. With an EXPRESSION (proto/metric_expr.h)
- * the reply is read as metrics. It has no time limit of its own: it is killed.
+ * URL as in proto/gate/probe_target.h. REACH is "any", or PROBE_PUBLISHED: loopback does not count.
+ * For PATIENCE_MS a port where nobody listens is tried again. With an EXPRESSION
+ * (proto/gate/metric_expr.h) the reply is read as metrics. It has no time limit of its own: it is
+ * killed.
  *
  * The answer is one struct on stdout, in the machine's own byte order. */
 #ifndef AGENT_PROBE_REPORT_H
 #define AGENT_PROBE_REPORT_H
 
-#include "proto/metric_expr.h"
+#include "proto/gate/metric_expr.h"
 
 #define PROBE_NETNS_FD   3
 #define PROBE_TEXT_BYTES 1024

@@ -14,7 +14,7 @@
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/userns.h"
+#include "proto/spec/userns.h"
 
 #define SYSCTL_REFUSED 3 /* an exit status of the process that tries one */
 

@@ -34,7 +34,7 @@ struct executor_task {
     struct id id, service_id;
     uint64_t slot; /* 0: of a global service, or of a task without one */
     const AssignedSpec *spec;
-    /* Address numbers on the networks of the swarm in its spec: proto/network_address.h. */
+    /* Address numbers on the networks of the swarm in its spec: proto/network/network_address.h. */
     const uint32_t *addresses;
     size_t n_addresses;
     /* `spec` as it is after so many renewals, with other secrets and configs; NULL, 0: there was

@@ -5,7 +5,7 @@
 #include "common/list.h"
 #include "common/mem.h"
 #include "proto/recovery.pb-c.h"
-#include "proto/spec_digest.h"
+#include "proto/spec/spec_digest.h"
 
 #define STOP_GRACE_NS_DEFAULT (INT64_C(10) * 1000000000)
 

@@ -7,8 +7,8 @@
 #include "agent/task/task_internal.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/spec/userns.h"
 #include "proto/task_state.h"
-#include "proto/userns.h"
 
 #define MS_NS             INT64_C(1000000)
 #define CLOCKS_APART_NS   (INT64_C(600) * 1000000000)

@@ -11,7 +11,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/mount.h"
+#include "proto/spec/mount.h"
 
 #define RETRY_MS 100
 

@@ -11,7 +11,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
-#include "proto/mount.h"
+#include "proto/spec/mount.h"
 
 #define RECORDS_DIR      ".plugins"
 #define RECORD_VERSION   1

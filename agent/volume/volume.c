@@ -16,7 +16,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/filters.h"
-#include "proto/mount.h"
+#include "proto/spec/mount.h"
 
 /* --- making ---------------------------------------------------------------------------------- */
 

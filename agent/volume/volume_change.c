@@ -7,7 +7,7 @@
 #include "agent/volume/volume_mount.h"
 #include "common/disk/checksum.h"
 #include "common/log.h"
-#include "proto/mount.h"
+#include "proto/spec/mount.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 

@@ -6,7 +6,7 @@
 #include "common/mem.h"
 #include "manager/store/change.h"
 #include "proto/message.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 /* The numbers of one subnet that may be given out, but for a few (its gateway, ...). */
 struct span {

@@ -13,7 +13,7 @@
 #include "manager/store/pass.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 #define MESSAGE       "pending task scheduling" /* as Docker says in this state */
 #define MESSAGE_WAITS "waiting for what it needs"

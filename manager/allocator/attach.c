@@ -9,7 +9,7 @@
 #include "manager/store/change.h"
 #include "proto/dns_name.h"
 #include "proto/message.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "proto/task_state.h"
 
 #define CONTAINER_ID_CHARS 64

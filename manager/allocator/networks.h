@@ -74,7 +74,8 @@ size_t networks_room(struct networks *n, struct network_view *v);
 /* An address for the task, service or node `owner`, which the change under way gives it; 0: the
  * network is full, or gone. If none is free, it is the one that a service has held longest. */
 uint32_t networks_take(struct networks *n, struct id network, struct id owner);
-/* This one, which can be owned (proto/network_address.h); false: somebody has it, or is to. */
+/* This one, which can be owned (proto/network/network_address.h); false: somebody has it, or is to.
+ */
 bool networks_take_this(struct networks *n, struct id network, uint32_t number, struct id owner);
 /* The change removes the task `former`, and gives its address to `owner`: it is never free. */
 void networks_pass_on(struct networks *n, struct id network, uint32_t number, struct id former,

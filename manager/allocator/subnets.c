@@ -8,7 +8,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/store/store.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "proto/port.h"
 
 #define POOL               "10.0.0.0/8"

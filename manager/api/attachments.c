@@ -7,7 +7,7 @@
 #include "common/mem.h"
 #include "manager/api/spec.h"
 #include "manager/store/change.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 bool attachments_is_predefined(const char *network)
 {

@@ -8,7 +8,7 @@
 #include "common/mem.h"
 #include "manager/api/handlers.h"
 #include "manager/api/request.h"
-#include "proto/unlock_key.h"
+#include "proto/node/unlock_key.h"
 
 int autolock_apply(const json_t *spec, bool rotate, struct loop *loop, Cluster *c, struct err *e)
 {

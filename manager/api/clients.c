@@ -7,7 +7,7 @@
 #include "common/mem.h"
 #include "common/text/hex.h"
 #include "manager/api/request.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 
 #define HOUR_NS        (INT64_C(3600) * 1000000000)
 #define YEAR_NS        (365 * 24 * HOUR_NS)

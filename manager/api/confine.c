@@ -8,10 +8,10 @@
 #include "manager/store/login.h"
 #include "manager/store/rollout.h"
 #include "manager/store/versions.h"
-#include "proto/log_config.h"
+#include "proto/logs/log_config.h"
 #include "proto/message.h"
-#include "proto/mount.h"
-#include "proto/userns.h"
+#include "proto/spec/mount.h"
+#include "proto/spec/userns.h"
 
 /* What a container has anyway: who drops ALL adds some of these again. */
 static bool is_ordinary(const char *capability)

@@ -17,10 +17,10 @@
 #include "manager/store/rollout.h"
 #include "manager/store/roots.h"
 #include "manager/store/versions.h"
-#include "proto/log_config.h"
-#include "proto/network_address.h"
+#include "proto/logs/log_config.h"
+#include "proto/network/network_address.h"
+#include "proto/spec/userns.h"
 #include "proto/task_state.h"
-#include "proto/userns.h"
 
 const char *encode_word(const char *const words[], size_t n, unsigned value)
 {

@@ -7,7 +7,7 @@
 #include "common/json.h"
 #include "manager/api/encode.h"
 #include "manager/api/network_spec.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 static void encode_subnet(struct json_writer *w, const Network *n, size_t i, const char *range_key)
 {

@@ -4,8 +4,8 @@
 #include "common/mem.h"
 #include "manager/api/encode.h"
 #include "manager/store/change.h"
-#include "proto/generic.h"
-#include "proto/mount.h"
+#include "proto/spec/generic.h"
+#include "proto/spec/mount.h"
 
 static void encode_driver(struct json_writer *w, const char *key, const char *name,
                           KeyValue *const *options, size_t n)

@@ -25,8 +25,8 @@
 #include "manager/store/job.h"
 #include "manager/store/node_status.h"
 #include "manager/store/shared.h"
+#include "proto/spec/userns.h"
 #include "proto/task_state.h"
-#include "proto/userns.h"
 
 /* Of a backlog of thousands the first ones tell enough. */
 #define WAITING_SHOWN 50

@@ -14,7 +14,7 @@
 #include "manager/store/job.h"
 #include "manager/store/volume_use.h"
 #include "manager/store/withdrawn.h"
-#include "proto/update_gate.h"
+#include "proto/gate/update_gate.h"
 
 #define TIME_NS_MAX (INT64_C(30) * 86400 * 1000000000)
 

@@ -3,7 +3,7 @@
 
 #include "common/mem.h"
 #include "common/utf8.h"
-#include "proto/log_config.h"
+#include "proto/logs/log_config.h"
 
 static void add(json_t *warnings, char *take)
 {

@@ -7,7 +7,7 @@
 #include "manager/api/encode.h"
 #include "manager/store/attachment.h"
 #include "manager/store/change.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 /* Its number there while it runs; else 0. */
 static uint32_t address_on(const struct task *t, struct id network)

@@ -10,7 +10,7 @@
 #include "manager/api/request.h"
 #include "manager/api/shape.h"
 #include "proto/message.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 /* ---------------------------------------------------------------- creating */
 

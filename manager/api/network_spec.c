@@ -11,7 +11,7 @@
 #include "common/mem.h"
 #include "manager/api/spec.h"
 #include "manager/store/change.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 /* ---------------------------------------------------------------- options */
 

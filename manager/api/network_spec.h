@@ -11,7 +11,7 @@
 #include <stdbool.h>
 
 #include "common/err.h"
-#include "proto/network_ipam.h"
+#include "proto/network/network_ipam.h"
 #include "proto/objects.pb-c.h"
 
 /* Options of an overlay network that mean something, beside NETWORK_OPTION_MTU. */

@@ -11,7 +11,7 @@
 #include "common/mem.h"
 #include "common/text/path.h"
 #include "manager/api/stack.h"
-#include "proto/mount.h"
+#include "proto/spec/mount.h"
 
 struct sink {
     void (*each)(void *arg, char *take);

@@ -13,7 +13,7 @@
 #include "manager/store/job.h"
 #include "proto/message.h"
 #include "proto/port.h"
-#include "proto/task_template.h"
+#include "proto/spec/task_template.h"
 
 #define SECOND_NS INT64_C(1000000000)
 

@@ -11,8 +11,8 @@
 #include <stdbool.h>
 
 #include "common/err.h"
-#include "proto/network_address.h"
-#include "proto/spec_json.h"
+#include "proto/network/network_address.h"
+#include "proto/spec/spec_json.h"
 
 #define SPEC_REPLICAS_MAX   UINT64_C(1000000)
 #define SPEC_NAME_CHARS_MAX 63

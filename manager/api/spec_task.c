@@ -6,7 +6,7 @@
 #include "manager/api/spec.h"
 #include "manager/store/change.h"
 #include "proto/dns_name.h"
-#include "proto/generic.h"
+#include "proto/spec/generic.h"
 
 static int read_resources(const json_t *j, Resources *o, struct err *e)
 {

@@ -14,7 +14,7 @@
 #include "manager/store/job.h"
 #include "manager/store/volume_wait.h"
 #include "proto/filters.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "proto/task_state.h"
 
 /* What `filters` asks for, with its names looked up once. */

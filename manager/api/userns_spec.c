@@ -9,7 +9,7 @@
 #include "manager/store/objects.h"
 #include "manager/store/renewal.h"
 #include "manager/store/store.h"
-#include "proto/userns.h"
+#include "proto/spec/userns.h"
 
 int userns_spec_read_label(const char *value, ServiceSpec *o, struct err *e)
 {

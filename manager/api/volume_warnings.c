@@ -3,7 +3,7 @@
 
 #include "common/mem.h"
 #include "manager/store/store.h"
-#include "proto/mount.h"
+#include "proto/spec/mount.h"
 
 static bool has_option(const Mount *m, const KeyValue *option)
 {

@@ -14,8 +14,8 @@
 #include "manager/api/userns_spec.h"
 #include "manager/api/volume_warnings.h"
 #include "proto/dns_name.h"
-#include "proto/mount.h"
 #include "proto/port.h"
+#include "proto/spec/mount.h"
 
 struct warnings {
     char **lines;

@@ -12,7 +12,7 @@
 #include "common/tls/tls.h"
 #include "manager/store/roots.h"
 #include "manager/store/store.h"
-#include "proto/join_token.h"
+#include "proto/node/join_token.h"
 
 #define DAY_NS  (INT64_C(86400) * 1000000000)
 #define YEAR_NS (365 * DAY_NS)

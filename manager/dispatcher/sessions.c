@@ -8,8 +8,8 @@
 #include "manager/dispatcher/peers.h"
 #include "manager/dispatcher/statuses.h"
 #include "manager/store/change.h"
-#include "proto/description.h"
 #include "proto/message.h"
+#include "proto/node/description.h"
 
 #define SMALL_FIELDS_MAX 16 /* of a note that says a few numbers */
 /* An EndpointsSet has three. */

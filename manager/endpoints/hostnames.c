@@ -11,8 +11,8 @@
 #include "manager/store/attachment.h"
 #include "manager/store/job.h"
 #include "proto/dns_name.h"
-#include "proto/stack_label.h"
-#include "proto/task_template.h"
+#include "proto/spec/stack_label.h"
+#include "proto/spec/task_template.h"
 
 #define UNKNOWN " " /* as a fact, it makes a hostname that uses it invalid */
 

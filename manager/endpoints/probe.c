@@ -10,8 +10,8 @@
 #include "common/mem.h"
 #include "manager/endpoints/readers.h"
 #include "manager/endpoints/way.h"
-#include "proto/description.h"
 #include "proto/message.h"
+#include "proto/node/description.h"
 
 #define TICK_MS        20
 #define TURN_MESSAGES  250

@@ -6,8 +6,8 @@
  *     12 h later                2  3  4         3       everybody has had 3 for 12 hours
  *     12 h later                   3  4  5      4
  *
- * Node pairs compute their own keys from it (proto/esp.h). It travels with the tables of encrypted
- * networks (endpoints/), to the nodes that have a task there.
+ * Node pairs compute their own keys from it (proto/network/esp.h). It travels with the tables of
+ * encrypted networks (endpoints/), to the nodes that have a task there.
  *
  * When a node is removed from the swarm three changes follow each other as fast as the others put
  * them into their kernels: then nothing is left of what it knew.

@@ -7,7 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/check.h"
 #include "manager/store/rollout.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 bool status_is_rollback(const struct service *svc)
 {

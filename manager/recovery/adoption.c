@@ -12,8 +12,8 @@
 #include "manager/store/constraint.h"
 #include "manager/store/job.h"
 #include "manager/store/recovery.h"
-#include "proto/network_address.h"
-#include "proto/spec_digest.h"
+#include "proto/network/network_address.h"
+#include "proto/spec/spec_digest.h"
 
 #define ENDED "ended after the backup was taken"
 

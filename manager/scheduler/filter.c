@@ -7,8 +7,8 @@
 #include "common/mem.h"
 #include "manager/store/rollout.h"
 #include "manager/store/store.h"
-#include "proto/log_config.h"
-#include "proto/mount.h"
+#include "proto/logs/log_config.h"
+#include "proto/spec/mount.h"
 
 static bool is_on_encrypted(const struct store *store, const struct spec_version *spec)
 {

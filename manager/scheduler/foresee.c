@@ -5,7 +5,7 @@
 #include "manager/scheduler/pick.h"
 #include "manager/store/job.h"
 #include "manager/store/volume_group.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "proto/task_state.h"
 
 static void think_away(struct nodeset *set, const struct service *svc)

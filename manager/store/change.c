@@ -14,8 +14,8 @@
 #include "manager/store/store.h"
 #include "manager/store/text.h"
 #include "proto/message.h"
-#include "proto/mount.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
+#include "proto/spec/mount.h"
 
 /* A Change and, beside it, what its builder needs until it is sealed. */
 struct draft {

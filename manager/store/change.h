@@ -141,8 +141,8 @@ void change_assign(Change *c, struct id task, struct id node);
  * message if it never ran. */
 void change_desire(Change *c, struct id task, TaskState desired, const char *message);
 /* NEW -> PENDING, with the task's addresses: their numbers on each network of the swarm in its
- * spec, in their order (proto/network_address.h). Skipped unless the task is in NEW and they are as
- * many. That nobody else has them is up to the proposer. */
+ * spec, in their order (proto/network/network_address.h). Skipped unless the task is in NEW and
+ * they are as many. That nobody else has them is up to the proposer. */
 void change_allocate_task(Change *c, struct id task, const uint32_t *addresses, size_t n,
                           const char *message);
 /* What the task's agent says. Skipped unless `node` owns the task and the state grows, or is equal

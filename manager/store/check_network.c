@@ -3,7 +3,7 @@
 #include "manager/store/attachment.h"
 #include "manager/store/change.h"
 #include "manager/store/check.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "proto/task_state.h"
 
 /* A subnet of `has` that overlaps one of `wanted`; none if there is none. */

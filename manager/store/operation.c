@@ -8,8 +8,8 @@
 #include "manager/store/change.h"
 #include "manager/store/renewal.h"
 #include "manager/store/withdrawn.h"
-#include "proto/esp.h"
 #include "proto/message.h"
+#include "proto/network/esp.h"
 
 static void note(struct store *s, enum store_event_type type, ObjectKind kind, struct id id,
                  unsigned changed, const char *name)

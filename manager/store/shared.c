@@ -7,7 +7,7 @@
 #include "common/mem.h"
 #include "manager/store/change.h"
 #include "proto/message.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 struct shared *shared_new(void *take)
 {

@@ -4,7 +4,7 @@
 #include "manager/store/change.h"
 #include "manager/store/columns.h"
 #include "manager/store/state.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 bool id_field_is_valid(ProtobufCBinaryData field)
 {

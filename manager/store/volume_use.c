@@ -7,8 +7,8 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "manager/store/job.h"
-#include "proto/mount.h"
-#include "proto/task_template.h"
+#include "proto/spec/mount.h"
+#include "proto/spec/task_template.h"
 
 #define NAME_BYTES_MAX  255 /* of a directory, and of a resource */
 #define FAILOVER_NS_MAX (INT64_C(30) * 86400 * 1000000000)

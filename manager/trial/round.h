@@ -3,8 +3,8 @@
 #define MANAGER_TRIAL_ROUND_H
 
 #include "manager/store/store.h"
+#include "proto/gate/update_gate.h"
 #include "proto/node.pb-c.h"
-#include "proto/update_gate.h"
 
 #define ROUND_TASKS_MAX 32
 

@@ -8,7 +8,7 @@
 #include "manager/api/network_spec.h"
 #include "manager/api/shape.h"
 #include "manager/store/change.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

@@ -5,7 +5,7 @@
 
 #include "agent/probe/reply.h"
 #include "common/mem.h"
-#include "proto/update_gate.h"
+#include "proto/gate/update_gate.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

@@ -5,8 +5,8 @@
 #include "common/mem.h"
 #include "manager/store/change.h"
 #include "manager/store/store.h"
-#include "proto/esp.h"
-#include "proto/network_address.h"
+#include "proto/network/esp.h"
+#include "proto/network/network_address.h"
 #include "proto/task_state.h"
 
 /* Where a number is somebody's: a network's id, or one of these. */

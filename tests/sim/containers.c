@@ -10,7 +10,7 @@
 #include "manager/allocator/allocator.h"
 #include "manager/store/attachment.h"
 #include "manager/store/change.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "proto/node.pb-c.h"
 #include "proto/task_state.h"
 #include "tests/sim/sim.h"

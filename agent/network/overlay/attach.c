@@ -11,7 +11,7 @@
 #include "agent/network/overlay/overlay_internal.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 #define AGAIN_MS 10000 /* for one that was connected */
 

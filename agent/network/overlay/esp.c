@@ -18,7 +18,7 @@
 #include "agent/network/xfrm.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/esp.h"
+#include "proto/network/esp.h"
 
 #define TABLE     "swarm_esp"
 #define CHAIN_OUT "out"

@@ -13,8 +13,8 @@
  *                 udp dport 4790 meta ipsec missing drop }
  *
  * Each pair of hosts has keys of its own for each direction, computed from one of the swarm's
- * (manager/netkeys) and from what both are called (proto/esp.h). A state counts its packets and
- * lives as long as its key: one that was made again would count from the beginning, and nobody
+ * (manager/netkeys) and from what both are called (proto/network/esp.h). A state counts its packets
+ * and lives as long as its key: one that was made again would count from the beginning, and nobody
  * would hear it. So if states are missing that somebody else has deleted, all end, and this host
  * begins another life, of which the leader has to hear.
  *
@@ -53,7 +53,7 @@ struct esp_key {
 
 struct esp_host {
     struct ip ip;
-    uint64_t esp; /* proto/esp.h */
+    uint64_t esp; /* proto/network/esp.h */
 };
 
 /* Who is spoken with, and how. */

@@ -6,9 +6,9 @@
  *                                     │                 └─► published ports         ingress.h
  *                             fabric_check() compares, and mends
  *
- * The copy has address numbers alone (proto/network_address.h), and networks that have containers
- * on this host. A change that the kernel refuses is in the copy all the same: the next check makes
- * up for it. Every call blocks for round trips to the kernel. */
+ * The copy has address numbers alone (proto/network/network_address.h), and networks that have
+ * containers on this host. A change that the kernel refuses is in the copy all the same: the next
+ * check makes up for it. Every call blocks for round trips to the kernel. */
 #ifndef AGENT_NETWORK_OVERLAY_FABRIC_H
 #define AGENT_NETWORK_OVERLAY_FABRIC_H
 

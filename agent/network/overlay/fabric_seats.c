@@ -2,7 +2,7 @@
  * each other, what was known of them before a restart, and one more or less while it runs. */
 #include "agent/network/overlay/fabric_internal.h"
 #include "common/mem.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 static int check_apart(const struct wire *a, const struct wire *b, struct err *e)
 {

@@ -6,7 +6,7 @@
 
 #include "agent/network/overlay/overlay_internal.h"
 #include "common/mem.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 #define ADDRESSES_MAX 1024 /* of one answer */
 

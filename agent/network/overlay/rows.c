@@ -4,8 +4,8 @@
 #include <ctype.h>
 
 #include "common/mem.h"
-#include "proto/endpoints.h"
 #include "proto/message.h"
+#include "proto/network/endpoints.h"
 
 /* ---------------------------------------------------------------- names */
 

@@ -10,7 +10,7 @@
 #include "agent/network/overlay/overlay_internal.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/esp.h"
+#include "proto/network/esp.h"
 
 void sealed_init(struct overlay *o)
 {

@@ -9,7 +9,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 
 /* ---------------------------------------------------------------- making and ending */
 

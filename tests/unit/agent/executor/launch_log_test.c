@@ -4,7 +4,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/message.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 #include "tests/lib/unit.h"
 
 /* `options` is a JSON object. */

@@ -2,9 +2,9 @@
 #include "agent/executor/local_subnet.h"
 #include "common/json.h"
 #include "proto/message.h"
-#include "proto/network_address.h"
-#include "proto/network_ipam.h"
-#include "proto/spec_json.h"
+#include "proto/network/network_address.h"
+#include "proto/network/network_ipam.h"
+#include "proto/spec/spec_json.h"
 #include "tests/lib/unit.h"
 
 static LocalNetwork *made[40];

@@ -5,7 +5,7 @@
 #include "common/mem.h"
 #include "manager/allocator/subnets.h"
 #include "proto/message.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "tests/lib/given.h"
 #include "tests/lib/owned_twice.h"
 

@@ -5,7 +5,7 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-#include "proto/unlock_key.h"
+#include "proto/node/unlock_key.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"
 

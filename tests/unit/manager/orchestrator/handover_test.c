@@ -3,7 +3,7 @@
 
 #include "manager/store/rollout.h"
 #include "proto/message.h"
-#include "proto/spec_json.h"
+#include "proto/spec/spec_json.h"
 #include "tests/unit/manager/orchestrator/leading.h"
 
 enum room { FREE, HOST_PORT, RESERVATION, MAX_REPLICAS, ROOMS };

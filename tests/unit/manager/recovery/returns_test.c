@@ -7,7 +7,7 @@
 #include "manager/store/change.h"
 #include "manager/store/recovery.h"
 #include "proto/recovery.pb-c.h"
-#include "proto/spec_digest.h"
+#include "proto/spec/spec_digest.h"
 #include "tests/lib/given.h"
 #include "tests/lib/owned_twice.h"
 #include "tests/lib/unit.h"

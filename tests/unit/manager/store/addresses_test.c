@@ -4,7 +4,7 @@
 #include "common/mem.h"
 #include "manager/store/addresses.h"
 #include "manager/store/change.h"
-#include "proto/network_address.h"
+#include "proto/network/network_address.h"
 #include "tests/lib/given.h"
 #include "tests/lib/owned_twice.h"
 

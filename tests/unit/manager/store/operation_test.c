@@ -7,8 +7,8 @@
 #include "common/mem.h"
 #include "manager/store/change.h"
 #include "manager/store/store.h"
-#include "proto/esp.h"
 #include "proto/message.h"
+#include "proto/network/esp.h"
 #include "tests/lib/given.h"
 #include "tests/lib/owned_twice.h"
 

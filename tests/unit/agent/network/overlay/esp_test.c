@@ -10,7 +10,7 @@
 #include "agent/network/overlay/esp.h"
 #include "agent/network/xfrm.h"
 #include "common/buf.h"
-#include "proto/esp.h"
+#include "proto/network/esp.h"
 #include "tests/lib/unit.h"
 
 #define PORT (UDP_PORT + 1)

@@ -6,7 +6,7 @@
 
 #include "agent/network/xfrm.h"
 #include "common/mem.h"
-#include "proto/esp.h"
+#include "proto/network/esp.h"
 #include "tests/lib/unit.h"
 
 static struct xfrm_state kernel[16];

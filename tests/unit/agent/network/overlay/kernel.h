@@ -22,7 +22,7 @@
 #include "common/buf.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "proto/esp.h"
+#include "proto/network/esp.h"
 #include "tests/lib/unit.h"
 
 static struct buf story;

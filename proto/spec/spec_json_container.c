@@ -1,0 +1,311 @@
+/* spec_json_container.c - see spec_json.h: the parts of a container. */
+#include <string.h>
+
+#include "common/json.h"
+#include "proto/message.h"
+#include "proto/spec/mount.h"
+#include "proto/spec/spec_json.h"
+
+#define HEALTH_NS_MIN INT64_C(1000000) /* 1 ms */
+
+static int read_health_duration(const json_t *j, const char *key, int64_t *field, struct err *e)
+{
+    int rv = json_get_int64(j, key, field, e);
+    if (rv == 0 && *field != 0 && *field < HEALTH_NS_MIN)
+        return err_set(e, ERR_INVALID, "ContainerSpec: %s in HealthConfig cannot be less than 1ms",
+                       key);
+    return rv;
+}
+
+static int read_health(const json_t *j, HealthConfig *o, struct err *e)
+{
+    uint64_t retries = 0;
+    if (spec_texts(j, "Test", &o->n_test, &o->test, e) < 0 ||
+        read_health_duration(j, "Interval", &o->interval_ns, e) < 0 ||
+        read_health_duration(j, "Timeout", &o->timeout_ns, e) < 0 ||
+        read_health_duration(j, "StartPeriod", &o->start_period_ns, e) < 0 ||
+        read_health_duration(j, "StartInterval", &o->start_interval_ns, e) < 0)
+        return e->code;
+    if (json_get_uint64(j, "Retries", &retries, NULL) < 0 || retries > UINT32_MAX)
+        return err_set(e, ERR_INVALID, "ContainerSpec: Retries in HealthConfig cannot be negative");
+    o->retries = (uint32_t)retries;
+    return 0;
+}
+
+int spec_read_health(const json_t *j, ContainerSpec *o, struct err *e)
+{
+    json_t *health = NULL;
+    int rv = json_get_object(j, "Healthcheck", &health, e);
+    if (rv < 0 || health == NULL)
+        return rv;
+    o->health = SPEC_HEAP(HealthConfig, health_config);
+    return read_health(health, o->health, e);
+}
+
+static int read_bind_options(const json_t *j, Mount *o, struct err *e)
+{
+    static const char *const known[] = {"rprivate", "private", "rshared", "shared",
+                                        "rslave",   "slave",   NULL};
+    json_t *opt = NULL;
+    int propagation = 0;
+    bool non_recursive = false, create = false;
+    if (json_get_object(j, "BindOptions", &opt, e) < 0 || opt == NULL)
+        return e->code;
+    if (spec_word(opt, "Propagation", known, "invalid MountPropagation", &propagation, e) < 0 ||
+        spec_text(opt, "Propagation", &o->propagation, e) < 0 ||
+        json_get_bool(opt, "NonRecursive", &non_recursive, e) < 0 ||
+        json_get_bool(opt, "CreateMountpoint", &create, e) < 0)
+        return e->code;
+    o->non_recursive = non_recursive;
+    o->create_source = create;
+    return 0;
+}
+
+static int read_volume_options(const json_t *j, Mount *o, struct err *e)
+{
+    json_t *opt = NULL, *driver = NULL;
+    bool no_copy = false;
+    if (json_get_object(j, "VolumeOptions", &opt, e) < 0 || opt == NULL)
+        return e->code;
+    if (json_get_bool(opt, "NoCopy", &no_copy, e) < 0 ||
+        spec_text(opt, "Subpath", &o->subpath, e) < 0 ||
+        spec_values(opt, "Labels", &o->n_labels, &o->labels, e) < 0 ||
+        json_get_object(opt, "DriverConfig", &driver, e) < 0)
+        return e->code;
+    o->no_copy = no_copy;
+    if (driver == NULL)
+        return 0;
+    if (spec_text(driver, "Name", &o->driver, e) < 0 ||
+        spec_values(driver, "Options", &o->n_driver_options, &o->driver_options, e) < 0)
+        return e->code;
+    return 0;
+}
+
+static int read_tmpfs_options(const json_t *j, Mount *o, struct err *e)
+{
+    json_t *opt = NULL;
+    uint64_t mode = 0;
+    if (json_get_object(j, "TmpfsOptions", &opt, e) < 0 || opt == NULL)
+        return e->code;
+    if (json_get_int64(opt, "SizeBytes", &o->tmpfs_size_bytes, e) < 0 ||
+        json_get_uint64(opt, "Mode", &mode, e) < 0)
+        return e->code;
+    if (o->tmpfs_size_bytes < 0 || mode > 07777)
+        return err_set(e, ERR_INVALID, "invalid tmpfs options for mount target %s", o->target);
+    o->tmpfs_mode = (uint32_t)mode;
+    json_t *options = NULL, *option; /* [["noexec"], ...] */
+    size_t i;
+    if (json_get_array(opt, "Options", &options, e) < 0)
+        return e->code;
+    json_array_foreach(options, i, option) {
+        const char *word = json_string_value(json_array_get(option, 0));
+        if (word == NULL || (strcmp(word, "exec") != 0 && strcmp(word, "noexec") != 0))
+            return err_set(e, ERR_INVALID,
+                           "invalid tmpfs option for mount target %s: there are exec and noexec",
+                           o->target);
+        o->no_exec = word[0] == 'n';
+    }
+    if (json_array_size(options) > 0 && !o->no_exec) { /* the default is noexec */
+        o->tmpfs_options = xcalloc(1, sizeof(*o->tmpfs_options));
+        o->tmpfs_options[o->n_tmpfs_options++] = xstrdup("exec");
+    }
+    return 0;
+}
+
+/* By its words alone: where its links lead only the host that has the volume can see. */
+static bool stays_inside(const char *path)
+{
+    int depth = path[0] == '/' ? -1 : 0;
+    while (depth >= 0 && *path != '\0') {
+        size_t n = strcspn(path, "/");
+        if (n == 2 && strncmp(path, "..", 2) == 0)
+            depth--;
+        else if (n > 1 || (n == 1 && path[0] != '.'))
+            depth++;
+        path += n + (path[n] == '/');
+    }
+    return depth >= 0;
+}
+
+static int check_subpath(const Mount *o, struct err *e)
+{
+    const char *wrong = o->type != MOUNT__TYPE__VOLUME ? "only a volume has a Subpath"
+                        : o->source[0] == '\0' ? "must not set Subpath when using anonymous volumes"
+                        : !stays_inside(o->subpath)
+                            ? "subpath must be a relative path within the volume"
+                            : NULL;
+    return wrong == NULL
+               ? 0
+               : err_set(e, ERR_INVALID, "invalid mount config for %.200s: %s", o->target, wrong);
+}
+
+static int check_mount(const Mount *o, struct err *e)
+{
+    if (o->target[0] == '\0')
+        return err_set(e, ERR_INVALID,
+                       "invalid mount config for type: field Target must not be empty");
+    if (o->target[0] != '/' && o->type != MOUNT__TYPE__NPIPE) /* that is a path of Windows */
+        return err_set(e, ERR_INVALID, "invalid mount target, must be an absolute path: %s",
+                       o->target);
+    if (o->type == MOUNT__TYPE__BIND && o->source[0] != '/')
+        return err_set(e, ERR_INVALID, "invalid bind mount source, must be an absolute path: %s",
+                       o->source);
+    if (o->type == MOUNT__TYPE__TMPFS && o->source[0] != '\0')
+        return err_set(e, ERR_INVALID, "invalid tmpfs source, source must be empty");
+    if (o->type == MOUNT__TYPE__VOLUME && o->source[0] == '/')
+        return err_set(e, ERR_INVALID,
+                       "invalid volume mount source, must not be an absolute path: %s", o->source);
+    return o->subpath[0] != '\0' ? check_subpath(o, e) : 0;
+}
+
+static int read_mount(const json_t *j, Mount *o, struct err *e)
+{
+    int type = MOUNT__TYPE__VOLUME;
+    bool read_only = false;
+    if (spec_word(j, "Type", mount_types, "invalid MountType", &type, e) < 0)
+        return e->code;
+    o->type = (Mount__Type)type;
+    if (spec_text(j, "Source", &o->source, e) < 0 || spec_text(j, "Target", &o->target, e) < 0 ||
+        json_get_bool(j, "ReadOnly", &read_only, e) < 0 || read_bind_options(j, o, e) < 0 ||
+        read_volume_options(j, o, e) < 0 || read_tmpfs_options(j, o, e) < 0)
+        return e->code;
+    o->read_only = read_only;
+    return check_mount(o, e);
+}
+
+int spec_read_mounts(const json_t *j, ContainerSpec *o, struct err *e)
+{
+    json_t *list = NULL;
+    int rv = json_get_array(j, "Mounts", &list, e);
+    if (rv < 0 || json_array_size(list) == 0)
+        return rv;
+    o->mounts = xcalloc(json_array_size(list), sizeof(*o->mounts));
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        Mount *m = o->mounts[o->n_mounts++] = SPEC_HEAP(Mount, mount);
+        if (read_mount(json_array_get(list, i), m, e) < 0)
+            return e->code;
+        for (size_t k = 0; k < i; k++)
+            if (strcmp(o->mounts[k]->target, m->target) == 0)
+                return err_set(e, ERR_INVALID, "ContainerSpec: duplicate mount point: %s",
+                               m->target);
+    }
+    return 0;
+}
+
+int spec_read_ulimits(const json_t *j, ContainerSpec *o, struct err *e)
+{
+    json_t *list = NULL;
+    int rv = json_get_array(j, "Ulimits", &list, e);
+    if (rv < 0 || json_array_size(list) == 0)
+        return rv;
+    o->ulimits = xcalloc(json_array_size(list), sizeof(*o->ulimits));
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *v = json_array_get(list, i);
+        Ulimit *u = o->ulimits[o->n_ulimits++] = SPEC_HEAP(Ulimit, ulimit);
+        if (spec_text(v, "Name", &u->name, e) < 0 || json_get_int64(v, "Soft", &u->soft, e) < 0 ||
+            json_get_int64(v, "Hard", &u->hard, e) < 0)
+            return e->code;
+    }
+    return 0;
+}
+
+int spec_read_user_namespace(const json_t *j, ContainerSpec *o, struct err *e)
+{
+    static const char *const known[] = {"private", "host", "auto", NULL};
+    int mode = -1;
+    bool privileged = false;
+    if (json_get_bool(j, "Privileged", &privileged, e) < 0 ||
+        spec_word(j, "UsernsMode", known, "invalid UsernsMode", &mode, e) < 0)
+        return e->code;
+    o->privileged = privileged;
+    if (mode >= 0 && strcmp(known[mode], "auto") != 0)
+        field_set(&o->userns_mode, known[mode]);
+    return privileged && mode == 0
+               ? err_set(e, ERR_INVALID,
+                         "conflicting options: a privileged container has the host's user ids, "
+                         "not private ones")
+               : 0;
+}
+
+/* Docker's names, with or without CAP_, and ALL. */
+static int check_capabilities(char *const *names, size_t n, struct err *e)
+{
+    static const char *const known[] = {"ALL",
+                                        "AUDIT_CONTROL",
+                                        "AUDIT_READ",
+                                        "AUDIT_WRITE",
+                                        "BLOCK_SUSPEND",
+                                        "BPF",
+                                        "CHECKPOINT_RESTORE",
+                                        "CHOWN",
+                                        "DAC_OVERRIDE",
+                                        "DAC_READ_SEARCH",
+                                        "FOWNER",
+                                        "FSETID",
+                                        "IPC_LOCK",
+                                        "IPC_OWNER",
+                                        "KILL",
+                                        "LEASE",
+                                        "LINUX_IMMUTABLE",
+                                        "MAC_ADMIN",
+                                        "MAC_OVERRIDE",
+                                        "MKNOD",
+                                        "NET_ADMIN",
+                                        "NET_BIND_SERVICE",
+                                        "NET_BROADCAST",
+                                        "NET_RAW",
+                                        "PERFMON",
+                                        "SETFCAP",
+                                        "SETGID",
+                                        "SETPCAP",
+                                        "SETUID",
+                                        "SYSLOG",
+                                        "SYS_ADMIN",
+                                        "SYS_BOOT",
+                                        "SYS_CHROOT",
+                                        "SYS_MODULE",
+                                        "SYS_NICE",
+                                        "SYS_PACCT",
+                                        "SYS_PTRACE",
+                                        "SYS_RAWIO",
+                                        "SYS_RESOURCE",
+                                        "SYS_TIME",
+                                        "SYS_TTY_CONFIG",
+                                        "WAKE_ALARM"};
+    for (size_t i = 0; i < n; i++) {
+        const char *name = names[i] + (strncasecmp(names[i], "CAP_", 4) == 0 ? 4 : 0);
+        size_t k = 0;
+        while (k < ARRAY_SIZE(known) && strcasecmp(known[k], name) != 0)
+            k++;
+        if (k == ARRAY_SIZE(known))
+            return err_set(e, ERR_INVALID, "invalid capability: \"%s\"", names[i]);
+    }
+    return 0;
+}
+
+static int check_env(const ContainerSpec *o, struct err *e)
+{
+    for (size_t i = 0; i < o->n_env; i++)
+        if (o->env[i][0] == '=' || o->env[i][0] == '\0')
+            return err_set(e, ERR_INVALID, "invalid environment variable: %s", o->env[i]);
+    return 0;
+}
+
+int spec_check_container(const ContainerSpec *o, struct err *e)
+{
+    if (check_env(o, e) < 0 || check_capabilities(o->cap_add, o->n_cap_add, e) < 0 ||
+        check_capabilities(o->cap_drop, o->n_cap_drop, e) < 0)
+        return e->code;
+    return 0;
+}
+
+int spec_check_resources(const Resources *o, struct err *e)
+{
+    if (o->nano_cpus != 0 && o->nano_cpus < SPEC_NANO_CPUS_MIN)
+        return err_set(e, ERR_INVALID, "invalid cpu value %g: Must be at least %g",
+                       (double)o->nano_cpus / 1e9, (double)SPEC_NANO_CPUS_MIN / 1e9);
+    if (o->memory_bytes != 0 && o->memory_bytes < SPEC_MEMORY_BYTES_MIN)
+        return err_set(e, ERR_INVALID, "invalid memory value %lld: Must be at least 4MiB",
+                       (long long)o->memory_bytes);
+    return 0;
+}
