@@ -1,7 +1,7 @@
 /* disk_links.c - connects the disk collector to the runner, the session and the API's events. */
 #include "agent/agent_internal.h"
 #include "agent/disk_collector.h"
-#include "agent/options.h"
+#include "agent/options/options.h"
 
 static void on_full_changed(void *arg)
 {

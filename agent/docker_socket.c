@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "agent/api/api.h"
-#include "agent/options.h"
+#include "agent/options/options.h"
 #include "common/linux/docker_paths.h"
 #include "common/log.h"
 #include "common/mem.h"

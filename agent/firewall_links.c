@@ -5,7 +5,7 @@
 #include "agent/host_check.h"
 #include "agent/network/firewall/firewall.h"
 #include "agent/network/overlay/overlay.h"
-#include "agent/options.h"
+#include "agent/options/options.h"
 #include "common/buf.h"
 #include "common/ip.h"
 #include "common/mem.h"

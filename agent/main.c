@@ -13,12 +13,12 @@
 #include <uv.h>
 
 #include "agent/agent.h"
-#include "agent/doctor_command.h"
-#include "agent/last_exit.h"
+#include "agent/doctor/doctor_command.h"
+#include "agent/doctor/last_exit.h"
+#include "agent/host/shutdown_command.h"
 #include "agent/notify.h"
-#include "agent/options.h"
+#include "agent/options/options.h"
 #include "agent/shutdown.h"
-#include "agent/shutdown_command.h"
 #include "agent/transfer/helper.h"
 #include "common/fs.h"
 #include "common/json.h"

@@ -6,7 +6,7 @@
 #include "agent/agent_internal.h"
 #include "agent/executor/runner.h"
 #include "agent/image/image.h"
-#include "agent/options_reload.h"
+#include "agent/options/options_reload.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/node/description.h"

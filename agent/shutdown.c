@@ -6,7 +6,7 @@
 
 #include "agent/agent_internal.h"
 #include "agent/executor/shutdown.h"
-#include "agent/options.h"
+#include "agent/options/options.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
 #include "common/log.h"

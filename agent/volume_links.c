@@ -1,7 +1,7 @@
 /* volume_links.c - connects agent/transfer with the session, the containers and the API. */
 #include "agent/agent_internal.h"
-#include "agent/node/identity.h"
-#include "agent/options.h"
+#include "agent/node/identity/identity.h"
+#include "agent/options/options.h"
 #include "agent/transfer/transfers.h"
 #include "common/log.h"
 #include "common/mem.h"

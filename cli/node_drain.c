@@ -146,7 +146,8 @@ static int look_at_replicas(struct app *a, const json_t *node, const json_t *bef
         if (why == NULL)
             continue;
         note(left, service, t, why[0] != '\0' ? why : "its successor does not run yet");
-        bool is_copying = begins_with(why, "moving volume"); /* manager/store/volume_wait.h */
+        bool is_copying =
+            begins_with(why, "moving volume"); /* manager/store/volumes/volume_wait.h */
         left->n_copying += is_copying;
         left->n_stuck += why[0] != '\0' && !is_copying && !begins_with(why, "waiting for task");
         json_object_set_new(noted, spec_text(t, "ID"), json_true());

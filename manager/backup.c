@@ -9,8 +9,8 @@
 #include "common/mem.h"
 #include "common/thread_work.h"
 #include "manager/raft/log_tail.h"
-#include "manager/store/attachment.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/attachment.h"
 #include "manager/store/store.h"
 
 struct backup_job {

@@ -6,13 +6,13 @@
 #include "common/text/metrics.h"
 #include "common/mem.h"
 #include "manager/dispatcher/dispatcher.h"
-#include "manager/leader.h"
+#include "manager/leader/leader.h"
 #include "manager/parts.h"
 #include "manager/raft/membership.h"
 #include "manager/raft/raft_node.h"
 #include "manager/scheduler/scheduler.h"
-#include "manager/store/attachment.h"
-#include "manager/store/node_status.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/node_status.h"
 #include "proto/task_state.h"
 
 #define SERVICES_NAMED_MAX 2000 /* so many have series of their own */

@@ -7,8 +7,8 @@
 #include "common/mem.h"
 #include "common/net/rpc.h"
 #include "manager/control.h"
-#include "manager/gate.h"
-#include "manager/keys.h"
+#include "manager/gate/gate.h"
+#include "manager/membership/keys.h"
 #include "manager/parts.h"
 #include "proto/message.h"
 

@@ -11,7 +11,7 @@
 #include "common/loop.h"
 #include "manager/api/api.h"
 #include "manager/manager.h"
-#include "manager/parting.h"
+#include "manager/membership/parting.h"
 #include "manager/recovery_hooks.h"
 #include "manager/relocate.h"
 #include "manager/start.h"

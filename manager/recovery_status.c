@@ -14,7 +14,7 @@
 #include "manager/recovery/backup_schedule.h"
 #include "manager/recovery/peer_call.h"
 #include "manager/recovery_hooks.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/message.h"
 
 #define SURVEYS_MAX       8 /* at a time; the callee takes 16 connections from one address */

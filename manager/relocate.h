@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "common/loop.h"
-#include "manager/address_book.h"
+#include "manager/membership/address_book.h"
 #include "proto/control.pb-c.h"
 
 struct manager;

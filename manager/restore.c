@@ -17,7 +17,7 @@
 #include "manager/ca/ca.h"
 #include "manager/raft/seed.h"
 #include "manager/recovery/restored.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 
 static uint64_t random_id(struct loop *loop)

@@ -8,7 +8,7 @@
 
 #include "common/err.h"
 #include "common/id.h"
-#include "manager/raft/seal.h"
+#include "manager/raft/log/seal.h"
 #include "proto/control.pb-c.h"
 
 struct loop;

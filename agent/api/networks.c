@@ -12,7 +12,7 @@
 #include "agent/api/shapes.h"
 #include "agent/api/tell.h"
 #include "agent/executor/local_networks.h"
-#include "agent/network/addr.h"
+#include "agent/network/subnet/addr.h"
 #include "common/api/api_version.h"
 #include "common/clock.h"
 #include "common/json.h"

@@ -225,7 +225,7 @@ static void hand_over(struct buf *fds, int fd, json_t *to, const char *key)
     buf_add(fds, &fd, sizeof(fd));
 }
 
-/* As agent/image/fetch/inside.h reads it. */
+/* As agent/swarm-image/files/inside.h reads it. */
 static void describe(const struct visitor *v, const struct access *a, struct buf *fds)
 {
     json_t *d = v->plan.details, *mounts = json_array();

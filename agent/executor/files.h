@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "agent/runtime/container_spec.h"
+#include "agent/runtime/spec/container_spec.h"
 #include "common/err.h"
 #include "proto/objects.pb-c.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/runtime/rootfs.h"
+#include "agent/runtime/setup/rootfs.h"
 #include "agent/volume/volume.h"
 #include "common/fs.h"
 #include "common/log.h"

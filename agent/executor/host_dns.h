@@ -9,7 +9,7 @@
 #include <uv.h>
 
 #include "agent/executor/resolv_conf.h"
-#include "agent/runtime/container_spec.h"
+#include "agent/runtime/spec/container_spec.h"
 #include "common/loop.h"
 
 struct runner;

@@ -7,7 +7,7 @@
 #include "agent/executor/limits.h"
 #include "agent/executor/record.h"
 #include "agent/network/network.h"
-#include "agent/runtime/container_spec.h"
+#include "agent/runtime/spec/container_spec.h"
 #include "common/err.h"
 
 struct launch {

@@ -3,7 +3,7 @@
 #ifndef AGENT_EXECUTOR_LOCAL_SUBNET_H
 #define AGENT_EXECUTOR_LOCAL_SUBNET_H
 
-#include "agent/network/overlay/numbers.h"
+#include "agent/network/overlay/table/numbers.h"
 #include "common/ip.h"
 #include "proto/standalone.pb-c.h"
 

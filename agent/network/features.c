@@ -11,9 +11,9 @@
 #include <sched.h>
 #include <sys/socket.h>
 
-#include "agent/network/netns.h"
-#include "agent/network/nft.h"
-#include "agent/network/rtnl.h"
+#include "agent/network/netlink/netns.h"
+#include "agent/network/netlink/rtnl.h"
+#include "agent/network/nftables/nft.h"
 #include "common/mem.h"
 #include "proto/port.h"
 

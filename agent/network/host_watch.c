@@ -10,8 +10,8 @@
 #include <linux/rtnetlink.h>
 #include <uv.h>
 
-#include "agent/network/attrs.h"
-#include "agent/network/netlink.h"
+#include "agent/network/netlink/attrs.h"
+#include "agent/network/netlink/netlink.h"
 #include "common/loop.h"
 #include "common/mem.h"
 

@@ -11,9 +11,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "agent/network/bridge.h"
+#include "agent/network/bridge/bridge.h"
 #include "agent/network/host_watch.h"
-#include "agent/network/nft.h"
+#include "agent/network/nftables/nft.h"
 #include "agent/network/serial.h"
 #include "common/log.h"
 #include "common/loop.h"

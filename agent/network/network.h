@@ -32,7 +32,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "agent/network/clients.h"
+#include "agent/network/ports/clients.h"
 #include "common/buf.h"
 #include "common/err.h"
 

@@ -2,10 +2,10 @@
  * the story is node.c's: what swarm-manager answers, and what comes after. */
 #include <assert.h>
 
-#include "agent/node/addresses.h"
+#include "agent/node/addresses/addresses.h"
 #include "agent/node/join.h"
-#include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
+#include "agent/node/supervisor/manager_process.h"
 #include "common/crypto/x509.h"
 #include "common/log.h"
 #include "common/mem.h"

@@ -19,7 +19,7 @@
 #ifndef AGENT_NODE_JOIN_H
 #define AGENT_NODE_JOIN_H
 
-#include "agent/node/identity.h"
+#include "agent/node/identity/identity.h"
 #include "common/err.h"
 #include "proto/node.pb-c.h"
 

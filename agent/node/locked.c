@@ -6,8 +6,8 @@
  * Meanwhile there is no session and no manager, and nothing on the host knows a key of the swarm.
  * Containers go on, as they do whenever no leader answers. */
 #include "agent/node/leave.h"
-#include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
+#include "agent/node/supervisor/manager_process.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/node/unlock_key.h"

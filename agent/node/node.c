@@ -6,8 +6,8 @@
 
 #include "agent/node/join.h"
 #include "agent/node/leave.h"
-#include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
+#include "agent/node/supervisor/manager_process.h"
 #include "common/crypto/x509.h"
 #include "common/fs.h"
 #include "common/log.h"

@@ -2,7 +2,7 @@
 #ifndef AGENT_NODE_NODE_INTERNAL_H
 #define AGENT_NODE_NODE_INTERNAL_H
 
-#include "agent/node/identity.h"
+#include "agent/node/identity/identity.h"
 #include "agent/node/node.h"
 #include "agent/node/own_addresses.h"
 #include "agent/node/rebuild.h"

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/node/addresses.h"
-#include "agent/node/manager_process.h"
+#include "agent/node/addresses/addresses.h"
 #include "agent/node/node_internal.h"
+#include "agent/node/supervisor/manager_process.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/port.h"

@@ -5,12 +5,12 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "agent/node/addresses.h"
+#include "agent/node/addresses/addresses.h"
 #include "agent/node/leave.h"
-#include "agent/node/manager_order.h"
-#include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
 #include "agent/node/restore.h"
+#include "agent/node/supervisor/manager_order.h"
+#include "agent/node/supervisor/manager_process.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"

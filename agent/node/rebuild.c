@@ -3,8 +3,8 @@
 
 #include <assert.h>
 
-#include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
+#include "agent/node/supervisor/manager_process.h"
 #include "common/log.h"
 #include "common/mem.h"
 

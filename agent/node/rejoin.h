@@ -10,7 +10,7 @@
 
 #include <stdbool.h>
 
-#include "agent/node/address_choice.h"
+#include "agent/node/addresses/address_choice.h"
 #include "common/id.h"
 #include "common/ip.h"
 

@@ -6,9 +6,9 @@
  * tried again after a twentieth of what is left, at least RETRY_MS_MIN later. */
 #include <assert.h>
 
-#include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
 #include "agent/node/renew.h"
+#include "agent/node/supervisor/manager_process.h"
 #include "common/clock.h"
 #include "common/crypto/x509.h"
 #include "common/log.h"

@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/node/addresses.h"
+#include "agent/node/addresses/addresses.h"
 #include "agent/node/leave.h"
-#include "agent/node/manager_process.h"
 #include "agent/node/node_internal.h"
+#include "agent/node/supervisor/manager_process.h"
 #include "common/clock.h"
 #include "common/crypto/x509.h"
 #include "common/crypto/x509_intact.h"

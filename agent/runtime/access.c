@@ -5,11 +5,11 @@
 #include <fcntl.h>
 
 #include "agent/runtime/container.h"
-#include "agent/runtime/idmap.h"
-#include "agent/runtime/plan_mounts.h"
-#include "agent/runtime/rootfs.h"
-#include "agent/runtime/setup_files.h"
-#include "agent/runtime/user.h"
+#include "agent/runtime/setup/idmap.h"
+#include "agent/runtime/setup/plan_mounts.h"
+#include "agent/runtime/setup/rootfs.h"
+#include "agent/runtime/setup/setup_files.h"
+#include "agent/runtime/setup/user.h"
 #include "common/fs.h"
 #include "common/mem.h"
 

@@ -6,12 +6,12 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "agent/runtime/idrange.h"
 #include "agent/runtime/runtime.h"
-#include "agent/runtime/setup.h"
+#include "agent/runtime/setup/idrange.h"
+#include "agent/runtime/setup/setup.h"
+#include "agent/runtime/setup/state.h"
+#include "agent/runtime/setup/userns.h"
 #include "agent/runtime/shim_client.h"
-#include "agent/runtime/state.h"
-#include "agent/runtime/userns.h"
 #include "common/list.h"
 #include "common/loop.h"
 #include "common/map.h"

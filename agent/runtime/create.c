@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "agent/runtime/container.h"
-#include "agent/runtime/log_place.h"
-#include "agent/runtime/spec_check.h"
-#include "agent/shim/sys.h"
+#include "agent/runtime/setup/log_place.h"
+#include "agent/runtime/spec/spec_check.h"
+#include "agent/shim/libc/sys.h"
 #include "common/log.h"
 #include "common/mem.h"
 

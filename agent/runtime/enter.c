@@ -7,7 +7,7 @@
 #include <sys/wait.h>
 
 #include "agent/runtime/container.h"
-#include "agent/shim/sys.h"
+#include "agent/shim/libc/sys.h"
 #include "common/mem.h"
 
 /* The container can keep the child waiting. Meanwhile the child must not hold open what swarmd

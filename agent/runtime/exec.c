@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "agent/runtime/container.h"
-#include "agent/runtime/idmap.h"
-#include "agent/shim/report.h"
+#include "agent/runtime/setup/idmap.h"
+#include "agent/shim/protocol/report.h"
 #include "common/mem.h"
 
 struct exec {

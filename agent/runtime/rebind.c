@@ -8,10 +8,10 @@
 
 #include "agent/runtime/container.h"
 #include "agent/runtime/enter.h"
-#include "agent/runtime/idmap.h"
 #include "agent/runtime/job.h"
-#include "agent/runtime/rootfs.h"
-#include "agent/shim/sys.h"
+#include "agent/runtime/setup/idmap.h"
+#include "agent/runtime/setup/rootfs.h"
+#include "agent/shim/libc/sys.h"
 #include "common/mem.h"
 
 struct rebind {

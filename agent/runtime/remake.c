@@ -12,7 +12,7 @@
 
 #include "agent/runtime/container.h"
 #include "agent/runtime/job.h"
-#include "agent/runtime/log_place.h"
+#include "agent/runtime/setup/log_place.h"
 #include "common/log.h"
 #include "common/mem.h"
 

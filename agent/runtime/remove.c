@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "agent/runtime/container.h"
-#include "agent/runtime/rootfs.h"
-#include "agent/shim/sys.h"
+#include "agent/runtime/setup/rootfs.h"
+#include "agent/shim/libc/sys.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"

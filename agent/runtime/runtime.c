@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "agent/runtime/container.h"
-#include "agent/runtime/log_place.h"
+#include "agent/runtime/setup/log_place.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"

@@ -27,7 +27,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "agent/runtime/container_spec.h"
+#include "agent/runtime/spec/container_spec.h"
 #include "common/err.h"
 
 struct buf;

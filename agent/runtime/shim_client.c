@@ -9,7 +9,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "agent/shim/sys.h"
+#include "agent/shim/libc/sys.h"
 #include "common/list.h"
 #include "common/loop.h"
 #include "common/mem.h"

@@ -1,10 +1,11 @@
-/* shim_client.h - swarmd's end of a shim's connection (agent/shim/protocol.h), on the loop. */
+/* shim_client.h - swarmd's end of a shim's connection (agent/shim/protocol/protocol.h), on the
+ * loop. */
 #ifndef AGENT_RUNTIME_SHIM_CLIENT_H
 #define AGENT_RUNTIME_SHIM_CLIENT_H
 
 #include <stddef.h>
 
-#include "agent/shim/protocol.h"
+#include "agent/shim/protocol/protocol.h"
 #include "common/err.h"
 
 /* A shim that takes no request counts as dead, and about 200 fill its socket: who sends at other

@@ -16,8 +16,8 @@
 #include "agent/runtime/container.h"
 #include "agent/runtime/enter.h"
 #include "agent/runtime/job.h"
-#include "agent/runtime/memory_files.h"
-#include "agent/shim/sys.h"
+#include "agent/runtime/setup/memory_files.h"
+#include "agent/shim/libc/sys.h"
 #include "common/mem.h"
 
 #define BENEATH             0x200u /* MOVE_MOUNT_BENEATH */

@@ -6,7 +6,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 
-#include "agent/shim/text.h"
+#include "agent/shim/libc/text.h"
 
 #define KILL_MS  10000
 #define START_MS 20000

@@ -2,8 +2,8 @@
 #ifndef AGENT_SHIM_BESIDE_H
 #define AGENT_SHIM_BESIDE_H
 
+#include "agent/shim/libc/sys.h"
 #include "agent/shim/shim.h"
-#include "agent/shim/sys.h"
 
 /* The namespaces that the plan joins, as CLONE_NEW*; 0: none. */
 uint64_t beside_namespaces(const struct plan *p);

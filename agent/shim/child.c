@@ -8,13 +8,13 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
-#include "agent/shim/confine.h"
 #include "agent/shim/intercept.h"
-#include "agent/shim/mounts.h"
-#include "agent/shim/pid1.h"
-#include "agent/shim/report.h"
-#include "agent/shim/sys.h"
-#include "agent/shim/terminal.h"
+#include "agent/shim/libc/sys.h"
+#include "agent/shim/protocol/report.h"
+#include "agent/shim/setup/confine.h"
+#include "agent/shim/setup/mounts.h"
+#include "agent/shim/setup/pid1.h"
+#include "agent/shim/setup/terminal.h"
 
 /* A single-threaded process that moves itself costs the kernel nothing; another's pid written to
  * cgroup.procs waits 5-11 ms for a grace period. */

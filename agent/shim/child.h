@@ -2,7 +2,7 @@
 #ifndef AGENT_SHIM_CHILD_H
 #define AGENT_SHIM_CHILD_H
 
-#include "agent/shim/plan.h"
+#include "agent/shim/protocol/plan.h"
 
 struct child {
     const struct plan *plan;

@@ -8,12 +8,12 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#include "agent/shim/confine.h"
 #include "agent/shim/launch.h"
-#include "agent/shim/report.h"
-#include "agent/shim/sys.h"
-#include "agent/shim/terminal.h"
-#include "agent/shim/text.h"
+#include "agent/shim/libc/sys.h"
+#include "agent/shim/libc/text.h"
+#include "agent/shim/protocol/report.h"
+#include "agent/shim/setup/confine.h"
+#include "agent/shim/setup/terminal.h"
 
 #define PATH_SIZE 4096
 

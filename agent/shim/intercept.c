@@ -12,9 +12,9 @@
 #include <sys/wait.h>
 
 #include "agent/shim/intercept_worker.h"
+#include "agent/shim/libc/sys.h"
+#include "agent/shim/libc/text.h"
 #include "agent/shim/shim.h"
-#include "agent/shim/sys.h"
-#include "agent/shim/text.h"
 
 #if defined(__x86_64__)
 #define NATIVE_ARCH AUDIT_ARCH_X86_64

@@ -13,8 +13,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "agent/shim/plan.h"
-#include "agent/shim/report.h"
+#include "agent/shim/protocol/plan.h"
+#include "agent/shim/protocol/report.h"
 
 /* One for the first process, and one for each exec until its last descendant has ended. */
 #define INTERCEPT_LISTENERS_MAX 128

@@ -15,9 +15,9 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "agent/shim/libc/sys.h"
+#include "agent/shim/libc/text.h"
 #include "agent/shim/shim.h"
-#include "agent/shim/sys.h"
-#include "agent/shim/text.h"
 
 #define PATH_BYTES   4096
 #define STATUS_BYTES 16384

@@ -13,8 +13,8 @@
 #include "agent/shim/beside.h"
 #include "agent/shim/child.h"
 #include "agent/shim/control.h"
-#include "agent/shim/sys.h"
-#include "agent/shim/text.h"
+#include "agent/shim/libc/sys.h"
+#include "agent/shim/libc/text.h"
 
 #define TERMINAL_BYTES_MAX 131072 /* more than the kernel keeps between the ends of one */
 

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/shim/text.h"
+#include "agent/shim/libc/text.h"
 
 #define NEXT_FILE ".next" /* no pattern of a log shipper matches it */
 

@@ -23,10 +23,10 @@
 #include "agent/shim/control.h"
 #include "agent/shim/exec.h"
 #include "agent/shim/launch.h"
+#include "agent/shim/libc/sys.h"
+#include "agent/shim/libc/text.h"
 #include "agent/shim/shim.h"
-#include "agent/shim/sys.h"
 #include "agent/shim/terminate.h"
-#include "agent/shim/text.h"
 
 #define POLLED_MAX                                                                                 \
     (2 + SHIM_CONNS_MAX + 3 + SHIM_EXECS_MAX + SHIM_CAPTURES_MAX + RELAY_POLLED +                  \

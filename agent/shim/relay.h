@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 #include "agent/shim/log.h"
-#include "agent/shim/protocol.h"
+#include "agent/shim/protocol/protocol.h"
 
 #define RELAY_POLLED (3 * SHIM_PARTIES_MAX + 1)
 

@@ -11,10 +11,10 @@
 
 #include "agent/shim/intercept.h"
 #include "agent/shim/log.h"
-#include "agent/shim/plan.h"
-#include "agent/shim/protocol.h"
+#include "agent/shim/protocol/plan.h"
+#include "agent/shim/protocol/protocol.h"
+#include "agent/shim/protocol/report.h"
 #include "agent/shim/relay.h"
-#include "agent/shim/report.h"
 
 #define SHIM_CONNS_MAX 4
 #define SHIM_EXECS_MAX (SHIM_CAPTURES_MAX + SHIM_RUNS_MAX)

@@ -4,7 +4,7 @@
 #include <limits.h>
 #include <signal.h>
 
-#include "agent/shim/sys.h"
+#include "agent/shim/libc/sys.h"
 
 static void send_signal(const struct shim *s, int signo)
 {

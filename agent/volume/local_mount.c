@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/volume/volume_mount.h"
+#include "agent/volume/mount/volume_mount.h"
 #include "common/disk/reach.h"
 #include "common/linux/docker_paths.h"
 #include "common/log.h"

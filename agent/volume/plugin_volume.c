@@ -4,10 +4,10 @@
 #include <assert.h>
 #include <unistd.h>
 
-#include "agent/volume/plugin.h"
+#include "agent/volume/mount/volume_mount.h"
+#include "agent/volume/plugin/plugin.h"
 #include "agent/volume/plugin_record.h"
 #include "agent/volume/volume_change.h"
-#include "agent/volume/volume_mount.h"
 #include "common/disk/reach.h"
 #include "common/json.h"
 #include "common/log.h"

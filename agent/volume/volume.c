@@ -7,7 +7,7 @@
 #include <sys/random.h>
 #include <time.h>
 
-#include "agent/volume/mount_options.h"
+#include "agent/volume/mount/mount_options.h"
 #include "agent/volume/plugin_volume.h"
 #include "agent/volume/volume_change.h"
 #include "agent/volume/volume_marks.h"

@@ -4,13 +4,13 @@
 #include <poll.h>
 
 #include "agent/volume/local_mount.h"
-#include "agent/volume/mount_options.h"
+#include "agent/volume/mount/mount_options.h"
+#include "agent/volume/mount/volume_mount.h"
 #include "agent/volume/plugin_volume.h"
 #include "agent/volume/populate.h"
 #include "agent/volume/volume.h"
 #include "agent/volume/volume_change.h"
 #include "agent/volume/volume_marks.h"
-#include "agent/volume/volume_mount.h"
 #include "agent/volume/volume_set.h"
 #include "common/disk/reach.h"
 

@@ -4,7 +4,7 @@
 #include <assert.h>
 
 #include "agent/volume/local_mount.h"
-#include "agent/volume/volume_mount.h"
+#include "agent/volume/mount/volume_mount.h"
 #include "common/disk/checksum.h"
 #include "common/log.h"
 #include "proto/spec/mount.h"

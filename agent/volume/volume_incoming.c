@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "agent/volume/mount/volume_mount.h"
 #include "agent/volume/volume_marks.h"
-#include "agent/volume/volume_mount.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"

@@ -1,7 +1,7 @@
 /* volume_report.c - see volume_move.h: this node's volumes as the leader sees them. */
 #include <dirent.h>
 
-#include "agent/volume/mount_options.h"
+#include "agent/volume/mount/mount_options.h"
 #include "agent/volume/volume_marks.h"
 
 static NodeVolume__Kind kind_of(const struct volume *v)

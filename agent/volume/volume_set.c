@@ -10,10 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/volume/plugin.h"
+#include "agent/volume/mount/volume_mount.h"
+#include "agent/volume/plugin/plugin.h"
 #include "agent/volume/plugin_record.h"
 #include "agent/volume/populate.h"
-#include "agent/volume/volume_mount.h"
 #include "common/disk/checksum.h"
 #include "common/disk/reach.h"
 #include "common/fs.h"

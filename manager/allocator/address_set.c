@@ -4,7 +4,7 @@
 #include <stdbool.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/message.h"
 #include "proto/network/network_address.h"
 

@@ -10,7 +10,7 @@
 #include "manager/allocator/subnets.h"
 #include "manager/allocator/vips.h"
 #include "manager/allocator/waiting.h"
-#include "manager/store/pass.h"
+#include "manager/store/rules/pass.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "proto/network/network_address.h"

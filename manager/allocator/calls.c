@@ -6,7 +6,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/allocator/attach.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 
 #define CALLS_A_TURN 64 /* each may look at all tasks of its node */
 

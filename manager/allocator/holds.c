@@ -2,7 +2,7 @@
 #include "manager/allocator/holds.h"
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/withdrawn.h"
 
 void holds_init(struct holds *h, const struct store *store, int64_t now_ns)

@@ -2,7 +2,7 @@
 #include "manager/allocator/ingress.h"
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/network/network_address.h"
 
 Network *ingress_network(void)

@@ -5,7 +5,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "manager/store/withdrawn.h"
 #include "proto/task_state.h"

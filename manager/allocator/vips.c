@@ -2,7 +2,7 @@
 #include "manager/allocator/vips.h"
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/network/network_address.h"
 
 static size_t wanted(const Service *svc, struct id ret[TASK_NETWORKS_MAX])

@@ -19,8 +19,8 @@
 #include <stdint.h>
 
 #include "common/err.h"
-#include "manager/store/foreseen.h"
-#include "manager/store/objects.h"
+#include "manager/store/objects/objects.h"
+#include "manager/store/rules/foreseen.h"
 #include "proto/node.pb-c.h"
 
 struct api;

@@ -5,8 +5,8 @@
 #include <strings.h>
 
 #include "common/mem.h"
-#include "manager/store/login.h"
-#include "manager/store/rollout.h"
+#include "manager/store/rules/login.h"
+#include "manager/store/rules/rollout.h"
 #include "manager/store/versions.h"
 #include "proto/logs/log_config.h"
 #include "proto/message.h"

@@ -1,5 +1,5 @@
 /* doctor.c - GET /swarm.v1/doctor/nodes: what each node finds wrong with its host
- * (manager/host_checks.h). Beside Docker's API. */
+ * (manager/leader/host_checks.h). Beside Docker's API. */
 #include <string.h>
 
 #include "manager/api/handlers.h"

@@ -3,7 +3,7 @@
 #include "common/id.h"
 #include "common/mem.h"
 #include "manager/api/encode.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/spec/generic.h"
 #include "proto/spec/mount.h"
 

@@ -7,7 +7,7 @@
 
 #include "common/mem.h"
 #include "manager/api/encode.h"
-#include "manager/store/attachment.h"
+#include "manager/store/rules/attachment.h"
 
 /* Words of Docker's; static texts. */
 struct remembered {

@@ -2,8 +2,8 @@
 #include "manager/api/events.h"
 #include "common/clock.h"
 #include "manager/api/leadership_events.h"
-#include "manager/store/attachment.h"
-#include "manager/store/volume_record.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/volumes/volume_record.h"
 #include "proto/filters.h"
 
 #include <assert.h>

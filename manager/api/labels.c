@@ -10,9 +10,9 @@
 #include "manager/api/ports.h"
 #include "manager/api/spec.h"
 #include "manager/api/userns_spec.h"
-#include "manager/store/change.h"
-#include "manager/store/job.h"
-#include "manager/store/volume_use.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/volumes/volume_use.h"
 #include "manager/store/withdrawn.h"
 #include "proto/gate/update_gate.h"
 

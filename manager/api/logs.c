@@ -19,7 +19,7 @@
 #include "manager/api/handlers.h"
 #include "manager/api/request.h"
 #include "manager/api/stack.h"
-#include "manager/store/job.h"
+#include "manager/store/rules/job.h"
 
 enum { FRAME_STDOUT = 1, FRAME_STDERR = 2, FRAME_SYSTEM_ERROR = 3 };
 

@@ -5,8 +5,8 @@
 #include "common/mem.h"
 #include "manager/api/attachments.h"
 #include "manager/api/encode.h"
-#include "manager/store/attachment.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/attachment.h"
 #include "proto/network/network_address.h"
 
 /* Its number there while it runs; else 0. */

@@ -10,7 +10,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/spec.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/network/network_address.h"
 
 /* ---------------------------------------------------------------- options */

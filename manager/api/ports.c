@@ -11,7 +11,7 @@
 #include "manager/api/json_write.h"
 #include "manager/api/request.h"
 #include "manager/api/spec.h"
-#include "manager/store/constraint.h"
+#include "manager/store/rules/constraint.h"
 #include "proto/port.h"
 #include "proto/task_state.h"
 

@@ -7,7 +7,7 @@
 #ifndef MANAGER_API_PORTS_H
 #define MANAGER_API_PORTS_H
 
-#include "manager/store/objects.h"
+#include "manager/store/objects/objects.h"
 
 struct err;
 struct json_writer;

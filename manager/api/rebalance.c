@@ -22,8 +22,8 @@
 #include "manager/api/handlers.h"
 #include "manager/api/services.h"
 #include "manager/api/subject.h"
-#include "manager/store/attachment.h"
-#include "manager/store/relocation.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/relocation.h"
 #include "proto/task_state.h"
 
 static const char *hostname_of(const struct node *n)

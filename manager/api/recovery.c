@@ -8,7 +8,7 @@
 #include "common/mem.h"
 #include "common/text/hex.h"
 #include "manager/api/request.h"
-#include "manager/store/recovery.h"
+#include "manager/store/rules/recovery.h"
 #include "proto/port.h"
 
 #define INTERVAL_NS_MIN INT64_C(1000000000) /* file names count seconds */

@@ -29,7 +29,7 @@
 #include "manager/api/json_write.h"
 #include "manager/api/listing.h"
 #include "manager/api/repeat.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 
 struct request;

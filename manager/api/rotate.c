@@ -22,8 +22,8 @@
 #include "manager/api/resources.h"
 #include "manager/api/shape.h"
 #include "manager/api/subject.h"
-#include "manager/store/renewal.h"
-#include "manager/store/rollout.h"
+#include "manager/store/change/renewal.h"
+#include "manager/store/rules/rollout.h"
 #include "manager/store/versions.h"
 
 #define CHANGE_BYTES_MAX (VERSIONS_CHANGE_BYTES - (64u << 10)) /* change_bytes() is an estimate */

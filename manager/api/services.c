@@ -22,9 +22,9 @@
 #include "manager/api/task_defaults.h"
 #include "manager/api/userns_spec.h"
 #include "manager/api/warnings.h"
-#include "manager/store/attachment.h"
-#include "manager/store/job.h"
-#include "manager/store/rollout.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/rollout.h"
 #include "proto/filters.h"
 
 #define REGISTRY_AUTH_BYTES_MAX (64 * 1024)

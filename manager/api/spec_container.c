@@ -8,7 +8,7 @@
 #include "common/mem.h"
 #include "manager/api/image_name.h"
 #include "manager/api/spec.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 
 #define ALLOW_LABEL "swarm.allow-new-privileges"
 

@@ -6,8 +6,8 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/spec.h"
-#include "manager/store/change.h"
-#include "manager/store/constraint.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/constraint.h"
 
 int spec_check_name(const char *name, struct err *e)
 {

@@ -4,7 +4,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/spec.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/dns_name.h"
 #include "proto/spec/generic.h"
 

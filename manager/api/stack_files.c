@@ -5,7 +5,7 @@
  *
  * The name moves as store/versions.h says. A rollback gives it back, so that no old data passes
  * through a client. An earlier version keeps the stack's label: `docker stack rm` removes it, too.
- * Else it goes as any other does (manager/collector.h). */
+ * Else it goes as any other does (manager/leader/collector.h). */
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 

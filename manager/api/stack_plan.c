@@ -24,7 +24,7 @@
 #include "manager/api/stack.h"
 #include "manager/api/task_defaults.h"
 #include "manager/store/check.h"
-#include "manager/store/job.h"
+#include "manager/store/rules/job.h"
 #include "manager/store/versions.h"
 
 #define NOT_YET "0000000000000000000000001" /* the id of what would have to be made first */

@@ -9,8 +9,8 @@
 #include "manager/api/encode.h"
 #include "manager/api/spec.h"
 #include "manager/api/stack.h"
-#include "manager/store/renewal.h"
-#include "manager/store/shared.h"
+#include "manager/store/change/renewal.h"
+#include "manager/store/objects/shared.h"
 
 static json_t *template_of(const ServiceSpec *spec)
 {

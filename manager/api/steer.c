@@ -8,7 +8,7 @@
 #include "manager/api/clients.h"
 #include "manager/api/handlers.h"
 #include "manager/api/services.h"
-#include "manager/store/rollout.h"
+#include "manager/store/rules/rollout.h"
 
 /* Edits the copy `o`; false after answering. */
 typedef bool (*steer_fn)(struct request *q, const struct service *svc, Service *o);

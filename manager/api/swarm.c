@@ -13,8 +13,8 @@
 #include "manager/api/shape.h"
 #include "manager/api/swarm_ca.h"
 #include "manager/api/swarm_spec.h"
-#include "manager/store/recovery.h"
-#include "manager/store/roots.h"
+#include "manager/store/rules/recovery.h"
+#include "manager/store/rules/roots.h"
 #include "proto/port.h"
 
 void swarm_inspect(struct request *q)

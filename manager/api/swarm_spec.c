@@ -6,8 +6,8 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/node_status.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/node_status.h"
 
 #define SECOND_NS             INT64_C(1000000000)
 #define MS_NS                 INT64_C(1000000)

@@ -4,8 +4,8 @@
 #include "common/json.h"
 #include "manager/api/spec.h"
 #include "manager/api/swarm_spec.h"
-#include "manager/store/change.h"
-#include "manager/store/renewal.h"
+#include "manager/store/change/change.h"
+#include "manager/store/change/renewal.h"
 #include "proto/message.h"
 
 /* Makes `c` what version 0.1 read from the same request. */

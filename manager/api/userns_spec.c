@@ -5,9 +5,9 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/objects.h"
-#include "manager/store/renewal.h"
+#include "manager/store/change/change.h"
+#include "manager/store/change/renewal.h"
+#include "manager/store/objects/objects.h"
 #include "manager/store/store.h"
 #include "proto/spec/userns.h"
 

@@ -5,9 +5,9 @@
 #include "manager/api/clients.h"
 #include "manager/api/request.h"
 #include "manager/api/volumes.h"
-#include "manager/store/explained.h"
-#include "manager/store/job.h"
-#include "manager/store/volume_group.h"
+#include "manager/store/rules/explained.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/volumes/volume_group.h"
 
 /* One request. */
 struct steering {

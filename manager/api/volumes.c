@@ -7,8 +7,8 @@
 
 #include "common/mem.h"
 #include "manager/api/request.h"
-#include "manager/store/job.h"
-#include "manager/store/volume_wait.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/volumes/volume_wait.h"
 
 #define REPORTS_WAIT_MS 1500 /* a new leader gives agents so long to report */
 #define CLEANUP_WAIT_MS 5000 /* and an agent so long to remove the containers of ended tasks */

@@ -10,7 +10,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/tls/tls.h"
-#include "manager/store/roots.h"
+#include "manager/store/rules/roots.h"
 #include "manager/store/store.h"
 #include "proto/node/join_token.h"
 

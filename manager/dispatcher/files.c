@@ -3,7 +3,7 @@
 
 #include "common/buf.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
 #include "proto/task_state.h"

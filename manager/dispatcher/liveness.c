@@ -1,7 +1,7 @@
 /* liveness.c - see liveness.h. */
 #include "manager/dispatcher/liveness.h"
 
-#include "manager/store/node_status.h"
+#include "manager/store/rules/node_status.h"
 
 struct liveness_times liveness_times(int64_t heartbeat_period_ns)
 {

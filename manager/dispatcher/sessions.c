@@ -7,7 +7,7 @@
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
 #include "manager/dispatcher/statuses.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/message.h"
 #include "proto/node/description.h"
 

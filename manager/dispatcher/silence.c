@@ -5,8 +5,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
-#include "manager/store/change.h"
-#include "manager/store/node_status.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/node_status.h"
 
 #define HELD_MESSAGE                                                                               \
     "no heartbeat since all managers have new addresses: run `swarm rejoin ADDR` on this node"

@@ -14,7 +14,7 @@
 
 #include "common/id.h"
 #include "manager/dispatcher/wire.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 
 #define STATUSES_GATHER_MS   5
 #define STATUSES_IN_FLIGHT   2

@@ -16,12 +16,12 @@
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update.h"
 #include "manager/orchestrator/volume_fit.h"
-#include "manager/store/job.h"
-#include "manager/store/relocation.h"
-#include "manager/store/renewal.h"
-#include "manager/store/rollout.h"
-#include "manager/store/succession.h"
-#include "manager/store/volume_record.h"
+#include "manager/store/change/renewal.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/relocation.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/rules/succession.h"
+#include "manager/store/volumes/volume_record.h"
 #include "proto/task_state.h"
 
 /* The scheduler's reason why a task waits does not wake the orchestrator. */

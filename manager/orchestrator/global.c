@@ -8,9 +8,9 @@
 #include "manager/orchestrator/node_fit.h"
 #include "manager/orchestrator/outage.h"
 #include "manager/orchestrator/update.h"
-#include "manager/store/job.h"
-#include "manager/store/rollout.h"
-#include "manager/store/volume_pause.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/volumes/volume_pause.h"
 
 /* Who asks for this wants no node to fit: `swarm stack stop` does. */
 #define STOPPED "node.id==stopped"

@@ -1,8 +1,8 @@
 /* handover.c - see handover.h. */
 #include "manager/orchestrator/handover.h"
 
-#include "manager/store/rollout.h"
-#include "manager/store/succession.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/rules/succession.h"
 #include "proto/task_state.h"
 
 /* The tasks of another service do not wake this one. */

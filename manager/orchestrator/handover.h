@@ -1,4 +1,5 @@
-/* handover.h - when an old task makes way for its held successor (manager/store/succession.h).
+/* handover.h - when an old task makes way for its held successor
+ * (manager/store/rules/succession.h).
  *
  * The order stop-first holds every successor. So does start-first for a spec with reservations or
  * host ports: the scheduler releases those that fit beside their predecessors. */

@@ -6,7 +6,7 @@
 #include "manager/orchestrator/reaper.h"
 #include "manager/orchestrator/restart.h"
 #include "manager/orchestrator/task_new.h"
-#include "manager/store/job.h"
+#include "manager/store/rules/job.h"
 #include "proto/task_state.h"
 
 /* OCCUPIED: FRESH, as soon as a task of an earlier run is over. */

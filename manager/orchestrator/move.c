@@ -2,10 +2,10 @@
 #include "manager/orchestrator/move.h"
 
 #include "manager/orchestrator/update.h"
-#include "manager/store/node_status.h"
-#include "manager/store/relocation.h"
-#include "manager/store/rollout.h"
-#include "manager/store/volume_use.h"
+#include "manager/store/rules/node_status.h"
+#include "manager/store/rules/relocation.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/volumes/volume_use.h"
 
 bool move_starts_first(const struct service *svc, const struct task *t, enum node_fit fit)
 {

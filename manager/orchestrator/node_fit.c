@@ -1,8 +1,8 @@
 /* node_fit.c - see node_fit.h. */
 #include "manager/orchestrator/node_fit.h"
 
-#include "manager/store/constraint.h"
-#include "manager/store/node_status.h"
+#include "manager/store/rules/constraint.h"
+#include "manager/store/rules/node_status.h"
 
 static enum node_fit fit_if_up(const struct node *n, const TaskSpec *spec)
 {

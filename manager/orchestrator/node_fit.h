@@ -3,7 +3,7 @@
 #ifndef MANAGER_ORCHESTRATOR_NODE_FIT_H
 #define MANAGER_ORCHESTRATOR_NODE_FIT_H
 
-#include "manager/store/objects.h"
+#include "manager/store/objects/objects.h"
 
 enum node_fit {
     NODE_FITS,

@@ -1,7 +1,7 @@
 /* reaper.c - see reaper.h. */
 #include "manager/orchestrator/reaper.h"
 
-#include "manager/store/rollout.h"
+#include "manager/store/rules/rollout.h"
 #include "proto/task_state.h"
 
 static bool node_is_gone(const struct deciding *d, const struct task *t)

@@ -7,8 +7,8 @@
 #include "common/mem.h"
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update.h"
-#include "manager/store/node_status.h"
-#include "manager/store/volume_use.h"
+#include "manager/store/rules/node_status.h"
+#include "manager/store/volumes/volume_use.h"
 
 static int compare_by_node(const void *a, const void *b)
 {

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "manager/store/objects.h"
+#include "manager/store/objects/objects.h"
 
 #define RESTART_DELAY_NS INT64_C(5000000000) /* Docker's default */
 

@@ -5,7 +5,7 @@
 
 #include "common/mem.h"
 #include "manager/orchestrator/update_status.h"
-#include "manager/store/rollout.h"
+#include "manager/store/rules/rollout.h"
 
 int64_t steps_pause_end_ns(const struct service *svc)
 {

@@ -2,7 +2,7 @@
 #include "manager/orchestrator/task_new.h"
 
 #include "manager/orchestrator/update.h"
-#include "manager/store/rollout.h"
+#include "manager/store/rules/rollout.h"
 
 void task_new(struct deciding *d, const struct service *svc, struct cell_key key, TaskState desired,
               const struct restart *r)

@@ -12,10 +12,10 @@
 #include "manager/orchestrator/steps.h"
 #include "manager/orchestrator/task_new.h"
 #include "manager/orchestrator/update_status.h"
-#include "manager/store/renewal.h"
-#include "manager/store/rollout.h"
-#include "manager/store/succession.h"
-#include "manager/store/volume_record.h"
+#include "manager/store/change/renewal.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/rules/succession.h"
+#include "manager/store/volumes/volume_record.h"
 #include "proto/task_state.h"
 
 #define HEALTH_INTERVAL_NS (INT64_C(30) * 1000000000) /* Docker's defaults */

@@ -6,7 +6,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/store/check.h"
-#include "manager/store/rollout.h"
+#include "manager/store/rules/rollout.h"
 #include "proto/network/network_address.h"
 
 bool status_is_rollback(const struct service *svc)

@@ -1,8 +1,8 @@
 /* volume_fit.c - see volume_fit.h. */
 #include "manager/orchestrator/volume_fit.h"
 
-#include "manager/store/rollout.h"
-#include "manager/store/volume_wait.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/volumes/volume_wait.h"
 
 /* The scheduler's reason why a task waits does not wake the orchestrator. */
 #define POLL_NS          INT64_C(100000000)

@@ -10,7 +10,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/raft/raft_node_internal.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/versions.h"
 
 /* One change on its way. */

@@ -5,7 +5,7 @@
 
 #include "common/mem.h"
 #include "manager/raft/raft_node_internal.h"
-#include "manager/raft/shim_message.h"
+#include "manager/raft/shim/shim_message.h"
 #include "proto/message.h"
 
 struct tail_entry {

@@ -5,7 +5,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/raft/raft_node_internal.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/message.h"
 
 #define LOOK_AGAIN_MS    200  /* how often the leader compares store and configuration */

@@ -15,7 +15,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "manager/raft/acknowledged.h"
+#include "manager/raft/log/acknowledged.h"
 #include "manager/raft/membership.h"
 #include "manager/raft/transport.h"
 

@@ -23,7 +23,7 @@
 #include <stdint.h>
 
 #include "common/err.h"
-#include "manager/raft/seal.h"
+#include "manager/raft/log/seal.h"
 
 struct loop;
 struct raft_io;

@@ -11,7 +11,7 @@
 #include "common/map.h"
 #include "manager/raft/membership.h"
 #include "manager/raft/raft_node.h"
-#include "manager/raft/raft_shim.h"
+#include "manager/raft/shim/raft_shim.h"
 #include "manager/raft/ticks.h"
 #include "manager/store/store.h"
 

@@ -9,8 +9,8 @@
 #include "common/fs.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "manager/raft/log/seal.h"
 #include "manager/raft/membership.h"
-#include "manager/raft/seal.h"
 #include "manager/store/store.h"
 
 #define SEED_TERM 1

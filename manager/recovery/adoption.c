@@ -7,11 +7,11 @@
 
 #include "common/map.h"
 #include "common/mem.h"
-#include "manager/store/attachment.h"
-#include "manager/store/change.h"
-#include "manager/store/constraint.h"
-#include "manager/store/job.h"
-#include "manager/store/recovery.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/constraint.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/recovery.h"
 #include "proto/network/network_address.h"
 #include "proto/spec/spec_digest.h"
 

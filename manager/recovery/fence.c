@@ -6,7 +6,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/recovery/peer_call.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
 #include "proto/recovery.pb-c.h"

@@ -3,8 +3,8 @@
 
 #include "common/ip.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/recovery.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/recovery.h"
 #include "proto/port.h"
 
 /* How far ahead of the backup, where the clock is behind it. */

@@ -5,8 +5,8 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/recovery/adoption.h"
-#include "manager/store/change.h"
-#include "manager/store/recovery.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/recovery.h"
 
 #define LOOK_MS           100
 #define AGENT_REMOVES_MS  6000 /* an agent begins to stop unassigned tasks after 5 s */

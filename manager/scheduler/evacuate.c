@@ -5,10 +5,10 @@
 #include <inttypes.h>
 
 #include "manager/scheduler/pick.h"
-#include "manager/store/job.h"
-#include "manager/store/rollout.h"
-#include "manager/store/volume_group.h"
-#include "manager/store/volume_wait.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/volumes/volume_group.h"
+#include "manager/store/volumes/volume_wait.h"
 
 /* What a target may have against it. */
 enum {

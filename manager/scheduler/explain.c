@@ -9,8 +9,8 @@
 #include "manager/scheduler/nodeset.h"
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/remedy.h"
-#include "manager/store/job.h"
-#include "manager/store/relocation.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/relocation.h"
 #include "proto/task_state.h"
 
 _Static_assert(FILTERS <= EXPLAINED_FILTERS_MAX, "a node may be refused by all of them");

@@ -8,7 +8,7 @@
 #ifndef MANAGER_SCHEDULER_EXPLAIN_H
 #define MANAGER_SCHEDULER_EXPLAIN_H
 
-#include "manager/store/explained.h"
+#include "manager/store/rules/explained.h"
 
 struct nodeset;
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "manager/store/rollout.h"
+#include "manager/store/rules/rollout.h"
 #include "manager/store/store.h"
 #include "proto/logs/log_config.h"
 #include "proto/spec/mount.h"

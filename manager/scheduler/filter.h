@@ -10,7 +10,7 @@
 #include "common/buf.h"
 #include "manager/scheduler/node_list.h"
 #include "manager/scheduler/nodeset.h"
-#include "manager/store/constraint.h"
+#include "manager/store/rules/constraint.h"
 
 /* Where the local volumes of the task at hand allow it to go (homes.h). {0}: anywhere. */
 struct volume_nodes {

@@ -2,7 +2,7 @@
 #include "manager/scheduler/first_claim.h"
 
 #include "common/mem.h"
-#include "manager/store/volume_group.h"
+#include "manager/store/volumes/volume_group.h"
 
 static const struct task *only_task(const struct store *s, const VolumeClaim *claim)
 {

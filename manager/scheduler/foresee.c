@@ -3,8 +3,8 @@
 
 #include "common/mem.h"
 #include "manager/scheduler/pick.h"
-#include "manager/store/job.h"
-#include "manager/store/volume_group.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/volumes/volume_group.h"
 #include "proto/network/network_address.h"
 #include "proto/task_state.h"
 

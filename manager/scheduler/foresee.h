@@ -7,7 +7,7 @@
 #ifndef MANAGER_SCHEDULER_FORESEE_H
 #define MANAGER_SCHEDULER_FORESEE_H
 
-#include "manager/store/foreseen.h"
+#include "manager/store/rules/foreseen.h"
 
 /* Of more tasks in one question nothing is said. */
 #define FORESEE_TASKS_MAX 100000u

@@ -6,10 +6,10 @@
 #include "common/mem.h"
 #include "manager/scheduler/evacuate.h"
 #include "manager/scheduler/first_claim.h"
-#include "manager/store/rollout.h"
-#include "manager/store/succession.h"
-#include "manager/store/volume_group.h"
-#include "manager/store/volume_wait.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/rules/succession.h"
+#include "manager/store/volumes/volume_group.h"
+#include "manager/store/volumes/volume_wait.h"
 
 static const char *service_name(const struct homing *h)
 {

@@ -11,8 +11,8 @@
 #define MANAGER_SCHEDULER_HOMES_H
 
 #include "manager/scheduler/filter.h"
-#include "manager/store/volume_edit.h"
-#include "manager/store/volume_reports.h"
+#include "manager/store/volumes/volume_edit.h"
+#include "manager/store/volumes/volume_reports.h"
 
 /* One pending task, while it is placed. */
 struct homing {

@@ -4,9 +4,9 @@
 #include <assert.h>
 
 #include "common/mem.h"
-#include "manager/store/attachment.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/succession.h"
 #include "manager/store/store.h"
-#include "manager/store/succession.h"
 #include "proto/task_state.h"
 
 void nodeset_init(struct nodeset *set, const struct store *store)

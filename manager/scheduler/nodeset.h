@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "common/map.h"
-#include "manager/store/objects.h"
+#include "manager/store/objects/objects.h"
 
 struct store;
 

@@ -11,7 +11,7 @@
 #ifndef MANAGER_SCHEDULER_REBALANCE_H
 #define MANAGER_SCHEDULER_REBALANCE_H
 
-#include "manager/store/relocation.h"
+#include "manager/store/rules/relocation.h"
 
 struct nodeset;
 

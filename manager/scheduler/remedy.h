@@ -9,7 +9,7 @@
 #define MANAGER_SCHEDULER_REMEDY_H
 
 #include "manager/scheduler/filter.h"
-#include "manager/store/explained.h"
+#include "manager/store/rules/explained.h"
 
 /* Fills `x->remedies`. Looks at each node twice, and has words only for the best. */
 void remedies_find(const struct store *s, struct node_view *const *views, size_t n,

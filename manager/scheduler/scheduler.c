@@ -15,10 +15,10 @@
 #include "manager/scheduler/pick.h"
 #include "manager/scheduler/rebalance.h"
 #include "manager/scheduler/successors.h"
-#include "manager/store/job.h"
-#include "manager/store/pass.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/pass.h"
+#include "manager/store/rules/succession.h"
 #include "manager/store/store.h"
-#include "manager/store/succession.h"
 #include "proto/task_state.h"
 
 #define MESSAGE_WAITS     "pending task scheduling"

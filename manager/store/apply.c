@@ -7,7 +7,7 @@
 #include <inttypes.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/check.h"
 #include "manager/store/operation.h"
 #include "manager/store/state.h"

@@ -1,8 +1,8 @@
 /* check.c - see check.h. Words are those Docker answers with. */
 #include "manager/store/check.h"
 
-#include "manager/store/change.h"
-#include "manager/store/valid.h"
+#include "manager/store/change/change.h"
+#include "manager/store/change/valid.h"
 #include "manager/store/versions.h"
 #include "proto/task_state.h"
 

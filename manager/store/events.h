@@ -2,8 +2,8 @@
 #ifndef MANAGER_STORE_EVENTS_H
 #define MANAGER_STORE_EVENTS_H
 
+#include "manager/store/objects/text.h"
 #include "manager/store/store.h"
-#include "manager/store/text.h"
 
 struct watching;
 

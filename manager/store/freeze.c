@@ -8,9 +8,9 @@
 #include <assert.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/columns.h"
-#include "manager/store/order.h"
+#include "manager/store/change/change.h"
+#include "manager/store/change/columns.h"
+#include "manager/store/objects/order.h"
 #include "manager/store/snapshot.h"
 #include "manager/store/state.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/operation.h"
 
 #define UPDATE_TIMES 5

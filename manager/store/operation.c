@@ -5,8 +5,8 @@
 #include <assert.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/renewal.h"
+#include "manager/store/change/change.h"
+#include "manager/store/change/renewal.h"
 #include "manager/store/withdrawn.h"
 #include "proto/message.h"
 #include "proto/network/esp.h"

@@ -2,7 +2,7 @@
 #ifndef MANAGER_STORE_OPERATION_H
 #define MANAGER_STORE_OPERATION_H
 
-#include "manager/store/columns.h"
+#include "manager/store/change/columns.h"
 #include "manager/store/state.h"
 
 /* When a change is applied: its entry's index and its proposer's clock. */

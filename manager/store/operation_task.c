@@ -6,10 +6,10 @@
 #include <assert.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/future_times.h"
+#include "manager/store/objects/order.h"
 #include "manager/store/operation.h"
-#include "manager/store/order.h"
 #include "manager/store/withdrawn.h"
 #include "proto/task_state.h"
 

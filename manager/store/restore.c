@@ -7,11 +7,11 @@
 #include <inttypes.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
+#include "manager/store/change/valid.h"
 #include "manager/store/operation.h"
 #include "manager/store/snapshot.h"
 #include "manager/store/state.h"
-#include "manager/store/valid.h"
 #include "proto/message.h"
 
 static int corrupt(struct err *e, const char *what)

@@ -4,8 +4,8 @@
 #include <assert.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/columns.h"
+#include "manager/store/change/change.h"
+#include "manager/store/change/columns.h"
 #include "manager/store/withdrawn.h"
 
 const char *node_name(const Node *o)

@@ -8,11 +8,11 @@
 
 #include "common/map.h"
 #include "manager/store/events.h"
-#include "manager/store/remembered.h"
-#include "manager/store/shared.h"
+#include "manager/store/objects/remembered.h"
+#include "manager/store/objects/shared.h"
+#include "manager/store/objects/table.h"
+#include "manager/store/objects/tasks.h"
 #include "manager/store/store.h"
-#include "manager/store/table.h"
-#include "manager/store/tasks.h"
 
 struct store {
     /* the replicated state */

@@ -4,8 +4,8 @@
 #include <assert.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/order.h"
+#include "manager/store/change/change.h"
+#include "manager/store/objects/order.h"
 #include "manager/store/snapshot.h"
 #include "manager/store/state.h"
 #include "proto/message.h"

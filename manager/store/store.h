@@ -16,11 +16,11 @@
 #include "common/buf.h"
 #include "common/err.h"
 #include "common/list.h"
-#include "manager/store/objects.h"
+#include "manager/store/objects/objects.h"
 
 /* The newest kinds of change this build understands (Cluster.feature_level, Entry.feature_level). A
  * manager that meets a newer one stops, so nothing of a level is proposed (change_level()) before
- * the cluster has it, which manager/levels.h sees to. */
+ * the cluster has it, which manager/membership/levels.h sees to. */
 #define STORE_FEATURE_LEVEL     9
 #define STORE_LEVEL_NETWORKS    2 /* networks of the swarm, and who has what on them */
 #define STORE_LEVEL_ATTACHMENTS 3 /* standalone containers on them: attachment.h */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 
 bool versions_is_file(const Resource *o)
 {

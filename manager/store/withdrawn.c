@@ -5,9 +5,9 @@
 
 #include "common/mem.h"
 #include "common/text/units.h"
-#include "manager/store/attachment.h"
-#include "manager/store/change.h"
-#include "manager/store/job.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/job.h"
 #include "manager/store/state.h"
 
 /* The label is read here, and not into a field of the spec: a manager of an older version drops

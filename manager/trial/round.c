@@ -2,7 +2,7 @@
 #include "manager/trial/round.h"
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 
 static bool runs(const struct task *t)
 {

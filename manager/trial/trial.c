@@ -4,8 +4,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/utf8.h"
-#include "manager/store/pass.h"
-#include "manager/store/rollout.h"
+#include "manager/store/rules/pass.h"
+#include "manager/store/rules/rollout.h"
 #include "manager/trial/round.h"
 
 #define ANSWER_BYTES_MAX 4096

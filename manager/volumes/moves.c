@@ -4,9 +4,9 @@
 #include <assert.h>
 
 #include "common/mem.h"
-#include "manager/store/volume_group.h"
-#include "manager/store/volume_pause.h"
-#include "manager/store/volume_wait.h"
+#include "manager/store/volumes/volume_group.h"
+#include "manager/store/volumes/volume_pause.h"
+#include "manager/store/volumes/volume_wait.h"
 
 struct member {
     const char *name;

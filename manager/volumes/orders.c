@@ -2,8 +2,8 @@
 #include "manager/volumes/orders.h"
 
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/volume_pause.h"
+#include "manager/store/change/change.h"
+#include "manager/store/volumes/volume_pause.h"
 #include "proto/node.pb-c.h"
 
 static void buf_free(void *p)

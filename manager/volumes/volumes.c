@@ -2,7 +2,7 @@
 #include "manager/volumes/volumes.h"
 
 #include "common/mem.h"
-#include "manager/store/pass.h"
+#include "manager/store/rules/pass.h"
 #include "manager/volumes/claims.h"
 #include "manager/volumes/moves.h"
 #include "manager/volumes/orders.h"

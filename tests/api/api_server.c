@@ -16,7 +16,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/api/api.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "tests/lib/fake_subnets.h"
 #include "tests/lib/loopback.h"

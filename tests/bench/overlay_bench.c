@@ -14,9 +14,9 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "agent/network/netns.h"
+#include "agent/network/netlink/netns.h"
+#include "agent/network/netlink/rtnl.h"
 #include "agent/network/overlay/overlay.h"
-#include "agent/network/rtnl.h"
 #include "common/fs.h"
 #include "common/loop.h"
 #include "common/mem.h"

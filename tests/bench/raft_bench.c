@@ -34,7 +34,7 @@
 #include "manager/raft/raft_disk.h"
 #include "manager/raft/raft_node.h"
 #include "manager/raft/transport.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 

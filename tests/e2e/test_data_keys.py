@@ -9,7 +9,7 @@ import pytest
 
 from lib.wait import wait_until
 
-HEADER = struct.Struct("<4sI12sB3xQ")  # manager/raft/seal.h
+HEADER = struct.Struct("<4sI12sB3xQ")  # manager/raft/log/seal.h
 ENTRY, SNAPSHOT = 1, 2
 crypto = ctypes.CDLL(ctypes.util.find_library("crypto"))
 for name in ("EVP_CIPHER_CTX_new", "EVP_aes_256_gcm"):

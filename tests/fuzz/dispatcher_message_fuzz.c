@@ -16,7 +16,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/dispatcher/dispatcher.h"
-#include "manager/host_ports.h"
+#include "manager/leader/host_ports.h"
 #include "manager/logbroker/logbroker.h"
 #include "manager/store/store.h"
 #include "tests/fuzz/show.h"

@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "agent/image/fetch/dockerfile.h"
+#include "agent/swarm-image/build/dockerfile.h"
 #include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"

@@ -7,7 +7,7 @@
 #include "common/mem.h"
 #include "manager/api/network_spec.h"
 #include "manager/api/shape.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/network/network_address.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

@@ -5,7 +5,7 @@
 #include <assert.h>
 
 #include "common/mem.h"
-#include "manager/raft/segment.h"
+#include "manager/raft/log/segment.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

@@ -4,8 +4,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "agent/image/fetch/challenge.h"
-#include "agent/image/fetch/token.h"
+#include "agent/swarm-image/registry/challenge.h"
+#include "agent/swarm-image/registry/token.h"
 #include "common/mem.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

@@ -2,8 +2,8 @@
  * be found again, and is printable. */
 #include <assert.h>
 
-#include "manager/store/change.h"
-#include "manager/store/volume_reports.h"
+#include "manager/store/change/change.h"
+#include "manager/store/volumes/volume_reports.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

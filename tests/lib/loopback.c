@@ -6,7 +6,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 
 struct proposal {
     struct list link;

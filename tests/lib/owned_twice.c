@@ -3,7 +3,7 @@
 
 #include "common/ip.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "proto/network/esp.h"
 #include "proto/network/network_address.h"

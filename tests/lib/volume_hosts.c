@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/node.pb-c.h"
 
 void volume_hosts_init(struct volume_hosts *all)

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "manager/raft/shim_history.h"
+#include "manager/raft/shim/shim_history.h"
 #include "tests/sim/sim.h"
 
 enum op_kind { OP_APPEND, OP_TRUNCATE, OP_INSTALL };

@@ -9,8 +9,8 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/job.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/job.h"
 #include "proto/task_state.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/load.h"

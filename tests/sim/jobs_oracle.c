@@ -7,7 +7,7 @@
 
 #include "common/mem.h"
 #include "manager/orchestrator/cell.h"
-#include "manager/store/job.h"
+#include "manager/store/rules/job.h"
 #include "proto/task_state.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/load.h"

@@ -2,7 +2,7 @@
 #ifndef TESTS_SIM_LOAD_H
 #define TESTS_SIM_LOAD_H
 
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "tests/sim/sim.h"
 

@@ -13,7 +13,7 @@
 #include "manager/orchestrator/orchestrator.h"
 #include "manager/raft/raft_node_internal.h" /* to watch what apply is given, and raft itself */
 #include "manager/scheduler/scheduler.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "manager/volumes/volumes.h"
 #include "tests/lib/owned_twice.h"

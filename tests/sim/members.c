@@ -2,7 +2,7 @@
  * makes them, or by accident. Managers have a queue of their own for this (manager/raft/members.c):
  * see swarm.c. */
 #include "common/mem.h"
-#include "manager/raft/shim_message.h"
+#include "manager/raft/shim/shim_message.h"
 #include "tests/sim/sim.h"
 
 static uint64_t roll(struct sim *sim, uint64_t bound)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "manager/raft/shim_history.h"
+#include "manager/raft/shim/shim_history.h"
 #include "tests/sim/sim.h"
 
 #define RECONNECT_MS 250

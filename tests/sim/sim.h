@@ -29,7 +29,7 @@
 
 #include "common/list.h"
 #include "common/map.h"
-#include "manager/raft/raft_shim.h"
+#include "manager/raft/shim/raft_shim.h"
 #include "tests/sim/sim_fsm.h"
 
 #define SIM_SERVERS_MAX 24 /* ids run from 1; an id is never used again */

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "tests/sim/sim_fsm.h"

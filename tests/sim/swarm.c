@@ -12,7 +12,7 @@
 
 #include "common/mem.h"
 #include "manager/raft/raft_node.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "tests/sim/sim.h"

@@ -4,7 +4,7 @@
 #ifndef TESTS_SIM_UPDATES_H
 #define TESTS_SIM_UPDATES_H
 
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "tests/sim/sim.h"
 

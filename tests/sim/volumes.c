@@ -7,8 +7,8 @@
 #include "tests/sim/volumes.h"
 
 #include "common/mem.h"
-#include "manager/store/rollout.h"
-#include "manager/store/volume_group.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/volumes/volume_group.h"
 #include "manager/volumes/moves.h"
 #include "manager/volumes/volumes.h"
 #include "tests/sim/load.h"

@@ -10,8 +10,8 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/volume_record.h"
+#include "manager/store/change/change.h"
+#include "manager/store/volumes/volume_record.h"
 #include "tests/sim/load.h"
 #include "tests/sim/volumes.h"
 

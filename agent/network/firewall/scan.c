@@ -9,6 +9,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "agent/network/bridge/host.h"
 #include "agent/network/firewall/command.h"
 #include "agent/network/firewall/diagnose.h"
 #include "agent/network/firewall/forward_chain.h"
@@ -16,10 +17,9 @@
 #include "agent/network/firewall/nftables_parse.h"
 #include "agent/network/firewall/ruleset.h"
 #include "agent/network/firewall/traffic.h"
-#include "agent/network/host.h"
-#include "agent/network/nft.h"
-#include "agent/network/nft_read.h"
-#include "agent/network/overlay/ingress_table.h"
+#include "agent/network/nftables/nft.h"
+#include "agent/network/nftables/nft_read.h"
+#include "agent/network/overlay/ingress/ingress_table.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"

@@ -3,10 +3,10 @@
 
 #include <stdio.h>
 
-#include "agent/network/host.h"
-#include "agent/network/nft_read.h"
-#include "agent/network/nft_set.h"
-#include "agent/network/overlay/ifname.h"
+#include "agent/network/bridge/host.h"
+#include "agent/network/nftables/nft_read.h"
+#include "agent/network/nftables/nft_set.h"
+#include "agent/network/overlay/vxlan/ifname.h"
 #include "common/mem.h"
 
 #define FIELD_BYTES ((size_t)4) /* nftables pads each part of a concatenation to this */

@@ -8,9 +8,9 @@
  * fewer, larger changes, never a queue of them. */
 #include <netinet/in.h>
 
-#include "agent/network/overlay/listing.h"
+#include "agent/network/overlay/dataplane/listing.h"
 #include "agent/network/overlay/overlay_internal.h"
-#include "agent/network/overlay/share.h"
+#include "agent/network/overlay/table/share.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"

@@ -10,12 +10,12 @@
 #include <uv.h>
 
 #include "agent/network/host_watch.h"
-#include "agent/network/nft.h"
-#include "agent/network/overlay/guard.h"
-#include "agent/network/overlay/ifname.h"
+#include "agent/network/nftables/nft.h"
 #include "agent/network/overlay/overlay_internal.h"
 #include "agent/network/overlay/prober.h"
-#include "agent/network/overlay/table_files.h"
+#include "agent/network/overlay/table/table_files.h"
+#include "agent/network/overlay/vxlan/guard.h"
+#include "agent/network/overlay/vxlan/ifname.h"
 #include "common/log.h"
 #include "common/mem.h"
 

@@ -3,11 +3,11 @@
 #ifndef AGENT_NETWORK_OVERLAY_OVERLAY_INTERNAL_H
 #define AGENT_NETWORK_OVERLAY_OVERLAY_INTERNAL_H
 
-#include "agent/network/overlay/esp.h"
-#include "agent/network/overlay/fabric.h"
-#include "agent/network/overlay/names.h"
+#include "agent/network/overlay/dataplane/fabric.h"
 #include "agent/network/overlay/overlay.h"
-#include "agent/network/overlay/table.h"
+#include "agent/network/overlay/table/names.h"
+#include "agent/network/overlay/table/table.h"
+#include "agent/network/overlay/vxlan/esp.h"
 #include "agent/network/serial.h"
 #include "common/list.h"
 #include "common/loop.h"

@@ -1,7 +1,7 @@
 /* prober.c - see prober.h. */
 #include "agent/network/overlay/prober.h"
 
-#include "agent/network/overlay/probe.h"
+#include "agent/network/overlay/vxlan/probe.h"
 #include "agent/network/serial.h"
 #include "common/mem.h"
 

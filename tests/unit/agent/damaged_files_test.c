@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "agent/image/image.h"
-#include "agent/network/ledger.h"
-#include "agent/runtime/state.h"
+#include "agent/network/bridge/ledger.h"
+#include "agent/runtime/setup/state.h"
 #include "agent/session/managers.h"
 #include "agent/task/task_files.h"
 #include "common/disk/checksum.h"

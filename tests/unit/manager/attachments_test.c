@@ -7,7 +7,7 @@
 #include "common/mem.h"
 #include "common/net/rpc.h"
 #include "common/net/stream.h"
-#include "manager/leader.h"
+#include "manager/leader/leader.h"
 #include "proto/node.pb-c.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"

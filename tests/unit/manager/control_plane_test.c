@@ -11,7 +11,7 @@
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/orchestrator/orchestrator.h"
 #include "manager/scheduler/scheduler.h"
-#include "manager/store/succession.h"
+#include "manager/store/rules/succession.h"
 #include "proto/task_state.h"
 #include "tests/lib/agents.h"
 #include "tests/lib/given.h"

@@ -1,5 +1,5 @@
-/* drain_test.c - the dispatcher and the endpoint tables joined as manager/leader.c joins them: a
- * task is told to stop when no agent leads to it any more. */
+/* drain_test.c - the dispatcher and the endpoint tables joined as manager/leader/leader.c joins
+ * them: a task is told to stop when no agent leads to it any more. */
 #include "manager/endpoints/endpoints.h"
 #include "tests/unit/manager/dispatcher/recorder.h"
 

@@ -1,8 +1,8 @@
 /* Tests of agent/api/container_size.c, on a plain directory. */
 #include "agent/api/internal.h"
 
+#include "tests/lib/scratch.h"
 #include "tests/lib/unit.h"
-#include "tests/unit/agent/image/fetch/scratch.h"
 
 static void then_size(const char *script, json_int_t expected)
 {

@@ -2,7 +2,7 @@
 #include "tests/unit/agent/network/lab.h"
 
 #include "agent/network/host_watch.h"
-#include "agent/network/nft.h"
+#include "agent/network/nftables/nft.h"
 #include "common/buf.h"
 #include "tests/lib/shell.h"
 #include "tests/lib/unit.h"

@@ -23,8 +23,8 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
+#include "agent/network/netlink/rtnl.h"
 #include "agent/network/network.h"
-#include "agent/network/rtnl.h"
 #include "common/fs.h"
 #include "common/loop.h"
 #include "common/mem.h"

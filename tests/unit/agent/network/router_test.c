@@ -1,4 +1,5 @@
-/* router_test.c - tests agent/network/host.c: who may be whose router, by traffic. Needs root. */
+/* router_test.c - tests agent/network/bridge/host.c: who may be whose router, by traffic. Needs
+ * root. */
 #include "tests/unit/agent/network/lab.h"
 
 #include "tests/lib/shell.h"

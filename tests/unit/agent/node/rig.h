@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_AGENT_NODE_RIG_H
 #define TESTS_UNIT_AGENT_NODE_RIG_H
 
-#include "agent/node/identity.h"
+#include "agent/node/identity/identity.h"
 #include "common/crypto/x509.h"
 #include "common/mem.h"
 #include "proto/message.h"

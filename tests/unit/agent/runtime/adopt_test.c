@@ -7,10 +7,10 @@
 #include <sys/file.h>
 #include <sys/resource.h>
 
-#include "agent/runtime/cgroup_driver.h"
-#include "agent/runtime/idrange.h"
-#include "agent/shim/protocol.h"
-#include "agent/shim/sys.h"
+#include "agent/runtime/cgroup/cgroup_driver.h"
+#include "agent/runtime/setup/idrange.h"
+#include "agent/shim/libc/sys.h"
+#include "agent/shim/protocol/protocol.h"
 
 static struct rig r;
 

@@ -2,8 +2,8 @@
  * both kinds of control groups stands for the others too, with some of them unmounted. */
 #include "tests/unit/agent/runtime/rig.h"
 
-#include "agent/runtime/cgroup_driver.h"
-#include "agent/shim/sys.h"
+#include "agent/runtime/cgroup/cgroup_driver.h"
+#include "agent/shim/libc/sys.h"
 
 static struct rig r;
 

@@ -2,7 +2,7 @@
  * real. A CVE names the report that a test is made after. */
 #include <sys/mount.h>
 
-#include "agent/runtime/idrange.h"
+#include "agent/runtime/setup/idrange.h"
 #include "tests/unit/agent/runtime/rig.h"
 
 static struct rig r;

@@ -2,7 +2,7 @@
  * nothing but its removal takes its files. */
 #include "tests/unit/agent/runtime/rig.h"
 
-#include "agent/runtime/state.h"
+#include "agent/runtime/setup/state.h"
 
 static struct rig r;
 

@@ -19,7 +19,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "agent/runtime/cgroup.h"
+#include "agent/runtime/cgroup/cgroup.h"
 #include "agent/runtime/runtime.h"
 #include "common/fs.h"
 #include "common/json.h"

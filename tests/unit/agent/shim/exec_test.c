@@ -7,7 +7,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
-#include "agent/runtime/cgroup_driver.h"
+#include "agent/runtime/cgroup/cgroup_driver.h"
 
 static struct rig r;
 

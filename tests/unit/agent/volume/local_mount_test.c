@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/volume/volume_mount.h"
+#include "agent/volume/mount/volume_mount.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "tests/lib/dead_disk.h"

@@ -6,7 +6,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/shape.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/network/network_address.h"
 #include "tests/lib/unit.h"
 

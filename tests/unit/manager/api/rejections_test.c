@@ -7,7 +7,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/spec.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "tests/lib/unit.h"
 
 #define SECRET(file)                                                                               \

@@ -1,6 +1,6 @@
 /* rotate_test.c - tests manager/api/rotate.c. */
 #include "common/crypto/x509.h"
-#include "manager/store/rollout.h"
+#include "manager/store/rules/rollout.h"
 #include "manager/store/versions.h"
 #include "tests/unit/manager/api/two_managers.h"
 

@@ -8,7 +8,7 @@
 #include "common/mem.h"
 #include "manager/api/encode.h"
 #include "manager/api/shape.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "tests/lib/unit.h"
 

@@ -6,7 +6,7 @@
 #include "common/mem.h"
 #include "manager/api/spec.h"
 #include "manager/api/userns_spec.h"
-#include "manager/store/shared.h"
+#include "manager/store/objects/shared.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"
 

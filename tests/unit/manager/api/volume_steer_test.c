@@ -1,6 +1,6 @@
 /* volume_steer_test.c - `swarm volume release --to` while no task uses the volume. */
-#include "manager/store/volume_edit.h"
-#include "manager/store/volume_reports.h"
+#include "manager/store/volumes/volume_edit.h"
+#include "manager/store/volumes/volume_reports.h"
 #include "tests/unit/manager/api/two_managers.h"
 
 /* A ready node that reports the volume "data". */

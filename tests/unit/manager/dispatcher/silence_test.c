@@ -1,5 +1,5 @@
 /* silence_test.c - tests manager/dispatcher/silence.c: who is lost, and who only seems to be. */
-#include "manager/store/node_status.h"
+#include "manager/store/rules/node_status.h"
 #include "tests/unit/manager/dispatcher/recorder.h"
 
 START_TEST(a_silent_node_is_suspect_after_three_periods_and_down_after_the_fifth)

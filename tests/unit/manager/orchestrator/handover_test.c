@@ -1,7 +1,7 @@
 /* handover_test.c - tests manager/orchestrator/handover.c, with manager/scheduler/successors.c. */
 #include "tests/lib/unit.h"
 
-#include "manager/store/rollout.h"
+#include "manager/store/rules/rollout.h"
 #include "proto/message.h"
 #include "proto/spec/spec_json.h"
 #include "tests/unit/manager/orchestrator/leading.h"

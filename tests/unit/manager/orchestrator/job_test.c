@@ -1,7 +1,7 @@
 #include "tests/lib/unit.h"
 
-#include "manager/store/job.h"
-#include "manager/store/pass.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/pass.h"
 #include "tests/unit/manager/orchestrator/leading.h"
 
 static struct given *g;

@@ -4,7 +4,7 @@
 #include "tests/lib/unit.h"
 
 #include "common/log.h"
-#include "manager/store/succession.h"
+#include "manager/store/rules/succession.h"
 #include "tests/unit/manager/orchestrator/leading.h"
 
 #define NODES       6

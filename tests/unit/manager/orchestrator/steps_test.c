@@ -1,6 +1,6 @@
 /* steps_test.c - canary and blue-green, the gate and the deadline; and, over seeds, what every
  * update keeps to whatever happens. */
-#include "manager/store/rollout.h"
+#include "manager/store/rules/rollout.h"
 #include "proto/message.h"
 #include "tests/lib/unit.h"
 #include "tests/unit/manager/orchestrator/leading.h"

@@ -11,11 +11,11 @@
 
 #include "common/log.h"
 #include "common/loop.h"
-#include "manager/raft/acknowledged.h"
-#include "manager/raft/raft_check.h"
+#include "manager/raft/log/acknowledged.h"
+#include "manager/raft/log/raft_check.h"
+#include "manager/raft/log/seal.h"
+#include "manager/raft/log/segment.h"
 #include "manager/raft/raft_disk.h"
-#include "manager/raft/seal.h"
-#include "manager/raft/segment.h"
 #include "manager/raft/transport.h"
 #include "tests/lib/flip.h"
 

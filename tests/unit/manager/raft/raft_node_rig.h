@@ -21,7 +21,7 @@
 #include "common/tls/tls.h"
 #include "manager/raft/raft_disk.h"
 #include "manager/raft/transport.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "tests/lib/unit.h"

@@ -7,8 +7,8 @@
 #include "common/crypto/backup_file.h"
 #include "common/fs.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
-#include "manager/store/recovery.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/recovery.h"
 #include "tests/lib/unit.h"
 
 #define SAMPLE     SOURCE_ROOT "/tests/fuzz/seeds/backup_file/format-1.backup"

@@ -3,7 +3,7 @@
 
 #include "common/loop.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "tests/lib/given.h"
 

@@ -2,7 +2,7 @@
 #include "tests/lib/unit.h"
 
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "proto/message.h"
 #include "tests/lib/given.h"
 

@@ -4,7 +4,7 @@
 #include "common/buf.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "proto/task_state.h"
 #include "tests/lib/given.h"

@@ -5,9 +5,9 @@
 
 #include "common/loop.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
+#include "manager/store/objects/table.h"
 #include "manager/store/store.h"
-#include "manager/store/table.h"
 #include "tests/lib/given.h"
 
 /* A service whose id begins with the given byte. */

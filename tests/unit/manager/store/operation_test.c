@@ -5,7 +5,7 @@
 
 #include "common/loop.h"
 #include "common/mem.h"
-#include "manager/store/change.h"
+#include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "proto/network/esp.h"

@@ -10,8 +10,8 @@
 #ifndef TESTS_UNIT_AGENT_NETWORK_OVERLAY_HOSTS_H
 #define TESTS_UNIT_AGENT_NETWORK_OVERLAY_HOSTS_H
 
-#include "agent/network/nft.h"
-#include "agent/network/overlay/device.h"
+#include "agent/network/nftables/nft.h"
+#include "agent/network/overlay/vxlan/device.h"
 #include "tests/unit/agent/network/lab.h"
 
 #ifndef HOSTS /* a test may want more, behind the same wire */

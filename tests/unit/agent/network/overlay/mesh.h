@@ -15,11 +15,11 @@
 #include <signal.h>
 #include <sys/wait.h>
 
-#include "agent/network/host.h"
-#include "agent/network/overlay/ifname.h"
-#include "agent/network/overlay/ingress.h"
-#include "agent/network/overlay/way_back.h"
-#include "agent/network/rules.h"
+#include "agent/network/bridge/host.h"
+#include "agent/network/bridge/rules.h"
+#include "agent/network/overlay/ingress/ingress.h"
+#include "agent/network/overlay/ingress/way_back.h"
+#include "agent/network/overlay/vxlan/ifname.h"
 #include "tests/unit/agent/network/overlay/hosts.h"
 
 #define NODES     3

@@ -4,7 +4,7 @@
 
 #include "tests/unit/agent/network/overlay/boxes.h"
 
-#include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/balancer/balancer.h"
 
 #define VIP    100 /* the number of the service's address */
 #define CLIENT 20

@@ -1,0 +1,476 @@
+/* bridge.c - see bridge.h. */
+#include "agent/network/bridge/bridge.h"
+
+#include <arpa/inet.h>
+#include <assert.h>
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "agent/network/bridge/bridge_internal.h"
+#include "agent/network/bridge/bridge_port.h"
+#include "agent/network/bridge/host.h"
+#include "agent/network/bridge/rules.h"
+#include "agent/network/netlink/conntrack.h"
+#include "agent/network/netlink/netns.h"
+#include "agent/network/netlink/rtnl.h"
+#include "agent/network/nftables/nft.h"
+#include "agent/network/ports/port.h"
+#include "common/log.h"
+#include "common/mem.h"
+
+#define BRIDGE_DEFAULT  "swarm0"
+#define CONTAINER_IF    "eth0"
+#define AUTO_PORT_TRIES 2000
+#define PORT_WAIT_NS    200000 /* 0.2 s in all: a container that just ended never opens its port */
+#define PORT_WAIT_TRIES 1000
+
+/* --- open ------------------------------------------------------------------------------------ */
+
+static bool is_ifname(const char *s)
+{
+    size_t n = strlen(s);
+    for (size_t i = 0; i < n; i++)
+        if (!isalnum((unsigned char)s[i]) && s[i] != '-' && s[i] != '_')
+            return false;
+    return n > 0 && n < IFNAMSIZ;
+}
+
+/* Claims the recorded addresses. One outside of the subnet (it was configured anew), or twice the
+ * same, belongs to a container that has to be attached again. */
+static void claim_recorded(struct bridge *b)
+{
+    size_t it = 0;
+    struct ledger_record *r;
+    while ((r = map_next(&b->records.by_id, &it, NULL, NULL)) != NULL)
+        if (!addr_pool_claim(b->pool, r->addr)) {
+            log_warn("network: container %.12s: its address is not one of %s -> forgotten", r->id,
+                     subnet_text(b->records.subnet).s);
+            ledger_remove(&b->records, r->id);
+            b->dirty = true;
+        }
+}
+
+void bridge_hold_recorded(struct bridge *b)
+{
+    size_t it = 0;
+    struct ledger_record *r;
+    while ((r = map_next(&b->records.by_id, &it, NULL, NULL)) != NULL)
+        for (size_t i = 0; i < r->ports_len; i++) {
+            const struct network_port *p = &r->ports[i];
+            struct err e = {0};
+            if (r->held[i] < 0 &&
+                port_hold(p->proto, p->host_ip, p->host_port, &r->held[i], &e) < 0)
+                log_warn("network: container %.12s: %s -> published all the same", r->id, e.msg);
+        }
+}
+
+int bridge_ensure_host_side(struct bridge *b, struct err *e)
+{
+    int rv = host_ensure_bridge(b->rtnl, b->name, b->records.subnet, b->mtu, &b->index, e);
+    if (rv == 0)
+        rv = host_note_forwarding(&b->records, b->state_dir, e);
+    if (rv == 0)
+        rv = rules_apply(b->nft, b->name, b->records.subnet, &b->records, e);
+    if (rv == 0)
+        rv = bridge_port_rules(b->nft, &b->records, e);
+    if (rv == 0)
+        rv = host_set_sysctls(b->name, e);
+    return rv;
+}
+
+static int open_all(struct bridge *b, const struct network_options *o, struct err *e)
+{
+    b->netns_fd = netns_own(e);
+    if (b->netns_fd < 0)
+        return b->netns_fd;
+    int rv = rtnl_open(&b->rtnl, e);
+    if (rv == 0)
+        rv = nft_open(&b->nft, e);
+    if (rv == 0)
+        rv = conntrack_open(&b->conntrack, e);
+    if (rv == 0)
+        rv = ledger_load(&b->records, b->state_dir, e);
+    b->mtu = o->mtu;
+    if (rv == 0 && b->mtu == 0)
+        rv = host_mtu(b->rtnl, &b->mtu, e);
+    if (rv < 0)
+        return rv;
+
+    struct rtnl_link existing = {0};
+    rv = rtnl_link_find(b->rtnl, b->name, &existing, e);
+    if (rv == 0 && strcmp(b->name, BRIDGE_DEFAULT) != 0)
+        rv = host_check_own_bridge(b->rtnl, &existing, e);
+    if (rv < 0 && rv != ERR_NOT_FOUND)
+        return rv;
+    struct subnet subnet;
+    rv = host_choose_subnet(b->rtnl, o->subnet, &b->records, existing.index, &subnet, e);
+    if (rv < 0)
+        return rv;
+    b->dirty = !b->records.has_subnet || b->records.subnet.base != subnet.base ||
+               b->records.subnet.prefix != subnet.prefix;
+    b->records.has_subnet = true;
+    b->records.subnet = subnet;
+    b->pool = addr_pool_new(subnet);
+    claim_recorded(b);
+    bridge_hold_recorded(b);
+    rv = bridge_ensure_host_side(b, e);
+    if (rv == 0 && existing.index == b->index && existing.mtu != b->mtu)
+        rv = rtnl_link_set_mtu(b->rtnl, b->index, b->mtu, e);
+    return rv < 0 ? rv : bridge_settle(b, e);
+}
+
+int bridge_open(struct bridge **ret, const struct network_options *o, struct err *e)
+{
+    const char *name = o->bridge != NULL ? o->bridge : BRIDGE_DEFAULT;
+    if (!is_ifname(name))
+        return err_set(e, ERR_INVALID, "\"%s\" is no name for a bridge", name);
+    struct bridge *b = xcalloc(1, sizeof(*b));
+    memcpy(b->name, name, strlen(name));
+    b->state_dir = xstrdup(o->state_dir);
+    b->netns_fd = -1;
+    ledger_init(&b->records);
+    int rv = open_all(b, o, e);
+    if (rv < 0) {
+        bridge_free(b);
+        return err_wrap(e, "bridge %s", name);
+    }
+    *ret = b;
+    return 0;
+}
+
+void bridge_free(struct bridge *b)
+{
+    if (b == NULL)
+        return;
+    ledger_done(&b->records);
+    addr_pool_free(b->pool);
+    conntrack_free(b->conntrack);
+    nft_free(b->nft);
+    rtnl_free(b->rtnl);
+    closep(&b->netns_fd);
+    free(b->fresh);
+    free(b->state_dir);
+    free(b);
+}
+
+int bridge_sweep(struct bridge *b, struct err *e)
+{
+    int rv = b->doomed ? rtnl_sweep(b->rtnl, e) : 0;
+    b->doomed = rv < 0;
+    return rv;
+}
+
+static bool is_fresh(const struct bridge *b, const struct rtnl_link *l)
+{
+    uint32_t addr;
+    if (!bridge_port_parse(l->name, &addr))
+        return false;
+    for (size_t i = 0; i < b->fresh_len; i++)
+        if (b->fresh[i] == addr)
+            return true;
+    return false;
+}
+
+/* Only those that are fresh: a container may take its interface down, and others must not wait. */
+static bool all_forward(const struct bridge *b, const struct rtnl_link *links, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if ((links[i].index == b->index && !links[i].running) ||
+            (is_fresh(b, &links[i]) && !links[i].forwarding))
+            return false;
+    return true;
+}
+
+/* The kernel opens a bridge port a moment after both ends are up, in a work queue. A packet sent
+ * before is lost, and sent again only after a second. */
+static int wait_for_ports(struct bridge *b, struct err *e)
+{
+    int rv = 0;
+    bool ready = b->fresh_len == 0;
+    for (int tries = 0; rv == 0 && !ready && tries < PORT_WAIT_TRIES; tries++) {
+        CLEANUP(freep) struct rtnl_link *links = NULL;
+        size_t n = 0;
+        rv = rtnl_links(b->rtnl, &links, &n, e);
+        ready = rv == 0 && all_forward(b, links, n);
+        if (rv == 0 && !ready)
+            (void)nanosleep(&(struct timespec){.tv_nsec = PORT_WAIT_NS}, NULL);
+    }
+    if (rv == 0 && !ready)
+        log_warn("network: a port of %s does not forward yet -> not waited for any longer",
+                 b->name);
+    b->fresh_len = 0;
+    return rv;
+}
+
+int bridge_settle(struct bridge *b, struct err *e)
+{
+    int rv = bridge_sweep(b, e);
+    if (rv == 0)
+        rv = wait_for_ports(b, e);
+    if (rv < 0 || !b->dirty)
+        return rv;
+    rv = ledger_save(&b->records, b->state_dir, e);
+    b->dirty = rv < 0;
+    return rv;
+}
+
+const struct ledger *bridge_records(const struct bridge *b)
+{
+    return &b->records;
+}
+
+bool bridge_has_link(const struct bridge *b, const char *name)
+{
+    return strcmp(name, b->name) == 0 ||
+           strncmp(name, BRIDGE_VETH_PREFIX, strlen(BRIDGE_VETH_PREFIX)) == 0;
+}
+
+struct in_addr bridge_gateway(const struct bridge *b)
+{
+    return (struct in_addr){htonl(addr_pool_gateway(b->pool))};
+}
+
+unsigned bridge_prefix(const struct bridge *b)
+{
+    return b->records.subnet.prefix;
+}
+
+void bridge_describe(const struct bridge *b, const struct ledger_record *r,
+                     struct network_attachment *ret)
+{
+    *ret = (struct network_attachment){
+        .ifname = CONTAINER_IF,
+        .ip = {htonl(r->addr)},
+        .gateway = bridge_gateway(b),
+        .prefix = b->records.subnet.prefix,
+        .mtu = b->mtu,
+        .ports = r->ports,
+        .ports_len = r->ports_len,
+    };
+    mac_of_addr(r->addr, ret->mac);
+}
+
+/* --- one container --------------------------------------------------------------------------- */
+
+/* What must be done from within the container's namespace. `ret` speaks of it ever after. */
+static int enter_container(struct bridge *b, int netns_fd, struct rtnl **ret, struct err *e)
+{
+    int rv = netns_enter(netns_fd, e);
+    if (rv < 0)
+        return rv;
+    rv = host_disable_ipv6(CONTAINER_IF, e);
+    if (rv == 0)
+        rv = rtnl_open(ret, e);
+    netns_return(b->netns_fd);
+    return rv;
+}
+
+static int configure_inside(struct bridge *b, int netns_fd, uint32_t addr, struct err *e)
+{
+    CLEANUP(rtnl_freep) struct rtnl *r = NULL;
+    struct rtnl_link lo, eth;
+    int rv = enter_container(b, netns_fd, &r, e);
+    if (rv == 0)
+        rv = rtnl_link_find(r, "lo", &lo, e);
+    if (rv == 0)
+        rv = rtnl_link_up(r, lo.index, e);
+    if (rv == 0)
+        rv = rtnl_link_find(r, CONTAINER_IF, &eth, e);
+    if (rv == 0)
+        rv = rtnl_addr_add(r, eth.index, addr, b->records.subnet.prefix, e);
+    if (rv == 0)
+        rv = rtnl_link_up(r, eth.index, e);
+    if (rv == 0)
+        rv = rtnl_default_route_add(r, addr_pool_gateway(b->pool), e);
+    return rv < 0 ? err_wrap(e, "configure %s in the container", CONTAINER_IF) : 0;
+}
+
+static void undo_veth(struct bridge *b, const struct ledger_record *rec)
+{
+    char name[IFNAMSIZ];
+    bridge_port_name(rec->addr, name);
+    (void)rtnl_link_del(b->rtnl, name, NULL); /* why it is undone is the error to tell */
+    (void)bridge_port_unset(b->nft, rec, NULL);
+}
+
+int bridge_connect(struct bridge *b, const struct ledger_record *rec, struct err *e)
+{
+    char name[IFNAMSIZ], alias[NETWORK_ID_CHARS_MAX + 16];
+    uint8_t mac[6];
+    bridge_port_name(rec->addr, name);
+    mac_of_addr(rec->addr, mac);
+    snprintf(alias, sizeof(alias), "container %s", rec->id);
+    struct rtnl_veth v = {
+        .name = name,
+        .alias = alias,
+        .bridge_index = b->index,
+        .peer_name = CONTAINER_IF,
+        .netns_fd = rec->netns_fd,
+        .peer_mac = mac,
+        .mtu = b->mtu,
+    };
+    struct rtnl_link link;
+    int rv = bridge_sweep(b, e); /* one of the doomed may have this name */
+    if (rv == 0)
+        rv = rtnl_veth_new(b->rtnl, &v, e);
+    if (rv < 0)
+        return rv;
+    rv = rtnl_link_find(b->rtnl, name, &link, e);
+    if (rv == 0)
+        rv = bridge_port_set(b->rtnl, b->nft, b->index, link.index, rec, e);
+    if (rv == 0)
+        rv = rtnl_link_up(b->rtnl, link.index, e);
+    if (rv == 0)
+        rv = configure_inside(b, rec->netns_fd, rec->addr, e);
+    /* Whoever sent to this address a moment ago has left a question behind, asked again only after
+     * a second. */
+    if (rv == 0)
+        rv = rtnl_neighbour_set(b->rtnl, b->index, rec->addr, mac, e);
+    if (rv == 0) {
+        b->fresh = xreallocarray(b->fresh, b->fresh_len + 1, sizeof(*b->fresh));
+        b->fresh[b->fresh_len++] = rec->addr;
+    } else {
+        undo_veth(b, rec);
+    }
+    return rv;
+}
+
+/* Finds a free port for p and holds it. Begins anywhere, so that agents that start at the same time
+ * and programs that search upwards do not meet. */
+static int hold_any(struct bridge *b, struct network_port *p, int *ret_fd, struct err *e)
+{
+    uint32_t span = NETWORK_AUTO_PORT_LAST - NETWORK_AUTO_PORT_FIRST + 1, at = 0;
+    (void)!getrandom(&at, sizeof(at), 0);
+    at %= span;
+    for (int tries = 0; tries < AUTO_PORT_TRIES; tries++, at = (at + 1) % span) {
+        p->host_port = (uint16_t)(NETWORK_AUTO_PORT_FIRST + at);
+        if (ledger_port_owner(&b->records, p) != NULL)
+            continue;
+        struct err why = {0};
+        int rv = port_hold(p->proto, p->host_ip, p->host_port, ret_fd, NULL);
+        if (rv == 0)
+            return 0;
+        if (rv != ERR_EXISTS) /* not the port's fault: say it */
+            return port_hold(p->proto, p->host_ip, p->host_port, ret_fd, &why) < 0
+                       ? err_set(e, why.code, "%s", why.msg)
+                       : 0;
+    }
+    return err_set(e, ERR_LIMIT, "no free port found among %d-%d", NETWORK_AUTO_PORT_FIRST,
+                   NETWORK_AUTO_PORT_LAST);
+}
+
+static int hold_port(struct bridge *b, struct network_port *p, int *ret_fd, struct err *e)
+{
+    if (p->proto != IPPROTO_TCP && p->proto != IPPROTO_UDP)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "IP protocol %u cannot be published: only tcp and udp can", p->proto);
+    if (p->container_port == 0)
+        return err_set(e, ERR_INVALID, "a published port without a container port");
+    if (p->host_port == 0)
+        return hold_any(b, p, ret_fd, e);
+    const struct ledger_record *owner = ledger_port_owner(&b->records, p);
+    if (owner != NULL)
+        return err_set(e, ERR_EXISTS, "port %u/%s is already published by container %.12s",
+                       p->host_port, port_proto_name(p->proto), owner->id);
+    return port_hold(p->proto, p->host_ip, p->host_port, ret_fd, e);
+}
+
+static void forget_udp_flows(struct bridge *b, const struct ledger_record *r)
+{
+    uint16_t ports[NETWORK_PORTS_MAX];
+    size_t n = 0;
+    for (size_t i = 0; i < r->ports_len; i++)
+        if (r->ports[i].proto == IPPROTO_UDP)
+            ports[n++] = r->ports[i].host_port;
+    struct err e = {0};
+    if (n > 0 && conntrack_forget_udp(b->conntrack, ports, n, &e) < 0)
+        log_warn("network: container %.12s: %s -> clients that keep a UDP flow open keep its old "
+                 "way",
+                 r->id, e.msg);
+}
+
+static int attach_new(struct bridge *b, struct ledger_record *rec, int netns_fd, struct err *e)
+{
+    int rv = ledger_record_enter(rec, netns_fd, e);
+    for (size_t i = 0; rv == 0 && i < rec->ports_len; i++)
+        rv = hold_port(b, &rec->ports[i], &rec->held[i], e);
+    if (rv == 0)
+        rv = bridge_connect(b, rec, e);
+    if (rv < 0)
+        return rv;
+    rv = rules_publish(b->nft, rec, e);
+    if (rv < 0) {
+        undo_veth(b, rec);
+        return rv;
+    }
+    forget_udp_flows(b, rec);
+    return 0;
+}
+
+int bridge_attach(struct bridge *b, const char *id, int netns_fd, const struct network_port *ports,
+                  size_t ports_len, const struct ledger_record **ret, struct err *e)
+{
+    assert(ports_len <= NETWORK_PORTS_MAX);
+    assert(strlen(id) <= NETWORK_ID_CHARS_MAX);
+    const struct ledger_record *old = ledger_get(&b->records, id);
+    uint32_t addr = 0;
+    int rv = 0;
+    if (old != NULL) {
+        addr = old->addr;
+        rv = bridge_detach(b, id, e);
+        if (rv == 0 && !addr_pool_claim(b->pool, addr))
+            rv = err_set(e, ERR_INTERNAL, "an address just released is not free");
+    } else if (b->records.by_id.len >= NETWORK_CONTAINERS_MAX) {
+        rv = err_set(e, ERR_LIMIT, "bridge %s is full: it has %d containers", b->name,
+                     NETWORK_CONTAINERS_MAX);
+    } else {
+        rv = addr_pool_take(b->pool, &addr, e);
+    }
+    if (rv == 0) {
+        CLEANUP(ledger_record_freep)
+        struct ledger_record *rec = ledger_record_new(id, addr, ports, ports_len);
+        rv = attach_new(b, rec, netns_fd, e);
+        if (rv == 0) {
+            *ret = rec;
+            ledger_add(&b->records, STEAL(rec));
+            b->dirty = true;
+            return 0;
+        }
+        addr_pool_release(b->pool, addr);
+    }
+    return err_wrap(e, "attach container %.12s to %s", id, b->name);
+}
+
+int bridge_detach(struct bridge *b, const char *id, struct err *e)
+{
+    const struct ledger_record *rec = ledger_get(&b->records, id);
+    if (rec == NULL)
+        return 0;
+    char name[IFNAMSIZ];
+    bridge_port_name(rec->addr, name);
+    struct err why = {0};
+    if (rules_withdraw(b->nft, rec, &why) < 0) {
+        /* An element is missing: somebody has changed the table. Make it whole, then try again. */
+        log_warn("network: container %.12s: %s -> all rules made anew", rec->id, why.msg);
+        int rv = rules_apply(b->nft, b->name, b->records.subnet, &b->records, e);
+        if (rv == 0)
+            rv = rules_withdraw(b->nft, rec, e);
+        if (rv < 0)
+            return err_wrap(e, "detach container %.12s", id);
+    }
+    int rv = rtnl_link_doom(b->rtnl, name, e);
+    if (rv == 0)
+        rv = bridge_port_unset(b->nft, rec, e);
+    if (rv < 0)
+        return err_wrap(e, "detach container %.12s", id);
+    b->doomed = true;
+    forget_udp_flows(b, rec);
+    addr_pool_release(b->pool, rec->addr);
+    ledger_remove(&b->records, id);
+    b->dirty = true;
+    return 0;
+}

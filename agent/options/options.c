@@ -1,0 +1,521 @@
+/* options.c - see options.h. */
+#include "agent/options/options.h"
+
+#include <assert.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/options/options_table.h"
+#include "common/fs.h"
+#include "common/ip.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+#include "proto/message.h"
+#include "proto/spec/generic.h"
+
+#define CONFIG_BYTES_MAX (1024 * 1024)
+#define LIST_MAX         256
+#define FIRST_LONG       256 /* getopt's values: FIRST_LONG + line of the table */
+
+/* ---- one value ---- */
+
+static char **text_at(struct options *o, const struct option_line *l)
+{
+    return (char **)((char *)o + l->at);
+}
+
+static char ***list_at(struct options *o, const struct option_line *l)
+{
+    return (char ***)((char *)o + l->at);
+}
+
+static bool *flag_at(struct options *o, const struct option_line *l)
+{
+    return (bool *)((char *)o + l->at);
+}
+
+static int list_add(char ***list, const char *value, struct err *e)
+{
+    size_t n = strv_len(*list);
+    if (n == LIST_MAX)
+        return err_set(e, ERR_INVALID, "more than %d values", LIST_MAX);
+    *list = xreallocarray(*list, n + 2, sizeof(**list));
+    (*list)[n] = xstrdup(value);
+    (*list)[n + 1] = NULL;
+    return 0;
+}
+
+static void warn_dead(struct options *o, const char *name)
+{
+    buf_addf(&o->warnings, "%s has no meaning here -> ignored\n", name);
+}
+
+static int set_value(struct options *o, const struct option_line *l, const char *value,
+                     struct err *e)
+{
+    switch (l->kind) {
+    case TEXT:
+    case NUMBER:
+    case SIZE:
+        free(*text_at(o, l));
+        *text_at(o, l) = xstrdup(value);
+        return 0;
+    case LIST:
+        return list_add(list_at(o, l), value, e);
+    case FLAG:
+    case NEGATED_FLAG:
+        if (strcmp(value, "true") != 0 && strcmp(value, "false") != 0)
+            return err_set(e, ERR_INVALID, "must be true or false, not \"%.40s\"", value);
+        *flag_at(o, l) = (strcmp(value, "true") == 0) == (l->kind == FLAG);
+        return 0;
+    case DEAD_TEXT:
+    case DEAD_FLAG:
+        break;
+    }
+    return options_may_ignore(l->flag, value, e);
+}
+
+/* getopt takes "--tlsv" for "--tlsverify": what a later version adds would change its meaning. */
+static bool is_spelled_out(const char *word, const char *flag)
+{
+    return strncmp(word, "--", 2) == 0 && strcspn(word + 2, "=") == strlen(flag);
+}
+
+/* ---- the command line ---- */
+
+static int apply_arg(struct options *o, size_t i, const char *value, bool *set, struct err *e)
+{
+    const struct option_line *l = &option_lines[i];
+    if ((l->kind == DEAD_TEXT || l->kind == DEAD_FLAG) && !set[i]) {
+        CLEANUP(freep) char *name = xasprintf("flag --%s", l->flag);
+        warn_dead(o, name);
+    }
+    set[i] = true;
+    if (set_value(o, l, value != NULL ? value : "true", e) < 0)
+        return err_wrap(e, "--%s", l->flag);
+    return 0;
+}
+
+int options_parse_args(struct options *o, int argc, char *const *argv, bool *set, struct err *e)
+{
+    struct option longs[OPTIONS_MAX + 1] = {0};
+    char letters[2 * OPTIONS_MAX + 2] = ":";
+    size_t n_letters = 1;
+    for (size_t i = 0; i < option_line_count; i++) {
+        enum kind kind = option_lines[i].kind;
+        bool is_flag = kind == FLAG || kind == NEGATED_FLAG || kind == DEAD_FLAG;
+        longs[i] = (struct option){.name = option_lines[i].flag,
+                                   .has_arg = is_flag ? optional_argument : required_argument,
+                                   .val = FIRST_LONG + (int)i};
+        if (option_lines[i].letter == 0)
+            continue;
+        letters[n_letters++] = option_lines[i].letter;
+        if (!is_flag)
+            letters[n_letters++] = ':';
+    }
+    optind = 0; /* starts getopt anew */
+    for (int c; (c = getopt_long(argc, argv, letters, longs, NULL)) != -1;) {
+        if (c == ':')
+            return err_set(e, ERR_INVALID, "flag needs an argument: %.100s", argv[optind - 1]);
+        if (c == '?' && optopt != 0)
+            return err_set(e, ERR_INVALID, "unknown flag: -%c", optopt);
+        if (c == '?')
+            return err_set(e, ERR_INVALID, "unknown flag: %.100s", argv[optind - 1]);
+        size_t i = (size_t)(c - FIRST_LONG);
+        for (size_t k = 0; c < FIRST_LONG && k < option_line_count; k++)
+            if (option_lines[k].letter == c)
+                i = k;
+        const char *word =
+            argv[optarg != NULL && optarg == argv[optind - 1] ? optind - 2 : optind - 1];
+        if (c >= FIRST_LONG && !is_spelled_out(word, option_lines[i].flag))
+            return err_set(e, ERR_INVALID, "unknown flag: %.100s", word);
+        bool has_equals = c < FIRST_LONG && optarg != NULL && optarg[0] == '='; /* -H=tcp://... */
+        if (apply_arg(o, i, has_equals ? optarg + 1 : optarg, set, e) < 0)
+            return e->code;
+    }
+    if (optind < argc)
+        return err_set(e, ERR_INVALID, "swarmd takes no arguments, but got \"%.100s\"",
+                       argv[optind]);
+    return 0;
+}
+
+/* ---- daemon.json ---- */
+
+/* A pool may be an object, {"base":"10.0.0.0/8","size":24}: written as the flag has it. */
+static int add_item(struct options *o, const struct option_line *l, const json_t *item,
+                    struct err *e)
+{
+    const char *base;
+    int64_t size = 0;
+    if (json_is_string(item))
+        return set_value(o, l, json_string_value(item), e);
+    if (l->at != AT(address_pools) || !json_is_object(item))
+        return err_set(e, ERR_INVALID, "must be a list of strings");
+    base = "";
+    if (json_get_string(item, "base", &base, e) < 0 || json_get_int64(item, "size", &size, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *text = xasprintf("base=%s,size=%lld", base, (long long)size);
+    return set_value(o, l, text, e);
+}
+
+/* {"max-size":"20m"} */
+static char *log_opt_text(const char *key, const json_t *item, struct err *e)
+{
+    if (json_is_string(item))
+        return xasprintf("%s=%s", key, json_string_value(item));
+    (void)err_set(e, ERR_INVALID, "\"%.40s\" must be a string", key);
+    return NULL;
+}
+
+/* {"nofile":{"Name":"nofile","Soft":1024,"Hard":2048}} */
+static char *ulimit_text(const char *key, const json_t *item, struct err *e)
+{
+    const char *name = key;
+    int64_t soft = 0, hard = 0;
+    if (!json_is_object(item)) {
+        (void)err_set(e, ERR_INVALID, "\"%.40s\" must be an object with Soft and Hard", key);
+        return NULL;
+    }
+    if (json_get_string(item, "Name", &name, e) < 0 || json_get_int64(item, "Soft", &soft, e) < 0 ||
+        json_get_int64(item, "Hard", &hard, e) < 0)
+        return NULL;
+    return xasprintf("%s=%lld:%lld", name[0] != '\0' ? name : key, (long long)soft,
+                     (long long)hard);
+}
+
+/* Adds each member of an object, which `text_of` writes as the flag has it. */
+static int add_members(struct options *o, const struct option_line *l, const json_t *value,
+                       char *(*text_of)(const char *key, const json_t *item, struct err *e),
+                       struct err *e)
+{
+    const char *key;
+    json_t *item;
+    if (!json_is_object(value))
+        return err_set(e, ERR_INVALID, "must be an object");
+    json_object_foreach((json_t *)value, key, item) {
+        CLEANUP(freep) char *text = text_of(key, item, e);
+        if (text == NULL || set_value(o, l, text, e) < 0)
+            return e->code;
+    }
+    return 0;
+}
+
+static int apply_key(struct options *o, const struct option_line *l, const json_t *value,
+                     struct err *e)
+{
+    size_t i;
+    json_t *item;
+    if (json_is_null(value) || (json_is_string(value) && json_string_length(value) == 0))
+        return 0;
+    switch (l->kind) {
+    case TEXT:
+        return json_is_string(value) ? set_value(o, l, json_string_value(value), e)
+                                     : err_set(e, ERR_INVALID, "must be a string");
+    case SIZE:
+    case NUMBER: {
+        if (l->kind == SIZE && json_is_string(value))
+            return set_value(o, l, json_string_value(value), e);
+        CLEANUP(freep) char *text = xasprintf("%lld", (long long)json_integer_value(value));
+        return json_is_integer(value) ? set_value(o, l, text, e)
+                                      : err_set(e, ERR_INVALID, "must be a whole number");
+    }
+    case FLAG:
+    case NEGATED_FLAG:
+        return json_is_boolean(value) ? set_value(o, l, json_is_true(value) ? "true" : "false", e)
+                                      : err_set(e, ERR_INVALID, "must be true or false");
+    case LIST:
+        if (l->at == AT(log_opts))
+            return add_members(o, l, value, log_opt_text, e);
+        if (l->at == AT(ulimit_texts))
+            return add_members(o, l, value, ulimit_text, e);
+        if (!json_is_array(value))
+            return err_set(e, ERR_INVALID, "must be a list of strings");
+        json_array_foreach(value, i, item)
+            if (add_item(o, l, item, e) < 0)
+                return e->code;
+        return 0;
+    case DEAD_TEXT:
+    case DEAD_FLAG:
+        break;
+    }
+    if (json_is_string(value) && set_value(o, l, json_string_value(value), e) < 0)
+        return e->code;
+    json_array_foreach(value, i, item)
+        if (json_is_string(item) && set_value(o, l, json_string_value(item), e) < 0)
+            return e->code;
+    CLEANUP(freep) char *name = xasprintf("key \"%s\"", l->key);
+    warn_dead(o, name);
+    return 0;
+}
+
+int options_merge_file(struct options *o, const bool *set, const char *path, const json_t *file,
+                       struct err *e)
+{
+    const char *key;
+    json_t *value;
+    if (!json_is_object(file))
+        return err_set(e, ERR_INVALID, "%s must be a JSON object", path);
+    json_object_foreach((json_t *)file, key, value) {
+        size_t i = 0;
+        while (i < option_line_count &&
+               (option_lines[i].key == NULL || strcmp(option_lines[i].key, key) != 0))
+            i++;
+        if (i == option_line_count)
+            return err_set(e, ERR_INVALID,
+                           "unable to configure the daemon with file %s: the following directives "
+                           "don't match any configuration option: %.100s",
+                           path, key);
+        if (set[i])
+            return err_set(e, ERR_INVALID,
+                           "unable to configure the daemon with file %s: the following directives "
+                           "are specified both as a flag and in the configuration file: %s",
+                           path, key);
+        if (apply_key(o, &option_lines[i], value, e) < 0)
+            return err_wrap(e, "%s: \"%s\"", path, key);
+    }
+    return 0;
+}
+
+/* ---- checks ---- */
+
+/* What follows http:// or https://; NULL if `url` begins with neither. */
+static const char *behind_scheme(const char *url)
+{
+    return strncmp(url, "http://", 7) == 0    ? url + 7
+           : strncmp(url, "https://", 8) == 0 ? url + 8
+                                              : NULL;
+}
+
+static int check_registries(struct options *o, struct err *e)
+{
+    char host[HOST_BYTES];
+    uint16_t port;
+    struct cidr range;
+    for (char **m = o->registry_mirrors; m != NULL && *m != NULL; m++) {
+        if (strchr(*m, '@') != NULL) /* /info shows mirrors to all who may read */
+            return err_set(e, ERR_INVALID,
+                           "--registry-mirror: a user or password must not be in it");
+        if (behind_scheme(*m) == NULL || strcspn(behind_scheme(*m), "/") == 0)
+            return err_set(e, ERR_INVALID,
+                           "--registry-mirror %.100s: must be like https://mirror.example", *m);
+    }
+    for (char **r = o->insecure_registries; r != NULL && *r != NULL; r++) {
+        const char *name = behind_scheme(*r);
+        if (name != NULL) { /* dockerd takes it off, too */
+            buf_addf(&o->warnings, "insecure registry %s is a name, no URL -> %s\n", *r, name);
+            memmove(*r, name, strlen(name) + 1);
+        }
+        if (strchr(*r, '/') != NULL ? !cidr_parse(*r, &range)
+                                    : host_port_parse(*r, 443, host, &port, NULL) < 0)
+            return err_set(e, ERR_INVALID,
+                           "--insecure-registry %.100s: must be like registry.example:5000 or "
+                           "10.0.0.0/8",
+                           *r);
+    }
+    return 0;
+}
+
+/* The subnet of "base=10.0.0.0/8,size=24": the first one in it. */
+static int pool_subnet(const char *text, struct cidr *ret, struct err *e)
+{
+    char base[64];
+    unsigned size;
+    int n = 0;
+    if (sscanf(text, "base=%63[^,],size=%u%n", base, &size, &n) != 2 || text[n] != '\0' ||
+        !cidr_parse(base, ret) || ret->ip.family != AF_INET || size < ret->bits || size > 29)
+        return err_set(e, ERR_INVALID,
+                       "--default-address-pool %.100s: must be like base=10.0.0.0/8,size=24", text);
+    ret->bits = (uint8_t)size;
+    *ret = cidr_network(*ret);
+    return 0;
+}
+
+static int read_limits(struct options *o, struct err *e)
+{
+    char *end;
+    long long pids = strtoll(o->pids_limit, &end, 10);
+    if (end == o->pids_limit || *end != '\0' || pids < 0 || pids > LIMITS_PIDS_MAX)
+        return err_set(e, ERR_INVALID, "--default-pids-limit %.40s: must be a number from 0 to %d",
+                       o->pids_limit, LIMITS_PIDS_MAX);
+    o->limits.pids = pids;
+    return options_read_log(o, e);
+}
+
+static int read_generic(struct options *o, struct err *e)
+{
+    generic_clear(&o->generic);
+    for (char **text = o->generic_texts; text != NULL && *text != NULL; text++) {
+        int rv = generic_add_text(&o->generic, *text, e);
+        if (rv < 0)
+            return err_wrap(e, "--node-generic-resource");
+        if (rv == 1)
+            buf_addf(&o->warnings, "generic resource %.100s: only KIND=NUMBER counts -> ignored\n",
+                     *text);
+    }
+    return 0;
+}
+
+static int check_values(struct options *o, struct err *e)
+{
+    enum log_level level;
+    struct cidr c;
+    if (!log_level_parse(o->log_level, &level))
+        return err_set(e, ERR_INVALID, "--log-level must be debug, info, warn or error, not %.40s",
+                       o->log_level);
+    if (strcmp(o->log_format, "text") != 0 && strcmp(o->log_format, "json") != 0)
+        return err_set(e, ERR_INVALID, "--log-format must be text or json, not %.40s",
+                       o->log_format);
+    if (o->data_root[0] != '/' || o->exec_root[0] != '/')
+        return err_set(e, ERR_INVALID, "--data-root and --exec-root must be absolute paths");
+    if (o->bip[0] != '\0' && (!cidr_parse(o->bip, &c) || c.ip.family != AF_INET || c.bits > 29))
+        return err_set(e, ERR_INVALID, "--bip %.60s: must be like 172.30.0.1/24", o->bip);
+    if (o->bridge[0] == '\0' || strlen(o->bridge) > 15 || strpbrk(o->bridge, "/: ") != NULL)
+        return err_set(e, ERR_INVALID,
+                       "--bridge \"%.40s\": must be a device's name of 1 to 15 characters",
+                       o->bridge);
+    if (strcmp(o->bridge, "none") == 0)
+        return err_set(e, ERR_INVALID,
+                       "--bridge none is not built: containers reach the outside by it");
+    if (o->cgroup_parent[0] != '/' || o->cgroup_parent[1] == '\0' ||
+        strstr(o->cgroup_parent, "..") != NULL)
+        return err_set(e, ERR_INVALID, "--cgroup-parent \"%.100s\": must be like /swarm",
+                       o->cgroup_parent);
+    for (char **l = o->labels; l != NULL && *l != NULL; l++)
+        if (strchr(*l, '=') == NULL || (*l)[0] == '=')
+            return err_set(e, ERR_INVALID, "bad format for labels (expected name=value): %.100s",
+                           *l);
+    for (char **p = o->address_pools; p != NULL && *p != NULL; p++)
+        if (pool_subnet(*p, &c, e) < 0)
+            return e->code;
+    return read_generic(o, e) < 0 ? e->code : read_limits(o, e);
+}
+
+static void default_text(char **text, const char *value)
+{
+    if (*text == NULL)
+        *text = xstrdup(value);
+}
+
+int options_check(struct options *o, struct err *e)
+{
+    default_text(&o->data_root, "/var/lib/swarm");
+    default_text(&o->exec_root, OPTIONS_DEFAULT_EXEC_ROOT);
+    default_text(&o->pidfile, "");
+    default_text(&o->config_file, OPTIONS_DEFAULT_CONFIG);
+    default_text(&o->log_level, o->debug ? "debug" : "info");
+    default_text(&o->log_format, "text");
+    default_text(&o->cgroup_parent, "/swarm");
+    default_text(&o->bridge, "swarm0");
+    default_text(&o->bip, "");
+    default_text(&o->metrics_addr, "");
+    default_text(&o->disk_collect_below, DISK_COLLECT_BELOW_DEFAULT);
+    default_text(&o->disk_full_below, DISK_FULL_BELOW_DEFAULT);
+    default_text(&o->pids_limit, "0");
+    default_text(&o->userns_mode, "auto");
+    default_text(&o->shm_size, "64m");
+    default_text(&o->log_driver, "json-file");
+    default_text(&o->host_gateway_ip, "");
+    default_text(&o->mtu_text, "0");
+    default_text(&o->volume_port_text, "7946");
+    default_text(&o->group, "swarm");
+    if (strv_len(o->hosts) == 0)
+        (void)list_add(&o->hosts, OPTIONS_DEFAULT_HOST, NULL); /* the first one always fits */
+    int rv = check_values(o, e);
+    struct options_host metrics;
+    if (rv == 0 && disk_threshold_parse(o->disk_collect_below, &o->disk_limits.collect, e) < 0)
+        rv = err_wrap(e, "disk-collect-below");
+    if (rv == 0 && disk_threshold_parse(o->disk_full_below, &o->disk_limits.full, e) < 0)
+        rv = err_wrap(e, "disk-full-below");
+    if (rv == 0 && o->metrics_addr[0] != '\0')
+        rv = options_metrics_parse(o->metrics_addr, &metrics, e);
+    uint64_t port = 0;
+    if (rv == 0 &&
+        (units_parse_uint(o->volume_port_text, UINT16_MAX, &port, NULL) < 0 || port == 0))
+        rv = err_set(e, ERR_INVALID, "--volume-port %.40s: must be a number from 1 to 65535",
+                     o->volume_port_text);
+    o->volume_port = (uint16_t)port;
+    if (rv == 0)
+        rv = check_registries(o, e);
+    if (rv == 0)
+        rv = options_read_container_defaults(o, e);
+    return rv < 0 ? rv : options_check_hosts(o, e);
+}
+
+char *options_subnet(const struct options *o)
+{
+    struct cidr c;
+    if (o->bip[0] != '\0' && cidr_parse(o->bip, &c))
+        return xstrdup(cidr_text(cidr_network(c)).s);
+    if (strv_len(o->address_pools) > 0 && pool_subnet(o->address_pools[0], &c, NULL) == 0)
+        return xstrdup(cidr_text(c).s);
+    return NULL;
+}
+
+/* ---- all of it ---- */
+
+/* Editors leave byte order marks, and `touch` an empty file. */
+static json_t *parse_file(struct buf *text, struct err *e)
+{
+    const char *all = buf_str(text);
+    size_t skip = strncmp(all, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    if (skip + strspn(all + skip, " \t\r\n") == text->len)
+        return json_object();
+    return json_parse(all + skip, text->len - skip, e);
+}
+
+int options_parse(struct options *o, int argc, char *const *argv, struct err *e)
+{
+    bool set[OPTIONS_MAX] = {false};
+    *o = (struct options){0};
+    if (options_parse_args(o, argc, argv, set, e) < 0)
+        return e->code;
+    if (o->help || o->version || o->man_page)
+        return options_check(o, e);
+    const char *path = o->config_file != NULL ? o->config_file : OPTIONS_DEFAULT_CONFIG;
+    struct buf text = {0};
+    int rv = fs_read_file(AT_FDCWD, path, CONFIG_BYTES_MAX, &text, e);
+    if (rv == ERR_NOT_FOUND && o->config_file == NULL) {
+        rv = 0; /* the default one may be missing */
+    } else if (rv == 0) {
+        json_t *file = parse_file(&text, e);
+        rv = file == NULL ? err_wrap(e, "%s", path) : options_merge_file(o, set, path, file, e);
+        json_decref(file);
+    }
+    buf_done(&text);
+    return rv < 0 ? rv : options_check(o, e);
+}
+
+void options_done(struct options *o)
+{
+    for (size_t i = 0; i < option_line_count; i++) {
+        enum kind kind = option_lines[i].kind;
+        if (kind == TEXT || kind == NUMBER || kind == SIZE)
+            free(*text_at(o, &option_lines[i]));
+        else if (kind == LIST)
+            strv_free(*list_at(o, &option_lines[i]));
+    }
+    options_free_container_defaults(o);
+    generic_clear(&o->generic);
+    message_wipe_free(o->limits.log_driver);
+    buf_done(&o->warnings);
+    *o = (struct options){0};
+}
+
+void options_usage(FILE *to)
+{
+    fprintf(to, "usage: swarmd [FLAG...]\n\n");
+    for (size_t i = 0; i < option_line_count; i++) {
+        const struct option_line *l = &option_lines[i];
+        if (l->help == NULL)
+            continue;
+        if (l->letter != 0)
+            fprintf(to, "  -%c, --%-22s %s\n", l->letter, l->flag, l->help);
+        else
+            fprintf(to, "      --%-22s %s\n", l->flag, l->help);
+    }
+    fprintf(to, "\ndockerd's other flags are taken and ignored, with a warning.\n");
+}

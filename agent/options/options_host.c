@@ -1,0 +1,84 @@
+/* options_host.c - see options.h: where the API listens, and with which protection. */
+#include <string.h>
+
+#include "agent/options/options.h"
+#include "common/crypto/x509.h"
+#include "common/ip.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define PORT_PLAIN    2375
+#define PORT_TLS      2376
+#define TLS_NAMES_MAX 32
+
+int options_host_parse(const struct options *o, const char *text, struct options_host *ret,
+                       struct err *e)
+{
+    *ret = (struct options_host){0};
+    if (strncmp(text, "unix://", 7) == 0) {
+        ret->is_unix = true;
+        ret->path = (text[7] != '\0' ? text : OPTIONS_DEFAULT_HOST) + 7;
+        if (ret->path[0] != '/')
+            return err_set(e, ERR_INVALID, "-H %.200s: an absolute path is needed", text);
+        return 0;
+    }
+    const char *rest = strncmp(text, "tcp://", 6) == 0 ? text + 6 : text;
+    if (text[0] == '\0' || strchr(rest, '/') != NULL)
+        return err_set(e, ERR_INVALID, "-H %.200s: must be like unix:///path or tcp://address:port",
+                       text);
+    bool is_here = rest[0] == '\0' || (rest[0] == ':' && rest[1] != ':');
+    CLEANUP(freep) char *whole = xasprintf("%s%s", is_here ? "localhost" : "", rest);
+    if (host_port_parse(whole, o->tlsverify ? PORT_TLS : PORT_PLAIN, ret->host, &ret->port, e) < 0)
+        return err_wrap(e, "-H %.200s", text);
+    if (strcmp(ret->host, "localhost") == 0)
+        snprintf(ret->host, sizeof(ret->host), "127.0.0.1");
+    struct ip ip;
+    if (!ip_parse(ret->host, &ip))
+        return err_set(e, ERR_INVALID, "-H %.200s: a numeric address is needed", text);
+    return 0;
+}
+
+static int check_tls(const struct options *o, struct err *e)
+{
+    int files = (o->tlscacert != NULL) + (o->tlscert != NULL) + (o->tlskey != NULL);
+    size_t names = strv_len(o->tls_names);
+    if (files != 0 && files != 3)
+        return err_set(e, ERR_INVALID,
+                       "--tlscacert, --tlscert and --tlskey go together: all for a CA of your own, "
+                       "none for the swarm's");
+    if (names > 0 && files > 0)
+        return err_set(e, ERR_INVALID, "--tls-san: the names in --tlscert are not ours to change");
+    if (names > TLS_NAMES_MAX)
+        return err_set(e, ERR_INVALID, "--tls-san: more than %d names", TLS_NAMES_MAX);
+    for (size_t i = 0; i < names; i++)
+        if (!x509_is_server_name(o->tls_names[i]))
+            return err_set(e, ERR_INVALID, "--tls-san %.100s: must be a DNS name or an address",
+                           o->tls_names[i]);
+    return 0;
+}
+
+int options_check_hosts(const struct options *o, struct err *e)
+{
+    struct options_host host;
+    for (char **h = o->hosts; *h != NULL; h++) {
+        if (options_host_parse(o, *h, &host, e) < 0)
+            return e->code;
+        if (host.is_unix)
+            continue;
+        if (o->tlsverify && check_tls(o, e) < 0)
+            return e->code;
+        /* Who speaks of TLS believes that it is used. */
+        if (!o->tlsverify &&
+            (o->tls || o->tlscacert != NULL || o->tlscert != NULL || o->tlskey != NULL))
+            return err_set(e, ERR_INVALID,
+                           "-H %.200s: TLS that asks nothing of clients is not offered: add "
+                           "--tlsverify",
+                           *h);
+        if (!o->tlsverify && !o->insecure_plain_tcp)
+            return err_set(e, ERR_INVALID,
+                           "-H %.200s: whoever reaches it would be root here. Add --tlsverify, use "
+                           "ssh (DOCKER_HOST=ssh://...), or say --insecure-plain-tcp",
+                           *h);
+    }
+    return 0;
+}

@@ -1,0 +1,35 @@
+/* options_table.h - every flag of swarmd and every key of daemon.json, one line each. The parser
+ * (options.c) and the help text are driven by it. */
+#ifndef AGENT_OPTIONS_TABLE_H
+#define AGENT_OPTIONS_TABLE_H
+
+#include <stddef.h>
+
+#include "agent/options/options.h"
+
+enum kind {
+    TEXT,
+    NUMBER, /* kept as text */
+    SIZE,   /* kept as text; in the file a string or a number */
+    LIST,
+    FLAG,
+    NEGATED_FLAG, /* true by default: the member holds the opposite */
+    DEAD_TEXT,    /* these two are dockerd's, and mean nothing here */
+    DEAD_FLAG,
+};
+
+#define AT(member) offsetof(struct options, member)
+
+struct option_line {
+    const char *flag;
+    char letter;
+    const char *key; /* in daemon.json; NULL if it cannot stand there */
+    enum kind kind;
+    size_t at;
+    const char *help; /* NULL: not listed */
+};
+
+extern const struct option_line option_lines[];
+extern const size_t option_line_count;
+
+#endif

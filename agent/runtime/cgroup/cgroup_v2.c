@@ -1,0 +1,111 @@
+/* cgroup_v2.c - limits and figures in the unified tree.
+ *
+ * Files and units: Documentation/admin-guide/cgroup-v2.rst in the kernel's sources. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/runtime/cgroup/cgroup_driver.h"
+#include "common/fs.h"
+#include "common/mem.h"
+
+/* A controller reaches a group only if each group above passes it on. One that the kernel does not
+ * have is not missed until a limit needs its file. */
+int cgroup_v2_enable(const struct cgroups *cg, const char *path, struct err *e)
+{
+    static const char *const wanted[] = {"+cpu", "+memory", "+pids", "+cpuset", "+io"};
+    for (const char *slash = path; slash != NULL; slash = strchr(slash + 1, '/')) {
+        CLEANUP(freep) char *at = xstrndup(path, (size_t)(slash - path));
+        CLEANUP(freep) char *dir = xasprintf("%s%s", cg->v2, at);
+        if (fs_mkdirs(dir, 0755, e) < 0)
+            return err_wrap(e, "cgroup");
+        for (size_t i = 0; i < ARRAY_SIZE(wanted); i++)
+            (void)cgroup_write(cg->v2, at, "cgroup.subtree_control", wanted[i], NULL);
+    }
+    return 0;
+}
+
+static int set(const struct cgroups *cg, const char *path, const char *file, const char *fmt,
+               int64_t value, struct err *e) __attribute__((format(printf, 4, 0)));
+
+static int set(const struct cgroups *cg, const char *path, const char *file, const char *fmt,
+               int64_t value, struct err *e)
+{
+    char text[64];
+    snprintf(text, sizeof(text), fmt, value);
+    return cgroup_write(cg->v2, path, file, text, e);
+}
+
+/* v1's shares (2 to 262144, 1024 usual) onto v2's weight (1 to 10000, 100 usual), as runc and
+ * systemd agreed. */
+int64_t cgroup_v2_weight(uint64_t shares)
+{
+    uint64_t s = shares < 2 ? 2 : shares > 262144 ? 262144 : shares;
+    return (int64_t)(1 + (s - 2) * 9999 / 262142);
+}
+
+int cgroup_v2_limit(const struct cgroups *cg, const char *path, const struct cgroup_limits *l,
+                    const struct cgroup_device *devices, size_t device_count, struct err *e)
+{
+    int rv = 0;
+    if (l->nano_cpus > 0)
+        rv = set(cg, path, "cpu.max", "%" PRId64 " 100000", cgroup_cpu_quota_us(l->nano_cpus), e);
+    if (rv == 0 && l->cpu_shares > 0)
+        rv = set(cg, path, "cpu.weight", "%" PRId64, cgroup_v2_weight(l->cpu_shares), e);
+    if (rv == 0 && l->cpuset_cpus != NULL)
+        rv = cgroup_write_cpus(cg->v2, path, l->cpuset_cpus, e);
+    if (rv == 0 && l->memory_bytes > 0) {
+        rv = set(cg, path, "memory.max", "%" PRId64, l->memory_bytes, e);
+        struct err swap;
+        if (rv == 0 && l->swap_bytes >= 0 &&
+            set(cg, path, "memory.swap.max", "%" PRId64, l->swap_bytes, &swap) < 0 &&
+            swap.code != ERR_NOT_FOUND) { /* no such file: the kernel has no swap */
+            if (e != NULL)
+                *e = swap;
+            rv = swap.code;
+        }
+    }
+    if (rv == 0 && l->memory_reservation > 0)
+        rv = set(cg, path, "memory.low", "%" PRId64, l->memory_reservation, e);
+    if (rv == 0 && l->pids > 0)
+        rv = set(cg, path, "pids.max", "%" PRId64, l->pids, e);
+    if (rv < 0)
+        return rv;
+    CLEANUP(freep) char *dir = cgroup_file(cg->v2, path, "");
+    CLEANUP(closep) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return err_errno(e, errno, "cgroup: open %s", dir);
+    return cgroup_bpf_devices(fd, devices, device_count, e);
+}
+
+int cgroup_v2_stats(const struct cgroups *cg, const char *path, struct cgroup_stats *ret,
+                    struct err *e)
+{
+    uint64_t usage = 0, user = 0, system = 0;
+    int rv = cgroup_read_key(cg->v2, path, "cpu.stat", "usage_usec", &usage, e);
+    if (rv == 0)
+        rv = cgroup_read_key(cg->v2, path, "cpu.stat", "user_usec", &user, e);
+    if (rv == 0)
+        rv = cgroup_read_key(cg->v2, path, "cpu.stat", "system_usec", &system, e);
+    cgroup_io_stats(cg->v2, path, "io.stat", ret);
+    ret->cpu_ns = usage * 1000;
+    ret->cpu_user_ns = user * 1000;
+    ret->cpu_system_ns = system * 1000;
+    if (rv == 0)
+        rv = cgroup_read_u64(cg->v2, path, "memory.current", &ret->memory_bytes, e);
+    if (rv == 0)
+        rv = cgroup_read_u64(cg->v2, path, "memory.max", &ret->memory_limit, e);
+    if (rv == 0)
+        rv = cgroup_read_key(cg->v2, path, "memory.stat", "inactive_file",
+                             &ret->memory_inactive_file, e);
+    if (rv == 0)
+        rv = cgroup_read_key(cg->v2, path, "memory.events", "oom_kill", &ret->oom_kills, e);
+    if (rv == 0)
+        rv = cgroup_read_u64(cg->v2, path, "pids.current", &ret->pids, e);
+    if (rv == 0)
+        rv = cgroup_read_u64(cg->v2, path, "pids.max", &ret->pids_limit, e);
+    return rv;
+}

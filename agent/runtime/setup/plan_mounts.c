@@ -1,0 +1,287 @@
+/* plan_mounts.c - see plan_mounts.h. */
+#include "agent/runtime/setup/plan_mounts.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/runtime/setup/memory_files.h"
+#include "agent/runtime/setup/rootfs.h"
+#include "agent/runtime/setup/userns.h"
+#include "agent/shim/libc/sys.h"
+#include "common/linux/tmpfs_option.h"
+#include "common/mem.h"
+
+#define HARDENED    (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC)
+#define SYSTEM      (PLAN_MOUNT_NO_SYMLINKS | PLAN_MOUNT_MAKE_DIR)
+#define SHM_DEFAULT (64u << 20)
+
+static void put_fs(struct plan_writer *w, const char *target, uint32_t flags, const char *type,
+                   uint32_t attrs, const char *const *options)
+{
+    struct plan_mount *m = plan_put_mount(w, target, flags);
+    m->kind = PLAN_MOUNT_FS;
+    m->attrs = attrs;
+    m->fstype = plan_put_text(w, type);
+    m->options = plan_put_list(w, options);
+}
+
+static void put_fd(struct plan_writer *w, const char *target, uint32_t flags, int fd)
+{
+    struct plan_mount *m = plan_put_mount(w, target, flags);
+    m->kind = PLAN_MOUNT_FD;
+    m->fd = plan_put_fd(w, fd);
+}
+
+static bool is_target(const struct container_spec *spec, const char *target)
+{
+    for (size_t i = 0; i < spec->mount_count; i++)
+        if (strcmp(spec->mounts[i].target, target) == 0)
+            return true;
+    return false;
+}
+
+static int put_host_shm(struct plan_writer *w, struct err *e)
+{
+    const struct container_mount host = {.type = MOUNT_BIND, .source = "/dev/shm"};
+    bool is_dir;
+    int fd;
+    int rv = rootfs_clone_bind(&host, -1, &fd, &is_dir, e);
+    if (rv == 0)
+        put_fd(w, "/dev/shm", SYSTEM, fd);
+    return rv;
+}
+
+static int put_dev(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
+{
+    static const char *const pts[] = {"newinstance", "ptmxmode=0666", "mode=0620", "gid=5", NULL};
+    const struct container_spec *spec = pm->spec;
+    char size[32];
+    int dev;
+    int rv = rootfs_make_dev(spec, pm->id_base, &dev, e);
+    if (rv < 0)
+        return rv;
+    snprintf(size, sizeof(size), "size=%" PRIu64,
+             spec->shm_bytes != 0 ? spec->shm_bytes : SHM_DEFAULT);
+    const char *const shm[] = {"mode=1777", size, NULL};
+    put_fd(w, "/dev", SYSTEM | PLAN_MOUNT_DEV, dev);
+    put_fs(w, "/dev/pts", SYSTEM, "devpts", MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC, pts);
+    if (!is_target(spec, "/dev/shm") && spec->host_ipc)
+        rv = put_host_shm(w, e);
+    else if (!is_target(spec, "/dev/shm"))
+        put_fs(w, "/dev/shm", SYSTEM, "tmpfs", HARDENED, shm);
+    put_fs(w, "/dev/mqueue", SYSTEM, "mqueue", HARDENED, NULL);
+    return rv;
+}
+
+/* The container's own groups, seen as roots by its cgroup namespace; to read limits from, as Java
+ * and others do. */
+static void put_cgroups(struct plan_writer *w, const struct plan_mounts *pm)
+{
+    static const char at[] = "/sys/fs/cgroup";
+    static const char *const options[] = {"mode=0755", "size=64k", NULL};
+    const struct cgroups *cg = pm->env->cgroups;
+    uint32_t attrs = HARDENED | (pm->spec->privileged ? 0 : MOUNT_ATTR_RDONLY);
+    if (cg->v2_controls) {
+        put_fs(w, at, PLAN_MOUNT_NO_SYMLINKS, "cgroup2", attrs, NULL);
+        return;
+    }
+    put_fs(w, at, PLAN_MOUNT_NO_SYMLINKS | PLAN_MOUNT_SEAL, "tmpfs", HARDENED, options);
+    for (size_t i = 0; i < cg->v1_count; i++) {
+        CLEANUP(freep) char *names = xstrdup(cg->v1[i].controllers + 1);
+        names[strlen(names) - 1] = '\0'; /* the comma at the end */
+        CLEANUP(freep) char *target = xasprintf("%s/%s", at, names);
+        const char *list[16];
+        size_t n = 0;
+        char *save = NULL;
+        CLEANUP(freep) char *cut = xstrdup(names);
+        for (char *o = strtok_r(cut, ",", &save); o != NULL && n + 1 < ARRAY_SIZE(list);
+             o = strtok_r(NULL, ",", &save))
+            list[n++] = o;
+        list[n] = NULL;
+        put_fs(w, target, SYSTEM, "cgroup", attrs, list);
+        /* Programs look for "cpu,cpuacct" under each of its names too. */
+        for (size_t k = 0; n > 1 && k < n; k++) {
+            CLEANUP(freep) char *alias = xasprintf("%s/%s", at, list[k]);
+            put_fs(w, alias, SYSTEM, "cgroup", attrs, list);
+        }
+    }
+}
+
+/* sysfs needs a network namespace of the same user namespace; without one it can only be shown as
+ * the host has it, without the host's mounts below it. */
+static int put_sys(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
+{
+    const struct container_mount host = {
+        .type = MOUNT_BIND, .source = "/sys", .read_only = true, .non_recursive = true};
+    bool is_dir;
+    int fd;
+    if (pm->spec->net != NET_HOST || pm->userns_fd < 0) {
+        put_fs(w, "/sys", SYSTEM, "sysfs",
+               HARDENED | (pm->spec->privileged ? 0 : MOUNT_ATTR_RDONLY), NULL);
+        put_cgroups(w, pm);
+        return 0;
+    }
+    int rv = rootfs_clone_bind(&host, -1, &fd, &is_dir, e);
+    if (rv < 0)
+        return rv;
+    put_fd(w, "/sys", SYSTEM, fd);
+    put_cgroups(w, pm);
+    return 0;
+}
+
+/* Docker's three files: ours, but writable for the container's root. */
+static int put_etc(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
+{
+    static const char *const names[] = {"hosts", "hostname", "resolv.conf"};
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        CLEANUP(freep) char *target = xasprintf("/etc/%s", names[i]);
+        CLEANUP(freep) char *source = xasprintf("%s/%s", pm->data_dir, names[i]);
+        const struct container_mount m = {
+            .type = MOUNT_VOLUME, .source = source, .read_only = pm->spec->read_only_etc};
+        bool is_dir;
+        int fd;
+        if (is_target(pm->spec, target))
+            continue;
+        int rv = rootfs_clone_bind(&m, pm->userns_fd, &fd, &is_dir, e);
+        if (rv < 0)
+            return rv;
+        put_fd(w, target, PLAN_MOUNT_MAKE_FILE, fd);
+    }
+    return 0;
+}
+
+static void put_tmpfs(struct plan_writer *w, const struct container_mount *m)
+{
+    char mode[32], size[48];
+    snprintf(mode, sizeof(mode), "mode=%o", m->tmpfs_mode);
+    snprintf(size, sizeof(size), "size=%" PRIu64, m->tmpfs_bytes);
+    CLEANUP(freep) const char **options = xcalloc(m->tmpfs_option_count + 3, sizeof(*options));
+    size_t n = 0;
+    uint32_t flags = PLAN_MOUNT_MAKE_DIR, attrs = MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV;
+    bool has_mode = m->tmpfs_mode != 0;
+    if (has_mode)
+        options[n++] = mode;
+    if (m->tmpfs_bytes != 0)
+        options[n++] = size;
+    attrs |= (m->no_exec ? MOUNT_ATTR_NOEXEC : 0u) | (m->read_only ? MOUNT_ATTR_RDONLY : 0u);
+    for (size_t i = 0; i < m->tmpfs_option_count; i++) {
+        if (tmpfs_option_read(m->tmpfs_options[i], &attrs) == TMPFS_OPTION_FILE_SYSTEM)
+            options[n++] = m->tmpfs_options[i];
+        has_mode |= strncmp(m->tmpfs_options[i], "mode=", 5) == 0;
+    }
+    /* The directory /dev/shm is our own mount point, not the image's: its mode means nothing. */
+    if (m->tmpfs_target_mode && !has_mode && strcmp(m->target, "/dev/shm") != 0)
+        flags |= PLAN_MOUNT_TARGET_MODE;
+    if ((attrs & MOUNT_ATTR_RDONLY) != 0) /* after its mode and mount points are made */
+        flags |= PLAN_MOUNT_SEAL;
+    put_fs(w, m->target, flags, "tmpfs", attrs & ~(uint32_t)MOUNT_ATTR_RDONLY, options);
+}
+
+static size_t depth(const char *path)
+{
+    size_t n = 0;
+    for (; *path != '\0'; path++)
+        n += *path == '/';
+    return n;
+}
+
+/* Parents before children; among equals the caller's order. */
+static int by_depth(const void *a, const void *b)
+{
+    const struct container_mount *const *x = a, *const *y = b;
+    size_t dx = depth((*x)->target), dy = depth((*y)->target);
+    return dx != dy ? (dx < dy ? -1 : 1) : (*x < *y ? -1 : *x > *y);
+}
+
+void plan_order_mounts(const struct container_spec *spec, const struct container_mount **ret)
+{
+    for (size_t i = 0; i < spec->mount_count; i++)
+        ret[i] = &spec->mounts[i];
+    qsort(ret, spec->mount_count, sizeof(ret[0]), by_depth);
+}
+
+/* `ret_files`: for each of the caller's mounts its descriptor in the plan, -1 if it is no file. */
+static int put_memory_files(struct plan_writer *w, const struct plan_mounts *pm, int *ret_files,
+                            struct err *e)
+{
+    int rv = memory_files_make(pm->spec, pm->id_base, pm->private_dir, ret_files, e);
+    for (size_t i = 0; rv == 0 && i < pm->spec->mount_count; i++)
+        ret_files[i] = plan_put_fd(w, ret_files[i]);
+    return rv;
+}
+
+static int put_asked(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
+{
+    const struct container_mount *order[CONTAINER_MOUNTS_MAX];
+    int files[CONTAINER_MOUNTS_MAX];
+    int made = put_memory_files(w, pm, files, e);
+    if (made < 0)
+        return made;
+    plan_order_mounts(pm->spec, order);
+    for (size_t i = 0; i < pm->spec->mount_count; i++) {
+        const struct container_mount *m = order[i];
+        bool is_dir;
+        int fd;
+        if (m->type == MOUNT_TMPFS) {
+            put_tmpfs(w, m);
+            continue;
+        }
+        if (m->type == MOUNT_FILE) {
+            struct plan_mount *file = plan_put_mount(w, m->target, PLAN_MOUNT_MAKE_FILE);
+            file->kind = PLAN_MOUNT_FD;
+            file->fd = files[m - pm->spec->mounts];
+            continue;
+        }
+        int rv = userns_clone_bind(pm->spec, m, pm->userns_fd, pm->is_restart, &fd, &is_dir, e);
+        if (rv < 0)
+            return err_wrap(e, "mount %s", m->target);
+        put_fd(w, m->target, is_dir ? PLAN_MOUNT_MAKE_DIR : PLAN_MOUNT_MAKE_FILE, fd);
+    }
+    return 0;
+}
+
+int plan_put_mounts(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
+{
+    put_fs(w, "/proc", SYSTEM | PLAN_MOUNT_PROC, "proc", HARDENED, NULL);
+    int rv = put_dev(w, pm, e);
+    if (rv == 0)
+        rv = put_sys(w, pm, e);
+    if (rv == 0)
+        rv = put_etc(w, pm, e);
+    return rv == 0 ? put_asked(w, pm, e) : rv;
+}
+
+/* `paths`, and where each CPU says how hot it has been: a virtual one does not. */
+static struct plan_ref put_masked(struct plan_writer *w, const char *const *paths, size_t n)
+{
+    glob_t cpus = {0};
+    (void)glob("/sys/devices/system/cpu/cpu*/thermal_throttle", 0, NULL, &cpus);
+    CLEANUP(freep) const char **all = xcalloc(n + cpus.gl_pathc + 1, sizeof(*all));
+    memcpy(all, paths, n * sizeof(*all));
+    for (size_t i = 0; i < cpus.gl_pathc; i++)
+        all[n + i] = cpus.gl_pathv[i];
+    struct plan_ref list = plan_put_list(w, all);
+    globfree(&cpus);
+    return list;
+}
+
+void plan_put_masks(struct plan_writer *w, const struct container_spec *spec)
+{
+    /* What tells of other containers, or of the machine's secrets and heat (GHSA-jq35-85cj-fj4p,
+     * GHSA-6fw5-f8r9-fgfm). */
+    static const char *const masked[] = {
+        "/proc/acpi",       "/proc/asound",      "/proc/interrupts",
+        "/proc/kcore",      "/proc/keys",        "/proc/latency_stats",
+        "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug",
+        "/proc/scsi",       "/sys/firmware",     "/sys/devices/virtual/powercap"};
+    static const char *const readonly[] = {
+        "/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger", NULL};
+    if (spec->privileged || spec->unmask_paths)
+        return;
+    w->head.masked = put_masked(w, masked, ARRAY_SIZE(masked));
+    w->head.readonly = plan_put_list(w, readonly);
+}

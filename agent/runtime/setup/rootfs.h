@@ -1,0 +1,47 @@
+/* rootfs.h - the file systems that swarmd makes for a container, as detached mounts.
+ *
+ * None of them is ever visible on the host (but for layers_by_path, below): the container's child
+ * attaches them in its own mount namespace. */
+#ifndef AGENT_RUNTIME_ROOTFS_H
+#define AGENT_RUNTIME_ROOTFS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "agent/runtime/spec/container_spec.h"
+#include "common/err.h"
+
+struct rootfs_overlay {
+    const char *const *layers; /* uppermost first */
+    const char *upper, *work;  /* directories of one file system; empty unless `used`. `upper`
+ NULL (and `used`): read-only, of two layers or more */
+    const char *private_dir;   /* an empty directory: layers are attached below it for a moment if
+                                  the kernel wants paths (before 6.13); gone again on return,
+                                  but not if we are killed: rootfs_detach_left() */
+    int userns_fd;             /* -1 = the host's ids */
+    uint32_t id_base;          /* who owns the upper directory */
+    bool by_path;              /* do not even try descriptors */
+    bool lasting;              /* `upper` will be mounted again */
+    bool used;                 /* it was before: its owner and mode are the container's affair */
+};
+
+/* The image's layers with a writable one on top. ERR_UNIMPLEMENTED as idmap_clone(). */
+int rootfs_mount_overlay(const struct rootfs_overlay *o, int *ret_fd, struct err *e);
+
+/* Detaches what a swarmd that was killed has left attached in a private_dir, which may be missing.
+ * To be called before that directory is deleted. */
+int rootfs_detach_left(const char *private_dir, struct err *e);
+
+/* A tmpfs for /dev with the usual nodes, links and mount points in it, and the spec's devices of
+ * the host, which keep their owners; all else belongs to `id_base`. A privileged container gets
+ * every device that the host has now, as the host has it. */
+int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, int *ret_fd,
+                    struct err *e);
+
+/* A bind mount or a volume, ready to be attached. `*ret_is_dir` tells which kind of target it
+ * needs. ERR_UNIMPLEMENTED if it cannot be id-mapped. */
+int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_fd, bool *ret_is_dir,
+                      struct err *e);
+
+#endif

@@ -1,0 +1,555 @@
+/* setup.c - see setup.h. */
+#include "agent/runtime/setup/setup.h"
+
+#include <errno.h>
+#include <linux/capability.h>
+#include <linux/filter.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+
+#include "agent/runtime/security/caps.h"
+#include "agent/runtime/setup/idmap.h"
+#include "agent/runtime/setup/log_place.h"
+#include "agent/runtime/setup/plan_mounts.h"
+#include "agent/runtime/setup/plan_writer.h"
+#include "agent/runtime/setup/rootfs.h"
+#include "agent/runtime/setup/setup_files.h"
+#include "agent/runtime/setup/state.h"
+#include "agent/runtime/setup/user.h"
+#include "agent/runtime/spec/spec_check.h"
+#include "agent/shim/libc/sys.h"
+#include "agent/shim/protocol/protocol.h"
+#include "common/buf.h"
+#include "common/fs.h"
+#include "common/linux/linux_names.h"
+#include "common/log.h"
+#include "common/mem.h"
+
+#define CGROUPS_BYTES_MAX 65536
+#define SHIM_BYTES_MAX    (16u << 20)
+#define PATH_DEFAULT      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+/* One container in the making; what is set is undone on failure. */
+struct making {
+    const struct setup_env *env;
+    const struct container_spec *spec;
+    uint32_t id_base;
+    char *run_dir, *data_dir, *cgroup_path;
+    struct setup_files files;
+    int userns_fd;
+    bool has_cgroup;
+    struct plan_writer w;
+};
+
+char *setup_run_dir(const struct setup_env *env, const char *id)
+{
+    return xasprintf("%s/containers/%s", env->exec_root, id);
+}
+
+char *setup_data_dir(const struct setup_env *env, const char *id)
+{
+    return xasprintf("%s/containers/%s", env->data_root, id);
+}
+
+char *setup_cgroup_path(const struct setup_env *env, const char *id)
+{
+    return xasprintf("%s/%s", env->cgroup_parent, id);
+}
+
+int setup_load_shim(const char *path, int *ret_fd, struct err *e)
+{
+    struct buf program = {0};
+    CLEANUP(closep) int fd = memfd_create("swarm-shim", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    if (fd < 0)
+        return err_errno(e, errno, "memfd for swarm-shim");
+    int rv = fs_read_file(AT_FDCWD, path, SHIM_BYTES_MAX, &program, e);
+    if (rv == 0)
+        rv = fs_write_all(fd, program.data, program.len, e);
+    buf_done(&program);
+    if (rv == 0 &&
+        fcntl(fd, F_ADD_SEALS, F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE) < 0)
+        rv = err_errno(e, errno, "seal");
+    if (rv < 0)
+        return err_wrap(e, "load %s", path);
+    *ret_fd = fd;
+    fd = -1; /* handed on */
+    return 0;
+}
+
+/* ---- control groups ---------------------------------------------------------------------------
+ */
+
+static int make_cgroups(struct making *k, struct err *e)
+{
+    static const struct cgroup_device all = {'a', -1, -1, "rwm"};
+    size_t n;
+    const struct cgroup_device *defaults = cgroup_default_devices(&n);
+    CLEANUP(freep)
+    struct cgroup_device *devices = xcalloc(n + k->spec->device_count, sizeof(*devices));
+    memcpy(devices, defaults, n * sizeof(*devices));
+    for (size_t i = 0; i < k->spec->device_count; i++) {
+        const struct container_device *d = &k->spec->devices[i];
+        struct stat st;
+        if (stat(d->source, &st) < 0)
+            return err_set(e, ERR_INVALID, "device %s: %s", d->source, strerrordesc_np(errno));
+        devices[n++] =
+            (struct cgroup_device){S_ISBLK(st.st_mode) ? 'b' : 'c', major(st.st_rdev),
+                                   minor(st.st_rdev), d->access != NULL ? d->access : "rwm"};
+    }
+    int rv = k->spec->privileged
+                 ? cgroup_create(k->env->cgroups, k->cgroup_path, &k->spec->limits, &all, 1, e)
+                 : cgroup_create(k->env->cgroups, k->cgroup_path, &k->spec->limits, devices, n, e);
+    k->has_cgroup = rv == 0;
+    return rv;
+}
+
+/* A container with user ids of its own has no capability over the host's network: its root could
+ * not bind port 80 there, as Docker's can. Where the kernel lends no hand it has to do without. */
+static void allow_low_ports(const struct making *k)
+{
+    struct err e;
+    bool may = (k->w.head.process.caps >> CAP_NET_BIND_SERVICE & 1) != 0;
+    if (k->spec->net != NET_HOST || k->id_base == 0 || !may)
+        return;
+    if (cgroup_allow_low_ports(k->env->cgroups, k->cgroup_path, k->id_base, &e) < 0)
+        log_warn("container %s: %s -> it cannot bind those of the host's network; with userns=host "
+                 "it can",
+                 k->spec->id, e.msg);
+}
+
+static int put_cgroup_fds(struct making *k, struct err *e)
+{
+    struct cgroup_fds fds;
+    int rv = cgroup_open(k->env->cgroups, k->cgroup_path, &fds, e);
+    if (rv < 0)
+        return rv;
+    for (size_t i = 0; i < fds.tasks_count; i++)
+        k->w.head.task_fds[i] = plan_put_fd(&k->w, fds.tasks[i]);
+    k->w.head.cgroup_fd = plan_put_fd(&k->w, fds.dir);
+    k->w.head.oom_fd = plan_put_fd(&k->w, fds.oom);
+    return 0;
+}
+
+/* ---- the process ------------------------------------------------------------------------------
+ */
+
+static bool has_variable(const char *const *env, const char *assignment)
+{
+    size_t n = strcspn(assignment, "=") + 1;
+    for (; env != NULL && *env != NULL; env++)
+        if (strncmp(*env, assignment, n) == 0)
+            return true;
+    return false;
+}
+
+/* The caller's environment, then what Docker adds where it is missing. */
+static struct plan_ref put_env(struct making *k, const char *home, const char *hostname)
+{
+    CLEANUP(freep) char *home_is = xasprintf("HOME=%s", home);
+    CLEANUP(freep) char *host_is = xasprintf("HOSTNAME=%s", hostname);
+    const char *const extra[] = {PATH_DEFAULT, home_is, host_is, "TERM=xterm"};
+    size_t n = 0, count = k->spec->tty ? 4 : 3;
+    while (k->spec->env != NULL && k->spec->env[n] != NULL)
+        n++;
+    CLEANUP(freep) const char **all = xcalloc(n + count + 1, sizeof(*all));
+    for (size_t i = 0; i < n; i++)
+        all[i] = k->spec->env[i];
+    for (size_t i = 0; i < count; i++)
+        if (!has_variable(k->spec->env, extra[i]))
+            all[n++] = extra[i];
+    return plan_put_list(&k->w, all);
+}
+
+/* Whoever insists on private ids wants no capability to count outside the container. */
+static uint32_t intercepted_calls(const struct making *k, uint64_t caps)
+{
+    bool insists = k->env->only_private_ids || k->spec->userns == USERNS_PRIVATE;
+    bool raw = k->spec->net == NET_HOST && !insists && (caps >> CAP_NET_RAW & 1) != 0;
+    return ((caps >> CAP_MKNOD & 1) != 0 ? PLAN_MKNOD : 0U) | (raw ? PLAN_RAW_SOCKETS : 0U);
+}
+
+static int put_confinement(struct making *k, struct err *e)
+{
+    const struct container_spec *s = k->spec;
+    struct plan_process *proc = &k->w.head.process;
+    CLEANUP(buf_done) struct buf filter = {0};
+    int rv = 0;
+    proc->caps = CAPS_ALL;
+    if (!s->privileged)
+        rv = caps_resolve(&proc->caps, s->cap_add, s->cap_drop, e);
+    proc->no_new_privs = s->no_new_privs;
+    if (rv == 0)
+        rv = seccomp_filter(k->env->seccomp, s->privileged ? SECCOMP_UNCONFINED : s->seccomp,
+                            s->seccomp_json, proc->caps, &filter, e);
+    if (rv == 0 && filter.len > 0)
+        proc->seccomp = plan_put_array(&k->w, filter.data, filter.len / sizeof(struct sock_filter),
+                                       sizeof(struct sock_filter));
+    /* A container that asks for no filter gets none, not even the one of intercept.h. */
+    if (filter.len > 0 && k->id_base != 0)
+        k->w.head.flags |= intercepted_calls(k, proc->caps);
+    return rv;
+}
+
+static int put_process(struct making *k, int root_fd, struct err *e)
+{
+    const struct container_spec *s = k->spec;
+    struct plan *p = &k->w.head;
+    struct user u;
+    int rv = user_resolve(&u, root_fd, s->user, s->groups, IDMAP_ID_LIMIT, e);
+    if (rv < 0)
+        return rv;
+    CLEANUP(freep) char *hostname = setup_hostname(s);
+    if (!s->host_names) {
+        p->hostname = plan_put_text(&k->w, hostname);
+        p->domainname = plan_put_text(&k->w, s->domainname);
+    }
+    p->process.args = plan_put_list(&k->w, s->args);
+    p->process.env = put_env(k, u.home, hostname);
+    p->process.cwd = plan_put_text(&k->w, s->cwd != NULL ? s->cwd : "/");
+    p->process.uid = u.uid;
+    p->process.gid = u.gid;
+    p->process.groups = plan_put_array(&k->w, u.groups, u.group_count, sizeof(u.groups[0]));
+    p->stdio_uid = idmap_host_id(k->id_base, u.uid);
+    p->stdio_gid = idmap_host_id(k->id_base, u.gid);
+    user_done(&u);
+    return put_confinement(k, e);
+}
+
+/* "net.ipv4.ip_forward" is the file net/ipv4/ip_forward. The container's interfaces are made after
+ * this is written, so one of them gets its IPv4 setting as the default for new interfaces. */
+static char *sysctl_path(const char *name)
+{
+    static const char eth[] = "net.ipv4.conf.eth";
+    const char *setting =
+        strncmp(name, eth, strlen(eth)) == 0 ? strchr(name + strlen(eth), '.') : NULL;
+    char *path = setting != NULL ? xasprintf("net.ipv4.conf.default%s", setting) : xstrdup(name);
+    for (char *dot = strchr(path, '.'); dot != NULL; dot = strchr(dot, '.'))
+        *dot = '/';
+    return path;
+}
+
+/* In a network namespace of its own every user may ping and bind any port, as in Docker; the spec's
+ * values are written later and win. */
+static struct plan_ref put_sysctls(struct making *k)
+{
+    static const char *const defaults[] = {"net.ipv4.ip_unprivileged_port_start", "0",
+                                           "net.ipv4.ping_group_range", "0 2147483647"};
+    size_t first = k->spec->net != NET_HOST && !k->spec->beside.net ? ARRAY_SIZE(defaults) : 0;
+    size_t n = first;
+    while (k->spec->sysctls != NULL && k->spec->sysctls[n - first] != NULL)
+        n++;
+    if (n == 0)
+        return (struct plan_ref){0, 0};
+    CLEANUP(freep) char **list = xcalloc(n + 1, sizeof(*list));
+    for (size_t i = 0; i < n; i++) {
+        const char *word = i < first ? defaults[i] : k->spec->sysctls[i - first];
+        list[i] = i % 2 == 0 ? sysctl_path(word) : xstrdup(word);
+    }
+    struct plan_ref r = plan_put_list(&k->w, (const char *const *)list);
+    for (size_t i = 0; i < n; i++)
+        free(list[i]);
+    return r;
+}
+
+static struct plan_ref put_rlimits(struct making *k)
+{
+    size_t n = k->spec->rlimit_count;
+    CLEANUP(freep) struct plan_rlimit *list = xcalloc(n, sizeof(*list));
+    for (size_t i = 0; i < n; i++) {
+        const struct container_rlimit *l = &k->spec->rlimits[i];
+        list[i] = (struct plan_rlimit){
+            .resource = (uint32_t)linux_rlimit_number(l->name),
+            .soft = l->soft < 0 ? UINT64_MAX : (uint64_t)l->soft,
+            .hard = l->hard < 0 ? UINT64_MAX : (uint64_t)l->hard,
+        };
+    }
+    return plan_put_array(&k->w, list, n, sizeof(*list));
+}
+
+static void put_flags(struct making *k)
+{
+    const struct container_spec *s = k->spec;
+    struct plan *p = &k->w.head;
+    p->flags = PLAN_CGROUP_NS;
+    p->flags |= s->tty ? PLAN_TTY : 0;
+    p->flags |= s->open_stdin ? PLAN_OPEN_STDIN : 0;
+    p->flags |= s->init ? PLAN_INIT : 0;
+    p->flags |= s->read_only_root ? PLAN_READONLY_ROOT : 0;
+    p->flags |= s->net != NET_HOST && !s->beside.net ? PLAN_LOOPBACK_UP : 0;
+    p->flags |= s->oom_score_adj != 0 ? PLAN_OOM_SCORE : 0;
+    p->oom_score_adj = s->oom_score_adj;
+    p->stop_signal = s->stop_signal;
+    p->stop_grace_ms = s->stop_grace_ms;
+    p->clone_flags = CLONE_NEWNS;
+    p->clone_flags |= !s->host_pids ? CLONE_NEWPID : 0;
+    p->clone_flags |= !s->host_names ? CLONE_NEWUTS : 0;
+    p->clone_flags |= !s->host_ipc ? CLONE_NEWIPC : 0;
+    p->clone_flags |= s->net != NET_HOST ? CLONE_NEWNET : 0;
+    if (k->id_base != 0) {
+        struct idmap_text map = idmap_text(k->id_base);
+        p->clone_flags |= CLONE_NEWUSER;
+        p->uid_map = p->gid_map = plan_put_text(&k->w, map.s);
+    }
+}
+
+/* After put_flags(). The pid may be another process's by now: only that of the container is in its
+ * control group, and a pidfd that was opened before that was seen is of no other. */
+static int put_beside(struct making *k, struct err *e)
+{
+    const struct container_beside *b = &k->spec->beside;
+    struct plan *p = &k->w.head;
+    CLEANUP(buf_done) struct buf groups = {0};
+    CLEANUP(freep) char *path = xasprintf("/proc/%d/cgroup", (int)b->pid);
+    p->join_fd = plan_put_fd(&k->w, (int)syscall(SYS_pidfd_open, b->pid, 0));
+    if (p->join_fd < 0 || fs_read_file(AT_FDCWD, path, CGROUPS_BYTES_MAX, &groups, NULL) < 0 ||
+        strstr(buf_str(&groups), b->id) == NULL)
+        return err_set(e, ERR_PRECONDITION, "cannot join container %.12s: it has ended", b->id);
+    p->flags |= k->id_base != 0 ? PLAN_JOIN_USER : 0;
+    p->flags |= b->net ? PLAN_JOIN_NET : 0;
+    p->flags |= b->pids ? PLAN_JOIN_PIDS : 0;
+    p->clone_flags &=
+        ~(uint64_t)(CLONE_NEWUSER | (b->net ? CLONE_NEWNET : 0) | (b->pids ? CLONE_NEWPID : 0));
+    return 0;
+}
+
+static int open_dir(const char *path, struct err *e)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd < 0 ? err_errno(e, errno, "open %s", path) : fd;
+}
+
+static int mount_root(struct making *k, int *ret_fd, struct err *e)
+{
+    CLEANUP(freep) char *upper = xasprintf("%s/upper", k->data_dir);
+    CLEANUP(freep) char *work = xasprintf("%s/work", k->data_dir);
+    CLEANUP(freep) char *layers = xasprintf("%s/" SETUP_LAYERS_DIR, k->run_dir);
+    const struct rootfs_overlay overlay = {
+        .layers = k->spec->layers,
+        .upper = upper,
+        .work = work,
+        .private_dir = layers,
+        .userns_fd = k->userns_fd,
+        .id_base = k->id_base,
+        .by_path = k->env->layers_by_path,
+        .lasting = k->spec->lasting,
+        .used = k->files.record->run > 1,
+    };
+    return rootfs_mount_overlay(&overlay, ret_fd, e);
+}
+
+static int make_plan(struct making *k, int *ret_memfd, struct err *e)
+{
+    struct plan *p = &k->w.head;
+    CLEANUP(freep) char *layers = xasprintf("%s/" SETUP_LAYERS_DIR, k->run_dir);
+    CLEANUP(freep)
+    char *etc = setup_data_dir(k->env, k->spec->beside.net ? k->spec->beside.id : k->spec->id);
+    const struct plan_mounts pm = {.env = k->env,
+                                   .spec = k->spec,
+                                   .data_dir = etc,
+                                   .private_dir = layers,
+                                   .userns_fd = k->userns_fd,
+                                   .is_restart = k->files.record->run > 1,
+                                   .id_base = k->id_base};
+    int root;
+    int rv = mount_root(k, &root, e);
+    if (rv < 0)
+        return rv;
+    p->root_fd = plan_put_fd(&k->w, root);
+    put_flags(k);
+    rv = put_process(k, root, e);
+    if (rv == 0 && k->spec->beside.id != NULL)
+        rv = put_beside(k, e);
+    if (rv == 0)
+        rv = put_cgroup_fds(k, e);
+    if (rv == 0)
+        rv = plan_put_mounts(&k->w, &pm, e);
+    if (rv < 0)
+        return rv;
+    plan_put_masks(&k->w, k->spec);
+    p->sysctls = put_sysctls(k);
+    p->rlimits = put_rlimits(k);
+    int run = open_dir(k->run_dir, e);
+    p->run_dir_fd = plan_put_fd(&k->w, run);
+    rv = run < 0 ? run : log_place_prepare(k->env->data_root, k->files.record, k->spec, &k->w, e);
+    return rv < 0 ? rv : plan_seal(&k->w, ret_memfd, e);
+}
+
+/* ---- the shim ---------------------------------------------------------------------------------
+ */
+
+static int spawn_shim(const struct making *k, int control_end, pid_t *ret, struct err *e)
+{
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attr;
+    sigset_t none;
+    char path[32];
+    char name[] = "swarm-shim";
+    char *const argv[] = {name, (char *)(uintptr_t)k->spec->id, NULL};
+    char *const env[] = {NULL};
+    sigemptyset(&none);
+    snprintf(path, sizeof(path), "/proc/self/fd/%d", k->env->shim_fd);
+    posix_spawn_file_actions_init(&actions);
+    posix_spawnattr_init(&attr);
+    posix_spawn_file_actions_adddup2(&actions, control_end, SHIM_CONTROL_FD);
+    for (int fd = 0; fd < 3; fd++)
+        posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", O_RDWR, 0);
+    posix_spawnattr_setsigmask(&attr, &none);
+    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSID);
+    int rv = posix_spawn(ret, path, &actions, &attr, argv, env);
+    posix_spawnattr_destroy(&attr);
+    posix_spawn_file_actions_destroy(&actions);
+    return rv != 0 ? err_errno(e, rv, "start swarm-shim") : 0;
+}
+
+/* The plan goes first into the shim's socket, before the shim even runs. */
+static int send_plan(const struct making *k, int control, int memfd, struct err *e)
+{
+    union {
+        struct cmsghdr align;
+        char bytes[CMSG_SPACE((PLAN_FDS_MAX + 1) * sizeof(int))];
+    } space = {0};
+    struct shim_request r = {.version = SHIM_PROTOCOL_VERSION, .type = SHIM_PLAN, .tag = 1};
+    struct iovec iov = {.iov_base = &r, .iov_len = sizeof(r)};
+    size_t n = k->w.head.fd_count;
+    struct msghdr msg = {.msg_iov = &iov,
+                         .msg_iovlen = 1,
+                         .msg_control = &space,
+                         .msg_controllen = CMSG_SPACE((n + 1) * sizeof(int))};
+    struct cmsghdr *c = CMSG_FIRSTHDR(&msg);
+    c->cmsg_level = SOL_SOCKET;
+    c->cmsg_type = SCM_RIGHTS;
+    c->cmsg_len = CMSG_LEN((n + 1) * sizeof(int));
+    memcpy(CMSG_DATA(c), &memfd, sizeof(int));
+    memcpy(CMSG_DATA(c) + sizeof(int), k->w.fds, n * sizeof(int));
+    return sendmsg(control, &msg, MSG_NOSIGNAL) < 0 ? err_errno(e, errno, "send the plan") : 0;
+}
+
+static int start_shim(const struct making *k, int memfd, struct setup_result *ret, struct err *e)
+{
+    int ends[2];
+    pid_t pid = 0;
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) < 0)
+        return err_errno(e, errno, "socketpair");
+    int rv = send_plan(k, ends[0], memfd, e);
+    if (rv == 0)
+        rv = spawn_shim(k, ends[1], &pid, e);
+    close(ends[1]);
+    int pidfd = rv == 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+    if (rv == 0 && pidfd < 0)
+        rv = err_errno(e, errno, "pidfd of swarm-shim");
+    if (rv < 0) {
+        close(ends[0]); /* a shim that runs ends by itself now */
+        return rv;
+    }
+    *ret = (struct setup_result){.control_fd = ends[0], .shim_pidfd = pidfd, .shim_pid = pid};
+    return 0;
+}
+
+/* ---- all of it --------------------------------------------------------------------------------
+ */
+
+static int make(struct making *k, struct setup_result *ret, struct err *e)
+{
+    CLEANUP(closep) int memfd = -1;
+    int rv = setup_files_make(&k->files, e);
+    if (rv == 0)
+        rv = make_cgroups(k, e);
+    if (rv == 0 && k->id_base != 0)
+        rv = idmap_open(k->id_base, &k->userns_fd, e);
+    if (rv == 0)
+        rv = make_plan(k, &memfd, e);
+    if (rv == 0)
+        allow_low_ports(k);
+    return rv == 0 ? start_shim(k, memfd, ret, e) : rv;
+}
+
+static void undo(struct making *k)
+{
+    if (k->has_cgroup)
+        (void)cgroup_remove(k->env->cgroups, k->cgroup_path, NULL);
+    setup_files_undo(&k->files);
+}
+
+int setup_container(const struct setup_env *env, const struct container_spec *spec,
+                    const struct container_state_record *record, struct setup_result *ret,
+                    struct err *e)
+{
+    int rv = spec_check(spec, e);
+    if (rv < 0)
+        return rv;
+    struct making *k = xcalloc(1, sizeof(*k)); /* too large for a worker's stack to be sure */
+    k->env = env;
+    k->spec = spec;
+    k->id_base = record->id_base;
+    k->userns_fd = -1;
+    k->run_dir = setup_run_dir(env, spec->id);
+    k->data_dir = setup_data_dir(env, spec->id);
+    k->cgroup_path = setup_cgroup_path(env, spec->id);
+    k->files = (struct setup_files){
+        .spec = spec, .record = record, .run_dir = k->run_dir, .data_dir = k->data_dir};
+    plan_writer_init(&k->w);
+    rv = make(k, ret, e);
+    plan_writer_done(&k->w);
+    closep(&k->userns_fd);
+    if (rv < 0)
+        undo(k);
+    free(k->run_dir);
+    free(k->data_dir);
+    free(k->cgroup_path);
+    free(k);
+    return rv;
+}
+
+/* What an exec adds to the environment: its user's home and a terminal's kind, unless it says them.
+ */
+static struct plan_ref put_exec_env(struct plan_writer *w, const struct runtime_exec *x,
+                                    const char *home)
+{
+    size_t n = 0, given = 0;
+    while (x->env != NULL && x->env[given] != NULL)
+        given++;
+    CLEANUP(freep) char *home_is = home != NULL ? xasprintf("HOME=%s", home) : NULL;
+    CLEANUP(freep) const char **all = xcalloc(given + 3, sizeof(*all));
+    if (home != NULL && !has_variable(x->env, home_is))
+        all[n++] = home_is;
+    if (x->tty && !has_variable(x->env, "TERM="))
+        all[n++] = "TERM=xterm";
+    for (size_t i = 0; i < given; i++)
+        all[n++] = x->env[i];
+    return plan_put_list(w, n > 0 ? all : NULL);
+}
+
+int setup_exec(const struct runtime_exec *exec, int root_fd, uint32_t id_limit, int *ret_memfd,
+               struct err *e)
+{
+    if (exec->args == NULL || exec->args[0] == NULL || exec->args[0][0] == '\0')
+        return err_set(e, ERR_INVALID, "exec: no command specified");
+    struct plan_writer *w = xcalloc(1, sizeof(*w));
+    struct plan_process *proc = &w->head.process;
+    struct user u = {0};
+    int rv = 0;
+    plan_writer_init(w);
+    w->head.flags = (exec->tty ? PLAN_TTY : 0u) | (exec->privileged ? PLAN_ALL_CAPS : 0u);
+    if (exec->user == NULL || *exec->user == '\0') {
+        w->head.flags |= PLAN_SAME_USER;
+    } else if ((rv = user_resolve(&u, root_fd, exec->user, NULL, id_limit, e)) == 0) {
+        proc->uid = u.uid;
+        proc->gid = u.gid;
+        proc->groups = plan_put_array(w, u.groups, u.group_count, sizeof(u.groups[0]));
+    }
+    proc->args = plan_put_list(w, exec->args);
+    proc->env = put_exec_env(w, exec, u.home);
+    proc->cwd = plan_put_text(w, exec->cwd);
+    user_done(&u);
+    if (rv == 0)
+        rv = plan_seal(w, ret_memfd, e);
+    plan_writer_done(w);
+    free(w);
+    return rv;
+}

@@ -1,0 +1,135 @@
+/* container_spec.h - what the caller wants of one container.
+ *
+ * A plain struct: zeroed, it means Docker's defaults wherever there are any. All pointers are
+ * borrowed; runtime_create() needs them until its callback. Lists are NULL-terminated vectors, NULL
+ * meaning empty. */
+#ifndef AGENT_RUNTIME_CONTAINER_SPEC_H
+#define AGENT_RUNTIME_CONTAINER_SPEC_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "agent/runtime/cgroup/cgroup.h"
+
+#define CONTAINER_ID_MAX     64
+#define CONTAINER_MOUNTS_MAX 180
+
+enum container_userns { USERNS_DEFAULT, USERNS_PRIVATE, USERNS_HOST };
+enum container_net { NET_PRIVATE, NET_HOST, NET_NONE }; /* none: private, and nobody adds links */
+enum container_seccomp { SECCOMP_DEFAULT, SECCOMP_UNCONFINED, SECCOMP_CUSTOM };
+enum container_log { LOG_JSON_FILE, LOG_NONE };
+enum container_mount_type {
+    MOUNT_BIND,   /* a host file or directory; its ids are mapped as a volume's */
+    MOUNT_VOLUME, /* a directory on the host that belongs to containers */
+    MOUNT_TMPFS,
+    MOUNT_FILE, /* `data`, in memory alone and read-only, for as long as the container lives */
+};
+enum container_propagation {
+    PROPAGATION_PRIVATE,
+    PROPAGATION_SLAVE,             /* what the host mounts below it later shows up inside */
+    PROPAGATION_SHARED,            /* both ways */
+    PROPAGATION_SLAVE_IF_UNMAPPED, /* else private: later mounts would not be id-mapped */
+};
+
+struct container_mount {
+    enum container_mount_type type;
+    const char *source;  /* absolute host path; for binds and volumes */
+    const char *target;  /* absolute, inside */
+    const char *subpath; /* a volume's: only this directory or file of it; NULL = all */
+    bool read_only, non_recursive, no_exec;
+    enum container_propagation propagation;
+    uint64_t tmpfs_bytes;       /* 0 = half of the memory, as the kernel has it */
+    uint32_t tmpfs_mode;        /* 0 = 01777 */
+    bool tmpfs_target_mode;     /* without a mode it takes that of the directory it covers */
+    char *const *tmpfs_options; /* common/linux/tmpfs_option.h; they override all of the above */
+    size_t tmpfs_option_count;
+    const void *data; /* these five: MOUNT_FILE */
+    size_t data_len;
+    uint32_t data_uid, data_gid; /* as the container sees them */
+    uint32_t data_mode;
+};
+
+struct container_rlimit {
+    const char *name;   /* "nofile" */
+    int64_t soft, hard; /* -1 = unlimited */
+};
+
+struct container_device {
+    const char *source; /* a host device node */
+    const char *target; /* below /dev */
+    const char *access; /* of "rwm", NULL = all */
+};
+
+/* Another container of this runtime, whose namespaces are joined. They belong to its user
+ * namespace: so who does not ask for the host's user ids gets that container's, for good. */
+struct container_beside {
+    const char *id; /* NULL = none; the same for all runs */
+    pid_t pid;      /* its first process, as runtime_inspect() has told */
+    bool net;       /* with its /etc/hosts, hostname and resolv.conf; `net` must be NET_NONE */
+    bool pids;
+};
+
+struct container_spec {
+    const char *id;   /* [0-9a-zA-Z_.-], at most CONTAINER_ID_MAX */
+    const char *note; /* the caller's own text: given back by inspect, also after a restart */
+    bool lasting;     /* its files outlast its runs, and a power cut: see runtime_create() */
+
+    const char *const *layers; /* directories, uppermost first; at least one */
+    bool read_only_root;
+    bool read_only_etc; /* /etc/hosts, hostname and resolv.conf */
+
+    const char *const *args;
+    const char *const *env;    /* PATH, HOME, HOSTNAME and, with a terminal, TERM are added */
+    const char *cwd;           /* NULL = "/" */
+    const char *user;          /* "uid[:gid]", names from the image's /etc/passwd and /etc/group */
+    const char *const *groups; /* more groups, ids or names */
+    bool tty, open_stdin, init;
+    int stop_signal;       /* these two: for a shim that gets SIGTERM. 0 = SIGTERM */
+    int32_t stop_grace_ms; /* below 0 = no limit */
+
+    const char *hostname, *domainname; /* hostname NULL = the first 12 characters of the id */
+    const char *const *extra_hosts;    /* lines for /etc/hosts: "10.0.0.5\tdb" */
+    const char *resolv_conf;           /* the whole file's text, NULL = empty */
+
+    const struct container_mount *mounts;
+    size_t mount_count;
+    const struct container_device *devices;
+    size_t device_count;
+    uint64_t shm_bytes; /* 0 = 64 MiB */
+
+    const char *const *cap_add, *const *cap_drop; /* "NET_ADMIN", "CAP_NET_ADMIN", "ALL" */
+    bool privileged; /* every capability and device, no filter, nothing masked, the host's user ids
+                      */
+    bool no_new_privs;
+    enum container_seccomp seccomp;
+    const char *seccomp_json; /* SECCOMP_CUSTOM: a profile in Docker's format */
+    bool unmask_paths;        /* security-opt systempaths=unconfined */
+    enum container_userns userns;
+    const char
+        *host_ids_reason; /* why the rest of the spec needs the host's ids; NULL = it does not */
+    bool by_deploy_role;  /* no mount or sysctl may bring it the host's ids */
+    enum container_net net;
+    bool host_pids, host_ipc; /* these two bring the host's user ids with them */
+    bool host_names;          /* host and domain name are the host's, and stay so */
+    struct container_beside beside;
+
+    const char *const *sysctls; /* name, value, name, value: "net.ipv4.ip_forward", "1" */
+    const struct container_rlimit *rlimits;
+    size_t rlimit_count;
+    struct cgroup_limits limits;
+    int32_t oom_score_adj;
+
+    enum container_log log;
+    uint64_t log_max_bytes; /* 0 = never rotate */
+    uint32_t log_max_files; /* 0 = 1 */
+    /* Below the data root; NULL = containers/ID/ID-json.log. A lasting container keeps its first.
+     * A directory other than the container's is made if need be, and is the caller's to remove. */
+    const char *log_file;
+    const char *log_attrs;       /* a JSON object for each line; NULL = none */
+    const char *log_description; /* the text of config.v2.json beside the log; NULL = none */
+    bool log_numbered;           /* each line of a run has its number */
+};
+
+#endif

@@ -1,0 +1,29 @@
+/* confine.h - the last steps of every process that enters a container: who it is, what it may do,
+ * and exec. Shared by the container's first process and by exec. */
+#ifndef AGENT_SHIM_CONFINE_H
+#define AGENT_SHIM_CONFINE_H
+
+#include "agent/shim/protocol/plan.h"
+
+/* Enters the working directory, which must lie below the container's root. Call it only when all
+ * masks are in place: "." would still show what a later mount covers. */
+void confine_chdir(const struct plan *plan, int sync, int root);
+
+/* In the user namespace a child has no id at first: what it makes would belong to nobody. */
+void confine_become_root(int sync);
+
+/* For one that will join a running container, before anybody in there can see it: cuts what it may
+ * do to `caps` and what confine_process() still needs. */
+void confine_join(const struct plan *limits, uint64_t caps, int sync);
+
+/* Capabilities, groups, ids, no_new_privs and the system call filter, in the only order that works;
+ * nothing of ours but `sync` (close-on-exec) stays open above descriptor 2. Ids come from `who`,
+ * what else limits it from `limits`: an exec can choose its user, never those. `caps` is the
+ * bounding set, and what root gets, as far as we have them ourselves. */
+void confine_process(const struct plan *who, const struct plan *limits, uint64_t caps, int sync);
+
+/* Finds the command of `plan` as execvp() would, in the PATH of its environment, and becomes it.
+ * The environment is `plan`'s, over that of `base` where there is one. */
+_Noreturn void confine_exec(const struct plan *plan, const struct plan *base, int sync);
+
+#endif

@@ -1,0 +1,201 @@
+/* pull.c - `swarm-image pull` and `swarm-image distribution`. */
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/image/config.h"
+#include "agent/swarm-image/commands/verbs.h"
+#include "agent/swarm-image/job/out.h"
+#include "agent/swarm-image/layers/assemble.h"
+#include "agent/swarm-image/layers/blobs.h"
+#include "agent/swarm-image/registry/document.h"
+#include "common/mem.h"
+
+struct pull {
+    struct job *job;
+    struct fetcher fetcher;
+    struct document top, image, config;
+    struct manifest top_manifest, image_manifest;
+    struct assembly assembly;
+    json_t *pulled; /* assembly_image(), for the caller */
+    struct digest named;
+};
+
+static void pull_done(struct pull *p)
+{
+    fetcher_stop(&p->fetcher);
+    assembly_done(&p->assembly);
+    document_done(&p->top);
+    document_done(&p->image);
+    document_done(&p->config);
+    manifest_done(&p->top_manifest);
+    manifest_done(&p->image_manifest);
+}
+
+/* A registry's documents are kept: by digest, what was pulled can be shown and sent on. */
+static int keep_document(const struct pull *p, const struct document *d, struct err *e)
+{
+    struct digest digest;
+    return blob_write(p->job, d->bytes.data, d->bytes.len, &digest, e);
+}
+
+/* The image manifest: what was asked for, or the index's entry for our platform. */
+static int get_image_manifest(struct pull *p, const struct manifest **ret, struct err *e)
+{
+    *ret = &p->top_manifest;
+    if (p->top_manifest.kind == MANIFEST_IMAGE)
+        return 0;
+    const struct descriptor *d = document_choose(p->job, &p->top_manifest, e);
+    if (d == NULL)
+        return e->code;
+    if (document_get(&p->fetcher, p->job, FETCH_MANIFEST, digest_text(&d->digest).s, d->size,
+                     &p->image, e) < 0)
+        return e->code;
+    if (manifest_parse(&p->image_manifest, d->media_type, p->image.bytes.data, p->image.bytes.len,
+                       e) < 0)
+        return err_wrap(e, "manifest sha256:%s", d->digest.hex);
+    if (p->image_manifest.kind != MANIFEST_IMAGE)
+        return err_set(e, ERR_INVALID, "an index in an index");
+    *ret = &p->image_manifest;
+    return 0;
+}
+
+/* An image for another machine is refused now, not when it fails to run; unless it was asked for
+ * by name, or only warns: Docker pulls a single-platform image of any architecture. */
+static int check_platform(const struct pull *p, const struct manifest *m, struct err *e)
+{
+    CLEANUP(image_config_freep) struct image_config *c = NULL;
+    if (image_config_parse(&c, p->config.bytes.data, p->config.bytes.len, e) < 0)
+        return err_wrap(e, "image config");
+    if (strcmp(c->os, p->job->platform.os) != 0)
+        return err_set(e, ERR_INVALID,
+                       "image operating system \"%.30s\" cannot be used on this "
+                       "platform",
+                       c->os);
+    if (p->job->platform_asked && c->architecture[0] != '\0' &&
+        strcmp(c->architecture, p->job->platform.architecture) != 0)
+        return err_set(e, ERR_NOT_FOUND,
+                       "image with reference %s was found but does not match the specified "
+                       "platform: wanted %s, actual: %s/%s",
+                       p->job->ref.path, platform_text(&p->job->platform).s, c->os,
+                       c->architecture);
+    return c->layers_len == m->len
+               ? 0
+               : err_set(e, ERR_INVALID, "the config has %zu diff ids, the manifest %zu layers",
+                         c->layers_len, m->len);
+}
+
+static int get_image(struct pull *p, struct err *e)
+{
+    const struct manifest *m;
+    if (document_get_manifest(&p->fetcher, p->job, &p->top, &p->top_manifest, e) < 0)
+        return e->code;
+    out_status(p->job->ref.tag != NULL ? p->job->ref.tag : p->job->ref.digest, "Pulling from %s",
+               p->job->ref.path);
+    if (get_image_manifest(p, &m, e) < 0)
+        return e->code;
+    if (document_get(&p->fetcher, p->job, FETCH_BLOB, digest_text(&m->config.digest).s,
+                     m->config.size, &p->config, e) < 0)
+        return err_wrap(e, "image config");
+    if (check_platform(p, m, e) < 0 ||
+        assembly_init(&p->assembly, p->job, &p->config.bytes, m->entries, m->len, e) < 0)
+        return e->code;
+    p->assembly.fetcher = &p->fetcher;
+    if (assemble(&p->assembly, e) < 0)
+        return e->code;
+    const struct document *image = m == &p->top_manifest ? &p->top : &p->image;
+    if (keep_document(p, &p->config, e) < 0 || keep_document(p, &p->top, e) < 0 ||
+        (image != &p->top && keep_document(p, image, e) < 0))
+        return e->code;
+    p->pulled = assembly_image(&p->assembly, &p->config.digest, &image->digest, m->media_type);
+    p->named = p->top.digest;
+    return 0;
+}
+
+static int need_reference(const struct job *job, struct err *e)
+{
+    return job->ref.path == NULL ? err_set(e, ERR_INVALID, "the job has no reference") : 0;
+}
+
+/* Does `what` with a fetcher at hand; the secrets go no further than to it. */
+static int with_fetcher(struct pull *p, int (*what)(struct pull *p, struct err *e), struct err *e)
+{
+    struct job *job = p->job;
+    if (need_reference(job, e) < 0)
+        return e->code;
+    int rv = fetcher_start(&p->fetcher, job, e);
+    job_wipe_secrets(job);
+    if (rv == 0)
+        rv = what(p, e);
+    pull_done(p);
+    return rv;
+}
+
+int pull_image(struct job *job, json_t **ret_image, struct digest *ret_digest, struct err *e)
+{
+    struct pull p = {.job = job};
+    int rv = with_fetcher(&p, get_image, e);
+    if (rv < 0)
+        return rv;
+    *ret_image = p.pulled;
+    *ret_digest = p.named;
+    return 0;
+}
+
+int verb_pull(struct job *job, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *image = NULL;
+    struct digest digest;
+    int rv = pull_image(job, &image, &digest, e);
+    if (rv < 0)
+        return rv;
+    out_line("image", json_incref(image));
+    out_line("result", json_pack("{s:O, s:s}", "id", json_object_get(image, "id"), "digest",
+                                 digest_text(&digest).s));
+    return 0;
+}
+
+static json_t *platform_json(const struct platform *p)
+{
+    json_t *j = json_pack("{s:s, s:s}", "architecture", p->architecture, "os", p->os);
+    if (p->variant[0] != '\0')
+        json_object_set_new(j, "variant", json_string(p->variant));
+    return j;
+}
+
+/* The platform of a single manifest stands in its config. */
+static int single_platform(struct pull *p, json_t *platforms, struct err *e)
+{
+    CLEANUP(image_config_freep) struct image_config *c = NULL;
+    const struct descriptor *d = &p->top_manifest.config;
+    struct platform platform = {0};
+    if (document_get(&p->fetcher, p->job, FETCH_BLOB, digest_text(&d->digest).s, d->size,
+                     &p->config, e) < 0 ||
+        image_config_parse(&c, p->config.bytes.data, p->config.bytes.len, e) < 0)
+        return err_wrap(e, "image config");
+    snprintf(platform.os, sizeof(platform.os), "%s", c->os);
+    snprintf(platform.architecture, sizeof(platform.architecture), "%s", c->architecture);
+    snprintf(platform.variant, sizeof(platform.variant), "%s", c->variant);
+    json_array_append_new(platforms, platform_json(&platform));
+    return 0;
+}
+
+static int describe(struct pull *p, struct err *e)
+{
+    if (document_get_manifest(&p->fetcher, p->job, &p->top, &p->top_manifest, e) < 0)
+        return e->code;
+    CLEANUP(json_decrefp) json_t *platforms = json_array();
+    if (p->top_manifest.kind == MANIFEST_IMAGE && single_platform(p, platforms, e) < 0)
+        return e->code;
+    for (size_t i = 0; p->top_manifest.kind == MANIFEST_INDEX && i < p->top_manifest.len; i++)
+        json_array_append_new(platforms, platform_json(&p->top_manifest.entries[i].platform));
+    json_t *descriptor =
+        json_pack("{s:s, s:s, s:I}", "mediaType", p->top_manifest.media_type, "digest",
+                  digest_text(&p->top.digest).s, "size", (json_int_t)p->top.bytes.len);
+    out_line("result", json_pack("{s:o, s:O}", "Descriptor", descriptor, "Platforms", platforms));
+    return 0;
+}
+
+int verb_distribution(struct job *job, struct err *e)
+{
+    return with_fetcher(&(struct pull){.job = job}, describe, e);
+}

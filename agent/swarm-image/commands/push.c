@@ -1,0 +1,155 @@
+/* push.c - `swarm-image push` and `swarm-image login`. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/swarm-image/commands/verbs.h"
+#include "agent/swarm-image/job/out.h"
+#include "agent/swarm-image/layers/blobs.h"
+#include "agent/swarm-image/layers/outgoing.h"
+#include "agent/swarm-image/registry/fetcher.h"
+#include "common/mem.h"
+
+struct push {
+    const struct job *job;
+    struct fetcher fetcher;
+    json_t *sent; /* an object whose keys are the blobs that the registry has */
+};
+
+struct label {
+    char s[13]; /* "id" of a layer's progress lines */
+};
+
+static struct label label_of(const struct descriptor *d)
+{
+    struct label l;
+    snprintf(l.s, sizeof(l.s), "%.12s", d->digest.hex);
+    return l;
+}
+
+/* Waits for the end of the one thing that is asked for. `layer` NULL: nothing is said of it. */
+static int wait_for_it(struct push *p, const struct descriptor *layer, struct err *e)
+{
+    for (;;) {
+        struct fetch_event ev;
+        if (fetcher_next(&p->fetcher, &ev, e) < 0)
+            return e->code;
+        if (ev.kind == FETCH_FAILED)
+            return err_set(e, ev.code < 0 ? ev.code : ERR_IO, "%s", ev.text);
+        if (layer != NULL && ev.kind == FETCH_BYTES)
+            out_progress(label_of(layer).s, "Pushing", ev.bytes, layer->size);
+        if (layer != NULL && ev.kind == FETCH_RETRY)
+            out_status(label_of(layer).s, "Retrying in %lld second%s", (long long)ev.bytes,
+                       ev.bytes == 1 ? "" : "s");
+        if (ev.kind != FETCH_DONE)
+            continue;
+        if (layer != NULL && ev.bytes == PUSH_MOUNTED && p->job->mount_from != NULL)
+            out_status(label_of(layer).s, "Mounted from %s", p->job->mount_from);
+        else if (layer != NULL)
+            out_status(label_of(layer).s,
+                       ev.bytes == PUSH_WAS_THERE ? "Layer already exists" : "Pushed");
+        return 0;
+    }
+}
+
+static int send_file(struct push *p, enum fetch_kind kind, const char *name,
+                     const struct descriptor *d, const struct descriptor *layer, struct err *e)
+{
+    struct fetch_request r = {.kind = kind, .bytes_max = d->size};
+    CLEANUP(closep) int fd = blob_open(p->job, &d->digest, e);
+    if (fd < 0)
+        return fd;
+    snprintf(r.name, sizeof(r.name), "%s", name);
+    snprintf(r.media_type, sizeof(r.media_type), "%s", d->media_type);
+    return fetcher_get(&p->fetcher, &r, fd, e) < 0 ? e->code : wait_for_it(p, layer, e);
+}
+
+static int send_blob(struct push *p, const struct descriptor *d, bool is_layer, struct err *e)
+{
+    if (json_object_get(p->sent, d->digest.hex) != NULL)
+        return 0;
+    json_object_set_new(p->sent, d->digest.hex, json_true());
+    return send_file(p, PUSH_BLOB, digest_text(&d->digest).s, d, is_layer ? d : NULL, e);
+}
+
+static int send_parts(struct push *p, const struct manifest *parts, struct err *e)
+{
+    for (size_t i = 0; i < parts->len; i++)
+        if (json_object_get(p->sent, parts->entries[i].digest.hex) == NULL)
+            out_progress(label_of(&parts->entries[i]).s, "Preparing", 0, 0);
+    for (size_t i = 0; i < parts->len; i++)
+        if (send_blob(p, &parts->entries[i], true, e) < 0)
+            return e->code;
+    return send_blob(p, &parts->config, false, e);
+}
+
+static int send_tag(struct push *p, const json_t *image, const char *tag,
+                    const struct descriptor *manifest, struct err *e)
+{
+    struct digest_text digest = digest_text(&manifest->digest);
+    if (send_file(p, PUSH_MANIFEST, tag, manifest, NULL, e) < 0)
+        return e->code;
+    out_status(NULL, "%s: digest: %s size: %lld", tag, digest.s, (long long)manifest->size);
+    out_line("progress", json_pack("{s:{}, s:{s:s, s:s, s:I}}", "progressDetail", "aux", "Tag", tag,
+                                   "Digest", digest.s, "Size", (json_int_t)manifest->size));
+    out_line("pushed",
+             json_pack("{s:O, s:s}", "id", json_object_get(image, "id"), "digest", digest.s));
+    return 0;
+}
+
+static int send_image(struct push *p, const json_t *image, struct err *e)
+{
+    size_t i;
+    json_t *tag;
+    struct outgoing o;
+    if (outgoing_read(&o, p->job, image, FOR_REGISTRY, e) < 0)
+        return e->code;
+    int rv = send_parts(p, &o.parts, e);
+    json_array_foreach(json_object_get(image, "tags"), i, tag) {
+        const char *colon = strrchr(json_string_value(tag), ':');
+        if (rv == 0 && colon != NULL)
+            rv = send_tag(p, image, colon + 1, &o.manifest, e);
+    }
+    outgoing_done(&o);
+    return rv;
+}
+
+/* Starts the child, which alone keeps the credentials, and has it knock at the registry. */
+static int enter(struct push *p, struct job *job, enum purpose purpose, struct err *e)
+{
+    struct fetch_request r = {.kind = ASK_FOR_ENTRY};
+    job->purpose = purpose;
+    if (job->ref.path == NULL)
+        return err_set(e, ERR_INVALID, "the job has no reference");
+    int rv = fetcher_start(&p->fetcher, job, e);
+    job_wipe_secrets(job);
+    CLEANUP(closep) int none = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    if (rv == 0)
+        rv = fetcher_get(&p->fetcher, &r, none, e);
+    return rv == 0 ? wait_for_it(p, NULL, e) : rv;
+}
+
+int verb_push(struct job *job, struct err *e)
+{
+    struct push p = {.job = job, .sent = json_object()};
+    out_status(NULL, "The push refers to repository [%s/%s]", job->ref.domain, job->ref.path);
+    int rv = enter(&p, job, TO_PUSH, e);
+    for (size_t i = 0; rv == 0 && i < json_array_size(job->images); i++)
+        rv = send_image(&p, json_array_get(job->images, i), e);
+    fetcher_stop(&p.fetcher);
+    json_decref(p.sent);
+    if (rv == 0)
+        out_line("result", json_object());
+    return rv;
+}
+
+int verb_login(struct job *job, struct err *e)
+{
+    struct push p = {.job = job};
+    int rv = enter(&p, job, TO_LOG_IN, e);
+    fetcher_stop(&p.fetcher);
+    if (rv == 0)
+        out_line("result",
+                 json_pack("{s:s, s:s}", "IdentityToken", "", "Status", "Login Succeeded"));
+    return rv;
+}

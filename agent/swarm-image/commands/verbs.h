@@ -1,0 +1,67 @@
+/* verbs.h - what swarm-image can be asked to do. Each verb reads a job, speaks through out.h, and
+ * returns 0 or an error that main() reports. */
+#ifndef AGENT_IMAGE_FETCH_VERBS_H
+#define AGENT_IMAGE_FETCH_VERBS_H
+
+#include "agent/swarm-image/job/job.h"
+
+/* Pulls job->ref. {"image":...} and {"result":{"id","digest","name"}}: digest is that of what the
+ * tag named (an index or a manifest). */
+int verb_pull(struct job *job, struct err *e);
+
+/* Loads an archive, docker's or OCI's, from stdin: one {"image":...,"tags":[...]} for each image.
+ */
+int verb_load(struct job *job, struct err *e);
+
+/* Makes an image of a root file system's tar on stdin, with job->changes. */
+int verb_import(struct job *job, struct err *e);
+
+/* Writes job->images to descriptor 0 as one archive, and {"result":{}}. */
+int verb_save(struct job *job, struct err *e);
+
+/* Sends job->images to job->ref's repository, under their tags; {"pushed":{"id","digest"}} for each
+ * tag that the registry has taken. */
+int verb_push(struct job *job, struct err *e);
+
+/* Shows the job's credentials to job->ref's registry: what POST /auth answers. */
+int verb_login(struct job *job, struct err *e);
+
+/* {"result":{"Descriptor":{...},"Platforms":[...]}}: what GET /distribution/{name}/json answers. */
+int verb_distribution(struct job *job, struct err *e);
+
+/* {"result":{"digest"}}: what job->ref's tag names now; "" if the registry does not say that in
+ * answer to HEAD. It tries once, and for a few seconds. */
+int verb_lookup(struct job *job, struct err *e);
+
+/* ---- at a container's files: job->details as in inside.h, and what is said here ---- */
+
+/* "path", "container" (its name, for errors). Descriptor 0 gets a line: spot_json(). */
+int verb_stat(struct job *job, struct err *e);
+/* The same, and behind the line a tar of what the path names. */
+int verb_get(struct job *job, struct err *e);
+/* Unpacks descriptor 0 into "path". "keep_kinds", "uid" and "gid": struct untar_into. */
+int verb_put(struct job *job, struct err *e);
+/* Descriptor 0 gets a tar of the root file system, without what is mounted on it. */
+int verb_export(struct job *job, struct err *e);
+/* Descriptor 0 gets the answer of GET /containers/{id}/changes. */
+int verb_diff(struct job *job, struct err *e);
+
+/* A new image on job->images[0]. It runs by "config" (the container's), then "asked", then
+ * "changes" (changes.h); "author", "comment" and "created_by" go into its history. {"taken":true}
+ * when the container is needed no more, then {"image":...} and {"result":{"id"}}. */
+int verb_commit(struct job *job, struct err *e);
+
+/* Builds the context on descriptor 0 with buildah, on job->images or what it pulls. Details:
+ * "dockerfile", "target", "platform", "network", "pull", "squash", "hosts", "args", "labels", and
+ * "logins" by registry. {"base":{"image","tag","digest"}} for each image that it has pulled,
+ * {"progress":{"stream"}}, then {"image":...} and {"result":{"id"}}. */
+int verb_build(struct job *job, struct err *e);
+
+/* ---- what a build uses of the others ---- */
+
+/* verb_pull() without its last lines: assembly_image(), and the digest of what the name named. */
+int pull_image(struct job *job, json_t **ret_image, struct digest *ret_digest, struct err *e);
+/* Unpacks descriptor 0, a tar that may be compressed, into the new directory `dir`. */
+int load_unpack_stdin(const struct job *job, const char *dir, struct err *e);
+
+#endif

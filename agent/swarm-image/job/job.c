@@ -1,0 +1,152 @@
+/* job.c - see job.h. */
+#include "agent/swarm-image/job/job.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define JOB_BYTES_MAX (16u << 20) /* a build is told of every image */
+
+static int read_string(const json_t *j, const char *key, char **ret, struct err *e)
+{
+    const char *s = NULL;
+    if (json_get_string(j, key, &s, e) < 0)
+        return e->code;
+    *ret = s != NULL && s[0] != '\0' ? xstrdup(s) : NULL;
+    return 0;
+}
+
+static int read_auth(struct job *job, const json_t *j, struct err *e)
+{
+    json_t *auth;
+    if (json_get_object(j, "auth", &auth, e) < 0)
+        return e->code;
+    if (auth == NULL)
+        return 0;
+    if (read_string(auth, "username", &job->username, e) < 0 ||
+        read_string(auth, "password", &job->password, e) < 0 ||
+        read_string(auth, "identitytoken", &job->identity_token, e) < 0 ||
+        read_string(auth, "registrytoken", &job->registry_token, e) < 0)
+        return err_wrap(e, "auth");
+    return 0;
+}
+
+static int read_limits(struct limits *l, const json_t *j, struct err *e)
+{
+    json_t *o;
+    *l = LIMITS_DEFAULT;
+    if (json_get_object(j, "limits", &o, e) < 0)
+        return e->code;
+    if (o == NULL)
+        return 0;
+    if (json_get_uint64(o, "layer_bytes", &l->layer_bytes, e) < 0 ||
+        json_get_uint64(o, "layer_entries", &l->layer_entries, e) < 0 ||
+        json_get_uint64(o, "ratio", &l->ratio, e) < 0 ||
+        json_get_uint64(o, "ratio_floor", &l->ratio_floor, e) < 0 ||
+        json_get_uint64(o, "stall_ms", &l->stall_ms, e) < 0 ||
+        json_get_uint64(o, "backoff_ms", &l->backoff_ms, e) < 0 ||
+        json_get_uint64(o, "attempts", &l->attempts, e) < 0)
+        return err_wrap(e, "limits");
+    return 0;
+}
+
+static int read_platform(struct job *job, const json_t *j, struct err *e)
+{
+    const char *os = "", *arch = "", *variant = "";
+    json_t *p;
+    job->platform = platform_host();
+    if (json_get_object(j, "platform", &p, e) < 0)
+        return e->code;
+    if (json_get_bool(j, "platform_asked", &job->platform_asked, e) < 0)
+        return e->code;
+    if (p == NULL)
+        return 0;
+    if (json_get_string(p, "os", &os, e) < 0 || json_get_string(p, "architecture", &arch, e) < 0 ||
+        json_get_string(p, "variant", &variant, e) < 0)
+        return err_wrap(e, "platform");
+    snprintf(job->platform.os, sizeof(job->platform.os), "%s", os);
+    snprintf(job->platform.architecture, sizeof(job->platform.architecture), "%s", arch);
+    snprintf(job->platform.variant, sizeof(job->platform.variant), "%s", variant);
+    return 0;
+}
+
+static int parse(struct job *job, const json_t *j, struct err *e)
+{
+    CLEANUP(freep) char *reference = NULL;
+    json_t *images = NULL;
+    if (read_string(j, "store", &job->store, e) < 0 || read_string(j, "tmp", &job->tmp, e) < 0 ||
+        read_string(j, "reference", &reference, e) < 0 || read_string(j, "tag", &job->tag, e) < 0 ||
+        read_string(j, "message", &job->message, e) < 0 ||
+        read_string(j, "certs_dir", &job->certs_dir, e) < 0 ||
+        json_get_strings(j, "insecure", &job->insecure, e) < 0 ||
+        json_get_strings(j, "mirrors", &job->mirrors, e) < 0 ||
+        json_get_strings(j, "changes", &job->changes, e) < 0 ||
+        json_get_array(j, "images", &images, e) < 0 ||
+        read_string(j, "mount_from", &job->mount_from, e) < 0 || read_platform(job, j, e) < 0 ||
+        read_auth(job, j, e) < 0 || read_limits(&job->limits, j, e) < 0)
+        return e->code;
+    job->images = json_incref(images);
+    job->details = json_incref(json_get(j, "details"));
+    if (job->store == NULL || job->tmp == NULL)
+        return err_set(e, ERR_INVALID, "store and tmp must be given");
+    if (reference != NULL) {
+        if (reference_parse(&job->ref, reference, e) < 0)
+            return e->code;
+        reference_default_tag(&job->ref);
+    }
+    return 0;
+}
+
+int job_read(struct job *ret, int fd, struct err *e)
+{
+    struct buf text = {0};
+    *ret = (struct job){0};
+    int rv = fs_read_fd(fd, JOB_BYTES_MAX, &text, e);
+    json_t *j = rv == 0 ? json_parse((const char *)text.data, text.len, e) : NULL;
+    if (j == NULL || parse(ret, j, e) < 0)
+        rv = err_wrap(e, "read the job");
+    json_decref(j);
+    if (text.data != NULL)
+        mem_wipe(text.data, text.len);
+    buf_done(&text);
+    if (rv < 0)
+        job_done(ret);
+    return rv;
+}
+
+static void wipe(char **secret)
+{
+    if (*secret != NULL)
+        mem_wipe(*secret, strlen(*secret));
+    freep(secret);
+    *secret = NULL;
+}
+
+void job_wipe_secrets(struct job *j)
+{
+    wipe(&j->password);
+    wipe(&j->identity_token);
+    wipe(&j->registry_token);
+}
+
+void job_done(struct job *j)
+{
+    job_wipe_secrets(j);
+    free(j->username);
+    free(j->store);
+    free(j->tmp);
+    free(j->certs_dir);
+    free(j->tag);
+    free(j->message);
+    strv_free(j->insecure);
+    strv_free(j->mirrors);
+    strv_free(j->changes);
+    json_decref(j->images);
+    json_decref(j->details);
+    free(j->mount_from);
+    reference_done(&j->ref);
+    *j = (struct job){0};
+}

@@ -1,0 +1,52 @@
+/* job.h - what swarmd wants done: one JSON object, read from descriptor 3 until its end.
+ *
+ *     {"store": "/var/lib/swarm/image",      the image store's directory
+ *      "tmp": "/var/lib/swarm/image/tmp/7",  made by swarmd for this job, removed by it afterwards
+ *      "reference": "docker.io/library/alpine:3",
+ *      "platform": {"os","architecture","variant"}, "platform_asked": true,
+ *      "auth": {"username","password","identitytoken","registrytoken"},
+ *      "insecure": ["registry:5000","10.0.0.0/8"], "mirrors": ["https://mirror"],
+ *      "certs_dir": "/etc/docker/certs.d",
+ *      "limits": {...},                      the names of struct limits
+ *      "tag": "docker.io/library/x:1", "changes": ["CMD x"], "message": "",     import
+ *      "images": [{"id","manifest" ("" if none),"layers": [blobs],"tags": []}], save, push
+ *      "details": {...},                     of the verbs that verbs.h says so of
+ *      "mount_from": "library/other"}   push: a repository there that may have the layers
+ *
+ * Secrets come this way only: never in arguments or the environment. */
+#ifndef AGENT_IMAGE_FETCH_JOB_H
+#define AGENT_IMAGE_FETCH_JOB_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "agent/image/manifest.h"
+#include "agent/image/reference.h"
+#include "agent/swarm-image/job/limits.h"
+
+#define JOB_FD 3
+
+enum purpose { TO_PULL, TO_PUSH, TO_LOG_IN };
+
+struct job {
+    enum purpose purpose; /* of talking to a registry; the verb says it */
+    char *store, *tmp;
+    struct reference ref;
+    struct platform platform;
+    bool platform_asked;
+    char *username, *password, *identity_token, *registry_token; /* NULL if absent */
+    char **insecure, **mirrors;
+    char *certs_dir;
+    struct limits limits;
+    char *tag, *message;
+    char **changes;
+    json_t *images; /* array, NULL if there is none */
+    char *mount_from;
+    json_t *details; /* NULL if there are none */
+};
+
+int job_read(struct job *ret, int fd, struct err *e);
+void job_done(struct job *j); /* wipes the secrets */
+void job_wipe_secrets(struct job *j);
+
+#endif

@@ -1,0 +1,32 @@
+/* outgoing.h - an image of the store on its way out: to an archive or a registry.
+ *
+ * Blobs are sent as they came, under the manifest they came with, so that an image keeps its digest
+ * from host to host. Where there is none (loaded, imported), or it speaks of bytes that the store
+ * does not have (a layer was there already, compressed otherwise), one is made of what is there:
+ * the same blobs give the same manifest. A layer that is packed anew for that is kept so, and
+ * announced:
+ * {"repacked":{"chain","blob","blob_size"}}. */
+#ifndef AGENT_IMAGE_FETCH_OUTGOING_H
+#define AGENT_IMAGE_FETCH_OUTGOING_H
+
+#include <jansson.h>
+
+#include "agent/image/manifest.h"
+#include "agent/swarm-image/job/job.h"
+
+struct outgoing {
+    struct descriptor manifest; /* with its media type */
+    struct manifest parts;      /* what it says: config and layers, all in the store */
+};
+
+enum outgoing_for {
+    FOR_ARCHIVE,  /* layers may be plain tars */
+    FOR_REGISTRY, /* plain ones are compressed: they are sent far, and often */
+};
+
+/* `image` is one of job->images. Blocks; compresses what needs it. */
+int outgoing_read(struct outgoing *ret, const struct job *job, const json_t *image,
+                  enum outgoing_for what_for, struct err *e);
+void outgoing_done(struct outgoing *o);
+
+#endif

@@ -1,0 +1,46 @@
+/* exchange.h - one question to the registry that a job is for, and its answer; credentials are got
+ * as they are asked for. For questions that change something there (push) or nothing (login); what
+ * comes from there in bulk is transfer.h's. Blocks. */
+#ifndef AGENT_IMAGE_FETCH_EXCHANGE_H
+#define AGENT_IMAGE_FETCH_EXCHANGE_H
+
+#include <curl/curl.h>
+
+#include "agent/swarm-image/registry/challenge.h"
+#include "agent/swarm-image/registry/endpoint.h"
+#include "common/buf.h"
+
+struct counterpart {
+    const struct job *job;
+    const struct endpoint *endpoint;
+    CURLSH *connections; /* kept from one question to the next */
+    char *token;         /* bearer, once asked for */
+    bool basic;          /* basic credentials were asked for */
+};
+
+struct exchange {
+    /* the question */
+    const char *method;
+    char *url; /* whole; the caller's */
+    int file;  /* its bytes [from, to) are the body; GET and HEAD have none */
+    int64_t from, to;
+    const char *content_type; /* NULL: none */
+    bool is_chunk;            /* says which part of the whole the body is */
+    void (*on_sent)(void *arg, int64_t at);
+    void *arg;
+    /* the answer */
+    long status;
+    char location[4096];
+    int64_t range_end; /* of "Range: 0-N"; -1 if it did not say */
+    struct challenge challenge;
+    struct buf body; /* its beginning */
+    /* inside */
+    int64_t at;
+    bool no_contact; /* nobody speaks this protocol there */
+};
+
+/* 0: there is an answer, whatever its status. ERR_UNAVAILABLE: may pass. */
+int exchange(struct counterpart *c, struct exchange *x, struct err *e);
+void exchange_done(struct exchange *x);
+
+#endif

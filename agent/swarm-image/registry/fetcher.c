@@ -1,0 +1,85 @@
+/* fetcher.c - the keeper's side: starts the child, passes files, reads events. See fetcher.h. */
+#include "agent/swarm-image/registry/fetcher.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "agent/swarm-image/registry/fetch_child.h"
+#include "agent/swarm-image/sandbox/sandbox.h"
+#include "common/mem.h"
+
+int fetcher_start(struct fetcher *f, const struct job *job, struct err *e)
+{
+    int pair[2];
+    struct fetch_child_args args = {.job = job};
+    *f = (struct fetcher){.fd = -1};
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
+        return err_errno(e, errno, "socketpair");
+    args.endpoints = endpoints_new(job, &args.endpoints_len); /* as root: certificates */
+    pid_t pid = sandbox_spawn(SANDBOX_FETCH, NULL, &pair[1], 1, LAYER_BYTES_MAX,
+                              job->purpose == TO_PULL ? fetch_child_run : push_child_run, &args, e);
+    endpoints_free(args.endpoints, args.endpoints_len);
+    close(pair[1]);
+    f->fd = pair[0];
+    if (pid < 0) {
+        closep(&f->fd);
+        return pid;
+    }
+    f->pid = pid;
+    return 0;
+}
+
+int fetcher_get(struct fetcher *f, const struct fetch_request *r, int file, struct err *e)
+{
+    union {
+        char bytes[CMSG_SPACE(sizeof(int))];
+        struct cmsghdr align;
+    } control = {{0}};
+    struct iovec iov = {.iov_base = (void *)r, .iov_len = sizeof(*r)};
+    struct msghdr msg = {.msg_iov = &iov,
+                         .msg_iovlen = 1,
+                         .msg_control = control.bytes,
+                         .msg_controllen = sizeof(control.bytes)};
+    struct cmsghdr *c = CMSG_FIRSTHDR(&msg);
+    c->cmsg_level = SOL_SOCKET;
+    c->cmsg_type = SCM_RIGHTS;
+    c->cmsg_len = CMSG_LEN(sizeof(int));
+    memcpy(CMSG_DATA(c), &file, sizeof(int));
+    ssize_t n;
+    do {
+        n = sendmsg(f->fd, &msg, MSG_NOSIGNAL);
+    } while (n < 0 && errno == EINTR);
+    return n < 0 ? err_errno(e, errno, "ask the fetcher") : 0;
+}
+
+int fetcher_next(struct fetcher *f, struct fetch_event *ret, struct err *e)
+{
+    ssize_t n;
+    do {
+        n = recv(f->fd, ret, sizeof(*ret), 0);
+    } while (n < 0 && errno == EINTR);
+    if (n < 0)
+        return err_errno(e, errno, "hear the fetcher");
+    if (n != sizeof(*ret))
+        return err_set(e, ERR_EOF, "the fetcher ended unexpectedly");
+    /* it may have been taken over by a registry: it says nothing that could hurt */
+    ret->media_type[sizeof(ret->media_type) - 1] = '\0';
+    ret->digest[sizeof(ret->digest) - 1] = '\0';
+    ret->text[sizeof(ret->text) - 1] = '\0';
+    return 0;
+}
+
+void fetcher_stop(struct fetcher *f)
+{
+    if (f->pid <= 0)
+        return;
+    kill(f->pid, SIGKILL);
+    while (waitpid(f->pid, NULL, 0) < 0 && errno == EINTR)
+        ;
+    closep(&f->fd);
+    *f = (struct fetcher){.fd = -1};
+}

@@ -1,0 +1,63 @@
+/* fetcher.h - the child that speaks HTTP, seen from the keeper.
+ *
+ * The keeper asks for documents and blobs of one repository and hands over the file to write each
+ * into; or, in a push, the file to send. The fetcher answers with events. It checks nothing: the
+ * keeper hashes what it gets, and the registry what it is sent. All
+ * messages are structs over a SOCK_SEQPACKET socket pair between two halves of one program. */
+#ifndef AGENT_IMAGE_FETCH_FETCHER_H
+#define AGENT_IMAGE_FETCH_FETCHER_H
+
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "agent/swarm-image/job/job.h"
+
+#define FETCH_PARALLEL 3
+
+/* A job that pushes has the last three only, one at a time. */
+enum fetch_kind { FETCH_MANIFEST, FETCH_BLOB, PUSH_BLOB, PUSH_MANIFEST, ASK_FOR_ENTRY };
+
+struct fetch_request {
+    uint32_t id;
+    enum fetch_kind kind;
+    char name[REFERENCE_TAG_CHARS_MAX + 1]; /* tag or digest */
+    int64_t bytes_max;                      /* more than this is refused; a push: all of them */
+    char media_type[128];                   /* of a manifest that is pushed */
+    bool is_head;                           /* of a manifest, only the digest is wanted */
+};
+
+enum fetch_event_kind {
+    FETCH_BYTES,   /* `bytes` are in the file now */
+    FETCH_RESTART, /* the registry can't resume: the file is empty again */
+    FETCH_RETRY,   /* `bytes` seconds until the next attempt */
+    FETCH_DONE,    /* complete: `bytes`, or how a blob got there: enum push_outcome */
+    FETCH_FAILED,  /* code, text */
+};
+
+enum push_outcome { PUSH_SENT, PUSH_WAS_THERE, PUSH_MOUNTED };
+
+struct fetch_event {
+    uint32_t id;
+    enum fetch_event_kind kind;
+    int64_t bytes;
+    int code;                       /* enum err_code */
+    char media_type[128];           /* of a manifest */
+    char digest[DIGEST_TEXT_BYTES]; /* what the registry says the manifest's digest is; or "" */
+    char text[768];
+};
+
+struct fetcher {
+    pid_t pid;
+    int fd;
+};
+
+/* Starts the child for job->ref's repository, with the job's credentials, which it alone keeps:
+ * wipe the keeper's copy afterwards. */
+int fetcher_start(struct fetcher *f, const struct job *job, struct err *e);
+/* `file` is borrowed for the call. */
+int fetcher_get(struct fetcher *f, const struct fetch_request *r, int file, struct err *e);
+/* Waits for the next event. ERR_EOF if the fetcher has died. */
+int fetcher_next(struct fetcher *f, struct fetch_event *ret, struct err *e);
+void fetcher_stop(struct fetcher *f);
+
+#endif

@@ -1,0 +1,18 @@
+/* token.h - gets a bearer token for one repository, or for a login (Distribution "token" and
+ * "oauth2" specifications). The scope asked for is always our own repository's, whatever the
+ * registry's challenge says: a hostile one must not make us fetch a token for something else. */
+#ifndef AGENT_IMAGE_FETCH_TOKEN_H
+#define AGENT_IMAGE_FETCH_TOKEN_H
+
+#include "agent/swarm-image/registry/challenge.h"
+#include "agent/swarm-image/registry/endpoint.h"
+#include "common/buf.h"
+
+/* Blocks for at most a few stalls. *ret_token is the caller's, to wipe and free. */
+int token_get(const struct job *job, const struct endpoint *ep, const struct challenge *c,
+              char **ret_token, struct err *e);
+
+/* The token in a token server's answer, fit for a header line; the caller's as above. Pure. */
+int token_read(const struct buf *answer, char **ret_token, struct err *e);
+
+#endif

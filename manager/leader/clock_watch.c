@@ -1,0 +1,60 @@
+/* clock_watch.c - see clock_watch.h. */
+#include "manager/leader/clock_watch.h"
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "common/loop.h"
+#include "common/mem.h"
+#include "manager/store/change/change.h"
+#include "manager/store/future_times.h"
+#include "manager/store/store.h"
+
+#define LOOK_MS 1000
+
+struct clock_watch {
+    struct loop *loop;
+    struct store *store;
+    struct timer timer;
+    bool must_look;  /* until a look finds nothing */
+    int64_t last_ns; /* the clock at the last tick */
+};
+
+static void on_timer(struct timer *t)
+{
+    struct clock_watch *w = CONTAINER_OF(t, struct clock_watch, timer);
+    int64_t now_ns = loop_wall_ns(w->loop);
+    timer_start_beat(t, LOOK_MS);
+    w->must_look |= now_ns < w->last_ns;
+    w->last_ns = now_ns;
+    if (!w->must_look || now_ns < FUTURE_TIMES_CLOCK_MIN_NS ||
+        !store_has_level(w->store, STORE_LEVEL_REWIND))
+        return;
+    w->must_look = future_times_exist(w->store, now_ns);
+    if (!w->must_look)
+        return;
+    log_warn("the state holds times far after this host's clock (%s) -> they are moved back, and "
+             "delays and deadlines start again",
+             time_rfc3339(now_ns).s);
+    Change *c = change_new(now_ns);
+    change_rewind_times(c);
+    store_update(w->store, c, NULL, NULL); /* the next look shows what came of it */
+}
+
+struct clock_watch *clock_watch_new(struct loop *loop, struct store *store)
+{
+    struct clock_watch *w = xcalloc(1, sizeof(*w));
+    w->loop = loop;
+    w->store = store;
+    w->must_look = true;
+    timer_init(&w->timer, loop, on_timer);
+    timer_start(&w->timer, 0);
+    return w;
+}
+
+void clock_watch_free(struct clock_watch *w)
+{
+    if (w == NULL)
+        return;
+    timer_stop(&w->timer);
+    free(w);
+}

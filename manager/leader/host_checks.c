@@ -1,0 +1,229 @@
+/* host_checks.c - see host_checks.h. */
+#include "manager/leader/host_checks.h"
+
+#include "common/buf.h"
+#include "common/json.h"
+#include "common/loop.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "manager/store/store.h"
+#include "proto/message.h"
+#include "proto/node.pb-c.h"
+#include "proto/node/host_finding.h"
+
+#define WAITERS_MAX       16
+#define REQUESTS_PER_TURN 250
+#define ANSWER_BYTES_MAX  32768
+#define ANSWER_FIELDS_MAX 400
+#define MS_NS             1000000
+
+struct asked {
+    struct id node;
+    size_t ring_index; /* SIZE_MAX: it is not in the ring */
+    bool is_awaited;
+    int64_t sent_at_ms;
+};
+
+struct host_checks {
+    struct loop *loop;
+    const struct store *store;
+    host_checks_send *send;
+    void *arg;
+    struct timer timer;
+
+    /* Of the round. */
+    struct {
+        host_checks_cb *cb;
+        void *arg;
+    } waiters[WAITERS_MAX];
+    size_t n_waiters;
+    uint64_t number;
+    struct asked *asked;
+    struct map by_node; /* id -> struct asked */
+    size_t n, n_sent, n_awaited;
+    struct id *ring;
+    size_t n_ring;
+    bool has_encrypted_network;
+    struct buf rows; /* JSON, with commas */
+};
+
+/* `m` NULL: the node has not answered. */
+static void add_row(struct host_checks *c, struct id node, const HostChecked *m, int64_t offset_ms)
+{
+    static const HostChecked nothing = HOST_CHECKED__INIT;
+    const HostChecked *said = m != NULL ? m : &nothing;
+    CLEANUP(json_decrefp)
+    json_t *row = json_pack(
+        "{ss sb sI so so}", "ID", id_text(node).s, "Answered", m != NULL, "ClockOffsetMs",
+        (json_int_t)offset_ms, "Findings",
+        host_findings_json(said->findings, said->n_findings, HOST_FINDING__LEVEL__WARNING),
+        "PeerFindings",
+        host_findings_json(said->peer_findings, said->n_peer_findings, HOST_FINDING__LEVEL__OK));
+    CLEANUP(freep) char *text = json_text(row);
+    buf_addf(&c->rows, "%s%s", c->rows.len > 0 ? "," : "", text);
+}
+
+static void end_round(struct host_checks *c, const char *json)
+{
+    timer_stop(&c->timer);
+    map_done(&c->by_node, NULL);
+    free(STEAL(c->asked));
+    free(STEAL(c->ring));
+    buf_done(&c->rows);
+    for (size_t i = 0; i < c->n_waiters; i++)
+        c->waiters[i].cb(c->waiters[i].arg, json);
+    c->n_waiters = 0;
+}
+
+/* Older agents have no volume port. */
+static bool can_be_peer(const struct node *n)
+{
+    return n != NULL && n->o->state == NODE__STATE__READY && n->o->description != NULL &&
+           n->o->description->volume_port != 0;
+}
+
+/* Of two nodes, the one from which the other is nearer going forward begins with ESP. */
+static void add_peers(const struct host_checks *c, size_t self, HostCheck *m,
+                      CheckPeer room[HOST_CHECK_PEERS_MAX])
+{
+    size_t count = c->n_ring - 1 < HOST_CHECK_PEERS_MAX ? c->n_ring - 1 : HOST_CHECK_PEERS_MAX;
+    for (size_t k = 0; k < count; k++) {
+        size_t ahead = k % 2 == 0 ? k / 2 + 1 : c->n_ring - (k / 2 + 1);
+        size_t other = (self + ahead) % c->n_ring;
+        const struct node *n = store_node(c->store, c->ring[other]);
+        if (!can_be_peer(n)) /* any more */
+            continue;
+        CheckPeer *peer = m->peers[m->n_peers++] = &room[k];
+        check_peer__init(peer);
+        peer->id = (ProtobufCBinaryData){ID_BYTES, c->ring[other].b};
+        peer->name = n->o->description->hostname;
+        peer->host = n->o->data_addr[0] != '\0' ? n->o->data_addr : n->o->addr;
+        peer->volume_port = n->o->description->volume_port;
+        peer->begins_esp = 2 * ahead == c->n_ring ? other < self : 2 * ahead > c->n_ring;
+    }
+}
+
+static void ask(struct host_checks *c, struct asked *a)
+{
+    HostCheck m = HOST_CHECK__INIT;
+    CheckPeer room[HOST_CHECK_PEERS_MAX], *peers[HOST_CHECK_PEERS_MAX];
+    m.number = c->number;
+    m.is_only_node = c->n == 1;
+    m.node_id = (ProtobufCBinaryData){ID_BYTES, a->node.b};
+    m.checks_esp = c->has_encrypted_network;
+    m.peers = peers;
+    if (a->ring_index != SIZE_MAX)
+        add_peers(c, a->ring_index, &m, room);
+    CLEANUP(freep) uint8_t *packed = xmalloc(host_check__get_packed_size(&m));
+    a->sent_at_ms = loop_wall_ns(c->loop) / MS_NS;
+    a->is_awaited =
+        c->send(c->arg, a->node, METHOD__HOST_CHECK, packed, host_check__pack(&m, packed)) == 0;
+    c->n_awaited += a->is_awaited;
+    if (!a->is_awaited)
+        add_row(c, a->node, NULL, 0);
+}
+
+static void advance(struct timer *t)
+{
+    struct host_checks *c = CONTAINER_OF(t, struct host_checks, timer);
+    if (c->n_sent < c->n) {
+        for (size_t i = 0; i < REQUESTS_PER_TURN && c->n_sent < c->n; i++)
+            ask(c, &c->asked[c->n_sent++]);
+        timer_start(t, c->n_sent < c->n || c->n_awaited == 0 ? 0 : HOST_CHECKS_MS);
+        return;
+    }
+    for (size_t i = 0; i < c->n; i++)
+        if (c->asked[i].is_awaited)
+            add_row(c, c->asked[i].node, NULL, 0);
+    CLEANUP(freep) char *json = xasprintf("{\"Nodes\":[%s]}", buf_str(&c->rows));
+    end_round(c, json);
+}
+
+static bool has_encrypted_network(const struct store *s)
+{
+    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
+         r = store_next_resource(s, r))
+        if (r->o->network != NULL && r->o->network->encrypted)
+            return true;
+    return false;
+}
+
+static void begin_round(struct host_checks *c)
+{
+    const struct node *n;
+    c->n = c->n_sent = c->n_awaited = c->n_ring = 0;
+    c->has_encrypted_network = has_encrypted_network(c->store);
+    loop_random(c->loop, &c->number, sizeof(c->number));
+    for (n = store_next_node(c->store, NULL); n != NULL; n = store_next_node(c->store, n))
+        c->n++;
+    struct asked *a = c->asked = xcalloc(c->n + 1, sizeof(*c->asked));
+    c->ring = xcalloc(c->n + 1, sizeof(*c->ring));
+    map_init(&c->by_node, 0);
+    for (n = store_next_node(c->store, NULL); n != NULL; n = store_next_node(c->store, n), a++) {
+        a->node = n->id;
+        a->ring_index = can_be_peer(n) ? c->n_ring : SIZE_MAX;
+        if (can_be_peer(n))
+            c->ring[c->n_ring++] = n->id;
+        map_set(&c->by_node, n->id.b, ID_BYTES, a);
+    }
+    timer_start(&c->timer, 0);
+}
+
+bool host_checks_run(struct host_checks *c, host_checks_cb *cb, void *arg)
+{
+    if (c->n_waiters == WAITERS_MAX)
+        return false;
+    c->waiters[c->n_waiters].cb = cb;
+    c->waiters[c->n_waiters].arg = arg;
+    if (c->n_waiters++ == 0)
+        begin_round(c);
+    return true;
+}
+
+/* The request arrived after it was sent, and the answer was sent before now: the node's clock is
+ * off by at least what contradicts that, however slow the network is. */
+static int64_t least_offset_ms(const HostChecked *m, int64_t sent_at_ms, int64_t now_ms)
+{
+    int64_t ahead_ms = m->answered_at_ns / MS_NS - now_ms;
+    int64_t behind_ms = sent_at_ms - m->received_at_ns / MS_NS;
+    if (ahead_ms > 0)
+        return ahead_ms;
+    return behind_ms > 0 ? -behind_ms : 0;
+}
+
+void host_checks_on_answer(struct host_checks *c, struct id node, const uint8_t *p, size_t n)
+{
+    struct asked *a = c->n_waiters > 0 ? map_get(&c->by_node, node.b, ID_BYTES) : NULL;
+    if (a == NULL || !a->is_awaited || n > ANSWER_BYTES_MAX)
+        return;
+    HostChecked *m =
+        message_unpack_within(&host_checked__descriptor, ANSWER_FIELDS_MAX, n, p, NULL);
+    if (m == NULL)
+        return;
+    if (m->number == c->number) {
+        add_row(c, node, m, least_offset_ms(m, a->sent_at_ms, loop_wall_ns(c->loop) / MS_NS));
+        a->is_awaited = false;
+        if (--c->n_awaited == 0 && c->n_sent == c->n)
+            timer_start(&c->timer, 0);
+    }
+    host_checked__free_unpacked(m, NULL);
+}
+
+struct host_checks *host_checks_new(struct loop *loop, const struct store *store,
+                                    host_checks_send *send, void *arg)
+{
+    struct host_checks *c = xcalloc(1, sizeof(*c));
+    c->loop = loop;
+    c->store = store;
+    c->send = send;
+    c->arg = arg;
+    timer_init(&c->timer, loop, advance);
+    return c;
+}
+
+void host_checks_free(struct host_checks *c)
+{
+    if (c->n_waiters > 0)
+        end_round(c, NULL);
+    free(c);
+}

@@ -1,0 +1,357 @@
+/* leader.c - see leader.h. */
+#include "manager/leader/leader.h"
+
+#include <stdbool.h>
+
+#include "common/mem.h"
+#include "manager/allocator/allocator.h"
+#include "manager/ca/ca.h"
+#include "manager/dispatcher/dispatcher.h"
+#include "manager/endpoints/endpoints.h"
+#include "manager/leader/clock_watch.h"
+#include "manager/leader/collector.h"
+#include "manager/leader/host_checks.h"
+#include "manager/leader/host_ports.h"
+#include "manager/leader/join_probe.h"
+#include "manager/leader/needed_images.h"
+#include "manager/leader/rebuild.h"
+#include "manager/leader/rotator.h"
+#include "manager/leader/volume_access.h"
+#include "manager/logbroker/logbroker.h"
+#include "manager/membership/managers.h"
+#include "manager/netkeys/netkeys.h"
+#include "manager/orchestrator/orchestrator.h"
+#include "manager/scheduler/scheduler.h"
+#include "manager/store/store.h"
+#include "manager/trial/trial.h"
+#include "manager/volumes/volumes.h"
+#include "proto/node.pb-c.h"
+
+struct leader {
+    struct loop *loop;
+    struct store *store;
+    struct keys *keys;
+    struct orchestrator *orchestrator;
+    struct allocator *allocator;
+    struct scheduler *scheduler;
+    struct dispatcher *dispatcher;
+    struct logbroker *logbroker;
+    struct endpoints *endpoints;
+    struct netkeys *netkeys;
+    struct trials *trials;
+    struct collector *collector;
+    struct clock_watch *clock_watch;
+    struct host_ports *host_ports;
+    struct rotator *rotator;
+    struct volumes *volumes;
+    struct host_checks *host_checks;
+    struct join_probe *join_probe;
+};
+
+static ManagerMaterial *material(void *arg, struct id node)
+{
+    struct leader *l = arg;
+    return managers_material(l->store, l->keys, node);
+}
+
+static Manager **managers(void *arg, size_t *ret_n)
+{
+    struct leader *l = arg;
+    return managers_list(l->store, ret_n);
+}
+
+static int64_t certificate_life_ns(void *arg)
+{
+    struct leader *l = arg;
+    const Cluster *c = store_cluster(l->store);
+    return c != NULL ? ca_life_ns(c) : 0;
+}
+
+static RootsWanted *roots(void *arg)
+{
+    struct leader *l = arg;
+    return rotator_wanted(l->store);
+}
+
+static void on_session(void *arg, struct id node, bool up, EndpointsSet *const *has, size_t n_has)
+{
+    struct leader *l = arg;
+    if (l->logbroker != NULL)
+        logbroker_on_session(l->logbroker, node, up);
+    if (l->endpoints != NULL)
+        endpoints_on_session(l->endpoints, node, up, has, n_has);
+    if (l->volumes != NULL)
+        volumes_on_session(l->volumes, node);
+    if (!up)
+        host_ports_forget(l->host_ports, node);
+}
+
+static void on_endpoints_set(void *arg, struct id node, const uint8_t *p, size_t n)
+{
+    struct leader *l = arg;
+    endpoints_on_set(l->endpoints, node, p, n);
+}
+
+static void on_host_ports(void *arg, struct id node, const uint8_t *p, size_t n)
+{
+    struct leader *l = arg;
+    if (host_ports_take(l->host_ports, node, p, n))
+        scheduler_try_again(l->scheduler);
+}
+
+static char *port_user(void *arg, struct id node, const PortConfig *port)
+{
+    const struct leader *l = arg;
+    bool refuses;
+    return host_ports_user(l->host_ports, node, port, &refuses);
+}
+
+static void each_port(void *arg,
+                      void (*each)(void *each_arg, PortConfig__Protocol protocol, uint32_t port),
+                      void *each_arg)
+{
+    const struct leader *l = arg;
+    host_ports_each(l->host_ports, each, each_arg);
+}
+
+static bool may_stop(void *arg, struct id task)
+{
+    struct leader *l = arg;
+    return endpoints_may_stop(l->endpoints, task);
+}
+
+static const char *lagged(void *arg, struct id task)
+{
+    const struct leader *l = arg;
+    return endpoints_lagged(l->endpoints, task);
+}
+
+static const struct dispatcher_ops dispatcher_ops = {.material = material,
+                                                     .managers = managers,
+                                                     .certificate_life_ns = certificate_life_ns,
+                                                     .roots = roots,
+                                                     .on_session = on_session,
+                                                     .on_endpoints_set = on_endpoints_set,
+                                                     .on_host_ports = on_host_ports,
+                                                     .may_stop = may_stop,
+                                                     .lagged = lagged};
+
+static int send_note(void *arg, struct id node, uint16_t method, const void *p, size_t n)
+{
+    struct leader *l = arg;
+    return dispatcher_note(l->dispatcher, node, method, p, n);
+}
+
+static const struct logbroker_ops logbroker_ops = {.send_note = send_note};
+
+static bool is_full(void *arg, struct id node)
+{
+    struct leader *l = arg;
+    return dispatcher_is_full(l->dispatcher, node);
+}
+
+static void on_drained(void *arg, struct id task)
+{
+    struct leader *l = arg;
+    dispatcher_look_at(l->dispatcher, task);
+}
+
+static const struct endpoints_ops endpoints_ops = {
+    .send = send_note, .is_full = is_full, .on_drained = on_drained};
+
+static bool are_keys_set(void *arg)
+{
+    struct leader *l = arg;
+    return endpoints_keys_are_set(l->endpoints);
+}
+
+static const struct netkeys_ops netkeys_ops = {.are_set = are_keys_set};
+
+static void on_volumes_report(void *arg)
+{
+    struct leader *l = arg;
+    scheduler_try_again(l->scheduler);
+}
+
+static const struct volumes_ops volumes_ops = {.send = send_note, .on_report = on_volumes_report};
+
+struct leader *leader_new(struct loop *loop, struct store *store, struct keys *keys)
+{
+    struct leader *l = xcalloc(1, sizeof(*l));
+    l->loop = loop;
+    l->store = store;
+    l->keys = keys;
+    l->host_ports = host_ports_new(store);
+    l->dispatcher = dispatcher_new(loop, store, &dispatcher_ops, l);
+    l->logbroker = logbroker_new(loop, store, &logbroker_ops, l);
+    l->endpoints = endpoints_new(loop, store, &endpoints_ops, l);
+    l->netkeys = netkeys_new(loop, store, &netkeys_ops, l);
+    l->trials = trials_new(loop, store, send_note, l);
+    l->collector = collector_new(loop, store);
+    l->clock_watch = clock_watch_new(loop, store);
+    l->host_checks = host_checks_new(loop, store, send_note, l);
+    l->join_probe = join_probe_new(loop, store, l->endpoints);
+    l->rotator = rotator_new(loop, store);
+    l->volumes = volumes_new(loop, store, &volumes_ops, l);
+    l->orchestrator = orchestrator_new(loop, store);
+    l->allocator = allocator_new(loop, store);
+    allocator_ask_ports(l->allocator, each_port, l);
+    l->scheduler = scheduler_new(loop, store);
+    scheduler_ask_ports(l->scheduler, port_user, l);
+    scheduler_read_volumes(l->scheduler, volumes_reports(l->volumes));
+    return l;
+}
+
+void leader_free(struct leader *l)
+{
+    if (l == NULL)
+        return;
+    scheduler_free(l->scheduler);
+    allocator_free(l->allocator);
+    orchestrator_free(l->orchestrator);
+    volumes_free(STEAL(l->volumes));
+    trials_free(l->trials);
+    collector_free(l->collector);
+    clock_watch_free(l->clock_watch);
+    rotator_free(l->rotator);
+    join_probe_free(l->join_probe);
+    host_checks_free(l->host_checks);
+    netkeys_free(l->netkeys);
+    endpoints_free(STEAL(l->endpoints));
+    logbroker_free(STEAL(l->logbroker));
+    dispatcher_free(l->dispatcher);
+    host_ports_free(l->host_ports);
+    free(l);
+}
+
+static void answer(void *conn, uint64_t call_id, int rv, const char *why)
+{
+    if (rv < 0)
+        wire_rpc.fail(conn, call_id, rv, why);
+    else
+        wire_rpc.reply(conn, call_id, NULL, 0);
+}
+
+static void answer_needed_images(const struct leader *l, struct rpc *conn, uint64_t call_id,
+                                 const uint8_t *p, size_t n)
+{
+    CLEANUP(buf_done) struct buf needed = {0};
+    struct err e = {0};
+    if (needed_images_answer(l->store, p, n, &needed, &e) < 0)
+        wire_rpc.fail(conn, call_id, e.code, e.msg);
+    else
+        wire_rpc.reply(conn, call_id, needed.data, needed.len);
+}
+
+static void answer_volume_access(struct leader *l, struct rpc *conn, struct id node,
+                                 uint64_t call_id, const uint8_t *p, size_t n)
+{
+    const struct volume_access_call call = {node, p, n, send_note, l};
+    CLEANUP(buf_done) struct buf reply = {0};
+    struct err e = {0};
+    int rv = volume_access_grant(l->store, &call, &reply, &e);
+    if (rv < 0)
+        wire_rpc.fail(conn, call_id, rv, e.msg);
+    else
+        wire_rpc.reply(conn, call_id, reply.data, reply.len);
+}
+
+void leader_on_call(struct leader *l, struct rpc *conn, struct id node, uint16_t method,
+                    uint64_t call_id, const uint8_t *p, size_t n)
+{
+    const struct allocator_call call = {node, method, conn, call_id, answer};
+    bool is_for_addresses = method == METHOD__ATTACH || method == METHOD__DETACH;
+    struct err e = {0};
+    if (method == METHOD__ROOTS_KEPT && dispatcher_has_session(l->dispatcher, conn, node))
+        answer(conn, call_id, rotator_on_kept(l->rotator, node, p, n, &e), e.msg);
+    else if (method == METHOD__REBUILD_MANAGER && dispatcher_has_session(l->dispatcher, conn, node))
+        answer(conn, call_id, rebuild_on_call(l->loop, l->store, node, p, n, &e), e.msg);
+    else if (is_for_addresses && dispatcher_has_session(l->dispatcher, conn, node))
+        allocator_on_call(l->allocator, &call, p, n);
+    else if (method == METHOD__IMAGES_NEEDED && dispatcher_has_session(l->dispatcher, conn, node))
+        answer_needed_images(l, conn, call_id, p, n);
+    else if (method == METHOD__DATA_PATH && dispatcher_has_session(l->dispatcher, conn, node))
+        join_probe_on_call(l->join_probe, conn, node, call_id);
+    else if (method == METHOD__VOLUME_ACCESS && dispatcher_has_session(l->dispatcher, conn, node))
+        answer_volume_access(l, conn, node, call_id, p, n);
+    else /* which refuses who has no session */
+        dispatcher_on_call(l->dispatcher, &wire_rpc, conn, node, method, call_id, p, n);
+}
+
+void leader_on_note(struct leader *l, struct rpc *conn, struct id node, uint16_t method,
+                    const uint8_t *p, size_t n)
+{
+    bool is_about_volumes = method == METHOD__VOLUMES || method == METHOD__VOLUME_MOVES ||
+                            method == METHOD__VOLUME_REMOVED;
+    if (is_about_volumes && dispatcher_has_session(l->dispatcher, conn, node))
+        volumes_on_note(l->volumes, node, method, p, n);
+    else if (method == METHOD__LOGS_DATA)
+        logbroker_on_note(l->logbroker, node, method, p, n);
+    else if (method == METHOD__NETWORK_VERIFIED)
+        endpoints_on_verified(l->endpoints, node, p, n);
+    else if (method == METHOD__NETWORK_PROBED)
+        endpoints_on_probed(l->endpoints, node, p, n);
+    else if (method == METHOD__HOST_CHECKED)
+        host_checks_on_answer(l->host_checks, node, p, n);
+    else if (method == METHOD__GATE_ANSWER)
+        trials_on_answer(l->trials, node, p, n);
+    else
+        dispatcher_on_note(l->dispatcher, conn, node, method, p, n);
+}
+
+void leader_on_closed(struct leader *l, struct rpc *conn, struct id node)
+{
+    allocator_on_closed(l->allocator, conn);
+    join_probe_on_closed(l->join_probe, conn);
+    dispatcher_on_closed(l->dispatcher, conn, node);
+}
+
+void leader_tell(struct leader *l)
+{
+    dispatcher_tell(l->dispatcher);
+}
+
+void leader_hold(struct leader *l, struct id node, uint64_t hold_ms)
+{
+    dispatcher_hold(l->dispatcher, node, hold_ms);
+}
+
+struct logbroker *leader_logbroker(struct leader *l)
+{
+    return l->logbroker;
+}
+
+const struct dispatcher *leader_dispatcher(const struct leader *l)
+{
+    return l->dispatcher;
+}
+
+struct scheduler *leader_scheduler(struct leader *l)
+{
+    return l->scheduler;
+}
+
+struct endpoints *leader_endpoints(struct leader *l)
+{
+    return l->endpoints;
+}
+
+const struct host_ports *leader_host_ports(const struct leader *l)
+{
+    return l->host_ports;
+}
+
+struct host_checks *leader_host_checks(struct leader *l)
+{
+    return l->host_checks;
+}
+
+struct allocator *leader_allocator(struct leader *l)
+{
+    return l->allocator;
+}
+
+struct volumes *leader_volumes(struct leader *l)
+{
+    return l->volumes;
+}

@@ -1,0 +1,97 @@
+/* needed_images.c - see needed_images.h. */
+#include "manager/leader/needed_images.h"
+
+#include <string.h>
+
+#include "common/map.h"
+#include "common/mem.h"
+#include "manager/api/stack.h"
+#include "manager/store/store.h"
+#include "proto/health.pb-c.h"
+#include "proto/message.h"
+
+#define REPOSITORIES_MAX 20000
+
+struct search {
+    struct map repositories; /* a set */
+    struct map found;        /* reference -> its own copy */
+};
+
+static bool is_image_id(const char *reference)
+{
+    return strncmp(reference, "sha256:", 7) == 0 ||
+           reference[strspn(reference, "0123456789abcdef")] == '\0';
+}
+
+static void consider(struct search *q, const char *reference)
+{
+    if (reference == NULL || reference[0] == '\0' || map_gets(&q->found, reference) != NULL)
+        return;
+    const char *slash = strrchr(reference, '/');
+    const char *name = slash != NULL ? slash + 1 : reference;
+    if (is_image_id(reference) || map_get(&q->repositories, name, strcspn(name, ":@")) != NULL)
+        map_sets(&q->found, reference, xstrdup(reference));
+}
+
+static void consider_spec(struct search *q, const ServiceSpec *spec)
+{
+    if (spec != NULL && spec->task != NULL && spec->task->container != NULL)
+        consider(q, spec->task->container->image);
+}
+
+/* Parsing every stack's revisions would hold up the loop. A member named Image that is not a
+ * container's can only keep an image too many. */
+static void consider_revision(void *arg, const struct resource *r)
+{
+    static const char key[] = "\"Image\"";
+    CLEANUP(freep) char *json = xstrndup((const char *)r->o->data.data, r->o->data.len);
+    for (const char *at = strcasestr(json, key); at != NULL; at = strcasestr(at, key)) {
+        at += strlen(key);
+        at += strspn(at, ": ");
+        if (*at != '"')
+            continue;
+        CLEANUP(freep) char *reference = xstrndup(at + 1, strcspn(at + 1, "\""));
+        consider(arg, reference);
+    }
+}
+
+static void pack_found(const struct search *q, struct buf *ret)
+{
+    ImagesNeeded m = IMAGES_NEEDED__INIT;
+    CLEANUP(freep) char **references = xcalloc(q->found.len + 1, sizeof(*references));
+    char *reference;
+    for (size_t it = 0; (reference = map_next(&q->found, &it, NULL, NULL)) != NULL;)
+        references[m.n_references++] = reference;
+    m.references = references;
+    size_t len = images_needed__get_packed_size(&m);
+    CLEANUP(freep) uint8_t *packed = xmalloc(len + 1);
+    images_needed__pack(&m, packed);
+    buf_add(ret, packed, len);
+}
+
+int needed_images_answer(const struct store *s, const uint8_t *p, size_t n, struct buf *ret,
+                         struct err *e)
+{
+    struct search q;
+    ImagesQuery *m = message_unpack_within(&images_query__descriptor, REPOSITORIES_MAX, n, p, NULL);
+    if (m == NULL)
+        return err_set(e, ERR_INVALID, "the list of repositories is unreadable or too long");
+    map_init(&q.repositories, 0);
+    map_init(&q.found, 0);
+    for (size_t i = 0; i < m->n_repositories; i++)
+        map_sets(&q.repositories, m->repositories[i], &q);
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc)) {
+        if (service_is_deleted(svc))
+            continue;
+        consider_spec(&q, svc->o->spec);
+        consider_spec(&q, svc->o->previous_spec);
+        consider_spec(&q, svc->o->proven_spec);
+    }
+    stack_each_rollback_revision(s, consider_revision, &q);
+    pack_found(&q, ret);
+    map_done(&q.repositories, NULL);
+    map_done(&q.found, free);
+    images_query__free_unpacked(m, NULL);
+    return 0;
+}

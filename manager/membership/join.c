@@ -1,0 +1,345 @@
+/* join.c - see join.h. */
+#include "manager/membership/join.h"
+
+#include <stdio.h>
+
+#include "common/crypto/x509.h"
+#include "common/ip.h"
+#include "common/list.h"
+#include "common/log.h"
+#include "common/loop.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/net/rpc.h"
+#include "common/net/stream.h"
+#include "common/net/throttle.h"
+#include "manager/ca/ca.h"
+#include "manager/membership/managers.h"
+#include "manager/store/change/change.h"
+#include "manager/store/check.h"
+#include "manager/store/store.h"
+#include "proto/message.h"
+#include "proto/node.pb-c.h"
+#include "proto/node/description.h"
+#include "proto/port.h"
+
+#define WRONG_TOKENS_MAX 5
+#define WRONG_TOKENS_MS  60000
+#define WRONG_ADDRS_MAX  4096 /* remembered; beyond it all are forgotten */
+#define RENEW_FIELDS_MAX 16
+
+struct joins {
+    struct loop *loop;
+    struct store *store;
+    struct keys *keys; /* may be NULL */
+    struct list pending;
+    struct map wrong; /* address -> struct strikes */
+    uint64_t wrong_since_ms;
+    struct throttle refused;
+};
+
+struct strikes {
+    unsigned n;
+};
+
+/* A JOIN whose node is being committed. */
+struct pending {
+    struct list link;
+    struct joins *joins; /* NULL: joins_free() came first */
+    struct rpc *conn;    /* NULL: gone */
+    uint64_t call_id;
+    struct id node;
+    uint8_t *csr;
+    size_t csr_len;
+};
+
+struct joins *joins_new(struct loop *loop, struct store *store, struct keys *keys)
+{
+    struct joins *j = xcalloc(1, sizeof(*j));
+    j->loop = loop;
+    j->store = store;
+    j->keys = keys;
+    list_init(&j->pending);
+    map_init(&j->wrong, 0);
+    return j;
+}
+
+void joins_free(struct joins *j)
+{
+    if (j == NULL)
+        return;
+    LIST_FOR_EACH(p, &j->pending, struct pending, link) {
+        list_remove(&p->link); /* its callback still comes, and frees it */
+        p->joins = NULL;
+    }
+    map_done(&j->wrong, free);
+    free(j);
+}
+
+void joins_on_closed(struct joins *j, struct rpc *conn)
+{
+    LIST_FOR_EACH(p, &j->pending, struct pending, link)
+        if (p->conn == conn)
+            p->conn = NULL;
+}
+
+/* ---------------------------------------------------------------- what a newcomer is told */
+
+/* 0, or why there is no certificate. Answers the call when there is one. */
+static int answer(struct joins *j, struct rpc *conn, uint64_t call_id, struct id node_id,
+                  const uint8_t *csr, size_t csr_len, struct err *e)
+{
+    const Cluster *cluster = store_cluster(j->store);
+    const struct node *node = store_node(j->store, node_id);
+    if (cluster == NULL || node == NULL)
+        return err_set(e, ERR_UNAVAILABLE, "node %s is gone again", id_text(node_id).s);
+    char *pem = NULL;
+    uint64_t serial;
+    loop_random(j->loop, &serial, sizeof(serial));
+    int rv = ca_issue(cluster, node_id, node->o->spec->role, csr, csr_len, serial >> 1 | 1,
+                      loop_wall_ns(j->loop), &pem, e);
+    if (rv < 0)
+        return rv;
+    JoinReply r = JOIN_REPLY__INIT;
+    r.node_id = node->o->id;
+    r.certificate_pem = (ProtobufCBinaryData){strlen(pem), (uint8_t *)pem};
+    CLEANUP(freep) char *roots = ca_roots(cluster->ca);
+    r.root_pem = (ProtobufCBinaryData){strlen(roots), (uint8_t *)roots};
+    r.role = node->o->spec->role;
+    r.cluster_id = cluster->id;
+    r.managers = managers_list(j->store, &r.n_managers);
+    if (r.role == NODE_SPEC__ROLE__MANAGER)
+        r.manager = managers_material(j->store, j->keys, node_id);
+    size_t n = join_reply__get_packed_size(&r);
+    uint8_t *p = xmalloc(n);
+    join_reply__pack(&r, p);
+    rpc_reply(conn, call_id, p, n);
+    mem_wipe(p, n); /* it may hold the data keys */
+    free(p);
+    managers_free(r.managers, r.n_managers);
+    message_wipe_free(r.manager);
+    free(pem);
+    return 0;
+}
+
+/* ---------------------------------------------------------------- tokens */
+
+/* The address without its port: what wrong tokens are counted by. */
+static void host_of(struct rpc *conn, char ret_host[HOST_BYTES])
+{
+    uint16_t port;
+    if (host_port_parse(stream_peer_address(rpc_stream(conn)), SWARM_PORT, ret_host, &port, NULL) <
+        0)
+        ret_host[0] = '\0'; /* cannot be: streams write it so */
+}
+
+static int check_strikes(struct joins *j, const char *host, struct err *e)
+{
+    uint64_t now = loop_now_ms(j->loop);
+    if (now - j->wrong_since_ms >= WRONG_TOKENS_MS || j->wrong.len >= WRONG_ADDRS_MAX) {
+        map_done(&j->wrong, free);
+        j->wrong_since_ms = now;
+    }
+    const struct strikes *s = map_gets(&j->wrong, host);
+    if (s != NULL && s->n >= WRONG_TOKENS_MAX)
+        return err_set(e, ERR_LIMIT, "too many wrong join tokens from %s: wait a minute", host);
+    return 0;
+}
+
+static void add_strike(struct joins *j, const char *host)
+{
+    struct strikes *s = map_gets(&j->wrong, host);
+    if (s == NULL) {
+        s = xcalloc(1, sizeof(*s));
+        map_sets(&j->wrong, host, s);
+    }
+    s->n++;
+}
+
+/* ---------------------------------------------------------------- JOIN */
+
+static void on_committed(void *arg, int rv, const struct err *e)
+{
+    struct pending *p = arg;
+    struct joins *j = p->joins;
+    list_remove(&p->link);
+    if (p->conn != NULL && j != NULL) {
+        struct err why = *e;
+        /* Somebody may have put the node first: the same host, asking twice. That is as good. */
+        if ((rv == 0 || store_node(j->store, p->node) != NULL) &&
+            answer(j, p->conn, p->call_id, p->node, p->csr, p->csr_len, &why) == 0)
+            log_info("node %s: joined", id_text(p->node).s);
+        else
+            rpc_fail(p->conn, p->call_id, why.code != 0 ? why.code : ERR_INTERNAL, why.msg);
+    }
+    free(p->csr);
+    free(p);
+}
+
+/* What of a request goes into the store must make sense. Where a worker's manager would be does not
+ * matter. */
+static int check_request(const JoinRequest *q, NodeSpec__Role role, struct err *e)
+{
+    char host[HOST_BYTES];
+    uint16_t port;
+    if ((unsigned)q->availability > NODE_SPEC__AVAILABILITY__DRAIN)
+        return err_set(e, ERR_INVALID, "an availability of %d is not known here",
+                       (int)q->availability);
+    if (role == NODE_SPEC__ROLE__MANAGER && q->advertise_addr[0] != '\0' &&
+        host_port_parse(q->advertise_addr, SWARM_PORT, host, &port, e) < 0)
+        return err_wrap(e, "address to advertise");
+    return description_check(q->description, e);
+}
+
+/* Where the newcomer's manager will be found: as it says, or where it comes from. */
+static char *manager_addr(const JoinRequest *q, const char *host)
+{
+    if (q->advertise_addr[0] != '\0')
+        return xstrdup(q->advertise_addr);
+    bool has_port = q->listen_port != 0 && q->listen_port <= UINT16_MAX;
+    return host_port_text(host, has_port ? (uint16_t)q->listen_port : SWARM_PORT);
+}
+
+static Node *new_node(struct joins *j, const JoinRequest *q, struct id id, NodeSpec__Role role,
+                      const char *host)
+{
+    Node o = NODE__INIT;
+    NodeSpec spec = NODE_SPEC__INIT;
+    NodeDescription no_description = NODE_DESCRIPTION__INIT;
+    CLEANUP(freep) char *addr = manager_addr(q, host);
+    spec.role = role;
+    spec.availability = q->availability;
+    o.id = (ProtobufCBinaryData){ID_BYTES, id.b};
+    o.spec = &spec;
+    o.description = q->description != NULL ? q->description : &no_description;
+    o.state = NODE__STATE__UNKNOWN;
+    o.addr = (char *)host;
+    if (role == NODE_SPEC__ROLE__MANAGER) {
+        loop_random(j->loop, &o.raft_id, sizeof(o.raft_id));
+        o.raft_id = o.raft_id >> 1 | 1; /* not 0, and a positive number everywhere */
+        o.manager_addr = addr;
+    }
+    return message_copy(&o.base);
+}
+
+static int join(struct joins *j, struct rpc *conn, uint64_t call_id, const char *host,
+                const JoinRequest *q, struct err *e)
+{
+    const Cluster *cluster = store_cluster(j->store);
+    NodeSpec__Role role;
+    struct id id;
+    if (cluster == NULL || cluster->ca == NULL)
+        return err_set(e, ERR_UNAVAILABLE, "this manager does not know its cluster yet");
+    if (ca_check_token(cluster, q->token, &role, e) < 0) {
+        add_strike(j, host);
+        throttle_log(&j->refused, loop_now_ms(j->loop), LOG_WARN, "%s: join refused: %s", host,
+                     e->msg);
+        return ERR_DENIED;
+    }
+    if (check_request(q, role, e) < 0 || x509_csr_id(q->csr_der.data, q->csr_der.len, &id, e) < 0)
+        return ERR_INVALID;
+    const struct node *known = store_node(j->store, id);
+    if (known != NULL && known->o->spec->role == NODE_SPEC__ROLE__MANAGER &&
+        role != NODE_SPEC__ROLE__MANAGER) /* the answer would hold the data keys */
+        return err_set(e, ERR_DENIED, "node %s is a manager: a worker's token is not enough",
+                       id_text(id).s);
+    if (known != NULL)
+        return answer(j, conn, call_id, id, q->csr_der.data, q->csr_der.len, e);
+    if (check_host_address(j->store, host, e) < 0)
+        return e->code;
+
+    Change *c = change_new(loop_wall_ns(j->loop));
+    change_require_absent(c, OBJECT_KIND__OBJECT_NODE, id);
+    change_put_node(c, new_node(j, q, id, role, host));
+    struct pending *p = xcalloc(1, sizeof(*p));
+    p->joins = j;
+    p->conn = conn;
+    p->call_id = call_id;
+    p->node = id;
+    p->csr = xmemdup(q->csr_der.data, q->csr_der.len);
+    p->csr_len = q->csr_der.len;
+    list_add_tail(&j->pending, &p->link);
+    store_update(j->store, c, on_committed, p);
+    return 0;
+}
+
+static void reply_leader(struct rpc *conn, uint64_t call_id, const char *leader_addr)
+{
+    JoinReply r = JOIN_REPLY__INIT;
+    r.leader_addr = (char *)leader_addr;
+    uint8_t buf[512];
+    size_t n = join_reply__get_packed_size(&r);
+    if (leader_addr[0] == '\0' || n > sizeof(buf)) {
+        rpc_fail(conn, call_id, ERR_UNAVAILABLE,
+                 "the swarm has no leader at the moment: try again");
+        return;
+    }
+    rpc_reply(conn, call_id, buf, join_reply__pack(&r, buf));
+    rpc_close(conn, true); /* as an error does, on a stranger's connection */
+}
+
+void joins_on_join(struct joins *j, struct rpc *conn, uint64_t call_id, const char *leader_addr,
+                   const uint8_t *p, size_t n)
+{
+    if (leader_addr != NULL) {
+        reply_leader(conn, call_id, leader_addr);
+        return;
+    }
+    struct err e = {0};
+    char host[HOST_BYTES];
+    host_of(conn, host);
+    if (check_strikes(j, host, &e) < 0) {
+        rpc_fail(conn, call_id, e.code, e.msg);
+        return;
+    }
+    JoinRequest *q =
+        message_unpack_within(&join_request__descriptor, DESCRIPTION_FIELDS_MAX, n, p, &e);
+    if (q == NULL) {
+        (void)err_wrap(&e, "join request");
+        rpc_fail(conn, call_id, e.code, e.msg);
+        return;
+    }
+    int rv = join(j, conn, call_id, host, q, &e);
+    if (rv < 0)
+        rpc_fail(conn, call_id, rv, e.msg);
+    message_wipe_free(q); /* the token */
+}
+
+/* ---------------------------------------------------------------- RENEW */
+
+void joins_on_renew(struct joins *j, struct rpc *conn, struct id node, uint64_t call_id,
+                    const uint8_t *p, size_t n)
+{
+    struct err e = {0};
+    const Cluster *cluster = store_cluster(j->store);
+    const struct node *known = store_node(j->store, node);
+    RenewRequest *q =
+        message_unpack_within(&renew_request__descriptor, RENEW_FIELDS_MAX, n, p, NULL);
+    if (q == NULL || cluster == NULL || known == NULL) {
+        rpc_fail(conn, call_id, ERR_CORRUPT, "the renewal request cannot be read");
+        if (q != NULL)
+            renew_request__free_unpacked(q, NULL);
+        return;
+    }
+    char *pem = NULL;
+    uint64_t serial;
+    loop_random(j->loop, &serial, sizeof(serial));
+    int rv = ca_issue(cluster, node, known->o->spec->role, q->csr_der.data, q->csr_der.len,
+                      serial >> 1 | 1, loop_wall_ns(j->loop), &pem, &e);
+    renew_request__free_unpacked(q, NULL);
+    if (rv < 0) {
+        rpc_fail(conn, call_id, rv, e.msg);
+        return;
+    }
+    RenewReply r = RENEW_REPLY__INIT;
+    r.certificate_pem = (ProtobufCBinaryData){strlen(pem), (uint8_t *)pem};
+    CLEANUP(freep) char *roots = ca_roots(cluster->ca);
+    r.root_pem = (ProtobufCBinaryData){strlen(roots), (uint8_t *)roots};
+    size_t len = renew_reply__get_packed_size(&r);
+    uint8_t *out = xmalloc(len);
+    renew_reply__pack(&r, out);
+    rpc_reply(conn, call_id, out, len);
+    free(out);
+    free(pem);
+    log_info("node %s: certificate renewed", id_text(node).s);
+}

@@ -1,0 +1,209 @@
+/* tasks.c - see tasks.h. */
+#include "manager/store/objects/tasks.h"
+
+#include <assert.h>
+
+#include "common/mem.h"
+#include "manager/store/objects/addresses.h"
+#include "manager/store/objects/shared.h"
+
+void tasks_init(struct tasks *t, struct text_pool *texts)
+{
+    *t = (struct tasks){.texts = texts, .unused = 1};
+}
+
+static void row_ref(const struct task *row)
+{
+    spec_version_ref(row->spec);
+    text_ref(row->message);
+    text_ref(row->error);
+    text_ref(row->container_id);
+    bound_ports_ref(row->ports);
+    addresses_ref(row);
+}
+
+static void row_unref(const struct task *row, struct text_pool *texts)
+{
+    spec_version_unref(row->spec);
+    text_unref(texts, row->message);
+    text_unref(texts, row->error);
+    text_unref(texts, row->container_id);
+    bound_ports_unref(row->ports);
+    addresses_unref(row);
+}
+
+struct slab *slab_ref(struct slab *s)
+{
+    s->refs++;
+    return s;
+}
+
+void slab_unref(struct slab *s, struct text_pool *texts)
+{
+    if (--s->refs > 0)
+        return;
+    for (uint32_t i = 0; i < SLAB_TASKS; i++)
+        if (s->rows[i].handle != 0)
+            row_unref(&s->rows[i], texts);
+    free(s);
+}
+
+void tasks_done(struct tasks *t)
+{
+    for (uint32_t i = 0; i < t->n_slabs; i++) {
+        slab_unref(t->slabs[i], t->texts);
+        free(t->links[i]);
+    }
+    free(t->slabs);
+    free(t->links);
+    free(t->hash);
+}
+
+static uint32_t hash_home(const struct tasks *t, struct id id)
+{
+    uint64_t w;
+    memcpy(&w, id.b, sizeof(w)); /* ids are random already */
+    return (uint32_t)((w * UINT64_C(0x9e3779b97f4a7c15)) >> 32) & (t->hash_cap - 1);
+}
+
+static void hash_place(struct tasks *t, uint32_t handle)
+{
+    uint32_t at = hash_home(t, tasks_row(t, handle)->id);
+    while (t->hash[at] != 0)
+        at = (at + 1) & (t->hash_cap - 1);
+    t->hash[at] = handle;
+}
+
+static void hash_grow(struct tasks *t)
+{
+    uint32_t *old = t->hash;
+    uint32_t old_cap = t->hash_cap;
+    t->hash_cap = old_cap == 0 ? 64 : old_cap * 2;
+    t->hash = xcalloc(t->hash_cap, sizeof(*t->hash));
+    for (uint32_t i = 0; i < old_cap; i++)
+        if (old[i] != 0)
+            hash_place(t, old[i]);
+    free(old);
+}
+
+/* Where the id stands, or where it would: hash[at] == 0 then. */
+static uint32_t hash_at(const struct tasks *t, struct id id)
+{
+    uint32_t at = hash_home(t, id);
+    while (t->hash[at] != 0 && !id_equal(tasks_row(t, t->hash[at])->id, id))
+        at = (at + 1) & (t->hash_cap - 1);
+    return at;
+}
+
+uint32_t tasks_find(const struct tasks *t, struct id id)
+{
+    return t->hash_cap == 0 ? 0 : t->hash[hash_at(t, id)];
+}
+
+static void hash_remove(struct tasks *t, struct id id)
+{
+    uint32_t mask = t->hash_cap - 1;
+    uint32_t at = hash_at(t, id);
+    assert(t->hash[at] != 0);
+    for (uint32_t next = (at + 1) & mask; t->hash[next] != 0; next = (next + 1) & mask) {
+        uint32_t home = hash_home(t, tasks_row(t, t->hash[next])->id);
+        if (((next - home) & mask) < ((next - at) & mask))
+            continue;
+        t->hash[at] = t->hash[next];
+        at = next;
+    }
+    t->hash[at] = 0;
+}
+
+const struct task *tasks_row(const struct tasks *t, uint32_t handle)
+{
+    return handle == 0 ? NULL : &t->slabs[handle / SLAB_TASKS]->rows[handle % SLAB_TASKS];
+}
+
+struct links *tasks_links(const struct tasks *t, enum order_kind kind, uint32_t handle)
+{
+    return &t->links[handle / SLAB_TASKS][handle % SLAB_TASKS][kind];
+}
+
+/* The slab, held by nobody else. */
+static struct slab *own_slab(struct tasks *t, uint32_t at)
+{
+    struct slab *s = t->slabs[at];
+    if (s->refs == 1)
+        return s;
+    struct slab *own = xmalloc(sizeof(*own));
+    memcpy(own->rows, s->rows, sizeof(own->rows));
+    own->refs = 1;
+    own->live = s->live;
+    for (uint32_t i = 0; i < SLAB_TASKS; i++)
+        if (own->rows[i].handle != 0)
+            row_ref(&own->rows[i]);
+    slab_unref(s, t->texts);
+    t->slabs[at] = own;
+    return own;
+}
+
+struct task *tasks_edit(struct tasks *t, uint32_t handle)
+{
+    assert(handle != 0);
+    return &own_slab(t, handle / SLAB_TASKS)->rows[handle % SLAB_TASKS];
+}
+
+static void add_slab(struct tasks *t)
+{
+    if (t->n_slabs == t->cap_slabs) {
+        t->cap_slabs = t->cap_slabs == 0 ? 8 : t->cap_slabs * 2;
+        t->slabs = xreallocarray(t->slabs, t->cap_slabs, sizeof(*t->slabs));
+        t->links = xreallocarray(t->links, t->cap_slabs, sizeof(*t->links));
+    }
+    t->slabs[t->n_slabs] = xcalloc(1, sizeof(struct slab));
+    t->slabs[t->n_slabs]->refs = 1;
+    t->links[t->n_slabs] = xcalloc(SLAB_TASKS, sizeof(**t->links));
+    t->n_slabs++;
+}
+
+static uint32_t take_handle(struct tasks *t)
+{
+    uint32_t handle = t->free;
+    if (handle != 0) {
+        t->free = tasks_links(t, BY_SERVICE, handle)->up;
+        tasks_links(t, BY_SERVICE, handle)->up = 0;
+        return handle;
+    }
+    handle = t->unused++;
+    if (handle / SLAB_TASKS >= t->n_slabs)
+        add_slab(t);
+    return handle;
+}
+
+uint32_t tasks_add(struct tasks *t, const struct task *row)
+{
+    assert(tasks_find(t, row->id) == 0);
+    if (t->count >= t->hash_cap / 3 * 2)
+        hash_grow(t);
+    uint32_t handle = take_handle(t);
+    struct slab *s = own_slab(t, handle / SLAB_TASKS);
+    struct task *own = &s->rows[handle % SLAB_TASKS];
+    assert(own->handle == 0);
+    *own = *row;
+    own->handle = handle;
+    s->live++;
+    t->count++;
+    hash_place(t, handle);
+    return handle;
+}
+
+void tasks_remove(struct tasks *t, uint32_t handle)
+{
+    struct task *row = tasks_edit(t, handle);
+    assert(row->handle == handle);
+    hash_remove(t, row->id);
+    row_unref(row, t->texts);
+    memset(row, 0, sizeof(*row));
+    t->slabs[handle / SLAB_TASKS]->live--;
+    t->count--;
+    for (int kind = 0; kind < ORDER_KINDS; kind++)
+        *tasks_links(t, (enum order_kind)kind, handle) = (struct links){0};
+    tasks_links(t, BY_SERVICE, handle)->up = t->free;
+    t->free = handle;
+}

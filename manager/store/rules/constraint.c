@@ -1,0 +1,182 @@
+/* constraint.c - see constraint.h. */
+#include "manager/store/rules/constraint.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+#include "common/id.h"
+#include "common/ip.h"
+#include "common/mem.h"
+#include "manager/store/change/change.h"
+
+#define NODE_LABELS   "node.labels."
+#define ENGINE_LABELS "engine.labels."
+
+/* A copy of [from, to) without the blanks around it. */
+static char *trimmed(const char *from, const char *to)
+{
+    while (from < to && isspace((unsigned char)*from))
+        from++;
+    while (to > from && isspace((unsigned char)to[-1]))
+        to--;
+    return xstrndup(from, (size_t)(to - from));
+}
+
+/* swarmkit: ^(?i)[a-z_][a-z0-9\-_.]+$ */
+static bool is_key(const char *s)
+{
+    if (!isalpha((unsigned char)s[0]) && s[0] != '_')
+        return false;
+    for (size_t i = 1; s[i] != '\0'; i++)
+        if (!isalnum((unsigned char)s[i]) && strchr("-_.", s[i]) == NULL)
+            return false;
+    return s[1] != '\0';
+}
+
+/* swarmkit: ^(?i)[a-z0-9:\-_\s\.\*\(\)\?\+\[\]\\\^\$\|\/]+$ */
+static bool is_value(const char *s)
+{
+    for (size_t i = 0; s[i] != '\0'; i++)
+        if (!isalnum((unsigned char)s[i]) && !isspace((unsigned char)s[i]) &&
+            strchr(":-_.*()?+[]\\^$|/", s[i]) == NULL)
+            return false;
+    return s[0] != '\0';
+}
+
+int constraint_parse(const char *text, struct constraint *ret, struct err *e)
+{
+    if (strlen(text) > CONSTRAINT_BYTES_MAX)
+        return err_set(e, ERR_UNKNOWN, "constraint is longer than %d bytes", CONSTRAINT_BYTES_MAX);
+    const char *op = strstr(text, "==");
+    bool negated = op == NULL;
+    if (negated)
+        op = strstr(text, "!=");
+    if (op == NULL)
+        return err_set(e, ERR_UNKNOWN, "constraint expected one operator from ==, !=");
+    CLEANUP(freep) char *key = trimmed(text, op);
+    CLEANUP(freep) char *value = trimmed(op + 2, text + strlen(text));
+    if (!is_key(key))
+        return err_set(e, ERR_UNKNOWN, "key '%s' is invalid", key);
+    if (!is_value(value))
+        return err_set(e, ERR_UNKNOWN, "value '%s' is invalid", value);
+    *ret = (struct constraint){.negated = negated, .key = STEAL(key), .value = STEAL(value)};
+    return 0;
+}
+
+void constraint_done(struct constraint *c)
+{
+    free(c->key);
+    free(c->value);
+    *c = (struct constraint){0};
+}
+
+static const char *find_label(KeyValue *const *labels, size_t n, const char *key)
+{
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(labels[i]->key, key) == 0)
+            return labels[i]->value;
+    return "";
+}
+
+const char *node_label(const Node *n, const char *key)
+{
+    const EngineDescription *engine = n->description != NULL ? n->description->engine : NULL;
+    if (strncasecmp(key, NODE_LABELS, strlen(NODE_LABELS)) == 0)
+        return n->spec == NULL
+                   ? ""
+                   : find_label(n->spec->labels, n->spec->n_labels, key + strlen(NODE_LABELS));
+    if (strncasecmp(key, ENGINE_LABELS, strlen(ENGINE_LABELS)) == 0)
+        return engine == NULL
+                   ? ""
+                   : find_label(engine->labels, engine->n_labels, key + strlen(ENGINE_LABELS));
+    return NULL;
+}
+
+/* As Docker names what uname names otherwise. */
+static const char *architecture_name(const char *arch)
+{
+    if (strcasecmp(arch, "x86_64") == 0)
+        return "amd64";
+    if (strcasecmp(arch, "aarch64") == 0)
+        return "arm64";
+    return arch;
+}
+
+static bool same_architecture(const char *a, const char *b)
+{
+    return strcasecmp(architecture_name(a), architecture_name(b)) == 0;
+}
+
+/* node.ip: false also if `value` is no address, whatever the operator. */
+static bool ip_matches(const struct constraint *c, const char *addr)
+{
+    struct ip is, wanted;
+    struct cidr network;
+    bool known = ip_parse(addr, &is);
+    if (ip_parse(c->value, &wanted))
+        return (known && ip_equal(is, wanted)) != c->negated;
+    if (cidr_parse(c->value, &network))
+        return (known && cidr_contains(cidr_network(network), is)) != c->negated;
+    return false;
+}
+
+static const char *role_name(const Node *n)
+{
+    return n->spec != NULL && n->spec->role == NODE_SPEC__ROLE__MANAGER ? "manager" : "worker";
+}
+
+bool constraint_matches(const struct constraint *c, const Node *n)
+{
+    const NodeDescription *d = n->description;
+    const Platform *platform = d != NULL ? d->platform : NULL;
+    struct id_text id = id_text(field_id(n->id));
+    const char *is;
+    if (strcasecmp(c->key, "node.ip") == 0)
+        return ip_matches(c, n->addr);
+    if (strcasecmp(c->key, "node.platform.arch") == 0)
+        return same_architecture(c->value, platform != NULL ? platform->architecture : "") !=
+               c->negated;
+    if (strcasecmp(c->key, "node.id") == 0)
+        is = id.s;
+    else if (strcasecmp(c->key, "node.hostname") == 0)
+        is = d != NULL ? d->hostname : "";
+    else if (strcasecmp(c->key, "node.role") == 0)
+        is = role_name(n);
+    else if (strcasecmp(c->key, "node.platform.os") == 0)
+        is = platform != NULL ? platform->os : "";
+    else
+        is = node_label(n, c->key);
+    return is != NULL && (strcasecmp(is, c->value) == 0) != c->negated;
+}
+
+const char *constraints_refused(char *const *texts, size_t n_texts, const Node *n)
+{
+    for (size_t i = 0; i < n_texts; i++) {
+        struct constraint c;
+        if (constraint_parse(texts[i], &c, NULL) < 0)
+            return texts[i];
+        bool met = constraint_matches(&c, n);
+        constraint_done(&c);
+        if (!met)
+            return texts[i];
+    }
+    return NULL;
+}
+
+bool platform_matches(const Platform *wanted, const Platform *is)
+{
+    return (wanted->os[0] == '\0' || strcasecmp(wanted->os, is->os) == 0) &&
+           (wanted->architecture[0] == '\0' ||
+            same_architecture(wanted->architecture, is->architecture));
+}
+
+bool platforms_match(Platform *const *wanted, size_t n, const Node *node)
+{
+    if (n == 0)
+        return true;
+    const Platform *is = node->description != NULL ? node->description->platform : NULL;
+    for (size_t i = 0; is != NULL && i < n; i++)
+        if (platform_matches(wanted[i], is))
+            return true;
+    return false;
+}

@@ -1,0 +1,97 @@
+/* relocation.c - see relocation.h. */
+#include "manager/store/rules/relocation.h"
+
+#include <inttypes.h>
+
+#include "common/mem.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/rollout.h"
+#include "proto/task_state.h"
+
+static char *bond_to_host(const TaskSpec *spec)
+{
+    if (spec->n_host_ports > 0)
+        return xasprintf("it publishes port %" PRIu32 " in host mode: clients come to its nodes",
+                         spec->host_ports[0]->published_port != 0
+                             ? spec->host_ports[0]->published_port
+                             : spec->host_ports[0]->target_port);
+    for (size_t i = 0; spec->container != NULL && i < spec->container->n_mounts; i++) {
+        const Mount *m = spec->container->mounts[i];
+        if (m->type == MOUNT__TYPE__VOLUME)
+            return xasprintf("its volume at %s would stay behind on the node", m->target);
+        if (m->type == MOUNT__TYPE__BIND && !m->read_only)
+            return xasprintf("it may write to %s of its node, which would stay behind", m->source);
+    }
+    return NULL;
+}
+
+char *relocation_hindrance(const struct service *svc)
+{
+    const ServiceSpec *spec = svc->o->spec;
+    if (spec_is_job(spec))
+        return xstrdup("it is a job: a task would begin its work again");
+    if (spec_is_global(spec))
+        return xstrdup("it is global: each task belongs to its node");
+    if (rollout_is_under_way(svc->o) || rollout_is_paused(svc->o))
+        return xasprintf("it is in the middle of an update%s",
+                         rollout_is_paused(svc->o) ? ", which is paused" : "");
+    char *bond = bond_to_host(spec->task);
+    if (bond != NULL)
+        return bond;
+    if (spec->replicas == 1 && !rollout_may_start_first(svc->o))
+        return xstrdup("it has one replica, and two at once are not allowed "
+                       "(--update-order start-first allows them)");
+    return NULL;
+}
+
+const struct task *relocation_candidate(const struct store *s, const struct service *svc,
+                                        uint64_t slot)
+{
+    const struct task *only = NULL;
+    for (const struct task *t = store_slot_tasks(s, svc, slot); t != NULL;
+         t = store_next_of_slot(s, t)) {
+        if (t->desired > TASK_STATE__COMPLETE || task_state_is_over(task_state(t)))
+            continue;
+        if (only != NULL)
+            return NULL;
+        only = t;
+    }
+    return only != NULL && only->state == TASK_STATE__RUNNING && only->spec == svc->spec ? only
+                                                                                         : NULL;
+}
+
+void relocation_begin(Change *c, const struct store *s, const struct task *t, struct id successor,
+                      struct id to, int64_t now_ns)
+{
+    const struct service *svc = store_task_service(s, t);
+    struct new_task n = {.id = successor,
+                         .service_id = svc->id,
+                         .slot = t->slot,
+                         .node_id = to,
+                         .state = TASK_STATE__NEW,
+                         .desired = TASK_STATE__RUNNING,
+                         .spec_version = t->spec->version,
+                         .created_at_ns = now_ns,
+                         .not_before_ns = RELOCATION_NOT_BEFORE_NS,
+                         .message = "created"};
+    /* The newest of its slot, also by a clock that is behind the last leader's. */
+    for (const struct task *o = store_slot_tasks(s, svc, t->slot); o != NULL;
+         o = store_next_of_slot(s, o))
+        if (o->created_at_ns >= n.created_at_ns)
+            n.created_at_ns = o->created_at_ns + 1;
+    change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, svc->o->version);
+    change_require_version(c, OBJECT_KIND__OBJECT_TASK, t->id, t->version);
+    change_require_exists(c, OBJECT_KIND__OBJECT_NODE, to);
+    change_create_task(c, &n);
+}
+
+void rebalance_plan_done(struct rebalance_plan *p)
+{
+    for (size_t i = 0; i < p->n_moves; i++)
+        free(p->moves[i].reason);
+    for (size_t i = 0; i < p->n_held; i++)
+        free(p->held[i].why);
+    free(p->moves);
+    free(p->held);
+    *p = (struct rebalance_plan){0};
+}

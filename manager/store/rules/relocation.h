@@ -1,0 +1,65 @@
+/* relocation.h - a task that may stay where it is, and is moved because somebody asks for it.
+ *
+ *     API: a successor in its slot, with its node given -> scheduler: is there room? -> it runs
+ *          -> orchestrator: the old one is stopped like any other (orchestrator/move.h)
+ *
+ * The pair of tasks is all that is kept, so the next leader goes on with it. If the successor does
+ * not come to run, it is the one to go. A successor is known by a restart delay that ended in the
+ * first nanosecond of 1970, which holds nothing up; a manager that does not know this takes it for
+ * one task too many, and stops it.
+ *
+ * Which tasks to move the scheduler says, in a plan that is not kept. */
+#ifndef MANAGER_STORE_RELOCATION_H
+#define MANAGER_STORE_RELOCATION_H
+
+#include "manager/store/change/change.h"
+#include "manager/store/store.h"
+
+#define RELOCATION_NOT_BEFORE_NS 1
+
+static inline bool task_is_relocated(const struct task *t)
+{
+    return t->not_before_ns == RELOCATION_NOT_BEFORE_NS;
+}
+
+/* Why no task of the service may be moved ("it publishes host port 80"), the caller's to free;
+ * NULL: they may. */
+char *relocation_hindrance(const struct service *svc);
+
+/* The task of a slot that could be moved: the only one that is wanted there, it runs, and has the
+ * service's present spec. Else NULL. */
+const struct task *relocation_candidate(const struct store *s, const struct service *svc,
+                                        uint64_t slot);
+
+/* Makes the successor of a candidate, if neither that nor its service changes meanwhile. */
+void relocation_begin(Change *c, const struct store *s, const struct task *t, struct id successor,
+                      struct id to, int64_t now_ns);
+
+/* ---- the plan */
+
+struct rebalance_question {
+    const struct service *const *services; /* each once */
+    size_t n;
+    bool are_named; /* say of each why it cannot move, also if none of its tasks would */
+};
+
+/* Begins as {0}; owns its texts. */
+struct rebalance_plan {
+    struct planned_move {
+        struct id task, from, to;
+        uint32_t from_of_service, to_of_service, from_tasks, to_tasks; /* just before it */
+        char *reason;
+    } * moves; /* in the order in which they are to be made */
+    size_t n_moves;
+    struct held_service {
+        struct id service;
+        char *why;
+    } * held;
+    size_t n_held;
+    size_t n_seen; /* so many of the services were looked at; one at least, if there is one */
+    bool is_cut;   /* they need more moves than these */
+};
+
+void rebalance_plan_done(struct rebalance_plan *p);
+
+#endif

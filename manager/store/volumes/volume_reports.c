@@ -1,0 +1,220 @@
+/* volume_reports.c - see volume_reports.h. */
+#include "manager/store/volumes/volume_reports.h"
+
+#include "common/map.h"
+#include "common/mem.h"
+#include "manager/store/change/change.h"
+#include "manager/store/volumes/volume_record.h"
+
+#define FIELDS_MAX      400000u
+#define NAME_CHARS_MAX  255u
+#define ERROR_CHARS_MAX 1000u
+
+_Static_assert((int)VOLUME_MOVE__STEP__FINAL == (int)VOLUME_ORDER__STEP__FINAL &&
+                   (int)VOLUME_MOVE__STEP__COMMIT == (int)VOLUME_ORDER__STEP__COMMIT,
+               "the steps of a record are those of an order");
+
+struct node_report {
+    VolumeReport *volumes; /* either may be NULL */
+    VolumeMoveReport *moves;
+    bool is_fresh;
+};
+
+struct volume_reports {
+    struct map nodes; /* struct node_report, by id */
+};
+
+struct volume_reports *volume_reports_new(void)
+{
+    struct volume_reports *r = xcalloc(1, sizeof(*r));
+    map_init(&r->nodes, 0);
+    return r;
+}
+
+static void node_report_free(void *p)
+{
+    struct node_report *o = p;
+    if (o == NULL)
+        return;
+    object_free(o->volumes);
+    object_free(o->moves);
+    free(o);
+}
+
+void volume_reports_free(struct volume_reports *r)
+{
+    if (r == NULL)
+        return;
+    map_done(&r->nodes, node_report_free);
+    free(r);
+}
+
+static struct node_report *find(const struct volume_reports *r, struct id node)
+{
+    return r != NULL ? map_get(&r->nodes, node.b, ID_BYTES) : NULL;
+}
+
+static struct node_report *find_or_add(struct volume_reports *r, struct id node)
+{
+    struct node_report *o = find(r, node);
+    if (o == NULL) {
+        o = xcalloc(1, sizeof(*o));
+        (void)map_set(&r->nodes, node.b, ID_BYTES, o);
+    }
+    return o;
+}
+
+/* A node writes it and people read it. */
+static void make_printable(char *text, size_t chars_max)
+{
+    if (strlen(text) > chars_max)
+        text[chars_max] = '\0';
+    for (char *p = text; *p != '\0'; p++)
+        if (*p < ' ' || *p > '~')
+            *p = '?';
+}
+
+static int compare_volumes(const void *a, const void *b)
+{
+    const NodeVolume *x = *(NodeVolume *const *)a, *y = *(NodeVolume *const *)b;
+    int by_name = strcmp(x->name, y->name);
+    return by_name != 0 ? by_name : (x->state > y->state) - (x->state < y->state);
+}
+
+bool volume_reports_take_volumes(struct volume_reports *r, struct id node, const uint8_t *p,
+                                 size_t n)
+{
+    VolumeReport *said = message_unpack_within(&volume_report__descriptor, FIELDS_MAX, n, p, NULL);
+    if (said == NULL)
+        return false;
+    for (size_t i = 0; i < said->n_volumes; i++) {
+        NodeVolume *v = said->volumes[i];
+        make_printable(v->name, NAME_CHARS_MAX);
+        make_printable(v->driver, NAME_CHARS_MAX);
+        for (size_t k = 0; k < v->n_users; k++)
+            make_printable(v->users[k], NAME_CHARS_MAX);
+    }
+    if (said->n_volumes > 0)
+        qsort(said->volumes, said->n_volumes, sizeof(NodeVolume *), compare_volumes);
+    struct node_report *o = find_or_add(r, node);
+    object_free(o->volumes);
+    o->volumes = said;
+    o->is_fresh = true;
+    return true;
+}
+
+bool volume_reports_take_moves(struct volume_reports *r, struct id node, const uint8_t *p, size_t n)
+{
+    VolumeMoveReport *said =
+        message_unpack_within(&volume_move_report__descriptor, FIELDS_MAX, n, p, NULL);
+    if (said == NULL)
+        return false;
+    for (size_t i = 0; i < said->n_moves; i++)
+        make_printable(said->moves[i]->error, ERROR_CHARS_MAX);
+    struct node_report *o = find_or_add(r, node);
+    object_free(o->moves);
+    o->moves = said;
+    return true;
+}
+
+void volume_reports_end_session(struct volume_reports *r, struct id node)
+{
+    struct node_report *o = find(r, node);
+    if (o == NULL)
+        return;
+    o->is_fresh = false;
+    object_free(STEAL(o->moves));
+}
+
+void volume_reports_forget(struct volume_reports *r, struct id node)
+{
+    node_report_free(map_del(&r->nodes, node.b, ID_BYTES));
+}
+
+const VolumeReport *volume_reports_of(const struct volume_reports *r, struct id node)
+{
+    const struct node_report *o = find(r, node);
+    return o != NULL ? o->volumes : NULL;
+}
+
+bool volume_reports_are_fresh(const struct volume_reports *r, struct id node)
+{
+    const struct node_report *o = find(r, node);
+    return o != NULL && o->is_fresh;
+}
+
+bool volume_reports_are_complete(const struct volume_reports *r, const struct store *s)
+{
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (n->o->state == NODE__STATE__READY && n->o->description != NULL &&
+            n->o->description->volume_port != 0 && volume_reports_of(r, n->id) == NULL)
+            return false;
+    return true;
+}
+
+const NodeVolume *volume_reports_find(const struct volume_reports *r, struct id node,
+                                      const char *name, NodeVolume__State state)
+{
+    const VolumeReport *said = volume_reports_of(r, node);
+    const NodeVolume wanted = {.name = (char *)name, .state = state}, *key = &wanted;
+    if (said == NULL || said->n_volumes == 0)
+        return NULL;
+    NodeVolume **found =
+        bsearch(&key, said->volumes, said->n_volumes, sizeof(NodeVolume *), compare_volumes);
+    return found != NULL ? *found : NULL;
+}
+
+bool volume_reports_rule_out(const struct volume_reports *r, struct id node, const char *name)
+{
+    return volume_reports_are_fresh(r, node) && volume_reports_of(r, node)->left_out == 0 &&
+           volume_reports_find(r, node, name, NODE_VOLUME__STATE__CURRENT) == NULL &&
+           volume_reports_find(r, node, name, NODE_VOLUME__STATE__INCOMING) == NULL;
+}
+
+bool volume_reports_miss_copy(const struct volume_reports *r, const struct store *s,
+                              const VolumeRecord *record, const char *name, struct id node)
+{
+    const VolumeCopy *copy = volume_copy_on(record, node);
+    return copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT && copy->move == NULL &&
+           volume_reports_rule_out(r, node, name) && store_has_level(s, STORE_LEVEL_VOLUMES) &&
+           volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED) == NULL &&
+           strstr(name, VOLUME_NODE_PLACEHOLDER) == NULL && !volume_is_arriving_at(record, node) &&
+           !volume_node_is_lost(store_node(s, node)) && !volume_has_task_on(s, name, node);
+}
+
+struct id volume_reports_unknown_move(const struct volume_reports *r, const struct store *s,
+                                      const VolumeRecord *record, const char *name, struct id node)
+{
+    const VolumeCopy *copy = volume_copy_on(record, node);
+    if (copy == NULL || copy->state != VOLUME_COPY__STATE__CURRENT || copy->move != NULL ||
+        !store_has_level(s, STORE_LEVEL_VOLUMES) || volume_is_arriving_at(record, node))
+        return (struct id){0};
+    for (size_t hops = 0; hops < store_node_count(s); hops++) {
+        const NodeVolume *v = volume_reports_find(r, node, name, NODE_VOLUME__STATE__SUPERSEDED);
+        if (v == NULL)
+            break;
+        node = field_id(v->moved_to);
+    }
+    bool is_known = volume_copy_on(record, node) != NULL || volume_is_arriving_at(record, node);
+    bool is_gone = store_node(s, node) == NULL || volume_reports_rule_out(r, node, name);
+    return is_known || is_gone ? (struct id){0} : node;
+}
+
+const VolumeMoveStatus *volume_reports_status(const struct volume_reports *r, struct id node,
+                                              struct id move, VolumeMove__Step step)
+{
+    const struct node_report *o = find(r, node);
+    for (size_t i = 0; o != NULL && o->moves != NULL && i < o->moves->n_moves; i++) {
+        const VolumeMoveStatus *status = o->moves->moves[i];
+        if (id_equal(field_id(status->move_id), move) && (int)status->step == (int)step)
+            return status;
+    }
+    return NULL;
+}
+
+const struct task *volume_user_task(const struct store *s, const char *container)
+{
+    const char *dot = strrchr(container, '.');
+    struct id id;
+    return dot != NULL && id_parse(dot + 1, &id) ? store_task(s, id) : NULL;
+}
