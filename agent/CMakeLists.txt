@@ -3,7 +3,7 @@
 # static (musl), without malloc.
 set(D ${CMAKE_CURRENT_SOURCE_DIR})
 folder(agent_runtime ${D}/runtime LINK proto common PkgConfig::SECCOMP PkgConfig::CAPNG)
-add_subdirectory(image/fetch)
+add_subdirectory(swarm-image)
 add_subdirectory(probe)
 add_subdirectory(shim)
 folder(agent_image ${D}/image LINK proto common)

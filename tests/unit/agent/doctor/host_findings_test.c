@@ -89,6 +89,6 @@ START_TEST(a_taken_port_matters_before_init_only)
 }
 END_TEST
 
-UNIT_MAIN("agent/host_findings", what_the_kernel_lacks_is_named_with_its_fix,
+UNIT_MAIN("agent/doctor/host_findings", what_the_kernel_lacks_is_named_with_its_fix,
           a_certificate_that_is_not_renewed_in_time_is_noticed,
           a_taken_port_matters_before_init_only)

@@ -72,6 +72,6 @@ START_TEST(a_bad_value_is_refused_by_name)
 }
 END_TEST
 
-UNIT_MAIN("options_containers", the_keys_are_read_as_dockerd_writes_them,
+UNIT_MAIN("agent/options/options_containers", the_keys_are_read_as_dockerd_writes_them,
           an_empty_file_and_one_with_a_byte_order_mark_read_like_clean_ones,
           a_bad_value_is_refused_by_name)

@@ -360,7 +360,7 @@ START_TEST(the_bridges_own_network_wins_over_a_pool)
 }
 END_TEST
 
-UNIT_MAIN("agent/options", a_list_flag_is_repeatable_and_both_spellings_count,
+UNIT_MAIN("agent/options/options", a_list_flag_is_repeatable_and_both_spellings_count,
           nothing_said_means_the_defaults, a_flag_of_dockerd_without_meaning_is_one_warning,
           the_address_for_metrics_is_numeric_or_refused, an_unknown_flag_is_an_error,
           the_file_fills_in_what_no_flag_said, what_stands_in_both_places_is_an_error,

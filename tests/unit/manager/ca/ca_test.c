@@ -245,7 +245,7 @@ START_TEST(a_certificate_for_the_api_is_no_nodes)
 }
 END_TEST
 
-UNIT_MAIN("manager/ca", a_certificate_for_the_api_is_no_nodes,
+UNIT_MAIN("manager/ca/ca", a_certificate_for_the_api_is_no_nodes,
           each_token_grants_its_role_and_a_wrong_one_nothing,
           a_certificate_names_its_node_and_the_store_says_whether_it_counts,
           an_ended_certificate_still_says_who_but_counts_for_nothing_else,

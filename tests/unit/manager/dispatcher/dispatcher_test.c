@@ -282,7 +282,7 @@ START_TEST(what_an_agent_has_of_the_networks_is_handed_on)
 }
 END_TEST
 
-UNIT_MAIN("manager/dispatcher", what_an_agent_has_of_the_networks_is_handed_on,
+UNIT_MAIN("manager/dispatcher/dispatcher", what_an_agent_has_of_the_networks_is_handed_on,
           a_copy_of_a_host_does_not_take_its_session_while_it_is_heard,
           a_host_with_another_address_takes_its_session_at_once,
           a_host_that_restarts_takes_its_session_at_once,

@@ -458,7 +458,8 @@ START_TEST(a_container_serves_while_it_runs_and_keeps_its_row_when_its_node_is_d
 }
 END_TEST
 
-UNIT_MAIN("manager/endpoints", a_task_is_known_where_its_network_is_and_serves_while_it_runs,
+UNIT_MAIN("manager/endpoints/endpoints",
+          a_task_is_known_where_its_network_is_and_serves_while_it_runs,
           who_has_no_task_on_the_network_any_more_is_told_so_after_a_moment,
           a_task_on_two_networks_is_on_both_with_its_address_there,
           a_service_changes_its_name_its_aliases_and_its_endpoint_mode,

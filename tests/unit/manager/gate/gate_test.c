@@ -418,7 +418,7 @@ START_TEST(a_node_that_attaches_container_after_container_must_wait)
 }
 END_TEST
 
-UNIT_MAIN("manager/gate", each_protocol_lets_in_whom_it_should,
+UNIT_MAIN("manager/gate/gate", each_protocol_lets_in_whom_it_should,
           wrong_ca_expired_and_unknown_each_hear_their_own_words,
           a_stranger_that_hangs_up_is_heard_of, a_removed_node_loses_its_connection,
           a_node_that_has_left_gets_no_certificate, who_leads_no_more_says_so_and_ends_every_line,

@@ -77,6 +77,6 @@ START_TEST(who_loses_its_line_every_second_may_always_come_back_and_no_faster_fo
 }
 END_TEST
 
-UNIT_MAIN("manager/guests", the_oldest_connection_of_a_node_makes_way_for_its_latest,
+UNIT_MAIN("manager/gate/guests", the_oldest_connection_of_a_node_makes_way_for_its_latest,
           renewals_that_were_used_up_come_back_one_a_minute,
           who_loses_its_line_every_second_may_always_come_back_and_no_faster_for_long)

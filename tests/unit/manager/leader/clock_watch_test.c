@@ -123,7 +123,7 @@ START_TEST(a_worker_whose_clock_is_ahead_puts_no_such_time_into_the_store)
 }
 END_TEST
 
-UNIT_MAIN("manager/clock_watch", times_of_a_clock_that_was_ahead_come_back_in_their_order,
+UNIT_MAIN("manager/leader/clock_watch", times_of_a_clock_that_was_ahead_come_back_in_their_order,
           clocks_that_differ_a_little_and_long_delays_change_nothing,
           nothing_is_written_that_an_older_manager_does_not_know,
           a_worker_whose_clock_is_ahead_puts_no_such_time_into_the_store)

@@ -134,7 +134,7 @@ START_TEST(a_version_that_gets_its_name_back_at_the_last_moment_stays)
 }
 END_TEST
 
-UNIT_MAIN("manager/collector", what_has_its_name_is_never_collected,
+UNIT_MAIN("manager/leader/collector", what_has_its_name_is_never_collected,
           a_version_stays_while_a_service_can_go_back_to_it,
           a_version_stays_for_a_task_that_is_to_run_and_not_for_its_history,
           a_version_that_gets_its_name_back_at_the_last_moment_stays)

@@ -156,6 +156,6 @@ START_TEST(peers_are_mutual_and_one_of_each_pair_begins)
 }
 END_TEST
 
-UNIT_MAIN("manager/host_checks", peers_are_mutual_and_one_of_each_pair_begins,
+UNIT_MAIN("manager/leader/host_checks", peers_are_mutual_and_one_of_each_pair_begins,
           a_slow_answer_is_no_clock_offset_and_a_silent_node_ends_no_round,
           a_request_is_answered_when_leadership_is_lost)

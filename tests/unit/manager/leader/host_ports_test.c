@@ -210,7 +210,7 @@ START_TEST(junk_and_too_much_say_nothing)
 }
 END_TEST
 
-UNIT_MAIN("manager/host_ports", an_ordinary_user_keeps_a_port_from_no_other_node,
+UNIT_MAIN("manager/leader/host_ports", an_ordinary_user_keeps_a_port_from_no_other_node,
           a_port_has_the_name_of_who_uses_it_until_he_ends,
           who_listens_elsewhere_is_in_nobody_s_way, a_task_on_the_host_s_network_is_the_scheduler_s,
           all_ports_are_shown, the_same_ports_again_are_no_news, junk_and_too_much_say_nothing)

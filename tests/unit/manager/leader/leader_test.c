@@ -43,4 +43,4 @@ START_TEST(the_modules_of_a_leader_begin_and_end_together)
 }
 END_TEST
 
-UNIT_MAIN("manager/leader", the_modules_of_a_leader_begin_and_end_together)
+UNIT_MAIN("manager/leader/leader", the_modules_of_a_leader_begin_and_end_together)

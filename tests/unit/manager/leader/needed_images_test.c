@@ -78,6 +78,6 @@ START_TEST(the_last_two_good_revisions_of_a_stack_keep_their_images)
 }
 END_TEST
 
-UNIT_MAIN("manager/needed_images",
+UNIT_MAIN("manager/leader/needed_images",
           a_node_hears_of_the_current_and_the_previous_image_in_its_repositories,
           the_last_two_good_revisions_of_a_stack_keep_their_images)

@@ -138,7 +138,7 @@ START_TEST(older_managers_are_not_given_a_rotation)
 }
 END_TEST
 
-UNIT_MAIN("manager/rotator", each_phase_waits_for_every_node_also_under_another_leader,
+UNIT_MAIN("manager/leader/rotator", each_phase_waits_for_every_node_also_under_another_leader,
           what_was_said_of_a_dropped_root_does_not_count_for_the_next,
           a_node_that_is_down_is_waited_for_until_it_is_removed,
           a_node_that_has_left_is_not_waited_for, older_managers_are_not_given_a_rotation)

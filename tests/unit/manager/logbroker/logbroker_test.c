@@ -315,7 +315,7 @@ START_TEST(what_cannot_be_read_is_refused_in_words)
 }
 END_TEST
 
-UNIT_MAIN("manager/logbroker", lines_of_all_tasks_come_in_the_order_of_their_times,
+UNIT_MAIN("manager/logbroker/logbroker", lines_of_all_tasks_come_in_the_order_of_their_times,
           what_was_asked_for_is_what_agents_are_asked_for,
           a_window_full_of_lines_is_passed_on_though_a_source_is_silent,
           who_does_not_answer_is_left_out_after_five_seconds,

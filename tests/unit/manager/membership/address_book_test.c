@@ -55,7 +55,8 @@ START_TEST(a_full_book_forgets_the_oldest_peer)
 }
 END_TEST
 
-UNIT_MAIN("manager/address_book", a_peer_that_has_not_moved_is_dialled_where_the_store_says,
+UNIT_MAIN("manager/membership/address_book",
+          a_peer_that_has_not_moved_is_dialled_where_the_store_says,
           the_latest_news_is_tried_first_and_the_others_in_turn,
           an_older_version_or_a_malformed_address_leaves_the_stored_one,
           a_full_book_forgets_the_oldest_peer)

@@ -164,7 +164,7 @@ START_TEST(who_could_not_be_reached_for_a_networks_sake_is_told)
 }
 END_TEST
 
-UNIT_MAIN("manager/join", who_could_not_be_reached_for_a_networks_sake_is_told,
+UNIT_MAIN("manager/membership/join", who_could_not_be_reached_for_a_networks_sake_is_told,
           a_workers_token_does_not_get_a_managers_keys, an_address_that_guesses_tokens_must_wait,
           a_stranger_that_is_refused_must_call_anew, what_a_newcomer_says_must_make_sense,
           a_newcomer_is_known_by_its_address_without_brackets)

@@ -346,7 +346,8 @@ START_TEST(keys_from_our_host_come_into_the_ring_once)
 }
 END_TEST
 
-UNIT_MAIN("manager/keys", a_key_is_made_when_a_holder_has_gone_and_nobody_is_on_the_way_out,
+UNIT_MAIN("manager/membership/keys",
+          a_key_is_made_when_a_holder_has_gone_and_nobody_is_on_the_way_out,
           it_seals_when_all_who_are_there_keep_it_or_after_a_while_most,
           it_never_seals_while_half_of_the_voters_lack_it,
           managers_are_written_down_as_holders_and_one_that_goes_brings_a_new_key,

@@ -130,7 +130,7 @@ START_TEST(a_later_level_waits_for_all_too_and_makes_no_service_older_than_netwo
 }
 END_TEST
 
-UNIT_MAIN("manager/levels", the_level_rises_when_the_last_manager_is_upgraded,
+UNIT_MAIN("manager/membership/levels", the_level_rises_when_the_last_manager_is_upgraded,
           or_when_it_is_no_manager_any_more, an_older_manager_does_not_come_into_a_newer_swarm,
           only_a_leader_raises_it,
           a_later_level_waits_for_all_too_and_makes_no_service_older_than_networks)

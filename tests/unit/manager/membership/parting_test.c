@@ -31,5 +31,5 @@ START_TEST(who_is_silent_or_has_no_vote_is_none)
 }
 END_TEST
 
-UNIT_MAIN("manager/parting", a_manager_alone_has_nobody_to_wait_for,
+UNIT_MAIN("manager/membership/parting", a_manager_alone_has_nobody_to_wait_for,
           another_voter_that_is_heard_is_an_heir, who_is_silent_or_has_no_vote_is_none)

@@ -157,6 +157,6 @@ START_TEST(interfaces_that_somebody_takes_away_come_back_within_seconds)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/bridge_mend", rules_that_somebody_flushes_come_back_at_once,
+UNIT_MAIN("agent/network/bridge/bridge_mend", rules_that_somebody_flushes_come_back_at_once,
           a_connection_and_a_udp_client_outlive_a_flush, nothing_is_written_when_all_is_right,
           interfaces_that_somebody_takes_away_come_back_within_seconds)

@@ -152,6 +152,6 @@ START_TEST(ports_that_were_open_are_closed)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/bridge_port", containers_meet_by_published_ports_alone,
+UNIT_MAIN("agent/network/bridge/bridge_port", containers_meet_by_published_ports_alone,
           a_container_takes_nobodys_address, a_container_takes_nobodys_mac,
           ports_that_were_open_are_closed)

@@ -96,6 +96,6 @@ START_TEST(a_port_collides_on_every_address_or_the_same)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/ledger", what_was_saved_is_loaded,
+UNIT_MAIN("agent/network/bridge/ledger", what_was_saved_is_loaded,
           a_missing_file_is_an_empty_set_and_a_broken_one_an_error,
           a_port_collides_on_every_address_or_the_same)

@@ -127,6 +127,6 @@ START_TEST(no_esp_of_a_container_leaves)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/rules", a_neighbour_does_not_reach_what_is_published_on_loopback,
+UNIT_MAIN("agent/network/bridge/rules", a_neighbour_does_not_reach_what_is_published_on_loopback,
           a_container_does_not_say_how_large_the_host_s_packets_may_be,
           no_esp_of_a_container_leaves)

@@ -46,4 +46,4 @@ START_TEST(a_connection_is_ended_and_the_one_who_listens_is_not)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/sockdiag", a_connection_is_ended_and_the_one_who_listens_is_not)
+UNIT_MAIN("agent/network/netlink/sockdiag", a_connection_is_ended_and_the_one_who_listens_is_not)

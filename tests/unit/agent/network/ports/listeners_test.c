@@ -182,6 +182,6 @@ START_TEST(a_change_is_told_once)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/listeners", programs_are_named_that_others_could_call,
+UNIT_MAIN("agent/network/ports/listeners", programs_are_named_that_others_could_call,
           a_user_s_programs_are_told_from_the_system_s, ports_that_we_hold_are_no_program_s,
           a_change_is_told_once)

@@ -91,7 +91,7 @@ START_TEST(a_mac_follows_from_the_address)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/addr", a_subnet_is_read_and_written,
+UNIT_MAIN("agent/network/subnet/addr", a_subnet_is_read_and_written,
           subnets_overlap_when_one_holds_the_other, the_first_default_that_is_free_is_chosen,
           an_address_given_back_is_the_last_to_be_used_again,
           network_gateway_and_broadcast_cannot_be_claimed, a_mac_follows_from_the_address)

@@ -109,7 +109,7 @@ START_TEST(the_own_manager_is_reached_without_leaving_the_host)
 }
 END_TEST
 
-UNIT_MAIN("agent/node/address_choice", what_is_not_given_follows_from_what_is_in_use,
+UNIT_MAIN("agent/node/addresses/address_choice", what_is_not_given_follows_from_what_is_in_use,
           a_bad_address_leaves_no_choice,
           an_address_that_is_gone_is_replaced_by_one_of_its_interface,
           the_own_manager_is_reached_without_leaving_the_host)

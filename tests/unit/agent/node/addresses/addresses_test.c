@@ -141,7 +141,7 @@ START_TEST(packets_of_networks_may_have_an_address_of_their_own)
 }
 END_TEST
 
-UNIT_MAIN("agent/node/addresses", the_only_address_is_chosen,
+UNIT_MAIN("agent/node/addresses/addresses", the_only_address_is_chosen,
           two_addresses_are_a_question_in_dockers_words, what_is_given_is_taken,
           who_listens_on_one_address_advertises_it, a_host_without_addresses_is_told_so,
           listening_is_on_all_addresses_unless_said_otherwise,

@@ -396,7 +396,7 @@ START_TEST(a_lock_is_not_given_up_for_an_older_one)
 }
 END_TEST
 
-UNIT_MAIN("agent/node/identity", a_manager_is_locked_with_the_key_that_it_knew_last,
+UNIT_MAIN("agent/node/identity/identity", a_manager_is_locked_with_the_key_that_it_knew_last,
           a_change_of_the_lock_that_is_cut_off_leaves_the_old_one_or_the_new,
           a_promotion_that_is_cut_off_leaves_a_worker_with_its_key,
           the_lock_of_a_swarm_that_was_left_is_not_the_next_ones,

@@ -74,5 +74,5 @@ START_TEST(who_mends_the_digest_too_gains_nothing)
 }
 END_TEST
 
-UNIT_MAIN("agent/node/vault", it_opens_with_its_key_for_its_node_alone, no_two_are_alike,
+UNIT_MAIN("agent/node/identity/vault", it_opens_with_its_key_for_its_node_alone, no_two_are_alike,
           damage_is_not_taken_for_a_wrong_key, who_mends_the_digest_too_gains_nothing)

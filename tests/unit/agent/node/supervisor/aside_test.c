@@ -61,4 +61,4 @@ START_TEST(the_last_one_is_kept_and_older_ones_go)
 }
 END_TEST
 
-UNIT_MAIN("agent/node/aside", the_last_one_is_kept_and_older_ones_go)
+UNIT_MAIN("agent/node/supervisor/aside", the_last_one_is_kept_and_older_ones_go)

@@ -101,6 +101,6 @@ START_TEST(what_cannot_be_seen_is_an_error_and_no_difference)
 }
 END_TEST
 
-UNIT_MAIN("agent/node/process", a_process_runs_the_file_that_it_was_started_from,
+UNIT_MAIN("agent/node/supervisor/process", a_process_runs_the_file_that_it_was_started_from,
           a_new_file_in_its_place_is_another_program_though_it_has_the_same_bytes,
           what_cannot_be_seen_is_an_error_and_no_difference)

@@ -31,4 +31,4 @@ START_TEST(bytes_of_all_disks_are_added_up)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/cgroup_io", bytes_of_all_disks_are_added_up)
+UNIT_MAIN("agent/runtime/cgroup/cgroup_io", bytes_of_all_disks_are_added_up)

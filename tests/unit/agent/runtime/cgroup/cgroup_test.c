@@ -155,6 +155,6 @@ START_TEST(the_v2_device_filter_allows_just_the_list)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/cgroup", hierarchies_are_found_in_mountinfo,
+UNIT_MAIN("agent/runtime/cgroup/cgroup", hierarchies_are_found_in_mountinfo,
           a_group_is_made_and_removed_everywhere, a_host_without_a_pids_controller_is_known,
           a_path_that_could_escape_is_refused, the_v2_device_filter_allows_just_the_list)

@@ -50,5 +50,5 @@ START_TEST(an_unknown_name_is_refused)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/caps", the_default_is_docker_s_fourteen, names_come_in_any_dress,
+UNIT_MAIN("agent/runtime/security/caps", the_default_is_docker_s_fourteen, names_come_in_any_dress,
           all_can_be_added_and_dropped, an_unknown_name_is_refused)

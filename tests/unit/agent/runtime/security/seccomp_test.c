@@ -214,7 +214,7 @@ START_TEST(an_entry_counts_where_its_conditions_say)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/seccomp", an_entry_counts_where_its_conditions_say,
+UNIT_MAIN("agent/runtime/security/seccomp", an_entry_counts_where_its_conditions_say,
           the_default_refuses_what_docker_s_refuses, a_call_newer_than_the_profile_does_not_exist,
           the_default_allows_what_libseccomp_makes_of_the_same_rules, a_capability_opens_its_calls,
           there_is_no_end_to_the_filters_of_one_host,

@@ -63,4 +63,4 @@ START_TEST(whoever_holds_a_namespace_dies_with_us_at_any_moment)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/idmap", whoever_holds_a_namespace_dies_with_us_at_any_moment)
+UNIT_MAIN("agent/runtime/setup/idmap", whoever_holds_a_namespace_dies_with_us_at_any_moment)

@@ -80,6 +80,6 @@ START_TEST(the_host_s_pool_is_nobody_else_s)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/idrange", ranges_are_distinct_and_come_back,
+UNIT_MAIN("agent/runtime/setup/idrange", ranges_are_distinct_and_come_back,
           the_one_that_rested_longest_comes_first, a_claimed_range_is_not_handed_out,
           a_pool_that_does_not_fit_is_refused, the_host_s_pool_is_nobody_else_s)

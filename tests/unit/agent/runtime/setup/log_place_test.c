@@ -39,4 +39,5 @@ START_TEST(a_record_of_format_1_keeps_its_log_and_gets_docker_s_name_too)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/log_place", a_record_of_format_1_keeps_its_log_and_gets_docker_s_name_too)
+UNIT_MAIN("agent/runtime/setup/log_place",
+          a_record_of_format_1_keeps_its_log_and_gets_docker_s_name_too)

@@ -128,6 +128,6 @@ START_TEST(an_owner_outside_of_the_container_s_ids_is_refused)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/memory_files", a_file_is_as_asked_and_nobody_can_write_to_it,
+UNIT_MAIN("agent/runtime/setup/memory_files", a_file_is_as_asked_and_nobody_can_write_to_it,
           it_lives_with_the_container_and_is_on_no_disk, links_of_the_image_lead_out_of_it_nowhere,
           an_owner_outside_of_the_container_s_ids_is_refused)

@@ -65,4 +65,4 @@ START_TEST(the_heat_of_each_cpu_is_masked)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/plan_mounts", the_heat_of_each_cpu_is_masked)
+UNIT_MAIN("agent/runtime/setup/plan_mounts", the_heat_of_each_cpu_is_masked)

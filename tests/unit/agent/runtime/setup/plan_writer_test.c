@@ -194,6 +194,6 @@ START_TEST(too_much_of_anything_is_an_error)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/plan_writer", what_is_written_is_read_back, an_unsealed_plan_is_refused,
-          a_plan_cut_off_anywhere_is_refused, a_plan_with_any_word_changed_is_refused_or_harmless,
-          too_much_of_anything_is_an_error)
+UNIT_MAIN("agent/runtime/setup/plan_writer", what_is_written_is_read_back,
+          an_unsealed_plan_is_refused, a_plan_cut_off_anywhere_is_refused,
+          a_plan_with_any_word_changed_is_refused_or_harmless, too_much_of_anything_is_an_error)

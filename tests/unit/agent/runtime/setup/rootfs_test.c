@@ -116,6 +116,6 @@ START_TEST(a_read_only_clone_cannot_be_written_to)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/rootfs", what_was_left_attached_is_detached,
+UNIT_MAIN("agent/runtime/setup/rootfs", what_was_left_attached_is_detached,
           an_overlay_by_path_is_made_where_an_earlier_one_was_cut_off,
           a_read_only_clone_cannot_be_written_to)

@@ -86,6 +86,6 @@ START_TEST(nothing_runs_from_a_mount_without_exec)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/setup", a_device_can_lie_anywhere_in_dev_and_is_used_as_allowed,
+UNIT_MAIN("agent/runtime/setup/setup", a_device_can_lie_anywhere_in_dev_and_is_used_as_allowed,
           shared_memory_has_its_size_and_the_host_its_domain, unmasked_nothing_is_mounted_over_proc,
           nothing_runs_from_a_mount_without_exec)

@@ -96,6 +96,6 @@ START_TEST(an_end_is_told_while_the_disk_stalls)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/state", a_record_is_as_large_as_can_be_read_again,
+UNIT_MAIN("agent/runtime/setup/state", a_record_is_as_large_as_can_be_read_again,
           a_boot_changes_no_end_that_was_heard_of,
           an_end_from_before_the_upgrade_outlives_a_boot_too, an_end_is_told_while_the_disk_stalls)

@@ -128,5 +128,5 @@ START_TEST(what_is_no_regular_file_is_not_even_opened)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/user", names_and_numbers_are_found, what_is_neither_is_refused,
+UNIT_MAIN("agent/runtime/setup/user", names_and_numbers_are_found, what_is_neither_is_refused,
           ids_beyond_the_container_s_range_are_refused, what_is_no_regular_file_is_not_even_opened)

@@ -247,7 +247,7 @@ START_TEST(only_a_sysctl_that_the_kernel_refuses_inside_brings_the_host_s_ids)
 }
 END_TEST
 
-UNIT_MAIN("agent/runtime/userns", a_mount_that_cannot_be_mapped_keeps_its_owners,
+UNIT_MAIN("agent/runtime/setup/userns", a_mount_that_cannot_be_mapped_keeps_its_owners,
           who_may_not_have_the_host_s_ids_is_refused, userns_mode_host_yields_to_a_spec,
           layers_that_cannot_be_mapped_run_for_every_role, a_stopped_container_keeps_its_ids,
           ids_above_65535_work_inside, a_bind_whose_owner_the_map_lacks_gets_the_host_s_ids,

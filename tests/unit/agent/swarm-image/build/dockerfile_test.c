@@ -57,6 +57,6 @@ START_TEST(args_that_are_made_of_each_other_stay_small)
 }
 END_TEST
 
-UNIT_MAIN("agent/image/fetch/dockerfile", images_are_told_from_stages,
+UNIT_MAIN("agent/swarm-image/build/dockerfile", images_are_told_from_stages,
           the_args_before_the_first_from_are_filled_in, what_breaks_off_is_read_no_further,
           args_that_are_made_of_each_other_stay_small)

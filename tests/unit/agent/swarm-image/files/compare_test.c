@@ -64,6 +64,6 @@ START_TEST(depth_has_an_end)
 }
 END_TEST
 
-UNIT_MAIN("agent/image/fetch/compare", a_directory_made_anew_has_lost_what_it_held,
+UNIT_MAIN("agent/swarm-image/files/compare", a_directory_made_anew_has_lost_what_it_held,
           a_renamed_directory_brings_files_that_were_never_written, links_are_not_followed,
           mount_points_of_the_runtime_are_no_change, depth_has_an_end)

@@ -29,4 +29,4 @@ START_TEST(nothing_is_packed_below_a_directory_that_is_not)
 }
 END_TEST
 
-UNIT_MAIN("agent/image/fetch/pack", nothing_is_packed_below_a_directory_that_is_not)
+UNIT_MAIN("agent/swarm-image/files/pack", nothing_is_packed_below_a_directory_that_is_not)

@@ -50,5 +50,5 @@ START_TEST(nothing_leads_above_the_root_or_into_the_kernel)
 }
 END_TEST
 
-UNIT_MAIN("agent/image/fetch/spot", the_last_link_is_followed_only_before_a_slash,
+UNIT_MAIN("agent/swarm-image/files/spot", the_last_link_is_followed_only_before_a_slash,
           nothing_leads_above_the_root_or_into_the_kernel)

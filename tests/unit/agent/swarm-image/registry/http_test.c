@@ -34,5 +34,5 @@ START_TEST(an_endpoint_is_its_scheme_host_and_port_however_they_are_written)
 }
 END_TEST
 
-UNIT_MAIN("agent/image/fetch/http",
+UNIT_MAIN("agent/swarm-image/registry/http",
           an_endpoint_is_its_scheme_host_and_port_however_they_are_written)

@@ -92,6 +92,6 @@ START_TEST(a_credentials_file_becomes_options)
 }
 END_TEST
 
-UNIT_MAIN("agent/volume/mount_options", flags_go_to_the_call_and_the_rest_to_the_file_system,
+UNIT_MAIN("agent/volume/mount/mount_options", flags_go_to_the_call_and_the_rest_to_the_file_system,
           options_that_cannot_be_mounted_are_refused_without_quoting_them,
           passwords_are_removed_from_an_error, a_credentials_file_becomes_options)

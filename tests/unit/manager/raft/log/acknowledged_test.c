@@ -45,5 +45,5 @@ START_TEST(the_record_is_synced_off_the_loop_after_writes_and_not_while_idle)
 }
 END_TEST
 
-UNIT_MAIN("manager/raft/acknowledged",
+UNIT_MAIN("manager/raft/log/acknowledged",
           the_record_is_synced_off_the_loop_after_writes_and_not_while_idle)

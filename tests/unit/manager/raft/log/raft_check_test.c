@@ -368,7 +368,7 @@ START_TEST(a_file_that_the_disk_fails_to_read_for_a_minute_is_damaged)
 }
 END_TEST
 
-UNIT_MAIN("manager/raft/raft_check", every_flipped_byte_gives_the_whole_state_or_a_refusal,
+UNIT_MAIN("manager/raft/log/raft_check", every_flipped_byte_gives_the_whole_state_or_a_refusal,
           without_the_record_no_flipped_bit_of_the_last_write_passes_for_a_tear,
           every_truncation_of_the_last_write_gives_all_that_was_acknowledged,
           a_missing_sector_is_a_tear_only_in_a_write_that_was_not_acknowledged,

@@ -136,7 +136,7 @@ START_TEST(junk_of_any_length_is_refused)
 }
 END_TEST
 
-UNIT_MAIN("manager/raft/seal", what_was_sealed_opens_whatever_its_length,
+UNIT_MAIN("manager/raft/log/seal", what_was_sealed_opens_whatever_its_length,
           one_flipped_bit_anywhere_is_noticed, a_new_key_seals_only_when_it_is_told_to,
           the_key_in_use_is_never_dropped, an_old_key_opens_until_it_is_forgotten,
           another_clusters_data_and_a_snapshot_in_an_entrys_place_do_not_open,

@@ -65,6 +65,6 @@ START_TEST(others_get_theirs_whole)
 }
 END_TEST
 
-UNIT_MAIN("manager/raft/shim_rules",
+UNIT_MAIN("manager/raft/shim/shim_rules",
           a_spare_is_sent_no_entries_and_commits_nothing_behind_what_matches,
           others_get_theirs_whole)

@@ -169,5 +169,5 @@ START_TEST(columns_that_point_outside_are_not_valid)
 }
 END_TEST
 
-UNIT_MAIN("manager/store/columns", every_field_comes_back, what_is_equal_is_written_once,
+UNIT_MAIN("manager/store/change/columns", every_field_comes_back, what_is_equal_is_written_once,
           columns_that_point_outside_are_not_valid)

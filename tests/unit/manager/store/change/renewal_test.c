@@ -107,6 +107,6 @@ START_TEST(any_other_difference_is_another_version)
 }
 END_TEST
 
-UNIT_MAIN("manager/store/renewal", all_tasks_take_the_new_spec_under_the_old_number,
+UNIT_MAIN("manager/store/change/renewal", all_tasks_take_the_new_spec_under_the_old_number,
           only_the_word_about_the_last_renewal_ends_the_waiting,
           any_other_difference_is_another_version)

@@ -195,7 +195,7 @@ START_TEST(a_gateway_and_a_neighbours_subnet_are_owned_too)
 }
 END_TEST
 
-UNIT_MAIN("manager/store/addresses", a_task_has_one_address_on_each_network_of_its_spec,
+UNIT_MAIN("manager/store/objects/addresses", a_task_has_one_address_on_each_network_of_its_spec,
           addresses_that_come_too_late_or_do_not_fit_are_passed_over,
           a_new_task_brings_no_addresses, a_frozen_view_keeps_the_addresses_of_tasks_that_are_gone,
           columns_must_hold_what_they_count, two_tasks_with_one_address_are_found_out,

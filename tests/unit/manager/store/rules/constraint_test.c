@@ -70,5 +70,5 @@ START_TEST(addresses_are_matched_by_network)
 }
 END_TEST
 
-UNIT_MAIN("manager/store/constraint", what_cannot_be_read_is_refused_in_dockers_words,
+UNIT_MAIN("manager/store/rules/constraint", what_cannot_be_read_is_refused_in_dockers_words,
           nodes_are_matched_without_regard_to_case, addresses_are_matched_by_network)

@@ -129,6 +129,6 @@ START_TEST(the_verdict_of_a_module_that_is_gone_reaches_nobody)
 }
 END_TEST
 
-UNIT_MAIN("manager/store/pass", marks_that_come_together_are_one_pass,
+UNIT_MAIN("manager/store/rules/pass", marks_that_come_together_are_one_pass,
           more_work_follows_the_verdict, a_mark_during_a_flight_is_not_lost,
           a_failed_change_is_decided_again, the_verdict_of_a_module_that_is_gone_reaches_nobody)

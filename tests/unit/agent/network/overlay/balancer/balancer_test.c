@@ -328,7 +328,7 @@ START_TEST(a_thousand_services_are_set_at_once)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/balancer", each_task_gets_its_share,
+UNIT_MAIN("agent/network/overlay/balancer/balancer", each_task_gets_its_share,
           not_every_container_begins_with_the_same_task, a_service_without_tasks_refuses_at_once,
           a_task_reaches_itself_through_its_service, a_service_answers_a_ping,
           a_container_has_port_53_for_itself_and_a_resolver,

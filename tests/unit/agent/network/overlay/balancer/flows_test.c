@@ -187,7 +187,7 @@ START_TEST(an_address_that_is_nobodys_refuses_until_it_is_somebodys)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/flows", flows_stay_where_they_are_when_tasks_change,
+UNIT_MAIN("agent/network/overlay/balancer/flows", flows_stay_where_they_are_when_tasks_change,
           a_udp_client_gets_another_task_when_his_is_gone,
           who_reads_from_a_task_that_is_gone_hears_of_it,
           who_writes_is_reset_also_where_the_kernel_cannot_end_sockets,

@@ -158,7 +158,7 @@ START_TEST(on_a_large_network_a_proxy_reaches_every_vip_without_a_lookup)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/fabric_seats",
+UNIT_MAIN("agent/network/overlay/dataplane/fabric_seats",
           names_and_services_go_with_the_network_and_come_with_it,
           a_join_that_the_kernel_refuses_leaves_nothing,
           a_container_that_ends_while_it_joins_takes_the_network_down,

@@ -59,5 +59,5 @@ START_TEST(all_are_counted_and_the_first_are_told)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/listing", lines_are_missing_left_over_or_others,
+UNIT_MAIN("agent/network/overlay/dataplane/listing", lines_are_missing_left_over_or_others,
           a_name_may_have_several_values, all_are_counted_and_the_first_are_told)

@@ -293,7 +293,7 @@ START_TEST(without_a_leader_the_disk_s_ports_count_within_a_minute)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/publish", clients_are_let_in_where_no_container_is,
+UNIT_MAIN("agent/network/overlay/dataplane/publish", clients_are_let_in_where_no_container_is,
           a_kernel_that_knows_more_than_the_disk_leads_on_until_the_leader_speaks,
           a_container_that_the_older_disk_knows_keeps_its_ports_until_the_leader_speaks,
           a_part_of_a_difference_is_not_the_leader_s_word_yet,

@@ -257,5 +257,5 @@ START_TEST(a_network_on_which_nobody_is_is_left_over)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/survey", what_is_broken_by_hand_is_found_and_mended,
+UNIT_MAIN("agent/network/overlay/dataplane/survey", what_is_broken_by_hand_is_found_and_mended,
           what_the_table_does_not_have_is_left_over, a_network_on_which_nobody_is_is_left_over)

@@ -58,7 +58,7 @@ START_TEST(an_address_that_is_in_use_again_keeps_its_flows)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/backlog", a_short_list_is_read_at_once,
+UNIT_MAIN("agent/network/overlay/ingress/backlog", a_short_list_is_read_at_once,
           a_long_one_when_no_more_tasks_end_but_not_for_ever,
           what_is_urgent_takes_the_others_along_once,
           an_address_that_is_in_use_again_keeps_its_flows)

@@ -149,6 +149,6 @@ START_TEST(a_program_on_loopback_keeps_that)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/held_port", only_those_who_may_call_a_port_are_let_in,
+UNIT_MAIN("agent/network/overlay/ingress/held_port", only_those_who_may_call_a_port_are_let_in,
           a_udp_client_who_may_call_no_more_is_let_in_no_more, a_port_listens_where_it_is_told_to,
           a_node_gets_another_address_and_listens_there, a_program_on_loopback_keeps_that)

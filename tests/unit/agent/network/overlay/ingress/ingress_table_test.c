@@ -25,4 +25,4 @@ START_TEST(a_table_that_was_flushed_is_not_kept)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/ingress_table", a_table_that_was_flushed_is_not_kept)
+UNIT_MAIN("agent/network/overlay/ingress/ingress_table", a_table_that_was_flushed_is_not_kept)

@@ -580,7 +580,8 @@ START_TEST(without_a_published_port_the_host_is_still_no_router)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/ingress", without_a_published_port_the_host_is_still_no_router,
+UNIT_MAIN("agent/network/overlay/ingress/ingress",
+          without_a_published_port_the_host_is_still_no_router,
           a_task_sees_the_client_through_every_node, a_node_is_its_own_client,
           a_node_is_the_client_of_another, a_container_is_known_as_its_host,
           one_port_of_a_client_reaches_two_nodes, a_task_without_a_way_out_is_reached,

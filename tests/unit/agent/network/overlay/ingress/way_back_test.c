@@ -50,5 +50,5 @@ START_TEST(one_that_has_none_is_closed)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/way_back", a_container_that_has_rules_keeps_its_ports,
+UNIT_MAIN("agent/network/overlay/ingress/way_back", a_container_that_has_rules_keeps_its_ports,
           one_that_has_none_is_closed)

@@ -191,7 +191,7 @@ START_TEST(a_withdrawn_address_outside_the_network_is_refused)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/forwards",
+UNIT_MAIN("agent/network/overlay/table/forwards",
           an_address_is_forwarded_without_a_gap_until_it_is_released,
           an_address_that_is_taken_early_belongs_to_its_new_owner,
           connections_wait_only_while_a_task_is_on_its_way,

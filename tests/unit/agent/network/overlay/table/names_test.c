@@ -331,7 +331,7 @@ START_TEST(a_peer_group_finds_its_starting_members_by_hostname)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/names", services_are_found_by_name_and_alias,
+UNIT_MAIN("agent/network/overlay/table/names", services_are_found_by_name_and_alias,
           tasks_are_found_if_they_serve_and_each_by_its_container, addresses_have_names,
           containers_answer_to_names_that_mean_no_service,
           hostnames_resolve_and_take_over_no_other_name,

@@ -70,6 +70,7 @@ START_TEST(every_share_is_exact_and_a_side_s_tasks_are_equal)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/share", a_side_without_a_share_has_no_turn_unless_it_is_alone,
+UNIT_MAIN("agent/network/overlay/table/share",
+          a_side_without_a_share_has_no_turn_unless_it_is_alone,
           the_list_is_as_short_as_an_even_one_can_be,
           every_share_is_exact_and_a_side_s_tasks_are_equal)

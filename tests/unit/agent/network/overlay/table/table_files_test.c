@@ -160,6 +160,6 @@ START_TEST(a_table_with_any_flipped_byte_is_moved_aside)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/table_files", a_table_comes_back_as_the_leader_sent_it,
+UNIT_MAIN("agent/network/overlay/table/table_files", a_table_comes_back_as_the_leader_sent_it,
           what_a_later_leader_says_comes_back_too, what_the_kernel_did_not_have_has_no_version,
           a_file_that_makes_no_sense_is_moved_aside, a_table_with_any_flipped_byte_is_moved_aside)

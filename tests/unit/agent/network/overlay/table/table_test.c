@@ -271,7 +271,7 @@ START_TEST(an_address_may_pass_from_one_task_to_the_next_in_one_message)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/table", a_full_set_is_the_table,
+UNIT_MAIN("agent/network/overlay/table/table", a_full_set_is_the_table,
           a_difference_says_what_has_changed_and_no_more,
           a_full_set_over_an_old_table_changes_what_differs,
           nothing_of_a_set_counts_before_its_last_part,

@@ -200,7 +200,7 @@ START_TEST(who_has_is_answered_and_reaches_nobody)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/device_rows", thousands_of_rows_are_written_and_deleted,
+UNIT_MAIN("agent/network/overlay/vxlan/device_rows", thousands_of_rows_are_written_and_deleted,
           sync_writes_what_differs, what_is_only_added_changes_nobody, sync_mends_what_others_broke,
           an_address_that_came_here_outlives_its_old_row,
           a_host_of_the_other_family_is_refused_and_the_rest_is_written,

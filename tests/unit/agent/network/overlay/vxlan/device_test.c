@@ -243,7 +243,7 @@ START_TEST(nothing_is_left_of_a_network_that_is_removed)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/device", containers_on_two_hosts_talk,
+UNIT_MAIN("agent/network/overlay/vxlan/device", containers_on_two_hosts_talk,
           hosts_may_have_ipv6_between_them, networks_are_apart,
           a_packet_of_the_mtu_passes_whole_and_none_is_longer, offloads_stay_on,
           a_host_that_moves_sends_from_its_new_address,

@@ -391,7 +391,7 @@ START_TEST(the_last_network_leaves_nothing)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/esp", a_kernel_without_esp_is_told_in_words,
+UNIT_MAIN("agent/network/overlay/vxlan/esp", a_kernel_without_esp_is_told_in_words,
           only_esp_is_on_the_wire, hosts_may_have_ipv6_between_them, without_keys_nothing_leaves,
           what_comes_in_clear_meets_nobody, without_policies_nothing_is_in_clear_either,
           other_keys_cost_no_packet, the_next_agent_goes_on_with_what_is_there,

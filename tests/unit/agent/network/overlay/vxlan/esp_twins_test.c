@@ -122,4 +122,5 @@ START_TEST(of_two_nodes_at_one_address_the_later_is_spoken_with)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/esp_twins", of_two_nodes_at_one_address_the_later_is_spoken_with)
+UNIT_MAIN("agent/network/overlay/vxlan/esp_twins",
+          of_two_nodes_at_one_address_the_later_is_spoken_with)

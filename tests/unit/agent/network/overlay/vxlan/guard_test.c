@@ -460,7 +460,7 @@ START_TEST(the_guard_comes_back)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/guard", a_container_speaks_in_its_own_name_only,
+UNIT_MAIN("agent/network/overlay/vxlan/guard", a_container_speaks_in_its_own_name_only,
           a_container_takes_nobodys_place, the_host_hears_nothing_of_the_overlay,
           a_container_cannot_get_into_a_network_by_vxlan,
           a_container_sends_no_vxlan_where_no_network_is_yet,

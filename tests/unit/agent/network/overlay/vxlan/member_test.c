@@ -167,7 +167,7 @@ START_TEST(ipv6_is_refused_where_packets_are_too_short)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/member", both_families_work_here_and_there,
+UNIT_MAIN("agent/network/overlay/vxlan/member", both_families_work_here_and_there,
           ipv6_is_off_where_the_network_has_none, subnets_of_one_network_share_the_wire,
           connecting_again_interrupts_nothing, a_disconnected_container_is_gone,
           a_full_bridge_is_told_of, ipv6_is_refused_where_packets_are_too_short)

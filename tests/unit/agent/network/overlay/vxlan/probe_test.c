@@ -159,6 +159,6 @@ START_TEST(no_packet_says_where_its_echo_goes)
 }
 END_TEST
 
-UNIT_MAIN("agent/network/overlay/probe", an_open_way_carries_all,
+UNIT_MAIN("agent/network/overlay/vxlan/probe", an_open_way_carries_all,
           no_packet_says_where_its_echo_goes, what_the_firewall_drops_is_seen_and_not_heard,
           what_is_not_sent_is_known_to_who_does_not_send_it, the_largest_packet_that_passes_is_told)
