@@ -1,5 +1,5 @@
 /* rerun.h - a command that is run again with the same --request-id changes nothing again
- * (deploy/retries.md).
+ * (docs/ci.md).
  *
  * Its request would not be the same, for it is built from what the first has left: another version,
  * another count of --force. So it goes under a *name*, which follows from the id and from what was

@@ -1,4 +1,4 @@
-/* retry.h - a change of the swarm whose answer is lost is sent again (deploy/retries.md).
+/* retry.h - a change of the swarm whose answer is lost is sent again (docs/ci.md).
  *
  * Each goes with a key of its own, by which the managers do it once. It is sent again only after
  * they have shown that they know of keys, which dockerd does not. */

@@ -1,8 +1,8 @@
 /* rights.h - role × route: the one table that says what a client with a certificate may ask for.
  *
  * What is not in it is refused, to an admin too: a new route is closed to the network until
- * somebody has thought about it. deploy/remote.md prints the table, and a test keeps the two equal.
- * Who comes by the unix socket is not asked. Pure. */
+ * somebody has thought about it. docs/remote-access.md prints the table, and a test keeps the two
+ * equal. Who comes by the unix socket is not asked. Pure. */
 #ifndef AGENT_API_RIGHTS_H
 #define AGENT_API_RIGHTS_H
 

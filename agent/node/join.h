@@ -10,7 +10,7 @@
  * its name is made from. More it cannot know: a manager that was removed from the swarm passes as
  * well, until its certificate ends or, if it kept the root's key, for as long as that root lasts.
  * It would get the token; so the root is rotated when a manager is removed unwillingly
- * (deploy/root.md).
+ * (docs/security.md).
  *
  * The key is made here and leaves this host never. A request may be repeated: the node's id is made
  * from the key, so a lost answer costs nothing. When nobody can be reached, three rounds are tried,

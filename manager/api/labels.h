@@ -1,6 +1,6 @@
 /* labels.h - the service labels that begin with "swarm.": what Docker's API has no words for.
  *
- * They are labels so that every Docker client carries them. deploy/updates.md lists them. Other
+ * They are labels so that every Docker client carries them. docs/updates.md lists them. Other
  * tools use the same prefix, so a label that is not ours is stored like any other. */
 #ifndef MANAGER_API_LABELS_H
 #define MANAGER_API_LABELS_H

@@ -1,4 +1,4 @@
-/* repeat.h - a request that a client sends again is done once (deploy/retries.md).
+/* repeat.h - a request that a client sends again is done once (docs/ci.md).
  *
  * The store remembers verdicts by request id, so all it takes is an id that comes out the same at
  * every leader: a MAC, under the swarm's root key, of who asks and

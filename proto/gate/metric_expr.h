@@ -1,4 +1,4 @@
-/* metric_expr.h - what a gate asks of the metrics of tasks. deploy/updates.md has it for people.
+/* metric_expr.h - what a gate asks of the metrics of tasks. docs/updates.md has it for people.
  *
  *     expression  comparison { "and" comparison }
  *     comparison  sum ( "<" | "<=" | ">" | ">=" | "==" | "!=" ) sum

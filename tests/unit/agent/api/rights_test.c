@@ -81,8 +81,9 @@ START_TEST(the_documentation_prints_this_table)
     CLEANUP(buf_done) struct buf page = {0};
     CLEANUP(buf_done) struct buf table = {0};
     struct err e;
-    ck_assert_msg(fs_read_file(AT_FDCWD, SOURCE_ROOT "/deploy/remote.md", 1 << 20, &page, &e) == 0,
-                  "%s", e.msg);
+    ck_assert_msg(
+        fs_read_file(AT_FDCWD, SOURCE_ROOT "/docs/remote-access.md", 1 << 20, &page, &e) == 0, "%s",
+        e.msg);
     const char *head = "| in the audit log |\n| --- | --- | --- | --- | --- |\n";
     const char *at = strstr(buf_str(&page), head);
     ck_assert_ptr_nonnull(at);
@@ -94,10 +95,10 @@ START_TEST(the_documentation_prints_this_table)
             buf_addf(&table, " %s |", may(role, r->method, r->pattern) ? "yes" : "-");
         buf_addf(&table, " %s |\n", r->action != NULL ? r->action : "-");
         ck_assert_msg(strncmp(at, buf_str(&table), table.len) == 0,
-                      "deploy/remote.md should have %sand has %.80s", buf_str(&table), at);
+                      "docs/remote-access.md should have %sand has %.80s", buf_str(&table), at);
         at += table.len;
     }
-    ck_assert_msg(*at == '\n', "deploy/remote.md has more: %.80s", at);
+    ck_assert_msg(*at == '\n', "docs/remote-access.md has more: %.80s", at);
 }
 END_TEST
 
