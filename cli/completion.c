@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "cli/app.h"
+#include "cli/base/app.h"
 #include "cli/grammar.h"
 #include "cli/object_names.h"
 #include "common/mem.h"

@@ -1,9 +1,9 @@
 /* completion_scripts.c - the script for each shell: see completion.h. */
 #include <string.h>
 
-#include "cli/app.h"
+#include "cli/base/app.h"
 #include "cli/completion.h"
-#include "cli/opt.h"
+#include "cli/flags/opt.h"
 #include "common/mem.h"
 
 #define NAME "@NAME@" /* stands for swarm or docker */

@@ -5,7 +5,7 @@
 
 #include <stddef.h>
 
-#include "cli/command.h"
+#include "cli/base/command.h"
 
 struct grammar_word {
     const char *word, *help;

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/app.h"
-#include "cli/command.h"
+#include "cli/base/app.h"
+#include "cli/base/command.h"
 #include "common/linux/standard_fds.h"
 
 int main(int argc, char **argv)

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/address.h"
-#include "cli/app.h"
+#include "cli/base/address.h"
+#include "cli/base/app.h"
 #include "cli/grammar.h"
 #include "common/fs.h"
 #include "common/mem.h"

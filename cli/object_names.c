@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/client.h"
+#include "cli/base/client.h"
 #include "common/json.h"
 #include "common/mem.h"
 

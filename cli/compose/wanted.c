@@ -7,7 +7,7 @@
 #include "cli/base64.h"
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
-#include "cli/spec.h"
+#include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"

@@ -23,7 +23,8 @@
 #define STOP_GRACE_NS      (INT64_C(10) * 1000000000)
 #define WAIT_NS_MAX        (INT64_C(365) * 86400 * 1000000000) /* keeps sums from overflowing */
 
-#define NO_NODE       "no suitable node for the new spec" /* cli/progress.c looks for these words */
+#define NO_NODE                                                                                    \
+    "no suitable node for the new spec" /* cli/service/progress.c looks for these words */
 #define AWAITS_A_NODE "update in progress: " NO_NODE
 
 static int64_t at_most_a_year(int64_t ns)

@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "cli/frames.h"
+#include "cli/base/frames.h"
 #include "common/buf.h"
 #include "common/mem.h"
 

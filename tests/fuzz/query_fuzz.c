@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "cli/query.h"
+#include "cli/base/query.h"
 #include "common/http/http_message.h"
 #include "common/json.h"
 #include "common/mem.h"

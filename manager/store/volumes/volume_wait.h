@@ -12,8 +12,8 @@
 char *volume_wait_for_node(const struct store *s, const struct service *svc, const VolumeRecord *r,
                            const char *name, struct id node);
 
-/* "moving volume db from a to b", or "cannot move ..." if it is stuck; cli/node_drain.c looks for
- * these words. With `reports` (may be NULL) the progress or the error follows. */
+/* "moving volume db from a to b", or "cannot move ..." if it is stuck; cli/node/node_drain.c looks
+ * for these words. With `reports` (may be NULL) the progress or the error follows. */
 char *volume_wait_for_move(const struct store *s, const struct volume_reports *reports,
                            const VolumeRecord *r, const char *name, struct id source);
 /* That progress or error alone. */

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/app.h"
-#include "cli/command.h"
+#include "cli/base/app.h"
+#include "cli/base/command.h"
 
 #define NOWHERE "unix:///nonexistent/socket"
 

@@ -6,7 +6,7 @@
 
 #include "cli/compose/variables.h"
 #include "cli/compose/wanted.h"
-#include "cli/spec.h"
+#include "cli/spec/spec.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"
 

@@ -1,0 +1,132 @@
+/* restore.c - `swarm restore`. The file is verified here before the daemon sees it. The daemon gets
+ * the key of this one file, not the passphrase. */
+#include <errno.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "cli/backup/backup_input.h"
+#include "cli/backup/passphrase.h"
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/base/query.h"
+#include "cli/spec/spec.h"
+#include "common/clock.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+/* Fills `fd` with the request's body while the file is still encrypted, then opens the file. */
+static int prepare(struct backup_input *in, const struct opts *o, int fd, struct err *e)
+{
+    if (backup_input_read(in, o->args[0], e) < 0 || backup_input_derive_key(in, o, e) < 0 ||
+        fs_write_all(fd, in->file_key, sizeof(in->file_key), e) < 0 ||
+        fs_write_all(fd, in->file.data, in->file.len, e) < 0 || backup_input_open(in, e) < 0)
+        return e->code;
+    return lseek(fd, 0, SEEK_SET) < 0 ? err_errno(e, errno, "rewind the request") : 0;
+}
+
+static int send_backup(struct app *a, const struct opts *o, int fd, struct err *e)
+{
+    static const struct {
+        const char *flag, *parameter;
+    } texts[] = {{"advertise-addr", "advertiseAddr"},
+                 {"listen-addr", "listenAddr"},
+                 {"data-path-addr", "dataPathAddr"},
+                 {"availability", "availability"},
+                 {"grace", "grace"}};
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/swarm.v1/restore", NULL);
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
+        if (opts_is_set(o, texts[i].flag))
+            query_add(&q, texts[i].parameter, opts_text(o, texts[i].flag));
+    query_add(&q, "force", opts_switch(o, "force") ? "1" : "0");
+    query_add(&q, "isolated", opts_switch(o, "isolated") ? "1" : "0");
+    const struct request r = {
+        .method = "POST", .path = query_path(&q), .upload = true, .upload_fd = fd};
+    struct response answer;
+    int rv = client_call(a->client, &r, &answer, e);
+    if (rv < 0)
+        return rv;
+    rv = answer.status >= 400 ? response_error(&answer, e) : 0;
+    response_done(&answer);
+    return rv;
+}
+
+static void print_workers(struct app *a, const struct opts *o, const json_t *nodes,
+                          const char *addr)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        count += !spec_says(json_array_get(nodes, i), "Spec.Role", "manager");
+    if (count == 0 || opts_switch(o, "isolated"))
+        return;
+    (void)fprintf(a->out,
+                  "\nThe backup has %zu other node(s). Those that know this address, or reach a "
+                  "former manager,\nreturn by themselves. On each node that `%s node ls` does not "
+                  "show as Ready, run:\n\n    %s rejoin %s\n\n"
+                  "No task is started or replaced until the workers are back, for %s at most.\n"
+                  "Former managers are workers now: promote those that return, and remove those "
+                  "that are gone.\n",
+                  count, a->prog, app_swarm(a), addr, opts_text(o, "grace"));
+}
+
+static int print_next_steps(struct app *a, const struct opts *o, const struct backup_input *in,
+                            struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *nodes = NULL;
+    (void)fprintf(
+        a->out, "Swarm %s is restored from its backup of %.19sZ. This node is its only manager.\n",
+        id_text(in->header.swarm).s, time_rfc3339(in->header.created_at_ns).s);
+    if (json_is_true(json_get(in->manifest, "AutoLock")))
+        (void)fprintf(a->out,
+                      "Autolock is on, with the key of that time: run `%s unlock-key` before this "
+                      "manager restarts.\n",
+                      app_swarm(a));
+    if (app_get(a, "/nodes", &nodes, e) < 0)
+        return err_wrap(e, "the swarm is restored, but its nodes cannot be listed");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        CLEANUP(freep)
+        char *addr = app_escaped(spec_text(json_array_get(nodes, i), "ManagerStatus.Addr"));
+        if (addr[0] != '\0')
+            print_workers(a, o, nodes, addr);
+    }
+    return 0;
+}
+
+static int swarm_restore(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(backup_input_done) struct backup_input in = {0};
+    int64_t grace_ns = 0;
+    if (units_parse_duration(opts_text(o, "grace"), &grace_ns, e) < 0)
+        return err_wrap(e, "--grace");
+    CLEANUP(closep) int fd = memfd_create("restore", MFD_CLOEXEC);
+    if (fd < 0)
+        return err_errno(e, errno, "memfd_create");
+    if (prepare(&in, o, fd, e) < 0 || send_backup(a, o, fd, e) < 0)
+        return e->code;
+    return print_next_steps(a, o, &in, e);
+}
+
+static const struct flag restore_own[] = {
+    {"advertise-addr", 0, FLAG_TEXT, "string", "Address that others use: IP|INTERFACE[:PORT]",
+     NULL},
+    {"availability", 0, FLAG_TEXT, "string", "pause or drain: keep tasks off this node", NULL},
+    {"data-path-addr", 0, FLAG_TEXT, "string", "Address for the networks' traffic: IP|INTERFACE",
+     NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Even if a manager of the swarm still runs", NULL},
+    {"grace", 0, FLAG_TEXT, "duration",
+     "How long to wait for workers before tasks are replaced (default 5m)", "5m"},
+    {"isolated", 0, FLAG_SWITCH, NULL, "Rehearse: leave the swarm's own managers alone", NULL},
+    {"listen-addr", 0, FLAG_TEXT, "node-addr", "Where to listen (default 0.0.0.0:2377)", NULL},
+    {0},
+};
+static const struct flag *const restore_flags[] = {restore_own, passphrase_flags, NULL};
+
+const struct command restore_commands[] = {
+    {"swarm", "restore", "FILE|-", 1, 1, false, restore_flags, swarm_restore,
+     "Bring a swarm up from a backup; this node is its only manager"},
+    {0},
+};

@@ -1,0 +1,134 @@
+/* address.c - see address.h. */
+#include "cli/base/address.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define PORT_PLAIN "2375"
+
+static int parse_unix(const char *path, struct address *ret, struct err *e)
+{
+    size_t n = strlen(path);
+    if (n == 0 || n >= sizeof(ret->path))
+        return err_set(e, ERR_INVALID, "host \"%s\": a socket's path has 1 to %zu characters",
+                       ret->text, sizeof(ret->path) - 1);
+    memcpy(ret->path, path, n + 1);
+    return 0;
+}
+
+/* host, host:port, [v6]:port; a path behind is refused, for it would be ignored. */
+static int parse_tcp(const char *s, struct address *ret, struct err *e)
+{
+    size_t n = strlen(s);
+    const char *colon = strrchr(s, ':');
+    const char *bracket = strrchr(s, ']');
+    if (n > 0 && s[n - 1] == '/')
+        n--;
+    if (memchr(s, '/', n) != NULL)
+        return err_set(e, ERR_INVALID, "host \"%s\": no path is possible behind the port",
+                       ret->text);
+    size_t host_len = n;
+    const char *port = PORT_PLAIN;
+    size_t port_len = strlen(PORT_PLAIN);
+    if (colon != NULL && (bracket == NULL || colon > bracket)) {
+        host_len = (size_t)(colon - s);
+        port = colon + 1;
+        ret->port_is_given = true;
+        port_len = n - host_len - 1;
+    }
+    if (host_len > 2 && s[0] == '[' && s[host_len - 1] == ']') {
+        s++;
+        host_len -= 2;
+    }
+    uint64_t number;
+    CLEANUP(freep) char *port_text = xstrndup(port, port_len);
+    if (units_parse_uint(port_text, 65535, &number, e) < 0)
+        return err_wrap(e, "host \"%s\": port", ret->text);
+    if (host_len == 0)
+        return err_set(e, ERR_INVALID, "host \"%s\" names no host", ret->text);
+    memcpy(ret->host, s, host_len);
+    (void)snprintf(ret->port, sizeof(ret->port), "%s", port_text);
+    return 0;
+}
+
+int address_parse(const char *s, struct address *ret, struct err *e)
+{
+    *ret = (struct address){0};
+    size_t n = strlen(s);
+    if (n >= sizeof(ret->text))
+        return err_set(e, ERR_INVALID, "host is longer than %zu characters", sizeof(ret->text) - 1);
+    memcpy(ret->text, s, n);
+    if (strncmp(s, "unix://", 7) == 0)
+        return parse_unix(s + 7, ret, e);
+    if (strncmp(s, "tcp://", 6) == 0)
+        return parse_tcp(s + 6, ret, e);
+    if (s[0] == '/')
+        return parse_unix(s, ret, e);
+    if (strstr(s, "://") == NULL)
+        return parse_tcp(s, ret, e);
+    return err_set(e, ERR_INVALID, "host \"%s\": unix://PATH or tcp://HOST:PORT is expected", s);
+}
+
+static int connect_failed(const struct address *a, int errno_value, struct err *e)
+{
+    const char *advice = "";
+    if (a->path[0] != '\0' && (errno_value == EACCES || errno_value == EPERM))
+        advice = ": are you in group swarm? (usermod -aG swarm USER, then log in again)";
+    else if (a->path[0] != '\0' && (errno_value == ENOENT || errno_value == ECONNREFUSED))
+        advice = ": is swarmd running? Start it with: systemctl start swarmd";
+    else if (errno_value == ECONNREFUSED)
+        advice = ": nothing listens there; does that swarmd run with -H tcp://?";
+    return err_set(e, ERR_UNAVAILABLE, "cannot connect to %s: %s%s", a->text, strerror(errno_value),
+                   advice);
+}
+
+static int connect_unix(const struct address *a, int *ret_fd, struct err *e)
+{
+    struct sockaddr_un sun = {.sun_family = AF_UNIX};
+    CLEANUP(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    memcpy(sun.sun_path, a->path, sizeof(sun.sun_path));
+    if (fd < 0 || connect(fd, (const struct sockaddr *)&sun, sizeof(sun)) < 0)
+        return connect_failed(a, errno, e);
+    *ret_fd = fd;
+    fd = -1;
+    return 0;
+}
+
+static int connect_tcp(const struct address *a, int *ret_fd, struct err *e)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list;
+    int rv = getaddrinfo(a->host, a->port, &hints, &list);
+    if (rv != 0)
+        return err_set(e, ERR_UNAVAILABLE, "cannot connect to %s: %s", a->text, gai_strerror(rv));
+    int fd = -1, last = 0;
+    for (const struct addrinfo *ai = list; ai != NULL && fd < 0; ai = ai->ai_next) {
+        fd = socket(ai->ai_family, ai->ai_socktype | SOCK_CLOEXEC, ai->ai_protocol);
+        if (fd < 0 || connect(fd, ai->ai_addr, ai->ai_addrlen) < 0) {
+            last = errno;
+            closep(&fd);
+            fd = -1;
+        }
+    }
+    freeaddrinfo(list);
+    if (fd < 0)
+        return connect_failed(a, last, e);
+    int one = 1;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one)); /* only a matter of speed */
+    *ret_fd = fd;
+    return 0;
+}
+
+int address_connect(const struct address *a, int *ret_fd, struct err *e)
+{
+    return a->path[0] != '\0' ? connect_unix(a, ret_fd, e) : connect_tcp(a, ret_fd, e);
+}

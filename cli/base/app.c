@@ -1,0 +1,217 @@
+/* app.c - see app.h. */
+#include "cli/base/app.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/base/query.h"
+#include "cli/flags/opt.h"
+#include "cli/spec/spec.h"
+#include "common/mem.h"
+
+int app_get(struct app *a, const char *path, json_t **ret, struct err *e)
+{
+    int rv = client_json(a->client, "GET", path, NULL, ret, e);
+    if (rv == 0 && *ret == NULL)
+        return err_set(e, ERR_CORRUPT, "GET %s: the answer is empty", path);
+    if (rv == 0 && client_warning(a->client) != NULL) {
+        (void)fputs("warning: ", a->err);
+        app_print_escaped(a->err, client_warning(a->client));
+        (void)fputc('\n', a->err);
+    }
+    return rv;
+}
+
+int app_getf(struct app *a, const char *fmt, const char *name, json_t **ret, struct err *e)
+{
+    struct query q;
+    query_init(&q, fmt, name);
+    int rv = app_get(a, query_path(&q), ret, e);
+    query_done(&q);
+    return rv;
+}
+
+/* What people should type next, by what the server's message contains. The first match counts.
+ * %s is the program's name, %w what stands before a verb of the noun `swarm` (app_swarm()). */
+static const struct {
+    const char *part;
+    const char *next;
+} hints[] = {
+    {"Use \"docker swarm init\"", "make a swarm with `%w init`, or enter one with "
+                                  "`%w join --token TOKEN MANAGER:2377`"},
+    {"Worker nodes can't be used", "ask a manager (-H), or on a manager run "
+                                   "`%s node promote` for this node"},
+    {"already part of a swarm", "leave it first: `%w leave`"},
+    {"Swarm is encrypted", "run `%w unlock` with the key that `%w unlock-key` showed"},
+    {"does not have a leader", "start or reach more managers; if they are lost for ever, run "
+                               "`%w init --force-new-cluster` on one that is left"},
+    {"could not connect to the manager", "see that the address is a manager's and that port "
+                                         "2377/tcp is open to this host, then join again"},
+    {"does not contain the root",
+     "take address and token from the same swarm: `%w join-token worker` "
+     "on one of its managers shows both"},
+    {"could not choose an IP address", "say which one, or its interface: --advertise-addr"},
+    {"invalid join token", "show the right one on a manager: `%w join-token worker`"},
+    {"update out of sequence",
+     "somebody changed it meanwhile; look at it and run the command again"},
+    {"name conflicts with an existing object", "choose another --name, or change the one that is "
+                                               "there: `%s service update`"},
+    {"name must be valid as a DNS name",
+     "use letters, digits, - and _, at most 63 of them; a letter "
+     "or digit comes first and last"},
+    {"It must be demoted to worker", "`%s node demote` first"},
+    {"is not down and can't be removed", "on it run `%w leave`; or remove it while it runs: "
+                                         "`%s node rm --force`"},
+    {"the last manager of the swarm", "make another one first: `%s node promote`"},
+    {"Removing the last manager", "hand the swarm over first (`%s node promote` another, then "
+                                  "`%s node demote` this one); `%w leave --force` gives it up"},
+    {"participating as a manager", "`%s node demote` this one first, then `%w leave`"},
+    {"is in use by service", "take it away from there first: `%s service update --network-rm`, or "
+                             "`%s service rm`"},
+    {"no manager of a swarm here", "ask a manager: only they have a certificate for the API"},
+    {"has the wrong name", "use a name or address of that host, or give its swarmd --tls-san NAME"},
+    {"client version", "this daemon is older or newer than this program; use the `%s` that came "
+                       "with it"},
+};
+
+const char *app_swarm(const struct app *a)
+{
+    return strcmp(a->prog, "docker") == 0 ? "docker swarm" : "swarm";
+}
+
+void app_report(const struct app *a, const struct err *e)
+{
+    (void)fprintf(a->err, "%s: ", a->prog);
+    app_print_escaped(a->err, e->msg);
+    (void)fputc('\n', a->err);
+    for (size_t i = 0; i < ARRAY_SIZE(hints); i++) {
+        if (strstr(e->msg, hints[i].part) == NULL)
+            continue;
+        (void)fputs("next: ", a->err);
+        for (const char *p = hints[i].next; *p != '\0'; p++) {
+            if (p[0] == '%' && (p[1] == 's' || p[1] == 'w')) {
+                (void)fputs(p[1] == 's' ? a->prog : app_swarm(a), a->err);
+                p++;
+            } else {
+                (void)fputc(*p, a->err);
+            }
+        }
+        (void)fputc('\n', a->err);
+        return;
+    }
+}
+
+char *app_escaped(const char *s)
+{
+    struct buf b = {0};
+    for (; *s != '\0'; s++) {
+        unsigned char c = (unsigned char)*s;
+        unsigned char next = (unsigned char)s[1];
+        if (c == 0xc2 && next >= 0x80 && next < 0xa0) { /* C1 controls in UTF-8: CSI and its kind */
+            buf_addf(&b, "\\x%02x", next);
+            s++;
+        } else if (c < 0x20 || c == 0x7f) {
+            buf_addf(&b, "\\x%02x", c);
+        } else {
+            buf_add(&b, s, 1);
+        }
+    }
+    return buf_steal_str(&b);
+}
+
+void app_print_escaped(FILE *f, const char *s)
+{
+    for (const char *line = s;;) { /* line ends stay: server messages have several lines */
+        size_t n = strcspn(line, "\n");
+        CLEANUP(freep) char *copy = xstrndup(line, n);
+        CLEANUP(freep) char *clean = app_escaped(copy);
+        (void)fputs(clean, f);
+        if (line[n] == '\0')
+            return;
+        (void)fputc('\n', f);
+        line += n + 1;
+    }
+}
+
+bool app_confirm(struct app *a, const char *what)
+{
+    char answer[16] = "";
+    (void)fprintf(a->err,
+                  "WARNING! This will remove %s.\nAre you sure you want to continue? [y/N] ", what);
+    (void)fflush(a->err);
+    return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
+}
+
+int64_t app_monotonic_ms(void)
+{
+    struct timespec ts;
+    clock_gettime(CLOCK_MONOTONIC, &ts);
+    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
+}
+
+int64_t app_now_ns(void)
+{
+    struct timespec ts;
+    clock_gettime(CLOCK_REALTIME, &ts);
+    return (int64_t)ts.tv_sec * 1000000000 + ts.tv_nsec;
+}
+
+int app_get_list(struct app *a, struct query *take, const struct opts *o, json_t **ret,
+                 struct err *e)
+{
+    int rv = query_filters(take, o, "filter", e);
+    if (rv == 0)
+        rv = app_get(a, query_path(take), ret, e);
+    query_done(take);
+    return rv;
+}
+
+int app_self_id(struct app *a, char **ret, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *info = NULL;
+    int rv = app_get(a, "/info", &info, e);
+    if (rv < 0)
+        return rv;
+    *ret = xstrdup(spec_text(info, "Swarm.NodeID"));
+    if ((*ret)[0] != '\0')
+        return 0;
+    freep(ret);
+    return err_set(e, ERR_SWARM_STATE,
+                   "this node is in no swarm. Use \"docker swarm init\" or "
+                   "\"docker swarm join\" first");
+}
+
+int app_remove(struct app *a, const char *fmt, const char *name, bool force, struct err *e)
+{
+    struct query q;
+    query_init(&q, fmt, name);
+    if (force)
+        query_add(&q, "force", "1");
+    int rv = client_json(a->client, "DELETE", query_path(&q), NULL, NULL, e);
+    query_done(&q);
+    if (rv == 0) {
+        app_print_escaped(a->out, name);
+        (void)fputc('\n', a->out);
+    }
+    return rv;
+}
+
+int app_for_each_arg(struct app *a, const struct opts *o,
+                     int (*fn)(struct app *a, const struct opts *o, const char *arg, struct err *e))
+{
+    int result = 0;
+    for (int i = 0; i < o->n_args; i++) {
+        struct err e = {0};
+        int rv = fn(a, o, o->args[i], &e);
+        if (rv >= 0)
+            continue;
+        app_report(a, &e);
+        int code = command_exit_code(rv);
+        result = result == 0 || result == code ? code : EXIT_ERROR;
+        if (code == EXIT_NO_MANAGER)
+            break; /* the rest would fail alike */
+    }
+    return result;
+}

@@ -1,0 +1,594 @@
+/* client.c - see client.h. */
+#include "cli/base/client.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <errno.h>
+#include <http_parser.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "cli/base/address.h"
+#include "cli/base/retry.h"
+#include "cli/base/tunnel.h"
+#include "common/api/api_version.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/tls/tls.h"
+
+#define READ_BYTES         65536
+#define HEADER_BYTES_MAX   65536 /* all names and values of one answer */
+#define ERROR_BODY_MAX     65536
+#define HTTP_FIRST_FAILURE 400
+
+struct client {
+    struct address address;
+    struct tls_ctx *tls; /* NULL: plain */
+    int fd;              /* the kept connection, -1 if none */
+    int interrupt_fd;    /* -1 if none */
+    char *warning;       /* of the last answer, NULL */
+    struct app *retries; /* NULL: nothing is sent again */
+    bool has_sent;
+};
+
+/* One answer being read. */
+struct reader {
+    http_parser parser;
+    struct response *response;
+    client_body_cb cb; /* NULL: gather */
+    void *arg;
+    struct err *err;
+    json_t **ret_headers;
+    struct buf name, value;
+    size_t header_bytes;
+    bool in_value, complete, any_bytes, is_silent, is_hijack, is_head;
+    bool head_is_enough; /* unless it tells of a failure */
+    int silence_ms;
+    int failed; /* a code from a callback */
+};
+
+int client_new(struct client **ret, const char *host, struct err *e)
+{
+    struct client *c = xcalloc(1, sizeof(*c));
+    c->fd = c->interrupt_fd = -1;
+    int rv = address_parse(host, &c->address, e);
+    if (rv < 0) {
+        client_free(c);
+        return rv;
+    }
+    *ret = c;
+    return 0;
+}
+
+int client_use_tls(struct client *c, const struct opts *global, struct err *e)
+{
+    if (c->address.path[0] != '\0' || !tunnel_is_wanted(global))
+        return 0;
+    if (!c->address.port_is_given)
+        (void)snprintf(c->address.port, sizeof(c->address.port), "2376");
+    return tunnel_papers(global, &c->tls, e);
+}
+
+struct client *client_twin(const struct client *c)
+{
+    struct client *twin = xcalloc(1, sizeof(*twin));
+    twin->fd = twin->interrupt_fd = -1;
+    twin->address = c->address;
+    twin->tls = c->tls != NULL ? tls_ctx_ref(c->tls) : NULL;
+    return twin;
+}
+
+void client_free(struct client *c)
+{
+    if (c == NULL)
+        return;
+    closep(&c->fd);
+    tls_ctx_unref(c->tls);
+    free(c->warning);
+    free(c);
+}
+
+const char *client_warning(const struct client *c)
+{
+    return c->warning;
+}
+
+const char *client_host(const struct client *c)
+{
+    return c->address.text;
+}
+
+void client_set_interrupt(struct client *c, int fd)
+{
+    c->interrupt_fd = fd;
+}
+
+int client_dial(struct client *c, int *ret_fd, struct err *e)
+{
+    struct err why; /* `e` may be NULL */
+    int fd, rv = address_connect(&c->address, &fd, e);
+    if (rv < 0)
+        return rv;
+    if (c->tls != NULL && tunnel_open(c->tls, c->address.host, &fd, &why) < 0) {
+        closep(&fd);
+        return err_set(e, why.code, "cannot connect to %s: %s", c->address.text, why.msg);
+    }
+    *ret_fd = fd;
+    return 0;
+}
+
+void response_done(struct response *r)
+{
+    json_decref(r->headers);
+    buf_done(&r->body);
+    *r = (struct response){0};
+}
+
+/* ---- what the parser tells ---- */
+
+static void end_header(struct reader *rd)
+{
+    if (rd->name.len > 0) {
+        char *name = buf_steal_str(&rd->name);
+        for (char *p = name; *p != '\0'; p++)
+            *p = (char)tolower((unsigned char)*p);
+        /* Bytes that are no UTF-8 are no header we use. */
+        (void)json_object_set_new(rd->response->headers, name, json_string(buf_str(&rd->value)));
+        free(name);
+    }
+    rd->name.len = rd->value.len = 0;
+    rd->in_value = false;
+}
+
+static int count_header(struct reader *rd, size_t n)
+{
+    rd->header_bytes += n;
+    if (rd->header_bytes <= HEADER_BYTES_MAX)
+        return 0;
+    rd->failed = err_set(rd->err, ERR_LIMIT, "the answer has too many headers");
+    return -1;
+}
+
+static int on_header_name(http_parser *p, const char *at, size_t n)
+{
+    struct reader *rd = p->data;
+    if (rd->in_value)
+        end_header(rd);
+    buf_add(&rd->name, at, n);
+    return count_header(rd, n);
+}
+
+static int on_header_value(http_parser *p, const char *at, size_t n)
+{
+    struct reader *rd = p->data;
+    rd->in_value = true;
+    buf_add(&rd->value, at, n);
+    return count_header(rd, n);
+}
+
+static int on_headers_complete(http_parser *p)
+{
+    struct reader *rd = p->data;
+    end_header(rd);
+    rd->response->status = p->status_code;
+    if (rd->ret_headers != NULL)
+        *rd->ret_headers = rd->response->headers;
+    return rd->is_head; /* 1: no body follows, whatever the head says */
+}
+
+static int on_body(http_parser *p, const char *at, size_t n)
+{
+    struct reader *rd = p->data;
+    struct response *r = rd->response;
+    if (rd->cb != NULL && r->status < HTTP_FIRST_FAILURE) {
+        int rv = rd->cb(rd->arg, at, n, rd->err);
+        rd->failed = rv < 0 ? rv : 0;
+        return rv < 0 ? -1 : 0;
+    }
+    size_t max = r->status < HTTP_FIRST_FAILURE ? CLIENT_BODY_BYTES_MAX : ERROR_BODY_MAX;
+    if (r->body.len + n > max) {
+        rd->failed = err_set(rd->err, ERR_LIMIT, "the answer is larger than %zu bytes", max);
+        return -1;
+    }
+    buf_add(&r->body, at, n);
+    return 0;
+}
+
+static int on_complete(http_parser *p)
+{
+    struct reader *rd = p->data;
+    rd->complete = true;
+    http_parser_pause(p, 1); /* nothing may follow: we never pipeline */
+    return 0;
+}
+
+/* ---- reading ---- */
+
+static int wait_readable(const struct client *c, int fd, int silence_ms, struct err *e)
+{
+    struct pollfd fds[2] = {{.fd = fd, .events = POLLIN},
+                            {.fd = c->interrupt_fd, .events = POLLIN}};
+    for (;;) {
+        int n = poll(fds, 2, silence_ms > 0 ? silence_ms : -1);
+        if (n == 0)
+            return err_set(e, ERR_UNAVAILABLE, "%s does not answer", c->address.text);
+        if (n < 0 && errno != EINTR)
+            return err_errno(e, errno, "poll");
+        if (n > 0 && fds[1].revents != 0)
+            return err_set(e, ERR_CANCELED, "interrupted");
+        if (n > 0 && fds[0].revents != 0)
+            return 0;
+    }
+}
+
+static bool has_enough(const struct reader *rd)
+{
+    int status = rd->response->status;
+    return rd->complete || (rd->head_is_enough && status != 0 && status < HTTP_FIRST_FAILURE);
+}
+
+/* Reads until the answer is complete. */
+static int read_response(const struct client *c, int fd, struct reader *rd, struct err *e)
+{
+    static const http_parser_settings settings = {.on_header_field = on_header_name,
+                                                  .on_header_value = on_header_value,
+                                                  .on_headers_complete = on_headers_complete,
+                                                  .on_body = on_body,
+                                                  .on_message_complete = on_complete};
+    CLEANUP(freep) char *chunk = xmalloc(READ_BYTES);
+    while (!has_enough(rd)) {
+        int rv = wait_readable(c, fd, rd->silence_ms, e);
+        rd->is_silent = rv == ERR_UNAVAILABLE;
+        if (rv < 0)
+            return rv;
+        /* What follows the head of a hijack is not ours. */
+        ssize_t n = recv(fd, chunk, rd->is_hijack ? 1 : READ_BYTES, 0);
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            return err_set(e, ERR_UNAVAILABLE, "read from %s: %s", c->address.text,
+                           strerror(errno));
+        rd->any_bytes = rd->any_bytes || n > 0;
+        (void)http_parser_execute(&rd->parser, &settings, chunk, (size_t)n); /* its errno tells */
+        if (rd->failed < 0)
+            return rd->failed;
+        enum http_errno http_error = HTTP_PARSER_ERRNO(&rd->parser);
+        if (n > 0 && http_error != HPE_OK && http_error != HPE_PAUSED)
+            return err_set(e, ERR_CORRUPT, "%s does not speak HTTP: %s", c->address.text,
+                           http_errno_description(http_error));
+        if (n == 0 && !rd->complete)
+            return err_set(e, ERR_UNAVAILABLE,
+                           "%s closed the connection before the answer was complete",
+                           c->address.text);
+    }
+    return 0;
+}
+
+/* ---- writing ---- */
+
+static int send_all(int fd, const void *p, size_t n, struct err *e)
+{
+    const char *at = p;
+    while (n > 0) {
+        ssize_t sent = send(fd, at, n, MSG_NOSIGNAL);
+        if (sent < 0 && errno == EINTR)
+            continue;
+        if (sent < 0)
+            return err_set(e, ERR_UNAVAILABLE, "send the request: %s", strerror(errno));
+        at += sent;
+        n -= (size_t)sent;
+    }
+    return 0;
+}
+
+static int send_upload(int sock, int from, struct err *e)
+{
+    CLEANUP(freep) char *chunk = xmalloc(READ_BYTES);
+    for (;;) {
+        ssize_t n = read(from, chunk, READ_BYTES);
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            return err_errno(e, errno, "read what is to be sent");
+        char head[32];
+        int head_len = snprintf(head, sizeof(head), "%zx\r\n", (size_t)n);
+        if (send_all(sock, head, (size_t)head_len, e) < 0 ||
+            send_all(sock, chunk, (size_t)n, e) < 0 || send_all(sock, "\r\n", 2, e) < 0)
+            return ERR_IO;
+        if (n == 0)
+            return 0;
+    }
+}
+
+static int send_request(int fd, const struct request *r, struct err *e)
+{
+    struct buf b = {0};
+    CLEANUP(freep) char *body = r->body != NULL ? json_dumps(r->body, JSON_COMPACT) : NULL;
+    buf_addf(&b, "%s /v" API_VERSION "%s HTTP/1.1\r\n", r->method, r->path);
+    buf_adds(&b, "Host: docker\r\nUser-Agent: Swarm-Client/" SWARM_VERSION "\r\n");
+    if (r->registry_auth != NULL)
+        buf_addf(&b, "X-Registry-Auth: %s\r\n", r->registry_auth);
+    if (r->registry_config != NULL)
+        buf_addf(&b, "X-Registry-Config: %s\r\n", r->registry_config);
+    if (r->name != NULL || r->key != NULL)
+        buf_addf(&b, "%s: %s\r\n", r->name != NULL ? API_NAME_HEADER : API_KEY_HEADER,
+                 r->name != NULL ? r->name : r->key);
+    if (r->hijack)
+        buf_adds(&b, "Connection: Upgrade\r\nUpgrade: tcp\r\n");
+    if (r->upload)
+        buf_adds(&b, "Content-Type: application/x-tar\r\nTransfer-Encoding: chunked\r\n");
+    else if (body != NULL)
+        buf_addf(&b, "Content-Type: application/json\r\nContent-Length: %zu\r\n", strlen(body));
+    else if (strcmp(r->method, "GET") != 0 && strcmp(r->method, "HEAD") != 0)
+        buf_adds(&b, "Content-Length: 0\r\n");
+    buf_adds(&b, "\r\n");
+    if (body != NULL)
+        buf_adds(&b, body);
+    int rv = send_all(fd, b.data, b.len, e);
+    buf_done(&b);
+    return rv == 0 && r->upload ? send_upload(fd, r->upload_fd, e) : rv;
+}
+
+/* ---- one request ---- */
+
+static bool is_repeatable(const struct request *r)
+{
+    return strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0;
+}
+
+static void reader_init(struct reader *rd, struct response *ret, bool head, struct err *e)
+{
+    *ret = (struct response){.headers = json_object()};
+    rd->response = ret;
+    rd->err = e;
+    http_parser_init(&rd->parser, HTTP_RESPONSE);
+    rd->parser.data = rd;
+    rd->is_head = head;
+}
+
+/* Sends and reads on `fd`. A request whose sending failed may have been answered all the same: the
+ * answer then tells more than "broken pipe". */
+static int exchange(const struct client *c, int fd, const struct request *r, struct reader *rd,
+                    struct err *e)
+{
+    struct err send_error = {0};
+    rd->silence_ms = r->silence_ms;
+    int sent = send_request(fd, r, &send_error);
+    if (sent < 0 && r->upload)
+        (void)shutdown(fd, SHUT_WR); /* so that the server stops waiting for the rest */
+    int rv = read_response(c, fd, rd, e);
+    if (rv < 0 && sent < 0 && rd->response->status == 0)
+        return err_set(e, sent, "%s", send_error.msg);
+    if (rv == 0 && sent < 0 && rd->response->status < HTTP_FIRST_FAILURE)
+        return err_set(e, sent, "%s", send_error.msg);
+    return rv;
+}
+
+static int run(struct client *c, const struct request *r, struct reader *rd, struct response *ret,
+               struct err *e)
+{
+    CLEANUP(closep) int fd = -1;
+    bool kept = c->fd >= 0 && is_repeatable(r);
+    if (kept) {
+        fd = c->fd;
+        c->fd = -1;
+    }
+    closep(&c->fd);
+    if (fd < 0) {
+        int rv = client_dial(c, &fd, e);
+        if (rv < 0)
+            return rv;
+    }
+    c->has_sent = true;
+    int rv = exchange(c, fd, r, rd, e);
+    buf_done(&rd->name);
+    buf_done(&rd->value);
+    if (rv < 0 && kept && !rd->any_bytes && !rd->is_silent && rv != ERR_CANCELED) {
+        /* The server closed the kept connection: ask again on a new one. */
+        struct reader again = {.cb = rd->cb, .arg = rd->arg, .ret_headers = rd->ret_headers};
+        response_done(ret);
+        reader_init(&again, ret, strcmp(r->method, "HEAD") == 0, e);
+        return run(c, r, &again, ret, e);
+    }
+    if (rv < 0)
+        return rv;
+    if (rd->complete && http_should_keep_alive(&rd->parser)) {
+        c->fd = fd;
+        fd = -1;
+    }
+    return 0;
+}
+
+int client_call(struct client *c, const struct request *r, struct response *ret, struct err *e)
+{
+    return c->retries != NULL ? retry_call(c->retries, r, ret, e) : client_call_once(c, r, ret, e);
+}
+
+void client_set_retry(struct client *c, struct app *a)
+{
+    c->retries = a;
+}
+
+bool client_has_sent(const struct client *c)
+{
+    return c->has_sent;
+}
+
+bool client_pause(const struct client *c, int ms)
+{
+    return wait_readable(c, -1, ms, NULL) != ERR_CANCELED;
+}
+
+int client_call_once(struct client *c, const struct request *r, struct response *ret, struct err *e)
+{
+    struct reader rd = {0};
+    c->has_sent = false;
+    reader_init(&rd, ret, strcmp(r->method, "HEAD") == 0, e);
+    int rv = run(c, r, &rd, ret, e);
+    if (rv < 0)
+        response_done(ret);
+    return rv;
+}
+
+int client_stream(struct client *c, const struct request *r, client_body_cb cb, void *arg,
+                  json_t **ret_headers, struct err *e)
+{
+    CLEANUP(response_done) struct response response;
+    struct reader rd = {.cb = cb, .arg = arg, .ret_headers = ret_headers};
+    reader_init(&rd, &response, false, e);
+    int rv = run(c, r, &rd, &response, e);
+    if (rv == 0 && response.status >= HTTP_FIRST_FAILURE)
+        rv = response_error(&response, e);
+    if (ret_headers != NULL)
+        *ret_headers = rv == 0 ? STEAL(response.headers) : NULL;
+    return rv;
+}
+
+int client_json(struct client *c, const char *method, const char *path, const json_t *body,
+                json_t **ret, struct err *e)
+{
+    CLEANUP(response_done) struct response response = {0};
+    struct request r = {.method = method, .path = path, .body = body};
+    int rv = client_call(c, &r, &response, e);
+    if (rv < 0)
+        return rv;
+    if (response.status >= HTTP_FIRST_FAILURE)
+        return response_error(&response, e);
+    const char *warning = json_string_value(json_get(response.headers, API_WARNING_HEADER));
+    free(c->warning);
+    c->warning = warning != NULL ? xstrdup(warning) : NULL;
+    if (ret == NULL)
+        return 0;
+    *ret = NULL;
+    if (response.body.len == 0)
+        return 0;
+    *ret = json_parse((const char *)response.body.data, response.body.len, e);
+    return *ret != NULL ? 0 : err_wrap(e, "%s %s", method, path);
+}
+
+int client_hijack(struct client *c, const char *path, const json_t *body, int *ret_fd,
+                  struct err *e)
+{
+    CLEANUP(closep) int fd = -1;
+    CLEANUP(response_done) struct response response = {0};
+    const struct request r = {.method = "POST", .path = path, .body = body, .hijack = true};
+    struct reader rd = {.is_hijack = true};
+    int rv = client_dial(c, &fd, e);
+    if (rv < 0)
+        return rv;
+    reader_init(&rd, &response, false, e);
+    rv = exchange(c, fd, &r, &rd, e);
+    buf_done(&rd.name);
+    buf_done(&rd.value);
+    if (rv < 0)
+        return rv;
+    if (response.status >= HTTP_FIRST_FAILURE)
+        return response_error(&response, e);
+    if (response.status != 101)
+        return err_set(e, ERR_CORRUPT, "%s did not hand the connection over (status %d)",
+                       c->address.text, response.status);
+    *ret_fd = fd;
+    fd = -1;
+    return 0;
+}
+
+/* ---- an answer in two halves ---- */
+
+struct question {
+    int fd;
+    struct reader reader;
+    struct response response;
+};
+
+int client_ask(struct client *c, const char *path, struct question **ret, struct err *e)
+{
+    const struct request r = {.method = "POST", .path = path};
+    CLEANUP(question_freep) struct question *q = xcalloc(1, sizeof(*q));
+    q->fd = -1;
+    q->reader.head_is_enough = true;
+    reader_init(&q->reader, &q->response, false, e);
+    int rv = client_dial(c, &q->fd, e);
+    if (rv == 0)
+        rv = exchange(c, q->fd, &r, &q->reader, e);
+    if (rv < 0)
+        return rv;
+    if (q->response.status >= HTTP_FIRST_FAILURE)
+        return response_error(&q->response, e);
+    *ret = STEAL(q);
+    return 0;
+}
+
+int client_answer(struct client *c, struct question *q, json_t **ret, struct err *e)
+{
+    q->reader.head_is_enough = false;
+    q->reader.err = e;
+    int rv = read_response(c, q->fd, &q->reader, e);
+    if (rv < 0)
+        return rv;
+    *ret = json_parse(buf_str(&q->response.body), q->response.body.len, e);
+    return *ret != NULL ? 0
+                        : err_set(e, ERR_CORRUPT, "the answer of %s is no JSON", c->address.text);
+}
+
+void question_freep(struct question **q)
+{
+    if (*q == NULL)
+        return;
+    closep(&(*q)->fd);
+    buf_done(&(*q)->reader.name);
+    buf_done(&(*q)->reader.value);
+    response_done(&(*q)->response);
+    free(STEAL(*q));
+}
+
+/* ---- errors ---- */
+
+/* What Docker's statuses do not tell apart, its words do. */
+static const struct {
+    const char *part;
+    int code;
+} codes_by_words[] = {
+    {"update out of sequence", ERR_CONFLICT},
+    {"does not have a leader", ERR_NOT_LEADER},
+    {"could not connect to the manager", ERR_UNAVAILABLE}, /* of a join */
+    {"Timeout was reached before node joined", ERR_TIMEOUT},
+};
+
+static int code_of(int status, const char *message)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(codes_by_words); i++)
+        if (strstr(message, codes_by_words[i].part) != NULL)
+            return codes_by_words[i].code;
+    switch (status) {
+    case 401:
+        return ERR_UNAUTHENTICATED;
+    case 403:
+        return ERR_DENIED;
+    case 404:
+        return ERR_NOT_FOUND;
+    case 409:
+        return ERR_EXISTS;
+    case 501:
+        return ERR_UNIMPLEMENTED;
+    case 503:
+        return ERR_SWARM_STATE;
+    default:
+        return status < 500 ? ERR_PRECONDITION : ERR_UNKNOWN;
+    }
+}
+
+int response_error(const struct response *r, struct err *e)
+{
+    assert(r->status >= HTTP_FIRST_FAILURE);
+    const char *message = NULL;
+    CLEANUP(json_decrefp)
+    json_t *body =
+        r->body.len > 0 ? json_parse((const char *)r->body.data, r->body.len, NULL) : NULL;
+    if (body == NULL || json_get_string(body, "message", &message, NULL) < 0 || message == NULL)
+        return err_set(e, code_of(r->status, ""), "the server answered with status %d", r->status);
+    return err_set(e, code_of(r->status, message), "%s", message);
+}

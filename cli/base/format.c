@@ -1,0 +1,299 @@
+/* format.c - see format.h. */
+#include "cli/base/format.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/command.h"
+#include "cli/flags/opt.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/template/template.h"
+
+#define CELL_MIN   10
+#define CELL_SPACE 3
+
+const struct flag format_flags[] = {
+    {"format", 0, FLAG_TEXT, "string", "table, 'table TEMPLATE', json or a Go TEMPLATE", NULL},
+    {"json", 0, FLAG_SWITCH, NULL, "One JSON document per line", NULL},
+    {0},
+};
+
+const struct flag format_object_flags[] = {
+    {"format", 'f', FLAG_TEXT, "string", "json or a Go TEMPLATE", NULL},
+    {"json", 0, FLAG_SWITCH, NULL, "One JSON document per line", NULL},
+    {0},
+};
+
+char *format_pairs(const json_t *object)
+{
+    struct buf b = {0};
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)object, key, value)
+        buf_addf(&b, "%s%s=%s", b.len > 0 ? "," : "", key,
+                 json_is_string(value) ? json_string_value(value) : "");
+    return buf_steal_str(&b);
+}
+
+void row_set(json_t *row, const char *field, const char *text)
+{
+    json_t *v = json_string(text != NULL ? text : "");
+    json_object_set_new(row, field, v != NULL ? v : json_string("?"));
+}
+
+/* ---- alignment ---- */
+
+/* Characters, not bytes; good enough for names, which have no wide ones. */
+static size_t text_width(const char *s, size_t n)
+{
+    size_t width = 0;
+    for (size_t i = 0; i < n; i++)
+        width += (s[i] & 0xc0) != 0x80;
+    return width;
+}
+
+#define COLUMNS_MAX 64
+
+static void measure(const char *text, size_t *widths)
+{
+    for (const char *line = text; *line != '\0';) {
+        size_t line_len = strcspn(line, "\n");
+        const char *p = line;
+        for (size_t col = 0; col < COLUMNS_MAX; col++) {
+            const char *tab = memchr(p, '\t', line_len - (size_t)(p - line));
+            if (tab == NULL)
+                break; /* the last cell of a line makes no column wider */
+            size_t width = text_width(p, (size_t)(tab - p)) + CELL_SPACE;
+            widths[col] = width > widths[col] ? width : widths[col];
+            p = tab + 1;
+        }
+        line += line_len + (line[line_len] == '\n');
+    }
+}
+
+char *format_align(const char *text)
+{
+    size_t widths[COLUMNS_MAX];
+    for (size_t i = 0; i < COLUMNS_MAX; i++)
+        widths[i] = CELL_MIN;
+    measure(text, widths);
+    struct buf out = {0};
+    size_t col = 0;
+    for (const char *p = text; *p != '\0';) {
+        size_t n = strcspn(p, "\t\n");
+        buf_add(&out, p, n);
+        if (p[n] == '\t' && col < COLUMNS_MAX) {
+            size_t width = text_width(p, n);
+            buf_addf(&out, "%*s", (int)(widths[col++] - width), "");
+        } else if (p[n] == '\t') {
+            buf_adds(&out, " ");
+        } else if (p[n] == '\n') {
+            buf_adds(&out, "\n");
+            col = 0;
+        }
+        p += n + (p[n] != '\0');
+    }
+    return buf_steal_str(&out);
+}
+
+/* ---- rows ---- */
+
+/* The same row with nothing in it that could drive a terminal. */
+static json_t *escaped_row(const json_t *row)
+{
+    json_t *clean = json_object();
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)row, key, value) {
+        CLEANUP(freep)
+        char *text = json_is_string(value) ? app_escaped(json_string_value(value)) : NULL;
+        if (text != NULL)
+            row_set(clean, key, text);
+        else
+            json_object_set(clean, key, value);
+    }
+    return clean;
+}
+
+static char *default_template(const struct column *columns)
+{
+    struct buf b = {0};
+    for (const struct column *c = columns; c->field != NULL; c++)
+        if (c->shown)
+            buf_addf(&b, c->header == NULL ? "%s%s" : "%s{{.%s}}", b.len > 0 ? "\t" : "", c->field);
+    return buf_steal_str(&b);
+}
+
+static json_t *header_row(const struct column *columns)
+{
+    json_t *row = json_object();
+    for (const struct column *c = columns; c->field != NULL; c++)
+        if (c->header != NULL)
+            row_set(row, c->field, c->header);
+    return row;
+}
+
+static int add_row(struct buf *out, const struct template *t, const json_t *row, struct err *e)
+{
+    static const struct template_use use = {.missing = TEMPLATE_MISSING_IS_ERROR};
+    int rv = template_run(t, row, &use, out, e);
+    buf_adds(out, "\n");
+    return rv;
+}
+
+/* People write \t and \n in a shell's single quotes. */
+static char *unescape(const char *s)
+{
+    struct buf b = {0};
+    for (; *s != '\0'; s++) {
+        if (s[0] == '\\' && (s[1] == 't' || s[1] == 'n')) {
+            buf_adds(&b, s[1] == 't' ? "\t" : "\n");
+            s++;
+        } else {
+            buf_add(&b, s, 1);
+        }
+    }
+    return buf_steal_str(&b);
+}
+
+static int print_template(struct app *a, const char *text, bool table, const struct column *columns,
+                          const json_t *rows, struct err *e)
+{
+    CLEANUP(freep) char *unescaped = unescape(text);
+    CLEANUP(template_freep) struct template *t = NULL;
+    CLEANUP(json_decrefp) json_t *headers = header_row(columns);
+    struct buf out = {0};
+    size_t i;
+    json_t *row;
+    int rv = template_parse(&t, unescaped, NULL, e);
+    if (rv == 0 && table)
+        rv = add_row(&out, t, headers, e);
+    json_array_foreach((json_t *)rows, i, row) {
+        CLEANUP(json_decrefp) json_t *clean = escaped_row(row);
+        if (rv == 0)
+            rv = add_row(&out, t, clean, e);
+    }
+    if (rv == 0) {
+        CLEANUP(freep) char *aligned = table ? format_align(buf_str(&out)) : NULL;
+        (void)fputs(table ? aligned : buf_str(&out), a->out);
+    }
+    buf_done(&out);
+    return rv;
+}
+
+static void print_json_lines(const struct app *a, const json_t *items, size_t flags)
+{
+    size_t i;
+    json_t *item;
+    json_array_foreach((json_t *)items, i, item) {
+        CLEANUP(freep) char *text = json_dumps(item, flags | JSON_COMPACT | JSON_ENCODE_ANY);
+        (void)fprintf(a->out, "%s\n", text);
+    }
+}
+
+bool format_is_set(const struct opts *o)
+{
+    return (opts_has_flag(o, "format") && opts_is_set(o, "format")) ||
+           (opts_has_flag(o, "json") && opts_switch(o, "json"));
+}
+
+int format_check(const struct opts *o, struct err *e)
+{
+    const char *format = opts_has_flag(o, "format") ? opts_text(o, "format") : NULL;
+    if (format == NULL)
+        return 0;
+    CLEANUP(freep) char *unescaped = unescape(format);
+    CLEANUP(template_freep) struct template *t = NULL;
+    return template_parse(&t, unescaped, NULL, e);
+}
+
+int format_rows(struct app *a, const struct opts *o, bool quiet, const struct column *columns,
+                const json_t *rows, struct err *e)
+{
+    const char *format = opts_text(o, "format");
+    if (opts_switch(o, "json") || (format != NULL && strcmp(format, "json") == 0)) {
+        print_json_lines(a, rows, JSON_SORT_KEYS);
+        return 0;
+    }
+    bool plain_table = format == NULL || format[0] == '\0' || strcmp(format, "table") == 0;
+    if (quiet && plain_table) {
+        CLEANUP(freep) char *first = xasprintf("{{.%s}}", columns[0].field);
+        return print_template(a, first, false, columns, rows, e);
+    }
+    if (plain_table) {
+        CLEANUP(freep) char *text = default_template(columns);
+        return print_template(a, text, true, columns, rows, e);
+    }
+    if (strncmp(format, "table ", 6) == 0)
+        return print_template(a, format + 6 + strspn(format + 6, " "), true, columns, rows, e);
+    return print_template(a, format, false, columns, rows, e);
+}
+
+json_t *format_sorted(const json_t *objects, int (*compare)(const void *, const void *))
+{
+    size_t n = json_array_size(objects);
+    json_t *sorted = json_array();
+    CLEANUP(freep) json_t **list = xcalloc(n + 1, sizeof(json_t *));
+    for (size_t i = 0; i < n; i++)
+        list[i] = json_array_get(objects, i);
+    qsort(list, n, sizeof(json_t *), compare);
+    for (size_t i = 0; i < n; i++)
+        json_array_append(sorted, list[i]);
+    return sorted;
+}
+
+/* ---- objects ---- */
+
+int format_objects(struct app *a, const struct opts *o, const json_t *objects, struct err *e)
+{
+    const char *format = opts_text(o, "format");
+    if (opts_switch(o, "json") || (format != NULL && strcmp(format, "json") == 0)) {
+        print_json_lines(a, objects, 0);
+        return 0;
+    }
+    if (format == NULL || format[0] == '\0') {
+        CLEANUP(freep) char *text = json_dumps(objects, JSON_INDENT(4));
+        (void)fprintf(a->out, "%s\n", text);
+        return 0;
+    }
+    static const struct template_use use = {.missing = TEMPLATE_MISSING_IS_NIL};
+    CLEANUP(freep) char *unescaped = unescape(format);
+    CLEANUP(template_freep) struct template *t = NULL;
+    int rv = template_parse(&t, unescaped, NULL, e);
+    size_t i;
+    json_t *object;
+    json_array_foreach((json_t *)objects, i, object) {
+        struct buf out = {0};
+        if (rv == 0)
+            rv = template_run(t, object, &use, &out, e);
+        if (rv == 0)
+            (void)fprintf(a->out, "%s\n", buf_str(&out));
+        buf_done(&out);
+    }
+    return rv;
+}
+
+int format_inspect(struct app *a, const struct opts *o, const char *path_fmt, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *found = json_array();
+    int result = 0;
+    for (int i = 0; i < o->n_args; i++) {
+        struct err one = {0};
+        json_t *object;
+        int rv = app_getf(a, path_fmt, o->args[i], &object, &one);
+        if (rv == 0) {
+            json_array_append_new(found, object);
+        } else {
+            app_report(a, &one);
+            result = command_exit_code(rv);
+            if (result == EXIT_NO_MANAGER)
+                break; /* the rest would fail alike */
+        }
+    }
+    if (json_array_size(found) == 0 && result != 0)
+        return result;
+    int rv = format_objects(a, o, found, e);
+    return rv < 0 ? rv : result;
+}

@@ -1,0 +1,58 @@
+/* format.h - prints lists and objects the way --format asks for.
+ *
+ *     (nothing), table        columns under headers
+ *     table TEMPLATE          the template's columns under their headers
+ *     TEMPLATE                once per row
+ *     json, --json            one JSON document per line
+ *
+ * A row is a JSON object of strings, one per column, whatever the columns shown. */
+#ifndef CLI_FORMAT_H
+#define CLI_FORMAT_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "cli/flags/opt.h"
+#include "common/buf.h"
+#include "common/err.h"
+
+struct app;
+
+struct column {
+    const char *field;  /* {{.Field}}; NULL ends a list. Or a cell's whole template: "{{.A}} *" */
+    const char *header; /* "MANAGER STATUS"; NULL beside a template */
+    bool shown;         /* in the default table */
+};
+
+extern const struct flag format_flags[];        /* --format, --json */
+extern const struct flag format_object_flags[]; /* -f --format, --json: what inspect has */
+
+/* The command has --format or --json, and one of them was given. */
+bool format_is_set(const struct opts *o);
+/* ERR_INVALID if --format is a template that cannot be read: known before anything is done. */
+int format_check(const struct opts *o, struct err *e);
+
+/* Prints rows as the command's --format and --json (and `quiet`: the first column alone) say. */
+int format_rows(struct app *a, const struct opts *o, bool quiet, const struct column *columns,
+                const json_t *rows, struct err *e);
+
+/* A new array of the same objects, in the order that `compare` gives two json_t *const *. */
+json_t *format_sorted(const json_t *objects, int (*compare)(const void *, const void *));
+
+/* Prints API objects: a pretty JSON array, or each one through --format. */
+int format_objects(struct app *a, const struct opts *o, const json_t *objects, struct err *e);
+
+/* Lines with tabs -> aligned columns, as Go's tabwriter does for docker: cells at least 10 wide,
+ * 3 spaces between. Pure; the caller frees. */
+char *format_align(const char *text);
+
+/* {"a": "1", "b": "2"} as lists show labels: "a=1,b=2". The caller frees. */
+char *format_pairs(const json_t *object);
+
+/* Adds a member; NULL is "". Bytes that are no UTF-8 are dropped with the whole value. */
+void row_set(json_t *row, const char *field, const char *text);
+
+/* `fn` for every argument of an `inspect`, printing what was found and reporting what was not. */
+int format_inspect(struct app *a, const struct opts *o, const char *path_fmt, struct err *e);
+
+#endif

@@ -1,0 +1,162 @@
+/* retry.c - see retry.h. */
+#include "cli/base/retry.h"
+
+#include <fnmatch.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/outage.h"
+#include "common/api/api_version.h"
+#include "common/mem.h"
+#include "common/text/hex.h"
+
+#define KEY_BYTES      16
+#define PAUSE_MS       200
+#define SILENCE_MS_MAX 45000 /* a manager keeps a request for 35 s at most */
+#define PROBE_MS_MIN   1000
+#define LOOK_MS_MIN    10000 /* the last look, at the deadline, shall get its answer too */
+
+bool retry_is_for(const struct request *r)
+{
+    /* Not the renewal of a turn, which its pipeline repeats, nor what swarmd does itself. */
+    static const char *const changes[] = {"POST /services/*",
+                                          "POST /secrets/*",
+                                          "POST /configs/*",
+                                          "POST /nodes/*",
+                                          "POST /networks/create",
+                                          "POST /swarm/update",
+                                          "POST /swarm.v1/*/set",
+                                          "POST /swarm.v1/client-certs/create",
+                                          "POST /swarm.v1/services/*",
+                                          "POST /swarm.v1/networks/*",
+                                          "POST /swarm.v1/stacks/*/turns",
+                                          "POST /swarm.v1/stacks/*/revisions",
+                                          "POST /swarm.v1/stacks/*/files",
+                                          "DELETE /services/*",
+                                          "DELETE /secrets/*",
+                                          "DELETE /configs/*",
+                                          "DELETE /nodes/*",
+                                          "DELETE /networks/*",
+                                          "DELETE /swarm.v1/*"};
+    CLEANUP(freep)
+    char *line = xasprintf("%s %.*s", r->method, (int)strcspn(r->path, "?"), r->path);
+    if (fnmatch("POST /swarm.v1/services/*/move", line, 0) == 0) /* rebalance.c repeats it */
+        return false;
+    for (size_t i = 0; i < ARRAY_SIZE(changes); i++)
+        if (fnmatch(changes[i], line, 0) == 0)
+            return true;
+    return false;
+}
+
+int retry_silence_ms(const struct request *r, int64_t deadline_ms, int64_t now_ms)
+{
+    int64_t left_ms = deadline_ms - now_ms;
+    if (r->silence_ms != 0 || deadline_ms == 0 || strcmp(r->method, "GET") != 0)
+        return r->silence_ms;
+    return left_ms < LOOK_MS_MIN ? LOOK_MS_MIN : left_ms < INT_MAX ? (int)left_ms : INT_MAX;
+}
+
+static bool says_one_of(const struct err *e, const char *const *parts)
+{
+    for (; *parts != NULL; parts++)
+        if (strstr(e->msg, *parts) != NULL)
+            return true;
+    return false;
+}
+
+/* Did it end without a word of the leader? `why` gets how. */
+static bool is_unanswered(int rv, const struct response *r, const struct err *e, struct err *why)
+{
+    static const char *const on_the_way[] = {"no answer from the ",    "does not have a leader",
+                                             "manager is starting",    "swarmd is stopping",
+                                             "no word from the swarm", NULL};
+    if (rv < 0) {
+        *why = *e;
+        return rv == ERR_UNAVAILABLE;
+    }
+    if (r->status < 500)
+        return false;
+    (void)response_error(r, why);
+    /* The second: of a proxy in front of the API. */
+    return says_one_of(why, on_the_way) || strstr(why->msg, "answered with status 50") != NULL;
+}
+
+/* Of those, the ones that say that nobody has had it in his hands. */
+static bool was_not_taken(const struct err *why)
+{
+    static const char *const refusals[] = {"does not have a leader", "no answer from the leader",
+                                           "manager is starting", "no word from the swarm", NULL};
+    return says_one_of(why, refusals) && strstr(why->msg, "may have been made") == NULL;
+}
+
+/* 1: a leader answers, and knows of keys; 0: none answers yet. */
+static int probe(struct app *a, int64_t left_ms, struct err *why)
+{
+    const struct request r = {.method = "GET",
+                              .path = API_REQUEST_PATH,
+                              .silence_ms = (int)(left_ms > PROBE_MS_MIN ? left_ms : PROBE_MS_MIN)};
+    CLEANUP(response_done) struct response response = {0};
+    struct err e = {0}, its = {0};
+    int rv = client_call_once(a->client, &r, &response, &e);
+    if (is_unanswered(rv, &response, &e, &its)) {
+        *why = its;
+        return 0;
+    }
+    return rv < 0 ? rv : response.status == 200 ? 1 : ERR_UNIMPLEMENTED;
+}
+
+static int await_leader(struct app *a, int64_t until_ms, struct err *why)
+{
+    int rv = 0;
+    while (rv == 0) {
+        if (app_monotonic_ms() >= until_ms)
+            return ERR_TIMEOUT;
+        rv = client_pause(a->client, PAUSE_MS) ? probe(a, until_ms - app_monotonic_ms(), why)
+                                               : ERR_CANCELED;
+    }
+    return rv;
+}
+
+static int64_t begin_retrying(const struct app *a, const struct err *why)
+{
+    int64_t until_ms = app_monotonic_ms() + OUTAGE_MS_MAX;
+    (void)fputs("the answer was lost, asking again: ", a->err);
+    app_print_escaped(a->err, why->msg);
+    (void)fputc('\n', a->err);
+    return a->deadline_ms != 0 && a->deadline_ms < until_ms ? a->deadline_ms : until_ms;
+}
+
+int retry_call(struct app *a, const struct request *r, struct response *ret, struct err *e)
+{
+    if (!retry_is_for(r)) {
+        struct request once = *r;
+        once.silence_ms = retry_silence_ms(r, a->deadline_ms, app_monotonic_ms());
+        return client_call_once(a->client, &once, ret, e);
+    }
+    uint8_t random[KEY_BYTES];
+    if (getrandom(random, sizeof(random), 0) != sizeof(random))
+        return err_set(e, ERR_IO, "the kernel gives no random numbers");
+    CLEANUP(freep) char *key = hex_text(random, sizeof(random));
+    struct request keyed = *r;
+    keyed.key = r->key != NULL ? r->key : key;
+    keyed.silence_ms = SILENCE_MS_MAX;
+    for (int64_t until_ms = 0;;) {
+        struct err failure = {0}, why = {0};
+        int rv = client_call_once(a->client, &keyed, ret, &failure);
+        if (!is_unanswered(rv, ret, &failure, &why) ||
+            (until_ms == 0 && (!client_has_sent(a->client) || was_not_taken(&why))))
+            return rv < 0 ? err_set(e, rv, "%s", failure.msg) : 0;
+        response_done(ret);
+        if (until_ms == 0)
+            until_ms = begin_retrying(a, &why);
+        rv = await_leader(a, until_ms, &why);
+        if (rv == ERR_CANCELED)
+            return err_set(e, rv, "interrupted");
+        if (rv < 0)
+            return err_set(e, ERR_UNAVAILABLE, "the change may or may not have been made: %s",
+                           why.msg);
+    }
+}

@@ -1,0 +1,473 @@
+/* command.c - see command.h. */
+#include "cli/base/command.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/base/address.h"
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/format.h"
+#include "cli/base/summary.h"
+#include "cli/base/tunnel.h"
+#include "cli/completion.h"
+#include "cli/grammar.h"
+#include "cli/manual.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+#include "common/utf8.h"
+
+/* These need no daemon, and work whatever the environment says about one. */
+static const struct command help_commands[] = {
+    {"", "completion", "bash|zsh|fish", 1, 1, false, NULL, completion_print_script,
+     "Print the completion script for a shell"},
+    {"", "man-pages", "DIRECTORY", 1, 1, false, NULL, manual_write_pages,
+     "Write the manual pages into a directory"},
+    {0},
+};
+
+static const struct command *const tables[] = {
+    swarm_commands,      node_commands,      service_commands,     task_commands,
+    network_commands,    secret_commands,    image_commands,       container_commands,
+    standalone_commands, system_commands,    client_cert_commands, audit_commands,
+    stack_commands,      rebalance_commands, doctor_commands,      backup_commands,
+    restore_commands,    recover_commands,   volume_commands,      help_commands};
+
+static const struct {
+    const char *noun, *help;
+    const char *also; /* the same, shorter; NULL: nothing is */
+} nouns[] = {
+    {"swarm", "the swarm itself: init, join, leave", NULL},
+    {"node", "the hosts of the swarm", NULL},
+    {"service", "what the swarm keeps running", NULL},
+    {"stack", "the services, networks and secrets of a compose file, as one", NULL},
+    {"task", "one run of one container of a service", NULL},
+    {"network", "what services reach each other over (or `net`)", "net"},
+    {"secret", "what services must know and nobody else: a file in their containers", NULL},
+    {"config", "settings of services: a file in their containers", NULL},
+    {"image", "images in this node's store", NULL},
+    {"container", "containers on this node", NULL},
+    {"volume", "data that outlasts containers, and the nodes that hold it", NULL},
+    {"client-cert", "who may use the API from afar, over TLS", NULL},
+    {"backup", "backups of the swarm's state: `backup FILE` writes one", NULL},
+    {"system", "the daemon", NULL},
+};
+
+/* Other names of a command. A top-level word has noun "". */
+static const struct {
+    const char *noun, *verb, *real_noun, *real_verb;
+} aliases[] = {
+    /* clang-format off */
+    {"", "init", "swarm", "init"},
+    {"", "join", "swarm", "join"},
+    {"", "rejoin", "swarm", "rejoin"},
+    {"", "restore", "swarm", "restore"},
+    {"", "recover", "swarm", "recover"},
+    {"", "leave", "swarm", "leave"},
+    {"", "join-token", "swarm", "join-token"},
+    {"", "ca", "swarm", "ca"},
+    {"", "unlock", "swarm", "unlock"},
+    {"", "unlock-key", "swarm", "unlock-key"},
+    {"", "ps", "container", "ls"},
+    {"", "logs", "container", "logs"},
+    {"", "exec", "container", "exec"},
+    {"", "run", "container", "run"},
+    {"", "create", "container", "create"},
+    {"", "start", "container", "start"},
+    {"", "stop", "container", "stop"},
+    {"", "kill", "container", "kill"},
+    {"", "restart", "container", "restart"},
+    {"", "pause", "container", "pause"},
+    {"", "unpause", "container", "unpause"},
+    {"", "rename", "container", "rename"},
+    {"", "wait", "container", "wait"},
+    {"", "attach", "container", "attach"},
+    {"", "rm", "container", "rm"},
+    {"", "port", "container", "port"},
+    {"", "update", "container", "update"}, /* see find_update() */
+    {"", "cp", "container", "cp"},
+    {"", "diff", "container", "diff"},
+    {"", "export", "container", "export"},
+    {"", "commit", "container", "commit"},
+    {"", "build", "image", "build"},
+    {"", "pull", "image", "pull"},
+    {"", "push", "image", "push"},
+    {"", "load", "image", "load"},
+    {"", "save", "image", "save"},
+    {"", "import", "image", "import"},
+    {"", "tag", "image", "tag"},
+    {"", "rmi", "image", "rm"},
+    {"", "images", "image", "ls"},
+    {"", "history", "image", "history"},
+    {"", "events", "system", "events"},
+    {"", "info", "system", "info"},
+    {"container", "ps", "container", "ls"},
+    {"stack", "up", "stack", "deploy"},
+    {"stack", "down", "stack", "rm"},
+    /* clang-format on */
+};
+
+static const struct flag global_flags[] = {
+    {"host", 'H', FLAG_TEXT, "address", "Where the API is: unix://PATH or tcp://HOST:PORT", NULL},
+    {"version", 'v', FLAG_SWITCH, NULL, "Print the version and quit", NULL},
+    {"help", 0, FLAG_SWITCH, NULL, "Print usage", NULL},
+    {0},
+};
+static const struct flag help_flags[] = {
+    {"help", 0, FLAG_SWITCH, NULL, "Print usage", NULL},
+    {0},
+};
+
+int command_exit_code(int code)
+{
+    switch (code) {
+    case ERR_INVALID:
+        return EXIT_USAGE;
+    case ERR_CONFLICT:
+        return EXIT_CONFLICT;
+    case ERR_TIMEOUT:
+        return EXIT_TIMED_OUT;
+    case ERR_NOT_LEADER:  /* the managers have no majority */
+    case ERR_UNAVAILABLE: /* nobody answers where -H says */
+        return EXIT_NO_MANAGER;
+    default:
+        return code > 0 ? code : code == 0 ? EXIT_DONE : EXIT_ERROR;
+    }
+}
+
+static const struct command *find_exact(const char *noun, const char *verb)
+{
+    for (size_t t = 0; t < ARRAY_SIZE(tables); t++)
+        for (const struct command *c = tables[t]; c->noun != NULL; c++)
+            if (strcmp(c->noun, noun) == 0 && strcmp(c->verb, verb) == 0)
+                return c;
+    return NULL;
+}
+
+static const struct command *find_command(const char *noun, const char *verb)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(aliases); i++)
+        if (strcmp(aliases[i].noun, noun) == 0 && strcmp(aliases[i].verb, verb) == 0)
+            return find_exact(aliases[i].real_noun, aliases[i].real_verb);
+    if (strcmp(verb, "list") == 0)
+        verb = "ls";
+    else if (strcmp(verb, "remove") == 0)
+        verb = "rm";
+    return find_exact(noun, verb);
+}
+
+const char *grammar_noun(const char *word)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(nouns); i++)
+        if (strcmp(nouns[i].noun, word) == 0 ||
+            (nouns[i].also != NULL && strcmp(nouns[i].also, word) == 0))
+            return nouns[i].noun;
+    return NULL;
+}
+
+static void print_verbs(FILE *f, const char *noun)
+{
+    for (size_t t = 0; t < ARRAY_SIZE(tables); t++)
+        for (const struct command *c = tables[t]; c->noun != NULL; c++)
+            if (strcmp(c->noun, noun) == 0)
+                (void)fprintf(f, "  %-12s %s\n", c->verb, c->help);
+}
+
+static void print_noun_usage(const struct app *a, FILE *f, const char *noun)
+{
+    (void)fprintf(f, "\nUsage:  %s %s COMMAND\n\nCommands:\n", a->prog, noun);
+    print_verbs(f, noun);
+    (void)fprintf(f, "\nRun '%s %s COMMAND --help' for more on a command.\n", a->prog, noun);
+}
+
+static const char *word_help(const struct app *a, const char *word)
+{
+    return strcmp(word, "update") == 0 && strcmp(a->prog, "docker") != 0
+               ? "Change the swarm's settings, or the limits or restart policy of containers"
+               : find_command("", word)->help;
+}
+
+const struct flag *const *grammar_global_flags(void)
+{
+    static const struct flag *const flags[] = {global_flags, tunnel_flags, NULL};
+    return flags;
+}
+
+struct grammar_word grammar_verb(const struct app *a, const char *noun, const char *verb)
+{
+    struct grammar_word w = {.word = verb, .command = find_command(noun, verb)};
+    if (w.command != NULL)
+        w.help = noun[0] == '\0' ? word_help(a, verb) : w.command->help;
+    if (noun[0] == '\0' && strcmp(verb, "update") == 0 && strcmp(a->prog, "docker") != 0)
+        w.other = find_exact("swarm", "update");
+    return w;
+}
+
+static void add_word(struct grammar_word **words, size_t *n, struct grammar_word w)
+{
+    *words = xreallocarray(*words, *n + 1, sizeof(**words));
+    (*words)[(*n)++] = w;
+}
+
+size_t grammar_words(const struct app *a, const char *noun, struct grammar_word **ret)
+{
+    size_t n = 0;
+    *ret = NULL;
+    for (size_t i = 0; noun[0] == '\0' && i < ARRAY_SIZE(nouns); i++)
+        add_word(ret, &n, (struct grammar_word){.word = nouns[i].noun, .help = nouns[i].help});
+    for (size_t t = 0; t < ARRAY_SIZE(tables); t++)
+        for (const struct command *c = tables[t]; c->noun != NULL; c++)
+            if (strcmp(c->noun, noun) == 0)
+                add_word(ret, &n, grammar_verb(a, noun, c->verb));
+    for (size_t i = 0; i < ARRAY_SIZE(aliases); i++)
+        if (strcmp(aliases[i].noun, noun) == 0)
+            add_word(ret, &n, grammar_verb(a, noun, aliases[i].verb));
+    return n;
+}
+
+static void print_usage(const struct app *a, FILE *f)
+{
+    struct buf b = {0};
+    (void)fprintf(f, "\nUsage:  %s [-H ADDRESS] COMMAND\n\nNouns:\n", a->prog);
+    for (size_t i = 0; i < ARRAY_SIZE(nouns); i++)
+        (void)fprintf(f, "  %-12s %s\n", nouns[i].noun, nouns[i].help);
+    (void)fprintf(f, "\nCommands of one word:\n");
+    for (size_t i = 0; i < ARRAY_SIZE(aliases); i++)
+        if (aliases[i].noun[0] == '\0')
+            (void)fprintf(f, "  %-12s %s\n", aliases[i].verb, word_help(a, aliases[i].verb));
+    print_verbs(f, "");
+    opts_usage(&b, grammar_global_flags());
+    (void)fprintf(
+        f,
+        "\nOptions:\n%s\nWithout -H: $SWARM_HOST, else $DOCKER_HOST, else %s\n"
+        "Exit codes: 0 done, 1 error, 2 usage, 3 conflict, 5 image, 6 placement,\n"
+        "            7 rolled back, 8 update paused, 9 timed out, 10 superseded, 11 no manager,\n"
+        "            12 job failed; run, start, stop and their kind end as docker's do\n",
+        buf_str(&b), ADDRESS_DEFAULT);
+    buf_done(&b);
+}
+
+/* Prints "service ls"; of the noun `swarm` under its own name the verb alone: "swarm init". */
+static void print_name(const struct app *a, FILE *f, const struct command *c)
+{
+    bool is_said = strcmp(c->noun, "swarm") == 0 && strcmp(a->prog, "swarm") == 0;
+    (void)fprintf(f, "%s %s%s%s", a->prog, is_said ? "" : c->noun,
+                  is_said || c->noun[0] == '\0' ? "" : " ", c->verb);
+}
+
+static void print_command_usage(const struct app *a, FILE *f, const struct command *c)
+{
+    struct buf b = {0};
+    if (c->flags != NULL)
+        opts_usage(&b, c->flags);
+    (void)fputs("\nUsage:  ", f);
+    print_name(a, f, c);
+    (void)fprintf(f, " [OPTIONS]%s%s\n\n%s\n", c->args[0] != '\0' ? " " : "", c->args, c->help);
+    if (b.len > 0)
+        (void)fprintf(f, "\nOptions:\n%s", buf_str(&b));
+    buf_done(&b);
+}
+
+static bool is_in(const struct command *table, const struct command *c)
+{
+    for (; table->noun != NULL; table++)
+        if (table == c)
+            return true;
+    return false;
+}
+
+static bool ends_as_docker(const struct command *c)
+{
+    return is_in(standalone_commands, c);
+}
+
+static int usage_error(const struct app *a, const struct command *c, const struct err *e,
+                       int dockers_code)
+{
+    app_report(a, e);
+    (void)fputs("See '", a->err);
+    print_name(a, a->err, c);
+    (void)fputs(" --help'.\n", a->err);
+    return ends_as_docker(c) ? dockers_code : EXIT_USAGE;
+}
+
+/* JSON takes no other text. What was left out in silence would be another command: without its
+ * filter, a prune takes everything. */
+static int check_text(int argc, char **argv, struct err *e)
+{
+    for (int i = 0; i < argc; i++)
+        if (!utf8_is_whole(argv[i]))
+            return err_set(e, ERR_INVALID, "\"%s\" is not UTF-8", argv[i]);
+    return 0;
+}
+
+static int check_args(const struct command *c, const struct opts *o, struct err *e)
+{
+    if (o->n_args < c->args_min)
+        return err_set(e, ERR_INVALID, "%s %s needs %s %d argument%s (%s)", c->noun, c->verb,
+                       c->args_max == c->args_min ? "exactly" : "at least", c->args_min,
+                       c->args_min == 1 ? "" : "s", c->args);
+    if (c->args_max != ARGS_ANY && o->n_args > c->args_max)
+        return err_set(e, ERR_INVALID, "%s %s takes at most %d argument%s; \"%s\" is too many",
+                       c->noun, c->verb, c->args_max, c->args_max == 1 ? "" : "s",
+                       o->args[c->args_max]);
+    /* What stands behind the first one may be a container's own. */
+    for (int i = 0; i < o->n_args && (i == 0 || !c->stop_at_arg); i++)
+        if (o->args[i][0] == '\0')
+            return err_set(e, ERR_INVALID, "%s %s: argument %d is empty (%s)", c->noun, c->verb,
+                           i + 1, c->args);
+    return 0;
+}
+
+/* A --timeout that is no duration is the command's to refuse. */
+static int run_connected(struct app *a, const struct command *c, const struct opts *o,
+                         struct err *e)
+{
+    if (is_in(help_commands, c) || c == find_exact("backup", "verify"))
+        return c->run(a, o, e);
+    int rv = client_new(&a->client, a->host, e);
+    if (rv < 0 || (rv = client_use_tls(a->client, a->global, e)) < 0)
+        return rv;
+    const char *timeout = opts_has_flag(o, "timeout") ? opts_text(o, "timeout") : NULL;
+    int64_t ns;
+    bool has_deadline = timeout != NULL && units_parse_duration(timeout, &ns, NULL) == 0;
+    a->deadline_ms = has_deadline ? a->began_ms + ns / 1000000 : 0;
+    client_set_retry(a->client, a);
+    return c->run(a, o, e);
+}
+
+#define FLAG_TABLES_MAX 12
+
+static int run_command(struct app *a, const struct command *c, int argc, char **argv)
+{
+    struct err e = {0};
+    struct opts o;
+    const struct flag *flags[FLAG_TABLES_MAX + 2] = {0};
+    size_t n = 0;
+    for (; c->flags != NULL && c->flags[n] != NULL && n < FLAG_TABLES_MAX; n++)
+        flags[n] = c->flags[n];
+    flags[n] = help_flags;
+    if (check_text(argc, argv, &e) < 0 || opts_parse(&o, flags, c->stop_at_arg, argc, argv, &e) < 0)
+        return usage_error(a, c, &e, EXIT_NOT_RUN);
+    int rv;
+    bool has_error = false;
+    a->began_ms = app_monotonic_ms();
+    a->is_rerun = false;
+    if (!opts_switch(&o, "help"))
+        summary_begin(a, &o);
+    if (opts_switch(&o, "help")) {
+        print_command_usage(a, a->out, c);
+        rv = 0;
+    } else if (check_args(c, &o, &e) < 0 || format_check(&o, &e) < 0) {
+        has_error = true;
+        rv = usage_error(a, c, &e, EXIT_ERROR);
+    } else if ((rv = run_connected(a, c, &o, &e)) < 0) {
+        has_error = true;
+        rv = rv == ERR_INVALID ? usage_error(a, c, &e, EXIT_NOT_RUN) : (app_report(a, &e), rv);
+        rv = rv < 0 && ends_as_docker(c) ? EXIT_ERROR : rv;
+    }
+    summary_end(a, command_exit_code(rv), has_error ? e.msg : NULL);
+    client_free(STEAL(a->client));
+    opts_done(&o);
+    return command_exit_code(rv);
+}
+
+static int unknown_command(const struct app *a, const char *noun, const char *verb)
+{
+    struct err e = {0};
+    (void)err_set(&e, ERR_INVALID, "unknown command: %s%s%s", noun, noun[0] != '\0' ? " " : "",
+                  verb);
+    app_report(a, &e);
+    (void)fprintf(a->err, "See '%s%s%s --help'.\n", a->prog, noun[0] != '\0' ? " " : "", noun);
+    return EXIT_USAGE;
+}
+
+static const char *default_host(void)
+{
+    const char *host = getenv("SWARM_HOST");
+    if (host == NULL || host[0] == '\0')
+        host = getenv("DOCKER_HOST");
+    return host != NULL && host[0] != '\0' ? host : ADDRESS_DEFAULT;
+}
+
+/* `update` alone is two commands. Docker's changes containers; ours does so if the rest of the line
+ * is fit for that, and else changes the swarm. They have no flag in common. */
+static const struct command *find_update(const struct app *a, int argc, char **argv)
+{
+    const struct command *of_containers = find_exact("container", "update");
+    struct opts o;
+    bool fits = argc > 0 && opts_parse(&o, of_containers->flags, false, argc, argv, NULL) == 0;
+    if (fits)
+        opts_done(&o);
+    return fits || strcmp(a->prog, "docker") == 0 ? of_containers : find_exact("swarm", "update");
+}
+
+/* argv without global flags: [noun] verb rest... */
+static int dispatch(struct app *a, int argc, char **argv)
+{
+    if (argc > 0 && strcmp(argv[0], "help") == 0) { /* `help service ls` is `service ls --help` */
+        char *with_help[4] = {0};
+        int n = 0;
+        for (; n < 2 && n + 1 < argc; n++)
+            with_help[n] = argv[n + 1];
+        if (n == 0)
+            return print_usage(a, a->out), EXIT_DONE;
+        with_help[n] = (char[]){"--help"};
+        return dispatch(a, n + 1, with_help);
+    }
+    if (argc > 0 && strcmp(argv[0], COMPLETION_COMMAND) == 0) {
+        completion_print_candidates(a, argc - 1, argv + 1);
+        return EXIT_DONE;
+    }
+    if (argc == 0) {
+        print_usage(a, a->err);
+        return EXIT_USAGE;
+    }
+    const char *noun = grammar_noun(argv[0]);
+    if (noun == NULL) {
+        const struct command *c = strcmp(argv[0], "update") == 0
+                                      ? find_update(a, argc - 1, argv + 1)
+                                      : find_command("", argv[0]);
+        return c != NULL ? run_command(a, c, argc - 1, argv + 1) : unknown_command(a, "", argv[0]);
+    }
+    if (strcmp(noun, "backup") == 0 &&
+        (argc == 1 || (strcmp(argv[1], "--help") != 0 && find_command(noun, argv[1]) == NULL)))
+        return run_command(a, find_exact(noun, "create"), argc - 1, argv + 1);
+    if (argc == 1 || strcmp(argv[1], "--help") == 0) {
+        print_noun_usage(a, argc == 1 ? a->err : a->out, noun);
+        return argc == 1 ? EXIT_USAGE : EXIT_DONE;
+    }
+    const struct command *c = find_command(noun, argv[1]);
+    return c != NULL ? run_command(a, c, argc - 2, argv + 2) : unknown_command(a, noun, argv[1]);
+}
+
+int command_main(struct app *a, int argc, char **argv)
+{
+    struct err e = {0};
+    struct opts o;
+    if (opts_parse(&o, grammar_global_flags(), true, argc - 1, argv + 1, &e) < 0) {
+        app_report(a, &e);
+        print_usage(a, a->err);
+        return EXIT_USAGE;
+    }
+    a->host = opts_text(&o, "host");
+    if (a->host == NULL)
+        a->host = default_host();
+    CLEANUP(freep) char *host = xstrdup(a->host); /* outlives the options it came from */
+    a->host = host;
+    a->global = &o;
+    int rv;
+    if (opts_switch(&o, "version")) {
+        (void)fprintf(a->out, "%s version %s\n", a->prog, SWARM_VERSION);
+        rv = EXIT_DONE;
+    } else if (opts_switch(&o, "help")) {
+        print_usage(a, a->out);
+        rv = EXIT_DONE;
+    } else {
+        rv = dispatch(a, o.n_args, o.args);
+    }
+    a->host = NULL;
+    a->global = NULL;
+    opts_done(&o);
+    return rv;
+}

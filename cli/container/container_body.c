@@ -1,0 +1,241 @@
+/* container_body.c - see container_body.h. */
+#include "cli/container/container_body.h"
+
+#include <string.h>
+
+#include "cli/container/bindings.h"
+#include "cli/container/container_items.h"
+#include "cli/container/endpoints.h"
+#include "cli/spec/spec.h"
+#include "cli/spec/spec_items.h"
+#include "cli/spec/spec_lists.h"
+#include "cli/spec/spec_values.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define H "HostConfig."
+
+/* clang-format off */
+const struct flag container_body_flags[] = {
+    {"add-host", 0, FLAG_LIST, "list", "Lines of /etc/hosts: NAME:IP", NULL},
+    {"attach", 'a', FLAG_LIST, "list", "Only these of stdin, stdout and stderr", NULL},
+    {"cap-add", 0, FLAG_LIST, "list", "Add Linux capabilities", NULL},
+    {"cap-drop", 0, FLAG_LIST, "list", "Drop Linux capabilities", NULL},
+    {"device", 0, FLAG_LIST, "list", "Devices of the host: PATH[:TARGET][:rwm]", NULL},
+    {"dns", 0, FLAG_LIST, "list", "DNS servers", NULL},
+    {"dns-opt", 0, FLAG_LIST, "list", "The same as --dns-option", NULL},
+    {"dns-option", 0, FLAG_LIST, "list", "DNS options", NULL},
+    {"dns-search", 0, FLAG_LIST, "list", "DNS search domains", NULL},
+    {"entrypoint", 0, FLAG_TEXT, "string", "Replace the image's ENTRYPOINT with this program", NULL},
+    {"env", 'e', FLAG_LIST, "list", "Environment: NAME=VALUE, or NAME taken from here", NULL},
+    {"env-file", 0, FLAG_LIST, "list", "Files of environment variables", NULL},
+    {"expose", 0, FLAG_LIST, "list", "Ports beside the image's: PORT[-PORT][/PROTOCOL]", NULL},
+    {"group-add", 0, FLAG_LIST, "list", "Supplementary groups", NULL},
+    {"health-cmd", 0, FLAG_TEXT, "string", "Command that tells whether it is healthy", NULL},
+    {"health-interval", 0, FLAG_TEXT, "duration", "Time between checks", NULL},
+    {"health-retries", 0, FLAG_TEXT, "int", "Failures in a row that mean unhealthy", NULL},
+    {"health-start-interval", 0, FLAG_TEXT, "duration", "Time between checks at the start", NULL},
+    {"health-start-period", 0, FLAG_TEXT, "duration", "Time at the start in which failures do not count", NULL},
+    {"health-timeout", 0, FLAG_TEXT, "duration", "Longest time that a check may take", NULL},
+    {"hostname", 'h', FLAG_TEXT, "string", "Container's host name", NULL},
+    {"init", 0, FLAG_SWITCH, NULL, "Run an init that reaps processes and passes signals on", NULL},
+    {"interactive", 'i', FLAG_SWITCH, NULL, "Keep its standard input open, and pass ours on", NULL},
+    {"ipc", 0, FLAG_TEXT, "string", "Shared memory and queues: private or host", NULL},
+    {"label", 'l', FLAG_LIST, "list", "Labels: KEY=VALUE", NULL},
+    {"log-driver", 0, FLAG_TEXT, "string", "Logging driver", NULL},
+    {"log-opt", 0, FLAG_LIST, "list", "Logging driver's options", NULL},
+    {"mount", 0, FLAG_LIST, "mount", "Mounts: type=bind|volume|tmpfs,source=,target=,...", NULL},
+    {"no-healthcheck", 0, FLAG_SWITCH, NULL, "Turn the image's HEALTHCHECK off", NULL},
+    {"oom-score-adj", 0, FLAG_TEXT, "int", "Out-of-memory preference (-1000 to 1000)", NULL},
+    {"pid", 0, FLAG_TEXT, "string", "Whose processes it sees: host or container:NAME", NULL},
+    {"privileged", 0, FLAG_SWITCH, NULL, "All capabilities and devices", NULL},
+    {"publish", 'p', FLAG_LIST, "list", "Ports: [[ADDRESS:]HOST_PORT:]PORT[/PROTOCOL]", NULL},
+    {"publish-all", 'P', FLAG_SWITCH, NULL, "Publish every exposed port on one that is free", NULL},
+    {"read-only", 0, FLAG_SWITCH, NULL, "Mount the root file system read-only", NULL},
+    {"rm", 0, FLAG_SWITCH, NULL, "Remove it and its anonymous volumes when it ends", NULL},
+    {"security-opt", 0, FLAG_LIST, "list", "no-new-privileges, seccomp=FILE|unconfined, ...", NULL},
+    {"shm-size", 0, FLAG_TEXT, "bytes", "Size of /dev/shm", NULL},
+    {"stop-signal", 0, FLAG_TEXT, "string", "Signal that asks it to stop", NULL},
+    {"stop-timeout", 0, FLAG_TEXT, "int", "Seconds from that until it is killed (-1 = never)", NULL},
+    {"sysctl", 0, FLAG_LIST, "list", "Kernel settings: NAME=VALUE", NULL},
+    {"tmpfs", 0, FLAG_LIST, "list", "File systems in memory: TARGET[:OPTIONS]", NULL},
+    {"tty", 't', FLAG_SWITCH, NULL, "Give it a terminal", NULL},
+    {"ulimit", 0, FLAG_LIST, "ulimit", "Limits of processes: NAME=SOFT[:HARD]", NULL},
+    {"user", 'u', FLAG_TEXT, "string", "User: NAME|UID[:GROUP|GID]", NULL},
+    {"userns", 0, FLAG_TEXT, "string", "User ids: auto, private or host", NULL},
+    {"uts", 0, FLAG_TEXT, "string", "host: it has the host's name", NULL},
+    {"volume", 'v', FLAG_LIST, "list", "Volumes and binds: [NAME|PATH:]TARGET[:OPTIONS]", NULL},
+    {"volumes-from", 0, FLAG_LIST, "list", "The volumes and binds of other containers: NAME[:ro]", NULL},
+    {"workdir", 'w', FLAG_TEXT, "string", "Working directory in the container", NULL},
+    {0},
+};
+
+const struct flag container_limit_flags[] = {
+    {"cpu-shares", 'c', FLAG_TEXT, "int", "Its weight when CPUs are scarce (default 1024)", NULL},
+    {"cpus", 0, FLAG_TEXT, "decimal", "At most so many CPUs", NULL},
+    {"cpuset-cpus", 0, FLAG_TEXT, "string", "Only these CPUs: 0-3 or 0,1", NULL},
+    {"memory", 'm', FLAG_TEXT, "bytes", "At most so much memory", NULL},
+    {"memory-reservation", 0, FLAG_TEXT, "bytes", "Memory that it keeps when memory is scarce", NULL},
+    {"memory-swap", 0, FLAG_TEXT, "bytes", "At most so much memory and swap together (-1 = any)", NULL},
+    {"pids-limit", 0, FLAG_TEXT, "int", "At most so many processes (-1 = any number)", NULL},
+    {"restart", 0, FLAG_TEXT, "string", "no, always, unless-stopped or on-failure[:TIMES] (default no)", NULL},
+    {0},
+};
+
+static const struct spec_value limits[] = {
+    {"cpu-shares",         "CpuShares",         K_UINT,  NULL},
+    {"cpus",               "NanoCpus",          K_CPUS,  NULL},
+    {"cpuset-cpus",        "CpusetCpus",        K_TEXT,  NULL},
+    {"memory",             "Memory",            K_SIZE,  NULL},
+    {"memory-reservation", "MemoryReservation", K_SIZE,  NULL},
+    {"memory-swap",        "MemorySwap",        K_SIZE,  NULL},
+    {"pids-limit",         "PidsLimit",         K_LIMIT, NULL},
+};
+
+static const struct spec_value values[] = {
+    {"hostname",              "Hostname",                  K_TEXT,        NULL},
+    {"user",                  "User",                      K_TEXT,        NULL},
+    {"workdir",               "WorkingDir",                K_TEXT,        NULL},
+    {"tty",                   "Tty",                       K_SWITCH,      NULL},
+    {"interactive",           "OpenStdin",                 K_SWITCH,      NULL},
+    {"stop-signal",           "StopSignal",                K_TEXT,        NULL},
+    {"stop-timeout",          "StopTimeout",               K_LIMIT,       NULL},
+    {"health-interval",       "Healthcheck.Interval",      K_DURATION,    NULL},
+    {"health-timeout",        "Healthcheck.Timeout",       K_DURATION,    NULL},
+    {"health-start-period",   "Healthcheck.StartPeriod",   K_DURATION,    NULL},
+    {"health-start-interval", "Healthcheck.StartInterval", K_DURATION,    NULL},
+    {"health-retries",        "Healthcheck.Retries",       K_UINT,        NULL},
+    {"rm",                    H "AutoRemove",              K_SWITCH,      NULL},
+    {"init",                  H "Init",                    K_SWITCH_KEPT, NULL},
+    {"privileged",            H "Privileged",              K_SWITCH,      NULL},
+    {"publish-all",           H "PublishAllPorts",         K_SWITCH,      NULL},
+    {"read-only",             H "ReadonlyRootfs",          K_SWITCH,      NULL},
+    {"shm-size",              H "ShmSize",                 K_SIZE,        NULL},
+    {"oom-score-adj",         H "OomScoreAdj",             K_INT,         NULL},
+    {"userns",                H "UsernsMode",              K_CHOICE,      "auto|private|host"},
+    {"pid",                   H "PidMode",                 K_TEXT,        NULL},
+    {"ipc",                   H "IpcMode",                 K_TEXT,        NULL},
+    {"uts",                   H "UTSMode",                 K_TEXT,        NULL},
+    {"log-driver",            H "LogConfig.Type",          K_TEXT,        NULL},
+};
+
+static const struct spec_list lists[] = {
+    {"label",      "Labels",             &item_pair},
+    {"sysctl",     H "Sysctls",          &item_pair},
+    {"log-opt",    H "LogConfig.Config", &item_pair},
+    {"group-add",  H "GroupAdd",         &item_word},
+    {"dns",        H "Dns",              &item_address},
+    {"dns-search", H "DnsSearch",        &item_word},
+    {"dns-option", H "DnsOptions",       &item_word},
+    {"dns-opt",    H "DnsOptions",       &item_word},
+    {"ulimit",     H "Ulimits",          &item_ulimit},
+    {"volumes-from", H "VolumesFrom",    &item_word},
+};
+/* clang-format on */
+
+static int add_stream(json_t *body, const char *text, struct err *e)
+{
+    static const char *const members[] = {"AttachStdin", "AttachStdout", "AttachStderr"};
+    for (size_t i = 0; i < ARRAY_SIZE(members); i++)
+        if (strcasecmp(members[i] + strlen("Attach"), text) == 0)
+            return json_object_set_new(body, members[i], json_true());
+    return err_set(e, ERR_INVALID, "\"%s\" is not one of stdin, stdout and stderr", text);
+}
+
+static const struct {
+    const char *flag;
+    int (*add)(json_t *body, const char *text, struct err *e);
+} items[] = {
+    /* clang-format off */
+    {"attach",       add_stream},
+    {"env",          container_add_env},
+    {"volume",       container_add_volume},
+    {"mount",        container_add_mount},
+    {"tmpfs",        container_add_tmpfs},
+    {"device",       container_add_device},
+    {"add-host",     container_add_host},
+    {"security-opt", container_add_security},
+    {"publish",      bindings_publish},
+    {"expose",       bindings_expose},
+    /* clang-format on */
+};
+
+static int add_items(json_t *body, const struct opts *o, struct err *e)
+{
+    const char *text;
+    for (size_t i = 0; i < ARRAY_SIZE(items); i++)
+        for (size_t it = 0; (text = opts_next(o, items[i].flag, &it)) != NULL;)
+            if (items[i].add(body, text, e) < 0)
+                return err_wrap(e, "--%s", items[i].flag);
+    return 0;
+}
+
+/* The streams that -a has not named. */
+static int set_streams(json_t *body, const struct opts *o, struct err *e)
+{
+    if (opts_has_flag(o, "detach") && opts_switch(o, "detach"))
+        return opts_is_set(o, "attach")
+                   ? err_set(e, ERR_INVALID,
+                             "conflicting options: cannot specify both --attach and --detach")
+                   : 0;
+    if (!opts_is_set(o, "attach")) {
+        spec_set(body, "AttachStdout", json_true());
+        spec_set(body, "AttachStderr", json_true());
+    }
+    if (opts_switch(o, "interactive")) {
+        spec_set(body, "AttachStdin", json_true());
+        spec_set(body, "StdinOnce", json_true()); /* the end of ours is the end of its */
+    }
+    return 0;
+}
+
+static int set_restart(json_t *host_config, const char *text, struct err *e)
+{
+    static const char *const policies[] = {"no", "always", "unless-stopped", "on-failure"};
+    uint64_t times = 0;
+    if (strncmp(text, "on-failure:", 11) == 0) {
+        if (units_parse_uint(text + 11, INT32_MAX, &times, e) < 0)
+            return ERR_INVALID;
+        text = "on-failure";
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(policies); i++)
+        if (strcmp(policies[i], text) == 0)
+            return json_object_set_new(
+                host_config, "RestartPolicy",
+                json_pack("{ss si}", "Name", text, "MaximumRetryCount", (int)times));
+    return err_set(e, ERR_INVALID,
+                   "\"%s\" is not one of no, always, unless-stopped and on-failure[:TIMES]", text);
+}
+
+int container_body_limits(json_t *host_config, const struct opts *o, struct err *e)
+{
+    if (opts_is_set(o, "restart") && set_restart(host_config, opts_text(o, "restart"), e) < 0)
+        return err_wrap(e, "--restart");
+    return spec_values_set(host_config, o, limits, ARRAY_SIZE(limits), e);
+}
+
+int container_body_of_create(const struct opts *o, json_t **ret, struct err *e)
+{
+    CLEANUP(json_decrefp)
+    json_t *body = json_pack("{ss s{s{ss}}}", "Image", o->args[0], "HostConfig", "RestartPolicy",
+                             "Name", "no");
+    if (o->n_args > 1)
+        spec_set(body, "Cmd", json_strings(o->args + 1));
+    if (opts_is_set(o, "entrypoint")) /* one word, whatever is in it; "" takes the image's away */
+        spec_set(body, "Entrypoint", json_pack("[s]", opts_text(o, "entrypoint")));
+    spec_lists_capabilities(body, o, "cap-add", H "CapAdd", H "CapDrop");
+    spec_lists_capabilities(body, o, "cap-drop", H "CapDrop", H "CapAdd");
+    if (spec_values_set(body, o, values, ARRAY_SIZE(values), e) < 0 ||
+        spec_values_health(body, o, "Healthcheck", e) < 0 ||
+        container_body_limits(spec_get(body, "HostConfig"), o, e) < 0 ||
+        spec_lists_add(body, o, lists, ARRAY_SIZE(lists), e) < 0 ||
+        spec_lists_env_files(body, o, "Env", e) < 0 || add_items(body, o, e) < 0 ||
+        set_streams(body, o, e) < 0 || endpoints_of_create(body, o, e) < 0)
+        return ERR_INVALID;
+    if (opts_switch(o, "rm") && strcmp(spec_text(body, H "RestartPolicy.Name"), "no") != 0)
+        return err_set(e, ERR_INVALID,
+                       "conflicting options: cannot specify both --restart and --rm");
+    *ret = STEAL(body);
+    return 0;
+}

@@ -1,0 +1,195 @@
+/* joined.c - see joined.h. Neither side may hold up the other: what waits for the process is kept
+ * here, and no more is read meanwhile. */
+#include "cli/container/joined.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/frames.h"
+#include "cli/container/relay.h"
+#include "common/mem.h"
+
+#define CHUNK_BYTES 65536
+#define CTRL_P      0x10
+#define CTRL_Q      0x11
+
+struct pump {
+    struct app *app;
+    const struct joined *j;
+    struct frames frames;
+    char in[CHUNK_BYTES]; /* for the process: in[sent..len) */
+    size_t len, sent;
+    bool in_open; /* there may be more */
+    bool hears_keys, holds_ctrl_p, has_left;
+    int windows; /* a signalfd for changes of our window; -1 = none */
+};
+
+bool joined_window(uint16_t *ret_rows, uint16_t *ret_cols)
+{
+    struct winsize size;
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) < 0 || size.ws_row == 0 || size.ws_col == 0)
+        return false;
+    *ret_rows = size.ws_row;
+    *ret_cols = size.ws_col;
+    return true;
+}
+
+/* ---- the terminal ---- */
+
+/* Keys go through as they are; true if `was` is to be put back. */
+static bool make_raw(struct termios *was)
+{
+    if (tcgetattr(STDIN_FILENO, was) < 0)
+        return false;
+    struct termios raw = *was;
+    cfmakeraw(&raw);
+    return tcsetattr(STDIN_FILENO, TCSADRAIN, &raw) == 0;
+}
+
+static int watch_windows(void)
+{
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGWINCH);
+    sigprocmask(SIG_BLOCK, &set, NULL);
+    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+static void tell_window(struct pump *p)
+{
+    struct signalfd_siginfo info;
+    uint16_t rows, cols;
+    (void)!read(p->windows, &info, sizeof(info)); /* if there was a change */
+    if (!joined_window(&rows, &cols))
+        return;
+    CLEANUP(freep) char *path = xasprintf("%s?h=%u&w=%u", p->j->sizes, rows, cols);
+    (void)client_json(p->app->client, "POST", path, NULL, NULL,
+                      NULL); /* a wrong size hurts nobody */
+}
+
+/* ---- bytes ---- */
+
+static void on_payload(void *arg, enum frame_stream stream, const char *bytes, size_t n)
+{
+    const struct pump *p = arg;
+    FILE *f = stream == FRAME_STDOUT ? p->app->out : p->app->err;
+    (void)fwrite(bytes, 1, n, f); /* main() looks whether stdout took all */
+}
+
+/* 1: goes on; 0: the process's side has ended. */
+static int take_output(struct pump *p, struct err *e)
+{
+    char bytes[CHUNK_BYTES];
+    ssize_t n = recv(p->j->fd, bytes, sizeof(bytes), MSG_DONTWAIT);
+    if (n < 0 && (errno == EAGAIN || errno == EINTR))
+        return 1;
+    if (n < 0)
+        return err_set(e, ERR_UNAVAILABLE, "the connection was lost: %s", strerror(errno));
+    if (n == 0)
+        return p->j->tty ? 0 : frames_end(&p->frames, e);
+    if (p->j->tty)
+        on_payload(p, FRAME_STDOUT, bytes, (size_t)n);
+    else if (frames_feed(&p->frames, bytes, (size_t)n, e) < 0)
+        return e->code;
+    (void)fflush(p->app->out);
+    (void)fflush(p->app->err);
+    return 1;
+}
+
+/* A ctrl-p at the end is kept back: the next key tells what it meant. */
+static void hear_keys(struct pump *p)
+{
+    const char *keys = memmem(p->in, p->len, (char[]){CTRL_P, CTRL_Q}, 2);
+    p->has_left = keys != NULL;
+    p->holds_ctrl_p = keys == NULL && p->in[p->len - 1] == CTRL_P;
+    p->len = keys != NULL ? (size_t)(keys - p->in) : p->len - p->holds_ctrl_p;
+}
+
+static void take_input(struct pump *p)
+{
+    size_t held = p->holds_ctrl_p;
+    p->in[0] = CTRL_P;
+    ssize_t n = read(STDIN_FILENO, p->in + held, sizeof(p->in) - held);
+    if (n < 0 && (errno == EINTR || errno == EAGAIN))
+        return;
+    p->sent = 0;
+    p->len = n > 0 ? held + (size_t)n : 0;
+    p->in_open = n > 0;
+    if (!p->in_open)
+        (void)shutdown(p->j->fd, SHUT_WR);
+    else if (p->hears_keys)
+        hear_keys(p);
+}
+
+static void give_input(struct pump *p)
+{
+    ssize_t n = send(p->j->fd, p->in + p->sent, p->len - p->sent, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (n >= 0) {
+        p->sent += (size_t)n;
+    } else if (errno != EAGAIN && errno != EINTR) { /* it hears no more; it may still speak */
+        p->in_open = false;
+        p->sent = p->len;
+    }
+}
+
+static int pump(struct pump *p, struct err *e)
+{
+    int more = 1;
+    while (more > 0) {
+        bool waits = p->sent < p->len;
+        struct pollfd fds[] = {
+            {.fd = p->j->fd, .events = (short)(POLLIN | (waits ? POLLOUT : 0))},
+            {.fd = p->in_open && !waits ? STDIN_FILENO : -1, .events = POLLIN},
+            {.fd = p->windows, .events = POLLIN},
+            {.fd = p->j->relay != NULL ? p->j->relay->fd : -1, .events = POLLIN},
+        };
+        if (poll(fds, ARRAY_SIZE(fds), -1) < 0) {
+            if (errno == EINTR)
+                continue;
+            return err_errno(e, errno, "poll");
+        }
+        if (fds[3].revents != 0 && relay_pass_on(p->j->relay, e) < 0)
+            return e->code;
+        if (fds[2].revents != 0)
+            tell_window(p);
+        if (fds[1].revents != 0)
+            take_input(p);
+        if ((fds[0].revents & POLLOUT) != 0 || p->has_left)
+            give_input(p);
+        if (p->has_left)
+            return JOINED_LEFT;
+        if ((fds[0].revents & ~POLLOUT) != 0)
+            more = take_output(p, e);
+    }
+    return more;
+}
+
+int joined_run(struct app *a, const struct joined *j, struct err *e)
+{
+    struct termios was;
+    struct pump *p = xcalloc(1, sizeof(*p));
+    *p = (struct pump){.app = a, .j = j, .in_open = j->with_stdin, .windows = -1};
+    frames_init(&p->frames, on_payload, p);
+    if (j->tty)
+        p->windows = watch_windows();
+    if (j->tty && j->tells_size)
+        tell_window(p);
+    bool is_raw = j->tty && j->with_stdin && make_raw(&was);
+    p->hears_keys = is_raw && j->may_leave;
+    int rv = pump(p, e);
+    if (is_raw)
+        (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &was);
+    closep(&p->windows);
+    free(p);
+    return rv;
+}

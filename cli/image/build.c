@@ -1,0 +1,111 @@
+/* build.c - `build`: a directory goes to the daemon as a tar, and what its builder says comes back.
+ * The whole directory: .dockerignore is heeded over there. */
+#include <errno.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/query.h"
+#include "cli/container/files.h"
+#include "cli/image/image.h"
+#include "cli/image/tar.h"
+#include "cli/service/service.h"
+#include "common/mem.h"
+
+#define DOCKERFILE_AS ".dockerfile.given" /* one from outside the context, in the archive */
+
+/* KEY=VALUE; a KEY alone has the value of our environment, or is left out, where `from_env`. */
+static int add_pairs(struct query *q, const char *param, const struct opts *o, const char *flag,
+                     bool from_env, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *pairs = json_object();
+    size_t it = 0;
+    for (const char *pair; (pair = opts_next(o, flag, &it)) != NULL;) {
+        size_t n = strcspn(pair, "=");
+        const char *value = pair[n] == '=' ? pair + n + 1 : from_env ? getenv(pair) : "";
+        if (value != NULL && json_object_setn_new(pairs, pair, n, json_string(value)) < 0)
+            return err_set(e, ERR_INVALID, "--%s %.*s: not valid UTF-8", flag, (int)n, pair);
+    }
+    CLEANUP(freep) char *text = json_dumps(pairs, JSON_COMPACT);
+    query_add(q, param, text);
+    return 0;
+}
+
+static int add_options(struct query *q, const struct opts *o, struct err *e)
+{
+    static const struct {
+        const char *flag, *param;
+    } texts[] = {{"tag", "t"},
+                 {"target", "target"},
+                 {"platform", "platform"},
+                 {"network", "networkmode"},
+                 {"add-host", "extrahosts"}},
+      switches[] = {{"quiet", "q"}, {"pull", "pull"}, {"no-cache", "nocache"}};
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+        size_t it = 0;
+        for (const char *value; (value = opts_next(o, texts[i].flag, &it)) != NULL;)
+            query_add(q, texts[i].param, value);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(switches); i++)
+        if (opts_switch(o, switches[i].flag))
+            query_add(q, switches[i].param, "1");
+    int rv = add_pairs(q, "buildargs", o, "build-arg", true, e);
+    return rv < 0 ? rv : add_pairs(q, "labels", o, "label", false, e);
+}
+
+static int ask(struct app *a, struct query *q, int context, struct err *e)
+{
+    CLEANUP(freep) char *logins = service_registry_config();
+    const struct request r = {.method = "POST",
+                              .path = query_path(q),
+                              .registry_config = logins,
+                              .upload = true,
+                              .upload_fd = context};
+    return image_run_stream(a, &r, false, e);
+}
+
+int build_image(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(query_done) struct query q;
+    const char *file = opts_text(o, "file");
+    struct tar tar;
+    struct stat st;
+    query_init(&q, "/build", NULL);
+    if (add_options(&q, o, e) < 0)
+        return e->code;
+    if (strcmp(o->args[0], "-") == 0) {
+        query_add(&q, "dockerfile", file != NULL ? file : "");
+        return ask(a, &q, STDIN_FILENO, e);
+    }
+    CLEANUP(freep) char *dir = realpath(o->args[0], NULL);
+    if (dir == NULL || stat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
+        return err_set(e, ERR_NOT_FOUND, "unable to prepare context: %s is no directory",
+                       o->args[0]);
+    CLEANUP(freep) char *path = file != NULL ? realpath(file, NULL) : NULL;
+    if (file != NULL && path == NULL)
+        return err_errno(e, errno, "%s", file);
+    size_t n = strlen(dir);
+    bool is_outside = path != NULL && (strncmp(path, dir, n) != 0 || path[n] != '/');
+    query_add(&q, "dockerfile", path == NULL ? "" : is_outside ? DOCKERFILE_AS : path + n + 1);
+    const struct tar_plan plan = {
+        .dir = dir, .name = ".", .more = is_outside ? path : NULL, .more_as = DOCKERFILE_AS};
+    return tar_start(&tar, &plan, e) < 0 ? e->code : tar_finish(&tar, ask(a, &q, tar.fd, e), e);
+}
+
+static const struct flag build_own[] = {
+    {"add-host", 0, FLAG_LIST, "list", "A line for /etc/hosts while it builds: NAME:IP", NULL},
+    {"build-arg", 0, FLAG_LIST, "list", "The value of an ARG: NAME=VALUE; no place for secrets",
+     NULL},
+    {"file", 'f', FLAG_TEXT, "file", "The Dockerfile (default PATH/Dockerfile)", NULL},
+    {"label", 0, FLAG_LIST, "list", "A label of the image: KEY=VALUE", NULL},
+    {"network", 0, FLAG_TEXT, "string", "Of RUN: host (the default) or none", NULL},
+    {"no-cache", 0, FLAG_SWITCH, NULL, "Run every step anew (it always is)", NULL},
+    {"platform", 0, FLAG_TEXT, "string", "For which machine: linux/arm64", NULL},
+    {"pull", 0, FLAG_SWITCH, NULL, "Ask the registry even for base images that are here", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Print the image's id and nothing else", NULL},
+    {"tag", 't', FLAG_LIST, "list", "A name for the image: NAME[:TAG]", NULL},
+    {"target", 0, FLAG_TEXT, "string", "The stage to end with", NULL},
+    {0},
+};
+const struct flag *const build_flags[] = {build_own, NULL};

@@ -1,0 +1,392 @@
+/* image.c - the noun `image`: what moves images, and the table of its verbs. Lists are in
+ * image_list.c. */
+#include "cli/image/image.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/base/format.h"
+#include "cli/base/json_stream.h"
+#include "cli/base/query.h"
+#include "cli/image/image_progress.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+/* nginx -> docker.io/library/nginx, as docker names it to the daemon. The caller's. */
+static char *full_name(const char *name)
+{
+    size_t n = strcspn(name, "/");
+    CLEANUP(freep) char *first = xstrndup(name, n);
+    if (name[n] == '\0')
+        return xasprintf("docker.io/library/%s", name);
+    if (strpbrk(first, ".:") == NULL && strcmp(first, "localhost") != 0)
+        return xasprintf("docker.io/%s", name);
+    return xstrdup(name);
+}
+
+/* repo and tag (or digest) of a reference. Both are the caller's. */
+static void split_reference(const char *image, char **ret_repo, char **ret_tag)
+{
+    CLEANUP(freep) char *full = full_name(image);
+    CLEANUP(freep) char *tagged = spec_image_with_tag(full);
+    char *at = strchr(tagged, '@');
+    char *slash = strrchr(tagged, '/');
+    char *colon = at == NULL ? strchr(slash != NULL ? slash : tagged, ':') : NULL;
+    char *cut = at != NULL ? at : colon;
+    *ret_tag = xstrdup(cut != NULL ? cut + 1 : "");
+    if (cut != NULL)
+        *cut = '\0';
+    *ret_repo = xstrdup(tagged);
+}
+
+int image_run_stream(struct app *a, const struct request *r, bool quiet, struct err *e)
+{
+    struct image_progress progress;
+    image_progress_init(&progress, a->out, a->out_is_tty, quiet);
+    struct json_stream s = {.on_object = image_progress_object, .arg = &progress};
+    int rv = client_stream(a->client, r, json_stream_feed, &s, NULL, e);
+    int ended = json_stream_end(&s, rv == 0 ? e : NULL);
+    image_progress_done(&progress);
+    return rv < 0 ? rv : ended;
+}
+
+/* The end of a pull or push: 5 is the exit code of what a registry does not give or take. */
+static int end_transfer(struct app *a, int rv, const char *name, struct err *e)
+{
+    if (rv == 0)
+        (void)fprintf(a->out, "%s\n", name);
+    if (rv == 0 || rv == ERR_UNAVAILABLE || rv == ERR_DENIED)
+        return rv;
+    app_report(a, e);
+    return EXIT_IMAGE;
+}
+
+int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e)
+{
+    struct query q;
+    CLEANUP(freep) char *repo = NULL, *tag = NULL;
+    CLEANUP(freep) char *auth = service_registry_auth(image);
+    split_reference(image, &repo, &tag);
+    query_init(&q, "/images/create", NULL);
+    query_add(&q, "fromImage", repo);
+    query_add(&q, "tag", tag);
+    if (opts_text(o, "platform") != NULL)
+        query_add(&q, "platform", opts_text(o, "platform"));
+    struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
+    int rv = image_run_stream(a, &r, opts_switch(o, "quiet"), e);
+    query_done(&q);
+    return rv;
+}
+
+static int image_pull(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(freep) char *repo = NULL, *tag = NULL;
+    int rv = image_fetch(a, o->args[0], o, e);
+    split_reference(o->args[0], &repo, &tag);
+    CLEANUP(freep)
+    char *name = xasprintf("%s%s%s", repo, strncmp(tag, "sha256:", 7) == 0 ? "@" : ":", tag);
+    return end_transfer(a, rv, name, e);
+}
+
+static int image_push(struct app *a, const struct opts *o, struct err *e)
+{
+    struct query q;
+    CLEANUP(freep) char *repo = NULL, *tag = NULL;
+    CLEANUP(freep) char *auth = service_registry_auth(o->args[0]);
+    bool all = opts_switch(o, "all-tags");
+    split_reference(o->args[0], &repo, &tag);
+    if (all && strrchr(o->args[0], ':') > strrchr(o->args[0], '/'))
+        return err_set(e, ERR_INVALID, "tag can't be used with --all-tags/-a");
+    query_init(&q, "/images/%i/push", repo);
+    if (!all)
+        query_add(&q, "tag", tag);
+    struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
+    int rv = image_run_stream(a, &r, opts_switch(o, "quiet"), e);
+    query_done(&q);
+    CLEANUP(freep) char *name = all ? xstrdup(repo) : xasprintf("%s:%s", repo, tag);
+    return end_transfer(a, rv, name, e);
+}
+
+static int open_input(const char *path, int *ret_fd, struct err *e)
+{
+    *ret_fd = path != NULL && strcmp(path, "-") != 0 ? open(path, O_RDONLY | O_CLOEXEC)
+                                                     : dup(STDIN_FILENO);
+    return *ret_fd >= 0 ? 0 : err_errno(e, errno, "open %s", path != NULL ? path : "stdin");
+}
+
+static int image_load(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(closep) int fd = -1;
+    const char *input = opts_text(o, "input");
+    if (input == NULL && isatty(STDIN_FILENO))
+        return err_set(e, ERR_INVALID,
+                       "requested load from stdin, but stdin is a terminal: use "
+                       "-i FILE or < FILE");
+    int rv = open_input(input, &fd, e);
+    if (rv < 0)
+        return rv;
+    bool quiet = opts_switch(o, "quiet");
+    struct request r = {.method = "POST",
+                        .path = quiet || !a->out_is_tty ? "/images/load?quiet=1"
+                                                        : "/images/load?quiet=0",
+                        .upload = true,
+                        .upload_fd = fd};
+    return image_run_stream(a, &r, false, e);
+}
+
+static int image_import(struct app *a, const struct opts *o, struct err *e)
+{
+    struct query q;
+    size_t it = 0;
+    const char *change;
+    CLEANUP(closep) int fd = -1;
+    bool url = strstr(o->args[0], "://") != NULL;
+    if (!url && open_input(o->args[0], &fd, e) < 0)
+        return ERR_IO;
+    query_init(&q, "/images/create", NULL);
+    query_add(&q, "fromSrc", url ? o->args[0] : "-");
+    if (o->n_args > 1) {
+        CLEANUP(freep) char *repo = NULL, *tag = NULL;
+        split_reference(o->args[1], &repo, &tag);
+        query_add(&q, "repo", repo);
+        query_add(&q, "tag", tag);
+    }
+    if (opts_text(o, "message") != NULL)
+        query_add(&q, "message", opts_text(o, "message"));
+    while ((change = opts_next(o, "change", &it)) != NULL)
+        query_add(&q, "changes", change);
+    struct request r = {.method = "POST", .path = query_path(&q), .upload = !url, .upload_fd = fd};
+    int rv = image_run_stream(a, &r, false, e);
+    query_done(&q);
+    return rv;
+}
+
+/* ---- save ---- */
+
+/* Where an archive goes: a regular file is written beside its place, and takes that when it is
+ * whole. What is something else (a device, a pipe) is written into. */
+struct archive {
+    int fd;
+    char *path, *unfinished; /* of a regular file */
+};
+
+static int archive_open(struct archive *f, const char *output, struct err *e)
+{
+    struct stat st;
+    bool is_there = output != NULL && stat(output, &st) == 0;
+    *f = (struct archive){0};
+    if (output == NULL) {
+        f->fd = dup(STDOUT_FILENO);
+    } else if (is_there && !S_ISREG(st.st_mode)) {
+        f->fd = open(output, O_WRONLY | O_CLOEXEC);
+    } else {
+        f->path = is_there ? realpath(output, NULL) : NULL; /* a link to it stays one */
+        if (f->path == NULL)
+            f->path = xstrdup(output);
+        f->unfinished = xasprintf("%s.tmp-XXXXXX", f->path);
+        f->fd = mkostemp(f->unfinished, O_CLOEXEC);
+    }
+    return f->fd >= 0 ? 0 : err_errno(e, errno, "open %s", output != NULL ? output : "stdout");
+}
+
+static int archive_write(void *arg, const char *p, size_t n, struct err *e)
+{
+    const struct archive *f = arg;
+    return fs_write_all(f->fd, p, n, e);
+}
+
+/* `rv`: whether all of it came. */
+static int archive_close(struct archive *f, int rv, struct err *e)
+{
+    if (f->unfinished != NULL && f->fd >= 0) {
+        if (rv == 0 && (fsync(f->fd) < 0 || rename(f->unfinished, f->path) < 0))
+            rv = err_errno(e, errno, "write %s", f->path);
+        if (rv < 0)
+            (void)unlink(f->unfinished);
+    }
+    closep(&f->fd);
+    free(f->unfinished);
+    free(f->path);
+    return rv;
+}
+
+int image_download(struct app *a, const char *path, const char *output, struct err *e)
+{
+    return image_download_with_headers(a, path, output, NULL, e);
+}
+
+int image_download_with_headers(struct app *a, const char *path, const char *output,
+                                json_t **ret_headers, struct err *e)
+{
+    struct archive file;
+    if (output == NULL && a->out_is_tty)
+        return err_set(e, ERR_INVALID,
+                       "cowardly refusing to save to a terminal: use -o FILE or > "
+                       "FILE");
+    struct request r = {.method = "GET", .path = path};
+    int rv = archive_open(&file, output, e);
+    if (rv == 0)
+        rv = client_stream(a->client, &r, archive_write, &file, ret_headers, e);
+    return archive_close(&file, rv, e);
+}
+
+static int image_save(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/images/get", NULL);
+    for (int i = 0; i < o->n_args; i++)
+        query_add(&q, "names", o->args[i]);
+    return image_download(a, query_path(&q), opts_text(o, "output"), e);
+}
+
+/* ---- the rest ---- */
+
+static int image_tag(struct app *a, const struct opts *o, struct err *e)
+{
+    struct query q;
+    CLEANUP(freep) char *repo = NULL, *tag = NULL;
+    split_reference(o->args[1], &repo, &tag);
+    query_init(&q, "/images/%i/tag", o->args[0]);
+    query_add(&q, "repo", repo);
+    query_add(&q, "tag", tag);
+    int rv = client_json(a->client, "POST", query_path(&q), NULL, NULL, e);
+    query_done(&q);
+    return rv;
+}
+
+static void print_removed(const struct app *a, const json_t *removed)
+{
+    size_t i;
+    json_t *item;
+    json_array_foreach((json_t *)removed, i, item) {
+        bool untagged = json_get(item, "Untagged") != NULL;
+        CLEANUP(freep)
+        char *clean = app_escaped(spec_text(item, untagged ? "Untagged" : "Deleted"));
+        (void)fprintf(a->out, "%s: %s\n", untagged ? "Untagged" : "Deleted", clean);
+    }
+}
+
+static int rm_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
+{
+    struct query q;
+    CLEANUP(json_decrefp) json_t *removed = NULL;
+    query_init(&q, "/images/%i", arg);
+    if (opts_switch(o, "force"))
+        query_add(&q, "force", "1");
+    if (opts_switch(o, "no-prune"))
+        query_add(&q, "noprune", "1");
+    int rv = client_json(a->client, "DELETE", query_path(&q), NULL, &removed, e);
+    query_done(&q);
+    print_removed(a, removed);
+    return rv;
+}
+
+static int image_rm(struct app *a, const struct opts *o, struct err *e)
+{
+    (void)e;
+    return app_for_each_arg(a, o, rm_one);
+}
+
+static int image_prune(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL, *filters = json_object();
+    struct query q;
+    bool all = opts_switch(o, "all");
+    int rv = filters_from_opts(filters, o, "filter", e);
+    if (rv < 0)
+        return rv;
+    if (!opts_switch(o, "force") &&
+        !app_confirm(a, all ? "all images without a container" : "all dangling images"))
+        return 0;
+    filters_add(filters, "dangling", all ? "false" : "true");
+    query_init(&q, "/images/prune", NULL);
+    query_filters_json(&q, filters);
+    rv = client_json(a->client, "POST", query_path(&q), NULL, &answer, e);
+    query_done(&q);
+    if (rv < 0)
+        return rv;
+    print_removed(a, json_get(answer, "ImagesDeleted"));
+    CLEANUP(freep)
+    char *space = units_size_text(json_integer_value(json_get(answer, "SpaceReclaimed")));
+    (void)fprintf(a->out, "Total reclaimed space: %s\n", space);
+    return 0;
+}
+
+static int image_inspect(struct app *a, const struct opts *o, struct err *e)
+{
+    return format_inspect(a, o, "/images/%i/json", e);
+}
+
+static const struct flag pull_own[] = {
+    {"platform", 0, FLAG_TEXT, "string", "OS[/ARCH[/VARIANT]]", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    {0},
+};
+static const struct flag push_own[] = {
+    {"all-tags", 'a', FLAG_SWITCH, NULL, "All tags that the name has here", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    {0},
+};
+static const struct flag load_own[] = {
+    {"input", 'i', FLAG_TEXT, "string", "Archive to read instead of stdin", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    {0},
+};
+static const struct flag import_own[] = {
+    {"change", 'c', FLAG_LIST, "list", "Dockerfile instructions for the image", NULL},
+    {"message", 'm', FLAG_TEXT, "string", "A message to store", NULL},
+    {0},
+};
+static const struct flag save_own[] = {
+    {"output", 'o', FLAG_TEXT, "string", "Archive to write instead of stdout", NULL},
+    {0},
+};
+static const struct flag rm_own[] = {
+    {"force", 'f', FLAG_SWITCH, NULL, "Even if it has other names or is in use", NULL},
+    {"no-prune", 0, FLAG_SWITCH, NULL, "Keep parents without a name", NULL},
+    {0},
+};
+static const struct flag prune_own[] = {
+    {"all", 'a', FLAG_SWITCH, NULL, "Every image that no container uses", NULL},
+    {"filter", 0, FLAG_LIST, "filter", "Only those that match: KEY=VALUE", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask", NULL},
+    {0},
+};
+static const struct flag *const pull_flags[] = {pull_own, NULL};
+static const struct flag *const push_flags[] = {push_own, NULL};
+static const struct flag *const load_flags[] = {load_own, NULL};
+static const struct flag *const import_flags[] = {import_own, NULL};
+static const struct flag *const save_flags[] = {save_own, NULL};
+static const struct flag *const rm_flags[] = {rm_own, NULL};
+static const struct flag *const prune_flags[] = {prune_own, NULL};
+static const struct flag *const inspect_flags[] = {format_object_flags, NULL};
+static const struct flag *const ls_flags[] = {image_ls_flags, format_flags, NULL};
+static const struct flag *const history_flags[] = {image_history_flags, format_flags, NULL};
+
+const struct command image_commands[] = {
+    /* clang-format off */
+    {"image", "history", "IMAGE", 1, 1, false, history_flags, image_history, "Show how an image was made"},
+    {"image", "import", "FILE|URL|- [REPOSITORY[:TAG]]", 1, 2, false, import_flags, image_import, "Make an image from a tar of files"},
+    {"image", "inspect", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, inspect_flags, image_inspect, "Show all that is known of images"},
+    {"image", "load", "", 0, 0, false, load_flags, image_load, "Read images from an archive"},
+    {"image", "ls", "[REPOSITORY[:TAG]]", 0, 1, false, ls_flags, image_ls, "List images"},
+    {"image", "prune", "", 0, 0, false, prune_flags, image_prune, "Remove unused images"},
+    {"image", "pull", "NAME[:TAG|@DIGEST]", 1, 1, false, pull_flags, image_pull, "Fetch an image from a registry"},
+    {"image", "push", "NAME[:TAG]", 1, 1, false, push_flags, image_push, "Send an image to a registry"},
+    {"image", "rm", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, rm_flags, image_rm, "Remove images"},
+    {"image", "save", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, save_flags, image_save, "Write images to an archive"},
+    {"image", "tag", "SOURCE[:TAG] TARGET[:TAG]", 2, 2, false, NULL, image_tag, "Give an image another name"},
+    {0},
+    /* clang-format on */
+};

@@ -1,0 +1,28 @@
+/* image.h - what the files of the noun `image` share, and a pull for others. */
+#ifndef CLI_IMAGE_H
+#define CLI_IMAGE_H
+
+#include <jansson.h>
+
+#include "cli/flags/opt.h"
+#include "common/err.h"
+
+struct app;
+struct request;
+
+extern const struct flag image_ls_flags[], image_history_flags[];
+int image_ls(struct app *a, const struct opts *o, struct err *e);
+int image_history(struct app *a, const struct opts *o, struct err *e);
+
+/* Pulls `image`, as the command's --platform and --quiet say; progress goes to a->out. */
+int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e);
+
+/* A request whose answer is lines of progress, which go to a->out. */
+int image_run_stream(struct app *a, const struct request *r, bool quiet, struct err *e);
+/* GETs an archive into the file `output`, whole or not at all; NULL: to stdout. */
+int image_download(struct app *a, const char *path, const char *output, struct err *e);
+/* The same; `*ret_headers` is the answer's, as with client_stream(). */
+int image_download_with_headers(struct app *a, const char *path, const char *output,
+                                json_t **ret_headers, struct err *e);
+
+#endif

@@ -1,0 +1,333 @@
+/* logs.c - see logs.h. What a container wrote goes out raw: it is its output, not ours. */
+#include "cli/logs/logs.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/frames.h"
+#include "cli/base/query.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "cli/task/task_list.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+#include "common/utf8.h"
+
+#define LINE_BYTES_MAX ((size_t)1 << 20) /* a longer line is cut in two */
+#define ID_SHOWN       12
+#define STREAMS        4
+
+const struct flag logs_shared_flags[] = {
+    {"details", 0, FLAG_SWITCH, NULL, "Show the details that log drivers add", NULL},
+    {"follow", 'f', FLAG_SWITCH, NULL, "Go on as new lines come", NULL},
+    {"since", 0, FLAG_TEXT, "string", "Lines since a time, or how long ago (42m)", NULL},
+    {"tail", 'n', FLAG_TEXT, "string", "So many lines from the end", "all"},
+    {"timestamps", 't', FLAG_SWITCH, NULL, "Show when each line was written", NULL},
+    {0},
+};
+const struct flag logs_service_flags[] = {
+    {"no-resolve", 0, FLAG_SWITCH, NULL, "Ids instead of names", NULL},
+    {"no-task-ids", 0, FLAG_SWITCH, NULL, "No task ids in front", NULL},
+    {"no-trunc", 0, FLAG_SWITCH, NULL, "Whole task ids", NULL},
+    {"raw", 0, FLAG_SWITCH, NULL, "Nothing in front of the lines", NULL},
+    {0},
+};
+const struct flag logs_container_flags[] = {
+    {"until", 0, FLAG_TEXT, "string", "Lines before a time, or how long ago (42m)", NULL},
+    {0},
+};
+
+struct log_reader {
+    struct app *app;
+    const struct opts *opts;
+    json_t *headers; /* of the answer; borrowed from the client while it streams */
+    struct frames frames;
+    struct buf lines[STREAMS]; /* a line of each stream that has not ended yet */
+    json_t *names;             /* ids to names; NULL: a container's log, passed on as it is */
+    bool as_json;              /* lines must come with timestamps and details */
+    const int *interrupt_fd;   /* NULL: none */
+};
+
+/* ---- lines of services ---- */
+
+struct log_line logs_split(const char *line, size_t len, int has_timestamp)
+{
+    struct log_line l = {.message = line, .message_len = len};
+    if (has_timestamp) {
+        const char *space = memchr(l.message, ' ', l.message_len);
+        if (space == NULL)
+            return l;
+        l.timestamp = line;
+        l.timestamp_len = (size_t)(space - line);
+        l.message = space + 1;
+        l.message_len = len - l.timestamp_len - 1;
+    }
+    const char *space = memchr(l.message, ' ', l.message_len);
+    size_t n = space != NULL ? (size_t)(space - l.message) : l.message_len;
+    if (space == NULL || memchr(l.message, '=', n) == NULL)
+        return l;
+    l.details = l.message;
+    l.details_len = n;
+    l.message = space + 1;
+    l.message_len -= n + 1;
+    return l;
+}
+
+static int hex_digit(char c)
+{
+    const char *digits = "0123456789abcdef0123456789ABCDEF";
+    const char *at = c != '\0' ? strchr(digits, c) : NULL;
+    return at != NULL ? (int)(at - digits) & 15 : -1;
+}
+
+char *logs_detail(const struct log_line *l, const char *key)
+{
+    size_t key_len = strlen(key);
+    const char *end = l->details + l->details_len;
+    for (const char *p = l->details; p != NULL && p < end;) {
+        const char *comma = memchr(p, ',', (size_t)(end - p));
+        const char *stop = comma != NULL ? comma : end;
+        if ((size_t)(stop - p) > key_len && memcmp(p, key, key_len) == 0 && p[key_len] == '=') {
+            struct buf b = {0};
+            for (p += key_len + 1; p < stop; p++) {
+                int high = *p == '%' && stop - p > 2 ? hex_digit(p[1]) : -1;
+                int low = high >= 0 ? hex_digit(p[2]) : -1;
+                char c = (char)(low >= 0 ? high << 4 | low : *p);
+                p += low >= 0 ? 2 : 0;
+                buf_add(&b, &c, 1);
+            }
+            return buf_steal_str(&b);
+        }
+        p = comma != NULL ? comma + 1 : NULL;
+    }
+    return NULL;
+}
+
+/* "web.1.7k3x@host": which task wrote the line, as people call it. */
+static char *task_label(struct log_reader *r, const struct log_line *l)
+{
+    bool resolve = !opts_switch(r->opts, "no-resolve");
+    CLEANUP(freep) char *task = logs_detail(l, "com.docker.swarm.task.id");
+    CLEANUP(freep) char *node = logs_detail(l, "com.docker.swarm.node.id");
+    CLEANUP(freep) char *service = logs_detail(l, "com.docker.swarm.service.id");
+    if (task == NULL || node == NULL || service == NULL)
+        return xstrdup("?");
+    const char *slot_name = json_string_value(json_object_get(r->names, task));
+    if (slot_name == NULL) { /* "web.1", asked for once per task; the cache keeps ids apart */
+        CLEANUP(json_decrefp) json_t *object = NULL;
+        (void)app_getf(r->app, "/tasks/%s", task, &object, NULL); /* gone: the slot is unknown */
+        long long slot = json_integer_value(json_get(object, "Slot"));
+        const char *name =
+            resolve ? task_list_name(r->app, r->names, "services", service) : service;
+        json_object_set_new(r->names, task,
+                            slot != 0 ? json_sprintf("%s.%lld", name, slot)
+                                      : json_sprintf("%s.%s", name, node));
+        slot_name = json_string_value(json_object_get(r->names, task));
+    }
+    const char *host = resolve ? task_list_name(r->app, r->names, "nodes", node) : node;
+    if (opts_switch(r->opts, "no-task-ids"))
+        return xasprintf("%s@%s", slot_name, host);
+    return xasprintf("%s.%.*s@%s", slot_name, opts_switch(r->opts, "no-trunc") ? 64 : ID_SHOWN,
+                     task, host);
+}
+
+static void print_json(struct log_reader *r, bool is_stderr, const char *line, size_t len)
+{
+    struct log_line l = logs_split(line, len, true);
+    size_t n = l.message_len - (l.message_len > 0 && l.message[l.message_len - 1] == '\n');
+    CLEANUP(freep) char *task = logs_detail(&l, "com.docker.swarm.task.id");
+    CLEANUP(freep) char *id = logs_detail(&l, "com.docker.swarm.service.id");
+    CLEANUP(freep) char *raw = xstrndup(l.message, n), *text = utf8_mend(raw);
+    const char *service = id != NULL ? task_list_name(r->app, r->names, "services", id) : NULL;
+    CLEANUP(json_decrefp)
+    json_t *event =
+        json_pack("{so* ss ss* ss* ss ss}", "Time", json_stringn(l.timestamp, l.timestamp_len),
+                  "Event", "log", "Name", service, "Task", task, "Stream",
+                  is_stderr ? "stderr" : "stdout", "Line", text);
+    (void)json_dumpf(event, r->app->out, JSON_COMPACT);
+    (void)fputc('\n', r->app->out);
+}
+
+static void print_line(struct log_reader *r, FILE *to, const char *line, size_t len)
+{
+    if (r->as_json) {
+        print_json(r, to == r->app->err, line, len);
+        return;
+    }
+    struct log_line l = logs_split(line, len, opts_switch(r->opts, "timestamps"));
+    if (l.timestamp != NULL)
+        (void)fprintf(to, "%.*s ", (int)l.timestamp_len, l.timestamp);
+    if (!opts_switch(r->opts, "raw")) {
+        CLEANUP(freep) char *label = task_label(r, &l);
+        CLEANUP(freep) char *clean = app_escaped(label);
+        (void)fprintf(to, "%s    | ", clean);
+    }
+    if (opts_switch(r->opts, "details") && l.details_len > 0)
+        (void)fprintf(to, "%.*s ", (int)l.details_len, l.details);
+    (void)fwrite(l.message, 1, l.message_len, to);
+}
+
+/* ---- the stream ---- */
+
+static void on_payload(void *arg, enum frame_stream stream, const char *p, size_t n)
+{
+    struct log_reader *r = arg;
+    FILE *to = stream == FRAME_STDERR || stream == FRAME_SYSTEM_ERROR ? r->app->err : r->app->out;
+    if (r->names == NULL) {
+        (void)fwrite(p, 1, n, to);
+        return;
+    }
+    struct buf *line = &r->lines[stream];
+    while (n > 0) {
+        const char *newline = memchr(p, '\n', n);
+        size_t take = newline != NULL ? (size_t)(newline - p) + 1 : n;
+        buf_add(line, p, take);
+        if (newline != NULL || line->len > LINE_BYTES_MAX) {
+            print_line(r, to, (const char *)line->data, line->len);
+            line->len = 0;
+        }
+        p += take;
+        n -= take;
+    }
+}
+
+/* A terminal's stream has no frames: what it is, the answer's Content-Type says. */
+static int on_body(void *arg, const char *p, size_t n, struct err *e)
+{
+    struct log_reader *r = arg;
+    const char *type = json_string_value(json_object_get(r->headers, "content-type"));
+    int rv = 0;
+    if (type != NULL && strstr(type, "raw-stream") != NULL)
+        on_payload(r, FRAME_STDOUT, p, n);
+    else
+        rv = frames_feed(&r->frames, p, n, e);
+    (void)fflush(r->app->out);
+    return rv;
+}
+
+static int read_logs(struct log_reader *r, const char *path, struct err *e)
+{
+    /* Its own connection: while it streams, names are asked for on the other. */
+    struct client *streaming = client_twin(r->app->client);
+    struct request req = {.method = "GET", .path = path};
+    if (r->interrupt_fd != NULL)
+        client_set_interrupt(streaming, *r->interrupt_fd);
+    frames_init(&r->frames, on_payload, r);
+    int rv = client_stream(streaming, &req, on_body, r, &r->headers, e);
+    if (rv == 0)
+        rv = frames_end(&r->frames, e);
+    for (int i = 0; i < STREAMS; i++) { /* a last line without its end */
+        if (r->lines[i].len > 0)
+            print_line(r, i == FRAME_STDERR ? r->app->err : r->app->out,
+                       (const char *)r->lines[i].data, r->lines[i].len);
+        buf_done(&r->lines[i]);
+    }
+    json_decref(rv >= 0 ? r->headers : NULL);
+    client_free(streaming);
+    return rv;
+}
+
+static int add_moment(struct query *q, const struct opts *o, const char *flag, struct err *e)
+{
+    CLEANUP(freep) char *moment = NULL;
+    const char *text = opts_text(o, flag);
+    if (text == NULL)
+        return 0;
+    if (units_parse_moment(text, app_now_ns(), &moment, e) < 0)
+        return err_wrap(e, "--%s", flag);
+    query_add(q, flag, moment);
+    return 0;
+}
+
+static int add_shared(struct query *q, const struct opts *o, struct err *e)
+{
+    uint64_t lines;
+    const char *tail = opts_text(o, "tail");
+    if (strcmp(tail, "all") != 0 && units_parse_uint(tail, INT64_MAX, &lines, e) < 0)
+        return err_wrap(e, "--tail");
+    query_add(q, "stdout", "1");
+    query_add(q, "stderr", "1");
+    query_add(q, "tail", tail);
+    if (opts_switch(o, "follow"))
+        query_add(q, "follow", "1");
+    if (opts_switch(o, "timestamps"))
+        query_add(q, "timestamps", "1");
+    return add_moment(q, o, "since", e);
+}
+
+int service_logs(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *service = NULL, *names = json_object();
+    struct log_reader r = {.app = a, .opts = o, .names = names};
+    struct query q;
+    struct err not_service = {0};
+    int rv = app_getf(a, "/services/%s?insertDefaults=false", o->args[0], &service, &not_service);
+    if (rv == ERR_NOT_FOUND) {
+        rv = app_getf(a, "/tasks/%s", o->args[0], &service, e);
+        if (rv == ERR_NOT_FOUND)
+            return err_set(e, rv, "no such task or service: %s", o->args[0]);
+        query_init(&q, "/tasks/%s/logs", o->args[0]);
+    } else {
+        query_init(&q, "/services/%s/logs", o->args[0]);
+        if (rv < 0)
+            (void)err_set(e, rv, "%s", not_service.msg);
+    }
+    query_add(&q, "details", "1");
+    if (rv == 0)
+        rv = add_shared(&q, o, e);
+    if (rv == 0)
+        rv = read_logs(&r, query_path(&q), e);
+    query_done(&q);
+    return rv;
+}
+
+int logs_container(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *container = NULL;
+    struct log_reader r = {.app = a, .opts = o};
+    struct query q;
+    int rv = app_getf(a, "/containers/%s/json", o->args[0], &container, e);
+    if (rv < 0)
+        return rv;
+    const char *id = json_string_value(json_get(container, "Id"));
+    query_init(&q, "/containers/%s/logs", id != NULL ? id : o->args[0]);
+    if (opts_switch(o, "details"))
+        query_add(&q, "details", "1");
+    rv = add_shared(&q, o, e);
+    if (rv == 0)
+        rv = add_moment(&q, o, "until", e);
+    if (rv == 0)
+        rv = read_logs(&r, query_path(&q), e);
+    query_done(&q);
+    return rv;
+}
+
+int logs_stack(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *names = json_object();
+    CLEANUP(query_done) struct query q;
+    struct log_reader r = {.app = a, .opts = o, .names = names, .as_json = opts_switch(o, "json")};
+    query_init(&q, "/swarm.v1/stacks/%s/logs", o->args[0]);
+    query_add(&q, "details", "1");
+    if (r.as_json && !opts_switch(o, "timestamps"))
+        query_add(&q, "timestamps", "1");
+    return add_shared(&q, o, e) < 0 ? e->code : read_logs(&r, query_path(&q), e);
+}
+
+int logs_follow_task(struct app *a, const char *id, bool as_json, int interrupt_fd, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *names = as_json ? json_object() : NULL;
+    CLEANUP(query_done) struct query q;
+    struct log_reader r = {
+        .app = a, .names = names, .as_json = as_json, .interrupt_fd = &interrupt_fd};
+    query_init(&q, "/tasks/%s/logs", id);
+    query_add(&q, "stdout", "1");
+    query_add(&q, "stderr", "1");
+    query_add(&q, "follow", "1");
+    query_add(&q, "details", as_json ? "1" : "0");
+    query_add(&q, "timestamps", as_json ? "1" : "0");
+    return read_logs(&r, query_path(&q), e);
+}

@@ -1,0 +1,180 @@
+/* network.c - the noun `network`. What makes one is in network_create.c, what looks whether they
+ * are as they should be in network_verify.c. */
+#include "cli/network/network.h"
+
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/base/format.h"
+#include "cli/base/query.h"
+#include "cli/spec/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define ID_SHOWN 12
+
+/* ---- ls ---- */
+
+static const struct column columns[] = {
+    {"ID", "NETWORK ID", true},
+    {"Name", "NAME", true},
+    {"Driver", "DRIVER", true},
+    {"Scope", "SCOPE", true},
+    {"Addresses", "ADDRESSES", true}, /* in use, of all: not in docker */
+    {"IPv4", "IPV4", false},
+    {"IPv6", "IPV6", false},
+    {"Internal", "INTERNAL", false},
+    {"Labels", "LABELS", false},
+    {"CreatedAt", "CREATED AT", false},
+    {0},
+};
+
+static void row_set_bool(json_t *row, const char *field, const json_t *value)
+{
+    row_set(row, field, json_is_true(value) ? "true" : "false");
+}
+
+/* "212/4094"; "" where nobody counts them. */
+static char *addresses_text(const json_t *network)
+{
+    const json_t *total = spec_get(network, "Addresses.Total");
+    return total == NULL ? xstrdup("")
+                         : xasprintf("%" JSON_INTEGER_FORMAT "/%" JSON_INTEGER_FORMAT,
+                                     json_integer_value(spec_get(network, "Addresses.InUse")),
+                                     json_integer_value(total));
+}
+
+static json_t *network_row(const json_t *network, bool whole_ids)
+{
+    json_t *row = json_object();
+    CLEANUP(freep)
+    char *id = xasprintf("%.*s", whole_ids ? 64 : ID_SHOWN, spec_text(network, "Id"));
+    CLEANUP(freep) char *addresses = addresses_text(network);
+    CLEANUP(freep) char *labels = format_pairs(json_get(network, "Labels"));
+    CLEANUP(freep) char *created = units_moment_text(spec_text(network, "Created"), "UTC");
+    row_set(row, "ID", id);
+    row_set(row, "Name", spec_text(network, "Name"));
+    row_set(row, "Driver", spec_text(network, "Driver"));
+    row_set(row, "Scope", spec_text(network, "Scope"));
+    row_set(row, "Addresses", addresses);
+    row_set_bool(row, "IPv4", json_get(network, "EnableIPv4"));
+    row_set_bool(row, "IPv6", json_get(network, "EnableIPv6"));
+    row_set_bool(row, "Internal", json_get(network, "Internal"));
+    row_set(row, "Labels", labels);
+    row_set(row, "CreatedAt", created);
+    return row;
+}
+
+static int compare_names(const void *pa, const void *pb)
+{
+    return strverscmp(spec_text(*(json_t *const *)pa, "Name"),
+                      spec_text(*(json_t *const *)pb, "Name"));
+}
+
+static int network_ls(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *networks = NULL, *rows = json_array();
+    struct query q;
+    query_init(&q, "/networks", NULL);
+    int rv = app_get_list(a, &q, o, &networks, e);
+    if (rv < 0)
+        return rv;
+    CLEANUP(json_decrefp) json_t *in_order = format_sorted(networks, compare_names);
+    size_t i;
+    json_t *n;
+    json_array_foreach(in_order, i, n)
+        json_array_append_new(rows, network_row(n, opts_switch(o, "no-trunc")));
+    return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+}
+
+static int network_inspect(struct app *a, const struct opts *o, struct err *e)
+{
+    return format_inspect(
+        a, o, opts_switch(o, "verbose") ? "/networks/%s?verbose=true" : "/networks/%s", e);
+}
+
+/* ---- rm, prune ---- */
+
+static int rm_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
+{
+    int rv = app_remove(a, "/networks/%s", arg, false, e);
+    return rv == ERR_NOT_FOUND && opts_switch(o, "force") ? 0 : rv;
+}
+
+static int network_rm(struct app *a, const struct opts *o, struct err *e)
+{
+    (void)e;
+    return app_for_each_arg(a, o, rm_one);
+}
+
+static int network_prune(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    struct query q;
+    query_init(&q, "/networks/prune", NULL);
+    int rv = query_filters(&q, o, "filter", e);
+    if (rv == 0 && (opts_switch(o, "force") ||
+                    app_confirm(a, "all networks that no service and no running container uses")))
+        rv = client_json(a->client, "POST", query_path(&q), NULL, &answer, e);
+    query_done(&q);
+    size_t i;
+    json_t *name;
+    json_array_foreach(json_get(answer, "NetworksDeleted"), i, name) {
+        (void)fputs(i == 0 ? "Deleted Networks:\n" : "", a->out);
+        app_print_escaped(a->out, json_is_string(name) ? json_string_value(name) : "?");
+        (void)fputc('\n', a->out);
+    }
+    return rv;
+}
+
+/* ---- the table ---- */
+
+static const struct flag ls_own[] = {
+    {"filter", 'f', FLAG_LIST, "filter",
+     "Only those that match: dangling=, driver=, id=, label=, name=, scope=, type=", NULL},
+    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not cut anything", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {0},
+};
+static const struct flag inspect_own[] = {
+    {"verbose", 'v', FLAG_SWITCH, NULL, "Ask for more, where the server has it", NULL},
+    {0},
+};
+static const struct flag rm_own[] = {
+    {"force", 'f', FLAG_SWITCH, NULL, "No error if the network is not there", NULL},
+    {0},
+};
+static const struct flag prune_own[] = {
+    {"filter", 0, FLAG_LIST, "filter", "Only those that match: label=, label!=, until=24h", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask", NULL},
+    {0},
+};
+static const struct flag probe_own[] = {
+    {"all", 0, FLAG_SWITCH, NULL, "Every node sends to every other one, not to 16", NULL},
+    {0},
+};
+static const struct flag *const create_flags[] = {network_create_flags, network_subnet_flags, NULL};
+static const struct flag *const extend_flags[] = {network_subnet_flags, NULL};
+static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
+static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
+static const struct flag *const rm_flags[] = {rm_own, NULL};
+static const struct flag *const prune_flags[] = {prune_own, NULL};
+static const struct flag *const probe_flags[] = {probe_own, format_flags, NULL};
+static const struct flag *const verify_flags[] = {format_flags, NULL};
+
+const struct command network_commands[] = {
+    /* clang-format off */
+    {"network", "create", "NETWORK", 1, 1, false, create_flags, network_create, "Make a network of the swarm, or of this host"},
+    {"network", "extend", "NETWORK", 1, 1, false, extend_flags, network_extend, "Give a network another subnet (not in docker)"},
+    {"network", "inspect", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, inspect_flags, network_inspect, "Show all that is known of networks"},
+    {"network", "ls", "", 0, 0, false, ls_flags, network_ls, "List networks, and how many of their addresses are in use"},
+    {"network", "probe", "[NETWORK]", 0, 1, false, probe_flags, network_probe, "Measure the way between nodes, and say which side is wrong; ESP, for encrypted networks, is not measured (not in docker)"},
+    {"network", "prune", "", 0, 0, false, prune_flags, network_prune, "Remove networks that nothing uses"},
+    {"network", "rm", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, rm_flags, network_rm, "Remove networks"},
+    {"network", "verify", "[NETWORK]", 0, 1, false, verify_flags, network_verify, "Compare what every node has in its kernel with what it should have (not in docker)"},
+    {0},
+    /* clang-format on */
+};

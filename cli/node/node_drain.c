@@ -1,0 +1,241 @@
+/* node_drain.c - see node_drain.h. */
+#include "cli/node/node_drain.h"
+
+#include <poll.h>
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/outage.h"
+#include "cli/base/query.h"
+#include "cli/base/summary.h"
+#include "cli/service/progress.h"
+#include "cli/spec/spec.h"
+#include "cli/task/task_list.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define POLL_MS     200
+#define NAMES_MAX   20
+#define PROGRESS_MS 2000 /* between two lines about volumes */
+
+/* What one look finds left to do. */
+struct left {
+    size_t n, n_stuck, n_copying;
+    struct buf words;
+};
+
+static int tasks_by(struct app *a, const char *key, const char *value, json_t **ret, struct err *e)
+{
+    struct query q;
+    query_init(&q, "/tasks", NULL);
+    query_filter(&q, key, value);
+    int rv = app_get(a, query_path(&q), ret, e);
+    query_done(&q);
+    return rv;
+}
+
+int node_drain_tasks(struct app *a, const char *node, json_t **ret, struct err *e)
+{
+    return tasks_by(a, "node", node, ret, e);
+}
+
+static json_int_t slot_of(const json_t *task)
+{
+    return json_integer_value(json_get(task, "Slot"));
+}
+
+static bool is_made_after(const json_t *task, const char *time)
+{
+    return strcmp(spec_text(task, "CreatedAt"), time) > 0;
+}
+
+/* What ended in an update of former days says nothing of this drain, unless nothing came after it.
+ */
+static bool is_history(const json_t *task, const json_t *tasks, const char *drained_at)
+{
+    size_t i;
+    json_t *t;
+    if (!task_list_has_ended(task) || is_made_after(task, drained_at))
+        return false;
+    json_array_foreach((json_t *)tasks, i, t)
+        if (slot_of(t) == slot_of(task) && is_made_after(t, spec_text(task, "CreatedAt")))
+            return true;
+    return false;
+}
+
+/* Of a replica that ran as `old`: NULL if it runs elsewhere, or is not wanted any more; else the
+ * error of a successor, or "". */
+static const char *why_not_moved(const json_t *old, const json_t *tasks, const char *drained_at)
+{
+    const char *why = "";
+    bool is_wanted = false;
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)tasks, i, t) {
+        if (slot_of(t) != slot_of(old) || spec_says(t, "DesiredState", "remove"))
+            continue;
+        is_wanted = true;
+        if (spec_says(t, "NodeID", spec_text(old, "NodeID")))
+            continue;
+        bool is_newer =
+            is_made_after(t, spec_text(old, "CreatedAt")) && !is_history(t, tasks, drained_at);
+        /* On a node that is lost a task "runs" for good. */
+        bool serves =
+            strcmp(task_list_state(t), "running") == 0 && spec_says(t, "DesiredState", "running");
+        if (serves || (is_newer && spec_says(t, "Status.State", "complete")))
+            return NULL;
+        if (is_newer && !spec_says(t, "Status.Err", ""))
+            why = spec_text(t, "Status.Err");
+    }
+    return is_wanted ? why : NULL;
+}
+
+/* `known`: service id -> {"Name", "Tasks"}, asked once in a look. One that is gone has no tasks. */
+static int service_of(struct app *a, json_t *known, const char *id, const json_t **ret,
+                      struct err *e)
+{
+    if (json_object_get(known, id) == NULL) {
+        CLEANUP(json_decrefp) json_t *service = NULL, *tasks = NULL;
+        int rv = app_getf(a, "/services/%s", id, &service, e);
+        if (rv == 0)
+            rv = tasks_by(a, "service", id, &tasks, e);
+        if (rv < 0 && rv != ERR_NOT_FOUND)
+            return rv;
+        json_object_set_new(known, id,
+                            json_pack("{sssO?}", "Name",
+                                      rv == 0 ? spec_text(service, "Spec.Name") : id, "Tasks",
+                                      tasks));
+    }
+    *ret = json_object_get(known, id);
+    return 0;
+}
+
+static void note(struct left *left, const json_t *service, const json_t *task, const char *what)
+{
+    if (left->n++ >= NAMES_MAX) {
+        buf_adds(&left->words, left->n == NAMES_MAX + 1 ? "; and more" : "");
+        return;
+    }
+    buf_addf(&left->words, "%s%s", left->n > 1 ? "; " : "", spec_text(service, "Name"));
+    if (slot_of(task) != 0)
+        buf_addf(&left->words, ".%" JSON_INTEGER_FORMAT, slot_of(task));
+    buf_addf(&left->words, ": %s", what);
+}
+
+static bool begins_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+/* Notes the replicas that do not run elsewhere yet, and puts their ids into `noted`. */
+static int look_at_replicas(struct app *a, const json_t *node, const json_t *before, json_t *known,
+                            json_t *noted, struct left *left, struct err *e)
+{
+    size_t i;
+    json_t *t;
+    json_array_foreach((json_t *)before, i, t) {
+        const json_t *service;
+        if (slot_of(t) == 0 || json_get(t, "JobIteration") != NULL ||
+            !spec_says(t, "Status.State", "running"))
+            continue;
+        int rv = service_of(a, known, spec_text(t, "ServiceID"), &service, e);
+        if (rv < 0)
+            return rv;
+        const char *why =
+            why_not_moved(t, json_get(service, "Tasks"), spec_text(node, "UpdatedAt"));
+        if (why == NULL)
+            continue;
+        note(left, service, t, why[0] != '\0' ? why : "its successor does not run yet");
+        bool is_copying =
+            begins_with(why, "moving volume"); /* manager/store/volumes/volume_wait.h */
+        left->n_copying += is_copying;
+        left->n_stuck += why[0] != '\0' && !is_copying && !begins_with(why, "waiting for task");
+        json_object_set_new(noted, spec_text(t, "ID"), json_true());
+    }
+    return 0;
+}
+
+static int look(struct app *a, const char *name, const json_t *before, struct left *left,
+                struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *node = NULL, *there = NULL;
+    CLEANUP(json_decrefp) json_t *known = json_object(), *noted = json_object();
+    int rv = app_getf(a, "/nodes/%s", name, &node, e);
+    if (rv == 0 && !spec_says(node, "Spec.Availability", "drain"))
+        return err_set(e, ERR_CONFLICT,
+                       "node %s is not drained any more: somebody has set it to %s", name,
+                       spec_text(node, "Spec.Availability"));
+    if (rv == 0)
+        rv = look_at_replicas(a, node, before, known, noted, left, e);
+    if (rv == 0 &&
+        !spec_says(node, "Status.State", "down")) /* where nobody says that a task has ended */
+        rv = node_drain_tasks(a, name, &there, e);
+    for (size_t i = 0; i < json_array_size(there) && rv == 0; i++) {
+        const json_t *service, *t = json_array_get(there, i);
+        if (task_list_has_ended(t) || json_object_get(noted, spec_text(t, "ID")) != NULL)
+            continue;
+        rv = service_of(a, known, spec_text(t, "ServiceID"), &service, e);
+        if (rv == 0)
+            note(left, service, t, "has not stopped yet");
+    }
+    return rv;
+}
+
+static int tell_stuck(struct app *a, const char *node, struct left *left)
+{
+    struct err e = {0};
+    (void)err_set(&e, ERR_UNKNOWN, "node %s: could not move: %s", node, buf_str(&left->words));
+    app_report(a, &e);
+    if (a->summary != NULL)
+        spec_set(a->summary, "Message", json_string(e.msg));
+    (void)fprintf(a->err,
+                  "What still runs there is stopped 30 s after the drain began, unless its volume "
+                  "is being copied.\n"
+                  "next: make room, or `%s node update --availability active %s`\n",
+                  a->prog, node);
+    return EXIT_PLACEMENT;
+}
+
+static void tell_copying(struct app *a, struct left *left, int64_t now_ms, int64_t *told_ms)
+{
+    if (left->n_copying == 0 || a->summary != NULL || now_ms - *told_ms < PROGRESS_MS)
+        return;
+    CLEANUP(freep) char *line = app_escaped(buf_str(&left->words));
+    (void)fprintf(a->err, "%s\n", line);
+    *told_ms = now_ms;
+}
+
+int node_drain_wait(struct app *a, const char *node, const json_t *before, int64_t timeout_ms,
+                    struct err *e)
+{
+    struct outage outage = {0};
+    CLEANUP(freep) char *told = NULL;
+    int64_t began_ms = app_monotonic_ms(), moved_ms = began_ms; /* when not all was stuck */
+    int64_t copying_ms = began_ms - PROGRESS_MS;
+    for (;; (void)poll(NULL, 0, POLL_MS)) {
+        struct left left = {0};
+        int rv = look(a, node, before, &left, e);
+        int64_t now_ms = app_monotonic_ms();
+        bool is_late = timeout_ms >= 0 && now_ms - began_ms >= timeout_ms;
+        bool is_borne = outage_is_borne(&outage, a, rv, e, now_ms) && !is_late;
+        if (rv == 0 && left.n > 0 && (told == NULL || strcmp(told, buf_str(&left.words)) != 0)) {
+            free(told);
+            told = xstrdup(buf_str(&left.words));
+            summary_event(a, "drain",
+                          json_pack("{sI ss}", "Left", (json_int_t)left.n, "Message", told));
+        }
+        tell_copying(a, &left, now_ms, &copying_ms);
+        if (rv < 0 || left.n_stuck < left.n)
+            moved_ms = now_ms;
+        if (rv == 0 && left.n > 0 && now_ms - moved_ms >= PROGRESS_PLACEMENT_MS)
+            rv = tell_stuck(a, node, &left);
+        else if (rv == 0 && left.n > 0 && is_late)
+            rv = err_set(e, ERR_TIMEOUT,
+                         "node %s is not empty after the time that --timeout gave, the drain goes "
+                         "on: %s",
+                         node, buf_str(&left.words));
+        buf_done(&left.words);
+        if (!is_borne && (rv != 0 || left.n == 0))
+            return rv;
+    }
+}

@@ -1,0 +1,208 @@
+/* service.c - the noun `service`: ls, ps, rm, and the table of its verbs. */
+#include "cli/service/service.h"
+
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/base/format.h"
+#include "cli/base/query.h"
+#include "cli/logs/logs.h"
+#include "cli/spec/spec.h"
+#include "cli/task/task_list.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define ID_SHOWN 12
+
+static long long number_at(const json_t *object, const char *path)
+{
+    return json_integer_value(spec_get(object, path));
+}
+
+/* ---- ls ---- */
+
+static const struct column columns[] = {
+    {"ID", "ID", true},
+    {"Name", "NAME", true},
+    {"Mode", "MODE", true},
+    {"Replicas", "REPLICAS", true},
+    {"Image", "IMAGE", true},
+    {"Ports", "PORTS", true},
+    {0},
+};
+
+static const char *mode_text(const json_t *service)
+{
+    static const struct {
+        const char *path, *text;
+    } modes[] = {{"Spec.Mode.Global", "global"},
+                 {"Spec.Mode.ReplicatedJob", "replicated job"},
+                 {"Spec.Mode.GlobalJob", "global job"}};
+    for (size_t i = 0; i < ARRAY_SIZE(modes); i++)
+        if (spec_get(service, modes[i].path) != NULL)
+            return modes[i].text;
+    return "replicated";
+}
+
+static char *replicas_text(const json_t *service)
+{
+    long long max = number_at(service, "Spec.TaskTemplate.Placement.MaxReplicas");
+    long long completed = number_at(service, "ServiceStatus.CompletedTasks");
+    struct buf b = {0};
+    buf_addf(&b, "%lld/%lld", number_at(service, "ServiceStatus.RunningTasks"),
+             number_at(service, "ServiceStatus.DesiredTasks"));
+    if (spec_get(service, "Spec.Mode.ReplicatedJob") != NULL)
+        buf_addf(&b, " (%lld/%lld completed)", completed,
+                 number_at(service, "Spec.Mode.ReplicatedJob.TotalCompletions"));
+    else if (spec_get(service, "Spec.Mode.GlobalJob") != NULL)
+        buf_addf(&b, " (%lld/%lld completed)", completed,
+                 completed + number_at(service, "ServiceStatus.DesiredTasks"));
+    if (max > 0)
+        buf_addf(&b, " (max %lld per node)", max);
+    return buf_steal_str(&b);
+}
+
+static char *ports_text(const json_t *service)
+{
+    struct buf b = {0};
+    size_t i;
+    json_t *p;
+    json_array_foreach(spec_get(service, "Endpoint.Ports"), i, p) {
+        if (strcmp(spec_text(p, "PublishMode"), "host") == 0)
+            continue;
+        buf_addf(&b, "%s*:%lld->%lld/%s", b.len > 0 ? ", " : "", number_at(p, "PublishedPort"),
+                 number_at(p, "TargetPort"), spec_text(p, "Protocol"));
+    }
+    return buf_steal_str(&b);
+}
+
+static json_t *service_row(const json_t *service)
+{
+    json_t *row = json_object();
+    CLEANUP(freep) char *id = xasprintf("%.*s", ID_SHOWN, spec_text(service, "ID"));
+    CLEANUP(freep) char *replicas = replicas_text(service);
+    CLEANUP(freep) char *ports = ports_text(service);
+    CLEANUP(freep)
+    char *image = xstrdup(spec_text(service, "Spec.TaskTemplate.ContainerSpec.Image"));
+    image[strcspn(image, "@")] = '\0';
+    row_set(row, "ID", id);
+    row_set(row, "Name", spec_text(service, "Spec.Name"));
+    row_set(row, "Mode", mode_text(service));
+    row_set(row, "Replicas", replicas);
+    row_set(row, "Image", image);
+    row_set(row, "Ports", ports);
+    return row;
+}
+
+static int compare_names(const void *pa, const void *pb)
+{
+    return strverscmp(spec_text(*(json_t *const *)pa, "Spec.Name"),
+                      spec_text(*(json_t *const *)pb, "Spec.Name"));
+}
+
+int service_print_list(struct app *a, const struct opts *o, const json_t *services, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *rows = json_array();
+    CLEANUP(json_decrefp) json_t *in_order = format_sorted(services, compare_names);
+    size_t i;
+    json_t *s;
+    json_array_foreach(in_order, i, s)
+        json_array_append_new(rows, service_row(s));
+    return format_rows(a, o, opts_switch(o, "quiet"), columns, rows, e);
+}
+
+static int service_ls(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *services = NULL;
+    struct query q;
+    query_init(&q, "/services", NULL);
+    query_add(&q, "status", "true");
+    int rv = app_get_list(a, &q, o, &services, e);
+    return rv < 0 ? rv : service_print_list(a, o, services, e);
+}
+
+/* ---- ps ---- */
+
+static int service_ps(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *filters = json_object();
+    int missing = 0, rv = filters_from_opts(filters, o, "filter", e);
+    for (int i = 0; rv == 0 && i < o->n_args; i++) {
+        struct err one = {0};
+        CLEANUP(json_decrefp) json_t *service = NULL;
+        int found = app_getf(a, "/services/%s", o->args[i], &service, &one);
+        if (found == 0)
+            filters_add(filters, "service", spec_text(service, "ID"));
+        else if (found == ERR_NOT_FOUND && o->n_args > 1)
+            missing = (app_report(a, &one), EXIT_ERROR);
+        else
+            return err_set(e, found, "%s", one.msg);
+    }
+    if (rv == 0 && json_object_get(filters, "service") != NULL)
+        rv = task_list_print(a, o, filters, e);
+    return rv < 0 ? rv : missing;
+}
+
+/* ---- rm ---- */
+
+static int rm_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
+{
+    (void)o;
+    return app_remove(a, "/services/%s", arg, false, e);
+}
+
+static int service_rm(struct app *a, const struct opts *o, struct err *e)
+{
+    (void)e;
+    return app_for_each_arg(a, o, rm_one);
+}
+
+/* ---- the table ---- */
+
+static const struct flag ls_own[] = {
+    {"filter", 'f', FLAG_LIST, "filter", "Only those that match: id=, label=, mode=, name=", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {0},
+};
+static const struct flag inspect_own[] = {
+    {"pretty", 0, FLAG_SWITCH, NULL, "For people", NULL},
+    {0},
+};
+static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
+static const struct flag *const ps_flags[] = {task_list_flags, format_flags, NULL};
+static const struct flag *const create_flags[] = {spec_create_flags, spec_flags, service_wait_flags,
+                                                  NULL};
+static const struct flag *const update_flags[] = {spec_update_flags, spec_flags, service_wait_flags,
+                                                  NULL};
+static const struct flag explain_own[] = {
+    {"node", 0, FLAG_TEXT, "string", "Show this node too, where there are more than 100", NULL},
+    {0},
+};
+static const struct flag *const explain_flags[] = {explain_own, format_flags, NULL};
+static const struct flag *const report_flags[] = {format_flags, NULL};
+static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
+static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, NULL};
+static const struct flag *const wait_flags[] = {service_wait_flags, NULL};
+
+const struct command service_commands[] = {
+    /* clang-format off */
+    {"service", "abort", "SERVICE", 1, 1, false, wait_flags, service_abort, "Give an update up, and go back to what served before"},
+    {"service", "create", "IMAGE [COMMAND] [ARG...]", 1, ARGS_ANY, true, create_flags, service_create, "Make a service"},
+    {"service", "explain", "SERVICE[.SLOT]", 1, 1, false, explain_flags, service_explain, "Say why a task is where it is, or waits, and what would make it fit"},
+    {"service", "history", "SERVICE", 1, 1, false, report_flags, service_history, "List who has changed a service, when, and how it ended"},
+    {"service", "inspect", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, inspect_flags, service_inspect, "Show all that is known of services"},
+    {"service", "logs", "SERVICE|TASK", 1, 1, false, logs_flags, service_logs, "Show what a service's tasks have written"},
+    {"service", "ls", "", 0, 0, false, ls_flags, service_ls, "List services"},
+    {"service", "pause", "SERVICE", 1, 1, false, NULL, service_pause, "Hold an update where it is"},
+    {"service", "promote", "SERVICE", 1, 1, false, wait_flags, service_promote, "Let a canary or blue-green update go on from its step"},
+    {"service", "ps", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, ps_flags, service_ps, "List the tasks of services"},
+    {"service", "resume", "SERVICE", 1, 1, false, wait_flags, service_resume, "Let a paused update go on"},
+    {"service", "rm", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, NULL, service_rm, "Remove services"},
+    {"service", "rollback", "SERVICE", 1, 1, false, wait_flags, service_rollback, "Go back to a service's previous specification"},
+    {"service", "scale", "SERVICE=REPLICAS [SERVICE=REPLICAS...]", 1, ARGS_ANY, false, wait_flags, service_scale, "Change the number of tasks"},
+    {"service", "update", "SERVICE", 1, 1, false, update_flags, service_update, "Change a service"},
+    {0},
+    /* clang-format on */
+};

@@ -1,0 +1,316 @@
+/* service_create.c - service create, and what it shares with update: images, names, logins. */
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/format.h"
+#include "cli/base/query.h"
+#include "cli/base/rerun.h"
+#include "cli/base64.h"
+#include "cli/flags/opt.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define CONFIG_BYTES_MAX ((size_t)1 << 20)
+
+/* ---- names ---- */
+
+static int network_id(void *arg, const char *name, char **ret_id, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *network = NULL;
+    const char *id = NULL;
+    int rv = app_getf(arg, "/networks/%s?scope=swarm", name, &network, e);
+    if (rv == 0)
+        rv = json_get_string(network, "Id", &id, e);
+    if (rv == 0 && id == NULL)
+        rv = err_set(e, ERR_CORRUPT, "network %s has no id", name);
+    if (rv == 0)
+        *ret_id = xstrdup(id);
+    return rv;
+}
+
+/* The filter finds names that begin alike: the exact one is picked here. */
+static int named_id(struct app *a, const char *list, const char *what, const char *name,
+                    char **ret_id, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *found = NULL;
+    struct query q;
+    query_init(&q, list, NULL);
+    query_filter(&q, "name", name);
+    int rv = app_get(a, query_path(&q), &found, e);
+    query_done(&q);
+    if (rv < 0)
+        return rv;
+    size_t i;
+    json_t *item;
+    json_array_foreach(found, i, item) {
+        const char *have = json_string_value(spec_get(item, "Spec.Name"));
+        const char *id = json_string_value(json_get(item, "ID"));
+        if (have != NULL && id != NULL && strcmp(have, name) == 0) {
+            *ret_id = xstrdup(id);
+            return 0;
+        }
+    }
+    return err_set(e, ERR_NOT_FOUND, "%s not found: %s", what, name);
+}
+
+static int secret_id(void *arg, const char *name, char **ret_id, struct err *e)
+{
+    return named_id(arg, "/secrets", "secret", name, ret_id, e);
+}
+
+static int config_id(void *arg, const char *name, char **ret_id, struct err *e)
+{
+    return named_id(arg, "/configs", "config", name, ret_id, e);
+}
+
+struct spec_names service_names(struct app *a)
+{
+    return (struct spec_names){
+        .network = network_id, .secret = secret_id, .config = config_id, .arg = a};
+}
+
+/* ---- registries ---- */
+
+/* The registry's key in config.json: the part before the first slash if it looks like a host. */
+static char *registry_key(const char *image)
+{
+    size_t n = strcspn(image, "/");
+    CLEANUP(freep) char *host = xstrndup(image, n);
+    bool is_host =
+        image[n] == '/' && (strpbrk(host, ".:") != NULL || strcmp(host, "localhost") == 0);
+    return is_host ? STEAL(host) : xstrdup("https://index.docker.io/v1/");
+}
+
+/* What `docker login` has written down for a registry: a token, or "name:password" in base64. NULL
+ * if there is neither: then a credential helper may know. */
+static json_t *read_login(const json_t *entry)
+{
+    const char *token = json_string_value(json_get(entry, "identitytoken"));
+    if (token != NULL && token[0] != '\0')
+        return json_pack("{ss}", "identitytoken", token);
+    const char *encoded = json_string_value(json_get(entry, "auth"));
+    CLEANUP(freep) char *pair = encoded != NULL ? base64_decode(encoded) : NULL;
+    char *colon = pair != NULL ? strchr(pair, ':') : NULL;
+    if (colon == NULL)
+        return NULL;
+    *colon = '\0';
+    json_t *login = json_pack("{ss ss}", "username", pair, "password", colon + 1);
+    mem_wipe(colon + 1, strlen(colon + 1));
+    return login;
+}
+
+/* NULL if there is none. */
+static json_t *read_config(void)
+{
+    const char *dir = getenv("DOCKER_CONFIG"), *home = getenv("HOME");
+    if (dir == NULL && home == NULL)
+        return NULL;
+    CLEANUP(freep)
+    char *path =
+        dir != NULL ? xasprintf("%s/config.json", dir) : xasprintf("%s/.docker/config.json", home);
+    struct buf text = {0};
+    if (fs_read_file(AT_FDCWD, path, CONFIG_BYTES_MAX, &text, NULL) < 0)
+        return NULL; /* nobody has logged in here */
+    json_t *config = json_parse(buf_str(&text), text.len, NULL);
+    buf_done(&text);
+    return config;
+}
+
+char *service_registry_config(void)
+{
+    CLEANUP(json_decrefp) json_t *config = read_config();
+    CLEANUP(json_decrefp) json_t *logins = json_object();
+    const char *key;
+    json_t *entry;
+    json_object_foreach(json_get(config, "auths"), key, entry) {
+        (void)json_object_set_new(logins, key, read_login(entry)); /* or it has none */
+    }
+    CLEANUP(freep) char *json = json_dumps(logins, JSON_COMPACT);
+    return base64_encode_url(json);
+}
+
+char *service_registry_auth(const char *image)
+{
+    CLEANUP(json_decrefp) json_t *config = read_config();
+    CLEANUP(freep) char *key = registry_key(image);
+    CLEANUP(json_decrefp) json_t *login = read_login(json_get(json_get(config, "auths"), key));
+    if (login == NULL)
+        return NULL;
+    json_object_set_new(login, "serveraddress", json_string(key));
+    CLEANUP(freep) char *json = json_dumps(login, JSON_COMPACT);
+    return base64_encode_url(json);
+}
+
+char *service_auth_for_nodes(struct app *a, const struct opts *o, const char *image)
+{
+    if (!opts_switch(o, "with-registry-auth"))
+        return NULL;
+    char *auth = service_registry_auth(image);
+    if (auth == NULL) {
+        CLEANUP(freep) char *key = registry_key(image);
+        CLEANUP(freep) char *clean = app_escaped(key);
+        (void)fprintf(a->err,
+                      "warning: no login for %s found in config.json (credential helpers are not "
+                      "read)\n",
+                      clean);
+    }
+    return auth;
+}
+
+static int pinned_image(struct app *a, const char *image, json_t **ret, struct err *e)
+{
+    struct query q;
+    CLEANUP(freep) char *auth = service_registry_auth(image);
+    struct response response = {0};
+    query_init(&q, "/distribution/%i/json", image);
+    struct request r = {.method = "GET", .path = query_path(&q), .registry_auth = auth};
+    int rv = client_call(a->client, &r, &response, e);
+    query_done(&q);
+    if (rv == 0 && response.status >= 400)
+        rv = response_error(&response, e);
+    *ret = rv == 0 ? json_parse((const char *)response.body.data, response.body.len, e) : NULL;
+    response_done(&response);
+    return rv == 0 && *ret == NULL ? ERR_CORRUPT : rv;
+}
+
+void service_pin_image(struct app *a, json_t *spec, const char *image)
+{
+    struct err e = {0};
+    CLEANUP(json_decrefp) json_t *found = NULL;
+    const char *digest = NULL;
+    int rv = pinned_image(a, image, &found, &e);
+    if (rv == ERR_UNAVAILABLE || rv == ERR_CANCELED)
+        return; /* nobody answers at all: the request that follows says so */
+    if (rv == 0)
+        digest = json_string_value(spec_get(found, "Descriptor.digest"));
+    if (digest == NULL) {
+        (void)fprintf(a->err,
+                      "image %s could not be accessed on a registry to record\n"
+                      "its digest. Each node will access %s independently,\n"
+                      "possibly leading to different nodes running different\n"
+                      "versions of the image.\n",
+                      image, image);
+        return;
+    }
+    if (strchr(image, '@') == NULL)
+        spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_sprintf("%s@%s", image, digest));
+    json_t *platforms = json_array();
+    size_t i;
+    json_t *p;
+    json_array_foreach(json_get(found, "Platforms"), i, p) {
+        json_t *platform = json_object();
+        json_t *arch = json_get(p, "architecture"), *os = json_get(p, "os");
+        if (arch != NULL)
+            json_object_set(platform, "Architecture", arch);
+        if (os != NULL)
+            json_object_set(platform, "OS", os);
+        json_array_append_new(platforms, platform);
+    }
+    if (json_array_size(platforms) > 0)
+        spec_set(spec, "TaskTemplate.Placement.Platforms", json_incref(platforms));
+    json_decref(platforms);
+}
+
+void service_print_warnings(struct app *a, const json_t *answer)
+{
+    size_t i;
+    json_t *w;
+    json_array_foreach(json_get(answer, "Warnings"), i, w) {
+        (void)fputs("warning: ", a->err);
+        app_print_escaped(a->err, json_is_string(w) ? json_string_value(w) : "");
+        (void)fputc('\n', a->err);
+    }
+}
+
+/* ---- create ---- */
+
+static int set_mode(json_t *spec, const char *mode, struct err *e)
+{
+    static const struct {
+        const char *name, *member;
+    } modes[] = {{"replicated", "Replicated"},
+                 {"global", "Global"},
+                 {"replicated-job", "ReplicatedJob"},
+                 {"global-job", "GlobalJob"}};
+    for (size_t i = 0; i < ARRAY_SIZE(modes); i++) {
+        if (strcmp(modes[i].name, mode) == 0) {
+            spec_set(spec, "Mode", json_pack("{s{}}", modes[i].member));
+            return 0;
+        }
+    }
+    return err_set(e, ERR_INVALID,
+                   "--mode: \"%s\" is not one of replicated, global, replicated-job, global-job",
+                   mode);
+}
+
+/* A job of N runs works on all of them at once, unless said otherwise. */
+static void complete_job(json_t *spec)
+{
+    json_t *job = spec_get(spec, "Mode.ReplicatedJob");
+    json_t *total = json_get(job, "TotalCompletions");
+    if (total != NULL && json_get(job, "MaxConcurrent") == NULL)
+        json_object_set(job, "MaxConcurrent", total);
+}
+
+static int build_spec(struct app *a, const struct opts *o, json_t *spec, struct err *e)
+{
+    struct spec_names names = service_names(a);
+    CLEANUP(freep) char *image = spec_image_with_tag(o->args[0]);
+    const char *name = opts_text(o, "name");
+    if (name != NULL)
+        spec_set(spec, "Name", json_string(name));
+    spec_set(spec, "TaskTemplate.ContainerSpec.Image", json_string(image));
+    for (int i = 1; i < o->n_args; i++)
+        json_array_append_new(spec_array(spec, "TaskTemplate.ContainerSpec.Args"),
+                              json_string(o->args[i]));
+    int rv = set_mode(spec, opts_text(o, "mode"), e);
+    if (rv == 0)
+        rv = spec_apply(spec, o, &names, e);
+    if (rv == 0)
+        complete_job(spec);
+    if (rv == 0 && !opts_switch(o, "no-resolve-image"))
+        service_pin_image(a, spec, image);
+    return rv;
+}
+
+/* The name that the server gave where none was asked for. */
+static char *name_of(struct app *a, const struct opts *o, const char *id)
+{
+    CLEANUP(json_decrefp) json_t *service = NULL;
+    const char *name = opts_text(o, "name");
+    if (name == NULL && app_getf(a, "/services/%s", id, &service, NULL) == 0)
+        name = spec_text(service, "Spec.Name");
+    return xstrdup(name != NULL ? name : id);
+}
+
+int service_create(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *spec = spec_new();
+    CLEANUP(json_decrefp) json_t *answer = NULL, *rows = json_array();
+    CLEANUP(rerun_done) struct rerun rerun = {0};
+    if (service_wait_check(o, e) < 0 ||
+        rerun_ask(a, o, "service create", rerun_command_line(o), &rerun, e) < 0 ||
+        (rerun.version == 0 && build_spec(a, o, spec, e) < 0))
+        return e->code;
+    CLEANUP(freep) char *auth = service_auth_for_nodes(a, o, o->args[0]);
+    struct request r = {
+        .method = "POST", .path = "/services/create", .body = spec, .registry_auth = auth};
+    int rv = rerun_send(a, &rerun, &r, &answer, e);
+    const char *id = json_string_value(json_get(answer, "ID"));
+    if (rv < 0)
+        return rv;
+    if (id == NULL)
+        return err_set(e, ERR_CORRUPT, "service create: the answer has no ID");
+    service_print_warnings(a, answer);
+    if (!format_is_set(o))
+        (void)fprintf(a->out, "%s\n", id);
+    CLEANUP(freep) char *name = name_of(a, o, id);
+    rv = service_wait(a, o, id, name, rerun.version, rows, e);
+    return service_print_outcomes(a, o, rows, rv, e);
+}

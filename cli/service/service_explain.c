@@ -1,0 +1,216 @@
+/* service_explain.c - service explain: why a task is where it is or waits, and what would help. */
+#include <ctype.h>
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/format.h"
+#include "cli/base/query.h"
+#include "cli/flags/opt.h"
+#include "cli/service/host_ids.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "common/clock.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+static long long number_at(const json_t *object, const char *key)
+{
+    return (long long)json_integer_value(json_get(object, key));
+}
+
+/* "no: needs 2.00 CPUs, 0.50 are free; drained" */
+static char *one_more(const json_t *node)
+{
+    struct buf out = {0};
+    size_t i;
+    json_t *refusal;
+    json_array_foreach(json_get(node, "Refusals"), i, refusal)
+        buf_addf(&out, "%s%s", i == 0 ? "no: " : "; ", spec_text(refusal, "Figures"));
+    if (out.len == 0 && json_is_true(json_get(node, "Fails")))
+        buf_adds(&out, "as a last resort: it failed there again and again");
+    else if (out.len == 0)
+        buf_adds(&out, json_is_true(json_get(node, "IsNext")) ? "yes, the next one" : "yes");
+    if (json_is_true(json_get(node, "IsHere")))
+        buf_adds(&out, " (its node)");
+    return buf_steal_str(&out);
+}
+
+static json_t *node_row(const json_t *node)
+{
+    json_t *row = json_object();
+    long long memory = number_at(node, "FreeMemoryBytes");
+    const char *name = spec_text(node, "Hostname");
+    CLEANUP(freep) char *tasks = xasprintf("%lld", number_at(node, "Tasks"));
+    CLEANUP(freep) char *all = xasprintf("%lld", number_at(node, "AllTasks"));
+    CLEANUP(freep)
+    char *cpus = xasprintf("%.2f", (double)number_at(node, "FreeNanoCPUs") / 1e9);
+    CLEANUP(freep) char *free_memory = units_memory_text(memory > 0 ? memory : 0);
+    CLEANUP(freep) char *more = one_more(node);
+    row_set(row, "Node", name[0] != '\0' ? name : spec_text(node, "ID"));
+    row_set(row, "ID", spec_text(node, "ID"));
+    row_set(row, "Tasks", tasks);
+    row_set(row, "AllTasks", all);
+    row_set(row, "FreeCPUs", cpus);
+    row_set(row, "FreeMemory", free_memory);
+    row_set(row, "OneMore", more);
+    row_set(row, "RefusedBy", spec_text(node, "RefusedBy"));
+    return row;
+}
+
+/* Takes `line`. It stays one: a node's words must not pass for a command of ours. */
+static void print_line(struct app *a, char *line)
+{
+    CLEANUP(freep) char *clean = app_escaped(line);
+    (void)fprintf(a->out, "%s\n", clean);
+    free(line);
+}
+
+static const char *node_name(const json_t *answer, const char *id)
+{
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_get(answer, "Nodes"), i, node)
+        if (strcmp(spec_text(node, "ID"), id) == 0 && spec_text(node, "Hostname")[0] != '\0')
+            return spec_text(node, "Hostname");
+    return id;
+}
+
+/* "web.3 is pending for 2 minutes: no suitable node (...)" */
+static void print_task(struct app *a, const char *indent, const json_t *answer, const json_t *task)
+{
+    int64_t since_ns;
+    struct buf line = {0};
+    const char *node = node_name(answer, spec_text(task, "NodeID"));
+    bool is_global = strncmp(spec_text(answer, "Mode"), "global", strlen("global")) == 0;
+    CLEANUP(freep) char *ago = NULL;
+    if (time_parse_rfc3339(spec_text(task, "Since"), &since_ns))
+        ago = units_ago_text((app_now_ns() - since_ns) / 1000000000);
+    if (ago != NULL)
+        ago[0] = (char)tolower((unsigned char)ago[0]);
+    buf_addf(&line, "%s%s.", indent, spec_text(answer, "Name"));
+    if (is_global)
+        buf_adds(&line, node);
+    else
+        buf_addf(&line, "%lld", number_at(task, "Slot"));
+    buf_addf(&line, " is %s", spec_text(task, "State"));
+    if (!is_global && node[0] != '\0')
+        buf_addf(&line, " on %s", node);
+    buf_addf(&line, " for %s", ago != NULL ? ago : "some time");
+    if (strcmp(spec_text(task, "State"), "running") != 0)
+        buf_addf(&line, ": %s", spec_text(task, "Why"));
+    print_line(a, buf_steal_str(&line));
+}
+
+static void print_story(struct app *a, const json_t *answer)
+{
+    size_t i;
+    json_t *task;
+    long long wanted = number_at(answer, "Wanted"), running = number_at(answer, "Running");
+    const char *name = spec_text(answer, "Name");
+    const json_t *waiting = json_get(answer, "Waiting");
+    long long more = wanted - running - (long long)json_array_size(waiting);
+    if (json_get(answer, "Task") != NULL) {
+        print_task(a, "", answer, json_get(answer, "Task"));
+        if (spec_text(answer, "WhyHere")[0] != '\0')
+            print_line(a, xasprintf("why here: %s", spec_text(answer, "WhyHere")));
+        return;
+    }
+    (void)fprintf(a->out, "%s: %lld of %lld tasks run\n", name, running, wanted);
+    json_array_foreach((json_t *)waiting, i, task)
+        print_task(a, "  ", answer, task);
+    if (more > 0)
+        (void)fprintf(a->out, "  and %lld more\n", more);
+}
+
+/* Of more nodes than are shown. */
+static void print_counts(struct app *a, const json_t *answer)
+{
+    size_t i;
+    json_t *count;
+    long long all = number_at(answer, "NodesInAll"),
+              shown = (long long)json_array_size(json_get(answer, "Nodes"));
+    if (all <= shown)
+        return;
+    (void)fprintf(a->out, "and %lld more (--node shows one). Of all %lld, %lld would take it",
+                  all - shown, all, number_at(answer, "Takers"));
+    json_array_foreach(json_get(answer, "Refused"), i, count)
+        (void)fprintf(a->out, "%s %s %lld", i == 0 ? "; refused for" : ",",
+                      spec_text(count, "Filter"), number_at(count, "Nodes"));
+    (void)fputc('\n', a->out);
+}
+
+static void print_remedy(struct app *a, const char *opening, const json_t *remedy)
+{
+    struct buf line = {0};
+    size_t i;
+    json_t *step;
+    json_array_foreach(json_get(remedy, "Steps"), i, step)
+        buf_addf(&line, "%s%s", i == 0 ? opening : ", and ", json_string_value(step));
+    if (spec_text(remedy, "Hostname")[0] != '\0')
+        buf_addf(&line, ": it fits on %s", spec_text(remedy, "Hostname"));
+    print_line(a, buf_steal_str(&line));
+    json_array_foreach(json_get(remedy, "Commands"), i, step)
+        print_line(a, xasprintf("    %s", json_string_value(step)));
+}
+
+static int print_nodes(struct app *a, const struct opts *o, const json_t *answer, struct err *e)
+{
+    bool is_of_task = json_get(answer, "Task") != NULL;
+    const struct column columns[] = {
+        {"Node", "NODE", true},
+        {"ID", "ID", false},
+        {"Tasks", is_of_task ? "OTHER TASKS" : "TASKS", true},
+        {"AllTasks", "OF ALL", true},
+        {"FreeCPUs", "FREE CPUS", true},
+        {"FreeMemory", "FREE MEMORY", true},
+        {"OneMore", is_of_task ? "WOULD TAKE IT" : "ONE MORE TASK", true},
+        {"RefusedBy", "REFUSED BY", false},
+        {0},
+    };
+    CLEANUP(json_decrefp) json_t *rows = json_array();
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_get(answer, "Nodes"), i, node)
+        json_array_append_new(rows, node_row(node));
+    return format_rows(a, o, false, columns, rows, e);
+}
+
+int service_explain(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    size_t i;
+    json_t *remedy;
+    struct query q;
+    query_init(&q, "/swarm.v1/services/%s/explain", o->args[0]);
+    if (opts_is_set(o, "node"))
+        query_add(&q, "node", opts_text(o, "node"));
+    int rv = app_get(a, query_path(&q), &answer, e);
+    query_done(&q);
+    if (rv < 0)
+        return rv;
+    if (opts_switch(o, "json")) { /* whole, for programs */
+        CLEANUP(json_decrefp) json_t *one = json_pack("[O]", answer);
+        return format_objects(a, o, one, e);
+    }
+    if (opts_is_set(o, "format"))
+        return print_nodes(a, o, answer, e);
+    print_story(a, answer);
+    const json_t *host_ids = json_get(answer, "HostUserIDs");
+    for (i = 0; i < json_array_size(host_ids); i++)
+        print_line(a, host_ids_line(json_array_get(host_ids, i)));
+    (void)fputc('\n', a->out);
+    rv = print_nodes(a, o, answer, e);
+    print_counts(a, answer);
+    bool waits = json_array_size(json_get(answer, "Waiting")) > 0;
+    json_array_foreach(json_get(answer, "Remedies"), i, remedy) {
+        if (i == 0)
+            (void)fputc('\n', a->out);
+        print_remedy(a,
+                     i > 0   ? "or: "
+                     : waits ? "smallest change: "
+                             : "for one more task: ",
+                     remedy);
+    }
+    return rv;
+}

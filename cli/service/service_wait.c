@@ -1,0 +1,430 @@
+/* service_wait.c - looks on while a service converges. The decisions are in progress.c. */
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/format.h"
+#include "cli/base/outage.h"
+#include "cli/base/query.h"
+#include "cli/base/rerun.h"
+#include "cli/base/summary.h"
+#include "cli/flags/opt.h"
+#include "cli/logs/last_words.h"
+#include "cli/service/host_ids.h"
+#include "cli/service/progress.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "common/clock.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define POLL_MS 200
+
+const struct flag service_wait_flags[] = {
+    {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait until the service has converged", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    {"timeout", 0, FLAG_TEXT, "duration", "Wait at most so long (exit code 9)", NULL},
+    {"format", 0, FLAG_TEXT, "string", "The outcome: table, json or a Go TEMPLATE", NULL},
+    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event, and a summary", NULL},
+    RERUN_FLAG,
+    {0},
+};
+
+/* A descriptor that becomes readable on Ctrl-C, so that no handler and no global is needed. */
+static int open_interrupt(sigset_t *old)
+{
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGINT);
+    sigprocmask(SIG_BLOCK, &set, old);
+    return signalfd(-1, &set, SFD_CLOEXEC);
+}
+
+/* true if Ctrl-C came meanwhile. */
+static bool sleep_or_interrupt(int interrupt_fd)
+{
+    struct pollfd fd = {.fd = interrupt_fd, .events = POLLIN};
+    return poll(&fd, 1, POLL_MS) > 0;
+}
+
+static int look(struct app *a, const char *id, struct progress *p, bool want_rollback,
+                enum progress_verdict *ret, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *service = NULL, *tasks = NULL, *nodes = NULL;
+    CLEANUP(json_decrefp) json_t *filters = json_object();
+    struct query q;
+    int rv = app_getf(a, "/services/%s?insertDefaults=false", id, &service, e);
+    if (rv < 0)
+        return rv;
+    filters_add(filters, "service", id);
+    filters_add(filters, "_up-to-date", "true");
+    query_init(&q, "/tasks", NULL);
+    query_filters_json(&q, filters);
+    rv = app_get(a, query_path(&q), &tasks, e);
+    query_done(&q);
+    if (rv == 0)
+        rv = app_get(a, "/nodes", &nodes, e);
+    if (rv == 0)
+        *ret = progress_step(p, app_monotonic_ms(), service, tasks, nodes, want_rollback);
+    return rv;
+}
+
+/* Asked each time: windows change their size. A terminal that can do nothing is none. */
+static struct progress_screen screen_of(const struct app *a)
+{
+    struct winsize size = {0};
+    const char *term = getenv("TERM");
+    struct progress_screen none = {0}, usual = {.columns = 80, .rows = 24};
+    if (!a->out_is_tty || term == NULL || strcmp(term, "dumb") == 0)
+        return none;
+    if (ioctl(fileno(a->out), TIOCGWINSZ, &size) < 0 || size.ws_col == 0)
+        return usual;
+    return (struct progress_screen){.columns = size.ws_col, .rows = size.ws_row};
+}
+
+static void show(struct app *a, struct progress *p, bool quiet)
+{
+    struct buf out = {0};
+    if (quiet)
+        return;
+    progress_render(p, screen_of(a), &out);
+    (void)fputs(buf_str(&out), a->out);
+    (void)fflush(a->out);
+    buf_done(&out);
+}
+
+static const struct {
+    enum progress_verdict verdict;
+    int exit_code;
+    const char *outcome, *text;
+} endings[] = {
+    {PROGRESS_CONVERGED, EXIT_DONE, "converged", ""},
+    {PROGRESS_ROLLED_BACK, EXIT_ROLLED_BACK, "rolled back",
+     "the update failed and was rolled back"},
+    {PROGRESS_PAUSED, EXIT_DEGRADED, "paused", "the update is paused"},
+    {PROGRESS_IMAGE, EXIT_IMAGE, "no image", "the nodes cannot get the image"},
+    {PROGRESS_PLACEMENT, EXIT_PLACEMENT, "no place", "no node can run it"},
+    {PROGRESS_JOB_FAILED, EXIT_JOB_FAILED, "failed", "the job did not complete"},
+    {PROGRESS_SUPERSEDED, EXIT_SUPERSEDED, "superseded", "this update was superseded"},
+    {PROGRESS_NOT_RENEWED, EXIT_DEGRADED, "not renewed", "not all tasks have the new data"},
+    {PROGRESS_HELD, EXIT_DONE, "held", ""},
+};
+
+/* One service looked on at. */
+struct watch {
+    const char *id, *name;
+    int64_t replaced_version; /* as in struct progress */
+    int64_t made_version;     /* for progress_follow(); 0: we have just made it */
+    bool want_rollback, quiet, tells_events;
+    bool renews;         /* as in struct progress */
+    bool is_let_go;      /* Ctrl-C came before its turn */
+    int64_t since_ms;    /* from when --timeout counts; 0: from now */
+    int64_t deadline_ms; /* -1: none */
+    const char *outcome; /* for --json: how it ended */
+    json_t *summary;     /* and what else there is to say of that */
+};
+
+static void tell_events(struct app *a, const struct watch *w, struct progress *p)
+{
+    CLEANUP(json_decrefp) json_t *events = progress_events(p);
+    size_t i;
+    json_t *event;
+    json_array_foreach(events, i, event) {
+        row_set(event, "Time", time_rfc3339(app_now_ns()).s);
+        row_set(event, "Name", w->name);
+        CLEANUP(freep) char *line = json_text(event);
+        (void)fputs(line, a->out);
+    }
+    (void)fflush(a->out);
+}
+
+static const char *verb_to_try(enum progress_verdict verdict)
+{
+    return verdict == PROGRESS_PLACEMENT    ? "explain"
+           : verdict == PROGRESS_SUPERSEDED ? "history"
+                                            : "ps --no-trunc";
+}
+
+/* No failure of the update; but whatever they had open was cut. */
+static void warn_of_killed(struct app *a, struct watch *w, const struct progress *p)
+{
+    json_t *words =
+        p->update_began != NULL ? last_words_of_killed(a, w->id, p->update_began) : NULL;
+    if (words == NULL)
+        return;
+    CLEANUP(freep) char *id = app_escaped(spec_text(words, "ID"));
+    (void)fprintf(a->err,
+                  "warning: service %s: %lld of its tasks outlasted the stop grace period, and "
+                  "were killed with whatever they had open: let the program end on its stop "
+                  "signal, or raise --stop-grace-period. The last was %s\n",
+                  w->name, (long long)json_integer_value(json_get(words, "Count")), id);
+    last_words_print(a, words);
+    json_object_set_new(w->summary, "KilledTask", words);
+}
+
+/* Says how it ended; the exit code. */
+static int conclude(struct app *a, struct watch *w, enum progress_verdict verdict,
+                    const struct progress *p)
+{
+    size_t i = 0;
+    while (endings[i].verdict != verdict)
+        i++; /* PROGRESS_WAIT is no verdict: all others are in the table */
+    w->outcome = endings[i].outcome;
+    host_ids_warn(a, w->name, p->host_ids);
+    if (json_array_size(p->host_ids) > 0)
+        json_object_set(w->summary, "HostUserIDs", p->host_ids);
+    if (verdict == PROGRESS_CONVERGED) {
+        warn_of_killed(a, w, p);
+        if (!w->quiet)
+            (void)fprintf(a->out, "verify: service %s converged\n", w->name);
+        return EXIT_DONE;
+    }
+    row_set(w->summary, "Message", p->message != NULL ? p->message : "");
+    if (verdict == PROGRESS_HELD) {
+        (void)fprintf(a->err,
+                      "service %s is held at a step\nnext: `%s service promote %s`, or `abort`\n",
+                      w->name, a->prog, w->name);
+        return EXIT_DONE;
+    }
+    struct err e = {0};
+    (void)err_set(&e, ERR_UNKNOWN, "service %s: %s: %s", w->name, endings[i].text,
+                  p->message != NULL ? p->message : "no reason was given");
+    app_report(a, &e);
+    if (p->failed_task != NULL) {
+        json_t *words = last_words_fetch(a, p->failed_task);
+        last_words_print(a, words);
+        json_object_set_new(w->summary, "FailedTask", words);
+    }
+    (void)fprintf(a->err, "next: `%s service %s %s`\n", a->prog, verb_to_try(verdict), w->name);
+    return endings[i].exit_code;
+}
+
+static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct progress *p,
+                     struct err *e)
+{
+    struct outage outage = {0};
+    for (;;) {
+        enum progress_verdict verdict = PROGRESS_WAIT;
+        int rv = look(a, w->id, p, w->want_rollback, &verdict, e);
+        bool is_late = w->deadline_ms >= 0 && app_monotonic_ms() >= w->deadline_ms;
+        if (outage_is_borne(&outage, a, rv, e, app_monotonic_ms()) && !is_late) {
+            if (!sleep_or_interrupt(interrupt_fd))
+                continue;
+            rv = ERR_CANCELED;
+        }
+        if (rv == ERR_CANCELED) {
+            w->outcome = "goes on";
+            (void)fprintf(a->err,
+                          "\nThe operation goes on in the background.\n"
+                          "Use `%s service ps %s` to see how far it is.\n",
+                          a->prog, w->name);
+            return EXIT_DONE;
+        }
+        if (rv < 0)
+            return rv;
+        show(a, p, w->quiet);
+        if (w->tells_events)
+            tell_events(a, w, p);
+        if (verdict != PROGRESS_WAIT)
+            return conclude(a, w, verdict, p);
+        if (is_late) {
+            CLEANUP(freep) char *late = progress_not_renewed(p);
+            w->outcome = "timed out";
+            if (late != NULL)
+                return err_set(
+                    e, ERR_TIMEOUT,
+                    "service %s: no word from %s about the new secrets or configs in the "
+                    "time that --timeout gave; it goes on in the background",
+                    w->name, late);
+            if (p->late_task != NULL) {
+                json_t *words = last_words_fetch(a, p->late_task);
+                last_words_print(a, words);
+                json_object_set_new(w->summary, "LateTask", words);
+            }
+            return err_set(e, ERR_TIMEOUT,
+                           "service %s: %zu of %zu tasks %s after the "
+                           "time that --timeout gave; it goes on in the background",
+                           w->name, p->n_done, p->n_slots,
+                           p->job ? "have completed" : "are running");
+        }
+        (void)sleep_or_interrupt(interrupt_fd); /* look() notices the interrupt */
+    }
+}
+
+static int look_on(struct app *a, struct watch *w, struct err *e)
+{
+    sigset_t old;
+    struct progress p;
+    CLEANUP(closep) int interrupt_fd = open_interrupt(&old);
+    progress_init(&p);
+    p.replaced_version = w->replaced_version;
+    p.renews = w->renews;
+    if (w->made_version != 0)
+        progress_follow(&p, w->made_version);
+    client_set_interrupt(a->client, interrupt_fd);
+    int rv = wait_loop(a, w, interrupt_fd, &p, e);
+    client_set_interrupt(a->client, -1);
+    progress_done(&p);
+    if (interrupt_fd >= 0) { /* take the signal away before it is let through again */
+        struct signalfd_siginfo info;
+        struct pollfd fd = {.fd = interrupt_fd, .events = POLLIN};
+        if (poll(&fd, 1, 0) > 0)
+            (void)!read(interrupt_fd, &info, sizeof(info));
+    }
+    sigprocmask(SIG_SETMASK, &old, NULL);
+    return rv;
+}
+
+static int read_timeout(const struct opts *o, int64_t *ret_ms, struct err *e)
+{
+    int64_t ns;
+    const char *text = opts_text(o, "timeout");
+    *ret_ms = -1;
+    if (text == NULL)
+        return 0;
+    if (units_parse_duration(text, &ns, e) < 0)
+        return err_wrap(e, "--timeout");
+    if (ns <= 0)
+        return err_set(e, ERR_INVALID,
+                       "--timeout: %s is no time to wait; leave it out to wait "
+                       "without end, or use --detach",
+                       text);
+    *ret_ms = ns / 1000000;
+    return 0;
+}
+
+int service_wait_check(const struct opts *o, struct err *e)
+{
+    int64_t ms;
+    return read_timeout(o, &ms, e);
+}
+
+/* Adds the outcome to `rows`. */
+static int wait_as_asked(struct app *a, const struct opts *o, struct watch *w, json_t *rows,
+                         struct err *e)
+{
+    int rv = 0;
+    int64_t timeout_ms;
+    w->quiet = opts_switch(o, "quiet") || format_is_set(o);
+    w->tells_events = opts_switch(o, "json") && !opts_switch(o, "quiet");
+    w->outcome = w->is_let_go ? "goes on" : "detached";
+    w->summary = json_pack("{ss}", "Event", "summary");
+    (void)fflush(a->out);
+    if (!opts_switch(o, "detach") && !w->is_let_go) {
+        int64_t since_ms = w->since_ms != 0 ? w->since_ms : app_monotonic_ms();
+        w->outcome = "unknown";
+        rv = read_timeout(o, &timeout_ms, e);
+        w->deadline_ms = timeout_ms >= 0 ? since_ms + timeout_ms : -1;
+        if (rv == 0)
+            rv = look_on(a, w, e);
+    }
+    row_set(w->summary, "ID", w->id);
+    row_set(w->summary, "Name", w->name);
+    row_set(w->summary, "Outcome", w->outcome);
+    json_array_append_new(rows, w->summary);
+    return rv;
+}
+
+int service_wait(struct app *a, const struct opts *o, const char *id, const char *name,
+                 int64_t made_version, json_t *rows, struct err *e)
+{
+    struct watch w = {.id = id, .name = name, .made_version = made_version};
+    return wait_as_asked(a, o, &w, rows, e);
+}
+
+int service_wait_changed(struct app *a, const struct opts *o, const json_t *before,
+                         int64_t made_version, bool want_rollback, json_t *rows, struct err *e)
+{
+    struct watch w = {.id = spec_text(before, "ID"),
+                      .name = spec_text(before, "Spec.Name"),
+                      .replaced_version = json_integer_value(spec_get(before, "Version.Index")),
+                      .made_version = made_version,
+                      .want_rollback = want_rollback};
+    return wait_as_asked(a, o, &w, rows, e);
+}
+
+/* Of several endings the heaviest counts, and of equal ones the first. */
+static int weight_of(int rv, const char *outcome)
+{
+    if (rv != 0)
+        return rv == EXIT_DEGRADED ? 4 : rv == ERR_TIMEOUT ? 2 : 3;
+    return strcmp(outcome, "converged") != 0;
+}
+
+int service_wait_all(struct app *a, const struct opts *o, const json_t *services, json_t *rows,
+                     const char **ret_outcome, struct err *e)
+{
+    int64_t since_ms = app_monotonic_ms();
+    int result = 0, heaviest = -1;
+    bool is_interrupted = false;
+    size_t i;
+    json_t *service;
+    json_array_foreach((json_t *)services, i, service) {
+        struct err its = {0};
+        struct watch w = {.id = spec_text(service, "ID"),
+                          .name = spec_text(service, "Name"),
+                          .replaced_version = json_integer_value(json_get(service, "Replaces")),
+                          .since_ms = since_ms,
+                          .is_let_go = is_interrupted};
+        w.renews = w.replaced_version == 0; /* it rolls without an update */
+        int rv = wait_as_asked(a, o, &w, rows, &its);
+        is_interrupted = strcmp(w.outcome, "goes on") == 0;
+        if (weight_of(rv, w.outcome) <= heaviest)
+            continue;
+        heaviest = weight_of(rv, w.outcome);
+        result = rv < 0 ? err_set(e, rv, "%s", its.msg) : rv;
+        *ret_outcome = w.outcome;
+    }
+    return result;
+}
+
+/* The last row is the summary, and those before it are events. */
+static void sum_up(struct app *a, const json_t *rows)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach((json_t *)rows, i, row) {
+        if (i + 1 < json_array_size(rows))
+            summary_event(a, "service", json_incref(row));
+        else
+            json_object_update(a->summary, row);
+    }
+    if (strcmp(spec_text(a->summary, "Outcome"), "unknown") == 0) /* the error tells more */
+        json_object_del(a->summary, "Outcome");
+}
+
+int service_print_outcomes(struct app *a, const struct opts *o, const json_t *rows, int rv,
+                           struct err *e)
+{
+    static const struct column columns[] = {
+        {"ID", "ID", true}, {"Name", "NAME", true}, {"Outcome", "OUTCOME", true}, {0}};
+    struct err not_printed = {0};
+    if (!format_is_set(o))
+        return rv;
+    if (a->summary != NULL) {
+        sum_up(a, rows);
+        return rv;
+    }
+    int printed = format_rows(a, o, false, columns, rows, &not_printed);
+    if (rv != 0 || printed == 0)
+        return rv;
+    return err_set(e, printed, "%s", not_printed.msg);
+}
+
+int service_conclude(struct app *a, const char *id, const char *name, bool quiet,
+                     enum progress_verdict verdict, const struct progress *p, json_t *summary,
+                     const char **ret_outcome)
+{
+    struct watch w = {.id = id, .name = name, .quiet = quiet, .summary = summary};
+    int exit_code = conclude(a, &w, verdict, p);
+    *ret_outcome = w.outcome;
+    return exit_code;
+}

@@ -1,0 +1,269 @@
+/* ports.c - see ports.h. */
+#include "cli/spec/ports.h"
+
+#include <string.h>
+
+#include "cli/flags/fields.h"
+#include "cli/spec/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define PORT_MAX 65535
+
+/* What a port has beside Docker's members, until ports_label(). */
+static const struct limit {
+    const char *field, *member;
+} limits[] = {{"allow_from", "AllowFrom"}, {"listen", "Listen"}};
+#define LIMITS ARRAY_SIZE(limits)
+
+static int bad_port(const char *text, struct err *e)
+{
+    return err_wrap(e,
+                    "invalid port \"%s\" (such as 8080:80, 53:53/udp or "
+                    "published=8080,target=80,mode=host)",
+                    text);
+}
+
+int ports_parse_range(const char *s, size_t n, struct port_range *ret, struct err *e)
+{
+    const char *dash = memchr(s, '-', n);
+    size_t first_len = dash != NULL ? (size_t)(dash - s) : n;
+    CLEANUP(freep) char *first = xstrndup(s, first_len);
+    CLEANUP(freep)
+    char *last = dash != NULL ? xstrndup(dash + 1, n - first_len - 1) : xstrdup(first);
+    if (units_parse_uint(first, PORT_MAX, &ret->first, e) < 0 ||
+        units_parse_uint(last, PORT_MAX, &ret->last, e) < 0)
+        return ERR_INVALID;
+    if (ret->first == 0)
+        return err_set(e, ERR_INVALID, "ports begin at 1");
+    if (ret->last < ret->first)
+        return err_set(e, ERR_INVALID, "the range %s-%s ends before it begins", first, last);
+    return 0;
+}
+
+int ports_check_protocol(const char *s, struct err *e)
+{
+    if (strcmp(s, "tcp") == 0 || strcmp(s, "udp") == 0 || strcmp(s, "sctp") == 0)
+        return 0;
+    return err_set(e, ERR_INVALID, "unknown protocol \"%s\": tcp, udp or sctp is allowed", s);
+}
+
+static void add_port(json_t *ret, const char *protocol, uint64_t target, uint64_t published,
+                     const char *mode, char *const *limited)
+{
+    json_t *port = json_object();
+    json_object_set_new(port, "Protocol", json_string(protocol));
+    json_object_set_new(port, "TargetPort", json_integer((json_int_t)target));
+    if (published != 0)
+        json_object_set_new(port, "PublishedPort", json_integer((json_int_t)published));
+    json_object_set_new(port, "PublishMode", json_string(mode));
+    for (size_t i = 0; limited != NULL && i < LIMITS; i++)
+        if (limited[i] != NULL)
+            json_object_set_new(port, limits[i].member, json_string(limited[i]));
+    json_array_append_new(ret, port);
+}
+
+/* A published range must be as long as the target's. */
+static int add_ranges(json_t *ret, const char *protocol, const struct port_range *target,
+                      const struct port_range *published, const char *mode, char *const *limited,
+                      struct err *e)
+{
+    if (published != NULL && published->last - published->first != target->last - target->first)
+        return err_set(e, ERR_INVALID, "the published range and the target range differ in length");
+    for (uint64_t i = 0; i <= target->last - target->first; i++)
+        add_port(ret, protocol, target->first + i, published != NULL ? published->first + i : 0,
+                 mode, limited);
+    return 0;
+}
+
+static int parse_short(const char *text, json_t *ret, struct err *e)
+{
+    struct port_range target, published;
+    const char *slash = strchr(text, '/');
+    size_t n = slash != NULL ? (size_t)(slash - text) : strlen(text);
+    const char *protocol = slash != NULL ? slash + 1 : "tcp";
+    if (ports_check_protocol(protocol, e) < 0)
+        return ERR_INVALID;
+    const char *colon = memchr(text, ':', n);
+    if (colon != NULL && memchr(colon + 1, ':', n - (size_t)(colon + 1 - text)) != NULL)
+        return err_set(e, ERR_INVALID,
+                       "an address before the port is not supported: a service "
+                       "listens on every node");
+    const char *target_text = colon != NULL ? colon + 1 : text;
+    if (ports_parse_range(target_text, n - (size_t)(target_text - text), &target, e) < 0)
+        return ERR_INVALID;
+    if (colon != NULL && ports_parse_range(text, (size_t)(colon - text), &published, e) < 0)
+        return ERR_INVALID;
+    return add_ranges(ret, protocol, &target, colon != NULL ? &published : NULL, "ingress", NULL,
+                      e);
+}
+
+struct long_form {
+    struct port_range target, published;
+    bool has_target, has_published;
+    const char *protocol, *mode;
+    char *limited[LIMITS]; /* "10.0.0.0/8,fd00::/8", or NULL */
+};
+
+static void long_form_done(struct long_form *p)
+{
+    for (size_t i = 0; i < LIMITS; i++)
+        free(p->limited[i]);
+}
+
+/* Given several times it is a list. */
+static bool take_limit(struct long_form *p, const char *key, const char *value)
+{
+    for (size_t i = 0; i < LIMITS; i++) {
+        if (strcmp(key, limits[i].field) != 0)
+            continue;
+        CLEANUP(freep) char *before = p->limited[i];
+        p->limited[i] = before != NULL ? xasprintf("%s,%s", before, value) : xstrdup(value);
+        return true;
+    }
+    return false;
+}
+
+static int take_field(void *arg, const char *key, const char *value, struct err *e)
+{
+    struct long_form *p = arg;
+    if (value == NULL)
+        return err_set(e, ERR_INVALID, "\"%s\" has no value", key);
+    if (strcmp(key, "target") == 0) {
+        p->has_target = true;
+        return ports_parse_range(value, strlen(value), &p->target, e);
+    }
+    if (strcmp(key, "published") == 0) {
+        p->has_published = true;
+        return ports_parse_range(value, strlen(value), &p->published, e);
+    }
+    if (strcmp(key, "protocol") == 0) {
+        p->protocol = strcmp(value, "udp") == 0    ? "udp"
+                      : strcmp(value, "sctp") == 0 ? "sctp"
+                                                   : "tcp";
+        return ports_check_protocol(value, e);
+    }
+    if (strcmp(key, "mode") == 0) {
+        p->mode = strcmp(value, "host") == 0 ? "host" : "ingress";
+        if (strcmp(value, p->mode) != 0)
+            return err_set(e, ERR_INVALID, "unknown mode \"%s\": ingress or host is allowed",
+                           value);
+        return 0;
+    }
+    if (take_limit(p, key, value))
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "unknown field \"%s\": target, published, protocol, mode, allow_from and listen "
+                   "are allowed",
+                   key);
+}
+
+int ports_parse(const char *text, json_t *ret, struct err *e)
+{
+    if (strchr(text, '=') == NULL)
+        return parse_short(text, ret, e) < 0 ? bad_port(text, e) : 0;
+    CLEANUP(long_form_done) struct long_form p = {.protocol = "tcp", .mode = "ingress"};
+    if (fields_parse(text, take_field, &p, e) < 0)
+        return bad_port(text, e);
+    if (!p.has_target) {
+        (void)err_set(e, ERR_INVALID, "target= is missing");
+        return bad_port(text, e);
+    }
+    for (size_t i = 0; !p.has_published && i < LIMITS; i++)
+        if (p.limited[i] != NULL) {
+            (void)err_set(e, ERR_INVALID, "%s= needs published=, which names the port",
+                          limits[i].field);
+            return bad_port(text, e);
+        }
+    int rv = add_ranges(ret, p.protocol, &p.target, p.has_published ? &p.published : NULL, p.mode,
+                        p.limited, e);
+    return rv < 0 ? bad_port(text, e) : 0;
+}
+
+int ports_match(const char *text, const json_t *port, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *named = json_array();
+    if (ports_parse(text, named, e) < 0)
+        return ERR_INVALID;
+    size_t i;
+    json_t *n;
+    json_array_foreach(named, i, n) {
+        /* "80" names every protocol, "80/udp" one. */
+        bool any_protocol = strchr(text, '/') == NULL && strstr(text, "protocol=") == NULL;
+        const json_t *published = json_get(n, "PublishedPort");
+        const json_t *protocol = json_get(port, "Protocol");
+        bool same_protocol = protocol == NULL || json_equal(protocol, json_get(n, "Protocol"));
+        if (json_equal(json_get(port, "TargetPort"), json_get(n, "TargetPort")) &&
+            (any_protocol || same_protocol) &&
+            (published == NULL || json_equal(published, json_get(port, "PublishedPort"))))
+            return 1;
+    }
+    return 0;
+}
+
+/* ---- labels: swarm.port.8080.allow_from, swarm.port.53/udp.listen ---- */
+
+static char *label_of(const json_t *port, const char *field)
+{
+    const char *protocol = json_string_value(json_get(port, "Protocol"));
+    bool is_tcp = protocol == NULL || strcmp(protocol, "tcp") == 0;
+    return xasprintf("swarm.port.%lld%s%s.%s",
+                     (long long)json_integer_value(json_get(port, "PublishedPort")),
+                     is_tcp ? "" : "/", is_tcp ? "" : protocol, field);
+}
+
+/* It may have been there before, without them. */
+static void drop_double(json_t *ports, size_t at)
+{
+    for (size_t i = 0; i < at; i++)
+        if (json_equal(json_array_get(ports, i), json_array_get(ports, at))) {
+            json_array_remove(ports, at);
+            return;
+        }
+}
+
+void ports_label(json_t *spec)
+{
+    json_t *ports = spec_get(spec, "EndpointSpec.Ports");
+    for (size_t at = json_array_size(ports); at > 0; at--) {
+        json_t *port = json_array_get(ports, at - 1);
+        bool is_limited = false;
+        for (size_t i = 0; i < LIMITS; i++) {
+            const json_t *value = json_get(port, limits[i].member);
+            if (value == NULL)
+                continue;
+            CLEANUP(freep) char *label = label_of(port, limits[i].field);
+            json_object_set_new(spec_object(spec, "Labels"), label,
+                                json_string(json_string_value(value)));
+            json_object_del(port, limits[i].member);
+            is_limited = true;
+        }
+        if (is_limited)
+            drop_double(ports, at - 1);
+    }
+}
+
+static bool is_of_a_port(const json_t *ports, const char *label)
+{
+    size_t i;
+    json_t *port;
+    json_array_foreach((json_t *)ports, i, port)
+        for (size_t k = 0; k < LIMITS; k++) {
+            CLEANUP(freep) char *own = label_of(port, limits[k].field);
+            if (strcmp(own, label) == 0)
+                return true;
+        }
+    return false;
+}
+
+void ports_unlabel(json_t *spec)
+{
+    json_t *labels = spec_get(spec, "Labels"), *value;
+    const char *label;
+    void *next;
+    json_object_foreach_safe(labels, next, label,
+                             value) if (strncmp(label, "swarm.port.", 11) == 0 &&
+                                        !is_of_a_port(spec_get(spec, "EndpointSpec.Ports"), label))
+        json_object_del(labels, label);
+}

@@ -1,0 +1,432 @@
+/* stack.c - the noun `stack`: config, ls, ps, services, history, rm, and the table of its verbs. */
+#include "cli/stack/stack.h"
+
+#include <fcntl.h>
+#include <libgen.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/base/format.h"
+#include "cli/base/query.h"
+#include "cli/compose/compose.h"
+#include "cli/compose/wanted.h"
+#include "cli/logs/logs.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "cli/stack/stack_pipeline.h"
+#include "cli/task/task_list.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+const struct stack_kind stack_services = {"service", "/services", "ID", "Spec.Name", "Services"},
+                        stack_networks = {"network", "/networks", "Id", "Name", "Networks"},
+                        stack_secrets = {"secret", "/secrets", "ID", "Spec.Name", "Secrets"},
+                        stack_configs = {"config", "/configs", "ID", "Spec.Name", "Configs"};
+const struct stack_kind *const stack_kinds[] = {&stack_services, &stack_secrets, &stack_configs,
+                                                &stack_networks, NULL};
+
+void stack_filter(json_t *filters, const char *stack)
+{
+    CLEANUP(freep)
+    char *label = stack != NULL ? xasprintf("%s=%s", STACK_LABEL, stack) : xstrdup(STACK_LABEL);
+    filters_add(filters, "label", label);
+}
+
+static int list_of(struct app *a, const char *stack, const char *list, json_t **ret, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *filters = json_object();
+    CLEANUP(query_done) struct query q;
+    if (stack != NULL && stack[0] == '\0') /* to dockerd, "label=" is any stack's */
+        return err_set(e, ERR_INVALID, "the name of the stack is empty");
+    stack_filter(filters, stack);
+    query_init(&q, list, NULL);
+    query_filters_json(&q, filters);
+    return app_get(a, query_path(&q), ret, e);
+}
+
+int stack_objects(struct app *a, const char *stack, const struct stack_kind *kind, json_t **ret,
+                  struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *found = NULL, *named = json_array();
+    size_t i;
+    json_t *v;
+    if (list_of(a, stack, kind->list, &found, e) < 0)
+        return e->code;
+    json_array_foreach(found, i, v)
+        json_array_append_new(named,
+                              json_pack("{ss sO}", "name", spec_text(v, kind->name), "object", v));
+    compose_sort(named, "name");
+    *ret = json_object();
+    json_array_foreach(named, i, v)
+        json_object_set(*ret, spec_text(v, "name"), json_get(v, "object"));
+    return 0;
+}
+
+int stack_remove(struct pipeline *p, const struct stack_kind *kind, const char *name,
+                 const char *id, struct err *e)
+{
+    CLEANUP(freep) char *fmt = xasprintf("%s/%%s", kind->list);
+    struct query q;
+    query_init(&q, fmt, id);
+    pipeline_say_change(p, "Removing", kind->word, name);
+    int rv = pipeline_call(p, "DELETE", &q, NULL, NULL, NULL, e);
+    return rv < 0 && rv != ERR_NOT_FOUND ? err_wrap(e, "remove %s %s", kind->word, name) : 0;
+}
+
+bool stack_is_job(const json_t *spec)
+{
+    return spec_get(spec, "Mode.ReplicatedJob") != NULL || spec_get(spec, "Mode.GlobalJob") != NULL;
+}
+
+/* ---- files, and config ---- */
+
+/* That of the first file. By $PWD where that is true, as docker: the way through a symbolic link
+ * may be the one that the nodes have. */
+static char *directory_of(const char *file)
+{
+    CLEANUP(freep) char *copy = xstrdup(file), *here = get_current_dir_name();
+    const char *dir = dirname(copy);
+    if (dir[0] == '/' || here == NULL)
+        return xstrdup(dir);
+    return strcmp(dir, ".") == 0 ? STEAL(here) : xasprintf("%s/%s", here, dir);
+}
+
+static int add_file(struct compose *c, const char *file, struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf text = {0};
+    bool piped = strcmp(file, "-") == 0;
+    int rv = piped ? fs_read_fd(STDIN_FILENO, COMPOSE_FILE_BYTES_MAX, &text, e)
+                   : fs_read_file(AT_FDCWD, file, COMPOSE_FILE_BYTES_MAX, &text, e);
+    if (rv < 0)
+        return err_wrap(e, "--compose-file");
+    return compose_add(c, piped ? "stdin" : file, buf_str(&text), text.len, e);
+}
+
+int stack_read_files(struct app *a, const struct opts *o, struct compose *c, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *files = json_array();
+    size_t i = 0;
+    for (const char *given; (given = opts_next(o, "compose-file", &i)) != NULL;) {
+        CLEANUP(freep) char *copy = xstrdup(given);
+        for (char *rest = copy; rest != NULL;) /* -c a.yml,b.yml */
+            json_array_append_new(files, json_string(strsep(&rest, ",")));
+    }
+    const char *first = json_string_value(json_array_get(files, 0));
+    CLEANUP(freep) char *dir = directory_of(first != NULL ? first : "-");
+    compose_init(c, dir, environ);
+    c->keep_variables =
+        opts_has_flag(o, "skip-interpolation") && opts_switch(o, "skip-interpolation");
+    if (first == NULL)
+        return err_set(e, ERR_INVALID, "no compose file: name one with -c FILE, or -c - for stdin");
+    if (dir[0] != '/')
+        return err_set(e, ERR_IO, "the working directory is gone: change to another");
+
+    if (!opts_switch(o, "no-dotenv"))
+        compose_read_dotenv(c);
+    int rv = 0;
+    for (i = 0; rv == 0 && i < json_array_size(files); i++)
+        rv = add_file(c, json_string_value(json_array_get(files, i)), e);
+    stack_print_notes(a, c);
+    return rv;
+}
+
+void stack_print_notes(struct app *a, struct compose *c)
+{
+    size_t i;
+    json_t *note;
+    json_array_foreach(c->notes, i, note) {
+        app_print_escaped(a->err, json_string_value(note));
+        (void)fputc('\n', a->err);
+    }
+    json_array_clear(c->notes);
+}
+
+static int stack_config(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(compose_done) struct compose c;
+    CLEANUP(buf_done) struct buf out = {0};
+    if (stack_read_files(a, o, &c, e) < 0)
+        return e->code;
+    compose_write(&c, &out);
+    (void)fputs(buf_str(&out), a->out);
+    return 0;
+}
+
+/* ---- ls, ps, services ---- */
+
+static int stack_ls(struct app *a, const struct opts *o, struct err *e)
+{
+    static const struct column columns[] = {
+        {"Name", "NAME", true}, {"Services", "SERVICES", true}, {0}};
+    CLEANUP(json_decrefp) json_t *services = NULL, *counts = json_object(), *rows = json_array();
+    size_t i;
+    const char *name;
+    json_t *v;
+    if (list_of(a, NULL, "/services", &services, e) < 0)
+        return e->code;
+    json_array_foreach(services, i, v) {
+        name = json_string_value(json_object_get(spec_get(v, "Spec.Labels"), STACK_LABEL));
+        if (name != NULL)
+            json_object_set_new(
+                counts, name, json_integer(json_integer_value(json_object_get(counts, name)) + 1));
+    }
+    json_object_foreach(counts, name, v)
+        json_array_append_new(rows, json_pack("{ss so}", "Name", name, "Services",
+                                              json_sprintf("%lld", json_integer_value(v))));
+    compose_sort(rows, "Name");
+    return format_rows(a, o, false, columns, rows, e);
+}
+
+static int nothing_found(const char *stack, struct err *e)
+{
+    return err_set(e, ERR_NOT_FOUND, "nothing found in stack: %s", stack);
+}
+
+static int stack_ps(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *filters = json_object(), *services = NULL;
+    if (filters_from_opts(filters, o, "filter", e) < 0 ||
+        list_of(a, o->args[0], "/services", &services, e) < 0)
+        return e->code;
+    if (json_array_size(services) == 0)
+        return nothing_found(o->args[0], e);
+    stack_filter(filters, o->args[0]);
+    return task_list_print(a, o, filters, e);
+}
+
+static int stack_list_services(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *filters = json_object(), *services = NULL;
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/services", NULL);
+    stack_filter(filters, o->args[0]);
+    if (filters_from_opts(filters, o, "filter", e) < 0)
+        return e->code;
+    query_filters_json(&q, filters);
+    query_add(&q, "status", "true");
+    if (app_get(a, query_path(&q), &services, e) < 0)
+        return e->code;
+    if (json_array_size(services) > 0 || opts_switch(o, "quiet"))
+        return service_print_list(a, o, services, e);
+    (void)nothing_found(o->args[0], e);
+    app_report(a, e); /* and no failure, to docker */
+    return 0;
+}
+
+static int stack_history(struct app *a, const struct opts *o, struct err *e)
+{
+    static const struct column columns[] = {
+        {"Revision", "REVISION", true}, {"CreatedAt", "CREATED", true},
+        {"Who", "WHO", true},           {"Action", "ACTION", true},
+        {"Outcome", "OUTCOME", true},   {"Changes", "CHANGES", true},
+        {"Message", "MESSAGE", true},   {0}};
+    CLEANUP(json_decrefp) json_t *rows = NULL;
+    size_t i;
+    json_t *row;
+    int rv = app_getf(a, "/swarm.v1/stacks/%s", o->args[0], &rows, e);
+    if (rv < 0)
+        return rv == ERR_NOT_FOUND ? pipeline_need_managers(&(struct pipeline){0}, e) : rv;
+    if (json_array_size(rows) == 0)
+        return err_set(e, ERR_NOT_FOUND, "stack %s has no history: `%s stack deploy` begins one",
+                       o->args[0], a->prog);
+    json_array_foreach(rows, i, row) {
+        spec_set(row, "Revision",
+                 json_sprintf("%lld", json_integer_value(json_get(row, "Revision"))));
+        spec_set(row, "CreatedAt", json_sprintf("%.19sZ", spec_text(row, "CreatedAt")));
+        spec_remove(row, "Good");
+        spec_remove(row, "Requests");
+    }
+    return format_rows(a, o, false, columns, rows, e);
+}
+
+/* ---- rm ---- */
+
+bool stack_any_task_lives(const json_t *tasks)
+{
+    size_t i;
+    json_t *task;
+    json_array_foreach(tasks, i, task)
+        if (!task_list_has_ended(task))
+            return true;
+    return false;
+}
+
+static int await_tasks_ended(struct pipeline *p, struct err *e)
+{
+    for (;;) {
+        CLEANUP(json_decrefp) json_t *tasks = NULL;
+        if (list_of(p->a, p->stack, "/tasks", &tasks, e) < 0)
+            return e->code;
+        if (!stack_any_task_lives(tasks))
+            return 0;
+        if (pipeline_pause(p, e) < 0)
+            return err_wrap(e, "stack %s is removed, but some of its tasks have not ended",
+                            p->stack);
+    }
+}
+
+/* Its history and turns, first: who is deploying it ends. And what `stack run` has left behind. */
+static int forget(struct pipeline *p, struct err *e)
+{
+    CLEANUP(freep) char *label = xasprintf("%s=%s", STACK_RUN_LABEL, p->stack);
+    CLEANUP(json_decrefp) json_t *runs = NULL;
+    CLEANUP(query_done) struct query list;
+    struct query q;
+    size_t i;
+    json_t *run;
+    query_init(&list, "/services", NULL);
+    query_filter(&list, "label", label);
+    if (app_get(p->a, query_path(&list), &runs, e) < 0)
+        return e->code;
+    json_array_foreach(runs, i, run)
+        if (stack_remove(p, &stack_services, spec_text(run, "Spec.Name"), spec_text(run, "ID"), e) <
+            0)
+            return e->code;
+    if (p->history == NULL)
+        return 0;
+    query_init(&q, "/swarm.v1/stacks/%s", p->stack);
+    return pipeline_call(p, "DELETE", &q, NULL, NULL, NULL, e);
+}
+
+/* What cannot be removed is reported, and does not keep the rest. */
+static int rm_one(struct pipeline *p, const char *stack, struct err *e)
+{
+    size_t n_found = 0, n_left = 0;
+    if (pipeline_open(p, stack, e) < 0 || forget(p, e) < 0)
+        return e->code;
+    for (const struct stack_kind *const *kind = stack_kinds; *kind != NULL; kind++) {
+        CLEANUP(json_decrefp) json_t *objects = NULL;
+        const char *name;
+        json_t *object;
+        if (stack_objects(p->a, stack, *kind, &objects, e) < 0)
+            return e->code;
+        n_found += json_object_size(objects);
+        json_object_foreach(objects, name, object) {
+            if (stack_remove(p, *kind, name, spec_text(object, (*kind)->id), e) < 0) {
+                app_report(p->a, e);
+                n_left++;
+            }
+        }
+    }
+    if (n_left > 0)
+        return err_set(e, ERR_UNKNOWN, "stack %s: %zu of its %zu parts are not removed", stack,
+                       n_left, n_found);
+    if (n_found == 0) {
+        (void)nothing_found(stack, e);
+        app_report(p->a, e); /* and no failure: what was asked for is so */
+    }
+    /* --detach is on unless it is switched off, as with docker; --timeout switches it off, too. */
+    bool waits =
+        opts_is_set(p->o, "detach") ? !opts_switch(p->o, "detach") : opts_is_set(p->o, "timeout");
+    return waits ? await_tasks_ended(p, e) : 0;
+}
+
+/* Goes on after a failure, and ends with the last. */
+static int rm_all(struct pipeline *p, struct err *e)
+{
+    int rv = 0;
+    for (int i = 0; i < p->o->n_args && command_exit_code(rv) != EXIT_NO_MANAGER; i++) {
+        struct err own = {0};
+        if (rm_one(p, p->o->args[i], &own) == 0)
+            continue;
+        if (rv < 0)
+            app_report(p->a, e);
+        *e = own;
+        rv = own.code;
+    }
+    return rv;
+}
+
+static int stack_rm(struct app *a, const struct opts *o, struct err *e)
+{
+    return pipeline_run(a, o, rm_all, e);
+}
+
+/* ---- the table ---- */
+
+/* clang-format off */
+static const struct flag file_flags[] = {
+    {"compose-file", 'c', FLAG_LIST, "file", "A compose file, or - for stdin; later ones are laid over earlier ones", NULL},
+    {"no-dotenv", 0, FLAG_SWITCH, NULL, "Take no variables from the .env beside the first file", NULL},
+    {0},
+};
+static const struct flag config_own[] = {
+    {"skip-interpolation", 0, FLAG_SWITCH, NULL, "Leave variables and env_file as they are written", NULL},
+    {0},
+};
+static const struct flag target_flags[] = {
+    {"prune", 0, FLAG_SWITCH, NULL, "Remove the stack's services, secrets, configs and networks that the files no longer have", NULL},
+    {"resolve-image", 0, FLAG_TEXT, "string", "When the registry is asked for digests: always (default), changed, never", "always"},
+    {0},
+};
+static const struct flag login_flag[] = {
+    {"with-registry-auth", 0, FLAG_SWITCH, NULL, "Send your registry login to the nodes", NULL},
+    {0},
+};
+static const struct flag json_flag[] = {
+    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event", NULL},
+    {0},
+};
+static const struct flag json_summary_flag[] = {
+    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event, and a summary", NULL},
+    {0},
+};
+static const struct flag plan_own[] = {
+    {"exit-code", 0, FLAG_SWITCH, NULL, "End with 20 if there are changes", NULL},
+    {"output", 'o', FLAG_TEXT, "file", "Save the plan, for `stack apply`", NULL},
+    {0},
+};
+static const struct flag run_own[] = {
+    {"entrypoint", 0, FLAG_TEXT, "string", "In place of the service's", NULL},
+    {"env", 'e', FLAG_LIST, "list", "NAME=VALUE, or NAME for your own value", NULL},
+    {"timeout", 0, FLAG_TEXT, "duration", "End it after so long (exit code 125)", NULL},
+    {"user", 'u', FLAG_TEXT, "string", "In place of the service's", NULL},
+    {"workdir", 'w', FLAG_TEXT, "string", "In place of the service's", NULL},
+    {0},
+};
+static const struct flag rm_own[] = {
+    {"detach", 'd', FLAG_SWITCH, NULL, "The default; --detach=false waits until the tasks have ended", NULL},
+    {"timeout", 0, FLAG_TEXT, "duration", "Wait, at most so long (exit code 9)", NULL},
+    {0},
+};
+static const struct flag services_own[] = {
+    {"filter", 'f', FLAG_LIST, "filter", "Only those that match: id=, label=, mode=, name=", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {0},
+};
+static const struct flag *const config_flags[] = {file_flags, config_own, NULL};
+static const struct flag *const deploy_flags[] = {file_flags, target_flags, login_flag, pipeline_flags, NULL};
+static const struct flag *const plan_flags[] = {file_flags, target_flags, plan_own, json_flag, NULL};
+static const struct flag *const apply_flags[] = {login_flag, pipeline_flags, NULL};
+static const struct flag *const life_flags[] = {pipeline_flags, NULL};
+static const struct flag *const logs_flags[] = {logs_shared_flags, logs_service_flags, json_flag, NULL};
+static const struct flag *const run_flags[] = {run_own, login_flag, json_summary_flag, NULL};
+static const struct flag *const ls_flags[] = {format_flags, NULL};
+static const struct flag *const ps_flags[] = {task_list_flags, format_flags, NULL};
+static const struct flag *const rm_flags[] = {rm_own, json_summary_flag, NULL};
+static const struct flag *const services_flags[] = {services_own, format_flags, NULL};
+
+const struct command stack_commands[] = {
+    {"stack", "apply", "PLAN", 1, 1, false, apply_flags, stack_apply, "Do exactly what `stack plan -o` saved, or nothing (exit code 3)"},
+    {"stack", "config", "", 0, 0, false, config_flags, stack_config, "Show compose files as they are understood: merged, variables filled in"},
+    {"stack", "deploy", "[STACK]", 0, 1, false, deploy_flags, stack_deploy, "Make or update a stack from compose files, and wait for it; without STACK, their name: counts"},
+    {"stack", "history", "STACK", 1, 1, false, ls_flags, stack_history, "List the revisions of a stack"},
+    {"stack", "logs", "STACK", 1, 1, false, logs_flags, logs_stack, "Show what all its services have written, interleaved"},
+    {"stack", "ls", "", 0, 0, false, ls_flags, stack_ls, "List stacks"},
+    {"stack", "plan", "[STACK]", 0, 1, false, plan_flags, stack_plan, "Show what `stack deploy` would change, why, and where tasks would go"},
+    {"stack", "ps", "STACK", 1, 1, false, ps_flags, stack_ps, "List the tasks of a stack"},
+    {"stack", "restart", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_restart, "Replace the tasks of its services, each by its rules for updates"},
+    {"stack", "rm", "STACK [STACK...]", 1, ARGS_ANY, false, rm_flags, stack_rm, "Remove stacks; their volumes stay"},
+    {"stack", "rollback", "STACK[@REVISION]", 1, 1, false, apply_flags, stack_rollback, "Go back to a revision, secrets and configs too; without one, to the good one before the last"},
+    {"stack", "run", "STACK SERVICE [COMMAND] [ARG...]", 2, ARGS_ANY, true, run_flags, stack_run, "Run one command as a task of the service would; ends with its exit code"},
+    {"stack", "services", "STACK", 1, 1, false, services_flags, stack_list_services, "List the services of a stack"},
+    {"stack", "start", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_start, "Start what `stack stop` has stopped"},
+    {"stack", "stop", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_stop, "End the tasks of its services, and keep all else"},
+    {0},
+};
+/* clang-format on */

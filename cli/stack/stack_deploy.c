@@ -1,0 +1,330 @@
+/* stack_deploy.c - brings a swarm to a target (stack_target.h): `stack deploy` and `rollback`.
+ *
+ *     read    the files become a wanted; no request yet
+ *     look    in our turn: what is there, and what it takes; nothing changed yet
+ *     change  networks, secrets, configs; the revision; services that go; the others, in order;
+ *             when they have converged, what only the old ones needed
+ *
+ * So what is wrong with a file, or missing in the swarm, never leaves half a stack. */
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/query.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "cli/stack/stack.h"
+#include "cli/stack/stack_pipeline.h"
+#include "cli/stack/stack_rerun.h"
+#include "cli/stack/stack_roll.h"
+#include "cli/stack/stack_target.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define FORCE_UPDATE "TaskTemplate.ForceUpdate"
+
+static bool does(const json_t *change, const char *action)
+{
+    return strcmp(spec_text(change, "Action"), action) == 0;
+}
+
+/* ---- networks, secrets, configs ---- */
+
+static int put_networks(struct target *t, struct pipeline *p, struct err *e)
+{
+    const char *name;
+    json_t *body;
+    json_object_foreach(json_get(t->wanted, "Networks"), name, body) {
+        CLEANUP(json_decrefp) json_t *answer = NULL;
+        struct query q;
+        if (!does(target_change(t, "network", name), "create"))
+            continue;
+        pipeline_say_change(p, "Creating", "network", name);
+        query_init(&q, "/networks/create", NULL);
+        if (pipeline_call(p, "POST", &q, body, NULL, &answer, e) < 0)
+            return err_wrap(e, "create network %s", name);
+        service_print_warnings(p->a, answer);
+    }
+    return 0;
+}
+
+/* Where a secret or config is put, or removed. */
+static void file_query(struct query *q, const struct pipeline *p, const struct stack_kind *kind,
+                       const char *name)
+{
+    query_init(q, "/swarm.v1/stacks/%s/files", p->stack);
+    query_add(q, "kind", kind->word);
+    query_add(q, "name", name);
+}
+
+static void dockers_file_query(struct query *q, const struct stack_kind *kind, const json_t *change)
+{
+    bool is_new = does(change, "create");
+    CLEANUP(freep) char *fmt = xasprintf("%s/%s", kind->list, is_new ? "create" : "%s/update");
+    CLEANUP(freep)
+    char *version = xasprintf("%lld", json_integer_value(json_get(change, "Version")));
+    query_init(q, fmt, is_new ? NULL : spec_text(change, "ID"));
+    if (!is_new)
+        query_add(q, "version", version);
+}
+
+/* Afterwards `file` names its version. */
+static int put_file(struct target *t, struct pipeline *p, const struct stack_kind *kind,
+                    const char *name, json_t *file, struct err *e)
+{
+    const json_t *change = target_change(t, kind->word, name);
+    CLEANUP(json_decrefp) json_t *answer = NULL, *body = NULL;
+    json_t *data = json_object_get(json_get(t->data, kind->key), name);
+    struct query q;
+    target_name_version(file, spec_text(change, "Use"));
+    if (does(change, "none"))
+        return 0;
+    body = json_copy(file);
+    if (json_get(change, "Use") == NULL) {
+        json_object_del(body, "From");
+        json_object_set(body, "Data", data);
+    }
+    if (!does(change, "update"))
+        pipeline_say_change(p, does(change, "create") ? "Creating" : "Replacing", kind->word, name);
+    if (p->history != NULL)
+        file_query(&q, p, kind, name);
+    else
+        dockers_file_query(&q, kind, change);
+    if (pipeline_call(p, "POST", &q, body, NULL, &answer, e) < 0) {
+        if (strstr(e->msg, "only updates to Labels") != NULL)
+            (void)err_wrap(e, "this daemon never changes data: give it another `name` in the file");
+        return err_wrap(e, "%s %s", kind->word, name);
+    }
+    target_name_version(file, spec_text(json_get(answer, "ID") != NULL ? answer : change, "ID"));
+    return 0;
+}
+
+static int put_files(struct target *t, struct pipeline *p, const struct stack_kind *kind,
+                     struct err *e)
+{
+    const char *name;
+    json_t *file;
+    json_object_foreach(json_get(t->wanted, kind->key), name, file) {
+        if (put_file(t, p, kind, name, file, e) < 0)
+            return e->code;
+        target_fill_id(t, kind->key, name, spec_text(file, "From"));
+    }
+    return 0;
+}
+
+/* The managers keep the data of a secret or config for as long as a revision has it. */
+static int prune(struct target *t, struct pipeline *p, const struct stack_kind *kind, struct err *e)
+{
+    size_t i;
+    json_t *change;
+    json_array_foreach(t->changes, i, change) {
+        const char *name = spec_text(change, "Name");
+        struct query q;
+        if (!does(change, "remove") || strcmp(spec_text(change, "Kind"), kind->word) != 0)
+            continue;
+        if (p->history == NULL || kind == &stack_services || kind == &stack_networks) {
+            if (stack_remove(p, kind, name, spec_text(change, "ID"), e) < 0)
+                return e->code;
+            continue;
+        }
+        pipeline_say_change(p, "Removing", kind->word, name);
+        file_query(&q, p, kind, name);
+        if (pipeline_call(p, "DELETE", &q, NULL, NULL, NULL, e) < 0)
+            return err_wrap(e, "remove %s %s", kind->word, name);
+    }
+    return 0;
+}
+
+/* ---- the revision ---- */
+
+/* `name` is that of this request; NULL: it has none. What was found is no command's. */
+static int post_revision(struct pipeline *p, const char *name, json_t *wanted, const char *action,
+                         const char *message, const char *changes, json_t **ret, struct err *e)
+{
+    const char *command = strcmp(action, "found") != 0 ? p->rerun.name : NULL;
+    CLEANUP(json_decrefp)
+    json_t *body = json_pack("{sO ss ss ss ss*}", "Wanted", wanted, "Action", action, "Message",
+                             message, "Changes", changes, "Request", command);
+    struct query q;
+    query_init(&q, "/swarm.v1/stacks/%s/revisions", p->stack);
+    return pipeline_call_named(p, name, "POST", &q, body, NULL, ret, e);
+}
+
+/* So that there is a way back from the first deploy, too, of a stack that docker has made. */
+static int record_found(struct target *t, struct pipeline *p, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *found = NULL;
+    if (p->history == NULL || json_array_size(p->history) > 0 || json_object_size(t->services) == 0)
+        return 0;
+    if (target_as_found(t, p, &found, e) < 0)
+        return e->code;
+    int rv = post_revision(p, NULL, found, "found", "", "", NULL, e);
+    return rv == ERR_DENIED ? 0 : rv; /* it has a service that is an admin's */
+}
+
+static int keep(struct pipeline *p, const char *name, json_t *wanted, const char *action,
+                const char *changes, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    if (post_revision(p, name, wanted, action, opts_text(p->o, "message"), changes, &answer, e) < 0)
+        return err_wrap(e, "keep the revision");
+    json_t *number = json_get(answer, "Revision");
+    if (json_is_true(json_get(answer, "Done"))) { /* the first answer was lost; the turn is ours */
+        json_decref(STEAL(answer));
+        if (app_getf(p->a, "/swarm.v1/stacks/%s", p->stack, &answer, e) < 0)
+            return e->code;
+        number = json_get(json_array_get(answer, json_array_size(answer) - 1), "Revision");
+    }
+    CLEANUP(freep) char *text = xasprintf("Revision %s@%lld", p->stack, json_integer_value(number));
+    json_object_set(p->summary, "Revision", number);
+    pipeline_say(p, "revision", json_pack("{sO*}", "Revision", number), text);
+    return 0;
+}
+
+static int record(struct target *t, struct pipeline *p, const char *action, struct err *e)
+{
+    CLEANUP(freep) char *changes = target_count(t);
+    size_t i;
+    json_t *change;
+    if (p->history == NULL)
+        return 0;
+    json_object_del(t->wanted, "Left");
+    json_array_foreach(t->changes, i, change) {
+        CLEANUP(freep)
+        char *key = xasprintf("%s/%s", spec_text(change, "Kind"), spec_text(change, "Name"));
+        if (does(change, "keep"))
+            json_object_set_new(spec_object(t->wanted, "Left"), key, json_true());
+    }
+    return keep(p, p->rerun.name, t->wanted, action, changes, e);
+}
+
+/* ---- services ---- */
+
+/* What does not differ is not sent, for its previous spec would be lost; unless with a login. */
+static json_t *step_of(const struct target *t, const struct pipeline *p, const json_t *service)
+{
+    const char *name = spec_text(service, "Spec.Name");
+    const json_t *change = target_change(t, "service", name);
+    json_t *there = json_object_get(t->services, name);
+    json_t *step = json_pack("{ss sO* sO* ss}", "Name", name, "Needs", json_get(service, "Needs"),
+                             "There", there, "Doing", there != NULL ? "Updating" : "Creating");
+    if (does(change, "none") && (!opts_switch(p->o, "with-registry-auth") ||
+                                 (!t->runs_jobs && stack_is_job(json_get(service, "Spec")))))
+        return step;
+    json_t *spec = json_deep_copy(json_get(service, "Spec"));
+    json_int_t forced = json_integer_value(spec_get(there, "Spec." FORCE_UPDATE));
+    spec_set(spec, FORCE_UPDATE, json_integer(forced + json_is_true(json_get(change, "Force"))));
+    spec_set(step, "Spec", spec);
+    return step;
+}
+
+int target_reach(struct target *t, struct pipeline *p, const char *action, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *steps = json_array();
+    bool detaches = opts_switch(p->o, "detach");
+    size_t i;
+    json_t *service;
+    if (p->history != NULL && (p->json || !opts_switch(p->o, "quiet")))
+        target_show(t, p, false);
+    if ((!detaches && target_check_placement(t, p, e) < 0) || record_found(t, p, e) < 0 ||
+        put_networks(t, p, e) < 0 || put_files(t, p, &stack_secrets, e) < 0 ||
+        put_files(t, p, &stack_configs, e) < 0 || (action != NULL && record(t, p, action, e) < 0) ||
+        prune(t, p, &stack_services, e) < 0)
+        return e->code;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service)
+        json_array_append_new(steps, step_of(t, p, service));
+    if (stack_roll(p, steps, ROLL_TO_RUN, e) < 0)
+        return e->code;
+    if (strcmp(p->result, "held") == 0) /* the old tasks stay, and so does what they need */
+        return 0;
+    for (const struct stack_kind *const *kind = stack_kinds + 1; *kind != NULL; kind++) {
+        int rv = prune(t, p, *kind, e);
+        if (rv < 0 && (rv != ERR_PRECONDITION || !detaches))
+            return rv;
+        if (rv < 0) { /* by tasks that are still to be replaced */
+            (void)err_wrap(e, "warning: left for the next --prune");
+            app_report(p->a, e);
+        }
+    }
+    return 0;
+}
+
+/* The same wanted without changes is no new revision: it gives the last one to our turn. */
+int target_take_up(struct target *t, struct pipeline *p, struct err *e)
+{
+    if (keep(p, NULL, t->wanted, "", "", e) < 0 || target_look(t, p, e) < 0)
+        return e->code;
+    return target_reach(t, p, NULL, e);
+}
+
+/* ---- the commands ---- */
+
+static int deploy(struct pipeline *p, struct err *e)
+{
+    CLEANUP(target_done) struct target t = {0};
+    int rv = target_read(&t, p, e);
+    if (rv == 0)
+        rv = stack_rerun_check(p, &t, "deploy", json_pack("[Ob]", t.wanted, t.prunes), e);
+    if (rv == 0)
+        rv = stack_rerun_take_turn(p, &t, e);
+    if (rv != 0)
+        return rv == STACK_RERUN_OVER ? 0 : rv;
+    return target_look(&t, p, e) < 0 ? e->code : target_reach(&t, p, "deploy", e);
+}
+
+int stack_deploy(struct app *a, const struct opts *o, struct err *e)
+{
+    return pipeline_run(a, o, deploy, e);
+}
+
+/* The newest good one before the last; 0: none. */
+static uint64_t revision_before(const json_t *history)
+{
+    for (size_t i = json_array_size(history); i-- > 1;)
+        if (json_is_true(json_get(json_array_get(history, i - 1), "Good")))
+            return (uint64_t)json_integer_value(
+                json_get(json_array_get(history, i - 1), "Revision"));
+    return 0;
+}
+
+static int roll_back(struct pipeline *p, struct err *e)
+{
+    const char *arg = p->o->args[0], *at = strchr(arg, '@');
+    CLEANUP(freep) char *stack = xstrndup(arg, strcspn(arg, "@"));
+    CLEANUP(target_done) struct target t = {.prunes = true};
+    uint64_t number = 0;
+    if (stack[0] == '\0' ||
+        (at != NULL && (units_parse_uint(at + 1, INT64_MAX, &number, NULL) < 0 || number == 0)))
+        return err_set(e, ERR_INVALID, "\"%s\" is neither STACK nor STACK@NUMBER", arg);
+    if (pipeline_open(p, stack, e) < 0 || pipeline_need_managers(p, e) < 0)
+        return e->code;
+    int rv = stack_rerun_check(p, &t, "rollback", json_string(arg), e);
+    if (rv != 0)
+        return rv == STACK_RERUN_OVER ? 0 : rv;
+    if (number == 0 && (number = revision_before(p->history)) == 0)
+        return err_set(e, ERR_NOT_FOUND,
+                       "stack %s has no good revision before its last: see `%s stack history %s`",
+                       stack, p->a->prog, stack);
+    /* Before the turn: nobody is superseded for the sake of a mistyped number. */
+    if (stack_read_revision(p, (json_int_t)number, &t.wanted, e) < 0)
+        return e->code;
+    if ((rv = stack_rerun_take_turn(p, &t, e)) != 0)
+        return rv == STACK_RERUN_OVER ? 0 : rv;
+    if (target_look(&t, p, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *action = xasprintf("rollback to %llu", (unsigned long long)number);
+    return target_reach(&t, p, action, e);
+}
+
+int stack_rollback(struct app *a, const struct opts *o, struct err *e)
+{
+    return pipeline_run(a, o, roll_back, e);
+}
+
+int stack_read_revision(struct pipeline *p, json_int_t number, json_t **ret, struct err *e)
+{
+    CLEANUP(freep) char *text = xasprintf("%lld", number);
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/swarm.v1/stacks/%s", p->stack);
+    query_add(&q, "revision", text);
+    return app_get(p->a, query_path(&q), ret, e);
+}

@@ -1,0 +1,246 @@
+/* stack_plan.c - `stack plan` and `apply`: a target's changes, shown, saved, and made later.
+ *
+ * A plan's file is JSON: {"Format", "Stack", "Prune", "Wanted", "Changes", "Configs", "Secrets"}.
+ * Its images have their digests. Of a secret with new data it has the path alone, and no digest:
+ * `apply` reads the file again, and the managers' seal in "Changes" tells whether it is the same.
+ * `apply` has the changes worked out anew, in its turn, and goes on only if they are the plan's. */
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/compose/wanted.h"
+#include "cli/spec/spec.h"
+#include "cli/stack/stack.h"
+#include "cli/stack/stack_pipeline.h"
+#include "cli/stack/stack_rerun.h"
+#include "cli/stack/stack_target.h"
+#include "common/fs.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define FORMAT         "swarm stack plan 1"
+#define PLAN_BYTES_MAX ((size_t)64 << 20)
+#define INDENT         "\n          "
+
+/* ---- showing ---- */
+
+static void add_details(struct buf *out, const json_t *change)
+{
+    const char *from = spec_text(change, "Image.From"), *to = spec_text(change, "Image.To"), *host;
+    CLEANUP(buf_done) struct buf nodes = {0};
+    size_t i;
+    json_t *v;
+    if (strcmp(from, to) != 0)
+        buf_addf(out, INDENT "image: %s%s%s", from, from[0] != '\0' ? " -> " : "", to);
+    json_array_foreach(json_get(change, "Reasons"), i, v)
+        if (json_is_string(v) && strcmp(json_string_value(v), "image") != 0)
+            buf_addf(out, INDENT "%s", json_string_value(v));
+    json_object_foreach(spec_get(change, "Placement.Nodes"), host, v)
+        buf_addf(&nodes, "%s%lld on %s", nodes.len > 0 ? ", " : "", json_integer_value(v), host);
+    if (nodes.len > 0)
+        buf_addf(out, INDENT "tasks: %s", buf_str(&nodes));
+    if (spec_get(change, "Placement.Unplaced") != NULL)
+        buf_addf(out, INDENT "tasks: %lld with %s",
+                 json_integer_value(spec_get(change, "Placement.Unplaced")),
+                 spec_text(change, "Placement.Why"));
+}
+
+/* Without what is for `apply` alone. */
+static json_t *event_of(json_t *change)
+{
+    static const char *const own[] = {"ID", "Version", "Use", "Seal", "Force"};
+    json_t *event = json_copy(change);
+    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
+        json_object_del(event, own[i]);
+    return event;
+}
+
+void target_show(const struct target *t, struct pipeline *p, bool all)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    CLEANUP(freep) char *count = target_count(t);
+    json_t *events = json_array(), *change;
+    size_t i;
+    buf_addf(&text, "Stack %s: %s", p->stack, count[0] != '\0' ? count : "no changes");
+    json_array_foreach(t->changes, i, change) {
+        const char *action = spec_text(change, "Action");
+        json_array_append_new(events, event_of(change));
+        if (!all && strcmp(action, "none") == 0)
+            continue;
+        buf_addf(&text, "\n  %-7s %s %s", strcmp(action, "none") == 0 ? "same" : action,
+                 spec_text(change, "Kind"), spec_text(change, "Name"));
+        add_details(&text, change);
+    }
+    pipeline_say(p, "plan", json_pack("{so}", "Changes", events), buf_str(&text));
+}
+
+/* ---- saving ---- */
+
+/* From the working directory where it is below that: `apply` may run in another checkout. */
+static const char *portable(const char *path)
+{
+    CLEANUP(freep) char *here = get_current_dir_name();
+    size_t n = here != NULL ? strlen(here) : 0;
+    return n > 0 && strncmp(path, here, n) == 0 && path[n] == '/' ? path + n + 1 : path;
+}
+
+static void save_files(struct target *t, const struct stack_kind *kind, json_t *saved)
+{
+    const char *name;
+    json_t *file;
+    json_object_foreach(json_get(t->wanted, kind->key), name, file) {
+        const json_t *change = target_change(t, kind->word, name);
+        if (json_get(change, "Use") != NULL) {
+            target_name_version(file, spec_text(change, "Use"));
+        } else if (kind == &stack_configs) {
+            json_object_set(saved, name, json_object_get(json_get(t->data, kind->key), name));
+        } else {
+            const json_t *path = json_object_get(json_get(t->paths, kind->key), name);
+            json_object_set_new(saved, name, json_string(portable(json_string_value(path))));
+            json_object_del(file, "Digest");
+            json_object_del(file, "Size");
+        }
+    }
+}
+
+static int save(struct target *t, const struct pipeline *p, const char *path, struct err *e)
+{
+    CLEANUP(json_decrefp)
+    json_t *plan =
+        json_pack("{ss ss sb sO sO s{} s{}}", "Format", FORMAT, "Stack", p->stack, "Prune",
+                  t->prunes, "Changes", t->changes, "Wanted", t->wanted, "Secrets", "Configs");
+    save_files(t, &stack_secrets, json_get(plan, "Secrets"));
+    save_files(t, &stack_configs, json_get(plan, "Configs"));
+    CLEANUP(freep) char *text = json_dumps(plan, JSON_INDENT(1));
+    if (fs_write_file(AT_FDCWD, path, text, strlen(text), 0600, e) < 0) /* it has environments */
+        return err_wrap(e, "--output");
+    return 0;
+}
+
+static int plan(struct pipeline *p, struct err *e)
+{
+    CLEANUP(target_done) struct target t = {0};
+    const char *output = opts_text(p->o, "output");
+    if (target_read(&t, p, e) < 0 || pipeline_need_managers(p, e) < 0 || target_look(&t, p, e) < 0)
+        return e->code;
+    target_show(&t, p, true);
+    if ((output != NULL && save(&t, p, output, e) < 0) || target_check_placement(&t, p, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *count = target_count(&t);
+    p->result = count[0] != '\0' ? "changes" : "no changes";
+    p->exit_code = count[0] != '\0' && opts_switch(p->o, "exit-code") ? EXIT_CHANGES : 0;
+    return 0;
+}
+
+int stack_plan(struct app *a, const struct opts *o, struct err *e)
+{
+    return pipeline_run(a, o, plan, e);
+}
+
+/* ---- applying ---- */
+
+static int load_secret(struct target *t, const char *name, const char *path, struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf data = {0};
+    json_t *file = json_object_get(json_get(t->wanted, "Secrets"), name);
+    if (fs_read_file(AT_FDCWD, path, WANTED_DATA_BYTES_MAX, &data, e) < 0)
+        return err_wrap(e, "secret %s is not in the plan, and is read again", name);
+    CLEANUP(json_decrefp) json_t *read = wanted_data(&data);
+    json_object_set(spec_object(t->data, "Secrets"), name, json_get(read, "Data"));
+    json_object_del(read, "Data");
+    json_object_update(file, read);
+    return 0;
+}
+
+static int load(struct target *t, const char *path, json_t **ret, struct err *e)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    const char *name;
+    json_t *v;
+    if (fs_read_file(AT_FDCWD, path, PLAN_BYTES_MAX, &text, e) < 0)
+        return e->code;
+    json_t *saved = *ret = json_parse(buf_str(&text), text.len, NULL);
+    if (strcmp(spec_text(saved, "Format"), FORMAT) != 0 || spec_text(saved, "Stack")[0] == '\0' ||
+        !json_is_object(json_get(saved, "Wanted")) || !json_is_array(json_get(saved, "Changes")))
+        return err_set(e, ERR_INVALID, "%s is not what `stack plan -o` of this version writes",
+                       path);
+    t->wanted = json_incref(json_get(saved, "Wanted"));
+    t->data = json_pack("{sO*}", "Configs", json_get(saved, "Configs"));
+    t->prunes = json_is_true(json_get(saved, "Prune"));
+    t->runs_jobs = true;
+    json_object_foreach(json_get(saved, "Secrets"), name, v)
+        if (load_secret(t, name, json_is_string(v) ? json_string_value(v) : "", e) < 0)
+            return e->code;
+    return 0;
+}
+
+/* Where its tasks would go is a forecast, and no part of what was agreed on. */
+static bool is_same(const json_t *a, const json_t *b)
+{
+    CLEANUP(json_decrefp) json_t *x = json_deep_copy(a), *y = json_deep_copy(b);
+    json_object_del(x, "Placement");
+    json_object_del(y, "Placement");
+    return json_equal(x, y);
+}
+
+/* Adds those of `these` that are not so in `those`, as a set of "KIND NAME". */
+static void add_moved(json_t *moved, const struct target *these, const struct target *those)
+{
+    size_t i;
+    json_t *change;
+    json_array_foreach(these->changes, i, change) {
+        const char *kind = spec_text(change, "Kind"), *name = spec_text(change, "Name");
+        CLEANUP(freep) char *key = xasprintf("%s %s", kind, name);
+        if (!is_same(change, target_change(those, kind, name)))
+            json_object_set_new(moved, key, json_true());
+    }
+}
+
+static int check_unmoved(struct target *t, struct pipeline *p, const json_t *saved, struct err *e)
+{
+    const struct target planned = {.changes = json_get(saved, "Changes")};
+    CLEANUP(json_decrefp) json_t *moved = json_object();
+    CLEANUP(buf_done) struct buf names = {0};
+    const char *name;
+    json_t *unused;
+    int rv = target_look(t, p, e);
+    if (rv == ERR_NOT_FOUND || rv == ERR_EXISTS || rv == ERR_PRECONDITION) /* it was fine then */
+        buf_adds(&names, e->msg);
+    else if (rv < 0)
+        return rv;
+    if (rv == 0) {
+        add_moved(moved, t, &planned);
+        add_moved(moved, &planned, t);
+    }
+    json_object_foreach(moved, name, unused)
+        buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", name);
+    if (names.len == 0)
+        return 0;
+    return err_set(e, ERR_CONFLICT,
+                   "not as when the plan was made: %s; nothing was changed: make a new plan",
+                   buf_str(&names));
+}
+
+static int apply(struct pipeline *p, struct err *e)
+{
+    CLEANUP(target_done) struct target t = {0};
+    CLEANUP(json_decrefp) json_t *saved = NULL;
+    if (load(&t, p->o->args[0], &saved, e) < 0 ||
+        pipeline_open(p, spec_text(saved, "Stack"), e) < 0 || pipeline_need_managers(p, e) < 0)
+        return e->code;
+    int rv = stack_rerun_check(p, &t, "apply", json_incref(saved), e);
+    if (rv == 0) /* also before the turn: nobody is superseded for the sake of a stale plan */
+        rv = check_unmoved(&t, p, saved, e);
+    if (rv == 0)
+        rv = stack_rerun_take_turn(p, &t, e);
+    if (rv != 0)
+        return rv == STACK_RERUN_OVER ? 0 : rv;
+    json_decref(STEAL(t.services));
+    json_decref(STEAL(t.changes));
+    return check_unmoved(&t, p, saved, e) < 0 ? e->code : target_reach(&t, p, "apply", e);
+}
+
+int stack_apply(struct app *a, const struct opts *o, struct err *e)
+{
+    return pipeline_run(a, o, apply, e);
+}

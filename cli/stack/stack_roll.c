@@ -1,0 +1,392 @@
+/* stack_roll.c - see stack_roll.h. */
+#include "cli/stack/stack_roll.h"
+
+#include "cli/base/app.h"
+#include "cli/base/query.h"
+#include "cli/logs/last_words.h"
+#include "cli/service/progress.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "cli/stack/stack.h"
+#include "cli/stack/stack_pipeline.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define TRIES_MAX     5
+#define SILENT_MS_MAX 30000 /* so long the managers may be away */
+
+struct step {
+    const json_t *o;
+    const char *name;
+    enum { WAITING, WATCHED, ENDED } state;
+    json_t *template; /* as it was first seen */
+    struct progress progress;
+    const char *outcome; /* once it has ended */
+    int exit_code;
+};
+
+struct roll {
+    struct pipeline *p;
+    enum roll_goal goal;
+    struct step *steps;
+    size_t n;
+    const struct step *worst; /* of those that have failed */
+    bool any_held;            /* at a step of its update that somebody has to promote */
+};
+
+static bool is_quiet(const struct roll *r)
+{
+    return opts_switch(r->p->o, "quiet");
+}
+
+/* Takes `event`, which has what else there is to say. */
+static void end(struct roll *r, struct step *s, const char *outcome, int exit_code, json_t *event,
+                const char *text)
+{
+    s->state = ENDED;
+    s->outcome = outcome;
+    s->exit_code = exit_code;
+    /* The first is the cause; but one that stands half-way needs a person most. */
+    if (exit_code != 0 && (r->worst == NULL || exit_code == EXIT_DEGRADED))
+        r->worst = s;
+    r->any_held = r->any_held || strcmp(outcome, "held") == 0;
+    json_object_update_new(event, json_pack("{ss ss si ss*}", "Name", s->name, "Outcome", outcome,
+                                            "ExitCode", exit_code, "Message", text));
+    pipeline_say(r->p, "service", event, text);
+}
+
+/* ---- sending ---- */
+
+static int put(struct roll *r, const struct step *s, struct rerun *rerun, const json_t *there,
+               const char *auth, struct err *e)
+{
+    CLEANUP(freep)
+    char *version = xasprintf("%lld", json_integer_value(spec_get(there, "Version.Index")));
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    struct query q;
+    query_init(&q, there != NULL ? "/services/%s/update" : "/services/create",
+               there != NULL ? spec_text(there, "ID") : NULL);
+    if (there != NULL)
+        query_add(&q, "version", version);
+    if (pipeline_call_named(r->p, rerun->name, "POST", &q, json_get(s->o, "Spec"), auth, &answer,
+                            e) < 0)
+        return err_wrap(e, "%s service %s", there != NULL ? "update" : "create", s->name);
+    rerun_note(rerun, answer);
+    service_print_warnings(r->p->a, answer);
+    return 0;
+}
+
+/* At dockerd a service's version also moves by the manager's own hand, while an update goes on or
+ * its addresses are given. That is no conflict; another spec than the one we saw is. */
+static int send(struct roll *r, const struct step *s, struct rerun *rerun, struct err *e)
+{
+    const json_t *there = json_get(s->o, "There");
+    CLEANUP(json_decrefp) json_t *now = NULL;
+    CLEANUP(freep)
+    char *auth =
+        opts_has_flag(r->p->o, "with-registry-auth")
+            ? service_auth_for_nodes(r->p->a, r->p->o, spec_text(s->o, "Spec." STACK_IMAGE))
+            : NULL;
+    pipeline_say_change(r->p, spec_text(s->o, "Doing"), "service", s->name);
+    for (int tries = 1;; tries++) {
+        int rv = put(r, s, rerun, now != NULL ? now : there, auth, e);
+        if (rv != ERR_CONFLICT || there == NULL || tries == TRIES_MAX)
+            return rv;
+        json_decref(STEAL(now));
+        if (app_getf(r->p->a, "/services/%s", spec_text(there, "ID"), &now, NULL) < 0 ||
+            !json_equal(json_get(now, "Spec"), json_get(there, "Spec")))
+            return rv;
+    }
+}
+
+/* What a command of the same request id has sent is only waited for. */
+static int send_once(struct roll *r, struct step *s, struct err *e)
+{
+    struct pipeline *p = r->p;
+    CLEANUP(rerun_done) struct rerun rerun = {0};
+    if (p->rerun.name != NULL &&
+        rerun_ask(p->a, p->o, p->rerun.name, json_string(s->name), &rerun, e) < 0)
+        return e->code;
+    if (rerun.version != 0)
+        rerun_tell(p->a);
+    else if (send(r, s, &rerun, e) < 0)
+        return e->code;
+    if (rerun.version != 0)
+        progress_follow(&s->progress, rerun.version);
+    return 0;
+}
+
+static bool have_started(const struct progress *p)
+{
+    bool all = p->n_slots > 0 && !p->rolling_back;
+    for (size_t i = 0; all && i < p->n_slots; i++)
+        all = p->slots[i].done || strcmp(p->slots[i].state, "starting") == 0 ||
+              strcmp(p->slots[i].state, "running") == 0;
+    return all;
+}
+
+/* A task runs once it is healthy. A new version has to prove itself as well: who needs it is not
+ * changed for one that is about to be rolled back. */
+static bool meets(const struct step *s, const char *condition)
+{
+    if (s->state != WATCHED)
+        return s->state == ENDED;
+    if (strcmp(condition, "service_started") == 0)
+        return have_started(&s->progress);
+    return json_get(s->o, "Spec") == NULL && s->progress.n_slots > 0 &&
+           s->progress.n_done == s->progress.n_slots && s->progress.converged_since_ms >= 0;
+}
+
+/* Of those that `s` needs one that has failed, else one that is not met yet; NULL: none. */
+static const struct step *obstacle(const struct roll *r, const struct step *s)
+{
+    const struct step *unmet = NULL;
+    for (const struct step *other = r->steps; other < s; other++) {
+        const json_t *need = json_object_get(json_get(s->o, "Needs"), other->name);
+        if (need == NULL)
+            continue;
+        if (other->state == ENDED && !json_is_false(json_get(need, "Required")) &&
+            (other->exit_code != 0 || strcmp(other->outcome, "skipped") == 0))
+            return other;
+        if (!meets(other, spec_text(need, "Condition")))
+            unmet = other;
+    }
+    return unmet;
+}
+
+static int release(struct roll *r, struct err *e)
+{
+    for (struct step *s = r->steps; s < r->steps + r->n; s++) {
+        const struct step *other = s->state == WAITING ? obstacle(r, s) : NULL;
+        if (s->state == WAITING && other == NULL) {
+            if (json_get(s->o, "Spec") != NULL && send_once(r, s, e) < 0)
+                return e->code;
+            s->state = WATCHED;
+        } else if (other != NULL && other->state == ENDED) {
+            CLEANUP(freep)
+            char *text = xasprintf("Skipping service %s: it depends on %s", s->name, other->name);
+            end(r, s, "skipped", 0, json_object(), text);
+        }
+    }
+    return 0;
+}
+
+/* ---- looking on ---- */
+
+/* Of a service that is not restarted when it ends well, a task that did is as good as running. */
+static json_t *tasks_of(const json_t *service, const json_t *all, bool may_end)
+{
+    json_t *tasks = json_array(), *task;
+    size_t i;
+    json_array_foreach(all, i, task) {
+        if (strcmp(spec_text(task, "ServiceID"), spec_text(service, "ID")) != 0)
+            continue;
+        if (may_end && strcmp(spec_text(task, "Status.State"), "complete") == 0) {
+            spec_set(task, "Status.State", json_string("running"));
+            spec_set(task, "DesiredState", json_string("running"));
+        }
+        json_array_append(tasks, task);
+    }
+    return tasks;
+}
+
+/* Of one that is never restarted, and that no update looks after. */
+static enum progress_verdict judge_unrestarted(struct progress *p, const json_t *service)
+{
+    if (p->rolling_back || strcmp(spec_text(service, "UpdateStatus.State"), "updating") == 0)
+        return PROGRESS_WAIT;
+    for (const struct progress_slot *s = p->slots; s < p->slots + p->n_slots; s++) {
+        if (s->why == NULL || (s->state[0] != '\0' && strcmp(s->state, "failed") != 0))
+            continue;
+        free(p->message);
+        p->message = xasprintf("a task failed and is not restarted: %s", s->why);
+        return PROGRESS_JOB_FAILED;
+    }
+    return PROGRESS_WAIT;
+}
+
+static void show(struct roll *r, struct step *s)
+{
+    CLEANUP(json_decrefp) json_t *events = r->p->json ? progress_events(&s->progress) : NULL;
+    CLEANUP(buf_done) struct buf line = {0};
+    size_t i;
+    json_t *event;
+    json_array_foreach(events, i, event) {
+        spec_set(event, "Name", json_string(s->name));
+        pipeline_say(r->p, spec_text(event, "Event"), json_incref(event), NULL);
+    }
+    progress_render(&s->progress, (struct progress_screen){0}, &line);
+    if (line.len == 0 || r->p->json)
+        return;
+    CLEANUP(freep) char *text = xasprintf("%s: %.*s", s->name, (int)line.len - 1, buf_str(&line));
+    pipeline_say(r->p, "", NULL, text);
+}
+
+static bool is_awaited(const struct roll *r, const struct step *s)
+{
+    for (const struct step *other = s; other < r->steps + r->n; other++)
+        if (other->state == WAITING &&
+            json_object_get(json_get(other->o, "Needs"), s->name) != NULL)
+            return true;
+    return false;
+}
+
+static bool is_rollback(const json_t *service)
+{
+    return strncmp(spec_text(service, "UpdateStatus.State"), "rollback", strlen("rollback")) == 0;
+}
+
+/* Somebody who takes no turns has removed it, or sent another version. */
+static bool is_anothers(struct step *s, const json_t *service)
+{
+    json_t *template = spec_get(service, "Spec.TaskTemplate");
+    if (s->template == NULL)
+        s->template = json_incref(template);
+    return !json_equal(s->template, template) && !is_rollback(service);
+}
+
+static void judge(struct roll *r, struct step *s, const json_t *service, const json_t *all_tasks,
+                  const json_t *nodes)
+{
+    const char *restarts = spec_text(service, "Spec.TaskTemplate.RestartPolicy.Condition");
+    bool is_job = stack_is_job(json_get(service, "Spec"));
+    bool never = !is_job && strcmp(restarts, "none") == 0;
+    bool may_end =
+        r->goal == ROLL_TO_RUN && (never || (!is_job && !strcmp(restarts, "on-failure")));
+    CLEANUP(json_decrefp) json_t *tasks = tasks_of(service, all_tasks, may_end);
+    if (is_anothers(s, service)) {
+        CLEANUP(freep) char *text = xasprintf("Somebody else has changed service %s", s->name);
+        end(r, s, "superseded", EXIT_SUPERSEDED, json_object(), text);
+        return;
+    }
+    if (r->goal == ROLL_TO_STOP) {
+        CLEANUP(freep) char *text = xasprintf("service %s has stopped", s->name);
+        if (!stack_any_task_lives(tasks))
+            end(r, s, "stopped", 0, json_object(), is_quiet(r) ? NULL : text);
+        return;
+    }
+    /* To one that we leave alone, the rollback that brought it there is no failure. A later one is:
+     * the update may be that of a pipeline which wanted the same, and was superseded. */
+    bool was_rolled_back = json_get(s->o, "Spec") == NULL && is_rollback(json_get(s->o, "There"));
+    enum progress_verdict verdict =
+        progress_step(&s->progress, pipeline_now_ms(), service, tasks, nodes, was_rolled_back);
+    if (verdict == PROGRESS_WAIT && never)
+        verdict = judge_unrestarted(&s->progress, service);
+    if (!is_quiet(r))
+        show(r, s);
+    if (verdict == PROGRESS_WAIT || (verdict == PROGRESS_HELD && is_awaited(r, s)))
+        return; /* the second: until somebody promotes it */
+    const char *outcome;
+    json_t *event = json_object();
+    int exit_code =
+        service_conclude(r->p->a, spec_text(service, "ID"), s->name, is_quiet(r) || r->p->json,
+                         verdict, &s->progress, event, &outcome);
+    end(r, s, outcome, exit_code, event, NULL);
+}
+
+static int look(struct roll *r, struct err *e)
+{
+    struct app *a = r->p->a;
+    CLEANUP(json_decrefp) json_t *services = NULL, *tasks = NULL, *nodes = NULL;
+    CLEANUP(json_decrefp) json_t *filters = json_object();
+    CLEANUP(query_done) struct query q;
+    stack_filter(filters, r->p->stack);
+    if (r->goal == ROLL_TO_RUN)
+        filters_add(filters, "_up-to-date", "true");
+    query_init(&q, "/tasks", NULL);
+    query_filters_json(&q, filters);
+    if (stack_objects(a, r->p->stack, &stack_services, &services, e) < 0 ||
+        app_get(a, query_path(&q), &tasks, e) < 0 || app_get(a, "/nodes", &nodes, e) < 0)
+        return e->code;
+    for (struct step *s = r->steps; s < r->steps + r->n; s++)
+        if (s->state == WATCHED)
+            judge(r, s, json_object_get(services, s->name), tasks, nodes);
+    return 0;
+}
+
+/* ---- the whole ---- */
+
+static bool is_over(const struct roll *r)
+{
+    for (const struct step *s = r->steps; s < r->steps + r->n; s++)
+        if (s->state == WAITING || (s->state == WATCHED && !opts_switch(r->p->o, "detach")))
+            return false;
+    return true;
+}
+
+static int advance(struct roll *r, struct err *e)
+{
+    for (int64_t heard_ms = pipeline_now_ms();;) {
+        if (release(r, e) < 0)
+            return e->code;
+        if (is_over(r))
+            return 0;
+        if (pipeline_pause(r->p, e) < 0)
+            return e->code;
+        int rv = look(r, e);
+        if (rv == 0)
+            heard_ms = pipeline_now_ms();
+        else if (!pipeline_may_retry(rv) || pipeline_now_ms() - heard_ms > SILENT_MS_MAX)
+            return rv;
+    }
+}
+
+static void tell_timeout(const struct roll *r, struct err *e)
+{
+    CLEANUP(buf_done) struct buf open = {0};
+    for (const struct step *s = r->steps; s < r->steps + r->n; s++) {
+        const char *comma = open.len > 0 ? ", " : "";
+        if (s->state == WATCHED && s->progress.late_task != NULL) {
+            CLEANUP(json_decrefp) json_t *words = last_words_fetch(r->p->a, s->progress.late_task);
+            last_words_print(r->p->a, words);
+        }
+        if (s->state == WAITING)
+            buf_addf(&open, "%s%s is not changed", comma, s->name);
+        else if (s->state == WATCHED && r->goal == ROLL_TO_STOP)
+            buf_addf(&open, "%s%s has not stopped", comma, s->name);
+        else if (s->state == WATCHED)
+            buf_addf(&open, "%s%s has %zu of %zu tasks", comma, s->name, s->progress.n_done,
+                     s->progress.n_slots);
+    }
+    (void)err_set(e, ERR_TIMEOUT,
+                  "stack %s: after the time that --timeout gave %s; what was sent goes on in the "
+                  "background",
+                  r->p->stack, buf_str(&open));
+}
+
+int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, struct err *e)
+{
+    struct roll r = {.p = p, .goal = goal, .n = json_array_size(steps)};
+    r.steps = xcalloc(r.n + 1, sizeof(*r.steps));
+    for (size_t i = 0; i < r.n; i++) {
+        r.steps[i].o = json_array_get(steps, i);
+        r.steps[i].name = spec_text(r.steps[i].o, "Name");
+        progress_init(&r.steps[i].progress);
+        if (json_get(r.steps[i].o, "Spec") != NULL)
+            r.steps[i].progress.replaced_version =
+                json_integer_value(spec_get(r.steps[i].o, "There.Version.Index"));
+    }
+    int rv = advance(&r, e);
+    if (rv == ERR_TIMEOUT)
+        tell_timeout(&r, e);
+    if (r.worst != NULL && (rv == 0 || rv == ERR_TIMEOUT)) {
+        if (rv == 0)
+            (void)err_set(e, ERR_UNKNOWN, "stack %s is not as wanted: service %s: %s", p->stack,
+                          r.worst->name, r.worst->outcome);
+        rv = pipeline_end_with(p, r.worst->exit_code, r.worst->outcome);
+    } else if (rv == 0) {
+        p->result = opts_switch(p->o, "detach") ? "detached"
+                    : goal == ROLL_TO_STOP      ? "stopped"
+                    : r.any_held                ? "held"
+                                                : "converged";
+    }
+    for (struct step *s = r.steps; s < r.steps + r.n; s++) {
+        const char *open = s->state == WAITING ? "skipped" : "goes on";
+        json_object_set_new(spec_object(p->summary, "Services"), s->name,
+                            json_string(s->state == ENDED ? s->outcome : open));
+        progress_done(&s->progress);
+        json_decref(s->template);
+    }
+    free(r.steps);
+    return rv;
+}

@@ -1,0 +1,173 @@
+/* stack_run.c - `stack run`: one command with the image, environment, secrets, volumes and networks
+ * of a stack's service.
+ *
+ * It is a job of one task, made from the service's template and removed afterwards: so it runs on
+ * any node that the service may run on, and takes no right but to make services. It gets no request
+ * that is meant for the service (no alias, no port), has no health check, and no input. */
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/query.h"
+#include "cli/logs/logs.h"
+#include "cli/service/progress.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "cli/stack/stack.h"
+#include "cli/stack/stack_pipeline.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+static void set_env(json_t *container, const char *pair)
+{
+    json_t *env = spec_array(container, "Env");
+    size_t n = strcspn(pair, "=");
+    const char *own = pair[n] == '\0' ? getenv(pair) : NULL;
+    for (size_t i = json_array_size(env); i-- > 0;) {
+        const char *text = json_string_value(json_array_get(env, i));
+        if (text != NULL && strcspn(text, "=") == n && strncmp(text, pair, n) == 0)
+            json_array_remove(env, i);
+    }
+    json_array_append_new(env, own != NULL ? json_sprintf("%s=%s", pair, own) : json_string(pair));
+}
+
+static void apply_flags(json_t *container, const struct opts *o)
+{
+    const char *entrypoint = opts_text(o, "entrypoint"), *pair;
+    size_t it = 0;
+    if (entrypoint != NULL) {
+        spec_set(container, "Command", json_pack("[s]", entrypoint));
+        spec_remove(container, "Args");
+    }
+    if (o->n_args > 2)
+        spec_set(container, "Args", json_strings(o->args + 2 + (strcmp(o->args[2], "--") == 0)));
+    if (opts_is_set(o, "user"))
+        spec_set(container, "User", json_string(opts_text(o, "user")));
+    if (opts_is_set(o, "workdir"))
+        spec_set(container, "Dir", json_string(opts_text(o, "workdir")));
+    while ((pair = opts_next(o, "env", &it)) != NULL)
+        set_env(container, pair);
+}
+
+static json_t *job_of(const struct pipeline *p, const json_t *service)
+{
+    CLEANUP(json_decrefp) json_t *spec = json_deep_copy(json_get(service, "Spec"));
+    json_t *task = spec_object(spec, "TaskTemplate"), *attachment;
+    json_t *container = spec_object(task, "ContainerSpec");
+    uint32_t number = (uint32_t)app_now_ns();
+    size_t i;
+    (void)!getrandom(&number, sizeof(number), 0); /* else the clock's will do */
+    (void)stack_unstop(spec);
+    json_array_foreach(json_get(task, "Networks"), i, attachment)
+        json_object_del(attachment, "Aliases");
+    spec_set(task, "RestartPolicy", json_pack("{ss}", "Condition", "none"));
+    spec_set(container, "Healthcheck", json_pack("{s[s]}", "Test", "NONE"));
+    spec_remove(container, "TTY");
+    spec_remove(container, "OpenStdin");
+    apply_flags(container, p->o);
+    return json_pack("{so s{ss} s{s{si si}} s{ss} sO}", "Name",
+                     json_sprintf("%.50s_run_%08x", spec_text(spec, "Name"), number), "Labels",
+                     STACK_RUN_LABEL, p->stack, "Mode", "ReplicatedJob", "MaxConcurrent", 1,
+                     "TotalCompletions", 1, "EndpointSpec", "Mode", "dnsrr", "TaskTemplate", task);
+}
+
+/* The job's first task, once it has ended or, unless `to_its_end`, runs. */
+static int await_task(struct pipeline *p, const char *id, bool to_its_end, json_t **ret,
+                      struct err *e)
+{
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/tasks", NULL);
+    query_filter(&q, "service", id);
+    for (int64_t placed_ms = pipeline_now_ms();;) {
+        CLEANUP(json_decrefp) json_t *tasks = NULL;
+        if (app_get(p->a, query_path(&q), &tasks, e) < 0)
+            return e->code;
+        json_t *task = json_array_get(tasks, 0);
+        const char *state = spec_text(task, "Status.State"), *why = spec_text(task, "Status.Err");
+        if (json_array_size(tasks) > 1)
+            return err_set(e, ERR_UNKNOWN, "its node was lost or drained: it may have run in part");
+        if (task != NULL &&
+            (!stack_any_task_lives(tasks) || (!to_its_end && strcmp(state, "running") == 0))) {
+            *ret = json_incref(task);
+            return 0;
+        }
+        if (strcmp(state, "pending") != 0 || why[0] == '\0')
+            placed_ms = pipeline_now_ms();
+        if (pipeline_now_ms() - placed_ms > PROGRESS_PLACEMENT_MS)
+            return err_set(e, ERR_UNKNOWN, "%s", why);
+        if (pipeline_pause(p, e) < 0)
+            return e->code;
+    }
+}
+
+static int look_on(struct pipeline *p, const char *id, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *begun = NULL, *task = NULL;
+    if (await_task(p, id, false, &begun, e) < 0 ||
+        logs_follow_task(p->a, spec_text(begun, "ID"), p->json, p->signal_fd, e) < 0 ||
+        await_task(p, id, true, &task, e) < 0)
+        return e->code;
+    const char *state = spec_text(task, "Status.State");
+    int code = (int)json_integer_value(spec_get(task, "Status.ContainerStatus.ExitCode"));
+    if (strcmp(state, "complete") != 0 && (strcmp(state, "failed") != 0 || code <= 0))
+        return err_set(e, ERR_UNKNOWN, "its task is %s: %s", state, spec_text(task, "Status.Err"));
+    p->exit_code = code;
+    p->result = code == 0 ? "completed" : "failed";
+    return 0;
+}
+
+static int run_job(struct pipeline *p, const json_t *job, struct err *e)
+{
+    CLEANUP(freep) char *auth = service_auth_for_nodes(p->a, p->o, spec_text(job, STACK_IMAGE));
+    CLEANUP(json_decrefp) json_t *made = NULL;
+    const char *name = spec_text(job, "Name");
+    struct err not_removed = {0};
+    struct query q;
+    pipeline_catch_signals(p);
+    query_init(&q, "/services/create", NULL);
+    int rv = pipeline_call(p, "POST", &q, job, auth, &made, e);
+    if (rv == 0) {
+        if (p->deadline_ms >= 0) /* ends the reading of its output, too */
+            alarm((unsigned)((p->deadline_ms - p->began_ms + 999) / 1000));
+        pipeline_say(p, "run", json_pack("{ss}", "Name", name), NULL);
+        rv = look_on(p, spec_text(made, "ID"), e);
+    }
+    alarm(0);
+    int signal_number = pipeline_take_signal(p);
+    if (rv == ERR_TIMEOUT || (rv == ERR_CANCELED && signal_number == SIGALRM)) {
+        rv = err_set(e, ERR_TIMEOUT, "it is ended: the time that --timeout gave is over");
+    } else if (rv == ERR_CANCELED) {
+        (void)err_set(e, rv, "interrupted: it is ended");
+        rv = pipeline_end_with(p, EXIT_INTERRUPTED, "interrupted");
+    }
+    query_init(&q, "/services/%s", name); /* it may be made, and the answer lost */
+    if (pipeline_call(p, "DELETE", &q, NULL, NULL, NULL, &not_removed) < 0 && made != NULL) {
+        (void)err_wrap(&not_removed, "warning: remove service %s", name);
+        app_report(p->a, &not_removed);
+    }
+    return rv;
+}
+
+/* All other codes are the command's own. */
+static int run(struct pipeline *p, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *services = NULL, *job = NULL;
+    json_t *service = NULL;
+    int rv = 0;
+    p->stack = xstrdup(p->o->args[0]);
+    if ((rv = stack_objects(p->a, p->stack, &stack_services, &services, e)) == 0 &&
+        (rv = stack_find_service(p, services, p->o->args[1], &service, e)) == 0)
+        rv = run_job(p, job = job_of(p, service), e);
+    if (rv == 0)
+        return 0;
+    (void)err_wrap(e, "run in %s", p->o->args[1]);
+    if (p->exit_code != 0)
+        return rv;
+    return pipeline_end_with(p, EXIT_NOT_RUN, rv == ERR_TIMEOUT ? "timed out" : "error");
+}
+
+int stack_run(struct app *a, const struct opts *o, struct err *e)
+{
+    return pipeline_run(a, o, run, e);
+}

@@ -1,0 +1,370 @@
+/* stack_target.c - see stack_target.h. */
+#include "cli/stack/stack_target.h"
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/query.h"
+#include "cli/compose/compose.h"
+#include "cli/compose/wanted.h"
+#include "cli/service/service.h"
+#include "cli/spec/spec.h"
+#include "cli/stack/stack.h"
+#include "cli/stack/stack_pipeline.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+static const struct stack_kind *const file_kinds[] = {&stack_secrets, &stack_configs};
+
+void target_done(struct target *t)
+{
+    json_t *all[] = {t->wanted, t->data, t->paths, t->services, t->changes};
+    for (size_t i = 0; i < ARRAY_SIZE(all); i++)
+        json_decref(all[i]);
+}
+
+/* ---- from files ---- */
+
+/* Takes the data out of the bodies, and leaves their digests. */
+static void part_data(struct target *t, const char *key, json_t *bodies, const json_t *sources)
+{
+    const char *name;
+    json_t *body;
+    json_object_foreach(bodies, name, body) {
+        const json_t *source = json_object_get(sources, name);
+        if (source == NULL) /* a driver has its data */
+            continue;
+        json_object_set(spec_object(t->data, key), name, json_get(body, "Data"));
+        json_object_set(spec_object(t->paths, key), name, json_get(source, "Path"));
+        json_object_set(body, "Digest", json_get(source, "Digest"));
+        json_object_set(body, "Size", json_get(source, "Size"));
+        json_object_del(body, "Data");
+    }
+}
+
+int target_read(struct target *t, struct pipeline *p, struct err *e)
+{
+    const char *when = t->resolve_image = opts_text(p->o, "resolve-image");
+    if (strcmp(when, "always") != 0 && strcmp(when, "changed") != 0 && strcmp(when, "never") != 0)
+        return err_set(e, ERR_INVALID,
+                       "--resolve-image: \"%s\" is not one of always, changed, never", when);
+    CLEANUP(compose_done) struct compose c;
+    CLEANUP(wanted_done) struct wanted w = {0};
+    CLEANUP(json_decrefp) json_t *services = NULL;
+    if (stack_read_files(p->a, p->o, &c, e) < 0)
+        return e->code;
+    const char *stack =
+        p->o->n_args > 0 ? p->o->args[0] : json_string_value(json_get(c.model, "name"));
+    if (stack == NULL)
+        return err_set(
+            e, ERR_INVALID,
+            "the stack has no name: give one as the argument, or as `name:` in the file");
+    if (wanted_init(&w, &c, stack, e) < 0 || wanted_in_order(&w, &c, &services, e) < 0)
+        return e->code;
+    stack_print_notes(p->a, &c);
+    t->data = json_object();
+    t->paths = json_object();
+    part_data(t, "Secrets", w.secrets, json_get(w.sources, "secrets"));
+    part_data(t, "Configs", w.configs, json_get(w.sources, "configs"));
+    t->wanted = json_pack("{sO sO sO sO}", "Services", services, "Networks", w.networks, "Secrets",
+                          w.secrets, "Configs", w.configs);
+    t->prunes = opts_switch(p->o, "prune");
+    t->runs_jobs = true;
+    return pipeline_open(p, stack, e);
+}
+
+/* ---- what is external ---- */
+
+static int check_external_network(struct app *a, const char *name, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *network = NULL;
+    int rv = app_getf(a, "/networks/%s", name, &network, e);
+    if (rv == ERR_NOT_FOUND)
+        return err_set(e, rv,
+                       "network \"%s\" is declared as external, but could not be found: make "
+                       "it first, with `%s network create -d overlay`",
+                       name, a->prog);
+    if (rv == 0 && strcmp(spec_text(network, "Scope"), "swarm") != 0)
+        return err_set(e, ERR_PRECONDITION,
+                       "network \"%s\" is declared as external, but is one of this node alone: "
+                       "a stack needs one of the swarm",
+                       name);
+    return rv;
+}
+
+/* The secret or config of exactly this name, or NULL in *ret: the API also answers to the beginning
+ * of an id. */
+static int find(struct app *a, const struct stack_kind *kind, const char *name, json_t **ret,
+                struct err *e)
+{
+    CLEANUP(freep) char *fmt = xasprintf("%s/%%s", kind->list);
+    CLEANUP(json_decrefp) json_t *found = NULL;
+    int rv = app_getf(a, fmt, name, &found, e);
+    if (rv == 0 && strcmp(spec_text(found, kind->name), name) == 0)
+        *ret = STEAL(found);
+    return rv == ERR_NOT_FOUND ? 0 : rv;
+}
+
+/* The references of all services to secrets or configs: a new array. */
+static json_t *references_of(const struct target *t, const char *key)
+{
+    json_t *all = json_array(), *service;
+    size_t i;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service)
+        json_array_extend(all, json_get(spec_get(service, "Spec.TaskTemplate.ContainerSpec"), key));
+    return all;
+}
+
+static const char *name_in(const json_t *reference, const char *key)
+{
+    return spec_text(reference, strcmp(key, "Secrets") == 0 ? "SecretName" : "ConfigName");
+}
+
+void target_fill_id(struct target *t, const char *key, const char *name, const char *id)
+{
+    CLEANUP(json_decrefp) json_t *references = references_of(t, key);
+    size_t i;
+    json_t *reference;
+    json_array_foreach(references, i, reference)
+        if (strcmp(name_in(reference, key), name) == 0)
+            spec_set(reference, strcmp(key, "Secrets") == 0 ? "SecretID" : "ConfigID",
+                     json_string(id));
+}
+
+static int find_external_files(struct target *t, struct app *a, const struct stack_kind *kind,
+                               struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *references = references_of(t, kind->key);
+    CLEANUP(json_decrefp) json_t *known = json_copy(json_get(t->wanted, kind->key));
+    size_t i;
+    json_t *reference;
+    json_array_foreach(references, i, reference) {
+        const char *name = name_in(reference, kind->key);
+        CLEANUP(json_decrefp) json_t *found = NULL;
+        if (json_object_get(known, name) != NULL)
+            continue;
+        if (find(a, kind, name, &found, e) < 0)
+            return e->code;
+        if (found == NULL)
+            return err_set(
+                e, ERR_NOT_FOUND,
+                "%s not found: %s; it is declared as external: make it first, with `%s %s create`",
+                kind->word, name, a->prog, kind->word);
+        json_object_set_new(known, name, json_true());
+        target_fill_id(t, kind->key, name, spec_text(found, kind->id));
+    }
+    return 0;
+}
+
+static int find_external(struct target *t, struct app *a, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *known = json_copy(json_get(t->wanted, "Networks"));
+    size_t i, k;
+    json_t *service, *attachment;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service) {
+        json_array_foreach(spec_get(service, "Spec.TaskTemplate.Networks"), k, attachment) {
+            const char *name = spec_text(attachment, "Target");
+            if (json_object_get(known, name) == NULL && !wanted_is_node_network(name) &&
+                check_external_network(a, name, e) < 0)
+                return e->code;
+            json_object_set_new(known, name, json_true());
+        }
+    }
+    for (i = 0; i < ARRAY_SIZE(file_kinds); i++)
+        if (find_external_files(t, a, file_kinds[i], e) < 0)
+            return e->code;
+    return 0;
+}
+
+/* ---- images ---- */
+
+static const char *image_label(const json_t *spec)
+{
+    const char *image =
+        json_string_value(json_object_get(json_get(spec, "Labels"), STACK_IMAGE_LABEL));
+    return image != NULL ? image : "";
+}
+
+/* An image that is not looked up again stays the one that runs, with its digest. */
+static void resolve_image(struct app *a, const char *when, json_t *spec, const json_t *running)
+{
+    bool same = running != NULL && strcmp(image_label(running), image_label(spec)) == 0;
+    CLEANUP(freep) char *image = xstrdup(spec_text(spec, STACK_IMAGE));
+    if (strcmp(when, "always") == 0 || (!same && strcmp(when, "changed") == 0))
+        service_pin_image(a, spec, image);
+    else if (same)
+        spec_set(spec, STACK_IMAGE, json_string(spec_text(running, STACK_IMAGE)));
+}
+
+/* ---- changes ---- */
+
+static void add_change(struct target *t, const struct stack_kind *kind, const char *name,
+                       const char *action, const json_t *there)
+{
+    json_array_append_new(t->changes,
+                          json_pack("{ss ss ss sO* sO*}", "Kind", kind->word, "Name", name,
+                                    "Action", action, "ID", json_get(there, kind->id), "Version",
+                                    spec_get(there, "Version.Index")));
+}
+
+/* A network that is there stays as it is; all else is updated, for only the daemon can tell whether
+ * it differs. */
+static int plan_kind_as_docker(struct target *t, struct pipeline *p, const struct stack_kind *kind,
+                               json_t *wanted, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *own = NULL;
+    bool is_file = kind == &stack_secrets || kind == &stack_configs;
+    const char *name;
+    json_t *v;
+    if (stack_objects(p->a, p->stack, kind, &own, e) < 0)
+        return e->code;
+    json_object_foreach(wanted, name, v) {
+        CLEANUP(json_decrefp) json_t *there = json_incref(json_object_get(own, name));
+        if (there == NULL && is_file && find(p->a, kind, name, &there, e) < 0)
+            return e->code;
+        add_change(t, kind, name,
+                   there == NULL             ? "create"
+                   : kind == &stack_networks ? "none"
+                                             : "update",
+                   there);
+    }
+    json_object_foreach(own, name, v)
+        if (t->prunes && json_object_get(wanted, name) == NULL)
+            add_change(t, kind, name, "remove", v);
+    return 0;
+}
+
+static int plan_as_docker(struct target *t, struct pipeline *p, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *services = json_object();
+    size_t i;
+    json_t *service;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service)
+        json_object_set(services, spec_text(service, "Spec.Name"), service);
+    t->changes = json_array();
+    for (const struct stack_kind *const *kind = stack_kinds; *kind != NULL; kind++)
+        if (plan_kind_as_docker(
+                t, p, *kind,
+                *kind == &stack_services ? services : json_get(t->wanted, (*kind)->key), e) < 0)
+            return e->code;
+    return 0;
+}
+
+int target_look(struct target *t, struct pipeline *p, struct err *e)
+{
+    size_t i;
+    json_t *service;
+    if (stack_objects(p->a, p->stack, &stack_services, &t->services, e) < 0 ||
+        find_external(t, p->a, e) < 0)
+        return e->code;
+    json_array_foreach(json_get(t->wanted, "Services"), i, service) {
+        const json_t *there = json_object_get(t->services, spec_text(service, "Spec.Name"));
+        if (pipeline_renew(p, e) < 0)
+            return e->code;
+        if (t->resolve_image != NULL)
+            resolve_image(p->a, t->resolve_image, json_get(service, "Spec"),
+                          json_get(there, "Spec"));
+    }
+    if (p->history == NULL)
+        return plan_as_docker(t, p, e);
+    CLEANUP(json_decrefp)
+    json_t *body =
+        json_pack("{sO sb sb}", "Wanted", t->wanted, "Prune", t->prunes, "RunJobs", t->runs_jobs);
+    struct query q;
+    query_init(&q, "/swarm.v1/stacks/%s/plan", p->stack);
+    return pipeline_call(p, "POST", &q, body, NULL, &t->changes, e);
+}
+
+void target_name_version(json_t *file, const char *id)
+{
+    json_object_del(file, "Digest");
+    json_object_del(file, "Size");
+    json_object_set_new(file, "From", json_string(id));
+}
+
+json_t *target_change(const struct target *t, const char *kind, const char *name)
+{
+    size_t i;
+    json_t *change;
+    json_array_foreach(t->changes, i, change)
+        if (strcmp(spec_text(change, "Kind"), kind) == 0 &&
+            strcmp(spec_text(change, "Name"), name) == 0)
+            return change;
+    return NULL;
+}
+
+char *target_count(const struct target *t)
+{
+    static const char *const actions[] = {"create",  "update", "replace",
+                                          "restart", "run",    "remove"};
+    struct buf text = {0};
+    for (size_t k = 0; k < ARRAY_SIZE(actions); k++) {
+        size_t i, n = 0;
+        json_t *change;
+        json_array_foreach(t->changes, i, change)
+            n += strcmp(spec_text(change, "Action"), actions[k]) == 0;
+        if (n > 0)
+            buf_addf(&text, "%s%zu %s", text.len > 0 ? ", " : "", n, actions[k]);
+    }
+    return buf_steal_str(&text);
+}
+
+int target_check_placement(const struct target *t, struct pipeline *p, struct err *e)
+{
+    size_t i;
+    json_t *change;
+    json_array_foreach(t->changes, i, change) {
+        json_int_t unplaced = json_integer_value(spec_get(change, "Placement.Unplaced"));
+        if (unplaced == 0)
+            continue;
+        (void)err_set(e, ERR_UNKNOWN,
+                      "service %s: %lld of its tasks would have %s; nothing was changed. With "
+                      "--detach it is deployed all the same, and they wait for a node",
+                      spec_text(change, "Name"), unplaced, spec_text(change, "Placement.Why"));
+        return pipeline_end_with(p, EXIT_PLACEMENT, "no place");
+    }
+    return 0;
+}
+
+/* ---- as it was found ---- */
+
+/* Of a network what makes it again, with any addresses; of a secret or config its version. */
+static json_t *body_of(const struct stack_kind *kind, const json_t *v)
+{
+    if (kind != &stack_networks)
+        return json_pack("{sO sO* sO}", "Name", spec_get(v, "Spec.Name"), "Labels",
+                         spec_get(v, "Spec.Labels"), "From", json_get(v, "ID"));
+    return json_pack("{sO sO* sO* sO* sO* s{sO*}}", "Name", json_get(v, "Name"), "Driver",
+                     json_get(v, "Driver"), "Labels", json_get(v, "Labels"), "Internal",
+                     json_get(v, "Internal"), "Attachable", json_get(v, "Attachable"), "Options",
+                     "encrypted", spec_get(v, "Options.encrypted"));
+}
+
+int target_as_found(const struct target *t, struct pipeline *p, json_t **ret, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *wanted = json_pack("{s[]}", "Services"), *names = json_object();
+    const char *name;
+    size_t i;
+    json_t *v, *attachment;
+    for (const struct stack_kind *const *kind = stack_kinds + 1; *kind != NULL; kind++) {
+        CLEANUP(json_decrefp) json_t *own = NULL;
+        json_t *bodies = spec_object(wanted, (*kind)->key);
+        if (stack_objects(p->a, p->stack, *kind, &own, e) < 0)
+            return e->code;
+        json_object_foreach(own, name, v) {
+            json_object_set_new(names, spec_text(v, (*kind)->id), json_string(name));
+            if (strchr(name, '@') == NULL) /* no earlier version */
+                json_object_set_new(bodies, name, body_of(*kind, v));
+        }
+    }
+    json_object_foreach(t->services, name, v) {
+        json_t *spec = json_deep_copy(json_get(v, "Spec"));
+        json_array_foreach(spec_get(spec, "TaskTemplate.Networks"), i, attachment) {
+            json_t *known = json_object_get(names, spec_text(attachment, "Target"));
+            if (known != NULL)
+                json_object_set(attachment, "Target", known);
+        }
+        json_array_append_new(json_get(wanted, "Services"), json_pack("{so}", "Spec", spec));
+    }
+    *ret = STEAL(wanted);
+    return 0;
+}

@@ -1,0 +1,476 @@
+/* swarm.c - the noun `swarm`: init, join, leave, tokens, the swarm's own settings, the root CA. */
+#include <stdlib.h>
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/base/query.h"
+#include "cli/base/summary.h"
+#include "cli/spec/spec.h"
+#include "cli/swarm/swarm_ca.h"
+#include "cli/swarm/swarm_rejoin.h"
+#include "cli/system/doctor.h"
+#include "common/ip.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define MANAGER_PORT   2377
+#define DATA_PATH_PORT 4789LL /* where init names none */
+
+#define LISTEN_DEFAULT "0.0.0.0:2377"
+#define KEY_CHARS_MAX  256
+
+/* ---- settings of the whole swarm: init and update share these ---- */
+
+static const struct flag spec_own[] = {
+    {"autolock", 0, FLAG_SWITCH, NULL, "Managers need the unlock key after a restart", NULL},
+    {"cert-expiry", 0, FLAG_TEXT, "duration", "Life of node certificates (default 2160h)", NULL},
+    {"dispatcher-heartbeat", 0, FLAG_TEXT, "duration", "Time between heartbeats (default 500ms)",
+     NULL},
+    {"max-snapshots", 0, FLAG_TEXT, "uint", "Raft snapshots kept besides the newest", NULL},
+    {"snapshot-interval", 0, FLAG_TEXT, "uint", "Log entries between Raft snapshots", NULL},
+    {"task-history-limit", 0, FLAG_TEXT, "int",
+     "Ended tasks kept per slot (default 5; -1 = as many as can be: 100)", NULL},
+    {0},
+};
+
+static const struct {
+    const char *flag, *path;
+    bool duration;
+    int64_t min; /* of a number */
+} settings[] = {
+    {"cert-expiry", "CAConfig.NodeCertExpiry", true, 0},
+    {"dispatcher-heartbeat", "Dispatcher.HeartbeatPeriod", true, 0},
+    {"max-snapshots", "Raft.KeepOldSnapshots", false, 0},
+    {"snapshot-interval", "Raft.SnapshotInterval", false, 0},
+    {"task-history-limit", "Orchestration.TaskHistoryRetentionLimit", false, -1},
+};
+
+static int apply_settings(json_t *spec, const struct opts *o, struct err *e)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
+        int64_t value = 0;
+        if (!opts_has_flag(o, settings[i].flag) || !opts_is_set(o, settings[i].flag))
+            continue;
+        const char *text = opts_text(o, settings[i].flag);
+        int rv = settings[i].duration
+                     ? units_parse_duration(text, &value, e)
+                     : units_parse_int(text, settings[i].min, INT64_MAX, &value, e);
+        if (rv < 0)
+            return err_wrap(e, "--%s", settings[i].flag);
+        spec_set(spec, settings[i].path, json_integer(value));
+    }
+    if (opts_has_flag(o, "autolock") && opts_is_set(o, "autolock"))
+        spec_set(spec, "EncryptionConfig.AutoLockManagers",
+                 json_boolean(opts_switch(o, "autolock")));
+    return 0;
+}
+
+struct rotate {
+    bool worker, manager, unlock_key;
+};
+
+static int update_swarm(struct app *a, const json_t *swarm, const struct rotate *rotate,
+                        struct err *e)
+{
+    struct query q;
+    CLEANUP(freep)
+    char *version =
+        xasprintf("%" JSON_INTEGER_FORMAT, json_integer_value(spec_get(swarm, "Version.Index")));
+    query_init(&q, "/swarm/update", NULL);
+    query_add(&q, "rotateManagerToken", rotate->manager ? "true" : "false");
+    query_add(&q, "rotateManagerUnlockKey", rotate->unlock_key ? "true" : "false");
+    query_add(&q, "rotateWorkerToken", rotate->worker ? "true" : "false");
+    query_add(&q, "version", version);
+    int rv = client_json(a->client, "POST", query_path(&q), json_get(swarm, "Spec"), NULL, e);
+    query_done(&q);
+    return rv;
+}
+
+static int print_unlock_key(struct app *a, bool quiet, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    int rv = app_get(a, "/swarm/unlockkey", &answer, e);
+    if (rv < 0)
+        return rv;
+    const char *key = spec_text(answer, "UnlockKey");
+    if (key[0] == '\0')
+        return err_set(e, ERR_PRECONDITION, "no unlock key is set: the swarm is not locked by key");
+    if (quiet)
+        (void)fprintf(a->out, "%s\n", key);
+    else
+        (void)fprintf(a->out,
+                      "To unlock a swarm manager after it restarts, run the `%s unlock`\n"
+                      "command and provide the following key:\n\n    %s\n\n"
+                      "Please remember to store this key in a password manager, since without it "
+                      "you\nwill not be able to restart the manager.\n",
+                      app_swarm(a), key);
+    return 0;
+}
+
+/* ---- join tokens ---- */
+
+/* `ret_port`, which may be NULL, gets the port that the command names. */
+static int print_join_command(struct app *a, const char *role, uint16_t *ret_port, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *info = NULL, *node = NULL, *swarm = NULL;
+    int rv = app_get(a, "/info", &info, e);
+    if (rv == 0)
+        rv = app_getf(a, "/nodes/%s", spec_text(info, "Swarm.NodeID"), &node, e);
+    if (rv == 0)
+        rv = app_get(a, "/swarm", &swarm, e);
+    if (rv < 0)
+        return rv;
+    bool worker = strcmp(role, "worker") == 0;
+    (void)fprintf(a->out,
+                  "To add a %s to this swarm, run the following command:\n\n"
+                  "    %s join --token %s %s\n\n",
+                  role, app_swarm(a),
+                  spec_text(swarm, worker ? "JoinTokens.Worker" : "JoinTokens.Manager"),
+                  spec_text(node, "ManagerStatus.Addr"));
+    char host[HOST_BYTES];
+    if (ret_port != NULL) /* it stays as it is if there is no address */
+        (void)host_port_parse(spec_text(node, "ManagerStatus.Addr"), *ret_port, host, ret_port,
+                              NULL);
+    return 0;
+}
+
+static int swarm_join_token(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *swarm = NULL;
+    const char *role = o->args[0];
+    bool worker = strcmp(role, "worker") == 0, quiet = opts_switch(o, "quiet");
+    if (!worker && strcmp(role, "manager") != 0)
+        return err_set(e, ERR_INVALID, "unknown role \"%s\": worker or manager is allowed", role);
+    int rv = app_get(a, "/swarm", &swarm, e);
+    if (rv == 0 && opts_switch(o, "rotate")) {
+        struct rotate rotate = {.worker = worker, .manager = !worker};
+        rv = update_swarm(a, swarm, &rotate, e);
+        json_decref(STEAL(swarm));
+        if (rv == 0)
+            rv = app_get(a, "/swarm", &swarm, e);
+        if (rv == 0 && !quiet)
+            (void)fprintf(a->out, "Successfully rotated %s join token.\n\n", role);
+    }
+    if (rv < 0)
+        return rv;
+    if (!quiet)
+        return print_join_command(a, role, NULL, e);
+    (void)fprintf(a->out, "%s\n",
+                  spec_text(swarm, worker ? "JoinTokens.Worker" : "JoinTokens.Manager"));
+    return 0;
+}
+
+/* ---- init, join, leave ---- */
+
+static json_t *empty_spec(void)
+{
+    return json_pack("{sn s{} s{si si} s{} s{} s{} s{sb}}", "Labels", "Orchestration", "Raft",
+                     "ElectionTick", 0, "HeartbeatTick", 0, "Dispatcher", "CAConfig",
+                     "TaskDefaults", "EncryptionConfig", "AutoLockManagers", 0);
+}
+
+static const char *text_or_empty(const struct opts *o, const char *flag)
+{
+    const char *s = opts_text(o, flag);
+    return s != NULL ? s : "";
+}
+
+static int check_availability(const struct opts *o, struct err *e)
+{
+    const char *s = text_or_empty(o, "availability");
+    if (s[0] == '\0' || strcmp(s, "active") == 0 || strcmp(s, "pause") == 0 ||
+        strcmp(s, "drain") == 0)
+        return 0;
+    return err_set(e, ERR_INVALID, "--availability: \"%s\" is not one of active, pause, drain", s);
+}
+
+static int init_body(const struct opts *o, json_t **ret, struct err *e)
+{
+    uint64_t port = 0, mask = 24;
+    size_t it = 0;
+    const char *pool;
+    const char *port_text = opts_text(o, "data-path-port");
+    const char *mask_text = opts_text(o, "default-addr-pool-mask-length");
+    if (check_availability(o, e) < 0)
+        return ERR_INVALID;
+    if (port_text != NULL && (units_parse_uint(port_text, 49151, &port, e) < 0 ||
+                              (port != 0 && port < 1024 &&
+                               err_set(e, ERR_INVALID, "%s: 1024 to 49151 is allowed", port_text))))
+        return err_wrap(e, "--data-path-port");
+    if (mask_text != NULL && units_parse_uint(mask_text, 29, &mask, e) < 0)
+        return err_wrap(e, "--default-addr-pool-mask-length");
+    CLEANUP(json_decrefp) json_t *spec = empty_spec();
+    int rv = apply_settings(spec, o, e);
+    if (rv < 0)
+        return rv;
+    json_t *pools = json_array();
+    while ((pool = opts_next(o, "default-addr-pool", &it)) != NULL)
+        json_array_append_new(pools, json_string(pool));
+    bool keeps_listen = opts_switch(o, "force-new-cluster") && !opts_is_set(o, "listen-addr");
+    *ret = json_pack(
+        "{ss ss ss sI sb sO sb ss so sI}", "ListenAddr",
+        keeps_listen ? "" : opts_text(o, "listen-addr"), "AdvertiseAddr",
+        text_or_empty(o, "advertise-addr"), "DataPathAddr", text_or_empty(o, "data-path-addr"),
+        "DataPathPort", (json_int_t)port, "ForceNewCluster", opts_switch(o, "force-new-cluster"),
+        "Spec", spec, "AutoLockManagers", opts_switch(o, "autolock"), "Availability",
+        text_or_empty(o, "availability"), "DefaultAddrPool", pools, "SubnetSize", (json_int_t)mask);
+    if (*ret != NULL && opts_switch(o, "discard-damaged-log"))
+        json_object_set_new(*ret, "DiscardDamagedLog", json_true());
+    return *ret != NULL ? 0 : err_set(e, ERR_INVALID, "an option is not UTF-8");
+}
+
+static int swarm_init(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *body = NULL, *node_id = NULL;
+    int rv = init_body(o, &body, e);
+    if (rv == 0)
+        rv = client_json(a->client, "POST", "/swarm/init", body, &node_id, e);
+    if (rv < 0)
+        return rv;
+    long long data_port = (long long)json_integer_value(json_get(body, "DataPathPort"));
+    (void)fprintf(a->out, "Swarm initialized: current node (%s) is now a manager.\n\n",
+                  json_is_string(node_id) ? json_string_value(node_id) : "?");
+    uint16_t port = MANAGER_PORT;
+    rv = print_join_command(a, "worker", &port, e);
+    if (rv < 0)
+        return rv;
+    (void)fprintf(a->out,
+                  "To add a manager to this swarm, run '%s join-token manager' and follow "
+                  "the instructions.\n"
+                  "Open between nodes: %u/tcp, and %lld/udp for networks.\n",
+                  app_swarm(a), port, data_port != 0 ? data_port : DATA_PATH_PORT);
+    return opts_switch(o, "autolock") ? print_unlock_key(a, false, e) : 0;
+}
+
+static int swarm_join(struct app *a, const struct opts *o, struct err *e)
+{
+    const char *token = opts_text(o, "token");
+    if (token == NULL || token[0] == '\0')
+        return err_set(e, ERR_INVALID,
+                       "--token is missing: `%s join-token worker` on a "
+                       "manager shows it",
+                       app_swarm(a));
+    if (check_availability(o, e) < 0)
+        return ERR_INVALID;
+    CLEANUP(json_decrefp) json_t *info = NULL;
+    CLEANUP(json_decrefp)
+    json_t *body = json_pack("{ss ss ss s[s] ss ss}", "ListenAddr", opts_text(o, "listen-addr"),
+                             "AdvertiseAddr", text_or_empty(o, "advertise-addr"), "DataPathAddr",
+                             text_or_empty(o, "data-path-addr"), "RemoteAddrs", o->args[0],
+                             "JoinToken", token, "Availability", text_or_empty(o, "availability"));
+    if (body == NULL)
+        return err_set(e, ERR_INVALID, "an option is not UTF-8");
+    int rv = client_json(a->client, "POST", "/swarm/join", body, NULL, e);
+    if (rv == 0)
+        rv = app_get(a, "/info", &info, e);
+    if (rv == 0)
+        (void)fprintf(a->out, "This node joined a swarm as a %s.\n",
+                      json_is_true(spec_get(info, "Swarm.ControlAvailable")) ? "manager"
+                                                                             : "worker");
+    if (rv == 0)
+        doctor_warn_of_data_path(a);
+    return rv;
+}
+
+static int swarm_leave(struct app *a, const struct opts *o, struct err *e)
+{
+    const char *path = opts_switch(o, "force") ? "/swarm/leave?force=1" : "/swarm/leave";
+    int rv = client_json(a->client, "POST", path, NULL, NULL, e);
+    if (rv == 0)
+        (void)fprintf(a->out, "Node left the swarm.\n");
+    return rv;
+}
+
+/* ---- update, unlock, unlock-key ---- */
+
+static int swarm_update(struct app *a, const struct opts *o, struct err *e)
+{
+    static const struct rotate none = {0};
+    CLEANUP(json_decrefp) json_t *swarm = NULL;
+    if (o->n_values == 0)
+        return err_set(e, ERR_INVALID, "nothing to change: give at least one option");
+    int rv = app_get(a, "/swarm", &swarm, e);
+    if (rv < 0)
+        return rv;
+    bool was_locked = json_is_true(spec_get(swarm, "Spec.EncryptionConfig.AutoLockManagers"));
+    rv = apply_settings(spec_object(swarm, "Spec"), o, e);
+    if (rv == 0)
+        rv = update_swarm(a, swarm, &none, e);
+    if (rv < 0)
+        return rv;
+    (void)fprintf(a->out, "Swarm updated.\n");
+    return opts_switch(o, "autolock") && !was_locked ? print_unlock_key(a, false, e) : 0;
+}
+
+static int swarm_unlock_key(struct app *a, const struct opts *o, struct err *e)
+{
+    if (opts_switch(o, "rotate")) {
+        static const struct rotate rotate = {.unlock_key = true};
+        CLEANUP(json_decrefp) json_t *swarm = NULL;
+        int rv = app_get(a, "/swarm", &swarm, e);
+        if (rv == 0 && !json_is_true(spec_get(swarm, "Spec.EncryptionConfig.AutoLockManagers")))
+            rv = err_set(e, ERR_PRECONDITION, "cannot rotate because autolock is not turned on");
+        if (rv == 0)
+            rv = update_swarm(a, swarm, &rotate, e);
+        if (rv < 0)
+            return rv;
+        if (!opts_switch(o, "quiet"))
+            (void)fprintf(a->out, "Successfully rotated manager unlock key.\n\n");
+    }
+    return print_unlock_key(a, opts_switch(o, "quiet"), e);
+}
+
+/* The first line that is not blank. A key is ASCII, so a byte order mark and the zeros of UTF-16
+ * can be left out. Reads no further: the writer may keep the pipe open. */
+static void read_key_line(bool is_typed, char *line, int size)
+{
+    int n = 0;
+    for (int c = getchar(); c != EOF && n < size - 1; c = getchar()) {
+        if ((c == '\n' || c == '\r') && (n > 0 || is_typed))
+            break;
+        if (c != '\0' && (n > 0 || (c > ' ' && c <= '~')))
+            line[n++] = (char)(c <= '~' ? c : '?');
+    }
+    line[n] = '\0';
+}
+
+/* A line from stdin, not echoed if that is a terminal. */
+static bool read_secret_line(struct app *a, char *line, int size)
+{
+    struct termios old;
+    bool tty = tcgetattr(STDIN_FILENO, &old) == 0;
+    if (tty) {
+        struct termios silent = old;
+        silent.c_lflag &= ~(tcflag_t)ECHO;
+        (void)fputs("Please enter unlock key: ", a->err);
+        (void)fflush(a->err);
+        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
+    }
+    read_key_line(tty, line, size);
+    if (tty) {
+        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &old);
+        (void)fputc('\n', a->err);
+    }
+    return line[0] != '\0';
+}
+
+static int swarm_unlock(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *info = NULL, *body = NULL;
+    (void)o;
+    int rv = app_get(a, "/info", &info, e);
+    if (rv < 0)
+        return rv;
+    const char *state = spec_text(info, "Swarm.LocalNodeState");
+    if (strcmp(state, "locked") != 0)
+        return err_set(e, ERR_PRECONDITION,
+                       strcmp(state, "inactive") == 0 ? "this node is not part of a swarm"
+                                                      : "swarm is not locked");
+    char key[KEY_CHARS_MAX];
+    if (!read_secret_line(a, key, sizeof(key)))
+        return err_set(e, ERR_INVALID, "no unlock key was given");
+    body = json_pack("{ss}", "UnlockKey", key);
+    mem_wipe(key, sizeof(key));
+    return client_json(a->client, "POST", "/swarm/unlock", body, NULL, e);
+}
+
+/* ---- ca ---- */
+
+static int swarm_ca(struct app *a, const struct opts *o, struct err *e)
+{
+    static const struct rotate none = {0};
+    CLEANUP(json_decrefp) json_t *swarm = NULL;
+    int rv = app_get(a, "/swarm", &swarm, e);
+    if (rv < 0)
+        return rv;
+    if (!opts_switch(o, "rotate")) {
+        if (opts_is_set(o, "ca-cert") || opts_is_set(o, "ca-key") || opts_is_set(o, "cert-expiry"))
+            return err_set(e, ERR_INVALID, "--ca-cert, --ca-key and --cert-expiry need --rotate");
+        const char *root = spec_text(swarm, "TLSInfo.TrustRoot");
+        if (root[0] == '\0')
+            return err_set(e, ERR_PRECONDITION, "no CA information is available");
+        swarm_ca_print_root(a, root);
+        return 0;
+    }
+    json_t *spec = spec_object(swarm, "Spec");
+    rv = swarm_ca_ask(spec, o, e);
+    if (rv == 0)
+        rv = apply_settings(spec, o, e);
+    if (rv == 0)
+        rv = update_swarm(a, swarm, &none, e);
+    return rv < 0 ? rv : swarm_ca_follow(a, o, e);
+}
+
+/* ---- the table ---- */
+
+static const struct flag node_own[] = {
+    {"advertise-addr", 0, FLAG_TEXT, "string", "Address that others use: IP|INTERFACE[:PORT]",
+     NULL},
+    {"availability", 0, FLAG_TEXT, "string", "active, pause or drain (default active)", NULL},
+    {"data-path-addr", 0, FLAG_TEXT, "string", "Address for the networks' traffic: IP|INTERFACE",
+     NULL},
+    {"listen-addr", 0, FLAG_TEXT, "node-addr", "Where to listen (default " LISTEN_DEFAULT ")",
+     LISTEN_DEFAULT},
+    {0},
+};
+static const struct flag init_own[] = {
+    {"data-path-port", 0, FLAG_TEXT, "uint32", "UDP port of the networks (default 4789)", NULL},
+    {"default-addr-pool", 0, FLAG_LIST, "ipNetSlice", "Address pools of networks, in CIDR", NULL},
+    {"default-addr-pool-mask-length", 0, FLAG_TEXT, "uint32", "Mask of each network (default 24)",
+     NULL},
+    {"discard-damaged-log", 0, FLAG_SWITCH, NULL,
+     "With --force-new-cluster: lose the Raft log from its damage on", NULL},
+    {"force-new-cluster", 0, FLAG_SWITCH, NULL, "Make a swarm of one from what this manager knows",
+     NULL},
+    {0},
+};
+static const struct flag join_own[] = {
+    {"token", 0, FLAG_TEXT, "string", "The token that `join-token` shows", NULL},
+    {0},
+};
+static const struct flag leave_own[] = {
+    {"force", 'f', FLAG_SWITCH, NULL, "Even if the swarm suffers from it", NULL},
+    {0},
+};
+static const struct flag rotate_own[] = {
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only the value", NULL},
+    {"rotate", 0, FLAG_SWITCH, NULL, "Make a new one", NULL},
+    {0},
+};
+static const struct flag ca_own[] = {
+    {"ca-cert", 0, FLAG_TEXT, "pem-file", "The new root, instead of one that the swarm makes",
+     NULL},
+    {"ca-key", 0, FLAG_TEXT, "pem-file", "Its key, without a passphrase", NULL},
+    {"cert-expiry", 0, FLAG_TEXT, "duration", "Life of node certificates", NULL},
+    {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait until every node has a new certificate", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    {"rotate", 0, FLAG_SWITCH, NULL,
+     "Replace the root: new join tokens, and all client certificates are revoked", NULL},
+    {0},
+};
+static const struct flag *const init_flags[] = {node_own, init_own, spec_own, NULL};
+static const struct flag *const join_flags[] = {node_own, join_own, NULL};
+static const struct flag *const leave_flags[] = {leave_own, NULL};
+static const struct flag *const rotate_flags[] = {rotate_own, NULL};
+static const struct flag *const update_flags[] = {spec_own, NULL};
+static const struct flag *const ca_flags[] = {ca_own, summary_flags, NULL};
+
+const struct command swarm_commands[] = {
+    /* clang-format off */
+    {"swarm", "init", "", 0, 0, false, init_flags, swarm_init, "Make a swarm; this node is its first manager"},
+    {"swarm", "join", "HOST:PORT", 1, 1, false, join_flags, swarm_join, "Enter a swarm"},
+    {"swarm", "rejoin", "[HOST:PORT]", 0, 1, false, swarm_rejoin_flags, swarm_rejoin, "Find the swarm again after addresses have changed"},
+    {"swarm", "leave", "", 0, 0, false, leave_flags, swarm_leave, "Leave the swarm"},
+    {"swarm", "join-token", "worker|manager", 1, 1, false, rotate_flags, swarm_join_token, "Show how others join"},
+    {"swarm", "update", "", 0, 0, false, update_flags, swarm_update, "Change the swarm's settings"},
+    {"swarm", "ca", "", 0, 0, false, ca_flags, swarm_ca, "Show or replace the root certificate"},
+    {"swarm", "unlock", "", 0, 0, false, NULL, swarm_unlock, "Unlock a manager after a restart"},
+    {"swarm", "unlock-key", "", 0, 0, false, rotate_flags, swarm_unlock_key, "Show the key that unlocks"},
+    {0},
+    /* clang-format on */
+};

@@ -1,0 +1,47 @@
+/* swarm_rejoin.c - see swarm_rejoin.h. */
+#include "cli/swarm/swarm_rejoin.h"
+
+#include <stdio.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/spec/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+static const struct flag rejoin_own[] = {
+    {"advertise-addr", 0, FLAG_TEXT, "string",
+     "New address at which others reach this node (<ip|interface>[:port])", NULL},
+    {"data-path-addr", 0, FLAG_TEXT, "string",
+     "New address for the traffic of overlay networks (<ip|interface>)", NULL},
+    {"listen-addr", 0, FLAG_TEXT, "string", "New listen address (<ip|interface>[:port])", NULL},
+    {0},
+};
+const struct flag *const swarm_rejoin_flags[] = {rejoin_own, NULL};
+
+static const char *text_of(const struct opts *o, const char *flag)
+{
+    const char *text = opts_text(o, flag);
+    return text != NULL ? text : "";
+}
+
+int swarm_rejoin(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    CLEANUP(json_decrefp)
+    json_t *body =
+        json_pack("{ss ss ss ss}", "RemoteAddr", o->n_args > 0 ? o->args[0] : "", "AdvertiseAddr",
+                  text_of(o, "advertise-addr"), "ListenAddr", text_of(o, "listen-addr"),
+                  "DataPathAddr", text_of(o, "data-path-addr"));
+    if (body == NULL)
+        return err_set(e, ERR_INVALID, "an option is not UTF-8");
+    int rv = client_json(a->client, "POST", "/swarm.v1/rejoin", body, &answer, e);
+    if (rv < 0)
+        return rv;
+    const char *warning = spec_text(answer, "Warning");
+    if (warning[0] != '\0')
+        (void)fprintf(a->err, "WARNING: %s\n", warning);
+    else
+        (void)fprintf(a->out, "This node rejoined the swarm.\n");
+    return 0;
+}

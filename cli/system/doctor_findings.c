@@ -1,0 +1,289 @@
+/* doctor_findings.c - see doctor_findings.h. */
+#include "cli/system/doctor_findings.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/spec/spec.h"
+#include "common/clock.h"
+#include "common/crypto/x509.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+#define CLOCK_WARNING_MS 1000
+#define WAYS_SHOWN_MAX   20
+#define BACKUP_SLACK_NS  (INT64_C(600) * 1000000000)
+
+void doctor_add(json_t *findings, struct finding_head head, const char *format, ...)
+{
+    va_list ap;
+    va_start(ap, format);
+    json_t *message = json_vsprintf(format, ap);
+    va_end(ap);
+    json_array_append_new(findings,
+                          json_pack("{ss ss ss so ss}", "Node", head.node, "Check", head.check,
+                                    "Level", head.level, "Message",
+                                    message != NULL ? message : json_string("(not valid UTF-8)"),
+                                    "Remedy", head.remedy));
+}
+
+static void add_of_host(json_t *findings, const char *node, const json_t *f)
+{
+    const struct finding_head head = {node, spec_text(f, "Check"), spec_text(f, "Level"),
+                                      spec_text(f, "Remedy")};
+    doctor_add(findings, head, "%s", spec_text(f, "Message"));
+}
+
+void doctor_add_host(json_t *findings, const char *node, const json_t *of_host)
+{
+    size_t i;
+    json_t *f;
+    json_array_foreach(of_host, i, f)
+        add_of_host(findings, node, f);
+}
+
+static long long number_at(const json_t *object, const char *path)
+{
+    return (long long)json_integer_value(spec_get(object, path));
+}
+
+static bool is_set(const json_t *object, const char *path)
+{
+    return json_is_true(spec_get(object, path));
+}
+
+static void count_voters(json_t *findings, size_t managers, size_t voters, size_t answering)
+{
+    if (answering < voters)
+        return;
+    if (managers == 2)
+        doctor_add(findings,
+                   (struct finding_head){"", "quorum", "warning", "swarm node promote NODE"},
+                   "two managers are no safer than one: it takes three to survive the loss of any");
+    else
+        doctor_add(findings, (struct finding_head){"", "quorum", "ok", ""},
+                   "%zu of %zu voting managers answer; the swarm survives the loss of %zu",
+                   answering, voters, voters > 0 ? (voters - 1) / 2 : 0);
+}
+
+void doctor_judge_quorum(json_t *findings, const json_t *quorum)
+{
+    size_t i, voters = 0, answering = 0;
+    json_t *m;
+    if (!is_set(quorum, "HasQuorum"))
+        doctor_add(findings, (struct finding_head){"", "quorum", "error", "swarm recover"},
+                   "the managers have no quorum: nothing can be changed, and no task is replaced");
+    json_array_foreach(json_get(quorum, "Managers"), i, m) {
+        voters += is_set(m, "Voter");
+        answering += is_set(m, "Voter") && is_set(m, "Answers");
+        if (is_set(m, "Answers"))
+            continue;
+        CLEANUP(freep)
+        char *remedy = xasprintf("start it and open its port to the other managers; if it is gone "
+                                 "for good: swarm node demote %s",
+                                 spec_text(m, "ID"));
+        doctor_add(
+            findings, (struct finding_head){spec_text(m, "Hostname"), "quorum", "error", remedy},
+            "this manager does not answer at %s: %s", spec_text(m, "Addr"), spec_text(m, "Error"));
+    }
+    if (is_set(quorum, "HasQuorum"))
+        count_voters(findings, json_array_size(json_get(quorum, "Managers")), voters, answering);
+}
+
+static const char *version_of(const json_t *node)
+{
+    return spec_text(node, "Description.Engine.EngineVersion");
+}
+
+static const char *hostname_of(const json_t *node)
+{
+    const char *name = spec_text(node, "Description.Hostname");
+    return name[0] != '\0' ? name : spec_text(node, "ID");
+}
+
+static bool is_ready(const json_t *node)
+{
+    return strcmp(spec_text(node, "Status.State"), "ready") == 0;
+}
+
+static void judge_versions(json_t *findings, const json_t *nodes)
+{
+    size_t i, before = json_array_size(findings);
+    json_t *n;
+    const char *newest = "";
+    json_array_foreach(nodes, i, n) {
+        if (strverscmp(version_of(n), newest) > 0)
+            newest = version_of(n);
+    }
+    json_array_foreach(nodes, i, n) {
+        if (version_of(n)[0] != '\0' && strcmp(version_of(n), newest) != 0)
+            doctor_add(findings,
+                       (struct finding_head){hostname_of(n), "versions", "warning",
+                                             "on that node: apt install ./swarmd_VERSION_ARCH.deb"},
+                       "runs %s, while other nodes run %s", version_of(n), newest);
+    }
+    if (json_array_size(findings) == before)
+        doctor_add(findings, (struct finding_head){"", "versions", "ok", ""}, "all nodes run %s",
+                   newest);
+}
+
+void doctor_judge_nodes(json_t *findings, const json_t *nodes)
+{
+    size_t i, before = json_array_size(findings);
+    json_t *n;
+    json_array_foreach(nodes, i, n) {
+        const char *message = spec_text(n, "Status.Message");
+        bool is_drained = strcmp(spec_text(n, "Spec.Availability"), "drain") == 0;
+        CLEANUP(freep)
+        char *remedy = xasprintf("on that node: swarm doctor; if it is gone for good: swarm node "
+                                 "rm %s",
+                                 spec_text(n, "ID"));
+        if (!is_ready(n))
+            doctor_add(findings,
+                       (struct finding_head){hostname_of(n), "nodes",
+                                             is_drained ? "warning" : "error", remedy},
+                       "is %s%s%s", spec_text(n, "Status.State"), message[0] != '\0' ? ": " : "",
+                       message);
+    }
+    if (json_array_size(findings) == before)
+        doctor_add(findings, (struct finding_head){"", "nodes", "ok", ""}, "%zu of %zu are ready",
+                   json_array_size(nodes), json_array_size(nodes));
+    judge_versions(findings, nodes);
+}
+
+static bool judge_clock(json_t *findings, const char *node, long long offset_ms)
+{
+    if (llabs(offset_ms) < CLOCK_WARNING_MS)
+        return true;
+    CLEANUP(freep) char *offset = units_duration_text(llabs(offset_ms) / 1000 * 1000000000);
+    const char *level = llabs(offset_ms) / 1000 >= X509_CLOCKS_APART_S ? "error" : "warning";
+    doctor_add(findings,
+               (struct finding_head){node, "clock", level,
+                                     "on that node and the leader: timedatectl set-ntp true"},
+               "its clock is %s %s the leader's", offset, offset_ms > 0 ? "ahead of" : "behind");
+    return false;
+}
+
+void doctor_judge_hosts(json_t *findings, const json_t *nodes, const json_t *hosts,
+                        const char *self)
+{
+    CLEANUP(json_decrefp) json_t *by_id = json_object();
+    size_t i, answered = 0;
+    json_t *one;
+    bool clocks_agree = true;
+    json_array_foreach(json_get(hosts, "Nodes"), i, one)
+        json_object_set(by_id, spec_text(one, "ID"), one);
+    json_array_foreach(nodes, i, one) {
+        const json_t *host = json_object_get(by_id, spec_text(one, "ID"));
+        if (!is_set(host, "Answered")) {
+            if (is_ready(one))
+                doctor_add(findings,
+                           (struct finding_head){hostname_of(one), "nodes", "warning",
+                                                 "on that node: swarm doctor"},
+                           "was not checked: it did not answer, or runs an older version");
+            continue;
+        }
+        answered++;
+        clocks_agree &= judge_clock(findings, hostname_of(one), number_at(host, "ClockOffsetMs"));
+        bool is_self = strcmp(spec_text(one, "ID"), self) == 0;
+        if (!is_self)
+            doctor_add_host(findings, hostname_of(one), json_get(host, "Findings"));
+        size_t k;
+        json_t *f;
+        json_array_foreach(json_get(host, "PeerFindings"), k, f) {
+            if (is_self || strcmp(spec_text(f, "Level"), "ok") != 0)
+                add_of_host(findings, hostname_of(one), f);
+        }
+    }
+    if (clocks_agree && answered > 1)
+        doctor_add(findings, (struct finding_head){"", "clock", "ok", ""},
+                   "the clocks of %zu nodes are within a second of the leader's", answered);
+}
+
+static void judge_way(json_t *findings, const json_t *way, long long port)
+{
+    const char *problem = spec_text(way, "Problem");
+    bool is_of_size = strstr(problem, "MTU") != NULL;
+    CLEANUP(freep)
+    char *remedy = NULL;
+    if (is_of_size)
+        remedy = xasprintf("on %s: ip link set INTERFACE mtu %lld", spec_text(way, "From"),
+                           number_at(way, "Bytes"));
+    else if (number_at(way, "Arrived") == 0)
+        remedy = xasprintf("allow %lld/udp between the nodes, in the provider's firewall too; with "
+                           "ufw: ufw allow proto udp from NODE_IP to any port %lld",
+                           port, port);
+    else
+        remedy = xstrdup("find the link that drops packets: swarm network probe --all");
+    doctor_add(findings,
+               (struct finding_head){spec_text(way, "From"), is_of_size ? "mtu" : "data path",
+                                     "error", remedy},
+               "to %s: %s", spec_text(way, "To"), problem);
+}
+
+void doctor_judge_data_path(json_t *findings, const json_t *probe, long long port)
+{
+    size_t i;
+    long long shown = 0, bytes_min = 0, wrong = number_at(probe, "Wrong");
+    json_t *way;
+    json_array_foreach(json_get(probe, "Ways"), i, way) {
+        if (i == 0 || number_at(way, "Bytes") < bytes_min)
+            bytes_min = number_at(way, "Bytes");
+        if (spec_text(way, "Problem")[0] != '\0' && shown < WAYS_SHOWN_MAX) {
+            judge_way(findings, way, port);
+            shown++;
+        }
+    }
+    if (wrong > shown)
+        doctor_add(findings, (struct finding_head){"", "data path", "error", "swarm network probe"},
+                   "%lld more paths between nodes have problems", wrong - shown);
+    json_array_foreach(json_get(probe, "Silent"), i, way) {
+        doctor_add(findings,
+                   (struct finding_head){spec_text(way, "Node"), "data path", "warning",
+                                         "on that node: swarm doctor"},
+                   "was not measured: %s", spec_text(way, "Why"));
+    }
+    if (wrong == 0 && number_at(probe, "Measured") > 0)
+        doctor_add(findings, (struct finding_head){"", "data path", "ok", ""},
+                   "%lld/udp passes between the nodes, in packets of up to %lld bytes", port,
+                   bytes_min);
+}
+
+static void judge_backup_of(json_t *findings, const json_t *manager, int64_t due_ns)
+{
+    const char *name = spec_text(manager, "Hostname"), *last = spec_text(manager, "LastSuccess");
+    int64_t last_ns = 0;
+    if (!is_set(manager, "Answers"))
+        return; /* the quorum's finding */
+    if (spec_text(manager, "LastError")[0] != '\0')
+        doctor_add(findings,
+                   (struct finding_head){name, "backups", "error",
+                                         "on that node: journalctl -u swarmd -g backup"},
+                   "its last scheduled backup failed: %s", spec_text(manager, "LastError"));
+    else if (!time_parse_rfc3339(last, &last_ns) || last_ns < due_ns)
+        doctor_add(findings, (struct finding_head){name, "backups", "warning", "swarm backup ls"},
+                   "has no recent scheduled backup (the last one: %s)",
+                   last[0] != '\0' ? last : "none");
+}
+
+void doctor_judge_backups(json_t *findings, const json_t *backups, int64_t now_ns)
+{
+    size_t i, before = json_array_size(findings);
+    json_t *manager;
+    int64_t interval_ns = number_at(backups, "Schedule.Interval");
+    if (interval_ns <= 0) {
+        doctor_add(findings,
+                   (struct finding_head){"", "backups", "warning",
+                                         "swarm backup schedule --every 24h --keep 7"},
+                   "no backups of the swarm's state are scheduled");
+        return;
+    }
+    json_array_foreach(json_get(backups, "Managers"), i, manager)
+        judge_backup_of(findings, manager, now_ns - interval_ns - BACKUP_SLACK_NS);
+    CLEANUP(freep) char *interval = units_duration_text(interval_ns);
+    if (json_array_size(findings) == before)
+        doctor_add(findings, (struct finding_head){"", "backups", "ok", ""},
+                   "the managers back up every %s", interval);
+}

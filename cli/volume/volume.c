@@ -1,0 +1,272 @@
+/* volume.c - the noun `volume`. create, inspect, rm and prune act on this host, as docker's do;
+ * their flags --node and --superseded reach other nodes through the leader. */
+#include "cli/volume/volume.h"
+
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/command.h"
+#include "cli/base/format.h"
+#include "cli/base/query.h"
+#include "cli/spec/spec.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/text/units.h"
+
+static bool is_candidate(const json_t *row, const char *node)
+{
+    if (node == NULL)
+        return spec_says(row, "State", "current") || spec_says(row, "State", "moving");
+    return !spec_says(row, "State", "incoming") &&
+           (spec_says(row, "Node", node) ||
+            (node[0] != '\0' && strncmp(spec_text(row, "NodeID"), node, strlen(node)) == 0));
+}
+
+bool volume_copy_is_bound(const json_t *row)
+{
+    size_t i;
+    json_t *user;
+    json_array_foreach(json_get(row, "Users"), i, user) {
+        const char *dot = json_is_string(user) ? strrchr(json_string_value(user), '.') : NULL;
+        if (dot != NULL && dot[1] != '\0' && dot[1 + strspn(dot + 1, "0123456789")] == '\0')
+            return true;
+    }
+    return json_get(row, "Move") != NULL;
+}
+
+static int use_of(const json_t *row)
+{
+    return volume_copy_is_bound(row) ? 2 : json_array_size(json_get(row, "Users")) > 0;
+}
+
+int volume_find_copy(struct app *a, const char *volume, const char *node, const char *flag,
+                     json_t **ret, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    CLEANUP(buf_done) struct buf nodes = {0};
+    int rv = app_getf(a, "/swarm.v1/volumes/%s", volume, &answer, e);
+    if (rv < 0)
+        return rv;
+    json_t *row, *best = NULL;
+    size_t i, n = 0, n_best = 0;
+    json_array_foreach(json_get(answer, "Volumes"), i, row) {
+        if (!is_candidate(row, node))
+            continue;
+        buf_addf(&nodes, "%s%s", n++ > 0 ? ", " : "", spec_text(row, "Node"));
+        if (best == NULL || use_of(row) > use_of(best)) {
+            best = row;
+            n_best = 0;
+        }
+        n_best += use_of(row) == use_of(best);
+    }
+    if (n == 0 && node != NULL)
+        return err_set(e, ERR_NOT_FOUND, "node %s has no volume named %s", node, volume);
+    if (n == 0)
+        return err_set(e, ERR_NOT_FOUND,
+                       "volume %s has no current copy: see `%s volume ls`, and choose one with %s",
+                       volume, a->prog, flag);
+    if (n_best > 1)
+        return err_set(e, ERR_INVALID,
+                       "several nodes have a volume named %s: choose one with %s (%s)", volume,
+                       flag, buf_str(&nodes));
+    *ret = json_incref(best);
+    return 0;
+}
+
+static void print_line(struct app *a, const char *text)
+{
+    app_print_escaped(a->out, text);
+    (void)fputc('\n', a->out);
+}
+
+/* ---- create, inspect ---- */
+
+static int add_pairs(json_t *body, const char *member, const struct opts *o, const char *flag,
+                     struct err *e)
+{
+    const char *pair;
+    for (size_t it = 0; (pair = opts_next(o, flag, &it)) != NULL;)
+        if (spec_set_pair(spec_object(body, member), pair, e) < 0)
+            return err_wrap(e, "--%s", flag);
+    return 0;
+}
+
+static int volume_create(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *body = json_object(), *answer = NULL;
+    const char *name = o->n_args > 0 ? o->args[0] : opts_text(o, "name");
+    if (o->n_args > 0 && opts_is_set(o, "name"))
+        return err_set(e, ERR_INVALID, "give the name as an argument or with --name, not both");
+    row_set(body, "Name", name);
+    row_set(body, "Driver", opts_text(o, "driver"));
+    if (add_pairs(body, "Labels", o, "label", e) < 0 ||
+        add_pairs(body, "DriverOpts", o, "opt", e) < 0)
+        return e->code;
+    int rv = client_json(a->client, "POST", "/volumes/create", body, &answer, e);
+    if (rv == 0)
+        print_line(a, spec_text(answer, "Name"));
+    return rv;
+}
+
+static int volume_inspect(struct app *a, const struct opts *o, struct err *e)
+{
+    return format_inspect(a, o, opts_switch(o, "swarm") ? "/swarm.v1/volumes/%s" : "/volumes/%s",
+                          e);
+}
+
+/* ---- rm, prune ---- */
+
+/* `condition`: a flag of the request, or NULL. */
+static int remove_from_node(struct app *a, const char *name, const char *node,
+                            const char *condition, struct err *e)
+{
+    struct query q;
+    query_init(&q, "/swarm.v1/volumes/%s", name);
+    query_add(&q, "node", node);
+    if (condition != NULL)
+        query_add(&q, condition, "true");
+    int rv = client_json(a->client, "DELETE", query_path(&q), NULL, NULL, e);
+    query_done(&q);
+    return rv;
+}
+
+static int rm_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
+{
+    if (!opts_is_set(o, "node"))
+        return app_remove(a, "/volumes/%s", arg, opts_switch(o, "force"), e);
+    int rv = remove_from_node(a, arg, opts_text(o, "node"), NULL, e);
+    if (rv == 0)
+        print_line(a, arg);
+    return rv == ERR_NOT_FOUND && opts_switch(o, "force") ? 0 : rv;
+}
+
+static int volume_rm(struct app *a, const struct opts *o, struct err *e)
+{
+    (void)e;
+    return app_for_each_arg(a, o, rm_one);
+}
+
+static void print_reclaimed(struct app *a, size_t removed, json_int_t bytes)
+{
+    CLEANUP(freep) char *size = units_size_text(bytes);
+    (void)fprintf(a->out, "%sTotal reclaimed space: %s\n", removed > 0 ? "\n" : "", size);
+}
+
+static int prune_superseded(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *answer = NULL;
+    if (opts_is_set(o, "all") || opts_is_set(o, "filter"))
+        return err_set(e, ERR_INVALID, "--superseded cannot be combined with --all or --filter");
+    if (!opts_switch(o, "force") &&
+        !app_confirm(a, "the copies that moves have left behind on all nodes"))
+        return 0;
+    int rv = app_get(a, "/swarm.v1/volumes", &answer, e);
+    size_t i, removed = 0;
+    json_int_t bytes = 0;
+    json_t *row;
+    json_array_foreach(json_get(answer, "Volumes"), i, row) {
+        struct err failure = {0};
+        if (!spec_says(row, "State", "superseded"))
+            continue;
+        if (remove_from_node(a, spec_text(row, "Name"), spec_text(row, "NodeID"), "superseded",
+                             &failure) < 0) {
+            app_report(a, &failure);
+            rv = EXIT_ERROR;
+            continue;
+        }
+        CLEANUP(freep)
+        char *line = xasprintf("%s on %s", spec_text(row, "Name"), spec_text(row, "Node"));
+        (void)fputs(removed++ == 0 ? "Deleted Volumes:\n" : "", a->out);
+        print_line(a, line);
+        json_int_t size = json_integer_value(json_get(row, "Size"));
+        bytes += size > 0 && size < INT64_MAX - bytes ? size : 0;
+    }
+    if (rv >= 0)
+        print_reclaimed(a, removed, bytes);
+    return rv;
+}
+
+static int volume_prune(struct app *a, const struct opts *o, struct err *e)
+{
+    if (opts_switch(o, "superseded"))
+        return prune_superseded(a, o, e);
+    CLEANUP(json_decrefp) json_t *filters = json_object(), *answer = NULL;
+    if (filters_from_opts(filters, o, "filter", e) < 0)
+        return e->code;
+    if (opts_switch(o, "all"))
+        filters_add(filters, "all", "true");
+    if (!opts_switch(o, "force") &&
+        !app_confirm(a, json_object_get(filters, "all") != NULL
+                            ? "all volumes of this host that no container uses"
+                            : "all anonymous volumes of this host that no container uses"))
+        return 0;
+    struct query q;
+    query_init(&q, "/volumes/prune", NULL);
+    query_filters_json(&q, filters);
+    int rv = client_json(a->client, "POST", query_path(&q), NULL, &answer, e);
+    query_done(&q);
+    if (rv < 0)
+        return rv;
+    size_t i;
+    json_t *name, *deleted = json_get(answer, "VolumesDeleted");
+    json_array_foreach(deleted, i, name) {
+        (void)fputs(i == 0 ? "Deleted Volumes:\n" : "", a->out);
+        print_line(a, json_is_string(name) ? json_string_value(name) : "?");
+    }
+    print_reclaimed(a, json_array_size(deleted),
+                    json_integer_value(json_get(answer, "SpaceReclaimed")));
+    return 0;
+}
+
+/* ---- the table ---- */
+
+static const struct flag create_own[] = {
+    {"driver", 'd', FLAG_TEXT, "string", "The volume's driver", "local"},
+    {"label", 0, FLAG_LIST, "list", "A label: KEY=VALUE", NULL},
+    {"name", 0, FLAG_TEXT, "string", "The volume's name, instead of the argument", NULL},
+    {"opt", 'o', FLAG_LIST, "list", "An option of the driver: KEY=VALUE", NULL},
+    {0},
+};
+static const struct flag inspect_own[] = {
+    {"swarm", 0, FLAG_SWITCH, NULL, "Show the copies on all nodes (not in docker)", NULL},
+    {0},
+};
+static const struct flag rm_own[] = {
+    {"force", 'f', FLAG_SWITCH, NULL, "No error if the volume does not exist", NULL},
+    {"node", 0, FLAG_TEXT, "node", "Remove it from this node instead of this host (not in docker)",
+     NULL},
+    {0},
+};
+static const struct flag prune_own[] = {
+    {"all", 'a', FLAG_SWITCH, NULL, "Named volumes too", NULL},
+    {"filter", 0, FLAG_LIST, "filter", "Only those that match: label=, label!=", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask", NULL},
+    {"superseded", 0, FLAG_SWITCH, NULL,
+     "Instead, remove the sources of finished moves from all nodes (not in docker)", NULL},
+    {0},
+};
+static const struct flag *const backup_flags[] = {volume_backup_flags, NULL};
+static const struct flag *const create_flags[] = {create_own, NULL};
+static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
+static const struct flag *const ls_flags[] = {volume_list_flags, format_flags, NULL};
+static const struct flag *const move_flags[] = {volume_move_flags, NULL};
+static const struct flag *const prune_flags[] = {prune_own, NULL};
+static const struct flag *const release_flags[] = {volume_release_flags, NULL};
+static const struct flag *const restore_flags[] = {volume_restore_flags, NULL};
+static const struct flag *const rm_flags[] = {rm_own, NULL};
+
+const struct command volume_commands[] = {
+    /* clang-format off */
+    {"volume", "backup", "VOLUME", 1, 1, false, backup_flags, volume_backup, "Write a volume of any node as a tar archive (not in docker)"},
+    {"volume", "create", "[VOLUME]", 0, 1, false, create_flags, volume_create, "Create a volume on this host"},
+    {"volume", "inspect", "VOLUME [VOLUME...]", 1, ARGS_ANY, false, inspect_flags, volume_inspect, "Show the details of volumes"},
+    {"volume", "ls", "", 0, 0, false, ls_flags, volume_list, "List volumes; on a manager those of all nodes, with size and users"},
+    {"volume", "move", "VOLUME NODE", 2, 2, false, move_flags, volume_move, "Move a volume, and the tasks that use it, to another node (not in docker)"},
+    {"volume", "prune", "", 0, 0, false, prune_flags, volume_prune, "Remove unused volumes"},
+    {"volume", "release", "VOLUME", 1, 1, false, release_flags, volume_release, "Let the tasks that wait for a volume start without its data (not in docker)"},
+    {"volume", "restore", "VOLUME FILE|-", 2, 2, false, restore_flags, volume_restore, "Create or replace a volume on any node from a tar archive (not in docker)"},
+    {"volume", "rm", "VOLUME [VOLUME...]", 1, ARGS_ANY, false, rm_flags, volume_rm, "Remove volumes"},
+    {0},
+    /* clang-format on */
+};

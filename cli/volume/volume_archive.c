@@ -1,0 +1,132 @@
+/* volume_archive.c - `volume backup` and `volume restore`: a volume of any node as a tar archive.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/query.h"
+#include "cli/image/image.h"
+#include "cli/spec/spec.h"
+#include "cli/volume/volume.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define ARCHIVE_PATH "/swarm.v1/volumes/%s/archive"
+
+const struct flag volume_backup_flags[] = {
+    {"node", 0, FLAG_TEXT, "node",
+     "The node whose copy to read (default: the one that has the volume)", NULL},
+    {"output", 'o', FLAG_TEXT, "file", "Write to this file instead of standard output", "-"},
+    {0},
+};
+
+const struct flag volume_restore_flags[] = {
+    {"force", 'f', FLAG_SWITCH, NULL, "Replace the files of an existing volume", NULL},
+    {"node", 0, FLAG_TEXT, "node",
+     "Where to restore it (default: the node that has the volume, or this host)", NULL},
+    {0},
+};
+
+/* Adds the node to the query. `*ret_name` is NULL for this host, which is also the choice where no
+ * manager answers or knows the volume. */
+static int choose_node(struct app *a, const struct opts *o, struct query *q, char **ret_name,
+                       struct err *e)
+{
+    const char *node = opts_text(o, "node");
+    if (node != NULL) {
+        query_add(q, "node", node);
+        *ret_name = app_escaped(node);
+        return 0;
+    }
+    CLEANUP(json_decrefp) json_t *known = NULL, *row = NULL;
+    int rv = app_getf(a, "/swarm.v1/volumes/%s", o->args[0], &known, e);
+    if (rv == ERR_NOT_FOUND || rv == ERR_UNAVAILABLE || rv == ERR_SWARM_STATE)
+        return 0;
+    if (rv == 0)
+        rv = volume_find_copy(a, o->args[0], NULL, "--node", &row, e);
+    if (rv < 0)
+        return rv;
+    query_add(q, "node", spec_text(row, "NodeID"));
+    *ret_name = app_escaped(spec_text(row, "Node"));
+    return 0;
+}
+
+static void warn_if_superseded(struct app *a, const char *volume)
+{
+    CLEANUP(json_decrefp) json_t *local = NULL;
+    struct err e = {0};
+    if (app_getf(a, "/volumes/%s", volume, &local, &e) < 0 ||
+        !spec_says(local, "Status.State", "superseded"))
+        return;
+    CLEANUP(freep) char *node = app_escaped(spec_text(local, "Status.MovedTo"));
+    (void)fprintf(
+        a->err, "Warning: this host's copy is outdated: the volume has moved to node %s.\n", node);
+}
+
+int volume_backup(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(query_done) struct query q;
+    CLEANUP(freep) char *node = NULL;
+    CLEANUP(json_decrefp) json_t *headers = NULL;
+    const char *output = opts_text(o, "output");
+    query_init(&q, ARCHIVE_PATH, o->args[0]);
+    int rv = choose_node(a, o, &q, &node, e);
+    if (rv < 0)
+        return rv;
+    if (node == NULL)
+        warn_if_superseded(a, o->args[0]);
+    rv = image_download_with_headers(a, query_path(&q), strcmp(output, "-") != 0 ? output : NULL,
+                                     &headers, e);
+    const char *users = json_string_value(json_object_get(headers, "swarm-volume-users"));
+    if (rv < 0)
+        return err_wrap(e, "back up volume %s", o->args[0]);
+    if (users != NULL) {
+        CLEANUP(freep) char *clean = app_escaped(users);
+        (void)fprintf(
+            a->err,
+            "Warning: the volume is in use by %s. Files that changed during the backup may be "
+            "inconsistent; for a database, scale its service to 0 first.\n",
+            clean);
+    }
+    return rv;
+}
+
+static int open_archive(const char *path, int *ret_fd, struct err *e)
+{
+    bool is_stdin = strcmp(path, "-") == 0;
+    struct stat st;
+    if (is_stdin && isatty(STDIN_FILENO))
+        return err_set(e, ERR_INVALID,
+                       "standard input is a terminal: name the archive, or redirect it");
+    *ret_fd = is_stdin ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
+    if (*ret_fd < 0 || fstat(*ret_fd, &st) < 0)
+        return err_errno(e, errno, "open %s", path);
+    return S_ISDIR(st.st_mode)
+               ? err_set(e, ERR_INVALID, "%s is a directory: a tar archive is needed", path)
+               : 0;
+}
+
+int volume_restore(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(query_done) struct query q;
+    CLEANUP(freep) char *node = NULL;
+    CLEANUP(closep) int fd = -1;
+    query_init(&q, ARCHIVE_PATH, o->args[0]);
+    if (open_archive(o->args[1], &fd, e) < 0 || choose_node(a, o, &q, &node, e) < 0)
+        return e->code;
+    if (opts_switch(o, "force"))
+        query_add(&q, "force", "1");
+    const struct request r = {
+        .method = "PUT", .path = query_path(&q), .upload = true, .upload_fd = fd};
+    CLEANUP(response_done) struct response answer = {0};
+    int rv = client_call_once(a->client, &r, &answer, e); /* a pipe cannot be sent twice */
+    if (rv == 0 && answer.status >= 400)
+        rv = response_error(&answer, e);
+    if (rv == 0)
+        (void)fprintf(a->out, "Restored volume %s on %s%s\n", o->args[0],
+                      node != NULL ? "node " : "this host", node != NULL ? node : "");
+    return rv;
+}

@@ -1,0 +1,134 @@
+/* volume_move.c - `volume move` and `volume release`. The leader does the work: a move goes on if
+ * this command ends. */
+#include <poll.h>
+#include <string.h>
+
+#include "cli/base/app.h"
+#include "cli/base/client.h"
+#include "cli/base/outage.h"
+#include "cli/base/query.h"
+#include "cli/spec/spec.h"
+#include "cli/volume/volume.h"
+#include "common/json.h"
+#include "common/mem.h"
+
+#define POLL_MS     200
+#define PROGRESS_MS 2000 /* between two lines about the same step */
+
+const struct flag volume_move_flags[] = {
+    {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait for the move to end", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL,
+     "If the target has another volume of this name, keep that under a new name", NULL},
+    {"from", 0, FLAG_TEXT, "node", "The node whose copy moves, if several have one", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
+    {0},
+};
+
+const struct flag volume_release_flags[] = {
+    {"from", 0, FLAG_TEXT, "node", "Only the tasks whose copy is on this node", NULL},
+    {"to", 0, FLAG_TEXT, "node",
+     "Go on with the copy that this node has, instead of an empty volume; running tasks too", NULL},
+    {0},
+};
+
+static int post(struct app *a, const char *path_fmt, const char *name, const char *from,
+                const char *to, bool force, struct err *e)
+{
+    struct query q;
+    query_init(&q, path_fmt, name);
+    if (from != NULL)
+        query_add(&q, "from", from);
+    if (to != NULL)
+        query_add(&q, "to", to);
+    if (force)
+        query_add(&q, "force", "true");
+    int rv = client_json(a->client, "POST", query_path(&q), NULL, NULL, e);
+    query_done(&q);
+    return rv;
+}
+
+/* A node's copy, but not one that it is receiving; NULL: it has none. */
+static const json_t *copy_on(const json_t *answer, const char *node_id)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(json_get(answer, "Volumes"), i, row)
+        if (spec_says(row, "NodeID", node_id) && !spec_says(row, "State", "incoming"))
+            return row;
+    return NULL;
+}
+
+static int outcome(const json_t *source, const json_t *target, const char *name, struct err *e)
+{
+    const char *why = source != NULL ? spec_text(source, "LastMoveError") : "";
+    /* A global service that starts again on the source gets a new volume there. */
+    bool has_left = source == NULL || spec_says(source, "State", "superseded") ||
+                    (why[0] == '\0' && !volume_copy_is_bound(source));
+    if (has_left && target != NULL)
+        return 0;
+    return err_set(e, ERR_UNKNOWN, "volume %s was not moved: %s%s", name,
+                   why[0] != '\0' ? why : "the move was given up; see `swarm events`",
+                   target != NULL ? "; --force sets the target's volume aside" : "");
+}
+
+static int wait_for_move(struct app *a, const struct opts *o, const char *from, const char *to,
+                         struct err *e)
+{
+    struct outage outage = {0};
+    CLEANUP(freep) char *told = xstrdup(""), *step = xstrdup("");
+    for (int64_t told_ms = 0;; (void)poll(NULL, 0, POLL_MS)) {
+        CLEANUP(json_decrefp) json_t *answer = NULL;
+        int rv = app_getf(a, "/swarm.v1/volumes/%s", o->args[0], &answer, e);
+        int64_t now_ms = app_monotonic_ms();
+        if (outage_is_borne(&outage, a, rv, e, now_ms))
+            continue;
+        if (rv < 0)
+            return rv;
+        const json_t *source = copy_on(answer, from);
+        if (source == NULL || !spec_says(source, "Move.TargetID", to))
+            return outcome(source, copy_on(answer, to), o->args[0], e);
+        if (opts_switch(o, "quiet") || spec_says(source, "Move.Message", told) ||
+            (spec_says(source, "Move.Step", step) && now_ms - told_ms < PROGRESS_MS))
+            continue;
+        free(told);
+        free(step);
+        told = xstrdup(spec_text(source, "Move.Message"));
+        step = xstrdup(spec_text(source, "Move.Step"));
+        told_ms = now_ms;
+        CLEANUP(freep) char *line = app_escaped(told);
+        (void)fprintf(a->err, "%s\n", line);
+    }
+}
+
+static void print_name(struct app *a, const char *name)
+{
+    app_print_escaped(a->out, name);
+    (void)fputc('\n', a->out);
+}
+
+int volume_move(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *source = NULL, *target = NULL;
+    const char *name = o->args[0];
+    int rv = volume_find_copy(a, name, opts_text(o, "from"), "--from", &source, e);
+    if (rv == 0)
+        rv = app_getf(a, "/nodes/%s", o->args[1], &target, e);
+    if (rv < 0)
+        return rv;
+    const char *from = spec_text(source, "NodeID"), *to = spec_text(target, "ID");
+    rv = post(a, "/swarm.v1/volumes/%s/move", name, from, to, opts_switch(o, "force"), e);
+    if (rv == 0 && !opts_switch(o, "detach") && strcmp(from, to) != 0)
+        rv = wait_for_move(a, o, from, to, e);
+    if (rv == 0)
+        print_name(a, name);
+    return rv;
+}
+
+int volume_release(struct app *a, const struct opts *o, struct err *e)
+{
+    int rv = post(a, "/swarm.v1/volumes/%s/release", o->args[0], opts_text(o, "from"),
+                  opts_text(o, "to"), false, e);
+    if (rv == 0)
+        print_name(a, o->args[0]);
+    return rv;
+}

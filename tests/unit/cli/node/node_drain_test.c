@@ -1,0 +1,71 @@
+/* node_drain_test.c - what `node update --wait` makes of the other tasks in a replica's slot. */
+#include "cli/node/node_drain.h"
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "tests/lib/unit.h"
+#include "tests/unit/cli/said.h"
+#include "tests/unit/cli/server.h"
+
+#define AT(second) "\"2026-01-01T00:00:" second ".000000000Z\""
+#define NODE                                                                                       \
+    "{\"ID\":\"a\",\"Version\":{\"Index\":1},\"Spec\":{\"Availability\":\"drain\"},"               \
+    "\"UpdatedAt\":" AT("30") "}"
+#define TASK(node, made, desired, state, error)                                                    \
+    "{\"ID\":\"" made "\",\"ServiceID\":\"s\",\"Slot\":1,\"NodeID\":\"" node                       \
+    "\",\"DesiredState\":\"" desired "\",\"Status\":{\"State\":\"" state "\",\"Err\":\"" error     \
+    "\"},\"CreatedAt\":" AT(made) "}"
+#define RAN     TASK("a", "10", "running", "running", "")
+#define STOPPED TASK("a", "10", "shutdown", "shutdown", "")
+#define STARTS  TASK("b", "40", "running", "starting", "")
+
+/* One look, at which the replica has stopped and its slot has `others`, too. */
+static void then_is_left(const char *others, const char *words)
+{
+    CLEANUP(freep) char *slot = xasprintf("[" STOPPED ",%s]", others);
+    const char *bodies[] = {"[" RAN "]",    NODE, "{}", NODE, "{\"Spec\":{\"Name\":\"web\"}}", slot,
+                            "[" STOPPED "]"};
+    char **answers = xcalloc(ARRAY_SIZE(bodies) + 1, sizeof(*answers));
+    for (size_t i = 0; i < ARRAY_SIZE(bodies); i++)
+        answers[i] = xasprintf("HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
+                               "Content-Length: %zu\r\nConnection: close\r\n\r\n%s",
+                               strlen(bodies[i]), bodies[i]);
+    pid_t pid = given_server((const char *const *)answers);
+    struct said s = run(host, (const char *const[]){"node", "update", "--availability", "drain",
+                                                    "--timeout", "1ns", "a", NULL});
+    then_server_is_done(pid);
+    ck_assert_msg(words != NULL ? s.code != 0 && strstr(s.err, words) != NULL : s.code == 0,
+                  "%d: %s", s.code, s.err);
+    said_done(&s);
+    strv_free(answers);
+}
+
+START_TEST(a_task_that_was_last_heard_to_run_on_a_lost_node_is_no_successor)
+{
+    then_is_left(TASK("lost", "05", "shutdown", "running", "") "," STARTS,
+                 "web.1: its successor does not run yet");
+    then_is_left(TASK("b", "40", "running", "running", ""), NULL);
+}
+END_TEST
+
+START_TEST(nor_is_one_that_ended_in_an_update_before_the_drain)
+{
+    then_is_left(TASK("b", "20", "shutdown", "failed", "exit 1") "," STARTS,
+                 "web.1: its successor does not run yet");
+    then_is_left(TASK("b", "20", "shutdown", "complete", "") "," STARTS,
+                 "web.1: its successor does not run yet");
+    then_is_left(TASK("b", "35", "shutdown", "failed", "exit 1") "," STARTS, "web.1: exit 1");
+    then_is_left(TASK("b", "20", "shutdown", "failed", "exit 1"), "web.1: exit 1");
+}
+END_TEST
+
+START_TEST(the_copy_of_a_volume_is_shown_while_it_is_waited_for)
+{
+    then_is_left(TASK("", "40", "running", "pending", "moving volume d from a to b: copying"),
+                 "web.1: moving volume d from a to b: copying\nswarm: node a is not empty");
+}
+END_TEST
+
+UNIT_MAIN("cli/node_drain", the_copy_of_a_volume_is_shown_while_it_is_waited_for,
+          a_task_that_was_last_heard_to_run_on_a_lost_node_is_no_successor,
+          nor_is_one_that_ended_in_an_update_before_the_drain)

@@ -1,0 +1,199 @@
+/* spec_test.c - from the flags of service create and update to the JSON that docker sends. */
+#include "cli/spec/spec.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "tests/lib/unit.h"
+
+static int id_of(void *arg, const char *name, char **ret_id, struct err *e)
+{
+    (void)arg;
+    if (strcmp(name, "none") == 0)
+        return err_set(e, ERR_NOT_FOUND, "network none not found");
+    *ret_id = xasprintf("id-of-%s", name);
+    return 0;
+}
+
+static const struct spec_names names = {.network = id_of, .secret = id_of, .config = id_of};
+static const struct flag *const create_tables[] = {spec_create_flags, spec_flags, NULL};
+static const struct flag *const update_tables[] = {spec_update_flags, spec_flags, NULL};
+
+static int apply(json_t *spec, const struct flag *const *tables, struct err *e, char **argv)
+{
+    struct opts o;
+    int n = 0;
+    while (argv[n] != NULL)
+        n++;
+    int rv = opts_parse(&o, tables, false, n, argv, e);
+    ck_assert_int_eq(rv, 0);
+    rv = spec_apply(spec, &o, &names, e);
+    opts_done(&o);
+    return rv;
+}
+#define ARGV(...) ((char *[]){__VA_ARGS__, NULL})
+
+static void then_equal(const json_t *got, const char *expected)
+{
+    CLEANUP(json_decrefp) json_t *want = json_loads(expected, 0, NULL);
+    CLEANUP(freep) char *text = json_dumps(got, JSON_COMPACT | JSON_ENCODE_ANY);
+    ck_assert_ptr_nonnull(want);
+    ck_assert_msg(json_equal((json_t *)got, want), "%s", text);
+}
+
+START_TEST(a_new_spec_is_what_docker_sends)
+{
+    CLEANUP(json_decrefp) json_t *spec = spec_new();
+    then_equal(spec, "{\"Labels\":{},\"TaskTemplate\":{\"ContainerSpec\":{\"Init\":false,"
+                     "\"DNSConfig\":{}},\"Resources\":{\"Limits\":{},\"Reservations\":{}},"
+                     "\"Placement\":{},\"ForceUpdate\":0},\"Mode\":{},"
+                     "\"EndpointSpec\":{\"Mode\":\"vip\"}}");
+}
+END_TEST
+
+START_TEST(the_first_value_of_a_group_brings_dockers_defaults)
+{
+    CLEANUP(json_decrefp) json_t *spec = spec_new();
+    ck_assert_int_eq(apply(spec, create_tables, NULL,
+                           ARGV("--update-parallelism", "2", "--restart-condition", "none")),
+                     0);
+    then_equal(spec_get(spec, "UpdateConfig"),
+               "{\"Parallelism\":2,\"FailureAction\":\"pause\",\"Monitor\":5000000000,"
+               "\"MaxFailureRatio\":0,\"Order\":\"stop-first\"}");
+    then_equal(spec_get(spec, "TaskTemplate.RestartPolicy"),
+               "{\"Condition\":\"none\",\"Delay\":5000000000,\"MaxAttempts\":0}");
+    ck_assert_ptr_null(spec_get(spec, "RollbackConfig"));
+}
+END_TEST
+
+START_TEST(names_become_ids_and_missing_ones_are_errors)
+{
+    struct err e = {0};
+    CLEANUP(json_decrefp) json_t *spec = spec_new();
+    ck_assert_int_eq(
+        apply(spec, create_tables, &e,
+              ARGV("--network", "name=net,alias=x", "--secret", "source=s,target=t,mode=0400")),
+        0);
+    then_equal(spec_get(spec, "TaskTemplate.Networks"),
+               "[{\"Target\":\"id-of-net\",\"Aliases\":[\"x\"]}]");
+    then_equal(spec_get(spec, "TaskTemplate.ContainerSpec.Secrets"),
+               "[{\"File\":{\"Name\":\"t\",\"UID\":\"0\",\"GID\":\"0\",\"Mode\":256},"
+               "\"SecretID\":\"id-of-s\",\"SecretName\":\"s\"}]");
+    ck_assert_int_eq(apply(spec, create_tables, &e, ARGV("--network", "none")), ERR_NOT_FOUND);
+    ck_assert_str_eq(e.msg, "--network: network none not found");
+}
+END_TEST
+
+static const char running[] =
+    "{\"Name\":\"web\",\"FutureField\":{\"x\":[1]},\"Labels\":{\"a\":\"b\"},"
+    "\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"n\",\"Env\":[\"A=1\",\"B=2\"],"
+    "\"CapabilityDrop\":[\"CAP_CHOWN\"]}},\"Mode\":{\"Replicated\":{\"Replicas\":1}},"
+    "\"EndpointSpec\":{\"Ports\":[{\"Protocol\":\"tcp\",\"TargetPort\":80,"
+    "\"PublishedPort\":8080,\"PublishMode\":\"ingress\"}]}}";
+
+START_TEST(an_update_keeps_what_it_does_not_know)
+{
+    CLEANUP(json_decrefp) json_t *spec = json_loads(running, 0, NULL);
+    CLEANUP(json_decrefp) json_t *before = json_deep_copy(spec);
+    ck_assert_int_eq(apply(spec, update_tables, NULL, ARGV("--force")), 0);
+    ck_assert(json_equal(spec, before));
+    ck_assert_int_eq(apply(spec, update_tables, NULL, ARGV("--replicas", "3")), 0);
+    then_equal(spec_get(spec, "FutureField"), "{\"x\":[1]}");
+    then_equal(spec_get(spec, "Mode"), "{\"Replicated\":{\"Replicas\":3}}");
+}
+END_TEST
+
+START_TEST(adding_replaces_and_removing_takes_away)
+{
+    CLEANUP(json_decrefp) json_t *spec = json_loads(running, 0, NULL);
+    ck_assert_int_eq(apply(spec, update_tables, NULL,
+                           ARGV("--env-add", "B=9", "--env-rm", "A", "--env-add", "C=3",
+                                "--label-rm", "a", "--publish-rm", "80", "--cap-add", "chown")),
+                     0);
+    then_equal(spec_get(spec, "TaskTemplate.ContainerSpec.Env"), "[\"B=9\",\"C=3\"]");
+    then_equal(spec_get(spec, "TaskTemplate.ContainerSpec.CapabilityAdd"), "[\"CAP_CHOWN\"]");
+    ck_assert_ptr_null(spec_get(spec, "TaskTemplate.ContainerSpec.CapabilityDrop"));
+    ck_assert_ptr_null(spec_get(spec, "EndpointSpec.Ports"));
+}
+END_TEST
+
+START_TEST(whose_user_ids_a_container_has_can_be_said)
+{
+    CLEANUP(json_decrefp) json_t *spec = json_loads(running, 0, NULL);
+    ck_assert_int_eq(apply(spec, update_tables, NULL, ARGV("--privileged", "--userns", "host")), 0);
+    ck_assert(json_is_true(spec_get(spec, "TaskTemplate.ContainerSpec.Privileged")));
+    ck_assert_str_eq(spec_text(spec, "TaskTemplate.ContainerSpec.UsernsMode"), "host");
+    ck_assert_int_eq(
+        apply(spec, update_tables, NULL, ARGV("--privileged=false", "--userns", "private")), 0);
+    ck_assert_ptr_null(spec_get(spec, "TaskTemplate.ContainerSpec.Privileged"));
+    ck_assert_str_eq(spec_text(spec, "TaskTemplate.ContainerSpec.UsernsMode"), "private");
+}
+END_TEST
+
+START_TEST(mistakes_name_their_flag)
+{
+    static const struct {
+        char *flag, *value;
+    } bad[] = {{"--limit-cpu", "many"},
+               {"--restart-condition", "always"},
+               {"--restart-delay", "-3s"},
+               {"--ulimit", "nofile=9:3"},
+               {"--ulimit", "noname=1"},
+               {"--constraint", "node.role"},
+               {"--dns", "1.2.3"},
+               {"--host", "a"},
+               {"--placement-pref", "pack=x"},
+               {"--update-max-failure-ratio", "2"},
+               {"--replicas", "3"},
+               {"--env", "=x"}};
+    for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
+        struct err e = {0};
+        CLEANUP(json_decrefp) json_t *spec = spec_new(); /* no mode yet: --replicas must fail */
+        ck_assert_msg(apply(spec, create_tables, &e, ARGV(bad[i].flag, bad[i].value)) ==
+                          ERR_INVALID,
+                      "%s", bad[i].flag);
+        ck_assert_msg(strncmp(e.msg, bad[i].flag, strlen(bad[i].flag)) == 0, "%s", e.msg);
+    }
+}
+END_TEST
+
+START_TEST(a_variable_that_is_not_utf8_is_said_and_not_lost)
+{
+    struct err e = {0};
+    char file[] = "/tmp/swarm-env-XXXXXX";
+    CLEANUP(closep) int fd = mkstemp(file);
+    CLEANUP(json_decrefp) json_t *spec = spec_new();
+    ck_assert_int_eq(write(fd, "A=1\nTOWN=K\xf6ln\n", 14), 14);
+    ck_assert_int_eq(apply(spec, create_tables, &e, ARGV("--env-file", file)), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(e.msg, "TOWN is not UTF-8"));
+    ck_assert_int_eq(unlink(file), 0);
+    ck_assert_int_eq(setenv("CITY", "M\xfcnchen", 1), 0);
+    ck_assert_int_eq(apply(spec, create_tables, &e, ARGV("--env", "CITY")), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(e.msg, "CITY is not UTF-8"));
+}
+END_TEST
+
+START_TEST(a_health_check_is_either_set_or_off)
+{
+    struct err e = {0};
+    CLEANUP(json_decrefp) json_t *spec = spec_new();
+    ck_assert_int_eq(
+        apply(spec, create_tables, &e, ARGV("--no-healthcheck", "--health-cmd", "true")),
+        ERR_INVALID);
+    ck_assert_int_eq(apply(spec, create_tables, &e, ARGV("--no-healthcheck")), 0);
+    then_equal(spec_get(spec, "TaskTemplate.ContainerSpec.Healthcheck"), "{\"Test\":[\"NONE\"]}");
+    ck_assert_int_eq(apply(spec, update_tables, &e, ARGV("--health-cmd", "true")), 0);
+    then_equal(spec_get(spec, "TaskTemplate.ContainerSpec.Healthcheck"),
+               "{\"Test\":[\"CMD-SHELL\",\"true\"]}");
+}
+END_TEST
+
+UNIT_MAIN("cli/spec", a_new_spec_is_what_docker_sends,
+          the_first_value_of_a_group_brings_dockers_defaults,
+          names_become_ids_and_missing_ones_are_errors, an_update_keeps_what_it_does_not_know,
+          adding_replaces_and_removing_takes_away, whose_user_ids_a_container_has_can_be_said,
+          mistakes_name_their_flag, a_variable_that_is_not_utf8_is_said_and_not_lost,
+          a_health_check_is_either_set_or_off)

@@ -1,0 +1,73 @@
+/* doctor_findings_test.c - tests cli/system/doctor_findings.c. */
+#include "cli/system/doctor_findings.h"
+
+#include "cli/spec/spec.h"
+#include "common/buf.h"
+#include "common/clock.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "tests/lib/unit.h"
+
+static void then_found(const json_t *findings, const char *expected)
+{
+    CLEANUP(buf_done) struct buf text = {0};
+    size_t i;
+    json_t *f;
+    json_array_foreach(findings, i, f) {
+        buf_addf(&text, "%s %s: %s\n", spec_text(f, "Level"), spec_text(f, "Node"),
+                 spec_text(f, "Message"));
+    }
+    ck_assert_str_eq(buf_str(&text), expected);
+}
+
+static json_t *node(const char *name, const char *version)
+{
+    return json_pack("{ss s{ss s{ss}} s{ss}}", "ID", name, "Description", "Hostname", name,
+                     "Engine", "EngineVersion", version, "Status", "State", "ready");
+}
+
+START_TEST(older_versions_and_wrong_clocks_are_named)
+{
+    CLEANUP(json_decrefp) json_t *findings = json_array();
+    CLEANUP(json_decrefp)
+    json_t *nodes =
+        json_pack("[ooo]", node("a", "0.10.0"), node("b", "0.9.0"), node("c", "0.10.0"));
+    CLEANUP(json_decrefp)
+    json_t *hosts = json_pack("{s[{ss sb si} {ss sb} {ss sb si}]}", "Nodes", "ID", "a", "Answered",
+                              1, "ClockOffsetMs", 2500, "ID", "b", "Answered", 0, "ID", "c",
+                              "Answered", 1, "ClockOffsetMs", -3600000);
+    doctor_judge_nodes(findings, nodes);
+    doctor_judge_hosts(findings, nodes, hosts, "a");
+    then_found(findings, "ok : 3 of 3 are ready\n"
+                         "warning b: runs 0.9.0, while other nodes run 0.10.0\n"
+                         "warning a: its clock is 2s ahead of the leader's\n"
+                         "warning b: was not checked: it did not answer, or runs an older version\n"
+                         "error c: its clock is 1h0m0s behind the leader's\n");
+}
+END_TEST
+
+static json_t *manager(const char *name, const char *last_success, const char *last_error)
+{
+    return json_pack("{ss sb ss ss}", "Hostname", name, "Answers", 1, "LastSuccess", last_success,
+                     "LastError", last_error);
+}
+
+START_TEST(a_failed_and_an_overdue_backup_are_named)
+{
+    CLEANUP(json_decrefp) json_t *findings = json_array();
+    CLEANUP(json_decrefp)
+    json_t *backups = json_pack(
+        "{s{sI} s[ooo]}", "Schedule", "Interval", (json_int_t)3600 * 1000000000, "Managers",
+        manager("a", "2026-12-26T11:30:00Z", ""), manager("b", "2026-12-26T09:00:00Z", ""),
+        manager("c", "2026-12-26T11:30:00Z", "No space left on device"));
+    int64_t now_ns;
+    ck_assert(time_parse_rfc3339("2026-12-26T12:00:00Z", &now_ns));
+    doctor_judge_backups(findings, backups, now_ns);
+    then_found(findings,
+               "warning b: has no recent scheduled backup (the last one: 2026-12-26T09:00:00Z)\n"
+               "error c: its last scheduled backup failed: No space left on device\n");
+}
+END_TEST
+
+UNIT_MAIN("cli/doctor_findings", older_versions_and_wrong_clocks_are_named,
+          a_failed_and_an_overdue_backup_are_named)
