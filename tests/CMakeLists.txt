@@ -18,7 +18,7 @@ foreach(t ${unit_tests})
   target_link_libraries(${name} PRIVATE testlib)
   # Optimising the tests themselves would take a quarter of the whole build.
   target_compile_options(${name} PRIVATE -O0 -g1 -U_FORTIFY_SOURCE)
-  if(rel MATCHES "^agent/swarm-image/@")
+  if(rel MATCHES "^agent/swarm-image/")
     target_link_libraries(${name} PRIVATE swarm_image)
   elseif(rel MATCHES "^manager/")
     target_link_libraries(${name} PRIVATE manager)
