@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "agent/agent_internal.h"
-#include "agent/api/tell.h"
+#include "agent/api/events/tell.h"
 #include "agent/disk_collector.h"
 #include "agent/executor/gate_try.h"
 #include "agent/executor/log_server.h"

@@ -9,7 +9,7 @@
 
 #include "common/err.h"
 #include "common/id.h"
-#include "manager/api/recovery.h"
+#include "manager/api/swarm/recovery.h"
 #include "proto/recovery.pb-c.h"
 
 struct buf;

@@ -4,11 +4,11 @@
 #include <assert.h>
 #include <string.h>
 
-#include "agent/api/audit.h"
-#include "agent/api/internal.h"
-#include "agent/api/manager_ask.h"
-#include "agent/api/metrics.h"
-#include "agent/api/remote.h"
+#include "agent/api/access/audit.h"
+#include "agent/api/access/remote.h"
+#include "agent/api/metrics/metrics.h"
+#include "agent/api/proxy/manager_ask.h"
+#include "agent/api/request/context.h"
 #include "agent/api/route.h"
 #include "common/api/api_version.h"
 #include "common/log.h"

@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "agent/api/audit.h"
+#include "agent/api/access/audit.h"
 #include "agent/api/handlers.h"
-#include "agent/api/metrics.h"
+#include "agent/api/metrics/metrics.h"
 #include "common/mem.h"
 
 /* Docker's own order does not matter: no two lines fit the same request, but where a literal is

@@ -1,5 +1,5 @@
 /* stack.h - what the files of the noun `stack` share. A stack is whatever carries its name in the
- * label STACK_LABEL; what the managers keep beside that is in manager/api/stack.h. */
+ * label STACK_LABEL; what the managers keep beside that is in manager/api/stacks/stack.h. */
 #ifndef CLI_STACK_H
 #define CLI_STACK_H
 

@@ -4,8 +4,8 @@
  *     a plan ────┼─► wanted ─► target_look() ─► changes ─┤
  *     a revision ┘                                       └─► made           stack_deploy.c
  *
- * "Wanted" and "changes" are the managers' documents (manager/api/stack.h, stack_plan.c). Nothing
- * here changes anything. */
+ * "Wanted" and "changes" are the managers' documents (manager/api/stacks/stack.h, stack_plan.c).
+ * Nothing here changes anything. */
 #ifndef CLI_STACK_TARGET_H
 #define CLI_STACK_TARGET_H
 

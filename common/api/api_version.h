@@ -24,7 +24,7 @@
 /* Who asks, in a text that is the same at every connection and host; likewise. */
 #define API_IDENTITY_HEADER "X-Swarm-Identity"
 
-/* A change that is sent again is done once (manager/api/repeat.h). */
+/* A change that is sent again is done once (manager/api/request/repeat.h). */
 #define API_KEY_HEADER      "Idempotency-Key"
 #define API_NAME_HEADER     "X-Swarm-Request-Name"
 #define API_REPLAYED_HEADER "idempotent-replayed"
@@ -34,7 +34,7 @@
 #define API_OBJECT_HEADER    "X-Swarm-Object"
 #define API_OBJECT_ID_HEADER "X-Swarm-Object-Id"
 
-/* Where swarmd asks the leader who may come from afar (manager/api/clients.h). */
+/* Where swarmd asks the leader who may come from afar (manager/api/swarm/clients.h). */
 #define API_ACCESS_PATH      "/swarm.v1/access"
 #define API_ACCESS_WAIT_MS   3000
 #define API_SERVER_NAMES_MAX 96

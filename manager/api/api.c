@@ -8,11 +8,11 @@
 #include "common/mem.h"
 #include "common/net/listener.h"
 #include "common/net/stream.h"
-#include "manager/api/clients.h"
-#include "manager/api/events.h"
-#include "manager/api/json_cache.h"
-#include "manager/api/logs.h"
-#include "manager/api/request.h"
+#include "manager/api/encode/json_cache.h"
+#include "manager/api/events/events.h"
+#include "manager/api/request/request.h"
+#include "manager/api/services/logs.h"
+#include "manager/api/swarm/clients.h"
 
 #define MAX_CONNECTIONS 1024
 

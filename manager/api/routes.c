@@ -5,11 +5,11 @@
 #include "common/api/api_version.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "manager/api/clients.h"
 #include "manager/api/handlers.h"
-#include "manager/api/recovery.h"
-#include "manager/api/request.h"
-#include "manager/api/volumes.h"
+#include "manager/api/request/request.h"
+#include "manager/api/swarm/clients.h"
+#include "manager/api/swarm/recovery.h"
+#include "manager/api/volumes/volumes.h"
 
 /* clang-format off */
 static const struct route routes[] = {

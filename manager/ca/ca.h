@@ -70,8 +70,8 @@ int64_t ca_life_ns(const Cluster *cluster);
 int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, const void *csr_der,
              size_t csr_len, uint64_t serial, int64_t now_ns, char **ret_pem, struct err *e);
 
-/* A certificate for an end of the API over TLS (manager/api/clients.h), as `grant` says but for the
- * organization, the serial and the beginning, which are filled in here. */
+/* A certificate for an end of the API over TLS (manager/api/swarm/clients.h), as `grant` says but
+ * for the organization, the serial and the beginning, which are filled in here. */
 int ca_certify(const Cluster *cluster, struct loop *loop, const void *csr_der, size_t csr_len,
                const struct x509_grant *grant, char **ret_pem, struct err *e);
 

@@ -5,7 +5,7 @@
 
 #include "common/map.h"
 #include "common/mem.h"
-#include "manager/api/stack.h"
+#include "manager/api/stacks/stack.h"
 #include "manager/store/store.h"
 #include "proto/health.pb-c.h"
 #include "proto/message.h"

@@ -3,8 +3,8 @@
  *     new tasks beside the old ──all run──► reached: they get the step's share of connections
  *         ──its pause is over, or somebody promotes──► the gate ──passed──► the next step
  *
- * Both strategies are lists of such steps (manager/api/labels.c). As the old tasks are all there,
- * to give up in a step takes as long as to tell the balancers. */
+ * Both strategies are lists of such steps (manager/api/spec/labels.c). As the old tasks are all
+ * there, to give up in a step takes as long as to tell the balancers. */
 #ifndef MANAGER_ORCHESTRATOR_STEPS_H
 #define MANAGER_ORCHESTRATOR_STEPS_H
 

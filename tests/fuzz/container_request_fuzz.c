@@ -4,8 +4,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "agent/api/container_json.h"
-#include "agent/api/container_request.h"
+#include "agent/api/json/container_json.h"
+#include "agent/api/spec/container_request.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/message.h"

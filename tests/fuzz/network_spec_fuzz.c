@@ -5,8 +5,8 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/api/network_spec.h"
-#include "manager/api/shape.h"
+#include "manager/api/json/shape.h"
+#include "manager/api/spec/network_spec.h"
 #include "manager/store/change/change.h"
 #include "proto/network/network_address.h"
 

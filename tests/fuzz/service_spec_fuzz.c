@@ -6,9 +6,9 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/api/shape.h"
-#include "manager/api/spec.h"
-#include "manager/api/swarm_spec.h"
+#include "manager/api/json/shape.h"
+#include "manager/api/spec/spec.h"
+#include "manager/api/spec/swarm_spec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

@@ -8,7 +8,7 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/api/encode.h"
+#include "manager/api/encode/encode.h"
 
 /* Checks what was written, and forgets it. */
 static inline void shown(struct json_writer *w)

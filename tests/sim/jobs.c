@@ -68,7 +68,7 @@ static void create_job(struct sim_jobs *j, Change *c)
     change_put_service(c, o);
 }
 
-/* As manager/api/services.c. */
+/* As manager/api/services/services.c. */
 static void run_anew(struct sim_jobs *j, Change *c, const struct service *svc)
 {
     Service *o = service_copy(svc->o);

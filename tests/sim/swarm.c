@@ -139,7 +139,7 @@ bool swarm_demote(struct sim_swarm *w, unsigned node)
     const struct node *n = store_node(s, node_id(node));
     if (n == NULL || n->o->spec->role != NODE_SPEC__ROLE__MANAGER || count_managers(s) < 2 ||
         !raft_node_may_leave(manager_node(sv), n->o->raft_id))
-        return false; /* as manager/api/nodes.c */
+        return false; /* as manager/api/nodes/nodes.c */
     sim_tell(w->sim, "node %u, server %llu, is demoted", node, (unsigned long long)n->o->raft_id);
     return set_role(w, s, n, NODE_SPEC__ROLE__WORKER);
 }

@@ -130,7 +130,7 @@ static void set_replicas(struct sim *sim, ServiceSpec *spec)
         spec->replicas = roll(sim, UPDATES_REPLICAS_MAX + 1);
 }
 
-/* ---- people: as manager/api/services.c and steer.c ---- */
+/* ---- people: as manager/api/services/services.c and steer.c ---- */
 
 static void create_service(struct sim *sim, Change *c)
 {

@@ -18,7 +18,7 @@ def _table(source):
         return re.findall(r'^ +\{"([A-Z]+)", +"(/[^"]*)",', f.read(), re.MULTILINE)
 
 
-ROUTES = sorted({f"{method} {pattern}" for source in ("agent/api/rights.c", "agent/api/route.c", "manager/api/routes.c")
+ROUTES = sorted({f"{method} {pattern}" for source in ("agent/api/access/rights.c", "agent/api/route.c", "manager/api/routes.c")
                  for method, pattern in _table(source)})
 
 

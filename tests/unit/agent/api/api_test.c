@@ -2,7 +2,7 @@
  * own. */
 #include "agent/api/api.h"
 
-#include "agent/api/info.h"
+#include "agent/api/system/info.h"
 #include "common/http/http_server.h"
 #include "common/json.h"
 #include "tests/unit/common/net/net_fixture.h"

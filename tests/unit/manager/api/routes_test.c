@@ -1,5 +1,5 @@
 /* routes_test.c - which handler a request goes to. */
-#include "manager/api/request.h"
+#include "manager/api/request/request.h"
 
 #include "common/mem.h"
 #include "manager/api/handlers.h"

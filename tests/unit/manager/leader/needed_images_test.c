@@ -3,7 +3,7 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/api/stack.h"
+#include "manager/api/stacks/stack.h"
 #include "proto/health.pb-c.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"

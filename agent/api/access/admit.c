@@ -1,0 +1,60 @@
+/* admit.c - the one place that every request passes first: who asks, whether he may, and a line in
+ * the audit log for how it ends. */
+#include <stdio.h>
+#include <sys/socket.h>
+
+#include "agent/api/access/audit.h"
+#include "agent/api/access/remote.h"
+#include "agent/api/access/rights.h"
+#include "agent/api/request/context.h"
+#include "common/api/api_version.h"
+#include "common/net/stream.h"
+#include "common/text/hex.h"
+
+static int identify(struct api *a, struct stream *s, struct caller *ret, struct err *e)
+{
+    struct ucred peer;
+    if (stream_peer_certificate(s) != NULL)
+        return remote_caller(a->remote, s, ret, e);
+    *ret = (struct caller){.role = ROLE_ADMIN, .who = "anybody"};
+    if (stream_peer_cred(s, &peer, NULL) == 0) {
+        snprintf(ret->who, sizeof(ret->who), "uid=%u", peer.uid);
+        snprintf(ret->from, sizeof(ret->from), "pid=%d", peer.pid);
+    } else {
+        snprintf(ret->from, sizeof(ret->from), "%s", stream_peer_address(s));
+    }
+    return 0;
+}
+
+bool api_admit(struct api *a, struct http_request *r, enum role *ret_role)
+{
+    struct stream *s = http_request_stream(r);
+    struct caller caller;
+    struct err e;
+    unsigned minor;
+    const char *path;
+    CLEANUP(freep) char *object = NULL;
+    if (api_version_split(r->path, &minor, &path, NULL) < 0)
+        path = NULL; /* told to who is let in, by who would route it */
+    const struct right *right = rights_find(r->method, path != NULL ? path : "", &object);
+    int rv = identify(a, s, &caller, &e);
+    if (rv == 0 && caller.has_certificate && path != NULL)
+        rv = rights_check(right, caller.role, &e);
+    audit_follow(a->audit, r, &caller, right, object, rv < 0);
+    if (rv < 0) {
+        api_reply_err(r, &e);
+        if (caller.role == ROLE_NONE)
+            stream_finish(s);
+        return false;
+    }
+    (void)http_header_del(&r->headers, API_CLIENT_HEADER);
+    if (caller.key[0] != '\0')
+        http_header_set(&r->headers, API_CLIENT_HEADER, caller.key);
+    CLEANUP(freep) char *who = hex_text(caller.who, strlen(caller.who)); /* a name is any bytes */
+    CLEANUP(freep)
+    char *identity = xasprintf("%s:%s", caller.has_certificate ? "cert" : "peer", who);
+    (void)http_header_del(&r->headers, API_IDENTITY_HEADER);
+    http_header_set(&r->headers, API_IDENTITY_HEADER, identity);
+    *ret_role = caller.role;
+    return true;
+}

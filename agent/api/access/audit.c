@@ -1,0 +1,344 @@
+/* audit.c - see audit.h. */
+#include "agent/api/access/audit.h"
+
+#include <assert.h>
+
+#include "agent/api/access/caller.h"
+#include "agent/api/access/journal.h"
+#include "agent/api/access/rights.h"
+#include "agent/api/request/context.h"
+#include "common/api/api_version.h"
+#include "common/clock.h"
+#include "common/json.h"
+#include "common/net/throttle.h"
+#include "proto/filters.h"
+
+#define FILE_BYTES        (4u << 20)
+#define FILES             4
+#define WAITING_BYTES_MAX (1u << 20)
+#define TEXT_BYTES_MAX    256
+#define ANSWER_BYTES_MAX  8192 /* of those in which an id is looked for */
+#define SEARCHES_MAX      8
+#define TAIL_DEFAULT      100
+#define TAIL_MAX          10000
+
+enum { CHANGES, REFUSALS, BOOKS };
+
+struct book {
+    struct journal journal;
+    struct buf waiting;
+    size_t n_waiting;
+    size_t lost;        /* lines, of which no line has told yet */
+    struct buf writing; /* this and the rest: the worker's while it works */
+    size_t n_writing;   /* and the lost ones that they tell of */
+    struct err failure;
+};
+
+struct search {
+    struct list link;
+    struct http_request *r;
+    struct filters filters;
+    int64_t since_ns, until_ns;
+    size_t tail;
+    char *answer; /* NULL: see `failure` */
+    struct err failure;
+};
+
+struct audit {
+    struct api *api;
+    char *dir;
+    struct book books[BOOKS];
+    struct list searches; /* that wait */
+    size_t n_searches;
+    bool is_working;
+    struct search *searching; /* the worker's */
+    struct throttle complaints;
+};
+
+struct audit *audit_new(struct api *a, const char *dir)
+{
+    struct audit *log = xcalloc(1, sizeof(*log));
+    log->api = a;
+    log->dir = xstrdup(dir);
+    log->books[CHANGES].journal = (struct journal){
+        .dir = log->dir, .name = "changes", .file_bytes = FILE_BYTES, .files = FILES};
+    /* Who may change nothing shall not keep the disk flushing that raft, too, waits for. */
+    log->books[REFUSALS].journal = (struct journal){.dir = log->dir,
+                                                    .name = "refusals",
+                                                    .file_bytes = FILE_BYTES,
+                                                    .files = FILES,
+                                                    .skips_sync = true};
+    list_init(&log->searches);
+    return log;
+}
+
+void audit_free(struct audit *log)
+{
+    if (log == NULL)
+        return;
+    assert(!log->is_working);
+    free(log->dir);
+    free(log);
+}
+
+/* ---- in the worker ---- */
+
+static const char *text_of(const json_t *entry, const char *key)
+{
+    const char *text = json_string_value(json_object_get(entry, key));
+    return text != NULL ? text : "";
+}
+
+static bool is_wanted(void *arg, const json_t *entry)
+{
+    const struct search *s = arg;
+    const struct filters *f = &s->filters;
+    int64_t at_ns;
+    return time_parse_rfc3339(text_of(entry, "Time"), &at_ns) && at_ns >= s->since_ns &&
+           at_ns <= s->until_ns && filters_match(f, "who", text_of(entry, "Who")) &&
+           filters_match(f, "role", text_of(entry, "Role")) &&
+           filters_match(f, "result", text_of(entry, "Result")) &&
+           filters_match_prefix(f, "from", text_of(entry, "From")) &&
+           filters_match_prefix(f, "action", text_of(entry, "Action")) &&
+           (filters_match_prefix(f, "object", text_of(entry, "Object")) ||
+            filters_match_prefix(f, "object", text_of(entry, "ID")));
+}
+
+/* The newest of both books, the oldest first. Times are of one length, and sort as text. */
+static void search(const struct audit *log, struct search *s)
+{
+    CLEANUP(json_decrefp) json_t *a = json_array(), *b = json_array();
+    CLEANUP(json_decrefp) json_t *all = json_array();
+    if (journal_search(&log->books[CHANGES].journal, is_wanted, s, s->tail, a, &s->failure) < 0 ||
+        journal_search(&log->books[REFUSALS].journal, is_wanted, s, s->tail, b, &s->failure) < 0)
+        return;
+    for (size_t i = 0, k = 0; i + k < s->tail;) {
+        json_t *x = json_array_get(a, i), *y = json_array_get(b, k);
+        if (x == NULL && y == NULL)
+            break;
+        bool x_is_newer = strcmp(text_of(x, "Time"), text_of(y, "Time")) > 0;
+        json_array_insert(all, 0, x_is_newer ? x : y);
+        ++*(x_is_newer ? &i : &k);
+    }
+    s->answer = json_text(all);
+}
+
+static void work(void *arg)
+{
+    struct audit *log = arg;
+    for (struct book *b = log->books; b < log->books + BOOKS; b++)
+        if (b->writing.len > 0)
+            (void)journal_append(&b->journal, b->writing.data, b->writing.len,
+                                 &b->failure); /* on_worked() looks at it */
+    if (log->searching != NULL)
+        search(log, log->searching);
+}
+
+/* ---- on the loop: one piece of work at a time, so that a search finds all before it ---- */
+
+static void on_worked(void *arg);
+
+static void advance(struct audit *log)
+{
+    if (log->is_working)
+        return;
+    for (struct book *b = log->books; b < log->books + BOOKS; b++) {
+        if (b->n_waiting == 0)
+            continue;
+        if (b->lost > 0)
+            buf_addf(&b->waiting,
+                     "{\"Time\":\"%s\",\"Action\":\"audit.lost\",\"Object\":\"%zu lines\"}\n",
+                     time_rfc3339(loop_wall_ns(log->api->loop)).s, b->lost);
+        b->writing = b->waiting;
+        b->n_writing = b->n_waiting + b->lost;
+        b->waiting = (struct buf){0};
+        b->n_waiting = b->lost = 0;
+        log->is_working = true;
+    }
+    log->searching = LIST_FIRST(&log->searches, struct search, link);
+    log->is_working |= log->searching != NULL;
+    if (log->is_working)
+        api_work(log->api, work, on_worked, log);
+}
+
+static void answer(struct audit *log, struct search *s)
+{
+    if (s->answer != NULL)
+        http_reply(s->r, 200, API_JSON, s->answer, strlen(s->answer));
+    else
+        api_reply_err(s->r, &s->failure);
+    list_remove(&s->link);
+    log->n_searches--;
+    filters_done(&s->filters);
+    free(s->answer);
+    free(s);
+}
+
+static void on_worked(void *arg)
+{
+    struct audit *log = arg;
+    for (struct book *b = log->books; b < log->books + BOOKS; b++) {
+        if (b->failure.code != 0) {
+            throttle_log(&log->complaints, loop_now_ms(log->api->loop), LOG_WARN,
+                         "audit log: %s -> %zu lines are lost", b->failure.msg, b->n_writing);
+            b->lost += b->n_writing;
+        }
+        b->failure.code = 0;
+        buf_done(&b->writing);
+    }
+    if (log->searching != NULL)
+        answer(log, STEAL(log->searching));
+    log->is_working = false;
+    advance(log);
+}
+
+/* ---- a line ---- */
+
+struct line {
+    struct audit *log;
+    json_t *entry;
+    bool is_refused;
+};
+
+/* What a stranger has chosen: cut, and ASCII. Nothing is set for NULL and "". */
+static void set_text(json_t *entry, const char *key, const char *text)
+{
+    struct buf b = {0};
+    for (const char *p = text; p != NULL && *p != '\0' && b.len < TEXT_BYTES_MAX; p++)
+        buf_addf(&b, *p >= ' ' && *p < 0x7f ? "%c" : "%%%02X", (unsigned char)*p);
+    if (b.len > 0)
+        json_object_set_new(entry, key, json_string(buf_str(&b)));
+    buf_done(&b);
+}
+
+/* The leader says it in headers; what is made on this host, in the answer. */
+static void set_subject(json_t *entry, const struct http_outcome *o)
+{
+    set_text(entry, "Object", http_header_get(o->headers, API_OBJECT_HEADER));
+    set_text(entry, "ID", http_header_get(o->headers, API_OBJECT_ID_HEADER));
+    if (o->status != 201 || o->body_len == 0 || o->body_len > ANSWER_BYTES_MAX)
+        return;
+    CLEANUP(json_decrefp) json_t *made = json_parse(o->body, o->body_len, NULL);
+    set_text(entry, "Object", text_of(made, "Name"));
+    set_text(entry, "ID", text_of(made, "Id"));
+}
+
+/* Who is cut off from the leader, or the leader from the others, may have been heard all the same.
+ */
+static const char *result_of(int status, bool is_refused)
+{
+    if (is_refused || status == 403)
+        return "refused";
+    if (status == 0 || status == 503)
+        return "unknown";
+    return status < 400 ? "ok" : "failed";
+}
+
+static void on_outcome(void *arg, const struct http_outcome *o)
+{
+    CLEANUP(freep) struct line *l = arg;
+    CLEANUP(json_decrefp) json_t *entry = l->entry;
+    const char *result = result_of(o->status, l->is_refused);
+    bool is_change = strcmp(result, "ok") == 0 || strcmp(result, "unknown") == 0;
+    struct book *b = &l->log->books[is_change ? CHANGES : REFUSALS];
+    set_text(entry, "Time", time_rfc3339(loop_wall_ns(l->log->api->loop)).s);
+    set_subject(entry, o);
+    json_object_set_new(entry, "Status", json_integer(o->status));
+    set_text(entry, "Result", result);
+    /* Under a name that was used before any request is answered with 200, also a forbidden one. */
+    if (http_header_get(o->headers, API_REPLAYED_HEADER) != NULL)
+        json_object_set_new(entry, "Repeated", json_true());
+    CLEANUP(freep) char *text = json_text(entry);
+    if (b->waiting.len > WAITING_BYTES_MAX) {
+        b->lost++;
+        return;
+    }
+    buf_adds(&b->waiting, text);
+    b->n_waiting++;
+    advance(l->log);
+}
+
+/* The parameters that say what is done. Others may hold secrets: a build's arguments, an import's
+ * URL. */
+static void set_detail(json_t *entry, const struct http_fields *query)
+{
+    static const char *const told[] = {"rollback",
+                                       "force",
+                                       "signal",
+                                       "name",
+                                       "fromImage",
+                                       "repo",
+                                       "tag",
+                                       "t",
+                                       "container",
+                                       "path",
+                                       "rotateWorkerToken",
+                                       "rotateManagerToken",
+                                       "rotateManagerUnlockKey"};
+    struct buf b = {0};
+    for (size_t i = 0; i < ARRAY_SIZE(told); i++) {
+        const char *value = http_param_get(query, told[i]);
+        if (value != NULL && value[0] != '\0' && strcmp(value, "false") != 0)
+            buf_addf(&b, "%s%s=%.200s", b.len > 0 ? " " : "", told[i], value);
+    }
+    set_text(entry, "Detail", buf_str(&b));
+    buf_done(&b);
+}
+
+/* A route that the table has not heard of is a change unless its method says no. */
+static bool is_worth_a_line(const struct http_request *r, const struct right *right)
+{
+    return right != NULL ? right->action != NULL
+                         : strcmp(r->method, "GET") != 0 && strcmp(r->method, "HEAD") != 0;
+}
+
+void audit_follow(struct audit *log, struct http_request *r, const struct caller *caller,
+                  const struct right *right, const char *object, bool is_refused)
+{
+    if (log == NULL || (!is_refused && !is_worth_a_line(r, right)))
+        return;
+    struct line *l = xcalloc(1, sizeof(*l));
+    *l = (struct line){log, json_pack("{sn}", "Time"), is_refused}; /* first, and filled in last */
+    CLEANUP(freep) char *request = xasprintf("%s %.300s", r->method, r->path);
+    set_text(l->entry, "Who", caller->who);
+    set_text(l->entry, "Role", role_name(caller->role));
+    set_text(l->entry, "From", caller->from);
+    set_text(l->entry, "Action", right != NULL && right->action != NULL ? right->action : request);
+    set_text(l->entry, "Object", object);
+    set_detail(l->entry, &r->query);
+    http_observe(r, on_outcome, l);
+}
+
+/* ---- searching ---- */
+
+/* False: answered. */
+static bool read_tail(struct http_request *r, size_t *ret)
+{
+    const char *text = http_param_get(&r->query, "tail");
+    char *end = NULL;
+    *ret = text != NULL ? strtoul(text, &end, 10) : TAIL_DEFAULT;
+    if (*ret > 0 && *ret <= TAIL_MAX && (end == NULL || *end == '\0'))
+        return true;
+    CLEANUP(freep) char *why = xasprintf("tail must be a number from 1 to %d", TAIL_MAX);
+    http_reply_error(r, 400, why);
+    return false;
+}
+
+void api_audit(struct api *a, struct http_request *r, const char *name)
+{
+    static const char *const known[] = {"who", "role", "from", "action", "object", "result", NULL};
+    CLEANUP(freep) struct search *s = xcalloc(1, sizeof(*s));
+    (void)name;
+    s->r = r;
+    s->until_ns = INT64_MAX;
+    if (a->audit == NULL) {
+        http_reply_error(r, 501, "this daemon keeps no audit log");
+    } else if (a->audit->n_searches == SEARCHES_MAX) {
+        http_reply_error(r, 429, "too many search the audit log: try again");
+    } else if (api_time(r, "since", &s->since_ns) && api_time(r, "until", &s->until_ns) &&
+               read_tail(r, &s->tail) && api_filters(r, known, &s->filters)) {
+        list_add_tail(&a->audit->searches, &STEAL(s)->link);
+        a->audit->n_searches++;
+        advance(a->audit);
+    }
+}

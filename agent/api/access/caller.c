@@ -1,0 +1,82 @@
+/* caller.c - see caller.h. */
+#include "agent/api/access/caller.h"
+
+#include <stdio.h>
+
+#include "common/clock.h"
+#include "common/mem.h"
+#include "common/text/hex.h"
+
+void caller_of_certificate(struct caller *c, X509 *certificate, struct x509_facts *ret_facts)
+{
+    uint8_t digest[X509_DIGEST_BYTES];
+    *c = (struct caller){.has_certificate = true};
+    *ret_facts = (struct x509_facts){0}; /* what cannot be read has ended long ago */
+    if (x509_key_digest(certificate, digest, NULL) < 0 ||
+        x509_facts(certificate, ret_facts, NULL) < 0)
+        return;
+    CLEANUP(freep) char *key = hex_text(digest, sizeof(digest));
+    snprintf(c->key, sizeof(c->key), "%s", key);
+    snprintf(c->who, sizeof(c->who), "%s", ret_facts->common_name);
+}
+
+static int check_end(const struct caller *c, int64_t end_ns, int64_t now_ns, struct err *e)
+{
+    if (now_ns <= end_ns)
+        return 0;
+    return err_set(e, ERR_DENIED, "client certificate %s ended at %s: make a new one", c->who,
+                   time_rfc3339(end_ns).s);
+}
+
+static const char *text_of(const json_t *client, const char *key)
+{
+    const char *text = json_string_value(json_object_get(client, key));
+    return text != NULL ? text : "";
+}
+
+int caller_judge(struct caller *c, const struct x509_facts *f, const json_t *clients,
+                 int64_t now_ns, struct err *e)
+{
+    size_t i;
+    json_t *client;
+    c->role = ROLE_NONE;
+    if (strcmp(f->unit, X509_UNIT_CLIENT) != 0)
+        return err_set(e, ERR_DENIED,
+                       "this is no client certificate, and a node's does not open the API: make "
+                       "one with `swarm client-cert create`");
+    if (clients == NULL)
+        return err_set(e, ERR_UNAVAILABLE,
+                       "this node has no word from the swarm's leader, and cannot know whether "
+                       "your certificate still counts: try again, or another manager");
+    json_array_foreach(clients, i, client) {
+        int64_t end_ns = 0;
+        if (strcmp(text_of(client, "Key"), c->key) != 0 ||
+            strcmp(text_of(client, "Name"), c->who) != 0)
+            continue;
+        (void)time_parse_rfc3339(text_of(client, "ExpiresAt"), &end_ns); /* else it has ended */
+        if (check_end(c, end_ns, now_ns, e) < 0)
+            return ERR_DENIED;
+        c->role = role_named(text_of(client, "Role"));
+        if (c->role != ROLE_NONE)
+            return 0;
+    }
+    return err_set(e, ERR_DENIED, "client certificate %s was revoked", c->who);
+}
+
+int caller_judge_foreign(struct caller *c, const struct x509_facts *f, int64_t now_ns,
+                         struct err *e)
+{
+    static const char *const ours[] = {X509_UNIT_NODE, X509_UNIT_MANAGER, X509_UNIT_CLIENT,
+                                       X509_UNIT_API};
+    c->role = ROLE_NONE;
+    c->key[0] = '\0';
+    for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
+        if (strcmp(f->unit, ours[i]) == 0)
+            return err_set(e, ERR_DENIED,
+                           "this certificate is a swarm's, and swarmd was given a CA of its own "
+                           "(--tlscacert)");
+    if (check_end(c, f->not_after_ns, now_ns, e) < 0)
+        return ERR_DENIED;
+    c->role = ROLE_ADMIN;
+    return 0;
+}

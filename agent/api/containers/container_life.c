@@ -1,0 +1,289 @@
+/* container_life.c - create, start, stop, kill, wait, remove and the like: Docker's requests as
+ * commands of the executor. */
+#include <signal.h>
+#include <string.h>
+
+#include "agent/api/handlers.h"
+#include "agent/api/json/shapes.h"
+#include "agent/api/request/call.h"
+#include "agent/api/spec/container_request.h"
+#include "agent/executor/resolve.h"
+#include "agent/image/image.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "proto/message.h"
+
+#define CREATE_BYTES_MAX (1u << 20) /* it is kept in memory, for thousands of containers */
+
+static const char *param(const struct http_request *r, const char *name)
+{
+    const char *text = http_param_get(&r->query, name);
+    return text != NULL ? text : "";
+}
+
+static const char *name_param(const struct http_request *r)
+{
+    const char *name = param(r, "name");
+    return name + (name[0] == '/');
+}
+
+/* ---- create ---- */
+
+/* "linux/amd64", with a variant or without; "amd64"; "linux"; "". */
+static bool is_for(const struct image_config *image, const char *platform)
+{
+    CLEANUP(freep) char *own = xasprintf("%s/%s", image->os, image->architecture);
+    size_t n = strlen(own);
+    return platform[0] == '\0' || strcmp(platform, image->os) == 0 ||
+           strcmp(platform, image->architecture) == 0 ||
+           (strncmp(platform, own, n) == 0 && (platform[n] == '\0' || platform[n] == '/'));
+}
+
+static int read_new(struct api *a, const json_t *body, const char *platform, Standalone **ret,
+                    json_t *warnings, struct err *e)
+{
+    const char *reference = "";
+    if (json_get_string(body, "Image", &reference, e) < 0)
+        return e->code;
+    if (reference[0] == '\0')
+        return err_set(e, ERR_INVALID, "config cannot be empty in order to create a container");
+    const struct image *image = image_resolve(a->images, reference, e);
+    if (image == NULL)
+        return e->code;
+    if (!is_for(image->config, platform))
+        return err_set(
+            e, ERR_NOT_FOUND,
+            "image with reference %.200s was found but does not match the specified platform: "
+            "wanted %.60s, actual: %s/%s",
+            reference, platform, image->config->os, image->config->architecture);
+    *e = (struct err){0};
+    if (container_request_read(body, image->config->exposed_ports, ret, warnings, e) < 0)
+        return e->code;
+    field_set(&(*ret)->image_id, image->id);
+    return 0;
+}
+
+void api_container_create(struct api *a, struct http_request *r, const char *name)
+{
+    (void)name;
+    struct err e = {0};
+    Standalone *o = NULL;
+    char id[65] = "";
+    if (r->body.len > CREATE_BYTES_MAX) {
+        http_reply_error(r, 413, "a container's configuration is larger than 1 MiB");
+        return;
+    }
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_container_shape);
+    if (body == NULL)
+        return;
+    struct call *c = call_new(a, r, 201);
+    c->body = json_pack("{s:s s:[]}", "Id", "", "Warnings");
+    int rv = read_new(a, body, param(r, "platform"), &o, json_object_get(c->body, "Warnings"), &e);
+    if (rv == 0) {
+        field_set(&o->name, name_param(r));
+        rv = command_create(a->runner, o, id, &c->waiter, &e);
+        json_object_set_new(c->body, "Id", json_string(id));
+    }
+    call_begun(c, rv, &e);
+}
+
+/* ---- start ---- */
+
+/* docker's CLI makes its exit codes 126 and 127 of the words that runc has for these. */
+static void answer_start(struct call *c, int rv, const struct err *e)
+{
+    int code = c->waiter.exit_code;
+    if (rv == 0) {
+        api_reply_empty(c->r, 204);
+        return;
+    }
+    if (code != 126 && code != 127) {
+        api_reply_err(c->r, e);
+        return;
+    }
+    CLEANUP(freep)
+    char *text = xasprintf("unable to start container process: %s (%s)", e->msg,
+                           code == 127 ? "executable file not found" : "permission denied");
+    http_reply_error(c->r, 400, text);
+}
+
+void api_container_start(struct api *a, struct http_request *r, const char *name)
+{
+    struct err e;
+    struct call *c = call_new(a, r, 204);
+    c->answer = answer_start;
+    call_begun(c, command_start(a->runner, name, &c->waiter, &e), &e);
+}
+
+/* ---- stop, restart, kill ---- */
+
+/* *ret stays where none is named. */
+static int read_signal(const struct http_request *r, int *ret, struct err *e)
+{
+    const char *text = param(r, "signal");
+    if (text[0] != '\0' && (*ret = resolve_signal(text)) < 0)
+        return err_set(e, ERR_INVALID, "invalid signal: %.60s", text);
+    return 0;
+}
+
+static int read_halt(const struct http_request *r, struct halt *ret, struct err *e)
+{
+    const char *text = param(r, "t");
+    char *end;
+    *ret = (struct halt){.has_grace = text[0] != '\0', .grace_s = strtoll(text, &end, 10)};
+    if (*end != '\0')
+        return err_set(e, ERR_INVALID, "invalid value for t: \"%.60s\" is no number of seconds",
+                       text);
+    return read_signal(r, &ret->signo, e);
+}
+
+void api_container_stop(struct api *a, struct http_request *r, const char *name)
+{
+    struct halt how;
+    struct err e;
+    struct call *c = call_new(a, r, 204);
+    int rv = read_halt(r, &how, &e);
+    call_begun(c, rv < 0 ? rv : command_stop(a->runner, name, how, &c->waiter, &e), &e);
+}
+
+void api_container_restart(struct api *a, struct http_request *r, const char *name)
+{
+    struct halt how;
+    struct err e;
+    struct call *c = call_new(a, r, 204);
+    int rv = read_halt(r, &how, &e);
+    c->answer = answer_start;
+    call_begun(c, rv < 0 ? rv : command_restart(a->runner, name, how, &c->waiter, &e), &e);
+}
+
+void api_container_kill(struct api *a, struct http_request *r, const char *name)
+{
+    int signo = SIGKILL;
+    struct err e;
+    struct call *c = call_new(a, r, 204);
+    int rv = read_signal(r, &signo, &e);
+    call_begun(c, rv < 0 ? rv : command_kill(a->runner, name, signo, &c->waiter, &e), &e);
+}
+
+/* ---- wait ---- */
+
+static void answer_wait(struct call *c, int rv, const struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *j = json_pack("{s:i}", "StatusCode", c->waiter.exit_code);
+    if (rv < 0)
+        json_object_set_new(j, "Error", json_pack("{s:s}", "Message", e->msg));
+    CLEANUP(freep) char *text = json_text(j);
+    (void)http_reply_chunk(c->r, text, strlen(text)); /* it is all there is */
+    http_reply_end(c->r);
+}
+
+/* The head goes out at once: docker's CLI starts the container when it has that. */
+void api_container_wait(struct api *a, struct http_request *r, const char *name)
+{
+    static const char *const conditions[] = {[WAIT_NOT_RUNNING] = "not-running",
+                                             [WAIT_NEXT_EXIT] = "next-exit",
+                                             [WAIT_REMOVED] = "removed"};
+    const char *condition = param(r, "condition");
+    struct err e;
+    size_t i = 0;
+    while (condition[0] != '\0' && i < ARRAY_SIZE(conditions) &&
+           strcmp(conditions[i], condition) != 0)
+        i++;
+    struct call *c = call_new(a, r, 200);
+    int rv = i < ARRAY_SIZE(conditions)
+                 ? command_wait(a->runner, name, (enum wait_for)i, &c->waiter, &e)
+                 : err_set(&e, ERR_INVALID, "invalid condition: \"%.60s\"", condition);
+    c->answer = answer_wait;
+    c->has_begun = rv == 0;
+    if (rv == 0)
+        (void)http_reply_begin(r, 200, API_JSON);
+    call_begun(c, rv, &e);
+}
+
+/* ---- the small ones ---- */
+
+void api_container_remove(struct api *a, struct http_request *r, const char *name)
+{
+    unsigned flags = (http_param_bool(&r->query, "force", false) ? REMOVE_RUNNING : 0u) |
+                     (http_param_bool(&r->query, "v", false) ? REMOVE_VOLUMES : 0u);
+    struct err e;
+    struct call *c = call_new(a, r, 204);
+    call_begun(c,
+               http_param_bool(&r->query, "link", false)
+                   ? err_set(&e, ERR_UNIMPLEMENTED, "links between containers are not supported")
+                   : command_remove(a->runner, name, flags, &c->waiter, &e),
+               &e);
+}
+
+void api_container_pause(struct api *a, struct http_request *r, const char *name)
+{
+    struct err e;
+    struct call *c = call_new(a, r, 204);
+    call_begun(c, command_pause(a->runner, name, &c->waiter, &e), &e);
+}
+
+void api_container_unpause(struct api *a, struct http_request *r, const char *name)
+{
+    struct err e;
+    struct call *c = call_new(a, r, 204);
+    call_begun(c, command_unpause(a->runner, name, &c->waiter, &e), &e);
+}
+
+void api_container_rename(struct api *a, struct http_request *r, const char *name)
+{
+    struct err e;
+    struct call *c = call_new(a, r, 204);
+    call_begun(c, command_rename(a->runner, name, name_param(r), &c->waiter, &e), &e);
+}
+
+void api_container_update(struct api *a, struct http_request *r, const char *name)
+{
+    struct container_view v;
+    struct err e = {0};
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_host_config_shape);
+    if (body == NULL)
+        return;
+    struct call *c = call_new(a, r, 200);
+    c->body = json_pack("{s:[]}", "Warnings");
+    int rv = containers_find(a->runner, name, &v, &e);
+    Standalone *changed =
+        rv == 0 && v.standalone != NULL ? message_copy(&v.standalone->base) : NULL;
+    if (changed != NULL)
+        rv = container_request_limits(body, changed, json_object_get(c->body, "Warnings"), &e);
+    if (rv == 0) /* a task's is refused there */
+        rv = command_update(a->runner, name, changed, &c->waiter, &e);
+    message_wipe_free(changed);
+    call_begun(c, rv, &e);
+}
+
+/* ---- POST /networks/{name}/connect, disconnect ---- */
+
+void api_network_connect(struct api *a, struct http_request *r, const char *name)
+{
+    const char *container = "";
+    json_t *endpoint = NULL;
+    NetworkAttachment *to = NULL;
+    struct err e = {0};
+    CLEANUP(json_decrefp) json_t *body = api_body(r);
+    if (body == NULL)
+        return;
+    struct call *c = call_new(a, r, 200);
+    bool is_read = json_get_string(body, "Container", &container, &e) == 0 &&
+                   json_get_object(body, "EndpointConfig", &endpoint, &e) == 0 &&
+                   container_request_network(name, endpoint, &to, &e) == 0;
+    call_begun(c, is_read ? command_connect(a->runner, container, to, &c->waiter, &e) : e.code, &e);
+    message_wipe_free(to);
+}
+
+void api_network_disconnect(struct api *a, struct http_request *r, const char *name)
+{
+    const char *container = "", *network = container_request_network_name(name);
+    struct err e;
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_network_shape);
+    if (body == NULL)
+        return;
+    struct call *c = call_new(a, r, 200);
+    int rv = json_get_string(body, "Container", &container, &e);
+    call_begun(c, rv < 0 ? rv : command_disconnect(a->runner, container, network, &c->waiter, &e),
+               &e);
+}

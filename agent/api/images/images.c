@@ -1,0 +1,152 @@
+/* images.c - the images that are here: list, inspect, history, tag, remove, prune. */
+#include <string.h>
+
+#include "agent/api/events/tell.h"
+#include "agent/api/handlers.h"
+#include "agent/api/request/context.h"
+#include "agent/image/image.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "proto/filters.h"
+
+static void reply_json_or_err(struct http_request *r, json_t *take, const struct err *e)
+{
+    if (take != NULL)
+        api_reply_json(r, 200, take);
+    else
+        api_reply_err(r, e);
+}
+
+json_t *api_images_for(const struct http_request *r, json_t *images)
+{
+    size_t i;
+    json_t *image;
+    if (api_minor(r) >= 44)
+        return images;
+    json_array_foreach(images, i, image)
+        api_images_for(r, image);
+    if (json_is_object(images))
+        json_object_set(images, "VirtualSize", json_object_get(images, "Size"));
+    return images;
+}
+
+void api_image_list(struct api *a, struct http_request *r, const char *name)
+{
+    struct err e;
+    const char *filters = http_param_get(&r->query, "filters");
+    CLEANUP(freep) char *by_name = NULL;
+    name = http_param_get(&r->query, "filter"); /* before 1.41, docker-py's images(name) */
+    if (api_minor(r) < 41 && name != NULL && name[0] != '\0') {
+        CLEANUP(filters_done) struct filters given = {0};
+        static const char *const known[] = {"before", "dangling", "label", "reference",
+                                            "since",  "until",    NULL};
+        if (!api_filters(r, known, &given))
+            return;
+        given.keys = given.keys != NULL ? given.keys : json_object();
+        json_object_set_new(given.keys, "reference", json_pack("[o*]", json_string(name)));
+        filters = by_name = json_text(given.keys);
+    }
+    reply_json_or_err(r, api_images_for(r, image_list_json(a->images, filters, &e)), &e);
+}
+
+void api_image_inspect(struct api *a, struct http_request *r, const char *name)
+{
+    struct err e;
+    reply_json_or_err(r, api_images_for(r, image_inspect_json(a->images, name, &e)), &e);
+}
+
+void api_image_history(struct api *a, struct http_request *r, const char *name)
+{
+    struct err e;
+    reply_json_or_err(r, image_history_json(a->images, name, &e), &e);
+}
+
+/* ---- changes: the answer comes when they are on disk ---- */
+
+struct image_change {
+    struct api *api;
+    struct http_request *r;
+    char *new_name; /* of a tag */
+    json_t *before; /* of a removal: the list of images, for its events */
+    json_t *answer; /* of a removal */
+};
+
+static struct image_change *change_new(struct api *a, struct http_request *r, const char *new_name)
+{
+    struct image_change *c = xcalloc(1, sizeof(*c));
+    c->api = a;
+    c->r = r;
+    if (new_name != NULL)
+        c->new_name = xstrdup(new_name);
+    else
+        c->before = image_list_json(a->images, NULL, NULL);
+    return c;
+}
+
+static void change_free(struct image_change *c)
+{
+    free(c->new_name);
+    json_decref(c->before);
+    json_decref(c->answer);
+    free(c);
+}
+
+static void on_changed(void *arg, int rv, const struct err *e)
+{
+    struct image_change *c = arg;
+    if (rv < 0) {
+        api_reply_err(c->r, e);
+    } else if (c->answer == NULL) {
+        tell_image(c->api, "tag", c->new_name);
+        api_reply_empty(c->r, 201);
+    } else {
+        const json_t *pruned = json_object_get(c->answer, "ImagesDeleted");
+        tell_images_removed(c->api, pruned != NULL ? pruned : c->answer, c->before);
+        if (pruned != NULL)
+            tell_pruned(c->api, "image",
+                        json_integer_value(json_object_get(c->answer, "SpaceReclaimed")));
+        api_reply_json(c->r, 200, STEAL(c->answer));
+    }
+    change_free(c);
+}
+
+void api_image_tag(struct api *a, struct http_request *r, const char *name)
+{
+    const char *repo = http_param_get(&r->query, "repo");
+    const char *tag = http_param_get(&r->query, "tag");
+    struct err e;
+    if (repo == NULL || repo[0] == '\0') {
+        http_reply_error(r, 400, "repository name is missing");
+        return;
+    }
+    CLEANUP(freep)
+    char *full = tag != NULL && tag[0] != '\0' ? xasprintf("%s:%s", repo, tag) : xstrdup(repo);
+    struct image_change *c = change_new(a, r, full);
+    if (image_tag(a->images, name, full, on_changed, c, &e) < 0) {
+        change_free(c);
+        api_reply_err(r, &e);
+    }
+}
+
+void api_image_remove(struct api *a, struct http_request *r, const char *name)
+{
+    struct err e;
+    struct image_change *c = change_new(a, r, NULL);
+    bool force = http_param_bool(&r->query, "force", false);
+    if (image_remove(a->images, name, force, &c->answer, on_changed, c, &e) < 0) {
+        change_free(c);
+        api_reply_err(r, &e);
+    }
+}
+
+void api_image_prune(struct api *a, struct http_request *r, const char *name)
+{
+    (void)name;
+    struct err e;
+    const char *filters = http_param_get(&r->query, "filters");
+    struct image_change *c = change_new(a, r, NULL);
+    if (image_prune(a->images, filters, &c->answer, on_changed, c, &e) < 0) {
+        change_free(c);
+        api_reply_err(r, &e);
+    }
+}

@@ -1,0 +1,375 @@
+/* container_json.c - see container_json.h. */
+#include "agent/api/json/container_json.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/api/json/host_config.h"
+#include "agent/api/json/network_json.h"
+#include "agent/executor/local_id.h"
+#include "common/clock.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/utf8.h"
+
+#define SECOND        INT64_C(1000000000)
+#define NO_TIME       "0001-01-01T00:00:00Z"
+#define SUMMARY_CHARS 4096 /* of the command, in a list */
+
+/* ---- words ---- */
+
+void container_duration(struct buf *out, int64_t ns)
+{
+    int64_t s = ns / SECOND, m = s / 60, h = (s + 1800) / 3600;
+    if (s < 1)
+        buf_adds(out, "Less than a second");
+    else if (s == 1)
+        buf_adds(out, "1 second");
+    else if (s < 60)
+        buf_addf(out, "%lld seconds", (long long)s);
+    else if (m == 1)
+        buf_adds(out, "About a minute");
+    else if (m < 60)
+        buf_addf(out, "%lld minutes", (long long)m);
+    else if (h == 1)
+        buf_adds(out, "About an hour");
+    else if (h < 48)
+        buf_addf(out, "%lld hours", (long long)h);
+    else if (h < 24 * 7 * 2)
+        buf_addf(out, "%lld days", (long long)(h / 24));
+    else if (h < 24 * 30 * 2)
+        buf_addf(out, "%lld weeks", (long long)(h / 24 / 7));
+    else if (h < 24 * 365 * 2)
+        buf_addf(out, "%lld months", (long long)(h / 24 / 30));
+    else
+        buf_addf(out, "%lld years", (long long)(h / 24 / 365));
+}
+
+const char *container_state_word(const struct container_view *v)
+{
+    if (v->paused)
+        return "paused";
+    if (v->restarting)
+        return "restarting";
+    switch (v->state) {
+    case CONTAINER_CREATED:
+        return "created";
+    case CONTAINER_RUNNING:
+        return "running";
+    case CONTAINER_EXITED:
+        break;
+    }
+    return "exited";
+}
+
+void container_status(struct buf *out, const struct container_view *v, int64_t now_ns)
+{
+    if (v->state == CONTAINER_CREATED) {
+        buf_adds(out, "Created");
+    } else if (v->state == CONTAINER_EXITED) {
+        buf_addf(out, "%s (%d) ", v->restarting ? "Restarting" : "Exited", v->exit_code);
+        container_duration(out, now_ns - v->finished_ns);
+        buf_adds(out, " ago");
+    } else {
+        buf_adds(out, "Up ");
+        container_duration(out, now_ns - v->started_ns);
+        if (v->paused)
+            buf_adds(out, " (Paused)");
+        else if (v->health == HEALTH_STARTING)
+            buf_adds(out, " (health: starting)");
+        else if (v->health != HEALTH_NONE)
+            buf_addf(out, " (%s)", health_state_name(v->health));
+    }
+}
+
+static json_t *time_json(int64_t ns)
+{
+    return json_string(ns == 0 ? NO_TIME : time_rfc3339(ns).s);
+}
+
+/* ---- parts that both shapes have ---- */
+
+static json_t *mounts_json(const struct container_view *v)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < v->n_mounts; i++) {
+        const Mount *m = v->mounts[i];
+        json_t *j =
+            json_pack("{s:s s:s s:s s:s s:b s:s}", "Type", host_config_mount_type(m), "Source",
+                      m->type == MOUNT__TYPE__BIND ? m->source
+                      : v->mount_sources != NULL   ? v->mount_sources[i]
+                                                   : "",
+                      "Destination", m->target, "Mode", "", "RW", !m->read_only, "Propagation",
+                      m->type == MOUNT__TYPE__BIND && m->propagation[0] == '\0' ? "rprivate"
+                                                                                : m->propagation);
+        if (m->type == MOUNT__TYPE__VOLUME) {
+            json_object_set_new(j, "Name", json_string(m->source));
+            json_object_set_new(j, "Driver",
+                                json_string(m->driver[0] != '\0' ? m->driver : "local"));
+        }
+        json_array_append_new(list, j);
+    }
+    return list;
+}
+
+struct endpoint {
+    const char *network_id, *ip, *ip6, *gateway, *mac;
+    unsigned ip_prefix, ip6_prefix;
+    json_t *aliases; /* taken */
+};
+
+static json_t *endpoint_json(const struct container_view *v, const struct endpoint *p)
+{
+    return json_pack(
+        "{s:n s:n s:o s:s s:n s:s s:s s:s s:s s:i s:s s:s s:i s:n}", "IPAMConfig", "Links",
+        "Aliases", p->aliases, "MacAddress", p->mac, "DriverOpts", "NetworkID", p->network_id,
+        "EndpointID", v->state == CONTAINER_RUNNING ? v->id : "", "Gateway", p->gateway,
+        "IPAddress", p->ip, "IPPrefixLen", (int)p->ip_prefix, "IPv6Gateway", "",
+        "GlobalIPv6Address", p->ip6, "GlobalIPv6PrefixLen", (int)p->ip6_prefix, "DNSNames");
+}
+
+/* The networks that a standalone container will be on when it runs. */
+static void add_asked_for(json_t *j, const struct container_view *v)
+{
+    const TaskSpec *t = v->standalone->spec;
+    for (size_t i = 0; i < t->n_networks; i++) {
+        const NetworkAttachment *n = t->networks[i];
+        const struct endpoint p = {.network_id = "",
+                                   .ip = "",
+                                   .ip6 = "",
+                                   .gateway = "",
+                                   .mac = "",
+                                   .aliases = host_config_texts(n->aliases, n->n_aliases)};
+        json_object_set_new(j, n->target, endpoint_json(v, &p));
+    }
+}
+
+/* Who is on networks of the swarm is on the bridge only for its way out, which Docker shows as none
+ * of its networks, unless it has asked for it. */
+static json_t *endpoints_json(const struct container_view *v)
+{
+    json_t *j = json_object();
+    if (v->standalone != NULL && v->standalone->network_of[0] != '\0')
+        return j;
+    for (size_t i = 0; i < v->n_networks; i++) {
+        const struct container_network *n = &v->networks[i];
+        const struct shown_id id = local_id_of(n);
+        const struct endpoint p = {.network_id = id.s,
+                                   .ip = n->ip.s,
+                                   .ip6 = n->ip6.s,
+                                   .gateway = n->gateway.s,
+                                   .mac = n->mac,
+                                   .ip_prefix = n->ip_prefix,
+                                   .ip6_prefix = n->ip6_prefix,
+                                   .aliases = host_config_texts(n->aliases, n->n_aliases)};
+        json_object_set_new(j, n->name, endpoint_json(v, &p));
+    }
+    if (v->n_networks == 0 && v->standalone != NULL && v->state != CONTAINER_RUNNING)
+        add_asked_for(j, v);
+    if (json_object_size(j) > 0 && (v->n_networks == 0 || !network_json_names_bridge(v)))
+        return j;
+    const char *name = network_json_of_mode(v->network_mode);
+    const struct endpoint p = {.network_id = network_json_id(name),
+                               .ip = v->ip,
+                               .ip6 = "",
+                               .gateway = v->gateway,
+                               .mac = v->mac,
+                               .ip_prefix = v->ip_prefix,
+                               .aliases = json_null()};
+    json_object_set_new(j, name, endpoint_json(v, &p));
+    return j;
+}
+
+/* ---- docker ps ---- */
+
+/* As the CLI shows it: a word with blanks in it is quoted. */
+static char *command_text(const struct container_view *v)
+{
+    struct buf b = {0};
+    for (char *const *arg = v->args; arg != NULL && *arg != NULL && b.len < SUMMARY_CHARS; arg++) {
+        if (b.len > 0)
+            buf_adds(&b, " ");
+        bool quote = strpbrk(*arg, " \t\n") != NULL || (*arg)[0] == '\0';
+        buf_addf(&b, quote ? "'%.*s'" : "%.*s", SUMMARY_CHARS, *arg);
+    }
+    char *text = utf8_mend(buf_str(&b)); /* a long word may be cut within a character */
+    buf_done(&b);
+    return text;
+}
+
+static void add_mode(json_t *host, const char *key, bool is_hosts, const char *container)
+{
+    if (is_hosts)
+        json_object_set_new(host, key, json_string("host"));
+    else if (container[0] != '\0')
+        json_object_set_new(host, key, json_sprintf("container:%s", container));
+}
+
+json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
+{
+    CLEANUP(freep) char *command = command_text(v);
+    CLEANUP(freep) char *slashed = xasprintf("/%s", v->name);
+    struct buf status = {0};
+    container_status(&status, v, now_ns);
+    json_t *ports = json_array();
+    for (size_t i = 0; i < v->n_ports && v->state == CONTAINER_RUNNING; i++)
+        json_array_append_new(
+            ports, json_pack("{s:o s:I s:I s:s}", "IP", host_config_address(v->ports[i], "0.0.0.0"),
+                             "PrivatePort", (json_int_t)v->ports[i]->target_port, "PublicPort",
+                             (json_int_t)v->ports[i]->published_port, "Type",
+                             host_config_protocol(v->ports[i])));
+    json_t *j = json_pack(
+        "{s:s s:[s] s:s s:s s:s s:I s:o s:o s:s s:s s:{s:s} s:{s:o} s:o}", "Id", v->id, "Names",
+        slashed, "Image", v->image, "ImageID", v->image_id, "Command", command, "Created",
+        (json_int_t)(v->created_ns / SECOND), "Ports", ports, "Labels",
+        host_config_pairs(v->labels, v->n_labels), "State", container_state_word(v), "Status",
+        buf_str(&status), "HostConfig", "NetworkMode", network_json_of_mode(v->network_mode),
+        "NetworkSettings", "Networks", endpoints_json(v), "Mounts", mounts_json(v));
+    if (v->standalone != NULL)
+        add_mode(json_object_get(j, "HostConfig"), "NetworkMode", false, v->standalone->network_of);
+    buf_done(&status);
+    return j;
+}
+
+/* ---- docker inspect ---- */
+
+static json_t *state_json(const struct container_view *v)
+{
+    json_t *j = json_pack(
+        "{s:s s:b s:b s:b s:b s:b s:i s:i s:s s:o s:o}", "Status", container_state_word(v),
+        "Running", v->state == CONTAINER_RUNNING || v->restarting, "Paused", v->paused,
+        "Restarting", v->restarting, "OOMKilled", v->oom_killed, "Dead", false, "Pid", (int)v->pid,
+        "ExitCode", v->exit_code, "Error", v->error, "StartedAt", time_json(v->started_ns),
+        "FinishedAt", time_json(v->finished_ns));
+    if (v->health == HEALTH_NONE)
+        return j;
+    json_t *log = json_array();
+    for (size_t i = 0; i < v->n_health_log; i++)
+        json_array_append_new(
+            log, json_pack("{s:o s:o s:i s:s}", "Start", time_json(v->health_log[i].started_ns),
+                           "End", time_json(v->health_log[i].ended_ns), "ExitCode",
+                           v->health_log[i].exit_code, "Output", v->health_log[i].output));
+    json_object_set_new(j, "Health",
+                        json_pack("{s:s s:i s:o}", "Status", health_state_name(v->health),
+                                  "FailingStreak", v->failing_streak, "Log", log));
+    return j;
+}
+
+static json_t *healthcheck_json(const HealthConfig *h)
+{
+    return json_pack("{s:o s:I s:I s:I s:I s:I}", "Test", host_config_texts(h->test, h->n_test),
+                     "Interval", (json_int_t)h->interval_ns, "Timeout", (json_int_t)h->timeout_ns,
+                     "StartPeriod", (json_int_t)h->start_period_ns, "StartInterval",
+                     (json_int_t)h->start_interval_ns, "Retries", (json_int_t)h->retries);
+}
+
+static json_t *exposed_json(const TaskSpec *t)
+{
+    json_t *j = json_object();
+    for (size_t i = 0; i < t->n_host_ports; i++) {
+        CLEANUP(freep) char *port = host_config_port(t->host_ports[i]);
+        json_object_set_new(j, port, json_object());
+    }
+    return j;
+}
+
+static json_t *config_json(const struct container_view *v)
+{
+    size_t n = strv_len(v->args), n_entrypoint = v->n_entrypoint < n ? v->n_entrypoint : n;
+    char hostname[HOST_NAME_MAX + 1]; /* the first characters of the id, if none was asked for */
+    (void)snprintf(hostname, sizeof(hostname), "%s", v->hostname);
+    if (hostname[0] == '\0')
+        (void)snprintf(hostname, sizeof(hostname), "%.12s", v->id);
+    json_t *entrypoint = json_array();
+    for (size_t i = 0; i < n_entrypoint; i++)
+        json_array_append_new(entrypoint, json_string(v->args[i]));
+    if (n_entrypoint == 0) {
+        json_decref(entrypoint);
+        entrypoint = json_null();
+    }
+    json_t *j = json_pack("{s:s s:s s:s s:b s:b s:b s:b s:b s:b s:o s:o s:s s:n s:s s:o s:n s:o}",
+                          "Hostname", hostname, "Domainname", v->task->container->domainname,
+                          "User", v->user, "AttachStdin", false, "AttachStdout", false,
+                          "AttachStderr", false, "Tty", v->tty, "OpenStdin", v->open_stdin,
+                          "StdinOnce", false, "Env", json_strings(v->env), "Cmd",
+                          json_strings(v->args != NULL ? v->args + n_entrypoint : NULL), "Image",
+                          v->image, "Volumes", "WorkingDir", v->cwd, "Entrypoint", entrypoint,
+                          "OnBuild", "Labels", host_config_pairs(v->labels, v->n_labels));
+    if (v->stop_signal[0] != '\0')
+        json_object_set_new(j, "StopSignal", json_string(v->stop_signal));
+    const ContainerSpec *c = v->task->container;
+    if (c->has_stop_grace_period)
+        json_object_set_new(j, "StopTimeout",
+                            json_integer((json_int_t)(c->stop_grace_period_ns / SECOND)));
+    if (c->health != NULL)
+        json_object_set_new(j, "Healthcheck", healthcheck_json(c->health));
+    if (v->task->n_host_ports > 0)
+        json_object_set_new(j, "ExposedPorts", exposed_json(v->task));
+    return j;
+}
+
+static json_t *network_settings_json(const struct container_view *v)
+{
+    json_t *ports = host_config_ports(v->ports, v->n_ports, "0.0.0.0");
+    return json_pack("{s:s s:s s:o s:s s:s s:s s:i s:s s:s s:o}", "Bridge", "", "SandboxID",
+                     v->state == CONTAINER_RUNNING ? v->id : "", "Ports", ports, "Gateway",
+                     v->gateway, "IPAddress", v->ip, "MacAddress", v->mac, "IPPrefixLen",
+                     (int)v->ip_prefix, "IPv6Gateway", "", "GlobalIPv6Address", "", "Networks",
+                     endpoints_json(v));
+}
+
+static void add_standalone(json_t *j, const Standalone *o)
+{
+    static const char *const policies[] = {"no", "always", "unless-stopped", "on-failure"};
+    CLEANUP(json_decrefp) json_t *asked = json_parse(o->json, strlen(o->json), NULL);
+    json_t *host = json_object_get(j, "HostConfig");
+    json_object_update(json_object_get(j, "Config"), json_object_get(asked, "Config"));
+    json_object_update(host, json_object_get(asked, "HostConfig"));
+    add_mode(host, "NetworkMode", false, o->network_of);
+    add_mode(host, "PidMode", o->has_host_pids, o->pids_of);
+    add_mode(host, "IpcMode", o->has_host_ipc, "");
+    add_mode(host, "UTSMode", o->has_host_names, "");
+    json_object_set_new(host, "AutoRemove", json_boolean(o->auto_remove));
+    json_object_set_new(host, "RestartPolicy",
+                        json_pack("{s:s s:I}", "Name",
+                                  policies[(unsigned)o->restart % ARRAY_SIZE(policies)],
+                                  "MaximumRetryCount", (json_int_t)o->max_restarts));
+    json_object_set_new(j, "RestartCount", json_integer(o->restarts));
+}
+
+/* They lie beside upper/ (runtime.h); who shares another's network has that one's. Empty before the
+ * first start, as in Docker. */
+static void add_etc_paths(json_t *j, const struct container_view *v)
+{
+    static const char *const files[][2] = {
+        {"HostsPath", "hosts"}, {"HostnamePath", "hostname"}, {"ResolvConfPath", "resolv.conf"}};
+    bool shares = v->standalone != NULL && v->standalone->network_of[0] != '\0';
+    const char *own = strstr(v->upper_path, v->id);
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++)
+        json_object_set_new(
+            j, files[i][0],
+            own == NULL ? json_string("")
+                        : json_sprintf("%.*s%s/%s", (int)(own - v->upper_path), v->upper_path,
+                                       shares ? v->standalone->network_of : v->id, files[i][1]));
+}
+
+json_t *container_inspect_json(const struct container_view *v)
+{
+    CLEANUP(freep) char *slashed = xasprintf("/%s", v->name);
+    const char *path = v->args != NULL && v->args[0] != NULL ? v->args[0] : "";
+    json_t *j = json_pack(
+        "{s:s s:o s:s s:o s:o s:s s:s s:s s:i s:s s:s s:s s:n s:o s:o s:o s:o s:s s:s "
+        "s:{s:s s:{s:s}}}",
+        "Id", v->id, "Created", time_json(v->created_ns), "Path", path, "Args",
+        json_strings(path[0] != '\0' ? v->args + 1 : NULL), "State", state_json(v), "Image",
+        v->image_id, "LogPath", v->log_path != NULL ? v->log_path : "", "Name", slashed,
+        "RestartCount", 0, "Driver", "overlay2", "Platform", "linux", "MountLabel", "", "ExecIDs",
+        "HostConfig", host_config_json(v), "Mounts", mounts_json(v), "Config", config_json(v),
+        "NetworkSettings", network_settings_json(v), "ProcessLabel", "", "AppArmorProfile", "",
+        "GraphDriver", "Name", "overlay2", "Data", "UpperDir", v->upper_path);
+    add_etc_paths(j, v);
+    if (v->standalone != NULL)
+        add_standalone(j, v->standalone);
+    return j;
+}

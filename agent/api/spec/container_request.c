@@ -1,0 +1,393 @@
+/* container_request.c - see container_request.h. */
+#include "agent/api/spec/container_request.h"
+
+#include <string.h>
+
+#include "agent/api/json/host_config.h"
+#include "common/ip.h"
+#include "common/json.h"
+#include "proto/logs/log_config.h"
+#include "proto/message.h"
+#include "proto/spec/spec_json.h"
+
+#define SECOND_NS          INT64_C(1000000000)
+#define CPU_PERIOD_DEFAULT 100000 /* µs, as the next two */
+#define CPU_PERIOD_MAX     1000000
+#define CPU_US_MIN         1000
+
+/* ---------------------------------------------------------------- what is not done here */
+
+/* Clients send every member, most of them empty. */
+static bool is_said(const json_t *v)
+{
+    return json_is_true(v) || json_number_value(v) != 0 || json_string_length(v) > 0 ||
+           json_array_size(v) > 0 || json_object_size(v) > 0;
+}
+
+static int refuse_unknown(const json_t *host, struct err *e)
+{
+    // clang-format off
+    static const struct {
+        const char *key, *flag, *fine[4];
+    } table[] = {
+        {"Links",                "--link (containers find each other on an overlay network)", {0}},
+        {"IpcMode",              "--ipc other than private or host", {"private", "shareable", "host"}},
+        {"CgroupnsMode",         "--cgroupns",           {"private"}},
+        {"CgroupParent",         "--cgroup-parent",      {0}},
+        {"Runtime",              "--runtime",            {"runc", "swarm-shim"}},
+        {"Isolation",            "--isolation",          {"default"}},
+        {"DeviceRequests",       "--gpus",               {0}},
+        {"DeviceCgroupRules",    "--device-cgroup-rule", {0}},
+        {"MaskedPaths",          "MaskedPaths of one's own",   {0}},
+        {"ReadonlyPaths",        "ReadonlyPaths of one's own", {0}},
+        {"StorageOpt",           "--storage-opt",        {0}},
+    };
+    // clang-format on
+    for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
+        const json_t *v = json_get(host, table[i].key);
+        bool is_fine = !is_said(v);
+        for (const char *const *word = table[i].fine; json_is_string(v) && *word != NULL; word++)
+            is_fine |= strcmp(*word, json_string_value(v)) == 0;
+        if (!is_fine)
+            return err_set(e, ERR_UNIMPLEMENTED, "%s is not supported", table[i].flag);
+    }
+    return 0;
+}
+
+/* As Docker does where a kernel lacks a controller. */
+static void warn_of_the_ignored(const json_t *j, json_t *warnings)
+{
+    static const char *const keys[] = {
+        "BlkioWeight",         "BlkioWeightDevice",    "BlkioDeviceReadBps", "BlkioDeviceWriteBps",
+        "BlkioDeviceReadIOps", "BlkioDeviceWriteIOps", "CpuRealtimePeriod",  "CpuRealtimeRuntime",
+        "CpusetMems",          "KernelMemory",         "Annotations",        "OomKillDisable"};
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (is_said(json_get(j, keys[i])))
+            json_array_append_new(warnings,
+                                  json_sprintf("%s is not supported: discarded", keys[i]));
+    if (json_integer_value(json_get(j, "MemorySwappiness")) > 0)
+        json_array_append_new(warnings,
+                              json_string("MemorySwappiness is not supported: discarded"));
+}
+
+/* ---------------------------------------------------------------- limits */
+
+static int read_amount(const json_t *j, const char *key, int64_t *field, struct err *e)
+{
+    int64_t v = 0;
+    if (json_get_int64(j, key, &v, e) < 0)
+        return e->code;
+    if (v < 0)
+        return err_set(e, ERR_INVALID, "invalid %s: %lld is negative", key, (long long)v);
+    *field = v != 0 ? v : *field;
+    return 0;
+}
+
+static int read_cpus(const json_t *j, TaskSpec *t, struct err *e)
+{
+    int64_t quota = 0, period = CPU_PERIOD_DEFAULT, shares = (int64_t)t->container->cpu_shares;
+    const char *cpuset = "";
+    if (read_amount(j, "NanoCpus", &t->limits->nano_cpus, e) < 0 ||
+        json_get_int64(j, "CpuQuota", &quota, e) < 0 ||
+        read_amount(j, "CpuPeriod", &period, e) < 0 ||
+        read_amount(j, "CpuShares", &shares, e) < 0 ||
+        json_get_string(j, "CpusetCpus", &cpuset, e) < 0)
+        return e->code;
+    if (period < CPU_US_MIN || period > CPU_PERIOD_MAX || quota > INT32_MAX ||
+        (quota > 0 && quota < CPU_US_MIN))
+        return err_set(
+            e, ERR_INVALID,
+            "invalid CPU quota %lld µs of %lld: a period has 1 ms to 1 s, a quota 1 ms at least",
+            (long long)quota, (long long)period);
+    if (cpuset[strspn(cpuset, "0123456789,-")] != '\0')
+        return err_set(e, ERR_INVALID, "Invalid value %.100s for cpuset cpus", cpuset);
+    if (quota != 0)
+        t->limits->nano_cpus = quota > 0 ? quota * SECOND_NS / period : 0;
+    if (cpuset[0] != '\0')
+        field_set(&t->container->cpuset_cpus, cpuset);
+    t->container->cpu_shares = (uint64_t)shares;
+    return 0;
+}
+
+static int read_restart(const json_t *j, Standalone *o, struct err *e)
+{
+    static const char *const names[] = {"no", "always", "unless-stopped", "on-failure", NULL};
+    json_t *policy = NULL;
+    int which = -1;
+    int64_t max = 0;
+    if (json_get_object(j, "RestartPolicy", &policy, e) < 0 ||
+        spec_word(policy, "Name", names, "invalid restart policy", &which, e) < 0 ||
+        read_amount(policy, "MaximumRetryCount", &max, e) < 0 || which < 0)
+        return e->code;
+    if (max > 0 && which != STANDALONE__RESTART__ON_FAILURE)
+        return err_set(e, ERR_INVALID,
+                       "invalid restart policy: maximum retry count can only be used with "
+                       "'on-failure'");
+    if (o->auto_remove && which != STANDALONE__RESTART__NO)
+        return err_set(e, ERR_INVALID, "can't create 'AutoRemove' container with restart policy");
+    o->restart = (Standalone__Restart)which;
+    o->max_restarts = max < UINT32_MAX ? (uint32_t)max : UINT32_MAX;
+    return 0;
+}
+
+/* After the memory limit. */
+static int read_swap(const json_t *j, TaskSpec *t, json_t *warnings, struct err *e)
+{
+    int64_t total = 0, memory = t->limits->memory_bytes;
+    if (json_get_int64(j, "MemorySwap", &total, e) < 0)
+        return e->code;
+    if (total != 0)
+        t->container->memory_swap_bytes = total > 0 ? total : -1;
+    if (total > 0 && memory == 0)
+        json_array_append_new(
+            warnings,
+            json_string("MemorySwap has no effect without a memory limit: set Memory too"));
+    else if (t->container->memory_swap_bytes > 0 && t->container->memory_swap_bytes < memory)
+        json_array_append_new(warnings,
+                              json_string("MemorySwap counts memory and swap together and is below "
+                                          "Memory: the container gets no swap"));
+    return 0;
+}
+
+int container_request_limits(const json_t *j, Standalone *o, json_t *warnings, struct err *e)
+{
+    TaskSpec *t = o->spec;
+    int64_t pids = 0;
+    t->limits = t->limits != NULL ? t->limits : SPEC_HEAP(Resources, resources);
+    t->reservations = t->reservations != NULL ? t->reservations : SPEC_HEAP(Resources, resources);
+    if (read_amount(j, "Memory", &t->limits->memory_bytes, e) < 0 ||
+        read_amount(j, "MemoryReservation", &t->reservations->memory_bytes, e) < 0 ||
+        json_get_int64(j, "PidsLimit", &pids, e) < 0 || read_cpus(j, t, e) < 0 ||
+        spec_check_resources(t->limits, e) < 0 || read_restart(j, o, e) < 0 ||
+        read_swap(j, t, warnings, e) < 0)
+        return e->code;
+    if (pids != 0)
+        t->limits->pids = pids > 0 ? pids : -1;
+    warn_of_the_ignored(j, warnings);
+    return 0;
+}
+
+/* ---------------------------------------------------------------- the process */
+
+/* A list of texts, or one. */
+static int read_words(const json_t *j, const char *key, size_t *n, char ***field, struct err *e)
+{
+    const json_t *v = json_get(j, key);
+    if (!json_is_string(v))
+        return spec_texts(j, key, n, field, e);
+    *field = xcalloc(1, sizeof(**field));
+    (*field)[(*n)++] = xstrdup(json_string_value(v));
+    return 0;
+}
+
+static int read_flag(const json_t *j, const char *key, protobuf_c_boolean *field, struct err *e)
+{
+    bool on = false;
+    int rv = json_get_bool(j, key, &on, e);
+    *field = on;
+    return rv;
+}
+
+static int read_process(const json_t *j, ContainerSpec *c, struct err *e)
+{
+    int64_t grace_s = 0;
+    if (spec_text(j, "Image", &c->image, e) < 0 ||
+        read_words(j, "Entrypoint", &c->n_command, &c->command, e) < 0 ||
+        read_words(j, "Cmd", &c->n_args, &c->args, e) < 0 ||
+        spec_texts(j, "Env", &c->n_env, &c->env, e) < 0 ||
+        spec_text(j, "WorkingDir", &c->dir, e) < 0 || spec_text(j, "User", &c->user, e) < 0 ||
+        spec_text(j, "Hostname", &c->hostname, e) < 0 ||
+        spec_text(j, "Domainname", &c->domainname, e) < 0 ||
+        spec_values(j, "Labels", &c->n_labels, &c->labels, e) < 0 ||
+        read_flag(j, "Tty", &c->tty, e) < 0 || read_flag(j, "OpenStdin", &c->open_stdin, e) < 0 ||
+        spec_text(j, "StopSignal", &c->stop_signal, e) < 0 ||
+        json_get_int64(j, "StopTimeout", &grace_s, e) < 0 || spec_read_health(j, c, e) < 0)
+        return e->code;
+    c->has_stop_grace_period = json_get(j, "StopTimeout") != NULL;
+    c->stop_grace_period_ns = grace_s < 0 || grace_s > INT32_MAX ? -SECOND_NS : grace_s * SECOND_NS;
+    if (strpbrk(c->hostname, " \t\r\n") != NULL || strpbrk(c->domainname, " \t\r\n") != NULL)
+        return err_set(e, ERR_INVALID, "invalid hostname or domain name: it has white space in it");
+    if (c->dir[0] != '\0' && c->dir[0] != '/')
+        return err_set(e, ERR_INVALID,
+                       "the working directory '%.200s' is invalid, it needs to be an absolute path",
+                       c->dir);
+    return 0;
+}
+
+/* "name:IP" or "name=IP" as "IP name". */
+static int read_hosts(const json_t *host, ContainerSpec *c, struct err *e)
+{
+    if (spec_texts(host, "ExtraHosts", &c->n_hosts, &c->hosts, e) < 0)
+        return e->code;
+    for (size_t i = 0; i < c->n_hosts; i++) {
+        const char *line = c->hosts[i];
+        size_t n = strcspn(line, ":= \t\r\n");
+        const char *address = line + n + (line[n] == ':' || line[n] == '=');
+        struct ip ignored;
+        if (n == 0 || (!ip_parse(address, &ignored) && strcmp(address, "host-gateway") != 0))
+            return err_set(e, ERR_INVALID, "invalid IP address in add-host: \"%.200s\"", line);
+        CLEANUP(freep) char *turned = xasprintf("%s %.*s", address, (int)n, line);
+        field_set(&c->hosts[i], turned);
+    }
+    return 0;
+}
+
+/* False as Go spells it; anything else, and no value, is true. */
+static void read_new_privileges(const char *value, ContainerSpec *c)
+{
+    c->allow_new_privileges =
+        strcasecmp(value, "false") == 0 || strcasecmp(value, "f") == 0 || strcmp(value, "0") == 0;
+    c->no_new_privileges = !c->allow_new_privileges;
+}
+
+static int read_security_option(const char *option, ContainerSpec *c, struct err *e)
+{
+    size_t n = strcspn(option, "=:");
+    CLEANUP(freep) char *key = xstrndup(option, n);
+    const char *value = option + n + (option[n] != '\0');
+    bool is_off = strcmp(value, "unconfined") == 0 || strcmp(value, "disable") == 0;
+    if (strcmp(key, "no-new-privileges") == 0)
+        read_new_privileges(value, c);
+    else if (strcmp(key, "seccomp") == 0)
+        field_set(&c->seccomp, strcmp(value, "builtin") == 0 ? "" : value);
+    else if (strcmp(key, "systempaths") == 0 && is_off)
+        c->unmask_paths = true;
+    else if (strcmp(key, "apparmor") != 0 && strcmp(key, "label") != 0)
+        return err_set(e, ERR_INVALID, "invalid --security-opt: \"%.200s\"", option);
+    else if (!is_off)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "--security-opt %s: neither AppArmor nor SELinux is supported", key);
+    return 0;
+}
+
+static int read_walls(const json_t *host, ContainerSpec *c, struct err *e)
+{
+    char **options = NULL;
+    if (spec_read_user_namespace(host, c, e) < 0 ||
+        read_flag(host, "ReadonlyRootfs", &c->read_only, e) < 0 ||
+        read_words(host, "CapAdd", &c->n_cap_add, &c->cap_add, e) < 0 ||
+        read_words(host, "CapDrop", &c->n_cap_drop, &c->cap_drop, e) < 0 ||
+        spec_texts(host, "GroupAdd", &c->n_groups, &c->groups, e) < 0 ||
+        spec_values(host, "Sysctls", &c->n_sysctls, &c->sysctls, e) < 0 ||
+        spec_read_ulimits(host, c, e) < 0 || json_get_strings(host, "SecurityOpt", &options, e) < 0)
+        return e->code;
+    const json_t *masked = json_get(host, "MaskedPaths"); /* how docker's CLI says systempaths */
+    c->unmask_paths = json_is_array(masked) && json_array_size(masked) == 0;
+    for (char **o = options; o != NULL && *o != NULL && e->code == 0; o++)
+        (void)read_security_option(*o, c, e); /* `e` tells */
+    strv_free(options);
+    return e->code;
+}
+
+static int read_host(const json_t *host, ContainerSpec *c, struct err *e)
+{
+    int64_t oom = 0;
+    bool init = false;
+    if (refuse_unknown(host, e) < 0 || read_walls(host, c, e) < 0 || read_hosts(host, c, e) < 0 ||
+        spec_texts(host, "Dns", &c->n_dns_nameservers, &c->dns_nameservers, e) < 0 ||
+        spec_texts(host, "DnsSearch", &c->n_dns_search, &c->dns_search, e) < 0 ||
+        spec_texts(host, "DnsOptions", &c->n_dns_options, &c->dns_options, e) < 0 ||
+        read_amount(host, "ShmSize", &c->shm_bytes, e) < 0 ||
+        json_get_bool(host, "Init", &init, e) < 0 ||
+        json_get_int64(host, "OomScoreAdj", &oom, e) < 0)
+        return e->code;
+    if (oom < -1000 || oom > 1000)
+        return err_set(e, ERR_INVALID,
+                       "Invalid value %lld, range for oom score adj is [-1000, 1000]",
+                       (long long)oom);
+    c->oom_score_adj = (int32_t)oom;
+    if (json_get(host, "Init") != NULL)
+        c->init = init ? CONTAINER_SPEC__TRISTATE__YES : CONTAINER_SPEC__TRISTATE__NO;
+    return 0;
+}
+
+static int read_log(const json_t *host, TaskSpec *t, json_t *warnings, struct err *e)
+{
+    json_t *log = NULL;
+    if (json_get_object(host, "LogConfig", &log, e) < 0 || log == NULL)
+        return e->code;
+    LogDriver *d = t->log_driver = SPEC_HEAP(LogDriver, log_driver);
+    if (spec_text(log, "Type", &d->name, e) < 0 ||
+        spec_values(log, "Config", &d->n_options, &d->options, e) < 0)
+        return e->code;
+    struct log_config config = log_config_defaults(log_kind_of(d->name), 0, 1);
+    (void)log_config_set_all(&config, d, warnings, NULL); /* errors depend on the node's defaults */
+    return 0;
+}
+
+/* ---------------------------------------------------------------- all of it */
+
+static json_t *members_of(const json_t *j, const char *const *keys)
+{
+    json_t *ret = json_object();
+    for (; *keys != NULL; keys++)
+        if (json_get(j, *keys) != NULL)
+            json_object_set(ret, *keys, json_get(j, *keys));
+    return ret;
+}
+
+/* Clients read these back, and a spec has no place for them in this form. */
+static int keep_for_inspect(const json_t *body, const json_t *host, Standalone *o, struct err *e)
+{
+    static const char *const flags[] = {"AttachStdin", "AttachStdout", "AttachStderr", "StdinOnce",
+                                        NULL};
+    static const char *const of_host[] = {"Binds",           "Tmpfs",       "Devices",
+                                          "PortBindings",    "NetworkMode", "ExtraHosts",
+                                          "PublishAllPorts", "SecurityOpt", "VolumesFrom",
+                                          "VolumeDriver",    NULL};
+    bool ignored;
+    for (const char *const *flag = flags; *flag != NULL; flag++)
+        if (json_get_bool(body, *flag, &ignored, e) < 0)
+            return e->code;
+    json_t *config = members_of(body, flags), *asked = members_of(host, of_host), *v;
+    const char *key;
+    json_object_foreach(json_get(body, "ExposedPorts"), key, v)
+        json_object_set_new(json_inside(config, "ExposedPorts"), key, json_object());
+    json_t *mounts = json_array(); /* as they were understood: those of Mounts come first */
+    for (size_t i = 0; i < json_array_size(json_get(host, "Mounts")); i++)
+        json_array_append_new(mounts, host_config_mount(o->spec->container->mounts[i]));
+    json_object_set_new(asked, "Mounts", mounts);
+    CLEANUP(json_decrefp) json_t *j = json_pack("{s:o s:o}", "Config", config, "HostConfig", asked);
+    o->json = json_text(j);
+    return 0;
+}
+
+static int read_all(const json_t *body, char *const *exposed, Standalone *o, json_t *warnings,
+                    struct err *e)
+{
+    TaskSpec *t = o->spec = SPEC_HEAP(TaskSpec, task_spec);
+    ContainerSpec *c = t->container = SPEC_HEAP(ContainerSpec, container_spec);
+    json_t *host = NULL;
+    c->docker_defaults = true;
+    if (json_get_object(body, "HostConfig", &host, e) < 0 || read_process(body, c, e) < 0 ||
+        read_flag(body, "StdinOnce", &o->stdin_once, e) < 0 ||
+        read_flag(host, "AutoRemove", &o->auto_remove, e) < 0 || read_host(host, c, e) < 0 ||
+        spec_check_container(c, e) < 0 || read_log(host, t, warnings, e) < 0 ||
+        container_request_limits(host, o, warnings, e) < 0 ||
+        container_request_read_mounts(body, c, e) < 0 ||
+        spec_text(host, "VolumeDriver", &o->volume_driver, e) < 0 ||
+        container_request_read_networks(body, exposed, t, e) < 0 ||
+        container_request_read_sharing(body, o, e) < 0)
+        return e->code;
+    const json_t *size = json_get(host, "ConsoleSize");
+    o->rows = (uint16_t)json_integer_value(json_array_get(size, 0));
+    o->cols = (uint16_t)json_integer_value(json_array_get(size, 1));
+    if (t->n_host_ports > 0 && (strcmp(t->networks[0]->target, "host") == 0 ||
+                                strcmp(t->networks[0]->target, "none") == 0))
+        json_array_append_new(warnings, json_sprintf("Published ports are discarded when using %s "
+                                                     "network mode",
+                                                     t->networks[0]->target));
+    return keep_for_inspect(body, host, o, e);
+}
+
+int container_request_read(const json_t *body, char *const *exposed, Standalone **ret,
+                           json_t *warnings, struct err *e)
+{
+    Standalone *o = SPEC_HEAP(Standalone, standalone);
+    if (read_all(body, exposed, o, warnings, e) < 0) {
+        message_wipe_free(o);
+        return e->code;
+    }
+    *ret = o;
+    return 0;
+}

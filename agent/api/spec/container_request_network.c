@@ -1,0 +1,233 @@
+/* container_request_network.c - see container_request.h: networks and published ports. */
+#include <string.h>
+
+#include "agent/api/json/network_json.h"
+#include "agent/api/spec/container_request.h"
+#include "agent/network/network.h"
+#include "common/ip.h"
+#include "common/json.h"
+#include "common/utf8.h"
+#include "proto/message.h"
+#include "proto/network/network_address.h"
+#include "proto/port.h"
+#include "proto/spec/spec_json.h"
+
+/* ---------------------------------------------------------------- networks */
+
+const char *container_request_network_name(const char *name)
+{
+    size_t i = network_json_find(name);
+    if (name[0] == '\0' || strcmp(name, "default") == 0)
+        return "bridge";
+    return i < NETWORK_JSON_COUNT && network_json_is_named(i, name) ? network_json_name(i) : name;
+}
+
+static int read_endpoint(const json_t *endpoint, NetworkAttachment *n, struct err *e)
+{
+    size_t i = network_json_find(n->target);
+    bool is_ours = i < NETWORK_JSON_COUNT && network_json_is_named(i, n->target);
+    const char *v6 = "", *mac = "";
+    json_t *ipam = NULL;
+    struct ip ip;
+    if (spec_texts(endpoint, "Aliases", &n->n_aliases, &n->aliases, e) < 0 ||
+        spec_values(endpoint, "DriverOpts", &n->n_driver_options, &n->driver_options, e) < 0 ||
+        json_get_string(endpoint, "MacAddress", &mac, e) < 0 ||
+        json_get_object(endpoint, "IPAMConfig", &ipam, e) < 0 ||
+        spec_text(ipam, "IPv4Address", &n->ipv4_address, e) < 0 ||
+        json_get_string(ipam, "IPv6Address", &v6, e) < 0)
+        return e->code;
+    if (v6[0] != '\0' || mac[0] != '\0')
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "a container's IPv6 and MAC addresses follow from its IPv4 address: choose "
+                       "that with --ip");
+    if (n->n_driver_options > 0 || json_array_size(json_get(ipam, "LinkLocalIPs")) > 0 ||
+        json_array_size(json_get(endpoint, "Links")) > 0 ||
+        json_integer_value(json_get(endpoint, "GwPriority")) != 0)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "network %.200s: driver options, links, link-local addresses and priorities "
+                       "of a container's interface are not supported",
+                       n->target);
+    if (is_ours && n->n_aliases > 0)
+        return err_set(e, ERR_INVALID,
+                       "network-scoped aliases are only supported for user-defined networks");
+    if (is_ours && n->ipv4_address[0] != '\0')
+        return err_set(e, ERR_INVALID,
+                       "user specified IP address is supported on user defined networks only");
+    if (n->ipv4_address[0] != '\0' && (!ip_parse(n->ipv4_address, &ip) || ip.family != AF_INET))
+        return err_set(e, ERR_INVALID, "invalid IPv4 address: %.100s", n->ipv4_address);
+    return 0;
+}
+
+int container_request_network(const char *name, const json_t *endpoint, NetworkAttachment **ret,
+                              struct err *e)
+{
+    if (container_request_other(name) != NULL)
+        return err_set(e, ERR_INVALID,
+                       "container:NAME is no network to connect to: it can only be a new "
+                       "container's one --network");
+    if (!utf8_is_whole(name))
+        return err_set(e, ERR_INVALID, "the name of a network is not UTF-8");
+    NetworkAttachment *n = SPEC_HEAP(NetworkAttachment, network_attachment);
+    field_set(&n->target, container_request_network_name(name));
+    if (read_endpoint(endpoint, n, e) < 0) {
+        message_wipe_free(n);
+        return e->code;
+    }
+    *ret = n;
+    return 0;
+}
+
+static int add_network(TaskSpec *t, const char *name, const json_t *endpoint, struct err *e)
+{
+    if (t->n_networks == TASK_NETWORKS_MAX)
+        return err_set(e, ERR_INVALID, "a container can be on %d networks", TASK_NETWORKS_MAX);
+    int rv = container_request_network(name, endpoint, &t->networks[t->n_networks], e);
+    t->n_networks += rv == 0;
+    return rv;
+}
+
+static bool is_same_network(const char *a, const char *b)
+{
+    return strcmp(container_request_network_name(a), container_request_network_name(b)) == 0;
+}
+
+/* That of NetworkMode is the first; where it says nothing the first that is named. */
+static int read_networks(const json_t *body, TaskSpec *t, struct err *e)
+{
+    const char *mode = "", *name;
+    json_t *config = NULL, *endpoints = NULL, *endpoint, *first = NULL;
+    if (json_get_string(json_get(body, "HostConfig"), "NetworkMode", &mode, e) < 0 ||
+        json_get_object(body, "NetworkingConfig", &config, e) < 0 ||
+        json_get_object(config, "EndpointsConfig", &endpoints, e) < 0)
+        return e->code;
+    if (json_is_true(json_get(body, "NetworkDisabled"))) {
+        mode = "none";
+        endpoints = NULL;
+    }
+    if (json_string_length(json_get(body, "MacAddress")) > 0)
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "a container's MAC address follows from its IPv4 address");
+    if (json_object_size(endpoints) > 0 && (mode[0] == '\0' || strcmp(mode, "default") == 0))
+        mode = json_object_iter_key(json_object_iter(endpoints));
+    json_object_foreach(endpoints, name, endpoint)
+        first = is_same_network(name, mode) ? endpoint : first;
+    t->networks = xcalloc(TASK_NETWORKS_MAX, sizeof(*t->networks));
+    if (add_network(t, container_request_other(mode) != NULL ? "none" : mode, first, e) < 0)
+        return e->code;
+    json_object_foreach(endpoints, name, endpoint)
+        if (!is_same_network(name, mode) && add_network(t, name, endpoint, e) < 0)
+            return e->code;
+    return 0;
+}
+
+/* ---------------------------------------------------------------- ports */
+
+/* Digits up to 65535; where they end. NULL: none such. */
+static const char *read_number(const char *text, uint32_t *ret)
+{
+    size_t n = strspn(text, "0123456789");
+    *ret = n <= 5 ? (uint32_t)strtoul(text, NULL, 10) : UINT32_MAX;
+    return n > 0 && *ret <= UINT16_MAX ? text + n : NULL;
+}
+
+/* "80/tcp" or "80". */
+static int read_port(const char *text, PortConfig *ret, struct err *e)
+{
+    const char *rest = read_number(text, &ret->target_port);
+    if (rest != NULL && strcmp(rest, "/udp") == 0)
+        ret->protocol = PORT_CONFIG__PROTOCOL__UDP;
+    else if (rest == NULL || (rest[0] != '\0' && strcmp(rest, "/tcp") != 0))
+        return err_set(e, ERR_INVALID, "invalid port \"%.100s\": say 80/tcp or 53/udp", text);
+    ret->mode = PORT_CONFIG__MODE__HOST;
+    return ret->target_port != 0 ? 0 : err_set(e, ERR_INVALID, "port 0 cannot be published");
+}
+
+static int add_port(TaskSpec *t, const PortConfig *p, struct err *e)
+{
+    if (t->n_host_ports == NETWORK_PORTS_MAX)
+        return err_set(e, ERR_INVALID, "a container can publish %d ports", NETWORK_PORTS_MAX);
+    t->host_ports = xreallocarray(t->host_ports, t->n_host_ports + 1, sizeof(*t->host_ports));
+    t->host_ports[t->n_host_ports++] = message_copy(&p->base);
+    return 0;
+}
+
+static int read_binding(const json_t *j, PortConfig p, TaskSpec *t, struct err *e)
+{
+    const char *address = "", *port = "", *rest = "";
+    struct ip ip;
+    if (!json_is_object(j))
+        return err_set(e, ERR_INVALID, "invalid JSON: a port's binding must be an object");
+    if (json_get_string(j, "HostIp", &address, e) < 0 ||
+        json_get_string(j, "HostPort", &port, e) < 0)
+        return e->code;
+    if (port[0] != '\0' && ((rest = read_number(port, &p.published_port)) == NULL || *rest != '\0'))
+        return err_set(e, ERR_INVALID,
+                       "invalid port of the host \"%.100s\": name one, or none to have one chosen",
+                       port);
+    if (p.published_port == SWARM_PORT && p.protocol == PORT_CONFIG__PROTOCOL__TCP)
+        return err_set(e, ERR_INVALID,
+                       "port %d/tcp is left to the managers: any host may become one", SWARM_PORT);
+    bool is_any = address[0] == '\0' || strcmp(address, "0.0.0.0") == 0;
+    if (!is_any && (!ip_parse(address, &ip) || ip.family != AF_INET))
+        return err_set(
+            e, ERR_INVALID,
+            "invalid address to publish on \"%.100s\": single containers publish on IPv4 "
+            "addresses, services on IPv6 too",
+            address);
+    CLEANUP(freep) char *listen = is_any ? xstrdup("") : xasprintf("%s/32", address);
+    p.listen = listen;
+    return add_port(t, &p, e);
+}
+
+static int read_bindings(const json_t *host, TaskSpec *t, struct err *e)
+{
+    json_t *bindings = NULL, *list;
+    const char *inside;
+    if (json_get_object(host, "PortBindings", &bindings, e) < 0)
+        return e->code;
+    json_object_foreach(bindings, inside, list) {
+        PortConfig p = PORT_CONFIG__INIT;
+        if (read_port(inside, &p, e) < 0)
+            return e->code;
+        if (!json_is_array(list) && !json_is_null(list))
+            return err_set(e, ERR_INVALID, "invalid JSON: PortBindings.%s must be an array",
+                           inside);
+        for (size_t i = 0; i < json_array_size(list); i++)
+            if (read_binding(json_array_get(list, i), p, t, e) < 0)
+                return e->code;
+    }
+    return 0;
+}
+
+/* On a port that the host chooses, unless it is published already. */
+static int publish(const char *inside, TaskSpec *t, struct err *e)
+{
+    PortConfig p = PORT_CONFIG__INIT;
+    if (read_port(inside, &p, e) < 0)
+        return e->code;
+    for (size_t i = 0; i < t->n_host_ports; i++)
+        if (t->host_ports[i]->target_port == p.target_port &&
+            t->host_ports[i]->protocol == p.protocol)
+            return 0;
+    return add_port(t, &p, e);
+}
+
+int container_request_read_networks(const json_t *body, char *const *exposed, TaskSpec *t,
+                                    struct err *e)
+{
+    const json_t *host = json_get(body, "HostConfig");
+    json_t *asked = NULL, *v;
+    const char *inside;
+    bool all = false;
+    if (read_networks(body, t, e) < 0 || read_bindings(host, t, e) < 0 ||
+        json_get_object(body, "ExposedPorts", &asked, e) < 0 ||
+        json_get_bool(host, "PublishAllPorts", &all, e) < 0 || !all)
+        return e->code;
+    json_object_foreach(asked, inside, v)
+        if (publish(inside, t, e) < 0)
+            return e->code;
+    for (; exposed != NULL && *exposed != NULL; exposed++)
+        if (publish(*exposed, t, e) < 0)
+            return e->code;
+    return 0;
+}

@@ -1,0 +1,149 @@
+/* disk_usage.c - GET /system/df: what images, containers and volumes take.
+ *
+ * Layers are counted once, however many images have them. A volume's size is what lies in it, added
+ * up by a worker, as is what containers have written themselves. */
+#include <fts.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "agent/api/handlers.h"
+#include "agent/api/json/container_json.h"
+#include "agent/api/request/context.h"
+#include "agent/image/image.h"
+#include "agent/volume/volume.h"
+#include "common/map.h"
+#include "common/mem.h"
+
+#define BLOCK_BYTES 512 /* of st_blocks */
+
+struct usage {
+    struct api *api;
+    struct http_request *r;
+    bool wants_containers, wants_volumes; /* measuring them takes long */
+    json_t *containers, *images, *volumes;
+    int64_t layers_bytes, now_ns;
+};
+
+static void add_container(void *arg, const struct container_view *v)
+{
+    struct usage *u = arg;
+    json_t *j = container_summary_json(v, u->now_ns);
+    api_size_ask(u->api, j, v);
+    json_array_append_new(u->containers, j);
+}
+
+static size_t count_users(const json_t *containers, const char *type_key, const char *wanted)
+{
+    size_t n = 0, i, j;
+    json_t *container, *mount;
+    json_array_foreach(containers, i, container) {
+        if (strcmp(type_key, "ImageID") == 0) {
+            const char *id = json_string_value(json_object_get(container, "ImageID"));
+            n += id != NULL && strcmp(id, wanted) == 0;
+            continue;
+        }
+        bool uses = false;
+        json_array_foreach(json_object_get(container, "Mounts"), j, mount) {
+            const char *volume = json_string_value(json_object_get(mount, "Name"));
+            uses = uses || (volume != NULL && strcmp(volume, wanted) == 0);
+        }
+        n += uses;
+    }
+    return n;
+}
+
+static void add_images(struct usage *u)
+{
+    struct map seen;
+    size_t i;
+    json_t *image;
+    map_init(&seen, 0);
+    json_array_foreach(u->images, i, image) {
+        const char *id = json_string_value(json_object_get(image, "Id"));
+        const struct image *found = id != NULL ? image_resolve(u->api->images, id, NULL) : NULL;
+        for (size_t k = 0; found != NULL && k < found->layers_len; k++) {
+            const struct image_layer *layer = &found->layers[k];
+            if (map_set(&seen, &layer->chain, sizeof(layer->chain), u) == NULL)
+                u->layers_bytes += layer->size;
+        }
+        json_object_set_new(
+            image, "Containers",
+            json_integer((json_int_t)count_users(u->containers, "ImageID", id != NULL ? id : "")));
+    }
+    map_done(&seen, NULL);
+}
+
+/* ---- volumes: in the worker ---- */
+
+int64_t api_tree_bytes(const char *path)
+{
+    char *const paths[] = {(char *)path, NULL};
+    FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+    int64_t sum = 0;
+    if (tree == NULL)
+        return -1;
+    for (FTSENT *f; (f = fts_read(tree)) != NULL;)
+        if (f->fts_info == FTS_F || f->fts_info == FTS_SL || f->fts_info == FTS_DEFAULT)
+            sum += (int64_t)f->fts_statp->st_blocks * BLOCK_BYTES;
+    fts_close(tree);
+    return sum;
+}
+
+/* `type=` may be said several times; without it, all are wanted. */
+static bool is_wanted(const struct http_request *r, const char *type)
+{
+    for (size_t i = 0; i < r->query.n; i++)
+        if (strcmp(r->query.v[i].name, "type") == 0 && strcmp(r->query.v[i].value, type) == 0)
+            return true;
+    return api_minor(r) < 42 || http_param_get(&r->query, "type") == NULL;
+}
+
+static void work(void *arg)
+{
+    struct usage *u = arg;
+    size_t i;
+    json_t *volume;
+    if (u->wants_containers)
+        api_sizes_fill(u->containers);
+    u->volumes = u->wants_volumes ? volume_list(u->api->volumes, NULL, NULL, NULL) : json_null();
+    json_array_foreach(u->volumes, i, volume) {
+        const char *name = json_string_value(json_object_get(volume, "Name"));
+        const char *path = json_string_value(json_object_get(volume, "Mountpoint"));
+        /* What is mounted takes no room of ours, and its server may be dead. */
+        bool is_mount = json_is_object(json_object_get(volume, "Options"));
+        json_int_t bytes = is_mount ? -1 : api_tree_bytes(path);
+        json_object_set_new(volume, "UsageData",
+                            json_pack("{s:I s:I}", "Size", bytes, "RefCount",
+                                      (json_int_t)count_users(u->containers, "Mounts", name)));
+    }
+}
+
+static void done(void *arg)
+{
+    CLEANUP(freep) struct usage *u = arg;
+    if (!u->wants_containers) {
+        json_decref(u->containers);
+        u->containers = json_null();
+    }
+    api_reply_json(u->r, 200,
+                   json_pack("{s:I s:o s:o s:o s:[] s:i}", "LayersSize",
+                             (json_int_t)u->layers_bytes, "Images", u->images, "Containers",
+                             u->containers, "Volumes", u->volumes, "BuildCache", "BuilderSize", 0));
+}
+
+void api_disk_usage(struct api *a, struct http_request *r, const char *name)
+{
+    (void)name;
+    struct usage *u = xcalloc(1, sizeof(*u));
+    u->api = a;
+    u->r = r;
+    u->now_ns = loop_wall_ns(a->loop);
+    u->containers = json_array();
+    a->ops->each_container(a->ops_arg, add_container, u);
+    u->wants_containers = is_wanted(r, "container");
+    u->wants_volumes = is_wanted(r, "volume");
+    u->images = is_wanted(r, "image") ? api_images_for(r, image_list_json(a->images, NULL, NULL))
+                                      : json_null();
+    add_images(u);
+    api_work(a, work, done, u);
+}

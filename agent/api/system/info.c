@@ -1,0 +1,214 @@
+/* info.c - see info.h. */
+#include "agent/api/system/info.h"
+
+#include <string.h>
+
+#include "agent/network/firewall/firewall.h"
+#include "common/api/api_version.h"
+#include "common/clock.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "proto/logs/log_config.h"
+#include "proto/spec/generic.h"
+
+#define DOCKER_HUB "https://index.docker.io/v1/"
+
+const char *info_swarm_header(const struct node_info *node)
+{
+    if (node->state != NODE_ACTIVE)
+        return node_state_name(node->state);
+    return node->control_available ? "active/manager" : "active/worker";
+}
+
+/* ---- /version ---- */
+
+json_t *version_json(const struct api_host *host)
+{
+    const struct host_facts *f = &host->facts;
+    json_t *details = json_pack("{s:s s:s s:s s:s s:s s:s}", "ApiVersion", API_VERSION, "Arch",
+                                f->image_arch, "Experimental", "false", "KernelVersion", f->kernel,
+                                "MinAPIVersion", API_VERSION_MIN, "Os", "linux");
+    return json_pack("{s:{s:s} s:[{s:s s:s s:o}] s:s s:s s:s s:s s:s s:s s:s s:s s:s}", "Platform",
+                     "Name", "Swarm", "Components", "Name", "Engine", "Version", SWARM_VERSION,
+                     "Details", details, "Version", SWARM_VERSION, "ApiVersion", API_VERSION,
+                     "MinAPIVersion", API_VERSION_MIN, "GitCommit", "", "GoVersion", "", "Os",
+                     "linux", "Arch", f->image_arch, "KernelVersion", f->kernel, "BuildTime", "");
+}
+
+/* ---- /info ---- */
+
+/* A worker that knows no manager will never be heard of again: nobody comes to it. */
+static const char *swarm_error(const struct info_input *in)
+{
+    bool is_lost = in->node->state == NODE_ACTIVE && !in->node->is_manager && in->n_managers == 0;
+    return is_lost && in->node->error[0] == '\0'
+               ? "this node knows no manager: `swarm leave --force`, then join again"
+               : in->node->error;
+}
+
+static json_t *swarm_part(const struct info_input *in)
+{
+    json_t *managers = json_array();
+    for (size_t i = 0; i < in->n_managers; i++)
+        json_array_append_new(
+            managers,
+            json_pack("{s:s s:s}", "NodeID",
+                      id_is_none(in->managers[i].node_id) ? "" : id_text(in->managers[i].node_id).s,
+                      "Addr", in->managers[i].addr));
+    bool member = in->node->state != NODE_INACTIVE;
+    json_t *j = json_pack("{s:s s:s s:s s:b s:s s:o}", "NodeID", in->node->node_id, "NodeAddr",
+                          in->node->node_addr, "LocalNodeState", node_state_name(in->node->state),
+                          "ControlAvailable", in->node->control_available, "Error", swarm_error(in),
+                          "RemoteManagers", member && in->n_managers > 0 ? managers : json_null());
+    if (!member || in->n_managers == 0)
+        json_decref(managers);
+    /* Of us we know better; all else is the manager's to say. */
+    static const char *const ours[] = {"NodeID", "NodeAddr", "LocalNodeState", "ControlAvailable",
+                                       "Error"};
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)in->swarm, key, value) {
+        bool skip = false;
+        for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
+            skip = skip || strcmp(key, ours[i]) == 0;
+        if (!skip)
+            json_object_set(j, key, value);
+    }
+    return j;
+}
+
+static json_t *registry_part(const struct api_host *host)
+{
+    json_t *index =
+        json_pack("{s:{s:s s:o s:b s:b}}", "docker.io", "Name", "docker.io", "Mirrors",
+                  json_strings(host->registry_mirrors), "Secure", true, "Official", true);
+    json_t *cidrs = json_array();
+    json_array_append_new(cidrs, json_string("127.0.0.0/8"));
+    for (char *const *v = host->insecure_registries; v != NULL && *v != NULL; v++) {
+        if (strchr(*v, '/') != NULL)
+            json_array_append_new(cidrs, json_string(*v));
+        else
+            json_object_set_new(index, *v,
+                                json_pack("{s:s s:[] s:b s:b}", "Name", *v, "Mirrors", "Secure",
+                                          false, "Official", false));
+    }
+    return json_pack("{s:n s:n s:o s:o s:o}", "AllowNondistributableArtifactsCIDRs",
+                     "AllowNondistributableArtifactsHostnames", "InsecureRegistryCIDRs", cidrs,
+                     "IndexConfigs", index, "Mirrors", json_strings(host->registry_mirrors));
+}
+
+/* What containers can be limited by: cgroups of either version have all of these. */
+static void add_abilities(json_t *j, const struct info_input *in)
+{
+    static const char *const yes[] = {"MemoryLimit", "CpuCfsPeriod", "CpuCfsQuota",
+                                      "CPUShares",   "CPUSet",       "PidsLimit"};
+    static const char *const no[] = {"BridgeNfIptables", "BridgeNfIp6tables", "OomKillDisable",
+                                     "ExperimentalBuild", "KernelMemoryTCP"};
+    for (size_t i = 0; i < ARRAY_SIZE(yes); i++)
+        json_object_set_new(j, yes[i], json_true());
+    for (size_t i = 0; i < ARRAY_SIZE(no); i++)
+        json_object_set_new(j, no[i], json_false());
+    json_object_set_new(j, "SwapLimit", json_boolean(in->limits_swap));
+    json_object_set_new(j, "IPv4Forwarding", json_boolean(in->ip_forward));
+}
+
+/* A swarm of one node sends no VXLAN. Its closed control port is worth a warning, because that is
+ * why a second node cannot join. */
+static void add_firewall_warnings(json_t *j, const struct info_input *in)
+{
+    bool is_only_node = json_integer_value(json_object_get(in->swarm, "Nodes")) == 1;
+    for (size_t i = 0; in->firewall != NULL && i < in->firewall->n; i++) {
+        const struct finding *f = &in->firewall->v[i];
+        if (f->kind != FINDING_DATA_PORT || !is_only_node)
+            json_array_append_new(j, json_sprintf("WARNING: %s", f->text));
+    }
+}
+
+/* In dockerd's words where it has the same to say. */
+static json_t *warnings(const struct info_input *in)
+{
+    json_t *j = json_array();
+    for (char *const *at = in->plain_addresses; at != NULL && *at != NULL; at++) {
+        CLEANUP(freep)
+        char *text = xasprintf("WARNING: API is accessible on http://%s without encryption.\n"
+                               "         Access to the remote API is equivalent to root access on "
+                               "the host.",
+                               *at);
+        json_array_append_new(j, json_string(text));
+    }
+    json_array_extend(j, json_object_get(in->swarm, "Warnings")); /* mostly there are none */
+    add_firewall_warnings(j, in);
+    if (in->log_warning != NULL)
+        json_array_append_new(j, json_sprintf("WARNING: %s", in->log_warning));
+    if (!in->limits_swap)
+        json_array_append_new(j, json_string("WARNING: No swap limit support"));
+    if (!in->ip_forward)
+        json_array_append_new(j, json_string("WARNING: IPv4 forwarding is disabled"));
+    if (strcmp(in->backing_fs, "overlayfs") == 0)
+        json_array_append_new(j, json_string("WARNING: the data directory lies on overlayfs, which "
+                                             "most kernels do not take as layers of another"));
+    if (json_array_size(j) > 0)
+        return j;
+    json_decref(j);
+    return json_null();
+}
+
+static void add_runtime(json_t *j, const struct info_input *in)
+{
+    const struct host_facts *f = &in->host->facts;
+    json_t *more = json_pack(
+        "{s:s s:[[s s][s s]] s:{s:[s] s:[s s s s] s:n s:o} s:s s:s s:s s:{s:{s:s}} s:s s:s "
+        "s:{s:s s:s} s:{s:s s:s} s:{s:s s:s} s:[s s s] s:s}",
+        "Driver", "overlay2", "DriverStatus", "Backing Filesystem", in->backing_fs,
+        "Supports d_type", "true", "Plugins", "Volume", "local", "Network", "bridge", "host",
+        "null", "overlay", "Authorization", "Log", json_strings((char *const *)log_driver_names),
+        "LoggingDriver", in->host->log_driver != NULL ? in->host->log_driver : "json-file",
+        "CgroupDriver", "cgroupfs", "CgroupVersion", f->cgroup_version == 2 ? "2" : "1", "Runtimes",
+        "swarm-shim", "path", "swarm-shim", "DefaultRuntime", "swarm-shim", "InitBinary",
+        "swarm-shim", "ContainerdCommit", "ID", "", "Expected", "", "RuncCommit", "ID", "",
+        "Expected", "", "InitCommit", "ID", "", "Expected", "", "SecurityOptions",
+        "name=seccomp,profile=builtin", "name=userns", "name=cgroupns", "Isolation", "");
+    const EngineDescription *engine = in->host->engine;
+    for (size_t i = 0; engine != NULL && i < engine->n_volume_plugins; i++)
+        json_array_append_new(json_object_get(json_object_get(more, "Plugins"), "Volume"),
+                              json_string(engine->volume_plugins[i]));
+    json_object_update(j, more);
+    json_decref(more);
+    if (in->host->no_new_privileges)
+        json_array_append_new(json_object_get(j, "SecurityOptions"),
+                              json_string("name=no-new-privileges"));
+}
+
+static void add_host(json_t *j, const struct info_input *in)
+{
+    const struct api_host *host = in->host;
+    const struct host_facts *f = &host->facts;
+    json_t *more = json_pack(
+        "{s:s s:s s:s s:s s:s s:s s:s s:s s:I s:I s:o? s:s s:s s:s s:s s:o s:s s:b s:b s:s s:I s:I "
+        "s:I s:o s:[] s:n s:o}",
+        "ID", host->id, "Name", host->name, "ServerVersion", SWARM_VERSION, "KernelVersion",
+        f->kernel, "OperatingSystem", f->os, "OSVersion", f->os_version, "OSType", "linux",
+        "Architecture", f->arch, "NCPU", (json_int_t)f->cpus, "MemTotal",
+        (json_int_t)f->memory_bytes, "GenericResources", generic_json(host->resources),
+        "DockerRootDir", host->data_root, "HttpProxy", "", "HttpsProxy", "", "NoProxy", "",
+        "Labels", json_strings(host->labels), "IndexServerAddress", DOCKER_HUB,
+        "LiveRestoreEnabled", true, "Debug", host->debug, "SystemTime", time_rfc3339(in->now_ns).s,
+        "NFd", (json_int_t)in->open_files, "NGoroutines", (json_int_t)0, "NEventsListener",
+        (json_int_t)in->event_readers, "RegistryConfig", registry_part(host), "CDISpecDirs",
+        "DefaultAddressPools", "Warnings", warnings(in));
+    json_object_update(j, more);
+    json_decref(more);
+}
+
+json_t *info_json(const struct info_input *in)
+{
+    json_t *j = json_pack(
+        "{s:I s:I s:I s:I s:I}", "Containers", (json_int_t)in->containers, "ContainersRunning",
+        (json_int_t)in->running, "ContainersPaused", (json_int_t)in->paused, "ContainersStopped",
+        (json_int_t)(in->containers - in->running - in->paused), "Images", (json_int_t)in->images);
+    add_host(j, in);
+    add_abilities(j, in);
+    add_runtime(j, in);
+    json_object_set_new(j, "Swarm", swarm_part(in));
+    return j;
+}

@@ -1,0 +1,164 @@
+/* volume_archive.c - GET and PUT /swarm.v1/volumes/NAME/archive?node=NODE: a volume as a tar
+ * archive, streamed from or to the node that has it.
+ *
+ * What fails before the first byte of a backup is a plain error; later the connection is closed in
+ * the middle of the answer, which every client reports. */
+#include "agent/api/handlers.h"
+#include "agent/api/request/context.h"
+#include "agent/transfer/channel.h"
+#include "agent/transfer/transfers.h"
+#include "common/log.h"
+#include "common/mem.h"
+
+#define USERS_HEADER "Swarm-Volume-Users" /* the running containers that have the volume */
+
+struct exchange {
+    struct api_stream stream;
+    struct http_request *r;
+    struct archive *archive;
+    char *volume;
+    bool is_restore, is_accepted, has_begun, has_body_ended, is_abandoned;
+};
+
+static void add_users_header(struct http_request *r, const TransferResult *accepted)
+{
+    CLEANUP(buf_done) struct buf users = {0};
+    for (size_t i = 0; i < accepted->n_users; i++) {
+        buf_adds(&users, i > 0 ? ", " : "");
+        for (const char *c = accepted->users[i]; *c != '\0'; c++) /* from another node */
+            buf_add(&users, *c > ' ' && *c <= '~' ? c : "?", 1);
+    }
+    if (users.len > 0)
+        http_reply_header(r, USERS_HEADER, buf_str(&users));
+}
+
+static void on_accepted(void *arg, const TransferResult *accepted)
+{
+    struct exchange *x = arg;
+    x->is_accepted = true;
+    if (!x->is_restore)
+        add_users_header(x->r, accepted);
+    else if (x->has_body_ended)
+        archive_end(x->archive);
+    else
+        http_body_resume(x->r);
+}
+
+static void on_data(void *arg, const uint8_t *p, size_t n)
+{
+    struct exchange *x = arg;
+    if (x->is_restore)
+        return;
+    if (!x->has_begun)
+        (void)http_reply_begin(x->r, 200, "application/x-tar"); /* the chunk tells if it is full */
+    x->has_begun = true;
+    if (!http_reply_chunk(x->r, p, n))
+        archive_pause(x->archive);
+}
+
+static void on_drain(void *arg)
+{
+    struct exchange *x = arg;
+    if (x->is_restore && !x->has_body_ended)
+        http_body_resume(x->r);
+}
+
+static void on_closed(void *arg, int rv, const struct err *e)
+{
+    struct exchange *x = arg;
+    if (rv < 0 && x->has_begun && !x->is_abandoned)
+        log_error("backup of volume %s: %s -> the answer ends early", x->volume, e->msg);
+    if (rv < 0 && (x->has_begun || x->is_abandoned))
+        http_drop(x->r);
+    else if (rv < 0)
+        api_reply_err(x->r, e);
+    else if (x->has_begun)
+        http_reply_end(x->r);
+    else
+        api_reply_empty(x->r, 204);
+    list_remove(&x->stream.link);
+    free(x->volume);
+    free(x);
+}
+
+static const struct channel_ops archive_ops = {
+    .on_accepted = on_accepted, .on_data = on_data, .on_drain = on_drain, .on_closed = on_closed};
+
+/* ---- the client ---- */
+
+static void abandon(struct exchange *x)
+{
+    x->is_abandoned = true;
+    archive_close(x->archive); /* on_closed() ends the request */
+}
+
+static void on_abort(struct http_request *r, void *arg)
+{
+    (void)r;
+    abandon(arg);
+}
+
+static void on_api_stops(struct api_stream *s)
+{
+    abandon(CONTAINER_OF(s, struct exchange, stream));
+}
+
+static void on_client_drained(struct http_request *r, void *arg)
+{
+    struct exchange *x = arg;
+    (void)r;
+    if (x->is_accepted)
+        archive_resume(x->archive);
+}
+
+static void on_body(struct http_request *r, void *arg, const uint8_t *p, size_t n)
+{
+    struct exchange *x = arg;
+    if (!archive_send(x->archive, p, n))
+        http_body_pause(r);
+}
+
+static void on_body_end(struct http_request *r, void *arg)
+{
+    struct exchange *x = arg;
+    (void)r;
+    x->has_body_ended = true;
+    if (x->is_accepted)
+        archive_end(x->archive);
+}
+
+static void begin(struct api *a, struct http_request *r, const char *name, bool is_restore)
+{
+    static const struct http_watch watch = {.on_abort = on_abort, .on_drain = on_client_drained};
+    static const struct http_body_ops body_ops = {.on_data = on_body, .on_end = on_body_end};
+    struct transfers *transfers = a->ops->transfers != NULL ? a->ops->transfers(a->ops_arg) : NULL;
+    if (transfers == NULL) {
+        http_reply_error(r, 503, "swarmd is stopping");
+        return;
+    }
+    const char *node = http_param_get(&r->query, "node");
+    const struct archive_request q = {.volume = name,
+                                      .node = node != NULL && node[0] != '\0' ? node : NULL,
+                                      .is_restore = is_restore,
+                                      .replaces = http_param_bool(&r->query, "force", false)};
+    struct exchange *x = xcalloc(1, sizeof(*x));
+    *x = (struct exchange){
+        .stream.stop = on_api_stops, .r = r, .volume = xstrdup(name), .is_restore = is_restore};
+    x->archive = archive_open(transfers, &q, &archive_ops, x);
+    list_add_tail(&a->streams, &x->stream.link);
+    http_watch(r, &watch, x);
+    if (is_restore) {
+        http_body_stream(r, &body_ops, x);
+        http_body_pause(r);
+    }
+}
+
+void api_volume_backup(struct api *a, struct http_request *r, const char *name)
+{
+    begin(a, r, name, false);
+}
+
+void api_volume_restore(struct api *a, struct http_request *r, const char *name)
+{
+    begin(a, r, name, true);
+}

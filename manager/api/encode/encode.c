@@ -1,0 +1,442 @@
+/* encode.c - see encode.h. */
+#include "manager/api/encode/encode.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/crypto/x509.h"
+#include "common/ip.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/spec/spec.h"
+#include "manager/api/spec/swarm_spec.h"
+#include "manager/store/change/change.h"
+#include "manager/store/change/renewal.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/node_status.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/rules/roots.h"
+#include "manager/store/versions.h"
+#include "proto/logs/log_config.h"
+#include "proto/network/network_address.h"
+#include "proto/spec/userns.h"
+#include "proto/task_state.h"
+
+const char *encode_word(const char *const words[], size_t n, unsigned value)
+{
+    return value < n && words[value] != NULL ? words[value] : "unknown";
+}
+
+/* ---------------------------------------------------------------- services */
+
+static void key_json(struct json_writer *w, const char *key, json_t *take)
+{
+    char *text = json_dumps(take, JSON_COMPACT);
+    jw_key_raw(w, key, text);
+    free(text);
+    json_decref(take);
+}
+
+static void encode_ports(struct json_writer *w, const char *key, PortConfig *const *v, size_t n)
+{
+    static const char *const modes[] = {"ingress", "host"};
+    if (n == 0)
+        return;
+    jw_key_array(w, key);
+    for (size_t i = 0; i < n; i++) {
+        jw_begin(w, '{');
+        jw_opt_string(w, "Name", v[i]->name);
+        jw_key_string(w, "Protocol", ENCODE_WORD(spec_protocols, v[i]->protocol));
+        jw_key_int(w, "TargetPort", v[i]->target_port);
+        jw_opt_int(w, "PublishedPort", v[i]->published_port);
+        jw_key_string(w, "PublishMode", ENCODE_WORD(modes, v[i]->mode));
+        jw_end(w, '}');
+    }
+    jw_end(w, ']');
+}
+
+/* On each network the address that leads to all tasks. Docker has one per network, of IPv4. */
+static void encode_vips(struct json_writer *w, const struct store *s, const Service *o)
+{
+    if (o->n_vips == 0)
+        return;
+    jw_key_array(w, "VirtualIPs");
+    for (size_t i = 0; i < o->n_vips; i++) {
+        const struct resource *r = store_resource(s, field_id(o->vips[i]->network_id));
+        if (r == NULL || r->o->network == NULL || o->vips[i]->address == 0)
+            continue;
+        jw_begin(w, '{');
+        struct cidr address = network_address(r->o->network, o->vips[i]->address, AF_INET);
+        jw_key_string(w, "NetworkID", id_text(r->id).s);
+        jw_key_string(w, "Addr", cidr_text(address).s);
+        jw_end(w, '}');
+    }
+    jw_end(w, ']');
+}
+
+/* The ports as allocated, else (a mode that needs no allocation) as asked for. */
+static void encode_endpoint(struct json_writer *w, const struct store *s, const Service *o)
+{
+    static const char *const modes[] = {"vip", "dnsrr"};
+    jw_key_object(w, "Endpoint");
+    jw_key_object(w, "Spec");
+    jw_key_string(w, "Mode", ENCODE_WORD(modes, o->spec->endpoint_mode));
+    encode_ports(w, "Ports", o->spec->ports, o->spec->n_ports);
+    jw_end(w, '}');
+    encode_ports(w, "Ports", o->ports, o->n_ports);
+    encode_vips(w, s, o);
+    jw_end(w, '}');
+}
+
+const char *update_state_name(UpdateStatus__State s)
+{
+    static const char *const names[] = {"",
+                                        "updating",
+                                        "paused",
+                                        "completed",
+                                        "rollback_started",
+                                        "rollback_paused",
+                                        "rollback_completed"};
+    return ENCODE_WORD(names, s);
+}
+
+/* What is not Docker's is there only where it says something. */
+static void encode_update_detail(struct json_writer *w, const Service *o)
+{
+    static const char *const causes[] = {"", "task", "deadline", "gate", "hand"};
+    const UpdateStatus *u = o->update_status;
+    jw_opt_int(w, "ReplacesVersion", (int64_t)u->replaces_version);
+    jw_opt_string(w, "Cause", ENCODE_WORD(causes, u->cause));
+    if (u->failed_task.len > 0)
+        jw_key_string(w, "FailedTask", id_text(field_id(u->failed_task)).s);
+    jw_opt_string(w, "RolledBackFor", u->rolled_back_for);
+    jw_opt_true(w, "AwaitsPromotion", rollout_awaits_promotion(o));
+}
+
+static void encode_update_status(struct json_writer *w, const Service *o)
+{
+    const UpdateStatus *u = o->update_status;
+    if (u == NULL || u->state == UPDATE_STATUS__STATE__NONE)
+        return;
+    jw_key_object(w, "UpdateStatus");
+    jw_key_string(w, "State", update_state_name(u->state));
+    if (u->started_at_ns != 0)
+        jw_key_time(w, "StartedAt", u->started_at_ns);
+    if (u->completed_at_ns != 0)
+        jw_key_time(w, "CompletedAt", u->completed_at_ns);
+    jw_key_string(w, "Message", u->message);
+    encode_update_detail(w, o);
+    jw_end(w, '}');
+}
+
+const char *service_mode_name(ServiceSpec__Mode m)
+{
+    static const char *const names[] = {"replicated", "global", "replicated-job", "global-job"};
+    return ENCODE_WORD(names, m);
+}
+
+/* Docker leaves out an Index of 0. */
+static void encode_iteration(struct json_writer *w, const JobRun *run)
+{
+    jw_key_object(w, "JobIteration");
+    if (run->iteration != 0)
+        jw_key_uint(w, "Index", run->iteration);
+    jw_end(w, '}');
+}
+
+static void encode_job_status(struct json_writer *w, const JobRun *run)
+{
+    if (run == NULL)
+        return;
+    jw_key_object(w, "JobStatus");
+    encode_iteration(w, run);
+    jw_key_time(w, "LastExecution", run->began_at_ns);
+    jw_end(w, '}');
+}
+
+void encode_service_open(struct json_writer *w, const struct store *s, const struct service *svc,
+                         bool insert_defaults)
+{
+    const Service *o = svc->o;
+    jw_begin(w, '{');
+    jw_meta(w, o->id, o->version, o->created_at_ns, o->updated_at_ns);
+    key_json(w, "Spec", spec_json(o->spec, insert_defaults));
+    if (o->previous_spec != NULL)
+        key_json(w, "PreviousSpec", spec_json(o->previous_spec, insert_defaults));
+    encode_endpoint(w, s, o);
+    encode_update_status(w, o);
+    encode_job_status(w, svc->spec->spec->job);
+}
+
+void encode_service_status(struct json_writer *w, const struct store *s, const struct service *svc)
+{
+    const ServiceSpec *spec = svc->o->spec;
+    struct service_counts counts = service_counts(s, svc);
+    uint64_t running = counts.running, completed = 0;
+    uint64_t desired = spec_is_global(spec) ? counts.wanted : spec->replicas;
+    if (spec_is_job(spec)) { /* of a global one, clients take desired + completed for the whole */
+        struct job_count n = job_count(s, svc);
+        running = n.running;
+        completed = n.completed;
+        desired = spec_is_global(spec) ? n.begun - n.completed : spec->max_concurrent;
+    }
+    jw_key_object(w, "ServiceStatus");
+    jw_key_uint(w, "RunningTasks", running);
+    jw_key_uint(w, "DesiredTasks", desired);
+    jw_key_uint(w, "CompletedTasks", completed);
+    jw_end(w, '}');
+}
+
+/* ---------------------------------------------------------------- tasks */
+
+static void encode_task_status(struct json_writer *w, const struct task *t, const char *trouble)
+{
+    jw_key_object(w, "Status");
+    jw_key_time(w, "Timestamp", t->status_at_ns);
+    jw_key_string(w, "State", task_state_name(task_state(t)));
+    jw_opt_string(w, "Message", t->message);
+    jw_opt_string(w, "Err", trouble != NULL ? trouble : t->error);
+    if (userns_status_reason(t->message) != NULL)
+        jw_key_string(w, "UsernsReason", userns_status_reason(t->message));
+    if (renewal_is_pending(t))
+        jw_key_bool(w, "Renewing", true);
+    if (t->container_id[0] != '\0') {
+        jw_key_object(w, "ContainerStatus");
+        jw_key_string(w, "ContainerID", t->container_id);
+        jw_key_int(w, "PID", t->pid);
+        jw_key_int(w, "ExitCode", t->exit_code);
+        jw_end(w, '}');
+    }
+    jw_key_object(w, "PortStatus");
+    if (t->ports != NULL)
+        encode_ports(w, "Ports", t->ports->o->ports, t->ports->o->n_ports);
+    jw_end(w, '}');
+    jw_end(w, '}');
+}
+
+char *encode_task_name(const struct store *s, const struct task *t)
+{
+    const char *service = store_task_service(s, t)->o->spec->name;
+    if (task_slot_shown(t) == 0)
+        return xasprintf("%s.%s.%s", service, id_text(t->node_id).s, id_text(t->id).s);
+    return xasprintf("%s.%llu.%s", service, (unsigned long long)task_slot_shown(t),
+                     id_text(t->id).s);
+}
+
+void encode_task_open(struct json_writer *w, const struct task *t, const char *spec_text,
+                      const char *trouble)
+{
+    ProtobufCBinaryData id = {.len = ID_BYTES, .data = (uint8_t *)t->id.b};
+    jw_begin(w, '{');
+    jw_meta(w, id, t->version, t->created_at_ns, t->updated_at_ns);
+    jw_key_raw(w, "Labels", "{}");
+    jw_key_raw(w, "Spec", spec_text);
+    jw_key_string(w, "ServiceID", id_text(t->spec->service_id).s);
+    if (task_slot_shown(t) != 0)
+        jw_key_uint(w, "Slot", task_slot_shown(t));
+    if (!id_is_none(t->node_id))
+        jw_key_string(w, "NodeID", id_text(t->node_id).s);
+    encode_task_status(w, t, trouble);
+    jw_key_string(w, "DesiredState", task_state_name(task_desired(t)));
+    if (task_state(t) >= TASK_STATE__ASSIGNED && !id_is_none(t->node_id))
+        encode_generic(w, t->spec->spec->reservations);
+    if (t->spec->spec->job != NULL)
+        encode_iteration(w, t->spec->spec->job);
+    jw_key_raw(w, "Volumes", "null");
+}
+
+/* ---------------------------------------------------------------- nodes */
+
+const char *node_role_name(NodeSpec__Role role)
+{
+    return role == NODE_SPEC__ROLE__MANAGER ? "manager" : "worker";
+}
+
+const char *node_availability_name(NodeSpec__Availability a)
+{
+    static const char *const names[] = {"active", "pause", "drain"};
+    return ENCODE_WORD(names, a);
+}
+
+/* Docker's clients know four states. A node that was silent for a moment still has its tasks, and
+ * nothing of it moves: to them it is ready, and the message says more. */
+const char *node_state_name(Node__State s)
+{
+    static const char *const names[] = {
+        [NODE__STATE__UNKNOWN] = "unknown",
+        [NODE__STATE__DOWN] = "down",
+        [NODE__STATE__READY] = "ready",
+        [NODE__STATE__SUSPECT] = "ready",
+        [NODE__STATE__DISCONNECTED] = "disconnected",
+    };
+    return ENCODE_WORD(names, s);
+}
+
+static void encode_plugin(struct json_writer *w, const char *type, const char *name)
+{
+    jw_begin(w, '{');
+    jw_key_string(w, "Type", type);
+    jw_key_string(w, "Name", name);
+    jw_end(w, '}');
+}
+
+static void encode_plugins(struct json_writer *w, const NodeDescription *d)
+{
+    static const char *const networks[] = {"bridge", "host", "null", "overlay"};
+    jw_key_array(w, "Plugins");
+    for (const char *const *name = log_driver_names; *name != NULL; name++)
+        if (log_driver_is_on_node(*name, d))
+            encode_plugin(w, "Log", *name);
+    for (size_t i = 0; i < ARRAY_SIZE(networks); i++)
+        encode_plugin(w, "Network", networks[i]);
+    encode_plugin(w, "Volume", "local");
+    for (size_t i = 0; i < d->engine->n_volume_plugins; i++)
+        encode_plugin(w, "Volume", d->engine->volume_plugins[i]);
+    jw_end(w, ']');
+}
+
+static void encode_description(struct json_writer *w, const NodeDescription *d,
+                               const char *tls_info)
+{
+    jw_key_object(w, "Description");
+    if (d != NULL) {
+        jw_key_string(w, "Hostname", d->hostname);
+        jw_key_object(w, "Platform");
+        if (d->platform != NULL) {
+            jw_key_string(w, "Architecture", d->platform->architecture);
+            jw_key_string(w, "OS", d->platform->os);
+        }
+        jw_end(w, '}');
+        jw_key_object(w, "Resources");
+        if (d->resources != NULL) {
+            jw_key_int(w, "NanoCPUs", d->resources->nano_cpus);
+            jw_key_int(w, "MemoryBytes", d->resources->memory_bytes);
+            encode_generic(w, d->resources);
+        }
+        jw_end(w, '}');
+        jw_key_object(w, "Engine");
+        if (d->engine != NULL) {
+            jw_key_string(w, "EngineVersion", d->engine->version);
+            jw_opt_values(w, "Labels", d->engine->labels, d->engine->n_labels);
+            encode_plugins(w, d);
+        }
+        jw_end(w, '}');
+    }
+    jw_key_raw(w, "TLSInfo", tls_info);
+    jw_end(w, '}');
+}
+
+void encode_node_open(struct json_writer *w, const struct node *n, const char *tls_info)
+{
+    const Node *o = n->o;
+    jw_begin(w, '{');
+    jw_meta(w, o->id, o->version, o->created_at_ns, o->updated_at_ns);
+    jw_key_object(w, "Spec");
+    jw_opt_string(w, "Name", o->spec->name);
+    jw_key_values(w, "Labels", o->spec->labels, o->spec->n_labels);
+    jw_key_string(w, "Role", node_role_name(o->spec->role));
+    jw_key_string(w, "Availability", node_availability_name(o->spec->availability));
+    jw_end(w, '}');
+    encode_description(w, o->description, tls_info);
+    jw_key_object(w, "Status");
+    jw_key_string(w, "State", node_state_name(o->state));
+    bool is_full = o->description != NULL && o->description->disk_full;
+    jw_opt_string(w, "Message",
+                  is_full && o->message[0] == '\0' ? "its disk is full: it takes no new tasks"
+                                                   : o->message);
+    jw_opt_true(w, "DiskFull", is_full);
+    jw_key_string(w, "Addr", o->addr);
+    jw_end(w, '}');
+}
+
+void encode_manager_status(struct json_writer *w, const struct node *n, bool is_leader,
+                           bool is_reachable)
+{
+    jw_key_object(w, "ManagerStatus");
+    jw_opt_true(w, "Leader", is_leader);
+    jw_key_string(w, "Reachability", is_reachable ? "reachable" : "unreachable");
+    jw_key_string(w, "Addr", n->o->manager_addr);
+    jw_end(w, '}');
+}
+
+/* ---------------------------------------------------------------- secrets and configs */
+
+void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData data)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    struct buf out = {0};
+    for (size_t i = 0; i < data.len; i += 3) {
+        uint32_t v = (uint32_t)data.data[i] << 16;
+        v |= i + 1 < data.len ? (uint32_t)data.data[i + 1] << 8 : 0;
+        v |= i + 2 < data.len ? data.data[i + 2] : 0;
+        char four[4] = {digits[v >> 18], digits[v >> 12 & 63],
+                        i + 1 < data.len ? digits[v >> 6 & 63] : '=',
+                        i + 2 < data.len ? digits[v & 63] : '='};
+        buf_add(&out, four, sizeof(four));
+    }
+    jw_key_string(w, key, buf_str(&out));
+    buf_done(&out);
+}
+
+void encode_resource(struct json_writer *w, const struct resource *r)
+{
+    const Resource *o = r->o;
+    CLEANUP(json_decrefp) json_t *spec = json_parse(o->json, strlen(o->json), NULL);
+    jw_begin(w, '{');
+    jw_meta(w, o->id, o->version, o->created_at_ns, o->updated_at_ns);
+    jw_key_object(w, "Spec");
+    jw_key_string(w, "Name", o->name);
+    jw_key_values(w, "Labels", o->labels, o->n_labels);
+    if (o->kind == RESOURCE__KIND__CONFIG && !versions_is_earlier(o))
+        encode_base64(w, "Data", o->data);
+    static const char *const kept[] = {"Driver", "Templating"};
+    for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
+        if (json_get(spec, kept[i]) != NULL)
+            key_json(w, kept[i], json_incref(json_get(spec, kept[i])));
+    jw_end(w, '}');
+    jw_end(w, '}');
+}
+
+/* ---------------------------------------------------------------- the swarm */
+
+char *encode_tls_info(ProtobufCBinaryData root_pem, ProtobufCBinaryData issuer_pem)
+{
+    struct json_writer w = {0};
+    CLEANUP(freep) char *subject = NULL;
+    CLEANUP(freep) char *key = NULL;
+    jw_begin(&w, '{');
+    if (root_pem.len > 0 && issuer_pem.len > 0) {
+        CLEANUP(freep) char *root = xstrndup((char *)root_pem.data, root_pem.len);
+        CLEANUP(freep) char *issuer = xstrndup((char *)issuer_pem.data, issuer_pem.len);
+        jw_key_string(&w, "TrustRoot", root);
+        if (x509_subject_base64(issuer, &subject, &key, NULL) == 0) {
+            jw_key_string(&w, "CertIssuerSubject", subject);
+            jw_key_string(&w, "CertIssuerPublicKey", key);
+        }
+    }
+    jw_end(&w, '}');
+    return jw_text(&w);
+}
+
+void encode_cluster(struct json_writer *w, const Cluster *c, const char *tls_info,
+                    bool with_join_tokens, unsigned minor)
+{
+    jw_begin(w, '{');
+    jw_meta(w, c->id, c->version, c->created_at_ns, c->updated_at_ns);
+    key_json(w, "Spec", swarm_spec_json(c));
+    jw_key_raw(w, "TLSInfo", tls_info);
+    jw_key_bool(w, "RootRotationInProgress", roots_phase(c->ca) != ROOTS_SETTLED);
+    if (minor >= 39) {
+        jw_key_strings(w, "DefaultAddrPool", c->default_address_pool, c->n_default_address_pool);
+        jw_key_int(w, "SubnetSize", c->subnet_size);
+    }
+    if (minor >= 40)
+        jw_key_int(w, "DataPathPort", c->data_path_port);
+    if (with_join_tokens) {
+        jw_key_object(w, "JoinTokens");
+        jw_key_string(w, "Worker", c->ca != NULL ? c->ca->join_token_worker : "");
+        jw_key_string(w, "Manager", c->ca != NULL ? c->ca->join_token_manager : "");
+        jw_end(w, '}');
+    }
+    jw_end(w, '}');
+}

@@ -1,0 +1,61 @@
+/* encode.h - the objects of the store as JSON, in the shapes of the Docker Engine API 1.47
+ * (ServiceInspect, TaskInspect, NodeInspect and their like).
+ *
+ * Pure: from an object to text. What may be kept between requests, json_cache.h keeps. */
+#ifndef MANAGER_API_ENCODE_H
+#define MANAGER_API_ENCODE_H
+
+#include "common/mem.h"
+#include "manager/api/json/json_write.h"
+#include "manager/store/store.h"
+
+/* A TaskTemplate as far as a TaskSpec tells it: for tasks of older versions of their service. */
+void encode_task_spec(struct json_writer *w, const TaskSpec *spec);
+/* The member GenericResources, if there are any; `r` may be NULL. */
+void encode_generic(struct json_writer *w, const Resources *r);
+void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData data);
+
+/* A service from '{' up to, without, its last '}': what comes behind depends on its tasks. `s`: for
+ * the networks that it has virtual addresses on. */
+void encode_service_open(struct json_writer *w, const struct store *s, const struct service *svc,
+                         bool insert_defaults);
+void encode_service_status(struct json_writer *w, const struct store *s, const struct service *svc);
+
+/* A task from '{' up to its last '}', without its networks. `spec_json`: what it was made from.
+ * `trouble`: shown instead of its error, or NULL. */
+void encode_task_open(struct json_writer *w, const struct task *t, const char *spec_json,
+                      const char *trouble);
+
+/* A network of the swarm from '{' up to its last '}', and the same as a task that is on it has it,
+ * whole. It must have its `network`. */
+void encode_network_open(struct json_writer *w, const struct resource *r);
+void encode_attached_network(struct json_writer *w, const struct resource *r);
+
+/* A node from '{' up to its last '}'; `tls_info` is JSON. */
+void encode_node_open(struct json_writer *w, const struct node *n, const char *tls_info);
+void encode_manager_status(struct json_writer *w, const struct node *n, bool is_leader,
+                           bool is_reachable);
+
+/* A secret (without its data), or a config. */
+void encode_resource(struct json_writer *w, const struct resource *r);
+
+/* "TrustRoot", issuer and its key; "{}" without a CA. The caller's. */
+char *encode_tls_info(ProtobufCBinaryData root_pem, ProtobufCBinaryData issuer_pem);
+/* The swarm; join tokens only where they are asked for (GET /swarm, not GET /info). */
+void encode_cluster(struct json_writer *w, const Cluster *c, const char *tls_info,
+                    bool with_join_tokens, unsigned minor);
+
+/* The word of a table for an enum's value. "unknown" for a value that it has none for: what lies in
+ * the store may be a worker's, or of a later version. */
+const char *encode_word(const char *const words[], size_t n, unsigned value);
+#define ENCODE_WORD(words, value) encode_word(words, ARRAY_SIZE(words), (unsigned)(value))
+/* "web.2.ID", or of a global service "web.NODE.ID"; the caller's. */
+char *encode_task_name(const struct store *s, const struct task *t);
+
+const char *service_mode_name(ServiceSpec__Mode m);
+const char *update_state_name(UpdateStatus__State s);
+const char *node_role_name(NodeSpec__Role role);
+const char *node_availability_name(NodeSpec__Availability a);
+const char *node_state_name(Node__State s);
+
+#endif

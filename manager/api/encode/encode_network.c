@@ -1,0 +1,123 @@
+/* encode_network.c - networks of the swarm: as they are listed, and as a task has them. See
+ * encode.h. */
+#include <stdio.h>
+#include <string.h>
+
+#include "common/ip.h"
+#include "common/json.h"
+#include "manager/api/encode/encode.h"
+#include "manager/api/spec/network_spec.h"
+#include "proto/network/network_address.h"
+
+static void encode_subnet(struct json_writer *w, const Network *n, size_t i, const char *range_key)
+{
+    const Subnet *s = n->subnets[i];
+    jw_begin(w, '{');
+    jw_key_string(w, "Subnet", cidr_text(network_subnet(n, i)).s);
+    if (s->range_prefix != 0)
+        jw_key_string(
+            w, range_key,
+            cidr_text((struct cidr){ip_from_v4(s->range_base), (uint8_t)s->range_prefix}).s);
+    if (s->gateway != 0)
+        jw_key_string(w, "Gateway", ip_text(ip_from_v4(s->gateway)).s);
+    jw_end(w, '}');
+}
+
+/* IPv4's subnets, then IPv6's. */
+static void encode_subnets(struct json_writer *w, const char *key, const Network *n,
+                           const char *range_key)
+{
+    struct cidr ipv6 = network_subnet_ipv6(n);
+    jw_key_array(w, key);
+    for (size_t i = 0; i < n->n_subnets; i++)
+        encode_subnet(w, n, i, range_key);
+    if (!ip_is_none(ipv6.ip)) {
+        bool has_gateway = n->n_subnets > 0 && n->subnets[0]->gateway != 0;
+        uint32_t number = has_gateway ? n->subnets[0]->gateway - n->subnets[0]->address : 0;
+        jw_begin(w, '{');
+        jw_key_string(w, "Subnet", cidr_text(ipv6).s);
+        jw_opt_string(w, "Gateway", ip_text(network_address(n, number, AF_INET6).ip).s);
+        jw_end(w, '}');
+    }
+    jw_end(w, ']');
+}
+
+static void encode_texts(struct json_writer *w, const json_t *texts, const char *but)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)texts, key, value)
+        if (json_is_string(value) && strcmp(key, but) != 0)
+            jw_key_string(w, key, json_string_value(value));
+}
+
+/* Those that were asked for, and the VXLAN's number, where Docker shows it. */
+static void encode_options(struct json_writer *w, const json_t *spec, const Network *n)
+{
+    char vni[16];
+    (void)snprintf(vni, sizeof(vni), "%u", n->vni);
+    jw_key_object(w, "Options");
+    jw_key_string(w, NETWORK_OPTION_VXLAN_IDS, vni);
+    encode_texts(w, json_get(spec, "Options"), NETWORK_OPTION_VXLAN_IDS);
+    jw_end(w, '}');
+}
+
+void encode_network_open(struct json_writer *w, const struct resource *r)
+{
+    const Resource *o = r->o;
+    const Network *n = o->network;
+    CLEANUP(json_decrefp) json_t *spec = json_parse(o->json, strlen(o->json), NULL);
+    jw_begin(w, '{');
+    jw_key_string(w, "Name", o->name);
+    jw_key_string(w, "Id", id_text(r->id).s);
+    jw_key_time(w, "Created", o->created_at_ns);
+    jw_key_string(w, "Scope", "swarm");
+    jw_key_string(w, "Driver", "overlay");
+    jw_key_bool(w, "EnableIPv4", true);
+    jw_key_bool(w, "EnableIPv6", n->ipv6_base.len > 0);
+    jw_key_object(w, "IPAM");
+    jw_key_string(w, "Driver", "default");
+    jw_key_object(w, "Options");
+    encode_texts(w, json_get(json_get(spec, "IPAM"), "Options"), "");
+    jw_end(w, '}');
+    encode_subnets(w, "Config", n, "IPRange");
+    jw_end(w, '}');
+    jw_key_bool(w, "Internal", n->internal);
+    jw_key_bool(w, "Attachable", n->attachable);
+    jw_key_bool(w, "Ingress", n->ingress);
+    jw_key_raw(w, "ConfigFrom", "{\"Network\":\"\"}");
+    jw_key_bool(w, "ConfigOnly", false);
+    jw_key_raw(w, "Containers", "null");
+    encode_options(w, spec, n);
+    jw_key_values(w, "Labels", o->labels, o->n_labels);
+}
+
+/* Docker has all of this twice: as it was asked for, and as it became. */
+void encode_attached_network(struct json_writer *w, const struct resource *r)
+{
+    const Resource *o = r->o;
+    const Network *n = o->network;
+    CLEANUP(json_decrefp) json_t *spec = json_parse(o->json, strlen(o->json), NULL);
+    jw_begin(w, '{');
+    jw_meta(w, o->id, o->version, o->created_at_ns, o->updated_at_ns);
+    jw_key_object(w, "Spec");
+    jw_key_string(w, "Name", o->name);
+    jw_key_values(w, "Labels", o->labels, o->n_labels);
+    jw_key_raw(w, "DriverConfiguration", "{\"Name\":\"overlay\"}");
+    jw_opt_true(w, "IPv6Enabled", n->ipv6_base.len > 0);
+    jw_opt_true(w, "Internal", n->internal);
+    jw_opt_true(w, "Attachable", n->attachable);
+    jw_opt_true(w, "Ingress", n->ingress);
+    jw_key_raw(w, "IPAMOptions", "{\"Driver\":{\"Name\":\"default\"}}");
+    jw_key_string(w, "Scope", "swarm");
+    jw_end(w, '}');
+    jw_key_object(w, "DriverState");
+    jw_key_string(w, "Name", "overlay");
+    encode_options(w, spec, n);
+    jw_end(w, '}');
+    jw_key_object(w, "IPAMOptions");
+    jw_key_raw(w, "Driver", "{\"Name\":\"default\"}");
+    encode_subnets(w, "Configs", n, "Range");
+    jw_end(w, '}');
+    jw_end(w, '}');
+}

@@ -1,0 +1,118 @@
+/* network_members.c - see network_members.h. */
+#include "manager/api/networks/network_members.h"
+
+#include "common/ip.h"
+#include "common/mem.h"
+#include "manager/api/encode/encode.h"
+#include "manager/api/spec/attachments.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/attachment.h"
+#include "proto/network/network_address.h"
+
+/* Its number there while it runs; else 0. */
+static uint32_t address_on(const struct task *t, struct id network)
+{
+    size_t n;
+    const uint32_t *addresses = task_addresses(t, &n);
+    for (size_t i = 0; task_state(t) == TASK_STATE__RUNNING && i < n && i < t->spec->n_networks;
+         i++)
+        if (id_equal(t->spec->networks[i], network))
+            return addresses[i];
+    return 0;
+}
+
+static bool is_peer(const struct store *s, const struct node *n, const struct resource *r)
+{
+    if (n->o->state == NODE__STATE__DOWN)
+        return false;
+    if (r->o->network->ingress)
+        return true;
+    for (const struct task *t = store_node_tasks(s, n); t != NULL; t = store_next_of_node(s, t))
+        if (address_on(t, r->id) != 0)
+            return true;
+    return false;
+}
+
+void network_members_peers(struct json_writer *w, const struct store *s, const struct resource *r)
+{
+    size_t count = 0;
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        if (!is_peer(s, n, r))
+            continue;
+        if (count++ == 0)
+            jw_key_array(w, "Peers");
+        jw_begin(w, '{');
+        jw_key_string(w, "Name", n->o->description != NULL ? n->o->description->hostname : "");
+        jw_key_string(w, "IP", n->o->addr);
+        jw_end(w, '}');
+    }
+    if (count > 0)
+        jw_end(w, ']');
+}
+
+static struct ip_text address_text(const struct resource *r, uint32_t number)
+{
+    return number != 0 ? ip_text(network_address(r->o->network, number, AF_INET).ip)
+                       : (struct ip_text){""};
+}
+
+static void add_task(struct json_writer *w, const struct store *s, const struct task *t,
+                     const struct resource *r)
+{
+    const struct node *n = store_node(s, t->node_id);
+    CLEANUP(freep) char *name = encode_task_name(s, t);
+    jw_begin(w, '{');
+    jw_key_string(w, "Name", name);
+    jw_key_string(w, "EndpointID", t->container_id);
+    jw_key_string(w, "EndpointIP", address_text(r, address_on(t, r->id)).s);
+    jw_key_object(w, "Info");
+    jw_key_string(w, "Host IP", n != NULL ? n->o->addr : "");
+    jw_end(w, '}');
+    jw_end(w, '}');
+}
+
+static void add_service(struct json_writer *w, const struct store *s, const struct service *svc,
+                        const struct resource *r)
+{
+    const Service *o = svc->o;
+    uint32_t vip = 0;
+    for (size_t i = 0; i < o->n_vips; i++)
+        if (id_equal(field_id(o->vips[i]->network_id), r->id))
+            vip = o->vips[i]->address;
+    jw_key_object(w, o->spec->name);
+    jw_key_string(w, "VIP", address_text(r, vip).s);
+    jw_key_array(w, "Ports");
+    for (size_t i = 0; r->o->network->ingress && i < o->n_ports; i++) {
+        CLEANUP(freep)
+        char *port = xasprintf("Target: %u, Publish: %u", o->ports[i]->target_port,
+                               o->ports[i]->published_port);
+        if (o->ports[i]->mode == PORT_CONFIG__MODE__INGRESS)
+            jw_string(w, port);
+    }
+    jw_end(w, ']');
+    jw_key_int(w, "LocalLBIndex", 0); /* each container balances for itself */
+    jw_key_array(w, "Tasks");
+    for (const struct task *t = store_service_tasks(s, svc); t != NULL;
+         t = store_next_of_service(s, t))
+        if (address_on(t, r->id) != 0)
+            add_task(w, s, t, r);
+    jw_end(w, ']');
+    jw_end(w, '}');
+}
+
+void network_members_services(struct json_writer *w, const struct store *s,
+                              const struct resource *r)
+{
+    size_t count = 0;
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc)) {
+        if (service_is_deleted(svc) || service_is_attachment(svc) ||
+            !attachments_have(svc->o->spec, r->id))
+            continue;
+        if (count++ == 0)
+            jw_key_object(w, "Services");
+        add_service(w, s, svc, r);
+    }
+    if (count > 0)
+        jw_end(w, '}');
+}

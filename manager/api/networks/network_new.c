@@ -1,0 +1,174 @@
+/* network_new.c - POST /networks/create, and one more subnet for a network that is full. Both
+ * choose from what nobody has, and choose anew if somebody was quicker. */
+#include "common/ip.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/handlers.h"
+#include "manager/api/json/shape.h"
+#include "manager/api/networks/networks.h"
+#include "manager/api/request/request.h"
+#include "manager/api/spec/attachments.h"
+#include "manager/api/spec/network_spec.h"
+#include "proto/message.h"
+#include "proto/network/network_address.h"
+
+/* ---------------------------------------------------------------- creating */
+
+/* What is wrong with the request itself is said as swarmkit says it. */
+static void refuse(struct request *q, const struct err *e)
+{
+    if (e->code == ERR_INVALID)
+        reply_verdict(q, e->code, e->msg);
+    else
+        reply_error(q, e);
+}
+
+static int allocate(struct request *q, Network *n, bool wants_ipv6, struct err *e)
+{
+    const struct api_ops *ops = q->api->ops;
+    if (ops->allocate_network == NULL)
+        return err_set(e, ERR_UNIMPLEMENTED, "this manager cannot make networks");
+    return ops->allocate_network(q->api->arg, n, wants_ipv6, e);
+}
+
+static int check_new(const struct store *s, const Resource *o, struct err *e)
+{
+    const struct resource *ingress = o->network->ingress ? attachments_ingress(s) : NULL;
+    if (attachments_is_predefined(o->name))
+        return err_set(e, ERR_DENIED, "operation is not permitted on predefined %s network",
+                       o->name);
+    if (store_resource_named(s, RESOURCE__KIND__NETWORK, o->name) != NULL)
+        return err_set(e, ERR_EXISTS, "network with name %s already exists", o->name);
+    if (ingress != NULL)
+        return err_set(e, ERR_EXISTS,
+                       "rpc error: code = AlreadyExists desc = ingress network (%s) is already "
+                       "present",
+                       id_text(ingress->id).s);
+    return 0;
+}
+
+/* What the body asks for, with all that it needs; NULL after answering. */
+static Resource *take_network(struct request *q)
+{
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, network_shape);
+    if (body == NULL)
+        return NULL;
+    CLEANUP(json_decrefp) json_t *j = shape_normalise(body, network_shape);
+    Resource *o = NULL;
+    bool wants_ipv6 = false;
+    struct err e = {0};
+    if (network_spec_read(j, &o, &wants_ipv6, &e) < 0 || check_new(q->api->store, o, &e) < 0 ||
+        allocate(q, o->network, wants_ipv6, &e) < 0) {
+        object_free(o);
+        refuse(q, &e);
+        return NULL;
+    }
+    return o;
+}
+
+static void on_created(struct request *q)
+{
+    const struct resource *r = store_resource(q->api->store, q->id);
+    CLEANUP(freep) char *warning = r != NULL ? network_spec_warning(r->o) : xstrdup("");
+    struct json_writer w = {0};
+    jw_begin(&w, '{');
+    jw_key_string(&w, "Id", id_text(q->id).s);
+    jw_key_string(&w, "Warning", warning);
+    jw_end(&w, '}');
+    reply_json(q, 201, &w);
+}
+
+void networks_create(struct request *q)
+{
+    if (repeat_is_answered(q, on_created))
+        return;
+    if (store_resource(q->api->store, q->id) != NULL) {
+        on_created(q); /* it was done, and the verdict lost: what it took is free no more */
+        return;
+    }
+    Resource *o = take_network(q);
+    if (o == NULL)
+        return;
+    field_set_id(&o->id, q->id);
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    change_require_resource_name_free(c, RESOURCE__KIND__NETWORK, q->id, o->name);
+    change_require_network_free(c, q->id, o->network);
+    change_put_resource(c, o);
+    propose_choice(q, c, on_created);
+}
+
+/* ---------------------------------------------------------------- extending */
+
+static void reply_subnet(struct request *q, const Network *n, size_t i)
+{
+    struct json_writer w = {0};
+    jw_begin(&w, '{');
+    jw_key_string(&w, "Subnet", cidr_text(network_subnet(n, i)).s);
+    jw_key_string(&w, "Gateway", ip_text(ip_from_v4(n->subnets[i]->gateway)).s);
+    jw_end(&w, '}');
+    reply_json(q, 200, &w);
+}
+
+static void on_extended(struct request *q)
+{
+    const struct resource *r = networks_asked_for(q);
+    if (r != NULL)
+        reply_subnet(q, r->o->network, r->o->network->n_subnets - 1);
+}
+
+/* Appends the subnet that the body asks for, or one to be chosen. */
+static int add_subnet(const json_t *j, Network *n, struct err *e)
+{
+    if (json_get(j, "Subnet") != NULL)
+        return network_ipam_read_subnet(j, n, e);
+    if (json_get(j, "IPRange") != NULL || json_get(j, "Gateway") != NULL)
+        return err_set(e, ERR_INVALID, "a range or a gateway needs its subnet");
+    Subnet *s = xmalloc(sizeof(*s));
+    subnet__init(s);
+    n->subnets = xreallocarray(n->subnets, n->n_subnets + 1, sizeof(*n->subnets));
+    n->subnets[n->n_subnets++] = s;
+    return 0;
+}
+
+/* The body's subnet is the network's already: the verdict was lost, no more. */
+static bool is_extended(const struct request *q, const json_t *j, const Network *n, size_t *ret)
+{
+    struct cidr subnet;
+    const char *text = json_string_value(json_get(j, "Subnet"));
+    if (!q->tried || text == NULL || !cidr_parse(text, &subnet))
+        return false;
+    for (size_t i = 0; i < n->n_subnets; i++) {
+        *ret = i;
+        if (cidr_compare(network_subnet(n, i), cidr_network(subnet)) == 0)
+            return true;
+    }
+    return false;
+}
+
+void networks_extend(struct request *q)
+{
+    if (repeat_is_answered(q, on_extended))
+        return;
+    const struct resource *r = networks_asked_for(q);
+    CLEANUP(json_decrefp) json_t *body = r != NULL ? request_json_as(q, subnet_shape) : NULL;
+    if (body == NULL)
+        return;
+    CLEANUP(json_decrefp) json_t *j = shape_normalise(body, subnet_shape);
+    size_t i = 0;
+    struct err e = {0};
+    if (is_extended(q, j, r->o->network, &i)) {
+        reply_subnet(q, r->o->network, i);
+        return;
+    }
+    Resource *o = message_copy(&r->o->base);
+    if (add_subnet(j, o->network, &e) < 0 || allocate(q, o->network, false, &e) < 0) {
+        object_free(o);
+        refuse(q, &e);
+        return;
+    }
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    change_require_version(c, OBJECT_KIND__OBJECT_RESOURCE, r->id, r->o->version);
+    change_require_network_free(c, r->id, o->network);
+    change_put_resource(c, o);
+    propose_choice(q, c, on_extended);
+}

@@ -1,0 +1,169 @@
+/* listing.c - see listing.h. */
+#include "manager/api/request/listing.h"
+
+#include <assert.h>
+
+#include "common/mem.h"
+#include "manager/api/request/request.h"
+
+struct listing {
+    struct list link; /* listings.ready; alone while the client is slow */
+    struct request *q;
+    const struct listing_kind *kind;
+    void *wanted;
+    struct id *ids;
+    size_t n, cap, next;
+    struct json_writer w;
+    bool begun;         /* in chunks */
+    struct timer stall; /* runs while the client does not read */
+};
+
+static void on_turn(struct defer *d);
+static void on_drain(struct http_request *http, void *arg);
+static void on_abort(struct http_request *http, void *arg);
+static void on_stall(struct timer *t);
+
+static const struct http_watch watch = {.on_drain = on_drain, .on_abort = on_abort};
+
+void listings_init(struct listings *l, struct loop *loop)
+{
+    list_init(&l->ready);
+    defer_init(&l->turn, loop, on_turn);
+    l->stall_ms = LISTING_STALL_MS;
+}
+
+void listings_done(struct listings *l)
+{
+    assert(list_empty(&l->ready));
+    defer_cancel(&l->turn);
+}
+
+struct listing *listing_new(struct request *q, const struct listing_kind *kind, void *wanted)
+{
+    struct listing *l = xcalloc(1, sizeof(*l));
+    list_init(&l->link);
+    l->q = q;
+    l->kind = kind;
+    l->wanted = wanted;
+    timer_init(&l->stall, q->api->loop, on_stall);
+    return l;
+}
+
+void listing_add(struct listing *l, struct id id)
+{
+    if (l->n == l->cap) {
+        l->cap = l->cap != 0 ? l->cap * 2 : 16;
+        l->ids = xreallocarray(l->ids, l->cap, sizeof(*l->ids));
+    }
+    l->ids[l->n++] = id;
+}
+
+static void listing_free(struct listing *l)
+{
+    list_remove(&l->link);
+    timer_stop(&l->stall);
+    jw_done(&l->w);
+    l->kind->free_wanted(l->wanted);
+    free(l->ids);
+    free(l);
+}
+
+static void be_ready(struct listing *l)
+{
+    struct listings *all = &l->q->api->listings;
+    if (list_empty(&l->link))
+        list_add_tail(&all->ready, &l->link);
+    defer_call(&all->turn);
+}
+
+void listing_send(struct listing *l)
+{
+    http_watch(l->q->http, &watch, l);
+    jw_begin(&l->w, '[');
+    be_ready(l);
+}
+
+static void on_drain(struct http_request *http, void *arg)
+{
+    struct listing *l = arg;
+    (void)http;
+    timer_stop(&l->stall);
+    be_ready(l);
+}
+
+static void drop(struct listing *l)
+{
+    struct request *q = l->q;
+    listing_free(l);
+    http_drop(request_release(q));
+}
+
+static void on_abort(struct http_request *http, void *arg)
+{
+    if (http_request_stream(http) ==
+        NULL) /* else no further request comes, but the answer is read */
+        drop(arg);
+}
+
+static void on_stall(struct timer *t)
+{
+    drop(CONTAINER_OF(t, struct listing, stall));
+}
+
+/* Renders for at most `cost`; returns what is left of it. */
+static unsigned render(struct listing *l, unsigned cost)
+{
+    while (l->next < l->n && cost > 0) {
+        l->kind->add(l->q, l->wanted, l->ids[l->next++], &l->w);
+        cost = cost > l->kind->cost ? cost - l->kind->cost : 0;
+    }
+    return cost;
+}
+
+/* All is rendered. */
+static void finish(struct listing *l)
+{
+    struct request *q = l->q;
+    jw_end(&l->w, ']');
+    if (!l->begun) {
+        reply_json(q, 200, &l->w);
+        listing_free(l);
+        return;
+    }
+    buf_add(&l->w.out, "\n", 1);
+    (void)http_reply_chunk(q->http, l->w.out.data, l->w.out.len);
+    listing_free(l);
+    http_reply_end(request_release(q));
+}
+
+/* What is rendered so far goes out; false: the client must read first. */
+static bool flush(struct listing *l)
+{
+    if (!l->begun)
+        (void)http_reply_begin(l->q->http, 200, "application/json");
+    l->begun = true;
+    bool more = http_reply_chunk(l->q->http, l->w.out.data, l->w.out.len);
+    l->w.out.len = 0; /* its memory is used again */
+    return more;
+}
+
+static void on_turn(struct defer *d)
+{
+    struct listings *all = CONTAINER_OF(d, struct listings, turn);
+    unsigned cost = LISTING_TURN_COST;
+    while (cost > 0 && !list_empty(&all->ready)) {
+        struct listing *l = LIST_FIRST(&all->ready, struct listing, link);
+        list_remove(&l->link);
+        cost = render(l, cost);
+        if (l->next == l->n) {
+            finish(l);
+            cost = cost > 0 ? cost - 1 : 0; /* an empty one costs too */
+        } else if (flush(l)) {
+            list_add_tail(&all->ready, &l->link);
+        } else {
+            timer_start(&l->stall, all->stall_ms);
+        }
+    }
+    if (!list_empty(&all->ready))
+        defer_call(&all->turn);
+}

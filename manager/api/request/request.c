@@ -1,0 +1,516 @@
+/* request.c - see request.h. */
+#include "manager/api/request/request.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/api/api_version.h"
+#include "common/api/json_shape.h"
+#include "common/http/http_proxy.h"
+#include "common/json.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "common/net/stream.h"
+#include "manager/api/request/subject.h"
+#include "manager/api/stacks/stack.h"
+#include "manager/api/swarm/clients.h"
+
+#define RETRY_MS        100 /* what the leader refused is tried again */
+#define LOOK_MS         20  /* where nobody leads: is there somebody now? */
+#define LIST_AGE_MS     100 /* a fifth of the time after which others elect a new leader */
+#define DEADLINE_MS     5000
+#define SPEC_BODY_BYTES (512 * 1024) /* a spec is in an entry up to four times */
+#define HEADER_ID       "X-Swarm-Request-Id"
+#define HEADER_FORWARD  "X-Swarm-Forwarded"
+#define HEADER_TRIED    "X-Swarm-Tried"
+#define NO_LEADER                                                                                  \
+    "The swarm does not have a leader. It's possible that too few managers are online. Make sure " \
+    "more than half of the managers are online."
+
+/* ---------------------------------------------------------------- the head */
+
+static struct id id_of(const struct api *a, const struct http_request *http)
+{
+    const char *s = http_header_get(&http->headers, HEADER_ID);
+    struct id id;
+    return s != NULL && id_parse(s, &id) ? id : id_new(a->loop);
+}
+
+void request_at_head(struct http_request *http, bool from_gate)
+{
+    const char *rest;
+    unsigned minor;
+    struct err e = {0};
+    /* Only managers may name the request, and say where it was and that it may be done already. */
+    if (!from_gate) {
+        http_header_del(&http->headers, HEADER_ID);
+        http_header_del(&http->headers, HEADER_FORWARD);
+        http_header_del(&http->headers, HEADER_TRIED);
+    }
+    if (api_version_split(http->path, &minor, &rest, &e) < 0) {
+        http_reply_error(http, 400, e.msg);
+        return;
+    }
+    CLEANUP(freep) char *word = NULL;
+    const struct route *route = route_find(http->method, rest, &word);
+    if (route == NULL) {
+        http_reply_error(http, 404, "page not found");
+        return;
+    }
+    if (strncmp(route->pattern, "/services/", 10) == 0)
+        http_body_limit(http, SPEC_BODY_BYTES);
+}
+
+/* ---------------------------------------------------------------- the life of a request */
+
+static void request_advance(struct request *q);
+
+static void on_retry(struct timer *t)
+{
+    struct request *q = CONTAINER_OF(t, struct request, retry);
+    request_advance(q);
+}
+
+static void begin(struct api *a, struct http_request *http, uint64_t deadline_ms)
+{
+    struct request *q = xcalloc(1, sizeof(*q));
+    const char *rest;
+    q->api = a;
+    q->http = http;
+    (void)api_version_split(http->path, &q->minor, &rest, NULL); /* was looked at in on_head() */
+    q->route = route_find(http->method, rest, &q->word);
+    assert(q->route != NULL);
+    q->id = id_of(a, http);
+    q->forwarded = http_header_get(&http->headers, HEADER_FORWARD) != NULL;
+    q->tried = http_header_get(&http->headers, HEADER_TRIED) != NULL;
+    q->deadline_ms = deadline_ms;
+    timer_init(&q->retry, a->loop, on_retry);
+    list_add_tail(&a->requests, &q->link);
+    api_note_caller(q->route, http_header_get(&http->headers, API_CALLER_HEADER));
+    request_advance(q);
+}
+
+void request_begin(struct api *a, struct http_request *http)
+{
+    begin(a, http, loop_now_ms(a->loop) + DEADLINE_MS);
+}
+
+static void free_request(struct request *q)
+{
+    assert(!q->in_flight && !q->waits_for_barrier);
+    timer_stop(&q->retry);
+    list_remove(&q->link);
+    free(q->no_way);
+    free(q->word);
+    free(q);
+}
+
+struct http_request *request_release(struct request *q)
+{
+    struct http_request *http = q->http;
+    free_request(q);
+    return http;
+}
+
+static void try_again(struct request *q)
+{
+    if (q->api->closing)
+        request_advance(q); /* now or never */
+    else
+        timer_start(&q->retry, q->api->ops->is_leader(q->api->arg) ? RETRY_MS : LOOK_MS);
+}
+
+static void handle_as_leader(struct request *q)
+{
+    if (clients_admit(q) && (q->route->kind != ROUTE_WRITE || repeat_admit(q)))
+        q->route->handle(q);
+}
+
+static void on_barrier(void *arg, int rv, const struct err *e)
+{
+    struct request *q = arg;
+    (void)e; /* whatever it was: ask again, or say that nobody leads */
+    q->waits_for_barrier = false;
+    if (rv < 0) {
+        try_again(q);
+        return;
+    }
+    q->api->lists_until_ms = q->barrier_asked_ms + LIST_AGE_MS;
+    handle_as_leader(q);
+}
+
+static bool needs_barrier(const struct request *q)
+{
+    if (q->route->kind == ROUTE_LIST)
+        return loop_now_ms(q->api->loop) >= q->api->lists_until_ms;
+    return q->route->kind == ROUTE_READ;
+}
+
+static void give_up(struct request *q)
+{
+    struct err e;
+    if (q->no_way == NULL || q->tried) {
+        reply_verdict(q, ERR_NOT_LEADER, NO_LEADER);
+        return;
+    }
+    err_set(&e, ERR_UNAVAILABLE, "no answer from the leader: %s", q->no_way);
+    reply_error(q, &e);
+}
+
+/* It went with the request in its hands: perhaps that was done, and the next one knows. Or it does
+ * not lead: then the request goes on waiting for who does. */
+static void on_leader_lost(struct http_request *http, void *arg, enum http_lost how)
+{
+    struct api *a = arg;
+    /* "<whom we asked> <deadline>", as on_upstream_open() wrote it */
+    CLEANUP(freep) char *note = xstrdup(http_header_get(&http->headers, HEADER_FORWARD));
+    http_header_del(&http->headers, HEADER_FORWARD);
+    CLEANUP(freep) char *who = xstrndup(note, ID_CHARS);
+    bool is_id = id_parse(who, &a->refused_by);
+    assert(is_id);
+    a->refused_until_ms = loop_now_ms(a->loop) + RETRY_MS;
+    if (how == HTTP_LOST_CUT) {
+        http_header_set(&http->headers, HEADER_TRIED, "1");
+        request_begin(a, http);
+        return;
+    }
+    begin(a, http, strtoull(note + ID_CHARS, NULL, 10));
+}
+
+/* The line to the leader is open, and only now the request goes, under an id that stays the same
+ * wherever it goes. */
+static void on_upstream_open(struct stream *s, void *arg)
+{
+    struct request *q = arg;
+    CLEANUP(freep) char *note = xasprintf("%s %" PRIu64, id_text(q->dialed).s, q->deadline_ms);
+    http_header_set(&q->http->headers, HEADER_ID, id_text(q->id).s);
+    http_header_set(&q->http->headers, HEADER_FORWARD, note);
+    struct api *a = q->api;
+    http_proxy(request_release(q), s, on_leader_lost, a);
+}
+
+/* Nobody was there: perhaps it has just lost its power, and another leads soon. */
+static void on_upstream_closed(struct stream *s, void *arg, int rv, const struct err *e)
+{
+    struct request *q = arg;
+    (void)s, (void)rv;
+    q->no_way = xstrdup(e->msg);
+    if (q->api->closing)
+        give_up(q);
+    else
+        timer_start(&q->retry, RETRY_MS);
+}
+
+/* False: nobody leads that we know of. Else one of the two above goes on. */
+static bool dial_leader(struct request *q)
+{
+    static const struct stream_ops upstream_ops = {.on_open = on_upstream_open,
+                                                   .on_closed = on_upstream_closed};
+    const struct api *a = q->api;
+    free(STEAL(q->no_way));
+    q->dialed = a->ops->leader_id(a->arg);
+    if (loop_now_ms(a->loop) < a->refused_until_ms && id_equal(a->refused_by, q->dialed))
+        return false;
+    return a->ops->dial_leader(a->arg, &upstream_ops, q) != NULL;
+}
+
+/* A follower sent us what only the leader can answer. It hears of the next one as soon as we do, or
+ * sooner: a manager that was the leader and has just been started again is told last. */
+static void turn_back(struct request *q)
+{
+    struct http_request *http = q->http;
+    /* After a wait the follower's own time may be over. */
+    bool tried = q->tried || q->wait_until_ms != 0 || q->was_postponed;
+    free_request(q);
+    if (tried)
+        http_drop(http); /* it may have been done here */
+    else
+        http_reply_error(http, 421, "this manager does not lead");
+}
+
+/* Raft has made us the leader, and its modules are about to begin. */
+static bool leads_soon(const struct api *a)
+{
+    struct id leader = a->ops->leader_id(a->arg);
+    return !a->closing && !id_is_none(leader) && id_equal(leader, a->ops->node_id(a->arg));
+}
+
+/* Answers here as the leader, elsewhere through the leader, and waits a little while there is
+ * none. */
+static void request_advance(struct request *q)
+{
+    struct api *a = q->api;
+    if (q->route->kind == ROUTE_LOCAL) {
+        q->route->handle(q);
+    } else if (loop_now_ms(a->loop) >= q->deadline_ms) {
+        give_up(q);
+    } else if (a->ops->is_leader(a->arg) && store_cluster(a->store) != NULL && !a->closing) {
+        if (!needs_barrier(q)) {
+            handle_as_leader(q);
+            return;
+        }
+        q->waits_for_barrier = true;
+        q->barrier_asked_ms = loop_now_ms(a->loop);
+        store_barrier(a->store, on_barrier, q);
+    } else if (q->forwarded && !a->ops->is_leader(a->arg) && !leads_soon(a)) {
+        turn_back(q);
+    } else if (!q->forwarded && !a->ops->is_leader(a->arg) && dial_leader(q)) {
+        return;
+    } else if (a->closing) {
+        give_up(q);
+    } else {
+        try_again(q);
+    }
+}
+
+void request_advance_waiting(struct api *a)
+{
+    struct list *next;
+    for (struct list *l = a->requests.next; l != &a->requests; l = next) {
+        struct request *q = LIST_ENTRY(l, struct request, link);
+        next = l->next;
+        if (timer_running(&q->retry)) {
+            timer_stop(&q->retry);
+            request_advance(q);
+        }
+    }
+}
+
+/* ---------------------------------------------------------------- proposing */
+
+/* Verdicts are remembered by id: another choice is another change, with an id of its own. It
+ * follows from the request's, so that the next leader, too, finds the one that was taken. */
+struct id request_id_of_choice(const struct request *q, uint8_t choices)
+{
+    struct id id = q->id;
+    id.b[ID_BYTES - 1] ^= choices;
+    return id;
+}
+
+/* The handler looks again, with as much time as at first. */
+static void look_again(struct request *q, uint64_t delay_ms)
+{
+    q->deadline_ms = loop_now_ms(q->api->loop) + delay_ms + DEADLINE_MS;
+    timer_start(&q->retry, delay_ms);
+}
+
+static void on_verdict(void *arg, int rv, const struct err *e)
+{
+    struct request *q = arg;
+    q->in_flight = false;
+    if (rv == 0) {
+        q->was_applied = true;
+        q->done(q);
+    } else if (q->may_choose_again && (rv == ERR_EXISTS || rv == ERR_CONFLICT) &&
+               q->choices < REQUEST_CHOICES_MAX && !q->api->closing) {
+        q->choices++;
+        look_again(q, 0);
+    } else if (rv == ERR_UNKNOWN_OUTCOME || rv == ERR_NOT_LEADER) {
+        if (rv == ERR_UNKNOWN_OUTCOME) {
+            q->tried = true;
+            http_header_set(&q->http->headers, HEADER_TRIED, "1"); /* for the next leader */
+        }
+        try_again(q);
+    } else {
+        reply_verdict(q, rv, e->msg);
+    }
+}
+
+static void send_change(struct request *q, Change *take, void (*done)(struct request *q))
+{
+    if (q->done_index != 0) { /* whether or not its verdict is still remembered */
+        change_free(take);
+        done(q);
+        return;
+    }
+    subject_of_change(q, take);
+    stack_turn_fence(q, take);
+    change_request_id(take, request_id_of_choice(q, q->choices).b);
+    q->done = done;
+    q->in_flight = true;
+    store_update(q->api->store, take, on_verdict, q);
+}
+
+void propose(struct request *q, Change *take, void (*done)(struct request *q))
+{
+    q->may_choose_again = false;
+    send_change(q, take, done);
+}
+
+void propose_choice(struct request *q, Change *take, void (*done)(struct request *q))
+{
+    q->may_choose_again = true;
+    send_change(q, take, done);
+}
+
+bool request_wait(struct request *q)
+{
+    uint64_t now_ms = loop_now_ms(q->api->loop);
+    if (q->wait_until_ms == 0)
+        q->wait_until_ms = now_ms + REQUEST_WAIT_MS;
+    if (now_ms >= q->wait_until_ms || q->api->closing)
+        return false;
+    look_again(q, RETRY_MS);
+    return true;
+}
+
+bool request_rest(struct request *q, uint64_t ms)
+{
+    if (q->wait_until_ms != 0 || q->api->closing)
+        return false;
+    q->wait_until_ms = loop_now_ms(q->api->loop) + ms;
+    look_again(q, ms);
+    return true;
+}
+
+void request_postpone(struct request *q)
+{
+    q->was_postponed = true;
+    look_again(q, RETRY_MS);
+}
+
+/* ---------------------------------------------------------------- reading */
+
+const char *request_param(const struct request *q, const char *name)
+{
+    return http_param_get(&q->http->query, name);
+}
+
+bool request_flag(const struct request *q, const char *name)
+{
+    return http_param_bool(&q->http->query, name, false);
+}
+
+bool request_version(struct request *q, const char *what, uint64_t *ret)
+{
+    const char *s = request_param(q, "version");
+    struct err e;
+    char *end;
+    if (s == NULL)
+        s = "";
+    errno = 0;
+    uint64_t v = strtoull(s, &end, 10);
+    const char *why = errno == ERANGE ? "value out of range" : "invalid syntax";
+    if (errno == 0 && s[0] >= '0' && s[0] <= '9' && *end == '\0') {
+        *ret = v;
+        return true;
+    }
+    err_set(&e, ERR_INVALID, "invalid %s version '%s': strconv.ParseUint: parsing \"%s\": %s", what,
+            s, s, why);
+    reply_error(q, &e);
+    return false;
+}
+
+static bool is_json(const char *content_type)
+{
+    size_t n = strcspn(content_type, "; ");
+    return n == strlen("application/json") && strncasecmp(content_type, "application/json", n) == 0;
+}
+
+json_t *request_json(struct request *q)
+{
+    return request_json_as(q, NULL);
+}
+
+json_t *request_json_as(struct request *q, const struct shape *shape)
+{
+    const char *type = http_header_get(&q->http->headers, "Content-Type");
+    struct err e = {0};
+    if (q->http->body.len == 0 && (type == NULL || is_json(type))) {
+        err_set(&e, ERR_INVALID, "invalid JSON: got EOF while reading request body");
+    } else if (type == NULL || !is_json(type)) {
+        err_set(&e, ERR_INVALID, "unsupported Content-Type header (%s): must be 'application/json'",
+                type != NULL ? type : "");
+    } else {
+        json_t *j = json_parse_request((const char *)q->http->body.data, q->http->body.len, &e);
+        if (json_is_object(j) && shape_check(j, shape, &e) == 0)
+            return j;
+        if (j != NULL && !json_is_object(j))
+            err_set(&e, ERR_INVALID, "invalid JSON: an object is wanted");
+        json_decref(j);
+    }
+    reply_error(q, &e);
+    return NULL;
+}
+
+/* ---------------------------------------------------------------- ending */
+
+/* Docker answers the removal of services and nodes with 200, of all else with 204. */
+static int status_of_delete(const struct route *route)
+{
+    bool is_old =
+        strcmp(route->pattern, "/services/*") == 0 || strcmp(route->pattern, "/nodes/*") == 0;
+    return is_old ? 200 : 204;
+}
+
+void reply_json(struct request *q, int status, struct json_writer *w)
+{
+    buf_add(&w->out, "\n", 1);
+    http_reply(q->http, status, "application/json", w->out.data, w->out.len);
+    jw_done(w);
+    free_request(q);
+}
+
+void reply_text(struct request *q, int status, const char *json)
+{
+    struct json_writer w = {0};
+    jw_raw(&w, json);
+    reply_json(q, status, &w);
+}
+
+void reply_nothing(struct request *q, int status)
+{
+    http_reply(q->http, status, NULL, NULL, 0);
+    free_request(q);
+}
+
+void reply_error(struct request *q, const struct err *e)
+{
+    /* What we deleted before the verdict was lost is not found when the request runs again. */
+    if (e->code == ERR_NOT_FOUND && q->tried && strcmp(q->route->method, "DELETE") == 0) {
+        reply_nothing(q, status_of_delete(q->route));
+        return;
+    }
+    http_reply_error(q->http, err_http_status(e->code), e->msg);
+    free_request(q);
+}
+
+/* gRPC's words for our codes: what the errors of real swarms carry, and scripts look for. */
+static const char *grpc_word(int rv)
+{
+    switch (rv) {
+    case ERR_INVALID:
+        return "InvalidArgument";
+    case ERR_DENIED:
+        return "PermissionDenied";
+    case ERR_EXISTS:
+        return "AlreadyExists";
+    case ERR_PRECONDITION:
+        return "FailedPrecondition";
+    case ERR_UNIMPLEMENTED:
+        return "Unimplemented";
+    case ERR_UNAVAILABLE:
+        return "Unavailable";
+    case ERR_LIMIT:
+        return "ResourceExhausted";
+    default:
+        return "Unknown";
+    }
+}
+
+void reply_verdict(struct request *q, int rv, const char *msg)
+{
+    struct err e;
+    bool is_bare = rv == ERR_NOT_FOUND || strncmp(msg, "invalid JSON", 12) == 0;
+    if (is_bare)
+        err_set(&e, rv, "%s", msg);
+    else if (rv == ERR_NOT_LEADER)
+        err_set(&e, ERR_UNKNOWN, "rpc error: code = Unknown desc = %s%s", NO_LEADER,
+                q->tried ? " The change may have been made before." : "");
+    else
+        err_set(&e, rv, "rpc error: code = %s desc = %s", grpc_word(rv), msg);
+    reply_error(q, &e);
+}

@@ -1,0 +1,167 @@
+/* request.h - one request on its way through the API, and all that a handler may do with it.
+ *
+ *     on_request -> request_advance -> (a follower: to the leader, which answers)
+ *                      |   leader known? barrier? -> handler
+ *                      |                              |
+ *                      +--- again, up to 5 s <--------+ propose
+ *
+ * Who is asked for the leader and does not lead says so (421), and the follower that sent the
+ * request keeps it until it knows the next one.
+ *
+ * A handler ends the request by one of the reply_ functions, at once, or by propose(), whose
+ * verdict ends it. It may be run again: a verdict that was lost with its leader is asked for anew,
+ * under the same request id, here or at the new leader. So it must only build a change from the
+ * request and the store. The id of a new object is that of its request: it stays the same, too. */
+#ifndef MANAGER_API_REQUEST_H
+#define MANAGER_API_REQUEST_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/api/role.h"
+#include "common/err.h"
+#include "common/http/http_server.h"
+#include "common/id.h"
+#include "common/list.h"
+#include "common/loop.h"
+#include "manager/api/api.h"
+#include "manager/api/json/json_write.h"
+#include "manager/api/request/listing.h"
+#include "manager/api/request/repeat.h"
+#include "manager/store/change/change.h"
+#include "manager/store/store.h"
+
+struct request;
+struct json_cache;
+
+enum route_kind {
+    ROUTE_LOCAL, /* answered by any manager from what it has applied */
+    ROUTE_READ,  /* the leader's, after a barrier */
+    ROUTE_LIST,  /* the leader's, for clients that poll: one barrier serves those of 100 ms */
+    ROUTE_WRITE, /* the leader's */
+};
+
+struct route {
+    const char *method;
+    const char *pattern; /* '*' stands for one segment */
+    enum route_kind kind;
+    void (*handle)(struct request *q);
+};
+
+struct api {
+    struct loop *loop;
+    struct store *store;
+    const struct api_ops *ops;
+    void *arg;
+
+    struct door *doors[2]; /* the unix socket, the gate */
+    struct listener *listener;
+    struct list requests; /* struct request.link */
+    struct events *events;
+    struct store_watcher clients_watcher;
+    struct list log_streams;
+    struct listings listings;
+    struct json_cache *cache; /* JSON kept per generation */
+
+    /* Who said last that it does not lead: it is not asked again before this time. */
+    struct id refused_by;
+    uint64_t refused_until_ms;
+    uint64_t lists_until_ms; /* the last barrier is young enough for a ROUTE_LIST */
+
+    bool closing;
+    unsigned closing_parts;
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+struct request {
+    struct api *api;
+    struct http_request *http;
+    const struct route *route;
+    unsigned minor; /* of the API version the client speaks */
+    char *word;     /* what stood for the route's '*'; "" if it has none */
+    struct id id;
+    enum role role; /* of who asks; not known in a ROUTE_LOCAL */
+    uint64_t barrier_asked_ms;
+    bool waits_for_barrier, in_flight;
+    bool tried;         /* it was proposed, here or elsewhere, and the verdict was lost */
+    bool was_postponed; /* by request_postpone() */
+    bool forwarded;     /* by a follower, which waits for the next leader if that is not us */
+    struct id dialed;   /* whom we took for the leader when we asked him */
+    char *no_way;       /* why the leader could not be asked a moment ago; NULL: it could */
+    uint64_t deadline_ms;
+    uint64_t wait_until_ms; /* of request_wait(); 0: it has not waited */
+    struct timer retry;
+    void (*done)(struct request *q);
+    bool may_choose_again; /* what is proposed is a choice: propose_choice() */
+    uint8_t choices;       /* how many were refused */
+    bool was_applied;      /* a change that it has proposed itself */
+    uint64_t done_index;   /* the entry that did it before it came again (repeat.h); 0: none */
+    struct list link;
+};
+
+/* ---- reading the request */
+
+/* The body's JSON; on failure answers and returns NULL. The caller's. */
+json_t *request_json(struct request *q);
+/* The same, and its members must be of the types of a table of shape.h. */
+struct shape;
+json_t *request_json_as(struct request *q, const struct shape *shape);
+const char *request_param(const struct request *q, const char *name); /* NULL if absent */
+bool request_flag(const struct request *q, const char *name);
+/* `?version=`; on failure answers and returns false. `what`: "service". */
+bool request_version(struct request *q, const char *what, uint64_t *ret);
+
+/* ---- ending it; frees `q` */
+
+void reply_json(struct request *q, int status, struct json_writer *w); /* takes what is written */
+void reply_text(struct request *q, int status, const char *json);
+void reply_nothing(struct request *q, int status);
+/* The message as it is, with the code's status. */
+void reply_error(struct request *q, const struct err *e);
+/* As a store, raft or validation says it: "rpc error: code = NotFound desc = ...". */
+void reply_verdict(struct request *q, int rv, const char *msg);
+/* Lets go of `q` without an answer: q->http is the caller's now. */
+struct http_request *request_release(struct request *q);
+
+/* Proposes `take` under the request's id. `done` runs when it is applied and ends the request. */
+void propose(struct request *q, Change *take, void (*done)(struct request *q));
+/* The same for a change that takes what seemed to be free. If somebody was quicker (the verdict is
+ * ERR_EXISTS or ERR_CONFLICT) the handler runs again and chooses anew, up to REQUEST_CHOICES_MAX
+ * times. */
+void propose_choice(struct request *q, Change *take, void (*done)(struct request *q));
+#define REQUEST_CHOICES_MAX 200
+/* The id that its change is proposed under, after so many choices were refused. */
+struct id request_id_of_choice(const struct request *q, uint8_t choices);
+
+/* Lets the handler run again in a moment, for what it waits for ends by itself. False: it has
+ * waited for REQUEST_WAIT_MS in all, or we are closing; then it must go on as things are. */
+bool request_wait(struct request *q);
+#define REQUEST_WAIT_MS 30000
+/* Lets the handler run again after `ms`, or when somebody moves q->retry. False: it has done so
+ * before, or we are closing. */
+bool request_rest(struct request *q, uint64_t ms);
+/* Begins anew in a moment, however often: for what is sure to end, as a proposal is. */
+void request_postpone(struct request *q);
+
+/* ---- api.c's */
+
+/* Makes a request of what http_server gathered, and starts it. */
+void request_begin(struct api *a, struct http_request *http);
+/* From on_head(): answers what can be refused by its head. */
+void request_at_head(struct http_request *http, bool from_gate);
+/* The lead has moved, or the API closes: those who wait for a leader go to him now. When it closes
+ * and there is none they are told so. */
+void request_advance_waiting(struct api *a);
+
+/* The route for a method and a path without version, NULL if there is none; `ret_word` gets what
+ * stood for '*', the caller's. */
+const struct route *route_find(const char *method, const char *path, char **ret_word);
+
+/* The one place that sees every request before its handler. Nobody is refused here: swarmd
+ * has judged the route. What changes something goes into the log with its caller's name (NULL:
+ * the request has none). */
+void api_note_caller(const struct route *route, const char *caller);
+
+#endif

@@ -1,0 +1,74 @@
+/* subject.c - see subject.h. */
+#include "manager/api/request/subject.h"
+
+#include "common/api/api_version.h"
+#include "manager/api/request/request.h"
+
+void subject_set(struct request *q, const char *name, ProtobufCBinaryData id)
+{
+    if (name[0] != '\0' && http_header_is_valid(API_OBJECT_HEADER, name))
+        http_reply_header(q->http, API_OBJECT_HEADER, name);
+    if (id.len > 0)
+        http_reply_header(q->http, API_OBJECT_ID_HEADER, id_text(field_id(id)).s);
+}
+
+static const char *name_in_store(const struct store *s, struct id id)
+{
+    const struct service *svc = store_service(s, id);
+    const struct resource *r = store_resource(s, id);
+    const struct node *n = store_node(s, id);
+    if (svc != NULL)
+        return svc->o->spec->name;
+    if (r != NULL)
+        return r->o->name;
+    return n != NULL && n->o->description != NULL ? n->o->description->hostname : "";
+}
+
+static bool is_about_a_stack(const struct request *q)
+{
+    return strncmp(q->route->pattern, "/swarm.v1/stacks/", 17) == 0;
+}
+
+void subject_of_made(struct request *q)
+{
+    const char *name = name_in_store(q->api->store, q->id);
+    if (name[0] != '\0' && !is_about_a_stack(q))
+        subject_set(q, name, (ProtobufCBinaryData){ID_BYTES, q->id.b});
+}
+
+void subject_of_change(struct request *q, const Change *c)
+{
+    if (is_about_a_stack(q)) {
+        bool is_file = strcmp(q->route->pattern, "/swarm.v1/stacks/*/files") == 0;
+        subject_set(q, is_file ? request_param(q, "name") : q->word, (ProtobufCBinaryData){0});
+        return;
+    }
+    for (size_t i = 0; i < c->n_operations; i++) {
+        const Operation *op = c->operations[i];
+        ProtobufCBinaryData id;
+        switch (op->op_case) {
+        case OPERATION__OP_PUT_SERVICE:
+            subject_set(q, op->put_service->spec->name, op->put_service->id);
+            return;
+        case OPERATION__OP_PUT_RESOURCE:
+            subject_set(q, op->put_resource->name, op->put_resource->id);
+            return;
+        case OPERATION__OP_PUT_NODE:
+            id = op->put_node->id;
+            break;
+        case OPERATION__OP_REMOVE_NODE:
+            id = op->remove_node;
+            break;
+        case OPERATION__OP_REMOVE_SERVICE:
+            id = op->remove_service;
+            break;
+        case OPERATION__OP_REMOVE_RESOURCE:
+            id = op->remove_resource;
+            break;
+        default:
+            continue;
+        }
+        subject_set(q, name_in_store(q->api->store, field_id(id)), id);
+        return;
+    }
+}

@@ -1,0 +1,256 @@
+/* logs.c - /services/{id}/logs and /tasks/{id}/logs (Docker Engine API 1.47, ServiceLogs and
+ * TaskLogs).
+ *
+ *     log broker --on_line--> frame --> http_reply_chunk --(full)--> logs_pause
+ *                                            on_drain --> logs_resume
+ *
+ * Without a TTY each line is a frame: stream number, three zeros, length (big-endian), payload.
+ *
+ * What we have to say ourselves (whose logs are missing) is a line of stderr, for docker gives up
+ * at a frame of stream 3. With `remarksApart=1` it goes there, and a TTY's lines are frames, too.
+ */
+#include "manager/api/services/logs.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/mem.h"
+#include "manager/api/handlers.h"
+#include "manager/api/request/request.h"
+#include "manager/api/stacks/stack.h"
+#include "manager/store/rules/job.h"
+
+enum { FRAME_STDOUT = 1, FRAME_STDERR = 2, FRAME_SYSTEM_ERROR = 3 };
+
+struct log_stream {
+    struct api *api;
+    struct http_request *http;
+    void *handle; /* the broker's */
+    bool is_raw, with_details, with_timestamps, has_remarks_apart, is_paused;
+    struct list link;
+};
+
+static void end_stream(struct log_stream *ls)
+{
+    struct http_request *http = ls->http;
+    ls->api->ops->logs_close(ls->api->arg, ls->handle);
+    list_remove(&ls->link);
+    free(ls);
+    http_reply_end(http);
+}
+
+void logs_end_all(struct api *a)
+{
+    while (!list_empty(&a->log_streams))
+        end_stream(LIST_ENTRY(a->log_streams.next, struct log_stream, link));
+}
+
+/* ---------------------------------------------------------------- lines */
+
+/* Each pair and a comma. A node has written them: not those that say whose line it is. */
+static void add_details(struct buf *out, const char *details)
+{
+    static const char *const ours[] = {
+        "com.docker.swarm.node.id=", "com.docker.swarm.service.id=", "com.docker.swarm.task.id="};
+    for (const char *at = details; *at != '\0';) {
+        size_t n = strcspn(at, ", \n");
+        bool is_wanted = memchr(at, '=', n) != NULL;
+        for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
+            is_wanted = is_wanted && strncmp(at, ours[i], strlen(ours[i])) != 0;
+        if (is_wanted)
+            buf_addf(out, "%.*s,", (int)n, at);
+        at += n + (at[n] != '\0' ? 1 : 0);
+    }
+}
+
+static void add_prefix(struct buf *out, const struct log_stream *ls, struct id task, struct id node,
+                       int64_t at_ns, const char *details)
+{
+    const struct task *t = store_task(ls->api->store, task);
+    if (ls->with_timestamps)
+        buf_addf(out, "%s ", time_rfc3339(at_ns).s);
+    if (!ls->with_details)
+        return;
+    struct id service = t != NULL ? t->spec->service_id : (struct id){0};
+    add_details(out, details);
+    buf_addf(out,
+             "com.docker.swarm.node.id=%s,com.docker.swarm.service.id=%s,"
+             "com.docker.swarm.task.id=%s ",
+             id_text(node).s, id_text(service).s, id_text(task).s);
+}
+
+static void send_line(struct log_stream *ls, struct id task, struct id node, int64_t at_ns,
+                      const char *details, int stream, const void *p, size_t n)
+{
+    struct buf payload = {0}, out = {0};
+    add_prefix(&payload, ls, task, node, at_ns, details);
+    buf_add(&payload, p, n);
+    if (!ls->is_raw) {
+        uint8_t head[8] = {(uint8_t)stream};
+        for (int i = 0; i < 4; i++)
+            head[4 + i] = (uint8_t)(payload.len >> (24 - 8 * i));
+        buf_add(&out, head, sizeof(head));
+    }
+    buf_add(&out, payload.data, payload.len);
+    if (!http_reply_chunk(ls->http, out.data, out.len) && !ls->is_paused) {
+        ls->is_paused = true;
+        ls->api->ops->logs_pause(ls->api->arg, ls->handle);
+    }
+    buf_done(&payload);
+    buf_done(&out);
+}
+
+static void on_line(void *sink_arg, struct id task, struct id node, int64_t at_ns, bool is_stderr,
+                    const char *details, const void *p, size_t n)
+{
+    send_line(sink_arg, task, node, at_ns, details, is_stderr ? FRAME_STDERR : FRAME_STDOUT, p, n);
+}
+
+/* "web.3@h2", as far as it is still known. */
+static char *task_words(const struct store *s, struct id task, struct id node)
+{
+    const struct task *t = store_task(s, task);
+    const struct node *n = store_node(s, node);
+    const struct id_text node_text = id_text(node);
+    const char *host =
+        n != NULL && n->o->description != NULL ? n->o->description->hostname : node_text.s;
+    if (t == NULL)
+        return xasprintf("task %s@%s", id_text(task).s, host);
+    const char *service = store_task_service(s, t)->o->spec->name;
+    return task_slot_shown(t) != 0
+               ? xasprintf("%s.%llu@%s", service, (unsigned long long)task_slot_shown(t), host)
+               : xasprintf("%s@%s", service, host);
+}
+
+static void on_source_error(void *sink_arg, struct id task, struct id node, const char *why)
+{
+    struct log_stream *ls = sink_arg;
+    CLEANUP(freep) char *who = task_words(ls->api->store, task, node);
+    const char *mark = ls->has_remarks_apart ? "" : "error: ";
+    CLEANUP(freep)
+    char *line = id_is_none(task) ? xasprintf("%s%s\n", mark, why) /* names the node */
+                                  : xasprintf("%slogs of %s are unavailable: %s\n", mark, who, why);
+    send_line(ls, task, node, loop_wall_ns(ls->api->loop), "",
+              ls->has_remarks_apart ? FRAME_SYSTEM_ERROR : FRAME_STDERR, line, strlen(line));
+}
+
+static void on_end(void *sink_arg)
+{
+    end_stream(sink_arg);
+}
+
+static const struct logs_sink sink = {
+    .on_line = on_line, .on_source_error = on_source_error, .on_end = on_end};
+
+/* ---------------------------------------------------------------- the client */
+
+static void on_drain(struct http_request *http, void *arg)
+{
+    struct log_stream *ls = arg;
+    (void)http;
+    if (!ls->is_paused)
+        return;
+    ls->is_paused = false;
+    ls->api->ops->logs_resume(ls->api->arg, ls->handle);
+}
+
+static void on_abort(struct http_request *http, void *arg)
+{
+    (void)http;
+    end_stream(arg);
+}
+
+static const struct http_watch watch = {.on_drain = on_drain, .on_abort = on_abort};
+
+static int read_query(struct request *q, struct logs_query *lq, struct err *e)
+{
+    const char *since = request_param(q, "since"), *until = request_param(q, "until");
+    const char *tail = request_param(q, "tail");
+    lq->with_stdout = request_flag(q, "stdout");
+    lq->with_stderr = request_flag(q, "stderr");
+    lq->follow = request_flag(q, "follow");
+    lq->tail = -1;
+    if (!lq->with_stdout && !lq->with_stderr)
+        return err_set(e, ERR_INVALID, "Bad parameters: you must choose at least one stream");
+    if (!time_parse_query(since, &lq->since_ns))
+        return err_set(e, ERR_INVALID, "invalid value for \"since\": %s", since);
+    if (!time_parse_query(until, &lq->until_ns))
+        return err_set(e, ERR_INVALID, "invalid value for \"until\": %s", until);
+    if (tail != NULL && tail[0] >= '0' &&
+        tail[0] <= '9') /* else "all", or what Docker takes for it */
+        lq->tail = strtoll(tail, NULL, 10);
+    return 0;
+}
+
+static const char *content_type(const struct request *q, bool is_raw)
+{
+    return is_raw || q->minor < 42 ? "application/vnd.docker.raw-stream"
+                                   : "application/vnd.docker.multiplexed-stream";
+}
+
+/* `spec`, if any, says whether there is a TTY; `lq` has whose logs. */
+static void begin_stream(struct request *q, const TaskSpec *spec, struct logs_query *lq)
+{
+    struct api *a = q->api;
+    struct err e = {0};
+    if (read_query(q, lq, &e) < 0) {
+        reply_error(q, &e);
+        return;
+    }
+    if (a->ops->logs_open == NULL) {
+        err_set(&e, ERR_UNIMPLEMENTED, "logs are not supported here");
+        reply_error(q, &e);
+        return;
+    }
+    struct log_stream *ls = xcalloc(1, sizeof(*ls));
+    ls->api = a;
+    ls->has_remarks_apart = request_flag(q, "remarksApart");
+    ls->is_raw =
+        !ls->has_remarks_apart && spec != NULL && spec->container != NULL && spec->container->tty;
+    ls->with_details = request_flag(q, "details");
+    ls->with_timestamps = request_flag(q, "timestamps");
+    const char *type = content_type(q, ls->is_raw);
+    ls->http = request_release(q);
+    list_add_tail(&a->log_streams, &ls->link);
+    http_watch(ls->http, &watch, ls);
+    http_reply_begin(ls->http, 200, type);
+    ls->handle = a->ops->logs_open(a->arg, lq, &sink, ls);
+}
+
+void services_logs(struct request *q)
+{
+    const struct service *svc = NULL;
+    struct err e = {0};
+    if (store_find_service(q->api->store, q->word, &svc, &e) < 0)
+        reply_error(q, &e);
+    else
+        begin_stream(q, svc->o->spec->task, &(struct logs_query){.service_id = svc->id});
+}
+
+void stacks_logs(struct request *q)
+{
+    const struct store *s = q->api->store;
+    CLEANUP(freep) struct id *ids = xcalloc(store_service_count(s) + 1, sizeof(*ids));
+    struct logs_query lq = {.services = ids};
+    struct err e;
+    for (const struct service *svc = stack_next_service(s, q->word, NULL); svc != NULL;
+         svc = stack_next_service(s, q->word, svc))
+        ids[lq.n_services++] = svc->id;
+    if (lq.n_services > 0) {
+        begin_stream(q, NULL, &lq);
+        return;
+    }
+    err_set(&e, ERR_NOT_FOUND, "nothing found in stack: %s", q->word);
+    reply_error(q, &e);
+}
+
+void tasks_logs(struct request *q)
+{
+    const struct task *t = NULL;
+    struct err e = {0};
+    if (store_find_task(q->api->store, q->word, &t, &e) < 0)
+        reply_error(q, &e);
+    else
+        begin_stream(q, t->spec->spec, &(struct logs_query){.task_id = t->id});
+}

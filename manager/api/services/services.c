@@ -1,0 +1,450 @@
+/* services.c - /services. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/encode/encode.h"
+#include "manager/api/encode/json_cache.h"
+#include "manager/api/handlers.h"
+#include "manager/api/json/shape.h"
+#include "manager/api/request/request.h"
+#include "manager/api/request/subject.h"
+#include "manager/api/services/history.h"
+#include "manager/api/services/rejections.h"
+#include "manager/api/services/service_name.h"
+#include "manager/api/services/services.h"
+#include "manager/api/services/warnings.h"
+#include "manager/api/spec/attachments.h"
+#include "manager/api/spec/confine.h"
+#include "manager/api/spec/ports.h"
+#include "manager/api/spec/spec.h"
+#include "manager/api/spec/task_defaults.h"
+#include "manager/api/spec/userns_spec.h"
+#include "manager/api/swarm/clients.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/rules/rollout.h"
+#include "proto/filters.h"
+
+#define REGISTRY_AUTH_BYTES_MAX (64 * 1024)
+
+/* ---------------------------------------------------------------- reading */
+
+static bool is_wanted(const struct service *svc, const struct filters *f)
+{
+    const ServiceSpec *spec = svc->o->spec;
+    return !service_is_deleted(svc) && !service_is_attachment(svc) &&
+           filters_match_prefix(f, "id", id_text(svc->id).s) &&
+           filters_match_prefix(f, "name", spec->name) &&
+           filters_match_labels(f, "label", spec->labels, spec->n_labels) &&
+           filters_match(f, "mode", service_mode_name(spec->mode)) &&
+           filters_match(f, "runtime", "container");
+}
+
+/* What a list was asked for. */
+struct wanted {
+    struct filters f;
+    bool with_status;
+};
+
+static void add_service(struct request *q, const void *wanted, struct id id, struct json_writer *w)
+{
+    const struct wanted *what = wanted;
+    const struct service *svc = store_service(q->api->store, id);
+    if (svc == NULL || !is_wanted(svc, &what->f))
+        return;
+    jw_raw(w, json_cache_service(q->api->cache, svc));
+    if (what->with_status)
+        encode_service_status(w, q->api->store, svc);
+    jw_end(w, '}');
+}
+
+static void free_wanted(void *wanted)
+{
+    struct wanted *w = wanted;
+    filters_done(&w->f);
+    free(w);
+}
+
+static const struct listing_kind services_kind = {
+    .cost = 16, .add = add_service, .free_wanted = free_wanted}; /* its JSON may have to be made */
+
+void services_list(struct request *q)
+{
+    static const char *const known[] = {"id", "name", "label", "mode", "runtime", NULL};
+    struct wanted *w = xcalloc(1, sizeof(*w));
+    struct err e = {0};
+    if (filters_parse(request_param(q, "filters"), known, &w->f, &e) < 0) {
+        free_wanted(w);
+        reply_error(q, &e);
+        return;
+    }
+    w->with_status = q->minor >= 41 && request_flag(q, "status");
+    struct listing *l = listing_new(q, &services_kind, w);
+    const struct store *s = q->api->store;
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc))
+        if (is_wanted(svc, &w->f))
+            listing_add(l, svc->id);
+    listing_send(l);
+}
+
+const struct service *services_find(struct request *q)
+{
+    const struct service *svc = NULL;
+    struct err e = {0};
+    if (store_find_service(q->api->store, q->word, &svc, &e) == 0)
+        return svc;
+    reply_error(q, &e);
+    return NULL;
+}
+
+void services_inspect(struct request *q)
+{
+    const struct service *svc = services_find(q);
+    struct json_writer w = {0};
+    if (svc == NULL)
+        return;
+    if (request_flag(q, "insertDefaults"))
+        encode_service_open(&w, q->api->store, svc, true);
+    else
+        jw_raw(&w, json_cache_service(q->api->cache, svc));
+    jw_end(&w, '}');
+    reply_json(q, 200, &w);
+}
+
+/* ---------------------------------------------------------------- what a spec refers to */
+
+static int check_files(const struct store *s, Resource__Kind kind, FileReference *const *v,
+                       size_t n, struct err *e)
+{
+    for (size_t i = 0; i < n; i++) {
+        const struct resource *r = store_resource(s, field_id(v[i]->id));
+        if (r == NULL || r->o->kind != kind)
+            return err_set(e, ERR_INVALID, "%s not found: %s",
+                           kind == RESOURCE__KIND__SECRET ? "secret" : "config", v[i]->name);
+    }
+    return 0;
+}
+
+static int check_spec(const struct store *s, const ServiceSpec *spec, struct err *e)
+{
+    const ContainerSpec *c = spec->task->container;
+    if (spec_is_job(spec) && !store_has_level(s, STORE_LEVEL_JOBS))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "not every manager of this swarm can run jobs yet: upgrade them all (the "
+                       "leader's log names those that are missing)");
+    if (change_needs_generic(spec) && !store_has_level(s, STORE_LEVEL_GENERIC))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "not every manager of this swarm knows generic resources, and mounts of the "
+                       "types image, npipe and cluster yet: upgrade them all (the leader's log "
+                       "names those that are missing)");
+    int rv = check_files(s, RESOURCE__KIND__SECRET, c->secrets, c->n_secrets, e);
+    return rv < 0 ? rv : check_files(s, RESOURCE__KIND__CONFIG, c->configs, c->n_configs, e);
+}
+
+static bool is_name_taken(void *arg, const char *name)
+{
+    const struct request *q = arg;
+    const struct service *svc = store_service_named(q->api->store, name);
+    return svc != NULL && !id_equal(svc->id, q->id);
+}
+
+/* Docker's clients may leave the name to the server. */
+static void name_new_service(struct request *q, json_t *spec)
+{
+    const char *name = json_string_value(json_get(spec, "Name"));
+    if (json_get(spec, "Name") != NULL && (name == NULL || name[0] != '\0'))
+        return;
+    CLEANUP(freep) char *made = service_name_for(q->id, is_name_taken, q);
+    json_object_set_new(spec, "Name", json_string(made));
+}
+
+/* What Docker's daemon finds by itself it says plainly, and all else as swarmkit does. */
+static bool is_said_plainly(const struct err *e)
+{
+    static const char *const beginnings[] = {"mismatched Runtime",       "must specify only one",
+                                             "invalid RestartCondition", "unrecognized update",
+                                             "invalid resolution mode",  "invalid MountType"};
+    for (size_t i = 0; i < ARRAY_SIZE(beginnings); i++)
+        if (strncmp(e->msg, beginnings[i], strlen(beginnings[i])) == 0)
+            return true;
+    return e->code == ERR_UNKNOWN && strncmp(e->msg, "network ", 8) == 0;
+}
+
+static void refuse_spec(struct request *q, const struct err *e)
+{
+    if (is_said_plainly(e))
+        reply_error(q, e);
+    else
+        reply_verdict(q, e->code, e->msg);
+}
+
+/* The spec in the body, checked against itself and the store; `old` NULL: of a new service. NULL
+ * after answering. */
+static ServiceSpec *take_spec(struct request *q, const struct service *old)
+{
+    CLEANUP(json_decrefp) json_t *body = request_json_as(q, service_shape);
+    if (body == NULL)
+        return NULL;
+    CLEANUP(json_decrefp) json_t *j = shape_normalise(body, service_shape);
+    const struct store *s = q->api->store;
+    ServiceSpec *spec = NULL;
+    struct err e = {0};
+    spec_trim(j, q->minor);
+    if (old == NULL)
+        name_new_service(q, j);
+    else if (request_param(q, "turn") == NULL) /* our stack deploy sends all that the file says */
+        userns_spec_keep_mode(old->o->spec, j);
+    if (attachments_resolve(s, j, &e) < 0 || spec_read(j, &spec, &e) < 0 ||
+        attachments_complete(s, spec, &e) < 0 || check_spec(s, spec, &e) < 0 ||
+        (old == NULL && rejections_check_new(spec, &e) < 0)) {
+        object_free(spec);
+        refuse_spec(q, &e);
+        return NULL;
+    }
+    spec->task->container->by_deploy_role =
+        old != NULL && old->o->spec->task->container->by_deploy_role;
+    task_defaults_apply(s, old != NULL ? old->o->spec : NULL, spec->task);
+    userns_spec_mark_role(s, old, q->role == ROLE_ADMIN, spec->task);
+    return spec;
+}
+
+bool services_check_role(struct request *q, ServiceSpec *spec, const struct service *old)
+{
+    struct err e = {0};
+    if (q->role == ROLE_ADMIN ||
+        ((spec == NULL || confine_check(spec, &e) == 0) &&
+         (old == NULL || confine_check_service(q->api->store, old, &e) == 0)))
+        return true;
+    if (old != NULL)
+        subject_set(q, old->o->spec->name, old->o->id);
+    else
+        subject_set(q, spec->name, (ProtobufCBinaryData){0});
+    object_free(spec);
+    reply_error(q, &e);
+    return false;
+}
+
+/* Of its ports those that `old` has not; false after answering, and freeing the spec. */
+static bool check_ports(struct request *q, ServiceSpec *spec, const struct service *old)
+{
+    struct err e = {0};
+    if (ports_check_free(q, spec, old, &e) == 0)
+        return true;
+    object_free(spec);
+    reply_verdict(q, e.code, e.msg);
+    return false;
+}
+
+/* X-Registry-Auth as it came: the agents hand it to the registry. NULL if none was sent; false
+ * after answering. */
+static bool take_registry_auth(struct request *q, const char **ret)
+{
+    struct err e;
+    *ret = http_header_get(&q->http->headers, "X-Registry-Auth");
+    if (*ret == NULL || strlen(*ret) <= REGISTRY_AUTH_BYTES_MAX)
+        return true;
+    err_set(&e, ERR_INVALID, "X-Registry-Auth is larger than %d bytes", REGISTRY_AUTH_BYTES_MAX);
+    reply_error(q, &e);
+    return false;
+}
+
+/* ---------------------------------------------------------------- creating */
+
+static void on_created(struct request *q)
+{
+    struct json_writer w = {0};
+    jw_begin(&w, '{');
+    jw_key_string(&w, "ID", id_text(q->id).s);
+    warnings_write(q, store_service(q->api->store, q->id), &w);
+    jw_end(&w, '}');
+    reply_json(q, 201, &w);
+}
+
+void services_create(struct request *q)
+{
+    if (repeat_is_answered(q, on_created))
+        return;
+    const char *auth;
+    if (!take_registry_auth(q, &auth))
+        return;
+    ServiceSpec *spec = take_spec(q, NULL);
+    if (spec == NULL || !services_check_role(q, spec, NULL) || !check_ports(q, spec, NULL))
+        return;
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    change_require_name_free(c, OBJECT_KIND__OBJECT_SERVICE, q->id, spec->name);
+    change_require_spec(c, q->id, spec);
+    Service *o = xmalloc(sizeof(*o));
+    service__init(o);
+    field_set_id(&o->id, q->id);
+    o->spec = spec;
+    if (spec_is_job(spec))
+        job_begin_run(spec, NULL, loop_wall_ns(q->api->loop));
+    if (auth != NULL)
+        field_set(&o->registry_auth, auth);
+    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *what = xasprintf("created with image %s", spec->task->container->image);
+    rollout_add_revision(o, who, what, loop_wall_ns(q->api->loop));
+    change_put_service(c, o);
+    propose(q, c, on_created);
+}
+
+/* ---------------------------------------------------------------- updating */
+
+static void on_updated(struct request *q)
+{
+    const struct service *svc = NULL; /* it may be gone by now */
+    struct json_writer w = {0};
+    (void)store_find_service(q->api->store, q->word, &svc, NULL);
+    jw_begin(&w, '{');
+    warnings_write(q, svc, &w);
+    jw_end(&w, '}');
+    reply_json(q, 200, &w);
+}
+
+static int check_update(const ServiceSpec *old, const ServiceSpec *new, struct err *e)
+{
+    if (strcmp(old->name, new->name) != 0)
+        return err_set(e, ERR_UNIMPLEMENTED, "renaming services is not supported");
+    if (old->mode != new->mode)
+        return err_set(e, ERR_UNIMPLEMENTED, "service mode change is not allowed");
+    return 0;
+}
+
+/* A rollback in the middle of an update goes to what served, not to that update's first words. */
+static bool goes_back_to_proven(const Service *o)
+{
+    return rollout_is_open(o) && o->proven_spec != NULL;
+}
+
+/* With the new spec goes the registry auth of the header, else that of the spec which
+ * `registryAuthFrom` names, or which is gone back to. */
+static Service *replace_spec(struct request *q, const struct service *svc, ServiceSpec *take,
+                             const char *auth, bool is_rollback)
+{
+    const char *from = request_param(q, "registryAuthFrom");
+    bool takes_previous = is_rollback || (from != NULL && strcmp(from, "previous-spec") == 0);
+    if (auth == NULL && is_rollback && goes_back_to_proven(svc->o))
+        auth = svc->o->proven_registry_auth;
+    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *what = history_difference(svc->o->spec, take, is_rollback);
+    const struct rollout_edit edit = {.spec = take,
+                                      .registry_auth = auth != NULL ? auth
+                                                       : takes_previous
+                                                           ? svc->o->previous_registry_auth
+                                                           : svc->o->registry_auth,
+                                      .who = who,
+                                      .what = what,
+                                      .is_rollback = is_rollback,
+                                      .now_ns = loop_wall_ns(q->api->loop)};
+    Service *o = service_copy(svc->o);
+    rollout_replace_spec(o, q->api->store, svc, &edit);
+    return o;
+}
+
+ServiceSpec *services_former_spec(struct request *q, const struct service *svc,
+                                  const ServiceSpec *former)
+{
+    struct err e = {0};
+    if (former == NULL) {
+        err_set(&e, ERR_PRECONDITION, "service %s does not have a previous spec",
+                id_text(svc->id).s);
+        reply_verdict(q, e.code, e.msg);
+        return NULL;
+    }
+    ServiceSpec *spec = service_spec_copy(former);
+    if (attachments_complete(q->api->store, spec, &e) == 0 &&
+        check_spec(q->api->store, spec, &e) == 0)
+        return spec;
+    object_free(spec);
+    refuse_spec(q, &e);
+    return NULL;
+}
+
+static bool wants_rollback(struct request *q, bool *ret)
+{
+    const char *rollback = request_param(q, "rollback");
+    struct err e;
+    *ret = rollback != NULL && strcmp(rollback, "previous") == 0;
+    if (*ret || rollback == NULL || rollback[0] == '\0' || strcmp(rollback, "none") == 0)
+        return true;
+    err_set(&e, ERR_INVALID, "unrecognized rollback option %s", rollback);
+    reply_verdict(q, e.code, e.msg);
+    return false;
+}
+
+/* False after answering. */
+static bool check_auth_from(struct request *q)
+{
+    const char *from = request_param(q, "registryAuthFrom");
+    struct err e;
+    if (from == NULL || from[0] == '\0' || strcmp(from, "spec") == 0 ||
+        strcmp(from, "previous-spec") == 0)
+        return true;
+    err_set(&e, ERR_UNKNOWN, "unsupported registryAuthFrom value");
+    reply_error(q, &e);
+    return false;
+}
+
+void services_update(struct request *q)
+{
+    if (repeat_is_answered(q, on_updated))
+        return;
+    uint64_t version;
+    bool is_rollback;
+    const char *auth;
+    struct err e = {0};
+    if (!request_version(q, "service", &version) || !wants_rollback(q, &is_rollback) ||
+        !check_auth_from(q) || !take_registry_auth(q, &auth))
+        return;
+    const struct service *svc = services_find(q);
+    if (svc == NULL)
+        return;
+    const ServiceSpec *former =
+        goes_back_to_proven(svc->o) ? svc->o->proven_spec : svc->o->previous_spec;
+    ServiceSpec *spec = is_rollback ? services_former_spec(q, svc, former) : take_spec(q, svc);
+    if (spec == NULL)
+        return;
+    if (check_update(svc->o->spec, spec, &e) < 0) {
+        service_spec__free_unpacked(spec, NULL);
+        reply_verdict(q, e.code, e.msg);
+        return;
+    }
+    if (!services_check_role(q, spec, svc) || !check_ports(q, spec, svc))
+        return;
+    if (is_rollback && q->role != ROLE_ADMIN && !goes_back_to_proven(svc->o))
+        userns_spec_mark_role(q->api->store, svc, false, spec->task);
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id, version);
+    change_require_spec(c, svc->id, spec);
+    Service *o = replace_spec(q, svc, spec, auth, is_rollback);
+    /* In a stack's turn the spec may be of a revision that no admin wrote. */
+    if ((q->role != ROLE_ADMIN || request_param(q, "turn") != NULL) && auth == NULL)
+        confine_login(o, svc->o);
+    if (spec_is_job(spec)) /* whatever has changed, or nothing; also by a rollback */
+        job_begin_run(spec, o->previous_spec, loop_wall_ns(q->api->loop));
+    change_put_service(c, o);
+    propose(q, c, on_updated);
+}
+
+/* ---------------------------------------------------------------- deleting */
+
+static void on_deleted(struct request *q)
+{
+    reply_nothing(q, 200);
+}
+
+void services_delete(struct request *q)
+{
+    if (repeat_is_answered(q, on_deleted))
+        return;
+    const struct service *svc = services_find(q);
+    if (svc == NULL || !services_check_role(q, NULL, svc))
+        return;
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    change_require_exists(c, OBJECT_KIND__OBJECT_SERVICE, svc->id);
+    change_remove_service(c, svc->id);
+    propose(q, c, on_deleted);
+}

@@ -1,0 +1,118 @@
+/* steer.c - POST /swarm.v1/services/{id}/pause, resume, promote and abort: an update by hand.
+ *
+ * Each is asked of the service at a `version`, as an update is, so that a command that is sent
+ * twice is done once. The spec stays as it is, unless the update is aborted. */
+#include <stdlib.h>
+
+#include "common/mem.h"
+#include "manager/api/handlers.h"
+#include "manager/api/services/services.h"
+#include "manager/api/swarm/clients.h"
+#include "manager/store/rules/rollout.h"
+
+/* Edits the copy `o`; false after answering. */
+typedef bool (*steer_fn)(struct request *q, const struct service *svc, Service *o);
+
+static bool refuse(struct request *q, const Service *o, const char *what)
+{
+    struct err e;
+    err_set(&e, ERR_PRECONDITION, "service %s has no %s%s%s", o->spec->name, what,
+            o->update_status != NULL ? ": " : "",
+            o->update_status != NULL ? o->update_status->message : "");
+    reply_error(q, &e);
+    return false;
+}
+
+static bool pause_it(struct request *q, const struct service *svc, Service *o)
+{
+    (void)svc;
+    if (!rollout_is_under_way(o))
+        return refuse(q, o, "update under way");
+    CLEANUP(freep) char *who = clients_who(q);
+    rollout_pause(o, who);
+    return true;
+}
+
+static bool resume_it(struct request *q, const struct service *svc, Service *o)
+{
+    (void)svc;
+    if (!rollout_is_paused(o))
+        return refuse(q, o, "paused update");
+    rollout_resume(o, loop_wall_ns(q->api->loop));
+    return true;
+}
+
+static bool promote_it(struct request *q, const struct service *svc, Service *o)
+{
+    (void)svc;
+    if (!rollout_is_under_way(o) || rollout_step(o) == NULL)
+        return refuse(q, o, "canary or blue-green update in a step");
+    rollout_promote(o, loop_wall_ns(q->api->loop));
+    return true;
+}
+
+static bool abort_it(struct request *q, const struct service *svc, Service *o)
+{
+    if (rollout_is_rollback(o) || (!rollout_is_under_way(o) && !rollout_is_paused(o)))
+        return refuse(q, o, "update to abort");
+    ServiceSpec *proven = services_former_spec(q, svc, rollout_proven_spec(svc->o));
+    if (proven == NULL || !services_check_role(q, proven, svc))
+        return false;
+    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *message = xasprintf("update aborted by %s", who);
+    const struct rollout_failure f = {
+        .cause = UPDATE_STATUS__CAUSE__BY_HAND, .message = message, .who = who};
+    rollout_go_back(o, &f, loop_wall_ns(q->api->loop));
+    object_free(o->spec);
+    o->spec = proven;
+    return true;
+}
+
+static void on_steered(struct request *q)
+{
+    reply_nothing(q, 200);
+}
+
+static void steer(struct request *q, steer_fn edit)
+{
+    if (repeat_is_answered(q, on_steered))
+        return;
+    uint64_t version;
+    if (!request_version(q, "service", &version))
+        return;
+    const struct service *svc = services_find(q);
+    if (svc == NULL || !services_check_role(q, NULL, svc))
+        return;
+    Service *o = service_copy(svc->o);
+    /* Of another version the store says that it is out of sequence, or that this was done. */
+    if (version == svc->o->version && !edit(q, svc, o)) {
+        object_free(o);
+        return;
+    }
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    change_require_version(c, OBJECT_KIND__OBJECT_SERVICE, svc->id,
+                           version == svc->o->version ? version : 0);
+    change_require_spec(c, svc->id, o->spec);
+    change_put_service(c, o);
+    propose(q, c, on_steered);
+}
+
+void services_pause(struct request *q)
+{
+    steer(q, pause_it);
+}
+
+void services_resume(struct request *q)
+{
+    steer(q, resume_it);
+}
+
+void services_promote(struct request *q)
+{
+    steer(q, promote_it);
+}
+
+void services_abort(struct request *q)
+{
+    steer(q, abort_it);
+}

@@ -1,0 +1,225 @@
+/* tasks.c - /tasks. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/ip.h"
+#include "common/mem.h"
+#include "manager/api/encode/encode.h"
+#include "manager/api/encode/json_cache.h"
+#include "manager/api/handlers.h"
+#include "manager/api/request/request.h"
+#include "manager/api/spec/ports.h"
+#include "manager/api/volumes/volumes.h"
+#include "manager/store/rules/attachment.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/volumes/volume_wait.h"
+#include "proto/filters.h"
+#include "proto/network/network_address.h"
+#include "proto/task_state.h"
+
+/* What `filters` asks for, with its names looked up once. */
+struct wanted {
+    const struct store *store;
+    struct filters f;
+    unsigned desired; /* 1 << TaskState, 0: any */
+    bool up_to_date;  /* made from the present spec of its service */
+};
+
+static int read_desired(const struct filters *f, unsigned *ret, struct err *e)
+{
+    const char *v;
+    for (size_t i = 0; (v = filters_next(f, "desired-state", &i)) != NULL;) {
+        TaskState state;
+        if (!task_state_parse(v, &state))
+            return err_set(e, ERR_UNKNOWN, "Invalid desired-state filter: '%s'", v);
+        *ret |= 1u << state;
+    }
+    return 0;
+}
+
+/* Docker refuses a filter that names a service or a node that is not there. */
+static int check_named(const struct wanted *w, struct err *e)
+{
+    const struct service *svc;
+    const struct node *n;
+    const char *v;
+    for (size_t i = 0; (v = filters_next(&w->f, "service", &i)) != NULL;)
+        if (store_find_service(w->store, v, &svc, e) < 0)
+            return e->code;
+    for (size_t i = 0; (v = filters_next(&w->f, "node", &i)) != NULL;)
+        if (store_find_node(w->store, v, &n, e) < 0)
+            return e->code;
+    return 0;
+}
+
+static int read_wanted(struct request *q, struct wanted *w, struct err *e)
+{
+    static const char *const known[] = {
+        "id", "name", "service", "node", "label", "desired-state", "runtime", "_up-to-date", NULL};
+    w->store = q->api->store;
+    if (filters_parse(request_param(q, "filters"), known, &w->f, e) < 0 ||
+        read_desired(&w->f, &w->desired, e) < 0 || check_named(w, e) < 0)
+        return e->code;
+    const char *v = filters_first(&w->f, "_up-to-date");
+    w->up_to_date = v != NULL && strcmp(v, "true") == 0;
+    return 0;
+}
+
+/* Docker matches how the name begins. */
+static bool has_name(const struct wanted *w, const struct task *t)
+{
+    if (!filters_has(&w->f, "name"))
+        return true;
+    CLEANUP(freep) char *name = encode_task_name(w->store, t);
+    return filters_match_prefix(&w->f, "name", name);
+}
+
+static bool is_wanted(const struct wanted *w, const struct task *t)
+{
+    const struct service *svc = store_task_service(w->store, t);
+    if (task_is_attachment(t))
+        return false;
+    if (w->desired != 0 && (w->desired & 1u << t->desired) == 0)
+        return false;
+    if (w->up_to_date && t->spec != svc->spec)
+        return false;
+    return filters_match_prefix(&w->f, "id", id_text(t->id).s) && has_name(w, t) &&
+           filters_match_labels(&w->f, "label", svc->o->spec->labels, svc->o->spec->n_labels) &&
+           filters_match(&w->f, "runtime", "container");
+}
+
+static bool is_on_wanted_node(const struct wanted *w, const struct task *t)
+{
+    const char *v;
+    const struct node *n;
+    for (size_t i = 0; (v = filters_next(&w->f, "node", &i)) != NULL;)
+        if (store_find_node(w->store, v, &n, NULL) == 0 && id_equal(n->id, t->node_id))
+            return true;
+    return !filters_has(&w->f, "node");
+}
+
+static void add_address(struct json_writer *w, const Network *n, uint32_t number, int family)
+{
+    struct cidr address = network_address(n, number, family);
+    if (!ip_is_none(address.ip))
+        jw_string(w, cidr_text(address).s);
+}
+
+/* Where the task is found: proxies and monitoring go there. A network may have been removed since
+ * the task was over. */
+static void add_networks(struct request *q, const struct task *t, struct json_writer *w)
+{
+    const struct spec_version *spec = t->spec;
+    size_t n;
+    const uint32_t *addresses = task_addresses(t, &n);
+    jw_key_array(w, "NetworksAttachments");
+    for (size_t i = 0; i < n && i < spec->n_networks; i++) {
+        const struct resource *r = store_resource(q->api->store, spec->networks[i]);
+        if (r == NULL || r->o->network == NULL)
+            continue;
+        jw_begin(w, '{');
+        jw_key_raw(w, "Network", json_cache_attached_network(q->api->cache, r));
+        jw_key_array(w, "Addresses");
+        add_address(w, r->o->network, addresses[i], AF_INET);
+        add_address(w, r->o->network, addresses[i], AF_INET6);
+        jw_end(w, ']');
+        jw_end(w, '}');
+    }
+    jw_end(w, ']');
+}
+
+static void show_task(struct request *q, const struct task *t, struct json_writer *w)
+{
+    CLEANUP(freep) char *trouble = volume_wait_of_task(q->api->store, volumes_reported(q), t);
+    if (trouble == NULL && t->error[0] == '\0')
+        trouble = ports_trouble(q, t);
+    encode_task_open(w, t, json_cache_task_spec(q->api->cache, t), trouble);
+    add_networks(q, t, w);
+    jw_end(w, '}');
+}
+
+static void add_task(struct request *q, const void *wanted, struct id id, struct json_writer *out)
+{
+    const struct wanted *w = wanted;
+    const struct task *t = store_task(w->store, id);
+    if (t != NULL && is_wanted(w, t) && is_on_wanted_node(w, t))
+        show_task(q, t, out);
+}
+
+static void free_wanted(void *wanted)
+{
+    struct wanted *w = wanted;
+    filters_done(&w->f);
+    free(w);
+}
+
+static const struct listing_kind tasks_kind = {
+    .cost = 1, .add = add_task, .free_wanted = free_wanted};
+
+/* Walks no more tasks than the filter's services or nodes have. */
+static void gather(struct listing *l, const struct wanted *w)
+{
+    const struct store *s = w->store;
+    const struct service *svc;
+    const struct node *n;
+    const char *v;
+    if (filters_has(&w->f, "service")) {
+        for (size_t i = 0; (v = filters_next(&w->f, "service", &i)) != NULL;) {
+            if (store_find_service(s, v, &svc, NULL) < 0)
+                continue;
+            for (const struct task *t = store_service_tasks(s, svc); t != NULL;
+                 t = store_next_of_service(s, t))
+                listing_add(l, t->id);
+        }
+    } else if (filters_has(&w->f, "node")) {
+        for (size_t i = 0; (v = filters_next(&w->f, "node", &i)) != NULL;) {
+            if (store_find_node(s, v, &n, NULL) < 0)
+                continue;
+            for (const struct task *t = store_node_tasks(s, n); t != NULL;
+                 t = store_next_of_node(s, t))
+                listing_add(l, t->id);
+        }
+    } else {
+        for (const struct task *t = store_next_task(s, NULL); t != NULL; t = store_next_task(s, t))
+            listing_add(l, t->id);
+    }
+}
+
+void tasks_list(struct request *q)
+{
+    struct wanted *w = xcalloc(1, sizeof(*w));
+    struct err e = {0};
+    if (read_wanted(q, w, &e) < 0) {
+        free_wanted(w);
+        reply_error(q, &e);
+        return;
+    }
+    struct listing *l = listing_new(q, &tasks_kind, w);
+    gather(l, w);
+    listing_send(l);
+}
+
+/* By the name that its container has, which ends with its id. */
+static const struct task *find_named(const struct store *s, const char *word)
+{
+    const char *dot = strrchr(word, '.');
+    struct id id;
+    const struct task *t = dot != NULL && id_parse(dot + 1, &id) ? store_task(s, id) : NULL;
+    if (t == NULL || task_is_attachment(t))
+        return NULL;
+    CLEANUP(freep) char *name = encode_task_name(s, t);
+    return strcmp(name, word) == 0 ? t : NULL;
+}
+
+void tasks_inspect(struct request *q)
+{
+    const struct task *t = find_named(q->api->store, q->word);
+    struct err e = {0};
+    if (t == NULL && store_find_task(q->api->store, q->word, &t, &e) < 0) {
+        reply_error(q, &e);
+        return;
+    }
+    struct json_writer out = {0};
+    show_task(q, t, &out);
+    reply_json(q, 200, &out);
+}

@@ -1,0 +1,58 @@
+/* volume_warnings.c - see volume_warnings.h. */
+#include "manager/api/services/volume_warnings.h"
+
+#include "common/mem.h"
+#include "manager/store/store.h"
+#include "proto/spec/mount.h"
+
+static bool has_option(const Mount *m, const KeyValue *option)
+{
+    for (size_t i = 0; i < m->n_driver_options; i++)
+        if (strcmp(m->driver_options[i]->key, option->key) == 0)
+            return strcmp(m->driver_options[i]->value, option->value) == 0;
+    return false;
+}
+
+static bool has_other_options(const Mount *old, const Mount *new)
+{
+    bool is_same = old->n_driver_options == new->n_driver_options;
+    for (size_t i = 0; is_same && i < new->n_driver_options; i++)
+        is_same = has_option(old, new->driver_options[i]);
+    return !is_same;
+}
+
+static bool was_changed(const ServiceSpec *previous, const Mount *m)
+{
+    const ContainerSpec *c = previous != NULL ? previous->task->container : NULL;
+    for (size_t i = 0; c != NULL && m->source[0] != '\0' && i < c->n_mounts; i++) {
+        CLEANUP(freep) char *plugin = mount_plugin_name(c->mounts[i]->driver);
+        if (plugin != NULL && strcmp(c->mounts[i]->source, m->source) == 0 &&
+            has_other_options(c->mounts[i], m))
+            return true;
+    }
+    return false;
+}
+
+static bool some_node_can_mount(const struct store *s, const Mount *m)
+{
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (mount_has_driver_on(m, n->o->description))
+            return true;
+    return false;
+}
+
+char *volume_warning(const struct store *s, const Service *service, const Mount *m)
+{
+    CLEANUP(freep) char *plugin = mount_plugin_name(m->driver);
+    if (plugin == NULL)
+        return NULL;
+    if (!some_node_can_mount(s, m))
+        return xasprintf("mount %s: no node has the volume plugin %s, so the tasks stay pending: "
+                         "start it, so that it listens on /run/docker/plugins/%s.sock",
+                         m->target, plugin, plugin);
+    if (was_changed(service->previous_spec, m))
+        return xasprintf("volume %s: its options changed, but the plugin %s keeps the old ones for "
+                         "an existing volume: give the volume a new name, or remove it first",
+                         m->source, plugin);
+    return NULL;
+}

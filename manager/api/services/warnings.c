@@ -1,0 +1,174 @@
+/* warnings.c - see warnings.h. */
+#include "manager/api/services/warnings.h"
+
+#include <string.h>
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/json/json_write.h"
+#include "manager/api/request/request.h"
+#include "manager/api/services/log_warnings.h"
+#include "manager/api/services/rejections.h"
+#include "manager/api/services/volume_warnings.h"
+#include "manager/api/spec/labels.h"
+#include "manager/api/spec/ports.h"
+#include "manager/api/spec/userns_spec.h"
+#include "proto/dns_name.h"
+#include "proto/port.h"
+#include "proto/spec/mount.h"
+
+struct warnings {
+    char **lines;
+    size_t n;
+};
+
+static void add(struct warnings *all, char *take)
+{
+    if (take == NULL)
+        return;
+    all->lines = xreallocarray(all->lines, all->n + 1, sizeof(*all->lines));
+    all->lines[all->n++] = take;
+}
+
+static void add_rejection(void *all, char *take)
+{
+    add(all, take);
+}
+
+static void add_ports(struct warnings *all, const ServiceSpec *spec)
+{
+    for (size_t i = 0; i < spec->n_ports; i++) {
+        const PortConfig *p = spec->ports[i];
+        if (p->mode == PORT_CONFIG__MODE__HOST && spec->task->n_host_ports == 0)
+            add(all, xasprintf("port %u is not published: mode=host does not work on internal "
+                               "networks alone; add another network or use mode=ingress",
+                               p->target_port));
+        else if (p->mode == PORT_CONFIG__MODE__INGRESS && p->published_port == SSH_PORT &&
+                 p->protocol == PORT_CONFIG__PROTOCOL__TCP)
+            add(all, xstrdup("port 22 is published on every node, also on those that join later: "
+                             "their sshd must listen on another port"));
+    }
+}
+
+/* `networks` is a list of the spec's text. */
+static void add_aliases(struct warnings *all, const json_t *networks)
+{
+    for (size_t i = 0; i < json_array_size(networks); i++) {
+        const json_t *aliases = json_get(json_array_get(networks, i), "Aliases");
+        for (size_t k = 0; k < json_array_size(aliases); k++) {
+            const char *alias = json_string_value(json_array_get(aliases, k));
+            if (alias != NULL && !dns_name_is_valid(alias))
+                add(all, xasprintf("alias \"%s\" is ignored: a DNS name has no spaces, and 1 to 63 "
+                                   "characters between dots",
+                                   alias));
+        }
+    }
+}
+
+static bool some_node_has(const struct store *s, const GenericResource *wanted)
+{
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        const Resources *r = n->o->description != NULL ? n->o->description->resources : NULL;
+        for (size_t i = 0; r != NULL && i < r->n_generic; i++)
+            if (strcmp(r->generic[i]->kind, wanted->kind) == 0 &&
+                r->generic[i]->count >= wanted->count)
+                return true;
+    }
+    return false;
+}
+
+static void add_pending(struct warnings *all, const struct store *s, const TaskSpec *t)
+{
+    const Mount *m = mount_first_foreign(t->container);
+    if (m != NULL)
+        add(all, xasprintf("mount %s: mounts of type \"%s\" are not supported, so the tasks stay "
+                           "pending: use a volume, a bind mount or a tmpfs",
+                           m->target, mount_type_name(m)));
+    for (size_t i = 0; t->reservations != NULL && i < t->reservations->n_generic; i++) {
+        const GenericResource *g = t->reservations->generic[i];
+        if (g->name[0] != '\0')
+            add(all, xasprintf("generic resource %s: no node has one by a name, so the tasks stay "
+                               "pending: ask for a number",
+                               g->kind));
+        else if (g->count > 0 && !some_node_has(s, g))
+            add(all,
+                xasprintf("no node has the generic resource %s=%lld, so the tasks stay pending: "
+                          "start a swarmd with --node-generic-resource %s=NUMBER",
+                          g->kind, (long long)g->count, g->kind));
+    }
+}
+
+/* Clients in Go send the members that they have no value for as "". */
+static bool has_text(json_t *object)
+{
+    const char *key;
+    json_t *v;
+    json_object_foreach(object, key, v)
+        if (json_string_length(v) > 0)
+            return true;
+    return false;
+}
+
+static bool has_mode(const json_t *profile, const char *word)
+{
+    const char *mode = json_string_value(json_get(profile, "Mode"));
+    return mode != NULL && strcmp(mode, word) == 0;
+}
+
+/* These are in the spec's text alone. */
+static void add_without_effect(struct warnings *all, const ServiceSpec *spec)
+{
+    CLEANUP(json_decrefp) json_t *j = json_parse(spec->json, strlen(spec->json), NULL);
+    json_t *p = json_get(json_get(json_get(j, "TaskTemplate"), "ContainerSpec"), "Privileges");
+    add_aliases(all, json_get(json_get(j, "TaskTemplate"), "Networks"));
+    add_aliases(all, json_get(j, "Networks"));
+    json_t *apparmor = json_get(p, "AppArmor"), *seccomp = json_get(p, "Seccomp");
+    const struct {
+        bool is_asked;
+        const char *what;
+    } walls[] = {
+        {has_text(apparmor) && !has_mode(apparmor, "disabled"), "the AppArmor profile"},
+        {has_text(json_get(p, "SELinuxContext")), "the SELinux context"},
+        {has_text(json_get(p, "CredentialSpec")), "the credential spec"},
+        {json_string_length(json_get(seccomp, "Profile")) > 0 && !has_mode(seccomp, "custom"),
+         "a seccomp profile whose Mode is not \"custom\""}};
+    for (size_t i = 0; i < ARRAY_SIZE(walls); i++)
+        if (walls[i].is_asked)
+            add(all, xasprintf("%s is stored, and has no effect: the containers run without it",
+                               walls[i].what));
+}
+
+static void add_log(struct warnings *all, const TaskSpec *t)
+{
+    CLEANUP(json_decrefp) json_t *lines = log_warnings(t->log_driver);
+    for (size_t i = 0; i < json_array_size(lines); i++)
+        add(all, xstrdup(json_string_value(json_array_get(lines, i))));
+}
+
+void warnings_write(const struct request *q, const struct service *svc, struct json_writer *w)
+{
+    struct warnings all = {0};
+    if (svc != NULL) {
+        const ServiceSpec *spec = svc->o->spec;
+        for (size_t i = 0; i < spec->n_ports; i++)
+            add(&all, ports_warning(q, spec->ports[i]));
+        for (size_t i = 0; i < spec->n_labels; i++)
+            add(&all, labels_warning(spec->labels[i]->key));
+        add_ports(&all, spec);
+        rejections_each(spec->task, add_rejection, &all);
+        add_pending(&all, q->api->store, spec->task);
+        const ContainerSpec *c = spec->task->container;
+        for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
+            add(&all, volume_warning(q->api->store, svc->o, c->mounts[i]));
+        add_without_effect(&all, spec);
+        add_log(&all, spec->task);
+        add(&all, userns_spec_warning(spec));
+    }
+    if (all.n > 0)
+        jw_key_strings(w, "Warnings", all.lines, all.n);
+    else
+        jw_key_raw(w, "Warnings", "null");
+    while (all.n > 0)
+        free(all.lines[--all.n]);
+    free(all.lines);
+}

@@ -1,0 +1,127 @@
+/* confine.c - see confine.h. */
+#include "manager/api/spec/confine.h"
+
+#include <stdbool.h>
+#include <strings.h>
+
+#include "common/mem.h"
+#include "manager/store/rules/login.h"
+#include "manager/store/rules/rollout.h"
+#include "manager/store/versions.h"
+#include "proto/logs/log_config.h"
+#include "proto/message.h"
+#include "proto/spec/mount.h"
+#include "proto/spec/userns.h"
+
+/* What a container has anyway: who drops ALL adds some of these again. */
+static bool is_ordinary(const char *capability)
+{
+    static const char *const ordinary[] = {
+        "AUDIT_WRITE",      "CHOWN",   "DAC_OVERRIDE", "FOWNER", "FSETID",  "KILL",   "MKNOD",
+        "NET_BIND_SERVICE", "NET_RAW", "SETFCAP",      "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"};
+    const char *name = capability + (strncasecmp(capability, "CAP_", 4) == 0 ? 4 : 0);
+    for (size_t i = 0; i < ARRAY_SIZE(ordinary); i++)
+        if (strcasecmp(ordinary[i], name) == 0)
+            return true;
+    return false;
+}
+
+/* In words; NULL: there is none. */
+static const char *way_to_host(const TaskSpec *t)
+{
+    const ContainerSpec *c = t->container;
+    for (size_t i = 0; i < t->n_networks; i++)
+        if (strcmp(t->networks[i]->target, "host") == 0)
+            return "the host's network";
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        if (c->mounts[i]->type == MOUNT__TYPE__BIND)
+            return "a bind mount";
+        if (c->mounts[i]->n_driver_options > 0)
+            return "a volume with driver options, which can name a path of the host";
+        if (c->mounts[i]->driver[0] != '\0' && strcmp(c->mounts[i]->driver, "local") != 0)
+            return "a plugin's volume, whose name can be a path or a server";
+    }
+    if (mount_first_foreign(c) != NULL) /* none runs, but it would once a version can mount it */
+        return "a mount of an image, a named pipe or a cluster volume";
+    for (size_t i = 0; i < c->n_cap_add; i++)
+        if (!is_ordinary(c->cap_add[i]))
+            return "capabilities beyond the default ones";
+    if (log_driver_names_host_path(t->log_driver))
+        return "a log option that names a socket or a file of the host";
+    if (c->privileged)
+        return "privileged containers";
+    if (strcmp(c->userns_mode, "host") == 0)
+        return "the host's user ids";
+    if (c->n_devices > 0)
+        return "devices of the host";
+    if (c->unmask_paths || (c->seccomp[0] != '\0' && strcmp(c->seccomp, "default") != 0))
+        return "containers that are not confined as others are";
+    return c->oom_score_adj < 0 ? "a negative oom score adjustment" : NULL;
+}
+
+static int refuse(const ServiceSpec *spec, const char *way, struct err *e)
+{
+    return err_set(e, ERR_DENIED,
+                   "service %s has %s: the role deploy may not make, change or remove a service "
+                   "that reaches into its hosts; ask an admin",
+                   spec->name, way);
+}
+
+int confine_check(const ServiceSpec *spec, struct err *e)
+{
+    const char *way = way_to_host(spec->task);
+    return way != NULL ? refuse(spec, way, e) : 0;
+}
+
+/* Not for a node's kernel or daemon: there every container has the host's ids. */
+static bool has_host_ids_by_spec(const struct task *t)
+{
+    const char *reason = userns_status_reason(t->message);
+    return reason != NULL &&
+           (strncmp(reason, USERNS_REASON_VOLUME, strlen(USERNS_REASON_VOLUME)) == 0 ||
+            strncmp(reason, USERNS_REASON_SYSCTL, strlen(USERNS_REASON_SYSCTL)) == 0);
+}
+
+int confine_check_service(const struct store *s, const struct service *svc, struct err *e)
+{
+    const Service *o = svc->o;
+    const ServiceSpec *proven = rollout_is_open(o) ? rollout_proven_spec(o) : NULL;
+    int rv = confine_check(o->spec, e);
+    if (rv == 0 && proven != NULL)
+        rv = confine_check(proven, e);
+    for (const struct task *t = store_service_tasks(s, svc); rv == 0 && t != NULL;
+         t = store_next_of_service(s, t))
+        if ((t->desired <= TASK_STATE__COMPLETE || t->spec == svc->spec) && has_host_ids_by_spec(t))
+            rv = refuse(o->spec, "tasks with the host's user ids", e);
+    return rv;
+}
+
+int confine_check_file(const struct store *s, Resource__Kind kind, const char *name, struct err *e)
+{
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc)) {
+        const Service *o = svc->o;
+        const ServiceSpec *proven = rollout_is_open(o) ? rollout_proven_spec(o) : NULL;
+        bool has_it = versions_is_followed(s, o->spec->task, kind, name) ||
+                      (proven != NULL && versions_is_followed(s, proven->task, kind, name));
+        if (has_it && !service_is_deleted(svc) && confine_check_service(s, svc, e) < 0)
+            return err_wrap(e, "%s %s is in use",
+                            kind == RESOURCE__KIND__SECRET ? "secret" : "config", name);
+    }
+    return 0;
+}
+
+void confine_login(Service *next, const Service *old)
+{
+    if (strcmp(next->registry_auth, old->registry_auth) == 0 &&
+        login_is_same_place(next->spec->task, old->spec->task))
+        return;
+    if (strcmp(next->registry_auth, old->previous_registry_auth) == 0 &&
+        old->previous_spec != NULL &&
+        login_is_same_place(next->spec->task, old->previous_spec->task))
+        return;
+    if (strcmp(next->registry_auth, old->proven_registry_auth) == 0 && old->proven_spec != NULL &&
+        login_is_same_place(next->spec->task, old->proven_spec->task))
+        return;
+    field_set(&next->registry_auth, "");
+}

@@ -1,0 +1,290 @@
+/* labels.c - see labels.h. */
+#include "manager/api/spec/labels.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/mem.h"
+#include "common/text/near_miss.h"
+#include "common/text/units.h"
+#include "manager/api/spec/ports.h"
+#include "manager/api/spec/spec.h"
+#include "manager/api/spec/userns_spec.h"
+#include "manager/store/change/change.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/volumes/volume_use.h"
+#include "manager/store/withdrawn.h"
+#include "proto/gate/update_gate.h"
+
+#define TIME_NS_MAX (INT64_C(30) * 86400 * 1000000000)
+
+#define PROBE_PERIOD_NS INT64_C(5000000000) /* its interval, and its timeout */
+#define PROBE_START_NS  INT64_C(60000000000)
+
+static const char *value_of(const ServiceSpec *o, const char *key)
+{
+    for (size_t i = 0; i < o->n_labels; i++)
+        if (strcmp(o->labels[i]->key, key) == 0)
+            return o->labels[i]->value;
+    return NULL;
+}
+
+static UpdateStrategy *strategy_of(ServiceSpec *o)
+{
+    if (o->strategy == NULL)
+        o->strategy = SPEC_HEAP(UpdateStrategy, update_strategy);
+    return o->strategy;
+}
+
+static int read_time(const char *text, int64_t *ret_ns, struct err *e)
+{
+    int rv = units_parse_duration(text, ret_ns, e);
+    if (rv == 0 && (*ret_ns <= 0 || *ret_ns > TIME_NS_MAX))
+        return err_set(e, ERR_INVALID, "%s is out of range: more than 0s, at most 720h", text);
+    return rv;
+}
+
+static int read_deadline(const char *value, ServiceSpec *o, struct err *e)
+{
+    return read_time(value, &strategy_of(o)->deadline_ns, e);
+}
+
+/* Only checked here: the store reads the label itself. */
+static int read_hold(const char *value, ServiceSpec *o, struct err *e)
+{
+    int64_t hold_ns = 0;
+    (void)o;
+    int rv = units_parse_duration(value, &hold_ns, e);
+    if (rv == 0 && (hold_ns < 0 || hold_ns > TIME_NS_MAX))
+        return err_set(e, ERR_INVALID, "%s is out of range: 0s (off) to 720h", value);
+    return rv;
+}
+
+static int read_failover(const char *value, ServiceSpec *o, struct err *e)
+{
+    int64_t ns = 0;
+    (void)o;
+    return volume_failover_parse(value, &ns, e);
+}
+
+static int read_pin(const char *value, ServiceSpec *o, struct err *e)
+{
+    bool pins = false;
+    (void)o;
+    return units_parse_bool(value, &pins, e);
+}
+
+static UpdateStep *add_step(UpdateStrategy *s, uint32_t tasks_percent, uint32_t traffic_percent)
+{
+    UpdateStep *step = SPEC_HEAP(UpdateStep, update_step);
+    step->tasks_percent = tasks_percent;
+    step->traffic_percent = traffic_percent;
+    s->steps = xreallocarray(s->steps, s->n_steps + 1, sizeof(*s->steps));
+    return s->steps[s->n_steps++] = step;
+}
+
+/* "10%", "10%:2m" or "10%:manual". */
+static int read_step(const char *text, bool is_canary, UpdateStrategy *s, struct err *e)
+{
+    size_t digits = strspn(text, "0123456789");
+    const char *rest = text + digits;
+    unsigned long percent = strtoul(text, NULL, 10);
+    if (digits == 0 || rest[0] != '%' || (rest[1] != '\0' && rest[1] != ':') || percent > 100)
+        return err_set(e, ERR_INVALID, "\"%s\" is no step: write such as 10%%:2m,50%%:manual",
+                       text);
+    if (s->n_steps > 0 ? percent <= s->steps[s->n_steps - 1]->traffic_percent
+                       : is_canary && percent == 0)
+        return err_set(e, ERR_INVALID, "\"%s\" is no more than what came before it", text);
+    if (s->n_steps == LABELS_STEPS_MAX)
+        return err_set(e, ERR_INVALID, "more than %d steps", LABELS_STEPS_MAX);
+    UpdateStep *step = add_step(s, is_canary ? (uint32_t)percent : 100, (uint32_t)percent);
+    step->by_hand = strcmp(rest + 1, ":manual") == 0;
+    return rest[1] == '\0' || step->by_hand ? 0 : read_time(rest + 2, &step->pause_ns, e);
+}
+
+/* Blue-green ends with all connections at the new tasks, while the old ones are still there. */
+static int read_steps_of(const char *list, bool is_canary, UpdateStrategy *s, struct err *e)
+{
+    for (const char *at = list;; at++) {
+        at += strspn(at, " ");
+        CLEANUP(freep) char *text = xstrndup(at, strcspn(at, ","));
+        int rv = read_step(text, is_canary, s, e);
+        if (rv < 0)
+            return rv;
+        at += strlen(text);
+        if (*at == '\0')
+            break;
+    }
+    if (!is_canary && s->steps[s->n_steps - 1]->traffic_percent < 100)
+        (void)add_step(s, 100, 100);
+    return 0;
+}
+
+static bool has_steps(const char *strategy)
+{
+    return strategy != NULL &&
+           (strcmp(strategy, "canary") == 0 || strcmp(strategy, "blue-green") == 0);
+}
+
+static int read_strategy(const char *value, ServiceSpec *o, struct err *e)
+{
+    bool is_canary = strcmp(value, "canary") == 0;
+    if (strcmp(value, "rolling") == 0)
+        return 0;
+    if (!has_steps(value))
+        return err_set(e, ERR_INVALID, "\"%s\" is none of rolling, canary and blue-green", value);
+    if (o->task->n_host_ports > 0)
+        return err_set(e, ERR_INVALID,
+                       "%s runs new tasks beside the old ones and shares connections between them, "
+                       "which a port with mode=host does not allow",
+                       value);
+    if (value_of(o, "swarm.update.steps") != NULL)
+        return 0;
+    return read_steps_of(is_canary ? "10%:manual" : "0%", is_canary, strategy_of(o), e);
+}
+
+static int read_steps(const char *value, ServiceSpec *o, struct err *e)
+{
+    const char *strategy = value_of(o, "swarm.update.strategy");
+    if (!has_steps(strategy))
+        return err_set(e, ERR_INVALID, "it needs swarm.update.strategy=canary or blue-green");
+    return read_steps_of(value, strcmp(strategy, "canary") == 0, strategy_of(o), e);
+}
+
+static int read_gate(const char *value, ServiceSpec *o, struct err *e)
+{
+    struct update_gate *gate = NULL;
+    int rv = update_gate_parse(&gate, value, e);
+    update_gate_free(gate);
+    if (rv == 0)
+        field_set(&strategy_of(o)->gate, value);
+    return rv;
+}
+
+static bool is_published(const ServiceSpec *o, uint16_t port)
+{
+    for (size_t i = 0; i < o->n_ports; i++)
+        if (o->ports[i]->target_port == port && o->ports[i]->protocol == PORT_CONFIG__PROTOCOL__TCP)
+            return true;
+    return false;
+}
+
+static int read_probe(enum probe_protocol protocol, const char *value, ServiceSpec *o,
+                      struct err *e)
+{
+    ContainerSpec *c = o->task->container;
+    struct probe_target target;
+    if (probe_target_parse(&target, protocol, value, strlen(value), e) < 0)
+        return ERR_INVALID;
+    if (c->health == NULL)
+        c->health = SPEC_HEAP(HealthConfig, health_config);
+    HealthConfig *h = c->health;
+    if (h->n_test > 0)
+        return err_set(e, ERR_INVALID,
+                       "a service has one health check: swarm.health.http, swarm.health.tcp, a "
+                       "command (--health-cmd \"\" takes it away) or --no-healthcheck");
+    h->test = xreallocarray(h->test, 3, sizeof(*h->test));
+    h->test[h->n_test++] = xstrdup(PROBE_TEST);
+    h->test[h->n_test++] = probe_target_url(&target);
+    if (is_published(o, target.port))
+        h->test[h->n_test++] = xstrdup(PROBE_PUBLISHED);
+    h->interval_ns = h->interval_ns != 0 ? h->interval_ns : PROBE_PERIOD_NS;
+    h->timeout_ns = h->timeout_ns != 0 ? h->timeout_ns : PROBE_PERIOD_NS;
+    h->start_period_ns = h->start_period_ns != 0 ? h->start_period_ns : PROBE_START_NS;
+    return 0;
+}
+
+static int read_http(const char *value, ServiceSpec *o, struct err *e)
+{
+    return read_probe(PROBE_HTTP, value, o, e);
+}
+
+static int read_tcp(const char *value, ServiceSpec *o, struct err *e)
+{
+    return read_probe(PROBE_TCP, value, o, e);
+}
+
+/* Those by which programs are told to read their files again; "none": it looks by itself. */
+static int read_signal(const char *value, ServiceSpec *o, struct err *e)
+{
+    static const char *const known[] = {"SIGHUP",  "SIGUSR1",  "SIGUSR2", "SIGINT",
+                                        "SIGQUIT", "SIGWINCH", "none"};
+    for (size_t i = 0; i < ARRAY_SIZE(known); i++) {
+        if (strcmp(value, known[i]) == 0) {
+            field_set(&o->task->container->renew_signal, value);
+            return 0;
+        }
+    }
+    return err_set(
+        e, ERR_INVALID,
+        "\"%s\" is not one of SIGHUP, SIGUSR1, SIGUSR2, SIGINT, SIGQUIT, SIGWINCH and none", value);
+}
+
+/* clang-format off */
+static const struct label {
+    const char *key;
+    bool is_for_jobs;
+    int (*read)(const char *value, ServiceSpec *o, struct err *e);
+} labels[] = {
+    {WITHDRAWN_LABEL,         false, read_hold},
+    {"swarm.health.http",     false, read_http},
+    {"swarm.health.tcp",      false, read_tcp},
+    {"swarm.secret.signal",   false, read_signal},
+    {"swarm.update.deadline", false, read_deadline},
+    {"swarm.update.gate",     false, read_gate},
+    {"swarm.update.steps",    false, read_steps},
+    {"swarm.update.strategy", false, read_strategy},
+    {USERNS_LABEL,            true,  userns_spec_read_label},
+    {VOLUME_FAILOVER_LABEL,   true,  read_failover},
+    {VOLUME_PIN_LABEL,        true,  read_pin},
+};
+/* clang-format on */
+
+static const struct label *find_label(const char *key)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(labels); i++)
+        if (strcmp(key, labels[i].key) == 0)
+            return &labels[i];
+    return NULL;
+}
+
+static int read_label(const KeyValue *kv, ServiceSpec *o, struct err *e)
+{
+    const struct label *l = find_label(kv->key);
+    if (l == NULL)
+        return 0;
+    if (spec_is_job(o) && !l->is_for_jobs)
+        return err_set(e, ERR_INVALID, "it means nothing for a job");
+    return l->read(kv->value, o, e);
+}
+
+int labels_read(ServiceSpec *o, struct err *e)
+{
+    for (size_t i = 0; i < o->n_labels; i++)
+        if (read_label(o->labels[i], o, e) < 0)
+            return err_wrap(e, "label %s", o->labels[i]->key);
+    return userns_spec_read_container_label(o, e);
+}
+
+/* The key that `key` is probably a misspelling of, for the caller to free; or NULL. */
+static char *intended_key(const char *key)
+{
+    const char *nearest = NULL;
+    size_t least = NEAR_MISS_DISTANCE_MAX + 1;
+    for (size_t i = 0; i < ARRAY_SIZE(labels); i++) {
+        size_t distance = near_miss_distance(key, labels[i].key);
+        if (distance < least) {
+            least = distance;
+            nearest = labels[i].key;
+        }
+    }
+    return nearest != NULL ? xstrdup(nearest) : ports_intended_label(key);
+}
+
+char *labels_warning(const char *key)
+{
+    CLEANUP(freep) char *intended = find_label(key) == NULL ? intended_key(key) : NULL;
+    if (intended == NULL)
+        return NULL;
+    return xasprintf("label %s is stored but has no effect: did you mean %s?", key, intended);
+}

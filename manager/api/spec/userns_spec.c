@@ -1,0 +1,99 @@
+/* userns_spec.c - see userns_spec.h. */
+#include "manager/api/spec/userns_spec.h"
+
+#include <string.h>
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/store/change/change.h"
+#include "manager/store/change/renewal.h"
+#include "manager/store/objects/objects.h"
+#include "manager/store/store.h"
+#include "proto/spec/userns.h"
+
+int userns_spec_read_label(const char *value, ServiceSpec *o, struct err *e)
+{
+    ContainerSpec *c = o->task->container;
+    bool is_auto = strcmp(value, "auto") == 0;
+    if (!is_auto && strcmp(value, "host") != 0 && strcmp(value, "private") != 0)
+        return err_set(e, ERR_INVALID, "\"%s\" is not one of auto, host and private", value);
+    if (c->userns_mode[0] != '\0' && strcmp(c->userns_mode, value) != 0)
+        return err_set(e, ERR_INVALID,
+                       "%s conflicts with the service's user namespace mode %s: set the mode in "
+                       "one place (--userns auto clears that of the flag)",
+                       value, c->userns_mode);
+    if (c->privileged && strcmp(value, "private") == 0)
+        return err_set(e, ERR_INVALID,
+                       "a privileged container has the host's user ids, not private ones");
+    if (!is_auto)
+        field_set(&c->userns_mode, value);
+    return 0;
+}
+
+int userns_spec_read_container_label(ServiceSpec *o, struct err *e)
+{
+    const ContainerSpec *c = o->task->container;
+    for (size_t i = 0; i < c->n_labels; i++)
+        if (strcmp(c->labels[i]->key, USERNS_LABEL) == 0 &&
+            userns_spec_read_label(c->labels[i]->value, o, e) < 0)
+            return err_wrap(e, "container label " USERNS_LABEL);
+    return 0;
+}
+
+static json_t *container_of(const json_t *spec)
+{
+    return json_get(json_get(spec, "TaskTemplate"), "ContainerSpec");
+}
+
+static bool has_label(const json_t *object)
+{
+    return json_object_get(json_get(object, "Labels"), USERNS_LABEL) != NULL;
+}
+
+void userns_spec_keep_mode(const ServiceSpec *old, json_t *j)
+{
+    json_t *container = container_of(j);
+    if (old->task->container->userns_mode[0] == '\0' || !json_is_object(container) ||
+        json_get(container, "UsernsMode") != NULL || has_label(j) || has_label(container))
+        return;
+    CLEANUP(json_decrefp) json_t *before = json_parse(old->json, strlen(old->json), NULL);
+    json_t *mode = json_get(container_of(before), "UsernsMode"); /* absent if a label had set it */
+    if (mode != NULL)
+        json_object_set(container, "UsernsMode", mode);
+}
+
+/* Only the node knows what a volume of that name is, and which sysctls its kernel refuses. */
+static bool node_may_find_reason(const ContainerSpec *c)
+{
+    for (size_t i = 0; i < c->n_mounts; i++)
+        if (c->mounts[i]->type == MOUNT__TYPE__VOLUME)
+            return true;
+    return c->n_sysctls > 0;
+}
+
+/* Running tasks tell whether an admin's spec gets the host's ids (confine.h); without any, to scale
+ * it up is to write it. */
+void userns_spec_mark_role(const struct store *s, const struct service *old, bool is_admin,
+                           TaskSpec *task)
+{
+    if (!store_has_level(s, STORE_LEVEL_DEFAULTS))
+        return;
+    if (old != NULL && (is_admin || old->tasks_running > 0) &&
+        renewal_keeps_tasks(old->o->spec->task, task))
+        return;
+    task->container->by_deploy_role = !is_admin && node_may_find_reason(task->container);
+}
+
+char *userns_spec_warning(const ServiceSpec *spec)
+{
+    const ContainerSpec *c = spec->task->container;
+    bool is_asked = c->privileged || strcmp(c->userns_mode, "host") == 0;
+    CLEANUP(freep) char *reason = is_asked ? NULL : userns_spec_reason(spec->task);
+    if (reason == NULL)
+        return NULL;
+    if (strcmp(c->userns_mode, "private") == 0)
+        return xasprintf("service %s asks for private user ids, but %s: leave the user namespace "
+                         "mode out to run it as Docker does",
+                         spec->name, reason);
+    return xasprintf("service %s needs the host's user ids: %s", spec->name, reason);
+}

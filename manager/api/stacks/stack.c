@@ -1,0 +1,175 @@
+/* stack.c - see stack.h: what its routes share. */
+#include "manager/api/stacks/stack.h"
+
+#include <ctype.h>
+
+#include "common/api/json_shape.h"
+#include "common/json.h"
+#include "common/mem.h"
+#include "common/utf8.h"
+#include "manager/api/spec/spec.h"
+#include "manager/api/swarm/clients.h"
+
+#define MESSAGE_BYTES_MAX 256
+
+bool stack_admit(struct request *q)
+{
+    struct err e = {0};
+    size_t n = 0;
+    while (isalnum((unsigned char)q->word[n]) || (q->word[n] != '\0' && strchr("._-", q->word[n])))
+        n++;
+    if (q->word[n] != '\0' || n > SPEC_NAME_CHARS_MAX || !isalnum((unsigned char)q->word[0]))
+        err_set(&e, ERR_INVALID,
+                "the name of a stack has at most %d letters, digits and . _ -, and begins with a "
+                "letter or digit",
+                SPEC_NAME_CHARS_MAX);
+    else if (!store_has_level(q->api->store, STORE_LEVEL_STACKS))
+        err_set(&e, ERR_UNIMPLEMENTED,
+                "not every manager of this swarm keeps stacks yet: upgrade them all (the leader's "
+                "log names those that are missing)");
+    else
+        return true;
+    reply_error(q, &e);
+    return false;
+}
+
+/* `j` is of the shape, or a list of such. */
+static int check_spelling(json_t *j, const struct shape *shape, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *seen = json_object();
+    const char *key, *name;
+    size_t i;
+    json_t *v, *named;
+    json_array_foreach(j, i, v)
+        if (check_spelling(v, shape, e) < 0)
+            return e->code;
+    json_object_foreach(j, key, v) {
+        const struct shape *s = shape_member(shape, key);
+        if (s == NULL)
+            continue;
+        if (json_object_get(seen, s->key) != NULL)
+            return err_set(e, ERR_INVALID, "invalid JSON: %s is there in two spellings", s->key);
+        json_object_set_new(seen, s->key, json_true());
+        if (s->type & SHAPE_MAP) {
+            json_object_foreach(v, name, named)
+                if (check_spelling(named, s->inner, e) < 0)
+                    return e->code;
+        } else if (s->inner != NULL && check_spelling(v, s->inner, e) < 0) {
+            return e->code;
+        }
+    }
+    return 0;
+}
+
+json_t *stack_body(struct request *q, const struct shape *shape)
+{
+    CLEANUP(json_decrefp) json_t *body = NULL;
+    struct err e;
+    if (!stack_admit(q))
+        return NULL;
+    if (q->http->body.len > STACK_BODY_BYTES_MAX)
+        err_set(&e, ERR_INVALID, "stack %s is more than %u bytes of JSON: make two of it", q->word,
+                STACK_BODY_BYTES_MAX);
+    else if ((body = request_json_as(q, shape)) == NULL || check_spelling(body, shape, &e) == 0)
+        return STEAL(body);
+    reply_error(q, &e);
+    return NULL;
+}
+
+int stack_check_wanted(const json_t *wanted, struct err *e)
+{
+    static const char *const keys[] = {"Services", "Networks", "Secrets", "Configs"};
+    if (json_dumpb(wanted, NULL, 0, JSON_COMPACT) > STACK_WANTED_BYTES_MAX)
+        return err_set(e, ERR_LIMIT, "a stack is at most %u KiB of JSON: make two of it",
+                       STACK_WANTED_BYTES_MAX >> 10);
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        json_t *parts = json_get(wanted, keys[i]), *part;
+        const char *name;
+        size_t k;
+        if (i == 0 ? !json_is_array(parts) : !json_is_object(parts))
+            return err_set(e, ERR_INVALID, "Wanted.%s must be an %s", keys[i],
+                           i == 0 ? "array" : "object");
+        if (json_array_size(parts) + json_object_size(parts) > STACK_PARTS_MAX)
+            return err_set(e, ERR_LIMIT, "a stack has at most %d %s: make two of it",
+                           STACK_PARTS_MAX, keys[i]);
+        json_array_foreach(parts, k, part)
+            if (stack_text(json_get(part, "Spec"), "Name")[0] == '\0')
+                return err_set(e, ERR_INVALID, "Wanted.Services[%zu] has no Spec.Name", k);
+        /* Else a plan would speak of one, and another be made. */
+        json_object_foreach(parts, name, part)
+            if (name[0] == '\0' || strcmp(stack_text(part, "Name"), name) != 0)
+                return err_set(e, ERR_INVALID, "Wanted.%s[\"%.100s\"] must have that as its Name",
+                               keys[i], name);
+    }
+    return 0;
+}
+
+const char *stack_of(KeyValue *const *labels, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(labels[i]->key, STACK_LABEL) == 0)
+            return labels[i]->value;
+    return "";
+}
+
+const struct service *stack_next_service(const struct store *s, const char *stack,
+                                         const struct service *after)
+{
+    const struct service *svc = store_next_service(s, after);
+    while (svc != NULL &&
+           (service_is_deleted(svc) ||
+            strcmp(stack_of(svc->o->spec->labels, svc->o->spec->n_labels), stack) != 0))
+        svc = store_next_service(s, svc);
+    return svc;
+}
+
+/* Its name is the stack's, perhaps with '@' and more behind it. */
+const struct resource *stack_next_record(const struct store *s, Resource__Kind kind,
+                                         const char *stack, const struct resource *after)
+{
+    size_t n = strlen(stack);
+    const struct resource *r = store_next_resource(s, after);
+    while (r != NULL && (r->o->kind != kind || strcspn(r->o->name, "@") != n ||
+                         strncmp(r->o->name, stack, n) != 0))
+        r = store_next_resource(s, r);
+    return r;
+}
+
+Resource *stack_record_new(Resource__Kind kind, struct id id, const char *name, json_t *about)
+{
+    CLEANUP(freep) char *text = json_dumps(about, JSON_COMPACT);
+    Resource *o = SPEC_HEAP(Resource, resource);
+    json_decref(about);
+    o->kind = kind;
+    field_set_id(&o->id, id);
+    field_set(&o->name, name);
+    field_set(&o->json, text);
+    return o;
+}
+
+json_t *stack_record_about(const struct resource *r)
+{
+    json_t *about = json_parse(r->o->json, strlen(r->o->json), NULL);
+    return about != NULL ? about : json_object();
+}
+
+const char *stack_text(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_get(object, key));
+    return text != NULL ? text : "";
+}
+
+json_t *stack_signature(const struct request *q, const json_t *body)
+{
+    CLEANUP(freep) char *cut = xstrndup(stack_text(body, "Message"), MESSAGE_BYTES_MAX);
+    CLEANUP(freep) char *caller = clients_who(q);
+    CLEANUP(freep) char *message = utf8_mend(cut), *who = utf8_mend(caller);
+    return json_pack("{ss ss}", "Who", who, "Message", message);
+}
+
+void stack_reply(struct request *q, int status, json_t *take)
+{
+    CLEANUP(freep) char *text = json_dumps(take, JSON_COMPACT);
+    json_decref(take);
+    reply_text(q, status, text);
+}

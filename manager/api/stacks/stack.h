@@ -1,0 +1,96 @@
+/* stack.h - what managers keep of stacks, and answer about them: /swarm.v1/stacks/{name}/...
+ *
+ * A stack is whatever carries its name in the label STACK_LABEL, as with Docker, and a client
+ * changes it by Docker's own routes. What a client cannot do alone is here:
+ *
+ *     stack_plan.c       POST plan           what would change, why, and where tasks would go
+ *     stack_turns.c      POST, DELETE turns  one pipeline at a time
+ *     stack_files.c      POST, DELETE files  other data under the name of a secret or config
+ *     stack_revisions.c  GET, POST, DELETE   the history
+ *
+ * Plans and revisions are about one document, a "wanted":
+ *
+ *     {"Services": [{"Spec": ServiceSpec, "Needs": {SERVICE: {"Restart": true, ...}}}],
+ *      "Networks": {NAME: body of POST /networks/create},
+ *      "Secrets":  {NAME: {"Name", "Labels", "Templating", and "Digest" and "Size", or "From"}},
+ *      "Configs":  the same,
+ *      "Left":     {"service/NAME": true}}              of the stack, not wanted, and not to go
+ *
+ * A service stands behind those that it needs. "Digest" is the SHA-256 of the data in base64,
+ * "From" the id of a version that has them: no data is in it. Turns and revisions are resources of
+ * kinds of their own, in no answer of Docker's API and in no event. */
+#ifndef MANAGER_API_STACK_H
+#define MANAGER_API_STACK_H
+
+#include "manager/api/request/request.h"
+
+#define STACK_LABEL "com.docker.stack.namespace"
+
+#define STACK_BODY_BYTES_MAX   (2u << 20)
+#define STACK_WANTED_BYTES_MAX (900u << 10) /* its revision has to fit into one change */
+#define STACK_PARTS_MAX        512          /* of each kind, in a wanted */
+#define STACK_REVISIONS_KEPT   10           /* and the newest good one, however old it is */
+/* Of the revisions of all stacks, which no list shows; only an admin's may go beyond it. */
+#define STACK_HISTORY_BYTES_MAX (128u << 20)
+
+/* False after answering: q->word is no name for a stack, or not all managers know stacks. */
+bool stack_admit(struct request *q);
+/* The body, which for a stack may be up to STACK_BODY_BYTES_MAX; as request_json_as(). No member
+ * of the shape may be there in two spellings: managers and clients would not read the same one. */
+json_t *stack_body(struct request *q, const struct shape *shape);
+/* ERR_INVALID, ERR_LIMIT: it is no wanted. Of its parts only the names are looked at. */
+int stack_check_wanted(const json_t *wanted, struct err *e);
+
+const char *stack_of(KeyValue *const *labels, size_t n); /* "": of none */
+/* NULL for a service that is being deleted, too. */
+const struct service *stack_next_service(const struct store *s, const char *stack,
+                                         const struct service *after);
+/* The turns or revisions of a stack, in no order. */
+const struct resource *stack_next_record(const struct store *s, Resource__Kind kind,
+                                         const char *stack, const struct resource *after);
+/* A turn or a revision; takes `about`, which becomes its `json`. */
+Resource *stack_record_new(Resource__Kind kind, struct id id, const char *name, json_t *about);
+json_t *stack_record_about(const struct resource *r); /* a new object */
+
+const char *stack_text(const json_t *object, const char *key); /* "" if it is no string */
+/* Who asks, and what he says of it (the body's "Message", cut): a new {"Who", "Message"}. */
+json_t *stack_signature(const struct request *q, const json_t *body);
+void stack_reply(struct request *q, int status, json_t *take);
+
+/* ---- stack_turns.c */
+
+/* With ?turn=ID any change of the API is made only while that turn is there: a pipeline that was
+ * superseded changes nothing, however late it hears of it. */
+void stack_turn_fence(const struct request *q, Change *c);
+bool stack_turn_lives(const struct request *q, struct id turn);
+
+/* ---- stack_files.c: a secret or config that has given its name to another is NAME@VERSION. */
+
+/* Of the versions of `name` the one that `file`, of a wanted, means; the present one first. */
+const struct resource *stack_file_find(const struct store *s, Resource__Kind kind, const char *name,
+                                       const json_t *file);
+/* May `present`, which may be NULL, lose its name? ERR_PRECONDITION: it is not of q's stack.
+ * ERR_DENIED: a service has it that q's role may not change (confine.h). */
+int stack_file_check_retire(const struct request *q, const struct resource *present, struct err *e);
+
+/* ---- stack_revisions.c */
+
+/* Notes how the revision that was made in a turn has ended, if there is one. */
+void stack_revision_end(const struct store *s, const char *stack, struct id turn,
+                        const char *outcome, Change *c);
+/* Removes the history of other stacks than q's of which nothing runs: docker has removed them. */
+void stack_revisions_sweep(const struct request *q, Change *c);
+
+/* The last two good revisions of each stack: what `stack rollback` returns to by default. */
+void stack_each_rollback_revision(const struct store *s,
+                                  void (*each)(void *arg, const struct resource *r), void *arg);
+
+/* ---- stack_reasons.c */
+
+/* What differs between two specs of a service, in words for people and without a value of the
+ * environment; appended to `reasons`. The first is about what makes new tasks, and true if there is
+ * any such thing. */
+bool stack_reasons_of_tasks(const ServiceSpec *old, const ServiceSpec *new, json_t *reasons);
+void stack_reasons_of_service(const ServiceSpec *old, const ServiceSpec *new, json_t *reasons);
+
+#endif

@@ -1,0 +1,162 @@
+/* stack_files.c - other data under the name of a stack's secret or config. See stack.h.
+ *
+ *     POST   files?kind=secret&name=NAME  {"Name", "Labels", "Templating", "Data" or "From"}
+ *     DELETE files?kind=secret&name=NAME
+ *
+ * The name moves as store/versions.h says. A rollback gives it back, so that no old data passes
+ * through a client. An earlier version keeps the stack's label: `docker stack rm` removes it, too.
+ * Else it goes as any other does (manager/leader/collector.h). */
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/handlers.h"
+#include "manager/api/json/shape.h"
+#include "manager/api/secrets/resources.h"
+#include "manager/api/spec/confine.h"
+#include "manager/api/stacks/stack.h"
+#include "manager/store/versions.h"
+
+static bool is_meant(const struct resource *r, const json_t *file)
+{
+    unsigned char digest[SHA256_DIGEST_LENGTH], text[2 * SHA256_DIGEST_LENGTH];
+    if (json_get(file, "From") != NULL)
+        return strcmp(stack_text(file, "From"), id_text(r->id).s) == 0;
+    if ((json_int_t)r->o->data.len != json_integer_value(json_get(file, "Size")) ||
+        strcmp(r->o->template_driver, stack_text(json_get(file, "Templating"), "Name")) != 0)
+        return false;
+    SHA256(r->o->data.data, r->o->data.len, digest);
+    EVP_EncodeBlock(text, digest, sizeof(digest));
+    return strcmp((const char *)text, stack_text(file, "Digest")) == 0;
+}
+
+const struct resource *stack_file_find(const struct store *s, Resource__Kind kind, const char *name,
+                                       const json_t *file)
+{
+    const struct resource *r = store_resource_named(s, kind, name);
+    if (r != NULL && is_meant(r, file))
+        return r;
+    for (r = stack_next_record(s, kind, name, NULL); r != NULL;
+         r = stack_next_record(s, kind, name, r))
+        if (versions_is_earlier(r->o) && is_meant(r, file))
+            return r;
+    return NULL;
+}
+
+int stack_file_check_retire(const struct request *q, const struct resource *present, struct err *e)
+{
+    if (present == NULL)
+        return 0;
+    if (strcmp(stack_of(present->o->labels, present->o->n_labels), q->word) != 0)
+        return err_set(
+            e, ERR_PRECONDITION,
+            "%s is there with other data, and is not of stack %s: give it another `name` in "
+            "the compose file, or declare it as external",
+            present->o->name, q->word);
+    /* The label proves nothing, for the role may set it. */
+    return q->role == ROLE_ADMIN
+               ? 0
+               : confine_check_file(q->api->store, present->o->kind, present->o->name, e);
+}
+
+/* ---------------------------------------------------------------- the routes */
+
+static Resource__Kind kind_asked(const struct request *q)
+{
+    return strcmp(request_param(q, "kind"), "secret") == 0 ? RESOURCE__KIND__SECRET
+                                                           : RESOURCE__KIND__CONFIG;
+}
+
+static const struct resource *present_one(const struct request *q)
+{
+    return store_resource_named(q->api->store, kind_asked(q), request_param(q, "name"));
+}
+
+static int check_query(const struct request *q, struct err *e)
+{
+    const char *kind = request_param(q, "kind"), *name = request_param(q, "name");
+    if (kind == NULL || (strcmp(kind, "secret") != 0 && strcmp(kind, "config") != 0) ||
+        name == NULL || strchr(name, '@') != NULL)
+        return err_set(e, ERR_INVALID, "kind must be secret or config, and name the name of one");
+    return 0;
+}
+
+/* Makes `o` a new one, or the version that "From" names. */
+static int choose(const struct request *q, const json_t *body, Resource *o, Change *c,
+                  struct err *e)
+{
+    if (strcmp(o->name, request_param(q, "name")) != 0)
+        return err_set(e, ERR_INVALID, "name and Name differ");
+    if (json_get(body, "From") == NULL) {
+        field_set_id(&o->id, q->id);
+        return resources_check_size(o->kind, o->data.len, e);
+    }
+    if (json_get(body, "Data") != NULL)
+        return err_set(e, ERR_INVALID, "%s: give Data or From, not both", o->name);
+    const struct resource *r = stack_file_find(q->api->store, o->kind, o->name, body);
+    if (r == NULL)
+        return err_set(e, ERR_NOT_FOUND, "that version of %s has been removed", o->name);
+    change_require_exists(c, OBJECT_KIND__OBJECT_RESOURCE, r->id);
+    field_set_id(&o->id, r->id);
+    field_set_bytes(&o->data, r->o->data.data, r->o->data.len);
+    field_set(&o->template_driver, r->o->template_driver);
+    field_set(&o->json, r->o->json);
+    return 0;
+}
+
+static void on_put(struct request *q)
+{
+    const struct resource *r = present_one(q);
+    stack_reply(q, 200, json_pack("{ss}", "ID", r != NULL ? id_text(r->id).s : ""));
+}
+
+void stacks_file_put(struct request *q)
+{
+    if (repeat_is_answered(q, on_put))
+        return;
+    CLEANUP(json_decrefp) json_t *body = stack_body(q, stack_file_shape);
+    Resource *o = NULL;
+    struct err e = {0};
+    if (body == NULL)
+        return;
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    if (check_query(q, &e) == 0 && resources_read(body, kind_asked(q), &o, &e) == 0 &&
+        choose(q, body, o, c, &e) == 0) {
+        const struct resource *present = present_one(q);
+        if (present != NULL && !id_equal(present->id, field_id(o->id)) &&
+            stack_file_check_retire(q, present, &e) == 0)
+            versions_retire(c, present);
+    }
+    if (e.code != 0) {
+        message_wipe_free(o);
+        change_free(c);
+        reply_error(q, &e);
+        return;
+    }
+    change_put_resource(c, o);
+    propose(q, c, on_put);
+}
+
+static void on_retired(struct request *q)
+{
+    reply_nothing(q, 204);
+}
+
+void stacks_file_retire(struct request *q)
+{
+    if (repeat_is_answered(q, on_retired))
+        return;
+    struct err e = {0};
+    if (!stack_admit(q))
+        return;
+    if (check_query(q, &e) < 0 || stack_file_check_retire(q, present_one(q), &e) < 0) {
+        reply_error(q, &e);
+    } else if (present_one(q) == NULL) {
+        on_retired(q);
+    } else {
+        Change *c = change_new(loop_wall_ns(q->api->loop));
+        versions_retire(c, present_one(q));
+        propose(q, c, on_retired);
+    }
+}

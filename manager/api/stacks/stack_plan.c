@@ -1,0 +1,490 @@
+/* stack_plan.c - POST plan {"Wanted", "Prune", "RunJobs"}: what it takes to bring a stack to what
+ * is wanted (stack.h). Nothing is changed. The answer is a list of
+ *
+ *     {"Kind": "network" | "secret" | "config" | "service", "Name", "Action", "Reasons": [words],
+ *      "ID", "Version"       of what bears the name now
+ *      "Use"                 of a secret or config: the version that has the data, if one has
+ *      "Image": {"From", "To"}, "Force": true, "Placement": {"Nodes": {HOST: n}, "Unplaced", "Why"}
+ *      "Seal"}               is the same as long as the same is wanted, and tells nothing about it
+ *
+ * Actions: none, create, update (no task is touched, or only their number), restart, run (a job),
+ * replace (other data), remove, keep (not wanted, and stays). Specs are read, refused, compared and
+ * placed by the code that would do so if they were sent. */
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/handlers.h"
+#include "manager/api/json/shape.h"
+#include "manager/api/secrets/resources.h"
+#include "manager/api/spec/attachments.h"
+#include "manager/api/spec/confine.h"
+#include "manager/api/spec/spec.h"
+#include "manager/api/spec/task_defaults.h"
+#include "manager/api/stacks/stack.h"
+#include "manager/store/check.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/versions.h"
+
+#define NOT_YET "0000000000000000000000001" /* the id of what would have to be made first */
+
+static const struct kind {
+    Resource__Kind kind;
+    const char *word, *key, *name_key, *id_key;
+} kinds[] = {
+    {RESOURCE__KIND__SECRET, "secret", "Secrets", "SecretName", "SecretID"},
+    {RESOURCE__KIND__CONFIG, "config", "Configs", "ConfigName", "ConfigID"},
+    {RESOURCE__KIND__NETWORK, "network", "Networks", NULL, NULL},
+};
+#define FILE_KINDS 2
+
+struct plan {
+    const struct request *q;
+    const struct store *store;
+    const json_t *wanted;
+    bool prunes, runs_jobs;
+    json_t *changes; /* "secret/NAME" -> change, in the order in which they are made */
+    /* Services whose tasks come or go, and the change of each. The specs are ours. */
+    struct foreseen *moves;
+    json_t *changes_of_moves;
+};
+
+static void plan_done(struct plan *p)
+{
+    for (size_t i = 0; i < json_array_size(p->changes_of_moves); i++)
+        object_free(p->moves[i].spec);
+    free(p->moves);
+    json_decref(p->changes);
+    json_decref(p->changes_of_moves);
+}
+
+static json_t *change_named(const struct plan *p, const char *word, const char *name)
+{
+    CLEANUP(freep) char *key = xasprintf("%s/%s", word, name);
+    return json_object_get(p->changes, key);
+}
+
+static json_t *add_change(struct plan *p, const char *word, const char *name, const char *action)
+{
+    CLEANUP(freep) char *key = xasprintf("%s/%s", word, name);
+    json_t *change =
+        json_pack("{ss ss ss s[]}", "Kind", word, "Name", name, "Action", action, "Reasons");
+    json_object_set_new(p->changes, key, change);
+    return change;
+}
+
+static void set_text(json_t *change, const char *key, const char *text)
+{
+    json_object_set_new(change, key, json_string(text));
+}
+
+static void add_reason(json_t *change, json_t *take)
+{
+    json_array_append_new(json_get(change, "Reasons"), take);
+}
+
+static void set_present(json_t *change, struct id id, uint64_t version)
+{
+    set_text(change, "ID", id_text(id).s);
+    json_object_set_new(change, "Version", json_integer((json_int_t)version));
+}
+
+/* A plain digest of a password, in a file that pipelines pass around, would be the password. */
+static void set_seal(const struct plan *p, json_t *change, const json_t *of)
+{
+    const RootCa *ca = store_cluster(p->store)->ca;
+    ProtobufCBinaryData key = ca != NULL ? ca->key_pem : store_cluster(p->store)->id;
+    CLEANUP(freep) char *text = json_dumps(of, JSON_COMPACT | JSON_SORT_KEYS);
+    unsigned char mac[EVP_MAX_MD_SIZE], seal[2 * EVP_MAX_MD_SIZE];
+    unsigned n = 0;
+    HMAC(EVP_sha256(), key.data, (int)key.len, (unsigned char *)text, strlen(text), mac, &n);
+    EVP_EncodeBlock(seal, mac, (int)n);
+    set_text(change, "Seal", (const char *)seal);
+}
+
+static void add_move(struct plan *p, json_t *change, const struct service *old, ServiceSpec *take)
+{
+    size_t n = json_array_size(p->changes_of_moves);
+    p->moves = xreallocarray(p->moves, n + 1, sizeof(*p->moves));
+    p->moves[n] = (struct foreseen){.old = old, .spec = take};
+    json_array_append(p->changes_of_moves, change);
+}
+
+/* ---------------------------------------------------------------- networks, secrets, configs */
+
+static int plan_network(struct plan *p, const char *name, const json_t *body, struct err *e)
+{
+    const struct resource *r = store_resource_named(p->store, RESOURCE__KIND__NETWORK, name);
+    json_t *change = add_change(p, "network", name, r != NULL ? "none" : "create");
+    if (r == NULL)
+        return 0;
+    if (strcmp(stack_of(r->o->labels, r->o->n_labels), p->q->word) != 0)
+        return err_set(e, ERR_EXISTS,
+                       "network with name %s already exists, and is not of stack %s: declare it as "
+                       "external, or give it another `name`",
+                       name, p->q->word);
+    set_text(change, "ID", id_text(r->id).s);
+    const Network *n = r->o->network;
+    const char *encrypted = json_string_value(json_get(json_get(body, "Options"), "encrypted"));
+    if (n != NULL && (!n->internal != !json_is_true(json_get(body, "Internal")) ||
+                      !n->attachable != !json_is_true(json_get(body, "Attachable")) ||
+                      !n->encrypted != (encrypted == NULL || strcmp(encrypted, "false") == 0))) {
+        set_text(change, "Action", "keep");
+        add_reason(change, json_string("internal, attachable or encrypted is not as wanted, and a "
+                                       "network never changes: give it another `name`"));
+    }
+    return 0;
+}
+
+static bool has_labels(const Resource *a, const Resource *b)
+{
+    bool same = a->n_labels == b->n_labels;
+    for (size_t i = 0; same && i < a->n_labels; i++)
+        same = strcmp(a->labels[i]->key, b->labels[i]->key) == 0 &&
+               strcmp(a->labels[i]->value, b->labels[i]->value) == 0;
+    return same;
+}
+
+static int plan_file(struct plan *p, const struct kind *k, const char *name, const json_t *file,
+                     struct err *e)
+{
+    const struct resource *present = store_resource_named(p->store, k->kind, name);
+    const struct resource *use = stack_file_find(p->store, k->kind, name, file);
+    Resource *o = NULL;
+    if (resources_read(file, k->kind, &o, e) < 0)
+        return e->code;
+    bool same_labels = present != NULL && has_labels(present->o, o);
+    message_wipe_free(o);
+    if (use == NULL && json_get(file, "From") != NULL)
+        return err_set(e, ERR_NOT_FOUND, "the version that is wanted has been removed");
+    if ((use == NULL && resources_check_size(
+                            k->kind, (size_t)json_integer_value(json_get(file, "Size")), e) < 0) ||
+        (use != present && stack_file_check_retire(p->q, present, e) < 0))
+        return e->code;
+    json_t *change = add_change(p, k->word, name,
+                                present == NULL  ? "create"
+                                : use != present ? "replace"
+                                : same_labels    ? "none"
+                                                 : "update");
+    if (present != NULL)
+        set_present(change, present->id, present->o->version);
+    if (use != NULL)
+        set_text(change, "Use", id_text(use->id).s);
+    else
+        set_seal(p, change, file);
+    if (use != NULL && use != present)
+        add_reason(change, json_sprintf("the data of %s", use->o->name));
+    else if (present != NULL && (use == NULL || !same_labels))
+        add_reason(change, json_string(use == NULL ? "other data" : "labels"));
+    return 0;
+}
+
+static int plan_resources(struct plan *p, struct err *e)
+{
+    const char *name;
+    json_t *v;
+    json_object_foreach(json_get(p->wanted, "Networks"), name, v)
+        if (plan_network(p, name, v, e) < 0)
+            return e->code;
+    for (const struct kind *k = kinds; k < kinds + FILE_KINDS; k++)
+        json_object_foreach(json_get(p->wanted, k->key), name, v)
+            if (plan_file(p, k, name, v, e) < 0)
+                return err_wrap(e, "%s %s", k->word, name);
+    return 0;
+}
+
+/* ---------------------------------------------------------------- services */
+
+static void resolve_files(const struct plan *p, const json_t *container)
+{
+    size_t i;
+    json_t *reference;
+    for (const struct kind *k = kinds; k < kinds + FILE_KINDS; k++) {
+        json_array_foreach(json_get(container, k->key), i, reference) {
+            const json_t *change = change_named(p, k->word, stack_text(reference, k->name_key));
+            if (change != NULL)
+                set_text(reference, k->id_key,
+                         json_get(change, "Use") != NULL ? stack_text(change, "Use") : NOT_YET);
+        }
+    }
+}
+
+/* Clears *all_there if one of them has to be made first. */
+static int resolve_networks(const struct plan *p, const json_t *list, bool *all_there,
+                            struct err *e)
+{
+    size_t i, n_new = 0;
+    json_t *attachment;
+    json_array_foreach(list, i, attachment) {
+        const char *target = stack_text(attachment, "Target");
+        const json_t *change = change_named(p, "network", target);
+        const struct resource *r = NULL;
+        if (change != NULL && json_get(change, "ID") == NULL) {
+            json_object_set_new(attachment, "Target", json_sprintf("%025zu", ++n_new));
+        } else if (!attachments_is_predefined(target)) {
+            if (store_find_resource(p->store, RESOURCE__KIND__NETWORK, target, &r, e) < 0)
+                return e->code;
+            set_text(attachment, "Target", id_text(r->id).s);
+        }
+    }
+    *all_there = *all_there && n_new == 0;
+    return 0;
+}
+
+static int read_spec(const struct plan *p, json_t *j, const struct service *old, ServiceSpec **ret,
+                     struct err *e)
+{
+    json_t *task = json_get(j, "TaskTemplate");
+    bool all_there = true;
+    resolve_files(p, json_get(task, "ContainerSpec"));
+    if (old != NULL)
+        json_object_set_new(task, "ForceUpdate",
+                            json_integer((json_int_t)old->o->spec->task->force_update));
+    if (resolve_networks(p, json_get(task, "Networks"), &all_there, e) < 0 ||
+        resolve_networks(p, json_get(j, "Networks"), &all_there, e) < 0 ||
+        spec_read(j, ret, e) < 0 || (all_there && attachments_complete(p->store, *ret, e) < 0))
+        return e->code;
+    task_defaults_apply(p->store, old != NULL ? old->o->spec : NULL, (*ret)->task);
+    if (old != NULL) /* no difference by itself: userns_spec_mark_role() */
+        (*ret)->task->container->by_deploy_role = old->o->spec->task->container->by_deploy_role;
+    return 0;
+}
+
+static int check_service(const struct plan *p, const ServiceSpec *old, const ServiceSpec *new,
+                         struct err *e)
+{
+    const ServiceSpec *both[] = {old, new};
+    for (size_t i = 0; i < ARRAY_SIZE(both); i++) {
+        if (both[i] == NULL)
+            continue;
+        if (strcmp(stack_of(both[i]->labels, both[i]->n_labels), p->q->word) != 0)
+            return err_set(e, ERR_EXISTS, "one of this name is not of stack %s", p->q->word);
+        if (p->q->role != ROLE_ADMIN && confine_check(both[i], e) < 0)
+            return e->code;
+    }
+    if (old != NULL && new != NULL && old->mode != new->mode)
+        return err_set(e, ERR_PRECONDITION, "service mode change is not allowed: remove it first");
+    return 0;
+}
+
+/* Against other stacks alone: which of its own has a port may be about to change. */
+static int check_ports(const struct plan *p, const ServiceSpec *spec, struct err *e)
+{
+    for (size_t i = 0; i < spec->n_ports; i++) {
+        const PortConfig *port = spec->ports[i];
+        if (port->mode != PORT_CONFIG__MODE__INGRESS || port->published_port == 0)
+            continue;
+        const struct service *user = check_port_user(p->store, port, (struct id){0});
+        const ServiceSpec *its = user != NULL ? user->o->spec : NULL;
+        if (its != NULL && strcmp(stack_of(its->labels, its->n_labels), p->q->word) != 0)
+            return err_set(e, ERR_EXISTS, "port '%u' is already in use by service '%s'",
+                           port->published_port, its->name);
+    }
+    return 0;
+}
+
+/* Of those that it needs with "Restart", one that is restarted or runs; NULL: none. */
+static const char *restarted_need(const struct plan *p, const json_t *service)
+{
+    const char *name;
+    json_t *need;
+    json_object_foreach(json_get(service, "Needs"), name, need) {
+        const char *action = stack_text(change_named(p, "service", name), "Action");
+        if (json_is_true(json_get(need, "Restart")) &&
+            (strcmp(action, "restart") == 0 || strcmp(action, "run") == 0))
+            return name;
+    }
+    return NULL;
+}
+
+static const char *compare(const struct plan *p, const json_t *service, const ServiceSpec *old,
+                           const ServiceSpec *new, json_t *change)
+{
+    json_t *reasons = json_get(change, "Reasons");
+    bool restarts = stack_reasons_of_tasks(old, new, reasons);
+    const char *need = restarts ? NULL : restarted_need(p, service);
+    if (need != NULL) {
+        add_reason(change, json_sprintf("depends_on: it restarts with %s", need));
+        json_object_set_new(change, "Force", json_true());
+    }
+    stack_reasons_of_service(old, new, reasons);
+    if (spec_is_job(new) && p->runs_jobs && json_array_size(reasons) == 0)
+        add_reason(change, json_string("a job runs with every deploy"));
+    if (json_array_size(reasons) == 0)
+        return "none";
+    return spec_is_job(new) ? "run" : restarts || need != NULL ? "restart" : "update";
+}
+
+static int plan_service(struct plan *p, const json_t *service, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *j = shape_normalise(json_get(service, "Spec"), service_shape);
+    const char *name = stack_text(j, "Name");
+    const struct service *svc = store_service_named(p->store, name);
+    const ServiceSpec *old = svc != NULL ? svc->o->spec : NULL;
+    ServiceSpec *new = NULL;
+    if (change_named(p, "service", name) != NULL)
+        return err_set(e, ERR_INVALID, "each service needs a name of its own");
+    if (read_spec(p, j, svc, &new, e) < 0 || check_service(p, old, new, e) < 0 ||
+        check_ports(p, new, e) < 0) {
+        object_free(new);
+        return err_wrap(e, "service %s", name);
+    }
+    json_t *change = add_change(p, "service", name, "create");
+    const char *action = old != NULL ? compare(p, service, old, new, change) : "create";
+    const char *from = old != NULL ? old->task->container->image : NULL;
+    set_text(change, "Action", action);
+    set_seal(p, change, j);
+    if (svc != NULL)
+        set_present(change, svc->id, svc->o->version);
+    json_object_set_new(change, "Image",
+                        json_pack("{ss* ss}", "From", from, "To", new->task->container->image));
+    bool stays = strcmp(action, "none") == 0 ||
+                 (strcmp(action, "update") == 0 && old->replicas == new->replicas);
+    if (stays)
+        object_free(new);
+    else
+        add_move(p, change, svc, new);
+    return 0;
+}
+
+/* ---------------------------------------------------------------- what is not wanted */
+
+static json_t *add_unwanted(struct plan *p, const char *word, const char *name)
+{
+    CLEANUP(freep) char *key = xasprintf("%s/%s", word, name);
+    bool goes = p->prunes && json_object_get(json_get(p->wanted, "Left"), key) == NULL;
+    json_t *change = add_change(p, word, name, goes ? "remove" : "keep");
+    if (!p->prunes)
+        add_reason(change, json_string("not in the files; --prune removes it"));
+    return change;
+}
+
+static bool goes(const json_t *change)
+{
+    return strcmp(stack_text(change, "Action"), "remove") == 0;
+}
+
+static int plan_unwanted_services(struct plan *p, struct err *e)
+{
+    for (const struct service *svc = stack_next_service(p->store, p->q->word, NULL); svc != NULL;
+         svc = stack_next_service(p->store, p->q->word, svc)) {
+        if (change_named(p, "service", svc->o->spec->name) != NULL)
+            continue;
+        json_t *change = add_unwanted(p, "service", svc->o->spec->name);
+        set_present(change, svc->id, svc->o->version);
+        if (!goes(change))
+            continue;
+        if (check_service(p, svc->o->spec, NULL, e) < 0)
+            return e->code;
+        add_move(p, change, svc, NULL);
+    }
+    return 0;
+}
+
+/* A service that will have it when all is done, as an external one perhaps; NULL: none. */
+static const char *user_of(const struct plan *p, struct id id)
+{
+    CLEANUP(json_decrefp) json_t *moved = json_object();
+    const struct service *svc = NULL;
+    for (size_t i = 0;; i++) {
+        const ServiceSpec *spec;
+        if (i < json_array_size(p->changes_of_moves)) {
+            spec = p->moves[i].spec;
+            if (p->moves[i].old != NULL)
+                json_object_set_new(moved, p->moves[i].old->o->spec->name, json_true());
+        } else if ((svc = store_next_service(p->store, svc)) != NULL) {
+            bool counts = !service_is_deleted(svc) && !json_object_get(moved, svc->o->spec->name);
+            spec = counts ? svc->o->spec : NULL;
+        } else {
+            return NULL;
+        }
+        if (spec != NULL && (attachments_have(spec, id) || versions_is_in(spec->task, id)))
+            return spec->name;
+    }
+}
+
+static void plan_unwanted_resources(struct plan *p, const struct kind *k)
+{
+    for (const struct resource *r = store_next_resource(p->store, NULL); r != NULL;
+         r = store_next_resource(p->store, r)) {
+        if (r->o->kind != k->kind || versions_is_earlier(r->o) ||
+            strcmp(stack_of(r->o->labels, r->o->n_labels), p->q->word) != 0 ||
+            change_named(p, k->word, r->o->name) != NULL)
+            continue;
+        json_t *change = add_unwanted(p, k->word, r->o->name);
+        const char *user = goes(change) ? user_of(p, r->id) : NULL;
+        set_present(change, r->id, r->o->version);
+        if (user == NULL)
+            continue;
+        set_text(change, "Action", "keep");
+        add_reason(change, json_sprintf("not in the files, but %s uses it", user));
+    }
+}
+
+/* ---------------------------------------------------------------- where tasks would go */
+
+static void on_foreseen(void *arg, size_t i, struct id node_id, uint64_t tasks, const char *why)
+{
+    const struct plan *p = arg;
+    json_t *placement = json_inside(json_array_get(p->changes_of_moves, i), "Placement");
+    json_t *nodes = json_inside(placement, "Nodes");
+    const struct node *n = store_node(p->store, node_id);
+    if (n == NULL) {
+        json_object_set_new(placement, "Unplaced", json_integer((json_int_t)tasks));
+        set_text(placement, "Why", why);
+        return;
+    }
+    struct id_text id = id_text(node_id);
+    const char *host = n->o->description != NULL ? n->o->description->hostname : id.s;
+    json_int_t namesakes = json_integer_value(json_object_get(nodes, host));
+    json_object_set_new(nodes, host, json_integer(namesakes + (json_int_t)tasks));
+}
+
+static int make(struct plan *p, struct err *e)
+{
+    size_t i;
+    json_t *service;
+    if (stack_check_wanted(p->wanted, e) < 0 || plan_resources(p, e) < 0)
+        return e->code;
+    json_array_foreach(json_get(p->wanted, "Services"), i, service)
+        if (plan_service(p, service, e) < 0)
+            return e->code;
+    if (plan_unwanted_services(p, e) < 0)
+        return e->code;
+    for (i = 0; i < ARRAY_SIZE(kinds); i++)
+        plan_unwanted_resources(p, &kinds[i]);
+    return 0;
+}
+
+void stacks_plan(struct request *q)
+{
+    CLEANUP(json_decrefp) json_t *body = stack_body(q, stack_plan_shape);
+    const char *key;
+    json_t *change;
+    struct err e = {0};
+    if (body == NULL)
+        return;
+    const struct api *a = q->api;
+    CLEANUP(plan_done)
+    struct plan p = {.q = q,
+                     .store = a->store,
+                     .wanted = json_get(body, "Wanted"),
+                     .prunes = json_is_true(json_get(body, "Prune")),
+                     .runs_jobs = json_is_true(json_get(body, "RunJobs")),
+                     .changes = json_object(),
+                     .changes_of_moves = json_array()};
+    if (make(&p, &e) < 0) {
+        reply_error(q, &e);
+        return;
+    }
+    if (a->ops->foresee != NULL &&
+        !a->ops->foresee(a->arg, p.moves, json_array_size(p.changes_of_moves), on_foreseen, &p)) {
+        reply_verdict(q, ERR_NOT_LEADER, "");
+        return;
+    }
+    json_t *list = json_array();
+    json_object_foreach(p.changes, key, change)
+        json_array_append(list, change);
+    stack_reply(q, 200, list);
+}

@@ -1,0 +1,398 @@
+/* stack_revisions.c - the history of a stack. See stack.h.
+ *
+ *     GET    {name}              [{"Revision", "CreatedAt", "Who", "Message", "Action", "Changes",
+ *                                  "Outcome", "Good", "Requests"}], the oldest first
+ *     GET    {name}?revision=N   its wanted
+ *     POST   revisions?turn=ID   {"Wanted", "Message", "Action", "Changes"} -> {"Revision"}
+ *     DELETE {name}              forgets it, and puts its pipelines out
+ *
+ * A revision is the resource STACK@N: the wanted is its data, the rest its `json`. It is written
+ * before the first service is changed, and gets its outcome when its turn ends. With the action
+ * "found" it is what another client has deployed, and has no turn.
+ *
+ * A POST may have a "Request", the name (repeat.h) of a command that may be run again. "Requests"
+ * has, by id, how each of those has ended ("": it has not); there are several where commands
+ * changed nothing. */
+#include <inttypes.h>
+
+#include "common/clock.h"
+#include "common/json.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "common/utf8.h"
+#include "manager/api/handlers.h"
+#include "manager/api/json/shape.h"
+#include "manager/api/spec/confine.h"
+#include "manager/api/spec/spec.h"
+#include "manager/api/stacks/stack.h"
+
+#define REVISION        RESOURCE__KIND__STACK_REVISION
+#define WORDS_BYTES_MAX 512
+#define REQUESTS_MAX    16
+#define OVERHEAD_BYTES  1024 /* what the least revision costs the store, about */
+
+static const struct resource *next_revision(const struct store *s, const char *stack,
+                                            const struct resource *after)
+{
+    return stack_next_record(s, REVISION, stack, after);
+}
+
+static uint64_t number_of(const struct resource *r)
+{
+    const char *at = r != NULL ? strchr(r->o->name, '@') : NULL;
+    return at != NULL ? strtoull(at + 1, NULL, 10) : 0;
+}
+
+/* The one with the least number above that of `after`, which may be NULL. */
+static const struct resource *next_in_order(const struct request *q, const struct resource *after)
+{
+    const struct store *s = q->api->store;
+    const struct resource *least = NULL;
+    for (const struct resource *r = next_revision(s, q->word, NULL); r != NULL;
+         r = next_revision(s, q->word, r))
+        if (number_of(r) > number_of(after) && (least == NULL || number_of(r) < number_of(least)))
+            least = r;
+    return least;
+}
+
+/* Nobody has seen it fail. */
+static bool is_good(const struct resource *r)
+{
+    CLEANUP(json_decrefp) json_t *about = stack_record_about(r);
+    const char *outcome = stack_text(about, "Outcome");
+    return strcmp(outcome, "converged") == 0 || strcmp(outcome, "detached") == 0 ||
+           strcmp(outcome, "found") == 0;
+}
+
+void stack_each_rollback_revision(const struct store *s,
+                                  void (*each)(void *arg, const struct resource *r), void *arg)
+{
+    struct map stacks; /* name -> its two newest good revisions, the newer first */
+    const struct resource **two;
+    map_init(&stacks, 0);
+    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
+         r = store_next_resource(s, r)) {
+        if (r->o->kind != REVISION || !is_good(r))
+            continue;
+        size_t name_len = strcspn(r->o->name, "@");
+        if ((two = map_get(&stacks, r->o->name, name_len)) == NULL) {
+            two = xcalloc(2, sizeof(const struct resource *));
+            map_set(&stacks, r->o->name, name_len, two);
+        }
+        if (number_of(r) > number_of(two[0])) {
+            two[1] = two[0];
+            two[0] = r;
+        } else if (number_of(r) > number_of(two[1])) {
+            two[1] = r;
+        }
+    }
+    for (size_t it = 0; (two = map_next(&stacks, &it, NULL, NULL)) != NULL;)
+        for (size_t i = 0; i < 2 && two[i] != NULL; i++)
+            each(arg, two[i]);
+    map_done(&stacks, free);
+}
+
+static const struct resource *made_in(const struct store *s, const char *stack, const char *turn)
+{
+    for (const struct resource *r = next_revision(s, stack, NULL); r != NULL;
+         r = next_revision(s, stack, r)) {
+        CLEANUP(json_decrefp) json_t *about = stack_record_about(r);
+        if (strcmp(stack_text(about, "Turn"), turn) == 0)
+            return r;
+    }
+    return NULL;
+}
+
+/* Takes `about`. */
+static void amend(Change *c, const struct resource *r, json_t *about)
+{
+    Resource *o = stack_record_new(REVISION, r->id, r->o->name, about);
+    field_set_bytes(&o->data, r->o->data.data, r->o->data.len);
+    change_require_exists(c, OBJECT_KIND__OBJECT_RESOURCE, r->id);
+    change_put_resource(c, o);
+}
+
+void stack_revision_end(const struct store *s, const char *stack, struct id turn,
+                        const char *outcome, Change *c)
+{
+    const struct resource *r = made_in(s, stack, id_text(turn).s);
+    if (r == NULL)
+        return;
+    json_t *about = stack_record_about(r);
+    if (!is_good(r) || strcmp(outcome, "converged") == 0)
+        json_object_set_new(about, "Outcome", json_string(outcome));
+    if (json_get(about, "Request") != NULL)
+        json_object_set_new(json_inside(about, "Requests"), stack_text(about, "Request"),
+                            json_string(outcome));
+    amend(c, r, about);
+}
+
+void stack_revisions_sweep(const struct request *q, Change *c)
+{
+    const struct store *s = q->api->store;
+    CLEANUP(json_decrefp) json_t *alive = json_pack("{sb}", q->word, 1);
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc))
+        json_object_set_new(alive, stack_of(svc->o->spec->labels, svc->o->spec->n_labels),
+                            json_true());
+    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
+         r = store_next_resource(s, r)) {
+        if (r->o->kind != REVISION)
+            continue;
+        CLEANUP(freep) char *stack = xstrndup(r->o->name, strcspn(r->o->name, "@"));
+        const struct resource *turn = store_resource_named(s, RESOURCE__KIND__STACK_TURN, stack);
+        if (json_object_get(alive, stack) == NULL && turn == NULL)
+            change_remove_resource(c, r->id);
+    }
+}
+
+/* ---------------------------------------------------------------- reading */
+
+static json_t *row_of(const struct request *q, const struct resource *r)
+{
+    json_t *row = stack_record_about(r);
+    struct id turn;
+    bool goes_on = id_parse(stack_text(row, "Turn"), &turn) && stack_turn_lives(q, turn);
+    json_fill(row, "Outcome", json_string(goes_on ? "in progress" : "abandoned"));
+    json_object_del(row, "Turn");
+    json_object_del(row, "Request");
+    json_object_del(row, "Files");
+    json_object_set_new(row, "Revision", json_integer((json_int_t)number_of(r)));
+    json_object_set_new(row, "CreatedAt", json_string(time_rfc3339(r->o->created_at_ns).s));
+    json_object_set_new(row, "Good", json_boolean(is_good(r)));
+    return row;
+}
+
+static void show_one(struct request *q, const char *number)
+{
+    CLEANUP(freep) char *name = xasprintf("%s@%.20s", q->word, number);
+    const struct resource *r = store_resource_named(q->api->store, REVISION, name);
+    struct err e;
+    if (r == NULL) {
+        err_set(&e, ERR_NOT_FOUND, "there is no revision %s: the last %d are kept", name,
+                STACK_REVISIONS_KEPT);
+        reply_error(q, &e);
+        return;
+    }
+    CLEANUP(freep) char *text = xstrndup((const char *)r->o->data.data, r->o->data.len);
+    reply_text(q, 200, text);
+}
+
+void stacks_history(struct request *q)
+{
+    if (!stack_admit(q))
+        return;
+    if (request_param(q, "revision") != NULL) {
+        show_one(q, request_param(q, "revision"));
+        return;
+    }
+    json_t *rows = json_array();
+    for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
+        json_array_append_new(rows, row_of(q, r));
+    stack_reply(q, 200, rows);
+}
+
+/* ---------------------------------------------------------------- writing */
+
+/* An admin may roll back to it, and would then do what its writer may not. */
+static int check_role(const struct request *q, const json_t *wanted, struct err *e)
+{
+    size_t i;
+    const char *name;
+    json_t *v;
+    if (q->role == ROLE_ADMIN)
+        return 0;
+    json_array_foreach(json_get(wanted, "Services"), i, v) {
+        CLEANUP(json_decrefp) json_t *j = shape_normalise(json_get(v, "Spec"), service_shape);
+        ServiceSpec *spec = NULL;
+        int rv = spec_read(j, &spec, e) < 0 ? e->code : confine_check(spec, e);
+        object_free(spec);
+        if (rv < 0)
+            return rv;
+    }
+    json_object_foreach(json_get(wanted, "Networks"), name, v) {
+        CLEANUP(json_decrefp) json_t *j = shape_normalise(v, network_shape);
+        if (strcmp(stack_text(j, "Driver"), "overlay") != 0 || json_is_true(json_get(j, "Ingress")))
+            return err_set(e, ERR_DENIED, "network %s: the role deploy makes plain overlays only",
+                           name);
+    }
+    return 0;
+}
+
+/* The ids of its secrets and configs, as a set. NULL: one has more than a revision may hold. */
+static json_t *files_of(const json_t *wanted, struct err *e)
+{
+    static const char *const keys[] = {"Secrets", "Configs"};
+    CLEANUP(json_decrefp) json_t *ids = json_object();
+    const char *name;
+    json_t *file;
+    struct id id;
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        json_object_foreach(json_get(wanted, keys[i]), name, file) {
+            if (!id_parse(stack_text(file, "From"), &id) || json_get(file, "Data") != NULL ||
+                json_get(file, "Digest") != NULL) {
+                err_set(e, ERR_INVALID, "%s: a revision names data by \"From\" alone", name);
+                return NULL;
+            }
+            json_object_set_new(ids, id_text(id).s, json_true());
+        }
+    }
+    return STEAL(ids);
+}
+
+static void copy_words(json_t *to, const json_t *from, const char *key)
+{
+    CLEANUP(freep) char *cut = xstrndup(stack_text(from, key), WORDS_BYTES_MAX);
+    CLEANUP(freep) char *whole = utf8_mend(cut);
+    json_object_set_new(to, key, json_string(whole));
+}
+
+static size_t weight_of(const struct resource *r)
+{
+    return r->o->data.len + strlen(r->o->json) + OVERHEAD_BYTES;
+}
+
+/* Makes room for one more. */
+static void drop_old(const struct request *q, uint64_t newest, Change *c)
+{
+    const struct resource *good = NULL;
+    for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
+        good = is_good(r) ? r : good;
+    for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
+        if (r != good && number_of(r) + STACK_REVISIONS_KEPT <= newest)
+            change_remove_resource(c, r->id);
+}
+
+static void on_recorded(struct request *q)
+{
+    const struct resource *r = made_in(q->api->store, q->word, request_param(q, "turn"));
+    stack_reply(q, 201, json_pack("{sI}", "Revision", (json_int_t)number_of(r)));
+}
+
+/* "Request" is the one that has the revision's turn. Its id is not the client's to give: all can
+ * read it, and its owner's next run deploys, with his rights, the revision that has it. */
+static void note_request(const struct request *q, json_t *about, const json_t *body)
+{
+    json_object_del(about, "Request");
+    if (stack_text(body, "Request")[0] == '\0')
+        return;
+    struct id id = repeat_id_of_name(q, stack_text(body, "Request"));
+    json_t *requests = json_inside(about, "Requests");
+    json_object_set_new(about, "Request", json_string(id_text(id).s));
+    json_object_set_new(requests, id_text(id).s, json_string(""));
+    const char *other;
+    json_t *unused;
+    void *next;
+    json_object_foreach_safe(requests, next, other,
+                             unused) if (json_object_size(requests) > REQUESTS_MAX &&
+                                         strcmp(other, id_text(id).s) != 0)
+        json_object_del(requests, other);
+}
+
+/* What changes nothing and wants the same is no new revision: it would push out one that tells. */
+static Change *record(const struct request *q, const json_t *body, const char *text, json_t *files)
+{
+    const struct resource *last = NULL;
+    const char *turn = request_param(q, "turn");
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    for (const struct resource *r = next_in_order(q, NULL); r != NULL; r = next_in_order(q, r))
+        last = r;
+    if (last != NULL && stack_text(body, "Changes")[0] == '\0' &&
+        last->o->data.len == strlen(text) && memcmp(last->o->data.data, text, strlen(text)) == 0) {
+        json_t *about = stack_record_about(last);
+        json_object_set_new(about, "Turn", json_string(turn));
+        note_request(q, about, body);
+        amend(c, last, about);
+        return c;
+    }
+    json_t *about = stack_signature(q, body);
+    bool is_found = strcmp(stack_text(body, "Action"), "found") == 0;
+    note_request(q, about, body);
+    copy_words(about, body, "Action");
+    copy_words(about, body, "Changes");
+    json_object_set(about, "Files", files);
+    json_object_set_new(about, is_found ? "Outcome" : "Turn",
+                        json_string(is_found ? "found" : turn));
+    CLEANUP(freep) char *name = xasprintf("%s@%" PRIu64, q->word, number_of(last) + 1);
+    Resource *o = stack_record_new(REVISION, q->id, name, about);
+    field_set_bytes(&o->data, text, strlen(text));
+    change_put_resource(c, o);
+    drop_old(q, number_of(last) + 1, c);
+    return c;
+}
+
+static int check_turn(const struct request *q, struct err *e)
+{
+    const struct resource *holder =
+        store_resource_named(q->api->store, RESOURCE__KIND__STACK_TURN, q->word);
+    const char *turn = request_param(q, "turn");
+    if (holder != NULL && turn != NULL && strcmp(turn, id_text(holder->id).s) == 0)
+        return 0;
+    return err_set(e, ERR_PRECONDITION, "stack %s: it is not this client's turn", q->word);
+}
+
+/* The stack's own revisions do not count: they make room for each other. */
+static int check_room(const struct request *q, struct err *e)
+{
+    const struct store *s = q->api->store;
+    size_t bytes = 0;
+    for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
+         r = store_next_resource(s, r))
+        bytes += r->o->kind == REVISION ? weight_of(r) : 0;
+    for (const struct resource *r = next_revision(s, q->word, NULL); r != NULL;
+         r = next_revision(s, q->word, r))
+        bytes -= weight_of(r);
+    if (q->role == ROLE_ADMIN || bytes < STACK_HISTORY_BYTES_MAX)
+        return 0;
+    return err_set(e, ERR_LIMIT,
+                   "the revisions of other stacks take %u MiB, which is all there is for them: "
+                   "remove stacks that are not needed, or ask an admin",
+                   STACK_HISTORY_BYTES_MAX >> 20);
+}
+
+void stacks_record(struct request *q)
+{
+    if (repeat_is_answered(q, on_recorded))
+        return;
+    CLEANUP(json_decrefp) json_t *body = stack_body(q, stack_revision_shape), *files = NULL;
+    struct err e = {0};
+    if (body == NULL)
+        return;
+    /* What is judged is what is kept, in its order: of keys that differ in case alone, that decides
+     * which one counts. */
+    CLEANUP(freep) char *text = json_dumps(json_get(body, "Wanted"), JSON_COMPACT | JSON_SORT_KEYS);
+    CLEANUP(json_decrefp)
+    json_t *wanted = text != NULL ? json_parse(text, strlen(text), NULL) : NULL;
+    if (check_turn(q, &e) < 0 || stack_check_wanted(wanted, &e) < 0 ||
+        check_role(q, wanted, &e) < 0 || check_room(q, &e) < 0 ||
+        (files = files_of(wanted, &e)) == NULL)
+        reply_error(q, &e);
+    else
+        propose(q, record(q, body, text, files), on_recorded);
+}
+
+static void on_forgotten(struct request *q)
+{
+    reply_nothing(q, 204);
+}
+
+void stacks_forget(struct request *q)
+{
+    if (repeat_is_answered(q, on_forgotten))
+        return;
+    static const Resource__Kind kinds[] = {REVISION, RESOURCE__KIND__STACK_TURN};
+    const struct store *s = q->api->store;
+    if (!stack_admit(q))
+        return;
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+        for (const struct resource *r = stack_next_record(s, kinds[i], q->word, NULL); r != NULL;
+             r = stack_next_record(s, kinds[i], q->word, r))
+            change_remove_resource(c, r->id);
+    if (!change_is_empty(c)) {
+        propose(q, c, on_forgotten);
+        return;
+    }
+    change_free(c);
+    on_forgotten(q);
+}

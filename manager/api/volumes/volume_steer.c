@@ -1,0 +1,332 @@
+/* volume_steer.c - what a person decides about a local volume: move it, or go on without it. */
+#include <inttypes.h>
+
+#include "common/mem.h"
+#include "manager/api/request/request.h"
+#include "manager/api/swarm/clients.h"
+#include "manager/api/volumes/volumes.h"
+#include "manager/store/rules/explained.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/volumes/volume_group.h"
+
+/* One request. */
+struct steering {
+    struct request *q;
+    const struct store *store;
+    const char *name;
+    const VolumeRecord *record; /* may be NULL */
+    struct id from, to;         /* none: not given */
+    char *reason;               /* for events */
+    struct volume_edits edits;
+};
+
+static const char *host_of(const struct steering *st, struct id node)
+{
+    return volume_node_name(st->store, st->record, node);
+}
+
+/* A removed node is still known by the copy that it had. */
+static int find_node(const struct steering *st, const char *param, struct id *ret, struct err *e)
+{
+    const char *word = request_param(st->q, param);
+    const struct node *n = NULL;
+    if (word == NULL || word[0] == '\0')
+        return 0;
+    int rv = store_find_node(st->store, word, &n, e);
+    if (rv == 0)
+        *ret = n->id;
+    for (size_t i = 0; rv == ERR_NOT_FOUND && st->record != NULL && i < st->record->n_copies; i++) {
+        struct id node = field_id(st->record->copies[i]->node_id);
+        if (strcmp(word, host_of(st, node)) == 0 || strcmp(word, id_text(node).s) == 0) {
+            *ret = node;
+            return 0;
+        }
+    }
+    return rv;
+}
+
+static void on_done(struct request *q)
+{
+    reply_nothing(q, 204);
+}
+
+static void steer(struct request *q, int (*decide)(struct steering *st, struct err *e))
+{
+    if (repeat_is_answered(q, on_done))
+        return;
+    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *reason = xasprintf("requested by %s", who);
+    struct steering st = {.q = q,
+                          .store = q->api->store,
+                          .name = q->word,
+                          .record = volume_record(q->api->store, q->word),
+                          .reason = reason};
+    struct err e = {0};
+    volume_edits_init(&st.edits, st.store, q->api->loop);
+    int rv =
+        store_has_level(st.store, STORE_LEVEL_VOLUMES)
+            ? find_node(&st, "from", &st.from, &e)
+            : err_set(&e, ERR_PRECONDITION,
+                      "volumes can be moved and released only after all managers are upgraded");
+    if (rv == 0)
+        rv = find_node(&st, "to", &st.to, &e);
+    if (rv == 0)
+        rv = decide(&st, &e);
+    if (rv < 0) {
+        reply_error(q, &e);
+    } else if (st.edits.n == 0) {
+        on_done(q);
+    } else {
+        Change *c = change_new(loop_wall_ns(q->api->loop));
+        volume_edits_commit(&st.edits, c);
+        propose_choice(q, c, on_done);
+    }
+    volume_edits_done(&st.edits);
+}
+
+static const NodeVolume *reported_on(const struct steering *st, struct id node)
+{
+    return volume_reports_find(volumes_reported(st->q), node, st->name,
+                               NODE_VOLUME__STATE__CURRENT);
+}
+
+/* ---- move */
+
+static bool is_current_on(const struct steering *st, struct id node)
+{
+    const VolumeCopy *copy = volume_copy_on(st->record, node);
+    if (copy != NULL)
+        return copy->state == VOLUME_COPY__STATE__CURRENT ||
+               copy->state == VOLUME_COPY__STATE__MOUNT;
+    return reported_on(st, node) != NULL && !volume_is_arriving_at(st->record, node);
+}
+
+/* The only copy that services use, else the only one. */
+static int find_source(struct steering *st, struct err *e)
+{
+    struct id used = {0}, any = {0};
+    size_t n_used = 0, n = 0;
+    for (const struct node *node = store_next_node(st->store, NULL); node != NULL;
+         node = store_next_node(st->store, node)) {
+        if (!is_current_on(st, node->id))
+            continue;
+        any = node->id;
+        n++;
+        if (volume_is_used_on(st->store, st->name, st->record, node->id) ||
+            volume_move_from(st->record, node->id) != NULL) {
+            used = node->id;
+            n_used++;
+        }
+    }
+    if (n == 0)
+        return err_set(e, ERR_NOT_FOUND, "no node has a volume named %s", st->name);
+    if (n > 1 && n_used != 1)
+        return err_set(e, ERR_INVALID, "%zu nodes have a volume named %s: choose one with --from",
+                       n, st->name);
+    st->from = n_used == 1 ? used : any;
+    return 0;
+}
+
+/* A move must not strand a service on a node that does not take it. */
+static int check_room(const struct steering *st, const struct service *svc, struct err *e)
+{
+    const struct api *a = st->q->api;
+    struct explanation x = {0};
+    if (a->ops->explain == NULL ||
+        !a->ops->explain(a->arg, &(struct explain_question){.svc = svc, .node = st->to}, &x))
+        return 0;
+    int rv = 0;
+    for (size_t i = 0; i < x.n_nodes && rv == 0; i++)
+        if (id_equal(x.nodes[i].node_id, st->to) && x.nodes[i].n_refusals > 0)
+            rv = err_set(e, ERR_CONFLICT, "service %s uses it, and node %s does not take it: %s",
+                         svc->o->spec->name, host_of(st, st->to), x.nodes[i].refusals[0].figures);
+    explanation_done(&x);
+    return rv;
+}
+
+static int start_move(struct steering *st, struct err *e)
+{
+    const struct node *target = store_node(st->store, st->to);
+    const NodeVolume *v = reported_on(st, st->from);
+    if (volume_node_is_lost(target))
+        return err_set(e, ERR_CONFLICT, "node %s is down", host_of(st, st->to));
+    if (v != NULL && v->kind != NODE_VOLUME__KIND__DIRECTORY)
+        return err_set(e, ERR_CONFLICT,
+                       "it is a mount or belongs to a plugin; only directories move");
+    CLEANUP(volume_group_done)
+    struct volume_group g = {.edits = &st->edits,
+                             .reports = volumes_reported(st->q),
+                             .sets_aside = request_flag(st->q, "force")};
+    volume_group_add(&g, st->name, st->from);
+    CLEANUP(freep) char *refusal = volume_group_source_refusal(&g, (struct id){0});
+    if (refusal == NULL)
+        refusal = volume_group_target_refusal(&g, target);
+    if (refusal != NULL)
+        return err_set(e, ERR_CONFLICT, "%s", refusal);
+    for (size_t i = 0; i < g.n_users; i++)
+        if (check_room(st, g.users[i], e) < 0)
+            return e->code;
+    VolumeMove like = VOLUME_MOVE__INIT;
+    volume_group_start(&g, st->to, &like, st->reason);
+    return 0;
+}
+
+static int decide_move(struct steering *st, struct err *e)
+{
+    if (id_is_none(st->to))
+        return err_set(e, ERR_INVALID, "name the target: ?to=NODE");
+    if (id_is_none(st->from) && find_source(st, e) < 0)
+        return e->code;
+    if (!is_current_on(st, st->from))
+        return err_set(e, ERR_NOT_FOUND, "node %s has no current volume named %s",
+                       host_of(st, st->from), st->name);
+    const VolumeMove *move = volume_move_from(st->record, st->from);
+    if (move != NULL && id_equal(field_id(move->target), st->to) &&
+        (move->sets_aside || !request_flag(st->q, "force")))
+        return 0;
+    if (move != NULL)
+        volume_edit_abort(&st->edits, field_id(move->group), "another move was requested");
+    if (id_equal(st->from, st->to) || start_move(st, e) == 0)
+        return 0;
+    return err_wrap(e, "cannot move volume %s to node %s", st->name, host_of(st, st->to));
+}
+
+void volumes_move(struct request *q)
+{
+    steer(q, decide_move);
+}
+
+/* ---- release */
+
+static bool is_waiting(const struct store *s, const struct task *t)
+{
+    return t->state < TASK_STATE__ASSIGNED ? t->error[0] != '\0'
+                                           : volume_node_is_lost(store_node(s, t->node_id));
+}
+
+static struct id home_of(const struct steering *st, const struct task *t, const char *name)
+{
+    return volume_home(st->store, volume_record(st->store, name), store_task_service(st->store, t),
+                       t->slot, name);
+}
+
+/* The wanted task after `t` (NULL: the first) that uses the volume, on the node `from` if given. */
+static const struct task *next_user(const struct steering *st, const struct task *t)
+{
+    while ((t = store_next_task(st->store, t)) != NULL)
+        if (t->desired <= TASK_STATE__COMPLETE && !task_state_is_over(task_state(t)) &&
+            t->spec->spec->container != NULL && t->spec->spec->container->n_mounts > 0 &&
+            task_uses_volume(st->store, t, st->name) &&
+            (id_is_none(st->from) || id_equal(home_of(st, t, st->name), st->from)))
+            return t;
+    return NULL;
+}
+
+/* With all that the task has on that node, or it would go on waiting. */
+static void release_task(struct steering *st, const struct task *t)
+{
+    const char *service = store_task_service(st->store, t)->o->spec->name;
+    struct id home = home_of(st, t, st->name);
+    CLEANUP(volume_uses_done) struct volume_uses uses = volume_uses_of(st->store, t);
+    CLEANUP(freep)
+    char *reason = xasprintf("%s, so %s.%" PRIu64 " may start without its data", st->reason,
+                             service, task_slot_shown(t));
+    for (size_t i = 0; i < uses.n; i++) {
+        const char *name = uses.v[i].name;
+        const VolumeClaim *claim =
+            volume_claim_of(volume_edits_read(&st->edits, name), service, t->slot);
+        if (!id_equal(home_of(st, t, name), home) || (claim != NULL && claim->is_released))
+            continue;
+        volume_edit_release(&st->edits, name, service, t->slot);
+        volume_edit_event(&st->edits, name, "release", home, (struct id){0}, reason);
+    }
+}
+
+static int release_waiting(struct steering *st, struct err *e)
+{
+    bool has_waiting = false;
+    for (const struct task *t = next_user(st, NULL); t != NULL; t = next_user(st, t)) {
+        if (!is_waiting(st->store, t))
+            continue;
+        has_waiting = true;
+        release_task(st, t);
+    }
+    if (has_waiting)
+        return 0;
+    return err_set(e, st->record != NULL ? ERR_CONFLICT : ERR_NOT_FOUND,
+                   "no task waits for volume %s, so there is nothing to release", st->name);
+}
+
+static int note_home(const struct steering *st, struct id home, struct id *only, struct err *e)
+{
+    if (id_is_none(home) || id_equal(home, st->to) || id_equal(home, *only))
+        return 0;
+    if (!id_is_none(*only))
+        return err_set(e, ERR_INVALID,
+                       "tasks use volume %s on several nodes: choose one with --from", st->name);
+    *only = home;
+    return 0;
+}
+
+/* Without a task the claims count: they bind a service that is scaled up or deployed again. */
+static int find_only_home(struct steering *st, struct err *e)
+{
+    struct id only = {0};
+    const struct task *first = next_user(st, NULL);
+    for (const struct task *t = first; t != NULL; t = next_user(st, t))
+        if (note_home(st, home_of(st, t, st->name), &only, e) < 0)
+            return e->code;
+    for (size_t i = 0; first == NULL && st->record != NULL && i < st->record->n_claims; i++) {
+        const VolumeClaim *claim = st->record->claims[i];
+        struct id node = field_id(claim->node_id);
+        const VolumeCopy *copy = volume_copy_on(st->record, node);
+        if (!claim->is_released && copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT &&
+            note_home(st, node, &only, e) < 0)
+            return e->code;
+    }
+    st->from = only;
+    return 0;
+}
+
+/* The users of one copy go on with the copy of another node: an abandoned one, or a restored one.
+ */
+static int switch_copy(struct steering *st, struct err *e)
+{
+    const VolumeCopy *there = volume_copy_on(st->record, st->to);
+    if (reported_on(st, st->to) == NULL || volume_node_is_lost(store_node(st->store, st->to)) ||
+        volume_is_arriving_at(st->record, st->to) || (there != NULL && there->move != NULL))
+        return err_set(e, ERR_CONFLICT,
+                       "node %s is down, or has no usable volume named %s: see `swarm volume ls`",
+                       host_of(st, st->to), st->name);
+    if (id_is_none(st->from) && find_only_home(st, e) < 0)
+        return e->code;
+    if (id_equal(st->from, st->to))
+        return 0;
+    const VolumeMove *move = volume_move_from(st->record, st->from);
+    if (move != NULL)
+        volume_edit_abort(&st->edits, field_id(move->group), "the volume was released");
+    for (const struct task *t = next_user(st, NULL); t != NULL; t = next_user(st, t))
+        if (id_equal(home_of(st, t, st->name), st->from))
+            (void)volume_edit_claim(&st->edits, st->name,
+                                    store_task_service(st->store, t)->o->spec->name, t->slot,
+                                    st->to);
+    volume_edit_copy(&st->edits, st->name, st->to)->state = VOLUME_COPY__STATE__CURRENT;
+    if (id_is_none(st->from)) {
+        volume_edit_event(&st->edits, st->name, "adopt", st->to, (struct id){0}, st->reason);
+        return 0;
+    }
+    volume_edit_rebind(&st->edits, st->name, st->from, st->to);
+    volume_edit_copy(&st->edits, st->name, st->from)->state = VOLUME_COPY__STATE__ABANDONED;
+    volume_edit_event(&st->edits, st->name, "release", st->from, st->to, st->reason);
+    return 0;
+}
+
+static int decide_release(struct steering *st, struct err *e)
+{
+    return id_is_none(st->to) ? release_waiting(st, e) : switch_copy(st, e);
+}
+
+void volumes_release(struct request *q)
+{
+    steer(q, decide_release);
+}

@@ -1,0 +1,312 @@
+/* volumes.c - listing and deleting. A row is one node's copy of a volume: what its agent reports,
+ * and what the store's record says about it. */
+#include "manager/api/volumes/volumes.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+#include "common/mem.h"
+#include "manager/api/request/request.h"
+#include "manager/store/rules/job.h"
+#include "manager/store/volumes/volume_wait.h"
+
+#define REPORTS_WAIT_MS 1500 /* a new leader gives agents so long to report */
+#define CLEANUP_WAIT_MS 5000 /* and an agent so long to remove the containers of ended tasks */
+
+struct row {
+    const char *name;
+    struct id node;
+    const NodeVolume *reported; /* NULL: the node has not told this leader */
+};
+
+const struct volume_reports *volumes_reported(const struct request *q)
+{
+    const struct api *a = q->api;
+    return a->ops->volume_reports != NULL ? a->ops->volume_reports(a->arg) : NULL;
+}
+
+static const char *state_of(const struct row *row, const VolumeCopy *copy)
+{
+    if (row->reported != NULL && row->reported->state == NODE_VOLUME__STATE__INCOMING)
+        return "incoming";
+    if ((row->reported != NULL && row->reported->state == NODE_VOLUME__STATE__SUPERSEDED) ||
+        (copy != NULL && copy->state == VOLUME_COPY__STATE__MOVED))
+        return "superseded";
+    if (copy != NULL && copy->state == VOLUME_COPY__STATE__ABANDONED)
+        return "abandoned";
+    return copy != NULL && copy->move != NULL ? "moving" : "current";
+}
+
+static const char *kind_of(const NodeVolume *v)
+{
+    static const char *const kinds[] = {"directory", "host", "memory", "file-server", "plugin"};
+    unsigned kind = v != NULL ? (unsigned)v->kind : 0;
+    return kind < ARRAY_SIZE(kinds) ? kinds[kind] : "unknown";
+}
+
+/* Slots that are bound to the copy, running or not, and other containers that run with it. */
+static void add_users(struct json_writer *w, const struct store *s, const struct row *row,
+                      const VolumeRecord *r)
+{
+    jw_key_array(w, "Users");
+    for (size_t i = 0; r != NULL && i < r->n_claims; i++) {
+        const VolumeClaim *claim = r->claims[i];
+        const struct service *svc =
+            volume_claim_binds_to(claim, row->node) ? volume_claim_user(s, row->name, claim) : NULL;
+        if (svc == NULL)
+            continue;
+        CLEANUP(freep)
+        char *slot = xasprintf("%s.%" PRIu64, claim->service,
+                               claim->slot - (spec_is_job(svc->o->spec) ? 1 : 0));
+        jw_string(w, slot);
+    }
+    for (size_t i = 0; row->reported != NULL && i < row->reported->n_users; i++) {
+        const char *container = row->reported->users[i];
+        const struct task *t = volume_user_task(s, container);
+        const char *service = t != NULL ? store_task_service(s, t)->o->spec->name : NULL;
+        const VolumeClaim *claim = t != NULL ? volume_claim_of(r, service, t->slot) : NULL;
+        if (claim != NULL && volume_claim_binds_to(claim, row->node))
+            continue;
+        CLEANUP(freep)
+        char *slot = t != NULL && t->slot != 0
+                         ? xasprintf("%s.%" PRIu64, service, task_slot_shown(t))
+                         : NULL;
+        jw_string(w, slot != NULL ? slot : t != NULL ? service : container);
+    }
+    jw_end(w, ']');
+}
+
+static void add_move(struct json_writer *w, const struct request *q, const struct row *row,
+                     const VolumeMove *move)
+{
+    static const char *const steps[] = {"copy", "final", "commit"};
+    const struct store *s = q->api->store;
+    struct id target = field_id(move->target);
+    const VolumeMoveStatus *status =
+        volume_reports_status(volumes_reported(q), target, field_id(move->id), move->step);
+    CLEANUP(freep)
+    char *progress = volume_move_progress(s, volumes_reported(q), row->name, row->node, move);
+    jw_key_object(w, "Move");
+    jw_key_string(w, "TargetID", id_text(target).s);
+    jw_key_string(w, "Target", volume_node_name(s, NULL, target));
+    jw_key_string(w, "Step", steps[(unsigned)move->step % ARRAY_SIZE(steps)]);
+    jw_key_uint(w, "BytesDone", status != NULL ? status->bytes_done & INT64_MAX : 0);
+    jw_key_uint(w, "BytesTotal", status != NULL ? status->bytes_total & INT64_MAX : 0);
+    jw_key_string(w, "Message", progress);
+    jw_end(w, '}');
+}
+
+static void add_row(struct json_writer *w, const struct request *q, const struct row *row)
+{
+    const struct store *s = q->api->store;
+    bool is_whole = row->reported == NULL || row->reported->state != NODE_VOLUME__STATE__INCOMING;
+    const VolumeRecord *r = is_whole ? volume_record(s, row->name) : NULL;
+    const VolumeCopy *copy = volume_copy_on(r, row->node);
+    const struct node *n = store_node(s, row->node);
+    jw_begin(w, '{');
+    jw_key_string(w, "Name", row->name);
+    jw_key_string(w, "NodeID", id_text(row->node).s);
+    jw_key_string(w, "Node", volume_node_name(s, r, row->node));
+    jw_key_string(w, "NodeState",
+                  n == NULL                ? "removed"
+                  : volume_node_is_lost(n) ? "down"
+                                           : "ready");
+    jw_key_string(w, "Driver", row->reported != NULL ? row->reported->driver : "local");
+    jw_key_string(w, "Kind", kind_of(row->reported));
+    jw_key_string(w, "State", state_of(row, copy));
+    jw_key_int(w, "Size", row->reported != NULL ? row->reported->bytes : -1);
+    add_users(w, s, row, r);
+    if (volume_move_from(r, row->node) != NULL)
+        add_move(w, q, row, copy->move);
+    jw_opt_string(w, "LastMoveError", copy != NULL ? copy->error : "");
+    jw_end(w, '}');
+}
+
+static bool is_asked_for(const struct request *q, const char *name)
+{
+    return q->word[0] == '\0' || strcmp(q->word, name) == 0;
+}
+
+static size_t add_reported(struct json_writer *w, const struct request *q)
+{
+    const struct store *s = q->api->store;
+    size_t rows = 0;
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        const VolumeReport *said = volume_reports_of(volumes_reported(q), n->id);
+        for (size_t i = 0; said != NULL && i < said->n_volumes; i++) {
+            if (!is_asked_for(q, said->volumes[i]->name))
+                continue;
+            add_row(w, q, &(struct row){said->volumes[i]->name, n->id, said->volumes[i]});
+            rows++;
+        }
+    }
+    return rows;
+}
+
+/* Copies on nodes that are down, removed, or too old to report. */
+static size_t add_recorded(struct json_writer *w, const struct request *q)
+{
+    const struct store *s = q->api->store;
+    size_t rows = 0;
+    for (const struct resource *r = volume_next_record(s, NULL); r != NULL;
+         r = volume_next_record(s, r)) {
+        const char *name = r->o->name;
+        if (!is_asked_for(q, name) || strstr(name, VOLUME_NODE_PLACEHOLDER) != NULL)
+            continue;
+        for (size_t i = 0; i < r->o->volume->n_copies; i++) {
+            const VolumeCopy *copy = r->o->volume->copies[i];
+            struct id node = field_id(copy->node_id);
+            const struct volume_reports *reports = volumes_reported(q);
+            bool is_missing = volume_reports_are_fresh(reports, node) && copy->move == NULL;
+            if (is_missing ||
+                volume_reports_find(reports, node, name, NODE_VOLUME__STATE__CURRENT) != NULL ||
+                volume_reports_find(reports, node, name, NODE_VOLUME__STATE__SUPERSEDED) != NULL)
+                continue;
+            add_row(w, q, &(struct row){name, node, NULL});
+            rows++;
+        }
+    }
+    return rows;
+}
+
+static void add_warnings(struct json_writer *w, const struct request *q)
+{
+    const struct store *s = q->api->store;
+    jw_key_array(w, "Warnings");
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+        const VolumeReport *said = volume_reports_of(volumes_reported(q), n->id);
+        const char *host = volume_node_name(s, NULL, n->id);
+        bool is_old = n->o->description != NULL && n->o->description->volume_port == 0;
+        CLEANUP(freep) char *text = NULL;
+        if (said == NULL && !n->o->left)
+            text = xasprintf("node %s %s; only volumes that tasks have used there are listed", host,
+                             is_old ? "runs a swarmd that does not report volumes"
+                                    : "has not reported its volumes");
+        else if (said != NULL && said->left_out > 0)
+            text = xasprintf("node %s has %" PRIu32 " more volumes that are not listed", host,
+                             said->left_out);
+        if (text != NULL)
+            jw_string(w, text);
+    }
+    jw_end(w, ']');
+}
+
+void volumes_list(struct request *q)
+{
+    if (!volume_reports_are_complete(volumes_reported(q), q->api->store) &&
+        request_rest(q, REPORTS_WAIT_MS))
+        return;
+    struct json_writer w = {0};
+    jw_begin(&w, '{');
+    jw_key_array(&w, "Volumes");
+    size_t rows = add_reported(&w, q);
+    rows += add_recorded(&w, q);
+    jw_end(&w, ']');
+    add_warnings(&w, q);
+    jw_end(&w, '}');
+    if (rows > 0 || q->word[0] == '\0') {
+        reply_json(q, 200, &w);
+        return;
+    }
+    struct err e = {0};
+    jw_done(&w);
+    (void)err_set(&e, ERR_NOT_FOUND, "no node has a volume named %s", q->word);
+    reply_error(q, &e);
+}
+
+static int check_delete(const struct request *q, const struct node **ret, struct err *e)
+{
+    const struct store *s = q->api->store;
+    const char *word = request_param(q, "node"), *name = q->word;
+    if (word == NULL)
+        return err_set(e, ERR_INVALID, "name the node whose copy is to be removed: ?node=NODE");
+    int rv = store_find_node(s, word, ret, e);
+    if (rv < 0)
+        return rv;
+    struct id node = (*ret)->id;
+    const VolumeRecord *r = volume_record(s, name);
+    const char *host = volume_node_name(s, r, node);
+    if (!volume_reports_are_fresh(volumes_reported(q), node) || q->api->ops->remove_volume == NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "cannot remove volume %s: node %s is down, or its swarmd is too old; run "
+                       "`swarm volume rm %s` on that host",
+                       name, host, name);
+    if (volume_move_from(r, node) != NULL || volume_is_arriving_at(r, node))
+        return err_set(e, ERR_CONFLICT, "volume %s on node %s is being moved", name, host);
+    const VolumeCopy *copy = volume_copy_on(r, node);
+    if (copy != NULL && copy->state == VOLUME_COPY__STATE__CURRENT &&
+        volume_is_used_on(s, name, r, node))
+        return err_set(e, ERR_CONFLICT,
+                       "volume %s on node %s is in use by a service: remove the service first",
+                       name, host);
+    if (request_flag(q, "superseded") &&
+        volume_reports_find(volumes_reported(q), node, name, NODE_VOLUME__STATE__CURRENT) != NULL)
+        return err_set(e, ERR_CONFLICT, "volume %s on node %s is not superseded", name, host);
+    return 0;
+}
+
+static void on_history_dropped(struct request *q)
+{
+    if (!request_wait(q))
+        reply_verdict(q, ERR_UNAVAILABLE, "the manager is stopping; run the command again");
+}
+
+/* The containers of ended tasks keep a volume in use, and stay as long as their records do. The
+ * newest record of a slot must stay. True: a change was proposed. */
+static bool drops_history(struct request *q, const struct node *n)
+{
+    const struct store *s = q->api->store;
+    const VolumeCopy *copy = volume_copy_on(volume_record(s, q->word), n->id);
+    if (q->was_applied || q->done_index != 0 || copy == NULL)
+        return false;
+    Change *c = change_new(loop_wall_ns(q->api->loop));
+    for (const struct task *t = store_node_tasks(s, n); t != NULL; t = store_next_of_node(s, t))
+        if (task_state_is_over(task_state(t)) && t->spec->spec->job == NULL &&
+            store_next_of_slot(s, t) != NULL && task_uses_volume(s, t, q->word))
+            change_remove_task(c, t->id);
+    if (change_is_empty(c)) {
+        change_free(c);
+        return false;
+    }
+    propose(q, c, on_history_dropped);
+    return true;
+}
+
+static bool is_cleaning_up(const struct request *q)
+{
+    return q->was_applied &&
+           loop_now_ms(q->api->loop) + REQUEST_WAIT_MS < q->wait_until_ms + CLEANUP_WAIT_MS;
+}
+
+/* Runs again and again until the agent has answered. */
+void volumes_delete(struct request *q)
+{
+    const struct node *n = NULL;
+    struct err e = {0};
+    if (check_delete(q, &n, &e) < 0) {
+        reply_error(q, &e);
+        return;
+    }
+    assert(n != NULL);
+    if (!request_flag(q, "superseded") && drops_history(q, n))
+        return;
+    const char *host = volume_node_name(q->api->store, NULL, n->id);
+    const char *answer = q->api->ops->remove_volume(q->api->arg, q->id, n->id, q->word);
+    if ((answer == NULL || (answer[0] != '\0' && is_cleaning_up(q))) && request_wait(q))
+        return;
+    if (answer != NULL && answer[0] == '\0') {
+        reply_nothing(q, 204);
+        return;
+    }
+    if (answer == NULL)
+        (void)err_set(&e, ERR_TIMEOUT,
+                      "node %s has not finished removing volume %s; see `swarm volume ls`", host,
+                      q->word);
+    else if (volume_reports_rule_out(volumes_reported(q), n->id, q->word) &&
+             volume_reports_find(volumes_reported(q), n->id, q->word,
+                                 NODE_VOLUME__STATE__SUPERSEDED) == NULL)
+        (void)err_set(&e, ERR_NOT_FOUND, "node %s has no volume named %s", host, q->word);
+    else
+        (void)err_set(&e, ERR_CONFLICT, "node %s: %s", host, answer);
+    reply_error(q, &e);
+}

@@ -1,0 +1,99 @@
+/* task_defaults_test.c - tests manager/api/spec/task_defaults.c: who gets Docker's defaults, and
+ * when.
+ */
+#include "manager/api/spec/task_defaults.h"
+
+#include "common/json.h"
+#include "common/mem.h"
+#include "manager/api/spec/spec.h"
+#include "manager/api/spec/userns_spec.h"
+#include "manager/store/objects/shared.h"
+#include "tests/lib/given.h"
+#include "tests/lib/unit.h"
+
+#define TMPFS                                                                                      \
+    "\"Mounts\":[{\"Type\":\"tmpfs\",\"Target\":\"/"                                               \
+    "t\",\"TmpfsOptions\":{\"Options\":[[\"exec\"]]}}]"
+#define FORBID "\"Privileges\":{\"NoNewPrivileges\":true}"
+
+/* The spec that a swarm of this feature level stores for a request. */
+static ServiceSpec *stored(uint32_t level, const ServiceSpec *old, const char *members,
+                           int replicas)
+{
+    struct given *g = given_new_of_level(level);
+    struct err e = {0};
+    ServiceSpec *spec = NULL;
+    CLEANUP(freep)
+    char *text = xasprintf("{\"Name\":\"web\",\"Mode\":{\"Replicated\":{\"Replicas\":%d}},"
+                           "\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\",%s}}}",
+                           replicas, members);
+    CLEANUP(json_decrefp) json_t *j = json_parse(text, strlen(text), &e);
+    ck_assert_msg(spec_read(j, &spec, &e) == 0, "%s", e.msg);
+    task_defaults_apply(g->store, old, spec->task);
+    given_free(g);
+    return spec;
+}
+
+/* Whether a service that was made with `before` at level 7 keeps its tasks at level 8. */
+static bool keeps_its_tasks(const char *before, const char *after, int replicas)
+{
+    ServiceSpec *old = stored(7, NULL, before, 1);
+    ServiceSpec *new = stored(STORE_LEVEL_DEFAULTS, old, after, replicas);
+    bool is_kept = task_spec_equal(old->task, new->task);
+    ck_assert(!old->task->container->docker_defaults);
+    ck_assert(new->task->container->docker_defaults != is_kept);
+    object_free(old);
+    object_free(new);
+    return is_kept;
+}
+
+START_TEST(a_new_service_has_dockers_defaults)
+{
+    ServiceSpec *spec = stored(STORE_LEVEL_DEFAULTS, NULL, TMPFS "," FORBID, 1);
+    ck_assert(spec->task->container->docker_defaults);
+    ck_assert(spec->task->container->no_new_privileges);
+    ck_assert_str_eq(spec->task->container->mounts[0]->tmpfs_options[0], "exec");
+    object_free(spec);
+}
+END_TEST
+
+START_TEST(until_all_managers_are_upgraded_the_container_is_stored_as_version_0_1_did)
+{
+    /* image "a"; mounts { type TMPFS, target "/t" } */
+    static const uint8_t released[] = {0x0a, 1, 'a', 0x92, 0x01, 6, 0x08, 2, 0x1a, 2, '/', 't'};
+    uint8_t packed[sizeof(released)];
+    ServiceSpec *spec = stored(7, NULL, TMPFS "," FORBID, 1);
+    ck_assert_uint_eq(container_spec__get_packed_size(spec->task->container), sizeof(released));
+    container_spec__pack(spec->task->container, packed);
+    ck_assert_mem_eq(packed, released, sizeof(released));
+    object_free(spec);
+}
+END_TEST
+
+START_TEST(an_older_service_keeps_its_defaults_until_its_task_spec_changes)
+{
+    ck_assert(keeps_its_tasks(TMPFS, TMPFS, 1));
+    ck_assert(keeps_its_tasks(TMPFS, TMPFS, 5));
+    ck_assert(keeps_its_tasks(FORBID, FORBID, 5));
+    ck_assert(!keeps_its_tasks(TMPFS, TMPFS ",\"User\":\"app\"", 1));
+    ck_assert(!keeps_its_tasks(TMPFS "," FORBID, TMPFS, 1));
+}
+END_TEST
+
+START_TEST(the_role_is_recorded_only_once_all_managers_keep_it)
+{
+    for (uint32_t level = 7; level <= STORE_LEVEL_DEFAULTS; level++) {
+        ServiceSpec *spec = stored(level, NULL, "\"Sysctls\":{\"net.core.somaxconn\":\"9\"}", 1);
+        struct given *g = given_new_of_level(level);
+        userns_spec_mark_role(g->store, NULL, false, spec->task);
+        ck_assert(spec->task->container->by_deploy_role == (level == STORE_LEVEL_DEFAULTS));
+        given_free(g);
+        object_free(spec);
+    }
+}
+END_TEST
+
+UNIT_MAIN("manager/api/task_defaults", a_new_service_has_dockers_defaults,
+          until_all_managers_are_upgraded_the_container_is_stored_as_version_0_1_did,
+          an_older_service_keeps_its_defaults_until_its_task_spec_changes,
+          the_role_is_recorded_only_once_all_managers_keep_it)
