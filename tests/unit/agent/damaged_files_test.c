@@ -1,6 +1,6 @@
 /* damaged_files_test.c - every byte of each kind of file that an agent keeps is damaged in turn.
- * Endpoint tables and volumes are in the tests of their folders; tests/e2e/test_damaged_data.py has
- * the kinds that only a running swarmd reads. */
+ * Endpoint tables and volumes are in the tests of their folders;
+ * tests/e2e/recovery/test_damaged_data.py has the kinds that only a running swarmd reads. */
 #include <netinet/in.h>
 #include <string.h>
 

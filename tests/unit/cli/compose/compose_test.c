@@ -1,5 +1,5 @@
 /* compose_test.c - files that are wrong, and what we do otherwise than docker. That the rest is as
- * docker has it is shown by tests/e2e/test_stack_differential.py. */
+ * docker has it is shown by tests/e2e/cli/test_stack_differential.py. */
 #include "cli/compose/compose.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* raft_disk_test.c - tests the marks of manager/raft/raft_disk.c, and how it ends;
- * tests/e2e/test_faults.py fills a real disk. */
+ * tests/e2e/recovery/test_faults.py fills a real disk. */
 #include "manager/raft/raft_disk.h"
 
 #include <fcntl.h>

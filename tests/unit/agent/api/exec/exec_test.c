@@ -1,5 +1,6 @@
 /* exec_test.c - exec over the API: a client on a socket, and a process that the test plays. What a
- * real one does is told in tests/unit/agent/shim/exec_test.c and tests/e2e/test_exec.py. */
+ * real one does is told in tests/unit/agent/shim/exec_test.c and tests/e2e/containers/test_exec.py.
+ */
 #include "agent/api/api.h"
 
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 """The keys and JSON types of our answers and events, in the newest version of the API and in the oldest,
 are those that shapes/ has. After a change that is meant, this writes the files anew:
 
-    SWARM_RENEW_SHAPES=1 /usr/bin/python3 -m pytest tests/e2e/test_shapes.py
+    SWARM_RENEW_SHAPES=1 /usr/bin/python3 -m pytest tests/e2e/api/test_shapes.py
 
 One host is given one of everything, through each of the two versions; it is asked when all is at rest.
 """
