@@ -3,7 +3,7 @@
 #define AGENT_IMAGE_ERRAND_H
 
 #include "agent/image/image.h"
-#include "agent/image/reference.h"
+#include "common/api/image_reference.h"
 #include "common/list.h"
 
 enum errand_kind { PULL, LOAD, IMPORT, DISTRIBUTION, LOOKUP, SAVE, PUSH, LOGIN };

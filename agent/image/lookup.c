@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "agent/image/errand.h"
-#include "agent/image/reference.h"
 #include "agent/image/store.h"
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
 

@@ -2,9 +2,9 @@
 #include "agent/image/visit.h"
 
 #include "agent/image/job.h"
-#include "agent/image/reference.h"
 #include "agent/image/selection.h"
 #include "agent/image/store.h"
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
 

@@ -4,7 +4,7 @@
 #include <openssl/evp.h>
 
 #include "agent/api/events/tell.h"
-#include "agent/image/reference.h"
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"

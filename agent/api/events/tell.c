@@ -7,7 +7,7 @@
 #include "agent/api/request/context.h"
 #include "agent/executor/local_id.h"
 #include "agent/image/image.h"
-#include "agent/image/reference.h"
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
 

@@ -7,7 +7,7 @@
 #include "agent/api/containers/visitor.h"
 #include "agent/api/events/tell.h"
 #include "agent/api/handlers.h"
-#include "agent/image/reference.h"
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
 

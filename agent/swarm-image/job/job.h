@@ -21,8 +21,8 @@
 #include <stdbool.h>
 
 #include "agent/image/manifest.h"
-#include "agent/image/reference.h"
 #include "agent/swarm-image/job/limits.h"
+#include "common/api/image_reference.h"
 
 #define JOB_FD 3
 

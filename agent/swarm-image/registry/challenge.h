@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "agent/image/reference.h"
+#include "common/api/image_reference.h"
 #include "common/err.h"
 
 struct challenge {

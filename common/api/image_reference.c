@@ -1,5 +1,5 @@
 /* reference.c - see reference.h. */
-#include "agent/image/reference.h"
+#include "common/api/image_reference.h"
 
 #include <assert.h>
 #include <ctype.h>

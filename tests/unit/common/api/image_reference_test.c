@@ -1,5 +1,5 @@
-/* Tests of agent/image/reference.c. */
-#include "agent/image/reference.h"
+/* Tests of common/api/image_reference.c. */
+#include "common/api/image_reference.h"
 
 #include "common/mem.h"
 #include "tests/lib/unit.h"
