@@ -18,7 +18,7 @@
 struct opening {
     uv_work_t work;
     struct request *request;
-    struct container *container; /* stays: the caller removes nothing meanwhile */
+    struct instance *container; /* stays: the caller removes nothing meanwhile */
     const struct container_spec *spec;
     unsigned wants;
     pid_t pid; /* 0: it rests */
@@ -50,7 +50,7 @@ static bool is_on_disk(const struct container_mount *m)
 
 static int make_files(struct opening *k, struct err *e)
 {
-    const struct container *c = k->container;
+    const struct instance *c = k->container;
     struct access *a = k->a;
     struct container_state_record record = c->record;
     if (a->id_base != 0 &&
@@ -132,7 +132,7 @@ static int open_mounts(struct opening *k, struct err *e)
 /* `upper` NULL: the image alone. */
 static int mount_layers(const struct opening *k, const char *upper, int *ret_fd, struct err *e)
 {
-    const struct container *c = k->container;
+    const struct instance *c = k->container;
     if (upper == NULL && k->spec->layers[1] == NULL) /* overlayfs wants two */
         return idmap_clone(k->spec->layers[0], k->a->userns, IDMAP_READ_ONLY, ret_fd, e);
     CLEANUP(freep) char *work = xasprintf("%s/work", c->data_dir);
@@ -189,7 +189,7 @@ static void open_all(uv_work_t *w)
 
 static void take_new(struct opening *k)
 {
-    struct container *c = k->container;
+    struct instance *c = k->container;
     if (k->host_ids_reason != NULL)
         create_use_host_ids(c, STEAL(k->host_ids_reason));
     if (c->record.id_base != 0 && !k->has_files)
@@ -198,7 +198,7 @@ static void take_new(struct opening *k)
     if (k->has_files)
         return;
     map_dels(&c->rt->containers, c->record.id);
-    container_free(c);
+    instance_free(c);
 }
 
 static void on_opened(uv_work_t *w, int status)
@@ -210,8 +210,8 @@ static void on_opened(uv_work_t *w, int status)
     request_finish(k->request, k->rv, k->rv < 0 ? &k->e : NULL);
 }
 
-static struct container *begin_new(struct runtime *rt, const struct container_spec *spec,
-                                   struct err *e)
+static struct instance *begin_new(struct runtime *rt, const struct container_spec *spec,
+                                  struct err *e)
 {
     struct container_state_record record = {.id = (char *)(uintptr_t)spec->id,
                                             .note = (char *)(uintptr_t)spec->note,
@@ -221,7 +221,7 @@ static struct container *begin_new(struct runtime *rt, const struct container_sp
     if (create_take_ids(rt, spec, &record.id_base, &reason, e) < 0)
         return NULL;
     record.host_ids_reason = reason;
-    struct container *c = container_new(rt, &record);
+    struct instance *c = instance_new(rt, &record);
     c->phase = PHASE_MAKING;
     return c;
 }
@@ -234,12 +234,12 @@ void runtime_access(struct runtime *rt, const struct container_spec *spec, unsig
     struct request *r = request_new(rt, cb, arg);
     *ret = (struct access){.mntns = -1, .root = -1, .userns = -1, .lower = -1, .upper = -1};
     bool is_new = spec->lasting && map_gets(&rt->containers, spec->id) == NULL;
-    struct container *c = is_new ? begin_new(rt, spec, &e) : container_find(rt, spec->id, &e);
+    struct instance *c = is_new ? begin_new(rt, spec, &e) : instance_find(rt, spec->id, &e);
     if (c == NULL) {
         request_finish_soon(r, e.code, &e);
         return;
     }
-    container_info(c, &info);
+    instance_info(c, &info);
     if (!is_new && info.state != CONTAINER_EXITED && info.pid == 0) {
         request_finish_soon(r, err_set(&e, ERR_UNAVAILABLE, "its swarm-shim does not answer"), &e);
         return;

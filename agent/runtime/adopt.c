@@ -387,13 +387,13 @@ static enum phase phase_of(const struct shim_status *s)
 /* The word of a shim that was silent when its container was taken over as running. */
 static void on_late_status(void *arg, int rv, const struct shim_reply *reply, const struct err *e)
 {
-    struct container *c = arg;
+    struct instance *c = arg;
     (void)rv;
     (void)e;
     if (reply == NULL || c->phase != PHASE_RUNNING)
         return; /* its end was told before, or nobody asks any more: `c` may be gone */
     if (reply->status.state == SHIM_STATE_EXITED) {
-        container_on_exited(c, reply);
+        instance_on_exited(c, reply);
         return;
     }
     c->status = reply->status;
@@ -405,7 +405,7 @@ static void on_late_status(void *arg, int rv, const struct shim_reply *reply, co
 
 static void take_over(struct runtime *rt, struct found *f)
 {
-    struct container *c = container_new(rt, &f->record);
+    struct instance *c = instance_new(rt, &f->record);
     c->phase = phase_of(&f->status);
     c->status = f->status;
     c->failure = STEAL(f->failure);
@@ -417,7 +417,7 @@ static void take_over(struct runtime *rt, struct found *f)
         log_warn("container %s: its user ids from %u are not of this pool -> kept", c->record.id,
                  f->record.id_base);
     if (f->control_fd >= 0) {
-        container_attach(c, f->control_fd, f->pidfd);
+        instance_attach(c, f->control_fd, f->pidfd);
         f->control_fd = f->pidfd = -1;
         if (c->phase == PHASE_EXITED)
             reap_begin(c);

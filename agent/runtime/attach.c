@@ -43,11 +43,11 @@ static void on_attached(void *arg, int rv, const struct shim_reply *reply, const
     on_reply(a->request, rv, reply, e);
 }
 
-/* As container_living(), and with room for one more request. */
-static struct container *container_ready(struct request *r, const char *id, const char *verb)
+/* As instance_living(), and with room for one more request. */
+static struct instance *container_ready(struct request *r, const char *id, const char *verb)
 {
     struct err e;
-    struct container *c = container_living(r, id, verb);
+    struct instance *c = instance_living(r, id, verb);
     if (c == NULL || shim_client_open_calls(c->shim) < SHIM_CALLS_MAX)
         return c;
     int rv = err_set(&e, ERR_LIMIT, "cannot %s container %s: %d requests wait for it, try again",
@@ -69,7 +69,7 @@ void runtime_attach(struct runtime *rt, const char *id, const struct runtime_std
         fds[n++] = given[i];
     }
     struct request *r = request_new(rt, cb, arg);
-    struct container *c = container_ready(r, id, "attach to");
+    struct instance *c = container_ready(r, id, "attach to");
     if (c == NULL)
         return;
     struct attaching *a = xmalloc(sizeof(*a));
@@ -82,7 +82,7 @@ void runtime_resize(struct runtime *rt, const char *id, uint16_t rows, uint16_t 
                     void *arg)
 {
     struct request *r = request_new(rt, cb, arg);
-    struct container *c = container_ready(r, id, "resize");
+    struct instance *c = container_ready(r, id, "resize");
     if (c != NULL)
         shim_client_call(c->shim, SHIM_RESIZE, rows, cols, NULL, 0, on_reply, r);
 }

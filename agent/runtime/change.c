@@ -49,7 +49,7 @@ static void run(struct job *j)
 static void on_run(struct job *j, const char *id)
 {
     struct change *k = CONTAINER_OF(j, struct change, job);
-    struct container *c = map_gets(&j->rt->containers, id);
+    struct instance *c = map_gets(&j->rt->containers, id);
     bool runs = c != NULL && c->phase == PHASE_RUNNING;
     if (runs && k->rv == 0 && k->kind != CHANGE_LIMITS)
         c->paused = freezes(k);
@@ -74,11 +74,11 @@ static void begin(struct request *r, const char *id, enum change_kind kind,
     job_queue(r->rt, id, &k->job, run, on_run);
 }
 
-/* As container_living(), and with room for one more change. */
-static struct container *container_ready(struct request *r, const char *id, const char *verb)
+/* As instance_living(), and with room for one more change. */
+static struct instance *container_ready(struct request *r, const char *id, const char *verb)
 {
     struct err e;
-    struct container *c = container_living(r, id, verb);
+    struct instance *c = instance_living(r, id, verb);
     if (c == NULL || job_count(r->rt, id) < WAITING_MAX)
         return c;
     int rv = err_set(&e, ERR_LIMIT, "cannot %s container %s: %d changes wait for it, try again",
@@ -90,7 +90,7 @@ static struct container *container_ready(struct request *r, const char *id, cons
 static void begin_freeze(struct request *r, const char *id, enum change_kind kind)
 {
     struct err e;
-    struct container *c = container_ready(r, id, "pause");
+    struct instance *c = container_ready(r, id, "pause");
     if (c == NULL)
         return;
     if (c->phase != PHASE_RUNNING || c->killed) { /* v1 would freeze it on its way out */

@@ -1,6 +1,6 @@
-/* container.h - one container as the runtime's parts see it. Not for other folders. */
-#ifndef AGENT_RUNTIME_CONTAINER_H
-#define AGENT_RUNTIME_CONTAINER_H
+/* instance.h - one container as the runtime's parts see it. Not for other folders. */
+#ifndef AGENT_RUNTIME_INSTANCE_H
+#define AGENT_RUNTIME_INSTANCE_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -26,7 +26,7 @@ enum phase {
     PHASE_REMOVING,
 };
 
-struct container {
+struct instance {
     struct runtime *rt;
     enum phase phase;
     struct container_state_record record;
@@ -78,28 +78,28 @@ struct request *request_new(struct runtime *rt, runtime_cb cb, void *arg);
 void request_finish(struct request *r, int rv, const struct err *e);
 void request_finish_soon(struct request *r, int rv, const struct err *e);
 
-struct container *container_new(struct runtime *rt, const struct container_state_record *record);
-void container_free(struct container *c); /* out of the map first; no shim */
-struct container *container_find(const struct runtime *rt, const char *id, struct err *e);
+struct instance *instance_new(struct runtime *rt, const struct container_state_record *record);
+void instance_free(struct instance *c); /* out of the map first; no shim */
+struct instance *instance_find(const struct runtime *rt, const char *id, struct err *e);
 /* The container of a request, living; NULL after the request was answered ("cannot VERB ..."). */
-struct container *container_living(struct request *r, const char *id, const char *verb);
-void container_attach(struct container *c, int control_fd, int pidfd);
-void container_detach(struct container *c); /* forgets its shim, if it has one */
+struct instance *instance_living(struct request *r, const char *id, const char *verb);
+void instance_attach(struct instance *c, int control_fd, int pidfd);
+void instance_detach(struct instance *c); /* forgets its shim, if it has one */
 /* Its shim says how it ended: struct shim_events. `arg` is the container. */
-void container_on_exited(void *arg, const struct shim_reply *reply);
+void instance_on_exited(void *arg, const struct shim_reply *reply);
 /* It is over: tells the runtime's owner. */
-void container_set_exited(struct container *c);
-void container_info(const struct container *c, struct container_info *ret);
+void instance_set_exited(struct instance *c);
+void instance_info(const struct instance *c, struct container_info *ret);
 
 /* The user ids of a new container, to be released; 0 = the host's, and then `*ret_reason` says why
  * and is the caller's to free. */
 int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint32_t *ret_base,
                     char **ret_reason, struct err *e);
 /* A new container turns out to need the host's ids: releases its own, and takes `reason`. */
-void create_use_host_ids(struct container *c, char *reason);
+void create_use_host_ids(struct instance *c, char *reason);
 
 /* runtime_create() for a lasting container that is EXITED. */
-void remake_begin(struct container *c, const struct container_spec *spec, struct request *r);
+void remake_begin(struct instance *c, const struct container_spec *spec, struct request *r);
 
 /* In a worker: /proc/<pid> as O_PATH, if that is still a process of the container; else -1. */
 int access_open_process(pid_t pid, const char *id);
@@ -109,13 +109,13 @@ void change_thaw(struct request *r, const char *id);
 
 /* Removes everything of a container and forgets it, then finishes `r` (NULL: nobody waits) with
  * `rv`, `e`. */
-void remove_begin(struct container *c, struct request *r, int rv, const struct err *e);
+void remove_begin(struct instance *c, struct request *r, int rv, const struct err *e);
 
 /* Lets the shim of an ended container go, and keeps the record that it leaves. */
-void reap_begin(struct container *c);
+void reap_begin(struct instance *c);
 
 /* Its shim has died: kills what still lives of it, then tells the end. */
-void kill_begin(struct container *c);
+void kill_begin(struct instance *c);
 
 /* What remove and adopt do in a worker: kills, removes groups and directories. `shim_pidfd` -1 if
  * there is none. */

@@ -14,7 +14,7 @@
 struct create {
     uv_work_t work;
     struct request *request;
-    struct container *container;
+    struct instance *container;
     const struct setup_env *env;
     const struct container_spec *spec;
     const struct userns_policy *userns;
@@ -55,18 +55,18 @@ static void prepare(uv_work_t *w)
         k->rv = setup_container(k->env, k->spec, &k->record, &k->made, &k->e);
 }
 
-static void forget(struct container *c)
+static void forget(struct instance *c)
 {
     map_dels(&c->rt->containers, c->record.id);
     if (c->record.id_base != 0)
         idranges_release(c->rt->ids, c->record.id_base);
-    container_free(c);
+    instance_free(c);
 }
 
 static void on_created(void *arg, int rv, const struct shim_reply *reply, const struct err *e)
 {
     struct create *k = arg;
-    struct container *c = k->container;
+    struct instance *c = k->container;
     struct request *r = k->request;
     free(k);
     if (r->rt->closing) { /* it stands or falls alone; the next runtime finds it */
@@ -83,7 +83,7 @@ static void on_created(void *arg, int rv, const struct shim_reply *reply, const 
 static void on_prepared(uv_work_t *w, int status)
 {
     struct create *k = CONTAINER_OF(w, struct create, work);
-    struct container *c = k->container;
+    struct instance *c = k->container;
     (void)status; /* never canceled: see prepare() */
     if (k->host_ids_reason != NULL)
         create_use_host_ids(c, STEAL(k->host_ids_reason));
@@ -96,7 +96,7 @@ static void on_prepared(uv_work_t *w, int status)
         request_finish(r, rv, &e);
         return;
     }
-    container_attach(c, k->made.control_fd, k->made.shim_pidfd);
+    instance_attach(c, k->made.control_fd, k->made.shim_pidfd);
     shim_client_expect(c->shim, 1, on_created, k);
     if (c->rt->closing) {
         /* Whoever asked hears that it was not made; the next start removes what there is of it. */
@@ -109,7 +109,7 @@ static void on_prepared(uv_work_t *w, int status)
 int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint32_t *ret_base,
                     char **ret_reason, struct err *e)
 {
-    const struct container *other =
+    const struct instance *other =
         spec->beside.id != NULL ? map_gets(&rt->containers, spec->beside.id) : NULL;
     bool has_ids = other != NULL && other->phase != PHASE_MAKING;
     *ret_base = 0;
@@ -127,7 +127,7 @@ int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint3
     return 0;
 }
 
-void create_use_host_ids(struct container *c, char *reason)
+void create_use_host_ids(struct instance *c, char *reason)
 {
     assert(c->record.id_base != 0);
     log_info("container %.12s: %s -> it gets the host's user ids", c->record.id, reason);
@@ -143,7 +143,7 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
     uint32_t base = 0;
     CLEANUP(freep) char *reason = NULL;
     int rv = spec_check(spec, &e);
-    struct container *c = rv == 0 ? map_gets(&rt->containers, spec->id) : NULL;
+    struct instance *c = rv == 0 ? map_gets(&rt->containers, spec->id) : NULL;
     if (c != NULL && c->phase == PHASE_EXITED && c->record.run > 0 && spec->lasting) {
         remake_begin(c, spec, r);
         return;
@@ -167,7 +167,7 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
                                                   .has_log = spec->log != LOG_NONE,
                                                   .log_file = log_file,
                                                   .run = spec->lasting ? 1 : 0};
-    k->container = container_new(rt, &record);
+    k->container = instance_new(rt, &record);
     k->container->phase = PHASE_MAKING;
     k->container->domainname = spec->domainname != NULL ? xstrdup(spec->domainname) : NULL;
     k->record = k->container->record;

@@ -102,7 +102,7 @@ static void on_reply(void *arg, int rv, const struct shim_reply *reply, const st
 static void on_prepared(uv_work_t *w, int status)
 {
     struct exec *x = CONTAINER_OF(w, struct exec, work);
-    struct container *c = x->rv == 0 ? container_find(x->rt, x->id, &x->e) : NULL;
+    struct instance *c = x->rv == 0 ? instance_find(x->rt, x->id, &x->e) : NULL;
     (void)status;
     if (x->rv == 0 && (c == NULL || c->shim == NULL || c->phase != PHASE_RUNNING))
         x->rv = err_set(&x->e, ERR_PRECONDITION, "exec: container %s is not running", x->id);
@@ -159,7 +159,7 @@ void runtime_exec(struct runtime *rt, const char *id, const struct runtime_exec 
                        .cb = cb,
                        .arg = arg};
     rt->pending++;
-    const struct container *c = container_find(rt, id, &x->e);
+    const struct instance *c = instance_find(rt, id, &x->e);
     if (c == NULL)
         x->rv = x->e.code;
     else if (c->phase != PHASE_RUNNING)

@@ -93,7 +93,7 @@ void runtime_name_address(struct runtime *rt, const char *id, const char *ip, ru
 {
     struct err e;
     struct request *r = request_new(rt, cb, arg);
-    struct container *c = container_find(rt, id, &e);
+    struct instance *c = instance_find(rt, id, &e);
     if (c != NULL && c->phase != PHASE_CREATED) {
         err_set(&e, ERR_PRECONDITION, "container %s was started before", id);
         c = NULL; /* what lies there is the container's by now */
@@ -117,7 +117,7 @@ void runtime_set_resolv_conf(struct runtime *rt, const char *id, const char *tex
 {
     struct err e;
     struct request *r = request_new(rt, cb, arg);
-    const struct container *c = container_find(rt, id, &e);
+    const struct instance *c = instance_find(rt, id, &e);
     if (c == NULL) {
         request_finish_soon(r, e.code, &e);
         return;

@@ -30,7 +30,7 @@ void runtime_keep(struct runtime *rt, const char *id, const int *fds, size_t n, 
 {
     assert(n <= RUNTIME_KEPT_MAX);
     struct request *r = request_new(rt, cb, arg);
-    struct container *c = container_living(r, id, "give descriptors to");
+    struct instance *c = instance_living(r, id, "give descriptors to");
     if (c != NULL)
         shim_client_call(c->shim, SHIM_KEEP, 0, 0, fds, n, on_keep, r);
 }
@@ -69,7 +69,7 @@ void runtime_kept(struct runtime *rt, const char *id, runtime_kept_cb cb, void *
     k->request = request_new(rt, on_answered, k);
     k->cb = cb;
     k->arg = arg;
-    struct container *c = container_living(k->request, id, "ask for the descriptors of");
+    struct instance *c = instance_living(k->request, id, "ask for the descriptors of");
     if (c == NULL)
         return;
     k->shim = c->shim;

@@ -28,7 +28,7 @@ static void run(uv_work_t *w)
     k->rv = cgroup_clear(k->rt->env.cgroups, k->cgroup_path, CLEAR_MS, &k->e);
 }
 
-static void set_exited(struct container *c, const struct killing *k)
+static void set_exited(struct instance *c, const struct killing *k)
 {
     c->status.exit_code = 128 + SIGKILL;
     c->status.exit_signal = SIGKILL;
@@ -36,14 +36,14 @@ static void set_exited(struct container *c, const struct killing *k)
     free(c->failure);
     c->failure = xasprintf("the container's swarm-shim died%s%s", k->rv < 0 ? "; " : "",
                            k->rv < 0 ? k->e.msg : "");
-    container_set_exited(c);
+    instance_set_exited(c);
 }
 
 static void on_run(uv_work_t *w, int status)
 {
     struct killing *k = CONTAINER_OF(w, struct killing, work);
     struct runtime *rt = k->rt;
-    struct container *c = map_gets(&rt->containers, k->id);
+    struct instance *c = map_gets(&rt->containers, k->id);
     (void)status;
     if (k->shim != NULL)
         shim_client_close(k->shim, runtime_client_closed, rt);
@@ -57,7 +57,7 @@ static void on_run(uv_work_t *w, int status)
     runtime_unref(rt);
 }
 
-void kill_begin(struct container *c)
+void kill_begin(struct instance *c)
 {
     struct killing *k = xcalloc(1, sizeof(*k));
     log_warn("container %s: its swarm-shim died -> it is killed, its exit code is lost",

@@ -36,10 +36,10 @@ static bool is_child_of(int proc, int shim_pidfd)
 int runtime_open_netns(const struct runtime *rt, const char *id, struct err *e)
 {
     struct container_info info;
-    const struct container *c = container_find(rt, id, e);
+    const struct instance *c = instance_find(rt, id, e);
     if (c == NULL)
         return ERR_NOT_FOUND;
-    container_info(c, &info);
+    instance_info(c, &info);
     if (info.pid == 0 || c->shim == NULL)
         return err_set(e, ERR_PRECONDITION, "the container does not run");
     CLEANUP(freep) char *path = xasprintf("/proc/%d", (int)info.pid);

@@ -26,7 +26,7 @@ static void run(struct job *j)
 static void on_run(struct job *j, const char *id)
 {
     struct keeping *k = CONTAINER_OF(j, struct keeping, job);
-    if (k->rv < 0 && container_find(j->rt, id, NULL) != NULL) /* else it was removed meanwhile */
+    if (k->rv < 0 && instance_find(j->rt, id, NULL) != NULL) /* else it was removed meanwhile */
         log_warn("container %s: %s -> a reboot will lose its exit code", id, k->e.msg);
     free(k->run_dir);
     free(k->data_dir);
@@ -41,7 +41,7 @@ static void on_reaped(void *arg, int rv, const struct shim_reply *reply, const s
     (void)e;
 }
 
-void reap_begin(struct container *c)
+void reap_begin(struct instance *c)
 {
     struct keeping *k = xcalloc(1, sizeof(*k));
     *k = (struct keeping){

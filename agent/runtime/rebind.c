@@ -80,11 +80,11 @@ void runtime_rebind_socket(struct runtime *rt, const char *id, const struct cont
                            runtime_cb cb, void *arg)
 {
     struct request *r = request_new(rt, cb, arg);
-    const struct container *c = container_living(r, id, "mount a socket in");
+    const struct instance *c = instance_living(r, id, "mount a socket in");
     struct container_info info;
     if (c == NULL)
         return;
-    container_info(c, &info);
+    instance_info(c, &info);
     struct rebind *k = xcalloc(1, sizeof(*k));
     *k = (struct rebind){.request = r,
                          .source = xstrdup(mount->source),

@@ -22,7 +22,7 @@ struct remake {
     struct job job;
     enum step step;
     struct request *request;
-    struct container *container; /* stays, and so does its record: PHASE_REMAKING */
+    struct instance *container; /* stays, and so does its record: PHASE_REMAKING */
     const struct container_spec *spec;
     struct container_state_record record; /* the next */
     bool record_touched;
@@ -96,7 +96,7 @@ static void attach_shim(struct remake *k)
 {
     int pidfd = fcntl(k->pidfd, F_DUPFD_CLOEXEC, 3);
     if (pidfd >= 0) {
-        container_attach(k->container, k->made.control_fd, pidfd);
+        instance_attach(k->container, k->made.control_fd, pidfd);
         return;
     }
     k->rv = err_errno(&k->e, errno, "keep hold of swarm-shim");
@@ -105,7 +105,7 @@ static void attach_shim(struct remake *k)
 
 static void check_wanted(struct remake *k)
 {
-    const struct container *c = k->container;
+    const struct instance *c = k->container;
     if (c->rt->closing || c->removal != NULL)
         k->rv = err_set(&k->e, ERR_CANCELED, "container %s is being removed", c->record.id);
     else if (c->shim == NULL)
@@ -115,7 +115,7 @@ static void check_wanted(struct remake *k)
 
 static void set_created(struct remake *k)
 {
-    struct container *c = k->container;
+    struct instance *c = k->container;
     state_record_done(&c->record);
     c->record = k->record;
     k->record = (struct container_state_record){0};
@@ -131,7 +131,7 @@ static void set_created(struct remake *k)
 
 static void finish(struct remake *k)
 {
-    struct container *c = k->container;
+    struct instance *c = k->container;
     if (c->removal != NULL)
         remove_begin(c, STEAL(c->removal), 0, NULL);
     closep(&k->pidfd);
@@ -143,7 +143,7 @@ static void finish(struct remake *k)
 /* k->step is over, with k->rv. */
 static void advance(struct remake *k)
 {
-    struct container *c = k->container;
+    struct instance *c = k->container;
     if (k->rv == 0 && k->step == STEP_PREPARE)
         attach_shim(k);
     if (k->rv == 0)
@@ -152,7 +152,7 @@ static void advance(struct remake *k)
         c->phase = PHASE_EXITED;
         finish(k);
     } else if (k->rv < 0) {
-        container_detach(c);
+        instance_detach(c);
         begin(k, STEP_DISCARD, discard);
     } else if (k->step == STEP_PREPARE) {
         k->step = STEP_AWAIT;
@@ -165,7 +165,7 @@ static void advance(struct remake *k)
     }
 }
 
-void remake_begin(struct container *c, const struct container_spec *spec, struct request *r)
+void remake_begin(struct instance *c, const struct container_spec *spec, struct request *r)
 {
     struct err e;
     int rv = 0, pidfd = -1;
@@ -195,7 +195,7 @@ void remake_begin(struct container *c, const struct container_spec *spec, struct
         k->record.host_ids_reason = xstrdup(c->record.host_ids_reason);
     k->record.has_log = spec->log != LOG_NONE;
     k->record.run++;
-    container_detach(c);
+    instance_detach(c);
     c->phase = PHASE_REMAKING;
     begin(k, STEP_PREPARE, prepare);
 }

@@ -144,7 +144,7 @@ void trash_empty(struct runtime *rt)
 
 struct removal {
     uv_work_t work;
-    struct container *container;
+    struct instance *container;
     struct request *request; /* NULL: nobody waits */
     int pidfd;
     int rv; /* what the request is told if removing works */
@@ -165,18 +165,18 @@ static void run(uv_work_t *w)
 static void on_run(uv_work_t *w, int status)
 {
     struct removal *k = CONTAINER_OF(w, struct removal, work);
-    struct container *c = k->container;
+    struct instance *c = k->container;
     struct runtime *rt = c->rt;
     (void)status;
     closep(&k->pidfd);
     if (k->removed < 0)
         log_warn("container %s: not fully removed: %s -> the next start tries again", c->record.id,
                  k->remove_error.msg);
-    container_detach(c);
+    instance_detach(c);
     map_dels(&rt->containers, c->record.id);
     if (c->record.id_base != 0 && k->removed == 0)
         idranges_release(rt->ids, c->record.id_base);
-    container_free(c);
+    instance_free(c);
     if (!rt->closing)
         trash_empty(rt);
     if (k->request != NULL && k->rv == 0 && k->removed < 0)
@@ -187,7 +187,7 @@ static void on_run(uv_work_t *w, int status)
     runtime_unref(rt);
 }
 
-void remove_begin(struct container *c, struct request *r, int rv, const struct err *e)
+void remove_begin(struct instance *c, struct request *r, int rv, const struct err *e)
 {
     struct removal *k = xcalloc(1, sizeof(*k));
     assert(c->phase != PHASE_REMOVING);
@@ -205,7 +205,7 @@ void runtime_remove(struct runtime *rt, const char *id, runtime_cb cb, void *arg
 {
     struct err e;
     struct request *r = request_new(rt, cb, arg);
-    struct container *c = container_find(rt, id, &e);
+    struct instance *c = instance_find(rt, id, &e);
     if (c == NULL)
         request_finish_soon(r, e.code, &e);
     else if (c->removal != NULL)

@@ -62,9 +62,9 @@ void request_finish_soon(struct request *r, int rv, const struct err *e)
 /* ---- one container ----------------------------------------------------------------------------
  */
 
-struct container *container_new(struct runtime *rt, const struct container_state_record *record)
+struct instance *instance_new(struct runtime *rt, const struct container_state_record *record)
 {
-    struct container *c = xcalloc(1, sizeof(*c));
+    struct instance *c = xcalloc(1, sizeof(*c));
     c->rt = rt;
     c->record = *record;
     c->record.id = xstrdup(record->id);
@@ -77,12 +77,12 @@ struct container *container_new(struct runtime *rt, const struct container_state
     c->record.log_file = record->log_file != NULL ? xstrdup(record->log_file) : NULL;
     c->log_path = log_place_path(rt->env.data_root, record);
     c->upper_path = xasprintf("%s/upper", c->data_dir);
-    struct container *before = map_sets(&rt->containers, record->id, c);
+    struct instance *before = map_sets(&rt->containers, record->id, c);
     assert(before == NULL);
     return c;
 }
 
-void container_free(struct container *c)
+void instance_free(struct instance *c)
 {
     assert(c->shim == NULL);
     state_record_done(&c->record);
@@ -96,9 +96,9 @@ void container_free(struct container *c)
     free(c);
 }
 
-struct container *container_find(const struct runtime *rt, const char *id, struct err *e)
+struct instance *instance_find(const struct runtime *rt, const char *id, struct err *e)
 {
-    struct container *c = map_gets(&rt->containers, id);
+    struct instance *c = map_gets(&rt->containers, id);
     if (c == NULL || c->phase == PHASE_MAKING || c->phase == PHASE_REMOVING) {
         err_set(e, ERR_NOT_FOUND, "no such container: %s", id);
         return NULL;
@@ -106,7 +106,7 @@ struct container *container_find(const struct runtime *rt, const char *id, struc
     return c;
 }
 
-void container_info(const struct container *c, struct container_info *ret)
+void instance_info(const struct instance *c, struct container_info *ret)
 {
     bool over = c->phase == PHASE_EXITED || c->phase == PHASE_REMAKING;
     *ret = (struct container_info){
@@ -134,13 +134,13 @@ void container_info(const struct container *c, struct container_info *ret)
     };
 }
 
-void container_set_exited(struct container *c)
+void instance_set_exited(struct instance *c)
 {
     struct runtime *rt = c->rt;
     struct container_info info;
     assert(c->phase == PHASE_CREATED || c->phase == PHASE_RUNNING);
     c->phase = PHASE_EXITED;
-    container_info(c, &info);
+    instance_info(c, &info);
     log_info("container %s: ended with code %d%s%s%s", c->record.id, info.exit_code,
              info.oom_killed ? ", out of memory" : "", info.error != NULL ? ": " : "",
              info.error != NULL ? info.error : "");
@@ -151,11 +151,11 @@ void container_set_exited(struct container *c)
 /* ---- what the shim says -----------------------------------------------------------------------
  */
 
-void container_on_exited(void *arg, const struct shim_reply *reply)
+void instance_on_exited(void *arg, const struct shim_reply *reply)
 {
-    struct container *c = arg;
+    struct instance *c = arg;
     if (c->phase == PHASE_REMAKING) {
-        container_detach(c); /* remake.c misses it */
+        instance_detach(c); /* remake.c misses it */
         return;
     }
     c->status = reply->status;
@@ -165,7 +165,7 @@ void container_on_exited(void *arg, const struct shim_reply *reply)
         c->failure =
             xasprintf("%.*s: %s", (int)reply->text_len, reply->text, strerror(reply->error));
     reap_begin(c);
-    container_set_exited(c);
+    instance_set_exited(c);
 }
 
 void runtime_client_closed(void *rt)
@@ -175,24 +175,24 @@ void runtime_client_closed(void *rt)
 
 static void on_gone(void *arg)
 {
-    struct container *c = arg;
+    struct instance *c = arg;
     if (c->phase == PHASE_CREATED || c->phase == PHASE_RUNNING) {
         kill_begin(c);
         return;
     }
-    container_detach(c);
+    instance_detach(c);
 }
 
-void container_detach(struct container *c)
+void instance_detach(struct instance *c)
 {
     if (c->shim != NULL)
         shim_client_close(c->shim, runtime_client_closed, c->rt);
     c->shim = NULL;
 }
 
-void container_attach(struct container *c, int control_fd, int pidfd)
+void instance_attach(struct instance *c, int control_fd, int pidfd)
 {
-    static const struct shim_events events = {.on_exited = container_on_exited, .on_gone = on_gone};
+    static const struct shim_events events = {.on_exited = instance_on_exited, .on_gone = on_gone};
     assert(c->shim == NULL);
     c->rt->pending++;
     c->shim = shim_client_new(c->rt->loop, control_fd, pidfd, &events, c);
@@ -207,10 +207,10 @@ static void on_passed(void *arg, int rv, const struct shim_reply *reply, const s
     request_finish(arg, rv, e);
 }
 
-struct container *container_living(struct request *r, const char *id, const char *verb)
+struct instance *instance_living(struct request *r, const char *id, const char *verb)
 {
     struct err e;
-    struct container *c = container_find(r->rt, id, &e);
+    struct instance *c = instance_find(r->rt, id, &e);
     if (c != NULL && (c->shim == NULL || c->phase == PHASE_EXITED || c->phase == PHASE_REMAKING)) {
         err_set(&e, ERR_PRECONDITION, "cannot %s container %s: it is not running", verb, id);
         c = NULL;
@@ -248,7 +248,7 @@ static void on_frozen_killed(void *arg, int rv, const struct shim_reply *reply, 
 void runtime_signal(struct runtime *rt, const char *id, int signo, runtime_cb cb, void *arg)
 {
     struct request *r = request_new(rt, cb, arg);
-    struct container *c = container_living(r, id, "kill");
+    struct instance *c = instance_living(r, id, "kill");
     if (c == NULL)
         return;
     c->killed = c->killed || signo == SIGKILL;
@@ -262,7 +262,7 @@ void runtime_signal(struct runtime *rt, const char *id, int signo, runtime_cb cb
 static void on_started(void *arg, int rv, const struct shim_reply *reply, const struct err *e)
 {
     struct passing *s = arg;
-    struct container *c = map_gets(&s->request->rt->containers, s->id);
+    struct instance *c = map_gets(&s->request->rt->containers, s->id);
     if (rv == 0 && c != NULL && c->phase == PHASE_CREATED) {
         c->phase = PHASE_RUNNING;
         c->status = reply->status;
@@ -276,7 +276,7 @@ void runtime_start(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
 {
     struct err e;
     struct request *r = request_new(rt, cb, arg);
-    struct container *c = container_living(r, id, "start");
+    struct instance *c = instance_living(r, id, "start");
     if (c == NULL)
         return;
     if (c->phase != PHASE_CREATED) {
@@ -293,10 +293,10 @@ void runtime_start(struct runtime *rt, const char *id, runtime_cb cb, void *arg)
 int runtime_inspect(const struct runtime *rt, const char *id, struct container_info *ret,
                     struct err *e)
 {
-    const struct container *c = container_find(rt, id, e);
+    const struct instance *c = instance_find(rt, id, e);
     if (c == NULL)
         return ERR_NOT_FOUND;
-    container_info(c, ret);
+    instance_info(c, ret);
     return 0;
 }
 
@@ -304,19 +304,19 @@ void runtime_list(const struct runtime *rt,
                   void (*each)(void *arg, const struct container_info *info), void *arg)
 {
     size_t it = 0;
-    struct container *c;
+    struct instance *c;
     while ((c = map_next(&rt->containers, &it, NULL, NULL)) != NULL) {
         struct container_info info;
         if (c->phase == PHASE_MAKING || c->phase == PHASE_REMOVING)
             continue;
-        container_info(c, &info);
+        instance_info(c, &info);
         each(arg, &info);
     }
 }
 
 int runtime_stats(const struct runtime *rt, const char *id, struct cgroup_stats *ret, struct err *e)
 {
-    const struct container *c = container_find(rt, id, e);
+    const struct instance *c = instance_find(rt, id, e);
     if (c == NULL)
         return ERR_NOT_FOUND;
     return cgroup_stats(rt->env.cgroups, c->cgroup_path, ret, e);
@@ -324,7 +324,7 @@ int runtime_stats(const struct runtime *rt, const char *id, struct cgroup_stats 
 
 int runtime_pids(const struct runtime *rt, const char *id, struct buf *ret, struct err *e)
 {
-    const struct container *c = container_find(rt, id, e);
+    const struct instance *c = instance_find(rt, id, e);
     return c == NULL ? ERR_NOT_FOUND : cgroup_pids(rt->env.cgroups, c->cgroup_path, ret, e);
 }
 
@@ -446,9 +446,9 @@ void runtime_unref(struct runtime *rt)
     void (*closed)(void *) = rt->closed;
     void *arg = rt->closed_arg;
     size_t it = 0;
-    struct container *c;
+    struct instance *c;
     while ((c = map_next(&rt->containers, &it, NULL, NULL)) != NULL)
-        container_free(c);
+        instance_free(c);
     runtime_free(rt);
     if (closed != NULL)
         closed(arg);
@@ -464,10 +464,10 @@ static void on_close(struct defer *d)
     struct closing *closing = CONTAINER_OF(d, struct closing, soon);
     struct runtime *rt = closing->rt;
     size_t it = 0;
-    struct container *c;
+    struct instance *c;
     free(closing);
     while ((c = map_next(&rt->containers, &it, NULL, NULL)) != NULL)
-        container_detach(c);
+        instance_detach(c);
     runtime_unref(rt);
 }
 

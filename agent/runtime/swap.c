@@ -203,7 +203,7 @@ void runtime_swap_files(struct runtime *rt, const char *id, const struct contain
     struct request *r = request_new(rt, cb, arg);
     struct container_info info;
     struct err e;
-    const struct container *c = container_living(r, id, "swap the files of");
+    const struct instance *c = instance_living(r, id, "swap the files of");
     if (c == NULL)
         return;
     if (n == 0) {
@@ -215,7 +215,7 @@ void runtime_swap_files(struct runtime *rt, const char *id, const struct contain
                             &e);
         return;
     }
-    container_info(c, &info);
+    instance_info(c, &info);
     struct swap *k = xcalloc(1, sizeof(*k));
     *k = (struct swap){
         .request = r, .files = files, .n = n, .pid = info.pid, .id_base = info.id_base};

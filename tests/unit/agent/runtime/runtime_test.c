@@ -471,7 +471,7 @@ START_TEST(who_has_got_its_pid_is_not_taken_for_the_container)
     up();
     struct container_spec spec = sh("true");
     ok(rig_create(&r, &spec));
-    struct container *c = container_find(r.rt, spec.id, NULL);
+    struct instance *c = instance_find(r.rt, spec.id, NULL);
     pid_t own = c->status.pid;
     c->status.pid = getpid();
     ck_assert_int_eq(runtime_open_netns(r.rt, spec.id, NULL), ERR_PRECONDITION);
