@@ -17,6 +17,8 @@ folder(agent_secret ${D}/secret LINK proto common)
 folder(agent_executor ${D}/executor
        LINK agent_runtime agent_image agent_network agent_overlay agent_resolver agent_volume agent_logs
             agent_secret agent_probe proto common)
+file(GLOB_RECURSE executor_parts CONFIGURE_DEPENDS ${D}/container/*.c ${D}/standalone/*.c)
+target_sources(agent_executor PRIVATE ${executor_parts})
 folder(agent_transfer ${D}/transfer LINK agent_volume proto common PkgConfig::SECCOMP)
 folder(agent_task ${D}/task LINK proto common)
 folder(agent_session ${D}/session LINK proto common)
