@@ -13,11 +13,11 @@
 #include <unistd.h>
 
 #include "agent/agent_internal.h"
+#include "agent/container/runner.h"
+#include "agent/container/spec/launch.h"
 #include "agent/disk_collector.h"
 #include "agent/docker_socket.h"
-#include "agent/executor/launch.h"
 #include "agent/executor/log_server.h"
-#include "agent/executor/runner.h"
 #include "agent/host/host.h"
 #include "agent/host/roots.h"
 #include "agent/host_check.h"

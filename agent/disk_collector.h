@@ -10,7 +10,7 @@
 #ifndef AGENT_DISK_COLLECTOR_H
 #define AGENT_DISK_COLLECTOR_H
 
-#include "agent/executor/runner.h"
+#include "agent/container/runner.h"
 #include "common/disk/disk_space.h"
 
 struct disk_collector;

@@ -11,10 +11,10 @@
 
 #include "agent/agent_internal.h"
 #include "agent/api/events/tell.h"
+#include "agent/container/runner.h"
 #include "agent/disk_collector.h"
 #include "agent/executor/gate_try.h"
 #include "agent/executor/log_server.h"
-#include "agent/executor/runner.h"
 #include "agent/host/used_ports.h"
 #include "agent/host_check.h"
 #include "agent/network/netlink/netns.h"

@@ -4,7 +4,7 @@
 
 #include "agent/agent.h"
 #include "agent/agent_internal.h"
-#include "agent/executor/runner.h"
+#include "agent/container/runner.h"
 #include "agent/image/image.h"
 #include "agent/options/options_reload.h"
 #include "common/log.h"

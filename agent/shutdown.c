@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "agent/agent_internal.h"
-#include "agent/executor/shutdown.h"
 #include "agent/options/options.h"
+#include "agent/standalone/shutdown.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
 #include "common/log.h"

@@ -17,7 +17,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "agent/executor/containers.h"
+#include "agent/container/containers.h"
 #include "agent/node/node.h"
 #include "agent/session/session.h"
 #include "common/err.h"

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "agent/executor/resolve.h"
+#include "agent/container/spec/resolve.h"
 #include "agent/secret/secrets.h"
 #include "common/buf.h"
 #include "common/mem.h"

@@ -3,7 +3,7 @@
 
 #include <ctype.h>
 
-#include "agent/executor/unit.h"
+#include "agent/container/container.h"
 #include "common/mem.h"
 #include "proto/gate/update_gate.h"
 

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "agent/executor/unit.h"
+#include "agent/container/container.h"
 #include "agent/logs/log_reader.h"
 #include "common/list.h"
 #include "common/log.h"

@@ -10,11 +10,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/executor/connect.h"
-#include "agent/executor/launch_log.h"
-#include "agent/executor/resolve.h"
-#include "agent/executor/unit.h"
-#include "agent/executor/unit_log.h"
+#include "agent/container/connect.h"
+#include "agent/container/container.h"
+#include "agent/container/container_log.h"
+#include "agent/container/spec/launch_log.h"
+#include "agent/container/spec/resolve.h"
 #include "agent/image/reclaim.h"
 #include "common/disk/reach.h"
 #include "common/fs.h"

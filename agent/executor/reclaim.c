@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "agent/executor/unit.h"
+#include "agent/container/container.h"
 #include "common/log.h"
 #include "common/mem.h"
 

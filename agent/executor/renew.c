@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "agent/executor/unit.h"
+#include "agent/container/container.h"
 #include "common/mem.h"
 
 struct renewal {

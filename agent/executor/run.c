@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/executor/connect.h"
-#include "agent/executor/resolve.h"
-#include "agent/executor/unit.h"
-#include "agent/executor/unit_log.h"
+#include "agent/container/connect.h"
+#include "agent/container/container.h"
+#include "agent/container/container_log.h"
+#include "agent/container/spec/resolve.h"
 #include "agent/image/reclaim.h"
 #include "agent/volume/volume.h"
 #include "common/log.h"

@@ -1,7 +1,7 @@
 /* used_ports.c - see used_ports.h. */
 #include "agent/host/used_ports.h"
 
-#include "agent/executor/containers.h"
+#include "agent/container/containers.h"
 #include "common/mem.h"
 #include "proto/message.h"
 #include "proto/port.h"

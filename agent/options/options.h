@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <stdio.h>
 
-#include "agent/executor/limits.h"
+#include "agent/container/spec/limits.h"
 #include "common/buf.h"
 #include "common/disk/disk_space.h"
 #include "common/err.h"

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "agent/runtime/setup/idmap.h"
 #include "agent/runtime/setup/plan_mounts.h"
 #include "agent/runtime/setup/rootfs.h"

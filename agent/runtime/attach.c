@@ -1,7 +1,7 @@
 /* attach.c - runtime_attach(), runtime_resize(): the shim does both, see agent/shim/relay.h. */
 #include <errno.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "common/mem.h"
 
 _Static_assert(RUNTIME_ATTACHED_MAX == SHIM_PARTIES_MAX, "runtime.h promises what the shim can do");

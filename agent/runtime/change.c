@@ -1,6 +1,6 @@
 /* change.c - the control groups of a living container: runtime_pause(), runtime_unpause(),
  * runtime_set_limits(). They are jobs of the container's: the last one asked for holds. */
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "agent/runtime/job.h"
 #include "common/mem.h"
 

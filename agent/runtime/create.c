@@ -4,7 +4,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "agent/runtime/setup/log_place.h"
 #include "agent/runtime/spec/spec_check.h"
 #include "agent/shim/libc/sys.h"

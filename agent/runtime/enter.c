@@ -6,7 +6,7 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "agent/shim/libc/sys.h"
 #include "common/mem.h"
 

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "agent/runtime/setup/idmap.h"
 #include "agent/shim/protocol/report.h"
 #include "common/mem.h"

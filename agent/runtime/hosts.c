@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "common/buf.h"
 #include "common/fs.h"
 #include "common/mem.h"

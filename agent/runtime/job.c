@@ -1,7 +1,7 @@
 /* job.c - see job.h. */
 #include "agent/runtime/job.h"
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "common/mem.h"
 
 static void begin(struct job *j);

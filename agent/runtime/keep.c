@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "common/mem.h"
 
 _Static_assert(RUNTIME_KEPT_MAX == SHIM_KEPT_MAX, "runtime.h promises what the shim can do");

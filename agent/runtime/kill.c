@@ -6,7 +6,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "common/log.h"
 #include "common/mem.h"
 

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "common/fs.h"
 #include "common/mem.h"
 

@@ -4,7 +4,7 @@
  * killed, the shim's own record is still in the run directory. */
 #include <stdlib.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "agent/runtime/job.h"
 #include "common/log.h"
 #include "common/mem.h"

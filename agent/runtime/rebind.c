@@ -6,8 +6,8 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-#include "agent/runtime/container.h"
 #include "agent/runtime/enter.h"
+#include "agent/runtime/instance.h"
 #include "agent/runtime/job.h"
 #include "agent/runtime/setup/idmap.h"
 #include "agent/runtime/setup/rootfs.h"

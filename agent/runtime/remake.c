@@ -10,7 +10,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "agent/runtime/job.h"
 #include "agent/runtime/setup/log_place.h"
 #include "common/log.h"

@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "agent/runtime/setup/rootfs.h"
 #include "agent/shim/libc/sys.h"
 #include "common/fs.h"

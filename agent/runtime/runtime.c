@@ -10,7 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "agent/runtime/setup/log_place.h"
 #include "common/fs.h"
 #include "common/log.h"

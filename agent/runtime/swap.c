@@ -13,8 +13,8 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "agent/runtime/container.h"
 #include "agent/runtime/enter.h"
+#include "agent/runtime/instance.h"
 #include "agent/runtime/job.h"
 #include "agent/runtime/setup/memory_files.h"
 #include "agent/shim/libc/sys.h"

@@ -15,7 +15,7 @@ from table import Row, Series
 PEER = "Docker Swarm"
 FEW = 10
 MANY = int(os.environ.get("BENCH_OBJECTS", "5000"))
-CONTAINERS_MAX = 4000  # a host of ours has no more: agent/executor/commands.h
+CONTAINERS_MAX = 4000  # a host of ours has no more: agent/standalone/commands.h
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "200"))
 
 

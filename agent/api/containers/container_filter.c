@@ -5,7 +5,7 @@
 #include "agent/api/json/container_json.h"
 #include "agent/api/json/host_config.h"
 #include "agent/api/json/network_json.h"
-#include "agent/executor/local_id.h"
+#include "agent/container/spec/local_id.h"
 #include "common/mem.h"
 
 static bool is_made_from(const struct container_view *v, const char *image)

@@ -7,7 +7,7 @@
 #include "agent/api/json/shapes.h"
 #include "agent/api/request/call.h"
 #include "agent/api/spec/container_request.h"
-#include "agent/executor/resolve.h"
+#include "agent/container/spec/resolve.h"
 #include "agent/image/image.h"
 #include "common/json.h"
 #include "common/mem.h"

@@ -5,7 +5,7 @@
 #include "agent/api/events/tell.h"
 #include "agent/api/handlers.h"
 #include "agent/api/request/context.h"
-#include "agent/executor/commands.h"
+#include "agent/standalone/commands.h"
 #include "common/clock.h"
 #include "common/mem.h"
 #include "proto/filters.h"

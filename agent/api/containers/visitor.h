@@ -9,7 +9,7 @@
 #define AGENT_API_VISITOR_H
 
 #include "agent/api/request/context.h"
-#include "agent/executor/visit.h"
+#include "agent/container/visit.h"
 #include "agent/image/visit.h"
 
 #define API_VISITS_MAX 64

@@ -5,7 +5,7 @@
 
 #include "agent/api/json/network_json.h"
 #include "agent/api/request/context.h"
-#include "agent/executor/local_id.h"
+#include "agent/container/spec/local_id.h"
 #include "agent/image/image.h"
 #include "common/api/image_reference.h"
 #include "common/json.h"

@@ -11,7 +11,7 @@
 
 #include <jansson.h>
 
-#include "agent/executor/containers.h"
+#include "agent/container/containers.h"
 #include "common/list.h"
 
 #define EXECS_MAX       512

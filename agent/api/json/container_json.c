@@ -7,7 +7,7 @@
 
 #include "agent/api/json/host_config.h"
 #include "agent/api/json/network_json.h"
-#include "agent/executor/local_id.h"
+#include "agent/container/spec/local_id.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"

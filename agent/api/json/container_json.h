@@ -6,7 +6,7 @@
 #include <stdbool.h>
 
 #include "agent/api/containers/name_pattern.h"
-#include "agent/executor/containers.h"
+#include "agent/container/containers.h"
 #include "common/buf.h"
 #include "proto/filters.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "agent/api/json/network_json.h"
-#include "agent/executor/defaults.h"
+#include "agent/container/spec/defaults.h"
 #include "common/json.h"
 #include "common/mem.h"
 

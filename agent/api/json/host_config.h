@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "agent/executor/containers.h"
+#include "agent/container/containers.h"
 
 json_t *host_config_json(const struct container_view *v);
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "agent/api/request/context.h"
-#include "agent/executor/local_id.h"
+#include "agent/container/spec/local_id.h"
 #include "common/json.h"
 #include "common/mem.h"
 

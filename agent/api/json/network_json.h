@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "agent/executor/containers.h"
+#include "agent/container/containers.h"
 #include "proto/filters.h"
 
 #define NETWORK_JSON_COUNT 3

@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "agent/executor/containers.h"
+#include "agent/container/containers.h"
 
 #define STATS_LINKS_MAX 8
 

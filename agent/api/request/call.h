@@ -1,4 +1,4 @@
-/* call.h - a request that waits for a command on a container (agent/executor/commands.h):
+/* call.h - a request that waits for a command on a container (agent/standalone/commands.h):
  *
  *     struct call *c = call_new(a, r, 204);
  *     call_begun(c, command_pause(a->runner, name, &c->waiter, &e), &e);
@@ -8,7 +8,7 @@
 #define AGENT_API_CALL_H
 
 #include "agent/api/request/context.h"
-#include "agent/executor/commands.h"
+#include "agent/standalone/commands.h"
 
 struct call {
     struct waiter waiter;

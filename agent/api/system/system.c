@@ -10,7 +10,7 @@
 #include "agent/api/proxy/manager_ask.h"
 #include "agent/api/request/context.h"
 #include "agent/api/system/info.h"
-#include "agent/executor/runner.h"
+#include "agent/container/runner.h"
 #include "agent/image/image.h"
 #include "common/fs.h"
 #include "common/mem.h"

@@ -85,7 +85,7 @@ static bool has_names(const struct known_network *n)
 }
 
 /* Lower is better. Among equal ranks a task of the caller's stack is found on that stack's own
- * network, where its hostname resolves for itself, too (agent/executor/connect.c). */
+ * network, where its hostname resolves for itself, too (agent/container/connect.c). */
 static unsigned preference(const struct table *t, uint32_t caller, const struct names_found *f)
 {
     bool is_own_task =

@@ -5,14 +5,14 @@
 #include <string.h>
 #include <uv.h>
 
-#include "agent/executor/runner.h"
+#include "agent/container/runner.h"
 #include "agent/image/config.h"
 #include "agent/secret/secrets.h"
 #include "agent/volume/volume.h"
 #include "common/fs.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "tests/unit/agent/executor/played.h"
+#include "tests/unit/agent/container/played.h"
 
 static char dir[64];
 static uv_loop_t uv;

@@ -1,5 +1,5 @@
 /* runtime_test.c - tests agent/runtime/runtime.c with real containers: life, death and figures. */
-#include "agent/runtime/container.h"
+#include "agent/runtime/instance.h"
 #include "tests/unit/agent/runtime/rig.h"
 
 #include <sys/file.h>

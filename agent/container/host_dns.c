@@ -1,0 +1,101 @@
+/* host_dns.c - see host_dns.h. */
+#include "agent/container/host_dns.h"
+
+#include <assert.h>
+#include <fcntl.h>
+
+#include "agent/container/connect.h"
+#include "agent/container/container.h"
+#include "common/buf.h"
+#include "common/fs.h"
+#include "common/log.h"
+#include "common/mem.h"
+
+#define HOST_PATH      "/etc/resolv.conf"
+#define UPSTREAM_PATH  "/run/systemd/resolve/resolv.conf" /* systemd-resolved.service(8) */
+#define FILE_BYTES_MAX 65536
+#define POLL_MS        2000
+
+static void on_poll(struct timer *t);
+static void read_again(uv_work_t *w);
+static void on_read(uv_work_t *w, int status);
+
+void host_dns_init(struct runner *r, const struct dns_defaults *defaults)
+{
+    r->dns = (struct host_dns){.defaults = *defaults};
+    timer_init(&r->dns.poll, r->loop, on_poll);
+}
+
+char *host_dns_read(const struct host_dns *d, enum container_net net)
+{
+    CLEANUP(buf_done) struct buf file = {0};
+    CLEANUP(buf_done) struct buf upstream = {0};
+    /* A missing file names no server. On the host's network the stub listener can be reached. */
+    (void)fs_read_file(AT_FDCWD, HOST_PATH, FILE_BYTES_MAX, &file, NULL);
+    if (net != NET_HOST && resolv_conf_is_stub(buf_str(&file)))
+        (void)fs_read_file(AT_FDCWD, UPSTREAM_PATH, FILE_BYTES_MAX, &upstream, NULL);
+    return resolv_conf_of_host(buf_str(&file), buf_str(&upstream), &d->defaults);
+}
+
+void host_dns_open(struct host_dns *d)
+{
+    assert(d->text == NULL);
+    d->text = host_dns_read(d, NET_PRIVATE);
+    if (!resolv_conf_has_servers(d->text))
+        log_warn(HOST_PATH " names no name server, so containers cannot resolve external names: "
+                           "add one there, or set \"dns\" in daemon.json");
+}
+
+void host_dns_watch(struct runner *r)
+{
+    if (!r->closing && !r->dns.is_reading && !timer_running(&r->dns.poll))
+        timer_start_beat(&r->dns.poll, POLL_MS);
+}
+
+void host_dns_stop(struct host_dns *d)
+{
+    timer_stop(&d->poll);
+}
+
+void host_dns_done(struct host_dns *d)
+{
+    assert(!d->is_reading);
+    free(STEAL(d->text));
+}
+
+static void on_poll(struct timer *t)
+{
+    struct runner *r = CONTAINER_OF(t, struct runner, dns.poll);
+    r->dns.is_reading = true;
+    r->n_working++;
+    int rv = uv_queue_work(loop_uv(r->loop), &r->dns.work, read_again, on_read);
+    assert(rv == 0);
+}
+
+static void read_again(uv_work_t *w)
+{
+    struct host_dns *d = CONTAINER_OF(w, struct host_dns, work);
+    d->next = host_dns_read(d, NET_PRIVATE);
+}
+
+/* A file without servers is being rewritten, or the link is down: the old servers stay. */
+static void on_read(uv_work_t *w, int status)
+{
+    struct runner *r = CONTAINER_OF(w, struct runner, dns.work);
+    CLEANUP(freep) char *text = STEAL(r->dns.next);
+    (void)status;
+    r->dns.is_reading = false;
+    bool is_usable = !r->closing && resolv_conf_has_servers(text);
+    if (is_usable) {
+        free(r->dns.text);
+        r->dns.text = STEAL(text);
+    }
+    LIST_FOR_EACH(u, &r->units, struct unit, link) {
+        if (!u->on_overlay)
+            continue;
+        if (is_usable)
+            connect_update_servers(u);
+        host_dns_watch(r);
+    }
+    runner_work_done(r);
+}

@@ -1,0 +1,49 @@
+/* launch.h - a resolved spec as the runtime wants it: struct container_spec, and the memory that it
+ * points to. Pure, but for launch_ports(). */
+#ifndef AGENT_EXECUTOR_LAUNCH_H
+#define AGENT_EXECUTOR_LAUNCH_H
+
+#include "agent/container/spec/limits.h"
+#include "agent/container/spec/record.h"
+#include "agent/executor/files.h"
+#include "agent/network/network.h"
+#include "agent/runtime/spec/container_spec.h"
+#include "common/err.h"
+
+struct launch {
+    struct container_spec spec; /* everything in it is ours or the record's */
+    char **args, **env, **groups, **cap_add, **cap_drop, **extra_hosts, **sysctls;
+    struct container_mount *mounts;
+    struct container_rlimit *rlimits;
+    struct container_device *devices;
+    char *log_file, *log_attrs, *log_description; /* launch_log.h */
+    char *resolv_conf, *host_ids_reason;
+};
+
+/* Borrows record, layers, note, id and `files` (NULL: none) until launch_done(). `mount_sources`:
+ * unit_mount_sources(). `host_resolv` is the result of host_dns_read(). `limits` hold
+ * where the spec has none.
+ */
+int launch_make(struct launch *l, const char *id, const char *note, const struct record *r,
+                const struct limits *limits, char *const *layers, char *const *mount_sources,
+                const struct files *files, const char *host_resolv, struct err *e);
+void launch_done(struct launch *l);
+
+/* "host" or "private"; any other word is the default. */
+enum container_userns launch_userns_mode(const char *word);
+
+enum container_net launch_net(const AssignedSpec *spec);
+enum container_net launch_net_of(const TaskSpec *t);
+
+/* What of a standalone container's spec no start could ever carry out. */
+int launch_check(const TaskSpec *t, struct err *e);
+
+/* Borrows from `t`. A limit of processes below 0 means none, whatever the node's default is. */
+struct cgroup_limits launch_limits(const TaskSpec *t, const struct limits *otherwise);
+
+/* The host-mode ports, for network_attach(), with the addresses that this host has now; the array
+ * is the caller's to free. ERR_INVALID for SCTP, for ports out of range, and where the host has no
+ * address at which one is to listen. */
+int launch_ports(const AssignedSpec *spec, struct network_port **ret, size_t *ret_n, struct err *e);
+
+#endif

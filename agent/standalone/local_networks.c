@@ -1,0 +1,251 @@
+/* local_networks.c - see local_networks.h: which there are, in memory and on disk. One write at a
+ * time, in a worker; what changes meanwhile goes with the next. */
+#include "agent/standalone/local_networks.h"
+
+#include <assert.h>
+#include <fcntl.h>
+
+#include "agent/standalone/local_subnet.h"
+#include "agent/standalone/standalone.h"
+#include "common/disk/checksum.h"
+#include "common/log.h"
+#include "common/mem.h"
+#include "proto/message.h"
+
+#define FILE_BYTES_MAX (128u << 20)
+
+static char *path_of(const struct runner *r)
+{
+    return xasprintf("%s/network/local", r->data_root);
+}
+
+const LocalNetwork *local_network_at(const struct runner *r, size_t i)
+{
+    return i < r->locals.n_made ? r->locals.all[i] : NULL;
+}
+
+const LocalNetwork *local_network_find(const struct runner *r, const char *ref)
+{
+    const LocalNetwork *n, *by_name = NULL, *by_id = NULL;
+    for (size_t i = 0; (n = local_network_at(r, i)) != NULL; i++) {
+        const struct shown_id shown = local_id_shown(n->id);
+        /* Places say the one, clients the other: no name may stand in their way. */
+        if (strcmp(n->id, ref) == 0 || strcmp(shown.s, ref) == 0)
+            return n;
+        if (strcmp(n->name, ref) == 0)
+            by_name = n;
+        if (strlen(ref) >= PLACE_SHORT_ID_CHARS && strncmp(shown.s, ref, strlen(ref)) == 0)
+            by_id = n;
+    }
+    return by_name != NULL ? by_name : by_id;
+}
+
+static void append(struct locals *l, LocalNetwork *n)
+{
+    l->all = xreallocarray(l->all, l->n + 1, sizeof(*l->all));
+    l->all[l->n++] = n;
+}
+
+static void drop(struct locals *l, size_t i)
+{
+    message_wipe_free(l->all[i]);
+    memmove(&l->all[i], &l->all[i + 1], (--l->n - i) * sizeof(*l->all));
+}
+
+static void tell(struct runner *r, const LocalNetwork *n, const char *action)
+{
+    log_info("network %s of this host: %s", n->name, action);
+    const struct shown_id id = local_id_shown(n->id);
+    runner_tell(
+        r,
+        &(struct runner_event){
+            .type = "network", .action = action, .id = id.s, .name = n->name, .driver = "bridge"});
+}
+
+/* ---------------------------------------------------------------- the disk */
+
+static bool makes_sense(const LocalNetwork *n)
+{
+    struct id id;
+    return id_parse(n->id, &id) && !id_is_none(id) && n->name[0] != '\0' && n->network != NULL &&
+           n->network->local && network_is_valid(n->network);
+}
+
+int locals_load(struct runner *r, struct err *e)
+{
+    CLEANUP(freep) char *path = path_of(r);
+    CLEANUP(buf_done) struct buf bytes = {0};
+    int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_PROTOBUF, FILE_BYTES_MAX, &bytes, e);
+    if (rv == ERR_CORRUPT)
+        return err_set(
+            e, rv,
+            "%s is damaged: its checksum does not match -> put back a copy of it; or move "
+            "it away, and create this host's bridge networks again",
+            path);
+    if (rv < 0)
+        return rv == ERR_NOT_FOUND ? 0 : err_wrap(e, "%s", path);
+    LocalNetworks *file = local_networks__unpack(NULL, bytes.len, bytes.data);
+    for (size_t i = 0; file != NULL && i < file->n_networks; i++)
+        if (makes_sense(file->networks[i]))
+            append(&r->locals, message_copy(&file->networks[i]->base));
+    if (file == NULL || file->n_networks != r->locals.n) {
+        log_error("%s makes no sense -> networks of this host are missing: make them again", path);
+        checksum_keep_damaged(AT_FDCWD, path);
+    }
+    r->locals.n_made = r->locals.n;
+    message_wipe_free(file);
+    return 0;
+}
+
+void locals_done(struct runner *r)
+{
+    while (r->locals.n > 0)
+        drop(&r->locals, r->locals.n - 1);
+    free(r->locals.all);
+}
+
+struct writing {
+    uv_work_t work;
+    struct runner *runner;
+    char *path;
+    struct buf bytes;
+    size_t n_new;    /* networks that are made by it */
+    uint64_t number; /* the waiters that have it are answered by it */
+    int rv;
+    struct err e;
+};
+
+static void save(struct runner *r);
+
+static void write_file(uv_work_t *work)
+{
+    struct writing *w = CONTAINER_OF(work, struct writing, work);
+    w->rv = checksum_write_file(AT_FDCWD, w->path, CHECKSUM_PROTOBUF, w->bytes.data, w->bytes.len,
+                                &w->e);
+}
+
+static void on_written(uv_work_t *work, int status)
+{
+    CLEANUP(freep) struct writing *w = CONTAINER_OF(work, struct writing, work);
+    struct runner *r = w->runner;
+    struct locals *l = &r->locals;
+    (void)status; /* nobody cancels it */
+    for (size_t i = 0; i < w->n_new; i++) {
+        if (w->rv < 0) {
+            drop(l, l->n_made);
+            continue;
+        }
+        local_place_publish(r, l->all[l->n_made]);
+        tell(r, l->all[l->n_made++], "create");
+    }
+    LIST_FOR_EACH(waiter, &l->waiters, struct waiter, link)
+        if (waiter->number == w->number)
+            waiter_settle(waiter, 0, w->rv < 0 ? &w->e : NULL);
+    waiters_release(&l->waiters);
+    l->is_saving = false;
+    if (l->is_dirty)
+        save(r);
+    buf_done(&w->bytes);
+    free(w->path);
+    runner_work_done(r);
+}
+
+static void save(struct runner *r)
+{
+    struct locals *l = &r->locals;
+    l->is_dirty = l->is_saving;
+    if (l->is_saving)
+        return;
+    LocalNetworks file = LOCAL_NETWORKS__INIT;
+    file.networks = l->all;
+    file.n_networks = l->n;
+    struct writing *w = xcalloc(1, sizeof(*w));
+    *w = (struct writing){
+        .runner = r, .path = path_of(r), .n_new = l->n - l->n_made, .number = ++l->n_writes};
+    w->bytes.len = local_networks__pack(
+        &file, buf_reserve(&w->bytes, local_networks__get_packed_size(&file) + 1));
+    l->is_saving = true;
+    r->n_working++;
+    int rv = uv_queue_work(loop_uv(r->loop), &w->work, write_file, on_written);
+    assert(rv == 0);
+}
+
+int local_networks_await(struct runner *r, struct waiter *w)
+{
+    waiter_add(&r->locals.waiters, w, r->loop, UNTIL_ANSWERED);
+    w->number = r->locals.n_writes + 1;
+    save(r);
+    return 0;
+}
+
+/* ---------------------------------------------------------------- commands */
+
+/* A worker has nobody to ask for the swarm's names. Who is on one by this name would find itself on
+ * the new network after its next start. */
+static bool is_name_in_use(struct runner *r, const char *name)
+{
+    LIST_FOR_EACH(u, &r->units, struct unit, link) {
+        for (size_t i = 0; i < u->n_networks; i++)
+            if (strcmp(u->networks[i].name, name) == 0)
+                return true;
+        const Place *p = u->standalone != NULL ? place_on(u->standalone->o, name) : NULL;
+        if (p != NULL && p->number != 0)
+            return true;
+    }
+    return false;
+}
+
+static int complete(struct runner *r, LocalNetwork *n, struct err *e)
+{
+    const struct locals *l = &r->locals;
+    CLEANUP(freep) struct local_address *own = NULL;
+    size_t n_own = 0;
+    if (l->n >= LOCAL_NETWORKS_MAX)
+        return err_set(e, ERR_LIMIT, "this host has %d networks: remove some (network prune)",
+                       LOCAL_NETWORKS_MAX);
+    for (size_t i = 0; i < l->n; i++)
+        if (strcmp(l->all[i]->name, n->name) == 0)
+            return err_set(e, ERR_EXISTS, "network with name %s already exists", n->name);
+    if (is_name_in_use(r, n->name))
+        return err_set(e, ERR_EXISTS,
+                       "network with name %s already exists: it is the swarm's, and containers of "
+                       "this host are on it -> choose another name",
+                       n->name);
+    if (ip_local_addresses(&own, &n_own, e) < 0)
+        return e->code;
+    const struct local_ground ground = {l->all, l->n, own, n_own};
+    field_set(&n->id, id_text(id_new(r->loop)).s);
+    n->created_ns = loop_wall_ns(r->loop);
+    return local_subnet_complete(n->network, &ground, e);
+}
+
+int local_network_create(struct runner *r, LocalNetwork *asked, struct shown_id *ret_id,
+                         struct waiter *w, struct err *e)
+{
+    if (complete(r, asked, e) < 0) {
+        message_wipe_free(asked);
+        return e->code;
+    }
+    *ret_id = local_id_shown(asked->id);
+    append(&r->locals, asked);
+    return local_networks_await(r, w);
+}
+
+int local_network_remove(struct runner *r, const LocalNetwork *n, struct err *e)
+{
+    struct locals *l = &r->locals;
+    const char *user = local_network_user(r, n);
+    size_t i = 0;
+    if (user != NULL)
+        return err_set(e, ERR_DENIED,
+                       "error while removing network: network %s id %s has active endpoints: stop "
+                       "or disconnect container %s",
+                       n->name, local_id_shown(n->id).s, user);
+    while (l->all[i] != n)
+        i++;
+    local_place_withdraw(r, n);
+    tell(r, n, "destroy");
+    drop(l, i);
+    l->n_made--;
+    return 0;
+}

@@ -1,0 +1,149 @@
+/* sharing.c - what a standalone container has of others: their mounts (--volumes-from), and
+ * namespaces of one of them or of the host. */
+#include "agent/standalone/standalone.h"
+#include "common/mem.h"
+#include "proto/message.h"
+
+#define HOSTNAME_CHARS 12 /* of its id, where a container has no other */
+
+/* The other's error is not this container's 404: clients would pull the image for it. */
+static const struct unit *find_other(struct runner *r, const char *ref, const char *flag,
+                                     struct err *e)
+{
+    const struct unit *u = unit_by_ref(r, ref, e);
+    if (u == NULL) {
+        e->code = ERR_INVALID;
+        err_wrap(e, "%s", flag);
+    }
+    return u;
+}
+
+/* ---------------------------------------------------------------- mounts */
+
+/* What was asked for by name stays; an anonymous volume, and what came from an earlier container
+ * (those from `n_own` on), give way. */
+static void borrow(ContainerSpec *c, size_t n_own, const Mount *theirs, bool read_only)
+{
+    size_t i = 0;
+    while (i < c->n_mounts && strcmp(c->mounts[i]->target, theirs->target) != 0)
+        i++;
+    if (i < n_own && (c->mounts[i]->type != MOUNT__TYPE__VOLUME || c->mounts[i]->source[0] != '\0'))
+        return;
+    if (i < c->n_mounts)
+        message_wipe_free(c->mounts[i]);
+    else
+        c->mounts = xreallocarray(c->mounts, ++c->n_mounts, sizeof(*c->mounts));
+    Mount *m = c->mounts[i] = message_copy(&theirs->base);
+    m->read_only |= read_only;
+    m->no_copy = m->type == MOUNT__TYPE__VOLUME;
+}
+
+static int borrow_all(struct runner *r, ContainerSpec *c, size_t n_own, const char *from,
+                      struct err *e)
+{
+    CLEANUP(freep) char *ref = xstrndup(from, strcspn(from, ":"));
+    const char *mode = from + strlen(ref);
+    if (mode[0] != '\0' && strcmp(mode, ":ro") != 0 && strcmp(mode, ":rw") != 0)
+        return err_set(e, ERR_INVALID, "--volumes-from: invalid mode: %.100s", mode + 1);
+    const struct unit *other = find_other(r, ref, "--volumes-from", e);
+    if (other == NULL)
+        return e->code;
+    const ContainerSpec *theirs = other->record.spec->spec->container;
+    for (size_t i = 0; i < theirs->n_mounts; i++)
+        if (theirs->mounts[i]->type != MOUNT__TYPE__TMPFS)
+            borrow(c, n_own, theirs->mounts[i], strcmp(mode, ":ro") == 0);
+    return c->n_mounts > CONTAINER_MOUNTS_MAX
+               ? err_set(e, ERR_INVALID, "more than %d mounts", CONTAINER_MOUNTS_MAX)
+               : 0;
+}
+
+/* ---------------------------------------------------------------- namespaces */
+
+static const char *beside_id(const Standalone *o)
+{
+    return o->network_of[0] != '\0' ? o->network_of : o->pids_of[0] != '\0' ? o->pids_of : NULL;
+}
+
+static int resolve_network(struct runner *r, Standalone *o, struct err *e)
+{
+    const struct unit *other = find_other(r, o->network_of, "--network", e);
+    if (other == NULL)
+        return e->code;
+    if (other->standalone != NULL && other->standalone->o->network_of[0] != '\0')
+        return err_set(e, ERR_INVALID,
+                       "container %s is on the network of container %.12s: name that one",
+                       other->record.name, other->standalone->o->network_of);
+    const char *name = other->record.spec->spec->container->hostname;
+    CLEANUP(freep)
+    char *hostname = name[0] != '\0' ? xstrdup(name) : xstrndup(other->id, HOSTNAME_CHARS);
+    if (!o->has_host_names)
+        field_set(&o->spec->container->hostname, hostname);
+    field_set(&o->network_of, other->id);
+    if (launch_net(other->record.spec) == NET_HOST) /* there is nothing to join */
+        field_set(&o->spec->networks[0]->target, "host");
+    return 0;
+}
+
+static int resolve_pids(struct runner *r, Standalone *o, struct err *e)
+{
+    const struct unit *other = find_other(r, o->pids_of, "--pid", e);
+    if (other == NULL)
+        return e->code;
+    field_set(&o->pids_of, other->id);
+    return strcmp(beside_id(o), other->id) == 0 ? 0
+                                                : err_set(e, ERR_UNIMPLEMENTED,
+                                                          "--network and --pid must name the same "
+                                                          "container: it gets that one's user ids");
+}
+
+int sharing_resolve(struct runner *r, Standalone *o, struct err *e)
+{
+    ContainerSpec *c = o->spec->container;
+    size_t n_own = c->n_mounts;
+    for (size_t i = 0; i < o->n_volumes_from; i++)
+        if (borrow_all(r, c, n_own, o->volumes_from[i], e) < 0)
+            return e->code;
+    if (o->has_host_names)
+        field_set(&c->hostname, r->node.hostname);
+    if (o->network_of[0] != '\0' && resolve_network(r, o, e) < 0)
+        return e->code;
+    return o->pids_of[0] != '\0' ? resolve_pids(r, o, e) : 0;
+}
+
+/* 0: it does not run. */
+static pid_t pid_of(const struct standalone *s, const char *id)
+{
+    struct container_info info;
+    bool runs = runtime_inspect(s->unit->runner->runtime, id, &info, NULL) == 0 &&
+                info.state == CONTAINER_RUNNING;
+    return runs ? info.pid : 0;
+}
+
+void sharing_launch(const struct standalone *s, struct container_spec *spec)
+{
+    const Standalone *o = s->o;
+    spec->host_pids = o->has_host_pids;
+    spec->host_ipc = o->has_host_ipc;
+    spec->host_names = o->has_host_names;
+    if (beside_id(o) != NULL)
+        spec->beside =
+            (struct container_beside){.id = beside_id(o),
+                                      .pid = pid_of(s, beside_id(o)),
+                                      .net = o->network_of[0] != '\0' && spec->net != NET_HOST,
+                                      .pids = o->pids_of[0] != '\0'};
+}
+
+int sharing_check(const struct standalone *s, struct err *e)
+{
+    const char *id = beside_id(s->o);
+    if (id == NULL || pid_of(s, id) != 0)
+        return 0;
+    const struct unit *other = unit_by_ref(s->unit->runner, id, NULL);
+    return other != NULL ? err_set(e, ERR_EXISTS,
+                                   "cannot join the namespaces of container %s: it is not running",
+                                   other->record.name)
+                         : err_set(e, ERR_EXISTS,
+                                   "cannot join the namespaces of container %.12s: it was removed; "
+                                   "make this one anew",
+                                   id);
+}

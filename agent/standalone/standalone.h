@@ -1,0 +1,185 @@
+/* standalone.h - the life of a container that a person has made: what standalone*.c, attachment.c
+ * and commands.c share. It drives a unit as a task would, and keeps it over many runs.
+ *
+ *     NEW ─► IDLE ─► ADDRESSING ─► MOUNTING ─► MAKING ─► CONNECTING ─► STARTING ─► RUNNING
+ *            │ ▲         └────────────┴──────────┴───────────┴────────────┴─► ENDING ◄─┘
+ *            │ └─────────────────────── RELEASING ◄──────── CLEARING ◄──────────┘
+ *            └─► REMOVING
+ *
+ * Commands only say what is wanted, and add a waiter; standalone_advance() gets there. */
+#ifndef AGENT_EXECUTOR_STANDALONE_H
+#define AGENT_EXECUTOR_STANDALONE_H
+
+#include "agent/container/container.h"
+#include "proto/network/network_address.h"
+#include "proto/standalone.pb-c.h"
+
+#define PLACE_SHORT_ID_CHARS 12           /* of a network or a container, as people see it */
+#define STANDALONE_NOTE      "standalone" /* what the runtime keeps; all else is in our own file */
+
+enum stage {
+    STAGE_NEW,        /* its volumes are made, its file written: nobody sees it yet */
+    STAGE_IDLE,       /* no process; if it is wanted, until `delay` is over */
+    STAGE_ADDRESSING, /* the leader is asked for its place on networks of the swarm */
+    STAGE_MOUNTING,
+    STAGE_MAKING,
+    STAGE_CONNECTING,
+    STAGE_STARTING,
+    STAGE_RUNNING,
+    STAGE_ENDING,    /* until nothing of this run lives */
+    STAGE_CLEARING,  /* off its networks */
+    STAGE_RELEASING, /* the leader takes the addresses back */
+    STAGE_REMOVING,
+};
+
+/* The task of a Place's attachment. */
+struct claim {
+    struct executor_req *step; /* start or wait */
+    bool waits;                /* it is wait */
+    bool is_known;             /* to the leader */
+    uint64_t released;         /* its number, while the leader has not been told; 0: none */
+};
+
+struct standalone {
+    struct unit *unit; /* which owns us */
+    Standalone *o;     /* as on disk, or about to be */
+    enum stage stage;
+    bool busy;          /* a step is on its way, and brings us back */
+    struct defer kick;  /* of standalone_advance() */
+    struct err failure; /* why this run does not begin; code 0: nothing against it */
+    int64_t began_ns;   /* when it set out for this run */
+
+    bool was_made;   /* somebody was told that it is there */
+    bool by_command; /* the next or present start is a person's, not the policy's */
+    bool is_restart; /* and that person has said `restart` */
+    bool must_remove;
+    struct timer delay; /* before the policy's next start */
+    uint64_t delay_ms;
+
+    struct runtime_stdio joiners[RUNTIME_ATTACHED_MAX]; /* who waits for the next run */
+    size_t n_joiners;
+    uint16_t rows, cols; /* of its terminal; 0: not said */
+
+    /* unit->record.spec: o->spec, with the networks that it has a place on, by their ids */
+    AssignedSpec assigned;
+    TaskSpec placed;
+    NetworkAttachment places[TASK_NETWORKS_MAX], *place_list[TASK_NETWORKS_MAX];
+
+    /* attachment.c */
+    struct claim claims[TASK_NETWORKS_MAX]; /* by Place.slot - 1 */
+    Place *asking;                          /* of o->places: the leader is asked for it */
+    unsigned n_releasing;
+    struct timer ask_again;
+    uint64_t asked_at_ms;
+
+    /* rewire.c */
+    struct list rewirings; /* in their order; the first may have begun */
+
+    /* standalone_file.c */
+    bool is_dirty, is_saving;
+    struct timer save_again;
+};
+
+/* standalone.c */
+/* A unit for `o`, which is taken; IDLE. */
+struct standalone *standalone_new(struct runner *r, Standalone *o);
+void standalone_free(struct standalone *s); /* with its unit */
+void standalone_stop_timers(struct standalone *s);
+void standalone_begin(struct standalone *s);   /* of one that was asked for just now */
+void standalone_advance(struct standalone *s); /* soon, from the loop */
+/* The step on its way is over; `failure` (NULL: none) ends the run before it begins. */
+void standalone_step_done(struct standalone *s, const struct err *failure);
+/* A run that has not begun yet shall not. */
+void standalone_abort(struct standalone *s, const struct err *why);
+void standalone_on_exit(struct standalone *s);
+void standalone_found(struct standalone *s, const struct container_info *info); /* at the start */
+void standalone_resume(struct standalone *s);                                   /* and then */
+/* It runs, or is about to again. */
+bool standalone_is_active(const struct standalone *s);
+
+/* standalone_stdio.c */
+int standalone_keep_joiner(struct standalone *s, const struct runtime_stdio *stdio, struct err *e);
+void standalone_join_all(struct standalone *s); /* to the container that is about to be let go */
+void standalone_drop_joiners(struct standalone *s);
+
+/* standalone_file.c: <data_root>/standalone/<id>, one packed Standalone each */
+/* Makes a unit of each. Blocks: at the start. For a file that makes no sense there is one that can
+ * only be removed. */
+int standalone_load_all(struct runner *r, struct err *e);
+/* `o` has changed; standalone_advance() comes when that is on disk, or has failed to. */
+void standalone_save(struct standalone *s);
+void standalone_on_save_again(struct timer *t);
+void standalone_delete_file(struct standalone *s); /* a step */
+
+/* standalone_name.c */
+/* ERR_INVALID, or ERR_EXISTS if another container has it. Without the API's leading slash. */
+int standalone_check_name(struct runner *r, const char *name, struct err *e);
+char *standalone_make_name(struct runner *r); /* "brisk_heron"; the caller's to free */
+
+/* sharing.c: what it has of other containers, and of the host */
+/* Of one that is to be made: the mounts of `volumes_from` go into its spec; the containers whose
+ * namespaces it joins are named by their ids from now on. */
+int sharing_resolve(struct runner *r, Standalone *o, struct err *e);
+/* Adds its namespaces to what launch_make() has made; borrows from `s`. */
+void sharing_launch(const struct standalone *s, struct container_spec *spec);
+/* ERR_EXISTS unless the container that it joins runs, if there is one. */
+int sharing_check(const struct standalone *s, struct err *e);
+
+/* places.c: o->places, and what its unit sees of them */
+bool places_make_sense(const Standalone *o);
+bool places_are_for(const char *target);                  /* it is not bridge, host or none */
+Place *place_on(const Standalone *o, const char *target); /* or NULL */
+/* The first of its networks on which it has no address yet; NULL: none. */
+const NetworkAttachment *places_missing(const struct standalone *s);
+/* In a free slot, and nothing known of it; NULL: there is none. */
+Place *place_new(struct standalone *s, const char *target, struct err *e);
+/* Saves. ERR_DENIED: it is on that network already, under another of its names. */
+int place_set(struct standalone *s, Place *p, struct id network, uint32_t address, struct err *e);
+void place_free(struct standalone *s, Place *p);
+void attachment_place(struct standalone *s); /* unit->record, after `o` has changed */
+
+/* local_networks.c */
+int locals_load(struct runner *r, struct err *e); /* blocks: at the start */
+void locals_done(struct runner *r);
+
+/* local_place.c: its places on networks of this host (local_networks.h), which have no `number` */
+int local_place_take(struct standalone *s, Place *p, const LocalNetwork *n,
+                     const NetworkAttachment *to, struct err *e);
+void local_place_release(struct standalone *s, Place *p);
+void local_place_renamed(struct standalone *s);
+void local_place_take_in(struct runner *r); /* at the start, once it is known who runs */
+/* The overlay hears of the network and who is on it; that it is gone. */
+void local_place_publish(struct runner *r, const LocalNetwork *n);
+void local_place_withdraw(struct runner *r, const LocalNetwork *n);
+
+/* rewire.c: `network connect` and `disconnect`, one after the other, between runs or within one */
+/* Takes `which`. The waiter is answered. ERR_LIMIT: too many wait. */
+enum rewire { REWIRE_CONNECT, REWIRE_DISCONNECT, REWIRE_MEND };
+int rewire_add(struct standalone *s, enum rewire what, NetworkAttachment *which, struct waiter *w,
+               struct err *e);
+/* At the start, once it is known whether it runs: off the network that was coming or going. */
+void rewire_take_in(struct standalone *s);
+/* Of one that was found running: what an earlier swarmd has left half done is done to its end. */
+void rewire_mend(struct standalone *s);
+bool rewire_advance(struct standalone *s); /* false: there is nothing to do now */
+/* False: the step that has failed was not its. */
+bool rewire_fail(struct standalone *s, const struct err *why);
+void rewire_abort(struct standalone *s, const struct err *why); /* it waits no longer for others */
+void rewire_free_all(struct standalone *s);
+
+/* attachment.c: its places on networks of the swarm (Attachment of proto/objects.proto);
+ * those on networks of this host it passes on */
+void attachment_ask(struct standalone *s, const NetworkAttachment *to); /* a step */
+void attachment_cancel(struct standalone *s); /* ends that step, if it is on its way */
+void attachment_on_ask_again(struct timer *t);
+void attachment_on_running(struct standalone *s);
+/* Forgets the address, or all. Only when the disk has that is the leader told, which is a step: the
+ * next swarmd must not use what is another's by then. True: nothing is left to tell; else ask again
+ * with the next standalone_advance(), and before any attachment_ask(). */
+void attachment_release(struct standalone *s, Place *p);
+void attachment_release_all(struct standalone *s);
+bool attachment_tell_released(struct standalone *s);
+/* The verbs for the tasks that attachments are. */
+extern const struct executor attachment_executor;
+
+#endif
