@@ -22,7 +22,7 @@ def newer_docker():
 
 
 # Where our requests have nothing to be compared with, the comparison is no test, not a skipped one.
-collect_ignore = [] if newer_docker() else ["test_cli_differential.py", "test_stack_differential.py"]
+collect_ignore = [] if newer_docker() else ["cli/test_cli_differential.py", "cli/test_stack_differential.py"]
 
 
 def pytest_collection_modifyitems(items):

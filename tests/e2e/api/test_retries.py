@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 
+from lib.clients import SWARM
 from lib.cutter import Cutter
 from lib.services import leader, service_spec, tasks_of
 from lib.wait import wait_until
-from test_cli_differential import SWARM
 
 HOSTS = ("h1", "h2", "h3")
 QUICK = ("--update-monitor", "100ms", "--rollback-monitor", "100ms", "--stop-grace-period", "0s")

@@ -13,8 +13,8 @@ import threading
 
 import pytest
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-SWARM = os.environ.get("SWARM_BIN", os.path.join(ROOT, "build", "bin", "swarm"))
+from lib.clients import SWARM
+
 DOCKER = "/usr/local/bin/docker"  # conftest.py has seen that it is new enough
 
 SERVICE = {

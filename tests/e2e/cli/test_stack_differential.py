@@ -16,9 +16,11 @@ import urllib.parse
 
 import pytest
 
-from test_cli_differential import DOCKER, INFO, ROOT, SWARM, Server
+from lib.clients import SWARM
+from lib.lab import ROOT
+from test_cli_differential import DOCKER, INFO, Server
 
-FOLDER = os.path.join(ROOT, "tests", "e2e", "compose")
+FOLDER = os.path.join(ROOT, "tests", "e2e", "cli", "compose")
 FILES = sorted(glob.glob(FOLDER + "/*.yml")) + [ROOT + "/deploy/stacks/voting/voting.yml"]
 VARIABLES = {"SET": "value", "EMPTY": "", "NUMBER": "8", "YES": "yes", "TRICKY": "${SET} $$",
              "REGISTRY": "registry.lan:5000", "DATA_HOST": "h1"}

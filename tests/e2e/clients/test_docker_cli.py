@@ -15,7 +15,7 @@ import pytest
 from lib.lab import Lab
 from lib.wait import wait_until
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "lib"))
 from image_tools import Image, tar  # noqa: E402  pylint: disable=wrong-import-position
 
 DEBIANS = "/usr/bin/docker"  # of docker.io, which install-deps brings: never missing

@@ -48,7 +48,7 @@ def daemons(lab):
     def start(host):
         host.up(1)
         host.exec("h1", "sh", "-c", "echo nameserver 10.77.0.254 >>/etc/resolv.conf")
-        image = load_image(host, "view:1", program(pathlib.Path(__file__).parent / "lib/view.sh", "bin/view"))
+        image = load_image(host, "view:1", program(pathlib.Path(__file__).parents[1] / "lib/view.sh", "bin/view"))
         docker = Docker(host, "h1", image)
         docker("swarm", "init", "--advertise-addr", host.ip("h1"))
         return docker

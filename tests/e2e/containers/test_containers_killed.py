@@ -13,7 +13,7 @@ from lib.containers import SECOND_NS, Boxes
 from lib.registry import push
 from lib.wait import wait_until
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "lib"))
 from image_tools import Image, entry, tar  # noqa: E402  pylint: disable=wrong-import-position
 
 STEPS_MS = (0, 15, 30, 45, 60, 80, 100, 130, 170, 220, 300, 400)

@@ -2,7 +2,7 @@
 import os
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "lib"))
 from image_tools import Image, tar  # noqa: E402  pylint: disable=wrong-import-position
 
 from lib.registry import push  # noqa: E402  pylint: disable=wrong-import-position

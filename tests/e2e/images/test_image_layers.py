@@ -11,7 +11,7 @@ import tarfile
 
 import pytest
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "lib"))
 from image_tools import (Image, Store, directory, entry, gz, hardlink, symlink, tar,  # noqa: E402
                          zstd)
 

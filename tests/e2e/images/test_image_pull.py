@@ -10,7 +10,7 @@ import urllib.request
 
 import pytest
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "lib"))
 import hostile_registry as hr  # noqa: E402
 from image_tools import (OCI_INDEX, OCI_MANIFEST, OCI_TAR, OCI_ZSTD, Image, Store,  # noqa: E402
                          digest, directory, tar, zstd)

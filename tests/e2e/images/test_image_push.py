@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "lib"))
 import hostile_registry as hr  # noqa: E402  pylint: disable=wrong-import-position
 from image_tools import OCI_MANIFEST, Image, Store, digest, tar  # noqa: E402  pylint: disable=wrong-import-position
 from taking_registry import Registry, cut_after  # noqa: E402  pylint: disable=wrong-import-position

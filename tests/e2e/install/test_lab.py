@@ -10,7 +10,7 @@ import pytest
 from lib.lab import Lab
 from lib.wait import wait_until
 
-FAKE_DAEMON = os.path.join(os.path.dirname(__file__), "lib", "fake_daemon.py")
+FAKE_DAEMON = os.path.join(os.path.dirname(__file__), "..", "lib", "fake_daemon.py")
 PYTHON = "/usr/bin/python3"
 
 

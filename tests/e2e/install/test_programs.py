@@ -6,7 +6,9 @@ import subprocess
 
 import pytest
 
-BIN = os.environ.get("LAB_BIN") or os.path.join(os.path.dirname(__file__), "..", "..", "build", "bin")
+from lib.lab import ROOT
+
+BIN = os.environ.get("LAB_BIN") or os.path.join(ROOT, "build", "bin")
 STATIC = ("swarm-shim",)
 
 

@@ -10,8 +10,8 @@ from lib.wait import wait_until
 
 HOSTS = ("h1", "h2", "h3")
 SMALL = "h3"  # its data lie on a disk of 320 MiB
-JUNK = os.path.join(os.path.dirname(__file__), "lib", "junk.py")
-REGISTRY = os.path.join(os.path.dirname(__file__), "lib", "bad_registry.py")
+JUNK = os.path.join(os.path.dirname(__file__), "..", "lib", "junk.py")
+REGISTRY = os.path.join(os.path.dirname(__file__), "..", "lib", "bad_registry.py")
 BAD_REGISTRY_PORT = 5999
 
 

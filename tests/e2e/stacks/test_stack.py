@@ -1,14 +1,12 @@
 """A stack's life under our own command line, on a real swarm; and in turns with docker's two."""
-import os
 import subprocess
 
 import pytest
 
+from lib.clients import DOCKERS, SWARM
 from lib.services import tasks_of
 from lib.wait import wait_until
-from test_cli_differential import SWARM
 
-DOCKERS = [path for path in ("/usr/bin/docker", "/usr/local/bin/docker") if os.path.exists(path)]
 SHOP = """
 name: shop
 x-box: &box

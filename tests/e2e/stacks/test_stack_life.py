@@ -11,12 +11,10 @@ import subprocess
 import pytest
 
 from lib import wire
+from lib.clients import DOCKERS, SWARM, certificate, command
 from lib.lab import Lab
 from lib.services import tasks_of
 from lib.wait import wait_until
-from test_cli_differential import SWARM
-from test_remote import certificate, command
-from test_stack import DOCKERS
 
 HEAD = """version: "3.8"
 x-fast: &fast {{update_config: {{monitor: 100ms, parallelism: 0}}, rollback_config: {{monitor: 100ms}}}}

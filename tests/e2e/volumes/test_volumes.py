@@ -10,7 +10,7 @@ import pytest
 from lib.containers import HOLD
 from lib.wait import wait_until
 
-PLUGIN = pathlib.Path(__file__).parent / "lib/volume_plugin.py"
+PLUGIN = pathlib.Path(__file__).parents[1] / "lib/volume_plugin.py"
 POOL_THREADS = 16  # of swarmd
 
 
