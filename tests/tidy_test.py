@@ -2,8 +2,11 @@
 import importlib.machinery
 import importlib.util
 import os
+import subprocess
 
 import pytest
+
+from circles_test import CYCLE, build
 
 _path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "tidy")
 _loader = importlib.machinery.SourceFileLoader("tidy", _path)
@@ -55,7 +58,14 @@ def test_what_cannot_change_or_is_no_variable_is_fine(source):
 
 @pytest.mark.parametrize("path, header", [
     ("cli/a.c", "proto/x.pb-c.h"),
+    ("cli/base/a.c", "cli/service/service.h"),
+    ("cli/base/a.c", "cli/commands.h"),
+    ("cli/service/a.c", "cli/grammar.h"),
+    ("cli/compose/a.c", "cli/base/app.h"),
+    ("cli/compose/a.c", "cli/stack/stack.h"),
     ("common/a.c", "proto/x.pb-c.h"),
+    ("common/http/a.c", "proto/x.pb-c.h"),
+    ("manager/store/rules/a.c", "manager/raft/log/a.h"),
     ("manager/raft/a.c", "manager/ca/ca.h"),
     ("manager/store/a.c", "manager/raft/raft_node.h"),
     ("manager/ca/a.c", "manager/manager.h"),
@@ -72,13 +82,18 @@ def test_an_include_against_the_layers_is_a_complaint(path, header):
 
 @pytest.mark.parametrize("path, header", [
     ("cli/a.c", "common/err.h"),
+    ("cli/a.c", "cli/service/service.h"),
+    ("cli/stack/a.c", "cli/service/service.h"),
+    ("cli/compose/a.c", "cli/spec/spec.h"),
     ("proto/a.c", "common/err.h"),
+    ("manager/api/services/a.c", "manager/api/spec/a.h"),
+    ("manager/raft/log/a.c", "manager/store/change/a.h"),
     ("manager/raft/a.c", "manager/store/store.h"),
     ("manager/manager.c", "manager/ca/ca.h"),
     ("agent/executor/a.c", "agent/network/network.h"),
     ("agent/executor/a.c", "agent/resolver/resolver.h"),
     ("agent/executor/a.c", "agent/task/executor.h"),
-    ("agent/image/fetch/a.c", "agent/image/digest.h"),
+    ("agent/swarm-image/files/a.c", "agent/image/digest.h"),
     ("agent/main.c", "agent/task/task.h"),
 ])
 def test_an_include_along_the_layers_is_fine(path, header):
@@ -108,3 +123,47 @@ def test_the_table_of_states_names_files_that_are_there():
     row = '    [S(READY)] = {"ready", "%s", TO(STARTING)},'
     assert found(tidy.check_made_by, row % "agent/task/nowhere.c", "proto/task_state.c")
     assert not found(tidy.check_made_by, row % "agent/task/task.c", "proto/task_state.c")
+
+
+@pytest.fixture
+def root(tmp_path, monkeypatch):
+    """An empty repository in the place of ours."""
+    subprocess.run(["git", "init", "-q", tmp_path], check=True)
+    monkeypatch.setattr(tidy, "ROOT", str(tmp_path))
+    return tmp_path
+
+
+def test_long_files_and_large_folders_are_warnings_and_do_not_fail(root, capsys):
+    (root / "many").mkdir()
+    for number in range(tidy.FOLDER_FILES_MAX):
+        (root / f"many/{number}.txt").touch()
+    assert tidy.main([]) == 0 and "warning:" not in capsys.readouterr().out
+    (root / "many/long.py").write_text("\n" * 601)
+    assert tidy.main([]) == 0
+    out = capsys.readouterr().out
+    assert "many/long.py:600: warning: 601 lines" in out and "many:1: warning: 41 files" in out
+
+
+def test_a_complaint_fails(root):
+    (root / "a.py").write_text("# TO" "DO")
+    assert tidy.main([]) == 1
+
+
+def test_a_subfolder_is_described_by_its_own_readme_or_named_in_the_one_above(root):
+    (root / "common/own").mkdir(parents=True)
+    (root / "common/own/README.md").touch()
+    (root / "common/README.md").write_text("| `http/` | HTTP |\n| `subnet/` | net |")
+    paths = ["common/a.c", "common/own/a.c", "common/http/a.c", "common/net/a.c", "proto/a.c"]
+    assert [complaint[0] for complaint in tidy.check_readmes(paths)] == ["common/net", "proto"]
+
+
+def test_a_cycle_is_a_complaint_for_the_folders_in_it(root):
+    build(root, CYCLE)
+    (complaint,) = tidy.check_cycles(["cli/base/app.c"])
+    assert "cycle between cli/base, cli/service" in complaint[2]
+    assert not list(tidy.check_cycles(["common/mem.c"]))
+
+
+def test_without_a_build_cycles_are_reported_as_unchecked(root):
+    (complaint,) = tidy.check_cycles(["cli/base/app.c"])
+    assert "not checked" in complaint[2] and "tests/run build" in complaint[3]
