@@ -1,10 +1,10 @@
 /* log_fluentd.c - a message of the driver fluentd: Fluentd's forward protocol in its message mode,
  * which is the MessagePack array [tag, time, record, options]. */
 #include <msgpack/pack.h>
-#include <openssl/evp.h>
 
 #include "agent/logs/log_formats.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 
 #define SECOND_NS      1000000000
 #define EXT_EVENT_TIME 0
@@ -72,7 +72,8 @@ void log_fluentd_add(struct log_encoder *enc, const struct log_message *m, struc
     if (enc->config->fluentd_ack) {
         uint8_t id[LOG_SEED_BYTES];
         log_message_id(enc, id, sizeof(id));
-        (void)EVP_EncodeBlock((unsigned char *)batch->ack, id, sizeof(id)); /* LOG_ACK_CHARS */
+        _Static_assert(BASE64_SIZE(sizeof(id)) == sizeof(batch->ack), "an ack is an encoded id");
+        base64_format(batch->ack, id, sizeof(id));
         pack_text(&p, "chunk");
         pack_text(&p, batch->ack);
     }

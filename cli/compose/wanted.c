@@ -4,12 +4,12 @@
 #include <openssl/sha.h>
 #include <string.h>
 
-#include "cli/base64.h"
 #include "cli/compose/compose.h"
 #include "cli/compose/convert.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "common/text/units.h"
 
 static bool is_zero(const json_t *v)

@@ -8,13 +8,13 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/query.h"
-#include "cli/base64.h"
 #include "cli/image/image.h"
 #include "cli/image/tar.h"
 #include "cli/spec/spec.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 
 #define MODE_DIR (INT64_C(1) << 31) /* Go's */
 
@@ -81,7 +81,7 @@ static int look_there(struct app *a, struct side *s, bool follows, struct err *e
     if (rv < 0)
         return rv;
     CLEANUP(freep)
-    char *text = base64_decode(spec_text(answer.headers, "x-docker-container-path-stat"));
+    char *text = base64_decode_text(spec_text(answer.headers, "x-docker-container-path-stat"));
     CLEANUP(json_decrefp) json_t *stat = text != NULL ? json_parse(text, strlen(text), NULL) : NULL;
     s->is_there = stat != NULL;
     s->is_dir = (json_integer_value(json_get(stat, "mode")) & MODE_DIR) != 0;

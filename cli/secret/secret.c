@@ -9,7 +9,6 @@
 #include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/base/sheet.h"
-#include "cli/base64.h"
 #include "cli/secret/secret_set.h"
 #include "cli/service/service.h"
 #include "cli/spec/spec.h"
@@ -17,6 +16,7 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "common/text/units.h"
 
 #define DATA_BYTES_MAX (1u << 20) /* more than the server takes: it has the words */
@@ -168,7 +168,7 @@ static int print_pretty(struct app *a, const struct noun *noun, const char *arg,
     int rv = app_getf(a, noun->one, arg, &object, e);
     if (rv < 0)
         return rv;
-    CLEANUP(freep) char *data = base64_decode(spec_text(object, "Spec.Data"));
+    CLEANUP(freep) char *data = base64_decode_text(spec_text(object, "Spec.Data"));
     json_t *text = data != NULL ? json_string(data) : NULL;
     if (text != NULL) /* what is no text stays as it came */
         spec_set(object, "Spec.Data", text);

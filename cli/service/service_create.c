@@ -8,13 +8,13 @@
 #include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/base/rerun.h"
-#include "cli/base64.h"
 #include "cli/flags/opt.h"
 #include "cli/service/service.h"
 #include "cli/spec/spec.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 
 #define CONFIG_BYTES_MAX ((size_t)1 << 20)
 
@@ -95,7 +95,7 @@ static json_t *read_login(const json_t *entry)
     if (token != NULL && token[0] != '\0')
         return json_pack("{ss}", "identitytoken", token);
     const char *encoded = json_string_value(json_get(entry, "auth"));
-    CLEANUP(freep) char *pair = encoded != NULL ? base64_decode(encoded) : NULL;
+    CLEANUP(freep) char *pair = encoded != NULL ? base64_decode_text(encoded) : NULL;
     char *colon = pair != NULL ? strchr(pair, ':') : NULL;
     if (colon == NULL)
         return NULL;

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "common/json.h"
+#include "common/text/base64.h"
 
 const struct shape *shape_member(const struct shape *shape, const char *key)
 {
@@ -14,13 +15,6 @@ const struct shape *shape_member(const struct shape *shape, const char *key)
         if (strcasecmp(s->key, key) == 0)
             return s;
     return NULL;
-}
-
-static bool is_base64(const char *s)
-{
-    size_t n = strspn(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
-    size_t padding = strspn(s + n, "=");
-    return s[n + padding] == '\0' && padding <= 2 && (n + padding) % 4 == 0;
 }
 
 static int check_integer(const json_t *v, const char *key, unsigned type, struct err *e)
@@ -72,7 +66,7 @@ static int check_value(const json_t *v, const struct shape *s, unsigned type, st
     case SHAPE_TEXT:
         return json_is_string(v) ? 0 : json_wrong_type(v, s->key, "string", e);
     case SHAPE_BASE64:
-        return json_is_string(v) && is_base64(json_string_value(v))
+        return json_is_string(v) && base64_is_strict(json_string_value(v))
                    ? 0
                    : err_set(e, ERR_INVALID, "invalid JSON: %s must be a string in base64", s->key);
     case SHAPE_BOOL:

@@ -16,6 +16,7 @@
 #include "common/crypto/x509_internal.h"
 #include "common/ip.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 
 #define SECOND_NS INT64_C(1000000000)
 
@@ -352,13 +353,6 @@ int x509_check_pair(const char *certificate_pem, const char *key_pem, struct err
                : x509_error(e, ERR_INVALID, "the key does not belong to the certificate");
 }
 
-static char *base64(const uint8_t *p, int n)
-{
-    char *out = xmalloc((size_t)n * 4 / 3 + 8);
-    EVP_EncodeBlock((uint8_t *)out, p, n);
-    return out;
-}
-
 int x509_subject_base64(const char *pem, char **ret_subject, char **ret_public_key, struct err *e)
 {
     CLEANUP(x509_freep) X509 *c = x509_load(pem, e);
@@ -371,8 +365,8 @@ int x509_subject_base64(const char *pem, char **ret_subject, char **ret_public_k
     if (n_subject <= 0 || n_key <= 0) {
         rv = x509_error(e, ERR_INTERNAL, "encode a certificate's names");
     } else {
-        *ret_subject = base64(subject, n_subject);
-        *ret_public_key = base64(key, n_key);
+        *ret_subject = base64_encode(subject, (size_t)n_subject);
+        *ret_public_key = base64_encode(key, (size_t)n_key);
     }
     OPENSSL_free(subject);
     OPENSSL_free(key);

@@ -1,13 +1,12 @@
 /* visitor.c - see visitor.h. */
 #include "agent/api/containers/visitor.h"
 
-#include <openssl/evp.h>
-
 #include "agent/api/events/tell.h"
 #include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 
 #define STAT_BYTES_MAX 32768
 
@@ -122,8 +121,7 @@ static size_t take_stat(struct visitor *v, const char *p, size_t n)
     }
     if (line_end == NULL)
         return n;
-    CLEANUP(freep) char *text = xmalloc(v->held.len / 3 * 4 + 5);
-    EVP_EncodeBlock((unsigned char *)text, v->held.data, (int)v->held.len);
+    CLEANUP(freep) char *text = base64_encode(v->held.data, v->held.len);
     http_reply_header(v->r, "X-Docker-Container-Path-Stat", text);
     v->has_stat = true;
     return len + 1;

@@ -8,6 +8,7 @@
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/swarm_spec.h"
 #include "manager/store/change/change.h"
@@ -363,19 +364,8 @@ void encode_manager_status(struct json_writer *w, const struct node *n, bool is_
 
 void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData data)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    struct buf out = {0};
-    for (size_t i = 0; i < data.len; i += 3) {
-        uint32_t v = (uint32_t)data.data[i] << 16;
-        v |= i + 1 < data.len ? (uint32_t)data.data[i + 1] << 8 : 0;
-        v |= i + 2 < data.len ? data.data[i + 2] : 0;
-        char four[4] = {digits[v >> 18], digits[v >> 12 & 63],
-                        i + 1 < data.len ? digits[v >> 6 & 63] : '=',
-                        i + 2 < data.len ? digits[v & 63] : '='};
-        buf_add(&out, four, sizeof(four));
-    }
-    jw_key_string(w, key, buf_str(&out));
-    buf_done(&out);
+    CLEANUP(freep) char *text = base64_encode(data.data, data.len);
+    jw_key_string(w, key, text);
 }
 
 void encode_resource(struct json_writer *w, const struct resource *r)

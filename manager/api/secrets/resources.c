@@ -1,11 +1,11 @@
 /* resources.c - /secrets and /configs, which differ in their names, limits, and in that only a
  * config's data is ever shown. */
-#include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
@@ -110,25 +110,10 @@ static int read_name(const json_t *j, Resource *o, struct err *e)
                              "start and end character must be [a-zA-Z0-9]");
 }
 
-/* Both alphabets, with or without '='. */
-static int decode_base64(const char *text, ProtobufCBinaryData *ret, struct err *e)
+static int read_data(const char *text, ProtobufCBinaryData *ret, struct err *e)
 {
-    size_t n = strcspn(text, "=");
-    CLEANUP(freep) char *padded = xcalloc(n + 4, 1);
-    for (size_t i = 0; i < n; i++)
-        padded[i] = text[i] == '-' ? '+' : text[i] == '_' ? '/' : text[i];
-    size_t padded_len = (n + 3) / 4 * 4;
-    memset(padded + n, '=', padded_len - n);
-    uint8_t *out = xmalloc(padded_len + 1);
-    int len = EVP_DecodeBlock(out, (const uint8_t *)padded, (int)padded_len);
-    mem_wipe(padded, n);
-    if (len < 0) {
-        free(out);
-        return err_set(e, ERR_INVALID, "invalid JSON: Data is not base64");
-    }
-    ret->data = out;
-    ret->len = (size_t)len - (padded_len - n); /* the padding counts as zero bytes */
-    return 0;
+    ret->data = base64_decode(text, &ret->len);
+    return ret->data != NULL ? 0 : err_set(e, ERR_INVALID, "invalid JSON: Data is not base64");
 }
 
 /* Docker's clients send {"Name": "golang"} for a template, and {"Name": ""} for none. */
@@ -151,7 +136,7 @@ static int read_resource(const json_t *j, const struct noun *noun, Resource *o, 
     const char *data = "";
     if (read_name(j, o, e) < 0 || spec_values(j, "Labels", &o->n_labels, &o->labels, e) < 0 ||
         read_templating(j, noun, o, e) < 0 || json_get_string(j, "Data", &data, e) < 0 ||
-        decode_base64(data, &o->data, e) < 0)
+        read_data(data, &o->data, e) < 0)
         return e->code;
     if (json_get(j, "Driver") != NULL)
         return err_set(e, ERR_UNIMPLEMENTED, "%s drivers are not supported", noun->word);

@@ -6,11 +6,11 @@
  * The name moves as store/versions.h says. A rollback gives it back, so that no old data passes
  * through a client. An earlier version keeps the stack's label: `docker stack rm` removes it, too.
  * Else it goes as any other does (manager/leader/collector.h). */
-#include <openssl/evp.h>
 #include <openssl/sha.h>
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/secrets/resources.h"
@@ -20,15 +20,16 @@
 
 static bool is_meant(const struct resource *r, const json_t *file)
 {
-    unsigned char digest[SHA256_DIGEST_LENGTH], text[2 * SHA256_DIGEST_LENGTH];
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    char text[BASE64_SIZE(sizeof(digest))];
     if (json_get(file, "From") != NULL)
         return strcmp(stack_text(file, "From"), id_text(r->id).s) == 0;
     if ((json_int_t)r->o->data.len != json_integer_value(json_get(file, "Size")) ||
         strcmp(r->o->template_driver, stack_text(json_get(file, "Templating"), "Name")) != 0)
         return false;
     SHA256(r->o->data.data, r->o->data.len, digest);
-    EVP_EncodeBlock(text, digest, sizeof(digest));
-    return strcmp((const char *)text, stack_text(file, "Digest")) == 0;
+    base64_format(text, digest, sizeof(digest));
+    return strcmp(text, stack_text(file, "Digest")) == 0;
 }
 
 const struct resource *stack_file_find(const struct store *s, Resource__Kind kind, const char *name,

@@ -15,6 +15,7 @@
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/secrets/resources.h"
@@ -96,11 +97,12 @@ static void set_seal(const struct plan *p, json_t *change, const json_t *of)
     const RootCa *ca = store_cluster(p->store)->ca;
     ProtobufCBinaryData key = ca != NULL ? ca->key_pem : store_cluster(p->store)->id;
     CLEANUP(freep) char *text = json_dumps(of, JSON_COMPACT | JSON_SORT_KEYS);
-    unsigned char mac[EVP_MAX_MD_SIZE], seal[2 * EVP_MAX_MD_SIZE];
+    unsigned char mac[EVP_MAX_MD_SIZE];
+    char seal[BASE64_SIZE(sizeof(mac))];
     unsigned n = 0;
     HMAC(EVP_sha256(), key.data, (int)key.len, (unsigned char *)text, strlen(text), mac, &n);
-    EVP_EncodeBlock(seal, mac, (int)n);
-    set_text(change, "Seal", (const char *)seal);
+    base64_format(seal, mac, n);
+    set_text(change, "Seal", seal);
 }
 
 static void add_move(struct plan *p, json_t *change, const struct service *old, ServiceSpec *take)

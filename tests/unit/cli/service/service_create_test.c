@@ -5,9 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/base64.h"
 #include "common/fs.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "tests/lib/unit.h"
 #include "tests/unit/cli/said.h"
 
