@@ -1,5 +1,5 @@
-/* command.c - see command.h. */
-#include "cli/base/command.h"
+/* commands.c - the table of all commands, their aliases and usage. See commands.h, grammar.h. */
+#include "cli/commands.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +7,7 @@
 #include "cli/base/address.h"
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/base/command.h"
 #include "cli/base/format.h"
 #include "cli/base/summary.h"
 #include "cli/base/tunnel.h"
@@ -16,6 +17,16 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 #include "common/utf8.h"
+
+extern const struct command container_commands[], image_commands[], network_commands[],
+    node_commands[], secret_commands[], service_commands[], swarm_commands[], system_commands[],
+    task_commands[];
+extern const struct command audit_commands[], client_cert_commands[], stack_commands[];
+extern const struct command backup_commands[], restore_commands[], recover_commands[];
+extern const struct command rebalance_commands[], doctor_commands[];
+extern const struct command volume_commands[];
+/* These end with docker's exit codes, not with ours. */
+extern const struct command standalone_commands[];
 
 /* These need no daemon, and work whatever the environment says about one. */
 static const struct command help_commands[] = {
@@ -117,23 +128,6 @@ static const struct flag help_flags[] = {
     {"help", 0, FLAG_SWITCH, NULL, "Print usage", NULL},
     {0},
 };
-
-int command_exit_code(int code)
-{
-    switch (code) {
-    case ERR_INVALID:
-        return EXIT_USAGE;
-    case ERR_CONFLICT:
-        return EXIT_CONFLICT;
-    case ERR_TIMEOUT:
-        return EXIT_TIMED_OUT;
-    case ERR_NOT_LEADER:  /* the managers have no majority */
-    case ERR_UNAVAILABLE: /* nobody answers where -H says */
-        return EXIT_NO_MANAGER;
-    default:
-        return code > 0 ? code : code == 0 ? EXIT_DONE : EXIT_ERROR;
-    }
-}
 
 static const struct command *find_exact(const char *noun, const char *verb)
 {
@@ -366,10 +360,10 @@ static int run_command(struct app *a, const struct command *c, int argc, char **
         rv = rv == ERR_INVALID ? usage_error(a, c, &e, EXIT_NOT_RUN) : (app_report(a, &e), rv);
         rv = rv < 0 && ends_as_docker(c) ? EXIT_ERROR : rv;
     }
-    summary_end(a, command_exit_code(rv), has_error ? e.msg : NULL);
+    summary_end(a, app_exit_code(rv), has_error ? e.msg : NULL);
     client_free(STEAL(a->client));
     opts_done(&o);
-    return command_exit_code(rv);
+    return app_exit_code(rv);
 }
 
 static int unknown_command(const struct app *a, const char *noun, const char *verb)

@@ -1,4 +1,4 @@
-/* grammar.h - the words of the command line, for manual pages and completion. command.c, which has
+/* grammar.h - the words of the command line, for manual pages and completion. commands.c, which has
  * the tables, implements it. */
 #ifndef CLI_GRAMMAR_H
 #define CLI_GRAMMAR_H

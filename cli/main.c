@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cli/base/app.h"
-#include "cli/base/command.h"
+#include "cli/commands.h"
 #include "common/linux/standard_fds.h"
 
 int main(int argc, char **argv)

@@ -5,7 +5,6 @@
 #include <time.h>
 
 #include "cli/base/client.h"
-#include "cli/base/command.h"
 #include "cli/base/query.h"
 #include "cli/flags/opt.h"
 #include "cli/spec/spec.h"
@@ -198,6 +197,23 @@ int app_remove(struct app *a, const char *fmt, const char *name, bool force, str
     return rv;
 }
 
+int app_exit_code(int code)
+{
+    switch (code) {
+    case ERR_INVALID:
+        return EXIT_USAGE;
+    case ERR_CONFLICT:
+        return EXIT_CONFLICT;
+    case ERR_TIMEOUT:
+        return EXIT_TIMED_OUT;
+    case ERR_NOT_LEADER:  /* the managers have no majority */
+    case ERR_UNAVAILABLE: /* nobody answers where -H says */
+        return EXIT_NO_MANAGER;
+    default:
+        return code > 0 ? code : code == 0 ? EXIT_DONE : EXIT_ERROR;
+    }
+}
+
 int app_for_each_arg(struct app *a, const struct opts *o,
                      int (*fn)(struct app *a, const struct opts *o, const char *arg, struct err *e))
 {
@@ -208,7 +224,7 @@ int app_for_each_arg(struct app *a, const struct opts *o,
         if (rv >= 0)
             continue;
         app_report(a, &e);
-        int code = command_exit_code(rv);
+        int code = app_exit_code(rv);
         result = result == 0 || result == code ? code : EXIT_ERROR;
         if (code == EXIT_NO_MANAGER)
             break; /* the rest would fail alike */

@@ -13,7 +13,7 @@ struct client;
 struct opts;
 struct query;
 
-/* What each means: cli/README.md. */
+/* What each means: docs/ci.md, "Exit codes". */
 enum exit_code {
     EXIT_DONE = 0,
     EXIT_ERROR = 1,
@@ -33,6 +33,9 @@ enum exit_code {
     EXIT_NO_SUCH_COMMAND = 127,
     EXIT_INTERRUPTED = 130,
 };
+
+/* The exit code that stands for an err_code; a positive code is one already. */
+int app_exit_code(int code);
 
 struct app {
     const char *prog;          /* "swarm" or "docker", for messages */

@@ -3,7 +3,7 @@
  * A connection is kept between requests and replaced when it went stale. Paths are without the
  * version; the client puts API_VERSION in front. What answers with a status of 400 or more is
  * turned into an error with the server's own message (client_json, client_stream), its code chosen
- * so that the program can exit with what cli/README.md promises. */
+ * so that the program can exit with the matching code (app.h). */
 #ifndef CLI_CLIENT_H
 #define CLI_CLIENT_H
 

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cli/base/app.h"
-#include "cli/base/command.h"
 #include "cli/flags/opt.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -287,7 +286,7 @@ int format_inspect(struct app *a, const struct opts *o, const char *path_fmt, st
             json_array_append_new(found, object);
         } else {
             app_report(a, &one);
-            result = command_exit_code(rv);
+            result = app_exit_code(rv);
             if (result == EXIT_NO_MANAGER)
                 break; /* the rest would fail alike */
         }

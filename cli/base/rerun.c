@@ -6,8 +6,8 @@
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/base/wait_flags.h"
 #include "cli/flags/opt.h"
-#include "cli/service/service.h"
 #include "cli/spec/spec.h"
 #include "common/api/api_version.h"
 #include "common/json.h"

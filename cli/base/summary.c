@@ -2,7 +2,7 @@
 #include "cli/base/summary.h"
 
 #include "cli/base/app.h"
-#include "cli/service/service.h"
+#include "cli/base/wait_flags.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"

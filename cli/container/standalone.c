@@ -12,6 +12,7 @@
 #include "cli/container/endpoints.h"
 #include "cli/container/files.h"
 #include "cli/container/run.h"
+#include "cli/image/image.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"

@@ -7,10 +7,9 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/query.h"
-#include "cli/container/files.h"
 #include "cli/image/image.h"
+#include "cli/image/registry.h"
 #include "cli/image/tar.h"
-#include "cli/service/service.h"
 #include "common/mem.h"
 
 #define DOCKERFILE_AS ".dockerfile.given" /* one from outside the context, in the archive */
@@ -56,7 +55,7 @@ static int add_options(struct query *q, const struct opts *o, struct err *e)
 
 static int ask(struct app *a, struct query *q, int context, struct err *e)
 {
-    CLEANUP(freep) char *logins = service_registry_config();
+    CLEANUP(freep) char *logins = registry_config();
     const struct request r = {.method = "POST",
                               .path = query_path(q),
                               .registry_config = logins,

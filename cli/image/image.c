@@ -16,7 +16,7 @@
 #include "cli/base/json_stream.h"
 #include "cli/base/query.h"
 #include "cli/image/image_progress.h"
-#include "cli/service/service.h"
+#include "cli/image/registry.h"
 #include "cli/spec/spec.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -26,13 +26,9 @@
 /* nginx -> docker.io/library/nginx, as docker names it to the daemon. The caller's. */
 static char *full_name(const char *name)
 {
-    size_t n = strcspn(name, "/");
-    CLEANUP(freep) char *first = xstrndup(name, n);
-    if (name[n] == '\0')
-        return xasprintf("docker.io/library/%s", name);
-    if (strpbrk(first, ".:") == NULL && strcmp(first, "localhost") != 0)
-        return xasprintf("docker.io/%s", name);
-    return xstrdup(name);
+    if (registry_is_named(name))
+        return xstrdup(name);
+    return xasprintf("docker.io/%s%s", strchr(name, '/') == NULL ? "library/" : "", name);
 }
 
 /* repo and tag (or digest) of a reference. Both are the caller's. */
@@ -76,7 +72,7 @@ int image_fetch(struct app *a, const char *image, const struct opts *o, struct e
 {
     struct query q;
     CLEANUP(freep) char *repo = NULL, *tag = NULL;
-    CLEANUP(freep) char *auth = service_registry_auth(image);
+    CLEANUP(freep) char *auth = registry_auth(image);
     split_reference(image, &repo, &tag);
     query_init(&q, "/images/create", NULL);
     query_add(&q, "fromImage", repo);
@@ -103,7 +99,7 @@ static int image_push(struct app *a, const struct opts *o, struct err *e)
 {
     struct query q;
     CLEANUP(freep) char *repo = NULL, *tag = NULL;
-    CLEANUP(freep) char *auth = service_registry_auth(o->args[0]);
+    CLEANUP(freep) char *auth = registry_auth(o->args[0]);
     bool all = opts_switch(o, "all-tags");
     split_reference(o->args[0], &repo, &tag);
     if (all && strrchr(o->args[0], ':') > strrchr(o->args[0], '/'))

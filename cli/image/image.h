@@ -14,6 +14,9 @@ extern const struct flag image_ls_flags[], image_history_flags[];
 int image_ls(struct app *a, const struct opts *o, struct err *e);
 int image_history(struct app *a, const struct opts *o, struct err *e);
 
+extern const struct flag *const build_flags[];
+int build_image(struct app *a, const struct opts *o, struct err *e); /* build.c */
+
 /* Pulls `image`, as the command's --platform and --quiet say; progress goes to a->out. */
 int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e);
 

@@ -8,7 +8,6 @@
 #include "cli/base/client.h"
 #include "cli/base/frames.h"
 #include "cli/base/query.h"
-#include "cli/service/service.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
 #include "common/json.h"
@@ -258,7 +257,7 @@ static int add_shared(struct query *q, const struct opts *o, struct err *e)
     return add_moment(q, o, "since", e);
 }
 
-int service_logs(struct app *a, const struct opts *o, struct err *e)
+int logs_service(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *service = NULL, *names = json_object();
     struct log_reader r = {.app = a, .opts = o, .names = names};

@@ -14,6 +14,7 @@ extern const struct flag logs_container_flags[]; /* --until */
 
 struct app;
 int logs_container(struct app *a, const struct opts *o, struct err *e);
+int logs_service(struct app *a, const struct opts *o, struct err *e);
 int logs_stack(struct app *a, const struct opts *o, struct err *e);
 /* All that a task writes, until it has ended or `interrupt_fd` is readable (ERR_CANCELED): as it
  * is, or a line of JSON for each. */

@@ -169,10 +169,9 @@ static void tell_summary(const struct run *r, int rv, const struct err *e)
     if (rv < 0 && r->a->summary != NULL) /* people have it on stderr */
         buf_addf(&words, "; %s", e->msg);
     CLEANUP(json_decrefp)
-    json_t *sum =
-        json_pack("{sIsIsIsIsbsi}", "Planned", (json_int_t)r->planned, "Moved",
-                  (json_int_t)r->moved, "Stayed", (json_int_t)r->stayed, "Open", (json_int_t)open,
-                  "More", r->has_more, "ExitCode", command_exit_code(rv));
+    json_t *sum = json_pack("{sIsIsIsIsbsi}", "Planned", (json_int_t)r->planned, "Moved",
+                            (json_int_t)r->moved, "Stayed", (json_int_t)r->stayed, "Open",
+                            (json_int_t)open, "More", r->has_more, "ExitCode", app_exit_code(rv));
     tell(r, "summary", sum, buf_steal_str(&words));
 }
 

@@ -9,6 +9,7 @@
 #include "cli/base/format.h"
 #include "cli/base/query.h"
 #include "cli/base/sheet.h"
+#include "cli/base/wait_flags.h"
 #include "cli/secret/secret_set.h"
 #include "cli/service/service.h"
 #include "cli/spec/spec.h"

@@ -8,6 +8,7 @@
 #include "cli/base/command.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
+#include "cli/base/wait_flags.h"
 #include "cli/logs/logs.h"
 #include "cli/spec/spec.h"
 #include "cli/task/task_list.h"
@@ -193,7 +194,7 @@ const struct command service_commands[] = {
     {"service", "explain", "SERVICE[.SLOT]", 1, 1, false, explain_flags, service_explain, "Say why a task is where it is, or waits, and what would make it fit"},
     {"service", "history", "SERVICE", 1, 1, false, report_flags, service_history, "List who has changed a service, when, and how it ended"},
     {"service", "inspect", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, inspect_flags, service_inspect, "Show all that is known of services"},
-    {"service", "logs", "SERVICE|TASK", 1, 1, false, logs_flags, service_logs, "Show what a service's tasks have written"},
+    {"service", "logs", "SERVICE|TASK", 1, 1, false, logs_flags, logs_service, "Show what a service's tasks have written"},
     {"service", "ls", "", 0, 0, false, ls_flags, service_ls, "List services"},
     {"service", "pause", "SERVICE", 1, 1, false, NULL, service_pause, "Hold an update where it is"},
     {"service", "promote", "SERVICE", 1, 1, false, wait_flags, service_promote, "Let a canary or blue-green update go on from its step"},

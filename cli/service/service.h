@@ -16,7 +16,6 @@ int service_create(struct app *a, const struct opts *o, struct err *e);
 int service_update(struct app *a, const struct opts *o, struct err *e);
 int service_rollback(struct app *a, const struct opts *o, struct err *e);
 int service_scale(struct app *a, const struct opts *o, struct err *e);
-int service_logs(struct app *a, const struct opts *o, struct err *e);
 int service_explain(struct app *a, const struct opts *o, struct err *e);
 int service_history(struct app *a, const struct opts *o, struct err *e);
 int service_pause(struct app *a, const struct opts *o, struct err *e);
@@ -27,10 +26,6 @@ int service_inspect(struct app *a, const struct opts *o, struct err *e);
 
 /* The table of `service ls`, for services that were asked for with their status. */
 int service_print_list(struct app *a, const struct opts *o, const json_t *services, struct err *e);
-
-/* --detach, --quiet, --timeout, --format, --json, --request-id: what every command that waits has.
- */
-extern const struct flag service_wait_flags[];
 
 /* ERR_INVALID if --timeout is no duration: to be asked before anything is changed. */
 int service_wait_check(const struct opts *o, struct err *e);
@@ -71,14 +66,5 @@ void service_print_warnings(struct app *a, const json_t *answer);
 
 /* Names to ids, over the API. Valid as long as `a`. */
 struct spec_names service_names(struct app *a);
-
-/* The value for X-Registry-Auth from docker's config.json, for `image`; NULL if there is no login.
- * The caller frees. */
-char *service_registry_auth(const char *image);
-/* X-Registry-Config: every login there is. The caller's. */
-char *service_registry_config(void);
-
-/* The same if --with-registry-auth asks for it; says so where there is no login. */
-char *service_auth_for_nodes(struct app *a, const struct opts *o, const char *image);
 
 #endif

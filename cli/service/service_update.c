@@ -8,6 +8,7 @@
 #include "cli/base/rerun.h"
 #include "cli/flags/fields.h"
 #include "cli/flags/opt.h"
+#include "cli/image/registry.h"
 #include "cli/service/service.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
@@ -148,7 +149,7 @@ int service_update(struct app *a, const struct opts *o, struct err *e)
         rv = apply_flags(a, spec, o, e);
     const char *image = json_string_value(spec_get(spec, "TaskTemplate.ContainerSpec.Image"));
     if (rv == 0 && image != NULL)
-        auth = service_auth_for_nodes(a, o, image);
+        auth = registry_auth_for_nodes(a, o, image);
     u.auth = auth;
     if (rv == 0)
         rv = send_update(a, &u, e);

@@ -13,7 +13,6 @@
 #include "cli/base/format.h"
 #include "cli/base/outage.h"
 #include "cli/base/query.h"
-#include "cli/base/rerun.h"
 #include "cli/base/summary.h"
 #include "cli/flags/opt.h"
 #include "cli/logs/last_words.h"
@@ -27,16 +26,6 @@
 #include "common/text/units.h"
 
 #define POLL_MS 200
-
-const struct flag service_wait_flags[] = {
-    {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait until the service has converged", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
-    {"timeout", 0, FLAG_TEXT, "duration", "Wait at most so long (exit code 9)", NULL},
-    {"format", 0, FLAG_TEXT, "string", "The outcome: table, json or a Go TEMPLATE", NULL},
-    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event, and a summary", NULL},
-    RERUN_FLAG,
-    {0},
-};
 
 /* A descriptor that becomes readable on Ctrl-C, so that no handler and no global is needed. */
 static int open_interrupt(sigset_t *old)

@@ -330,7 +330,7 @@ static int rm_one(struct pipeline *p, const char *stack, struct err *e)
 static int rm_all(struct pipeline *p, struct err *e)
 {
     int rv = 0;
-    for (int i = 0; i < p->o->n_args && command_exit_code(rv) != EXIT_NO_MANAGER; i++) {
+    for (int i = 0; i < p->o->n_args && app_exit_code(rv) != EXIT_NO_MANAGER; i++) {
         struct err own = {0};
         if (rm_one(p, p->o->args[i], &own) == 0)
             continue;

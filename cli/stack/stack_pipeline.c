@@ -9,7 +9,6 @@
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
-#include "cli/base/command.h"
 #include "cli/base/query.h"
 #include "cli/base/summary.h"
 #include "cli/service/service.h"
@@ -324,7 +323,7 @@ static int conclude(struct pipeline *p, int rv, struct err *e)
         rv = lost.code;
     }
     if (p->exit_code == 0 && (rv != 0 || p->result == NULL))
-        (void)pipeline_end_with(p, command_exit_code(rv), summary_outcome(command_exit_code(rv)));
+        (void)pipeline_end_with(p, app_exit_code(rv), summary_outcome(app_exit_code(rv)));
     return rv;
 }
 
@@ -365,7 +364,7 @@ int pipeline_run(struct app *a, const struct opts *o,
     rerun_done(&p.rerun);
     free(p.stack);
     free(p.turn);
-    if (rv >= 0 || p.exit_code == command_exit_code(rv))
+    if (rv >= 0 || p.exit_code == app_exit_code(rv))
         return rv < 0 ? rv : p.exit_code;
     app_report(a, e);
     return p.exit_code;

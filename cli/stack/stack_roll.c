@@ -3,6 +3,7 @@
 
 #include "cli/base/app.h"
 #include "cli/base/query.h"
+#include "cli/image/registry.h"
 #include "cli/logs/last_words.h"
 #include "cli/service/progress.h"
 #include "cli/service/service.h"
@@ -85,7 +86,7 @@ static int send(struct roll *r, const struct step *s, struct rerun *rerun, struc
     CLEANUP(freep)
     char *auth =
         opts_has_flag(r->p->o, "with-registry-auth")
-            ? service_auth_for_nodes(r->p->a, r->p->o, spec_text(s->o, "Spec." STACK_IMAGE))
+            ? registry_auth_for_nodes(r->p->a, r->p->o, spec_text(s->o, "Spec." STACK_IMAGE))
             : NULL;
     pipeline_say_change(r->p, spec_text(s->o, "Doing"), "service", s->name);
     for (int tries = 1;; tries++) {

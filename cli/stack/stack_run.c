@@ -10,9 +10,9 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/query.h"
+#include "cli/image/registry.h"
 #include "cli/logs/logs.h"
 #include "cli/service/progress.h"
-#include "cli/service/service.h"
 #include "cli/spec/spec.h"
 #include "cli/stack/stack.h"
 #include "cli/stack/stack_pipeline.h"
@@ -119,7 +119,7 @@ static int look_on(struct pipeline *p, const char *id, struct err *e)
 
 static int run_job(struct pipeline *p, const json_t *job, struct err *e)
 {
-    CLEANUP(freep) char *auth = service_auth_for_nodes(p->a, p->o, spec_text(job, STACK_IMAGE));
+    CLEANUP(freep) char *auth = registry_auth_for_nodes(p->a, p->o, spec_text(job, STACK_IMAGE));
     CLEANUP(json_decrefp) json_t *made = NULL;
     const char *name = spec_text(job, "Name");
     struct err not_removed = {0};

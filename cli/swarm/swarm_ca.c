@@ -7,7 +7,6 @@
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
-#include "cli/base/command.h"
 #include "cli/base/summary.h"
 #include "cli/spec/spec.h"
 #include "common/buf.h"

@@ -1,5 +1,6 @@
-/* command_test.c - what the shell is told: exit codes, from the command line down to the socket. */
-#include "cli/base/command.h"
+/* commands_test.c - what the shell is told: exit codes, from the command line down to the socket.
+ */
+#include "cli/commands.h"
 
 #include <string.h>
 
@@ -9,15 +10,15 @@
 
 START_TEST(each_kind_of_failure_has_its_code)
 {
-    ck_assert_int_eq(command_exit_code(0), 0);
-    ck_assert_int_eq(command_exit_code(ERR_UNKNOWN), 1);
-    ck_assert_int_eq(command_exit_code(ERR_SWARM_STATE), 1);
-    ck_assert_int_eq(command_exit_code(ERR_INVALID), 2);
-    ck_assert_int_eq(command_exit_code(ERR_CONFLICT), 3);
-    ck_assert_int_eq(command_exit_code(ERR_TIMEOUT), 9);
-    ck_assert_int_eq(command_exit_code(ERR_NOT_LEADER), 11);
-    ck_assert_int_eq(command_exit_code(ERR_UNAVAILABLE), 11);
-    ck_assert_int_eq(command_exit_code(EXIT_PLACEMENT), 6); /* a verdict stays */
+    ck_assert_int_eq(app_exit_code(0), 0);
+    ck_assert_int_eq(app_exit_code(ERR_UNKNOWN), 1);
+    ck_assert_int_eq(app_exit_code(ERR_SWARM_STATE), 1);
+    ck_assert_int_eq(app_exit_code(ERR_INVALID), 2);
+    ck_assert_int_eq(app_exit_code(ERR_CONFLICT), 3);
+    ck_assert_int_eq(app_exit_code(ERR_TIMEOUT), 9);
+    ck_assert_int_eq(app_exit_code(ERR_NOT_LEADER), 11);
+    ck_assert_int_eq(app_exit_code(ERR_UNAVAILABLE), 11);
+    ck_assert_int_eq(app_exit_code(EXIT_PLACEMENT), 6); /* a verdict stays */
 }
 END_TEST
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "cli/base/app.h"
-#include "cli/base/command.h"
+#include "cli/commands.h"
 
 #define NOWHERE "unix:///nonexistent/socket"
 

@@ -1,5 +1,5 @@
-/* service_create_test.c - which registry login goes to the nodes. */
-#include "cli/service/service.h"
+/* registry_test.c - which registry login goes to the nodes. */
+#include "cli/image/registry.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -23,7 +23,7 @@ static void given_config(const char *text)
 
 static void then_sent(const char *image, const char *login)
 {
-    CLEANUP(freep) char *auth = service_registry_auth(image);
+    CLEANUP(freep) char *auth = registry_auth(image);
     CLEANUP(freep) char *want = base64_encode_url(login);
     ck_assert_str_eq(auth, want);
 }
@@ -53,5 +53,5 @@ START_TEST(a_login_that_only_a_helper_knows_is_missed_aloud)
 }
 END_TEST
 
-UNIT_MAIN("cli/service_create", a_password_or_a_token_is_sent_as_docker_sends_it,
+UNIT_MAIN("cli/image/registry", a_password_or_a_token_is_sent_as_docker_sends_it,
           a_login_that_only_a_helper_knows_is_missed_aloud)
