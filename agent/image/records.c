@@ -218,21 +218,10 @@ bool records_untag(struct image *image, const char *name)
     return names_remove(image->tags, name) || names_remove(image->digests, name);
 }
 
-/* Length of the repository part of "docker.io/library/x:1" or "...@sha256:..". */
-static size_t repository_len(const char *name)
-{
-    const char *at = strchr(name, '@');
-    if (at != NULL)
-        return (size_t)(at - name);
-    const char *slash = strrchr(name, '/'), *colon = strrchr(name, ':');
-    return colon != NULL && (slash == NULL || colon > slash) ? (size_t)(colon - name)
-                                                             : strlen(name);
-}
-
 bool records_same_repository(const char *a, const char *b)
 {
-    size_t n = repository_len(a);
-    return n == repository_len(b) && strncmp(a, b, n) == 0;
+    size_t n = reference_name_chars(a);
+    return n == reference_name_chars(b) && strncmp(a, b, n) == 0;
 }
 
 bool records_share_layer(const struct records *r, const struct image *image,

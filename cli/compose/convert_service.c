@@ -9,6 +9,7 @@
 #include "cli/compose/convert.h"
 #include "cli/compose/wanted.h"
 #include "cli/spec/spec.h"
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -98,15 +99,12 @@ static const struct {
 /* As docker's client spells an image: without Docker Hub's own name, and with a tag. */
 static json_t *image_of(const char *image)
 {
-    static const char *const hub[] = {"docker.io/", "index.docker.io/"}, library[] = "library/";
-    for (size_t i = 0; i < ARRAY_SIZE(hub); i++)
-        if (strncmp(image, hub[i], strlen(hub[i])) == 0)
-            image += strlen(hub[i]);
-    if (strncmp(image, library, strlen(library)) == 0 &&
-        strchr(image + strlen(library), '/') == NULL)
-        image += strlen(library);
     CLEANUP(freep) char *tagged = spec_image_with_tag(image);
-    return json_string(tagged);
+    CLEANUP(reference_done) struct reference r = {0};
+    if (reference_parse(&r, tagged, NULL) < 0)
+        return json_string(tagged); /* the manager reports it */
+    CLEANUP(freep) char *familiar = reference_familiar(&r);
+    return json_string(familiar);
 }
 
 static void add_list(const struct member *table, const json_t *items, json_t *to, const char *path)

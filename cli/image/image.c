@@ -18,32 +18,26 @@
 #include "cli/image/image_progress.h"
 #include "cli/image/registry.h"
 #include "cli/spec/spec.h"
+#include "common/api/image_reference.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 
-/* nginx -> docker.io/library/nginx, as docker names it to the daemon. The caller's. */
-static char *full_name(const char *name)
-{
-    if (registry_is_named(name))
-        return xstrdup(name);
-    return xasprintf("docker.io/%s%s", strchr(name, '/') == NULL ? "library/" : "", name);
-}
-
-/* repo and tag (or digest) of a reference. Both are the caller's. */
+/* A reference as docker sends it: nginx -> docker.io/library/nginx and latest. With a digest, that
+ * is `ret_tag`. Both are the caller's. */
 static void split_reference(const char *image, char **ret_repo, char **ret_tag)
 {
-    CLEANUP(freep) char *full = full_name(image);
-    CLEANUP(freep) char *tagged = spec_image_with_tag(full);
-    char *at = strchr(tagged, '@');
-    char *slash = strrchr(tagged, '/');
-    char *colon = at == NULL ? strchr(slash != NULL ? slash : tagged, ':') : NULL;
-    char *cut = at != NULL ? at : colon;
-    *ret_tag = xstrdup(cut != NULL ? cut + 1 : "");
-    if (cut != NULL)
-        *cut = '\0';
-    *ret_repo = xstrdup(tagged);
+    CLEANUP(freep) char *tagged = spec_image_with_tag(image);
+    CLEANUP(reference_done) struct reference r = {0};
+    if (reference_parse(&r, tagged, NULL) < 0) { /* the daemon reports it */
+        size_t n = reference_name_chars(tagged);
+        *ret_repo = xstrndup(tagged, n);
+        *ret_tag = xstrdup(tagged + n + 1);
+        return;
+    }
+    *ret_repo = r.tag != NULL && r.digest != NULL ? reference_tagged(&r) : reference_name(&r);
+    *ret_tag = xstrdup(r.digest != NULL ? r.digest : r.tag);
 }
 
 int image_run_stream(struct app *a, const struct request *r, bool quiet, struct err *e)
@@ -102,7 +96,7 @@ static int image_push(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(freep) char *auth = registry_auth(o->args[0]);
     bool all = opts_switch(o, "all-tags");
     split_reference(o->args[0], &repo, &tag);
-    if (all && strrchr(o->args[0], ':') > strrchr(o->args[0], '/'))
+    if (all && o->args[0][reference_name_chars(o->args[0])] != '\0')
         return err_set(e, ERR_INVALID, "tag can't be used with --all-tags/-a");
     query_init(&q, "/images/%i/push", repo);
     if (!all)

@@ -6,6 +6,7 @@
 #include "cli/base/query.h"
 #include "cli/image/image.h"
 #include "cli/spec/spec.h"
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -73,17 +74,15 @@ static json_t *image_row(const struct opts *o, const json_t *image, const char *
     const char *digest = json_string_value(json_array_get(json_get(image, "RepoDigests"), 0));
     const char *at = digest != NULL ? strchr(digest, '@') : NULL;
     const char *name = tag != NULL ? tag : at != NULL ? digest : "<none>";
-    const char *slash = strrchr(name, '/');
-    const char *end = tag != NULL ? strchr(slash != NULL ? slash : name, ':') : at;
-    CLEANUP(freep)
-    char *repo = end != NULL ? xstrndup(name, (size_t)(end - name)) : xstrdup(name);
+    const char *end = name + reference_name_chars(name);
+    CLEANUP(freep) char *repo = xstrndup(name, (size_t)(end - name));
     CLEANUP(freep) char *id = shown_id(o, spec_text(image, "Id"));
     CLEANUP(freep) char *size = units_size_text(json_integer_value(json_get(image, "Size")));
     CLEANUP(freep) char *since = since_text(json_integer_value(json_get(image, "Created")));
     row_set(row, "ID", id);
     row_set(row, "ShortID", id);
     row_set(row, "Repository", repo);
-    row_set(row, "Tag", tag != NULL && end != NULL ? end + 1 : "<none>");
+    row_set(row, "Tag", tag != NULL && *end == ':' ? end + 1 : "<none>");
     row_set(row, "Digest", at != NULL ? at + 1 : "<none>");
     row_set(row, "CreatedSince", since);
     row_set(row, "Size", size);

@@ -7,6 +7,7 @@
 
 #include "cli/base/app.h"
 #include "cli/flags/opt.h"
+#include "common/api/image_reference.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -14,18 +15,11 @@
 
 #define CONFIG_BYTES_MAX ((size_t)1 << 20)
 
-bool registry_is_named(const char *image)
-{
-    size_t n = strcspn(image, "/");
-    CLEANUP(freep) char *host = xstrndup(image, n);
-    return image[n] == '/' && (strpbrk(host, ".:") != NULL || strcmp(host, "localhost") == 0);
-}
-
 /* The registry's key in config.json. */
 static char *registry_key(const char *image)
 {
-    return registry_is_named(image) ? xstrndup(image, strcspn(image, "/"))
-                                    : xstrdup("https://index.docker.io/v1/");
+    size_t n = reference_domain_chars(image);
+    return n > 0 ? xstrndup(image, n) : xstrdup("https://index.docker.io/v1/");
 }
 
 /* What `docker login` has written down for a registry: a token, or "name:password" in base64. NULL

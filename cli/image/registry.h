@@ -4,14 +4,8 @@
 #ifndef CLI_IMAGE_REGISTRY_H
 #define CLI_IMAGE_REGISTRY_H
 
-#include <stdbool.h>
-
 struct app;
 struct opts;
-
-/* Whether `image` begins with a registry's host. The name is not validated: the daemon does that.
- */
-bool registry_is_named(const char *image);
 
 /* The value of X-Registry-Config: all logins. */
 char *registry_config(void);

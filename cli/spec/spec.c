@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -109,8 +110,6 @@ int spec_apply(json_t *spec, const struct opts *o, const struct spec_names *name
 
 char *spec_image_with_tag(const char *image)
 {
-    const char *slash = strrchr(image, '/');
-    const char *name = slash != NULL ? slash + 1 : image;
-    bool complete = strchr(name, ':') != NULL || strchr(name, '@') != NULL;
+    bool complete = image[reference_name_chars(image)] != '\0';
     return complete ? xstrdup(image) : xasprintf("%s:latest", image);
 }

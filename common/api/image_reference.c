@@ -1,4 +1,4 @@
-/* reference.c - see reference.h. */
+/* image_reference.c - see image_reference.h. */
 #include "common/api/image_reference.h"
 
 #include <assert.h>
@@ -6,11 +6,13 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "agent/image/digest.h"
 #include "common/mem.h"
 
-#define DEFAULT_DOMAIN "docker.io"
-#define OFFICIAL       "library/"
+#define DEFAULT_DOMAIN       "docker.io"
+#define OFFICIAL             "library/"
+#define SHA256               "sha256:"
+#define SHA256_HEX_CHARS     64
+#define DIGEST_HEX_CHARS_MIN 32 /* of any algorithm */
 
 static const char lower_alnum[] = "abcdefghijklmnopqrstuvwxyz0123456789";
 
@@ -67,7 +69,7 @@ static bool domain_ok(const char *s)
 {
     if (*s == '[') {
         size_t n = strspn(s + 1, "0123456789abcdefABCDEF:");
-        if (n < 2 || s[1 + n] != ']')
+        if (n == 0 || s[1 + n] != ']')
             return false;
         s += n + 2;
     } else {
@@ -86,7 +88,7 @@ static bool domain_ok(const char *s)
     if (*s == '\0')
         return true;
     size_t digits = strspn(s + 1, "0123456789");
-    return *s == ':' && digits > 0 && digits <= 5 && s[1 + digits] == '\0';
+    return *s == ':' && digits > 0 && s[1 + digits] == '\0';
 }
 
 static bool tag_ok(const char *s)
@@ -100,51 +102,81 @@ static bool tag_ok(const char *s)
     return true;
 }
 
-/* True if the text before the first '/' (n characters) names a registry. */
-static bool is_domain(const char *s, size_t n)
+/* An image id, or the value of a SHA-256 digest. */
+static bool is_sha256_hex(const char *s)
 {
-    if (n == 9 && memcmp(s, "localhost", 9) == 0)
-        return true;
-    for (size_t i = 0; i < n; i++)
-        if (s[i] == '.' || s[i] == ':' || isupper((unsigned char)s[i]))
-            return true;
-    return false;
+    return strspn(s, "0123456789abcdef") == SHA256_HEX_CHARS && s[SHA256_HEX_CHARS] == '\0';
 }
 
-/* Cuts "@digest" and ":tag" off `s`, which then is the name alone. */
-static int split_tail(struct reference *r, char *s, struct err *e)
+/* algorithm ":" hex. The algorithm is words that begin with a letter, joined by one of "+.-_". */
+static bool digest_ok(const char *s)
 {
-    char *at = strchr(s, '@');
-    if (at != NULL) {
-        struct digest d;
-        *at = '\0';
-        if (!digest_parse(at + 1, &d))
-            return strncmp(at + 1, "sha256:", 7) == 0
-                       ? err_set(e, ERR_INVALID, "invalid reference format")
-                       : err_set(e, ERR_INVALID, "unsupported digest algorithm");
-        r->digest = xstrdup(at + 1);
+    for (;; s++) {
+        if (!is_alnum(*s) || isdigit((unsigned char)*s))
+            return false;
+        while (is_alnum(*s))
+            s++;
+        if (*s == '\0' || strchr("+.-_", *s) == NULL)
+            break;
     }
-    char *slash = strrchr(s, '/');
-    char *colon = strrchr(s, ':');
-    if (colon != NULL && (slash == NULL || colon > slash)) {
-        *colon = '\0';
-        if (!tag_ok(colon + 1))
-            return invalid(e);
-        r->tag = xstrdup(colon + 1);
-    }
+    size_t n = *s == ':' ? strspn(s + 1, "0123456789abcdefABCDEF") : 0;
+    return n >= DIGEST_HEX_CHARS_MIN && s[1 + n] == '\0';
+}
+
+static int check_digest(const char *s, struct err *e)
+{
+    if (!digest_ok(s))
+        return invalid(e);
+    if (strncmp(s, SHA256, strlen(SHA256)) != 0)
+        return err_set(e, ERR_INVALID, "unsupported digest algorithm");
+    const char *hex = s + strlen(SHA256);
+    if (strlen(hex) != SHA256_HEX_CHARS)
+        return err_set(e, ERR_INVALID, "invalid checksum digest length");
+    return is_sha256_hex(hex) ? 0 : err_set(e, ERR_INVALID, "invalid checksum digest format");
+}
+
+size_t reference_domain_chars(const char *text)
+{
+    size_t n = strcspn(text, "/");
+    if (text[n] != '/')
+        return 0;
+    if (n == strlen("localhost") && memcmp(text, "localhost", n) == 0)
+        return n;
+    for (size_t i = 0; i < n; i++)
+        if (text[i] == '.' || text[i] == ':' || isupper((unsigned char)text[i]))
+            return n;
     return 0;
+}
+
+size_t reference_name_chars(const char *text)
+{
+    size_t end = strcspn(text, "@");
+    for (size_t i = end; i > 0 && text[i - 1] != '/'; i--)
+        if (text[i - 1] == ':')
+            return i - 1;
+    return end;
+}
+
+/* `s` is what follows the name: [":" tag] ["@" digest]. */
+static int split_tail(struct reference *r, const char *s, struct err *e)
+{
+    size_t n = strcspn(s, "@");
+    if (s[0] == ':') {
+        r->tag = xstrndup(s + 1, n - 1);
+        if (!tag_ok(r->tag))
+            return invalid(e);
+    }
+    if (s[n] != '@')
+        return 0;
+    r->digest = xstrdup(s + n + 1);
+    return check_digest(r->digest, e);
 }
 
 static int split_name(struct reference *r, const char *s, struct err *e)
 {
-    const char *slash = strchr(s, '/');
-    const char *rest = s;
-    if (slash != NULL && is_domain(s, (size_t)(slash - s))) {
-        r->domain = xstrndup(s, (size_t)(slash - s));
-        rest = slash + 1;
-    } else {
-        r->domain = xstrdup(DEFAULT_DOMAIN);
-    }
+    size_t n = reference_domain_chars(s);
+    const char *rest = n > 0 ? s + n + 1 : s;
+    r->domain = n > 0 ? xstrndup(s, n) : xstrdup(DEFAULT_DOMAIN);
     if (strcmp(r->domain, "index.docker.io") == 0) {
         free(r->domain);
         r->domain = xstrdup(DEFAULT_DOMAIN);
@@ -157,12 +189,12 @@ static int split_name(struct reference *r, const char *s, struct err *e)
         if (isupper((unsigned char)*c))
             return err_set(e, ERR_INVALID,
                            "invalid reference format: repository name (%s) must be lowercase",
-                           rest);
+                           r->path);
     if (!path_ok(r->path))
         return invalid(e);
-    if (strlen(r->domain) + 1 + strlen(r->path) > REFERENCE_NAME_CHARS_MAX)
+    if (strlen(r->path) > REFERENCE_PATH_CHARS_MAX)
         return err_set(e, ERR_INVALID, "repository name must not be more than %d characters",
-                       REFERENCE_NAME_CHARS_MAX);
+                       REFERENCE_PATH_CHARS_MAX);
     return 0;
 }
 
@@ -172,15 +204,14 @@ int reference_parse(struct reference *ret, const char *text, struct err *e)
     size_t n = strlen(text);
     if (n == 0 || n > REFERENCE_CHARS_MAX)
         return invalid(e);
-    struct digest id;
-    if (digest_parse_hex(text, &id))
+    if (is_sha256_hex(text))
         return err_set(e, ERR_INVALID,
                        "invalid repository name (%s), cannot specify 64-byte hexadecimal strings",
                        text);
-    CLEANUP(freep) char *s = xstrdup(text);
-    int rv = split_tail(ret, s, e);
+    CLEANUP(freep) char *name = xstrndup(text, reference_name_chars(text));
+    int rv = split_tail(ret, text + strlen(name), e);
     if (rv == 0)
-        rv = split_name(ret, s, e);
+        rv = split_name(ret, name, e);
     if (rv < 0)
         reference_done(ret);
     return rv;
@@ -229,17 +260,15 @@ char *reference_shorten(const char *normalised)
 {
     const char *s = normalised;
     size_t domain = sizeof(DEFAULT_DOMAIN "/") - 1, official = sizeof(OFFICIAL) - 1;
-    struct digest id;
     if (strncmp(s, DEFAULT_DOMAIN "/", domain) != 0)
         return xstrdup(s);
     s += domain;
     /* What would be read as something else keeps what makes it clear: a first part that looks like
      * a registry, "library/a/b", a name like an image id. */
-    const char *slash = strchr(s, '/');
-    if (slash != NULL && is_domain(s, (size_t)(slash - s)))
+    if (reference_domain_chars(s) > 0)
         return xstrdup(normalised);
     if (strncmp(s, OFFICIAL, official) == 0 && strchr(s + official, '/') == NULL &&
-        !digest_parse_hex(s + official, &id))
+        !is_sha256_hex(s + official))
         s += official;
     return xstrdup(s);
 }

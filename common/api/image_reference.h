@@ -1,15 +1,20 @@
-/* reference.h - the names people give to images: [domain[:port]/]path[:tag][@sha256:...].
+/* image_reference.h - the parser of image references: [domain[:port]/]path[:tag][@sha256:...].
  *
  * Follows the grammar and the rules of normalisation of distribution/reference, as Docker does:
  * "alpine" means docker.io/library/alpine, and without tag and digest, :latest. The first part is
  * a domain only if it has a '.' or a ':' or an upper case letter or is "localhost". The *familiar*
- * form, for people, leaves away again what was filled in. */
-#ifndef AGENT_IMAGE_REFERENCE_H
-#define AGENT_IMAGE_REFERENCE_H
+ * form, for people, leaves away again what was filled in.
+ *
+ * Two things that Docker's parser accepts are refused, because no host could pull them: a digest
+ * other than SHA-256, and a registry with an underscore in its name. */
+#ifndef COMMON_API_IMAGE_REFERENCE_H
+#define COMMON_API_IMAGE_REFERENCE_H
+
+#include <stddef.h>
 
 #include "common/err.h"
 
-#define REFERENCE_NAME_CHARS_MAX 255 /* domain and path together */
+#define REFERENCE_PATH_CHARS_MAX 255 /* with "library/", without the domain */
 #define REFERENCE_TAG_CHARS_MAX  128
 #define REFERENCE_CHARS_MAX      512 /* whatever is longer is refused unread */
 
@@ -24,6 +29,11 @@ struct reference {
  * Docker's. A text that is an image id (64 hex digits) is no reference. */
 int reference_parse(struct reference *ret, const char *text, struct err *e);
 void reference_done(struct reference *r);
+
+/* Where the parts of `text` end as it is written; the text is neither checked nor normalised. In
+ * "reg:5000/web:v1" the domain is "reg:5000" and the name "reg:5000/web". */
+size_t reference_domain_chars(const char *text); /* 0: it has no domain */
+size_t reference_name_chars(const char *text);
 
 /* Sets :latest when there is neither tag nor digest. */
 void reference_default_tag(struct reference *r);

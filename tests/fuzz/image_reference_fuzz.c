@@ -12,6 +12,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     struct reference r, again;
     CLEANUP(freep) char *text = n > 0 ? xstrndup((const char *)p, n) : xstrdup("");
+    assert(reference_domain_chars(text) <= strlen(text));
+    assert(reference_name_chars(text) <= strlen(text));
     if (reference_parse(&r, text, NULL) < 0)
         return 0;
     CLEANUP(freep) char *familiar = reference_familiar(&r);

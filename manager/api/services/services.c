@@ -190,6 +190,7 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
         return NULL;
     CLEANUP(json_decrefp) json_t *j = shape_normalise(body, service_shape);
     const struct store *s = q->api->store;
+    const ServiceSpec *old_spec = old != NULL ? old->o->spec : NULL;
     ServiceSpec *spec = NULL;
     struct err e = {0};
     spec_trim(j, q->minor);
@@ -197,7 +198,7 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
         name_new_service(q, j);
     else if (request_param(q, "turn") == NULL) /* our stack deploy sends all that the file says */
         userns_spec_keep_mode(old->o->spec, j);
-    if (attachments_resolve(s, j, &e) < 0 || spec_read(j, &spec, &e) < 0 ||
+    if (attachments_resolve(s, j, &e) < 0 || spec_read_replacing(j, old_spec, &spec, &e) < 0 ||
         attachments_complete(s, spec, &e) < 0 || check_spec(s, spec, &e) < 0 ||
         (old == NULL && rejections_check_new(spec, &e) < 0)) {
         object_free(spec);
@@ -206,7 +207,7 @@ static ServiceSpec *take_spec(struct request *q, const struct service *old)
     }
     spec->task->container->by_deploy_role =
         old != NULL && old->o->spec->task->container->by_deploy_role;
-    task_defaults_apply(s, old != NULL ? old->o->spec : NULL, spec->task);
+    task_defaults_apply(s, old_spec, spec->task);
     userns_spec_mark_role(s, old, q->role == ROLE_ADMIN, spec->task);
     return spec;
 }

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
@@ -229,11 +230,33 @@ static int read_service(const json_t *j, ServiceSpec *o, struct err *e)
     return labels_read(o, e);
 }
 
+/* Earlier releases stored references that the parser refuses. Such a service can be updated without
+ * changing its image. */
+static int check_image(const ServiceSpec *o, const ServiceSpec *old, struct err *e)
+{
+    const char *image = o->task->container->image;
+    struct reference r;
+    if (old != NULL && strcmp(image, old->task->container->image) == 0)
+        return 0;
+    if (reference_parse(&r, image, NULL) < 0)
+        return err_set(e, ERR_INVALID, "ContainerSpec: \"%.200s\" is not a valid repository/tag",
+                       image);
+    reference_done(&r);
+    return 0;
+}
+
 int spec_read(const json_t *j, ServiceSpec **ret, struct err *e)
+{
+    return spec_read_replacing(j, NULL, ret, e);
+}
+
+int spec_read_replacing(const json_t *j, const ServiceSpec *old, ServiceSpec **ret, struct err *e)
 {
     struct err local = {0};
     ServiceSpec *o = SPEC_HEAP(ServiceSpec, service_spec);
     int rv = read_service(j, o, &local);
+    if (rv == 0)
+        rv = check_image(o, old, &local);
     if (rv < 0) {
         service_spec__free_unpacked(o, NULL);
         return err_set(e, rv, "%s", local.msg);

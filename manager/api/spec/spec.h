@@ -21,6 +21,9 @@
 /* Reads a spec whose keys are normalised (shape.h) and trimmed (spec_trim). The text is kept whole
  * in `json`. The caller's: service_spec__free_unpacked(). */
 int spec_read(const json_t *j, ServiceSpec **ret, struct err *e);
+/* The same for a spec that is to replace `old` (NULL: none). The image of `old` is always accepted.
+ */
+int spec_read_replacing(const json_t *j, const ServiceSpec *old, ServiceSpec **ret, struct err *e);
 
 /* Drops what a client of API 1.`minor` cannot mean (moby's adjustForAPIVersion). Changes `j`. */
 void spec_trim(json_t *j, unsigned minor);

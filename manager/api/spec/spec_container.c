@@ -6,7 +6,6 @@
 #include "common/id.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/api/image_name.h"
 #include "manager/api/spec/spec.h"
 #include "manager/store/change/change.h"
 
@@ -182,8 +181,5 @@ int spec_read_container(const json_t *j, ContainerSpec *o, struct err *e)
     o->has_stop_grace_period = json_get(j, "StopGracePeriod") != NULL;
     if (o->image[0] == '\0')
         return err_set(e, ERR_INVALID, "ContainerSpec: image reference must be provided");
-    if (!image_name_is_valid(o->image))
-        return err_set(e, ERR_INVALID, "ContainerSpec: \"%.200s\" is not a valid repository/tag",
-                       o->image);
     return spec_check_container(o, e);
 }

@@ -204,8 +204,11 @@ static int check_role(const struct request *q, const json_t *wanted, struct err 
         return 0;
     json_array_foreach(json_get(wanted, "Services"), i, v) {
         CLEANUP(json_decrefp) json_t *j = shape_normalise(json_get(v, "Spec"), service_shape);
+        const struct service *old = store_service_named(q->api->store, stack_text(j, "Name"));
         ServiceSpec *spec = NULL;
-        int rv = spec_read(j, &spec, e) < 0 ? e->code : confine_check(spec, e);
+        int rv = spec_read_replacing(j, old != NULL ? old->o->spec : NULL, &spec, e);
+        if (rv == 0)
+            rv = confine_check(spec, e);
         object_free(spec);
         if (rv < 0)
             return rv;

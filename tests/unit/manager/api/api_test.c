@@ -9,13 +9,18 @@ static const struct service *the_only_service(struct world *w)
     return store_next_service(w->store, NULL);
 }
 
-static void update_web(struct world *w, const char *options)
+static int status_of_update(struct world *w, const char *spec, const char *options)
 {
     CLEANUP(freep)
     char *target = xasprintf("/services/web/update?version=%llu%s",
                              (unsigned long long)the_only_service(w)->o->version, options);
-    ask(w, 0, "POST", target, WEB);
-    ck_assert_int_eq(w->status, 200);
+    ask(w, 0, "POST", target, spec);
+    return w->status;
+}
+
+static void update_web(struct world *w, const char *options)
+{
+    ck_assert_int_eq(status_of_update(w, WEB, options), 200);
 }
 
 START_TEST(registry_credentials_go_with_their_spec_and_are_never_shown)
@@ -39,6 +44,37 @@ START_TEST(registry_credentials_go_with_their_spec_and_are_never_shown)
     ck_assert_ptr_null(strstr(buf_str(&w->body), "second"));
     ck_assert_ptr_null(strstr(buf_str(&w->body), "third"));
 
+    done(w);
+}
+END_TEST
+
+#define MD5 "@md5:0123456789abcdef0123456789abcdef"
+#define SERVICE(name, image, replicas)                                                             \
+    "{\"Name\":\"" name "\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"" image "\"}},"       \
+    "\"Mode\":{\"Replicated\":{\"Replicas\":" #replicas "}}}"
+
+START_TEST(a_stored_image_that_is_now_refused_does_not_block_its_service)
+{
+    struct world *w = given_two_managers();
+    ask(w, 0, "POST", "/services/create", WEB);
+    Service *o = service_copy(the_only_service(w)->o); /* as 11d1a7d would have stored it */
+    field_set(&o->spec->task->container->image, "web" MD5);
+    Change *c = change_new(loop_wall_ns(w->loop));
+    change_put_service(c, o);
+    store_update(w->store, c, NULL, NULL);
+
+    ask(w, 0, "POST", "/services/create", SERVICE("other", "web" MD5, 1));
+    ck_assert_int_eq(w->status, 400);
+    ck_assert_ptr_nonnull(strstr(buf_str(&w->body), "is not a valid repository/tag"));
+    ck_assert_int_eq(status_of_update(w, SERVICE("web", "other" MD5, 1), ""), 400);
+
+    ck_assert_int_eq(status_of_update(w, SERVICE("web", "web" MD5, 3), ""), 200);
+    ck_assert_uint_eq(the_only_service(w)->o->spec->replicas, 3);
+    ck_assert_int_eq(status_of_update(w, WEB, ""), 200);
+    ck_assert_int_eq(status_of_update(w, WEB, "&rollback=previous"), 200);
+    ck_assert_str_eq(the_only_service(w)->o->spec->task->container->image, "web" MD5);
+    ask(w, 0, "DELETE", "/services/web", NULL);
+    ck_assert_int_eq(w->status, 200);
     done(w);
 }
 END_TEST
@@ -174,6 +210,7 @@ START_TEST(our_remarks_have_a_stream_of_their_own_if_asked_even_with_a_terminal)
 END_TEST
 
 UNIT_MAIN("manager/api/api", registry_credentials_go_with_their_spec_and_are_never_shown,
+          a_stored_image_that_is_now_refused_does_not_block_its_service,
           what_is_local_is_answered_without_a_leader,
           events_say_what_something_was_before_and_what_it_is_now,
           what_is_left_open_makes_no_node_active, a_placement_is_explained_by_the_leader,
