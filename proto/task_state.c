@@ -15,11 +15,19 @@
  *          allocator  scheduler   agent/task/task.c from here on
  *
  * The agent reports only what is news: a status may skip states on its way to the manager, so there
- * "grows" is what is checked. */
+ * "grows" is what is checked.
+ *
+ * The column made_by names the usual file. These also move tasks:
+ *
+ *   manager/store/rules/relocation.c   NEW: the successor of a task that is moved on request
+ *   manager/store/rules/attachment.c   NEW to ASSIGNED: the task of a standalone container
+ *   manager/recovery/adoption.c        NEW to ASSIGNED, and SHUTDOWN: after a restore
+ *   manager/orchestrator/reaper.c      SHUTDOWN: a task that never had a node
+ *   manager/dispatcher/statuses.c      FAILED: an unhealthy task whose agent was restarted */
 /* clang-format off */
 static const struct step {
     const char *name;
-    const char *made_by; /* for the reader: the one file that moves a task into this state */
+    const char *made_by; /* for the reader: the file that usually moves a task into this state */
     unsigned next;
 } steps[] = {
     [S(NEW)]       = {"new",       "manager/orchestrator/task_new.c",  TO(PENDING) | ENDS},
@@ -31,8 +39,8 @@ static const struct step {
     [S(STARTING)]  = {"starting",  "agent/task/task.c",                TO(RUNNING) | TO(COMPLETE) | ENDS},
     [S(RUNNING)]   = {"running",   "agent/task/task.c",                TO(COMPLETE) | ENDS},
     [S(COMPLETE)]  = {"complete",  "agent/task/task.c",                0},
-    [S(SHUTDOWN)]  = {"shutdown",  "agent/task/task.c",                0}, /* without a node: reaper.c */
-    [S(FAILED)]    = {"failed",    "agent/task/task.c",                0}, /* agent forgot: statuses.c */
+    [S(SHUTDOWN)]  = {"shutdown",  "agent/task/task.c",                0},
+    [S(FAILED)]    = {"failed",    "agent/task/task.c",                0},
     [S(REJECTED)]  = {"rejected",  "agent/task/task.c",                0},
     [S(REMOVE)]    = {"remove",    "manager/orchestrator/cell.c",      0}, /* desired only */
     [S(ORPHANED)]  = {"orphaned",  "manager/orchestrator/reaper.c",    0},

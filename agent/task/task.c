@@ -4,7 +4,6 @@
 #include <assert.h>
 
 #include "agent/task/status.h"
-#include "agent/task/task_internal.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/spec/userns.h"
@@ -16,6 +15,44 @@
 #define REMOVE_WAIT_MS    1000                    /* until a removal that failed is tried again */
 #define RENEW_WAIT_MS     500                     /* the same for a renewal; it doubles */
 #define RENEW_WAIT_MS_MAX 60000
+
+struct task {
+    struct list link;
+    struct loop *loop;
+    struct executor *executor;
+    const struct task_ops *ops;
+    void *arg;
+
+    struct executor_task identity;
+    struct task_spec *spec, *latest; /* as it came; as last renewed */
+    TaskState state, desired;
+    int64_t not_before_ns;
+    bool forgotten;
+    bool is_overdue; /* failing, and the leader's word has not come */
+
+    /* The way up: prepare, start, wait (or adopt before them). */
+    struct executor_req step;
+    bool step_running;
+    bool is_paused;     /* prepare has the image, and waits until the task is released */
+    char *not_prepared; /* why, until it may be told */
+
+    /* Beside the way: other secrets and configs. */
+    struct executor_req renewal;
+    bool renewal_running;
+    uint32_t renewal_begun; /* identity.renewals then */
+    struct timer renewal_timer;
+    uint64_t renewal_wait_ms;
+
+    /* The way down: shutdown, then remove. */
+    struct executor_req end;
+    bool end_running, is_stopped, is_removed;
+
+    struct timer timer;    /* not_before, or a removal to be repeated */
+    struct timer failing;  /* until it is overdue */
+    struct defer advance;  /* what others ask of us is done from the loop */
+    char *host_ids_reason; /* of its container; NULL: none */
+    TaskStatus status;     /* texts and ports are ours */
+};
 
 char *task_exit_error(int exit_code, bool oom_killed)
 {
@@ -553,4 +590,56 @@ static void on_adopted(struct executor_req *req, int rv, const struct err *e)
     } else {
         task_advance(t);
     }
+}
+
+/* --- accessors -------------------------------------------------------------------------------- */
+
+const struct executor_task *task_identity(const struct task *t)
+{
+    return &t->identity;
+}
+
+const TaskStatus *task_status(const struct task *t)
+{
+    return &t->status;
+}
+
+TaskState task_desired(const struct task *t)
+{
+    return t->desired;
+}
+
+bool task_is_forgotten(const struct task *t)
+{
+    return t->forgotten;
+}
+
+AssignedTask task_assigned(const struct task *t)
+{
+    AssignedTask a = ASSIGNED_TASK__INIT;
+    a.id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->identity.id.b};
+    a.service_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->identity.service_id.b};
+    a.spec_version = t->spec->spec->spec_version;
+    a.slot = t->identity.slot;
+    a.desired = t->desired;
+    a.renewals = t->identity.renewals;
+    a.not_before_ns = t->not_before_ns;
+    a.addresses = (uint32_t *)t->identity.addresses;
+    a.n_addresses = t->identity.n_addresses;
+    return a;
+}
+
+struct task_spec *task_spec_of(const struct task *t)
+{
+    return task_spec_ref(t->latest);
+}
+
+struct list *task_link(struct task *t)
+{
+    return &t->link;
+}
+
+struct task *task_of_link(struct list *link)
+{
+    return CONTAINER_OF(link, struct task, link);
 }

@@ -10,7 +10,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/network/bridge/bridge_internal.h"
 #include "agent/network/bridge/bridge_port.h"
 #include "agent/network/bridge/host.h"
 #include "agent/network/bridge/rules.h"
@@ -21,12 +20,30 @@
 #include "agent/network/ports/port.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include <linux/netfilter/nf_conntrack_tcp.h>
 
 #define BRIDGE_DEFAULT  "swarm0"
 #define CONTAINER_IF    "eth0"
 #define AUTO_PORT_TRIES 2000
 #define PORT_WAIT_NS    200000 /* 0.2 s in all: a container that just ended never opens its port */
 #define PORT_WAIT_TRIES 1000
+
+struct bridge {
+    char name[IFNAMSIZ];
+    char *state_dir;
+    unsigned mtu;
+    unsigned index; /* of the bridge interface */
+    int netns_fd;   /* our own network namespace: the way back */
+    struct rtnl *rtnl;
+    struct nft *nft;
+    struct conntrack *conntrack;
+    struct addr_pool *pool;
+    struct ledger records;
+    bool dirty;      /* records differ from the file */
+    uint32_t *fresh; /* connected since bridge_settle(): their ports may not forward yet */
+    size_t fresh_len;
+    bool doomed; /* interfaces wait for bridge_settle() to delete them */
+};
 
 /* --- open ------------------------------------------------------------------------------------ */
 
@@ -54,7 +71,9 @@ static void claim_recorded(struct bridge *b)
         }
 }
 
-void bridge_hold_recorded(struct bridge *b)
+/* Holds the ports of recorded containers again. What a program on the host took meanwhile stays
+ * published: the container had it first, and its clients still come. */
+static void bridge_hold_recorded(struct bridge *b)
 {
     size_t it = 0;
     struct ledger_record *r;
@@ -68,7 +87,8 @@ void bridge_hold_recorded(struct bridge *b)
         }
 }
 
-int bridge_ensure_host_side(struct bridge *b, struct err *e)
+/* Interface, rules and switches of the host: what is right is left alone. */
+static int bridge_ensure_host_side(struct bridge *b, struct err *e)
 {
     int rv = host_ensure_bridge(b->rtnl, b->name, b->records.subnet, b->mtu, &b->index, e);
     if (rv == 0)
@@ -157,7 +177,8 @@ void bridge_free(struct bridge *b)
     free(b);
 }
 
-int bridge_sweep(struct bridge *b, struct err *e)
+/* Deletes interfaces that are doomed. */
+static int bridge_sweep(struct bridge *b, struct err *e)
 {
     int rv = b->doomed ? rtnl_sweep(b->rtnl, e) : 0;
     b->doomed = rv < 0;
@@ -297,7 +318,8 @@ static void undo_veth(struct bridge *b, const struct ledger_record *rec)
     (void)bridge_port_unset(b->nft, rec, NULL);
 }
 
-int bridge_connect(struct bridge *b, const struct ledger_record *rec, struct err *e)
+/* Makes the container's interface, which is not there. Undoes all it did when it fails. */
+static int bridge_connect(struct bridge *b, const struct ledger_record *rec, struct err *e)
 {
     char name[IFNAMSIZ], alias[NETWORK_ID_CHARS_MAX + 16];
     uint8_t mac[6];
@@ -473,4 +495,186 @@ int bridge_detach(struct bridge *b, const char *id, struct err *e)
     ledger_remove(&b->records, id);
     b->dirty = true;
     return 0;
+}
+
+/* --- all containers at once: interfaces ------------------------------------------------------- */
+
+static const struct ledger_record *record_of_addr(const struct bridge *b, uint32_t addr)
+{
+    size_t it = 0;
+    const struct ledger_record *r;
+    while ((r = map_next(&b->records.by_id, &it, NULL, NULL)) != NULL)
+        if (r->addr == addr)
+            return r;
+    return NULL;
+}
+
+/* Deletes the veths of ours that no container has, or that are not as they should be. */
+static int delete_wrong_links(struct bridge *b, const struct rtnl_link *links, size_t n,
+                              struct err *e)
+{
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < n; i++) {
+        uint32_t addr;
+        if (!bridge_port_parse(links[i].name, &addr) || !subnet_contains(b->records.subnet, addr))
+            continue;
+        const struct ledger_record *owner = record_of_addr(b, addr);
+        if (owner != NULL && links[i].up && links[i].master == b->index)
+            continue;
+        log_info("network: interface %s %s -> deleted", links[i].name,
+                 owner == NULL ? "belongs to no container" : "is down or off the bridge");
+        rv = rtnl_link_doom(b->rtnl, links[i].name, e);
+        b->doomed = true;
+    }
+    return rv < 0 ? rv : bridge_sweep(b, e);
+}
+
+static const struct rtnl_link *find_link(const char *name, const struct rtnl_link *links, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(links[i].name, name) == 0)
+            return &links[i];
+    return NULL;
+}
+
+/* A container that cannot be connected again is an error of that container, told in the log: the
+ * others must not wait for it, and it is not tried for ever. */
+static void connect_again(struct bridge *b, struct ledger_record *r)
+{
+    struct err e = {0};
+    if (bridge_connect(b, r, &e) == 0) {
+        log_warn("network: container %.12s had lost its interface -> made again", r->id);
+        return;
+    }
+    log_error("network: container %.12s has lost its interface -> not made again: %s", r->id,
+              e.msg);
+    closep(&r->netns_fd);
+}
+
+/* Somebody has opened ports to each other, or an earlier version has left them so. */
+static void close_port(struct bridge *b, const struct ledger_record *r, unsigned index)
+{
+    struct err e = {0};
+    if (bridge_port_set(b->rtnl, b->nft, b->index, index, r, &e) < 0)
+        log_warn("network: container %.12s: %s", r->id, e.msg);
+}
+
+static int mend_interfaces(struct bridge *b, struct err *e)
+{
+    CLEANUP(freep) struct rtnl_link *links = NULL;
+    size_t n = 0, it = 0;
+    struct ledger_record *r;
+    int rv = rtnl_links(b->rtnl, &links, &n, e);
+    if (rv == 0)
+        rv = delete_wrong_links(b, links, n, e);
+    while (rv == 0 && (r = map_next(&b->records.by_id, &it, NULL, NULL)) != NULL) {
+        char name[IFNAMSIZ];
+        bridge_port_name(r->addr, name);
+        const struct rtnl_link *link = find_link(name, links, n);
+        bool is_there = link != NULL && link->up && link->master == b->index;
+        if (is_there && !link->alone)
+            close_port(b, r, link->index);
+        else if (!is_there && r->netns_fd >= 0)
+            connect_again(b, r);
+    }
+    return rv;
+}
+
+/* --- flows ----------------------------------------------------------------------------------- */
+
+struct astray {
+    const struct ledger *records;
+    struct local_address *own;
+    size_t n_own;
+};
+
+static bool is_own(const struct astray *a, struct ip ip)
+{
+    for (size_t i = 0; i < a->n_own; i++)
+        if (ip_equal(a->own[i].cidr.ip, ip))
+            return true;
+    return false;
+}
+
+/* It has begun while no rule led it: from a container under its own address, or to a port that is
+ * published. Established connections have not. */
+static bool is_astray(void *arg, const struct conntrack_flow *f)
+{
+    const struct astray *a = arg;
+    if (!ip_equal(f->there.to, f->back.from) || !ip_equal(f->there.from, f->back.to) ||
+        (f->proto == IPPROTO_TCP && f->tcp_state != TCP_CONNTRACK_SYN_SENT))
+        return false;
+    const struct network_port port = {.proto = f->proto,
+                                      .host_ip = {htonl(ip_to_v4(f->there.to))},
+                                      .host_port = f->there.to_port};
+    if (subnet_contains(a->records->subnet, ip_to_v4(f->there.from)))
+        return !subnet_contains(a->records->subnet, ip_to_v4(f->there.to));
+    return is_own(a, f->there.to) && ledger_port_owner(a->records, &port) != NULL;
+}
+
+/* A flow keeps the way that it had at its first packet, and who sends again and again keeps the
+ * flow. */
+static int lead_back(struct bridge *b, struct err *e)
+{
+    struct astray a = {.records = &b->records};
+    int rv = ip_local_addresses(&a.own, &a.n_own, e);
+    if (rv == 0)
+        rv = conntrack_forget(b->conntrack, AF_INET, is_astray, &a, e);
+    free(a.own);
+    return rv;
+}
+
+/* --- all of it ------------------------------------------------------------------------------- */
+
+int bridge_check(struct bridge *b, struct err *e)
+{
+    uint32_t commits = nft_commits(b->nft);
+    int rv = bridge_ensure_host_side(b, e);
+    if (rv == 0 && nft_commits(b->nft) != commits) {
+        log_warn("network: nftables were not as containers need them -> mended");
+        rv = lead_back(b, e);
+    }
+    if (rv == 0)
+        rv = mend_interfaces(b, e);
+    return rv < 0 ? err_wrap(e, "check bridge %s", b->name) : 0;
+}
+
+static const struct network_live *find_live(const struct network_live *live, size_t n,
+                                            const char *id)
+{
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(live[i].container_id, id) == 0)
+            return &live[i];
+    return NULL;
+}
+
+/* Those that run are known from now on, the others are gone. */
+static int take_live(struct bridge *b, const struct network_live *live, size_t n, struct err *e)
+{
+    size_t it = 0;
+    struct ledger_record *r;
+    int rv = 0;
+    while (rv == 0 && (r = map_next(&b->records.by_id, &it, NULL, NULL)) != NULL) {
+        const struct network_live *l = find_live(live, n, r->id);
+        if (l != NULL) {
+            rv = ledger_record_enter(r, l->netns_fd, e);
+            continue;
+        }
+        log_info("network: container %.12s is gone -> detached", r->id);
+        rv = bridge_detach(b, r->id, e);
+    }
+    return rv;
+}
+
+int bridge_reconcile(struct bridge *b, const struct network_live *live, size_t n, struct err *e)
+{
+    int rv =
+        bridge_ensure_host_side(b, e); /* the table first: what follows changes it by elements */
+    if (rv == 0)
+        rv = take_live(b, live, n, e);
+    if (rv == 0)
+        rv = mend_interfaces(b, e);
+    if (rv == 0)
+        bridge_hold_recorded(b);
+    return rv < 0 ? err_wrap(e, "reconcile bridge %s", b->name) : 0;
 }

@@ -7,6 +7,7 @@
 
 #include "agent/network/bridge/host.h"
 #include "agent/network/nftables/nft_rule.h"
+#include "agent/network/nftables/nft_set.h"
 #include "agent/network/ports/clients.h"
 #include "common/log.h"
 

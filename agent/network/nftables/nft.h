@@ -65,22 +65,4 @@ void nft_tx_chain_delete(struct nft_tx *tx, const char *name);
 /* Appends the rule to its chain and frees it. */
 void nft_tx_rule(struct nft_tx *tx, struct nftnl_rule *r);
 
-/* A map from published ports to where they lead, emptied if it was there. Other maps and sets are
- * made by nft_set.h, and read back by nft_read.h. */
-enum nft_map_key { NFT_MAP_PORT, NFT_MAP_ADDR_PORT };
-void nft_tx_map(struct nft_tx *tx, const char *name, enum nft_map_key key);
-
-struct nft_element {
-    uint8_t proto;       /* IPPROTO_TCP, IPPROTO_UDP */
-    struct in_addr addr; /* only in NFT_MAP_ADDR_PORT */
-    uint16_t port;       /* host byte order, as to_port */
-    struct in_addr to_addr;
-    uint16_t to_port;
-};
-void nft_tx_element_add(struct nft_tx *tx, const char *map, enum nft_map_key key,
-                        const struct nft_element *el);
-/* The element must be there, or the whole transaction fails. */
-void nft_tx_element_del(struct nft_tx *tx, const char *map, enum nft_map_key key,
-                        const struct nft_element *el);
-
 #endif

@@ -142,3 +142,54 @@ void nft_entries_end(struct nft_entries *w)
     if (w->nlh != NULL)
         close_message(w);
 }
+
+void nft_tx_map(struct nft_tx *tx, const char *name, enum nft_map_key key)
+{
+    struct nft_set map = {
+        .name = name,
+        .key_type = NFT_CONCAT(NFT_TYPE_PROTO, NFT_TYPE_PORT),
+        .key_bytes = 8,
+        .value_type = NFT_CONCAT(NFT_TYPE_IPV4, NFT_TYPE_PORT),
+        .value_bytes = 8,
+    };
+    if (key == NFT_MAP_ADDR_PORT) {
+        map.key_type = NFT_CONCAT(NFT_CONCAT(NFT_TYPE_IPV4, NFT_TYPE_PROTO), NFT_TYPE_PORT);
+        map.key_bytes = 12;
+    }
+    nft_tx_set(tx, &map);
+    nft_tx_set_clear(tx, name);
+}
+
+static void put_element(struct nft_entries *w, enum nft_map_key key, const struct nft_element *el)
+{
+    uint8_t k[12] = {0}, d[8] = {0};
+    uint32_t at = 0;
+    uint16_t port = htons(el->port), to_port = htons(el->to_port);
+    if (key == NFT_MAP_ADDR_PORT) {
+        memcpy(k, &el->addr, 4);
+        at = 4;
+    }
+    k[at] = el->proto;
+    memcpy(k + at + 4, &port, sizeof(port));
+    memcpy(d, &el->to_addr, 4);
+    memcpy(d + 4, &to_port, sizeof(to_port));
+    nft_entries_put(w, &(struct nft_entry){
+                           .key = k, .key_bytes = at + 8, .value = d, .value_bytes = sizeof(d)});
+    nft_entries_end(w);
+}
+
+void nft_tx_element_add(struct nft_tx *tx, const char *map, enum nft_map_key key,
+                        const struct nft_element *el)
+{
+    struct nft_entries w;
+    nft_entries_add(&w, tx, map);
+    put_element(&w, key, el);
+}
+
+void nft_tx_element_del(struct nft_tx *tx, const char *map, enum nft_map_key key,
+                        const struct nft_element *el)
+{
+    struct nft_entries w;
+    nft_entries_delete(&w, tx, map);
+    put_element(&w, key, el);
+}

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "agent/node/identity/identity.h"
+#include "agent/node/supervisor/aside.h"
 #include "agent/node/supervisor/manager_dirs.h"
 #include "agent/node/supervisor/manager_order.h"
-#include "agent/node/supervisor/manager_process_internal.h"
 #include "agent/node/supervisor/process.h"
 #include "agent/node/supervisor/pulse.h"
 #include "common/clock.h"
@@ -20,6 +20,7 @@
 #include "common/mem.h"
 #include "common/net/rpc.h"
 #include "common/net/stream.h"
+#include "common/work.h"
 #include "proto/message.h"
 
 #define BACKOFF_MS_MIN     100
@@ -31,11 +32,47 @@
 #define STOP_TIMEOUT_MS    8000
 #define HELLO_TIMEOUT_MS   (PULSE_BEATS_MAX * PULSE_BEAT_MS) /* one that is adopted, and may hang */
 
+enum phase { DOWN, CONNECTING, REPLACING, STARTING, UP, STOPPING };
+
+struct manager_process {
+    struct loop *loop;
+    const struct manager_process_ops *ops;
+    void *arg;
+    char *program, *user, *state_dir, *backup_dir, *run_dir, *api_socket, *control_socket,
+        *log_level;
+    bool log_json;
+
+    enum phase phase;
+    ManagerStart *order; /* NULL: not to run */
+    bool tried_to_adopt; /* in this try */
+    bool has_old_papers; /* it was given others than are in `order`, or we cannot know */
+    struct rpc *conn;
+    struct process *process; /* NULL: none, or one to adopt that we could not get hold of */
+    struct pulse pulse;      /* while it is UP */
+    uint64_t backoff_ms, up_since_ms;
+    struct timer timer; /* backoff; the patience with a stop, and with one that hung up */
+    struct err why;
+    void (*certificate_cb)(void *arg, int rv, const struct err *e);
+    void (*keys_cb)(void *arg, int rv, const struct err *e);
+    void (*stopped)(void *arg);
+
+    size_t n_alive;    /* connections and a process that libuv still holds */
+    struct work sweep; /* of directories that were moved aside before the last one */
+    bool sweeping;
+    bool keeps_as_damaged;
+
+    bool closing;
+    void (*closed)(void *arg);
+    void *closed_arg;
+    struct defer finish_close;
+};
+
 static void on_process_exit(void *arg, const char *how);
 static void went_down(struct manager_process *m, const char *what);
 static void advance(struct manager_process *m);
 
-void manager_process_finish_close(struct manager_process *m)
+/* Ends manager_process_close() if that has been called and nothing is alive any more. */
+static void manager_process_finish_close(struct manager_process *m)
 {
     if (m->closing && m->n_alive == 0)
         defer_call(&m->finish_close);
@@ -549,4 +586,41 @@ void manager_process_close(struct manager_process *m, void (*closed)(void *arg),
     if (m->process != NULL)
         process_close(STEAL(m->process), on_process_closed);
     manager_process_finish_close(m);
+}
+
+/* --- moving the raft directory aside ---------------------------------------------------------- */
+
+static void sweep_run(struct work *w)
+{
+    aside_sweep(CONTAINER_OF(w, struct manager_process, sweep)->state_dir);
+}
+
+static void sweep_done(struct work *w)
+{
+    struct manager_process *m = CONTAINER_OF(w, struct manager_process, sweep);
+    m->sweeping = false;
+    m->n_alive--;
+    manager_process_finish_close(m);
+}
+
+void manager_process_keep_as_damaged(struct manager_process *m, bool keep)
+{
+    m->keeps_as_damaged = keep;
+}
+
+int manager_process_move_aside(struct manager_process *m, struct err *e)
+{
+    assert(m->phase == DOWN);
+    if (m->keeps_as_damaged) {
+        m->keeps_as_damaged = false;
+        return aside_keep_damaged(m->state_dir, loop_wall_ns(m->loop), e);
+    }
+    if (aside_move(m->state_dir, loop_wall_ns(m->loop), e) < 0)
+        return e->code;
+    if (!m->sweeping) { /* else what it misses goes the next time */
+        m->sweeping = true;
+        m->n_alive++;
+        work_start(&m->sweep, m->loop, sweep_run, sweep_done);
+    }
+    return 0;
 }

@@ -61,7 +61,7 @@ struct raft_shim {
     bool barrier_pending;
     raft_term barrier_term; /* of the last leadership for which a barrier was appended */
 
-    bool withholds_snapshot;      /* shim_snapshot.c: the one that raft is about to send */
+    bool withholds_snapshot;      /* the one that raft is about to send */
     bool truncated_while_writing; /* S7 */
     struct raft_message *held;    /* S7: an InstallSnapshot, owned with its address */
 
@@ -107,10 +107,5 @@ void shim_s9_note(struct raft_shim *s, raft_index first, const struct raft_entry
                   size_t n);
 void shim_s9_correct_own_snapshot(struct raft_shim *s);
 void shim_s9_started(struct raft_shim *s);
-
-/* ---- shim_snapshot.c ---- */
-
-int shim_read_snapshot(struct raft_shim *s, struct raft_io_snapshot_get *req,
-                       raft_io_snapshot_get_cb cb);
 
 #endif

@@ -1,6 +1,7 @@
-/* change_object.c - copies of protobuf objects, and replacing a field of one. See change.h. */
+/* change_object.c - see change_object.h. */
+#include "manager/store/objects/change_object.h"
+
 #include "common/mem.h"
-#include "manager/store/change/change.h"
 #include "proto/message.h"
 
 void object_free(void *o)

@@ -5,7 +5,7 @@
 
 #include "common/map.h"
 #include "common/mem.h"
-#include "manager/store/change/change.h"
+#include "manager/store/objects/change_object.h"
 #include "proto/message.h"
 #include "proto/network/network_address.h"
 

@@ -3,6 +3,7 @@
 
 #include "agent/network/host_watch.h"
 #include "agent/network/nftables/nft.h"
+#include "agent/network/nftables/nft_set.h"
 #include "common/buf.h"
 #include "tests/lib/shell.h"
 #include "tests/lib/unit.h"

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "agent/network/nftables/nft.h"
+#include "agent/network/nftables/nft_set.h"
 #include "tests/lib/unit.h"
 
 static struct network_port tcp(uint16_t host_port, uint16_t container_port)

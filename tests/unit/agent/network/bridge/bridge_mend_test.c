@@ -1,4 +1,4 @@
-/* bridge_mend_test.c - tests agent/network/bridge/bridge_mend.c, and with it host_watch.c and
+/* bridge_mend_test.c - tests reconciliation in bridge.c, and with it host_watch.c and
  * nft_ensure.c: what others break comes back by itself. Needs root, and nft as somebody would type
  * it. */
 #include "tests/unit/agent/network/lab.h"
