@@ -122,10 +122,6 @@ void agent_transfers_on_container(struct agent *g, const struct container_view *
 void agent_on_volume_note(void *arg, const ProtobufCMessage *m);
 struct transfers *agent_transfers(void *arg); /* NULL while swarmd stops */
 
-/* restore_links.c */
-void agent_restore(void *arg, const struct node_restore_request *q, node_cb cb, void *cb_arg);
-bool agent_report_tasks(void *arg, struct buf *ret);
-
 /* firewall_links.c */
 int agent_open_firewall(struct agent *g, struct err *e);
 const struct findings *agent_firewall_findings(void *arg); /* NULL while swarmd stops */

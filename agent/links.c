@@ -21,6 +21,7 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/ports/listeners.h"
 #include "agent/node/identity/identity.h"
+#include "agent/node/restore.h"
 #include "agent/resolver/resolver.h"
 #include "agent/secret/secrets.h"
 #include "agent/shutdown.h"
@@ -315,6 +316,12 @@ static EndpointsSet *const *endpoints(void *arg, size_t *ret_n)
     return sets;
 }
 
+static bool agent_report_tasks(void *arg, struct buf *ret)
+{
+    const struct agent *g = arg;
+    return tasks_report_all(g->tasks, overlay_newest_key(g->overlay), ret);
+}
+
 const struct session_ops agent_session_ops = {
     .describe = describe,
     .is_shutting_down = agent_is_shutting_down,
@@ -507,6 +514,16 @@ static unsigned network_mtu(void *arg, struct id network)
 {
     struct agent *g = arg;
     return g->overlay != NULL ? overlay_mtu(g->overlay, network) : 0;
+}
+
+static void agent_restore(void *arg, const struct node_restore_request *q, node_cb cb, void *cb_arg)
+{
+    const struct agent *g = arg;
+    struct err e = {0};
+    if (g->node != NULL)
+        node_restore(g->node, q, cb, cb_arg);
+    else
+        cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, "swarmd is stopping"), &e);
 }
 
 const struct api_ops agent_api_ops = {

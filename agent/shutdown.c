@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/agent_internal.h"
+#include "agent/host/shutdown_command.h"
 #include "agent/options/options.h"
 #include "agent/standalone/shutdown.h"
 #include "agent/task/reporter.h"

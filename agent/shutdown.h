@@ -21,11 +21,6 @@
 
 #include "proto/node.pb-c.h"
 
-#define SHUTDOWN_SOCKET  "shutdown.sock"
-#define SHUTDOWN_REQUEST "shutdown\n"
-#define SHUTDOWN_DONE    "done"
-#define SHUTDOWN_FAILED  "failed"
-
 struct agent;
 struct shutdown;
 

@@ -5,9 +5,9 @@
  *                           ├─► api (unix socket, from swarmd)
  *                           └─► leader: the modules that decide (leader.h)
  *
- * This is the only place that knows all the parts: the folders beside it include the store and
- * nothing of each other. The modules of the leader are made when leadership is gained and closed
- * when it is lost; everything else lives as long as the process.
+ * The files beside it and leader/ assemble the parts; the modules include the store and nothing of
+ * each other. The modules of the leader are made when leadership is gained and closed when it is
+ * lost; everything else lives as long as the process.
  *
  * The certificates, keys and addresses come from swarmd through control.h. All on one loop. */
 #ifndef MANAGER_MANAGER_H

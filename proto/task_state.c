@@ -23,6 +23,7 @@
  *   manager/store/rules/attachment.c   NEW to ASSIGNED: the task of a standalone container
  *   manager/recovery/adoption.c        NEW to ASSIGNED, and SHUTDOWN: after a restore
  *   manager/orchestrator/reaper.c      SHUTDOWN: a task that never had a node
+ *   manager/store/operation.c          REMOVE: the tasks of a service that is removed
  *   manager/dispatcher/statuses.c      FAILED: an unhealthy task whose agent was restarted */
 /* clang-format off */
 static const struct step {

@@ -12,7 +12,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "agent/shutdown.h"
 #include "common/buf.h"
 #include "common/fs.h"
 #include "common/log.h"

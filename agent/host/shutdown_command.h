@@ -8,6 +8,12 @@
 
 #include <stdbool.h>
 
+/* The protocol on <exec_root>/shutdown.sock: see agent/shutdown.h. */
+#define SHUTDOWN_SOCKET  "shutdown.sock"
+#define SHUTDOWN_REQUEST "shutdown\n"
+#define SHUTDOWN_DONE    "done"
+#define SHUTDOWN_FAILED  "failed"
+
 enum shutdown_answer { SHUTDOWN_IS_COMPLETE, SHUTDOWN_HAS_FAILED, SHUTDOWN_NOT_ANSWERED };
 
 /* Asks, and prints the progress to stdout. */
