@@ -21,14 +21,10 @@ foreach(program swarmd swarm-manager swarm-image swarm-probe swarm-shim)
 endforeach()
 install(PROGRAMS as-docker DESTINATION lib/swarmd)
 
-# The guides and all that they link to, in the layout of the source tree.
+# The manual and all that it links to, in the layout of the source tree.
 get_filename_component(top .. ABSOLUTE)
-file(GLOB pages CONFIGURE_DEPENDS RELATIVE "${top}"
-     "${top}/docs/*.md" "${top}/deploy/*.md" "${top}/cli/*.md")
-foreach(folder . agent agent/network/overlay cli/compose common deploy/ci deploy/stacks/voting
-               manager proto tests tests/bench)
-  list(APPEND pages ${folder}/README.md)
-endforeach()
+file(GLOB_RECURSE pages CONFIGURE_DEPENDS RELATIVE "${top}" "${top}/docs/*.md")
+list(APPEND pages README.md deploy/stacks/voting/README.md)
 foreach(example Jenkinsfile deploy.sh github-actions.yml gitlab-ci.yml pre-receive)
   list(APPEND pages deploy/ci/${example})
 endforeach()

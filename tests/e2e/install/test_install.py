@@ -63,8 +63,9 @@ def test_everything_is_below_the_prefix_and_the_units_name_it(root, prefix):
 
 def test_the_guides_are_installed_and_their_links_resolve(prefix):
     assert broken_links(prefix / "share/doc/swarmd") == []
-    guides = {path.name for path in pathlib.Path(ROOT, "docs").glob("*.md")}
-    assert guides == {path.name for path in (prefix / "share/doc/swarmd/docs").iterdir()}
+    source, installed = pathlib.Path(ROOT, "docs"), prefix / "share/doc/swarmd/docs"
+    guides = {path.relative_to(source) for path in source.rglob("*")}
+    assert guides == {path.relative_to(installed) for path in installed.rglob("*")}
 
 
 def listed_commands(swarm, *noun):
