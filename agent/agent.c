@@ -84,8 +84,7 @@ static int take_lock(struct agent *g, struct err *e)
     buf_addf(&pid, "%d", (int)getpid());
     struct err why = {0};
     if (ftruncate(g->lock_fd, 0) < 0 || fs_write_all(g->lock_fd, pid.data, pid.len, &why) < 0)
-        log_warn("%s: our pid is not in it, as on a full disk -> the lock holds all the same",
-                 path);
+        log_warn("%s: cannot write the pid (is the disk full?) -> the lock is held anyway", path);
     buf_done(&pid);
     return 0;
 }
@@ -190,7 +189,7 @@ static int describe_host(struct agent *g, struct err *e)
     g->description.defers_host_ports = true;
     struct err too_much; /* for a swarm; alone it may say what it likes */
     if (description_check(&g->description, &too_much) < 0)
-        log_warn("%s -> no swarm will take this host", too_much.msg);
+        log_warn("%s -> this host cannot join a swarm", too_much.msg);
     return 0;
 }
 
@@ -385,8 +384,8 @@ static gid_t api_group(const char *name)
         return gr->gr_gid;
     if (units_parse_uint(name, INT32_MAX, &number, NULL) == 0)
         return (gid_t)number;
-    log_info("no group \"%s\" on this host -> the API is root's alone (groupadd --system %s)", name,
-             name);
+    log_info("no group \"%s\" on this host -> only root can use the API (groupadd --system %s)",
+             name, name);
     return (gid_t)-1;
 }
 
@@ -404,8 +403,8 @@ static int listen_tcp(struct agent *g, const struct options_host *host, struct e
     const struct api_tls tls = {o->tlscacert, o->tlscert, o->tlskey, o->tls_names};
     if (o->tlsverify)
         return api_listen_tls(g->api, host->host, host->port, &tls, e);
-    log_warn("tcp://%s:%u has no TLS -> whoever reaches it is root on this host", host->host,
-             host->port);
+    log_warn("tcp://%s:%u has no TLS -> anyone who can connect has root access to this host",
+             host->host, host->port);
     return api_listen_tcp(g->api, host->host, host->port, e);
 }
 
@@ -453,7 +452,7 @@ static void on_containers_known(void *arg, int rv, const struct err *e)
     runner_sweep(g->runner);
     agent_open_disk_collector(g);
     g->plugin_watch = plugin_watch_new(g->loop, g->volumes, &g->engine, agent_on_plugins, g);
-    log_info("swarmd " SWARM_VERSION " on %s: %zu tasks taken over", g->hostname,
+    log_info("swarmd " SWARM_VERSION " on %s: %zu tasks adopted", g->hostname,
              tasks_count(g->tasks));
     g->is_serving = true;
     g->serving_since_ms = loop_now_ms(g->loop);

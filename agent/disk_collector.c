@@ -62,11 +62,11 @@ static void judge_fullness(struct disk_collector *d)
     s->is_full = !s->is_full;
     CLEANUP(freep) char *size = units_memory_text((int64_t)s->space.free_bytes);
     if (s->is_full)
-        log_warn("disk: %s is full (%s and %llu inodes are free) -> this node takes no new tasks; "
-                 "free some space: `docker system df` shows what uses it",
+        log_warn("disk: %s is full (%s and %llu inodes are free) -> this node accepts no new "
+                 "tasks; free some space: `docker system df` shows what uses it",
                  d->o.path, size, (unsigned long long)s->space.free_inodes);
     else
-        log_info("disk: %s has %s free -> this node takes new tasks again", d->o.path, size);
+        log_info("disk: %s has %s free -> this node accepts new tasks again", d->o.path, size);
     d->o.on_full_changed(d->o.arg);
 }
 

@@ -75,10 +75,10 @@ static void on_signal(uv_signal_t *handle, int signum)
 {
     struct program *p = handle->data;
     if (p->closing) {
-        log_warn("signal %d again -> leaving at once", signum);
+        log_warn("signal %d again -> exiting immediately", signum);
         _exit(EXIT_FAILURE);
     }
-    log_info("signal %d -> stopping; containers run on", signum);
+    log_info("signal %d -> stopping; containers keep running", signum);
     stop(p, EXIT_SUCCESS, "was stopped", NULL);
 }
 
@@ -154,7 +154,7 @@ static int write_pidfile(struct program *p, struct err *e)
         return 0;
     struct stat st; /* it is replaced now and removed in the end: not so /dev/null */
     if (lstat(p->options.pidfile, &st) == 0 && !S_ISREG(st.st_mode))
-        return err_set(e, ERR_EXISTS, "--pidfile %s is there, and is no plain file",
+        return err_set(e, ERR_EXISTS, "--pidfile %s exists and is not a regular file",
                        p->options.pidfile);
     if (fs_write_file(AT_FDCWD, p->options.pidfile, text, strlen(text), 0644, e) < 0)
         return err_wrap(e, "--pidfile");
@@ -230,7 +230,7 @@ static int shut_down(struct program *p)
     if (answer != SHUTDOWN_NOT_ANSWERED)
         return answer == SHUTDOWN_IS_COMPLETE ? EXIT_SUCCESS : EXIT_FAILURE;
     if (!shutdown_has_work(exec_root)) {
-        log_info("no swarmd has used %s since the boot -> nothing to stop", exec_root);
+        log_info("no swarmd has used %s since boot -> nothing to stop", exec_root);
         return EXIT_SUCCESS;
     }
     char **saved = shutdown_load_arguments(exec_root);

@@ -141,7 +141,7 @@ static void on_accept(struct listener *ln, void *arg, struct stream *stream)
 static const char *why_not_waiting(const struct shutdown *s, uint64_t now_ms)
 {
     if (s->leader == LEADER_IS_OLDER)
-        return "the leader is of an older version";
+        return "the leader runs an older version";
     if (now_ms - s->attached_ms >= NO_LEADER_MS)
         return "no leader answers";
     return now_ms >= s->until_ms ? "the leader has not stopped all tasks in time" : NULL;

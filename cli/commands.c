@@ -48,20 +48,20 @@ static const struct {
     const char *noun, *help;
     const char *also; /* the same, shorter; NULL: nothing is */
 } nouns[] = {
-    {"swarm", "the swarm itself: init, join, leave", NULL},
-    {"node", "the hosts of the swarm", NULL},
-    {"service", "what the swarm keeps running", NULL},
-    {"stack", "the services, networks and secrets of a compose file, as one", NULL},
-    {"task", "one run of one container of a service", NULL},
-    {"network", "what services reach each other over (or `net`)", "net"},
-    {"secret", "what services must know and nobody else: a file in their containers", NULL},
-    {"config", "settings of services: a file in their containers", NULL},
-    {"image", "images in this node's store", NULL},
-    {"container", "containers on this node", NULL},
-    {"volume", "data that outlasts containers, and the nodes that hold it", NULL},
-    {"client-cert", "who may use the API from afar, over TLS", NULL},
-    {"backup", "backups of the swarm's state: `backup FILE` writes one", NULL},
-    {"system", "the daemon", NULL},
+    {"swarm", "Manage the swarm: init, join, leave", NULL},
+    {"node", "Manage the nodes of the swarm", NULL},
+    {"service", "Manage services", NULL},
+    {"stack", "Manage stacks: the services, networks and secrets of a Compose file", NULL},
+    {"task", "Inspect tasks: the individual containers of services", NULL},
+    {"network", "Manage networks (alias `net`)", "net"},
+    {"secret", "Manage secrets: sensitive data that containers receive as files", NULL},
+    {"config", "Manage configs: configuration that containers receive as files", NULL},
+    {"image", "Manage images on this node", NULL},
+    {"container", "Manage containers on this node", NULL},
+    {"volume", "Manage volumes and the nodes that hold their data", NULL},
+    {"client-cert", "Manage client certificates for remote API access over TLS", NULL},
+    {"backup", "Manage backups of the swarm's state; `backup FILE` writes one", NULL},
+    {"system", "Inspect the daemon", NULL},
 };
 
 /* Other names of a command. A top-level word has noun "". */
@@ -119,8 +119,8 @@ static const struct {
 };
 
 static const struct flag global_flags[] = {
-    {"host", 'H', FLAG_TEXT, "address", "Where the API is: unix://PATH or tcp://HOST:PORT", NULL},
-    {"version", 'v', FLAG_SWITCH, NULL, "Print the version and quit", NULL},
+    {"host", 'H', FLAG_TEXT, "address", "API address: unix://PATH or tcp://HOST:PORT", NULL},
+    {"version", 'v', FLAG_SWITCH, NULL, "Print the version and exit", NULL},
     {"help", 0, FLAG_SWITCH, NULL, "Print usage", NULL},
     {0},
 };
@@ -171,13 +171,14 @@ static void print_noun_usage(const struct app *a, FILE *f, const char *noun)
 {
     (void)fprintf(f, "\nUsage:  %s %s COMMAND\n\nCommands:\n", a->prog, noun);
     print_verbs(f, noun);
-    (void)fprintf(f, "\nRun '%s %s COMMAND --help' for more on a command.\n", a->prog, noun);
+    (void)fprintf(f, "\nRun '%s %s COMMAND --help' for more information on a command.\n", a->prog,
+                  noun);
 }
 
 static const char *word_help(const struct app *a, const char *word)
 {
     return strcmp(word, "update") == 0 && strcmp(a->prog, "docker") != 0
-               ? "Change the swarm's settings, or the limits or restart policy of containers"
+               ? "Update the swarm's settings, or the limits or restart policy of containers"
                : find_command("", word)->help;
 }
 
@@ -222,10 +223,10 @@ size_t grammar_words(const struct app *a, const char *noun, struct grammar_word 
 static void print_usage(const struct app *a, FILE *f)
 {
     struct buf b = {0};
-    (void)fprintf(f, "\nUsage:  %s [-H ADDRESS] COMMAND\n\nNouns:\n", a->prog);
+    (void)fprintf(f, "\nUsage:  %s [-H ADDRESS] COMMAND\n\nCommand groups:\n", a->prog);
     for (size_t i = 0; i < ARRAY_SIZE(nouns); i++)
         (void)fprintf(f, "  %-12s %s\n", nouns[i].noun, nouns[i].help);
-    (void)fprintf(f, "\nCommands of one word:\n");
+    (void)fprintf(f, "\nTop-level commands:\n");
     for (size_t i = 0; i < ARRAY_SIZE(aliases); i++)
         if (aliases[i].noun[0] == '\0')
             (void)fprintf(f, "  %-12s %s\n", aliases[i].verb, word_help(a, aliases[i].verb));
@@ -233,10 +234,12 @@ static void print_usage(const struct app *a, FILE *f)
     opts_usage(&b, grammar_global_flags());
     (void)fprintf(
         f,
-        "\nOptions:\n%s\nWithout -H: $SWARM_HOST, else $DOCKER_HOST, else %s\n"
+        "\nOptions:\n"
+        "%s\n"
+        "Without -H: $SWARM_HOST, else $DOCKER_HOST, else %s\n"
         "Exit codes: 0 done, 1 error, 2 usage, 3 conflict, 5 image, 6 placement,\n"
         "            7 rolled back, 8 update paused, 9 timed out, 10 superseded, 11 no manager,\n"
-        "            12 job failed; run, start, stop and their kind end as docker's do\n",
+        "            12 job failed; container commands such as run use docker's exit codes\n",
         buf_str(&b), ADDRESS_DEFAULT);
     buf_done(&b);
 }
@@ -302,7 +305,7 @@ static int check_args(const struct command *c, const struct opts *o, struct err 
                        c->args_max == c->args_min ? "exactly" : "at least", c->args_min,
                        c->args_min == 1 ? "" : "s", c->args);
     if (c->args_max != ARGS_ANY && o->n_args > c->args_max)
-        return err_set(e, ERR_INVALID, "%s %s takes at most %d argument%s; \"%s\" is too many",
+        return err_set(e, ERR_INVALID, "%s %s takes at most %d argument%s; unexpected \"%s\"",
                        c->noun, c->verb, c->args_max, c->args_max == 1 ? "" : "s",
                        o->args[c->args_max]);
     /* What stands behind the first one may be a container's own. */

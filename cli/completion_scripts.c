@@ -91,6 +91,6 @@ int completion_print_script(struct app *a, const struct opts *o, struct err *e)
         (void)fputs(rest, a->out);
         return 0;
     }
-    return err_set(e, ERR_INVALID, "there is no completion for \"%s\": choose bash, zsh or fish",
+    return err_set(e, ERR_INVALID, "unsupported shell \"%s\": choose bash, zsh or fish",
                    o->args[0]);
 }

@@ -22,7 +22,7 @@ int main(int argc, char **argv)
     /* A full disk behind `> file` must not look like success. */
     errno = 0;
     if (fflush(stdout) != 0 || ferror(stdout)) {
-        fprintf(stderr, "%s: the output is not whole: %s\n", app.prog,
+        fprintf(stderr, "%s: the output is incomplete: %s\n", app.prog,
                 strerror(errno != 0 ? errno : EIO));
         rv = rv == EXIT_DONE ? EXIT_ERROR : rv;
     }

@@ -24,8 +24,8 @@ static void refuse_number(const char *text, size_t len, const json_error_t *je, 
         close = key + strlen(key);
     }
     err_set(e, ERR_INVALID,
-            "invalid JSON: line %d, column %d: %.*s is out of range: whole numbers go from "
-            "-9223372036854775808 to 9223372036854775807, also where Docker takes larger ones",
+            "invalid JSON: line %d, column %d: %.*s is out of range: integers must be from "
+            "-9223372036854775808 to 9223372036854775807, even where Docker accepts larger ones",
             je->line, je->column, (int)(close - key), key);
 }
 

@@ -133,7 +133,7 @@ void loop_random(struct loop *l, void *p, size_t n)
         if (got < 0 && errno == EINTR)
             continue;
         if (got <= 0)
-            fail_stop("getrandom failed: the kernel gives no random bytes");
+            fail_stop("getrandom failed: cannot get random bytes from the kernel");
         out += got;
         n -= (size_t)got;
     }

@@ -280,7 +280,7 @@ static void *logs_open(void *arg, const struct logs_query *query, const struct l
     if (m->leader != NULL)
         q->subscription = logbroker_subscribe(leader_logbroker(m->leader), &lq, &sink_ops, q, &e);
     if (q->subscription == NULL) {
-        q->error = xstrdup(m->leader != NULL ? e.msg : "this manager is not the leader any more");
+        q->error = xstrdup(m->leader != NULL ? e.msg : "this manager is no longer the leader");
         defer_call(&q->refuse);
     }
     return q;

@@ -53,7 +53,7 @@ static void on_closed(struct rpc *conn, void *arg, int rv, const struct err *e)
     struct line *l = arg;
     struct control *c = l->control;
     if (!c->closing)
-        log_info("swarmd is gone (%s) -> this manager goes on", e->msg);
+        log_info("swarmd disconnected (%s) -> this manager keeps running", e->msg);
     c->ops->on_closed(c->arg, conn);
     list_remove(&l->link);
     c->n_lines--;
@@ -82,7 +82,8 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
     bool known = stream_peer_cred(s, &who, &e) == 0 && (who.uid == 0 || who.uid == geteuid());
     if (!known || c->n_lines >= LINES_MAX) {
         log_warn("control socket: %s -> closed",
-                 known ? "too many lines" : "only root and our own user are heard");
+                 known ? "too many connections"
+                       : "only root and the manager's own user may connect");
         stream_set_ops(s, &deaf_ops, NULL);
         stream_close(s);
         return;

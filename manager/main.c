@@ -41,7 +41,7 @@ static int usage(FILE *to, int code)
 {
     fprintf(to, "usage: swarm-manager --control-fd N [--log-level debug|info|warn|error] "
                 "[--log-format text|json]\n"
-                "Started by swarmd; not by hand.\n");
+                "swarmd starts this program; do not run it by hand.\n");
     return code;
 }
 
@@ -130,7 +130,8 @@ int main(int argc, char **argv)
     prctl(PR_SET_DUMPABLE, 0); /* the root key and the data keys are in our memory */
     (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0}); /* nor may they get into a core file */
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
-        log_warn("no_new_privs: %m -> set-user-id programs would still work for us");
+        log_warn("no_new_privs: %m -> this process can still gain privileges through set-user-id "
+                 "programs");
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
         files.rlim_cur = files.rlim_max;

@@ -259,9 +259,9 @@ static void on_disk_level(void *arg, enum disk_level level, const char *why)
     if (level == DISK_FULL)
         fail_stop("disk: %s", why);
     if (level == DISK_LOW)
-        log_warn("disk: %s -> no changes are taken", why);
+        log_warn("disk: %s -> changes are refused", why);
     else
-        log_info("disk: there is room again -> changes are taken");
+        log_info("disk: space is available again -> changes are accepted");
     raft_node_refuse(m->raft, why);
 }
 

@@ -20,29 +20,30 @@
 static void write_raft(const struct manager *m, struct buf *out)
 {
     static const struct metric disk = {"swarm_raft_append_seconds_total", METRIC_COUNTER,
-                                       "Time that writes of entries waited for the disk."};
+                                       "Time that Raft log writes waited for the disk."};
     const struct raft_node_numbers n = raft_node_numbers(m->raft);
-    metric_single(out, "swarm_raft_is_leader", METRIC_GAUGE, "1 if this manager leads.",
+    metric_single(out, "swarm_raft_is_leader", METRIC_GAUGE, "1 if this manager is the leader.",
                   m->leader != NULL);
     metric_single(out, "swarm_raft_has_leader", METRIC_GAUGE,
                   "1 if this manager knows of a leader.", raft_node_leader(m->raft) != 0);
-    metric_single(out, "swarm_raft_term", METRIC_GAUGE, "The term: it grows with each election.",
-                  raft_node_term(m->raft));
+    metric_single(out, "swarm_raft_term", METRIC_GAUGE,
+                  "Current Raft term; it increases with each election.", raft_node_term(m->raft));
     metric_single(out, "swarm_raft_commit_index", METRIC_GAUGE,
-                  "The last entry that is known to be on a majority.", n.commit_index);
+                  "Index of the last Raft entry known to be committed by a quorum.",
+                  n.commit_index);
     metric_single(out, "swarm_raft_applied_index", METRIC_GAUGE,
-                  "The last entry that is applied to this manager's store.",
+                  "Index of the last Raft entry applied to this manager's store.",
                   raft_node_applied(m->raft));
     metric_single(out, "swarm_raft_proposals_waiting", METRIC_GAUGE,
-                  "Changes that wait for their place in the log.", n.proposals_waiting);
-    metric_single(out, "swarm_raft_appends_total", METRIC_COUNTER, "Writes of entries to the log.",
-                  n.appends);
+                  "Changes waiting to be appended to the Raft log.", n.proposals_waiting);
+    metric_single(out, "swarm_raft_appends_total", METRIC_COUNTER,
+                  "Writes of entries to the Raft log.", n.appends);
     metric_begin(out, &disk);
     metric_add_ns(out, &disk, NULL, n.append_ms_sum * 1000000);
     metric_single(out, "swarm_raft_snapshot_failures_total", METRIC_COUNTER,
                   "Snapshots that could not be written.", n.snapshot_failures);
     metric_single(out, "swarm_raft_disk_low", METRIC_GAUGE,
-                  "1 while this manager takes no changes because its disk is nearly full.",
+                  "1 while this manager accepts no changes because its disk is nearly full.",
                   n.refuses);
 }
 
@@ -66,15 +67,15 @@ static void write_voters(const struct raft_node *raft, struct buf *out)
         voters += servers[i].role == MEMBER_VOTER;
         reachable += servers[i].role == MEMBER_VOTER && servers[i].healthy;
     }
-    metric_single(out, "swarm_raft_voters", METRIC_GAUGE, "Managers that vote.", voters);
+    metric_single(out, "swarm_raft_voters", METRIC_GAUGE, "Voting managers.", voters);
     metric_single(out, "swarm_raft_voters_reachable", METRIC_GAUGE,
-                  "Those of them that the leader hears, itself included.", reachable);
+                  "Voting managers that the leader can reach, including itself.", reachable);
 }
 
 static void write_nodes(const struct store *s, struct buf *out)
 {
     static const struct metric nodes = {"swarm_nodes", METRIC_GAUGE,
-                                        "Nodes; a suspect one has been silent for a moment."};
+                                        "Nodes; a suspect node has missed recent heartbeats."};
     static const char *const states[] = {[NODE__STATE__UNKNOWN] = "unknown",
                                          [NODE__STATE__DOWN] = "down",
                                          [NODE__STATE__READY] = "ready",
@@ -94,12 +95,14 @@ static void write_nodes(const struct store *s, struct buf *out)
 
 static void write_services(const struct store *s, struct buf *out)
 {
-    static const struct metric tasks = {"swarm_tasks", METRIC_GAUGE,
-                                        "Tasks of services, with the ended ones that are kept."};
-    static const struct metric wanted = {"swarm_service_tasks_wanted", METRIC_GAUGE,
-                                         "Tasks of a service that should run or, of a job, end."};
+    static const struct metric tasks = {
+        "swarm_tasks", METRIC_GAUGE,
+        "Tasks of services, including the ended tasks that are retained."};
+    static const struct metric wanted = {
+        "swarm_service_tasks_wanted", METRIC_GAUGE,
+        "Desired tasks of a service, or desired completions of a job."};
     static const struct metric running = {"swarm_service_tasks_running", METRIC_GAUGE,
-                                          "Those of them that run."};
+                                          "Running tasks of a service."};
     CLEANUP(buf_done) struct buf of_running = {0};
     uint64_t counts[TASK_STATES] = {0}, services = 0;
     metric_begin(out, &wanted);
@@ -119,7 +122,7 @@ static void write_services(const struct store *s, struct buf *out)
     }
     buf_add(out, of_running.data, of_running.len);
     metric_single(out, "swarm_services", METRIC_GAUGE,
-                  "Services; the first 2,000 by id have series of their own.", services);
+                  "Services; the first 2,000 by ID have their own series.", services);
     metric_begin(out, &tasks);
     for (size_t i = 0; i < TASK_STATES; i++)
         metric_add(out, &tasks, LABELS("state", task_state_name((TaskState)i)), counts[i]);
@@ -128,11 +131,11 @@ static void write_services(const struct store *s, struct buf *out)
 static void write_scheduler(const struct scheduler_numbers *n, struct buf *out)
 {
     static const struct metric passes = {"swarm_scheduler_pass_duration_seconds", METRIC_HISTOGRAM,
-                                         "Time to decide for the tasks that wait, at one go."};
+                                         "Duration of one scheduling pass over the pending tasks."};
     metric_single(out, "swarm_scheduler_placements_total", METRIC_COUNTER,
-                  "Times that a node was found for a task.", n->placements);
+                  "Scheduling attempts that found a node for a task.", n->placements);
     metric_single(out, "swarm_scheduler_refusals_total", METRIC_COUNTER,
-                  "Times that no node would take a task.", n->refusals);
+                  "Scheduling attempts that found no suitable node.", n->refusals);
     metric_begin(out, &passes);
     metric_add_histogram(out, &passes, NULL, &n->passes);
 }

@@ -46,7 +46,7 @@ static void start(struct manager *m, struct rpc *conn, uint64_t call_id, const M
 {
     struct err e = {0};
     if (m->started) {
-        rpc_fail(conn, call_id, ERR_EXISTS, "the manager is running already");
+        rpc_fail(conn, call_id, ERR_EXISTS, "the manager is already running");
         return;
     }
     m->started = true;
@@ -70,7 +70,7 @@ static void on_start(struct manager *m, struct rpc *conn, uint64_t call_id, cons
 {
     ManagerStart *order = manager_start__unpack(NULL, n, p);
     if (order == NULL) {
-        rpc_fail(conn, call_id, ERR_CORRUPT, "the start order cannot be read");
+        rpc_fail(conn, call_id, ERR_CORRUPT, "the start request cannot be read");
         return;
     }
     start(m, conn, call_id, order);

@@ -72,7 +72,7 @@ static int begin_backup(void *arg, const struct backup_recipient *to, backup_cb 
     if (m->closing || m->recovery.key_pem == NULL)
         return err_set(e, ERR_UNAVAILABLE, "this manager is starting or stopping: try again");
     if (m->recovery.n_backups == BACKUPS_MAX)
-        return err_set(e, ERR_LIMIT, "%d backups are being written already: try again",
+        return err_set(e, ERR_LIMIT, "%d backups are already being written: try again",
                        BACKUPS_MAX);
     struct requested_backup *b = xmalloc(sizeof(*b));
     *b = (struct requested_backup){m, done, done_arg};

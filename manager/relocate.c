@@ -54,7 +54,7 @@ static void suggest(struct manager *m, uint64_t raft_id, const char *addr)
     const char *stored = manager_addr_of(m, raft_id);
     if (stored[0] == '\0' || !address_book_suggest(&m->relocate.book, raft_id, addr, stored))
         return;
-    log_info("raft: server %016" PRIx64 " may be at %s -> dialling it", raft_id, addr);
+    log_info("raft: server %016" PRIx64 " may be at %s -> connecting to it", raft_id, addr);
     redial_peer(m, raft_id);
 }
 

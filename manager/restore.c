@@ -117,9 +117,9 @@ int restore_prepare(struct start *s, struct loop *loop, const ManagerStart *orde
 {
     if (order->restore == NULL || order->restore->file_key.len != BACKUP_KEY_BYTES ||
         order->certificate == NULL)
-        return err_set(e, ERR_INVALID, "start order without a backup, its key or the node's key");
+        return err_set(e, ERR_INVALID, "start request without a backup, its key or the node's key");
     if (x509_csr_id(order->csr_der.data, order->csr_der.len, &s->node_id, e) < 0)
-        return err_wrap(e, "start order");
+        return err_wrap(e, "start request");
     struct store *store = store_new();
     int rv = restore(s, loop, order, store, e);
     store_free(store);

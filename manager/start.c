@@ -54,16 +54,16 @@ static int prepare_member(struct start *s, const ManagerStart *order, struct err
     struct x509_facts f;
     if (c == NULL || order->material == NULL || order->material->raft_id == 0 ||
         !id_from_bytes(order->node_id.data, order->node_id.len, &s->node_id))
-        return err_set(e, ERR_INVALID, "start order without node id, certificate or material");
+        return err_set(e, ERR_INVALID, "start request without node id, certificate or material");
     s->certificate_pem = text_of(&c->certificate_pem);
     s->key_pem = text_of(&c->key_pem);
     s->root_pem = text_of(&c->root_pem);
     if (s->certificate_pem == NULL || s->key_pem == NULL || s->root_pem == NULL)
-        return err_set(e, ERR_INVALID, "start order without certificate, key or root");
+        return err_set(e, ERR_INVALID, "start request without certificate, key or root");
     if (x509_facts_pem(s->certificate_pem, &f, e) < 0)
-        return err_wrap(e, "start order");
+        return err_wrap(e, "start request");
     if (!id_parse(f.organization, &s->cluster_id))
-        return err_set(e, ERR_INVALID, "start order: the certificate names no cluster");
+        return err_set(e, ERR_INVALID, "start request: the certificate names no cluster");
     s->raft_id = order->material->raft_id;
     s->epoch = order->material->epoch;
     if (s->mode == MANAGER_START__MODE__FORCE_NEW_CLUSTER)
@@ -72,7 +72,8 @@ static int prepare_member(struct start *s, const ManagerStart *order, struct err
     keyring_init(&s->keys, s->cluster_id);
     take_keys(s, order->material);
     if (s->keys.len == 0)
-        return err_set(e, ERR_INVALID, "start order without data keys: nothing on disk would open");
+        return err_set(e, ERR_INVALID,
+                       "start request without data keys: the data on disk cannot be decrypted");
     return 0;
 }
 
@@ -160,7 +161,7 @@ static int prepare_init(struct start *s, struct loop *loop, const ManagerStart *
     int64_t now_ns = loop_wall_ns(loop);
     uint64_t serial;
     if (x509_csr_id(order->csr_der.data, order->csr_der.len, &s->node_id, e) < 0)
-        return err_wrap(e, "start order");
+        return err_wrap(e, "start request");
     s->cluster_id = id_new(loop);
     loop_random(loop, &s->raft_id, sizeof(s->raft_id));
     s->raft_id = s->raft_id >> 1 | 1;
@@ -200,7 +201,7 @@ int start_prepare(struct start *s, struct loop *loop, const ManagerStart *order,
     *s = (struct start){.mode = order->mode, .discard_damaged_log = order->discard_damaged_log};
     if (order->state_dir[0] != '/' || order->api_socket[0] != '/' ||
         order->advertise_addr[0] == '\0')
-        return err_set(e, ERR_INVALID, "start order without directory, socket or address");
+        return err_set(e, ERR_INVALID, "start request without directory, socket or address");
     s->state_dir = xstrdup(order->state_dir);
     s->backup_dir = xstrdup(order->backup_dir);
     s->api_socket = xstrdup(order->api_socket);
@@ -228,11 +229,11 @@ int start_identify(const struct start *s, X509 *certificate, struct id *ret_node
 {
     struct id node;
     if (certificate == NULL)
-        return err_set(e, ERR_UNAUTHENTICATED, "no certificate was shown");
+        return err_set(e, ERR_UNAUTHENTICATED, "no certificate was presented");
     if (x509_node_id(certificate, &node, e) < 0)
         return ERR_UNAUTHENTICATED;
     if (start_peer(s, node) == NULL)
-        return err_set(e, ERR_DENIED, "node %s is no manager that this one was told of",
+        return err_set(e, ERR_DENIED, "node %s is not in this manager's peer list",
                        id_text(node).s);
     *ret_node = node;
     return 0;
@@ -246,7 +247,8 @@ int start_check_peer(const struct start *s, uint64_t raft_id, X509 *certificate,
         return rv;
     return start_peer(s, node)->raft_id == raft_id
                ? 0
-               : err_set(e, ERR_DENIED, "node %s is not the raft server that this one was told of",
+               : err_set(e, ERR_DENIED,
+                         "node %s has another raft server id in this manager's peer list",
                          id_text(node).s);
 }
 

@@ -121,7 +121,7 @@ void *message_unpack_within(const ProtobufCMessageDescriptor *d, size_t fields_m
     void *m = NULL;
     int rv = check_cost(d, (struct scan){p, n}, &left);
     if (rv == ERR_LIMIT)
-        (void)err_set(e, ERR_LIMIT, "more is said at once than %zu fields", fields_max);
+        (void)err_set(e, ERR_LIMIT, "the message has more than %zu fields", fields_max);
     else if (rv < 0 || (m = message_unpack(d, n, p)) == NULL)
         (void)err_set(e, ERR_CORRUPT, "the message cannot be read");
     return m;

@@ -79,7 +79,7 @@ static char *explain_daemon(const struct options *o, const struct err *configura
     if (last != NULL)
         return last;
     if (!shutdown_has_work(o->exec_root))
-        return xstrdup("swarmd has not been started since the boot");
+        return xstrdup("swarmd has not been started since boot");
     *ret_remedy = "journalctl -u swarmd -n 50; " START;
     return xstrdup("swarmd crashed or was killed");
 }

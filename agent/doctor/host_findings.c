@@ -92,7 +92,7 @@ static void check_kernel(struct report *r, const struct host_state *h)
         add(r, WARNING, "use Linux 5.19 or newer, with the data root on ext4, XFS or Btrfs",
             "containers run with the host's user ids, as in Docker: %s", h->host_ids_reason);
     if (has_no_finding(r))
-        add(r, OK, "", "Linux %s has all that is needed", h->kernel);
+        add(r, OK, "", "Linux %s has all required features", h->kernel);
 }
 
 static void check_cgroups(struct report *r, const struct host_state *h)
@@ -169,7 +169,7 @@ static void check_disk(struct report *r, const struct host_state *h)
     if (s->free_inodes < s->inodes / 5)
         buf_addf(&figures, " and %llu inodes", (unsigned long long)s->free_inodes);
     if (h->disk.is_full)
-        add(r, ERROR, remedy, "%s is full (%s free): this node takes no new tasks", h->data_root,
+        add(r, ERROR, remedy, "%s is full (%s free): this node accepts no new tasks", h->data_root,
             buf_str(&figures));
     else if (h->disk.is_low)
         add(r, WARNING, remedy, "%s is nearly full (%s free)", h->data_root, buf_str(&figures));

@@ -33,7 +33,7 @@ static int check(const char *flag, const char *root, const char *lock, struct er
         return 0;
     return err_set(e, ERR_EXISTS,
                    "%s %s has containers or volumes of another program, and no %s: swarmd would "
-                   "remove what it does not know. Give it a directory of its own",
+                   "remove them. Give swarmd a separate directory",
                    flag, root, lock);
 }
 

@@ -125,7 +125,8 @@ void shutdown_evict_daemon(const char *data_root)
     if (fd < 0 || becomes_free(fd) || fs_read_fd(fd, 32, &text, NULL) < 0 ||
         units_parse_uint(buf_str(&text), INT_MAX, &pid, NULL) < 0 || pid <= 1)
         return; /* if the lock is held, the daemon's start says so */
-    log_warn("shutdown: swarmd (pid %d) does not answer -> killed; containers run on", (int)pid);
+    log_warn("shutdown: swarmd (pid %d) does not answer -> killed; containers keep running",
+             (int)pid);
     if (kill((pid_t)pid, SIGKILL) == 0)
         (void)becomes_free(fd); /* as above */
 }

@@ -143,7 +143,7 @@ static void on_collect(struct defer *d)
     map_done(&blobs, NULL);
     s->has_freed = n + m > 0;
     if (s->has_freed)
-        log_info("images: %zu layers and %zu blobs are of no image -> deleted", n, m);
+        log_info("images: %zu layers and %zu blobs belong to no image -> deleted", n, m);
     delete_begin(s);
 }
 

@@ -58,10 +58,10 @@ static int read_keys(const json_t *j, const char *key, enum keys_kind kind, char
         if (kind == KEYS_PORTS && !port_ok(k))
             return err_set(e, ERR_INVALID, "bad exposed port \"%.40s\"", k);
         if (kind == KEYS_VOLUMES && k[0] != '/')
-            return err_set(e, ERR_INVALID, "volume \"%.100s\" is no absolute path", k);
+            return err_set(e, ERR_INVALID, "volume \"%.100s\" is not an absolute path", k);
         if (kind == KEYS_LABELS && (!json_is_string(value) ||
                                     strlen(json_string_value(value)) != json_string_length(value)))
-            return err_set(e, ERR_INVALID, "label \"%.100s\" has no text", k);
+            return err_set(e, ERR_INVALID, "label \"%.100s\" is not a string", k);
         v[n++] = kind == KEYS_PORTS     ? xstrdup(k)
                  : kind == KEYS_VOLUMES ? path_clean(k)
                                         : xasprintf("%s=%s", k, json_string_value(value));
@@ -129,7 +129,7 @@ static int read_diff_ids(struct image_config *c, const json_t *j, struct err *e)
     for (size_t i = 0; i < c->layers_len; i++) {
         const char *s = json_string_value(json_array_get(ids, i));
         if (s == NULL || !digest_parse(s, &c->diff_ids[i]))
-            return err_set(e, ERR_INVALID, "diff id %zu is no sha256 digest", i);
+            return err_set(e, ERR_INVALID, "diff id %zu is not a sha256 digest", i);
     }
     return 0;
 }
@@ -155,7 +155,7 @@ static int parse(struct image_config *c, const json_t *j, struct err *e)
         return err_set(e, ERR_INVALID, "not a JSON object");
     /* A manifest served as a config must not pass for one (CVE-2021-41190). */
     if (json_get(j, "layers") != NULL || json_get(j, "manifests") != NULL)
-        return err_set(e, ERR_INVALID, "this is a manifest");
+        return err_set(e, ERR_INVALID, "this is a manifest, not an image config");
     if (read_text(j, "os", &c->os, e) < 0 ||
         read_text(j, "architecture", &c->architecture, e) < 0 ||
         read_text(j, "variant", &c->variant, e) < 0 || read_text(j, "author", &c->author, e) < 0 ||

@@ -39,7 +39,7 @@ int image_store_read_blob(const struct image_store *s, const char *id, struct bu
 {
     struct digest want;
     if (!digest_parse(id, &want))
-        return err_set(e, ERR_CORRUPT, "%.80s is no digest", id);
+        return err_set(e, ERR_CORRUPT, "%.80s is not a valid digest", id);
     CLEANUP(freep) char *path = xasprintf("%s/blobs/sha256/%s", s->root, want.hex);
     if (fs_read_file(AT_FDCWD, path, IMAGE_CONFIG_BYTES_MAX, ret, e) < 0)
         return e != NULL ? e->code : ERR_IO;
@@ -75,9 +75,9 @@ static int load_records(struct image_store *s, struct err *e)
             return e->code;
         struct err cause = *e;
         return err_set(e, ERR_CORRUPT,
-                       "%s -> put back a copy of it; or " CHECKSUM_JSON_REMEDY
-                       "; or, where no container is left, move it away: "
-                       "nothing else says which layers containers stand on",
+                       "%s; restore a copy of it, or " CHECKSUM_JSON_REMEDY
+                       ". Move it away only if no container is left: it is the only record of "
+                       "which layers containers use",
                        cause.msg);
     }
     return 0;
@@ -198,7 +198,7 @@ char *image_store_tmp(struct image_store *s, bool for_job, struct err *e)
             return path;
         free(path);
         if (why != EEXIST) {
-            err_errno(e, why, "make a temporary directory");
+            err_errno(e, why, "create a temporary directory");
             return NULL;
         }
     }

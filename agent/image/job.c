@@ -115,7 +115,7 @@ static void on_text(struct job *job, const char *text, size_t n)
         }
     }
     if (j == NULL)
-        log_warn("swarm-image: a line that is no JSON -> ignored: %s", e.msg);
+        log_warn("swarm-image: a line is not valid JSON -> ignored: %s", e.msg);
 }
 
 static void split_lines(struct job *job)
@@ -127,7 +127,7 @@ static void split_lines(struct job *job)
         buf_consume(&job->lines, n + 1);
     }
     if (job->lines.len > LINE_BYTES_MAX) {
-        err_set(&job->failed, ERR_LIMIT, "swarm-image: a line without end");
+        err_set(&job->failed, ERR_LIMIT, "swarm-image: an output line is too long");
         job->lines.len = 0;
     }
 }

@@ -180,7 +180,7 @@ static int parse_image(struct manifest *m, const json_t *j, struct err *e)
     if (parse_descriptor(&m->config, json_get(j, "config"), e) < 0)
         return err_wrap(e, "config");
     if (!is_one_of(m->config.media_type, config_types, ARRAY_SIZE(config_types)))
-        return err_set(e, ERR_INVALID, "config of type %s is no container image",
+        return err_set(e, ERR_INVALID, "config of type %s is not a container image",
                        m->config.media_type);
     if (m->config.size > MANIFEST_BYTES_MAX)
         return err_set(e, ERR_LIMIT, "config of %lld bytes, more than %u",

@@ -310,7 +310,7 @@ static int read_digest(const json_t *j, const char *key, struct digest *ret, str
     const char *s = "";
     if (json_get_string(j, key, &s, e) < 0)
         return ERR_INVALID;
-    return digest_parse(s, ret) ? 0 : err_set(e, ERR_INVALID, "%s is no digest", key);
+    return digest_parse(s, ret) ? 0 : err_set(e, ERR_INVALID, "%s is not a valid digest", key);
 }
 
 static int read_layer(struct image_layer *l, const json_t *j, struct err *e)
@@ -354,7 +354,7 @@ int image_from_json(struct image **ret, const json_t *j, records_config_fn load_
         json_get_strings(j, "digests", &image->digests, e) < 0 || read_layers(image, j, e) < 0)
         rv = ERR_INVALID;
     else if (!digest_parse(id, &check))
-        rv = err_set(e, ERR_INVALID, "id is no digest");
+        rv = err_set(e, ERR_INVALID, "id is not a valid digest");
     image->id = xstrdup(id);
     image->manifest = xstrdup(manifest);
     image->manifest_type = xstrdup(type);
@@ -379,7 +379,7 @@ int records_parse(struct records *ret, const json_t *j, records_config_fn load_c
         json_get_array(j, "images", &images, e) < 0)
         return ERR_INVALID;
     if (version != RECORDS_VERSION)
-        return err_set(e, ERR_CORRUPT, "version %lld is not known", (long long)version);
+        return err_set(e, ERR_CORRUPT, "unknown version %lld", (long long)version);
     for (size_t i = 0; i < json_array_size(images); i++) {
         struct image *image;
         struct err why = {0};
@@ -388,7 +388,7 @@ int records_parse(struct records *ret, const json_t *j, records_config_fn load_c
             records_add(ret, image);
             continue;
         }
-        log_error("image %.19s: %s -> not to be used; pull it again", id_of(record), why.msg);
+        log_error("image %.19s: %s -> unusable; pull it again", id_of(record), why.msg);
         if (ret->damaged == NULL)
             ret->damaged = json_array();
         json_array_append(ret->damaged, record);

@@ -548,9 +548,10 @@ struct image_request *image_login(struct image_store *s, const char *registry, c
     bool is_asked = strcmp(ref.domain, registry) == 0; /* else the password would go elsewhere */
     reference_done(&ref);
     if (!is_asked) {
-        err_set(e, ERR_INVALID,
-                "an image %s/x is Docker Hub's -> name the registry with its port: %s:443",
-                registry, registry);
+        err_set(
+            e, ERR_INVALID,
+            "an image named %s/x refers to Docker Hub; add the port to the registry's name: %s:443",
+            registry, registry);
         return NULL;
     }
     json_t *spec = json_pack("{s:s}", "reference", any);

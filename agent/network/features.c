@@ -70,7 +70,7 @@ int network_features_probe(struct network_features *ret, struct err *e)
     if (home < 0)
         return home;
     if (unshare(CLONE_NEWNET) < 0)
-        return err_errno(e, errno, "make a network namespace");
+        return err_errno(e, errno, "create a network namespace");
     int rv = probe_links(ret, e);
     probe_nftables(ret);
     netns_return(home);

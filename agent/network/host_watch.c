@@ -179,11 +179,11 @@ static int open_source(struct host_watch *w, int bus, const int *groups, size_t 
         return rv;
     int fd = mnl_socket_get_fd(s->socket);
     if (bus == NETLINK_ROUTE && hear_of_default_routes_alone(fd) < 0)
-        rv = err_errno(e, errno, "hear of default routes alone");
+        rv = err_errno(e, errno, "filter netlink events for default routes");
     for (size_t i = 0; rv == 0 && i < n; i++) {
         int group = groups[i];
         if (mnl_socket_setsockopt(s->socket, NETLINK_ADD_MEMBERSHIP, &group, sizeof(group)) < 0)
-            rv = err_errno(e, errno, "hear of changes of the host's network");
+            rv = err_errno(e, errno, "subscribe to changes of the host's network");
     }
     int error = rv < 0 ? 0 : uv_poll_init(loop_uv(w->loop), &s->poll, fd);
     if (error < 0)

@@ -195,7 +195,7 @@ static void on_checked(struct network *n, const struct err *e)
     if (e != NULL && e->code == ERR_CANCELED)
         return;
     if (e != NULL)
-        log_warn("network: %s -> tried again", e->msg);
+        log_warn("network: %s -> retrying", e->msg);
     if (n->checks_again)
         look(n);
 }

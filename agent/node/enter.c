@@ -78,7 +78,7 @@ const char *node_data_addr(struct node *n)
         return n->data_addr_now;
     char *now = NULL;
     if (find_data_address(given, &now, &e) == 0) {
-        log_info("node: packets of networks come to %s, the address of %s", now, given);
+        log_info("node: overlay traffic uses %s, the address of %s", now, given);
         free(n->data_addr_now);
         n->data_addr_now = now;
     }
@@ -161,8 +161,8 @@ static int check_forceable(const struct node *n, bool autolock, struct err *e)
     if (is_manager)
         return 0;
     return err_set(e, ERR_SWARM_STATE,
-                   "--force-new-cluster makes a new cluster of a manager's state, and this node is "
-                   "not a manager: force it on one that is, or begin a swarm without the flag");
+                   "--force-new-cluster creates a cluster from a manager's state, and this node is "
+                   "not a manager: run it on a manager, or omit the flag to create a new swarm");
 }
 
 static const char *or_empty(const char *text)

@@ -74,7 +74,7 @@ static void failed(struct join *j, const struct err *e, bool is_final)
         finish(j, e->code, NULL, e);
         return;
     }
-    log_info("join: %s -> trying on", e->msg);
+    log_info("join: %s -> retrying", e->msg);
     if (j->conn != NULL)
         rpc_close(STEAL(j->conn), false);
     timer_start(&j->pause, j->next < j->n_addrs ? 0 : PAUSE_MS);
@@ -97,16 +97,16 @@ static int take_answer(struct join *j, const JoinReply *r, struct identity *ret,
     int rv = 0;
     if (!id_from_bytes(r->node_id.data, r->node_id.len, &id.node_id) ||
         !id_from_bytes(r->cluster_id.data, r->cluster_id.len, &id.cluster_id))
-        rv = err_set(e, ERR_CORRUPT, "an answer without ids");
+        rv = err_set(e, ERR_CORRUPT, "a response without ids");
     else if (x509_facts_pem(id.certificate_pem, &f, e) < 0 ||
              x509_facts_pem(id.root_pem, &f, e) < 0 ||
              x509_check_pair(id.certificate_pem, id.key_pem, e) < 0)
         rv = ERR_CORRUPT;
     else if (r->role == NODE_SPEC__ROLE__MANAGER && r->manager == NULL)
-        rv = err_set(e, ERR_CORRUPT, "a manager's answer without keys");
+        rv = err_set(e, ERR_CORRUPT, "a manager's response without keys");
     if (rv < 0) {
         identity_done(&id);
-        return err_wrap(e, "the manager at %s answered nonsense", j->addr);
+        return err_wrap(e, "the manager at %s sent an invalid response", j->addr);
     }
     *ret = id;
     return 0;
@@ -133,7 +133,8 @@ static void on_reply(struct join *j, const JoinReply *r)
     struct identity id;
     if (r->leader_addr[0] != '\0') {
         if (++j->redirects > REDIRECTS_MAX) {
-            err_set(&e, ERR_UNAVAILABLE, "managers send us round in a circle to find the leader");
+            err_set(&e, ERR_UNAVAILABLE,
+                    "the managers redirect to each other in a loop, and none is the leader");
             failed(j, &e, true);
             return;
         }
@@ -182,7 +183,7 @@ static void on_answer(void *arg, int rv, const uint8_t *p, size_t n, const struc
     }
     JoinReply *r = join_reply__unpack(NULL, n, p);
     if (r == NULL) {
-        err_set(&why, ERR_CORRUPT, "the manager at %s answered what cannot be read", j->addr);
+        err_set(&why, ERR_CORRUPT, "the manager at %s sent an unreadable response", j->addr);
         failed(j, &why, true);
         return;
     }
@@ -203,7 +204,7 @@ static int check_manager(void *arg, X509 *leaf, struct err *e)
         return ERR_DENIED;
     return strcmp(f.unit, X509_UNIT_MANAGER) == 0
                ? 0
-               : err_set(e, ERR_DENIED, "node \"%s\" answers there, which is no manager",
+               : err_set(e, ERR_DENIED, "node \"%s\" answers there, and it is not a manager",
                          f.common_name);
 }
 
@@ -280,7 +281,7 @@ static int make_request(struct join *j, const struct join_options *opt, struct e
     size_t csr_len = 0;
     struct id request_id = id_new(j->loop);
     if (x509_key_new(&j->key_pem, e) < 0 || x509_csr_new(j->key_pem, &csr, &csr_len, e) < 0)
-        return err_wrap(e, "make this node's key");
+        return err_wrap(e, "generate this node's key");
     JoinRequest q = JOIN_REQUEST__INIT;
     q.token = (char *)opt->token;
     q.csr_der = (ProtobufCBinaryData){csr_len, csr};

@@ -17,7 +17,7 @@ static void on_told(void *arg, int rv, const uint8_t *p, size_t len, const struc
     if (n->closing)
         return;
     if (rv < 0)
-        log_warn("leave: the leader was not told: %s -> leaving all the same", e->msg);
+        log_warn("leave: the leader was not notified: %s -> leaving anyway", e->msg);
     advance(n);
 }
 

@@ -30,7 +30,8 @@ static void on_manager_stopped(void *arg)
 /* A manager outlives its swarmd, with all keys in its memory: that would be no lock. */
 void node_wait_for_key(struct node *n)
 {
-    log_warn("node: locked -> containers go on; no manager and no session before `swarm unlock`");
+    log_warn("node: locked -> containers keep running; the manager and the session start after "
+             "`swarm unlock`");
     n->ops->on_locked(n->arg, n->id.node_id);
     n->demoting = true;
     manager_process_stop(n->manager, on_manager_stopped);
@@ -76,6 +77,6 @@ void node_note_lock(struct node *n)
     if (changes != n->lock_changes && identity_has_lock(&n->id))
         log_info("node: locked with a new unlock key -> it is needed when swarmd starts again");
     else if (changes != n->lock_changes)
-        log_info("node: no lock any more -> swarmd starts without a key");
+        log_info("node: autolock is off -> swarmd starts without a key");
     n->lock_changes = changes;
 }

@@ -114,8 +114,9 @@ bool node_save(struct node *n)
     bool is_told = n->unsaved;
     n->unsaved = identity_save(&n->id, n->dir, &e) < 0;
     if (n->unsaved && !is_told)
-        log_error("node: %s -> until that works a restart finds the old one, and no manager begins",
-                  e.msg);
+        log_error(
+            "node: %s -> until it is saved, a restart uses the old identity and no manager starts",
+            e.msg);
     if (!n->unsaved)
         node_note_lock(n);
     return !n->unsaved;
@@ -149,7 +150,8 @@ void node_resume(struct node *n)
     if (n->id.role == NODE_SPEC__ROLE__MANAGER) {
         node_start_manager(n, MANAGER_START__MODE__RESUME); /* which notices a lost log */
     } else if (has_state) {
-        log_warn("node: an init or a demotion was cut off -> what is left of its manager goes");
+        log_warn(
+            "node: an init or a demotion was interrupted -> removing the remains of its manager");
         node_end_manager(n);
     }
 }
@@ -229,7 +231,7 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
         err_wrap(&n->error, "this node's identity in %s is unusable", n->dir);
         const struct err cause = n->error;
         err_set(&n->error, cause.code,
-                "%s. Put back a copy of that file and restart swarmd. Otherwise, on a swarm's only "
+                "%s. Restore a copy of that file and restart swarmd. Otherwise, on a swarm's only "
                 "manager run `swarm restore FILE`; on any other node run `swarm leave --force`, "
                 "which removes its tasks, and join again",
                 cause.msg);
@@ -439,7 +441,7 @@ static void be_manager(struct node *n, const NodeChanged *c)
     bool another = is_another_server(n, c->manager);
     bool news, kept = keep_material(n, c, &news);
     if (another) {
-        log_info("node: %s -> its manager begins anew",
+        log_info("node: %s -> its manager restarts with an empty state",
                  n->rebuild.raft_id != 0 ? "the leader has given it a new raft id"
                                          : "demoted and promoted meanwhile");
         node_end_manager(n);

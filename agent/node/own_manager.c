@@ -104,7 +104,7 @@ static int take_started(struct node *n, const ManagerStarted *s, struct err *e)
     if (s->certificate == NULL || s->material == NULL ||
         !id_from_bytes(s->node_id.data, s->node_id.len, &id.node_id) ||
         !id_from_bytes(s->cluster_id.data, s->cluster_id.len, &id.cluster_id))
-        return err_set(e, ERR_CORRUPT, "swarm-manager's answer lacks its half");
+        return err_set(e, ERR_CORRUPT, "swarm-manager's response is incomplete");
     id.role = NODE_SPEC__ROLE__MANAGER;
     id.key_pem = STEAL(n->made.key_pem);
     id.listen_addr = STEAL(n->made.listen_addr);
@@ -139,7 +139,7 @@ static int take_started(struct node *n, const ManagerStarted *s, struct err *e)
 /* What was to become a new cluster is what it was, and goes on trying. */
 static void give_up_forcing(struct node *n, const struct err *why)
 {
-    log_warn("node: no new cluster: %s -> its manager goes on with the state it has", why->msg);
+    log_warn("node: no new cluster: %s -> its manager continues with its current state", why->msg);
     identity_done(&n->made);
     n->error = *why;
     node_answer(n, why->code, why);
@@ -156,7 +156,8 @@ static void on_manager_up(void *arg, const ManagerStarted *s)
         if (take_started(n, s, &e) < 0) {
             if (n->forcing && e.code != ERR_CORRUPT) { /* it is made, and in memory */
                 n->unsaved = true;
-                err_wrap(&e, "the new cluster is there, but a restart of swarmd would not find it");
+                err_wrap(&e,
+                         "the new cluster was created, but a restart of swarmd would not find it");
                 n->not_whole = e;
                 manager_process_set_certificate(n->manager, &n->id, on_certificate_given);
                 return;

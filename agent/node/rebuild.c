@@ -19,7 +19,7 @@ static void on_answer(void *arg, int rv, const uint8_t *p, size_t len, const str
     (void)p, (void)len;
     n->rebuild.is_asking = false;
     if (rv < 0 && rv != ERR_CANCELED && rv != n->rebuild.refusal)
-        log_info("node: the raft log cannot be rebuilt yet: %s -> asking again", e->msg);
+        log_info("node: the raft log cannot be rebuilt yet: %s -> retrying", e->msg);
     n->rebuild.refusal = rv;
 }
 

@@ -57,18 +57,18 @@ static int take(struct node *n, const RenewReply *r, struct err *e)
     CLEANUP(freep) char *root = xstrndup((const char *)r->root_pem.data, r->root_pem.len);
     if (x509_facts_pem(pem, &f, e) < 0 || x509_facts_pem(root, &(struct x509_facts){0}, e) < 0 ||
         x509_check_pair(pem, n->id.key_pem, e) < 0)
-        return err_wrap(e, "the leader's answer");
+        return err_wrap(e, "the leader's response");
     if (strcmp(f.common_name, n->node_text) != 0)
-        return err_set(e, ERR_CORRUPT, "the leader gave us a certificate of node %s",
+        return err_set(e, ERR_CORRUPT, "the leader issued a certificate for node %s",
                        f.common_name);
     free(n->id.certificate_pem);
     free(n->id.root_pem);
     n->id.certificate_pem = STEAL(pem);
     n->id.root_pem = STEAL(root);
-    log_info("certificate renewed, good until %s", time_rfc3339(f.not_after_ns).s);
+    log_info("certificate renewed, valid until %s", time_rfc3339(f.not_after_ns).s);
     n->certificate_unsaved = identity_save_certificate(&n->id, n->dir, e) < 0;
     if (n->certificate_unsaved)
-        log_error("%s -> in use all the same; a restart will find the old one", e->msg);
+        log_error("%s -> in use anyway; a restart will use the old one", e->msg);
     return 0;
 }
 
@@ -81,7 +81,7 @@ static void on_renewed(void *arg, int rv, const uint8_t *p, size_t len, const st
         return;
     RenewReply *r = rv == 0 ? renew_reply__unpack(NULL, len, p) : NULL;
     if (rv == 0 && r == NULL)
-        rv = err_set(&why, ERR_CORRUPT, "an answer that cannot be read");
+        rv = err_set(&why, ERR_CORRUPT, "an unreadable response");
     if (rv == 0)
         rv = take(n, r, &why);
     if (r != NULL)

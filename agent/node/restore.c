@@ -106,7 +106,7 @@ static void put_back(const struct node *n, const struct restore *r)
 void restore_on_failure(struct node *n, const struct err *why)
 {
     struct err e = *why;
-    (void)err_wrap(&e, "the restore failed, and this node is as it was");
+    (void)err_wrap(&e, "the restore failed, and this node is unchanged");
     log_warn("%s", e.msg);
     put_back(n, n->restore);
     identity_done(&n->made);
@@ -178,7 +178,7 @@ static int check(const struct node *n, const struct node_restore_request *q, str
     if (q->is_isolated && n->state != NODE_INACTIVE)
         return err_set(e, ERR_SWARM_STATE,
                        "a rehearsal would take this node out of its swarm: use --isolated on a "
-                       "host that is in none");
+                       "host that is not in a swarm");
     if (n->state == NODE_LOCKED && !q->force)
         return err_set(e, ERR_SWARM_STATE,
                        "this manager is locked, and its state may be newer than the backup: run "

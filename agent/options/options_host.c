@@ -44,10 +44,12 @@ static int check_tls(const struct options *o, struct err *e)
     size_t names = strv_len(o->tls_names);
     if (files != 0 && files != 3)
         return err_set(e, ERR_INVALID,
-                       "--tlscacert, --tlscert and --tlskey go together: all for a CA of your own, "
-                       "none for the swarm's");
+                       "--tlscacert, --tlscert and --tlskey must be given together: all three for "
+                       "your own CA, or none for the swarm's");
     if (names > 0 && files > 0)
-        return err_set(e, ERR_INVALID, "--tls-san: the names in --tlscert are not ours to change");
+        return err_set(
+            e, ERR_INVALID,
+            "--tls-san cannot be combined with --tlscert: put the names into that certificate");
     if (names > TLS_NAMES_MAX)
         return err_set(e, ERR_INVALID, "--tls-san: more than %d names", TLS_NAMES_MAX);
     for (size_t i = 0; i < names; i++)
@@ -70,14 +72,15 @@ int options_check_hosts(const struct options *o, struct err *e)
         /* Who speaks of TLS believes that it is used. */
         if (!o->tlsverify &&
             (o->tls || o->tlscacert != NULL || o->tlscert != NULL || o->tlskey != NULL))
-            return err_set(e, ERR_INVALID,
-                           "-H %.200s: TLS that asks nothing of clients is not offered: add "
-                           "--tlsverify",
-                           *h);
+            return err_set(
+                e, ERR_INVALID,
+                "-H %.200s: TLS without client authentication is not supported: add --tlsverify",
+                *h);
         if (!o->tlsverify && !o->insecure_plain_tcp)
             return err_set(e, ERR_INVALID,
-                           "-H %.200s: whoever reaches it would be root here. Add --tlsverify, use "
-                           "ssh (DOCKER_HOST=ssh://...), or say --insecure-plain-tcp",
+                           "-H %.200s: anyone who can connect would have root access to this host. "
+                           "Add --tlsverify, use ssh (DOCKER_HOST=ssh://...), or accept the risk "
+                           "with --insecure-plain-tcp",
                            *h);
     }
     return 0;

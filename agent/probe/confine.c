@@ -33,7 +33,7 @@ int confine_to_network(int netns_fd, struct err *e)
         return err_errno(e, errno, "close_range");
     if (setgroups(0, NULL) < 0 || setresgid(NOBODY, NOBODY, NOBODY) < 0 ||
         setresuid(NOBODY, NOBODY, NOBODY) < 0 || syscall(SYS_capset, &who, none) < 0)
-        return err_errno(e, errno, "become nobody");
+        return err_errno(e, errno, "switch to user nobody");
     /* After the change of ids, which clears the first. */
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || prctl(PR_SET_DUMPABLE, 0) < 0 ||
         prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)

@@ -98,7 +98,7 @@ int knock(struct knock *k, struct err *e)
     if (hidden >= 0)
         return err_set(e, ERR_UNAVAILABLE,
                        "port %u is published, but the server listens on %s, where no client can "
-                       "reach it: let it listen on 0.0.0.0",
+                       "reach it: make it listen on 0.0.0.0",
                        k->port, k->where);
     return err_set(e, ERR_UNAVAILABLE, "nothing listens on port %u", k->port);
 }

@@ -11,8 +11,8 @@
 #include "proto/gate/probe_target.h"
 
 #define USAGE                                                                                      \
-    "Usage: swarm-probe URL REACH PATIENCE_MS [EXPRESSION]\n\n"                                    \
-    "Checks a port of a container for swarmd, which starts it; not for people.\n"
+    "Usage: swarm-probe URL REACH PATIENCE_MS [EXPRESSION]\n\nChecks a port of a container for "   \
+    "swarmd, which starts it; do not run it by hand.\n"
 
 static int send_request(int fd, const struct probe_target *t, bool wants_metrics, struct err *e)
 {

@@ -73,7 +73,7 @@ int client_new(struct client **ret, struct resolver *r, const struct resolver_cl
     int rv = open_sockets(c, spec, e);
     if (rv < 0) {
         client_close(c);
-        return err_wrap(e, "name server of container %s", spec->container_id);
+        return err_wrap(e, "DNS server of container %s", spec->container_id);
     }
     *ret = c;
     return 0;

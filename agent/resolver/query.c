@@ -198,8 +198,8 @@ static void ask_outside(struct query *q)
     if (c->n_exchanges == RESOLVER_QUERIES_MAX || !resolver_has_room(r, c)) {
         if (!c->is_busy)
             throttle_log(&r->busy, loop_now_ms(r->loop), LOG_INFO,
-                         "container %s: %zu of its DNS queries wait for an answer from outside -> "
-                         "more are dropped until there are fewer",
+                         "container %s: %zu of its DNS queries are waiting for upstream servers -> "
+                         "further queries are dropped until some complete",
                          c->id, c->n_exchanges);
         c->is_busy = true;
         drop(q);

@@ -89,7 +89,7 @@ static int open_living(struct opening *k, int *ret_root, struct err *e)
     if (proc >= 0 && (k->a->mntns = openat(proc, "ns/mnt", O_RDONLY | O_CLOEXEC)) >= 0 &&
         (*ret_root = openat(proc, "root", O_PATH | O_CLOEXEC)) >= 0)
         return 0;
-    return err_set(e, ERR_UNAVAILABLE, "the container's first process is ending: try again");
+    return err_set(e, ERR_UNAVAILABLE, "the container's main process is exiting: try again");
 }
 
 static int add_mount(struct opening *k, const struct container_mount *m, struct err *e)

@@ -74,7 +74,7 @@ static int check_descriptors(struct err *e)
     size_t n = 0;
     while (n < ARRAY_SIZE(fds) && (fds[n] = open("/", O_PATH | O_CLOEXEC)) >= 0)
         n++;
-    int rv = n < ARRAY_SIZE(fds) ? err_errno(e, errno, "containers cannot be taken over") : 0;
+    int rv = n < ARRAY_SIZE(fds) ? err_errno(e, errno, "containers cannot be adopted") : 0;
     while (n > 0)
         close(fds[--n]);
     return rv;
@@ -224,7 +224,7 @@ static void found_free(struct found *f)
 static void remove_half_made(struct adopt *a, const char *id, int shim_pidfd, const struct err *why)
 {
     struct err e;
-    log_warn("container %s: only half made%s%s -> removed", id, why != NULL ? ": " : "",
+    log_warn("container %s: incompletely created%s%s -> removed", id, why != NULL ? ": " : "",
              why != NULL ? why->msg : "");
     if (remove_all(&a->rt->env, id, shim_pidfd, &e) < 0)
         log_warn("container %s: not fully removed: %s", id, e.msg);
@@ -236,7 +236,8 @@ static void remove_half_run(const struct setup_env *env, struct found *f)
     closep(&f->control_fd);
     free(STEAL(f->failure));
     if (remove_run(env, f->record.id, f->pidfd, &e) < 0)
-        log_warn("container %s: a half made run is not fully removed: %s", f->record.id, e.msg);
+        log_warn("container %s: an incomplete start is not fully cleaned up: %s", f->record.id,
+                 e.msg);
 }
 
 static bool stays_frozen(const struct setup_env *env, const char *id, const char *run_dir)
@@ -251,7 +252,7 @@ static bool stays_frozen(const struct setup_env *env, const char *id, const char
         log_warn("container %s: %s -> it stays paused", id, e.msg);
         return true;
     }
-    log_info("container %s: an earlier swarmd had paused it for a moment -> it goes on", id);
+    log_info("container %s: an earlier swarmd had paused it temporarily -> resumed", id);
     return false;
 }
 
@@ -269,7 +270,7 @@ static void look_at(struct adopt *a, const char *id)
     talk_to_shim(env, id, f);
     int rv = state_read(data, &f->record, &e);
     if (rv == 0 && strcmp(f->record.id, id) != 0)
-        rv = err_set(&e, ERR_CORRUPT, "its record is that of %s", f->record.id);
+        rv = err_set(&e, ERR_CORRUPT, "its record belongs to %s", f->record.id);
     if (rv == ERR_CORRUPT)
         state_keep_damaged(env->data_root, data, id);
     /* The record is written before the shim starts, so with a shim it was whole once. */
@@ -280,8 +281,9 @@ static void look_at(struct adopt *a, const char *id)
         return;
     }
     if (rv < 0) {
-        log_error("container %s: %s -> it is killed, for its task will get another; its files stay",
-                  id, e.msg);
+        log_error(
+            "container %s: %s -> killed, because its task gets a new container; its files are kept",
+            id, e.msg);
         state_record_done(&f->record);
         f->record.id = xstrdup(id);
         f->failure = xasprintf("its record cannot be read: %s", e.msg);
@@ -399,7 +401,7 @@ static void on_late_status(void *arg, int rv, const struct shim_reply *reply, co
     c->status = reply->status;
     if (c->status.state > SHIM_STATE_CREATED)
         return;
-    log_warn("container %s: it was taken for running, and never started -> killed", c->record.id);
+    log_warn("container %s: assumed to be running, but never started -> killed", c->record.id);
     (void)sys_pidfd_send_signal(shim_client_pidfd(c->shim), SIGKILL);
 }
 
@@ -414,7 +416,7 @@ static void take_over(struct runtime *rt, struct found *f)
     if (f->lost)
         c->status.finished_ns = loop_wall_ns(rt->loop);
     if (f->record.id_base != 0 && !idranges_claim(rt->ids, f->record.id_base))
-        log_warn("container %s: its user ids from %u are not of this pool -> kept", c->record.id,
+        log_warn("container %s: its user ids from %u are outside this pool -> kept", c->record.id,
                  f->record.id_base);
     if (f->control_fd >= 0) {
         instance_attach(c, f->control_fd, f->pidfd);
@@ -424,8 +426,9 @@ static void take_over(struct runtime *rt, struct found *f)
     }
     if (f->silent) {
         shim_client_expect(c->shim, STATUS_TAG, on_late_status, c);
-        log_warn("container %s: its swarm-shim is silent -> taken for running until it speaks",
-                 c->record.id);
+        log_warn(
+            "container %s: its swarm-shim does not respond -> assumed to be running until it does",
+            c->record.id);
     }
     log_info("container %s: found %s -> adopted", c->record.id,
              c->phase == PHASE_EXITED ? "ended" : "running");

@@ -11,13 +11,13 @@ static void on_reply(void *arg, int rv, const struct shim_reply *reply, const st
     struct err own;
     int error = reply != NULL ? reply->error : 0;
     if (error == ENOSYS)
-        rv = err_set(&own, ERR_UNIMPLEMENTED,
-                     "the container was started by an earlier version: nobody can attach to it "
-                     "before it is started anew");
+        rv =
+            err_set(&own, ERR_UNIMPLEMENTED,
+                    "the container was started by an earlier version: restart it before attaching");
     else if (error == EUSERS)
         rv = err_set(&own, ERR_LIMIT,
-                     "%d are attached to the container, the most allowed: detach one, or follow "
-                     "its log",
+                     "the limit of %d attached clients is reached: detach one, or follow the "
+                     "container's log",
                      RUNTIME_ATTACHED_MAX);
     else if (error == ESRCH)
         rv = err_set(&own, ERR_PRECONDITION, "cannot attach to the container: it is not running");
@@ -50,7 +50,8 @@ static struct instance *container_ready(struct request *r, const char *id, const
     struct instance *c = instance_living(r, id, verb);
     if (c == NULL || shim_client_open_calls(c->shim) < SHIM_CALLS_MAX)
         return c;
-    int rv = err_set(&e, ERR_LIMIT, "cannot %s container %s: %d requests wait for it, try again",
+    int rv = err_set(&e, ERR_LIMIT,
+                     "cannot %s container %s: %d requests are already waiting for it; try again",
                      verb, id, SHIM_CALLS_MAX);
     request_finish_soon(r, rv, &e);
     return NULL;

@@ -81,7 +81,8 @@ static struct instance *container_ready(struct request *r, const char *id, const
     struct instance *c = instance_living(r, id, verb);
     if (c == NULL || job_count(r->rt, id) < WAITING_MAX)
         return c;
-    int rv = err_set(&e, ERR_LIMIT, "cannot %s container %s: %d changes wait for it, try again",
+    int rv = err_set(&e, ERR_LIMIT,
+                     "cannot %s container %s: %d changes are already waiting for it; try again",
                      verb, id, WAITING_MAX);
     request_finish_soon(r, rv, &e);
     return NULL;

@@ -120,7 +120,8 @@ int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint3
         return idranges_take(rt->ids, ret_base, e);
     if (!has_ids)
         return err_set(e, ERR_PRECONDITION,
-                       "it gets the user ids of container %.12s, which has none: start that first",
+                       "it shares the user ids of container %.12s, which has none yet: start that "
+                       "container first",
                        spec->beside.id);
     *ret_base = other->record.id_base;
     (void)idranges_claim(rt->ids, *ret_base); /* an earlier pool's are not counted */
@@ -149,7 +150,7 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
         return;
     }
     if (c != NULL)
-        rv = err_set(&e, ERR_EXISTS, "container %s exists already", spec->id);
+        rv = err_set(&e, ERR_EXISTS, "container %s already exists", spec->id);
     if (rv == 0)
         rv = create_take_ids(rt, spec, &base, &reason, &e);
     if (rv < 0) {

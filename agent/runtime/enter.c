@@ -45,7 +45,7 @@ int enter_run(const struct enter *enter, int *ret_errno, struct err *e)
     CLEANUP(closep) int proc = access_open_process(enter->pid, enter->id);
     CLEANUP(closep) int mntns = proc < 0 ? -1 : openat(proc, "ns/mnt", O_RDONLY | O_CLOEXEC);
     if (mntns < 0)
-        return err_set(e, ERR_UNAVAILABLE, "the container's first process is ending");
+        return err_set(e, ERR_UNAVAILABLE, "the container's main process is exiting");
 
     CLEANUP(closep) int pidfd = -1;
     struct clone_args args = {

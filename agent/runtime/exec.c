@@ -82,10 +82,10 @@ static void on_reply(void *arg, int rv, const struct shim_reply *reply, const st
     }
     struct err old;
     if (reply != NULL && reply->error == ENOSYS) {
-        rv = err_set(&old, ERR_UNIMPLEMENTED,
-                     "exec: container %s was started by an earlier version: it can run nothing for "
-                     "people before it is started anew",
-                     x->id);
+        rv = err_set(
+            &old, ERR_UNIMPLEMENTED,
+            "exec: container %s was started by an earlier version: restart it before using exec",
+            x->id);
         e = &old;
     }
     if (rv == 0)
@@ -112,8 +112,8 @@ static void on_prepared(uv_work_t *w, int status)
     /* People's only: a health check is one at a time, and never waits for them. */
     if (x->rv == 0 && x->n_fds > 1 && shim_client_open_calls(c->shim) >= SHIM_CALLS_MAX)
         x->rv = err_set(&x->e, ERR_LIMIT,
-                        "exec: container %s has %d commands running or waiting to, the most "
-                        "allowed: try again when some have ended",
+                        "exec: container %s has reached the limit of %d running or waiting "
+                        "commands: try again when some have exited",
                         x->id, SHIM_CALLS_MAX);
     if (x->rv < 0 || x->rt->closing) {
         finish(x, x->rv, NULL, &x->e);

@@ -99,7 +99,7 @@ static void attach_shim(struct remake *k)
         instance_attach(k->container, k->made.control_fd, pidfd);
         return;
     }
-    k->rv = err_errno(&k->e, errno, "keep hold of swarm-shim");
+    k->rv = err_errno(&k->e, errno, "open a handle to swarm-shim");
     close(k->made.control_fd);
 }
 
@@ -109,8 +109,8 @@ static void check_wanted(struct remake *k)
     if (c->rt->closing || c->removal != NULL)
         k->rv = err_set(&k->e, ERR_CANCELED, "container %s is being removed", c->record.id);
     else if (c->shim == NULL)
-        k->rv = err_set(&k->e, ERR_UNAVAILABLE, "container %s was killed while it was made",
-                        c->record.id);
+        k->rv = err_set(&k->e, ERR_UNAVAILABLE,
+                        "container %s was killed while it was being created", c->record.id);
 }
 
 static void set_created(struct remake *k)
@@ -171,8 +171,8 @@ void remake_begin(struct instance *c, const struct container_spec *spec, struct 
     int rv = 0, pidfd = -1;
     if (spec->privileged && c->record.id_base != 0)
         rv = err_set(&e, ERR_INVALID,
-                     "container %s has user ids of its own and cannot become privileged: make a "
-                     "new one",
+                     "container %s has private user ids and cannot become privileged: create a new "
+                     "container",
                      spec->id);
     else if (c->record.id_base == 0 && c->rt->userns.mode == USERNS_PRIVATE)
         rv = err_set(&e, ERR_INVALID,
@@ -180,7 +180,7 @@ void remake_begin(struct instance *c, const struct container_spec *spec, struct 
                      "userns-mode private: remove it and create it again",
                      spec->id);
     else if (c->shim != NULL && (pidfd = fcntl(shim_client_pidfd(c->shim), F_DUPFD_CLOEXEC, 3)) < 0)
-        rv = err_errno(&e, errno, "keep hold of the last swarm-shim");
+        rv = err_errno(&e, errno, "open a handle to the previous swarm-shim");
     if (rv < 0) {
         request_finish_soon(r, rv, &e);
         return;

@@ -114,7 +114,7 @@ static void empty(uv_work_t *w)
     while ((d = readdir(dir)) != NULL)
         if (strcmp(d->d_name, ".") != 0 && strcmp(d->d_name, "..") != 0 &&
             fs_remove_tree(dirfd(dir), d->d_name, &e) < 0)
-            log_warn("trash: %s -> tried again later", e.msg);
+            log_warn("trash: %s -> retrying later", e.msg);
     closedir(dir);
 }
 

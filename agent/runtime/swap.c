@@ -136,11 +136,11 @@ static int explain(const struct outcome *out, int error, const char *target, str
         return 0;
     case SWAP_NOT_OURS:
         return err_set(e, ERR_PRECONDITION,
-                       "%s is not the file that the container was given any more", target);
+                       "%s is no longer the file that was mounted into the container", target);
     case SWAP_TOO_MANY:
         return err_set(
             e, ERR_LIMIT,
-            "%s: the container has had %d files, and before Linux 6.5 none can be taken away",
+            "%s: the container has had %d files, and before Linux 6.5 none can be unmounted",
             target, MOUNTS_MAX);
     default:
         return err_errno(e, error, "%s: swap its mount", target);
@@ -178,7 +178,7 @@ static void run(struct job *j)
     CLEANUP(freep) char *private_dir = xasprintf("%s/" SETUP_LAYERS_DIR, run_dir);
     CLEANUP(closep) int proc = access_open_process(k->pid, j->id);
     if (proc < 0) { /* its run directory may be gone */
-        k->rv = err_set(&k->e, ERR_UNAVAILABLE, "the container's first process is ending");
+        k->rv = err_set(&k->e, ERR_UNAVAILABLE, "the container's main process is exiting");
         return;
     }
     k->rv = memory_files_make(&spec, k->id_base, private_dir, k->fds, &k->e);

@@ -37,7 +37,7 @@ int managers_parse(struct managers *m, const char *text, size_t len, struct err 
         if (!json_is_object(item) || json_get_string(item, "Addr", &addr, e) < 0 ||
             json_get_string(item, "NodeID", &id_string, e) < 0 ||
             host_port_parse(addr, SWARM_PORT, host, &port, e) < 0)
-            return err_set(e, ERR_CORRUPT, "manager %zu of the list makes no sense", i);
+            return err_set(e, ERR_CORRUPT, "manager %zu of the list is invalid", i);
         (void)id_parse(id_string, &id); /* unknown is fine */
         managers_add(m, id, addr);
     }

@@ -120,7 +120,7 @@ int notes_hand_on(const struct session_ops *ops, void *arg, uint16_t method, con
             continue;
         ProtobufCMessage *m = protobuf_c_message_unpack(kinds[i].type, NULL, n, p);
         if (m == NULL)
-            return err_set(e, ERR_CORRUPT, "a note that cannot be read");
+            return err_set(e, ERR_CORRUPT, "an unreadable message");
         int rv = kinds[i].take(ops, arg, m, e);
         message_wipe_free(m); /* secrets, keys of networks */
         return rv;

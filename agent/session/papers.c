@@ -49,13 +49,13 @@ static int check_manager(void *arg, X509 *leaf, struct err *e)
         return ERR_DENIED;
     if (!managers_trust(p->managers, p->addr, id, strcmp(f.unit, X509_UNIT_MANAGER) == 0) &&
         !is_endorsed(p, leaf, id))
-        return err_set(e, ERR_DENIED, "node \"%s\" answers there, which is no manager",
+        return err_set(e, ERR_DENIED, "node \"%s\" answers there, and it is not a manager",
                        f.common_name);
     int64_t now_ns = loop_wall_ns(p->loop);
     if (now_ns - f.not_after_ns > X509_CLOCKS_APART_NS && !papers_have_ended(p))
         return err_set(e, ERR_DENIED,
-                       "the certificate of manager %s ended at %s, it is %s here: it has to renew "
-                       "it first",
+                       "the certificate of manager %s expired at %s (this host's clock says %s): "
+                       "that manager must renew it first",
                        f.common_name, time_rfc3339(f.not_after_ns).s, time_rfc3339(now_ns).s);
     return 0;
 }

@@ -34,10 +34,11 @@ int parts_take(struct parts *p, Assignments *m, Assignments **ret, struct err *e
         return 0;
     }
     if (!m->full || (p->whole != NULL && p->whole->sequence != m->sequence))
-        return err_set(e, ERR_CORRUPT, "a full set of assignments whose rest does not come");
+        return err_set(e, ERR_CORRUPT, "the rest of a full set of assignments did not arrive");
     p->bytes += assignments__get_packed_size(m);
     if (p->bytes > PARTS_BYTES_MAX)
-        return err_set(e, ERR_LIMIT, "more assignments than this node takes: %zu bytes", p->bytes);
+        return err_set(e, ERR_LIMIT, "the assignments exceed this node's limit: %zu bytes",
+                       p->bytes);
     if (p->whole == NULL) {
         p->whole = xmalloc(sizeof(*p->whole));
         assignments__init(p->whole);

@@ -108,13 +108,13 @@ static void on_timer(struct timer *t)
     if (s->phase == WAITING) {
         advance(s);
     } else if (s->phase == RENEWING) {
-        lose(s, "our certificate was not renewed");
+        lose(s, "this node's certificate was not renewed");
     } else if (s->phase == ATTACHED) {
         /* Whatever comes counts: answers may stand behind a table, on a slow line. */
         if (loop_now_ms(s->loop) - rpc_heard_ms(s->conn) > SESSION_SILENT_PERIODS * s->period_ms)
-            lose(s, "the leader is silent");
+            lose(s, "the leader does not respond");
         else if (!stream_has_address(rpc_stream(s->conn)))
-            lose(s, "this host has not the address any more that it called from");
+            lose(s, "this host no longer has the address that it connected from");
         else if (strcmp(data_addr(s), s->data_addr) != 0)
             session_renew(s);
         else
@@ -173,7 +173,7 @@ static void on_leader_gone(struct session *s, ProtobufCMessage *m)
 {
     const WhoLeads *w = (const WhoLeads *)m;
     CLEANUP(freep)
-    char *why = xasprintf("it does not lead any more%s%s",
+    char *why = xasprintf("it is no longer the leader%s%s",
                           w->leader_addr[0] != '\0' ? "; ask " : "", w->leader_addr);
     lose(s, why);
 }
@@ -201,7 +201,7 @@ static void on_note(struct rpc *conn, void *arg, uint16_t method, const uint8_t 
             continue;
         ProtobufCMessage *m = protobuf_c_message_unpack(note_kinds[i].type, NULL, n, p);
         if (m == NULL) {
-            lose(s, "a note that cannot be read");
+            lose(s, "an unreadable message");
             return;
         }
         note_kinds[i].take(s, m);
@@ -298,7 +298,7 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const st
     }
     WhoLeads *w = rv == 0 ? who_leads__unpack(NULL, n, p) : NULL;
     if (w == NULL) {
-        lose(s, rv < 0 ? e->msg : "an answer that cannot be read");
+        lose(s, rv < 0 ? e->msg : "an unreadable response");
         return;
     }
     s->wants_tasks = w->wants_tasks;
@@ -365,7 +365,7 @@ static void on_session(void *arg, int rv, const uint8_t *p, size_t n, const stru
     }
     SessionReply *r = rv == 0 ? session_reply__unpack(NULL, n, p) : NULL;
     if (r == NULL) {
-        lose(s, rv < 0 ? e->msg : "an answer that cannot be read");
+        lose(s, rv < 0 ? e->msg : "an unreadable response");
     } else {
         log_info("session with %s -> attached", s->addr);
         s->phase = ATTACHED;
@@ -387,7 +387,7 @@ static void attach(struct session *s)
     static const NodeDescription nobody = NODE_DESCRIPTION__INIT;
     SessionRequest q = SESSION_REQUEST__INIT;
     if (papers_have_ended(&s->papers)) {
-        renew_first(s, "our certificate has ended");
+        renew_first(s, "this node's certificate has expired");
         return;
     }
     q.description =
@@ -461,10 +461,9 @@ static void come_again(struct session *s)
 {
     uint64_t pause_ms = 0;
     if (papers_have_ended(&s->papers)) {
-        log_error(
-            "session: a certificate that is new has ended by this host's clock, which says %s "
-            "-> trying again in %d s",
-            time_rfc3339(loop_wall_ns(s->loop)).s, WRONG_CLOCK_MS / 1000);
+        log_error("session: a newly issued certificate has already expired by this host's clock, "
+                  "which says %s -> trying again in %d s",
+                  time_rfc3339(loop_wall_ns(s->loop)).s, WRONG_CLOCK_MS / 1000);
         pause_ms = WRONG_CLOCK_MS;
     }
     hang_up(s, true);

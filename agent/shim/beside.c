@@ -64,7 +64,8 @@ int beside_check_start(struct shim *s)
     static const struct report late = {
         .kind = REPORT_FAILED,
         .error = ETIMEDOUT,
-        .what = "start among the other container's processes, which may have stopped it"};
+        .what =
+            "start in the other container's PID namespace, whose processes may have stopped it"};
     bool waits = s->status.state == SHIM_STATE_SETUP || s->status.state == SHIM_STATE_STARTING;
     if (!waits || s->ending || (s->plan->flags & PLAN_JOIN_PIDS) == 0) {
         s->waiting_until_ms = 0;

@@ -49,7 +49,7 @@ static void raise_loopback(const struct child *c)
         report_fail(c->sync, "open the loopback interface", NULL);
     req.ifr_flags = (short)(req.ifr_flags | IFF_UP);
     if (ioctl(fd, SIOCSIFFLAGS, &req) < 0)
-        report_fail(c->sync, "raise the loopback interface", NULL);
+        report_fail(c->sync, "bring up the loopback interface", NULL);
     close(fd);
 }
 

@@ -61,7 +61,7 @@ static void take_stdio(const struct job *j, uint32_t uid)
         if (!is_pipe(fd))
             fd = sys_open_in_root(AT_FDCWD, "dev/null", O_RDWR, RESOLVE_NO_SYMLINKS);
         else if (fchown(fd, uid, (gid_t)-1) < 0)
-            report_fail(j->sync, "own stdio", NULL);
+            report_fail(j->sync, "change the owner of stdio", NULL);
         if (fd < 0)
             report_fail(j->sync, "open /dev/null", NULL);
         if (dup2(fd, i) < 0)
@@ -310,8 +310,8 @@ void exec_begin(struct shim *s, int conn, struct control_message *m)
         control_done(s, conn, tag, EINVAL, wrong);
     else if ((x = take_slot(s, m->request.type == SHIM_RUN)) == NULL)
         control_done(s, conn, tag, EAGAIN,
-                     "exec: as many commands as may run in a container (64, and 8 health checks) "
-                     "do: docker top shows them, end some");
+                     "exec: the container has reached its limit of 64 commands and 8 health "
+                     "checks: list them with docker top, and stop some");
     else {
         x->tag = tag;
         x->conn = conn;

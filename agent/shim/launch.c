@@ -157,7 +157,7 @@ bool launch_create(struct shim *s, const char **ret_what)
     struct pipes p = {-1, -1, -1};
     int sync[2];
     keep_what_lasts(s);
-    *ret_what = "make pipes";
+    *ret_what = "create pipes";
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sync) < 0 || !make_pipes(s, &p))
         return false;
     *ret_what = "open the log";
@@ -346,6 +346,6 @@ void launch_finish(struct shim *s)
     if (s->waiting_conn >= 0 && s->failure.kind == REPORT_FAILED)
         answer_waiting(s, s->failure.error, s->failure.what);
     else if (s->waiting_conn >= 0)
-        answer_waiting(s, ECHILD, "the container's first process ended");
+        answer_waiting(s, ECHILD, "the container's main process exited");
     control_exited(s);
 }

@@ -176,7 +176,8 @@ static void on_unhealthy(struct executor_req *req, const char *why)
     struct task *t = CONTAINER_OF(req, struct task, step);
     if (t->state != TASK_STATE__RUNNING || is_failing(t))
         return;
-    log_warn("task %s: %s -> out of service, then stopped", id_text(t->identity.id).s, why);
+    log_warn("task %s: %s -> removing it from the load balancers, then stopping it",
+             id_text(t->identity.id).s, why);
     /* Of two statuses of one state the store takes the later, and clocks are set back. */
     int64_t now_ns = loop_wall_ns(t->loop);
     t->status.at_ns = now_ns > t->status.at_ns ? now_ns : t->status.at_ns + 1;
@@ -408,7 +409,7 @@ static void on_renewed(struct executor_req *req, int rv, const struct err *e)
     bool matters = !must_wind_down(t) && !is_failing(t) && !task_state_is_over(t->state);
     t->renewal_running = false;
     if (matters && rv == 0) {
-        log_info("task %s: has other secrets or configs now", id_text(t->identity.id).s);
+        log_info("task %s: received new secrets or configs", id_text(t->identity.id).s);
         t->status.renewed = req->renewed;
         status_set_text(&t->status.error, "");
         t->ops->on_status(t->arg, t);
@@ -440,8 +441,9 @@ static void on_overdue(struct timer *timer)
     struct task *t = CONTAINER_OF(timer, struct task, failing);
     if (must_wind_down(t))
         return;
-    log_warn("task %s: no word that it is out of service -> stopped all the same",
-             id_text(t->identity.id).s);
+    log_warn("task %s: unhealthy; its removal from the load balancers was not confirmed within %d "
+             "ms -> stopping it",
+             id_text(t->identity.id).s, TASK_FAILING_MS);
     t->is_overdue = true;
     task_advance(t);
 }

@@ -227,7 +227,7 @@ static int check(const struct tasks *ts, const Assignments *a, const struct map 
         if (!id_from_bytes(a->tasks[i]->id.data, a->tasks[i]->id.len, &id) || id_is_none(id))
             return err_set(e, ERR_CORRUPT, "a task without an id");
         if (find_spec(specs, a->tasks[i]) == NULL)
-            return err_set(e, ERR_CONFLICT, "task %s: its spec never came", id_text(id).s);
+            return err_set(e, ERR_CONFLICT, "task %s: its spec was never received", id_text(id).s);
     }
     return 0;
 }

@@ -138,7 +138,8 @@ static void on_timer(struct timer *t)
         (void)connect_locally(a, &e);
     else if (a->context->client_tls == NULL)
         (void)err_set(&e, ERR_SWARM_STATE,
-                      "cannot reach node %s: this host is in no swarm, or it is locked", a->node);
+                      "cannot reach node %s: this host is not in a swarm, or the swarm is locked",
+                      a->node);
     else if (a->access == NULL)
         ask_leader(a);
     else

@@ -158,7 +158,7 @@ static void on_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
         struct frame f;
         ssize_t taken = frame_read(&c->reader, p, n, &f, NULL);
         if (taken < 0 || !take_frame(c, &f)) {
-            close_with(c, ERR_UNAVAILABLE, "the other node broke the protocol");
+            close_with(c, ERR_UNAVAILABLE, "the other node violated the protocol");
             return;
         }
         p += taken;

@@ -346,7 +346,7 @@ static int verb_unpack(const struct call *c)
     for (; n > 0; n = read_input(chunk, PIPE_BYTES)) /* tar stops at the end mark */
         zeros = count_trailing_zeros(zeros, chunk, n);
     if (compression == NULL && zeros < TAR_END_BYTES) {
-        dprintf(STDERR_FILENO, "the archive is incomplete: it has no end mark\n");
+        dprintf(STDERR_FILENO, "the archive is incomplete: it has no end-of-archive marker\n");
         return HELPER_FAILED;
     }
     return syncfs(dir) < 0 ? fail_errno("sync", c->dir) : HELPER_DONE;

@@ -93,7 +93,7 @@ static int enter_root(const struct sandbox *s, struct err *e)
     CLEANUP(freep) char *source = xasprintf("/proc/self/fd/%d", volume);
     if (mount("sandbox", s->dir, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=755") < 0 ||
         chdir(s->dir) < 0 || mkdir("." SANDBOX_VOLUME, 0755) < 0)
-        return err_errno(e, errno, "make a root");
+        return err_errno(e, errno, "create a root directory");
     if (bind_mount(source, "." SANDBOX_VOLUME,
                    MS_NODEV | MS_NOEXEC | (s->is_writable ? 0 : MS_RDONLY), e) < 0 ||
         (s->argv != NULL && add_what_programs_need(e) < 0))
@@ -120,7 +120,7 @@ static int filter_calls(struct err *e)
 {
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(ENOSYS));
     if (filter == NULL)
-        return err_set(e, ERR_IO, "make a system call filter");
+        return err_set(e, ERR_IO, "create a system call filter");
     const struct scmp_arg_cmp without_namespaces = {.arg = 0,
                                                     .op = SCMP_CMP_MASKED_EQ,
                                                     .datum_a = NAMESPACES | CLONE_NEWUSER |

@@ -99,7 +99,7 @@ static int admit(void *arg, const struct responder_client *client, const VolumeO
         return 0;
     if (*ret_order == NULL)
         return err_set(e, ERR_UNAVAILABLE,
-                       "the other node has no order from the leader for this request");
+                       "the leader has not authorized the other node for this request");
     LIST_FOR_EACH(other, &s->responders, struct responder_client, link) /* of a lost connection */
         if (other != client && other->request != NULL &&
             find_order(s, other->node, other->request) == *ret_order)
@@ -153,7 +153,7 @@ static void listen_now(struct server *s)
     s->listen_error = (struct err){0};
     if (rv < 0) {
         (void)err_set(&s->listen_error, rv,
-                      "%s; stop the program that has the port, or set volume-port in daemon.json",
+                      "%s; stop the program that uses the port, or set volume-port in daemon.json",
                       e.msg);
         log_warn("volumes: %s", s->listen_error.msg);
     }

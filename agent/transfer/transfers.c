@@ -262,7 +262,8 @@ static void take_orders(struct transfers *t, const VolumeOrders *note)
 {
     for (size_t i = 0; i < note->n_orders; i++) {
         if (!is_valid_order(note->orders[i])) {
-            log_error("volumes: the leader sent an invalid order -> its orders are ignored");
+            log_error(
+                "volumes: the leader sent an invalid instruction -> its instructions are ignored");
             return;
         }
     }

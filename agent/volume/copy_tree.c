@@ -125,7 +125,7 @@ static int copy_symlink(struct copy *c, int from_dir, int to_dir, const char *na
         fchownat(to_dir, name, copy_shift_id(c->ids, st->st_uid), copy_shift_id(c->ids, st->st_gid),
                  AT_SYMLINK_NOFOLLOW) < 0 ||
         utimensat(to_dir, name, times, AT_SYMLINK_NOFOLLOW) < 0)
-        return err_errno(e, errno, "make link");
+        return err_errno(e, errno, "create link");
     return 0;
 }
 
@@ -136,7 +136,7 @@ static int copy_fifo(struct copy *c, int to_dir, const char *name, const struct 
         fchownat(to_dir, name, copy_shift_id(c->ids, st->st_uid), copy_shift_id(c->ids, st->st_gid),
                  AT_SYMLINK_NOFOLLOW) < 0 ||
         fchmodat(to_dir, name, st->st_mode & 07777, 0) < 0)
-        return err_errno(e, errno, "make pipe");
+        return err_errno(e, errno, "create pipe");
     return 0;
 }
 
@@ -153,7 +153,7 @@ static int copy_directory(struct copy *c, int from_dir, int to_dir, const char *
     if (st.st_dev != c->dev)
         return 0; /* something mounted there: not the image's */
     if (mkdirat(to_dir, name, 0700) < 0)
-        return err_errno(e, errno, "make directory");
+        return err_errno(e, errno, "create directory");
     CLEANUP(closep) int to = openat(to_dir, name, flags);
     if (to < 0)
         return err_errno(e, errno, "open the copy");

@@ -210,7 +210,7 @@ static int detach(const char *path)
     struct err e = {0};
     int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     if (volume_mount_undo(path, &e) < 0)
-        log_warn("volumes: %s -> tried again at the next start", e.msg);
+        log_warn("volumes: %s -> retrying at the next start", e.msg);
     return fd;
 }
 

@@ -301,7 +301,7 @@ int plugin_volume_create(struct volumes *vs, struct volume *wanted, const struct
     int rv = is_valid_name(name)
                  ? lock_name(&l, PLUGIN_CHANGE_MS, e)
                  : err_set(e, ERR_INVALID,
-                           "a volume's name has at most %d bytes, and no control characters",
+                           "a volume's name must have at most %d bytes, and no control characters",
                            VOLUME_NAME_MAX);
     if (rv == 0)
         rv = create(&l, &wanted, spec, e);
@@ -507,8 +507,9 @@ static int send_remove(const struct name_lock *l, enum volume_remove_mode mode, 
     if (rv == ERR_UNKNOWN || rv == ERR_CANCELED)
         return err_set(e, rv, "remove %s: %s", l->name, why.msg);
     if (rv < 0 && mode != VOLUME_REMOVE_FORCE)
-        return err_set(e, ERR_UNAVAILABLE, "remove %s: %s; with --force this node only forgets it",
-                       l->name, why.msg);
+        return err_set(e, ERR_UNAVAILABLE,
+                       "remove %s: %s; --force removes only this node's record of it", l->name,
+                       why.msg);
     return 0;
 }
 

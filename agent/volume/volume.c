@@ -58,7 +58,7 @@ static void add_random_name(char ret[65])
 {
     uint8_t bytes[32];
     if (getrandom(bytes, sizeof(bytes), 0) != (ssize_t)sizeof(bytes))
-        fail_stop("volume: no random numbers: errno %d", errno);
+        fail_stop("volume: cannot get random numbers: errno %d", errno);
     for (size_t i = 0; i < sizeof(bytes); i++)
         snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
 }

@@ -215,10 +215,10 @@ bool volume_set_has_files(const struct volumes *vs, const struct volume *v)
 static int make_dirs(struct volumes *vs, const struct volume *v, struct err *e)
 {
     if (mkdirat(vs->dirfd, v->name, 0700) < 0)
-        return err_errno(e, errno, "make directory");
+        return err_errno(e, errno, "create directory");
     CLEANUP(closep) int fd = openat(vs->dirfd, v->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || mkdirat(fd, DATA, 0755) < 0)
-        return err_errno(e, errno, "make directory");
+        return err_errno(e, errno, "create directory");
     /* Last: a directory without it is what a crash has left, and is swept at the next start. */
     int rv = write_meta(fd, v, e);
     return rv < 0 ? rv : fs_sync_dir(vs->dirfd, e);
@@ -272,8 +272,7 @@ void volume_set_delete(const struct volumes *vs, const char *aside)
 {
     struct err e = {0};
     if (fs_remove_tree(vs->dirfd, aside, &e) < 0)
-        log_warn("volumes: %s, of a removed volume: not deleted: %s -> tried again at the next "
-                 "start",
+        log_warn("volumes: %s, of a removed volume: not deleted: %s -> retrying at the next start",
                  aside, e.msg);
 }
 
@@ -365,7 +364,8 @@ static void read_one(struct volumes *vs, const char *name)
         v = without_record(vs, fd, name, &e);
     CLEANUP(freep) char *dir = volume_set_dir(vs, v);
     if (populate_finish(dir, &e) < 0)
-        log_warn("volume %s: what the image has for it is not all there: %s", name, e.msg);
+        log_warn("volume %s: the image's files were not completely copied into it: %s", name,
+                 e.msg);
     v->mark = move_mark_read(vs->dirfd, name);
     map_sets(&vs->by_name, v->name, v);
     volume_set_changed(vs, v);
@@ -391,7 +391,7 @@ int volumes_open(struct volumes **ret, const char *dir, struct err *e)
      * root among it, is nothing that people of the host may come to. */
     int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd >= 0 && fchmod(fd, 0700) < 0) {
-        rv = err_errno(e, errno, "close volumes in %s to others", dir);
+        rv = err_errno(e, errno, "restrict access to volumes in %s", dir);
         close(fd);
         return rv;
     }
@@ -428,7 +428,7 @@ void volumes_sweep(struct volumes *vs)
     DIR *list = opendir(vs->dir);
     struct dirent *d;
     if (list == NULL) {
-        log_warn("volumes: cannot list %s: errno %d -> not swept", vs->dir, errno);
+        log_warn("volumes: cannot list %s: errno %d -> not cleaned up", vs->dir, errno);
         return;
     }
     while ((d = readdir(list)) != NULL)

@@ -116,13 +116,14 @@ static int backup_create(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(freep) char *path = NULL;
     struct backup_header h;
     if (is_stdout(target) && a->out_is_tty)
-        return err_set(e, ERR_INVALID, "a backup is not written to a terminal: redirect it");
+        return err_set(e, ERR_INVALID,
+                       "cannot write a backup to a terminal: redirect the output or name a file");
     if (as_scheduled && opts_is_set(o, "passphrase-file"))
         return err_set(e, ERR_INVALID, "use --scheduled-passphrase or --passphrase-file, not both");
     if ((!as_scheduled && add_recipient(o, body, e) < 0) || download(a, body, &file, e) < 0)
         return e->code;
     if (backup_check(&file, &h, e) < 0)
-        return err_wrap(e, "what the manager sent");
+        return err_wrap(e, "the backup received from the manager");
     if (!is_stdout(target) && write_file(target, &file, &h, &path, e) < 0)
         return e->code;
     if (is_stdout(target) && (fwrite(file.data, 1, file.len, a->out) != file.len || fflush(a->out)))
@@ -172,7 +173,7 @@ static void print_contents(FILE *out, const struct backup_input *in)
         (void)fprintf(out, "%s:%*s%" JSON_INTEGER_FORMAT "\n", counts[i],
                       14 - (int)strlen(counts[i]), "",
                       json_integer_value(json_get(in->manifest, counts[i])));
-    (void)fputs("The backup is intact, and the passphrase opens it.\n", out);
+    (void)fputs("The backup is intact, and the passphrase is correct.\n", out);
 }
 
 static int backup_verify(struct app *a, const struct opts *o, struct err *e)
@@ -276,11 +277,11 @@ static int backup_schedule(struct app *a, const struct opts *o, struct err *e)
     bool sets =
         opts_is_set(o, "every") || opts_is_set(o, "keep") || opts_is_set(o, "passphrase-file");
     if (opts_switch(o, "off") && sets)
-        return err_set(e, ERR_INVALID, "--off goes with no other option");
+        return err_set(e, ERR_INVALID, "--off cannot be combined with other options");
     if (opts_switch(o, "off")) {
         if (client_json(a->client, "DELETE", BACKUPS "/schedule", NULL, NULL, e) < 0)
             return e->code;
-        (void)fputs("No backups are scheduled. Those that were written stay.\n", a->out);
+        (void)fputs("No backups are scheduled. Existing backups are kept.\n", a->out);
         return 0;
     }
     if (app_get(a, BACKUPS, &status, e) < 0)
@@ -301,11 +302,11 @@ static int backup_schedule(struct app *a, const struct opts *o, struct err *e)
 
 static const struct flag create_own[] = {
     {"scheduled-passphrase", 0, FLAG_SWITCH, NULL,
-     "Encrypt for the schedule's passphrase, which need not be here", NULL},
+     "Encrypt for the backup schedule's passphrase, without entering it", NULL},
     {0},
 };
 static const struct flag verify_own[] = {
-    {"checksum-only", 0, FLAG_SWITCH, NULL, "Check for damage, without the passphrase", NULL},
+    {"checksum-only", 0, FLAG_SWITCH, NULL, "Check the checksum only; needs no passphrase", NULL},
     {"json", 0, FLAG_SWITCH, NULL, "Print the result as JSON", NULL},
     {0},
 };
@@ -315,7 +316,7 @@ static const struct flag ls_own[] = {
 };
 static const struct flag schedule_own[] = {
     {"every", 0, FLAG_TEXT, "duration", "Time between backups (default 24h)", NULL},
-    {"keep", 0, FLAG_TEXT, "uint", "Backups that each manager keeps (default 7)", NULL},
+    {"keep", 0, FLAG_TEXT, "uint", "Number of backups that each manager keeps (default 7)", NULL},
     {"off", 0, FLAG_SWITCH, NULL, "Stop writing scheduled backups", NULL},
     {0},
 };
@@ -327,7 +328,7 @@ static const struct flag *const schedule_flags[] = {schedule_own, passphrase_fla
 const struct command backup_commands[] = {
     /* clang-format off */
     {"backup", "create", "[FILE|DIRECTORY|-]", 0, 1, false, create_flags, backup_create, "Write an encrypted backup of the swarm's state (the default command)"},
-    {"backup", "verify", "FILE|-", 1, 1, false, verify_flags, backup_verify, "Check a backup and show what it holds; needs no swarm"},
+    {"backup", "verify", "FILE|-", 1, 1, false, verify_flags, backup_verify, "Verify a backup and show its metadata; needs no swarm"},
     {"backup", "ls", "", 0, 0, false, ls_flags, backup_ls, "List this manager's scheduled backups"},
     {"backup", "schedule", "", 0, 0, false, schedule_flags, backup_schedule, "Show or set how often managers write backups"},
     {0},

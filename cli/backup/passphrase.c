@@ -119,6 +119,6 @@ int passphrase_read(const struct opts *o, enum passphrase_use use, struct buf *r
                        source);
     passphrase_normalize(ret);
     if (is_file && ret->len == 0)
-        return err_set(e, ERR_INVALID, "%s holds no passphrase: write one into it", path);
+        return err_set(e, ERR_INVALID, "%s contains no passphrase: write one into it", path);
     return check(ret, use, e);
 }

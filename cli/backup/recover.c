@@ -57,7 +57,7 @@ static void add_managers(struct buf *out, const json_t *report, const struct quo
                 &table, "%" JSON_INTEGER_FORMAT "\t%" JSON_INTEGER_FORMAT "\t%.19s%s\t%s\n",
                 json_integer_value(json_get(row, "Term")),
                 json_integer_value(json_get(row, "Index")), changed, changed[0] != '\0' ? "Z" : "-",
-                row == q->furthest && q->with_leader == NULL ? "answers, furthest" : "answers");
+                row == q->furthest && q->with_leader == NULL ? "answers, newest log" : "answers");
     }
     CLEANUP(freep) char *aligned = format_align(buf_str(&table));
     buf_addf(out, "%s\n", aligned);
@@ -69,20 +69,21 @@ static void add_loss(struct buf *out, const struct quorum *q)
     buf_addf(out, "No quorum: %zu of %zu voting managers answer, and %zu are needed.\n",
              q->answering, q->voters, q->needed);
     if (q->furthest == q->self)
-        buf_adds(out, "Of the managers that report their log, this one is the furthest.\n");
+        buf_adds(out, "Of the managers that report their log, this one has the newest.\n");
     else if (q->entries_behind > 0)
-        buf_addf(out, "%s is further: recovering here would lose %" PRId64 " log entries.\n",
+        buf_addf(out, "%s has a newer log: recovering here would lose %" PRId64 " log entries.\n",
                  name_of(q->furthest), q->entries_behind);
     else
-        buf_addf(out, "%s is further: recovering here would lose the entries of a later term.\n",
+        buf_addf(out,
+                 "%s has a newer log: recovering here would lose the entries of a later term.\n",
                  name_of(q->furthest));
     if (q->has_unknown_loss)
         buf_addf(out,
                  "The other managers are a quorum by themselves. Whether they accepted changes "
                  "after %.19s%s cannot be known from here; such changes would be lost.\n",
-                 since[0] != '\0' ? since : "that log's end", since[0] != '\0' ? "Z" : "");
+                 since[0] != '\0' ? since : "the end of that log", since[0] != '\0' ? "Z" : "");
     else
-        buf_adds(out, "Every acknowledged change is on the furthest manager.\n");
+        buf_adds(out, "Every acknowledged change is on the manager with the newest log.\n");
     buf_adds(out,
              "Changes in this manager's log that were never acknowledged would take effect.\n");
 }
@@ -100,8 +101,9 @@ static void add_next_steps(struct buf *out, const struct app *a, const json_t *r
                  "The former managers are workers now:%s\n"
                  "When one is Ready in `%s node ls`, make it a manager again:\n\n"
                  "    %s node promote NODE\n\n"
-                 "Remove one that is gone for good, and add a new manager with `%s join-token "
-                 "manager`:\n\n    %s node rm --force NODE\n",
+                 "Remove one that is permanently lost, and add a new manager with `%s join-token "
+                 "manager`:\n\n"
+                 "    %s node rm --force NODE\n",
                  buf_str(&names), a->prog, a->prog, app_swarm(a), a->prog);
 }
 
@@ -155,25 +157,25 @@ static int check(const struct quorum *q, const struct opts *o, struct err *e)
                        "this manager has not received the swarm's log: recover on another one, or "
                        "restore a backup");
     if (q->furthest != q->self && !accepts_loss)
-        return err_set(e, ERR_PRECONDITION,
-                       "manager %s is further than this one: recover there, or add "
-                       "--accept-data-loss",
-                       name_of(q->furthest));
+        return err_set(
+            e, ERR_PRECONDITION,
+            "manager %s has a newer log than this one: recover there, or add --accept-data-loss",
+            name_of(q->furthest));
     if (q->unreported != NULL && !accepts_loss)
         return err_set(
             e, ERR_PRECONDITION,
-            "manager %s answers and may be further than this one: compare "
+            "manager %s answers and may have a newer log than this one: compare "
             "swarm_raft_commit_index in the metrics of both, then add --accept-data-loss",
             name_of(q->unreported));
     if (opts_switch(o, "force"))
         return 0;
     if (q->answering >= q->needed)
         return err_set(e, ERR_PRECONDITION,
-                       "enough managers answer to elect a leader: wait, and look in their logs for "
-                       "why they do not. To recover anyway, add --force");
+                       "enough managers answer to elect a leader: wait, and check their logs for "
+                       "why the election fails. To recover anyway, add --force");
     return err_set(e, ERR_PRECONDITION,
                    "the managers that do not answer may only be cut off or stopped, and bringing "
-                   "them back loses nothing. If they are gone for good, add --force");
+                   "them back loses nothing. If they are permanently lost, add --force");
 }
 
 static int force_new_cluster(struct app *a, const json_t *report, struct err *e)
@@ -220,10 +222,11 @@ static int swarm_recover(struct app *a, const struct opts *o, struct err *e)
 }
 
 static const struct flag recover_own[] = {
-    {"accept-data-loss", 0, FLAG_SWITCH, NULL, "Even if another surviving manager is further",
+    {"accept-data-loss", 0, FLAG_SWITCH, NULL,
+     "Recover even if another surviving manager has a newer log", NULL},
+    {"dry-run", 0, FLAG_SWITCH, NULL, "Print the report only; change nothing", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Confirm that the unreachable managers are permanently lost",
      NULL},
-    {"dry-run", 0, FLAG_SWITCH, NULL, "Report, and change nothing", NULL},
-    {"force", 'f', FLAG_SWITCH, NULL, "The managers that do not answer are gone for good", NULL},
     {"json", 0, FLAG_SWITCH, NULL, "Print the report as JSON", NULL},
     {0},
 };
@@ -231,6 +234,6 @@ static const struct flag *const recover_flags[] = {recover_own, NULL};
 
 const struct command recover_commands[] = {
     {"swarm", "recover", "", 0, 0, false, recover_flags, swarm_recover,
-     "Report on a lost quorum, and continue with this manager alone"},
+     "Diagnose a lost quorum and recover with this manager alone"},
     {0},
 };

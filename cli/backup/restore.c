@@ -82,8 +82,8 @@ static int print_next_steps(struct app *a, const struct opts *o, const struct ba
         id_text(in->header.swarm).s, time_rfc3339(in->header.created_at_ns).s);
     if (json_is_true(json_get(in->manifest, "AutoLock")))
         (void)fprintf(a->out,
-                      "Autolock is on, with the key of that time: run `%s unlock-key` before this "
-                      "manager restarts.\n",
+                      "Autolock is on, with the key from the time of the backup: run `%s "
+                      "unlock-key` before this manager restarts.\n",
                       app_swarm(a));
     if (app_get(a, "/nodes", &nodes, e) < 0)
         return err_wrap(e, "the swarm is restored, but its nodes cannot be listed");
@@ -113,20 +113,23 @@ static int swarm_restore(struct app *a, const struct opts *o, struct err *e)
 static const struct flag restore_own[] = {
     {"advertise-addr", 0, FLAG_TEXT, "string", "Address that others use: IP|INTERFACE[:PORT]",
      NULL},
-    {"availability", 0, FLAG_TEXT, "string", "pause or drain: keep tasks off this node", NULL},
+    {"availability", 0, FLAG_TEXT, "string",
+     "Availability: pause or drain keeps tasks off this node", NULL},
     {"data-path-addr", 0, FLAG_TEXT, "string", "Address for the networks' traffic: IP|INTERFACE",
      NULL},
-    {"force", 'f', FLAG_SWITCH, NULL, "Even if a manager of the swarm still runs", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Restore even if a manager of the swarm is still running",
+     NULL},
     {"grace", 0, FLAG_TEXT, "duration",
      "How long to wait for workers before tasks are replaced (default 5m)", "5m"},
-    {"isolated", 0, FLAG_SWITCH, NULL, "Rehearse: leave the swarm's own managers alone", NULL},
-    {"listen-addr", 0, FLAG_TEXT, "node-addr", "Where to listen (default 0.0.0.0:2377)", NULL},
+    {"isolated", 0, FLAG_SWITCH, NULL,
+     "Rehearse the restore without contacting the swarm's managers", NULL},
+    {"listen-addr", 0, FLAG_TEXT, "node-addr", "Listen address (default 0.0.0.0:2377)", NULL},
     {0},
 };
 static const struct flag *const restore_flags[] = {restore_own, passphrase_flags, NULL};
 
 const struct command restore_commands[] = {
     {"swarm", "restore", "FILE|-", 1, 1, false, restore_flags, swarm_restore,
-     "Bring a swarm up from a backup; this node is its only manager"},
+     "Restore a swarm from a backup, with this node as its only manager"},
     {0},
 };

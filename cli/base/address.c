@@ -20,7 +20,7 @@ static int parse_unix(const char *path, struct address *ret, struct err *e)
 {
     size_t n = strlen(path);
     if (n == 0 || n >= sizeof(ret->path))
-        return err_set(e, ERR_INVALID, "host \"%s\": a socket's path has 1 to %zu characters",
+        return err_set(e, ERR_INVALID, "host \"%s\": the socket path must have 1 to %zu characters",
                        ret->text, sizeof(ret->path) - 1);
     memcpy(ret->path, path, n + 1);
     return 0;
@@ -35,7 +35,7 @@ static int parse_tcp(const char *s, struct address *ret, struct err *e)
     if (n > 0 && s[n - 1] == '/')
         n--;
     if (memchr(s, '/', n) != NULL)
-        return err_set(e, ERR_INVALID, "host \"%s\": no path is possible behind the port",
+        return err_set(e, ERR_INVALID, "host \"%s\": a path after the port is not allowed",
                        ret->text);
     size_t host_len = n;
     const char *port = PORT_PLAIN;
@@ -55,7 +55,7 @@ static int parse_tcp(const char *s, struct address *ret, struct err *e)
     if (units_parse_uint(port_text, 65535, &number, e) < 0)
         return err_wrap(e, "host \"%s\": port", ret->text);
     if (host_len == 0)
-        return err_set(e, ERR_INVALID, "host \"%s\" names no host", ret->text);
+        return err_set(e, ERR_INVALID, "host \"%s\": the host name is missing", ret->text);
     memcpy(ret->host, s, host_len);
     (void)snprintf(ret->port, sizeof(ret->port), "%s", port_text);
     return 0;
@@ -76,7 +76,7 @@ int address_parse(const char *s, struct address *ret, struct err *e)
         return parse_unix(s, ret, e);
     if (strstr(s, "://") == NULL)
         return parse_tcp(s, ret, e);
-    return err_set(e, ERR_INVALID, "host \"%s\": unix://PATH or tcp://HOST:PORT is expected", s);
+    return err_set(e, ERR_INVALID, "host \"%s\": expected unix://PATH or tcp://HOST:PORT", s);
 }
 
 static int connect_failed(const struct address *a, int errno_value, struct err *e)
@@ -87,7 +87,7 @@ static int connect_failed(const struct address *a, int errno_value, struct err *
     else if (a->path[0] != '\0' && (errno_value == ENOENT || errno_value == ECONNREFUSED))
         advice = ": is swarmd running? Start it with: systemctl start swarmd";
     else if (errno_value == ECONNREFUSED)
-        advice = ": nothing listens there; does that swarmd run with -H tcp://?";
+        advice = ": nothing listens there; check that swarmd runs with -H tcp://";
     return err_set(e, ERR_UNAVAILABLE, "cannot connect to %s: %s%s", a->text, strerror(errno_value),
                    advice);
 }

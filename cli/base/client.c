@@ -149,7 +149,7 @@ static int count_header(struct reader *rd, size_t n)
     rd->header_bytes += n;
     if (rd->header_bytes <= HEADER_BYTES_MAX)
         return 0;
-    rd->failed = err_set(rd->err, ERR_LIMIT, "the answer has too many headers");
+    rd->failed = err_set(rd->err, ERR_LIMIT, "the response has too many headers");
     return -1;
 }
 
@@ -191,7 +191,7 @@ static int on_body(http_parser *p, const char *at, size_t n)
     }
     size_t max = r->status < HTTP_FIRST_FAILURE ? CLIENT_BODY_BYTES_MAX : ERROR_BODY_MAX;
     if (r->body.len + n > max) {
-        rd->failed = err_set(rd->err, ERR_LIMIT, "the answer is larger than %zu bytes", max);
+        rd->failed = err_set(rd->err, ERR_LIMIT, "the response is larger than %zu bytes", max);
         return -1;
     }
     buf_add(&r->body, at, n);
@@ -258,11 +258,11 @@ static int read_response(const struct client *c, int fd, struct reader *rd, stru
             return rd->failed;
         enum http_errno http_error = HTTP_PARSER_ERRNO(&rd->parser);
         if (n > 0 && http_error != HPE_OK && http_error != HPE_PAUSED)
-            return err_set(e, ERR_CORRUPT, "%s does not speak HTTP: %s", c->address.text,
-                           http_errno_description(http_error));
+            return err_set(e, ERR_CORRUPT, "%s did not send a valid HTTP response: %s",
+                           c->address.text, http_errno_description(http_error));
         if (n == 0 && !rd->complete)
             return err_set(e, ERR_UNAVAILABLE,
-                           "%s closed the connection before the answer was complete",
+                           "%s closed the connection before the response was complete",
                            c->address.text);
     }
     return 0;
@@ -293,7 +293,7 @@ static int send_upload(int sock, int from, struct err *e)
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
-            return err_errno(e, errno, "read what is to be sent");
+            return err_errno(e, errno, "read the request body");
         char head[32];
         int head_len = snprintf(head, sizeof(head), "%zx\r\n", (size_t)n);
         if (send_all(sock, head, (size_t)head_len, e) < 0 ||
@@ -489,7 +489,7 @@ int client_hijack(struct client *c, const char *path, const json_t *body, int *r
     if (response.status >= HTTP_FIRST_FAILURE)
         return response_error(&response, e);
     if (response.status != 101)
-        return err_set(e, ERR_CORRUPT, "%s did not hand the connection over (status %d)",
+        return err_set(e, ERR_CORRUPT, "%s did not upgrade the connection (status %d)",
                        c->address.text, response.status);
     *ret_fd = fd;
     fd = -1;
@@ -530,8 +530,9 @@ int client_answer(struct client *c, struct question *q, json_t **ret, struct err
     if (rv < 0)
         return rv;
     *ret = json_parse(buf_str(&q->response.body), q->response.body.len, e);
-    return *ret != NULL ? 0
-                        : err_set(e, ERR_CORRUPT, "the answer of %s is no JSON", c->address.text);
+    return *ret != NULL
+               ? 0
+               : err_set(e, ERR_CORRUPT, "the response from %s is not valid JSON", c->address.text);
 }
 
 void question_freep(struct question **q)

@@ -24,7 +24,7 @@ int json_stream_feed(void *stream, const char *p, size_t n, struct err *e)
         const char *newline = memchr(p, '\n', n);
         size_t take = newline != NULL ? (size_t)(newline - p) + 1 : n;
         if (s->pending.len + take > JSON_STREAM_OBJECT_BYTES_MAX)
-            return err_set(e, ERR_LIMIT, "a message of the stream is too long");
+            return err_set(e, ERR_LIMIT, "a message in the stream is too long");
         buf_add(&s->pending, p, take);
         p += take;
         n -= take;

@@ -20,7 +20,7 @@ bool outage_is_borne(struct outage *o, const struct app *a, int rv, const struct
     if (!o->is_on) {
         *o = (struct outage){.is_on = true, .since_ms = now_ms};
         (void)fprintf(a->err,
-                      "no answer from the managers, trying for %d s: ", OUTAGE_MS_MAX / 1000);
+                      "no answer from the managers, retrying for %d s: ", OUTAGE_MS_MAX / 1000);
         app_print_escaped(a->err, e->msg);
         (void)fputc('\n', a->err);
     }

@@ -62,7 +62,7 @@ int filters_from_opts(json_t *filters, const struct opts *o, const char *flag, s
     while ((f = opts_next(o, flag, &it)) != NULL) {
         const char *equals = strchr(f, '=');
         if (equals == NULL || equals == f)
-            return err_set(e, ERR_INVALID, "invalid filter \"%s\": name=value is expected", f);
+            return err_set(e, ERR_INVALID, "invalid filter \"%s\": expected name=value", f);
         CLEANUP(freep) char *key = xstrndup(f, (size_t)(equals - f));
         filters_add(filters, key, equals + 1);
     }

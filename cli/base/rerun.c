@@ -60,9 +60,10 @@ int rerun_ask(struct app *a, const struct opts *o, const char *verb, json_t *wha
     const struct request request = {.method = "GET", .path = API_REQUEST_PATH, .name = ret->name};
     int rv = call(a, &request, &answer, e);
     if (rv == ERR_NOT_FOUND)
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "this daemon knows no request ids, so nothing was changed: it is docker's, "
-                       "or an older one; leave out --request-id and SWARM_REQUEST_ID");
+        return err_set(
+            e, ERR_UNIMPLEMENTED,
+            "this daemon does not support request ids (it is Docker's or an older version), so "
+            "nothing was changed; omit --request-id and unset SWARM_REQUEST_ID");
     ret->id = xstrdup(spec_text(answer, "ID"));
     rerun_note(ret, answer);
     return rv;
@@ -104,7 +105,7 @@ void rerun_note(struct rerun *r, const json_t *answer)
 void rerun_tell(struct app *a)
 {
     if (!a->is_rerun)
-        (void)fputs("this was done before under the same request id, and is not done again\n",
+        (void)fputs("a request with this id was already applied, and is not applied again\n",
                     a->err);
     a->is_rerun = true;
 }

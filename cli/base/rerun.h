@@ -18,7 +18,9 @@ struct request;
 #define RERUN_FLAG                                                                                 \
     {                                                                                              \
         "request-id", 0, FLAG_TEXT, "string",                                                      \
-            "Run again with this id, it only waits and reports (else $SWARM_REQUEST_ID)", NULL     \
+            "Idempotency key: a rerun with the same ID only waits and reports (default "           \
+            "$SWARM_REQUEST_ID)",                                                                  \
+            NULL                                                                                   \
     }
 
 /* Begins as {0}, which is a command without an id. */

@@ -20,11 +20,13 @@
 #define HANDSHAKE_MS  30000
 
 const struct flag tunnel_flags[] = {
-    {"tls", 0, FLAG_SWITCH, NULL, "Use TLS, and believe any server", NULL},
+    {"tls", 0, FLAG_SWITCH, NULL, "Use TLS without verifying the server", NULL},
     {"tlsverify", 0, FLAG_SWITCH, NULL, "Use TLS and verify the server ($DOCKER_TLS_VERIFY)", NULL},
-    {"tlscacert", 0, FLAG_TEXT, "file", "The CA to trust ($DOCKER_CERT_PATH/ca.pem)", NULL},
-    {"tlscert", 0, FLAG_TEXT, "file", "Our certificate ($DOCKER_CERT_PATH/cert.pem)", NULL},
-    {"tlskey", 0, FLAG_TEXT, "file", "Its key ($DOCKER_CERT_PATH/key.pem)", NULL},
+    {"tlscacert", 0, FLAG_TEXT, "file",
+     "CA certificate to trust (default $DOCKER_CERT_PATH/ca.pem)", NULL},
+    {"tlscert", 0, FLAG_TEXT, "file", "Client certificate (default $DOCKER_CERT_PATH/cert.pem)",
+     NULL},
+    {"tlskey", 0, FLAG_TEXT, "file", "Client key (default $DOCKER_CERT_PATH/key.pem)", NULL},
     {0},
 };
 
@@ -147,8 +149,8 @@ static bool feed(struct tunnel *t)
 static void tell_refusal(struct tunnel *t, const struct err *e)
 {
     CLEANUP(freep)
-    char *why = xasprintf("%s: it wants a client certificate of its CA that has not "
-                          "ended (swarm client-cert create)",
+    char *why = xasprintf("%s: the server requires an unexpired client certificate from its CA "
+                          "(swarm client-cert create)",
                           e->msg);
     CLEANUP(freep) char *body = http_error_body(why);
     buf_addf(&t->to_app,
@@ -245,7 +247,7 @@ static int shake_hands(struct tunnel *t, struct err *e)
         if (is_open && poll(&p, 1, HANDSHAKE_MS) == 0)
             return err_set(e, ERR_UNAVAILABLE, "TLS handshake: no answer");
         if (!is_open || !feed(t))
-            return err_set(e, ERR_UNAVAILABLE, "TLS handshake: the server hung up");
+            return err_set(e, ERR_UNAVAILABLE, "TLS handshake: the server closed the connection");
     }
 }
 

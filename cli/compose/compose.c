@@ -61,7 +61,7 @@ int compose_read_text(const struct compose *c, const char *path, struct buf *ret
     struct buf *utf8 = utf16_to_utf8(buf_str(&bytes), bytes.len, &converted) ? &converted : &bytes;
     const char *text = buf_str(utf8);
     if (strlen(text) != utf8->len)
-        return err_set(e, ERR_INVALID, "%s has a NUL in it: save it as UTF-8 text", path);
+        return err_set(e, ERR_INVALID, "%s contains a NUL byte: save it as UTF-8 text", path);
     if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0)
         text += strlen(byte_order_mark);
     size_t from = ret->len;
@@ -91,7 +91,7 @@ int compose_add(struct compose *c, const char *file, const char *text, size_t le
     CLEANUP(yaml_freep) struct yaml *root = NULL;
     CLEANUP(json_decrefp) json_t *model = NULL;
     if (!utf8_is_whole(c->dir))
-        return err_set(e, ERR_INVALID, "the path of the directory of %s is no UTF-8", file);
+        return err_set(e, ERR_INVALID, "the directory path of %s is not valid UTF-8", file);
     CLEANUP(buf_wipe) struct buf converted = {0};
     if (utf16_to_utf8(text, len, &converted)) {
         text = buf_str(&converted);
@@ -160,7 +160,7 @@ bool compose_is_name(const char *s)
 int compose_charge(size_t *room_bytes, size_t bytes, struct err *e)
 {
     if (bytes > *room_bytes)
-        return err_set(e, ERR_INVALID, "written out, the stack is larger than %zu MiB",
+        return err_set(e, ERR_INVALID, "the expanded stack is larger than %zu MiB",
                        COMPOSE_ROOM_BYTES >> 20);
     *room_bytes -= bytes;
     return 0;

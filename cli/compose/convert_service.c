@@ -183,8 +183,8 @@ static int set_health(const json_t *service, json_t *container, struct err *e)
         return 0;
     if (json_array_size(spec_get(service, "healthcheck.test")) > 0)
         return err_set(e, ERR_INVALID,
-                       "has a `test` and is disabled; to switch off the test of an earlier file, "
-                       "say test: [NONE]");
+                       "has a `test` and is disabled; to turn off the test of an earlier file, use "
+                       "test: [NONE]");
     spec_set(container, "Healthcheck", json_pack("{s[s]}", "Test", "NONE"));
     return 0;
 }
@@ -195,7 +195,7 @@ static int set_mode(const json_t *service, json_t *spec, struct err *e)
     json_t *replicas = spec_get(service, "deploy.replicas");
     bool job = strstr(mode, "-job") != NULL, global = strstr(mode, "global") != NULL;
     if (global && replicas != NULL)
-        return err_set(e, ERR_INVALID, "mode %s has one task on each node: leave `replicas` out",
+        return err_set(e, ERR_INVALID, "mode %s runs one task on each node: remove `replicas`",
                        mode);
     if (global)
         spec_set(spec, job ? "Mode.GlobalJob" : "Mode.Global", json_object());

@@ -84,7 +84,7 @@ int forms_port(struct reading *r, const char *text, json_t *items, struct err *e
         ports_parse_range(inner, strlen(inner), &target, e) < 0 ||
         (outer[0] != '\0' && strcmp(outer, "0") != 0 &&
          ports_parse_range(outer, strlen(outer), &published, e) < 0))
-        return err_wrap(e, "\"%s\" is no port like 8080:80 or 53:53/udp", text);
+        return err_wrap(e, "\"%s\" is not a valid port, such as 8080:80 or 53:53/udp", text);
 
     uint64_t targets = target.last - target.first + 1, n = published.last - published.first + 1;
     if (published.first != 0 && targets > 1 && targets != n)
@@ -92,7 +92,7 @@ int forms_port(struct reading *r, const char *text, json_t *items, struct err *e
     if (behind_address != NULL && copy[0] != '\0' && strcmp(copy, "0.0.0.0") != 0)
         reading_note(r,
                      "the address %s is ignored: the service listens on ALL addresses, unless the "
-                     "label swarm.port.PORT/PROTOCOL.listen says where",
+                     "label swarm.port.PORT/PROTOCOL.listen restricts it",
                      copy);
     n = n > targets ? n : targets;
     if (reading_charge(r, n * PORT_WEIGHT, e) < 0)
@@ -112,8 +112,10 @@ static void mount_option(struct reading *r, json_t *mount, const char *option)
              strcmp(mode, "slave") == 0)
         spec_set(mount, "bind.propagation", json_string(option));
     else
-        reading_note(r, "the option \"%s\" is ignored: ro, rw, nocopy and a propagation count",
-                     option);
+        reading_note(
+            r,
+            "the option \"%s\" is ignored: only ro, rw, nocopy and propagation modes are supported",
+            option);
 }
 
 int forms_mount(struct reading *r, const char *text, json_t *items, struct err *e)
@@ -175,7 +177,7 @@ int forms_finish_port(struct reading *r, json_t *port, struct err *e)
     (void)r;
     if (json_integer_value(json_get(port, "target")) > PORT_MAX ||
         json_integer_value(json_get(port, "published")) > PORT_MAX)
-        return err_set(e, ERR_INVALID, "ports end at %d", PORT_MAX);
+        return err_set(e, ERR_INVALID, "the highest port is %d", PORT_MAX);
     return require(port, "target", e);
 }
 
@@ -193,7 +195,8 @@ int forms_finish_mount(struct reading *r, json_t *mount, struct err *e)
             return err_set(e, ERR_INVALID, "a mount of type %s has no %s options", type,
                            with_options[i]);
     if (strcmp(type, "tmpfs") == 0)
-        return source[0] == '\0' ? 0 : err_set(e, ERR_INVALID, "a tmpfs has no source");
+        return source[0] == '\0' ? 0
+                                 : err_set(e, ERR_INVALID, "a tmpfs mount cannot have a source");
     if (strcmp(type, "volume") != 0 && require(mount, "source", e) < 0)
         return ERR_INVALID;
     if (strcmp(type, "bind") != 0 || (source[0] == '$' && r->compose->keep_variables))
@@ -321,7 +324,7 @@ int forms_finish_object(struct reading *r, json_t *object, struct err *e)
     if (!json_is_object(external))
         return 0;
     if (name != NULL && json_get(object, "name") != NULL)
-        return err_set(e, ERR_INVALID, "has `name` and `external.name`: keep the first");
+        return err_set(e, ERR_INVALID, "has both `name` and `external.name`: keep only `name`");
     if (name != NULL)
         json_object_set(object, "name", name);
     spec_set(object, "external", json_true());

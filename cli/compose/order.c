@@ -38,7 +38,8 @@ static int add_need(const struct wanted *w, const char *name, const json_t *how,
     if (strcmp(condition, "service_completed_successfully") == 0 &&
         spec_get(spec, "Mode.ReplicatedJob") == NULL && spec_get(spec, "Mode.GlobalJob") == NULL)
         return err_set(e, ERR_INVALID,
-                       "only a job completes: give \"%s\" the deploy.mode replicated-job", name);
+                       "only a job can complete: set the deploy.mode of \"%s\" to replicated-job",
+                       name);
     json_object_set_new(needs, spec_text(spec, "Name"),
                         json_pack("{ss sb sb}", "Condition",
                                   condition[0] != '\0' ? condition : "service_started", "Required",
@@ -58,7 +59,7 @@ static int add_needs(const struct wanted *w, const struct compose *c, const char
         if (rv == 0)
             continue;
         CLEANUP(freep)
-        char *note = xasprintf("\"%s\" is not waited for: it is not in these files", other);
+        char *note = xasprintf("not waiting for \"%s\": it is not defined in these files", other);
         compose_note(c, name, "depends_on", note);
     }
     return 0;
@@ -82,7 +83,8 @@ static void stop_waiting(const struct compose *c, json_t *open, const char *name
     json_t *depends_on = json_object_get(open, name), *how;
     const char *other;
     void *next;
-    CLEANUP(freep) char *note = xasprintf("a circle (%s): this service does not wait", circle);
+    CLEANUP(freep)
+    char *note = xasprintf("dependency cycle (%s): this service does not wait", circle);
     compose_note(c, name, "depends_on", note);
     json_object_foreach_safe(depends_on, next, other,
                              how) if (json_object_get(open, other) != NULL && !has_condition(how))
@@ -110,7 +112,8 @@ static int break_circle(const struct compose *c, json_t *open, struct err *e)
         stop_waiting(c, open, weakest, buf_str(&circle));
         return 0;
     }
-    (void)err_set(e, ERR_INVALID, "a circle, in which none can be first: %s", buf_str(&circle));
+    (void)err_set(e, ERR_INVALID, "dependency cycle: %s; remove one of these dependencies",
+                  buf_str(&circle));
     return compose_blame(c, "services", first, "depends_on", e);
 }
 

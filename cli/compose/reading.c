@@ -30,7 +30,7 @@ void reading_note(struct reading *r, const char *fmt, ...)
 {
     json_t *notes = r->compose->notes;
     if (json_array_size(notes) == NOTES_MAX)
-        json_array_append_new(notes, json_string("there is more of this, which is not shown"));
+        json_array_append_new(notes, json_string("further messages are not shown"));
     if (json_array_size(notes) > NOTES_MAX)
         return;
     va_list ap;
@@ -55,7 +55,7 @@ int reading_path(struct reading *r, const char *path, char **ret, struct err *e)
     if (path[0] == '~') {
         from = json_string_value(json_object_get(r->compose->variables, "HOME"));
         if (from == NULL || from[0] != '/' || (path[1] != '/' && path[1] != '\0'))
-            return err_set(e, ERR_INVALID, "%s: only ~/ is understood, and only where HOME is set",
+            return err_set(e, ERR_INVALID, "%s: only ~/ is supported, and only if HOME is set",
                            path);
         path++;
     }
@@ -116,7 +116,7 @@ static int read_text(struct reading *r, const struct yaml *node, char **ret, str
         const char *why = json_string_value(json_object_get(c->unreadable, name));
         if (why != NULL)
             return err_set(e, ERR_INVALID, "%s cannot be read: %s", name, why);
-        reading_note(r, "%s is not set and stands for nothing", name);
+        reading_note(r, "%s is not set and is replaced by an empty string", name);
     }
     return reading_charge(r, strlen(*ret) + YAML_NODE_WEIGHT, e);
 }
@@ -158,7 +158,7 @@ static int read_pair_value(struct reading *r, const struct yaml *node, json_t **
            : json_is_real(typed)    ? real_text(json_real_value(typed))
                                     : json_string(text);
     if (strcmp(json_string_value(*ret), text) != 0)
-        reading_note(r, "is no text to YAML and is sent in another spelling: quote it to keep it");
+        reading_note(r, "is not a string in YAML, so its spelling changes: quote it to keep it");
     return 0;
 }
 
@@ -185,11 +185,11 @@ static int read_number(enum shape shape, const char *text, json_t **ret, struct 
         *ret = json_integer(bytes);
     } else if (shape == SHAPE_RATIO) {
         if (!json_is_number(typed) || n < 0 || n > 1)
-            return err_set(e, ERR_INVALID, "\"%s\" is no number from 0 to 1", text);
+            return err_set(e, ERR_INVALID, "\"%s\" is not a number from 0 to 1", text);
         *ret = json_real(n);
     } else {
         if (!json_is_integer(typed) || (shape == SHAPE_COUNT && n < 0))
-            return err_set(e, ERR_INVALID, "\"%s\" is no whole number%s", text,
+            return err_set(e, ERR_INVALID, "\"%s\" is not a whole number%s", text,
                            shape == SHAPE_COUNT ? " of 0 or more" : "");
         *ret = STEAL(typed);
     }
@@ -285,7 +285,7 @@ static int read_pairs(struct reading *r, const struct yaml *node, json_t *pairs,
         }
         json_object_set_new(pairs, name, value);
         if (strlen(name) > YAML_KEY_BYTES_MAX)
-            return err_set(e, ERR_INVALID, "NAME=VALUE is expected, with a name of 1 to %d bytes",
+            return err_set(e, ERR_INVALID, "expected NAME=VALUE, with a name of 1 to %d bytes",
                            YAML_KEY_BYTES_MAX);
         if (node->kind == YAML_MAP && reading_charge(r, strlen(name) + YAML_NODE_WEIGHT, e) < 0)
             return ERR_INVALID;
@@ -347,8 +347,7 @@ static int read_keys(struct reading *r, const struct key *table, const struct ya
             return ERR_INVALID;
         remember_place(r);
         if (k == NULL)
-            reading_note(r,
-                         "refused: there is no such key here (one of your own must begin with x-)");
+            reading_note(r, "refused: unknown key (custom keys must begin with x-)");
         else if (k->words != NULL && k->shape != SHAPE_CHOICE)
             reading_note(r, "%s", k->words);
         if (k == NULL || k->shape == SHAPE_REFUSED)
@@ -410,7 +409,7 @@ static int check_name(const struct reading *r, const char *name, struct err *e)
     if (compose_is_name(name) || (stays(r, name) && strlen(name) <= YAML_KEY_BYTES_MAX))
         return 0;
     return err_set(e, ERR_INVALID,
-                   "\"%s\" is no name: up to 255 letters, digits and . _ - are allowed", name);
+                   "\"%s\" is not a valid name: use up to 255 letters, digits and . _ -", name);
 }
 
 static int read_named(struct reading *r, const struct key *k, const struct yaml *node,

@@ -13,9 +13,9 @@
 #define OBJECT(key, table)  WITH(key, OBJECT, .inside = table)
 #define IGNORED(key, why)   WITH(key, IGNORED, .words = "ignored: " why)
 #define REFUSED(key, why)   WITH(key, REFUSED, .words = "refused: " why)
-#define NO_SERVICE_HAS(key) IGNORED(key, "a service of a swarm has no such setting")
+#define NO_SERVICE_HAS(key) IGNORED(key, "swarm services do not support this setting")
 #define A_RESOURCE(key)     REFUSED(key, "set limits in deploy.resources")
-#define AN_ADDRESS(key)     IGNORED(key, "the swarm gives out the addresses")
+#define AN_ADDRESS(key)     IGNORED(key, "the swarm assigns the addresses")
 
 static const struct key update[] = {
     KEY("parallelism", COUNT), KEY("delay", DURATION), KEY("monitor", DURATION),
@@ -26,7 +26,7 @@ static const struct key discrete[] = {KEY("kind", TEXT), KEY("value", COUNT), {0
 static const struct key generic[] = {OBJECT("discrete_resource_spec", discrete), {0}};
 static const struct key reservations[] = {
     KEY("cpus", CPUS), KEY("memory", SIZE), WITH("generic_resources", LIST, .inside = generic),
-    REFUSED("devices", "ask for them in generic_resources"), {0}};
+    REFUSED("devices", "request them in generic_resources"), {0}};
 static const struct key resources[] = {OBJECT("limits", limits), OBJECT("reservations", reservations), {0}};
 static const struct key restart_policy[] = {
     CHOICE("condition", "none, on-failure, any"), KEY("delay", DURATION), KEY("max_attempts", COUNT),
@@ -47,13 +47,13 @@ static const struct key healthcheck[] = {
     KEY("start_interval", DURATION), KEY("disable", BOOL), {0}};
 static const struct key port[] = {
     KEY("target", COUNT), KEY("published", COUNT), CHOICE("protocol", "tcp, udp, sctp"),
-    CHOICE("mode", "ingress, host"), IGNORED("name", "a port has none"),
-    IGNORED("app_protocol", "ports are passed on, whatever is spoken on them"),
-    REFUSED("host_ip", "a service listens on all addresses, unless the label swarm.port.PORT/PROTOCOL.listen says where"),
+    CHOICE("mode", "ingress, host"), IGNORED("name", "ports have no names"),
+    IGNORED("app_protocol", "ports are forwarded regardless of the application protocol"),
+    REFUSED("host_ip", "a service listens on all addresses, unless the label swarm.port.PORT/PROTOCOL.listen restricts it"),
     {0}};
 static const struct key bind[] = {
     CHOICE("propagation", "private, rprivate, shared, rshared, slave, rslave"),
-    IGNORED("create_host_path", "the path must be there on the node"), NO_SERVICE_HAS("selinux"), {0}};
+    IGNORED("create_host_path", "the path must already exist on the node"), NO_SERVICE_HAS("selinux"), {0}};
 static const struct key of_volume[] = {KEY("nocopy", BOOL), KEY("subpath", TEXT), {0}};
 static const struct key of_image[] = {KEY("subpath", TEXT), {0}};
 static const struct key tmpfs[] = {KEY("size", SIZE), KEY("mode", COUNT), {0}};
@@ -72,7 +72,7 @@ static const struct key dependency[] = {
 static const struct key ulimit[] = {KEY("soft", INTEGER), KEY("hard", INTEGER), {0}};
 static const struct key logging[] = {KEY("driver", TEXT), KEY("options", PAIRS), {0}};
 static const struct key credential_spec[] = {
-    KEY("file", TEXT), KEY("registry", TEXT), REFUSED("config", "it is for nodes that run Windows"), {0}};
+    KEY("file", TEXT), KEY("registry", TEXT), REFUSED("config", "it applies only to Windows nodes"), {0}};
 
 static const struct key service[] = {
     KEY("image", TEXT), KEY("hostname", TEXT), KEY("user", TEXT), KEY("working_dir", TEXT),
@@ -92,7 +92,7 @@ static const struct key service[] = {
     WITH("ulimits",    NAMED, .inside = ulimit, .short_form = forms_ulimit, .finish = forms_finish_ulimit, .replaces = true),
     WITH("networks",   NAMES, .inside = attachment, .replaces = true),
     WITH("depends_on", NAMES, .inside = dependency),
-    WITH("restart",    TEXT,  .words = "counts only where there is no deploy.restart_policy, and \"no\" does not even there: say it with that"),
+    WITH("restart",    TEXT,  .words = "applies only without deploy.restart_policy, and \"no\" never applies: use deploy.restart_policy"),
 
     IGNORED("build", "build and push the image first, and name it in `image`"),
     IGNORED("container_name", "containers are named after their service and slot"),
@@ -100,20 +100,20 @@ static const struct key service[] = {
     IGNORED("links", "services on the same network find each other by name"),
     IGNORED("external_links", "services on the same network find each other by name"),
     IGNORED("network_mode", "name an external network (host, say) in `networks`"),
-    IGNORED("privileged", "the containers are confined as all are; see cap_add"),
+    IGNORED("privileged", "all containers get the default confinement; see cap_add"),
     KEY("security_opt", TEXTS),
     IGNORED("shm_size", "mount a volume of type tmpfs on /dev/shm"),
-    IGNORED("tmpfs", "docker does not deploy it either; mount a volume of type tmpfs"),
+    IGNORED("tmpfs", "docker stack deploy ignores it too; mount a volume of type tmpfs"),
     IGNORED("develop", "it is for `docker compose watch`"),
     IGNORED("pull_policy", "see --resolve-image"),
-    IGNORED("platform", "the image says where it can run"),
+    IGNORED("platform", "the image determines the platform"),
     NO_SERVICE_HAS("cgroupns_mode"), NO_SERVICE_HAS("cgroup_parent"), NO_SERVICE_HAS("devices"),
     NO_SERVICE_HAS("domainname"), NO_SERVICE_HAS("ipc"), NO_SERVICE_HAS("pid"),
     AN_ADDRESS("mac_address"),
 
     REFUSED("extends", "use an anchor and <<, or a second -c"),
-    REFUSED("profiles", "put the service into a file of its own, for a second -c"),
-    REFUSED("scale", "say deploy.replicas"),
+    REFUSED("profiles", "put the service into a separate file, and pass it with a second -c"),
+    REFUSED("scale", "use deploy.replicas"),
     REFUSED("volume_driver", "give the volume a `driver` under the file's `volumes`"),
     REFUSED("volumes_from", "mount the same named volume in both services"),
     A_RESOURCE("cpus"), A_RESOURCE("cpu_quota"), A_RESOURCE("cpu_shares"), A_RESOURCE("cpuset"),
@@ -145,7 +145,7 @@ static const struct key file[] = {
     WITH("volumes",  NAMED, .inside = volume,  .finish = forms_finish_object, .replaces = true),
     WITH("secrets",  NAMED, .inside = secret,  .finish = forms_finish_object, .replaces = true),
     WITH("configs",  NAMED, .inside = config,  .finish = forms_finish_object, .replaces = true),
-    REFUSED("include", "give each file with a -c of its own"),
+    REFUSED("include", "pass each file with a separate -c"),
     {0}};
 
 const struct key schema_file = OBJECT("", file);

@@ -34,7 +34,7 @@ static size_t name_length(const char *s)
 static int put(struct filling *f, const char *p, size_t n, struct err *e)
 {
     if (n > f->bytes_max - f->out.len)
-        return err_set(e, ERR_INVALID, "too large with its variables filled in");
+        return err_set(e, ERR_INVALID, "too large after variable interpolation");
     buf_add(&f->out, p, n);
     return 0;
 }
@@ -42,8 +42,8 @@ static int put(struct filling *f, const char *p, size_t n, struct err *e)
 static int malformed(struct err *e)
 {
     return err_set(e, ERR_INVALID,
-                   "a $ that begins no variable: write $NAME, ${NAME}, ${NAME:-default}, "
-                   "${NAME:?message} or ${NAME:+other}, and $$ for a dollar");
+                   "a $ is not followed by a variable: write $NAME, ${NAME}, ${NAME:-default}, "
+                   "${NAME:?message} or ${NAME:+other}, or $$ for a literal $");
 }
 
 static bool is_set(const json_t *variables, const char *name, size_t n)
@@ -136,7 +136,7 @@ static int fill(struct filling *f, int depth, bool wanted, struct err *e)
         if (rv < 0)
             return rv;
     }
-    return depth > 0 ? err_set(e, ERR_INVALID, "a ${ lacks its }") : 0;
+    return depth > 0 ? err_set(e, ERR_INVALID, "a ${ has no closing }") : 0;
 }
 
 int variables_fill(const char *text, const json_t *variables, size_t bytes_max, json_t *unset,
@@ -253,11 +253,11 @@ static int dotenv_entry(struct dotenv *d, char **ret_name, struct err *e)
         s++;
         written = dotenv_value(&s);
         if (written == NULL)
-            return err_set(e, ERR_INVALID, "a quote does not end");
+            return err_set(e, ERR_INVALID, "a quote is not closed");
         s = skip_blanks(s);
     }
     if (name[0] == '\0' || (*s != '\0' && *s != '\n' && *s != '#'))
-        return err_set(e, ERR_INVALID, "NAME=VALUE is expected");
+        return err_set(e, ERR_INVALID, "expected NAME=VALUE");
     d->at = s;
     if (written == NULL || json_object_get(d->given, name) != NULL)
         return 0;
@@ -284,9 +284,10 @@ void variables_read_dotenv(json_t *variables, const char *file, const char *text
         if (rv == 0 || n_notes++ >= DOTENV_NOTES_MAX)
             continue;
         json_array_append_new(
-            notes, rv < 0 ? json_sprintf("%s:%d: ignored: %s", file, line, e.msg)
-                          : json_sprintf("%s:%d: a variable in the value is not set and stands for "
-                                         "nothing; to keep a $, put the value in single quotes",
-                                         file, line));
+            notes,
+            rv < 0 ? json_sprintf("%s:%d: ignored: %s", file, line, e.msg)
+                   : json_sprintf("%s:%d: a variable in the value is not set and is replaced by an "
+                                  "empty string; to keep a $, put the value in single quotes",
+                                  file, line));
     }
 }

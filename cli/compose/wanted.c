@@ -61,7 +61,7 @@ json_t *convert_declared(const struct convert *v, const char *section, const cha
 {
     json_t *entry = json_object_get(json_get(v->compose->model, section), key);
     if (entry == NULL)
-        (void)err_set(e, ERR_INVALID, "\"%s\" is not declared: add it to the file's own `%s`", key,
+        (void)err_set(e, ERR_INVALID, "\"%s\" is not declared: add it to the top-level `%s`", key,
                       section);
     return entry;
 }
@@ -184,7 +184,7 @@ static int add_secrets(struct convert *v, const char *section, json_t *bodies, s
         const json_t *namesake = json_object_get(bodies, name);
         if (namesake != NULL && !json_equal(json_get(namesake, "Data"), json_get(body, "Data")) &&
             json_get(body, "Data") != NULL) {
-            (void)err_set(e, ERR_INVALID, "another, with other data, is named %s too", name);
+            (void)err_set(e, ERR_INVALID, "another one with different data is also named %s", name);
             return compose_blame(v->compose, section, key, "name", e);
         }
         json_object_set(bodies, name, body);
@@ -201,8 +201,7 @@ int wanted_init(struct wanted *w, const struct compose *c, const char *stack, st
                          json_object(), json_object(), json_object(), json_object()};
     if (!compose_is_name(stack))
         return err_set(e, ERR_INVALID,
-                       "\"%s\" is no name for a stack: letters, digits and . _ - are allowed",
-                       stack);
+                       "\"%s\" is not a valid stack name: use letters, digits and . _ -", stack);
     json_object_foreach(json_get(c->model, "services"), name, service) {
         json_t *spec = json_object();
         json_object_set_new(w->services, name, spec);

@@ -60,7 +60,7 @@ static int no_yaml(struct parse *p, struct err *e)
     if (y->context != NULL) /* where the quote or the bracket was opened, say */
         buf_addf(&why, " (%s at %zu:%zu)", y->context, y->context_mark.line + 1,
                  y->context_mark.column + 1);
-    return wrong(p, "this is no YAML: ", buf_str(&why), e);
+    return wrong(p, "invalid YAML: ", buf_str(&why), e);
 }
 
 static int advance(struct parse *p, struct err *e)
@@ -87,7 +87,7 @@ static int charge(struct parse *p, size_t weight, int depth, struct err *e)
     if (depth > YAML_DEPTH_MAX)
         return wrong(p, "nested deeper than 64 levels", "", e);
     if (p->weight > YAML_WEIGHT_MAX)
-        return wrong(p, "with its aliases written out, the file is larger than 16 MiB", "", e);
+        return wrong(p, "the file is larger than 16 MiB after its aliases are expanded", "", e);
     return 0;
 }
 
@@ -96,7 +96,7 @@ static int read_alias(struct parse *p, int depth, const struct yaml **ret, struc
     const char *name = (const char *)p->event.data.alias.anchor;
     *ret = (const struct yaml *)(intptr_t)json_integer_value(json_object_get(p->anchors, name));
     if (*ret == NULL)
-        return wrong(p, "no anchor that ends before this alias has its name: *", name, e);
+        return wrong(p, "the alias does not refer to an earlier, complete anchor: *", name, e);
     return charge(p, (*ret)->weight, depth + (*ret)->height, e);
 }
 
@@ -138,7 +138,7 @@ static int read_scalar(struct parse *p, struct yaml *node, struct err *e)
     node->plain = node->plain && p->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
     node->kind = node->plain && is_one_of(node->text, nulls) ? YAML_NULL : YAML_SCALAR;
     if (strlen(node->text) != p->event.data.scalar.length)
-        return wrong(p, "an escape puts a NUL into this text", "", e);
+        return wrong(p, "an escape sequence puts a NUL byte into this string", "", e);
     return charge(p, strlen(node->text), 0, e);
 }
 
@@ -201,9 +201,9 @@ static int read_map(struct parse *p, struct yaml *map, int depth, struct err *e)
         if (read_node(p, depth + 1, &key, e) < 0)
             break;
         if (key->text == NULL || strlen(key->text) > YAML_KEY_BYTES_MAX)
-            return wrong(p, "a key must be a text of at most 1024 bytes", "", e);
+            return wrong(p, "a key must be a string of at most 1024 bytes", "", e);
         if (json_object_get(seen, key->text) != NULL)
-            return wrong(p, "this key is there twice: ", key->text, e);
+            return wrong(p, "duplicate key: ", key->text, e);
         json_object_set_new(seen, key->text, json_true());
         if (advance(p, e) < 0 || read_node(p, depth + 1, &value, e) < 0)
             break;
@@ -254,7 +254,9 @@ static int read_stream(struct parse *p, struct err *e)
             break;
         p->line = root->line, p->column = root->column;
         if (!first && root->kind != YAML_NULL)
-            return wrong(p, "a second document: give each a file and a -c of its own", "", e);
+            return wrong(
+                p, "the file has a second YAML document: put each in its own file, with its own -c",
+                "", e);
     }
     return ERR_INVALID;
 }
@@ -271,7 +273,7 @@ static int check_bytes(struct parse *p, size_t len, struct err *e)
         n = utf8_char(text + i, len - i);
         if (n == 0 || text[i] == '\0') {
             point_at_byte(p, i);
-            return wrong(p, "a NUL, or a byte that is no UTF-8", "", e);
+            return wrong(p, "the file contains a NUL byte or invalid UTF-8", "", e);
         }
         if (len - i >= strlen(directive) && memcmp(text + i, directive, strlen(directive)) == 0 &&
             (i == 0 || !isprint((unsigned char)text[i - 1])) && ++directives > TAG_DIRECTIVES_MAX) {
@@ -288,7 +290,7 @@ int yaml_parse(const char *file, const char *text, size_t len, struct yaml **ret
     if (check_bytes(&p, len, e) < 0)
         return ERR_INVALID;
     if (!yaml_parser_initialize(&p.parser))
-        return err_set(e, ERR_INTERNAL, "%s: no memory for a parser", file);
+        return err_set(e, ERR_INTERNAL, "%s: out of memory for the YAML parser", file);
     yaml_parser_set_input_string(&p.parser, (const unsigned char *)p.text, len);
     p.anchors = json_object();
     int rv = read_stream(&p, e);

@@ -91,7 +91,7 @@ int attached_check_terminal(const struct attached *at, struct err *e)
 {
     if (at->tty && at->in && !isatty(STDIN_FILENO))
         return err_set(e, ERR_PRECONDITION, "the input device is not a TTY: %s",
-                       at->starts ? "leave out -t or -i" : "use --no-stdin");
+                       at->starts ? "omit -t or -i" : "use --no-stdin");
     return 0;
 }
 
@@ -103,6 +103,6 @@ int attached_exit_code(const json_t *answer, struct err *e)
                        spec_text(answer, "Error.Message"));
     if (!json_is_integer(code) || json_integer_value(code) < 0 ||
         json_integer_value(code) > UINT8_MAX)
-        return err_set(e, ERR_UNKNOWN, "the container has ended, but its exit code is not known");
+        return err_set(e, ERR_UNKNOWN, "the container exited, but its exit code is unknown");
     return (int)json_integer_value(code);
 }

@@ -45,8 +45,9 @@ static int publish_long(json_t *body, const char *text, struct err *e)
         json_int_t published = json_integer_value(json_get(p, "PublishedPort"));
         CLEANUP(freep) char *host_port = xasprintf("%" JSON_INTEGER_FORMAT, published);
         if (json_get(p, "AllowFrom") != NULL || json_get(p, "Listen") != NULL)
-            return err_set(e, ERR_INVALID,
-                           "allow_from= and listen= are for services: use ADDRESS:HOST_PORT:PORT");
+            return err_set(
+                e, ERR_INVALID,
+                "allow_from= and listen= apply only to services: use ADDRESS:HOST_PORT:PORT");
         add(body, (uint64_t)json_integer_value(json_get(p, "TargetPort")), spec_text(p, "Protocol"),
             "", published != 0 ? host_port : "");
     }

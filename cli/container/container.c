@@ -136,13 +136,14 @@ static int container_inspect(struct app *a, const struct opts *o, struct err *e)
 }
 
 static const struct flag ls_own[] = {
-    {"all", 'a', FLAG_SWITCH, NULL, "Ended ones too", NULL},
-    {"filter", 'f', FLAG_LIST, "filter", "Only those that match: KEY=VALUE", NULL},
-    {"last", 'n', FLAG_TEXT, "int", "The last n that were made", NULL},
-    {"latest", 'l', FLAG_SWITCH, NULL, "The last one that was made", NULL},
-    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not cut anything", NULL},
+    {"all", 'a', FLAG_SWITCH, NULL, "Include stopped containers", NULL},
+    {"filter", 'f', FLAG_LIST, "filter", "Filter the output: KEY=VALUE", NULL},
+    {"last", 'n', FLAG_TEXT, "int", "Show the n most recently created containers", NULL},
+    {"latest", 'l', FLAG_SWITCH, NULL, "Show the most recently created container", NULL},
+    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
-    {"size", 's', FLAG_SWITCH, NULL, "How much each has written, and that with its image", NULL},
+    {"size", 's', FLAG_SWITCH, NULL,
+     "Show the size of each writable layer, and the total with the image", NULL},
     {0},
 };
 static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
@@ -154,8 +155,8 @@ static const struct flag *const exec_flags_all[] = {exec_flags, NULL};
 const struct command container_commands[] = {
     /* clang-format off */
     {"container", "ls", "", 0, 0, false, ls_flags, container_ls, "List containers on this node"},
-    {"container", "inspect", "CONTAINER [CONTAINER...]", 1, ARGS_ANY, false, inspect_flags, container_inspect, "Show all that is known of containers"},
-    {"container", "logs", "CONTAINER", 1, 1, false, logs_flags, logs_container, "Show what a container has written"},
+    {"container", "inspect", "CONTAINER [CONTAINER...]", 1, ARGS_ANY, false, inspect_flags, container_inspect, "Show the details of containers"},
+    {"container", "logs", "CONTAINER", 1, 1, false, logs_flags, logs_container, "Show the logs of a container"},
     {"container", "exec", "CONTAINER|SERVICE|TASK COMMAND [ARG...]", 2, ARGS_ANY, true, exec_flags_all, exec_container, "Run a command in a container on this node"},
     {0},
     /* clang-format on */

@@ -62,7 +62,8 @@ int container_add_volume(json_t *body, const char *text, struct err *e)
         CLEANUP(freep) char *dir = working_directory(), *relative = STEAL(source);
         if (dir == NULL)
             return err_set(e, ERR_INVALID,
-                           "the working directory is gone or not UTF-8: write \"%s\" from /",
+                           "the working directory no longer exists or is not UTF-8: write \"%s\" "
+                           "as an absolute path",
                            relative);
         source = mounts_path_in(dir, relative);
     }
@@ -129,7 +130,7 @@ static int add_profile(json_t *body, const char *path, struct err *e)
         return rv;
     CLEANUP(json_decrefp) json_t *profile = json_parse(buf_str(&b), b.len, e);
     if (!json_is_object(profile))
-        return err_set(e, ERR_INVALID, "the seccomp profile %s is no JSON object", path);
+        return err_set(e, ERR_INVALID, "the seccomp profile %s is not a JSON object", path);
     CLEANUP(freep) char *compact = json_dumps(profile, JSON_COMPACT);
     put(body, "HostConfig.SecurityOpt", &item_word, json_sprintf("seccomp=%s", compact));
     return 0;

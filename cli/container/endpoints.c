@@ -12,22 +12,23 @@
 
 const struct flag endpoints_create_flags[] = {
     /* clang-format off */
-    {"ip", 0, FLAG_TEXT, "string", "Its IPv4 address in the first network", NULL},
-    {"ip6", 0, FLAG_TEXT, "string", "Its IPv6 address (swarmd derives it from --ip)", NULL},
-    {"mac-address", 0, FLAG_TEXT, "string", "Its MAC address (swarmd derives it from --ip)", NULL},
-    {"net", 0, FLAG_LIST, "network", "The same as --network", NULL},
+    {"ip", 0, FLAG_TEXT, "string", "IPv4 address on the first network", NULL},
+    {"ip6", 0, FLAG_TEXT, "string", "IPv6 address (swarmd derives it from --ip)", NULL},
+    {"mac-address", 0, FLAG_TEXT, "string", "MAC address (swarmd derives it from --ip)", NULL},
+    {"net", 0, FLAG_LIST, "network", "Alias of --network", NULL},
     {"network", 0, FLAG_LIST, "network", "Networks: NAME, host, none, container:NAME, or name=,alias=,ip=", NULL},
-    {"network-alias", 0, FLAG_LIST, "list", "More names in the first network", NULL},
+    {"network-alias", 0, FLAG_LIST, "list", "Aliases of the container on the first network", NULL},
     {0},
     /* clang-format on */
 };
 
 const struct flag endpoints_connect_flags[] = {
-    {"alias", 0, FLAG_LIST, "list", "More names of the container in this network", NULL},
-    {"driver-opt", 0, FLAG_LIST, "list", "Options of the network's driver: KEY=VALUE", NULL},
-    {"gw-priority", 0, FLAG_TEXT, "int", "The highest one has the default route", NULL},
-    {"ip", 0, FLAG_TEXT, "string", "Its IPv4 address", NULL},
-    {"ip6", 0, FLAG_TEXT, "string", "Its IPv6 address", NULL},
+    {"alias", 0, FLAG_LIST, "list", "Aliases of the container on this network", NULL},
+    {"driver-opt", 0, FLAG_LIST, "list", "Network driver options: KEY=VALUE", NULL},
+    {"gw-priority", 0, FLAG_TEXT, "int", "Gateway priority; the highest provides the default route",
+     NULL},
+    {"ip", 0, FLAG_TEXT, "string", "IPv4 address of the container", NULL},
+    {"ip6", 0, FLAG_TEXT, "string", "IPv6 address of the container", NULL},
     {0},
 };
 
@@ -133,8 +134,8 @@ static int add_network(json_t *all, const char *text, const struct opts *o, stru
         return ERR_INVALID;
     if (first != NULL && is_users_own(first) != is_users_own(name))
         return err_set(e, ERR_INVALID,
-                       "conflicting options: --network %s does not go with --network %s", first,
-                       name);
+                       "conflicting options: --network %s cannot be combined with --network %s",
+                       first, name);
     if (!is_users_own(name) && json_get(endpoint, "Aliases") != NULL)
         return err_set(e, ERR_INVALID,
                        "network-scoped aliases are only supported for user-defined networks: name "

@@ -14,14 +14,15 @@
 #include "common/mem.h"
 
 const struct flag exec_flags[] = {
-    {"detach", 'd', FLAG_SWITCH, NULL, "Leave it running, and end at once", NULL},
-    {"env", 'e', FLAG_LIST, "list", "Environment: NAME=VALUE, or NAME taken from here", NULL},
-    {"env-file", 0, FLAG_LIST, "list", "Files of environment variables", NULL},
-    {"interactive", 'i', FLAG_SWITCH, NULL, "Pass our standard input on", NULL},
-    {"privileged", 0, FLAG_SWITCH, NULL, "Give the command every capability", NULL},
-    {"tty", 't', FLAG_SWITCH, NULL, "Give it a terminal", NULL},
-    {"user", 'u', FLAG_TEXT, "string", "Who runs it: USER[:GROUP], names or ids", NULL},
-    {"workdir", 'w', FLAG_TEXT, "string", "Where it begins, in the container", NULL},
+    {"detach", 'd', FLAG_SWITCH, NULL, "Run the command in the background", NULL},
+    {"env", 'e', FLAG_LIST, "list",
+     "Set environment variables: NAME=VALUE, or NAME to pass on the current value", NULL},
+    {"env-file", 0, FLAG_LIST, "list", "Read environment variables from files", NULL},
+    {"interactive", 'i', FLAG_SWITCH, NULL, "Attach standard input", NULL},
+    {"privileged", 0, FLAG_SWITCH, NULL, "Grant the command all capabilities", NULL},
+    {"tty", 't', FLAG_SWITCH, NULL, "Allocate a terminal (TTY)", NULL},
+    {"user", 'u', FLAG_TEXT, "string", "User to run as: USER[:GROUP], by name or ID", NULL},
+    {"workdir", 'w', FLAG_TEXT, "string", "Working directory in the container", NULL},
     {0},
 };
 
@@ -57,10 +58,11 @@ static int find_task(struct app *a, const char *ref, char **ret_id, struct err *
     if (n == 0)
         return err_set(e, ERR_NOT_FOUND,
                        "no container, service or task \"%s\" runs on this node; `%s service ps %s` "
-                       "says where its tasks are",
+                       "shows where its tasks run",
                        ref, a->prog, ref);
     if (n > 1 && a->err_is_tty)
-        (void)fprintf(a->err, "%zu containers of %s run here: this is %s\n", n, ref, name + 1);
+        (void)fprintf(a->err, "%zu containers of %s run on this node: using %s\n", n, ref,
+                      name + 1);
     *ret_id = xstrdup(id);
     return 0;
 }
@@ -128,8 +130,9 @@ static int read_exit_code(struct app *a, const char *exec, struct err *e)
         return rv;
     return code >= 0 && code <= UINT8_MAX
                ? (int)code
-               : err_set(e, ERR_UNKNOWN,
-                         "the connection ended before the command did: it may run on");
+               : err_set(
+                     e, ERR_UNKNOWN,
+                     "the connection closed before the command exited: it may still be running");
 }
 
 static int start(struct app *a, const struct opts *o, const char *exec, struct err *e)
@@ -156,7 +159,7 @@ int exec_container(struct app *a, const struct opts *o, struct err *e)
     struct query q;
     if (opts_switch(o, "tty") && opts_switch(o, "interactive") && !opts_switch(o, "detach") &&
         !isatty(STDIN_FILENO))
-        return err_set(e, ERR_PRECONDITION, "the input device is not a TTY: leave out -t");
+        return err_set(e, ERR_PRECONDITION, "the input device is not a TTY: omit -t");
     int rv = make_body(o, &body, e);
     if (rv == 0)
         rv = find_container(a, o->args[0], &container, e);

@@ -130,7 +130,7 @@ static int refuse_piece(void *arg, const char *p, size_t n, struct err *e)
     (void)arg;
     (void)p;
     (void)n;
-    return err_set(e, ERR_UNAVAILABLE, "the source was not there a moment ago: try again");
+    return err_set(e, ERR_UNAVAILABLE, "the source did not exist when the copy began: try again");
 }
 
 /* `fd` -1: only to hear why it cannot be had. */
@@ -237,10 +237,10 @@ int files_commit(struct app *a, const struct opts *o, struct err *e)
 }
 
 static const struct flag cp_own[] = {
-    {"archive", 'a', FLAG_SWITCH, NULL, "Out: keep owners. In: give files to the container's user",
-     NULL},
-    {"follow-link", 'L', FLAG_SWITCH, NULL, "If the source is a link, copy what it leads to", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Show no progress (none is shown)", NULL},
+    {"archive", 'a', FLAG_SWITCH, NULL,
+     "Keep owners when copying out; use the container's user when copying in", NULL},
+    {"follow-link", 'L', FLAG_SWITCH, NULL, "Follow a symbolic link in the source path", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress (none is ever printed)", NULL},
     {0},
 };
 static const struct flag export_own[] = {
@@ -248,11 +248,11 @@ static const struct flag export_own[] = {
     {0},
 };
 static const struct flag commit_own[] = {
-    {"author", 'a', FLAG_TEXT, "string", "Who has made it", ""},
-    {"change", 'c', FLAG_LIST, "list", "A Dockerfile instruction for the image: CMD, ENV, ...",
+    {"author", 'a', FLAG_TEXT, "string", "Author of the image", ""},
+    {"change", 'c', FLAG_LIST, "list", "Apply a Dockerfile instruction to the image: CMD, ENV, ...",
      NULL},
     {"message", 'm', FLAG_TEXT, "string", "Why", ""},
-    {"pause", 'p', FLAG_SWITCH, NULL, "Freeze the container meanwhile (default true)", NULL},
+    {"pause", 'p', FLAG_SWITCH, NULL, "Pause the container during the commit (default true)", NULL},
     {0},
 };
 const struct flag *const files_cp_flags[] = {cp_own, NULL};

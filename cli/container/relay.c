@@ -51,7 +51,7 @@ static int pass_on(struct relay *r, const char *name, struct err *e)
         .it_value = {r->patience_ms / 1000, r->patience_ms % 1000 * 1000000L}};
     CLEANUP(closep) int too_late = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
     if (too_late < 0 || timerfd_settime(too_late, 0, &patience, NULL) < 0)
-        return err_errno(e, errno, "make a timer");
+        return err_errno(e, errno, "create a timer");
     struct query q;
     query_init(&q, "/containers/%s/kill", r->container);
     query_add(&q, "signal", name);
@@ -68,7 +68,7 @@ int relay_pass_on(struct relay *r, struct err *e)
 {
     for (int number; (number = next_signal(r)) != 0;)
         if (pass_on(r, sigabbrev_np(number), e) < 0)
-            return err_wrap(e, "pass SIG%s on to the container, which may still run",
+            return err_wrap(e, "forward SIG%s to the container, which may still be running",
                             sigabbrev_np(number));
     return 0;
 }

@@ -20,16 +20,17 @@
 #include "common/mem.h"
 
 static const struct flag create_own[] = {
-    {"cidfile", 0, FLAG_TEXT, "string", "Write the container's id to this new file", NULL},
+    {"cidfile", 0, FLAG_TEXT, "string", "Write the container ID to this new file", NULL},
     {"name", 0, FLAG_TEXT, "string", "Container's name", NULL},
     {"platform", 0, FLAG_TEXT, "string", "OS[/ARCH[/VARIANT]]", NULL},
-    {"pull", 0, FLAG_TEXT, "string", "always, missing or never (default missing)", "missing"},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output of a pull", NULL},
+    {"pull", 0, FLAG_TEXT, "string", "Pull policy: always, missing or never (default missing)",
+     "missing"},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print pull progress", NULL},
     {0},
 };
 static const struct flag run_own[] = {
-    {"detach", 'd', FLAG_SWITCH, NULL, "Leave it running, and print its id", NULL},
-    {"sig-proxy", 0, FLAG_SWITCH, NULL, "Pass our signals on to it (default true)", "true"},
+    {"detach", 'd', FLAG_SWITCH, NULL, "Run in the background and print the container ID", NULL},
+    {"sig-proxy", 0, FLAG_SWITCH, NULL, "Forward signals to the container (default true)", "true"},
     {0},
 };
 const struct flag *const run_create_flags[] = {create_own, container_body_flags,
@@ -91,7 +92,7 @@ static int take_id(const struct app *a, const json_t *made, char **ret_id, struc
         (void)fprintf(a->err, "WARNING: %s\n", clean);
     }
     if (id[0] == '\0')
-        return err_set(e, ERR_CORRUPT, "the daemon did not say which container it made");
+        return err_set(e, ERR_CORRUPT, "the daemon did not return the id of the new container");
     *ret_id = app_escaped(id);
     return 0;
 }
@@ -115,7 +116,8 @@ static int create(struct app *a, const struct opts *o, const json_t *body, char 
     if (rv == 0)
         rv = take_id(a, made, ret_id, e);
     if (rv == 0 && cidfile != NULL && fs_write_all(fd, *ret_id, strlen(*ret_id), e) < 0)
-        rv = err_wrap(e, "container %s is made, but its id is not in %s", *ret_id, cidfile);
+        rv = err_wrap(e, "container %s was created, but its id could not be written to %s", *ret_id,
+                      cidfile);
     if (rv < 0 && cidfile != NULL)
         (void)unlink(cidfile); /* it is ours, and says nothing */
     return rv;

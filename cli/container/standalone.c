@@ -319,36 +319,39 @@ static int network_disconnect(struct app *a, const struct opts *o, struct err *e
 /* ---- the table ---- */
 
 static const struct flag start_own[] = {
-    {"attach", 'a', FLAG_SWITCH, NULL, "Show its output, pass signals on, end as it does", NULL},
-    {"interactive", 'i', FLAG_SWITCH, NULL, "The same, and pass our standard input on", NULL},
+    {"attach", 'a', FLAG_SWITCH, NULL,
+     "Attach to the output, forward signals and exit with the container's code", NULL},
+    {"interactive", 'i', FLAG_SWITCH, NULL, "Like --attach, and attach standard input too", NULL},
     {0},
 };
 static const struct flag attach_own[] = {
-    {"no-stdin", 0, FLAG_SWITCH, NULL, "Do not pass our standard input on", NULL},
-    {"sig-proxy", 0, FLAG_SWITCH, NULL, "Pass our signals on to it (default true)", "true"},
+    {"no-stdin", 0, FLAG_SWITCH, NULL, "Do not attach standard input", NULL},
+    {"sig-proxy", 0, FLAG_SWITCH, NULL, "Forward signals to the container (default true)", "true"},
     {0},
 };
 static const struct flag signal_own[] = {
-    {"signal", 's', FLAG_TEXT, "string", "The signal to send: a name or a number", NULL},
+    {"signal", 's', FLAG_TEXT, "string", "Signal to send, by name or number", NULL},
     {0},
 };
 static const struct flag stop_own[] = {
-    {"time", 0, FLAG_TEXT, "int", "The same as --timeout", NULL},
-    {"timeout", 't', FLAG_TEXT, "int", "Seconds until it is killed (-1 = never)", NULL},
+    {"time", 0, FLAG_TEXT, "int", "Alias of --timeout", NULL},
+    {"timeout", 't', FLAG_TEXT, "int",
+     "Seconds to wait before killing the container (-1 = never kill)", NULL},
     {0},
 };
 static const struct flag rm_own[] = {
-    {"force", 'f', FLAG_SWITCH, NULL, "Kill it if it runs; no error if it is not there", NULL},
-    {"volumes", 'v', FLAG_SWITCH, NULL, "Its anonymous volumes too", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Kill a running container; do not fail if it does not exist",
+     NULL},
+    {"volumes", 'v', FLAG_SWITCH, NULL, "Also remove anonymous volumes", NULL},
     {0},
 };
 static const struct flag prune_own[] = {
-    {"filter", 0, FLAG_LIST, "filter", "Only those that match: label=, label!=, until=24h", NULL},
+    {"filter", 0, FLAG_LIST, "filter", "Filter by label=, label!= or until=24h", NULL},
     {"force", 'f', FLAG_SWITCH, NULL, "Do not ask", NULL},
     {0},
 };
 static const struct flag disconnect_own[] = {
-    {"force", 'f', FLAG_SWITCH, NULL, "Even if the container is gone", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Disconnect even if the container no longer exists", NULL},
     {0},
 };
 static const struct flag *const start_flags[] = {start_own, NULL};
@@ -365,28 +368,28 @@ static const struct flag *const disconnect_flags[] = {disconnect_own, NULL};
 
 const struct command standalone_commands[] = {
     /* clang-format off */
-    {"container", "run", "IMAGE [COMMAND] [ARG...]", 1, ARGS_ANY, true, run_flags, run_container, "Make a container on this node and start it"},
-    {"container", "create", "IMAGE [COMMAND] [ARG...]", 1, ARGS_ANY, true, run_create_flags, run_create, "Make a container on this node"},
+    {"container", "run", "IMAGE [COMMAND] [ARG...]", 1, ARGS_ANY, true, run_flags, run_container, "Create and start a container on this node"},
+    {"container", "create", "IMAGE [COMMAND] [ARG...]", 1, ARGS_ANY, true, run_create_flags, run_create, "Create a container on this node"},
     {"container", "start", SOME, 1, ARGS_ANY, false, start_flags, container_start, "Start containers"},
-    {"container", "stop", SOME, 1, ARGS_ANY, false, stop_flags, container_stop, "Ask containers to end, and kill those that do not"},
+    {"container", "stop", SOME, 1, ARGS_ANY, false, stop_flags, container_stop, "Stop containers, killing them after a grace period"},
     {"container", "kill", SOME, 1, ARGS_ANY, false, kill_flags, container_kill, "Kill containers, or send them another signal"},
-    {"container", "restart", SOME, 1, ARGS_ANY, false, stop_flags, container_restart, "Stop containers and start them again"},
-    {"container", "pause", SOME, 1, ARGS_ANY, false, NULL, container_pause, "Freeze all processes of containers"},
-    {"container", "unpause", SOME, 1, ARGS_ANY, false, NULL, container_unpause, "Let paused containers go on"},
-    {"container", "rename", "CONTAINER NEW_NAME", 2, 2, false, NULL, container_rename, "Give a container another name"},
-    {"container", "update", SOME, 1, ARGS_ANY, false, update_flags, container_update, "Change the limits or the restart policy of containers"},
-    {"container", "wait", SOME, 1, ARGS_ANY, false, NULL, container_wait, "Wait until containers end, and print their exit codes"},
-    {"container", "attach", "CONTAINER", 1, 1, false, attach_flags, container_attach, "Join a running container's streams; ctrl-p ctrl-q leaves its terminal"},
+    {"container", "restart", SOME, 1, ARGS_ANY, false, stop_flags, container_restart, "Restart containers"},
+    {"container", "pause", SOME, 1, ARGS_ANY, false, NULL, container_pause, "Pause all processes of containers"},
+    {"container", "unpause", SOME, 1, ARGS_ANY, false, NULL, container_unpause, "Resume paused containers"},
+    {"container", "rename", "CONTAINER NEW_NAME", 2, 2, false, NULL, container_rename, "Rename a container"},
+    {"container", "update", SOME, 1, ARGS_ANY, false, update_flags, container_update, "Update the limits or the restart policy of containers"},
+    {"container", "wait", SOME, 1, ARGS_ANY, false, NULL, container_wait, "Wait until containers exit, and print their exit codes"},
+    {"container", "attach", "CONTAINER", 1, 1, false, attach_flags, container_attach, "Attach to a running container; ctrl-p ctrl-q detaches from its terminal"},
     {"container", "rm", SOME, 1, ARGS_ANY, false, rm_flags, container_rm, "Remove containers"},
-    {"container", "port", "CONTAINER [PORT[/PROTOCOL]]", 1, 2, false, NULL, container_port, "Show where a container's ports are published"},
+    {"container", "port", "CONTAINER [PORT[/PROTOCOL]]", 1, 2, false, NULL, container_port, "List a container's published ports"},
     {"container", "prune", "", 0, 0, false, prune_flags, container_prune, "Remove all stopped containers"},
-    {"container", "cp", "CONTAINER:PATH PATH|-  or  PATH|- CONTAINER:PATH", 2, 2, false, files_cp_flags, files_cp, "Copy files out of a container or into it; - is a tar"},
+    {"container", "cp", "CONTAINER:PATH PATH|-  or  PATH|- CONTAINER:PATH", 2, 2, false, files_cp_flags, files_cp, "Copy files to or from a container; - is a tar archive on stdin or stdout"},
     {"container", "diff", "CONTAINER", 1, 1, false, NULL, files_diff, "Show which files a container has added, changed and deleted"},
-    {"container", "export", "CONTAINER", 1, 1, false, files_export_flags, files_export, "Write a container's files, without its volumes, as a tar"},
-    {"container", "commit", "CONTAINER [REPOSITORY[:TAG]]", 1, 2, false, files_commit_flags, files_commit, "Make an image of a container"},
-    {"image", "build", "PATH|-", 1, 1, false, build_flags, build_image, "Make an image by a Dockerfile; - is a tar of its directory"},
-    {"network", "connect", "NETWORK CONTAINER", 2, 2, false, connect_flags, network_connect, "Put a container into a network"},
-    {"network", "disconnect", "NETWORK CONTAINER", 2, 2, false, disconnect_flags, network_disconnect, "Take a container out of a network"},
+    {"container", "export", "CONTAINER", 1, 1, false, files_export_flags, files_export, "Export a container's files, without its volumes, as a tar archive"},
+    {"container", "commit", "CONTAINER [REPOSITORY[:TAG]]", 1, 2, false, files_commit_flags, files_commit, "Create an image from a container"},
+    {"image", "build", "PATH|-", 1, 1, false, build_flags, build_image, "Build an image from a Dockerfile; - reads the context as a tar archive"},
+    {"network", "connect", "NETWORK CONTAINER", 2, 2, false, connect_flags, network_connect, "Connect a container to a network"},
+    {"network", "disconnect", "NETWORK CONTAINER", 2, 2, false, disconnect_flags, network_disconnect, "Disconnect a container from a network"},
     {0},
     /* clang-format on */
 };

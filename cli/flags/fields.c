@@ -23,7 +23,7 @@ static int read_cell(const char **pp, struct buf *cell, struct err *e)
         if (*p == '"' && p[1] != '"') {
             *pp = p + 1;
             if (p[1] != ',' && p[1] != '\0')
-                return err_set(e, ERR_INVALID, "text behind a closing quote");
+                return err_set(e, ERR_INVALID, "unexpected text after a closing quote");
             return 0;
         }
         p += *p == '"'; /* "" */

@@ -79,7 +79,7 @@ int build_image(struct app *a, const struct opts *o, struct err *e)
     }
     CLEANUP(freep) char *dir = realpath(o->args[0], NULL);
     if (dir == NULL || stat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
-        return err_set(e, ERR_NOT_FOUND, "unable to prepare context: %s is no directory",
+        return err_set(e, ERR_NOT_FOUND, "unable to prepare context: %s is not a directory",
                        o->args[0]);
     CLEANUP(freep) char *path = file != NULL ? realpath(file, NULL) : NULL;
     if (file != NULL && path == NULL)
@@ -93,18 +93,19 @@ int build_image(struct app *a, const struct opts *o, struct err *e)
 }
 
 static const struct flag build_own[] = {
-    {"add-host", 0, FLAG_LIST, "list", "A line for /etc/hosts while it builds: NAME:IP", NULL},
-    {"build-arg", 0, FLAG_LIST, "list", "The value of an ARG: NAME=VALUE; no place for secrets",
+    {"add-host", 0, FLAG_LIST, "list", "Add an /etc/hosts entry during the build: NAME:IP", NULL},
+    {"build-arg", 0, FLAG_LIST, "list", "Set a build argument: NAME=VALUE (do not use for secrets)",
      NULL},
-    {"file", 'f', FLAG_TEXT, "file", "The Dockerfile (default PATH/Dockerfile)", NULL},
-    {"label", 0, FLAG_LIST, "list", "A label of the image: KEY=VALUE", NULL},
-    {"network", 0, FLAG_TEXT, "string", "Of RUN: host (the default) or none", NULL},
-    {"no-cache", 0, FLAG_SWITCH, NULL, "Run every step anew (it always is)", NULL},
-    {"platform", 0, FLAG_TEXT, "string", "For which machine: linux/arm64", NULL},
-    {"pull", 0, FLAG_SWITCH, NULL, "Ask the registry even for base images that are here", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Print the image's id and nothing else", NULL},
-    {"tag", 't', FLAG_LIST, "list", "A name for the image: NAME[:TAG]", NULL},
-    {"target", 0, FLAG_TEXT, "string", "The stage to end with", NULL},
+    {"file", 'f', FLAG_TEXT, "file", "Path of the Dockerfile (default PATH/Dockerfile)", NULL},
+    {"label", 0, FLAG_LIST, "list", "Set an image label: KEY=VALUE", NULL},
+    {"network", 0, FLAG_TEXT, "string", "Network of RUN instructions: host or none (default host)",
+     NULL},
+    {"no-cache", 0, FLAG_SWITCH, NULL, "Do not use a build cache (none is ever used)", NULL},
+    {"platform", 0, FLAG_TEXT, "string", "Target platform, such as linux/arm64", NULL},
+    {"pull", 0, FLAG_SWITCH, NULL, "Pull base images even if they are present locally", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Print only the image ID", NULL},
+    {"tag", 't', FLAG_LIST, "list", "Name of the image: NAME[:TAG]", NULL},
+    {"target", 0, FLAG_TEXT, "string", "Build stage to stop at", NULL},
     {0},
 };
 const struct flag *const build_flags[] = {build_own, NULL};

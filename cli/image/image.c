@@ -324,32 +324,33 @@ static const struct flag pull_own[] = {
     {0},
 };
 static const struct flag push_own[] = {
-    {"all-tags", 'a', FLAG_SWITCH, NULL, "All tags that the name has here", NULL},
+    {"all-tags", 'a', FLAG_SWITCH, NULL, "Include all local tags of the repository", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
     {0},
 };
 static const struct flag load_own[] = {
-    {"input", 'i', FLAG_TEXT, "string", "Archive to read instead of stdin", NULL},
+    {"input", 'i', FLAG_TEXT, "string", "Read from this archive instead of stdin", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
     {0},
 };
 static const struct flag import_own[] = {
-    {"change", 'c', FLAG_LIST, "list", "Dockerfile instructions for the image", NULL},
-    {"message", 'm', FLAG_TEXT, "string", "A message to store", NULL},
+    {"change", 'c', FLAG_LIST, "list", "Apply Dockerfile instructions to the image", NULL},
+    {"message", 'm', FLAG_TEXT, "string", "Commit message of the image", NULL},
     {0},
 };
 static const struct flag save_own[] = {
-    {"output", 'o', FLAG_TEXT, "string", "Archive to write instead of stdout", NULL},
+    {"output", 'o', FLAG_TEXT, "string", "Write to this archive instead of stdout", NULL},
     {0},
 };
 static const struct flag rm_own[] = {
-    {"force", 'f', FLAG_SWITCH, NULL, "Even if it has other names or is in use", NULL},
-    {"no-prune", 0, FLAG_SWITCH, NULL, "Keep parents without a name", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Remove the image even if it has other tags or is in use",
+     NULL},
+    {"no-prune", 0, FLAG_SWITCH, NULL, "Keep untagged parent images", NULL},
     {0},
 };
 static const struct flag prune_own[] = {
-    {"all", 'a', FLAG_SWITCH, NULL, "Every image that no container uses", NULL},
-    {"filter", 0, FLAG_LIST, "filter", "Only those that match: KEY=VALUE", NULL},
+    {"all", 'a', FLAG_SWITCH, NULL, "Remove all unused images, not only dangling ones", NULL},
+    {"filter", 0, FLAG_LIST, "filter", "Filter the output: KEY=VALUE", NULL},
     {"force", 'f', FLAG_SWITCH, NULL, "Do not ask", NULL},
     {0},
 };
@@ -366,17 +367,17 @@ static const struct flag *const history_flags[] = {image_history_flags, format_f
 
 const struct command image_commands[] = {
     /* clang-format off */
-    {"image", "history", "IMAGE", 1, 1, false, history_flags, image_history, "Show how an image was made"},
-    {"image", "import", "FILE|URL|- [REPOSITORY[:TAG]]", 1, 2, false, import_flags, image_import, "Make an image from a tar of files"},
-    {"image", "inspect", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, inspect_flags, image_inspect, "Show all that is known of images"},
-    {"image", "load", "", 0, 0, false, load_flags, image_load, "Read images from an archive"},
+    {"image", "history", "IMAGE", 1, 1, false, history_flags, image_history, "Show the history of an image"},
+    {"image", "import", "FILE|URL|- [REPOSITORY[:TAG]]", 1, 2, false, import_flags, image_import, "Create an image from a tar archive of files"},
+    {"image", "inspect", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, inspect_flags, image_inspect, "Show the details of images"},
+    {"image", "load", "", 0, 0, false, load_flags, image_load, "Load images from an archive"},
     {"image", "ls", "[REPOSITORY[:TAG]]", 0, 1, false, ls_flags, image_ls, "List images"},
     {"image", "prune", "", 0, 0, false, prune_flags, image_prune, "Remove unused images"},
-    {"image", "pull", "NAME[:TAG|@DIGEST]", 1, 1, false, pull_flags, image_pull, "Fetch an image from a registry"},
-    {"image", "push", "NAME[:TAG]", 1, 1, false, push_flags, image_push, "Send an image to a registry"},
+    {"image", "pull", "NAME[:TAG|@DIGEST]", 1, 1, false, pull_flags, image_pull, "Pull an image from a registry"},
+    {"image", "push", "NAME[:TAG]", 1, 1, false, push_flags, image_push, "Push an image to a registry"},
     {"image", "rm", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, rm_flags, image_rm, "Remove images"},
-    {"image", "save", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, save_flags, image_save, "Write images to an archive"},
-    {"image", "tag", "SOURCE[:TAG] TARGET[:TAG]", 2, 2, false, NULL, image_tag, "Give an image another name"},
+    {"image", "save", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, save_flags, image_save, "Save images to an archive"},
+    {"image", "tag", "SOURCE[:TAG] TARGET[:TAG]", 2, 2, false, NULL, image_tag, "Add a tag to an image"},
     {0},
     /* clang-format on */
 };

@@ -16,16 +16,16 @@
 #define COMMAND_SHOWN 45
 
 const struct flag image_ls_flags[] = {
-    {"all", 'a', FLAG_SWITCH, NULL, "Images in between too", NULL},
+    {"all", 'a', FLAG_SWITCH, NULL, "Include intermediate images", NULL},
     {"digests", 0, FLAG_SWITCH, NULL, "Show digests", NULL},
-    {"filter", 'f', FLAG_LIST, "filter", "Only those that match: KEY=VALUE", NULL},
-    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not cut anything", NULL},
+    {"filter", 'f', FLAG_LIST, "filter", "Filter the output: KEY=VALUE", NULL},
+    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
     {0},
 };
 const struct flag image_history_flags[] = {
-    {"human", 'H', FLAG_SWITCH, NULL, "Sizes and times for people", "true"},
-    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not cut anything", NULL},
+    {"human", 'H', FLAG_SWITCH, NULL, "Print human-readable sizes and times", "true"},
+    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
     {0},
 };

@@ -129,7 +129,7 @@ void last_words_print(struct app *a, const json_t *words)
     if (error[0] != '\0')
         (void)fprintf(a->err, "task %s: %s\n", id, error);
     if (json_array_size(json_get(words, "Log")) > 0)
-        (void)fprintf(a->err, "its last lines:\n");
+        (void)fprintf(a->err, "log tail:\n");
     json_array_foreach(json_get(words, "Log"), i, line) {
         CLEANUP(freep) char *text = app_escaped(json_string_value(line));
         (void)fprintf(a->err, "  | %s\n", text);

@@ -20,22 +20,24 @@
 #define STREAMS        4
 
 const struct flag logs_shared_flags[] = {
-    {"details", 0, FLAG_SWITCH, NULL, "Show the details that log drivers add", NULL},
-    {"follow", 'f', FLAG_SWITCH, NULL, "Go on as new lines come", NULL},
-    {"since", 0, FLAG_TEXT, "string", "Lines since a time, or how long ago (42m)", NULL},
-    {"tail", 'n', FLAG_TEXT, "string", "So many lines from the end", "all"},
-    {"timestamps", 't', FLAG_SWITCH, NULL, "Show when each line was written", NULL},
+    {"details", 0, FLAG_SWITCH, NULL, "Show the extra attributes that log options add", NULL},
+    {"follow", 'f', FLAG_SWITCH, NULL, "Follow the log output", NULL},
+    {"since", 0, FLAG_TEXT, "string", "Show lines since a timestamp or a relative time (42m)",
+     NULL},
+    {"tail", 'n', FLAG_TEXT, "string", "Number of lines to show from the end", "all"},
+    {"timestamps", 't', FLAG_SWITCH, NULL, "Show timestamps", NULL},
     {0},
 };
 const struct flag logs_service_flags[] = {
-    {"no-resolve", 0, FLAG_SWITCH, NULL, "Ids instead of names", NULL},
-    {"no-task-ids", 0, FLAG_SWITCH, NULL, "No task ids in front", NULL},
-    {"no-trunc", 0, FLAG_SWITCH, NULL, "Whole task ids", NULL},
-    {"raw", 0, FLAG_SWITCH, NULL, "Nothing in front of the lines", NULL},
+    {"no-resolve", 0, FLAG_SWITCH, NULL, "Show IDs instead of names", NULL},
+    {"no-task-ids", 0, FLAG_SWITCH, NULL, "Do not prefix lines with task IDs", NULL},
+    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate task IDs", NULL},
+    {"raw", 0, FLAG_SWITCH, NULL, "Do not prefix lines", NULL},
     {0},
 };
 const struct flag logs_container_flags[] = {
-    {"until", 0, FLAG_TEXT, "string", "Lines before a time, or how long ago (42m)", NULL},
+    {"until", 0, FLAG_TEXT, "string", "Show lines before a timestamp or a relative time (42m)",
+     NULL},
     {0},
 };
 

@@ -134,26 +134,27 @@ static int network_prune(struct app *a, const struct opts *o, struct err *e)
 
 static const struct flag ls_own[] = {
     {"filter", 'f', FLAG_LIST, "filter",
-     "Only those that match: dangling=, driver=, id=, label=, name=, scope=, type=", NULL},
-    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not cut anything", NULL},
+     "Filter by dangling=, driver=, id=, label=, name=, scope= or type=", NULL},
+    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
     {0},
 };
 static const struct flag inspect_own[] = {
-    {"verbose", 'v', FLAG_SWITCH, NULL, "Ask for more, where the server has it", NULL},
+    {"verbose", 'v', FLAG_SWITCH, NULL, "Request more detail from the server", NULL},
     {0},
 };
 static const struct flag rm_own[] = {
-    {"force", 'f', FLAG_SWITCH, NULL, "No error if the network is not there", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Do not fail if the network does not exist", NULL},
     {0},
 };
 static const struct flag prune_own[] = {
-    {"filter", 0, FLAG_LIST, "filter", "Only those that match: label=, label!=, until=24h", NULL},
+    {"filter", 0, FLAG_LIST, "filter", "Filter by label=, label!= or until=24h", NULL},
     {"force", 'f', FLAG_SWITCH, NULL, "Do not ask", NULL},
     {0},
 };
 static const struct flag probe_own[] = {
-    {"all", 0, FLAG_SWITCH, NULL, "Every node sends to every other one, not to 16", NULL},
+    {"all", 0, FLAG_SWITCH, NULL, "Probe from every node to all others, instead of to at most 16",
+     NULL},
     {0},
 };
 static const struct flag *const create_flags[] = {network_create_flags, network_subnet_flags, NULL};
@@ -167,14 +168,14 @@ static const struct flag *const verify_flags[] = {format_flags, NULL};
 
 const struct command network_commands[] = {
     /* clang-format off */
-    {"network", "create", "NETWORK", 1, 1, false, create_flags, network_create, "Make a network of the swarm, or of this host"},
-    {"network", "extend", "NETWORK", 1, 1, false, extend_flags, network_extend, "Give a network another subnet (not in docker)"},
-    {"network", "inspect", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, inspect_flags, network_inspect, "Show all that is known of networks"},
-    {"network", "ls", "", 0, 0, false, ls_flags, network_ls, "List networks, and how many of their addresses are in use"},
-    {"network", "probe", "[NETWORK]", 0, 1, false, probe_flags, network_probe, "Measure the way between nodes, and say which side is wrong; ESP, for encrypted networks, is not measured (not in docker)"},
-    {"network", "prune", "", 0, 0, false, prune_flags, network_prune, "Remove networks that nothing uses"},
+    {"network", "create", "NETWORK", 1, 1, false, create_flags, network_create, "Create a swarm-scoped or local network"},
+    {"network", "extend", "NETWORK", 1, 1, false, extend_flags, network_extend, "Add a subnet to a network (not in docker)"},
+    {"network", "inspect", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, inspect_flags, network_inspect, "Show the details of networks"},
+    {"network", "ls", "", 0, 0, false, ls_flags, network_ls, "List networks and their address usage"},
+    {"network", "probe", "[NETWORK]", 0, 1, false, probe_flags, network_probe, "Test the data path between nodes and locate faults; ESP, for encrypted networks, is not tested (not in docker)"},
+    {"network", "prune", "", 0, 0, false, prune_flags, network_prune, "Remove unused networks"},
     {"network", "rm", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, rm_flags, network_rm, "Remove networks"},
-    {"network", "verify", "[NETWORK]", 0, 1, false, verify_flags, network_verify, "Compare what every node has in its kernel with what it should have (not in docker)"},
+    {"network", "verify", "[NETWORK]", 0, 1, false, verify_flags, network_verify, "Compare each node's kernel state with the desired network state (not in docker)"},
     {0},
     /* clang-format on */
 };

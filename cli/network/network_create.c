@@ -12,28 +12,29 @@
 
 const struct flag network_create_flags[] = {
     /* clang-format off */
-    {"attachable", 0, FLAG_SWITCH, NULL, "Containers that are no service's may join it", NULL},
-    {"aux-address", 0, FLAG_LIST, "map", "Addresses that others have: NAME=IP (this version's managers refuse them)", NULL},
-    {"config-from", 0, FLAG_TEXT, "string", "A network to take the options from (refused, too)", NULL},
-    {"config-only", 0, FLAG_SWITCH, NULL, "Make such a network (refused, too)", NULL},
-    {"driver", 'd', FLAG_TEXT, "string", "overlay: a network over all hosts; bridge: of this host alone, for single containers", "overlay"},
-    {"ingress", 0, FLAG_SWITCH, NULL, "Make the network that published ports use", NULL},
-    {"internal", 0, FLAG_SWITCH, NULL, "No way out of it", NULL},
-    {"ipam-driver", 0, FLAG_TEXT, "string", "Who chooses addresses: default, the managers", "default"},
-    {"ipam-opt", 0, FLAG_LIST, "map", "Options of that driver (stored)", NULL},
-    {"ipv4", 0, FLAG_SWITCH, NULL, "IPv4 addresses; always", NULL},
-    {"ipv6", 0, FLAG_SWITCH, NULL, "IPv6 addresses, too", NULL},
-    {"label", 0, FLAG_LIST, "list", "Labels of the network", NULL},
-    {"opt", 'o', FLAG_LIST, "map", "encrypted; com.docker.network.driver.mtu=1400; com.docker.network.driver.overlay.vxlanid_list=4200", NULL},
-    {"scope", 0, FLAG_TEXT, "string", "Follows from the driver: swarm or local", ""},
+    {"attachable", 0, FLAG_SWITCH, NULL, "Allow standalone containers to attach", NULL},
+    {"aux-address", 0, FLAG_LIST, "map", "Auxiliary addresses: NAME=IP (not supported)", NULL},
+    {"config-from", 0, FLAG_TEXT, "string", "Network to copy the configuration from (not supported)", NULL},
+    {"config-only", 0, FLAG_SWITCH, NULL, "Create a configuration-only network (not supported)", NULL},
+    {"driver", 'd', FLAG_TEXT, "string", "Driver: overlay (spans the swarm) or bridge (this host only, for standalone containers)", "overlay"},
+    {"ingress", 0, FLAG_SWITCH, NULL, "Create the ingress network of the routing mesh", NULL},
+    {"internal", 0, FLAG_SWITCH, NULL, "Block traffic to and from outside the network", NULL},
+    {"ipam-driver", 0, FLAG_TEXT, "string", "IPAM driver; only default is supported", "default"},
+    {"ipam-opt", 0, FLAG_LIST, "map", "IPAM driver options (stored, without effect)", NULL},
+    {"ipv4", 0, FLAG_SWITCH, NULL, "Enable IPv4 (always enabled)", NULL},
+    {"ipv6", 0, FLAG_SWITCH, NULL, "Enable IPv6 in addition to IPv4", NULL},
+    {"label", 0, FLAG_LIST, "list", "Network labels", NULL},
+    {"opt", 'o', FLAG_LIST, "map", "Driver options: encrypted, com.docker.network.driver.mtu=1400, com.docker.network.driver.overlay.vxlanid_list=4200", NULL},
+    {"scope", 0, FLAG_TEXT, "string", "Scope: swarm or local (determined by the driver)", ""},
     {0},
     /* clang-format on */
 };
 
 const struct flag network_subnet_flags[] = {
-    {"gateway", 0, FLAG_LIST, "list", "Its gateway (default: the subnet's first address)", NULL},
-    {"ip-range", 0, FLAG_LIST, "list", "Give out only addresses of this part of the subnet", NULL},
-    {"subnet", 0, FLAG_LIST, "list", "10.5.0.0/16 (default: one that nobody uses)", NULL},
+    {"gateway", 0, FLAG_LIST, "list", "Gateway (default: the subnet's first address)", NULL},
+    {"ip-range", 0, FLAG_LIST, "list", "Allocate addresses only from this range of the subnet",
+     NULL},
+    {"subnet", 0, FLAG_LIST, "list", "Subnet, such as 10.5.0.0/16 (default: an unused one)", NULL},
     {0},
 };
 
@@ -182,7 +183,7 @@ int network_extend(struct app *a, const struct opts *o, struct err *e)
     CLEANUP(json_decrefp) json_t *configs = json_array(), *any = json_object(), *answer = NULL;
     int rv = add_subnets(configs, o, e);
     if (rv == 0 && json_array_size(configs) > 1)
-        rv = err_set(e, ERR_INVALID, "--subnet: one at a time");
+        rv = err_set(e, ERR_INVALID, "--subnet: add one subnet at a time");
     if (rv < 0)
         return rv;
     const json_t *subnet = json_array_get(configs, 0);

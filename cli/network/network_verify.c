@@ -97,9 +97,9 @@ int network_verify(struct app *a, const struct opts *o, struct err *e)
         rv = format_rows(a, o, false, columns, rows, e);
     print_errors(a, answers);
     if (rv == 0 && is_clean && !opts_is_set(o, "format"))
-        (void)fprintf(a->out, "Nodes: %zu, networks: %zu. All is as it should be.\n",
+        (void)fprintf(a->out, "Nodes: %zu, networks: %zu. No differences found.\n",
                       count(answers, "NodeID"), count(answers, "Network"));
     else if (rv == 0 && json_array_size(rows) > 0)
-        (void)fputs("What differed is mended now.\n", a->err);
+        (void)fputs("The differences have been repaired.\n", a->err);
     return rv < 0 || is_clean ? rv : EXIT_ERROR;
 }

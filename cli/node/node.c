@@ -277,9 +277,10 @@ static int drain_and_wait(struct app *a, const struct opts *o, struct err *e)
     const char *availability = opts_text(o, "availability"), *timeout = opts_text(o, "timeout");
     int64_t ns = 0;
     if (availability == NULL || strcmp(availability, "drain") != 0)
-        return err_set(e, ERR_INVALID, "--wait and --timeout go with --availability drain");
+        return err_set(e, ERR_INVALID, "--wait and --timeout require --availability drain");
     if (timeout != NULL && (units_parse_duration(timeout, &ns, e) < 0 || ns <= 0))
-        return err_set(e, ERR_INVALID, "--timeout: \"%s\" is no time to wait, as 90s is", timeout);
+        return err_set(e, ERR_INVALID, "--timeout: \"%s\" is not a positive duration, such as 90s",
+                       timeout);
     CLEANUP(freep) char *name = NULL;
     CLEANUP(json_decrefp) json_t *before = NULL;
     int rv = resolve(a, o->args[0], &name, e);
@@ -374,22 +375,22 @@ static int node_rm(struct app *a, const struct opts *o, struct err *e)
 
 static const struct flag ls_own[] = {
     {"filter", 'f', FLAG_LIST, "filter",
-     "Only those that match: id=, label=, membership=, name=, node.label=, role=", NULL},
+     "Filter by id=, label=, membership=, name=, node.label= or role=", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
     {0},
 };
 static const struct flag update_own[] = {
-    {"availability", 0, FLAG_TEXT, "string", "active, pause or drain", NULL},
+    {"availability", 0, FLAG_TEXT, "string", "Availability: active, pause or drain", NULL},
     {"label-add", 0, FLAG_LIST, "list", "Add or replace a label: KEY=VALUE", NULL},
     {"label-rm", 0, FLAG_LIST, "list", "Remove a label by its key", NULL},
-    {"role", 0, FLAG_TEXT, "string", "worker or manager", NULL},
-    {"timeout", 0, FLAG_TEXT, "duration", "Wait at most so long (exit code 9)", NULL},
+    {"role", 0, FLAG_TEXT, "string", "Role: worker or manager", NULL},
+    {"timeout", 0, FLAG_TEXT, "duration", "Maximum time to wait (exit code 9)", NULL},
     {"wait", 0, FLAG_SWITCH, NULL,
-     "With drain: until the node is empty, or something cannot move (exit code 6)", NULL},
+     "With drain, wait until the node is empty or a task cannot move (exit code 6)", NULL},
     {0},
 };
 static const struct flag rm_own[] = {
-    {"force", 'f', FLAG_SWITCH, NULL, "Even if the node is up", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Remove the node even if it is not down", NULL},
     {0},
 };
 static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
@@ -405,11 +406,11 @@ static const struct flag *const rm_flags[] = {rm_own, NULL};
 const struct command node_commands[] = {
     /* clang-format off */
     {"node", "ls", "", 0, 0, false, ls_flags, node_ls, "List nodes"},
-    {"node", "inspect", "self|NODE [NODE...]", 1, ARGS_ANY, false, inspect_flags, node_inspect, "Show all that is known of nodes"},
-    {"node", "ps", "[NODE...]", 0, ARGS_ANY, false, ps_flags, node_ps, "List the tasks of nodes (of this one if none is named)"},
-    {"node", "update", "NODE", 1, 1, false, update_flags, node_update, "Change a node: labels, availability, role"},
-    {"node", "promote", "NODE [NODE...]", 1, ARGS_ANY, false, NULL, node_promote, "Make workers managers"},
-    {"node", "demote", "NODE [NODE...]", 1, ARGS_ANY, false, NULL, node_demote, "Make managers workers"},
+    {"node", "inspect", "self|NODE [NODE...]", 1, ARGS_ANY, false, inspect_flags, node_inspect, "Show the details of nodes"},
+    {"node", "ps", "[NODE...]", 0, ARGS_ANY, false, ps_flags, node_ps, "List the tasks of nodes (default: this node)"},
+    {"node", "update", "NODE", 1, 1, false, update_flags, node_update, "Update a node's labels, availability or role"},
+    {"node", "promote", "NODE [NODE...]", 1, ARGS_ANY, false, NULL, node_promote, "Promote workers to managers"},
+    {"node", "demote", "NODE [NODE...]", 1, ARGS_ANY, false, NULL, node_demote, "Demote managers to workers"},
     {"node", "rm", "NODE [NODE...]", 1, ARGS_ANY, false, rm_flags, node_rm, "Remove nodes from the swarm"},
     {0},
     /* clang-format on */

@@ -145,7 +145,7 @@ static int look_at_replicas(struct app *a, const json_t *node, const json_t *bef
             why_not_moved(t, json_get(service, "Tasks"), spec_text(node, "UpdatedAt"));
         if (why == NULL)
             continue;
-        note(left, service, t, why[0] != '\0' ? why : "its successor does not run yet");
+        note(left, service, t, why[0] != '\0' ? why : "its replacement is not running yet");
         bool is_copying =
             begins_with(why, "moving volume"); /* manager/store/volumes/volume_wait.h */
         left->n_copying += is_copying;
@@ -163,7 +163,7 @@ static int look(struct app *a, const char *name, const json_t *before, struct le
     int rv = app_getf(a, "/nodes/%s", name, &node, e);
     if (rv == 0 && !spec_says(node, "Spec.Availability", "drain"))
         return err_set(e, ERR_CONFLICT,
-                       "node %s is not drained any more: somebody has set it to %s", name,
+                       "node %s is no longer being drained: its availability was set to %s", name,
                        spec_text(node, "Spec.Availability"));
     if (rv == 0)
         rv = look_at_replicas(a, node, before, known, noted, left, e);
@@ -188,11 +188,12 @@ static int tell_stuck(struct app *a, const char *node, struct left *left)
     app_report(a, &e);
     if (a->summary != NULL)
         spec_set(a->summary, "Message", json_string(e.msg));
-    (void)fprintf(a->err,
-                  "What still runs there is stopped 30 s after the drain began, unless its volume "
-                  "is being copied.\n"
-                  "next: make room, or `%s node update --availability active %s`\n",
-                  a->prog, node);
+    (void)fprintf(
+        a->err,
+        "Remaining tasks are stopped 30 s after the drain began, unless their volume is being "
+        "copied.\n"
+        "next: free capacity on other nodes, or `%s node update --availability active %s`\n",
+        a->prog, node);
     return EXIT_PLACEMENT;
 }
 
@@ -231,8 +232,7 @@ int node_drain_wait(struct app *a, const char *node, const json_t *before, int64
             rv = tell_stuck(a, node, &left);
         else if (rv == 0 && left.n > 0 && is_late)
             rv = err_set(e, ERR_TIMEOUT,
-                         "node %s is not empty after the time that --timeout gave, the drain goes "
-                         "on: %s",
+                         "node %s is not empty and --timeout expired; the drain continues: %s",
                          node, buf_str(&left.words));
         buf_done(&left.words);
         if (!is_borne && (rv != 0 || left.n == 0))

@@ -46,7 +46,7 @@ static int read_duration(const struct opts *o, const char *flag, int64_t *ret_ms
 {
     int64_t ns;
     if (units_parse_duration(opts_text(o, flag), &ns, e) < 0 || ns < 0)
-        return err_set(e, ERR_INVALID, "--%s: \"%s\" is no time to wait, as 90s is", flag,
+        return err_set(e, ERR_INVALID, "--%s: \"%s\" is not a valid duration, such as 90s", flag,
                        opts_text(o, flag));
     *ret_ms = ns / 1000000;
     return 0;
@@ -57,7 +57,8 @@ static int read_flags(struct run *r, struct err *e)
     const struct opts *o = r->o;
     int64_t timeout_ms = 0;
     if (opts_switch(o, "apply") == opts_switch(o, "dry-run"))
-        return err_set(e, ERR_INVALID, "say --dry-run to see the moves, or --apply to make them");
+        return err_set(e, ERR_INVALID,
+                       "specify --dry-run to list the moves, or --apply to perform them");
     if (units_parse_uint(opts_text(o, "parallelism"), PARALLELISM_MAX, &r->parallelism, e) < 0 ||
         r->parallelism == 0)
         return err_set(e, ERR_INVALID, "--parallelism must be from 1 to %d", PARALLELISM_MAX);
@@ -70,7 +71,7 @@ static int read_flags(struct run *r, struct err *e)
         return err_set(e, ERR_INVALID, "--timeout must be more than 0");
     for (int i = 0; i < o->n_args; i++)
         if (o->args[i][0] == '\0' || strchr(o->args[i], ',') != NULL)
-            return err_set(e, ERR_INVALID, "\"%s\" is no name of a service", o->args[i]);
+            return err_set(e, ERR_INVALID, "\"%s\" is not a valid service name", o->args[i]);
     r->moves_max = r->moves_max != 0 ? r->moves_max : UINT64_MAX;
     r->deadline_ms = app_monotonic_ms() + timeout_ms;
     return 0;
@@ -159,13 +160,13 @@ static void tell_summary(const struct run *r, int rv, const struct err *e)
     if (r->planned == 0 && rv == 0)
         buf_adds(&words, "nothing to move");
     else if (opts_switch(r->o, "dry-run"))
-        buf_addf(&words, "%zu to move; --apply does it", r->planned);
+        buf_addf(&words, "%zu to move; run again with --apply", r->planned);
     else
         buf_addf(&words, "%zu of %zu moved", r->moved, r->planned);
     if (open > 0)
-        buf_addf(&words, "; %zu left to the swarm, which ends a move that has begun", open);
+        buf_addf(&words, "; %zu left to the swarm, which completes moves that have started", open);
     if (r->has_more)
-        buf_adds(&words, "; there is more to move after these");
+        buf_adds(&words, "; more moves remain after these");
     if (rv < 0 && r->a->summary != NULL) /* people have it on stderr */
         buf_addf(&words, "; %s", e->msg);
     CLEANUP(json_decrefp)
@@ -256,10 +257,10 @@ static int end_failed(struct run *r, struct move *m, const json_t *successor, co
                        spec_says(successor, "Status.State", "pending") ||
                        spec_says(successor, "Status.Message", "stopped before it had a node");
     CLEANUP(freep)
-    char *why = xasprintf("its successor %s%s%s; %s",
+    char *why = xasprintf("its replacement %s%s%s; %s",
                           has_failed ? "has failed" : "has ended or was stopped",
                           error[0] != '\0' ? ": " : "", error,
-                          is_wanted(old) ? "the task serves on where it was"
+                          is_wanted(old) ? "the task keeps running on its original node"
                                          : "the old task has ended too: see `service ps`");
     return end_unmoved(r, m,
                        !is_wanted(old)                   ? EXIT_DEGRADED
@@ -280,9 +281,9 @@ static int end_overtaken(struct run *r, struct move *m, const json_t *old, struc
         return end_unmoved(r, m, EXIT_CONFLICT, "the service has been removed");
     if (time_parse_rfc3339(spec_text(service, "UpdatedAt"), &changed_ns) &&
         changed_ns > m->began_ns)
-        return end_unmoved(r, m, EXIT_CONFLICT,
-                           "the service has been updated or scaled meanwhile; ask again when that "
-                           "is over");
+        return end_unmoved(
+            r, m, EXIT_CONFLICT,
+            "the service was updated or scaled in the meantime; try again when that has finished");
     rv = get(r, "/nodes/%s", spec_text(m->planned, "To.ID"), &node, e);
     const char *state = spec_text(node, "Status.State");
     const char *availability = spec_text(node, "Spec.Availability");
@@ -290,11 +291,12 @@ static int end_overtaken(struct run *r, struct move *m, const json_t *old, struc
     if (rv < 0 || !is_wanted(old) || (is_ready && strcmp(availability, "active") == 0))
         return rv;
     CLEANUP(freep)
-    char *why = xasprintf("node %s takes no tasks any more (%s); the task serves on where it was",
-                          node_of(m->planned, "To"),
-                          node == NULL ? "removed"
-                          : is_ready   ? availability
-                                       : state);
+    char *why = xasprintf(
+        "node %s no longer accepts tasks (%s); the task keeps running on its original node",
+        node_of(m->planned, "To"),
+        node == NULL ? "removed"
+        : is_ready   ? availability
+                     : state);
     return end_unmoved(r, m, EXIT_CONFLICT, why);
 }
 
@@ -352,7 +354,8 @@ static int make_batch(struct run *r, const json_t *moves, size_t at, size_t n, s
     for (size_t i = 0; i < n; i++) {
         if (batch[i].was_sent && !batch[i].is_over)
             tell_move(r, "open", batch[i].planned,
-                      batch[i].successor != NULL ? "its end was not seen" : "it may have begun");
+                      batch[i].successor != NULL ? "its outcome is unknown"
+                                                 : "it may have started");
         free(batch[i].successor);
     }
     return rv < 0 ? rv : code;
@@ -422,19 +425,20 @@ static int rebalance(struct app *a, const struct opts *o, struct err *e)
 }
 
 static const struct flag own[] = {
-    {"dry-run", 0, FLAG_SWITCH, NULL, "List the moves with their reasons, and change nothing",
+    {"dry-run", 0, FLAG_SWITCH, NULL, "List the planned moves and their reasons; change nothing",
      NULL},
-    {"apply", 0, FLAG_SWITCH, NULL, "Make them: each task stops when its successor runs", NULL},
-    {"parallelism", 0, FLAG_TEXT, "uint", "So many moves at once (1)", "1"},
-    {"delay", 0, FLAG_TEXT, "duration", "Pause before the next ones (1s)", "1s"},
-    {"max-moves", 0, FLAG_TEXT, "uint", "No more than so many (0 = all)", "0"},
-    {"timeout", 0, FLAG_TEXT, "duration", "Go on at most so long (1h; exit code 9)", "1h"},
+    {"apply", 0, FLAG_SWITCH, NULL, "Perform the moves; each task stops once its replacement runs",
+     NULL},
+    {"parallelism", 0, FLAG_TEXT, "uint", "Number of simultaneous moves (default 1)", "1"},
+    {"delay", 0, FLAG_TEXT, "duration", "Delay between batches of moves (default 1s)", "1s"},
+    {"max-moves", 0, FLAG_TEXT, "uint", "Maximum number of moves (0 = unlimited)", "0"},
+    {"timeout", 0, FLAG_TEXT, "duration", "Maximum duration (default 1h; exit code 9)", "1h"},
     {0},
 };
 static const struct flag *const flags[] = {own, summary_flags, NULL};
 
 const struct command rebalance_commands[] = {
     {"", "rebalance", "[SERVICE...]", 0, ARGS_ANY, false, flags, rebalance,
-     "Move tasks from full nodes to empty ones"},
+     "Move tasks from heavily loaded nodes to lightly loaded ones"},
     {0},
 };

@@ -33,7 +33,7 @@ static void tell_beginning(struct app *a, const char *noun, const char *name, co
         (void)fprintf(a->out, "service %s %s\n", spec_text(service, "Name"),
                       json_integer_value(json_get(service, "Replaces")) != 0
                           ? "is being updated"
-                          : "gets it as its tasks run");
+                          : "receives it without a restart");
 }
 
 /* The rows of the services become events, and the last line is about all of them. */
@@ -81,7 +81,7 @@ int secret_set_send(struct app *a, const struct opts *o, const char *noun, const
     if (rv < 0)
         return rv;
     if (json_is_true(json_get(answer, "Superseded"))) {
-        (void)err_set(e, ERR_UNKNOWN, "%s %s has been set again, or removed, since", noun,
+        (void)err_set(e, ERR_UNKNOWN, "%s %s was changed or removed in the meantime", noun,
                       o->args[0]);
         app_report(a, e);
         add_summary(rows, o->args[0], answer, "superseded");

@@ -348,12 +348,12 @@ static enum progress_verdict judge_update(struct progress *p, const json_t *serv
     const char *state = spec_text(status, "State"), *cause = spec_text(status, "RolledBackFor");
     if (p->replaced_version != 0 &&
         json_integer_value(json_get(status, "ReplacesVersion")) > p->replaced_version) {
-        set_message(p, "another update of it has begun");
+        set_message(p, "another update of the service has started");
         return PROGRESS_SUPERSEDED;
     }
     if (p->made_version != 0 && status == NULL &&
         json_integer_value(spec_get(service, "Version.Index")) > p->made_version) {
-        set_message(p, "it has been changed again since");
+        set_message(p, "the service has been changed again");
         return PROGRESS_SUPERSEDED;
     }
     keep_text(&p->update_message, spec_text(status, "Message"));
@@ -465,8 +465,8 @@ static bool has_ended_for_good(struct progress *p)
     if (s == NULL)
         return false;
     CLEANUP(freep)
-    char *text = xasprintf("task %s has ended and is not restarted; %zu of %zu run", s->name,
-                           p->n_done, p->n_slots);
+    char *text = xasprintf("task %s has ended and is not restarted; %zu of %zu are running",
+                           s->name, p->n_done, p->n_slots);
     set_message(p, text);
     keep_text(&p->failed_task, p->late_task);
     return true;
@@ -531,6 +531,8 @@ enum progress_verdict progress_step(struct progress *p, int64_t now_ms, const js
         return PROGRESS_WAIT;
     if (!p->rolling_back || want_rollback || json_get(service, "UpdateStatus") != NULL)
         return PROGRESS_CONVERGED;
-    set_message(p, "the service was changed again before we saw why"); /* which took the status */
+    set_message(
+        p,
+        "the service was changed again before the cause could be read"); /* which took the status */
     return PROGRESS_ROLLED_BACK;
 }

@@ -216,7 +216,7 @@ int service_create(struct app *a, const struct opts *o, struct err *e)
     if (rv < 0)
         return rv;
     if (id == NULL)
-        return err_set(e, ERR_CORRUPT, "service create: the answer has no ID");
+        return err_set(e, ERR_CORRUPT, "service create: the response has no ID");
     service_print_warnings(a, answer);
     if (!format_is_set(o))
         (void)fprintf(a->out, "%s\n", id);

@@ -99,7 +99,7 @@ static const struct {
     {PROGRESS_ROLLED_BACK, EXIT_ROLLED_BACK, "rolled back",
      "the update failed and was rolled back"},
     {PROGRESS_PAUSED, EXIT_DEGRADED, "paused", "the update is paused"},
-    {PROGRESS_IMAGE, EXIT_IMAGE, "no image", "the nodes cannot get the image"},
+    {PROGRESS_IMAGE, EXIT_IMAGE, "no image", "the nodes cannot pull the image"},
     {PROGRESS_PLACEMENT, EXIT_PLACEMENT, "no place", "no node can run it"},
     {PROGRESS_JOB_FAILED, EXIT_JOB_FAILED, "failed", "the job did not complete"},
     {PROGRESS_SUPERSEDED, EXIT_SUPERSEDED, "superseded", "this update was superseded"},
@@ -151,9 +151,9 @@ static void warn_of_killed(struct app *a, struct watch *w, const struct progress
         return;
     CLEANUP(freep) char *id = app_escaped(spec_text(words, "ID"));
     (void)fprintf(a->err,
-                  "warning: service %s: %lld of its tasks outlasted the stop grace period, and "
-                  "were killed with whatever they had open: let the program end on its stop "
-                  "signal, or raise --stop-grace-period. The last was %s\n",
+                  "warning: service %s: %lld of its tasks did not exit within the stop grace "
+                  "period and were killed: make the program exit on its stop signal, or raise "
+                  "--stop-grace-period. The last was %s\n",
                   w->name, (long long)json_integer_value(json_get(words, "Count")), id);
     last_words_print(a, words);
     json_object_set_new(w->summary, "KilledTask", words);
@@ -212,8 +212,8 @@ static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct pr
         if (rv == ERR_CANCELED) {
             w->outcome = "goes on";
             (void)fprintf(a->err,
-                          "\nThe operation goes on in the background.\n"
-                          "Use `%s service ps %s` to see how far it is.\n",
+                          "\nThe operation continues in the background.\n"
+                          "Use `%s service ps %s` to check its progress.\n",
                           a->prog, w->name);
             return EXIT_DONE;
         }
@@ -228,19 +228,18 @@ static int wait_loop(struct app *a, struct watch *w, int interrupt_fd, struct pr
             CLEANUP(freep) char *late = progress_not_renewed(p);
             w->outcome = "timed out";
             if (late != NULL)
-                return err_set(
-                    e, ERR_TIMEOUT,
-                    "service %s: no word from %s about the new secrets or configs in the "
-                    "time that --timeout gave; it goes on in the background",
-                    w->name, late);
+                return err_set(e, ERR_TIMEOUT,
+                               "service %s: %s did not confirm the new secrets or configs before "
+                               "--timeout expired; the operation continues in the background",
+                               w->name, late);
             if (p->late_task != NULL) {
                 json_t *words = last_words_fetch(a, p->late_task);
                 last_words_print(a, words);
                 json_object_set_new(w->summary, "LateTask", words);
             }
             return err_set(e, ERR_TIMEOUT,
-                           "service %s: %zu of %zu tasks %s after the "
-                           "time that --timeout gave; it goes on in the background",
+                           "service %s: %zu of %zu tasks %s, and --timeout expired; the operation "
+                           "continues in the background",
                            w->name, p->n_done, p->n_slots,
                            p->job ? "have completed" : "are running");
         }
@@ -283,8 +282,8 @@ static int read_timeout(const struct opts *o, int64_t *ret_ms, struct err *e)
         return err_wrap(e, "--timeout");
     if (ns <= 0)
         return err_set(e, ERR_INVALID,
-                       "--timeout: %s is no time to wait; leave it out to wait "
-                       "without end, or use --detach",
+                       "--timeout: %s is not a positive duration; omit it to wait indefinitely, or "
+                       "use --detach",
                        text);
     *ret_ms = ns / 1000000;
     return 0;

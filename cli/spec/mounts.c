@@ -93,7 +93,7 @@ static int set_recursive(json_t *mount, const char *value, struct err *e)
     else if (strcmp(value, "readonly") == 0)
         spec_set(mount, "BindOptions.ReadOnlyForceRecursive", json_true());
     else
-        return err_set(e, ERR_INVALID, "\"%s\": enabled, disabled, writable or readonly is allowed",
+        return err_set(e, ERR_INVALID, "\"%s\": expected enabled, disabled, writable or readonly",
                        value);
     return 0;
 }
@@ -148,20 +148,20 @@ static int check(const struct mount *m, struct err *e)
     const char *target = json_string_value(json_object_get(m->json, "Target"));
     if (strcmp(type, "bind") != 0 && strcmp(type, "volume") != 0 && strcmp(type, "tmpfs") != 0 &&
         strcmp(type, "npipe") != 0 && strcmp(type, "cluster") != 0 && strcmp(type, "image") != 0)
-        return err_set(e, ERR_INVALID, "unknown type \"%s\": bind, volume or tmpfs is allowed",
-                       type);
+        return err_set(e, ERR_INVALID, "unknown type \"%s\": expected bind, volume or tmpfs", type);
     if (target == NULL || target[0] == '\0')
         return err_set(e, ERR_INVALID, "target= is missing");
     if (target[0] != '/')
         return err_set(e, ERR_INVALID, "the target \"%s\" must be absolute", target);
     if (strcmp(type, "bind") == 0 && (source == NULL || source[0] == '\0'))
-        return err_set(e, ERR_INVALID, "a bind needs source=");
+        return err_set(e, ERR_INVALID, "a bind mount needs source=");
     if (strcmp(type, "bind") == 0 && source[0] != '/')
-        return err_set(e, ERR_INVALID, "the source \"%s\" of a bind must be absolute", source);
+        return err_set(e, ERR_INVALID, "the source \"%s\" of a bind mount must be absolute",
+                       source);
     if (strcmp(type, "tmpfs") == 0 && source != NULL)
-        return err_set(e, ERR_INVALID, "a tmpfs has no source");
+        return err_set(e, ERR_INVALID, "a tmpfs mount cannot have a source");
     if (m->typed != NULL && strcmp(m->typed->type, type) != 0)
-        return err_set(e, ERR_INVALID, "%s goes with type=%s, not type=%s", m->typed->key,
+        return err_set(e, ERR_INVALID, "%s applies to type=%s, not type=%s", m->typed->key,
                        m->typed->type, type);
     return 0;
 }

@@ -36,7 +36,7 @@ int ports_parse_range(const char *s, size_t n, struct port_range *ret, struct er
         units_parse_uint(last, PORT_MAX, &ret->last, e) < 0)
         return ERR_INVALID;
     if (ret->first == 0)
-        return err_set(e, ERR_INVALID, "ports begin at 1");
+        return err_set(e, ERR_INVALID, "the lowest port is 1");
     if (ret->last < ret->first)
         return err_set(e, ERR_INVALID, "the range %s-%s ends before it begins", first, last);
     return 0;
@@ -46,7 +46,7 @@ int ports_check_protocol(const char *s, struct err *e)
 {
     if (strcmp(s, "tcp") == 0 || strcmp(s, "udp") == 0 || strcmp(s, "sctp") == 0)
         return 0;
-    return err_set(e, ERR_INVALID, "unknown protocol \"%s\": tcp, udp or sctp is allowed", s);
+    return err_set(e, ERR_INVALID, "unknown protocol \"%s\": expected tcp, udp or sctp", s);
 }
 
 static void add_port(json_t *ret, const char *protocol, uint64_t target, uint64_t published,
@@ -147,8 +147,7 @@ static int take_field(void *arg, const char *key, const char *value, struct err 
     if (strcmp(key, "mode") == 0) {
         p->mode = strcmp(value, "host") == 0 ? "host" : "ingress";
         if (strcmp(value, p->mode) != 0)
-            return err_set(e, ERR_INVALID, "unknown mode \"%s\": ingress or host is allowed",
-                           value);
+            return err_set(e, ERR_INVALID, "unknown mode \"%s\": expected ingress or host", value);
         return 0;
     }
     if (take_limit(p, key, value))
@@ -172,8 +171,7 @@ int ports_parse(const char *text, json_t *ret, struct err *e)
     }
     for (size_t i = 0; !p.has_published && i < LIMITS; i++)
         if (p.limited[i] != NULL) {
-            (void)err_set(e, ERR_INVALID, "%s= needs published=, which names the port",
-                          limits[i].field);
+            (void)err_set(e, ERR_INVALID, "%s= requires published=", limits[i].field);
             return bad_port(text, e);
         }
     int rv = add_ranges(ret, p.protocol, &p.target, p.has_published ? &p.published : NULL, p.mode,

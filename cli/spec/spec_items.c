@@ -73,7 +73,8 @@ static int parse_constraint(const char *text, json_t *items, const struct spec_n
                             struct err *e)
 {
     if (strstr(text, "==") == NULL && strstr(text, "!=") == NULL)
-        return err_set(e, ERR_INVALID, "\"%s\" has neither == nor !=, such as node.role==worker",
+        return err_set(e, ERR_INVALID,
+                       "\"%s\" has neither == nor !=; write a constraint such as node.role==worker",
                        text);
     return parse_word(text, items, names, e);
 }
@@ -87,7 +88,7 @@ static int parse_env(const char *text, json_t *items, const struct spec_names *n
 {
     (void)names;
     if (text[0] == '\0' || text[0] == '=')
-        return err_set(e, ERR_INVALID, "\"%s\" has no name: NAME=VALUE is expected", text);
+        return err_set(e, ERR_INVALID, "\"%s\" has no name: expected NAME=VALUE", text);
     size_t name_len = strcspn(text, "=");
     const char *value = text[name_len] == '=' ? text + name_len + 1 : getenv(text);
     if (value == NULL)

@@ -23,7 +23,7 @@ static int take_network_field(void *arg, const char *key, const char *value, str
     } else if (strcmp(key, "driver-opt") == 0) {
         const char *equals = strchr(value, '=');
         if (equals == NULL)
-            return err_set(e, ERR_INVALID, "driver-opt=%s: NAME=VALUE is expected", value);
+            return err_set(e, ERR_INVALID, "driver-opt=%s: expected NAME=VALUE", value);
         CLEANUP(freep) char *name = xstrndup(value, (size_t)(equals - value));
         json_object_set_new(spec_object(network, "DriverOpts"), name, json_string(equals + 1));
     } else {

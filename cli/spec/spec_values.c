@@ -19,54 +19,54 @@ const struct flag spec_flags[] = {
     /* clang-format off */
     {"cap-add", 0, FLAG_LIST, "list", "Add Linux capabilities", NULL},
     {"cap-drop", 0, FLAG_LIST, "list", "Drop Linux capabilities", NULL},
-    {"endpoint-mode", 0, FLAG_TEXT, "string", "vip or dnsrr (default vip)", NULL},
+    {"endpoint-mode", 0, FLAG_TEXT, "string", "Endpoint mode: vip for a virtual IP, or dnsrr for DNS round robin (default vip)", NULL},
     {"entrypoint", 0, FLAG_TEXT, "command", "Replace the image's ENTRYPOINT", NULL},
-    {"health-cmd", 0, FLAG_TEXT, "string", "Command that tells whether a task is healthy", NULL},
-    {"health-interval", 0, FLAG_TEXT, "duration", "Time between checks", NULL},
-    {"health-retries", 0, FLAG_TEXT, "int", "Failures in a row that mean unhealthy", NULL},
-    {"health-start-interval", 0, FLAG_TEXT, "duration", "Time between checks at the start", NULL},
-    {"health-start-period", 0, FLAG_TEXT, "duration", "Time at the start in which failures do not count", NULL},
-    {"health-timeout", 0, FLAG_TEXT, "duration", "Longest time that a check may take", NULL},
-    {"hostname", 0, FLAG_TEXT, "string", "Container's host name", NULL},
-    {"init", 0, FLAG_SWITCH, NULL, "Run an init that reaps processes and passes signals on", NULL},
-    {"isolation", 0, FLAG_TEXT, "string", "Isolation mode (stored)", NULL},
-    {"limit-cpu", 0, FLAG_TEXT, "decimal", "At most so many CPUs", NULL},
-    {"limit-memory", 0, FLAG_TEXT, "bytes", "At most so much memory", NULL},
-    {"limit-pids", 0, FLAG_TEXT, "int", "At most so many processes (0 or -1 = as each node has it by default)", NULL},
+    {"health-cmd", 0, FLAG_TEXT, "string", "Health check command", NULL},
+    {"health-interval", 0, FLAG_TEXT, "duration", "Time between health checks", NULL},
+    {"health-retries", 0, FLAG_TEXT, "int", "Consecutive failed checks that make the container unhealthy", NULL},
+    {"health-start-interval", 0, FLAG_TEXT, "duration", "Time between health checks during the start period", NULL},
+    {"health-start-period", 0, FLAG_TEXT, "duration", "Start period, during which failed checks do not count", NULL},
+    {"health-timeout", 0, FLAG_TEXT, "duration", "Timeout of one health check", NULL},
+    {"hostname", 0, FLAG_TEXT, "string", "Hostname of the container", NULL},
+    {"init", 0, FLAG_SWITCH, NULL, "Run an init process that reaps processes and forwards signals", NULL},
+    {"isolation", 0, FLAG_TEXT, "string", "Isolation mode (stored, without effect)", NULL},
+    {"limit-cpu", 0, FLAG_TEXT, "decimal", "CPU limit, as a number of CPUs", NULL},
+    {"limit-memory", 0, FLAG_TEXT, "bytes", "Memory limit", NULL},
+    {"limit-pids", 0, FLAG_TEXT, "int", "Process limit (0 or -1 = each node's default)", NULL},
     {"log-driver", 0, FLAG_TEXT, "string", "Logging driver", NULL},
-    {"log-opt", 0, FLAG_LIST, "list", "Logging driver's options", NULL},
-    {"max-concurrent", 0, FLAG_TEXT, "uint", "Tasks of a job that run at the same time (default: as many as --replicas)", NULL},
-    {"no-healthcheck", 0, FLAG_SWITCH, NULL, "Turn the image's HEALTHCHECK off", NULL},
+    {"log-opt", 0, FLAG_LIST, "list", "Logging driver options", NULL},
+    {"max-concurrent", 0, FLAG_TEXT, "uint", "Number of job tasks that run at the same time (default: --replicas)", NULL},
+    {"no-healthcheck", 0, FLAG_SWITCH, NULL, "Disable the image's HEALTHCHECK", NULL},
     {"no-resolve-image", 0, FLAG_SWITCH, NULL, "Do not ask the registry for the image's digest", NULL},
-    {"oom-score-adj", 0, FLAG_TEXT, "int", "Out-of-memory preference (-1000 to 1000)", NULL},
-    {"privileged", 0, FLAG_SWITCH, NULL, "All capabilities and devices, the host's user ids (not in Docker)", NULL},
+    {"oom-score-adj", 0, FLAG_TEXT, "int", "OOM score adjustment (-1000 to 1000)", NULL},
+    {"privileged", 0, FLAG_SWITCH, NULL, "Grant all capabilities and devices, and the host's user IDs (not in Docker)", NULL},
     {"read-only", 0, FLAG_SWITCH, NULL, "Mount the root file system read-only", NULL},
     {"replicas", 0, FLAG_TEXT, "uint", "Number of tasks", NULL},
-    {"replicas-max-per-node", 0, FLAG_TEXT, "uint", "At most so many tasks per node (0 = unlimited)", NULL},
-    {"reserve-cpu", 0, FLAG_TEXT, "decimal", "Keep so many CPUs free for each task", NULL},
-    {"reserve-memory", 0, FLAG_TEXT, "bytes", "Keep so much memory free for each task", NULL},
-    {"restart-condition", 0, FLAG_TEXT, "string", "none, on-failure or any (default any)", NULL},
+    {"replicas-max-per-node", 0, FLAG_TEXT, "uint", "Maximum number of tasks per node (0 = unlimited)", NULL},
+    {"reserve-cpu", 0, FLAG_TEXT, "decimal", "CPUs to reserve for each task", NULL},
+    {"reserve-memory", 0, FLAG_TEXT, "bytes", "Memory to reserve for each task", NULL},
+    {"restart-condition", 0, FLAG_TEXT, "string", "Restart condition: none, on-failure or any (default any)", NULL},
     {"restart-delay", 0, FLAG_TEXT, "duration", "Time between restarts (default 5s)", NULL},
-    {"restart-max-attempts", 0, FLAG_TEXT, "uint", "Restarts before giving up", NULL},
-    {"restart-window", 0, FLAG_TEXT, "duration", "Time in which restarts are counted", NULL},
-    {"rollback-delay", 0, FLAG_TEXT, "duration", "Time between rolled back tasks", NULL},
-    {"rollback-failure-action", 0, FLAG_TEXT, "string", "pause or continue (default pause)", NULL},
-    {"rollback-max-failure-ratio", 0, FLAG_TEXT, "float", "Failures that a rollback may have", NULL},
-    {"rollback-monitor", 0, FLAG_TEXT, "duration", "Time that each task is watched (default 5s)", NULL},
-    {"rollback-order", 0, FLAG_TEXT, "string", "start-first or stop-first (default stop-first)", NULL},
+    {"restart-max-attempts", 0, FLAG_TEXT, "uint", "Maximum number of restarts", NULL},
+    {"restart-window", 0, FLAG_TEXT, "duration", "Time window in which restarts are counted", NULL},
+    {"rollback-delay", 0, FLAG_TEXT, "duration", "Delay between batches of a rollback", NULL},
+    {"rollback-failure-action", 0, FLAG_TEXT, "string", "Action when a rollback fails: pause or continue (default pause)", NULL},
+    {"rollback-max-failure-ratio", 0, FLAG_TEXT, "float", "Fraction of tasks that may fail during a rollback", NULL},
+    {"rollback-monitor", 0, FLAG_TEXT, "duration", "Time to monitor each rolled-back task for failure (default 5s)", NULL},
+    {"rollback-order", 0, FLAG_TEXT, "string", "Order: start-first or stop-first (default stop-first)", NULL},
     {"rollback-parallelism", 0, FLAG_TEXT, "uint", "Tasks rolled back at once (0 = all; default 1)", NULL},
-    {"stop-grace-period", 0, FLAG_TEXT, "duration", "Time before a container is killed (default 10s)", NULL},
+    {"stop-grace-period", 0, FLAG_TEXT, "duration", "Time between the stop signal and SIGKILL (default 10s)", NULL},
     {"stop-signal", 0, FLAG_TEXT, "string", "Signal that stops the container", NULL},
-    {"tty", 't', FLAG_SWITCH, NULL, "Give the container a terminal", NULL},
-    {"update-delay", 0, FLAG_TEXT, "duration", "Time between updated tasks", NULL},
-    {"update-failure-action", 0, FLAG_TEXT, "string", "pause, continue or rollback (default pause)", NULL},
-    {"update-max-failure-ratio", 0, FLAG_TEXT, "float", "Failures that an update may have", NULL},
-    {"update-monitor", 0, FLAG_TEXT, "duration", "Time that each task is watched; above the default (5s) or with rollback, the first batch alone", NULL},
-    {"update-order", 0, FLAG_TEXT, "string", "start-first or stop-first (default stop-first)", NULL},
+    {"tty", 't', FLAG_SWITCH, NULL, "Allocate a terminal (TTY)", NULL},
+    {"update-delay", 0, FLAG_TEXT, "duration", "Delay between batches of an update", NULL},
+    {"update-failure-action", 0, FLAG_TEXT, "string", "Action when an update fails: pause, continue or rollback (default pause)", NULL},
+    {"update-max-failure-ratio", 0, FLAG_TEXT, "float", "Fraction of tasks that may fail during an update", NULL},
+    {"update-monitor", 0, FLAG_TEXT, "duration", "Time to monitor each updated task for failure (default 5s); above the default or with rollback, the first batch is monitored before others start", NULL},
+    {"update-order", 0, FLAG_TEXT, "string", "Order: start-first or stop-first (default stop-first)", NULL},
     {"update-parallelism", 0, FLAG_TEXT, "uint", "Tasks updated at once (0 = all; default 1)", NULL},
-    {"userns", 0, FLAG_TEXT, "string", "User ids: auto, private or host (not in Docker)", NULL},
+    {"userns", 0, FLAG_TEXT, "string", "User namespace mode: auto, private or host (not in Docker)", NULL},
     {"user", 'u', FLAG_TEXT, "string", "User: NAME|UID[:GROUP|GID]", NULL},
-    {"with-registry-auth", 0, FLAG_SWITCH, NULL, "Give the registry login to the nodes", NULL},
+    {"with-registry-auth", 0, FLAG_SWITCH, NULL, "Send your registry credentials to the nodes", NULL},
     {"workdir", 'w', FLAG_TEXT, "string", "Working directory in the container", NULL},
     {0},
     /* clang-format on */
@@ -202,7 +202,7 @@ static int make_value(const struct spec_value *v, const char *text, json_t **ret
     case K_DURATION:
         rv = units_parse_duration(text, &i, e);
         if (rv == 0 && i < 0)
-            return err_set(e, ERR_INVALID, "a duration can't be negative: \"%s\"", text);
+            return err_set(e, ERR_INVALID, "a duration cannot be negative: \"%s\"", text);
         break;
     case K_SIZE:
         rv = units_parse_size(text, &i, e);
@@ -289,9 +289,9 @@ static int apply_replicas(json_t *spec, const struct opts *o, struct err *e)
     bool job = spec_get(spec, "Mode.ReplicatedJob") != NULL;
     bool replicated = spec_get(spec, "Mode.Replicated") != NULL;
     if (opts_is_set(o, "replicas") && !job && !replicated)
-        return err_set(e, ERR_INVALID, "--replicas goes with mode replicated or replicated-job");
+        return err_set(e, ERR_INVALID, "--replicas requires mode replicated or replicated-job");
     if (opts_is_set(o, "max-concurrent") && !job)
-        return err_set(e, ERR_INVALID, "--max-concurrent goes with mode replicated-job");
+        return err_set(e, ERR_INVALID, "--max-concurrent requires mode replicated-job");
     if (replicated)
         return apply_count(spec, o, "replicas", "Mode.Replicated.Replicas", e);
     int rv = apply_count(spec, o, "max-concurrent", "Mode.ReplicatedJob.MaxConcurrent", e);

@@ -124,7 +124,7 @@ int stack_read_files(struct app *a, const struct opts *o, struct compose *c, str
     if (first == NULL)
         return err_set(e, ERR_INVALID, "no compose file: name one with -c FILE, or -c - for stdin");
     if (dir[0] != '/')
-        return err_set(e, ERR_IO, "the working directory is gone: change to another");
+        return err_set(e, ERR_IO, "the working directory no longer exists: change to another one");
 
     if (!opts_switch(o, "no-dotenv"))
         compose_read_dotenv(c);
@@ -232,7 +232,8 @@ static int stack_history(struct app *a, const struct opts *o, struct err *e)
     if (rv < 0)
         return rv == ERR_NOT_FOUND ? pipeline_need_managers(&(struct pipeline){0}, e) : rv;
     if (json_array_size(rows) == 0)
-        return err_set(e, ERR_NOT_FOUND, "stack %s has no history: `%s stack deploy` begins one",
+        return err_set(e, ERR_NOT_FOUND,
+                       "stack %s has no history: `%s stack deploy` records the first revision",
                        o->args[0], a->prog);
     json_array_foreach(rows, i, row) {
         spec_set(row, "Revision",
@@ -314,8 +315,8 @@ static int rm_one(struct pipeline *p, const char *stack, struct err *e)
         }
     }
     if (n_left > 0)
-        return err_set(e, ERR_UNKNOWN, "stack %s: %zu of its %zu parts are not removed", stack,
-                       n_left, n_found);
+        return err_set(e, ERR_UNKNOWN, "stack %s: %zu of its %zu objects could not be removed",
+                       stack, n_left, n_found);
     if (n_found == 0) {
         (void)nothing_found(stack, e);
         app_report(p->a, e); /* and no failure: what was asked for is so */
@@ -351,25 +352,25 @@ static int stack_rm(struct app *a, const struct opts *o, struct err *e)
 
 /* clang-format off */
 static const struct flag file_flags[] = {
-    {"compose-file", 'c', FLAG_LIST, "file", "A compose file, or - for stdin; later ones are laid over earlier ones", NULL},
-    {"no-dotenv", 0, FLAG_SWITCH, NULL, "Take no variables from the .env beside the first file", NULL},
+    {"compose-file", 'c', FLAG_LIST, "file", "Compose file, or - for stdin; later files override earlier ones", NULL},
+    {"no-dotenv", 0, FLAG_SWITCH, NULL, "Do not read variables from the .env file next to the first Compose file", NULL},
     {0},
 };
 static const struct flag config_own[] = {
-    {"skip-interpolation", 0, FLAG_SWITCH, NULL, "Leave variables and env_file as they are written", NULL},
+    {"skip-interpolation", 0, FLAG_SWITCH, NULL, "Do not interpolate variables or resolve env_file", NULL},
     {0},
 };
 static const struct flag target_flags[] = {
     {"prune", 0, FLAG_SWITCH, NULL, "Remove the stack's services, secrets, configs and networks that the files no longer have", NULL},
-    {"resolve-image", 0, FLAG_TEXT, "string", "When the registry is asked for digests: always (default), changed, never", "always"},
+    {"resolve-image", 0, FLAG_TEXT, "string", "When to resolve image digests: always, changed or never (default always)", "always"},
     {0},
 };
 static const struct flag login_flag[] = {
-    {"with-registry-auth", 0, FLAG_SWITCH, NULL, "Send your registry login to the nodes", NULL},
+    {"with-registry-auth", 0, FLAG_SWITCH, NULL, "Send your registry credentials to the nodes", NULL},
     {0},
 };
 static const struct flag json_flag[] = {
-    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event", NULL},
+    {"json", 0, FLAG_SWITCH, NULL, "Print one JSON line for each event", NULL},
     {0},
 };
 static const struct flag json_summary_flag[] = {
@@ -377,21 +378,21 @@ static const struct flag json_summary_flag[] = {
     {0},
 };
 static const struct flag plan_own[] = {
-    {"exit-code", 0, FLAG_SWITCH, NULL, "End with 20 if there are changes", NULL},
-    {"output", 'o', FLAG_TEXT, "file", "Save the plan, for `stack apply`", NULL},
+    {"exit-code", 0, FLAG_SWITCH, NULL, "Exit with code 20 if there are changes", NULL},
+    {"output", 'o', FLAG_TEXT, "file", "Save the plan to a file for `stack apply`", NULL},
     {0},
 };
 static const struct flag run_own[] = {
-    {"entrypoint", 0, FLAG_TEXT, "string", "In place of the service's", NULL},
-    {"env", 'e', FLAG_LIST, "list", "NAME=VALUE, or NAME for your own value", NULL},
-    {"timeout", 0, FLAG_TEXT, "duration", "End it after so long (exit code 125)", NULL},
-    {"user", 'u', FLAG_TEXT, "string", "In place of the service's", NULL},
-    {"workdir", 'w', FLAG_TEXT, "string", "In place of the service's", NULL},
+    {"entrypoint", 0, FLAG_TEXT, "string", "Override the service's setting", NULL},
+    {"env", 'e', FLAG_LIST, "list", "Set environment variables: NAME=VALUE, or NAME to pass on the current value", NULL},
+    {"timeout", 0, FLAG_TEXT, "duration", "Stop the command after this time (exit code 125)", NULL},
+    {"user", 'u', FLAG_TEXT, "string", "Override the service's setting", NULL},
+    {"workdir", 'w', FLAG_TEXT, "string", "Override the service's setting", NULL},
     {0},
 };
 static const struct flag rm_own[] = {
-    {"detach", 'd', FLAG_SWITCH, NULL, "The default; --detach=false waits until the tasks have ended", NULL},
-    {"timeout", 0, FLAG_TEXT, "duration", "Wait, at most so long (exit code 9)", NULL},
+    {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait (the default); --detach=false waits until the tasks have stopped", NULL},
+    {"timeout", 0, FLAG_TEXT, "duration", "Wait, for at most this time (exit code 9)", NULL},
     {0},
 };
 static const struct flag services_own[] = {
@@ -412,21 +413,21 @@ static const struct flag *const rm_flags[] = {rm_own, json_summary_flag, NULL};
 static const struct flag *const services_flags[] = {services_own, format_flags, NULL};
 
 const struct command stack_commands[] = {
-    {"stack", "apply", "PLAN", 1, 1, false, apply_flags, stack_apply, "Do exactly what `stack plan -o` saved, or nothing (exit code 3)"},
-    {"stack", "config", "", 0, 0, false, config_flags, stack_config, "Show compose files as they are understood: merged, variables filled in"},
-    {"stack", "deploy", "[STACK]", 0, 1, false, deploy_flags, stack_deploy, "Make or update a stack from compose files, and wait for it; without STACK, their name: counts"},
+    {"stack", "apply", "PLAN", 1, 1, false, apply_flags, stack_apply, "Apply a plan saved by `stack plan -o`, unless it is outdated (exit code 3)"},
+    {"stack", "config", "", 0, 0, false, config_flags, stack_config, "Print the Compose files, merged and interpolated"},
+    {"stack", "deploy", "[STACK]", 0, 1, false, deploy_flags, stack_deploy, "Create or update a stack and wait for it; STACK defaults to the file's name: key"},
     {"stack", "history", "STACK", 1, 1, false, ls_flags, stack_history, "List the revisions of a stack"},
-    {"stack", "logs", "STACK", 1, 1, false, logs_flags, logs_stack, "Show what all its services have written, interleaved"},
+    {"stack", "logs", "STACK", 1, 1, false, logs_flags, logs_stack, "Show the interleaved logs of a stack's services"},
     {"stack", "ls", "", 0, 0, false, ls_flags, stack_ls, "List stacks"},
     {"stack", "plan", "[STACK]", 0, 1, false, plan_flags, stack_plan, "Show what `stack deploy` would change, why, and where tasks would go"},
     {"stack", "ps", "STACK", 1, 1, false, ps_flags, stack_ps, "List the tasks of a stack"},
-    {"stack", "restart", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_restart, "Replace the tasks of its services, each by its rules for updates"},
-    {"stack", "rm", "STACK [STACK...]", 1, ARGS_ANY, false, rm_flags, stack_rm, "Remove stacks; their volumes stay"},
-    {"stack", "rollback", "STACK[@REVISION]", 1, 1, false, apply_flags, stack_rollback, "Go back to a revision, secrets and configs too; without one, to the good one before the last"},
-    {"stack", "run", "STACK SERVICE [COMMAND] [ARG...]", 2, ARGS_ANY, true, run_flags, stack_run, "Run one command as a task of the service would; ends with its exit code"},
+    {"stack", "restart", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_restart, "Restart a stack's services, each with its update policy"},
+    {"stack", "rm", "STACK [STACK...]", 1, ARGS_ANY, false, rm_flags, stack_rm, "Remove stacks and keep their volumes"},
+    {"stack", "rollback", "STACK[@REVISION]", 1, 1, false, apply_flags, stack_rollback, "Restore a revision with its secrets and configs (default: the previous good one)"},
+    {"stack", "run", "STACK SERVICE [COMMAND] [ARG...]", 2, ARGS_ANY, true, run_flags, stack_run, "Run a one-off command with a service's settings, and exit with its code"},
     {"stack", "services", "STACK", 1, 1, false, services_flags, stack_list_services, "List the services of a stack"},
-    {"stack", "start", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_start, "Start what `stack stop` has stopped"},
-    {"stack", "stop", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_stop, "End the tasks of its services, and keep all else"},
+    {"stack", "start", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_start, "Start a stack that `stack stop` stopped"},
+    {"stack", "stop", "STACK [SERVICE...]", 1, ARGS_ANY, false, life_flags, stack_stop, "Stop a stack's tasks and keep everything else"},
     {0},
 };
 /* clang-format on */

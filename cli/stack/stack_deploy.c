@@ -91,7 +91,8 @@ static int put_file(struct target *t, struct pipeline *p, const struct stack_kin
         dockers_file_query(&q, kind, change);
     if (pipeline_call(p, "POST", &q, body, NULL, &answer, e) < 0) {
         if (strstr(e->msg, "only updates to Labels") != NULL)
-            (void)err_wrap(e, "this daemon never changes data: give it another `name` in the file");
+            (void)err_wrap(
+                e, "this daemon cannot change the data: give it another `name` in the file");
         return err_wrap(e, "%s %s", kind->word, name);
     }
     target_name_version(file, spec_text(json_get(answer, "ID") != NULL ? answer : change, "ID"));
@@ -166,7 +167,7 @@ static int keep(struct pipeline *p, const char *name, json_t *wanted, const char
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
     if (post_revision(p, name, wanted, action, opts_text(p->o, "message"), changes, &answer, e) < 0)
-        return err_wrap(e, "keep the revision");
+        return err_wrap(e, "save the revision");
     json_t *number = json_get(answer, "Revision");
     if (json_is_true(json_get(answer, "Done"))) { /* the first answer was lost; the turn is ours */
         json_decref(STEAL(answer));
@@ -301,9 +302,10 @@ static int roll_back(struct pipeline *p, struct err *e)
     if (rv != 0)
         return rv == STACK_RERUN_OVER ? 0 : rv;
     if (number == 0 && (number = revision_before(p->history)) == 0)
-        return err_set(e, ERR_NOT_FOUND,
-                       "stack %s has no good revision before its last: see `%s stack history %s`",
-                       stack, p->a->prog, stack);
+        return err_set(
+            e, ERR_NOT_FOUND,
+            "stack %s has no successful revision before its latest: see `%s stack history %s`",
+            stack, p->a->prog, stack);
     /* Before the turn: nobody is superseded for the sake of a mistyped number. */
     if (stack_read_revision(p, (json_int_t)number, &t.wanted, e) < 0)
         return e->code;

@@ -162,8 +162,8 @@ static int load(struct target *t, const char *path, json_t **ret, struct err *e)
     json_t *saved = *ret = json_parse(buf_str(&text), text.len, NULL);
     if (strcmp(spec_text(saved, "Format"), FORMAT) != 0 || spec_text(saved, "Stack")[0] == '\0' ||
         !json_is_object(json_get(saved, "Wanted")) || !json_is_array(json_get(saved, "Changes")))
-        return err_set(e, ERR_INVALID, "%s is not what `stack plan -o` of this version writes",
-                       path);
+        return err_set(e, ERR_INVALID,
+                       "%s is not a plan written by `stack plan -o` of this version", path);
     t->wanted = json_incref(json_get(saved, "Wanted"));
     t->data = json_pack("{sO*}", "Configs", json_get(saved, "Configs"));
     t->prunes = json_is_true(json_get(saved, "Prune"));
@@ -217,7 +217,8 @@ static int check_unmoved(struct target *t, struct pipeline *p, const json_t *sav
     if (names.len == 0)
         return 0;
     return err_set(e, ERR_CONFLICT,
-                   "not as when the plan was made: %s; nothing was changed: make a new plan",
+                   "the plan is outdated, because these have changed: %s; nothing was applied: "
+                   "create a new plan",
                    buf_str(&names));
 }
 

@@ -48,8 +48,9 @@ static int report(struct pipeline *p, const json_t *revision, const struct endin
     rerun_tell(p->a);
     json_object_set(p->summary, "Revision", number);
     if (ending == NULL) {
-        (void)err_set(e, ERR_UNKNOWN, "stack %s has been changed since: see `%s stack history %s`",
-                      p->stack, p->a->prog, p->stack);
+        (void)err_set(e, ERR_UNKNOWN,
+                      "stack %s was changed in the meantime: see `%s stack history %s`", p->stack,
+                      p->a->prog, p->stack);
         return pipeline_end_with(p, EXIT_SUPERSEDED, "superseded");
     }
     CLEANUP(freep)
@@ -59,7 +60,7 @@ static int report(struct pipeline *p, const json_t *revision, const struct endin
     int rv = pipeline_end_with(p, ending->exit_code, ending->outcome);
     if (ending->exit_code == EXIT_DONE)
         return STACK_RERUN_OVER;
-    return err_set(e, rv, "stack %s was not as wanted: %s", p->stack, ending->outcome);
+    return err_set(e, rv, "stack %s did not converge: %s", p->stack, ending->outcome);
 }
 
 /* From the revision, not from the files: a tag may have moved. */

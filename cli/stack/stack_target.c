@@ -80,13 +80,13 @@ static int check_external_network(struct app *a, const char *name, struct err *e
     int rv = app_getf(a, "/networks/%s", name, &network, e);
     if (rv == ERR_NOT_FOUND)
         return err_set(e, rv,
-                       "network \"%s\" is declared as external, but could not be found: make "
-                       "it first, with `%s network create -d overlay`",
+                       "network \"%s\" is declared as external, but could not be found: create it "
+                       "first, with `%s network create -d overlay`",
                        name, a->prog);
     if (rv == 0 && strcmp(spec_text(network, "Scope"), "swarm") != 0)
         return err_set(e, ERR_PRECONDITION,
-                       "network \"%s\" is declared as external, but is one of this node alone: "
-                       "a stack needs one of the swarm",
+                       "network \"%s\" is declared as external, but is local to this node: a stack "
+                       "needs a swarm-scoped network",
                        name);
     return rv;
 }
@@ -145,10 +145,10 @@ static int find_external_files(struct target *t, struct app *a, const struct sta
         if (find(a, kind, name, &found, e) < 0)
             return e->code;
         if (found == NULL)
-            return err_set(
-                e, ERR_NOT_FOUND,
-                "%s not found: %s; it is declared as external: make it first, with `%s %s create`",
-                kind->word, name, a->prog, kind->word);
+            return err_set(e, ERR_NOT_FOUND,
+                           "%s not found: %s; it is declared as external: create it first, with "
+                           "`%s %s create`",
+                           kind->word, name, a->prog, kind->word);
         json_object_set_new(known, name, json_true());
         target_fill_id(t, kind->key, name, spec_text(found, kind->id));
     }
@@ -317,8 +317,8 @@ int target_check_placement(const struct target *t, struct pipeline *p, struct er
         if (unplaced == 0)
             continue;
         (void)err_set(e, ERR_UNKNOWN,
-                      "service %s: %lld of its tasks would have %s; nothing was changed. With "
-                      "--detach it is deployed all the same, and they wait for a node",
+                      "service %s: %lld of its tasks would have %s; nothing was changed. Use "
+                      "--detach to deploy anyway and leave them pending",
                       spec_text(change, "Name"), unplaced, spec_text(change, "Placement.Why"));
         return pipeline_end_with(p, EXIT_PLACEMENT, "no place");
     }

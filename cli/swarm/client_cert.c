@@ -45,7 +45,7 @@ static int check_unused(const char *dir, struct err *e)
     for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
         CLEANUP(freep) char *path = xasprintf("%s/%s", dir, files[i]);
         if (access(path, F_OK) == 0)
-            return err_set(e, ERR_EXISTS, "%s is there already: choose another --out", path);
+            return err_set(e, ERR_EXISTS, "%s already exists: choose another --out", path);
     }
     return 0;
 }
@@ -76,7 +76,7 @@ static int create_with(struct app *a, const struct opts *o, const char *key, str
     }
     if (write_pem(dir, "ca.pem", spec_text(answer, "Root"), 0644, e) < 0 ||
         write_pem(dir, "cert.pem", spec_text(answer, "Certificate"), 0644, e) < 0)
-        return err_wrap(e, "%s was made and is of no use (revoke it)", name);
+        return err_wrap(e, "%s was issued but could not be saved (revoke it)", name);
     CLEANUP(freep) char *whole = realpath(dir, NULL);
     CLEANUP(freep) char *end = app_escaped(spec_text(answer, "ExpiresAt"));
     (void)fprintf(
@@ -149,9 +149,10 @@ static int cert_revoke(struct app *a, const struct opts *o, struct err *e)
 }
 
 static const struct flag create_own[] = {
-    {"role", 0, FLAG_TEXT, "role", "What it may do: admin, deploy or read", NULL},
-    {"out", 'o', FLAG_TEXT, "directory", "Where ca.pem, cert.pem and key.pem go (./NAME)", NULL},
-    {"expiry", 0, FLAG_TEXT, "duration", "How long it lasts (8760h, a year)", "8760h"},
+    {"role", 0, FLAG_TEXT, "role", "Role of the client: admin, deploy or read", NULL},
+    {"out", 'o', FLAG_TEXT, "directory",
+     "Directory for ca.pem, cert.pem and key.pem (default ./NAME)", NULL},
+    {"expiry", 0, FLAG_TEXT, "duration", "Validity period (default 8760h, one year)", "8760h"},
     {0},
 };
 static const struct flag ls_own[] = {
@@ -163,9 +164,9 @@ static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
 
 const struct command client_cert_commands[] = {
     /* clang-format off */
-    {"client-cert", "create", "NAME", 1, 1, false, create_flags, cert_create, "Make a key here, and have the swarm certify it"},
+    {"client-cert", "create", "NAME", 1, 1, false, create_flags, cert_create, "Generate a private key and have the swarm issue a client certificate for it"},
     {"client-cert", "ls", "", 0, 0, false, ls_flags, cert_ls, "List client certificates"},
-    {"client-cert", "revoke", "NAME [NAME...]", 1, ARGS_ANY, false, NULL, cert_revoke, "End certificates now, and their open connections"},
+    {"client-cert", "revoke", "NAME [NAME...]", 1, ARGS_ANY, false, NULL, cert_revoke, "Revoke client certificates and close their open connections"},
     {0},
     /* clang-format on */
 };

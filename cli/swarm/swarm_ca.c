@@ -42,7 +42,7 @@ static int read_pem(json_t *spec, const char *path_in_spec, const struct opts *o
 int swarm_ca_ask(json_t *spec, const struct opts *o, struct err *e)
 {
     if (opts_is_set(o, "ca-cert") != opts_is_set(o, "ca-key"))
-        return err_set(e, ERR_INVALID, "--ca-cert and --ca-key go together");
+        return err_set(e, ERR_INVALID, "--ca-cert and --ca-key must be given together");
     if (!opts_is_set(o, "ca-cert"))
         spec_set(spec, "CAConfig.ForceRotate",
                  json_integer(json_integer_value(spec_get(spec, "CAConfig.ForceRotate")) + 1));
@@ -68,7 +68,7 @@ static char *progress_text(const json_t *swarm, const json_t *nodes)
     if (x509_subject_base64(spec_text(swarm, "TLSInfo.TrustRoot"), &subject, &key, NULL) < 0 ||
         strcmp(key, issuer) != 0) /* the swarm's own root is still the old one */
         return xasprintf("%zu/%zu nodes have a certificate of the new root", signed_for, all);
-    return xasprintf("%zu/%zu nodes trust no other root", trusting, all);
+    return xasprintf("%zu/%zu nodes trust only the new root", trusting, all);
 }
 
 /* Takes `text`; says it unless it is what was said last. */
@@ -119,16 +119,17 @@ int swarm_ca_follow(struct app *a, const struct opts *o, struct err *e)
     struct shown shown = {0};
     int rv = 0;
     if (!quiet)
-        (void)fprintf(a->err,
-                      "With a new root the join tokens change, and all client certificates are "
-                      "revoked.\nWhen it is there: `%s join-token`, `swarm client-cert create`.\n",
-                      app_swarm(a));
+        (void)fprintf(
+            a->err,
+            "With a new root the join tokens change, and all client certificates are "
+            "revoked.\nAfter the rotation, run: `%s join-token`, `swarm client-cert create`.\n",
+            app_swarm(a));
     for (bool is_over = opts_switch(o, "detach"); !is_over;) {
         CLEANUP(json_decrefp) json_t *swarm = NULL;
         rv = app_get(a, "/swarm", &swarm, e);
         is_over = rv < 0 || !json_is_true(json_get(swarm, "RootRotationInProgress"));
         if (rv < 0) {
-            (void)err_wrap(e, "the rotation goes on unwatched");
+            (void)err_wrap(e, "the rotation continues in the background");
         } else if (is_over) {
             swarm_ca_print_root(a, spec_text(swarm, "TLSInfo.TrustRoot"));
         } else {

@@ -74,16 +74,20 @@ static int audit(struct app *a, const struct opts *o, struct err *e)
 
 static const struct flag own[] = {
     {"filter", 'f', FLAG_LIST, "filter",
-     "who=, role=, result=ok|refused|failed|unknown; how action=, object= or from= begins", NULL},
-    {"since", 0, FLAG_TEXT, "string", "Since a time, or how long ago (42m)", NULL},
-    {"until", 0, FLAG_TEXT, "string", "Until a time, or how long ago", NULL},
-    {"tail", 'n', FLAG_TEXT, "number", "The newest so many, 10000 at most (100)", "100"},
+     "Filter by who=, role=, result=ok|refused|failed|unknown, or a prefix of action=, object= or "
+     "from=",
+     NULL},
+    {"since", 0, FLAG_TEXT, "string", "Show entries since a timestamp or a relative time (42m)",
+     NULL},
+    {"until", 0, FLAG_TEXT, "string", "Show entries until a timestamp or a relative time", NULL},
+    {"tail", 'n', FLAG_TEXT, "number",
+     "Number of newest entries to show (default 100, at most 10000)", "100"},
     {0},
 };
 static const struct flag *const flags[] = {own, format_flags, NULL};
 
 const struct command audit_commands[] = {
     {"", "audit", "", 0, 0, false, flags, audit,
-     "Show who changed what through this node, and who was refused"},
+     "Show this node's audit log of changes and denied requests"},
     {0},
 };

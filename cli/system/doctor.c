@@ -172,8 +172,8 @@ void doctor_warn_of_data_path(struct app *a)
     if (get_measurement(a, "/swarm.v1/doctor/data-path", &answer, &e) < 0 ||
         json_array_size(json_get(answer, "Problems")) == 0)
         return;
-    (void)fputs("Warning: the data path is closed, so that containers on this node cannot reach "
-                "those on others:\n",
+    (void)fputs("Warning: the data path is blocked, so containers on this node cannot reach those "
+                "on other nodes:\n",
                 a->err);
     json_array_foreach(json_get(answer, "Problems"), i, problem) {
         CLEANUP(freep)
@@ -184,8 +184,8 @@ void doctor_warn_of_data_path(struct app *a)
 }
 
 static const struct flag own_flags[] = {
-    {"local", 0, FLAG_SWITCH, NULL, "Check this host only, also on a manager", NULL},
-    {"strict", 0, FLAG_SWITCH, NULL, "Exit with 1 on warnings too", NULL},
+    {"local", 0, FLAG_SWITCH, NULL, "Check only this host, even on a manager", NULL},
+    {"strict", 0, FLAG_SWITCH, NULL, "Exit with code 1 on warnings too", NULL},
     {0},
 };
 static const struct flag *const flags[] = {own_flags, format_flags, NULL};

@@ -248,9 +248,10 @@ static int system_dial_stdio(struct app *a, const struct opts *o, struct err *e)
 }
 
 static const struct flag events_own[] = {
-    {"filter", 'f', FLAG_LIST, "filter", "Only those that match: KEY=VALUE", NULL},
-    {"since", 0, FLAG_TEXT, "string", "Events since a time, or how long ago (42m)", NULL},
-    {"until", 0, FLAG_TEXT, "string", "Events until a time, then quit", NULL},
+    {"filter", 'f', FLAG_LIST, "filter", "Filter the output: KEY=VALUE", NULL},
+    {"since", 0, FLAG_TEXT, "string", "Show events since a timestamp or a relative time (42m)",
+     NULL},
+    {"until", 0, FLAG_TEXT, "string", "Show events until this time, then exit", NULL},
     {0},
 };
 static const struct flag *const events_flags[] = {events_own, format_flags, NULL};
@@ -259,10 +260,10 @@ static const struct flag *const object_flags[] = {format_object_flags, NULL};
 const struct command system_commands[] = {
     /* clang-format off */
     {"system", "dial-stdio", "", 0, 0, false, NULL, system_dial_stdio, "Connect stdin and stdout to the API (for ssh)"},
-    {"system", "events", "", 0, 0, false, events_flags, system_events, "Show events as they come"},
-    {"system", "info", "", 0, 0, false, object_flags, system_info, "Show the daemon and its node"},
+    {"system", "events", "", 0, 0, false, events_flags, system_events, "Stream events"},
+    {"system", "info", "", 0, 0, false, object_flags, system_info, "Show information about the daemon and its node"},
     {"", "version", "", 0, 0, false, object_flags, system_version, "Show the versions of this program and the daemon"},
-    {"", "ping", "", 0, 0, false, NULL, system_ping, "Ask whether the daemon answers"},
+    {"", "ping", "", 0, 0, false, NULL, system_ping, "Check that the daemon responds"},
     {0},
     /* clang-format on */
 };

@@ -24,6 +24,6 @@ static const struct flag *const inspect_flags[] = {format_object_flags, NULL};
 const struct command task_commands[] = {
     {"task", "ls", "", 0, 0, false, ls_flags, task_ls, "List tasks"},
     {"task", "inspect", "TASK [TASK...]", 1, ARGS_ANY, false, inspect_flags, task_inspect,
-     "Show all that is known of tasks"},
+     "Show the details of tasks"},
     {0},
 };

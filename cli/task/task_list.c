@@ -19,9 +19,9 @@
 
 const struct flag task_list_flags[] = {
     {"filter", 'f', FLAG_LIST, "filter",
-     "Only those that match: desired-state=, id=, label=, name=, node=, service=", NULL},
-    {"no-resolve", 0, FLAG_SWITCH, NULL, "Ids instead of names", NULL},
-    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not cut anything", NULL},
+     "Filter by desired-state=, id=, label=, name=, node= or service=", NULL},
+    {"no-resolve", 0, FLAG_SWITCH, NULL, "Show IDs instead of names", NULL},
+    {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
     {0},
 };

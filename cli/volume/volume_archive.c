@@ -18,7 +18,7 @@
 
 const struct flag volume_backup_flags[] = {
     {"node", 0, FLAG_TEXT, "node",
-     "The node whose copy to read (default: the one that has the volume)", NULL},
+     "Node whose copy to read (default: the node that has the volume)", NULL},
     {"output", 'o', FLAG_TEXT, "file", "Write to this file instead of standard output", "-"},
     {0},
 };
@@ -26,7 +26,7 @@ const struct flag volume_backup_flags[] = {
 const struct flag volume_restore_flags[] = {
     {"force", 'f', FLAG_SWITCH, NULL, "Replace the files of an existing volume", NULL},
     {"node", 0, FLAG_TEXT, "node",
-     "Where to restore it (default: the node that has the volume, or this host)", NULL},
+     "Node to restore to (default: the node that has the volume, or this host)", NULL},
     {0},
 };
 

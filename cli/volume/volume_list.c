@@ -12,11 +12,10 @@
 
 const struct flag volume_list_flags[] = {
     {"filter", 'f', FLAG_LIST, "filter",
-     "Only those that match: dangling=, driver=, name=, node=, state=; label= implies --local",
-     NULL},
-    {"local", 0, FLAG_SWITCH, NULL, "Only this host's volumes, anonymous ones too, as docker does",
-     NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only names", NULL},
+     "Filter by dangling=, driver=, name=, node= or state=; label= implies --local", NULL},
+    {"local", 0, FLAG_SWITCH, NULL,
+     "List only this host's volumes, including anonymous ones, as docker does", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display names", NULL},
     {0},
 };
 

@@ -137,7 +137,7 @@ int backup_recipient_new(struct backup_part passphrase, uint8_t cost, struct bac
 {
     struct backup_recipient r = {.cost = cost};
     if (RAND_bytes(r.salt, sizeof(r.salt)) != 1)
-        return x509_error(e, ERR_INTERNAL, "make a salt");
+        return x509_error(e, ERR_INTERNAL, "generate a salt");
     CLEANUP(pkey_freep) EVP_PKEY *key = private_key_of(passphrase, r.salt, cost);
     if (!public_key_of(key, r.public_key))
         return x509_error(e, ERR_INTERNAL, "derive a key from the passphrase");
@@ -230,7 +230,8 @@ int backup_write(const struct backup_header *h, const struct backup_recipient *t
     for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
         length += PART_LENGTH_BYTES + parts[i].len;
     if (length > BACKUP_BYTES_MAX - OVERHEAD_BYTES)
-        return err_set(e, ERR_LIMIT, "the state has %zu bytes, too many for a backup", length);
+        return err_set(e, ERR_LIMIT, "the state has %zu bytes, which is too large for a backup",
+                       length);
     uint8_t *p = buf_reserve(ret, OVERHEAD_BYTES + length);
     put_header(p, h, to);
     put_number(p + AT_LENGTH, 8, length);
@@ -286,7 +287,8 @@ static int check_whole(const struct buf *file, struct err *e)
     uint64_t length = get_number(file->data + AT_LENGTH, 8);
     if (is_intact && format != BACKUP_FORMAT)
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "the backup has format %" PRIu64 ", this version reads format %d: upgrade",
+                       "the backup has format %" PRIu64
+                       ", this version reads format %d: upgrade Swarm on this host",
                        format, BACKUP_FORMAT);
     if (length != file->len - OVERHEAD_BYTES)
         return err_set(e, ERR_CORRUPT,
@@ -337,11 +339,13 @@ int backup_open(struct buf *file, const uint8_t key[BACKUP_KEY_BYTES], struct ba
     struct backup_part rest = {file->data + HEADER_BYTES, file->len - OVERHEAD_BYTES};
     struct backup_contents c;
     if (!run_cipher(file, key, DECRYPT))
-        return err_set(e, ERR_DENIED,
-                       "wrong passphrase: the backup was made with another one, or was forged");
+        return err_set(
+            e, ERR_DENIED,
+            "wrong passphrase: the backup was encrypted with another one, or was tampered with");
     if (!take_part(&rest, &c.manifest) || !take_part(&rest, &c.node_key) ||
         !take_part(&rest, &c.snapshot) || rest.len != 0)
-        return err_set(e, ERR_CORRUPT, "the backup is damaged: its parts do not add up");
+        return err_set(e, ERR_CORRUPT,
+                       "the backup is damaged: the sizes of its parts are inconsistent");
     *ret = c;
     return 0;
 }

@@ -60,7 +60,7 @@ int x509_key_new(char **ret_pem, struct err *e)
 {
     CLEANUP(pkey_freep) EVP_PKEY *key = EVP_EC_gen("P-256");
     return key != NULL ? x509_key_to_pem(key, ret_pem, e)
-                       : x509_error(e, ERR_INTERNAL, "make a key");
+                       : x509_error(e, ERR_INTERNAL, "generate a key");
 }
 
 static int no_passphrase(char *buf, int size, int rwflag, void *arg)
@@ -98,7 +98,7 @@ int x509_csr_new(const char *key_pem, uint8_t **ret_der, size_t *ret_len, struct
     if (req == NULL || X509_REQ_set_version(req, X509_REQ_VERSION_1) != 1 ||
         X509_REQ_set_pubkey(req, key) != 1 || X509_REQ_sign(req, key, EVP_sha256()) <= 0 ||
         (len = i2d_X509_REQ(req, &der)) <= 0)
-        return x509_error(e, ERR_INTERNAL, "make a certificate request");
+        return x509_error(e, ERR_INTERNAL, "create a certificate request");
     *ret_der = xmemdup(der, (size_t)len);
     *ret_len = (size_t)len;
     OPENSSL_free(der);
@@ -154,7 +154,8 @@ int x509_root_new(const char *key_pem, const char *common_name, int64_t not_befo
               x509_add_extension(c, c, NID_key_usage, "critical,keyCertSign,cRLSign") &&
               x509_add_extension(c, c, NID_subject_key_identifier, "hash") &&
               X509_sign(c, key, EVP_sha256()) > 0;
-    return ok ? x509_to_pem(c, ret_pem, e) : x509_error(e, ERR_INTERNAL, "make a root certificate");
+    return ok ? x509_to_pem(c, ret_pem, e)
+              : x509_error(e, ERR_INTERNAL, "create a root certificate");
 }
 
 /* The public key of a request that is whole, self-signed, and P-256. Borrowed from `req`. */
@@ -225,7 +226,7 @@ static int other_names(const struct x509_grant *grant, char **ret, struct err *e
     for (const char *const *n = grant->server_names; n != NULL && *n != NULL; n++) {
         if (!x509_is_server_name(*n)) {
             buf_done(&b);
-            return err_set(e, ERR_INVALID, "\"%.100s\" is no name that a server can have", *n);
+            return err_set(e, ERR_INVALID, "\"%.100s\" is not a valid server name", *n);
         }
         buf_addf(&b, "%s%s:%s", b.len > 0 ? "," : "", ip_parse(*n, &ip) ? "IP" : "DNS", *n);
     }
@@ -330,8 +331,7 @@ int x509_node_id(X509 *c, struct id *ret, struct err *e)
         return ERR_UNAUTHENTICATED;
     if (memcmp(digest, id.b, ID_BYTES) != 0)
         return err_set(e, ERR_UNAUTHENTICATED,
-                       "the certificate names node %s, but is for another key than that node's",
-                       name);
+                       "the certificate names node %s, but its key is not that node's", name);
     *ret = id;
     return 0;
 }

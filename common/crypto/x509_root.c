@@ -41,15 +41,15 @@ static const char *what_is_wrong(X509 *c)
 {
     uint32_t flags = X509_get_extension_flags(c);
     if ((flags & EXFLAG_CA) == 0)
-        return "is no CA's: it lacks basicConstraints CA:TRUE";
+        return "is not a CA certificate: it lacks basicConstraints CA:TRUE";
     if ((X509_get_key_usage(c) & KU_KEY_CERT_SIGN) == 0)
-        return "may sign no certificates: its keyUsage lacks keyCertSign";
+        return "cannot sign certificates: its keyUsage lacks keyCertSign";
     if (X509_self_signed(c, 1) != 1)
         return "is not signed by its own key: it must be a root, not an intermediate";
     if (X509_get_pathlen(c) == 0)
-        return "has pathlen:0, so that it could never sign for the root that follows it";
+        return "has pathlen:0, so it cannot cross-sign the next root during a rotation";
     if (X509_get0_subject_key_id(c) == NULL)
-        return "lacks a subjectKeyIdentifier, by which it is told from other roots";
+        return "lacks a subjectKeyIdentifier, which distinguishes it from other roots";
     if (X509_get_ext_by_NID(c, NID_name_constraints, -1) >= 0)
         return "has nameConstraints, which the names of nodes and hosts would not meet";
     return NULL;
@@ -61,7 +61,8 @@ static int check_times(X509 *c, int64_t now_ns, struct err *e)
     if (x509_facts(c, &f, e) < 0)
         return ERR_INVALID;
     if (f.not_before_ns > now_ns)
-        return err_set(e, ERR_INVALID, "the CA certificate is not valid before %s, it is %s here",
+        return err_set(e, ERR_INVALID,
+                       "the CA certificate is not valid before %s, and this host's clock says %s",
                        time_rfc3339(f.not_before_ns).s, time_rfc3339(now_ns).s);
     if (f.not_after_ns < now_ns + X509_ROOT_DAYS_MIN * DAY_NS)
         return err_set(e, ERR_INVALID,
@@ -75,22 +76,22 @@ int x509_root_accept(const char *certificate_pem, const char *key_pem, int64_t n
 {
     if (strlen(certificate_pem) > 8 * X509_ROOT_BYTES_MAX ||
         strlen(key_pem) > 8 * X509_ROOT_BYTES_MAX)
-        return err_set(e, ERR_INVALID, "the CA certificate or its key is far too long to be one");
+        return err_set(e, ERR_INVALID, "the CA certificate or its key is too large");
     CLEANUP(x509_freep) X509 *c = x509_load(certificate_pem, NULL);
     if (c == NULL)
         return err_set(e, ERR_INVALID, "the CA certificate cannot be read: it must be PEM");
     if (strstr(x509_after_leaf(certificate_pem), "-----BEGIN CERTIFICATE") != NULL)
-        return err_set(e, ERR_INVALID,
-                       "the CA certificate cannot contain multiple certificates: give the root "
-                       "alone");
+        return err_set(
+            e, ERR_INVALID,
+            "the CA certificate cannot contain multiple certificates: provide only the root");
     CLEANUP(pkey_freep) EVP_PKEY *key = x509_load_key(key_pem, NULL);
     if (key == NULL)
         return err_set(e, ERR_INVALID,
                        "the CA key cannot be read: it must be PEM, without a passphrase");
     if (check_kind_of_key(key, e) < 0)
         return ERR_INVALID;
-    const char *wrong = X509_check_private_key(c, key) != 1 ? "is for another key than the CA key"
-                                                            : what_is_wrong(c);
+    const char *wrong =
+        X509_check_private_key(c, key) != 1 ? "does not match the CA key" : what_is_wrong(c);
     ERR_clear_error();
     if (wrong != NULL)
         return err_set(e, ERR_INVALID, "the CA certificate %s", wrong);
@@ -141,7 +142,8 @@ int x509_bridge(const char *root_pem, const char *root_key_pem, const char *next
               X509_add_ext(c, X509_get_ext(next, key_id), -1) == 1 &&
               x509_add_extension(c, root, NID_authority_key_identifier, "keyid:always") &&
               X509_sign(c, root_key, EVP_sha256()) > 0;
-    return ok ? x509_to_pem(c, ret_pem, e) : x509_error(e, ERR_INTERNAL, "sign for the next root");
+    return ok ? x509_to_pem(c, ret_pem, e)
+              : x509_error(e, ERR_INTERNAL, "cross-sign the next root");
 }
 
 static int verify(X509 *leaf, STACK_OF(X509) * shown, STACK_OF(X509) * trusted, int purpose,

@@ -47,10 +47,11 @@ int disk_threshold_parse(const char *text, struct disk_threshold *ret, struct er
         second != NULL && (memchr(text, '%', first) != NULL) == (strchr(second, '%') != NULL);
     if (is_one_kind_twice || !parse_part(text, first, &t) ||
         (second != NULL && !parse_part(second, strlen(second), &t)))
-        return err_set(e, ERR_INVALID,
-                       "\"%.100s\" is not an amount of free space: write a share (15%%), a size "
-                       "(20GiB), both (15%%,20GiB) for the lesser of them, or 0 to turn it off",
-                       text);
+        return err_set(
+            e, ERR_INVALID,
+            "\"%.100s\" is not an amount of free space: write a percentage (15%%), a size (20GiB), "
+            "both (15%%,20GiB) for the lesser of them, or 0 to turn it off",
+            text);
     *ret = t;
     return 0;
 }

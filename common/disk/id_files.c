@@ -121,7 +121,7 @@ static void on_worked(struct id_files *f)
         map_sets(&f->by_name, j->name, j);
     }
     if (f->error.code != 0) {
-        log_warn("%s: %s -> %s", f->what, f->error.msg, f->last_try ? "given up" : "again soon");
+        log_warn("%s: %s -> %s", f->what, f->error.msg, f->last_try ? "giving up" : "retrying");
         timer_start(&f->retry, f->closing ? 0 : RETRY_MS);
         f->last_try = f->closing;
     } else {

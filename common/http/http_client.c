@@ -202,7 +202,7 @@ static void take_end(struct http_client *c)
     } else if (c->stream == NULL && c->rv != ERR_EOF) {
         e = c->why;
     } else {
-        (void)err_set(&e, ERR_EOF, "the server closed the connection before it had answered");
+        (void)err_set(&e, ERR_EOF, "the server closed the connection before it responded");
     }
     fail(c, e.code, &e);
 }

@@ -204,7 +204,7 @@ int http_target_split(const char *target, char **ret_path, struct http_fields *r
     char *rest = path[n] == '?' ? xstrndup(path + n + 1, strcspn(path + n + 1, "#")) : xstrdup("");
     if (decoded == NULL || parse_query(rest, &query) < 0) {
         http_fields_done(&query);
-        return err_set(e, ERR_INVALID, "the request target has a broken escape");
+        return err_set(e, ERR_INVALID, "the request target has an invalid escape sequence");
     }
     *ret_path = STEAL(decoded);
     *ret_query = query;

@@ -152,12 +152,12 @@ static enum http_event bad(struct http_parse *m, struct err *e)
                       HTTP_MAX_TARGET_BYTES);
     } else if (why == HPE_HEADER_OVERFLOW || m->head_bytes > m->max_head_bytes) {
         m->status = 431;
-        (void)err_set(e, ERR_LIMIT, "the head is longer than %zu bytes", m->max_head_bytes);
+        (void)err_set(e, ERR_LIMIT, "the headers are longer than %zu bytes", m->max_head_bytes);
     } else {
         m->status = 400;
         (void)err_set(e, ERR_INVALID, "malformed HTTP: %s",
                       m->head_done && length_is_doubtful(m)
-                          ? "the length of the message is doubtful"
+                          ? "the length of the message is ambiguous"
                           : http_errno_description(why));
     }
     return HTTP_EVENT_BAD;

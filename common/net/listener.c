@@ -144,8 +144,8 @@ static void on_out_of_patience(struct timer *t)
 {
     struct arrival *a = CONTAINER_OF(t, struct arrival, patience);
     throttle_log(&a->ln->impatient, loop_now_ms(a->ln->loop), LOG_INFO,
-                 "listener %s: %s: no room for its handshake in time -> closed", a->ln->address,
-                 stream_peer_address(a->stream));
+                 "listener %s: %s: timed out waiting for a handshake slot -> closed",
+                 a->ln->address, stream_peer_address(a->stream));
     stream_close(a->stream);
 }
 
@@ -153,8 +153,8 @@ static void refuse(struct arrival *a)
 {
     struct listener *ln = a->ln;
     throttle_log(&ln->refused, loop_now_ms(ln->loop), LOG_WARN,
-                 "listener %s: %s: too many of its handshakes wait -> closed", ln->address,
-                 stream_peer_address(a->stream));
+                 "listener %s: %s: too many pending handshakes from this address -> closed",
+                 ln->address, stream_peer_address(a->stream));
     stream_close(a->stream);
 }
 
@@ -306,7 +306,7 @@ int listener_new_tcp(struct listener **ret, struct loop *l, const char *host, ui
         return err_set(e, ERR_INVALID, "listen on %s: not a numeric address", host);
     CLEANUP(closep) int fd = socket(ip.family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
-        return err_errno(e, errno, "make a socket for %s", host);
+        return err_errno(e, errno, "create a socket for %s", host);
     const int on = 1, off = 0;
     struct sockaddr_storage sa;
     socklen_t len = ip_to_sockaddr(ip, port, &sa);
@@ -367,22 +367,23 @@ static int remove_stale(const char *path, const struct sockaddr_un *sa, struct e
 {
     struct stat st;
     if (lstat(path, &st) < 0)
-        return errno == ENOENT ? 0 : err_errno(e, errno, "look at %s", path);
+        return errno == ENOENT ? 0 : err_errno(e, errno, "stat %s", path);
     if (!S_ISSOCK(st.st_mode))
-        return err_set(e, ERR_EXISTS, "listen on unix socket %s: a file is there, not a socket",
-                       path);
+        return err_set(e, ERR_EXISTS,
+                       "listen on unix socket %s: the path exists and is not a socket", path);
     /* Of the wrong type on purpose: a real connection would start a socket-activated service. */
     CLEANUP(closep) int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
-        return err_errno(e, errno, "make a socket");
+        return err_errno(e, errno, "create a socket");
     if (connect(fd, (const struct sockaddr *)sa, sizeof(*sa)) == 0 || errno == EPROTOTYPE)
-        return err_set(e, ERR_EXISTS, "listen on unix socket %s: somebody listens there already",
+        return err_set(e, ERR_EXISTS,
+                       "listen on unix socket %s: another process is already listening there",
                        path);
     if (errno != ECONNREFUSED)
-        return err_errno(e, errno, "see who listens on %s", path);
+        return err_errno(e, errno, "check for a listener on %s", path);
     if (unlink(path) < 0)
         return err_errno(e, errno, "remove the old socket %s", path);
-    log_info("listener unix://%s: left by a process that is gone -> replaced", path);
+    log_info("listener unix://%s: stale socket -> replaced", path);
     return 0;
 }
 
@@ -401,13 +402,13 @@ int listener_new_unix(struct listener **ret, struct loop *l, const char *path,
         return rv;
     CLEANUP(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
-        return err_errno(e, errno, "make a socket for %s", path);
+        return err_errno(e, errno, "create a socket for %s", path);
     if (bind(fd, (const struct sockaddr *)&sa, sizeof(sa)) < 0)
         return err_errno(e, errno, "listen on unix socket %s", path);
     /* Nobody gets in before listen(), so that the file never stands open with other rights. */
     if ((opt != NULL && opt->unix_set_group && lchown(path, (uid_t)-1, opt->unix_group) < 0) ||
         chmod(path, mode) < 0 || lstat(path, &st) < 0) {
-        rv = err_errno(e, errno, "set the rights of %s", path);
+        rv = err_errno(e, errno, "set the permissions of %s", path);
         (void)unlink(path);
         return rv;
     }

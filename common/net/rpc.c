@@ -190,9 +190,9 @@ uint64_t rpc_call(struct rpc *c, uint16_t method, const void *p, size_t n, uint3
     } else if (crowded) {
         decide(call, ERR_LIMIT, "too many calls in flight");
     } else if (n > c->opt.max_frame_bytes) {
-        decide(call, ERR_LIMIT, "the call is larger than a message may be");
+        decide(call, ERR_LIMIT, "the request exceeds the message size limit");
     } else if (!has_room(c, n)) {
-        decide(call, ERR_LIMIT, "too much waits to be sent");
+        decide(call, ERR_LIMIT, "the send queue is full");
     } else {
         send_frame(c, RPC_CALL, method, call->id, NULL, 0, p, n);
         if (timeout_ms > 0)
@@ -205,7 +205,7 @@ void rpc_cancel(struct rpc *c, uint64_t call_id)
 {
     struct call *call = map_get(&c->calls, &call_id, sizeof(call_id));
     if (call != NULL)
-        decide(call, ERR_CANCELED, "the call was given up");
+        decide(call, ERR_CANCELED, "the call was canceled");
 }
 
 /* ---- Answers to the peer's calls ---- */
@@ -220,7 +220,7 @@ static void answer(struct rpc *c, enum rpc_type type, uint64_t call_id, const vo
     if (c->closing || c->stream == NULL)
         return;
     if (!has_room(c, head_len + n)) {
-        end(c, ERR_LIMIT, "the peer does not read its answers");
+        end(c, ERR_LIMIT, "the peer does not read its responses");
         return;
     }
     send_frame(c, type, method, call_id, head, head_len, p, n);
@@ -231,7 +231,7 @@ static void answer(struct rpc *c, enum rpc_type type, uint64_t call_id, const vo
 void rpc_reply(struct rpc *c, uint64_t call_id, const void *p, size_t n)
 {
     if (n > c->opt.max_frame_bytes)
-        rpc_fail(c, call_id, ERR_LIMIT, "the answer is larger than a message may be");
+        rpc_fail(c, call_id, ERR_LIMIT, "the response exceeds the message size limit");
     else
         answer(c, RPC_REPLY, call_id, NULL, 0, p, n);
 }
@@ -259,9 +259,9 @@ static void on_call_frame(struct rpc *c, const struct rpc_frame *f)
     if (crowded)
         rpc_fail(c, f->call_id, ERR_LIMIT, "too many calls in flight");
     else if (stream_queued_bytes(c->stream) > c->opt.max_queued_bytes / 2)
-        rpc_fail(c, f->call_id, ERR_LIMIT, "too many answers wait to be read");
+        rpc_fail(c, f->call_id, ERR_LIMIT, "too many responses are waiting to be read");
     else if (c->ops->on_call == NULL)
-        rpc_fail(c, f->call_id, ERR_UNIMPLEMENTED, "this side takes no calls");
+        rpc_fail(c, f->call_id, ERR_UNIMPLEMENTED, "this peer does not accept calls");
     else
         c->ops->on_call(c, c->arg, f->method, f->call_id, f->payload, f->len);
 }
@@ -271,7 +271,7 @@ static void on_answer_frame(struct rpc *c, const struct rpc_frame *f)
     struct call *call = map_del(&c->calls, &f->call_id, sizeof(f->call_id));
     if (call == NULL) { /* it timed out, or was canceled: unless it never was */
         if (f->call_id > c->last_call_id)
-            end(c, ERR_CORRUPT, "the peer answers what nobody asked");
+            end(c, ERR_CORRUPT, "the peer sent a response to an unknown call");
         return;
     }
     rpc_reply_cb cb = call->cb;

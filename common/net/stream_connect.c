@@ -59,7 +59,7 @@ static char *tcp_peer_text(const struct stream *s)
     struct ip ip;
     uint16_t port;
     return tcp_peer(s, &ip, &port) ? host_port_text(ip_text(ip).s, port)
-                                   : xstrdup("a peer that has gone");
+                                   : xstrdup("a disconnected peer");
 }
 
 struct ip stream_peer_ip(const struct stream *s)
@@ -190,14 +190,14 @@ static int connect_unix(const char *path, struct err *e)
         len++;
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
-        return err_errno(e, errno, "make a socket for %s", path);
+        return err_errno(e, errno, "create a socket for %s", path);
     if (connect(fd, (const struct sockaddr *)&sa, len) == 0)
         return fd;
     int saved = errno;
     close(fd);
     if (saved == ECONNREFUSED || saved == EAGAIN)
         return err_set(e, ERR_UNAVAILABLE, "connect to unix socket %s: %s", path,
-                       saved == EAGAIN ? "too many are waiting" : "nobody listens");
+                       saved == EAGAIN ? "the listen backlog is full" : "no process is listening");
     return err_errno(e, saved, "connect to unix socket %s", path);
 }
 
@@ -246,7 +246,7 @@ struct stream *stream_from_fd(struct loop *l, int fd, const struct stream_option
     struct stat st;
     if (fstat(fd, &st) == 0 && (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))) {
         close(fd);
-        stream_begin_close(s, ERR_INVALID, "a file is no stream");
+        stream_begin_close(s, ERR_INVALID, "a regular file cannot be used as a stream");
         return s;
     }
     adopt(s, fd, is_tcp);

@@ -33,7 +33,7 @@ void throttle_log(struct throttle *t, uint64_t now_ms, enum log_level level, con
     (void)vsnprintf(line, sizeof(line), fmt, ap); /* a longer one is cut */
     va_end(ap);
     if (left_out > 0)
-        log_line(level, "%s (and %llu like it that were not told)", line,
+        log_line(level, "%s (%llu similar messages suppressed)", line,
                  (unsigned long long)left_out);
     else
         log_line(level, "%s", line);

@@ -31,9 +31,9 @@ static int spend(struct run *r, size_t bytes)
 {
     size_t max = r->use->work_max != 0 ? r->use->work_max : TEMPLATE_WORK_MAX;
     r->work += bytes;
-    return r->work <= max ? 0
-                          : err_set(r->err, ERR_LIMIT,
-                                    "template: it makes and moves more than %zu bytes", max);
+    return r->work <= max
+               ? 0
+               : err_set(r->err, ERR_LIMIT, "template: it processes more than %zu bytes", max);
 }
 
 static size_t size_of(const json_t *v)
@@ -50,8 +50,8 @@ static json_t *no_such_field(const struct run *r, const json_t *in, const char *
     json_t *value;
     json_object_foreach((json_t *)in, key, value)
         buf_addf(&known, "%s.%s", known.len > 0 ? ", " : "", key);
-    (void)err_set(r->err, ERR_INVALID, "template: there is no field .%s here; there are: %s", name,
-                  known.len > 0 ? buf_str(&known) : "none");
+    (void)err_set(r->err, ERR_INVALID, "template: there is no field .%s here; available fields: %s",
+                  name, known.len > 0 ? buf_str(&known) : "none");
     buf_done(&known);
     return NULL;
 }
@@ -68,8 +68,7 @@ static json_t *follow(const struct run *r, json_t *v, const char *fields)
         if (member == NULL && r->use->missing == TEMPLATE_MISSING_IS_ERROR)
             return no_such_field(r, at, name);
         if (member == NULL && !json_is_object(at) && !json_is_null(at)) {
-            (void)err_set(r->err, ERR_INVALID, "template: .%s: what it is asked of is no object",
-                          name);
+            (void)err_set(r->err, ERR_INVALID, "template: .%s: the value is not an object", name);
             return NULL;
         }
         if (member == NULL)
@@ -85,7 +84,7 @@ static json_t *look_up(struct run *r, const struct expr *x, const json_t *of)
 {
     if (json_is_string(of))
         return x->lookup->get(r->use->arg, json_string_value(of), r->err);
-    (void)err_set(r->err, ERR_INVALID, "template: %s wants a text", x->name);
+    (void)err_set(r->err, ERR_INVALID, "template: %s expects a string", x->name);
     return NULL;
 }
 

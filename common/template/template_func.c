@@ -121,7 +121,7 @@ static json_t *call_index(json_t *const *args, size_t n, struct err *e)
                 return wrong(e, "index out of range");
             at = json_array_get(at, (size_t)k);
         } else if (!json_is_null(at)) {
-            return wrong(e, "index wants an object and a string, or a list and a number");
+            return wrong(e, "index expects an object and a string, or a list and a number");
         }
         if (at == NULL || json_is_null(at))
             return json_string(""); /* Go's zero value of a string map */
@@ -136,7 +136,7 @@ static json_t *call_len(json_t *const *args, size_t n, struct err *e)
         return json_integer((json_int_t)json_string_length(args[0]));
     if (json_is_array(args[0]) || json_is_object(args[0]) || json_is_null(args[0]))
         return json_integer((json_int_t)(json_array_size(args[0]) + json_object_size(args[0])));
-    return wrong(e, "len wants a string, a list or an object");
+    return wrong(e, "len expects a string, a list or an object");
 }
 
 static json_t *call_print(json_t *const *args, size_t n, struct err *e)
@@ -212,7 +212,7 @@ static char *format_verb(const struct verb_spec *v, const json_t *arg)
 static json_t *call_printf(json_t *const *args, size_t n, struct err *e)
 {
     if (!json_is_string(args[0]))
-        return wrong(e, "printf wants a format first");
+        return wrong(e, "printf expects a format first");
     struct buf b = {0};
     size_t next = 1;
     for (const char *p = json_string_value(args[0]); *p != '\0';) {
@@ -228,8 +228,9 @@ static json_t *call_printf(json_t *const *args, size_t n, struct err *e)
         }
         if (v.verb == '\0' || strchr("sdvqxft", v.verb) == NULL || next >= n) {
             buf_done(&b);
-            return wrong(e, v.verb != '\0' && next >= n ? "printf has more verbs than arguments"
-                                                        : "printf knows %s %d %v %q %x %f and %t");
+            return wrong(e, v.verb != '\0' && next >= n
+                                ? "printf has more verbs than arguments"
+                                : "printf supports %s %d %v %q %x %f and %t");
         }
         CLEANUP(freep) char *text = format_verb(&v, args[next++]);
         if (v.zero && !v.left && v.verb != 's' && strlen(text) < (size_t)v.width)
@@ -284,7 +285,7 @@ static json_t *call_join(json_t *const *args, size_t n, struct err *e)
     struct buf b = {0};
     bool is_list = json_is_array(args[0]) || json_is_null(args[0]);
     if (is_list ? n != 2 : !json_is_string(args[0]))
-        return wrong(e, "join wants a list and a separator, or a separator and texts");
+        return wrong(e, "join expects a list and a separator, or a separator and strings");
     CLEANUP(freep) char *gap = text_of(args[is_list ? 1 : 0]);
     size_t count = is_list ? json_array_size(args[0]) : n - 1;
     for (size_t i = 0; i < count; i++) {
@@ -298,7 +299,7 @@ static json_t *call_split(json_t *const *args, size_t n, struct err *e)
 {
     (void)n;
     if (!json_is_string(args[0]) || !json_is_string(args[1]) || json_string_length(args[1]) == 0)
-        return wrong(e, "split wants a string and a separator");
+        return wrong(e, "split expects a string and a separator");
     const char *gap = json_string_value(args[1]);
     json_t *parts = json_array();
     const char *p = json_string_value(args[0]);
@@ -313,7 +314,7 @@ static json_t *call_truncate(json_t *const *args, size_t n, struct err *e)
 {
     (void)n;
     if (!json_is_integer(args[1]) || json_integer_value(args[1]) < 0)
-        return wrong(e, "truncate wants a string and a length");
+        return wrong(e, "truncate expects a string and a length");
     CLEANUP(freep) char *s = text_of(args[0]);
     json_int_t left = json_integer_value(args[1]);
     char *p = s;
@@ -330,7 +331,7 @@ static json_t *call_pad(json_t *const *args, size_t n, struct err *e)
     if (!json_is_integer(args[1]) || !json_is_integer(args[2]) || json_integer_value(args[1]) < 0 ||
         json_integer_value(args[2]) < 0 || json_integer_value(args[1]) > PRINTF_WIDTH_MAX ||
         json_integer_value(args[2]) > PRINTF_WIDTH_MAX)
-        return wrong(e, "pad wants a string and two small numbers");
+        return wrong(e, "pad expects a string and two small numbers");
     CLEANUP(freep) char *s = text_of(args[0]);
     return take_string(xasprintf("%*s%s%*s", (int)json_integer_value(args[1]), "", s,
                                  (int)json_integer_value(args[2]), ""));
@@ -373,7 +374,7 @@ static json_t *call_ne(json_t *const *args, size_t n, struct err *e)
         bool ok;                                                                                   \
         int order = compare(args[0], args[1], &ok);                                                \
         return ok ? json_boolean(order op 0)                                                       \
-                  : wrong(e, #name " wants two numbers or two strings");                           \
+                  : wrong(e, #name " expects two numbers or two strings");                         \
     }
 ORDER(lt, <)
 ORDER(le, <=)

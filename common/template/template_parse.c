@@ -146,7 +146,7 @@ static int parse_string(struct parser *ps, struct expr **ret)
     }
     if (ps->p >= ps->action_end) {
         buf_done(&b);
-        return bad(ps, "a string does not end");
+        return bad(ps, "unterminated string");
     }
     ps->p++;
     *ret = new_expr(EXPR_VALUE);
@@ -296,7 +296,7 @@ static int parse_pipeline(struct parser *ps, struct expr **ret)
             return ERR_INVALID;
         if (next->kind != EXPR_CALL) {
             expr_free(next);
-            return bad(ps, "behind | a function is expected");
+            return bad(ps, "expected a function after |");
         }
         add_arg(next, value);
         value = next;

@@ -120,7 +120,7 @@ int units_parse_cpus(const char *s, int64_t *ret_nano, struct err *e)
     const char *end;
     if (!plain_decimal(s, &cpus, &end) || *end != '\0')
         return err_set(e, ERR_INVALID,
-                       "invalid number of CPUs \"%s\": a decimal such as 0.5 or 2 is expected", s);
+                       "invalid number of CPUs \"%s\": expected a decimal such as 0.5 or 2", s);
     const char *dot = strchr(s, '.');
     if (dot != NULL && strlen(dot + 1) > 9)
         return err_set(e, ERR_INVALID, "invalid number of CPUs \"%s\": at most 9 decimals", s);
@@ -163,8 +163,7 @@ int units_parse_ratio(const char *s, double *ret, struct err *e)
     double v;
     const char *end;
     if (!plain_decimal(s, &v, &end) || *end != '\0' || v > 1)
-        return err_set(e, ERR_INVALID, "\"%s\" is not a ratio: a decimal from 0 to 1 is expected",
-                       s);
+        return err_set(e, ERR_INVALID, "\"%s\" is not a ratio: expected a decimal from 0 to 1", s);
     *ret = v;
     return 0;
 }
@@ -209,10 +208,10 @@ int units_parse_moment(const char *s, int64_t now_ns, char **ret, struct err *e)
         *ret = xasprintf("%" PRId64, (now_ns - ns) / NS_PER_S);
         return 0;
     }
-    return err_set(e, ERR_INVALID,
-                   "invalid time \"%s\": write 2026-11-23T20:41:46Z, unix seconds, or how long ago "
-                   "(42m)",
-                   s);
+    return err_set(
+        e, ERR_INVALID,
+        "invalid time \"%s\": write 2026-11-23T20:41:46Z, unix seconds, or a relative time (42m)",
+        s);
 }
 
 /* A number without the zeros behind its fraction: 1.50 -> 1.5, 2.00 -> 2. */

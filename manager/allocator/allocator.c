@@ -16,7 +16,7 @@
 #include "proto/network/network_address.h"
 
 #define MESSAGE       "pending task scheduling" /* as Docker says in this state */
-#define MESSAGE_WAITS "waiting for what it needs"
+#define MESSAGE_WAITS "waiting for network resources"
 
 /* So many are looked at in a turn: some ms. */
 #define TASKS_A_TURN    10000u
@@ -207,8 +207,9 @@ static int make_ingress(struct allocator *a, Change *c, struct err *e)
 {
     if (store_resource_named(a->store, RESOURCE__KIND__NETWORK, INGRESS_NAME) != NULL)
         return err_set(e, ERR_EXISTS,
-                       "no network is there for published ports, and another one has the name "
-                       "\"" INGRESS_NAME "\" -> make one (swarm network create --ingress NAME)");
+                       "there is no ingress network for published ports, and another network has "
+                       "the name \"" INGRESS_NAME
+                       "\" -> create one (swarm network create --ingress NAME)");
     Network *n = ingress_network();
     int rv = subnets_allocate(a->store, n, true, e);
     if (rv < 0) {
@@ -218,7 +219,7 @@ static int make_ingress(struct allocator *a, Change *c, struct err *e)
     struct id id = id_new(a->loop);
     change_require_network_free(c, id, n);
     change_put_resource(c, ingress_resource(id, n));
-    log_info("a service publishes a port, and there is no ingress network -> made");
+    log_info("a service publishes a port, and there is no ingress network -> created");
     return 0;
 }
 

@@ -21,7 +21,7 @@ static int check_container_id(const Attachment *a, struct err *e)
     if (a != NULL && strlen(a->container_id) == CONTAINER_ID_CHARS &&
         strspn(a->container_id, "0123456789abcdef") == CONTAINER_ID_CHARS)
         return 0;
-    return err_set(e, ERR_INVALID, "a container's id is %d hex digits", CONTAINER_ID_CHARS);
+    return err_set(e, ERR_INVALID, "a container id must be %d hex digits", CONTAINER_ID_CHARS);
 }
 
 static bool is_container_name(const char *s)
@@ -36,13 +36,13 @@ static bool is_container_name(const char *s)
 static int check_aliases(const NetworkAttachment *n, const char *name, struct err *e)
 {
     if (n->n_aliases > ATTACH_ALIASES_MAX)
-        return err_set(e, ERR_LIMIT, "a container has at most %d aliases on network %.100s",
+        return err_set(e, ERR_LIMIT, "a container can have at most %d aliases on network %.100s",
                        ATTACH_ALIASES_MAX, n->target);
     for (size_t i = 0; i < n->n_aliases; i++)
         if (!dns_name_is_valid(n->aliases[i]) && strcmp(n->aliases[i], name) != 0)
             return err_set(e, ERR_INVALID,
-                           "alias \"%.100s\" is no name that can be looked up: it has no spaces, "
-                           "and 1 to 63 characters between dots",
+                           "alias \"%.100s\" is not a valid DNS name: it must have no spaces, and "
+                           "1 to 63 characters between dots",
                            n->aliases[i]);
     return 0;
 }
@@ -58,7 +58,7 @@ static int check_request(const AttachRequest *q, struct err *e)
                        "allowed, and on a network of the swarm at most %d of them",
                        q->attachment->name, DNS_NAME_CHARS_MAX);
     if (q->n_networks == 0 || q->n_networks > TASK_NETWORKS_MAX)
-        return err_set(e, ERR_INVALID, "a container is attached to 1 to %d networks of the swarm",
+        return err_set(e, ERR_INVALID, "a container must be attached to 1 to %d swarm networks",
                        TASK_NETWORKS_MAX);
     for (size_t i = 0; rv == 0 && i < q->n_networks; i++)
         rv = check_aliases(q->networks[i], q->attachment->name, e);
@@ -80,8 +80,7 @@ AttachRequest *attach_read(uint16_t method, const uint8_t *p, size_t n, struct e
 {
     if (n > ATTACH_BYTES_MAX) {
         (void)err_set(e, ERR_LIMIT,
-                      "a container's networks with their aliases and options take more than %d "
-                      "bytes: give it fewer",
+                      "a container's networks, aliases and options exceed %d bytes: use fewer",
                       ATTACH_BYTES_MAX);
         return NULL;
     }
@@ -113,17 +112,17 @@ static size_t count_attachments(const struct store *s, const struct node *node)
 static int check_node(const struct store *s, const struct node *node, bool replaces, struct err *e)
 {
     if (!store_has_level(s, STORE_LEVEL_ATTACHMENTS))
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "not every manager of this swarm can attach containers to its networks yet: "
-                       "upgrade them all (the leader's log names those that are missing)");
+        return err_set(
+            e, ERR_UNIMPLEMENTED,
+            "not every manager of this swarm supports attaching containers to its networks yet: "
+            "upgrade all managers (the leader's log lists the outdated ones)");
     if (node == NULL || node->o->left)
         return err_set(e, ERR_PRECONDITION, "this node has left the swarm: join it again");
     if (!replaces && count_attachments(s, node) >= ATTACH_OF_NODE_MAX)
-        return err_set(
-            e, ERR_LIMIT,
-            "containers of this node have %d places on networks of the swarm, and can have no "
-            "more: stop some",
-            ATTACH_OF_NODE_MAX);
+        return err_set(e, ERR_LIMIT,
+                       "this node has reached the limit of %d container endpoints on swarm "
+                       "networks: stop or disconnect some containers",
+                       ATTACH_OF_NODE_MAX);
     return 0;
 }
 
@@ -132,18 +131,18 @@ static int check_network(const Resource *o, const struct node *node, struct err 
     const NodeDescription *d = node->o->description;
     if (o->network->ingress)
         return err_set(e, ERR_DENIED,
-                       "network %s not manually attachable: it carries published ports alone -> "
-                       "use another one, made with --attachable",
+                       "network %s not manually attachable: it is the ingress network; use another "
+                       "one, created with --attachable",
                        o->name);
     if (!o->network->attachable)
         return err_set(e, ERR_DENIED,
-                       "network %s not manually attachable: it is for services alone -> make it "
+                       "network %s not manually attachable: it is only for services; create it "
                        "with --attachable, or run this as a service",
                        o->name);
     if (o->network->encrypted && (d == NULL || d->esp_life == 0))
         return err_set(e, ERR_PRECONDITION,
-                       "it is encrypted, and this node's kernel has no ESP -> load the module "
-                       "esp4 and restart swarmd, or use another node");
+                       "it is encrypted, and this node's kernel has no ESP; load the module esp4 "
+                       "and restart swarmd, or use another node");
     return 0;
 }
 
@@ -185,7 +184,7 @@ static int find_place(const struct store *s, const struct node *node, const Netw
         return err_set(e, ERR_NOT_FOUND, "network %s not found", a->target);
     for (size_t i = 0; i < at; i++)
         if (places[i].network == r)
-            return err_set(e, ERR_INVALID, "network %s is named twice", r->o->name);
+            return err_set(e, ERR_INVALID, "network %s is specified twice", r->o->name);
     places[at] = (struct place){.network = r};
     rv = check_network(r->o, node, e);
     if (rv == 0 && a->ipv4_address[0] != '\0')

@@ -354,15 +354,14 @@ char *networks_why_none(struct networks *n, struct id network)
     struct network_view *v = networks_get(n, network);
     const struct resource *r = store_resource(n->store, network);
     if (v == NULL || r == NULL)
-        return xasprintf("network %s does not exist any more -> update the service",
-                         id_text(network).s);
+        return xasprintf("network %s no longer exists; update the service", id_text(network).s);
     const char *containers =
         r->o->network->attachable
             ? ", or fewer standalone containers (`ps --filter network=...` on each node shows them)"
             : "";
     char *why =
-        xasprintf("network %s is full: %u of %u addresses are in use -> add a subnet (swarm "
-                  "network extend %s), or run fewer tasks%s",
+        xasprintf("network %s is full: %u of %u addresses are in use; add a subnet (swarm network "
+                  "extend %s), or run fewer tasks%s",
                   r->o->name, v->addresses.used, v->addresses.usable, r->o->name, containers);
     if (!v->is_told)
         log_warn("%s", why);

@@ -102,8 +102,8 @@ static int refuse_taken(struct cidr cidr, const struct taken *by, struct err *e)
                        cidr_text(cidr).s, cidr_text(by->cidr).s);
     if (by->vni == 0)
         return err_set(e, ERR_INVALID,
-                       "subnet %s holds %s, the address of node %s: containers could not reach the "
-                       "node any more; choose another subnet",
+                       "subnet %s contains %s, the address of node %s: containers could no longer "
+                       "reach that node; choose another subnet",
                        cidr_text(cidr).s, ip_text(by->cidr.ip).s, by->name);
     return err_set(e, ERR_EXISTS, "subnet %s overlaps with %s of network %s", cidr_text(cidr).s,
                    cidr_text(by->cidr).s, by->name);
@@ -160,9 +160,9 @@ static int read_pools(const Cluster *c, struct pools *ret, struct err *e)
         bool is_good = cidr_parse(text, &v[i]) && v[i].ip.family == AF_INET && v[i].bits <= 30;
         v[i] = cidr_network(v[i]);
         if (!is_good || !is_for_hosts(v[i]))
-            return err_set(e, ERR_INVALID,
-                           "address pool \"%s\" of the cluster is no IPv4 network such as " POOL,
-                           text);
+            return err_set(
+                e, ERR_INVALID,
+                "address pool \"%s\" of the cluster is not an IPv4 network such as " POOL, text);
     }
     *ret = (struct pools){STEAL(v), n, prefix};
     return 0;
@@ -216,8 +216,8 @@ static int choose(const struct ground *g, bool is_ingress, Subnet *s, struct err
     free(far.v);
     int rv = is_chosen ? 0
                        : err_set(e, ERR_LIMIT,
-                                 "no subnet is free in the cluster's address pools (%s): name one "
-                                 "(--subnet), or remove a network that nobody needs",
+                                 "no subnet is free in the cluster's address pools (%s): specify "
+                                 "one (--subnet), or remove an unused network",
                                  buf_str(&names));
     buf_done(&names);
     free(pools.v);
@@ -254,10 +254,10 @@ static void choose_ipv6(const struct taken_list *t, Network *n)
 static int check_cidr(const struct taken_list *t, struct cidr c, struct err *e)
 {
     if (ip_is_none(c.ip) || !ip_equal(cidr_network(c).ip, c.ip))
-        return err_set(e, ERR_INVALID, "subnet %s is not the address of a network: %s is",
-                       cidr_text(c).s, cidr_text(cidr_network(c)).s);
+        return err_set(e, ERR_INVALID, "subnet %s is not a network address: use %s", cidr_text(c).s,
+                       cidr_text(cidr_network(c)).s);
     if (!is_for_hosts(c))
-        return err_set(e, ERR_INVALID, "subnet %s is not for hosts", cidr_text(c).s);
+        return err_set(e, ERR_INVALID, "subnet %s is in a reserved address range", cidr_text(c).s);
     const struct taken *by = find_overlap(t, c);
     return by != NULL ? refuse_taken(c, by, e) : 0;
 }
@@ -274,7 +274,7 @@ static int check_subnet(const struct taken_list *t, const Subnet *s, struct err 
     struct ip gateway = ip_from_v4(s->gateway);
     if (s->gateway != 0 &&
         (!cidr_contains(c, gateway) || ip_equal(gateway, c.ip) || ip_equal(gateway, cidr_last(c))))
-        return err_set(e, ERR_INVALID, "gateway %s is no host's address in subnet %s",
+        return err_set(e, ERR_INVALID, "gateway %s is not a usable host address in subnet %s",
                        ip_text(gateway).s, cidr_text(c).s);
     if (s->range_prefix != 0 &&
         (s->range_prefix < s->prefix || s->range_prefix > 32 || !cidr_contains(c, range.ip)))
@@ -288,7 +288,9 @@ static int check_vni(const struct taken_list *t, uint32_t vni, struct err *e)
     if (vni > NETWORK_VNI_MAX)
         return err_set(e, ERR_INVALID, "VNI %u is above %u", vni, NETWORK_VNI_MAX);
     const struct taken *by = find_vni(t, vni);
-    return by != NULL ? err_set(e, ERR_EXISTS, "VNI %u is that of network %s", vni, by->name) : 0;
+    return by != NULL
+               ? err_set(e, ERR_EXISTS, "VNI %u is already used by network %s", vni, by->name)
+               : 0;
 }
 
 /* ---------------------------------------------------------------- a network */
@@ -297,7 +299,8 @@ static int check_vni(const struct taken_list *t, uint32_t vni, struct err *e)
 static int allocate_subnets(struct ground *g, Network *n, size_t had, struct err *e)
 {
     if (n->n_subnets > NETWORK_SUBNETS_MAX)
-        return err_set(e, ERR_INVALID, "a network has at most %d subnets", NETWORK_SUBNETS_MAX);
+        return err_set(e, ERR_INVALID, "a network can have at most %d subnets",
+                       NETWORK_SUBNETS_MAX);
     if (n->n_subnets == 0) {
         n->subnets = xcalloc(1, sizeof(*n->subnets));
         n->subnets[0] = xmalloc(sizeof(*n->subnets[0]));
@@ -322,7 +325,8 @@ static int check_ipv6(const struct taken_list *t, const Network *n, struct err *
 {
     struct cidr c = network_subnet_ipv6(n);
     if (ip_is_none(c.ip) || c.bits < 8)
-        return err_set(e, ERR_INVALID, "an IPv6 subnet has 16 bytes and a prefix of 8 to 128 bits");
+        return err_set(e, ERR_INVALID,
+                       "an IPv6 subnet must have 16 bytes and a prefix of 8 to 128 bits");
     return check_cidr(t, c, e);
 }
 

@@ -139,7 +139,7 @@ int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, con
 {
     struct id cluster_id, key_id;
     if (cluster->ca == NULL || !id_from_bytes(cluster->id.data, cluster->id.len, &cluster_id))
-        return err_set(e, ERR_INTERNAL, "the cluster has no root");
+        return err_set(e, ERR_INTERNAL, "the cluster has no root CA");
     if (x509_csr_id(csr_der, csr_len, &key_id, e) < 0)
         return ERR_INVALID;
     if (!id_equal(key_id, node_id))
@@ -169,7 +169,7 @@ int ca_certify(const Cluster *cluster, struct loop *loop, const void *csr_der, s
     struct id cluster_id;
     assert(grant->use != X509_FOR_NODE);
     if (cluster->ca == NULL || !id_from_bytes(cluster->id.data, cluster->id.len, &cluster_id))
-        return err_set(e, ERR_INTERNAL, "the cluster has no root");
+        return err_set(e, ERR_INTERNAL, "the cluster has no root CA");
     struct id_text organization = id_text(cluster_id);
     struct x509_grant whole = *grant;
     whole.organization = organization.s;
@@ -197,15 +197,15 @@ int ca_identify_of_any_age(const struct store *store, X509 *certificate, const s
     struct x509_facts f;
     struct id cluster_id, named, node_id;
     if (certificate == NULL)
-        return err_set(e, ERR_UNAUTHENTICATED, "no certificate was shown");
+        return err_set(e, ERR_UNAUTHENTICATED, "no certificate was presented");
     if (cluster == NULL || !id_from_bytes(cluster->id.data, cluster->id.len, &cluster_id))
         return err_set(e, ERR_UNAVAILABLE, "this manager does not know its cluster yet");
     if (x509_facts(certificate, &f, e) < 0)
         return ERR_UNAUTHENTICATED;
     if (!id_parse(f.organization, &named) || !id_equal(named, cluster_id))
-        return err_set(e, ERR_UNAUTHENTICATED, "the certificate is of cluster %s, this is %s",
-                       f.organization[0] != '\0' ? f.organization : "(none)",
-                       id_text(cluster_id).s);
+        return err_set(
+            e, ERR_UNAUTHENTICATED, "the certificate belongs to cluster %s, but this is cluster %s",
+            f.organization[0] != '\0' ? f.organization : "(none)", id_text(cluster_id).s);
     if (x509_node_id(certificate, &node_id, e) < 0)
         return ERR_UNAUTHENTICATED;
     const struct node *node = store_node(store, node_id);
@@ -228,7 +228,8 @@ int ca_check_age(X509 *certificate, int64_t now_ns, struct err *e)
         return ERR_UNAUTHENTICATED;
     if (now_ns - f.not_after_ns > X509_CLOCKS_APART_NS)
         return err_set(e, ERR_UNAUTHENTICATED,
-                       "the certificate of node %s ended at %s, it is %s here: it must be renewed",
+                       "the certificate of node %s expired at %s (this host's clock says %s): it "
+                       "must be renewed",
                        f.common_name, time_rfc3339(f.not_after_ns).s, time_rfc3339(now_ns).s);
     return 0;
 }

@@ -80,7 +80,8 @@ static int try_out(const char *root, const char *next, const char *next_key, con
     CLEANUP(freep) char *chain = xasprintf("%s%s", leaf, bridge);
     if (x509_check_chain(chain, next, now_ns, e) < 0 ||
         x509_check_chain(chain, root, old_valid_ns, e) < 0)
-        return err_wrap(e, "TLS would not take what this CA certificate signs");
+        return err_wrap(e,
+                        "certificates signed by this CA certificate would fail TLS verification");
     return 0;
 }
 
@@ -98,8 +99,8 @@ static int bring(RootCa *ca, struct loop *loop, const char *next, const char *ne
     }
     if (x509_same_key(next, root))
         return err_set(e, ERR_INVALID,
-                       "the CA key is that of the swarm's present root: whoever has it could still "
-                       "sign. Make another key");
+                       "the CA key is the key of the swarm's current root, so anyone who has it "
+                       "could still sign certificates: generate a new key");
     CLEANUP(keyp_free) char *root_key = ca_text(ca->key_pem);
     CLEANUP(freep) char *bridge = NULL;
     int64_t now_ns = loop_wall_ns(loop);
@@ -120,7 +121,7 @@ int rotation_begin(Cluster *c, struct loop *loop, const char *certificate_pem, c
     int64_t now_ns = loop_wall_ns(loop);
     assert((certificate_pem == NULL) == (key_pem == NULL));
     if (c->ca == NULL)
-        return err_set(e, ERR_INTERNAL, "the cluster has no root");
+        return err_set(e, ERR_INTERNAL, "the cluster has no root CA");
     int rv = certificate_pem == NULL
                  ? ca_new_pair(now_ns, &next, &next_key, e)
                  : x509_root_accept(certificate_pem, key_pem, now_ns, &next, &next_key, e);

@@ -258,7 +258,7 @@ void dispatcher_on_call(struct dispatcher *d, const struct wire_ops *wire, void 
     else if (method == METHOD__LEAVE)
         session_on_leave(peer, call_id);
     else
-        wire->fail(conn, call_id, ERR_UNIMPLEMENTED, "the leader knows no such call");
+        wire->fail(conn, call_id, ERR_UNIMPLEMENTED, "the leader does not support this call");
 }
 
 void dispatcher_on_note(struct dispatcher *d, void *conn, struct id node, uint16_t method,

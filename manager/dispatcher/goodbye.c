@@ -20,8 +20,8 @@ static void on_look(struct timer *timer)
         timer_start(timer, LOOK_MS);
         return;
     }
-    log_warn("node %s: swarmd was stopped, and its host has not answered for %.1f s -> not waited "
-             "for any longer",
+    log_warn("node %s: swarmd was stopped, and its host has not answered for %.1f s -> no longer "
+             "waiting for it",
              dispatcher_name_of(p->dispatcher, p->id), (double)silent_ms / 1000);
     goodbye_end(p);
     p->excused_until_ms = 0;
@@ -41,7 +41,7 @@ void goodbye_begin(struct peer *p, uint64_t back_within_ms)
     p->excused_until_ms = now_ms + ms;
     peer_arm(p);
     throttle_log(&p->goodbyes, now_ms, LOG_INFO,
-                 "node %s: restarts, back within %.0f s -> nothing moves until then",
+                 "node %s: restarting, expected back within %.0f s -> no tasks move until then",
                  dispatcher_name_of(p->dispatcher, p->id), (double)ms / 1000);
     if (p->wire->watch_host == NULL)
         return;

@@ -112,11 +112,10 @@ static void look_at_addresses(struct peer *p, const char *addr, const char *data
     const struct node *owner = owner_of(p, data_addr);
     if (check_host_address(p->dispatcher->store, addr, &e) == 0 &&
         check_host_address(p->dispatcher->store, data_addr, &e) == 0 && owner != NULL)
-        (void)err_set(
-            &e, ERR_EXISTS,
-            "this host says that networks reach it at %s, which is node %s's address: not "
-            "done while that one is there",
-            data_addr, dispatcher_name_of(p->dispatcher, owner->id));
+        (void)err_set(&e, ERR_EXISTS,
+                      "this host reports the data path address %s, which belongs to node %s: it is "
+                      "ignored while that node is in the swarm",
+                      data_addr, dispatcher_name_of(p->dispatcher, owner->id));
     free(p->complaint);
     p->complaint = xstrdup(e.msg);
 }

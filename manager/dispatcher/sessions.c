@@ -33,8 +33,8 @@ static bool is_a_copy(struct peer *p, const SessionRequest *q, const struct wire
     if (strcmp(here, there) == 0)
         return false;
     CLEANUP(freep)
-    char *why = xasprintf("node %s is at %s, and comes from %s too: one of the two is a copy: let "
-                          "that one leave with --force, and join again",
+    char *why = xasprintf("node %s is at %s, and also connects from %s: one of the two hosts is a "
+                          "clone; on the clone, leave with --force and join again",
                           id_text(p->id).s, there, here);
     throttle_log(&p->copies, loop_now_ms(p->dispatcher->loop), LOG_WARN,
                  "%s -> the second is refused", why);
@@ -105,7 +105,7 @@ void session_on_begin(struct dispatcher *d, const struct wire_ops *wire, void *c
         peer_end_session(p, "replaced");
         p->wire->close(old);
     } else if (p->conn != NULL) {
-        peer_end_session(p, "begun again");
+        peer_end_session(p, "replaced by a new session");
     }
     p->wire = wire;
     p->conn = conn;

@@ -91,10 +91,9 @@ static void notice_own_stall(struct peer *p)
         return;
     uint64_t until_ms = now + t.down_ms + LIVENESS_NEW_LEADER_MS;
     if (d->stalled_until_ms <= now)
-        log_warn(
-            "dispatcher: this manager was stalled for at least %.1f s -> no silence counts for "
-            "%.1f s",
-            (double)(now - p->timer.due_ms) / 1000, (double)(until_ms - now) / 1000);
+        log_warn("dispatcher: this manager was stalled for at least %.1f s -> missed heartbeats "
+                 "are ignored for %.1f s",
+                 (double)(now - p->timer.due_ms) / 1000, (double)(until_ms - now) / 1000);
     if (d->stalled_until_ms < until_ms)
         d->stalled_until_ms = until_ms;
 }
@@ -125,8 +124,9 @@ static void note_suspect(struct dispatcher *d)
     if (!liveness_is_mass(d->window_suspects, d->peers.len) || d->hold_until_ms > now)
         return;
     d->hold_until_ms = now + LIVENESS_MASS_HOLD_MS;
-    log_warn("dispatcher: %zu of %zu nodes fell silent at once -> nothing moves for %d s",
-             d->window_suspects, d->peers.len, LIVENESS_MASS_HOLD_MS / 1000);
+    log_warn(
+        "dispatcher: %zu of %zu nodes stopped sending heartbeats at once -> no tasks move for %d s",
+        d->window_suspects, d->peers.len, LIVENESS_MASS_HOLD_MS / 1000);
 }
 
 /* A node that is heard again is no part of a mass silence. */
@@ -142,7 +142,8 @@ static void uncount_suspect(struct peer *p)
 static char *held_text(const struct dispatcher *d)
 {
     uint64_t left_ms = d->hold_until_ms - loop_now_ms(d->loop);
-    return xasprintf("no heartbeat; %zu of %zu nodes fell silent at once: nothing moves for %.0f s",
+    return xasprintf("no heartbeat; %zu of %zu nodes stopped sending heartbeats at once: no tasks "
+                     "move for %.0f s",
                      d->window_suspects, d->peers.len, (double)left_ms / 1000);
 }
 
@@ -267,7 +268,7 @@ void peer_heard(struct peer *p)
     p->down_told = false;
     if (p->suspect_told) {
         p->suspect_told = false;
-        log_info("node %s: is heard again -> ready", dispatcher_name_of(d, p->id));
+        log_info("node %s: heartbeats resumed -> ready", dispatcher_name_of(d, p->id));
         report_heard(p);
     } else if (p->heard_ms - p->reported_ms >= PEER_REPORT_AGAIN_MS) {
         check_again(p);

@@ -207,7 +207,7 @@ static bool is_news(struct statuses *s, struct id node, const StatusUpdate *u, s
     }
     if (!task_status_is_valid(u->status)) {
         throttle_log(&s->senseless, loop_now_ms(s->loop), LOG_WARN,
-                     "node %s: a status of task %s makes no sense -> ignored", id_text(node).s,
+                     "node %s: invalid status for task %s -> ignored", id_text(node).s,
                      id_text(*ret_task).s);
         return false;
     }
@@ -243,7 +243,9 @@ static void name_who_lagged(const struct statuses *s, struct id task, TaskStatus
     const char *names = has_room && s->lagged != NULL ? s->lagged(s->arg, task) : NULL;
     if (names == NULL)
         return;
-    CLEANUP(freep) char *error = xasprintf("stopped while %s still led clients to it", names);
+    CLEANUP(freep)
+    char *error = xasprintf(
+        "stopped before %s removed it from its load balancer; requests may have failed", names);
     field_set(&status->error, error);
 }
 

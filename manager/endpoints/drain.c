@@ -210,8 +210,8 @@ static void finish(struct endpoints *e, struct drain *d)
     d->lagged = who_lags(e, d->task);
     if (d->lagged != NULL)
         throttle_log(&e->lagged, loop_now_ms(e->loop), LOG_WARN,
-                     "task %s: still led to by %s -> it stops all the same", id_text(d->task).s,
-                     d->lagged);
+                     "task %s: still in the load balancer of %s -> stopping it anyway",
+                     id_text(d->task).s, d->lagged);
     list_remove(&d->link);
     list_remove(&d->to_look);
     d->is_done = true;

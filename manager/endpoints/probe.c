@@ -138,9 +138,9 @@ static void ask(struct probe *p, size_t i)
     if (h == NULL || !h->is_connected)
         node->error = "it has no session with the leader";
     else if (ip_is_none(node->host))
-        node->error = "nobody knows where its VXLAN packets go";
+        node->error = "its data path address is unknown";
     else if (e->ops->send(e->arg, node->id, METHOD__NETWORK_PROBE, out, len) < 0)
-        node->error = "it does not take what it is sent";
+        node->error = "it does not read the messages sent to it";
 }
 
 /* ---------------------------------------------------------------- judging */

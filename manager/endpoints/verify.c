@@ -175,7 +175,8 @@ static void look_at_some(struct verify *v, bool is_over)
         sent += ask(v, q);
         if (is_over && q->state != ANSWERED)
             finish(v, q, NULL,
-                   q->state == ASKED ? "no answer in time" : "it does not take what it is sent");
+                   q->state == ASKED ? "no answer in time"
+                                     : "it does not read the messages sent to it");
     }
 }
 
@@ -219,7 +220,7 @@ static void take(struct verify *v, struct id node, const NetworkVerified *m)
         return;
     const char *error = m->error[0] != '\0' ? m->error : NULL;
     if (error == NULL && m->checksum != q->checksum)
-        error = "its table is another than the managers'";
+        error = "its endpoint table differs from the managers'";
     finish(v, q, m, error);
     if (v->n_open == 0) /* not from here: our caller may be the store's or another's */
         timer_start(&v->tick, 0);

@@ -130,22 +130,22 @@ static void on_node_call(struct peer *p, uint16_t method, uint64_t call_id, cons
     if (!is_way_back && ca_check_age(c, loop_wall_ns(g->loop), &e) < 0) {
         rpc_fail(p->conn, call_id, e.code, e.msg);
     } else if (method == METHOD__JOIN) {
-        rpc_fail(p->conn, call_id, ERR_DENIED, "this node is part of the swarm already");
+        rpc_fail(p->conn, call_id, ERR_DENIED, "this node is already part of the swarm");
     } else if (n > max) {
-        rpc_fail(p->conn, call_id, ERR_LIMIT, "the call is larger than it may be");
+        rpc_fail(p->conn, call_id, ERR_LIMIT, "the request exceeds the size limit");
     } else if (method == METHOD__RENEW && node->o->left) {
         rpc_fail(p->conn, call_id, ERR_DENIED,
                  "this node has left the swarm: leave with --force, and join again");
     } else if (method == METHOD__RENEW && !guest_may_renew(&p->place, loop_now_ms(g->loop))) {
         rpc_fail(p->conn, call_id, ERR_LIMIT,
-                 "this node has got many certificates a moment ago: try again in a minute");
+                 "this node has requested too many certificates recently: try again in a minute");
     } else if (method == METHOD__SESSION &&
                !guest_may_begin_session(&p->place, loop_now_ms(g->loop))) {
         rpc_fail(p->conn, call_id, ERR_LIMIT,
-                 "this node has begun many sessions a moment ago: try again in a second");
+                 "this node has started too many sessions recently: try again in a second");
     } else if (method == METHOD__ATTACH && !guest_may_attach(&p->place, loop_now_ms(g->loop))) {
         rpc_fail(p->conn, call_id, ERR_LIMIT,
-                 "this node has attached many containers a moment ago: try again in a second");
+                 "this node has attached too many containers recently: try again in a second");
     } else {
         if (method == METHOD__SESSION && !p->has_session) {
             p->has_session = true;
@@ -264,11 +264,11 @@ static void take_stranger(struct gate *g, struct stream *s, const struct err *re
                                                   .max_queued_bytes = GATE_UNSENT_BYTES,
                                                   .ends_on_error = true};
     if (g->n_strangers >= GATE_STRANGERS_MAX) {
-        drop(g, s, "too many connections of hosts that are no nodes");
+        drop(g, s, "too many connections from unauthenticated peers");
         return;
     }
     if (strangers_of(g, stream_peer_address(s)) >= GATE_STRANGERS_OF_ONE) {
-        drop(g, s, "too many connections of hosts that are no nodes, from one address");
+        drop(g, s, "too many connections from unauthenticated peers at one address");
         return;
     }
     struct peer *p =
@@ -281,7 +281,7 @@ static void take_stranger(struct gate *g, struct stream *s, const struct err *re
 static void take_node(struct gate *g, struct stream *s, struct id node)
 {
     if (g->n_nodes >= GATE_NODES_MAX) {
-        drop(g, s, "too many connections of nodes");
+        drop(g, s, "too many connections from nodes");
         return;
     }
     struct peer *p = peer_new(g, &g->nodes, GATE_IDLE_MS);
@@ -317,7 +317,7 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
         else
             g->ops->on_api(g->arg, s, node->id);
     } else if (strcmp(alpn, "swarm-rpc") != 0) {
-        drop(g, s, "speaks none of our protocols (no ALPN)");
+        drop(g, s, "offers no supported protocol (no ALPN)");
     } else if (ca_identify_of_any_age(g->store, c, &node, &e) == 0) {
         take_node(g, s, node->id);
     } else {

@@ -32,8 +32,8 @@ static void on_timer(struct timer *t)
     w->must_look = future_times_exist(w->store, now_ns);
     if (!w->must_look)
         return;
-    log_warn("the state holds times far after this host's clock (%s) -> they are moved back, and "
-             "delays and deadlines start again",
+    log_warn("the state has timestamps far ahead of this host's clock (%s) -> they are moved back, "
+             "and delays and deadlines restart",
              time_rfc3339(now_ns).s);
     Change *c = change_new(now_ns);
     change_rewind_times(c);

@@ -108,7 +108,7 @@ static bool decide(struct pass *p, Change *change)
          r = store_next_resource(s, r)) {
         if (map_get(&unneeded, r->id.b, ID_BYTES) == NULL)
             continue;
-        log_info("%s %s: nothing needs it any more -> removed",
+        log_info("%s %s: no longer needed -> removed",
                  r->o->kind == RESOURCE__KIND__SECRET ? "secret" : "config", r->o->name);
         /* It may get its name back, or a service, while this is on its way. */
         change_require_version(change, OBJECT_KIND__OBJECT_RESOURCE, r->id, r->o->version);

@@ -91,7 +91,7 @@ void join_probe_on_call(struct join_probe *j, struct rpc *conn, struct id node, 
     }
     struct probe *probe = endpoints_probe_briefly(j->endpoints, node, ops, j);
     if (probe == NULL) {
-        wire_rpc.fail(conn, call_id, ERR_UNAVAILABLE, "another measurement is under way");
+        wire_rpc.fail(conn, call_id, ERR_UNAVAILABLE, "another measurement is in progress");
         return;
     }
     j->probe = probe;

@@ -104,11 +104,11 @@ static bool decide(struct pass *p, Change *change)
         return false; /* their events bring us back */
     const Cluster *now = store_cluster(r->store);
     if (roots_phase(ca) == ROOTS_BRINGING)
-        log_info("root: all nodes have certificates of the next one -> it is the swarm's; join "
-                 "tokens are new, %zu client certificate(s) revoked",
+        log_info("root: all nodes have certificates from the new root -> it is now the swarm's "
+                 "root; join tokens are new, %zu client certificate(s) revoked",
                  now->n_clients);
     else
-        log_info("root: no node trusts another any more -> the rotation is over");
+        log_info("root: all nodes trust only the new root -> the rotation is complete");
     Cluster *next = cluster_copy(now);
     rotation_advance(next, r->loop);
     change_require_version(change, OBJECT_KIND__OBJECT_CLUSTER, field_id(now->id), now->version);

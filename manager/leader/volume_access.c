@@ -54,7 +54,7 @@ int volume_access_grant(const struct store *s, const struct volume_access_call *
     if (caller == NULL || caller->o->spec->role != NODE_SPEC__ROLE__MANAGER)
         return err_set(
             e, ERR_DENIED,
-            "only a manager may reach the volumes of other nodes: run the command on a manager");
+            "only a manager may access the volumes of other nodes: run the command on a manager");
     VolumeAccess *q =
         message_unpack_within(&volume_access__descriptor, ACCESS_FIELDS_MAX, call->n, call->p, e);
     if (q == NULL)

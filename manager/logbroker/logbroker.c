@@ -62,7 +62,7 @@ void logbroker_free(struct logbroker *b)
     store_unwatch(b->store, &b->watcher);
     while (!list_empty(&b->subscriptions))
         subscription_end(LIST_FIRST(&b->subscriptions, struct log_subscription, link),
-                         "the leader changed: ask again");
+                         "the leader changed: try again");
     assert(b->held_bytes == 0 && b->streams.len == 0 && b->n_subscriptions == 0);
     map_done(&b->streams, NULL);
     free(b);
@@ -78,7 +78,7 @@ static void take_lines(struct source *s, const uint8_t *p, size_t n)
         source_data(s, d, n);
         return;
     }
-    log_warn("logs: task %s on node %s: %s -> its log is read no further", id_text(s->task).s,
+    log_warn("logs: task %s on node %s: %s -> stopped reading its log", id_text(s->task).s,
              id_text(s->node).s, e.msg);
     source_end(s, "the node sent lines that cannot be read", true);
 }
@@ -100,8 +100,7 @@ void logbroker_on_note(struct logbroker *b, struct id node, uint16_t method, con
         take_lines(s, p, n);
     else if (s != NULL)
         throttle_log(&b->unasked, loop_now_ms(b->loop), LOG_WARN,
-                     "node %s: log lines for a source it was never asked for -> ignored",
-                     id_text(node).s);
+                     "node %s: log lines that were not requested -> ignored", id_text(node).s);
     else if (end == 0) /* it did not hear that it should stop */
         broker_send_stop(b, node, number);
 }

@@ -268,7 +268,7 @@ void source_data(struct source *s, LogsData *take, size_t bytes)
     assert(s->state == SOURCE_READING);
     const char *why = refusal(s, take, bytes);
     if (why != NULL) {
-        log_warn("logs: task %s on node %s: %s -> its log is read no further", id_text(s->task).s,
+        log_warn("logs: task %s on node %s: %s -> stopped reading its log", id_text(s->task).s,
                  id_text(s->node).s, why);
         logs_data__free_unpacked(take, NULL);
         source_end(s, why, true);

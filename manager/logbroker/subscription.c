@@ -49,7 +49,8 @@ static void consider(struct log_subscription *s, const struct task *t)
     } else if (!s->full_told) {
         s->full_told = true;
         subscription_trouble(s, t->node_id, t->id,
-                             "too many tasks are read at once: of this and later ones come none");
+                             "too many tasks are being read at once: the logs of this task and "
+                             "later ones are omitted");
     }
 }
 

@@ -92,7 +92,8 @@ static int answer(struct joins *j, struct rpc *conn, uint64_t call_id, struct id
     const Cluster *cluster = store_cluster(j->store);
     const struct node *node = store_node(j->store, node_id);
     if (cluster == NULL || node == NULL)
-        return err_set(e, ERR_UNAVAILABLE, "node %s is gone again", id_text(node_id).s);
+        return err_set(e, ERR_UNAVAILABLE, "node %s was removed in the meantime",
+                       id_text(node_id).s);
     char *pem = NULL;
     uint64_t serial;
     loop_random(j->loop, &serial, sizeof(serial));
@@ -183,8 +184,7 @@ static int check_request(const JoinRequest *q, NodeSpec__Role role, struct err *
     char host[HOST_BYTES];
     uint16_t port;
     if ((unsigned)q->availability > NODE_SPEC__AVAILABILITY__DRAIN)
-        return err_set(e, ERR_INVALID, "an availability of %d is not known here",
-                       (int)q->availability);
+        return err_set(e, ERR_INVALID, "unknown availability %d", (int)q->availability);
     if (role == NODE_SPEC__ROLE__MANAGER && q->advertise_addr[0] != '\0' &&
         host_port_parse(q->advertise_addr, SWARM_PORT, host, &port, e) < 0)
         return err_wrap(e, "address to advertise");

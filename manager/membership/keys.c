@@ -178,7 +178,8 @@ static void make_key(struct keys *k)
     mem_wipe(bytes, sizeof(bytes));
     k->made = id;
     k->made_ms = loop_now_ms(k->loop);
-    log_info("data key: a manager has gone -> key %u is made and given to the others", id);
+    log_info("data key: a manager was removed -> key %u is generated and distributed to the others",
+             id);
     k->ops->tell(k->arg);
 }
 
@@ -201,8 +202,9 @@ static void on_timer(struct timer *t)
         make_key(k);
         break;
     case KEY_USE:
-        log_info("data key: %zu of %zu voters keep key %u -> it seals from now on", v.voters_kept,
-                 v.voters, k->made);
+        log_info(
+            "data key: %zu of %zu voters have stored key %u -> it encrypts new data from now on",
+            v.voters_kept, v.voters, k->made);
         propose(k, k->made);
         break;
     }
@@ -341,8 +343,8 @@ void keys_hello_take(struct keys *k, const RaftHello *answer)
 {
     size_t n = take(k, answer->data_keys, answer->n_data_keys);
     if (n > 0)
-        log_info("data key: %zu of them from another manager -> good until a restart, on our disk "
-                 "once there is a leader",
+        log_info("data key: received %zu from another manager -> kept in memory, and saved once "
+                 "there is a leader",
                  n);
 }
 

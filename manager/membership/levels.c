@@ -35,7 +35,7 @@ static char *find_missing(const struct levels *l)
             continue;
         buf_addf(&names, "%s%s (%s)", names.len > 0 ? ", " : "",
                  n->o->description != NULL ? n->o->description->hostname : id_text(n->id).s,
-                 level != NULL ? "runs an older version" : "not heard of yet");
+                 level != NULL ? "runs an older version" : "has not reported its version yet");
     }
     return names.len > 0 ? buf_steal_str(&names) : NULL;
 }
@@ -43,7 +43,7 @@ static char *find_missing(const struct levels *l)
 static void raise_level(struct levels *l)
 {
     Cluster *o = cluster_copy(store_cluster(l->store));
-    log_info("all managers know feature level %u -> it is the swarm's", STORE_FEATURE_LEVEL);
+    log_info("all managers support feature level %u -> the swarm now uses it", STORE_FEATURE_LEVEL);
     if (o->feature_level < STORE_LEVEL_NETWORKS) /* services before it are on no network */
         o->level_raised_at = store_index(l->store);
     o->feature_level = STORE_FEATURE_LEVEL;
@@ -69,8 +69,8 @@ static void tell(struct levels *l, char *missing)
             : store_has_level(l->store, STORE_LEVEL_JOBS)   ? "autolock and rotations of its root"
             : store_has_level(l->store, STORE_LEVEL_ATTACHMENTS) ? "jobs"
             : store_has_level(l->store, STORE_LEVEL_NETWORKS)
-                ? "standalone containers on its networks"
-                : "networks of its own",
+                ? "standalone containers on swarm networks"
+                : "user-defined networks",
             missing);
     l->is_told = is_same;
     free(l->missing);

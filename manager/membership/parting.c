@@ -30,8 +30,8 @@ static void on_timer(struct timer *t)
         return;
     }
     if (p->until_ms != 0)
-        log_info("leadership: %s -> stopping",
-                 another_leads(p) ? "another manager has it" : "nobody took it over in time");
+        log_info("leadership: %s -> stopping", another_leads(p) ? "transferred to another manager"
+                                                                : "no manager took over in time");
     p->parted(p->arg);
 }
 

@@ -64,8 +64,8 @@ static uint64_t look(struct netkeys *k, const Cluster *c)
     k->due_since_ms = !is_due ? 0 : k->due_since_ms != 0 ? k->due_since_ms : now;
     v.waited_ms = is_due ? now - k->due_since_ms : 0;
     if (v.is_needed && is_due && !v.are_set && v.waited_ms >= NETKEYS_PATIENCE_MS)
-        log_warn("encrypted networks: a node has not taken the last key for %d s -> the next comes "
-                 "all the same",
+        log_warn("encrypted networks: a node has not acknowledged the last key for %d s -> "
+                 "rotating anyway",
                  NETKEYS_PATIENCE_MS / 1000);
     return netkeys_wait_ms(&v);
 }
@@ -116,7 +116,7 @@ static bool decide(struct pass *p, Change *change)
     k->was_leaked = k->is_leaked;
     k->is_leaked = false;
     k->due_since_ms = 0;
-    log_info("encrypted networks: key %u is made -> key %u is sent with from now on",
+    log_info("encrypted networks: key %u is generated -> key %u is used for sending from now on",
              c->network_keys[c->n_network_keys - 1]->id,
              c->network_keys[c->n_network_keys - 2]->id);
     change_require_version(change, OBJECT_KIND__OBJECT_CLUSTER, field_id(now->id), now->version);

@@ -217,9 +217,9 @@ static void settle_relocation(struct deciding *d, const struct cell *cell, const
     }
     log_info("%s: %s", cell_name(cell->svc, cell->key, name),
              has_moved ? "runs on its new node -> stopped on the old one"
-                       : "has not come to run on its new node -> stays");
+                       : "did not start on its new node -> stays");
     change_desire(d->change, (has_moved ? live->oldest : live->newest)->id, TASK_STATE__SHUTDOWN,
-                  has_moved ? NULL : "the move was given up");
+                  has_moved ? NULL : "the move was aborted");
     v->acted = true;
 }
 
@@ -332,7 +332,7 @@ static void end_moves(struct deciding *d, const struct cell *cell, const struct 
         }
         char name[CELL_NAME_BYTES];
         if (!is_replaced)
-            log_warn("%s: %s, and no successor runs -> stopped all the same",
+            log_warn("%s: %s, and no replacement is running -> stopped anyway",
                      cell_name(cell->svc, cell->key, name), node_fit_text(fit));
         change_desire(d->change, t->id, TASK_STATE__SHUTDOWN, node_fit_text(fit));
     }
@@ -374,7 +374,7 @@ struct cell_view cell_decide(struct deciding *d, const struct cell *cell, enum c
     }
     if (live.n == 1 && task_is_relocated(live.best) && live.best->state < TASK_STATE__ASSIGNED) {
         /* The slot needs a task now, on whichever node. */
-        change_desire(d->change, live.best->id, TASK_STATE__SHUTDOWN, "the move was given up");
+        change_desire(d->change, live.best->id, TASK_STATE__SHUTDOWN, "the move was aborted");
         live.n = 0;
     }
     if (live.n == 0 && !moves && !rollout_may_start_first(cell->svc->o) &&

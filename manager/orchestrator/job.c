@@ -36,7 +36,7 @@ static bool may_be_at_work(const struct deciding *d, const struct task *t)
 static const char *why_stop(const struct deciding *d, const struct cell *cell, const struct task *t)
 {
     if (!task_is_of_run(t, cell->svc))
-        return "the job was started anew";
+        return "the job was restarted";
     if (t->spec != cell->svc->spec && t->state < TASK_STATE__STARTING)
         return "the job was put on the ingress network";
     enum node_fit fit = fit_of(d, t);
@@ -79,7 +79,7 @@ static enum standing try_again(struct deciding *d, const struct cell *cell, cons
         log_info("%s: %s%s%s -> %s", cell_name(cell->svc, cell->key, name),
                  restart_ended_by_itself(last) ? task_state_name(task_state(last)) : "cut short",
                  last->error[0] != '\0' ? ": " : "", last->error,
-                 r.allowed ? "tried again" : "given up");
+                 r.allowed ? "tried again" : "giving up");
         change_desire(d->change, last->id, TASK_STATE__SHUTDOWN, NULL);
     }
     if (!r.allowed)

@@ -289,7 +289,7 @@ static char *why_late(const struct update *u, int64_t deadline_ns)
     else if (status->gate == UPDATE_STATUS__GATE__ASKED && status->gate_message[0] != '\0')
         buf_addf(&b, ", and the gate cannot decide: %s", status->gate_message);
     else if (status->gate == UPDATE_STATUS__GATE__ASKED)
-        buf_adds(&b, ", and the gate does not answer");
+        buf_adds(&b, ", and the gate does not respond");
     else if (!id_is_none(u->failed_task))
         buf_addf(&b, ", and task %s has failed", id_text(u->failed_task).s);
     else if (t != NULL)

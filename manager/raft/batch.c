@@ -126,8 +126,8 @@ static void propose(struct proposer *proposer, Change *change, update_cb cb, voi
         finish(n, p, ERR_UNAVAILABLE, n->refusal);
     else if (!store_has_level(n->store, change_level(change)))
         finish(n, p, ERR_UNIMPLEMENTED,
-               "not every manager of this swarm knows this yet, and would stop at it: upgrade them "
-               "all (the leader's log names those that are missing)");
+               "not every manager of this swarm supports this change yet: upgrade all managers "
+               "(the leader's log lists the outdated ones)");
     else if (p->bytes > bytes_max_of(change))
         finish(n, p, ERR_LIMIT, "the change is larger than 1 MiB");
     else if (n->open_n >= RAFT_NODE_WAITING_MAX || n->open_bytes >= RAFT_NODE_WAITING_BYTES)

@@ -43,7 +43,7 @@ static int check_preamble(const uint8_t *p, struct err *e)
     uint64_t type = u64_at(p, 0), len = u64_at(p, 8);
     const struct bounds *b = bounds_of(type);
     if (b == NULL)
-        return err_set(e, ERR_CORRUPT, "no raft message has type %" PRIu64, type);
+        return err_set(e, ERR_CORRUPT, "unknown raft message type %" PRIu64, type);
     if (len < b->min || len > b->max || len % 8 != 0)
         return err_set(e, ERR_CORRUPT, "%s with a header of %" PRIu64 " bytes", b->name, len);
     return 0;
@@ -104,7 +104,7 @@ static int check_snapshot(const uint8_t *h, size_t len, uint64_t *ret_payload, s
                        "InstallSnapshot of %zu bytes claims a configuration of %" PRIu64, len,
                        conf);
     if (!is_configuration(h + 40, conf))
-        return err_set(e, ERR_CORRUPT, "InstallSnapshot with a configuration that is none");
+        return err_set(e, ERR_CORRUPT, "InstallSnapshot with an invalid configuration");
     uint64_t bytes = u64_at(h, 40 + conf);
     if (bytes == 0 || bytes > FRAME_SNAPSHOT_BYTES)
         return err_set(e, ERR_CORRUPT, "InstallSnapshot of %" PRIu64 " bytes", bytes);

@@ -40,7 +40,7 @@ int hello_check_cluster(const RaftHello *h, struct id cluster_id, uint64_t epoch
 {
     struct id cluster;
     if (h->protocol != HELLO_PROTOCOL)
-        return err_set(e, ERR_INVALID, "raft protocol %u, we speak %d", h->protocol,
+        return err_set(e, ERR_INVALID, "raft protocol %u, but this manager uses %d", h->protocol,
                        HELLO_PROTOCOL);
     if (!id_from_bytes(h->cluster_id.data, h->cluster_id.len, &cluster) ||
         !id_equal(cluster, cluster_id))

@@ -196,7 +196,7 @@ static void on_changed(struct raft_change *req, int status)
     struct raft_node *n = req->data;
     n->changing = false;
     if (status != 0)
-        log_info("raft: server %016" PRIx64 ": change of membership: %s -> tried again",
+        log_info("raft: server %016" PRIx64 ": change of membership: %s -> retrying",
                  n->step.raft_id, raft_strerror(status));
     look_again(n, status != 0 ? RETRY_MS : 0);
 }
@@ -215,7 +215,7 @@ void transfer_to(struct raft_node *n, raft_id id)
     int rv = raft_transfer(&n->raft, &n->transfer, id, on_transferred);
     n->transferring = rv == 0;
     if (rv != 0)
-        log_info("raft: leadership not handed over: %s", raft_strerror(rv));
+        log_info("raft: leadership transfer failed: %s", raft_strerror(rv));
 }
 
 static int carry_out(struct raft_node *n, const struct member_step *s)
@@ -258,8 +258,8 @@ static void on_member_timer(struct timer *t)
 {
     static const char *const words[] = {
         [MEMBER_ADD] = "joins as spare",     [MEMBER_TO_STANDBY] = "becomes standby",
-        [MEMBER_TO_VOTER] = "becomes voter", [MEMBER_TO_SPARE] = "steps back",
-        [MEMBER_REMOVE] = "leaves",          [MEMBER_TRANSFER] = "takes the lead",
+        [MEMBER_TO_VOTER] = "becomes voter", [MEMBER_TO_SPARE] = "becomes spare",
+        [MEMBER_REMOVE] = "leaves",          [MEMBER_TRANSFER] = "becomes leader",
     };
     struct raft_node *n = CONTAINER_OF(t, struct raft_node, member_timer);
     if (!raft_node_is_leader(n) || n->closing || n->failed)
@@ -291,8 +291,7 @@ static void on_member_timer(struct timer *t)
     int rv = carry_out(n, &n->step);
     n->changing = rv == 0;
     if (rv != 0) {
-        log_info("raft: server %016" PRIx64 ": %s -> tried again", n->step.raft_id,
-                 raft_strerror(rv));
+        log_info("raft: server %016" PRIx64 ": %s -> retrying", n->step.raft_id, raft_strerror(rv));
         look_again(n, RETRY_MS);
     }
 }

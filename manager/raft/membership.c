@@ -74,7 +74,7 @@ static struct member_step next_leave(const struct member *members, size_t n, uin
         if (m->role != MEMBER_VOTER)
             return step(MEMBER_REMOVE, m, "no longer a manager");
         if (!member_quorum_without(members, n, m->raft_id)) {
-            waits_for = "the remaining voters have no healthy majority";
+            waits_for = "the remaining voters have no healthy quorum";
             continue;
         }
         if (m->raft_id != self)
@@ -82,7 +82,7 @@ static struct member_step next_leave(const struct member *members, size_t n, uin
         const struct member *heir = healthiest_other_voter(members, n, self);
         if (heir != NULL)
             return step(MEMBER_TRANSFER, heir, "the leader is no longer a manager");
-        waits_for = "nobody can take over from the leader";
+        waits_for = "no manager can take over from the leader";
     }
     return step(MEMBER_NOTHING, NULL, waits_for);
 }
@@ -159,8 +159,8 @@ static struct member_step next_count(const struct member *members, size_t n, uin
     if (voters > target && voters % 2 == 0) {
         const struct member *m = voter_to_step_back(members, n, self);
         if (m != NULL && member_quorum_without(members, n, m->raft_id))
-            return step(MEMBER_TO_SPARE, m, "an even number of voters helps nobody");
-        return step(MEMBER_NOTHING, NULL, "the remaining voters have no healthy majority");
+            return step(MEMBER_TO_SPARE, m, "an even number of voters adds no fault tolerance");
+        return step(MEMBER_NOTHING, NULL, "the remaining voters have no healthy quorum");
     }
     return step(MEMBER_NOTHING, NULL, NULL);
 }

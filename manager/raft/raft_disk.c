@@ -105,9 +105,9 @@ static void make_ballast(const struct raft_disk *d)
 
 static char *low_text(uint64_t left, const char *dir)
 {
-    return xasprintf("only %.0f MiB are free in %s: make room there (the file 'ballast' may be "
-                     "deleted)",
-                     (double)left / MIB, dir);
+    return xasprintf(
+        "only %.0f MiB are free in %s: free space there (the file 'ballast' may be deleted)",
+        (double)left / MIB, dir);
 }
 
 static void on_timer(struct timer *t)

@@ -300,8 +300,8 @@ int raft_node_start(struct raft_node *n, struct err *e)
         else
             raft_node_error(n, rv, "cannot load the raft log", &why);
         return err_set(e, why.code,
-                       "%s -> where most managers still run, demote this node there and promote it "
-                       "again; where none does, put a copy of its directory back",
+                       "%s -> if the other managers have a quorum, demote this node there and "
+                       "promote it again; otherwise restore a copy of its directory",
                        why.msg);
     }
     n->started = true;
@@ -320,8 +320,8 @@ void raft_node_use_key(struct raft_node *n, uint32_t id)
 {
     if (!n->failed && !keyring_use(&n->keys, id))
         raft_node_fail(n,
-                       "entries are sealed with data key %" PRIu32
-                       " now, which this manager does not have: its host gets it from the leader",
+                       "entries are now encrypted with data key %" PRIu32
+                       ", which this manager does not have: its host will get it from the leader",
                        id);
 }
 

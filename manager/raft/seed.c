@@ -96,7 +96,7 @@ int raft_seed(const char *dir, uint64_t raft_id, struct store *store, const stru
     uv_loop_t uv;
     char address[32];
     if (access(dir, F_OK) == 0)
-        return err_set(e, ERR_EXISTS, "%s exists already", dir);
+        return err_set(e, ERR_EXISTS, "%s already exists", dir);
     if (fs_mkdirs(dir, 0700, e) < 0)
         return err_wrap(e, "raft directory");
     int rv = uv_loop_init(&uv);

@@ -197,7 +197,7 @@ static struct uv_stream_s *open_pump(struct link *k)
 {
     int fds[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0) {
-        log_warn("raft: socketpair: %m -> connection with %016llx given up",
+        log_warn("raft: socketpair: %m -> connection with %016llx dropped",
                  (unsigned long long)k->peer);
         return NULL;
     }
@@ -338,7 +338,7 @@ static void on_tls_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
         return;
     if (rv < 0) {
         throttle_log(&k->t->dropped, loop_now_ms(k->t->loop), LOG_INFO,
-                     "raft: %s says no hello (%s) -> closed", stream_peer_address(s), err_name(rv));
+                     "raft: %s sent no hello (%s) -> closed", stream_peer_address(s), err_name(rv));
         link_close(k);
         return;
     }
@@ -536,7 +536,7 @@ void transport_accept(struct transport *t, struct stream *stream)
     struct id node = {0};
     X509 *certificate = stream_peer_certificate(stream);
     if (t->closing || certificate == NULL) {
-        drop(t, stream, t->closing ? "shutting down" : "shows no certificate");
+        drop(t, stream, t->closing ? "shutting down" : "presents no certificate");
         return;
     }
     bool may_speak = t->ops->identify(t->arg, certificate, &node, &e) == 0;

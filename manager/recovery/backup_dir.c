@@ -73,7 +73,7 @@ int backup_dir_add(struct backup_dir d, const struct buf *file, int64_t now_ns, 
     fs_sweep_unfinished(d.path);
     uint64_t needed = file->len + BACKUP_DIR_RESERVE_BYTES;
     if (fstatvfs(dirfd, &fs) == 0 && (uint64_t)fs.f_bavail * fs.f_frsize < needed)
-        return err_set(e, ERR_LIMIT, "%s has less than %" PRIu64 " MiB free: make room there",
+        return err_set(e, ERR_LIMIT, "%s has less than %" PRIu64 " MiB free: free space there",
                        d.path, (needed >> 20) + 1);
     CLEANUP(freep) char *name = backup_file_name(d.swarm, now_ns);
     if (fs_write_file(dirfd, name, file->data, file->len, 0600, e) < 0)

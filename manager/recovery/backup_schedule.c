@@ -66,7 +66,7 @@ static void fail(struct backup_schedule *b, const struct err *e)
     const BackupSchedule *s = schedule_of(b);
     uint64_t interval_ms = s != NULL ? (uint64_t)s->interval_ns / 1000000 : 0;
     if (strcmp(b->status.error.msg, e->msg) != 0)
-        log_error("scheduled backup: %s -> tried again", e->msg);
+        log_error("scheduled backup: %s -> retrying", e->msg);
     b->status.error = *e;
     b->status.failures++;
     rest(b, interval_ms < RETRY_MS_MAX ? interval_ms : RETRY_MS_MAX);

@@ -388,7 +388,7 @@ bool evacuate_follow(struct homing *h)
         if (is_ours && (move->step != VOLUME_MOVE__STEP__COMMIT || move->is_stuck) &&
             (!is_needed || excludes(h, field_id(move->target)))) {
             volume_edit_abort(h->edits, group,
-                              is_needed ? "the target no longer takes the task"
+                              is_needed ? "the target no longer accepts the task"
                                         : "the task can stay on its node");
             continue;
         }

@@ -131,32 +131,34 @@ static void tell_choice(const struct asked *a, uint32_t takers, struct buf *out)
     if (a->next == a->here ||
         (!fails && parted == NULL && own == other && a->here->wanted == a->next->wanted)) {
         buf_addf(out,
-                 "of the %" PRIu32 " nodes that would take it none is a better choice%s: beside it "
-                 "this one has %" PRIu32 " of the service's tasks, and %" PRIu32 " in all",
+                 "of the %" PRIu32 " eligible nodes none is a better choice%s: not counting this "
+                 "task, this one has %" PRIu32 " of the service's tasks, and %" PRIu32 " in all",
                  takers, p != NULL && p->n_spread > 0 ? " by its spread preferences" : "", own,
                  a->here->wanted);
         return;
     }
-    buf_addf(out, "a task stays where it is; today %s would be chosen", next);
+    buf_addf(out, "running tasks are not moved; now %s would be chosen", next);
     if (fails)
-        buf_adds(out, ", for the service has failed here again and again");
+        buf_adds(out, ", because the service has failed here repeatedly");
     else if (parted != NULL)
-        buf_addf(out, ", for %s=%s has no more of the service's tasks than %s=%s beside this one",
-                 parted, node_label(a->next->o, parted), parted, node_label(a->here->o, parted));
+        buf_addf(
+            out,
+            ", because %s=%s has no more of the service's tasks than %s=%s, not counting this task",
+            parted, node_label(a->next->o, parted), parted, node_label(a->here->o, parted));
     else
         buf_addf(out,
-                 ", which has %" PRIu32 " of the service's tasks and %" PRIu32 " in all, against "
-                 "%" PRIu32 " and %" PRIu32 " beside it here",
+                 ", which has %" PRIu32 " of the service's tasks and %" PRIu32
+                 " in all, against %" PRIu32 " and %" PRIu32 " here, not counting this task",
                  other, a->next->wanted, own, a->here->wanted);
     if (a->next->o->created_at_ns > a->q->task->created_at_ns)
-        buf_addf(out, "; %s joined after the task was made", next);
+        buf_addf(out, "; %s joined after the task was created", next);
 }
 
 static char *why_here(const struct asked *a, uint32_t takers)
 {
     struct buf out = {0};
     if (spec_is_global(a->q->svc->o->spec))
-        return xstrdup("the service is global: it has a task on each node that takes one");
+        return xstrdup("the service is global: it has a task on each eligible node");
     CLEANUP(freep) char *volume = task_held_volume(a->set->store, a->q->task);
     if (volume != NULL)
         return xasprintf("its volume %s is on this node, and it stays with its data; `swarm volume "
@@ -165,10 +167,10 @@ static char *why_here(const struct asked *a, uint32_t takers)
     if (task_is_relocated(a->q->task))
         buf_adds(&out, "it was moved here on request; ");
     if (filter_first_refusal(a->here, &a->wish) != FILTERS) {
-        buf_adds(&out, "the node took it then, and would not today: ");
+        buf_adds(&out, "the node was eligible then, but is not now: ");
         filter_explain(a->here, &a->wish, &out);
     } else if (takers == 1) {
-        buf_adds(&out, "no other node would take it");
+        buf_adds(&out, "no other node is eligible");
     } else {
         tell_choice(a, takers, &out);
     }

@@ -104,7 +104,7 @@ static void explain_resources(const struct node_view *v, const struct wish *w, s
     bool lacks_memory = r->memory_bytes > 0 && r->memory_bytes > v->free_memory_bytes;
     const GenericResource *g = lacking(v, r);
     if (g != NULL && g->name[0] != '\0')
-        buf_addf(out, "needs the %s named %s, and has none by a name", g->kind, g->name);
+        buf_addf(out, "needs the %s named %s, and has no named resources", g->kind, g->name);
     else if (g != NULL)
         buf_addf(out, "needs %" PRId64 " of %s, %" PRId64 " are free", g->count, g->kind,
                  node_view_free_generic(v, g->kind));
@@ -159,7 +159,7 @@ static void explain_platform(const struct node_view *v, const struct wish *w, st
     if (d != NULL && d->platform != NULL)
         buf_addf(out, "is %s/%s", d->platform->os, d->platform->architecture);
     else
-        buf_adds(out, "its platform is not known");
+        buf_adds(out, "its platform is unknown");
 }
 
 static bool can_encrypt(const struct node_view *v, const struct wish *w)
@@ -249,7 +249,7 @@ static void explain_ports(const struct node_view *v, const struct wish *w, struc
     if (user != NULL)
         buf_adds(out, user);
     else
-        buf_addf(out, "host port %" PRIu32 "/%s is taken", p->published_port,
+        buf_addf(out, "host port %" PRIu32 "/%s is in use", p->published_port,
                  i < ARRAY_SIZE(protocol) ? protocol[i] : "?");
 }
 

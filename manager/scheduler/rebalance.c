@@ -260,7 +260,7 @@ static bool hold(struct planning *pl, const struct service *svc, bool is_named)
     spread_init(&s, pl, svc);
     char *why = relocation_hindrance(svc);
     if (why == NULL && s.is_moving)
-        why = xstrdup("a task of it is being moved; ask again when that is over");
+        why = xstrdup("one of its tasks is being moved; try again when that has finished");
     if (why == NULL && preferences_of(svc) > SPREADS_MAX)
         why = xasprintf("it has more than %d spread preferences", SPREADS_MAX);
     bool is_held = why != NULL;

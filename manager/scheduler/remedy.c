@@ -117,7 +117,7 @@ static void mend_generic(struct way *w, const Resources *r)
         const GenericResource *g = r->generic[i];
         int64_t left = node_view_free_generic(w->v, g->kind);
         if (g->name[0] != '\0' && needs(w, GENERIC))
-            say(w, xasprintf("do not ask for the %s named %s", g->kind, g->name));
+            say(w, xasprintf("do not request the %s named %s", g->kind, g->name));
         else if (g->name[0] == '\0' && g->count > 0 && g->count > left && needs(w, GENERIC))
             say(w, xasprintf("give node %s %" PRId64 " more of %s (swarmd --node-generic-resource)",
                              node_view_name(w->v), g->count - left, g->kind));
@@ -127,7 +127,7 @@ static void mend_generic(struct way *w, const Resources *r)
 static void mend_mounts(struct way *w)
 {
     if (w->wish->foreign_mount != NULL && needs(w, MOUNT))
-        say(w, xstrdup("do without mounts of the types image, npipe and cluster"));
+        say(w, xstrdup("remove the mounts of the types image, npipe and cluster"));
 }
 
 /* Only a label that the node lacks: one that it has says something, and others may go by it. Nor
@@ -198,7 +198,7 @@ static void go_through(struct way *w)
     mend_generic(w, r);
     mend_mounts(w);
     mend_constraints(w);
-    mend_by_hand(w, FILTER_PLATFORM, PLATFORM, "use an image that is also for");
+    mend_by_hand(w, FILTER_PLATFORM, PLATFORM, "use an image that also supports");
     mend_by_hand(w, FILTER_ENCRYPTION, KERNEL, "load the kernel module esp4 on");
     mend_by_hand(w, FILTER_HOST_PORTS, PORT, "publish another port, or free this one on");
     mend_replicas(w);

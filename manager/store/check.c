@@ -171,7 +171,7 @@ static int check_port_free(const struct store *s, const PortConfig *port, struct
                            struct err *e)
 {
     if (port == NULL || port->published_port == 0)
-        return err_set(e, ERR_INVALID, "a precondition about a port names none");
+        return err_set(e, ERR_INVALID, "a port precondition names no port");
     const struct service *svc = check_port_user(s, port, id);
     if (svc == NULL)
         return 0;
@@ -343,7 +343,7 @@ static int check_put_cluster(const struct store *s, const Cluster *put, struct e
         return err_set(e, ERR_INVALID, "this is cluster %s, not %s", id_text(field_id(old->id)).s,
                        id_text(field_id(put->id)).s);
     if (put->feature_level < store_feature_level(s))
-        return err_set(e, ERR_INVALID, "the feature level only grows");
+        return err_set(e, ERR_INVALID, "the feature level cannot be lowered");
     return 0;
 }
 

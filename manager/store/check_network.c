@@ -22,7 +22,7 @@ static struct cidr shared_subnet(const Network *has, const Network *wanted)
 int check_network_free(const struct store *s, const Network *wanted, struct id id, struct err *e)
 {
     if (wanted == NULL || !network_is_valid(wanted))
-        return err_set(e, ERR_INVALID, "a precondition about a network names none that can be");
+        return err_set(e, ERR_INVALID, "a network precondition names an invalid network");
     for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
          r = store_next_resource(s, r)) {
         if (r->o->network == NULL || id_equal(r->id, id))
@@ -107,8 +107,8 @@ int check_host_address(const struct store *s, const char *host, struct err *e)
         for (size_t i = 0; r->o->network != NULL && i < r->o->network->n_subnets; i++)
             if (cidr_contains(network_subnet(r->o->network, i), ip))
                 return err_set(e, ERR_PRECONDITION,
-                               "this host's address %s is in subnet %s of the swarm's network %s, "
-                               "and others would look for it there: make that network anew with "
+                               "this host's address %s is in subnet %s of the swarm network %s, so "
+                               "traffic to it would be misrouted: recreate that network with "
                                "another subnet, or give the host another address",
                                host, cidr_text(network_subnet(r->o->network, i)).s, r->o->name);
     return 0;
@@ -129,7 +129,8 @@ int check_network_kept(const Resource *old, const Resource *put, struct err *e)
 {
     if (old->network == NULL || is_kept(old->network, put->network))
         return 0;
-    return err_set(e, ERR_INVALID,
-                   "network %s keeps its VNI and its subnets: others can only be added behind them",
-                   old->name);
+    return err_set(
+        e, ERR_INVALID,
+        "the VNI and the subnets of network %s cannot be changed: subnets can only be added",
+        old->name);
 }

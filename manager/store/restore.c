@@ -188,7 +188,7 @@ static int check_end(const SnapshotEnd *end, uint64_t objects, size_t rest, stru
 {
     if (end->objects != objects)
         return corrupt(e, "objects are missing");
-    return rest == 0 ? 0 : corrupt(e, "bytes behind the end");
+    return rest == 0 ? 0 : corrupt(e, "trailing bytes after the end");
 }
 
 /* Every spec version that came was needed by some task: or it would stay for ever. And what is

@@ -64,7 +64,7 @@ bool round_take(struct round *r, const struct update_gate *gate, struct id node,
     else if (a->outcome != GATE_ANSWER__OUTCOME__GOOD)
         blame(r, s->task, GATE_ANSWER__OUTCOME__UNKNOWN, a->message);
     else if (a->n_tallies != gate->expr.n_selectors)
-        blame(r, s->task, GATE_ANSWER__OUTCOME__UNKNOWN, "its node answers another question");
+        blame(r, s->task, GATE_ANSWER__OUTCOME__UNKNOWN, "its node answered a different request");
     else
         add_tallies(r, a);
     return true;
@@ -78,7 +78,7 @@ enum round_result round_judge(struct round *r, const struct update_gate *gate,
         return ROUND_FAILED;
     for (size_t i = 0; i < r->n_seats; i++) {
         if (!runs(store_task(s, r->seats[i].task))) {
-            blame(r, r->seats[i].task, GATE_ANSWER__OUTCOME__UNKNOWN, "it runs no more");
+            blame(r, r->seats[i].task, GATE_ANSWER__OUTCOME__UNKNOWN, "it is no longer running");
             return ROUND_UNDECIDED;
         }
         is_open |= !r->seats[i].has_answered;
@@ -86,7 +86,7 @@ enum round_result round_judge(struct round *r, const struct update_gate *gate,
     if (is_open)
         return ROUND_OPEN;
     if (r->n_seats == 0)
-        err_set(&r->why, ERR_UNAVAILABLE, "no new task runs");
+        err_set(&r->why, ERR_UNAVAILABLE, "no new task is running");
     if (r->n_seats == 0 || r->worst != GATE_ANSWER__OUTCOME__GOOD)
         return ROUND_UNDECIDED;
     switch (gate->argv != NULL ? METRIC_HOLDS

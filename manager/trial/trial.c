@@ -118,14 +118,14 @@ static bool write_result(struct trial *t, const struct service *svc, Change *cha
     CLEANUP(freep) char *why = as_line(t->result == ROUND_PASSED ? "" : t->round.why.msg);
     if (t->result == ROUND_PASSED) {
         status.gate = UPDATE_STATUS__GATE__PASSED;
-        log_info("%s: %zu new tasks pass the gate -> the update goes on", name, t->round.n_seats);
+        log_info("%s: %zu new tasks pass the gate -> the update continues", name, t->round.n_seats);
     } else if (t->result == ROUND_FAILED) {
         status.gate = UPDATE_STATUS__GATE__FAILED;
         status.failed_task =
             (ProtobufCBinaryData){id_is_none(t->round.blamed) ? 0 : ID_BYTES, t->round.blamed.b};
     } else if (now_ms >= t->reason_due_ms && strcmp(why, status.gate_message) != 0) {
         t->reason_due_ms = now_ms + REASON_AGAIN_MS;
-        log_info("%s: the gate cannot decide: %s -> asked again", name, why);
+        log_info("%s: the gate cannot decide: %s -> retrying", name, why);
     } else {
         return false;
     }

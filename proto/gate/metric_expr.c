@@ -163,11 +163,11 @@ static int read_matcher(struct reader *r, struct metric_matcher *m)
         return expected(r, "=, !=, =~ or !~");
     struct metric_span quoted = take(r, metric_quoted_len(r->at));
     if (quoted.len == 0)
-        return expected(r, "a text in double quotes");
+        return expected(r, "a string in double quotes");
     m->text = (struct metric_span){quoted.p + 1, quoted.len - 2};
     if (m->is_pattern && !is_pattern(m->text))
         return err_set(r->e, ERR_INVALID,
-                       "%.*s: of regular expressions there are only . and | and, at the end, .*",
+                       "%.*s: regular expressions support only . and | and a trailing .*",
                        SPAN(quoted));
     return 0;
 }
@@ -311,8 +311,9 @@ static double fold(enum op op, const struct metric_selector *s, const struct met
                    const char **ret_lack)
 {
     if (t->count == 0) {
-        *ret_lack = t->is_known ? "no series has these labels"
-                                : "no task has this metric (if that means none, write NAME or 0)";
+        *ret_lack = t->is_known
+                        ? "no series has these labels"
+                        : "no task has this metric (to treat that as zero, write NAME or 0)";
         return s->may_be_absent || (t->is_known && (op == OP_SUM || op == OP_COUNT)) ? 0 : NAN;
     }
     return op == OP_SUM     ? t->sum

@@ -18,7 +18,7 @@ int probe_target_parse(struct probe_target *ret, enum probe_protocol protocol, c
     const char *path = text + digits;
     size_t path_len = len - digits;
     if (port == 0 || port > UINT16_MAX || (path_len > 0 && (protocol == PROBE_TCP || *path != '/')))
-        return err_set(e, ERR_INVALID, "\"%.*s\" is no %s", (int)len, text,
+        return err_set(e, ERR_INVALID, "\"%.*s\" is not a valid %s", (int)len, text,
                        protocol == PROBE_TCP ? "port from 1 to 65535"
                                              : "PORT/PATH, such as 8080/healthz");
     if (path_len > PROBE_PATH_MAX)
@@ -45,7 +45,7 @@ int probe_target_parse_url(struct probe_target *ret, const char *url, struct err
         if (strncmp(url, url_heads[i], n) == 0)
             return probe_target_parse(ret, (enum probe_protocol)i, url + n, strlen(url + n), e);
     }
-    return err_set(e, ERR_INVALID, "a probe's URL begins with %s or %s", url_heads[PROBE_HTTP],
+    return err_set(e, ERR_INVALID, "a probe's URL must begin with %s or %s", url_heads[PROBE_HTTP],
                    url_heads[PROBE_TCP]);
 }
 

@@ -17,8 +17,8 @@ static int read_argv(struct update_gate *g, const char *text, struct err *e)
         g->argv[i] = xstrdup(json_string_value(json_array_get(list, i)));
     if (n == 0 || i < n || g->argv[0][0] == '\0')
         return err_set(e, ERR_INVALID,
-                       "a command that begins with [ is a list in JSON, such as [\"/check\", "
-                       "\"-v\"]; for the shell's [ write test");
+                       "a command that begins with [ must be a JSON list, such as [\"/check\", "
+                       "\"-v\"]; for the shell's [, write test");
     return 0;
 }
 

@@ -299,7 +299,7 @@ static int set_fluentd_address(struct log_config *c, const char *value, struct e
 static int set_async(struct log_config *c, const char *value, struct err *e)
 {
     (void)c;
-    return ignored_unless(true, value, "a container starts also while its receiver is down", e);
+    return ignored_unless(true, value, "a container starts even while its receiver is down", e);
 }
 
 static int set_buffer_limit(struct log_config *c, const char *value, struct err *e)

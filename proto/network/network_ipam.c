@@ -48,7 +48,7 @@ static int read_gateway(const char *text, struct cidr subnet, struct ip *ret, st
     if (ip_equal(gateway, subnet.ip) || ip_equal(gateway, cidr_last(subnet)))
         return err_set(e, ERR_INVALID,
                        "ipam configuration: gateway %s is the first or last address of subnet %s, "
-                       "which are nobody's",
+                       "which are reserved",
                        text, cidr_text(subnet).s);
     *ret = gateway;
     return 0;
@@ -72,8 +72,8 @@ static int read_config(const json_t *j, struct config *c, struct err *e)
         return e->code;
     if (json_object_size(reserved) > 0)
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "auxiliary addresses are not supported: keep addresses for yourself with an "
-                       "IP range that leaves them out");
+                       "auxiliary addresses are not supported: reserve addresses with an IP range "
+                       "that excludes them");
     if (!cidr_parse(subnet, &c->subnet))
         return err_set(e, ERR_INVALID, "ipam configuration: invalid subnet %s", subnet);
     c->subnet = cidr_network(c->subnet);
@@ -87,7 +87,7 @@ static int add_ipv4(const struct config *c, Network *n, struct err *e)
         return err_set(e, ERR_INVALID, "ipam configuration: subnet %s is not between /%d and /%d",
                        cidr_text(c->subnet).s, PREFIX_MIN, PREFIX_MAX);
     if (n->n_subnets == NETWORK_SUBNETS_MAX)
-        return err_set(e, ERR_LIMIT, "a network has at most %d subnets", NETWORK_SUBNETS_MAX);
+        return err_set(e, ERR_LIMIT, "a network can have at most %d subnets", NETWORK_SUBNETS_MAX);
     for (size_t i = 0; i < n->n_subnets; i++)
         if (cidr_overlaps(network_subnet(n, i), c->subnet))
             return err_set(e, ERR_INVALID, "ipam configuration: subnets %s and %s overlap",
@@ -111,8 +111,8 @@ int network_ipam_read_subnet(const json_t *config, Network *n, struct err *e)
         return e->code;
     if (c.subnet.ip.family != AF_INET)
         return err_set(e, ERR_INVALID,
-                       "subnet %s: a network is extended by IPv4 subnets; its IPv6 subnet has "
-                       "addresses for all of them",
+                       "subnet %s: a network can be extended only by IPv4 subnets; its IPv6 subnet "
+                       "already covers all of them",
                        cidr_text(c.subnet).s);
     return add_ipv4(&c, n, e);
 }
@@ -123,14 +123,14 @@ static int set_ipv6(const struct config *c, Network *n, struct ip *ret_gateway, 
 {
     if (n->ipv6_base.len > 0)
         return err_set(e, ERR_INVALID,
-                       "ipam configuration: a network has one IPv6 subnet, not two");
+                       "ipam configuration: a network can have only one IPv6 subnet");
     if (c->subnet.bits < PREFIX_MIN || c->subnet.bits > IPV6_PREFIX_MAX)
         return err_set(e, ERR_INVALID, "ipam configuration: subnet %s is not between /%d and /%d",
                        cidr_text(c->subnet).s, PREFIX_MIN, IPV6_PREFIX_MAX);
     if (c->range[0] != '\0')
         return err_set(e, ERR_INVALID,
-                       "ipam configuration: range %s: IPv6 addresses go with those of IPv4, whose "
-                       "range counts",
+                       "ipam configuration: range %s: IPv6 addresses are derived from IPv4 "
+                       "addresses, so set the IPv4 range instead",
                        c->range);
     n->ipv6_base.len = sizeof(c->subnet.ip.b);
     n->ipv6_base.data = xmemdup(c->subnet.ip.b, n->ipv6_base.len);
@@ -147,9 +147,10 @@ static int check_ipv6_gateway(const Network *n, struct ip asked, struct err *e)
     if (ip_is_none(asked) ||
         (ip_add(network_subnet_ipv6(n).ip, number, &gateway) && ip_equal(asked, gateway)))
         return 0;
-    return err_set(e, ERR_INVALID,
-                   "ipam configuration: the IPv6 gateway goes with that of IPv4: it is %s, not %s",
-                   ip_text(gateway).s, ip_text(asked).s);
+    return err_set(
+        e, ERR_INVALID,
+        "ipam configuration: the IPv6 gateway is derived from the IPv4 gateway: it is %s, not %s",
+        ip_text(gateway).s, ip_text(asked).s);
 }
 
 int network_ipam_read(const json_t *j, Network *n, struct err *e)
@@ -163,10 +164,8 @@ int network_ipam_read(const json_t *j, Network *n, struct err *e)
         json_get_array(ipam, "Config", &configs, e) < 0)
         return e->code;
     if (driver[0] != '\0' && strcmp(driver, "default") != 0)
-        return err_set(
-            e, ERR_UNIMPLEMENTED,
-            "IPAM driver \"%s\" is not supported: addresses are chosen by the driver default",
-            driver);
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "IPAM driver \"%s\" is not supported: use the driver default", driver);
     json_array_foreach(configs, i, config) {
         struct config c;
         if (read_config(config, &c, e) < 0)

@@ -30,7 +30,8 @@ int description_check(const NodeDescription *d, struct err *e)
                        bytes, DESCRIPTION_BYTES_MAX);
     if (d->resources != NULL &&
         (!is_amount(d->resources->nano_cpus) || !is_amount(d->resources->memory_bytes)))
-        return err_set(e, ERR_INVALID, "no host has %lld bytes of memory and %lld nano CPUs",
+        return err_set(e, ERR_INVALID,
+                       "invalid host resources: %lld bytes of memory and %lld nano CPUs",
                        (long long)d->resources->memory_bytes, (long long)d->resources->nano_cpus);
     return d->resources != NULL ? generic_check(d->resources, e) : 0;
 }

@@ -43,8 +43,9 @@ static int read_one(const json_t *j, GenericResource *g, struct err *e)
         spec_text(counted != NULL ? counted : named, "Kind", &g->kind, e) < 0)
         return e->code;
     if ((counted == NULL) == (named == NULL))
-        return err_set(e, ERR_INVALID,
-                       "a generic resource has a DiscreteResourceSpec or a NamedResourceSpec");
+        return err_set(
+            e, ERR_INVALID,
+            "a generic resource must have a DiscreteResourceSpec or a NamedResourceSpec");
     if (counted != NULL)
         return json_get_int64(counted, "Value", &g->count, e);
     g->count = 1;
@@ -84,8 +85,8 @@ int generic_check(const Resources *r, struct err *e)
         const GenericResource *g = r->generic[i];
         if (!is_kind(g->kind))
             return err_set(e, ERR_INVALID,
-                           "the kind of a generic resource has 1 to %d characters of ASCII, and "
-                           "neither a space nor =",
+                           "the kind of a generic resource must have 1 to %d ASCII characters, "
+                           "without spaces or =",
                            GENERIC_KIND_BYTES_MAX);
         if (g->count < 0 || g->count > GENERIC_COUNT_MAX)
             return err_set(e, ERR_INVALID, "generic resource %s: must be from 0 to %" PRId64,

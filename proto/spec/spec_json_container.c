@@ -100,9 +100,10 @@ static int read_tmpfs_options(const json_t *j, Mount *o, struct err *e)
     json_array_foreach(options, i, option) {
         const char *word = json_string_value(json_array_get(option, 0));
         if (word == NULL || (strcmp(word, "exec") != 0 && strcmp(word, "noexec") != 0))
-            return err_set(e, ERR_INVALID,
-                           "invalid tmpfs option for mount target %s: there are exec and noexec",
-                           o->target);
+            return err_set(
+                e, ERR_INVALID,
+                "invalid tmpfs option for mount target %s: only exec and noexec are supported",
+                o->target);
         o->no_exec = word[0] == 'n';
     }
     if (json_array_size(options) > 0 && !o->no_exec) { /* the default is noexec */
@@ -129,7 +130,7 @@ static bool stays_inside(const char *path)
 
 static int check_subpath(const Mount *o, struct err *e)
 {
-    const char *wrong = o->type != MOUNT__TYPE__VOLUME ? "only a volume has a Subpath"
+    const char *wrong = o->type != MOUNT__TYPE__VOLUME ? "only a volume can have a Subpath"
                         : o->source[0] == '\0' ? "must not set Subpath when using anonymous volumes"
                         : !stays_inside(o->subpath)
                             ? "subpath must be a relative path within the volume"

@@ -125,7 +125,7 @@ def test_a_machine_that_boots_anew_is_heard(nodes):
 
 def test_a_machine_that_was_on_no_encrypted_network_comes_back(nodes):
     nodes[0].swarm("service rm server")
-    wait_until(lambda: b"ESP begins anew" in nodes[1].machine.log.read_bytes(), 120, "nothing of ESP is left")
+    wait_until(lambda: b"ESP state was reset" in nodes[1].machine.log.read_bytes(), 120, "nothing of ESP is left")
     serve(nodes)
     assert SECRET in ask(nodes, "after-a-while")
 

@@ -73,7 +73,7 @@ def test_traffic_passes_ufw(nodes):
     ]
     for *path, answer in paths:
         wait_until(lambda p=path, a=answer: fetch(*p) == a, WAIT_S, f"{path[1]} answers")
-    assert "All is as it should be" in nodes[0].swarm("net verify")
+    assert "No differences found" in nodes[0].swarm("net verify")
 
 
 def test_the_neighbour_limits_are_raised_and_never_lowered(nodes):

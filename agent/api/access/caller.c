@@ -24,7 +24,7 @@ static int check_end(const struct caller *c, int64_t end_ns, int64_t now_ns, str
 {
     if (now_ns <= end_ns)
         return 0;
-    return err_set(e, ERR_DENIED, "client certificate %s ended at %s: make a new one", c->who,
+    return err_set(e, ERR_DENIED, "client certificate %s expired at %s: create a new one", c->who,
                    time_rfc3339(end_ns).s);
 }
 
@@ -42,12 +42,12 @@ int caller_judge(struct caller *c, const struct x509_facts *f, const json_t *cli
     c->role = ROLE_NONE;
     if (strcmp(f->unit, X509_UNIT_CLIENT) != 0)
         return err_set(e, ERR_DENIED,
-                       "this is no client certificate, and a node's does not open the API: make "
-                       "one with `swarm client-cert create`");
+                       "this is not a client certificate, and node certificates cannot access the "
+                       "API: create one with `swarm client-cert create`");
     if (clients == NULL)
         return err_set(e, ERR_UNAVAILABLE,
-                       "this node has no word from the swarm's leader, and cannot know whether "
-                       "your certificate still counts: try again, or another manager");
+                       "this node has no word from the swarm's leader, so it cannot check whether "
+                       "your certificate was revoked: try again, or use another manager");
     json_array_foreach(clients, i, client) {
         int64_t end_ns = 0;
         if (strcmp(text_of(client, "Key"), c->key) != 0 ||
@@ -73,8 +73,8 @@ int caller_judge_foreign(struct caller *c, const struct x509_facts *f, int64_t n
     for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
         if (strcmp(f->unit, ours[i]) == 0)
             return err_set(e, ERR_DENIED,
-                           "this certificate is a swarm's, and swarmd was given a CA of its own "
-                           "(--tlscacert)");
+                           "this certificate was issued by a swarm, but swarmd is configured with "
+                           "its own CA (--tlscacert)");
     if (check_end(c, f->not_after_ns, now_ns, e) < 0)
         return ERR_DENIED;
     c->role = ROLE_ADMIN;

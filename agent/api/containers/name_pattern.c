@@ -35,7 +35,7 @@ static const char *read_escape(struct reading *r)
 {
     char c = r->at[1];
     if (c == '\0' || (isalnum((unsigned char)c) && strchr("dDwW", c) == NULL))
-        return "of the escapes only \\d, \\D, \\w, \\W and those of signs are known";
+        return "only the escapes \\d, \\D, \\w, \\W and escaped punctuation are supported";
     if (c == 'd' || c == 'D')
         buf_adds(&r->posix, c == 'd' ? "[0-9]" : "[^0-9]");
     else /* \< and its kind mean something to glibc */
@@ -54,7 +54,8 @@ static const char *read_class(struct reading *r)
         if (is_named && strncmp(r->at + n, ":]", 2) == 0)
             copy(r, n + 2);
         else if (*r->at == '\0' || *r->at == '\\' || *r->at == '[')
-            return "between [ and ] stand characters, ranges and [:classes:], without a backslash";
+            return "only characters, ranges and [:classes:] are supported between [ and ], without "
+                   "backslashes";
         else
             copy(r, 1);
     }
@@ -67,12 +68,12 @@ static const char *read_repetition(struct reading *r)
 {
     size_t n = *r->at == '{' ? 1 + strspn(r->at + 1, "0123456789,") : 1;
     if (r->last == LAST_REPETITION || r->last == LAST_ANCHOR)
-        return "a repetition follows a character or a group";
+        return "a repetition must follow a character or a group";
     if (*r->at == '{') {
         const char *comma = memchr(r->at, ',', n);
         if (r->last != LAST_CHARACTER || strtoul(r->at + 1, NULL, 10) > COUNT_MAX ||
             (comma != NULL && strtoul(comma + 1, NULL, 10) > COUNT_MAX) || r->at[n++] != '}')
-            return "a count in { } follows a character, and is 64 at most";
+            return "a count in { } must follow a character and be at most 64";
     }
     copy(r, n);
     r->at += *r->at == '?'; /* a lazy one matches the same names */
@@ -96,7 +97,7 @@ static const char *read_next(struct reading *r)
         return "a group or an alternative is empty";
     if ((c == '^' && r->last != LAST_NOTHING) ||
         (c == '$' && r->at[1] != '\0' && strchr("|)", r->at[1]) == NULL))
-        return "^ stands at a beginning, and $ at an end";
+        return "^ is supported only at a beginning, and $ only at an end";
     if (c == ')' && r->depth > 0)
         r->depth--;
     r->n_operators += c == '|' || c == '(';

@@ -52,10 +52,12 @@ static int read_option(const KeyValue *o, Network *n, struct buf *warning, struc
     static const struct {
         const char *key, *as_it_is, *instead;
     } fixed[] = {
-        {BRIDGE_OPTION "enable_icc", "true", "give containers that shall not meet a network each"},
-        {BRIDGE_OPTION "enable_ip_masquerade", "true", "--internal makes one without a way out"},
+        {BRIDGE_OPTION "enable_icc", "true",
+         "put containers that must be isolated from each other on separate networks"},
+        {BRIDGE_OPTION "enable_ip_masquerade", "true",
+         "use --internal for a network without outside access"},
         {BRIDGE_OPTION "host_binding_ipv4", "0.0.0.0",
-         "name the address with each port (-p ADDRESS:80:80)"},
+         "specify the address with each port (-p ADDRESS:80:80)"},
     };
     if (strcmp(o->key, NETWORK_OPTION_MTU) == 0)
         return network_ipam_read_mtu(o->value, n->ipv6_base.len > 0, n, e);
@@ -65,8 +67,7 @@ static int read_option(const KeyValue *o, Network *n, struct buf *warning, struc
                        ? 0
                        : err_set(e, ERR_UNIMPLEMENTED, "option %s=%.60s is not supported: %s",
                                  o->key, o->value, fixed[i].instead);
-    buf_addf(warning, "%s%s",
-             warning->len > 0 ? ", " : "nothing follows from the options: ", o->key);
+    buf_addf(warning, "%s%s", warning->len > 0 ? ", " : "these options have no effect: ", o->key);
     return 0;
 }
 
@@ -100,9 +101,9 @@ static int read_all(const json_t *j, uint64_t chance, LocalNetwork *o, struct bu
     if (!has_ipv4)
         return err_set(e, ERR_UNIMPLEMENTED, "a network without IPv4 is not supported");
     if (is_config || from[0] != '\0')
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "networks that hold the configuration of others are not supported: give "
-                       "each its options");
+        return err_set(
+            e, ERR_UNIMPLEMENTED,
+            "configuration-only networks are not supported: set the options on each network");
     n->internal = internal;
     n->attachable = attachable;
     if (has_ipv6 && n->ipv6_base.len == 0)

@@ -38,8 +38,8 @@ static int refuse_unknown(const json_t *host, struct err *e)
         {"Isolation",            "--isolation",          {"default"}},
         {"DeviceRequests",       "--gpus",               {0}},
         {"DeviceCgroupRules",    "--device-cgroup-rule", {0}},
-        {"MaskedPaths",          "MaskedPaths of one's own",   {0}},
-        {"ReadonlyPaths",        "ReadonlyPaths of one's own", {0}},
+        {"MaskedPaths",          "custom MaskedPaths",   {0}},
+        {"ReadonlyPaths",        "custom ReadonlyPaths", {0}},
         {"StorageOpt",           "--storage-opt",        {0}},
     };
     // clang-format on
@@ -95,10 +95,10 @@ static int read_cpus(const json_t *j, TaskSpec *t, struct err *e)
         return e->code;
     if (period < CPU_US_MIN || period > CPU_PERIOD_MAX || quota > INT32_MAX ||
         (quota > 0 && quota < CPU_US_MIN))
-        return err_set(
-            e, ERR_INVALID,
-            "invalid CPU quota %lld µs of %lld: a period has 1 ms to 1 s, a quota 1 ms at least",
-            (long long)quota, (long long)period);
+        return err_set(e, ERR_INVALID,
+                       "invalid CPU quota %lld µs of %lld: the period must be 1 ms to 1 s, and the "
+                       "quota at least 1 ms",
+                       (long long)quota, (long long)period);
     if (cpuset[strspn(cpuset, "0123456789,-")] != '\0')
         return err_set(e, ERR_INVALID, "Invalid value %.100s for cpuset cpus", cpuset);
     if (quota != 0)
@@ -206,7 +206,7 @@ static int read_process(const json_t *j, ContainerSpec *c, struct err *e)
     c->has_stop_grace_period = json_get(j, "StopTimeout") != NULL;
     c->stop_grace_period_ns = grace_s < 0 || grace_s > INT32_MAX ? -SECOND_NS : grace_s * SECOND_NS;
     if (strpbrk(c->hostname, " \t\r\n") != NULL || strpbrk(c->domainname, " \t\r\n") != NULL)
-        return err_set(e, ERR_INVALID, "invalid hostname or domain name: it has white space in it");
+        return err_set(e, ERR_INVALID, "invalid hostname or domain name: it contains white space");
     if (c->dir[0] != '\0' && c->dir[0] != '/')
         return err_set(e, ERR_INVALID,
                        "the working directory '%.200s' is invalid, it needs to be an absolute path",

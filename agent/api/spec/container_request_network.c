@@ -38,8 +38,8 @@ static int read_endpoint(const json_t *endpoint, NetworkAttachment *n, struct er
         return e->code;
     if (v6[0] != '\0' || mac[0] != '\0')
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "a container's IPv6 and MAC addresses follow from its IPv4 address: choose "
-                       "that with --ip");
+                       "a container's IPv6 and MAC addresses are derived from its IPv4 address: "
+                       "choose that with --ip");
     if (n->n_driver_options > 0 || json_array_size(json_get(ipam, "LinkLocalIPs")) > 0 ||
         json_array_size(json_get(endpoint, "Links")) > 0 ||
         json_integer_value(json_get(endpoint, "GwPriority")) != 0)
@@ -63,8 +63,8 @@ int container_request_network(const char *name, const json_t *endpoint, NetworkA
 {
     if (container_request_other(name) != NULL)
         return err_set(e, ERR_INVALID,
-                       "container:NAME is no network to connect to: it can only be a new "
-                       "container's one --network");
+                       "cannot connect to container:NAME: it can only be the sole --network of a "
+                       "new container");
     if (!utf8_is_whole(name))
         return err_set(e, ERR_INVALID, "the name of a network is not UTF-8");
     NetworkAttachment *n = SPEC_HEAP(NetworkAttachment, network_attachment);
@@ -80,7 +80,10 @@ int container_request_network(const char *name, const json_t *endpoint, NetworkA
 static int add_network(TaskSpec *t, const char *name, const json_t *endpoint, struct err *e)
 {
     if (t->n_networks == TASK_NETWORKS_MAX)
-        return err_set(e, ERR_INVALID, "a container can be on %d networks", TASK_NETWORKS_MAX);
+        return err_set(e, ERR_INVALID,
+                       "cannot connect the container to %.200s: the limit of %d networks per "
+                       "container is reached; use fewer networks",
+                       name, TASK_NETWORKS_MAX);
     int rv = container_request_network(name, endpoint, &t->networks[t->n_networks], e);
     t->n_networks += rv == 0;
     return rv;
@@ -106,7 +109,7 @@ static int read_networks(const json_t *body, TaskSpec *t, struct err *e)
     }
     if (json_string_length(json_get(body, "MacAddress")) > 0)
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "a container's MAC address follows from its IPv4 address");
+                       "a container's MAC address is derived from its IPv4 address");
     if (json_object_size(endpoints) > 0 && (mode[0] == '\0' || strcmp(mode, "default") == 0))
         mode = json_object_iter_key(json_object_iter(endpoints));
     json_object_foreach(endpoints, name, endpoint)
@@ -137,7 +140,8 @@ static int read_port(const char *text, PortConfig *ret, struct err *e)
     if (rest != NULL && strcmp(rest, "/udp") == 0)
         ret->protocol = PORT_CONFIG__PROTOCOL__UDP;
     else if (rest == NULL || (rest[0] != '\0' && strcmp(rest, "/tcp") != 0))
-        return err_set(e, ERR_INVALID, "invalid port \"%.100s\": say 80/tcp or 53/udp", text);
+        return err_set(e, ERR_INVALID,
+                       "invalid port \"%.100s\": use a form such as 80/tcp or 53/udp", text);
     ret->mode = PORT_CONFIG__MODE__HOST;
     return ret->target_port != 0 ? 0 : err_set(e, ERR_INVALID, "port 0 cannot be published");
 }
@@ -145,7 +149,8 @@ static int read_port(const char *text, PortConfig *ret, struct err *e)
 static int add_port(TaskSpec *t, const PortConfig *p, struct err *e)
 {
     if (t->n_host_ports == NETWORK_PORTS_MAX)
-        return err_set(e, ERR_INVALID, "a container can publish %d ports", NETWORK_PORTS_MAX);
+        return err_set(e, ERR_INVALID, "a container can publish at most %d ports",
+                       NETWORK_PORTS_MAX);
     t->host_ports = xreallocarray(t->host_ports, t->n_host_ports + 1, sizeof(*t->host_ports));
     t->host_ports[t->n_host_ports++] = message_copy(&p->base);
     return 0;
@@ -162,18 +167,19 @@ static int read_binding(const json_t *j, PortConfig p, TaskSpec *t, struct err *
         return e->code;
     if (port[0] != '\0' && ((rest = read_number(port, &p.published_port)) == NULL || *rest != '\0'))
         return err_set(e, ERR_INVALID,
-                       "invalid port of the host \"%.100s\": name one, or none to have one chosen",
+                       "invalid host port \"%.100s\": specify one port, or none to have one chosen",
                        port);
     if (p.published_port == SWARM_PORT && p.protocol == PORT_CONFIG__PROTOCOL__TCP)
         return err_set(e, ERR_INVALID,
-                       "port %d/tcp is left to the managers: any host may become one", SWARM_PORT);
+                       "port %d/tcp is reserved for managers, and any host may become one: choose "
+                       "another port",
+                       SWARM_PORT);
     bool is_any = address[0] == '\0' || strcmp(address, "0.0.0.0") == 0;
     if (!is_any && (!ip_parse(address, &ip) || ip.family != AF_INET))
-        return err_set(
-            e, ERR_INVALID,
-            "invalid address to publish on \"%.100s\": single containers publish on IPv4 "
-            "addresses, services on IPv6 too",
-            address);
+        return err_set(e, ERR_INVALID,
+                       "invalid address to publish on \"%.100s\": standalone containers publish "
+                       "only on IPv4 addresses; services also support IPv6",
+                       address);
     CLEANUP(freep) char *listen = is_any ? xstrdup("") : xasprintf("%s/32", address);
     p.listen = listen;
     return add_port(t, &p, e);

@@ -64,7 +64,7 @@ static void claim_recorded(struct bridge *b)
     struct ledger_record *r;
     while ((r = map_next(&b->records.by_id, &it, NULL, NULL)) != NULL)
         if (!addr_pool_claim(b->pool, r->addr)) {
-            log_warn("network: container %.12s: its address is not one of %s -> forgotten", r->id,
+            log_warn("network: container %.12s: its address is not in %s -> record dropped", r->id,
                      subnet_text(b->records.subnet).s);
             ledger_remove(&b->records, r->id);
             b->dirty = true;
@@ -83,7 +83,7 @@ static void bridge_hold_recorded(struct bridge *b)
             struct err e = {0};
             if (r->held[i] < 0 &&
                 port_hold(p->proto, p->host_ip, p->host_port, &r->held[i], &e) < 0)
-                log_warn("network: container %.12s: %s -> published all the same", r->id, e.msg);
+                log_warn("network: container %.12s: %s -> published anyway", r->id, e.msg);
         }
 }
 
@@ -147,7 +147,7 @@ int bridge_open(struct bridge **ret, const struct network_options *o, struct err
 {
     const char *name = o->bridge != NULL ? o->bridge : BRIDGE_DEFAULT;
     if (!is_ifname(name))
-        return err_set(e, ERR_INVALID, "\"%s\" is no name for a bridge", name);
+        return err_set(e, ERR_INVALID, "\"%s\" is not a valid bridge name", name);
     struct bridge *b = xcalloc(1, sizeof(*b));
     memcpy(b->name, name, strlen(name));
     b->state_dir = xstrdup(o->state_dir);
@@ -221,8 +221,7 @@ static int wait_for_ports(struct bridge *b, struct err *e)
             (void)nanosleep(&(struct timespec){.tv_nsec = PORT_WAIT_NS}, NULL);
     }
     if (rv == 0 && !ready)
-        log_warn("network: a port of %s does not forward yet -> not waited for any longer",
-                 b->name);
+        log_warn("network: a port of %s does not forward yet -> no longer waiting for it", b->name);
     b->fresh_len = 0;
     return rv;
 }
@@ -410,9 +409,8 @@ static void forget_udp_flows(struct bridge *b, const struct ledger_record *r)
             ports[n++] = r->ports[i].host_port;
     struct err e = {0};
     if (n > 0 && conntrack_forget_udp(b->conntrack, ports, n, &e) < 0)
-        log_warn("network: container %.12s: %s -> clients that keep a UDP flow open keep its old "
-                 "way",
-                 r->id, e.msg);
+        log_warn("network: container %.12s: %s -> open UDP flows keep their old destination", r->id,
+                 e.msg);
 }
 
 static int attach_new(struct bridge *b, struct ledger_record *rec, int netns_fd, struct err *e)
@@ -477,7 +475,7 @@ int bridge_detach(struct bridge *b, const char *id, struct err *e)
     struct err why = {0};
     if (rules_withdraw(b->nft, rec, &why) < 0) {
         /* An element is missing: somebody has changed the table. Make it whole, then try again. */
-        log_warn("network: container %.12s: %s -> all rules made anew", rec->id, why.msg);
+        log_warn("network: container %.12s: %s -> all rules recreated", rec->id, why.msg);
         int rv = rules_apply(b->nft, b->name, b->records.subnet, &b->records, e);
         if (rv == 0)
             rv = rules_withdraw(b->nft, rec, e);
@@ -543,11 +541,10 @@ static void connect_again(struct bridge *b, struct ledger_record *r)
 {
     struct err e = {0};
     if (bridge_connect(b, r, &e) == 0) {
-        log_warn("network: container %.12s had lost its interface -> made again", r->id);
+        log_warn("network: container %.12s had lost its interface -> recreated", r->id);
         return;
     }
-    log_error("network: container %.12s has lost its interface -> not made again: %s", r->id,
-              e.msg);
+    log_error("network: container %.12s has lost its interface -> not recreated: %s", r->id, e.msg);
     closep(&r->netns_fd);
 }
 
@@ -631,7 +628,7 @@ int bridge_check(struct bridge *b, struct err *e)
     uint32_t commits = nft_commits(b->nft);
     int rv = bridge_ensure_host_side(b, e);
     if (rv == 0 && nft_commits(b->nft) != commits) {
-        log_warn("network: nftables were not as containers need them -> mended");
+        log_warn("network: nftables rules differed from the desired state -> repaired");
         rv = lead_back(b, e);
     }
     if (rv == 0)

@@ -82,12 +82,12 @@ int host_choose_subnet(struct rtnl *r, const char *wanted, const struct ledger *
     if (rs->has_subnet && rs->subnet.prefix >= 8 && rs->subnet.prefix <= 29) {
         const struct subnet *other = first_overlap(rs->subnet, taken, n);
         if (other != NULL && !has_containers(r, rs)) {
-            log_info("network: subnet %s is now the host's (%s) -> choosing another",
+            log_info("network: subnet %s is now used by the host (%s) -> choosing another",
                      subnet_text(rs->subnet).s, subnet_text(*other).s);
         } else {
             if (other != NULL)
-                log_warn("network: subnet %s overlaps with %s of this host -> kept, containers "
-                         "use it",
+                log_warn("network: subnet %s overlaps with %s of this host -> kept, because "
+                         "containers use it",
                          subnet_text(rs->subnet).s, subnet_text(*other).s);
             *ret = rs->subnet;
             return 0;
@@ -188,8 +188,8 @@ int host_check_own_bridge(struct rtnl *r, const struct rtnl_link *link, struct e
         (has_named || !has_any))
         return 0;
     return err_set(e, ERR_EXISTS,
-                   "this host has a device of that name which swarmd has not made: give --bridge "
-                   "a name that is free");
+                   "this host has a device of that name that swarmd did not create: set --bridge "
+                   "to an unused name");
 }
 
 int host_ensure_bridge(struct rtnl *r, const char *name, struct subnet subnet, unsigned mtu,
@@ -201,7 +201,7 @@ int host_ensure_bridge(struct rtnl *r, const char *name, struct subnet subnet, u
     if (rv == 0)
         rv = is_foreign(r, link.index, subnet, &foreign, e);
     if (rv == 0 && foreign) {
-        log_info("network: %s has another subnet -> made anew with %s", name,
+        log_info("network: %s has another subnet -> recreated with %s", name,
                  subnet_text(subnet).s);
         rv = rtnl_link_del(r, name, e);
         if (rv == 0)
@@ -331,8 +331,8 @@ int host_note_forwarding(struct ledger *rs, const char *dir, struct err *e)
     if (now != '0')
         return 0;
     read_boot_id(rs->forwards_since);
-    log_warn("network: ip_forward was 0 -> 1, for containers alone; if this host is a router for "
-             "its neighbours, say so in /etc/sysctl.d (net.ipv4.ip_forward=1) and boot");
+    log_warn("network: ip_forward was 0 -> 1, for containers only; if this host routes for other "
+             "hosts, set net.ipv4.ip_forward=1 in /etc/sysctl.d and reboot");
     return ledger_save(rs, dir, e);
 }
 
@@ -370,9 +370,8 @@ int host_note_ipv6_forwarding(const char *dir, bool *ret_for_us_only, struct err
         return 0;
     }
     *ret_for_us_only = true;
-    log_warn("network: IPv6 forwarding is off -> on, for published ports alone; if this host is a "
-             "router for its neighbours, say so in /etc/sysctl.d (net.ipv6.conf.all.forwarding=1) "
-             "and boot");
+    log_warn("network: IPv6 forwarding is off -> on, for published ports only; if this host routes "
+             "for other hosts, set net.ipv6.conf.all.forwarding=1 in /etc/sysctl.d and reboot");
     return fs_write_file(fd, IPV6_NOTE, boot, strlen(boot), 0600, e);
 }
 

@@ -173,7 +173,7 @@ static int addr_from_json(const json_t *o, const char *key, struct in_addr *ret,
     if (json_get_string(o, key, &text, e) < 0)
         return ERR_CORRUPT;
     if (text == NULL || inet_pton(AF_INET, text, ret) != 1)
-        return err_set(e, ERR_CORRUPT, "%s is no IPv4 address", key);
+        return err_set(e, ERR_CORRUPT, "%s is not an IPv4 address", key);
     return 0;
 }
 
@@ -183,7 +183,7 @@ static int number_from_json(const json_t *o, const char *key, uint16_t *ret, str
     if (json_get_uint64(o, key, &n, e) < 0)
         return ERR_CORRUPT;
     if (n == 0 || n > UINT16_MAX)
-        return err_set(e, ERR_CORRUPT, "%s is no port", key);
+        return err_set(e, ERR_CORRUPT, "%s is not a valid port", key);
     *ret = (uint16_t)n;
     return 0;
 }
@@ -219,7 +219,7 @@ static int record_from_json(struct ledger *rs, const json_t *o, struct err *e)
         json_get_array(o, "ports", &ports, e) < 0)
         return ERR_CORRUPT;
     if (id == NULL || strlen(id) > NETWORK_ID_CHARS_MAX || ledger_get(rs, id) != NULL)
-        return err_set(e, ERR_CORRUPT, "an attachment without an id of its own");
+        return err_set(e, ERR_CORRUPT, "an attachment without a unique id");
     size_t n = json_array_size(ports);
     if (n > NETWORK_PORTS_MAX)
         return err_set(e, ERR_CORRUPT, "%zu ports of one container", n);
@@ -244,7 +244,7 @@ static int parse(struct ledger *rs, const struct buf *text, struct err *e)
         json_get_array(file, "attachments", &attachments, e) < 0)
         return ERR_CORRUPT;
     if (version != FILE_VERSION)
-        return err_set(e, ERR_CORRUPT, "version %lld is not ours", (long long)version);
+        return err_set(e, ERR_CORRUPT, "unsupported version %lld", (long long)version);
     rs->has_subnet = subnet != NULL && subnet_parse(subnet, &rs->subnet);
     if (boot != NULL && strlen(boot) == BOOT_ID_CHARS)
         memcpy(rs->forwards_since, boot, BOOT_ID_CHARS);
@@ -269,9 +269,9 @@ int ledger_load(struct ledger *rs, const char *dir, struct err *e)
         (void)err_set(&why, rv, "its checksum does not match");
     if (rv == ERR_CORRUPT || (rv == 0 && parse(rs, &text, &why) < 0))
         return err_set(e, ERR_CORRUPT,
-                       "read %s/%s: %s -> put back a copy of it; or " CHECKSUM_JSON_REMEDY
-                       "; or, where no container is left, move "
-                       "it away: nothing else says which addresses and ports are in use",
+                       "read %s/%s: %s; restore a copy of it, or " CHECKSUM_JSON_REMEDY
+                       ". Move it away only if no container is left: it is the only record of "
+                       "which addresses and ports are in use",
                        dir, FILE_NAME, why.msg);
     return rv < 0 ? err_wrap(e, "read %s/%s", dir, FILE_NAME) : 0;
 }

@@ -215,7 +215,7 @@ int rules_apply(struct nft *n, const char *bridge, struct subnet subnet, const s
     if (nft_tx_ensure(whole_table(n, bridge, subnet, rs, false), e) == 0)
         return 0;
     /* A chain or map of ours has another shape: somebody's change, or an older version's. */
-    log_warn("network: table inet %s is not as we make it (%s) -> made anew", NFT_TABLE,
+    log_warn("network: table inet %s differs from the desired state (%s) -> recreated", NFT_TABLE,
              e != NULL ? e->msg : "");
     return nft_tx_commit(whole_table(n, bridge, subnet, rs, true), e);
 }

@@ -142,7 +142,7 @@ int conntrack_forget(struct conntrack *c, int family,
         at += (size_t)MNL_ALIGN(tuple->nla_len);
     }
     buf_done(&s.found);
-    return error == 0 ? 0 : err_errno(e, error, "forget flows");
+    return error == 0 ? 0 : err_errno(e, error, "delete conntrack entries");
 }
 
 struct udp_ports {

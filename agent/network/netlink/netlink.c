@@ -84,7 +84,7 @@ int netlink_renew(struct mnl_socket **s, int bus, const char *name, struct err *
         return err_errno(e, errno, "enter the network namespace of a socket");
     int rv = netlink_open(&renewed, bus, name, e);
     if (setns(home, CLONE_NEWNET) < 0)
-        fail_stop("network: no way back to our own network namespace: errno %d", errno);
+        fail_stop("network: cannot return to swarmd's network namespace: errno %d", errno);
     if (rv < 0)
         return rv;
     mnl_socket_close(*s);

@@ -14,7 +14,7 @@
 int netns_own(struct err *e)
 {
     int fd = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
-    return fd < 0 ? err_errno(e, errno, "open our own network namespace") : fd;
+    return fd < 0 ? err_errno(e, errno, "open swarmd's network namespace") : fd;
 }
 
 int netns_enter(int netns_fd, struct err *e)
@@ -27,7 +27,7 @@ int netns_enter(int netns_fd, struct err *e)
 void netns_return(int home_fd)
 {
     if (setns(home_fd, CLONE_NEWNET) < 0)
-        fail_stop("network: no way back to our own network namespace: errno %d", errno);
+        fail_stop("network: cannot return to swarmd's network namespace: errno %d", errno);
 }
 
 int netns_socket_beside(int neighbour_fd, int family, int type)

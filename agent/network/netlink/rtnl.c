@@ -372,7 +372,9 @@ int rtnl_link_doom(struct rtnl *r, const char *name, struct err *e)
     mnl_attr_put_strz(nlh, IFLA_IFNAME, name);
     mnl_attr_put_u32(nlh, IFLA_GROUP, DOOMED_GROUP);
     int error = rtnl_talk_acked(r, nlh);
-    return error == 0 || error == ENODEV ? 0 : err_errno(e, error, "doom interface %s", name);
+    return error == 0 || error == ENODEV
+               ? 0
+               : err_errno(e, error, "mark interface %s for deletion", name);
 }
 
 int rtnl_sweep(struct rtnl *r, struct err *e)
@@ -380,7 +382,7 @@ int rtnl_sweep(struct rtnl *r, struct err *e)
     struct nlmsghdr *nlh = rtnl_begin_link(r, RTM_DELLINK, 0, 0);
     mnl_attr_put_u32(nlh, IFLA_GROUP, DOOMED_GROUP);
     int error = rtnl_talk_acked(r, nlh);
-    return error == 0 || error == ENODEV ? 0 : err_errno(e, error, "delete doomed interfaces");
+    return error == 0 || error == ENODEV ? 0 : err_errno(e, error, "delete the marked interfaces");
 }
 
 static int set_up(struct rtnl *r, unsigned index, unsigned flags)
@@ -477,6 +479,6 @@ int rtnl_default_route_add(struct rtnl *r, uint32_t gateway, struct err *e)
     mnl_attr_put_u32(nlh, RTA_GATEWAY, htonl(gateway));
     int error = rtnl_talk_acked(r, nlh);
     return error == 0 ? 0
-                      : err_errno(e, error, "add default route by %s",
+                      : err_errno(e, error, "add default route via %s",
                                   subnet_text(subnet_of(gateway, 32)).s);
 }

@@ -63,7 +63,7 @@ int rtnl_take_loopback_ipv6(struct rtnl *r, unsigned index, struct err *e)
     mnl_attr_put_u32(nlh, RTA_OIF, index);
     mnl_attr_put_u32(nlh, RTA_PRIORITY, LAST);
     int error = rtnl_talk_acked(r, nlh);
-    return error == 0 ? 0 : err_errno(e, error, "route to ::1 by interface %u", index);
+    return error == 0 ? 0 : err_errno(e, error, "route to ::1 via interface %u", index);
 }
 
 /* --- reading --------------------------------------------------------------------------------- */

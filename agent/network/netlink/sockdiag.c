@@ -130,7 +130,7 @@ int sockdiag_listeners(struct sockdiag *s, uint8_t proto,
         req->idiag_states = 1U << (proto == IPPROTO_TCP ? TCP_LISTEN : TCP_CLOSE);
         error = netlink_ask(s->socket, nlh, on_listener, &l);
     }
-    return error == 0 ? 0 : err_errno(e, error, "list the sockets that listen");
+    return error == 0 ? 0 : err_errno(e, error, "list the listening sockets");
 }
 
 bool sockdiag_can_end(void)

@@ -267,9 +267,9 @@ int xfrm_del(struct xfrm *x, const struct xfrm_state *s, struct err *e)
     sa->family = s->to.family;
     sa->proto = IPPROTO_ESP;
     int error = netlink_ask(x->socket, nlh, NULL, NULL);
-    return error == 0 || error == ESRCH
-               ? 0
-               : err_errno(e, error, "end ESP from %s to %s", ip_text(s->from).s, ip_text(s->to).s);
+    return error == 0 || error == ESRCH ? 0
+                                        : err_errno(e, error, "remove ESP from %s to %s",
+                                                    ip_text(s->from).s, ip_text(s->to).s);
 }
 
 struct states {

@@ -36,7 +36,7 @@ static int ask(struct nft *n, union question *q, mnl_cb_t cb, void *arg, const c
         return err_set(e, ERR_CONFLICT, "%s changed while it was read", what);
     if (error == E2BIG) {
         int rv = nft_renew(n, e);
-        return rv < 0 ? rv : err_set(e, ERR_LIMIT, "%s is larger than any of ours", what);
+        return rv < 0 ? rv : err_set(e, ERR_LIMIT, "%s is larger than expected", what);
     }
     return error == 0 ? 0
                       : err_errno(e, error, "read %s of table %s %s", what,

@@ -40,7 +40,7 @@ static void fail(struct attachment *a, int rv, const struct err *e)
 static void cancel(struct attachment *a)
 {
     struct err e;
-    fail(a, err_set(&e, ERR_CANCELED, "taken off its networks"), &e);
+    fail(a, err_set(&e, ERR_CANCELED, "disconnected from its networks"), &e);
 }
 
 /* The kernel hears first what the table says of the container's address. */
@@ -162,7 +162,7 @@ static void on_attached(struct overlay *o, struct overlay_job *job)
     } else if (job->rv == 0) {
         connected(a, j->interfaces);
     } else if (a->container.was_connected && !o->closing) {
-        log_warn("container %.12s: %s -> it stays as it is, and is taken in later", a->container.id,
+        log_warn("container %.12s: %s -> left unchanged, and adopted later", a->container.id,
                  job->e.msg);
         a->state = ATTACHMENT_WAITING;
         timer_start(&a->patience, AGAIN_MS);
@@ -245,11 +245,10 @@ static void explain(const struct attachment *a, struct err *e)
         const struct overlay_place *p = &a->container.places[i];
         if (is_ready(a, p))
             continue;
-        err_set(
-            e, ERR_TIMEOUT,
-            "network %s: no manager has told this node within %d s who is on it: see whether it "
-            "reaches one (swarm node ls)",
-            name_of(a, p, &room), OVERLAY_TABLE_WAIT_MS / 1000);
+        err_set(e, ERR_TIMEOUT,
+                "network %s: no manager has sent its endpoints to this node within %d s: check "
+                "that this node can reach a manager (swarm node ls)",
+                name_of(a, p, &room), OVERLAY_TABLE_WAIT_MS / 1000);
         return;
     }
 }
@@ -375,7 +374,7 @@ static void on_settled(struct overlay *o, struct overlay_job *job)
     struct settle_job *j = CONTAINER_OF(job, struct settle_job, job);
     o->settles = false;
     if (job->rv < 0 && job->rv != ERR_CANCELED)
-        log_warn("overlay: what tasks that are gone have left: %s", job->e.msg);
+        log_warn("overlay: clean up after removed tasks: %s", job->e.msg);
     if (j->wait_ms > 0 && !o->closing)
         timer_start(&o->settle, j->wait_ms);
     free(j);
@@ -389,7 +388,7 @@ void attach_settle_soon(struct overlay *o)
     struct settle_job *j = xcalloc(1, sizeof(*j));
     j->job.run = run_settle;
     j->job.done = on_settled;
-    overlay_submit(o, &j->job, "ending the flows of tasks that are gone");
+    overlay_submit(o, &j->job, "closing the flows of removed tasks");
 }
 
 void attach_on_settle(struct timer *t)
@@ -459,7 +458,7 @@ void overlay_part(struct overlay *o, const char *container_id, struct id network
                              .network = network,
                              .cb = cb,
                              .arg = arg};
-    overlay_submit(o, &j->job, "taking a container off a network");
+    overlay_submit(o, &j->job, "disconnecting a container from a network");
     for (size_t i = 0; a != NULL && i < a->container.n; i++) {
         if (!id_equal(a->container.places[i].network, network))
             continue;
@@ -483,7 +482,7 @@ static void on_swept(struct overlay *o, struct overlay_job *j)
 {
     (void)o;
     if (j->rv < 0 && j->rv != ERR_CANCELED)
-        log_warn("overlay: %s -> swept when swarmd starts again", j->e.msg);
+        log_warn("overlay: %s -> cleaned up when swarmd restarts", j->e.msg);
     free(j);
 }
 
@@ -493,7 +492,7 @@ void overlay_sweep(struct overlay *o)
     struct overlay_job *j = xcalloc(1, sizeof(*j));
     j->run = run_sweep;
     j->done = on_swept;
-    overlay_submit(o, j, "removing what nobody uses");
+    overlay_submit(o, j, "removing unused networks");
 }
 
 struct look_job {
@@ -511,7 +510,7 @@ static void on_looked(struct overlay *o, struct overlay_job *job)
     struct look_job *j = CONTAINER_OF(job, struct look_job, job);
     (void)o;
     if (job->rv < 0 && job->rv != ERR_CANCELED)
-        log_warn("container %.12s: %s -> tried again with the next check", j->id, job->e.msg);
+        log_warn("container %.12s: %s -> retrying at the next check", j->id, job->e.msg);
     free(j->id);
     free(j);
 }

@@ -85,7 +85,7 @@ static int run_ports(struct fabric *f, struct overlay_job *j, struct err *e)
 static void on_ports(struct overlay *o, struct overlay_job *j)
 {
     if (j->rv < 0 && !o->closing)
-        log_warn("overlay: %s -> tried again", j->e.msg);
+        log_warn("overlay: %s -> retrying", j->e.msg);
     free(j);
 }
 
@@ -110,7 +110,7 @@ static void on_changed(struct overlay *o, struct overlay_job *job)
         attach_settle_soon(o); /* clients of those that are gone */
     /* What was refused for a network that ends here has gone with the last container. */
     if (job->rv < 0 && n->n_containers > 0) {
-        log_warn("network %s: %s -> tried again", n->table->head.name, job->e.msg);
+        log_warn("network %s: %s -> retrying", n->table->head.name, job->e.msg);
         if (!check) {
             n->is_broken = true;
             change_check_soon(o);

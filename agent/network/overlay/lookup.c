@@ -57,7 +57,7 @@ static uint64_t tell(struct attachment *a, size_t place, uint32_t vip)
     j->container_id = xstrdup(a->container.id);
     j->network_id = a->container.places[place].network;
     j->vip = vip;
-    number = overlay_submit(a->overlay, &j->job, "leading a container to a service");
+    number = overlay_submit(a->overlay, &j->job, "routing a container to a service");
     map_set(&a->told[place], &vip, sizeof(vip), (void *)(uintptr_t)number);
     return number;
 }

@@ -40,8 +40,8 @@ static void on_run(void *arg, struct list *jobs) /* on the thread */
         j->rv = j->run(o->fabric, j, &j->e);
         double took_ms = (double)(uv_hrtime() - began_ns) / 1e6;
         if (took_ms >= SLOW_MS)
-            log_warn("overlay: %s took %.1f s, in which this host followed no change of any "
-                     "network -> see what keeps its CPUs or its kernel's network busy",
+            log_warn("overlay: %s took %.1f s, during which this host applied no network changes "
+                     "-> check the load on its CPUs and its kernel's network stack",
                      j->what, took_ms / 1000);
     }
 }
@@ -147,7 +147,7 @@ static void on_removed(struct overlay *o, struct overlay_job *j)
     struct remove_job *r = CONTAINER_OF(j, struct remove_job, job);
     (void)o;
     if (j->rv < 0 && j->rv != ERR_CANCELED)
-        log_warn("network %s: %s -> taken away when swarmd starts again", id_text(r->network_id).s,
+        log_warn("network %s: %s -> removed when swarmd restarts", id_text(r->network_id).s,
                  j->e.msg);
     free(r);
 }
@@ -202,7 +202,7 @@ static void set_local(struct overlay *o, struct ip local)
     const struct table_change head = {.has_new_head = true};
     if (ip_is_none(local) || ip_equal(local, o->local))
         return;
-    log_info("overlay: this host is %s for the others", ip_text(local).s);
+    log_info("overlay: this host's data path address is %s", ip_text(local).s);
     o->local = local;
     for (size_t it = 0; (n = map_next(&o->networks, &it, NULL, NULL)) != NULL;)
         if (n->n_containers > 0)
@@ -248,7 +248,7 @@ int overlay_take(struct overlay *o, const Endpoints *m, struct err *e)
     struct id id;
     struct table_change c;
     if (!id_from_bytes(m->network_id.data, m->network_id.len, &id) || id_is_none(id))
-        return err_set(e, ERR_CORRUPT, "endpoints of no network");
+        return err_set(e, ERR_CORRUPT, "endpoints without a network");
     struct known_network *n = overlay_network(o, id);
     if (m->gone) {
         if (n != NULL) {
@@ -330,7 +330,7 @@ static void on_port(struct overlay *o, struct overlay_job *j)
 {
     (void)o;
     if (j->rv < 0 && j->rv != ERR_CANCELED)
-        log_warn("overlay: %s -> tried again with the next session", j->e.msg);
+        log_warn("overlay: %s -> retrying with the next session", j->e.msg);
     free(CONTAINER_OF(j, struct port_job, job));
 }
 

@@ -127,7 +127,7 @@ static int read_plan(struct probe_job *j, const NetworkProbe *q, struct err *e)
                                 .is_brief = q->is_brief};
     if (q->nodes > PROBE_NODES_MAX || q->self >= q->nodes || ip_is_none(plan->local) ||
         q->port == 0 || q->port > UINT16_MAX)
-        return err_set(e, ERR_CORRUPT, "a measurement that makes no sense");
+        return err_set(e, ERR_CORRUPT, "invalid measurement request");
     j->peers = xcalloc(q->n_peers + 1, sizeof(*j->peers));
     j->hosts = xcalloc(q->nodes, sizeof(*j->hosts));
     for (size_t i = 0; i < q->n_peers; i++)

@@ -160,7 +160,7 @@ static void on_done(struct overlay *o, struct overlay_job *job)
     s->is_set = job->rv == 0 && j->is_set;
     s->has_failed = job->rv < 0;
     if (job->rv < 0 && job->rv != ERR_CANCELED) {
-        log_warn("encrypted networks: %s -> tried again", job->e.msg);
+        log_warn("encrypted networks: %s -> retrying", job->e.msg);
         change_check_soon(o);
     }
     if (is_another) {
@@ -168,7 +168,7 @@ static void on_done(struct overlay *o, struct overlay_job *job)
         s->is_new = true;
     }
     if (is_another && !o->closing) {
-        log_info("encrypted networks: this host's ESP begins anew -> the leader hears of it");
+        log_info("encrypted networks: this host's ESP state was reset -> notifying the leader");
         o->ops->on_esp_life(o->arg, s->life);
     }
     free(j->plan.hosts);

@@ -241,8 +241,8 @@ static void on_looked(struct work *w)
     HostPorts *news = STEAL(l->news);
     l->is_looking = false;
     if (l->rv < 0 && !l->has_failed)
-        log_warn("ports of this host: %s -> services may be published on ports that its programs "
-                 "have",
+        log_warn("ports of this host: %s -> conflicts between published ports and local programs "
+                 "are not detected",
                  l->e.msg);
     l->has_failed = l->rv < 0;
     if (l->closed != NULL) {

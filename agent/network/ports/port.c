@@ -94,8 +94,9 @@ int port_hold_at(uint8_t proto, struct ip ip, uint16_t port, int *ret_fd, struct
     CLEANUP(closep)
     int fd = socket(ip.family, (proto == IPPROTO_TCP ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
     if (fd < 0)
-        return errno == EAFNOSUPPORT ? ERR_UNIMPLEMENTED
-                                     : err_errno(e, errno, "open a socket to hold port %u", port);
+        return errno == EAFNOSUPPORT
+                   ? ERR_UNIMPLEMENTED
+                   : err_errno(e, errno, "open a socket to reserve port %u", port);
     struct sockaddr_storage sa;
     socklen_t len = ip_to_sockaddr(ip, port, &sa);
     if (bind_silently(fd, proto, &sa, len) == 0) {
@@ -107,7 +108,7 @@ int port_hold_at(uint8_t proto, struct ip ip, uint16_t port, int *ret_fd, struct
     if (error == EADDRNOTAVAIL)
         return err_set(e, ERR_INVALID, "%s is not an address of this host", ip_text(ip).s);
     if (error != EADDRINUSE)
-        return err_errno(e, error, "hold port %u/%s", port, port_proto_name(proto));
+        return err_errno(e, error, "reserve port %u/%s", port, port_proto_name(proto));
     char holder[96];
     holder[0] = '\0';
     if (e != NULL) /* nobody reads it where any free port will do */

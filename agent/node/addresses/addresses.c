@@ -146,7 +146,8 @@ int addresses_choose_data(const struct local_address *all, size_t n, const char 
     }
     int rv = ip_parse(given, &ip) ? 0 : of_interface(all, n, given, &ip, e);
     if (rv == 0 && ip_is_unspecified(ip))
-        rv = err_set(e, ERR_INVALID, "%s is every address of this host: others need one", given);
+        rv = err_set(e, ERR_INVALID, "%s is a wildcard address: other nodes need a specific one",
+                     given);
     if (rv < 0)
         return err_wrap(e, "data path address must be a non-zero IP address or network interface");
     *ret = xstrdup(ip_text(ip).s);

@@ -190,7 +190,7 @@ static int read_material(int dirfd, struct identity *id, struct err *e)
     if (rv == 0) {
         id->material = b.len > 0 ? manager_material__unpack(NULL, b.len, b.data) : NULL;
         if (id->material == NULL)
-            rv = err_set(e, ERR_CORRUPT, "not what was written there");
+            rv = err_set(e, ERR_CORRUPT, "the content is damaged");
     }
     mem_wipe(b.data, b.cap);
     buf_done(&b);

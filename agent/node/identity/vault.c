@@ -43,7 +43,7 @@ int vault_close(const LockedKeys *keys, struct id node, const uint8_t key[UNLOCK
     locked_keys__pack(keys, p + HEADER_BYTES);
     if (RAND_bytes(p + MAGIC_BYTES, NONCE_BYTES) != 1 || !run_cipher(p, len, node, key, true)) {
         mem_wipe(p, digested);
-        return err_set(e, ERR_INTERNAL, "OpenSSL does not encipher with AES-256-GCM");
+        return err_set(e, ERR_INTERNAL, "OpenSSL cannot encrypt with AES-256-GCM");
     }
     SHA256(p, digested, p + digested);
     buf_add(out, p, len + FRAME_BYTES);
@@ -59,7 +59,7 @@ int vault_check(const struct buf *vault, struct err *e)
     SHA256(vault->data, digested, digest);
     return memcmp(digest, vault->data + digested, sizeof(digest)) == 0
                ? 0
-               : err_set(e, ERR_CORRUPT, "not what was written there: no key opens it");
+               : err_set(e, ERR_CORRUPT, "the file is damaged: no key can decrypt it");
 }
 
 int vault_open(const struct buf *vault, struct id node, const uint8_t key[UNLOCK_KEY_BYTES],
@@ -75,7 +75,7 @@ int vault_open(const struct buf *vault, struct id node, const uint8_t key[UNLOCK
     if (!opens)
         return err_set(e, ERR_UNAUTHENTICATED, "invalid key provided");
     if (keys == NULL)
-        return err_set(e, ERR_CORRUPT, "what is inside cannot be read");
+        return err_set(e, ERR_CORRUPT, "the decrypted content cannot be read");
     *ret = keys;
     return 0;
 }

@@ -31,7 +31,7 @@ static void remove_older(int dirfd, const char *prefix)
                 snprintf(newest, sizeof(newest), "%s", d->d_name);
             else if (pass == 1 && strcmp(d->d_name, newest) != 0 &&
                      fs_remove_tree(dirfd, d->d_name, &e) < 0)
-                log_warn("swarm-manager's old directory: %s -> it stays", e.msg);
+                log_warn("swarm-manager's old directory: %s -> left in place", e.msg);
         }
         if (list != NULL)
             closedir(list);

@@ -20,7 +20,7 @@ int manager_user(const char *user, const struct passwd **ret, struct err *e)
     if (*ret == NULL && geteuid() == 0)
         return err_set(e, ERR_PRECONDITION,
                        "there is no user '%s' on this host, and a manager must not run as root: "
-                       "make it with deploy/install-deps --run, or useradd --system %s",
+                       "create it with deploy/install-deps --run, or useradd --system %s",
                        user, user);
     return 0;
 }

@@ -123,7 +123,7 @@ static void on_started(void *arg, int rv, const uint8_t *p, size_t n, const stru
         if (rv < 0)
             m->why = *e;
         else
-            err_set(&m->why, ERR_CORRUPT, "its answer cannot be read");
+            err_set(&m->why, ERR_CORRUPT, "its response cannot be read");
         went_down(m, "did not start");
         return;
     }
@@ -152,7 +152,7 @@ static void on_keys_set(void *arg, int rv, const uint8_t *p, size_t n, const str
     struct manager_process *m = arg;
     void (*cb)(void *arg, int rv, const struct err *e) = STEAL(m->keys_cb);
     if (rv < 0 && rv != ERR_CANCELED && rv != ERR_EOF)
-        log_warn("swarm-manager: data keys not taken: %s", e->msg);
+        log_warn("swarm-manager: data keys not accepted: %s", e->msg);
     if (cb != NULL)
         cb(m->arg, rv, e);
 }
@@ -164,7 +164,7 @@ static void on_certificate_set(void *arg, int rv, const uint8_t *p, size_t n, co
     struct manager_process *m = arg;
     void (*cb)(void *arg, int rv, const struct err *e) = STEAL(m->certificate_cb);
     if (rv < 0 && rv != ERR_CANCELED && rv != ERR_EOF)
-        log_warn("swarm-manager: new certificate not taken: %s", e->msg);
+        log_warn("swarm-manager: new certificate not accepted: %s", e->msg);
     if (cb != NULL)
         cb(m->arg, rv, e);
 }
@@ -191,7 +191,7 @@ static bool is_outdated(const struct manager_process *m)
     if (m->process == NULL)
         return false;
     if (process_runs(m->process, m->program, &same, &e) < 0)
-        log_warn("swarm-manager: %s -> it goes on, whatever its version", e.msg);
+        log_warn("swarm-manager: %s -> it keeps running, whatever its version", e.msg);
     return !same;
 }
 
@@ -201,16 +201,16 @@ static void on_conn_open(struct rpc *conn, void *arg)
     if (conn != m->conn || m->phase != CONNECTING)
         return;
     if (m->stopped != NULL) {
-        log_info("swarm-manager: one runs still -> told to stop");
+        log_info("swarm-manager: still running -> stopping it");
         take_hold(m);
         m->phase = STOPPING;
         tell_to_stop(m);
         return;
     }
-    log_info("swarm-manager: one runs already -> adopting it");
+    log_info("swarm-manager: already running -> adopting it");
     take_hold(m);
     if (is_outdated(m)) {
-        log_info("swarm-manager: pid %d runs another program than %s -> replaced by it",
+        log_info("swarm-manager: pid %d runs a different program than %s -> replacing it",
                  (int)process_pid(m->process), m->program);
         m->phase = REPLACING;
         tell_to_stop(m);
@@ -390,7 +390,7 @@ static void went_down(struct manager_process *m, const char *what)
     } else {
         if (was_steady)
             m->backoff_ms = BACKOFF_MS_MIN;
-        log_warn("%s -> again in %llu ms", why.msg, (unsigned long long)m->backoff_ms);
+        log_warn("%s -> retrying in %llu ms", why.msg, (unsigned long long)m->backoff_ms);
         timer_start(&m->timer, m->backoff_ms);
         m->backoff_ms = m->backoff_ms * 2 < BACKOFF_MS_MAX ? m->backoff_ms * 2 : BACKOFF_MS_MAX;
     }
@@ -408,7 +408,7 @@ static void on_timer(struct timer *t)
     } else if (m->phase == STOPPING) {
         went_down(m, "does not answer");
     } else if (m->process != NULL) {
-        log_warn("swarm-manager: has hung up and does not end -> killed");
+        log_warn("swarm-manager: closed its connection but does not exit -> killed");
         process_kill(m->process);
     }
 }
@@ -418,13 +418,13 @@ static void on_timer(struct timer *t)
 static void on_silent(void *arg)
 {
     struct manager_process *m = arg;
-    err_set(&m->why, ERR_TIMEOUT, "it gave no sign of life for %d s",
+    err_set(&m->why, ERR_TIMEOUT, "it was unresponsive for %d s",
             PULSE_BEATS_MAX * PULSE_BEAT_MS / 1000);
     if (m->process == NULL) {
         went_down(m, "hangs");
         return;
     }
-    log_warn("swarm-manager: pid %d gave no sign of life for %d s -> killed",
+    log_warn("swarm-manager: pid %d was unresponsive for %d s -> killed",
              (int)process_pid(m->process), PULSE_BEATS_MAX * PULSE_BEAT_MS / 1000);
     process_kill(m->process);
 }

@@ -160,7 +160,8 @@ int cgroup_write_cpus(const char *mount, const char *path, const char *cpus, str
     if (rv == 0 || rv == ERR_NOT_FOUND)
         return rv;
     return err_set(e, ERR_INVALID,
-                   "the CPUs %s are not available: name some of this host's, as in 0-2,4", cpus);
+                   "the CPUs %s are not available: choose from this host's CPUs, as in 0-2,4",
+                   cpus);
 }
 
 /* The kernel takes nothing below 1 ms. */

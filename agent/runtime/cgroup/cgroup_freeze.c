@@ -42,9 +42,10 @@ int cgroup_freeze(const struct cgroups *cg, const char *path, uint32_t timeout_m
         usleep(1000);
     } while (uv_hrtime() < until);
     (void)cgroup_thaw(cg, path, NULL); /* the time-out is the error to tell */
-    return err_set(e, ERR_TIMEOUT,
-                   "cgroup %s: not all processes stop within %u ms: one may wait for a disk", path,
-                   timeout_ms);
+    return err_set(
+        e, ERR_TIMEOUT,
+        "cgroup %s: not all processes stopped within %u ms: one may be waiting for disk I/O", path,
+        timeout_ms);
 }
 
 int cgroup_thaw(const struct cgroups *cg, const char *path, struct err *e)

@@ -134,7 +134,7 @@ int seccomp_filter(struct seccomp_cache *c, enum container_seccomp mode, const c
     if (mode == SECCOMP_UNCONFINED)
         return 0;
     if (mode == SECCOMP_CUSTOM && json == NULL)
-        return err_set(e, ERR_INVALID, "seccomp: a custom profile without text");
+        return err_set(e, ERR_INVALID, "seccomp: the custom profile is empty");
     CLEANUP(freep)
     char *key = xasprintf("%016" PRIx64 " %s", caps, mode == SECCOMP_CUSTOM ? json : "default");
     int rv = 0;

@@ -91,9 +91,9 @@ int idmap_open(uint32_t base, int *ret_fd, struct err *e)
 {
     pid_t pid = clone_holder();
     if (pid < 0 && (errno == EINVAL || errno == ENOSPC)) /* not built in; a limit of 0 */
-        return err_set(e, ERR_UNIMPLEMENTED, "make a user namespace: %s", strerrordesc_np(errno));
+        return err_set(e, ERR_UNIMPLEMENTED, "create a user namespace: %s", strerrordesc_np(errno));
     if (pid < 0)
-        return err_errno(e, errno, "make a user namespace");
+        return err_errno(e, errno, "create a user namespace");
     int rv = map_and_open(pid, base, ret_fd, e);
     kill(pid, SIGKILL);
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)

@@ -41,7 +41,7 @@ static int write_file(int dir, size_t i, const struct container_mount *m, uint32
                       struct err *e)
 {
     if (id_base != 0 && (m->data_uid >= IDMAP_ID_LIMIT || m->data_gid >= IDMAP_ID_LIMIT))
-        return err_set(e, ERR_INVALID, "%s: the owner %u:%u is none of the container's %u ids",
+        return err_set(e, ERR_INVALID, "%s: the owner %u:%u is outside the container's %u ids",
                        m->target, m->data_uid, m->data_gid, IDMAP_ID_LIMIT);
     CLEANUP(closep)
     int fd = openat(dir, name_of(i).s, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -86,7 +86,7 @@ static int make_fs(const struct container_spec *spec, uint32_t id_base, int *ret
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", size, 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0700", 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
-        return err_errno(e, errno, "make a tmpfs for files");
+        return err_errno(e, errno, "create a tmpfs for files");
     CLEANUP(closep) int fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, HARDENED);
     if (fd < 0)
         return err_errno(e, errno, "mount a tmpfs for files");

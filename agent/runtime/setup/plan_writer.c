@@ -107,7 +107,7 @@ int plan_seal(struct plan_writer *w, int *ret_memfd, struct err *e)
     w->head.mounts = plan_put_array(w, w->mounts, w->mount_count, sizeof(w->mounts[0]));
     buf_add(&w->body, end, 1); /* a plan's last byte ends the last text */
     if (w->error != 0)
-        return err_set(e, w->error, "the container's description is too large");
+        return err_set(e, w->error, "the container's configuration is too large");
     if (w->head.fd_count == 0)
         w->head.version = PLAN_VERSION_EXEC;
     w->head.size = (uint32_t)(sizeof(w->head) + w->body.len);

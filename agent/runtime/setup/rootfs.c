@@ -80,7 +80,7 @@ static int add_layers(int fs, const struct rootfs_overlay *o, int *layers, struc
             return err_wrap(e, "image layer");
         if (sys_fsconfig(fs, FSCONFIG_SET_FD, "lowerdir+", NULL, layers[i]) < 0) {
             if (i == 0 && takes_no_descriptors(errno))
-                return err_set(e, ERR_NOT_FOUND, "overlay takes no descriptors");
+                return err_set(e, ERR_NOT_FOUND, "overlay does not accept descriptors");
             return fs_error(fs, errno, "overlay: add layer", e);
         }
     }
@@ -222,7 +222,7 @@ int rootfs_mount_overlay(const struct rootfs_overlay *o, int *ret_fd, struct err
     while (o->layers != NULL && o->layers[n] != NULL)
         n++;
     if (n == 0 || n > LAYERS_MAX)
-        return err_set(e, ERR_INVALID, "an image has 1 to %d layers, not %zu", LAYERS_MAX, n);
+        return err_set(e, ERR_INVALID, "an image must have 1 to %d layers, not %zu", LAYERS_MAX, n);
     /* The upper directory's owner is the owner of "/" inside. */
     if (!o->used && (chown(o->upper, o->id_base, o->id_base) < 0 || chmod(o->upper, 0755) < 0))
         return err_errno(e, errno, "own %s", o->upper);
@@ -279,14 +279,14 @@ static int make_node(int dir, const char *name, mode_t type, dev_t dev, mode_t m
                      struct err *e)
 {
     if (mknodat(dir, name, type | 0600, dev) < 0)
-        return err_errno(e, errno, "make /dev/%s", name);
+        return err_errno(e, errno, "create /dev/%s", name);
     return own(dir, name, id, mode, e);
 }
 
 static int make_dir(int dir, const char *name, uint32_t id, struct err *e)
 {
     if (mkdirat(dir, name, 0755) < 0)
-        return err_errno(e, errno, "make /dev/%s", name);
+        return err_errno(e, errno, "create /dev/%s", name);
     return own(dir, name, id, 0755, e);
 }
 
@@ -300,7 +300,8 @@ static int make_parents(int dir, const char *name, uint32_t id, struct err *e)
         if (fstatat(dir, parent, &st, AT_SYMLINK_NOFOLLOW) < 0)
             rv = make_dir(dir, parent, id, e);
         else if (!S_ISDIR(st.st_mode))
-            rv = err_set(e, ERR_INVALID, "device /dev/%s: /dev/%s is no directory", name, parent);
+            rv =
+                err_set(e, ERR_INVALID, "device /dev/%s: /dev/%s is not a directory", name, parent);
         if (rv < 0)
             return rv;
     }
@@ -312,11 +313,11 @@ static int add_host_device(int dir, const struct container_device *d, uint32_t i
     struct stat st;
     const char *name = strncmp(d->target, "/dev/", 5) == 0 ? d->target + 5 : "";
     if (*name == '\0' || *name == '/' || strstr(name, "..") != NULL)
-        return err_set(e, ERR_INVALID, "device %s: must lie below /dev, without ..", d->target);
+        return err_set(e, ERR_INVALID, "device %s: must be below /dev, without ..", d->target);
     if (stat(d->source, &st) < 0)
         return err_errno(e, errno, "device %s", d->source);
     if (!S_ISCHR(st.st_mode) && !S_ISBLK(st.st_mode))
-        return err_set(e, ERR_INVALID, "%s is no device", d->source);
+        return err_set(e, ERR_INVALID, "%s is not a device", d->source);
     int rv = make_parents(dir, name, id, e);
     if (rv < 0)
         return rv;
@@ -333,7 +334,7 @@ static int add_host_device(int dir, const struct container_device *d, uint32_t i
 static int make_link(int dir, const char *name, const char *to, uint32_t id, struct err *e)
 {
     if (symlinkat(to, dir, name) < 0)
-        return err_errno(e, errno, "make /dev/%s", name);
+        return err_errno(e, errno, "create /dev/%s", name);
     return own(dir, name, id, 0, e);
 }
 
@@ -383,7 +384,7 @@ static int copy_device(int dir, const char *name, const struct stat *st, struct 
     if (rv < 0)
         return rv;
     if (mknodat(dir, name, (st->st_mode & S_IFMT) | 0600, st->st_rdev) < 0)
-        return errno == EEXIST ? 0 : err_errno(e, errno, "make /dev/%s", name); /* a usual one */
+        return errno == EEXIST ? 0 : err_errno(e, errno, "create /dev/%s", name); /* a usual one */
     if (fchownat(dir, name, st->st_uid, st->st_gid, AT_SYMLINK_NOFOLLOW) < 0 ||
         fchmodat(dir, name, st->st_mode & 0777, 0) < 0)
         return err_errno(e, errno, "/dev/%s", name);
@@ -422,7 +423,7 @@ int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, int *re
     if (fs < 0 || sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", "65536k", 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_SET_STRING, "mode", "0755", 0) < 0 ||
         sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
-        return err_errno(e, errno, "make a tmpfs for /dev");
+        return err_errno(e, errno, "create a tmpfs for /dev");
     CLEANUP(closep)
     int fd = sys_fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOSUID | MOUNT_ATTR_STRICTATIME);
     if (fd < 0)
@@ -458,11 +459,11 @@ static int clone_subpath(const struct container_mount *m, int userns_fd, int *re
         return idmap_clone_open(part, m->source, userns_fd, 0, ret_fd, e);
     if (errno == EXDEV)
         return err_set(e, ERR_INVALID,
-                       "subpath %s leads out of the volume: links on its way must be relative, and "
-                       "stay inside",
+                       "subpath %s resolves outside the volume: symbolic links in it must be "
+                       "relative and stay inside the volume",
                        m->subpath);
     return err_set(e, ERR_INVALID, "cannot access subpath %s of the volume: %s%s", m->subpath,
-                   strerrordesc_np(errno), errno == ENOENT ? ": make it first" : "");
+                   strerrordesc_np(errno), errno == ENOENT ? ": create it first" : "");
 }
 
 int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_fd, bool *ret_is_dir,

@@ -118,8 +118,8 @@ static void allow_low_ports(const struct making *k)
     if (k->spec->net != NET_HOST || k->id_base == 0 || !may)
         return;
     if (cgroup_allow_low_ports(k->env->cgroups, k->cgroup_path, k->id_base, &e) < 0)
-        log_warn("container %s: %s -> it cannot bind those of the host's network; with userns=host "
-                 "it can",
+        log_warn("container %s: %s -> it cannot bind them on the host's network; use userns=host "
+                 "to allow that",
                  k->spec->id, e.msg);
 }
 

@@ -51,7 +51,7 @@ int state_write(const char *data_dir, const struct container_state_record *r, st
                   (json_int_t)r->id_base, "log", r->has_log, "run", (json_int_t)r->run, "log_file",
                   r->log_file, "host_ids_reason", r->host_ids_reason);
     if (j == NULL)
-        return err_set(e, ERR_INVALID, "the container's note is not UTF-8");
+        return err_set(e, ERR_INVALID, "the container's metadata is not UTF-8");
     CLEANUP(freep) char *text = json_text(j);
     size_t len = strlen(text);
     if (len > STATE_BYTES_MAX) /* or it could not be read again */
@@ -92,7 +92,7 @@ int state_read(const char *data_dir, struct container_state_record *ret, struct 
         json_get_int64(j, "created_ns", &created, e) < 0 ||
         json_get_uint64(j, "id_base", &base, e) < 0 || json_get_bool(j, "log", &has_log, e) < 0 ||
         json_get_uint64(j, "run", &run, e) < 0 || id == NULL || base > UINT32_MAX) {
-        err_set(e, ERR_CORRUPT, "%s makes no sense", path);
+        err_set(e, ERR_CORRUPT, "%s has invalid content", path);
         return ERR_CORRUPT;
     }
     *ret =
@@ -191,7 +191,7 @@ int state_read_exit(const char *dir, uint64_t run, struct shim_status *ret, char
         sscanf(all + head, fields, &s.exit_code, &s.exit_signal, &s.oom_killed, &s.started_ok,
                &s.created_ns, &s.started_ns, &s.finished_ns, &error, &at) != 8 ||
         strncmp(all + head + at, "what ", 5) != 0)
-        return err_set(e, ERR_CORRUPT, "%s makes no sense", path);
+        return err_set(e, ERR_CORRUPT, "%s has invalid content", path);
     char *what = all + head + (size_t)at + 5;
     what[strcspn(what, "\n")] = '\0';
     *ret = s;

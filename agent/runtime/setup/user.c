@@ -195,7 +195,7 @@ static int read_database(int rootfd, const char *path, char **ret, struct err *e
         return 0;
     }
     if (fstat(found, &st) < 0 || !S_ISREG(st.st_mode))
-        return err_set(e, ERR_INVALID, "the image's %s is no regular file", path);
+        return err_set(e, ERR_INVALID, "the image's %s is not a regular file", path);
     /* Only now is it opened. The container chooses what it is, and a device acts on that alone: a
      * terminal would become swarmd's own, and ^C there its end. */
     CLEANUP(freep) char *same = xasprintf("/proc/self/fd/%d", found);

@@ -48,12 +48,12 @@ char *userns_probe_node(const struct setup_env *env)
         reason = xstrdup("this node does not allow user namespaces");
     if (rv == 0 && fs_mkdirs(dir, 0700, NULL) == 0 && rootfs_detach_left(dir, NULL) == 0) {
         if (try_overlay(env, dir, userns, &e) < 0 && try_overlay(env, dir, -1, NULL) == 0)
-            reason = xstrdup("this node cannot id-map image layers (that takes Linux 5.19, and a "
-                             "data root on a file system such as ext4, XFS or Btrfs)");
+            reason = xstrdup("this node cannot id-map image layers (that requires Linux 5.19, and "
+                             "a data root on a file system such as ext4, XFS or Btrfs)");
         (void)rmdir(dir); /* the next probe uses what is left */
     }
     if (reason != NULL)
-        log_warn("%s: %s -> no container gets user ids of its own", reason, e.msg);
+        log_warn("%s: %s -> no container gets private user ids", reason, e.msg);
     return reason;
 }
 
@@ -71,7 +71,7 @@ static int grant(const struct userns_policy *p, const struct container_spec *spe
     if (spec->userns == USERNS_PRIVATE)
         return err_set(e, ERR_INVALID,
                        "the container needs the host's user ids (%s), but asks for private ones: "
-                       "leave out --userns private, userns_mode or the label swarm.userns",
+                       "omit --userns private, userns_mode or the label swarm.userns",
                        reason);
     *ret_reason = xstrdup(reason);
     return 0;
@@ -185,8 +185,8 @@ int userns_clone_bind(const struct container_spec *spec, const struct container_
     }
     if (is_restart)
         return err_set(e, rv,
-                       "%s cannot be id-mapped any more, and the container was created with user "
-                       "ids of its own: remove it and create it again",
+                       "%s can no longer be id-mapped, and the container was created with private "
+                       "user ids: remove it and create it again",
                        m->source);
     return rv;
 }
@@ -224,7 +224,7 @@ int userns_check(const struct userns_policy *p, const struct container_spec *spe
     if (reason != NULL && spec->by_deploy_role)
         return err_set(e, ERR_INVALID,
                        "the container needs the host's user ids (%s), which the role deploy cannot "
-                       "give: ask an admin to add the service label swarm.userns=host",
+                       "grant: ask an admin to add the service label swarm.userns=host",
                        reason);
     if (reason == NULL && userns_must_check_first(p, spec))
         reason = sysctl_reason(spec, userns);

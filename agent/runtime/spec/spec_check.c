@@ -57,7 +57,8 @@ static int check_sysctls(const struct container_spec *spec, struct err *e)
         bool ok = (where == SYSCTL_OF_IPC && !spec->host_ipc) ||
                   (where == SYSCTL_OF_NET && spec->net != NET_HOST && !spec->beside.net);
         if (!ok)
-            return err_set(e, ERR_INVALID, "sysctl %s is not one of the container's own", *s);
+            return err_set(e, ERR_INVALID,
+                           "sysctl %s is not namespaced, so it cannot be set for a container", *s);
     }
     return 0;
 }
@@ -70,7 +71,8 @@ int spec_check(const struct container_spec *spec, struct err *e)
     if (spec->args == NULL || spec->args[0] == NULL || spec->args[0][0] == '\0')
         return err_set(e, ERR_INVALID, "no command specified");
     if (spec->cwd != NULL && spec->cwd[0] != '/')
-        return err_set(e, ERR_INVALID, "the working directory %s is no absolute path", spec->cwd);
+        return err_set(e, ERR_INVALID, "the working directory %s is not an absolute path",
+                       spec->cwd);
     if (spec->hostname != NULL && strlen(spec->hostname) > HOST_NAME_MAX)
         return err_set(e, ERR_INVALID, "the host name %s is longer than %d characters",
                        spec->hostname, HOST_NAME_MAX);

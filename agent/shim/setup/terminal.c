@@ -22,9 +22,9 @@ int terminal_open(int dev, uint32_t uid, int sync, int *ret_near)
     if (near < 0)
         report_fail(sync, "open the terminal's other end", NULL);
     if (fchown(near, uid, (gid_t)-1) < 0)
-        report_fail(sync, "own the terminal", NULL);
+        report_fail(sync, "change the owner of the terminal", NULL);
     if (ioctl(near, TIOCSCTTY, 0) < 0)
-        report_fail(sync, "take the terminal", NULL);
+        report_fail(sync, "set the controlling terminal", NULL);
     *ret_near = near;
     return far;
 }

@@ -37,7 +37,7 @@ static int open_in(const struct job *job, const char *dir, const char *name, str
     if (fd < 0 || (fstat(fd, &st) == 0 && S_ISREG(st.st_mode)))
         return fd;
     close(fd);
-    return err_set(e, ERR_INVALID, "%s is no regular file", name);
+    return err_set(e, ERR_INVALID, "%s is not a regular file", name);
 }
 
 static int read_in(const struct job *job, const char *dir, const char *name, size_t bytes_max,
@@ -141,7 +141,7 @@ static int take_image(const struct job *job, struct err *e)
         manifest_parse(&m, NULL, text.data, text.len, e) < 0 ||
         read_in(job, "built", m.config.digest.hex, IMAGE_CONFIG_BYTES_MAX, &config, e) < 0 ||
         keep_layers(job, &m, e) < 0)
-        return err_wrap(e, "what buildah has built");
+        return err_wrap(e, "the image that buildah built");
     return assemble_made(job, &config, m.entries, m.len, e);
 }
 

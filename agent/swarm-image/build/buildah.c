@@ -23,8 +23,8 @@ int buildah_check(struct err *e)
     return access(PROGRAM, X_OK) == 0
                ? 0
                : err_set(e, ERR_UNIMPLEMENTED,
-                         "building needs Debian's package buildah, which this host does not have: "
-                         "apt-get install buildah; or build elsewhere, then push or load");
+                         "building requires buildah, which is not installed on this host: apt-get "
+                         "install buildah; or build elsewhere, then push or load");
 }
 
 static void become(const struct job *job, const json_t *words, int out)
@@ -93,5 +93,5 @@ int buildah_run(const struct job *job, const json_t *words, bool has_network,
     return err_set(e, ERR_UNKNOWN, "%s",
                    strncmp(last, "Error: ", 7) == 0 ? last + 7
                    : last[0] != '\0'                ? last
-                                                    : "buildah failed without a word");
+                                                    : "buildah failed without an error message");
 }

@@ -26,7 +26,8 @@ static int add_change(void *arg, const struct change *c, struct err *e)
     if (c->kind == CHANGE_DELETED)
         return pack_whiteout(arg, c->path + 1, e);
     if (strncmp(c->name, ".wh.", 4) == 0)
-        return err_set(e, ERR_INVALID, "%s: in an image such a name means a deletion; rename it",
+        return err_set(e, ERR_INVALID,
+                       "%s: this name marks a deleted file (a whiteout) in an image; rename it",
                        c->path);
     return pack_entry(arg, c->dir, c->name, &c->st, c->path + 1, e);
 }
@@ -65,7 +66,7 @@ static json_t *read_config(const struct job *job, const json_t *base, struct err
     struct buf text = {0};
     const char *id_text = json_string_value(json_object_get(base, "id"));
     if (id_text == NULL || !digest_parse(id_text, &id)) {
-        err_set(e, ERR_NOT_FOUND, "the container's image is not there any more");
+        err_set(e, ERR_NOT_FOUND, "the container's image no longer exists");
         return NULL;
     }
     CLEANUP(closep) int fd = blob_open(job, &id, e);

@@ -63,7 +63,7 @@ static int open_member(const struct load *l, const char *path, struct err *e)
     if (fstat(fd, &st) < 0)
         return err_errno(e, errno, "stat %s", path);
     if (!S_ISREG(st.st_mode))
-        return err_set(e, ERR_INVALID, "%s is no regular file", path);
+        return err_set(e, ERR_INVALID, "%s is not a regular file", path);
     int out = fd;
     fd = -1;
     return out;
@@ -190,7 +190,7 @@ static int load_docker(struct load *l, const struct buf *text, struct err *e)
     if (j == NULL)
         return err_wrap(e, "manifest.json");
     if (!json_is_array(j) || json_array_size(j) > IMAGES_MAX)
-        return err_set(e, ERR_INVALID, "manifest.json is no array, or too long");
+        return err_set(e, ERR_INVALID, "manifest.json is not an array, or is too long");
     for (size_t i = 0; i < json_array_size(j); i++)
         if (load_docker_image(l, json_array_get(j, i), e) < 0)
             return e->code;
@@ -211,7 +211,7 @@ static int read_blob(const struct load *l, const struct descriptor *d, struct bu
         return e->code;
     struct digest got = digest_of(ret->data, ret->len);
     if (!digest_equal(&got, &d->digest) || (int64_t)ret->len != d->size)
-        return err_set(e, ERR_CORRUPT, "%s is not what its name says", path);
+        return err_set(e, ERR_CORRUPT, "%s does not match the digest in its name", path);
     return 0;
 }
 
@@ -235,7 +235,7 @@ static int load_oci_image(struct load *l, const struct descriptor *d, struct err
     if (rv == 0)
         rv = manifest_parse(&m, d->media_type, text.data, text.len, e);
     if (rv == 0 && m.kind != MANIFEST_IMAGE)
-        rv = err_set(e, ERR_INVALID, "an index in an index");
+        rv = err_set(e, ERR_INVALID, "nested image indexes are not supported");
     if (rv == 0)
         rv = read_blob(l, &m.config, &config, e);
     for (size_t i = 0; rv == 0 && i < m.len; i++) {
@@ -291,7 +291,7 @@ static int load_oci(struct load *l, const struct buf *text, struct err *e)
         return err_wrap(e, "index.json");
     int rv = 0;
     if (index.kind != MANIFEST_INDEX || index.len > IMAGES_MAX)
-        rv = err_set(e, ERR_INVALID, "index.json is no index, or too long");
+        rv = err_set(e, ERR_INVALID, "index.json is not an index, or is too long");
     for (size_t i = 0; rv == 0 && i < index.len; i++)
         rv = load_oci_entry(l, &index.entries[i], e);
     manifest_done(&index);

@@ -54,7 +54,7 @@ static int get_image_manifest(struct pull *p, const struct manifest **ret, struc
                        e) < 0)
         return err_wrap(e, "manifest sha256:%s", d->digest.hex);
     if (p->image_manifest.kind != MANIFEST_IMAGE)
-        return err_set(e, ERR_INVALID, "an index in an index");
+        return err_set(e, ERR_INVALID, "nested image indexes are not supported");
     *ret = &p->image_manifest;
     return 0;
 }

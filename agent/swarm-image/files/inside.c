@@ -201,7 +201,8 @@ int inside_finish(struct inside *in, struct err *e)
     long code = strtol(text, &rest, 10);
     if (code <= ERR_INVALID && code >= ERR_UNKNOWN && *rest == ' ')
         return err_set(e, (int)code, "%s", rest + 1);
-    return err_set(e, ERR_INTERNAL, "the process at the container's files ended with %s %d",
+    return err_set(e, ERR_INTERNAL,
+                   "the process that accesses the container's files ended with %s %d",
                    WIFSIGNALED(status) ? "signal" : "code",
                    WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
 }

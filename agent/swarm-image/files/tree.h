@@ -60,6 +60,6 @@ int tree_note_opaque(struct tree *t, const char *path, struct err *e);
 
 /* Whether it lies in /proc, /sys or the like, where reading and writing are acts. */
 bool tree_is_of_kernel(int fd);
-#define TREE_OF_KERNEL "is the kernel's, not a file of the container: use exec"
+#define TREE_OF_KERNEL "belongs to a kernel file system, not to the container's files: use exec"
 
 #endif

@@ -46,7 +46,7 @@ static int clean_path(const struct untar *u, const char *name, char out[TREE_PAT
         return tree_clean_path(name, out, e);
     CLEANUP(freep) char *path = xasprintf("%s/%s", u->job->into->dir, name);
     return tree_clean_path(path, out, NULL) < 0
-               ? err_set(e, ERR_INVALID, "\"%.200s\" leads out of the directory, or is too long",
+               ? err_set(e, ERR_INVALID, "\"%.200s\" is outside the directory, or is too long",
                          name)
                : 0;
 }
@@ -241,7 +241,7 @@ static int make_hardlink(struct untar *u, const char *target, const char *path, 
     if (fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
         return err_errno(e, errno, "%s: hard link to %s", path, target);
     if (!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode) && !S_ISFIFO(st.st_mode))
-        return err_set(e, ERR_INVALID, "%s: hard link to something that is no file", path);
+        return err_set(e, ERR_INVALID, "%s: hard link to something that is not a file", path);
     bool kept, was_whiteout;
     if (tree_place(&u->tree, path, &at, e) < 0 ||
         tree_clear(&at, false, &kept, &was_whiteout, e) < 0)
@@ -269,7 +269,7 @@ static int do_whiteout(struct untar *u, const char *path, const char *name, stru
     }
     const char *hidden = name + sizeof(WHITEOUT) - 1;
     if (hidden[0] == '\0' || strcmp(hidden, ".") == 0 || strcmp(hidden, "..") == 0)
-        return err_set(e, ERR_INVALID, "%s: whiteout of nothing", path);
+        return err_set(e, ERR_INVALID, "%s: whiteout without a file name", path);
     CLEANUP(freep)
     char *target = xasprintf("%.*s%s", (int)parent_len, path, hidden);
     if (tree_place(&u->tree, target, &at, e) < 0)

@@ -187,7 +187,8 @@ static int on_fetch_event(struct assembly *a, struct err *e)
     if (fetcher_next(a->fetcher, &ev, e) < 0)
         return e->code;
     if (ev.id >= a->len || a->layers[ev.id].state != LAYER_FETCH)
-        return err_set(e, ERR_INTERNAL, "the fetcher speaks of something unknown");
+        return err_set(e, ERR_INTERNAL,
+                       "the download process sent a message about an unknown layer");
     struct layer *l = &a->layers[ev.id];
     switch (ev.kind) {
     case FETCH_RESTART:
@@ -211,7 +212,7 @@ static int on_fetch_event(struct assembly *a, struct err *e)
         show(l, "Downloading", l->received, false);
         return ev.kind == FETCH_DONE ? finish_fetch(a, l, e) : 0;
     }
-    return err_set(e, ERR_INTERNAL, "the fetcher says something unknown");
+    return err_set(e, ERR_INTERNAL, "the download process sent an unknown message");
 }
 
 static char *layer_tmp(const struct assembly *a, const struct layer *l)

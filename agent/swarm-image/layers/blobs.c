@@ -55,7 +55,7 @@ int blob_write(const struct job *job, const void *p, size_t n, struct digest *re
     struct digest d = digest_of(p, n);
     CLEANUP(freep) char *path = blob_path(job, &d);
     if (fs_write_file(AT_FDCWD, path, p, n, 0600, e) < 0)
-        return err_wrap(e, "keep blob");
+        return err_wrap(e, "store blob");
     *ret_digest = d;
     return 0;
 }
@@ -100,7 +100,7 @@ int blob_keep_stream(const struct job *job, int fd, struct digest *ret_digest, i
             return err_set(e, ERR_LIMIT, "the archive is too large");
         hasher_update(h, block, (size_t)n);
         if (fs_write_all(to, block, (size_t)n, e) < 0)
-            return err_wrap(e, "keep the archive");
+            return err_wrap(e, "store the archive");
     }
     *ret_digest = hasher_finish(h);
     return blob_keep(job, "blob-stream", ret_digest, e);

@@ -92,7 +92,7 @@ static int pump(int from, int to, struct hasher *h, struct err *e)
         if (n < 0 && errno == EINTR)
             continue;
         if (n <= 0)
-            return n < 0 ? err_errno(e, errno, "read what was inflated") : 0;
+            return n < 0 ? err_errno(e, errno, "read the decompressed data") : 0;
         hasher_update(h, block, (size_t)n);
         if (fs_write_all(to, block, (size_t)n, e) < 0)
             return e->code;
@@ -119,7 +119,8 @@ static int run_children(const struct job *job, int blob, int to, struct digest *
     bool well = ended_well(inflater);
     well = ended_well(deflater) && well;
     if (rv == 0 && !well)
-        rv = err_set(e, ERR_CORRUPT, "compress a layer: a child has failed, its words are above");
+        rv = err_set(e, ERR_CORRUPT,
+                     "compress a layer: a child process failed; see its error above");
     *ret_diff_id = hasher_finish(h);
     return rv;
 }
@@ -136,7 +137,7 @@ int recompress(const struct job *job, int blob, const struct digest *diff_id,
     if (!digest_equal(&got, diff_id))
         return err_set(
             e, ERR_CORRUPT,
-            "layer sha256:%.12s is damaged on disk -> remove the image, and get it again",
+            "layer sha256:%.12s is damaged on disk; remove the image, and pull or load it again",
             diff_id->hex);
     if (fstat(to, &st) < 0)
         return err_errno(e, errno, "stat");

@@ -227,7 +227,7 @@ static int untar_verdict(struct unpack *u, struct err *e)
     }
     if (last[0] != 'R' || !WIFEXITED(u->untar_status) || WEXITSTATUS(u->untar_status) != 0 ||
         sscanf(last, "R%" SCNu64 " %" SCNu64 " %" SCNu64, &u->bytes, &u->entries, &u->skipped) != 3)
-        return err_set(e, ERR_CORRUPT, "unpack: child said nothing of use");
+        return err_set(e, ERR_CORRUPT, "unpack: child returned no valid result");
     u->notes.len = (size_t)(last - notes);
     return 0;
 }

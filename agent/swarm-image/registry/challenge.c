@@ -143,7 +143,7 @@ int registry_refusal(const struct reference *ref, bool manifest, long status,
                        or_else(r.message, "blob unknown to registry"));
     if (status == 429)
         return err_set(e, ERR_UNAVAILABLE, "toomanyrequests: %s",
-                       or_else(r.message, "the registry limits how often it is asked"));
+                       or_else(r.message, "the registry's rate limit is reached"));
     return err_set(e, status >= 500 ? ERR_UNAVAILABLE : ERR_UNKNOWN,
                    "received unexpected HTTP status: %ld%s%s", status,
                    r.message[0] != '\0' ? " " : "", r.message);

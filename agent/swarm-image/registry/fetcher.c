@@ -53,7 +53,7 @@ int fetcher_get(struct fetcher *f, const struct fetch_request *r, int file, stru
     do {
         n = sendmsg(f->fd, &msg, MSG_NOSIGNAL);
     } while (n < 0 && errno == EINTR);
-    return n < 0 ? err_errno(e, errno, "ask the fetcher") : 0;
+    return n < 0 ? err_errno(e, errno, "send to the download process") : 0;
 }
 
 int fetcher_next(struct fetcher *f, struct fetch_event *ret, struct err *e)
@@ -63,9 +63,9 @@ int fetcher_next(struct fetcher *f, struct fetch_event *ret, struct err *e)
         n = recv(f->fd, ret, sizeof(*ret), 0);
     } while (n < 0 && errno == EINTR);
     if (n < 0)
-        return err_errno(e, errno, "hear the fetcher");
+        return err_errno(e, errno, "read from the download process");
     if (n != sizeof(*ret))
-        return err_set(e, ERR_EOF, "the fetcher ended unexpectedly");
+        return err_set(e, ERR_EOF, "the download process ended unexpectedly");
     /* it may have been taken over by a registry: it says nothing that could hurt */
     ret->media_type[sizeof(ret->media_type) - 1] = '\0';
     ret->digest[sizeof(ret->digest) - 1] = '\0';

@@ -84,7 +84,7 @@ static int begin_upload(struct upload *u, struct err *e)
     else if (rv == 0)
         keep_place(u, &x);
     if (rv == 0 && u->place[0] == '\0')
-        rv = err_set(e, ERR_CORRUPT, "the registry does not say where to upload to");
+        rv = err_set(e, ERR_CORRUPT, "the registry returned no upload location");
     exchange_done(&x);
     return rv;
 }

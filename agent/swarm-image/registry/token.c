@@ -41,10 +41,10 @@ int token_read(const struct buf *answer, char **ret_token, struct err *e)
     CLEANUP(json_decrefp)
     json_t *j = json_parse((const char *)answer->data, answer->len, NULL);
     if (j == NULL) /* the parser's words would quote it: a token, or what steers a terminal */
-        return err_set(e, ERR_INVALID, "token server's answer: invalid JSON");
+        return err_set(e, ERR_INVALID, "token server's response: invalid JSON");
     if (json_get_string(j, "token", &token, e) < 0 ||
         (token[0] == '\0' && json_get_string(j, "access_token", &token, e) < 0))
-        return err_wrap(e, "token server's answer");
+        return err_wrap(e, "token server's response");
     if (!token_ok(token))
         return err_set(e, ERR_CORRUPT,
                        "authorization server did not include a token in the response");

@@ -179,10 +179,11 @@ static enum transfer_outcome judge_failure(struct transfer *t, CURLcode code, co
         err_set(e, ERR_TIMEOUT, "Get \"%s\": the registry has not answered for %" PRIu64 " s (%s)",
                 url, (job->limits.stall_ms + 999) / 1000, why);
     else if (strstr(why, "wrong version number") != NULL)
-        err_set(e, ERR_UNAVAILABLE,
-                "Get \"%s\": the registry speaks plain HTTP, not HTTPS (%s): if it may, name it in "
-                "\"insecure-registries\" in /etc/swarm/daemon.json of each node and restart swarmd",
-                url, why);
+        err_set(
+            e, ERR_UNAVAILABLE,
+            "Get \"%s\": the registry uses plain HTTP, not HTTPS (%s): to allow that, add it to "
+            "\"insecure-registries\" in /etc/swarm/daemon.json of each node and restart swarmd",
+            url, why);
     else
         err_set(e, ERR_UNAVAILABLE, "Get \"%s\": %s", url, why);
     /* Somebody waits for a manifest: silence is reported at once, as Docker does. */

@@ -97,7 +97,7 @@ int volume_mount_make(const struct mount_options *m, const char *scratch_dir, in
 {
     CLEANUP(freep) char *path = xasprintf("%s/new-XXXXXX", scratch_dir);
     if ((mkdir(scratch_dir, 0700) < 0 && errno != EEXIST) || mkdtemp(path) == NULL)
-        return err_errno(e, errno, "make a directory in %s", scratch_dir);
+        return err_errno(e, errno, "create a directory in %s", scratch_dir);
     int rv = (m->flags & MS_BIND) != 0 ? mount_bind(m, path, e) : mount_file_system(m, path, e);
     if (rv == 0) {
         int fd = open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);

@@ -94,7 +94,7 @@ static bool identify(struct request *q, const char *header_name)
     const char *key = header(q, header_name);
     struct err e;
     if (key[0] == '\0' || strlen(key) > KEY_BYTES_MAX) {
-        err_set(&e, ERR_INVALID, "%s must have 1 to %d characters: a UUID will do", header_name,
+        err_set(&e, ERR_INVALID, "%s must have 1 to %d characters; a UUID is suitable", header_name,
                 KEY_BYTES_MAX);
         reply_error(q, &e);
         return false;

@@ -133,13 +133,13 @@ static int check_spec(const struct store *s, const ServiceSpec *spec, struct err
     const ContainerSpec *c = spec->task->container;
     if (spec_is_job(spec) && !store_has_level(s, STORE_LEVEL_JOBS))
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "not every manager of this swarm can run jobs yet: upgrade them all (the "
-                       "leader's log names those that are missing)");
+                       "not every manager of this swarm supports jobs yet: upgrade all managers "
+                       "(the leader's log lists the outdated ones)");
     if (change_needs_generic(spec) && !store_has_level(s, STORE_LEVEL_GENERIC))
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "not every manager of this swarm knows generic resources, and mounts of the "
-                       "types image, npipe and cluster yet: upgrade them all (the leader's log "
-                       "names those that are missing)");
+                       "not every manager of this swarm supports generic resources and mounts of "
+                       "the types image, npipe and cluster yet: upgrade all managers (the leader's "
+                       "log lists the outdated ones)");
     int rv = check_files(s, RESOURCE__KIND__SECRET, c->secrets, c->n_secrets, e);
     return rv < 0 ? rv : check_files(s, RESOURCE__KIND__CONFIG, c->configs, c->n_configs, e);
 }

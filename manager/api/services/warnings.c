@@ -40,8 +40,8 @@ static void add_ports(struct warnings *all, const ServiceSpec *spec)
     for (size_t i = 0; i < spec->n_ports; i++) {
         const PortConfig *p = spec->ports[i];
         if (p->mode == PORT_CONFIG__MODE__HOST && spec->task->n_host_ports == 0)
-            add(all, xasprintf("port %u is not published: mode=host does not work on internal "
-                               "networks alone; add another network or use mode=ingress",
+            add(all, xasprintf("port %u is not published: mode=host does not work if all networks "
+                               "are internal; add another network or use mode=ingress",
                                p->target_port));
         else if (p->mode == PORT_CONFIG__MODE__INGRESS && p->published_port == SSH_PORT &&
                  p->protocol == PORT_CONFIG__PROTOCOL__TCP)
@@ -58,8 +58,8 @@ static void add_aliases(struct warnings *all, const json_t *networks)
         for (size_t k = 0; k < json_array_size(aliases); k++) {
             const char *alias = json_string_value(json_array_get(aliases, k));
             if (alias != NULL && !dns_name_is_valid(alias))
-                add(all, xasprintf("alias \"%s\" is ignored: a DNS name has no spaces, and 1 to 63 "
-                                   "characters between dots",
+                add(all, xasprintf("alias \"%s\" is ignored: a DNS name must have no spaces, and 1 "
+                                   "to 63 characters between dots",
                                    alias));
         }
     }
@@ -87,8 +87,8 @@ static void add_pending(struct warnings *all, const struct store *s, const TaskS
     for (size_t i = 0; t->reservations != NULL && i < t->reservations->n_generic; i++) {
         const GenericResource *g = t->reservations->generic[i];
         if (g->name[0] != '\0')
-            add(all, xasprintf("generic resource %s: no node has one by a name, so the tasks stay "
-                               "pending: ask for a number",
+            add(all, xasprintf("generic resource %s: named resources are not supported, so the "
+                               "tasks stay pending: request a number",
                                g->kind));
         else if (g->count > 0 && !some_node_has(s, g))
             add(all,
@@ -134,7 +134,7 @@ static void add_without_effect(struct warnings *all, const ServiceSpec *spec)
          "a seccomp profile whose Mode is not \"custom\""}};
     for (size_t i = 0; i < ARRAY_SIZE(walls); i++)
         if (walls[i].is_asked)
-            add(all, xasprintf("%s is stored, and has no effect: the containers run without it",
+            add(all, xasprintf("%s is stored but has no effect: the containers run without it",
                                walls[i].what));
 }
 

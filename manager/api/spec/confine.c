@@ -55,15 +55,15 @@ static const char *way_to_host(const TaskSpec *t)
     if (c->n_devices > 0)
         return "devices of the host";
     if (c->unmask_paths || (c->seccomp[0] != '\0' && strcmp(c->seccomp, "default") != 0))
-        return "containers that are not confined as others are";
+        return "containers with reduced confinement";
     return c->oom_score_adj < 0 ? "a negative oom score adjustment" : NULL;
 }
 
 static int refuse(const ServiceSpec *spec, const char *way, struct err *e)
 {
     return err_set(e, ERR_DENIED,
-                   "service %s has %s: the role deploy may not make, change or remove a service "
-                   "that reaches into its hosts; ask an admin",
+                   "service %s has %s: the role deploy may not create, update or remove a service "
+                   "with access to its hosts; ask an admin",
                    spec->name, way);
 }
 

@@ -40,7 +40,8 @@ static int read_time(const char *text, int64_t *ret_ns, struct err *e)
 {
     int rv = units_parse_duration(text, ret_ns, e);
     if (rv == 0 && (*ret_ns <= 0 || *ret_ns > TIME_NS_MAX))
-        return err_set(e, ERR_INVALID, "%s is out of range: more than 0s, at most 720h", text);
+        return err_set(e, ERR_INVALID,
+                       "%s is out of range: it must be more than 0s and at most 720h", text);
     return rv;
 }
 
@@ -90,11 +91,11 @@ static int read_step(const char *text, bool is_canary, UpdateStrategy *s, struct
     const char *rest = text + digits;
     unsigned long percent = strtoul(text, NULL, 10);
     if (digits == 0 || rest[0] != '%' || (rest[1] != '\0' && rest[1] != ':') || percent > 100)
-        return err_set(e, ERR_INVALID, "\"%s\" is no step: write such as 10%%:2m,50%%:manual",
-                       text);
+        return err_set(e, ERR_INVALID,
+                       "\"%s\" is not a valid step: use a list such as 10%%:2m,50%%:manual", text);
     if (s->n_steps > 0 ? percent <= s->steps[s->n_steps - 1]->traffic_percent
                        : is_canary && percent == 0)
-        return err_set(e, ERR_INVALID, "\"%s\" is no more than what came before it", text);
+        return err_set(e, ERR_INVALID, "\"%s\" must be larger than the previous step", text);
     if (s->n_steps == LABELS_STEPS_MAX)
         return err_set(e, ERR_INVALID, "more than %d steps", LABELS_STEPS_MAX);
     UpdateStep *step = add_step(s, is_canary ? (uint32_t)percent : 100, (uint32_t)percent);
@@ -132,7 +133,8 @@ static int read_strategy(const char *value, ServiceSpec *o, struct err *e)
     if (strcmp(value, "rolling") == 0)
         return 0;
     if (!has_steps(value))
-        return err_set(e, ERR_INVALID, "\"%s\" is none of rolling, canary and blue-green", value);
+        return err_set(e, ERR_INVALID, "\"%s\" is not one of rolling, canary and blue-green",
+                       value);
     if (o->task->n_host_ports > 0)
         return err_set(e, ERR_INVALID,
                        "%s runs new tasks beside the old ones and shares connections between them, "
@@ -180,9 +182,10 @@ static int read_probe(enum probe_protocol protocol, const char *value, ServiceSp
         c->health = SPEC_HEAP(HealthConfig, health_config);
     HealthConfig *h = c->health;
     if (h->n_test > 0)
-        return err_set(e, ERR_INVALID,
-                       "a service has one health check: swarm.health.http, swarm.health.tcp, a "
-                       "command (--health-cmd \"\" takes it away) or --no-healthcheck");
+        return err_set(
+            e, ERR_INVALID,
+            "a service can have only one health check: swarm.health.http, swarm.health.tcp, a "
+            "command (--health-cmd \"\" removes it) or --no-healthcheck");
     h->test = xreallocarray(h->test, 3, sizeof(*h->test));
     h->test[h->n_test++] = xstrdup(PROBE_TEST);
     h->test[h->n_test++] = probe_target_url(&target);
@@ -254,7 +257,7 @@ static int read_label(const KeyValue *kv, ServiceSpec *o, struct err *e)
     if (l == NULL)
         return 0;
     if (spec_is_job(o) && !l->is_for_jobs)
-        return err_set(e, ERR_INVALID, "it means nothing for a job");
+        return err_set(e, ERR_INVALID, "it does not apply to a job");
     return l->read(kv->value, o, e);
 }
 

@@ -62,9 +62,8 @@ char *network_spec_warning(const Resource *o)
         if (i == ARRAY_SIZE(known))
             buf_addf(&unknown, "%s%s", unknown.len > 0 ? ", " : "", key);
     }
-    char *ret = unknown.len == 0
-                    ? xstrdup("")
-                    : xasprintf("nothing follows from the options: %s", buf_str(&unknown));
+    char *ret = unknown.len == 0 ? xstrdup("")
+                                 : xasprintf("these options have no effect: %s", buf_str(&unknown));
     buf_done(&unknown);
     return ret;
 }
@@ -82,23 +81,21 @@ static int check_kind(const json_t *j, struct err *e)
         json_get_bool(j, "ConfigOnly", &config_only, e) < 0)
         return e->code;
     if (driver[0] != '\0' && strcmp(driver, "overlay") != 0)
-        return err_set(
-            e, ERR_UNIMPLEMENTED,
-            "driver \"%s\" is not supported: make a network of the swarm, with the driver "
-            "overlay (network create --driver overlay), or one of this host alone, with the driver "
-            "bridge and the scope local",
-            driver);
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "driver \"%s\" is not supported: create a swarm network with the driver "
+                       "overlay (network create --driver overlay), or a local one with the driver "
+                       "bridge and the scope local",
+                       driver);
     if (scope[0] != '\0' && strcmp(scope, "swarm") != 0)
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "scope \"%s\" is not supported: networks are made for the whole swarm",
+                       "scope \"%s\" is not supported: overlay networks have the scope swarm",
                        scope);
     if (!has_ipv4)
         return err_set(e, ERR_UNIMPLEMENTED, "a network without IPv4 is not supported");
     if (config_only || json_get(j, "ConfigFrom") != NULL)
         return err_set(
             e, ERR_UNIMPLEMENTED,
-            "networks that hold the configuration of others are not supported: give each "
-            "its options");
+            "configuration-only networks are not supported: set the options on each network");
     return 0;
 }
 

@@ -42,8 +42,10 @@ static int read_allow_from(const char *value, PortConfig *p, struct err *e)
         if (p->n_allow_from == PORT_CLIENTS_MAX)
             return err_set(e, ERR_INVALID, "more than %d networks", PORT_CLIENTS_MAX);
         if (range == NULL)
-            return err_set(e, ERR_INVALID,
-                           "\"%.*s\" is no network: write such as 10.0.0.0/8,fd00::/8", (int)n, at);
+            return err_set(
+                e, ERR_INVALID,
+                "\"%.*s\" is not a valid network: use a list such as 10.0.0.0/8,fd00::/8", (int)n,
+                at);
         p->allow_from[p->n_allow_from++] = range;
         at += n;
         at += strspn(at, " ");
@@ -57,12 +59,12 @@ static int read_listen(const char *value, PortConfig *p, struct err *e)
 {
     CLEANUP(freep) char *range = read_range(value, strlen(value));
     if (range == NULL)
-        return err_set(e, ERR_INVALID,
-                       "\"%s\" is neither an address nor a network of the nodes: write such as "
-                       "10.1.0.0/16",
-                       value);
+        return err_set(
+            e, ERR_INVALID,
+            "\"%s\" is not a valid node address or network: use a value such as 10.1.0.0/16",
+            value);
     if (p->mode == PORT_CONFIG__MODE__HOST && strchr(range, ':') != NULL)
-        return err_set(e, ERR_INVALID, "with mode=host a task is reached by IPv4 alone");
+        return err_set(e, ERR_INVALID, "with mode=host a task is reachable only over IPv4");
     field_set(&p->listen, range);
     return 0;
 }
@@ -92,15 +94,15 @@ static PortConfig *find_port(const ServiceSpec *o, const char *key, const struct
     if (key[0] < '1' || key[0] > '9' || errno != 0 || spec_protocols[protocol] == NULL ||
         *ret == NULL) {
         (void)err_set(e, ERR_INVALID,
-                      "write " PREFIX "PORT.allow_from or " PREFIX "PORT.listen, where PORT is a "
-                      "published one, such as 8080 or 53/udp");
+                      "write " PREFIX "PORT.allow_from or " PREFIX
+                      "PORT.listen, where PORT is a published port, such as 8080 or 53/udp");
         return NULL;
     }
     for (size_t i = 0; i < o->n_ports; i++)
         if (o->ports[i]->published_port == number &&
             o->ports[i]->protocol == (PortConfig__Protocol)protocol)
             return o->ports[i];
-    (void)err_set(e, ERR_INVALID, "the service publishes no port %lu/%s", number,
+    (void)err_set(e, ERR_INVALID, "the service does not publish port %lu/%s", number,
                   spec_protocols[protocol]);
     return NULL;
 }
@@ -233,8 +235,7 @@ static int check_data_path(const struct store *s, const PortConfig *p, struct er
         (p->published_port != first && p->published_port != first + 1))
         return 0;
     return err_set(e, ERR_INVALID,
-                   "port %u/udp carries the swarm's networks between its nodes: choose another "
-                   "published port",
+                   "port %u/udp is the swarm's data path port: choose another published port",
                    p->published_port);
 }
 
@@ -264,8 +265,9 @@ char *ports_warning(const struct request *q, const PortConfig *p)
     CLEANUP(freep)
     char *user =
         p->mode == PORT_CONFIG__MODE__INGRESS ? user_of(q, (struct id){0}, p, &refuses) : NULL;
-    return user != NULL ? xasprintf("%s: who calls that node does not reach the service", user)
-                        : NULL;
+    return user != NULL
+               ? xasprintf("%s: clients that connect to that node do not reach the service", user)
+               : NULL;
 }
 
 char *ports_trouble(const struct request *q, const struct task *t)

@@ -143,11 +143,10 @@ static int check_ingress_port(const ServiceSpec *o, const PortConfig *p, struct 
                        "network %s",
                        o->task->networks[0]->target);
     if (p->protocol == PORT_CONFIG__PROTOCOL__TCP && p->published_port == SWARM_PORT)
-        return err_set(
-            e, ERR_INVALID,
-            "EndpointSpec: port %u/tcp is the nodes' own, for the swarm: publish another one, or "
-            "this one with mode=host where it is free",
-            p->published_port);
+        return err_set(e, ERR_INVALID,
+                       "EndpointSpec: port %u/tcp is reserved for the swarm's nodes: publish "
+                       "another port, or this one with mode=host where it is free",
+                       p->published_port);
     return 0;
 }
 

@@ -89,7 +89,7 @@ static int read_new_privileges(const json_t *j, ContainerSpec *o, struct err *e)
     o->allow_new_privileges = strcmp(allow, "true") == 0;
     if (o->allow_new_privileges && o->no_new_privileges)
         return err_set(e, ERR_INVALID,
-                       "label " ALLOW_LABEL " contradicts NoNewPrivileges: leave one out");
+                       "label " ALLOW_LABEL " contradicts NoNewPrivileges: remove one of them");
     o->no_new_privileges = !o->allow_new_privileges;
     return 0;
 }

@@ -48,9 +48,9 @@ int spec_check_constraint(const char *text, struct err *e)
         return rv;
     if (!names_a_property(c.key))
         rv = err_set(e, ERR_INVALID,
-                     "constraint \"%s\" names nothing that a node has: use node.id, node.hostname, "
-                     "node.ip, node.role, node.platform.os, node.platform.arch, node.labels.KEY or "
-                     "engine.labels.KEY",
+                     "constraint \"%s\" refers to an unknown node attribute: use node.id, "
+                     "node.hostname, node.ip, node.role, node.platform.os, node.platform.arch, "
+                     "node.labels.KEY or engine.labels.KEY",
                      text);
     constraint_done(&c);
     return rv;

@@ -63,19 +63,19 @@ static int read_ca(const json_t *j, Cluster *c, struct err *e)
                        (long long)(expiry / SECOND_NS));
     if (expiry > CERT_EXPIRY_HOURS_MAX * 3600 * SECOND_NS)
         return err_set(e, ERR_INVALID,
-                       "maximum certificate expiry time is %dh0m0s (20 years, as the root's), "
-                       "value received: %llds",
+                       "maximum certificate expiry time is %dh0m0s (20 years, the lifetime of the "
+                       "root), value received: %llds",
                        CERT_EXPIRY_HOURS_MAX, (long long)(expiry / SECOND_NS));
     if (json_array_size(external) > 0)
         return err_set(
             e, ERR_UNIMPLEMENTED,
-            "external CAs are not supported: the managers would go on signing without asking it. "
-            "To have a root of your own: `swarm ca --rotate --ca-cert FILE --ca-key FILE`");
+            "external CAs are not supported: the managers would keep signing certificates without "
+            "it. To use your own root: `swarm ca --rotate --ca-cert FILE --ca-key FILE`");
     /* An update has taken these out: swarm_ca.h. */
     if (json_string_length(json_get(ca, "SigningCAKey")) > 0 ||
         json_string_length(json_get(ca, "SigningCACert")) > 0)
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "a swarm begins with a root that it makes: bring your own afterwards, with "
+                       "a new swarm always generates its root: install your own afterwards, with "
                        "`swarm ca --rotate --ca-cert FILE --ca-key FILE`");
     c->certificate_expiry_ns = expiry == 0 ? CERT_EXPIRY_NS : expiry;
     return 0;

@@ -20,7 +20,7 @@ int userns_spec_read_label(const char *value, ServiceSpec *o, struct err *e)
     if (c->userns_mode[0] != '\0' && strcmp(c->userns_mode, value) != 0)
         return err_set(e, ERR_INVALID,
                        "%s conflicts with the service's user namespace mode %s: set the mode in "
-                       "one place (--userns auto clears that of the flag)",
+                       "one place (--userns auto clears the flag's mode)",
                        value, c->userns_mode);
     if (c->privileged && strcmp(value, "private") == 0)
         return err_set(e, ERR_INVALID,
@@ -92,8 +92,8 @@ char *userns_spec_warning(const ServiceSpec *spec)
     if (reason == NULL)
         return NULL;
     if (strcmp(c->userns_mode, "private") == 0)
-        return xasprintf("service %s asks for private user ids, but %s: leave the user namespace "
-                         "mode out to run it as Docker does",
+        return xasprintf("service %s asks for private user ids, but %s: omit the user namespace "
+                         "mode to run it as Docker does",
                          spec->name, reason);
     return xasprintf("service %s needs the host's user ids: %s", spec->name, reason);
 }

@@ -115,12 +115,14 @@ bool stack_reasons_of_tasks(const ServiceSpec *old, const ServiceSpec *new, json
                 (const char *const[]){NULL});
     add_reasons(reasons, a, b, (const char *const[]){"ContainerSpec", NULL});
     if (renewal_keeps_tasks(&before, new->task)) {
-        json_array_append_new(reasons, json_sprintf("its tasks get them as they run (signal: %s)",
-                                                    new->task->container->renew_signal));
+        json_array_append_new(reasons,
+                              json_sprintf("its tasks receive them without a restart (signal: %s)",
+                                           new->task->container->renew_signal));
         return false;
     }
     if (json_array_size(reasons) == n)
-        json_array_append_new(reasons, json_string("what its ports or labels ask of its tasks"));
+        json_array_append_new(reasons,
+                              json_string("task settings derived from its ports or labels"));
     return true;
 }
 

@@ -216,7 +216,8 @@ static int check_role(const struct request *q, const json_t *wanted, struct err 
     json_object_foreach(json_get(wanted, "Networks"), name, v) {
         CLEANUP(json_decrefp) json_t *j = shape_normalise(v, network_shape);
         if (strcmp(stack_text(j, "Driver"), "overlay") != 0 || json_is_true(json_get(j, "Ingress")))
-            return err_set(e, ERR_DENIED, "network %s: the role deploy makes plain overlays only",
+            return err_set(e, ERR_DENIED,
+                           "network %s: the role deploy may create only plain overlay networks",
                            name);
     }
     return 0;
@@ -234,7 +235,7 @@ static json_t *files_of(const json_t *wanted, struct err *e)
         json_object_foreach(json_get(wanted, keys[i]), name, file) {
             if (!id_parse(stack_text(file, "From"), &id) || json_get(file, "Data") != NULL ||
                 json_get(file, "Digest") != NULL) {
-                err_set(e, ERR_INVALID, "%s: a revision names data by \"From\" alone", name);
+                err_set(e, ERR_INVALID, "%s: a revision may refer to data only by \"From\"", name);
                 return NULL;
             }
             json_object_set_new(ids, id_text(id).s, json_true());
@@ -331,7 +332,10 @@ static int check_turn(const struct request *q, struct err *e)
     const char *turn = request_param(q, "turn");
     if (holder != NULL && turn != NULL && strcmp(turn, id_text(holder->id).s) == 0)
         return 0;
-    return err_set(e, ERR_PRECONDITION, "stack %s: it is not this client's turn", q->word);
+    return err_set(e, ERR_PRECONDITION,
+                   "stack %s: this client does not hold the deploy lock (it expired, or another "
+                   "deploy took it)",
+                   q->word);
 }
 
 /* The stack's own revisions do not count: they make room for each other. */
@@ -348,8 +352,8 @@ static int check_room(const struct request *q, struct err *e)
     if (q->role == ROLE_ADMIN || bytes < STACK_HISTORY_BYTES_MAX)
         return 0;
     return err_set(e, ERR_LIMIT,
-                   "the revisions of other stacks take %u MiB, which is all there is for them: "
-                   "remove stacks that are not needed, or ask an admin",
+                   "the revisions of other stacks use all %u MiB reserved for revisions: remove "
+                   "unused stacks, or ask an admin",
                    STACK_HISTORY_BYTES_MAX >> 20);
 }
 

@@ -22,7 +22,7 @@ static const struct recovery_ops *ops_of(struct request *q)
 {
     const struct recovery_ops *ops = q->api->ops->recovery;
     if (ops == NULL)
-        reply_verdict(q, ERR_UNIMPLEMENTED, "this manager makes no backups");
+        reply_verdict(q, ERR_UNIMPLEMENTED, "this manager cannot write backups");
     return ops;
 }
 
@@ -167,15 +167,17 @@ static int read_schedule(const struct request *q, const json_t *body, BackupSche
 {
     uint64_t keep = s->keep;
     if (!store_has_level(q->api->store, STORE_LEVEL_RECOVERY))
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "not every manager of this swarm can keep backups yet: upgrade them all");
+        return err_set(
+            e, ERR_UNIMPLEMENTED,
+            "not every manager of this swarm supports scheduled backups yet: upgrade all managers");
     if (json_get_int64(body, "Interval", &s->interval_ns, e) < 0 ||
         json_get_uint64(body, "Keep", &keep, e) < 0)
         return e->code;
     if (s->interval_ns < INTERVAL_NS_MIN || s->interval_ns > INTERVAL_NS_MAX)
         return err_set(e, ERR_INVALID, "the interval must be between a second and a year");
     if (keep < 1 || keep > KEEP_MAX)
-        return err_set(e, ERR_INVALID, "between 1 and %d backups can be kept", KEEP_MAX);
+        return err_set(e, ERR_INVALID, "the number of backups to keep must be from 1 to %d",
+                       KEEP_MAX);
     s->keep = (uint32_t)keep;
     s->recipient = (ProtobufCBinaryData){sizeof(*to), (uint8_t *)to};
     return read_recipient(q, body, to, e);
@@ -232,7 +234,7 @@ static int read_former(const json_t *body, Recovery *r, struct err *e)
             host_port_parse(addr, SWARM_PORT, host, &port, e) < 0)
             return err_wrap(e, "Managers");
         if (!id_parse(id_string, &id))
-            return err_set(e, ERR_INVALID, "Managers: \"%.40s\" is not a node's id", id_string);
+            return err_set(e, ERR_INVALID, "Managers: \"%.40s\" is not a node id", id_string);
         recovery_add_former(r, id, addr);
     }
     return 0;

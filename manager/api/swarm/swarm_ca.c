@@ -25,17 +25,17 @@ static int rotate(struct request *q, Cluster *c, const char *pem, const char *ke
             e, ERR_INVALID,
             "if a signing CA key is provided, the signing CA cert must also be provided");
     if (pem[0] != '\0' && key[0] == '\0')
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "external CAs are not supported: give the CA certificate's key too "
-                       "(--ca-key)");
+        return err_set(
+            e, ERR_UNIMPLEMENTED,
+            "external CAs are not supported: provide the CA certificate's key too (--ca-key)");
     if (http_header_get(&q->http->headers, API_CLIENT_HEADER) != NULL)
         return err_set(e, ERR_DENIED,
-                       "a new root revokes all client certificates, also the one that asks for it: "
-                       "rotate on a manager's own socket, or over ssh");
+                       "a new root revokes all client certificates, including the one used for "
+                       "this request: rotate through a manager's local socket, or over ssh");
     if (!store_has_level(a->store, STORE_LEVEL_ROOTS))
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "not every manager of this swarm can rotate its root yet: upgrade them all "
-                       "(the leader's log names them)");
+                       "not every manager of this swarm supports root rotation yet: upgrade all "
+                       "managers (the leader's log lists the outdated ones)");
     if (a->ops->rotate_root == NULL)
         return err_set(e, ERR_UNIMPLEMENTED, "this manager signs no certificates");
     bool is_brought = pem[0] != '\0';

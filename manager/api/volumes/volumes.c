@@ -219,7 +219,7 @@ static int check_delete(const struct request *q, const struct node **ret, struct
     const struct store *s = q->api->store;
     const char *word = request_param(q, "node"), *name = q->word;
     if (word == NULL)
-        return err_set(e, ERR_INVALID, "name the node whose copy is to be removed: ?node=NODE");
+        return err_set(e, ERR_INVALID, "specify the node whose copy is to be removed: ?node=NODE");
     int rv = store_find_node(s, word, ret, e);
     if (rv < 0)
         return rv;

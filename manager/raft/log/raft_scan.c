@@ -248,7 +248,7 @@ static int check_snapshot(struct raft_scan *s, const struct snapshot_file *f, st
     if (!is_intact_meta(&meta))
         damage(s, meta_name, 0, "the checksum does not match");
     else if (!is_intact_snapshot(s->keys, &data))
-        damage(s, f->name, 0, "the snapshot fails its authentication");
+        damage(s, f->name, 0, "the snapshot fails authentication");
     else
         s->base = f;
     return 0;

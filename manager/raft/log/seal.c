@@ -134,20 +134,20 @@ int unseal(const struct keyring *k, enum seal_kind kind, const void *p, size_t l
 {
     struct header h;
     if (len < HEADER_BYTES + TAG_BYTES)
-        return err_set(e, ERR_CORRUPT, "sealed data is %zu bytes, less than an envelope's %d", len,
-                       HEADER_BYTES + TAG_BYTES);
+        return err_set(e, ERR_CORRUPT, "encrypted data is %zu bytes, less than the envelope's %d",
+                       len, HEADER_BYTES + TAG_BYTES);
     memcpy(&h, p, sizeof(h));
     if (le32toh(h.magic) != MAGIC || h.kind != (uint8_t)kind)
-        return err_set(e, ERR_CORRUPT, "not a sealed %s",
+        return err_set(e, ERR_CORRUPT, "not an encrypted %s",
                        kind == SEAL_ENTRY ? "entry" : "snapshot");
     uint64_t plain_len = le64toh(h.length);
     if (plain_len > len - HEADER_BYTES - TAG_BYTES || seal_size(plain_len) != len)
-        return err_set(e, ERR_CORRUPT, "sealed data of %zu bytes claims to hold %llu", len,
+        return err_set(e, ERR_CORRUPT, "encrypted data of %zu bytes claims to hold %llu", len,
                        (unsigned long long)plain_len);
     const struct seal_key *key = find_key(k, le32toh(h.key_id));
     if (key == NULL)
         return err_set(e, ERR_NOT_FOUND,
-                       "sealed with data key %u, which this manager does not have",
+                       "encrypted with data key %u, which this manager does not have",
                        le32toh(h.key_id));
 
     const uint8_t *text = (const uint8_t *)p + HEADER_BYTES;
@@ -163,7 +163,8 @@ int unseal(const struct keyring *k, enum seal_kind kind, const void *p, size_t l
     if (!ok) {
         mem_wipe(out, plain_len);
         free(out);
-        return err_set(e, ERR_CORRUPT, "sealed data was changed, or belongs to another cluster");
+        return err_set(e, ERR_CORRUPT,
+                       "encrypted data was modified, or belongs to another cluster");
     }
     *ret = out;
     *ret_len = plain_len;

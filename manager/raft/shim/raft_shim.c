@@ -71,7 +71,7 @@ static void settle(struct raft_shim *s)
     if (s->failed || s->closing)
         return;
     if (s->raft->state == RAFT_UNAVAILABLE) {
-        shim_s11_fail_stop(s, "raft has given up", RAFT_SHUTDOWN);
+        shim_s11_fail_stop(s, "raft has stopped after a fatal error", RAFT_SHUTDOWN);
         return;
     }
     shim_s9_settle(s);

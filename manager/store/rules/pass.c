@@ -27,7 +27,7 @@ static void on_verdict(void *arg, int rv, const struct err *e)
         p->on_verdict(p, rv, e);
     if (rv < 0) {
         throttle_log(&p->failures, loop_now_ms(p->timer.loop), LOG_WARN,
-                     "%s: change failed: %s -> decided again", p->name, e->msg);
+                     "%s: change failed: %s -> retrying", p->name, e->msg);
         p->failed(p);
         timer_start(&p->timer, PASS_RETRY_MS);
     } else if (more) {

@@ -24,7 +24,7 @@ char *grace_waiting_text(const struct store *s)
         return NULL;
     struct buf text = {0};
     size_t count = 0;
-    buf_adds(&text, "the swarm was just restored, and starts no task yet");
+    buf_adds(&text, "the swarm was just restored, and starts no tasks yet");
     for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
         if (!grace_waits_for(n) || ++count > NAMED_MAX)
             continue;

@@ -11,10 +11,10 @@
 static char *bond_to_host(const TaskSpec *spec)
 {
     if (spec->n_host_ports > 0)
-        return xasprintf("it publishes port %" PRIu32 " in host mode: clients come to its nodes",
-                         spec->host_ports[0]->published_port != 0
-                             ? spec->host_ports[0]->published_port
-                             : spec->host_ports[0]->target_port);
+        return xasprintf(
+            "it publishes port %" PRIu32 " in host mode: clients connect to its nodes directly",
+            spec->host_ports[0]->published_port != 0 ? spec->host_ports[0]->published_port
+                                                     : spec->host_ports[0]->target_port);
     for (size_t i = 0; spec->container != NULL && i < spec->container->n_mounts; i++) {
         const Mount *m = spec->container->mounts[i];
         if (m->type == MOUNT__TYPE__VOLUME)
@@ -29,7 +29,7 @@ char *relocation_hindrance(const struct service *svc)
 {
     const ServiceSpec *spec = svc->o->spec;
     if (spec_is_job(spec))
-        return xstrdup("it is a job: a task would begin its work again");
+        return xstrdup("it is a job: a moved task would start its work again");
     if (spec_is_global(spec))
         return xstrdup("it is global: each task belongs to its node");
     if (rollout_is_under_way(svc->o) || rollout_is_paused(svc->o))

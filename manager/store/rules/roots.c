@@ -65,7 +65,7 @@ char *roots_waiting_text(const struct store *s)
         text = xasprintf("the rotation of the root certificate waits for %zu node%s: %s%s. %s", all,
                          all == 1 ? "" : "s", buf_str(&names), all > NAMED_MAX ? ", ..." : "",
                          down > 0 ? "Start what is down, or remove it with `node rm`"
-                                  : "If that lasts, look at swarmd's log and version there");
+                                  : "If this persists, check swarmd's log and version there");
     buf_done(&names);
     return text;
 }

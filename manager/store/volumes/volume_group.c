@@ -131,8 +131,8 @@ char *volume_group_target_refusal(const struct volume_group *g, const struct nod
         if (volume_is_arriving_at(r, target->id) || (there != NULL && there->move != NULL))
             return xasprintf("node %s takes part in another move of volume %s", node, m->name);
         if (is_wanted_by_slots(g, m->name, target->id))
-            return xasprintf("node %s has its own volume %s, which a service uses; to go on with "
-                             "that copy, run: swarm volume release --from %s --to %s %s",
+            return xasprintf("node %s has its own volume %s, which a service uses; to continue "
+                             "with that copy, run: swarm volume release --from %s --to %s %s",
                              node, m->name, volume_node_name(s, r, m->source), node, m->name);
         if (!g->sets_aside && has_files_in_use(g, m->name, target->id))
             return xasprintf("node %s has its own volume %s, which a container uses; to set that "

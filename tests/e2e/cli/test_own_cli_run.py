@@ -74,7 +74,7 @@ def test_with_stdout_closed_a_container_does_not_speak_to_the_api(cli):
     done = subprocess.run(["sh", "-c", 'exec "$@" >&-', "sh", *cli.argv, "run", "--rm", *cli.sh(f'printf "{request}"')],
                           stderr=subprocess.PIPE, text=True, timeout=60, check=False)
     assert cli.lab.api("h1").get("/volumes/sneaky").status == 404
-    assert done.returncode != 0 and "the output is not whole" in done.stderr
+    assert done.returncode != 0 and "the output is incomplete" in done.stderr
 
 
 def test_a_life_from_create_to_rm(cli):

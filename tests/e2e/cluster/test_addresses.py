@@ -52,7 +52,7 @@ def test_a_copy_of_a_host_is_told_that_it_is_one(hosts):
     shutil.copytree(f"{hosts.dir}/h3/data/agent", f"{hosts.dir}/h4/data/agent", dirs_exist_ok=True,
                     ignore=shutil.ignore_patterns("*.sock"))
     hosts.daemon("h4", "start")
-    wait_until(lambda: "one of the two is a copy" in hosts.run("logs", "h4").stdout, 20, "h4 hears it")
+    wait_until(lambda: "one of the two hosts is a clone" in hosts.run("logs", "h4").stdout, 20, "h4 hears it")
     before = hosts.run("logs", "h3").stdout.count("lost:")
     never(lambda: hosts.run("logs", "h3").stdout.count("lost:") > before, 3, "h3 loses its session")
     hosts.swarm("h4", "leave", "--force")

@@ -87,7 +87,7 @@ def test_join_says_that_the_data_path_is_closed(hosts):
     hosts.exec("h3", "nft", DROP)
     said = hosts.swarm("h3", *join)
     assert said.stdout == "This node joined a swarm as a worker.\n"
-    assert "the data path is closed" in said.stderr
+    assert "the data path is blocked" in said.stderr
     assert "h1 -> h3: 4789/udp arrives at h3 and is dropped there" in said.stderr
     hosts.exec("h3", "nft", "delete", "table", "inet", "own")
 

@@ -52,7 +52,7 @@ def stops_and_comes_back(lab):
 def test_one_that_hangs_is_ended_and_another_started(hosts):
     pid = stops_and_comes_back(hosts)
     said = hosts.run("logs", "h1").stdout
-    assert "gave no sign of life for 10 s -> killed" in said and pid > 0
+    assert "was unresponsive for 10 s -> killed" in said and pid > 0
 
 
 def test_so_is_an_adopted_one(hosts):

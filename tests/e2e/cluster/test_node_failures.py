@@ -149,7 +149,7 @@ def test_a_leader_that_was_stalled_blames_no_node(swarm):
 
     with untouched(swarm):
         with stalled(swarm, "h1", "swarm-manager"):
-            wait_until(lambda: "the leader is silent" in news(), PATIENCE_S)
+            wait_until(lambda: "the leader does not respond" in news(), PATIENCE_S)
             never(lambda: False, 1)
         wait_until(lambda: all(f"node {host}: session begins" in news() for host in HOSTS), PATIENCE_S)
     assert "this manager was stalled" in news()
@@ -231,7 +231,7 @@ def test_a_reboot_of_the_leader_loses_no_request_and_stops_a_database_cleanly(sw
     with no_failed_request(swarm, others, 8080, 8082):
         assert shut_down(swarm, "h1").stdout.endswith("done: the host may go down\n")
         assert [log() for log in logs] == [["up", "clean"]] * 2
-        assert "another manager has it -> stopping" in swarm.run("logs", "h1").stdout
+        assert "transferred to another manager -> stopping" in swarm.run("logs", "h1").stdout
         swarm.daemon("h1", "stop")
         swarm.kill("h1")
         via = wait_until(lambda: leader(swarm, others), PATIENCE_S)

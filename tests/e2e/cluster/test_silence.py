@@ -160,7 +160,7 @@ def test_an_upgrade_host_by_host_moves_nothing(unmoved, restart_and_write):
         restart_and_write(host, replaced=True)
     for host in MANAGERS:
         assert unmoved.programs.is_run_by(unmoved, host, manager_pid(unmoved, host)), host
-    assert any("another manager has it -> stopping" in unmoved.run("logs", h).stdout for h in MANAGERS)
+    assert any("transferred to another manager -> stopping" in unmoved.run("logs", h).stdout for h in MANAGERS)
 
 
 def test_a_new_leader_moves_nothing(unmoved):
@@ -202,7 +202,7 @@ def test_when_half_the_hosts_fall_silent_at_once_nothing_moves_and_an_event_says
         unmoved.heal(host)
     heard = events.stop()
     told = [e["Actor"]["Attributes"].get("message", "") for e in heard]
-    assert any("of 4 nodes fell silent at once: nothing moves" in m for m in told), heard
+    assert any("of 4 nodes stopped sending heartbeats at once: no tasks move" in m for m in told), heard
 
 
 def test_a_host_that_lost_its_power_is_used_again_at_once(swarm):

@@ -196,11 +196,11 @@ def test_no_link_archive_or_device_leads_to_the_host(docker, outside, options, r
     for link in ("abs", "www/rel", "magic"):
         assert put(docker, "cc:/", entry(link + "/canary", b"taken"))
         assert put(docker, "cc:/", entry("h", type=tarfile.LNKTYPE, linkname=link + "/canary"))
-    assert "leads out" in put(docker, "cc:/www", entry("../" * 9 + outside + "/canary", b"taken"))
-    assert "leads out" in put(docker, "cc:/www", entry("h", type=tarfile.LNKTYPE, linkname="../" * 9 + outside + "/canary"))
+    assert "is outside the directory" in put(docker, "cc:/www", entry("../" * 9 + outside + "/canary", b"taken"))
+    assert "is outside the directory" in put(docker, "cc:/www", entry("h", type=tarfile.LNKTYPE, linkname="../" * 9 + outside + "/canary"))
     assert put(docker, "cc:/www", entry("l", type=tarfile.SYMTYPE, linkname=outside), entry("l/canary", b"taken"))
     if runs:
-        assert "the kernel's" in put(docker, "cc:/", entry("proc/sys/kernel/domainname", b"taken"))
+        assert "belongs to a kernel file system" in put(docker, "cc:/", entry("proc/sys/kernel/domainname", b"taken"))
         assert not [name for name in members(docker, "cp", "cc:/", "-") if name.lstrip("/").startswith(("proc/", "sys/"))]
     for packing in ("gz", "xz", "bz2"):
         assert put(docker, "cc:/www", entry(packing, b"packed"), entry("mem", type=tarfile.CHRTYPE, devmajor=1, devminor=1),

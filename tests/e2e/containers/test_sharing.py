@@ -77,10 +77,10 @@ def test_no_subpath_leads_out_of_its_volume(docker):
     docker.once("cd /v; mkdir d; ln -s /etc absolute; ln -s .. up; ln -s ../../../../../../../../.. d/far; "
                 "ln -s ../up d/twice; ln -s /proc/self/root magic; ln -s loop loop", "-v", "traps:/v")
     for subpath in ("absolute", "up", "up/volume.json", "d/far/etc", "d/twice", "magic", "up/_data"):
-        assert "leads out of the volume" in docker.refusal("run", "--rm", *part(subpath, "traps"), docker.image, "true")
+        assert "resolves outside the volume" in docker.refusal("run", "--rm", *part(subpath, "traps"), docker.image, "true")
     assert "levels of symbolic links" in docker.refusal("run", "--rm", *part("loop", "traps"), docker.image, "true")
     docker("create", "--name", "rests", *part("up", "traps"), docker.image, "true")
-    assert "leads out of the volume" in docker.refusal("cp", "rests:/www/volume.json", "-")
+    assert "resolves outside the volume" in docker.refusal("cp", "rests:/www/volume.json", "-")
     for subpath in ("..", "/etc", "d/../../x"):
         for verb in (["create"], ["service", "create", "-d"]):
             assert "relative path within the volume" in docker.refusal(*verb, *part(subpath), docker.image, "true")
@@ -96,7 +96,7 @@ def test_nor_does_one_that_is_exchanged_for_a_link_meanwhile(docker):
 
     def both_ways():
         done = docker.attempt("run", "--rm", "--network", "none", *part("d", "race"), docker.image, "ls", "/www")
-        seen.append("refused" if b"leads out of the volume" in done.stderr else (done.stdout + done.stderr).decode())
+        seen.append("refused" if b"resolves outside the volume" in done.stderr else (done.stdout + done.stderr).decode())
         return len(seen) >= SWAPS and len(set(seen)) > 1
     with subprocess.Popen([sys.executable, "-c", swap, data, str(os.getpid())], stdout=subprocess.PIPE) as swapper:
         try:
@@ -142,7 +142,7 @@ def test_namespaces_of_the_host_are_had_one_by_one(docker):
     assert "Permission denied" in docker.refusal("exec", "all", "ls", "/proc/1/root/")
     for options, why in ((["--pid", "host", "--userns", "private"], "host's user ids"),
                          (["--uts", "host", "--hostname", "x"], "hostname and the UTS mode"),
-                         (["--ipc", "host", "--sysctl", "kernel.shmmax=1"], "not one of the container's own"),
+                         (["--ipc", "host", "--sysctl", "kernel.shmmax=1"], "is not namespaced"),
                          (["--ipc", "container:all"], "not supported")):
         assert why in docker.lab.swarm("h1", "run", "--rm", *options, docker.image, "true", check=False).stderr
 
@@ -184,7 +184,7 @@ def test_a_sidecar_sees_the_network_and_the_processes_of_another(docker):
     assert shown["HostConfig"]["NetworkMode"] == shown["HostConfig"]["PidMode"] == "container:" + web
     assert shown["NetworkSettings"]["Networks"] == {} and shown["HostConfig"]["UsernsMode"] == "private"
     for options, why in ((["-p", 80], "port publishing"), (["-h", "x"], "hostname"), (["--pid", "container:peer"], "the same container"),
-                         (["--sysctl", "net.ipv4.ip_forward=1"], "not one of the container's own")):
+                         (["--sysctl", "net.ipv4.ip_forward=1"], "is not namespaced")):
         assert why in docker.refusal("run", "--rm", *net, *options, docker.image, "true")
     listed = json.loads(docker.lab.exec("h1", "curl", "-s", "--unix-socket", "/run/swarm/swarm.sock", "http://h/containers/json").stdout)
     assert [c["HostConfig"]["NetworkMode"] for c in listed if c["Names"] == ["/side"]] == ["container:" + web]

@@ -93,7 +93,7 @@ CASES = [
     ("sparse bomb", sparse_bomb(), REFUSED),
     ("whiteout of dot", tar(".wh.."), REFUSED),
     ("whiteout of dotdot", tar(".wh..."), REFUSED),
-    ("whiteout of nothing", tar("a/.wh."), REFUSED),
+    ("whiteout without a file name", tar("a/.wh."), REFUSED),
     ("whiteout through a symlink", tar(symlink("s", "../../.."), "s/.wh.canary"), None),
     ("opaque through a symlink", tar(symlink("s", "/.."), "s/.wh..wh..opq"), None),
     ("aufs bookkeeping", tar(".wh..wh.plnk/1", ".wh..wh.aufs"), None),

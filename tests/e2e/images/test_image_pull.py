@@ -371,7 +371,7 @@ HOSTILE_MANIFESTS = [
         "layer", mediaType="application/vnd.docker.image.rootfs.foreign.diff.tar.gzip",
         urls=["http://127.0.0.1:1/x"]), "not supported"),
     ("a config that is no image", entry_change("config", mediaType="application/wasm"),
-     "no container image"),
+     "not a container image"),
     ("too many layers", lambda i: i.manifest.update(layers=i.manifest["layers"] * 100), "more than"),
     ("fewer layers than diff ids", lambda i: i.manifest["layers"].pop(), "diff ids"),
 ]

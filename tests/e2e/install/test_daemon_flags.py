@@ -43,13 +43,13 @@ def test_the_directory_of_another_engine_is_not_moved_into(host, root, theirs):
 def test_a_device_of_the_host_is_not_taken_for_our_bridge(host, name, made):
     show = f"ip -o -4 address show {name}"
     before = sh(host, f"ip link add {name} {made}; ip address add 192.168.9.2/24 dev {name}; {show}")
-    assert "swarmd has not made" in refusal(host, bridge=name)
+    assert "swarmd did not create" in refusal(host, bridge=name)
     assert sh(host, show) == before
 
 
 def test_a_pidfile_replaces_no_device(host):
     sh(host, "mkfifo special")
-    assert "is no plain file" in refusal(host, pidfile=f"{host.dir}/h1/special")
+    assert "is not a regular file" in refusal(host, pidfile=f"{host.dir}/h1/special")
     sh(host, "test -p special")
 
 

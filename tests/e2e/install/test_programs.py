@@ -54,7 +54,7 @@ def manager_told(method):
 def test_a_manager_that_cannot_start_says_so_and_fails():
     code, words, answer = manager_told(MANAGER_START)  # an empty order
     assert code == 1 and answer == ERROR
-    assert "cannot start: start order without" in words
+    assert "cannot start: start request without" in words
 
 
 def test_a_manager_that_is_told_to_stop_has_not_failed():

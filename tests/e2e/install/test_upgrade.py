@@ -49,7 +49,7 @@ def test_a_lone_manager_is_replaced_right_away(alone):
     pid = manager_pid(alone, "h1")
     assert pid != before
     assert alone.programs.is_run_by(alone, "h1", pid)
-    assert "runs another program than" in alone.run("logs", "h1").stdout
+    assert "runs a different program than" in alone.run("logs", "h1").stdout
     assert len(alone.api("h1").get("/v1.47/configs").json) == 3, "all that was written before"
 
 

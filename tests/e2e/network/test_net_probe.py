@@ -52,7 +52,7 @@ def test_a_firewall_that_keeps_one_host_out_is_named(swarm, firewall):
 def test_a_host_that_does_not_send_is_named(swarm, firewall):
     firewall("h3", "output", "udp dport 4789 drop")
     _, problems, _ = probe(swarm)
-    assert problems == [f"h3 -> {to}: h3 does not send: its own firewall drops what goes to 4789/udp"
+    assert problems == [f"h3 -> {to}: h3 cannot send: its own firewall drops outgoing packets to 4789/udp"
                         for to in ("h1", "h2")]
 
 
@@ -60,7 +60,7 @@ def test_what_is_lost_between_two_hosts_is_nobody_s_firewall(swarm):
     swarm.cut("h3", "--from", "h2", "--one-way")
     try:
         _, problems, _ = probe(swarm)
-        assert problems == ["h2 -> h3: nothing arrives on 4789/udp, though h3 hears others: it is lost on the way"]
+        assert problems == ["h2 -> h3: no packets arrive on 4789/udp, although h3 receives them from other nodes: they are lost in transit"]
     finally:
         swarm.heal("h3")
 
@@ -69,7 +69,7 @@ def test_a_smaller_mtu_is_named(swarm):
     swarm.exec("h2", "ip", "link", "set", "eth0", "mtu", "1420")
     try:
         _, problems, _ = probe(swarm)
-        assert problems == [f"{of} -> h2: {of} sends packets of 1500 bytes, and h2 takes 1420: give both the same MTU"
+        assert problems == [f"{of} -> h2: {of} sends packets of 1500 bytes, and h2 accepts 1420: give both the same MTU"
                             for of in ("h1", "h3")]
     finally:
         swarm.exec("h2", "ip", "link", "set", "eth0", "mtu", "1500")

@@ -47,7 +47,7 @@ def break_it(lab, host, *command):
 
 def test_a_swarm_is_as_it_should_be(swarm):
     for host in ("h1", "h2"):
-        assert swarm.swarm(host, "net", "verify").stdout == "Nodes: 3, networks: 2. All is as it should be.\n"
+        assert swarm.swarm(host, "net", "verify").stdout == "Nodes: 3, networks: 2. No differences found.\n"
     assert "Nodes: 3, networks: 1. All" in swarm.swarm("h1", "network", "verify", NET).stdout
     answer = swarm.api("h1").get(f"/v1.47/swarm.v1/networks/{NET}/verify").json
     assert answer["IsClean"] and {a["Hostname"] for a in answer["Answers"]} == {"h1", "h2", "h3"}
@@ -80,7 +80,7 @@ def test_rows_that_differ_are_told_node_by_node_and_mended(swarm):
     neighbour = swarm.exec("h3", "ip", "neigh", "show", "dev", vxlan).stdout.split()
     address, mac = neighbour[0], neighbour[2]
     said = break_it(swarm, "h3", "ip", "neigh", "del", address, "dev", vxlan)
-    assert said.returncode == 1 and "What differed is mended now." in said.stderr
+    assert said.returncode == 1 and "The differences have been repaired." in said.stderr
     header, row = said.stdout.splitlines()
     assert header.split() == ["NODE", "NETWORK", "ROW", "WANTED", "FOUND"]
     assert row.split() == ["h3", NET, "the", "MAC", "of", address, mac, "-"]

@@ -85,4 +85,4 @@ def test_all_answers_again_within_two_seconds(lab, ways, act):
         if float(lost) > broken + HEALS_S:
             late[what] = float(lost) - broken
     assert not late
-    assert "All is as it should be" in lab.swarm("h1", "net", "verify").stdout
+    assert "No differences found" in lab.swarm("h1", "net", "verify").stdout

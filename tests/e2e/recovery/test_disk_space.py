@@ -92,7 +92,7 @@ def test_a_full_node_keeps_what_cannot_come_back_and_takes_no_new_tasks(lab, reg
     assert "its disk is full" in lab.docker("h1", "node", "inspect", "h2").stdout
     assert "kept" in lab.docker("h2", "system", "df", "-v").stdout
     doctor = lab.swarm("h2", "doctor", check=False)
-    assert doctor.returncode == 1 and "this node takes no new tasks" in doctor.stdout
+    assert doctor.returncode == 1 and "this node accepts no new tasks" in doctor.stdout
 
     lab.swarm("h1", "service", "create", "-d", "--name", "late", *QUICKLY, *ON_H2, large, "sleep", "1000")
     wait_until(lambda: "disk full on 1 node" in tasks_of(lab, "h1", "late")[0]["Status"]["Err"], 10, "a pending task")

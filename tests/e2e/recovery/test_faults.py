@@ -202,11 +202,11 @@ def test_a_manager_whose_disk_fills_up_says_so_and_the_others_go_on(swarm):
 
     marks = len(log_of(swarm, SMALL))
     fill_to(50)
-    wait_until(lambda: "no changes are taken" in log_of(swarm, SMALL)[marks:], 10, "words about the low disk")
+    wait_until(lambda: "changes are refused" in log_of(swarm, SMALL)[marks:], 10, "words about the low disk")
     wait_until(lambda: leader(swarm, HOSTS) not in (None, SMALL), 20, "the lead is elsewhere")
     wait_until(lambda: answers_everywhere(swarm), 10, "writes go on")
     fill_to(10)
-    wait_until(lambda: "MiB are free" in log_of(swarm, SMALL)[marks:].split("no changes are taken", 1)[1], 15,
+    wait_until(lambda: "MiB are free" in log_of(swarm, SMALL)[marks:].split("changes are refused", 1)[1], 15,
                "words about the full disk")
     assert answers_everywhere(swarm, ("h1", "h2"))
     swarm.exec(SMALL, "rm", filler)

@@ -88,7 +88,7 @@ def test_a_manager_with_a_damaged_log_is_restored_and_keeps_its_id(lab, web):
     # A restore that fails leaves the node as it was.
     taken = lab.swarm("h1", "restore", "--passphrase-file", passphrase, "--listen-addr", "0.0.0.0:80", path,
                       check=False)
-    assert "this node is as it was" in taken.stderr and glob.glob(segment)
+    assert "this node is unchanged" in taken.stderr and glob.glob(segment)
 
     lab.swarm("h1", "restore", "--passphrase-file", passphrase, path)
     assert lab.api("h1").get("/info").json["Swarm"]["NodeID"] == node_id

@@ -48,7 +48,7 @@ def test_the_passphrase_is_typed_without_echo(lab, backup):
     assert b"passphrase" in os.read(ours, 100)
     os.write(ours, PASSPHRASE.encode() + b"\n")
     assert PASSPHRASE.encode()[:5] not in os.read(ours, 100)
-    assert "opens it" in process.communicate(timeout=30)[0]
+    assert "the passphrase is correct" in process.communicate(timeout=30)[0]
     os.close(ours)
 
 

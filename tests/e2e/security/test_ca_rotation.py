@@ -127,7 +127,7 @@ def test_what_cannot_be_a_root_is_refused_and_changes_nothing(swarm):
     before = inspect(swarm)
     good, other = make_root(swarm, "good"), make_root(swarm, "other")
     for flags, words in (
-            (good[:2] + other[2:], "is for another key"),
+            (good[:2] + other[2:], "does not match the CA key"),
             (make_root(swarm, "brief", days=30), "expires too soon"),
             (good[2:], "the signing CA cert must also be provided"),
             (good[:2] + ("--external-ca", "protocol=cfssl,url=https://ca.example"), "external CAs are not supported")):
@@ -145,7 +145,7 @@ def test_docker_rotates_and_tasks_and_logs_go_on(swarm):
     wait_until(lambda: running(swarm, "h1", "ticks") == 1, 60, "it runs")
     task = tasks_of(swarm, "h1", "ticks")[0]["ID"]
     given_admin(swarm, "old")
-    assert "also the one that asks for it" in afar(swarm, "old", "swarm", "ca", "--rotate").stderr
+    assert "including the one used for this request" in afar(swarm, "old", "swarm", "ca", "--rotate").stderr
     before = inspect(swarm)
     assert swarm.docker("h1", "swarm", "ca").stdout.strip() == before["TLSInfo"]["TrustRoot"].strip()
 

@@ -248,6 +248,6 @@ def test_demoted_and_promoted_while_it_was_away(hosts):
     hosts.swarm("h1", "node", "promote", "h4")
     hosts.heal("h4")
     with open(f"{hosts.dir}/h4/daemon.log", encoding="utf-8", errors="replace") as log:
-        wait_until(lambda: "its manager begins anew" in log.read(), 60, "it hears of it")
+        wait_until(lambda: "its manager restarts with an empty state" in log.read(), 60, "it hears of it")
     wait_until(lambda: reachable(hosts, "h1") == 4, 60, "four managers again")
     write(hosts, "h4", "by-the-other-server")

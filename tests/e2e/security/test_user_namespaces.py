@@ -191,7 +191,7 @@ def test_the_role_deploy_does_not_get_the_host_s_ids(docker):
                         f"DOCKER_CERT_PATH={certificate}", "/run/lab-bin/swarm", "service", *args, check=False)
 
     def wait_rejected(name):
-        wait_until(lambda: any("role deploy cannot give" in t["Status"].get("Err", "")
+        wait_until(lambda: any("role deploy cannot grant" in t["Status"].get("Err", "")
                                for t in tasks_of(lab, "h1", name, desired=None)), 20, f"a task of {name} is rejected")
     wait_until(lambda: as_deploy("ls").returncode == 0, 30, "the certificate is accepted")
     sleep, volume = (docker.image, "sleep", "1000"), ("--mount", "src=fuse,dst=/v")

@@ -51,4 +51,4 @@ def test_no_more_tasks_run_than_there_are_licences(lab):
     boxes.create("next", "exec sleep 1000", task={"Resources": {"Reservations": {"GenericResources": counted(5)}}})
     boxes.remove("app")
     boxes.wait_running("next", timeout_s=30)  # they were given back
-    assert "has none by a name" in lab.swarm("h1", "service", "explain", "named").stdout
+    assert "has no named resources" in lab.swarm("h1", "service", "explain", "named").stdout

@@ -56,7 +56,7 @@ def test_the_smallest_change_does_make_it_fit(swarm):
         swarm.swarm("h1", *shlex.split(command)[1:])
     wait_until(lambda: running(swarm, "db") == [node_id(swarm, "h2")], PATIENCE_S)
     words = swarm.swarm("h1", "service", "explain", "db.1").stdout
-    assert "db.1 is running on h2" in words and "why here: no other node would take it" in words
+    assert "db.1 is running on h2" in words and "why here: no other node is eligible" in words
     swarm.swarm("h1", "service", "rm", "db")
 
 
@@ -72,7 +72,7 @@ def test_tasks_move_to_an_empty_node_and_no_request_fails(swarm):
         "web.4 h1 h2 h1 has 4 tasks of the service, h2 has 0",
         "web.3 h1 h2 h1 has 3 tasks of the service, h2 has 1",
         "store is not moved: its volume at /data would stay behind on the node",
-        "2 to move; --apply does it")]
+        "2 to move; run again with --apply")]
     assert swarm.api("h1").post(f"/swarm.v1/services/store/move?slot=1&from={h1}&to={h2}").status == 400
     swarm.swarm("h1", "net", "verify")  # every node has the port by now
     with Load(network_of(swarm, "registry"), 500, 8080, [swarm.ip("h1"), swarm.ip("h2")]) as load:
@@ -100,7 +100,7 @@ def test_a_task_stays_if_its_successor_fails_or_is_late(swarm):
     assert "has failed" in events[1]["Message"] and events[2]["Message"] == "0 of 2 moved"
     code, events = rebalance(swarm, "--apply", "--timeout", "2s", "slow")
     assert (code, [e["Event"] for e in events]) == (9, ["begun", "open", "summary"]), events
-    assert "a task of it is being moved" in swarm.swarm("h1", "rebalance", "--dry-run", "slow").stdout
+    assert "one of its tasks is being moved" in swarm.swarm("h1", "rebalance", "--dry-run", "slow").stdout
     assert before == {t["ID"] for name in ("ill", "slow") for t in tasks_of(swarm, "h1", name) if t["Status"]["State"] == "running"}
     swarm.swarm("h1", "service", "rm", "ill", "slow")
 

@@ -56,7 +56,7 @@ def test_files_change_in_tasks_that_go_on_and_a_rollback_brings_the_old_ones(swa
     tasks = tasks_of(swarm, "h1", "web")
     then_seen(swarm, tasks, "hush-1")
 
-    assert "service web gets it as its tasks run" in run(swarm, "secret", "set", "db", stdin="hush-2").stdout
+    assert "service web receives it without a restart" in run(swarm, "secret", "set", "db", stdin="hush-2").stdout
     assert [inside(swarm, t, "/url") for t in tasks] == ["db://hush-2/web"] * 2  # at once: it has waited
     assert inside(swarm, tasks[0], "/run/secrets/db", "stat", "-c", "%a") == "400\n"
     then_seen(swarm, tasks, "hush-1", "hush-2")
@@ -104,7 +104,7 @@ def test_a_stack_plans_no_restart(swarm, tmp_path):
     then_seen(swarm, tasks, "one")
     (tmp_path / "db").write_text("two")
     plan = " ".join(run(swarm, "stack", "plan", *files).stdout.split())
-    assert "update service shop_web secrets: shop_db its tasks get them as they run (signal: SIGHUP)" in plan
+    assert "update service shop_web secrets: shop_db its tasks receive them without a restart (signal: SIGHUP)" in plan
     run(swarm, "stack", "deploy", *files)
     assert inside(swarm, tasks[0], "/run/secrets/db") == "two"
     then_seen(swarm, tasks, "one", "two")

@@ -58,7 +58,7 @@ BAD = {
     "late": (("-e", "RUN=echo no DB_URL; exit 3", "--update-failure-action", "continue", "--update-order", "start-first",
               "--health-cmd", "false", "--timeout", "5s"), 9, "updating", ["(3)", "| no DB_URL"]),
     "paused": (("-e", "RUN=echo no DB_URL; exit 3"), 8, "paused", ["| no DB_URL"]),
-    "unpulled": (("--no-resolve-image", "--image", "{box}-none"), 5, "paused", ["cannot get the image"]),
+    "unpulled": (("--no-resolve-image", "--image", "{box}-none"), 5, "paused", ["cannot pull the image"]),
     "nowhere": (("--constraint-add", "node.labels.x==y", "--label-add", "swarm.update.deadline=3s", "--update-order",
                  "start-first"), 6, "paused", ["no suitable node"]),
 }
@@ -96,7 +96,7 @@ def test_a_version_that_hangs_on_sigterm_is_killed_after_its_grace_and_json_tell
     assert [line["Event"] for line in lines].index("summary") == len(lines) - 1
     assert lines[-1]["Outcome"] == "converged"
     assert (lines[-1]["KilledTask"]["Count"], lines[-1]["KilledTask"]["Log"]) == (2, ["deaf"])
-    assert "2 of its tasks outlasted the stop grace period" in done.stderr and "| deaf" in done.stderr
+    assert "2 of its tasks did not exit within the stop grace period" in done.stderr and "| deaf" in done.stderr
     assert {line["Slot"] for line in lines if line.get("State") == "running"} == {"1", "2"}
     assert [line["Message"] for line in lines if line["Event"] == "update"][-1] == "update completed"
     assert [t["Status"]["ContainerStatus"]["ExitCode"] for t in tasks_of(swarm, "h1", "deaf", "shutdown")] == [137, 137]

@@ -39,7 +39,7 @@ static int open_sockets(struct balancer *b, int netns_fd, int home_fd, struct er
     if (rv == 0)
         rv = flows_open(&b->flows, b->nft, e);
     if (setns(home_fd, CLONE_NEWNET) < 0)
-        fail_stop("overlay: no way back to our own network namespace: errno %d", errno);
+        fail_stop("overlay: cannot return to swarmd's network namespace: errno %d", errno);
     return rv;
 }
 
@@ -73,7 +73,8 @@ static int take_over(struct balancer *b, uint16_t dns_port, struct err *e)
     }
     if (rv < 0) {
         /* Another version's, or changed in the container. It serves until the services are set. */
-        log_warn("overlay: rules in a container are not ours (%s) -> made anew", why.msg);
+        log_warn("overlay: a container's rules differ from the desired state (%s) -> recreated",
+                 why.msg);
         b->table.dns_port = dns_port;
         b->trust = ANEW;
         return 0;
@@ -81,8 +82,8 @@ static int take_over(struct balancer *b, uint16_t dns_port, struct err *e)
     /* Who keeps asking from one port would keep asking the old resolver. */
     struct ip resolver = ip_from_v4(VIP_DNS_ADDRESS);
     if (was != 0 && was != dns_port && flows_end(b->flows, &resolver, 1, &why) < 0)
-        log_warn("overlay: a container's way to its old resolver: %s -> some programs have to wait "
-                 "30 s before they ask again",
+        log_warn("overlay: a container's flows to its old resolver: %s -> some DNS queries may "
+                 "stall for 30 s",
                  why.msg);
     return remember_generation(b, e);
 }
@@ -98,7 +99,7 @@ int balancer_open(struct balancer **ret, int netns_fd, int home_fd, uint16_t dns
         rv = take_over(b, dns_port, e);
     if (rv < 0) {
         balancer_free(b);
-        return err_wrap(e, "open the balancer of a container");
+        return err_wrap(e, "open the load balancer of a container");
     }
     *ret = b;
     return 0;
@@ -118,8 +119,8 @@ static int refuse_in_doubt(const struct balancer *b, struct err *e)
 {
     return b->trust != DOUBTFUL ? 0
                                 : err_set(e, ERR_PRECONDITION,
-                                          "the container's rules are not as they should be: check "
-                                          "them, then set all services");
+                                          "the container's rules differ from the desired state: "
+                                          "check them, then set all services");
 }
 
 /* Those that are not in force as they are; the array is the caller's to free. */

@@ -117,7 +117,7 @@ static int read_once(struct reading *r, struct nft *n, struct err *e)
     if (rv == 0)
         rv = nft_read_generation(n, &after, e);
     if (rv == 0 && before != after)
-        rv = err_set(e, ERR_CONFLICT, "nftables changed while they were read");
+        rv = err_set(e, ERR_CONFLICT, "nftables changed while being read");
     r->table.generation = after;
     return rv == ERR_NOT_FOUND ? err_set(e, ERR_CORRUPT, "a part of it is missing") : rv;
 }
@@ -132,7 +132,7 @@ int vip_table_read(struct vip_table *ret, struct nft *n, struct err *e)
         rv = read_once(&r, n, e);
         map_done(&r.by_vip6, NULL);
         if (rv == 0 && r.strange)
-            rv = err_set(e, ERR_CORRUPT, "table inet %s is not as we make it", VIP_TABLE);
+            rv = err_set(e, ERR_CORRUPT, "table inet %s differs from the desired state", VIP_TABLE);
         if (rv == 0)
             *ret = r.table;
         else

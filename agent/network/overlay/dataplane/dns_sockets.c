@@ -41,7 +41,7 @@ static int open_both(int *ret_udp, int *ret_tcp, struct err *e)
         if (errno != EADDRINUSE)
             break;
     }
-    return err_errno(e, errno, "sockets of the name server at 127.0.0.11");
+    return err_errno(e, errno, "sockets of the DNS server at 127.0.0.11");
 }
 
 int dns_sockets_open(int netns_fd, int home_fd, int *ret_udp, int *ret_tcp, struct err *e)

@@ -462,7 +462,7 @@ static int check_balancer(const struct guest *g, struct err *e)
     int rv = balancer_check(g->balancer, &intact, e);
     if (rv < 0 || intact)
         return rv;
-    log_warn("overlay: container %.12s had lost the way to its services -> made anew", g->id);
+    log_warn("overlay: container %.12s had lost its load balancer rules -> recreated", g->id);
     for (size_t i = 0; i < g->n; i++)
         numbers_done(&g->seats[i].kept);
     return guest_lead_all(g, e);
@@ -478,7 +478,7 @@ int fabric_check(struct fabric *f, struct id network_id, struct err *e)
         return 0;
     note(&failure, raise_wire(f, w, &mended, &why), &why);
     if (mended > 0)
-        log_warn("overlay: VNI %u: %zu rows in the kernel were not as they should be -> mended",
+        log_warn("overlay: VNI %u: %zu kernel entries differed from the desired state -> repaired",
                  w->spec.vni, mended);
     LIST_FOR_EACH(s, &w->seats, struct seat, link)
         note(&failure, check_balancer(s->guest, &why), &why);
@@ -538,7 +538,7 @@ int fabric_sweep(struct fabric *f, struct err *e)
     for (size_t i = 0; rv == 0 && i < n; i++) {
         const struct wire *w = wire_of_vni(f, vnis[i]);
         if (w == NULL)
-            log_info("overlay: VNI %u: nobody here is on it any more -> removed", vnis[i]);
+            log_info("overlay: VNI %u: no local container uses it -> removed", vnis[i]);
         note(&failure,
              w != NULL ? sweep_members(f, w, &why) : device_remove(f->rtnl, f->nft, vnis[i], &why),
              &why);
@@ -561,7 +561,7 @@ static int verify_rest(struct fabric *f, struct listing *before, struct err *e)
     for (size_t i = 0; rv == 0 && i < n; i++) {
         if (wire_of_vni(f, vnis[i]) != NULL)
             continue;
-        listing_add(before, ifname_bridge(vnis[i]).s, "a network on which nobody is");
+        listing_add(before, ifname_bridge(vnis[i]).s, "an unused network");
         rv = device_remove(f->rtnl, f->nft, vnis[i], e);
     }
     return rv;
@@ -599,11 +599,10 @@ static int check_apart(const struct wire *a, const struct wire *b, struct err *e
     for (size_t i = 0; i < a->network->n_subnets; i++)
         for (size_t k = 0; k < b->network->n_subnets; k++)
             if (cidr_overlaps(a->subnets[i], b->subnets[k]))
-                return err_set(
-                    e, ERR_INVALID,
-                    "a container cannot be on both %s and %s, which overlap: make one of "
-                    "the networks with another --subnet",
-                    cidr_text(a->subnets[i]).s, cidr_text(b->subnets[k]).s);
+                return err_set(e, ERR_INVALID,
+                               "a container cannot be on both %s and %s, which overlap: recreate "
+                               "one of the networks with another --subnet",
+                               cidr_text(a->subnets[i]).s, cidr_text(b->subnets[k]).s);
     return 0;
 }
 
@@ -722,7 +721,7 @@ int fabric_join(struct fabric *f, const char *container_id, const struct overlay
     struct guest *g = map_gets(&f->guests, container_id);
     struct err ignored;
     if (g == NULL)
-        return err_set(e, ERR_CANCELED, "taken off its networks");
+        return err_set(e, ERR_CANCELED, "disconnected from its networks");
     move_seats(g, g->n);
     size_t i = g->n++;
     int rv = guest_take_seat(f, g, i, place, ret, e);

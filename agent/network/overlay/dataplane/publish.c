@@ -178,6 +178,6 @@ int publish_check(struct ingress *g, struct wire *w, struct err *e)
     int rv = w->is_published ? ingress_check(g, &place, &intact, e) : 0;
     if (rv < 0 || intact)
         return rv;
-    log_warn("overlay: published ports were not as they should be -> made anew");
+    log_warn("overlay: published ports differed from the desired state -> recreated");
     return set_all(g, w, e);
 }

@@ -252,5 +252,5 @@ int survey(struct listing *ret, struct rtnl *r, struct nft *bridge, const struct
     }
     if (rv < 0)
         listing_done(ret);
-    return rv < 0 ? err_wrap(e, "read what the kernel has") : 0;
+    return rv < 0 ? err_wrap(e, "read the kernel's network state") : 0;
 }

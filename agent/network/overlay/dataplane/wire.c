@@ -164,11 +164,10 @@ static void add_row(struct wire *w, struct device_row **list, size_t *n, struct 
 {
     if (!is_reached(w, row.host)) {
         if (!w->has_stranger)
-            log_warn(
-                "VNI %u: host %s and this one (%s) speak different versions of IP -> what runs "
-                "there is not reached from here: give all nodes data path addresses of one "
-                "(--data-path-addr)",
-                w->spec.vni, ip_text(row.host).s, ip_text(w->spec.local).s);
+            log_warn("VNI %u: host %s and this host (%s) use different IP versions -> its "
+                     "containers are unreachable from here: give all nodes data path addresses of "
+                     "one family (--data-path-addr)",
+                     w->spec.vni, ip_text(row.host).s, ip_text(w->spec.local).s);
         w->has_stranger = true;
         return;
     }

@@ -93,7 +93,7 @@ static int hold_at_addresses(struct held_port *h, const struct ingress_port *p, 
 static int hold(struct held_port *h, const struct ingress_port *p, struct err *e)
 {
     if (p->proto == IPPROTO_TCP && p->port == SWARM_PORT)
-        return err_set(e, ERR_EXISTS, "port %u/tcp is left to the managers of this host", p->port);
+        return err_set(e, ERR_EXISTS, "port %u/tcp is reserved for this host's manager", p->port);
     if (h->is_everywhere)
         return 0;
     bool tries_all = h->n == 0 && ip_is_none(p->listen.ip);
@@ -115,8 +115,8 @@ bool held_port_get(struct held_port *h, const struct ingress_port *p)
     let_go(h);
     h->why = xstrdup(e.msg);
     if (before == NULL || strcmp(before, e.msg) != 0)
-        log_warn("ingress: %s -> clients who come by this host do not reach what the swarm "
-                 "publishes there",
+        log_warn("ingress: %s -> clients that connect to this host do not reach the service "
+                 "published on that port",
                  e.msg);
     return false;
 }

@@ -391,7 +391,7 @@ static void settle(struct ingress *g)
     struct err e = {0};
     close_idle(g);
     if (ingress_flows_turn(g->flows, &e) < 0)
-        log_warn("ingress: %s -> clients that keep a UDP flow open keep its old way", e.msg);
+        log_warn("ingress: %s -> open UDP flows keep their old destination", e.msg);
 }
 
 int ingress_set(struct ingress *g, const struct ingress_place *place,
@@ -399,7 +399,7 @@ int ingress_set(struct ingress *g, const struct ingress_place *place,
 {
     if (g->trust == DOUBTFUL)
         return err_set(e, ERR_PRECONDITION,
-                       "published ports are not as they should be: check them, then set all");
+                       "published ports differ from the desired state: check them, then set all");
     bool anew = g->trust == ANEW, same = !anew;
     for (size_t i = 0; same && i < n; i++)
         same = is_same(g, &services[i]);

@@ -399,5 +399,5 @@ int way_back_ensure(int netns_fd, int home_fd, const struct way_back *w, struct 
         rv = ensure_routes(in.rtnl, w->ifname, w->has_ipv6, e);
     if (rv == 0)
         rv = ensure_rules(&in, w, e);
-    return rv < 0 ? err_wrap(e, "the way back to clients by %s", w->ifname) : 0;
+    return rv < 0 ? err_wrap(e, "the return path to clients through %s", w->ifname) : 0;
 }

@@ -91,17 +91,16 @@ static int check_service(const ServiceRow *s, uint32_t count, struct err *e)
         return err_set(e, ERR_CORRUPT, "a service without an id or a name");
     for (size_t i = 0; i < s->n_aliases; i++)
         if (!is_name(s->aliases[i]))
-            return err_set(e, ERR_CORRUPT, "service %s: an alias that is no name", s->name);
+            return err_set(e, ERR_CORRUPT, "service %s: invalid alias", s->name);
     for (size_t i = 0; i < s->n_withdrawn; i++)
         if (s->withdrawn[i] == 0 || s->withdrawn[i] >= count)
             return err_set(e, ERR_CORRUPT,
                            "service %s: withdrawn address number %u is outside the network",
                            s->name, s->withdrawn[i]);
-    return s->vip < count ? 0
-                          : err_set(e, ERR_CORRUPT,
-                                    "service %s: address number %u is none of the "
-                                    "network's",
-                                    s->name, s->vip);
+    return s->vip < count
+               ? 0
+               : err_set(e, ERR_CORRUPT, "service %s: address number %u is outside the network",
+                         s->name, s->vip);
 }
 
 static int check_task(const TaskRow *t, uint32_t count, struct err *e)
@@ -113,7 +112,7 @@ static int check_task(const TaskRow *t, uint32_t count, struct err *e)
     (void)id_from_bytes(t->id.data, t->id.len, &id);
     return t->address != 0 && t->address < count
                ? 0
-               : err_set(e, ERR_CORRUPT, "task %s: address number %u is none of the network's",
+               : err_set(e, ERR_CORRUPT, "task %s: address number %u is outside the network",
                          id_text(id).s, t->address);
 }
 
@@ -143,8 +142,8 @@ static int check(const Endpoints *m, const Network *network, struct err *e)
             m->nodes[i]->address >= count)
             return err_set(e, ERR_CORRUPT, "a node without an id or its host");
     if (m->removed.len % ID_BYTES != 0)
-        return err_set(e, ERR_CORRUPT, "removed rows that are no ids");
-    return m->port <= UINT16_MAX ? 0 : err_set(e, ERR_CORRUPT, "%u is no port", m->port);
+        return err_set(e, ERR_CORRUPT, "removed rows with invalid ids");
+    return m->port <= UINT16_MAX ? 0 : err_set(e, ERR_CORRUPT, "%u is not a valid port", m->port);
 }
 
 /* ---------------------------------------------------------------- what a message says */
@@ -267,7 +266,8 @@ static int finish_full(struct table *t, const Endpoints *m, struct table_change 
     const struct row_service *s;
     if (next->rows.checksum + next->head.hash != m->checksum) {
         drop_next(t);
-        return err_set(e, ERR_CORRUPT, "all rows together do not have the checksum that was sent");
+        return err_set(e, ERR_CORRUPT,
+                       "the checksum of the rows does not match the one that was sent");
     }
     c->is_all = !table_is_whole(t);
     if (!c->is_all) {
@@ -293,7 +293,7 @@ static int take_full(struct table *t, const Endpoints *m, struct table_change *c
     if (t->next != NULL && t->next->version != m->version)
         drop_next(t);
     if (t->next == NULL && m->network == NULL)
-        return err_set(e, ERR_PRECONDITION, "a part of a set whose beginning did not come");
+        return err_set(e, ERR_PRECONDITION, "received part of a set without its beginning");
     if (t->next == NULL) {
         t->next = xcalloc(1, sizeof(*t->next));
         t->next->version = m->version;
@@ -359,12 +359,12 @@ static int take_difference(struct table *t, const Endpoints *m, struct table_cha
 {
     drop_next(t); /* its session ended in the middle */
     if (!table_is_whole(t))
-        return err_set(e, ERR_PRECONDITION, "a difference to a table that is not here");
+        return err_set(e, ERR_PRECONDITION, "received a delta for an unknown table");
     int rv = check(m, m->network != NULL ? m->network : t->head.network, e);
     if (rv == 0 && rows_count(&t->rows) + m->n_tasks + m->n_services > TABLE_ROWS_MAX)
         rv = err_set(e, ERR_LIMIT, "more than %u rows", TABLE_ROWS_MAX);
     if (rv == 0 && !m->more && checksum_with(t, m) != m->checksum)
-        rv = err_set(e, ERR_CORRUPT, "version %llu does not fit on version %llu",
+        rv = err_set(e, ERR_CORRUPT, "version %llu does not apply on top of version %llu",
                      (unsigned long long)m->version, (unsigned long long)t->version);
     if (rv < 0)
         return rv;

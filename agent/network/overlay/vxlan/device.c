@@ -50,15 +50,15 @@ static int find_way_out(struct rtnl *r, const struct device_spec *spec, unsigned
     int rv = device_way_out(r, spec->local, &mtu, ret_from, e);
     if (rv == 0 && spec->is_encrypted && !ip_equal(*ret_from, spec->local))
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "no interface of this host has the address %s, by which the others know it: "
-                       "an encrypted network needs that (swarm join --data-path-addr names one)",
+                       "no interface of this host has its data path address %s, which encrypted "
+                       "networks require: choose a local address with swarm join --data-path-addr",
                        ip_text(spec->local).s);
     if (rv < 0)
         return rv;
     vxlan += spec->is_encrypted ? esp_bytes(mtu) : 0;
     if (mtu < MTU_MIN + vxlan)
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "the way to the other hosts takes packets of %u bytes: VXLAN needs %u", mtu,
+                       "the path to the other hosts has an MTU of %u bytes: VXLAN needs %u", mtu,
                        MTU_MIN + vxlan);
     *ret_mtu = spec->mtu > 0 && spec->mtu < mtu - vxlan ? spec->mtu : mtu - vxlan;
     return 0;
@@ -71,7 +71,7 @@ static int find_ours(struct rtnl *r, const char *name, const char *kind, struct 
     int rv = rtnl_link_find(r, name, ret, e);
     if (rv < 0 || strcmp(ret->kind, kind) == 0)
         return rv;
-    log_warn("overlay: interface %s is no %s -> made anew", name, kind);
+    log_warn("overlay: interface %s is not a %s -> recreated", name, kind);
     rv = rtnl_link_del(r, name, e);
     return rv < 0 ? rv : err_set(e, ERR_NOT_FOUND, "no interface %s", name);
 }
@@ -120,14 +120,15 @@ static int tell_collision(struct rtnl *r, const struct rtnl_vxlan *v, struct err
     int rv = rtnl_links_of_kind(r, "vxlan", &links, &n, e);
     for (size_t i = 0; rv == 0 && i < n; i++)
         if (links[i].vxlan.vni == v->vni && links[i].vxlan.port == v->port)
-            return err_set(e, ERR_EXISTS,
-                           "interface %s of this host, which is not ours, has VXLAN network %u on "
-                           "UDP port %u: delete it, or give the swarm another data path port",
-                           links[i].name, v->vni, v->port);
+            return err_set(
+                e, ERR_EXISTS,
+                "interface %s of this host, which swarmd did not create, uses VXLAN network %u on "
+                "UDP port %u: delete it, or give the swarm another data path port",
+                links[i].name, v->vni, v->port);
     return rv < 0 ? rv
                   : err_set(e, ERR_EXISTS,
-                            "other software on this host has VXLAN network %u on UDP port %u, in "
-                            "another network namespace (as Docker's swarm does): end it, or give "
+                            "other software on this host uses VXLAN network %u on UDP port %u, in "
+                            "another network namespace (as Docker's swarm does): stop it, or give "
                             "the swarm another data path port",
                             v->vni, v->port);
 }
@@ -159,7 +160,8 @@ static int bring_vxlan_up(struct rtnl *r, unsigned index, uint16_t port, struct 
 {
     if (rtnl_link_up(r, index, e) == 0)
         return 0;
-    return err_wrap(e, "listen on UDP port %u for VXLAN (`ss -lunp` shows who has it)", port);
+    return err_wrap(e, "listen on UDP port %u for VXLAN (`ss -lunp` shows which process uses it)",
+                    port);
 }
 
 static int ensure_vxlan(struct rtnl *r, struct nft *n, const struct rtnl_vxlan *v, struct device *d,
@@ -169,7 +171,7 @@ static int ensure_vxlan(struct rtnl *r, struct nft *n, const struct rtnl_vxlan *
     struct rtnl_link link;
     int rv = find_ours(r, name.s, "vxlan", &link, e);
     if (rv == 0 && !adapt_vxlan(r, &link, v)) {
-        log_info("overlay: %s was made for something else -> made anew", name.s);
+        log_info("overlay: %s has a different configuration -> recreated", name.s);
         rv = rtnl_link_del(r, name.s, e);
         if (rv == 0)
             rv = ERR_NOT_FOUND;

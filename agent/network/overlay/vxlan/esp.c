@@ -51,7 +51,7 @@ static uint32_t new_life(void)
     uint32_t life = 0;
     while (life == 0)
         if (getrandom(&life, sizeof(life), 0) != sizeof(life))
-            fail_stop("no random numbers from the kernel");
+            fail_stop("cannot get random numbers from the kernel");
     return life;
 }
 
@@ -328,13 +328,12 @@ int esp_set(struct esp *s, const struct esp_plan *plan, bool *ret_set, struct er
     s->self = plan->self.ip;
     if (rv == 0 && (n < s->n_states || may_be_back)) {
         if (may_be_back)
-            log_info(
-                "encrypted networks: this host has moved again -> all ESP states are replaced");
+            log_info("encrypted networks: this host's address changed again -> all ESP states are "
+                     "replaced");
         else
-            log_warn(
-                "encrypted networks: %zu of %zu ESP states of ours were deleted by somebody -> "
-                "all are made anew",
-                s->n_states - n, s->n_states);
+            log_warn("encrypted networks: %zu of %zu ESP states were deleted by another program -> "
+                     "all are recreated",
+                     s->n_states - n, s->n_states);
         rv = end_states(s, e);
         return rv < 0 || s->family == 0 ? rv : esp_guard(s, s->family, s->udp_port, e);
     }

@@ -124,7 +124,7 @@ static int make_veth(struct rtnl *r, const struct device *d, const struct member
     };
     int rv = rtnl_veth_new(r, &v, e);
     if (rv == ERR_LIMIT)
-        return err_set(e, ERR_LIMIT, "this host has %d containers on it, as many as a bridge takes",
+        return err_set(e, ERR_LIMIT, "this host has %d containers on it, the limit of a bridge",
                        DEVICE_PORTS_MAX);
     return rv;
 }
@@ -148,7 +148,7 @@ static int ensure_veth(struct rtnl *r, struct rtnl *in, const struct device *d,
         return ret->mtu == d->mtu ? 0 : rtnl_link_set_mtu(r, ret->index, d->mtu, e);
     if (rv == 0) {
         if (!ret->doomed)
-            log_info("overlay: %s led to another container -> made anew", name.s);
+            log_info("overlay: %s was connected to another container -> recreated", name.s);
         rv = rtnl_link_del(r, name.s, e);
     } else if (rv == ERR_NOT_FOUND) {
         rv = 0;
@@ -175,7 +175,7 @@ static int wait_until_ready(struct rtnl *r, struct rtnl *in, const struct member
                 (ip_is_none(m->v6.ip) || rtnl_address_is_ready(in, m->v6.ip));
     }
     if (rv == 0 && !ready)
-        log_warn("overlay: %s is not ready yet -> not waited for any longer", link.name);
+        log_warn("overlay: %s is not ready yet -> no longer waiting for it", link.name);
     return rv;
 }
 
@@ -229,7 +229,7 @@ int member_connect(struct rtnl *r, struct nft *n, const struct device *d, const 
                      IFNAME_NUMBER_MAX);
     else if (!ip_is_none(m->v6.ip) && d->mtu < DEVICE_MTU_IPV6)
         rv = err_set(e, ERR_UNIMPLEMENTED,
-                     "IPv6 needs packets of %d bytes, and this network takes %u: make it without "
+                     "IPv6 needs an MTU of %d bytes, and this network has %u: create it without "
                      "IPv6, or raise the MTU between the nodes",
                      DEVICE_MTU_IPV6, d->mtu);
     else

@@ -310,5 +310,5 @@ int probe_run(const struct probe_plan *plan, struct probe_finding *ret, uint32_t
         rv = run(&p, stop, e);
     *ret_mtu = p.mtu;
     close_all(&p);
-    return rv < 0 ? err_wrap(e, "measure the way to other nodes") : 0;
+    return rv < 0 ? err_wrap(e, "measure the paths to other nodes") : 0;
 }

@@ -299,7 +299,7 @@ START_TEST(a_login_goes_to_the_registry_that_was_named_or_nowhere)
     setup();
     ck_assert_ptr_null(image_login(t.store, "registry", auth, on_result, NULL, &e));
     ck_assert_int_eq(e.code, ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(e.msg, "name the registry with its port: registry:443"));
+    ck_assert_ptr_nonnull(strstr(e.msg, "add the port to the registry's name: registry:443"));
     ck_assert(!exists("runs"));
     for (int i = 0; i < 4; i++) {
         ck_assert_ptr_nonnull(image_login(t.store, named[i], auth, on_result, NULL, &e));

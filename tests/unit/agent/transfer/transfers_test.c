@@ -299,7 +299,7 @@ START_TEST(only_the_node_that_the_order_names_gets_the_volume)
     struct test_move other = m;
     other.to = &third;
     order(&other, &w->a, COPY);
-    await_error(w, &w->b, "no order from the leader");
+    await_error(w, &w->b, "leader has not authorized");
     ck_assert_int_lt(access(INCOMING, F_OK), 0);
     run_step(&m, COPY);
     two_nodes_free(w);

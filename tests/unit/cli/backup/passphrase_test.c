@@ -47,8 +47,8 @@ static void then_refused(const char *content, size_t n, const char *reason)
 
 START_TEST(an_empty_file_is_named)
 {
-    then_refused(BYTES(""), "holds no passphrase");
-    then_refused(BYTES("\xef\xbb\xbf             \r\n"), "holds no passphrase");
+    then_refused(BYTES(""), "contains no passphrase");
+    then_refused(BYTES("\xef\xbb\xbf             \r\n"), "contains no passphrase");
 }
 END_TEST
 

@@ -59,7 +59,7 @@ START_TEST(dockerd_is_sent_nothing_twice_and_nothing_under_a_request_id)
     said_done(&s);
     s = answered(WORDS(IS_DOCKERD), WORDS("service", "rollback", "--request-id", "1", "web"));
     ck_assert_int_eq(s.code, EXIT_ERROR);
-    ck_assert_ptr_nonnull(strstr(s.err, "knows no request ids"));
+    ck_assert_ptr_nonnull(strstr(s.err, "does not support request ids"));
     said_done(&s);
 }
 END_TEST

@@ -42,7 +42,8 @@ START_TEST(a_wrong_value_is_named_with_place_and_key)
 {
     static const char *const cases[][2] = {
         {"tty: perhaps", "f:4:10: services.w.tty: \"perhaps\" is neither"},
-        {"deploy: {replicas: -1}", "f:4:24: services.w.deploy.replicas: \"-1\" is no whole number"},
+        {"deploy: {replicas: -1}",
+         "f:4:24: services.w.deploy.replicas: \"-1\" is not a whole number"},
         {"deploy: {mode: all}", "is not one of replicated, global"},
         {"deploy: {mode: global, replicas: 1}", "f:4:5: services.w.deploy: mode global"},
         {"stop_grace_period: 5", "services.w.stop_grace_period: "},
@@ -50,7 +51,7 @@ START_TEST(a_wrong_value_is_named_with_place_and_key)
         {"ports: 80", "must be a list, and is a single value"},
         {"ports: [80, '1-2:1-3']", "f:4:17: services.w.ports: the two ranges"},
         {"ports: [{published: 1}]", "`target` is missing"},
-        {"ports: [{target: 65536}]", "ports end at"},
+        {"ports: [{target: 65536}]", "the highest port is"},
         {"volumes: ['a:b:c:d']", "is not [SOURCE:]TARGET"},
         {"volumes: ['/a:/b:nocopy']", "has no volume options"},
         {"volumes: ['~/a:/b']", "HOME"},
@@ -70,7 +71,7 @@ START_TEST(a_wrong_value_is_named_with_place_and_key)
     then_refused("", "f:1:1: must be a mapping");
     then_refused("version: '2.4'", "version: \"2.4\" is not one of 3, 3.0");
     then_refused("services:\n  w:\n", "f:2:3: services.w: no image specified");
-    then_refused("services: {a/b: {}}", "is no name");
+    then_refused("services: {a/b: {}}", "is not a valid name");
     then_refused("secrets:\n  s:\n    file: /dev/zero", "f:3:5: secrets.s.file: ");
 }
 END_TEST
@@ -156,10 +157,10 @@ static int read_made_up(const char *path, size_t bytes_max, struct buf *ret, str
 START_TEST(nothing_of_a_file_that_is_named_is_lost_in_silence)
 {
     static const char *const cases[][2] = {
-        {"services: {w: {image: a, env_file: nul}}", "/nul has a NUL in it"},
+        {"services: {w: {image: a, env_file: nul}}", "/nul contains a NUL byte"},
         {"services: {w: {image: a, env_file: long}}", "line 1 has a name of more than 1024"},
         {"secrets: {a: {name: n, file: a}, b: {name: n, file: b}}",
-         "secrets.b.name: another, with other data, is named n too"},
+         "secrets.b.name: another one with different data is also named n"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         CLEANUP(compose_done) struct compose c;
@@ -205,13 +206,13 @@ START_TEST(what_no_order_can_meet_is_refused)
     then_refused("services: {a: {image: i, depends_on: [b]},"
                  " b: {image: i, depends_on: {c: {condition: service_healthy}}},"
                  " c: {image: i, depends_on: {b: {condition: service_started}}}}",
-                 "depends_on: a circle, in which none can be first: b -> c -> b");
+                 "depends_on: dependency cycle: b -> c -> b");
     then_refused("services: {a: {image: i, depends_on: {x: {required: false},"
                  " y: {condition: service_started}}}}",
                  "services.a.depends_on: there is no service \"y\"");
     then_refused("services: {b: {image: i}, a: {image: i,"
                  " depends_on: {b: {condition: service_completed_successfully}}}}",
-                 "only a job completes");
+                 "only a job can complete");
 }
 END_TEST
 
@@ -264,7 +265,7 @@ START_TEST(a_variable_whose_line_cannot_be_read_is_an_error_where_it_is_used)
     variables_read_dotenv(c.variables, ".env", "PASSWORD='a", c.unreadable, c.notes);
     given_file(&c, "name: $SET");
     ck_assert_int_eq(compose_add(&c, "f", text, strlen(text), &e), ERR_INVALID);
-    ck_assert_str_eq(e.msg, "f:1:7: name: PASSWORD cannot be read: .env:1: a quote does not end");
+    ck_assert_str_eq(e.msg, "f:1:7: name: PASSWORD cannot be read: .env:1: a quote is not closed");
 }
 END_TEST
 

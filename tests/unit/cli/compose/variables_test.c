@@ -43,12 +43,12 @@ START_TEST(what_is_missing_malformed_or_too_much_is_refused)
     static const char *const cases[][2] = {
         {"${EMPTY:?say $SET}", "EMPTY is missing a value: say v"},
         {"${UNSET?}", "UNSET is missing a value"},
-        {"5$", "$$ for a dollar"},
-        {"${}", "$$ for a dollar"},
-        {"${SET", "$$ for a dollar"},
-        {"${SET:", "$$ for a dollar"},
-        {"${SET/a/b}", "$$ for a dollar"},
-        {"${SET:-a", "lacks its }"},
+        {"5$", "$$ for a literal $"},
+        {"${}", "$$ for a literal $"},
+        {"${SET", "$$ for a literal $"},
+        {"${SET:", "$$ for a literal $"},
+        {"${SET/a/b}", "$$ for a literal $"},
+        {"${SET:-a", "has no closing }"},
         {"$TRICKY$TRICKY", "too large"},
         {"${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-${A-", "nested"},
     };
@@ -89,7 +89,7 @@ START_TEST(hashes_in_a_dotenv_keep_their_dollars_and_a_bad_line_spoils_no_other)
                                                "v:$apr1$x$y", "C", "$2y$1", "D", "pa", "E", "5$"));
     ck_assert(json_equal(variables, expected));
     ck_assert_str_eq(json_string_value(json_object_get(unreadable, "X")),
-                     ".env:3: a quote does not end");
+                     ".env:3: a quote is not closed");
     ck_assert_uint_eq(json_array_size(notes), 4);
     ck_assert_ptr_nonnull(
         strstr(json_string_value(json_array_get(notes, 2)), ".env:6: a variable"));

@@ -17,19 +17,19 @@ static void then_refused(const char *text, const char *words)
 START_TEST(mistakes_are_named_with_their_place)
 {
     then_refused("a: 1\nb: c: d\n", "f:2:");
-    then_refused("a: 1\nb: 2\na: 3\n", "f:3:1: this key is there twice: a");
-    then_refused("a:\n  b: *nope\n", "f:2:6: no anchor");
-    then_refused("a: &a [*a]\n", "no anchor");
+    then_refused("a: 1\nb: 2\na: 3\n", "f:3:1: duplicate key: a");
+    then_refused("a:\n  b: *nope\n", "f:2:6: the alias does not refer");
+    then_refused("a: &a [*a]\n", "the alias does not refer");
     then_refused("a:\n  <<: 1\n", "f:2:3: << takes a mapping");
     then_refused("a: !reset []\n", "not supported, write the value without it: !reset");
-    then_refused("a: 1\n---\nb: 2\n", "a second document");
-    then_refused("? a@a:\t: -=\n |:\t\n", "this is no YAML");
-    then_refused("a: 'b\nc: d\n", "f:3:1: this is no YAML: found unexpected end of stream (while "
+    then_refused("a: 1\n---\nb: 2\n", "the file has a second YAML document");
+    then_refused("? a@a:\t: -=\n |:\t\n", "invalid YAML");
+    then_refused("a: 'b\nc: d\n", "f:3:1: invalid YAML: found unexpected end of stream (while "
                                   "scanning a quoted scalar at 1:4)");
-    then_refused("a: 1\nü: \x1b\n", "f:2:4: this is no YAML: control characters");
+    then_refused("a: 1\nü: \x1b\n", "f:2:4: invalid YAML: control characters");
     then_refused("a: \"\\ud800\"\n", "invalid Unicode");
-    then_refused("[a]: 1\n", "a key must be a text");
-    then_refused("a: 1\nb: \xff\n", "f:2:4: a NUL, or a byte that is no UTF-8");
+    then_refused("[a]: 1\n", "a key must be a string");
+    then_refused("a: 1\nb: \xff\n", "f:2:4: the file contains a NUL byte or invalid UTF-8");
     then_refused("a: \"x\\0y\"\n", "NUL");
 }
 END_TEST

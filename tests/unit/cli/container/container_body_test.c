@@ -135,7 +135,7 @@ START_TEST(what_means_nothing_is_refused_with_its_reason)
         {"--add-host a img", "NAME:IP"},
         {"--security-opt seccomp=/nonexistent img", "/nonexistent"},
         {"--network a --network a img", "multiple times"},
-        {"--network a --network host img", "does not go with"},
+        {"--network a --network host img", "cannot be combined with"},
         {"--network alias=a img", "name is missing"},
         {"--network-alias a img", "user-defined"},
         {"--network name=a,alias=b --network-alias c img", "conflicting"},

@@ -30,7 +30,8 @@ START_TEST(a_refusal_is_told_but_not_that_the_container_has_ended)
     ck_assert_int_eq(when_terminated(host, RELAY_PATIENCE_MS), 0);
     ck_assert_int_eq(when_terminated(host, RELAY_PATIENCE_MS), 0);
     ck_assert_int_eq(when_terminated(host, RELAY_PATIENCE_MS), ERR_DENIED);
-    ck_assert_str_eq(e.msg, "pass SIGTERM on to the container, which may still run: revoked");
+    ck_assert_str_eq(e.msg,
+                     "forward SIGTERM to the container, which may still be running: revoked");
     then_server_is_done(server);
 }
 END_TEST

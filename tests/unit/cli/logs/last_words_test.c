@@ -40,7 +40,7 @@ START_TEST(a_remark_of_the_manager_is_no_line_of_the_task)
     CLEANUP(freep) char *said = when_printed(log, sizeof(log) - 1);
 
     then_asked("remarksApart=1");
-    ck_assert_str_eq(said, "its last lines:\n"
+    ck_assert_str_eq(said, "log tail:\n"
                            "  | hi\n"
                            "warning: logs of node h3 are missing: it is down\n");
 }
@@ -52,7 +52,7 @@ START_TEST(a_daemon_that_sends_a_terminal_raw_all_the_same_is_understood)
 
     CLEANUP(freep) char *said = when_printed(log, sizeof(log) - 1);
 
-    ck_assert_str_eq(said, "its last lines:\n  | hi\n");
+    ck_assert_str_eq(said, "log tail:\n  | hi\n");
 }
 END_TEST
 

@@ -79,7 +79,7 @@ START_TEST(what_fits_no_subnet_is_refused_before_anybody_is_asked)
                  "10.5.1.0/24 overlaps with another subnet");
     then_refused((const char *const[]){"network", "extend", "--subnet", "10.5.0.0/24,10.6.0.0/24",
                                        "web", NULL},
-                 "--subnet: one at a time");
+                 "--subnet: add one subnet at a time");
 }
 END_TEST
 
@@ -139,7 +139,7 @@ END_TEST
 START_TEST(verify_tells_each_row_that_differed_and_each_node_that_is_silent)
 {
     struct said s = RUN(CLEAN, "verify");
-    ck_assert_str_eq(s.out, "Nodes: 1, networks: 1. All is as it should be.\n");
+    ck_assert_str_eq(s.out, "Nodes: 1, networks: 1. No differences found.\n");
     ck_assert_int_eq(s.code, EXIT_DONE);
     then_asked("GET /v1.47/swarm.v1/networks/verify ");
     said_done(&s);
@@ -147,7 +147,7 @@ START_TEST(verify_tells_each_row_that_differed_and_each_node_that_is_silent)
     ck_assert_str_eq(s.out, "NODE      NETWORK   ROW                   WANTED    FOUND\n"
                             "h1        web       the MAC of 10.0.1.6   02:42     -\n"
                             "h1        web       and 2 more            -         -\n");
-    ck_assert_str_eq(s.err, "h2: no answer\nWhat differed is mended now.\n");
+    ck_assert_str_eq(s.err, "h2: no answer\nThe differences have been repaired.\n");
     ck_assert_int_eq(s.code, EXIT_ERROR);
     then_asked("GET /v1.47/swarm.v1/networks/web/verify ");
     said_done(&s);

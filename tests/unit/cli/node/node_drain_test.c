@@ -43,7 +43,7 @@ static void then_is_left(const char *others, const char *words)
 START_TEST(a_task_that_was_last_heard_to_run_on_a_lost_node_is_no_successor)
 {
     then_is_left(TASK("lost", "05", "shutdown", "running", "") "," STARTS,
-                 "web.1: its successor does not run yet");
+                 "web.1: its replacement is not running yet");
     then_is_left(TASK("b", "40", "running", "running", ""), NULL);
 }
 END_TEST
@@ -51,9 +51,9 @@ END_TEST
 START_TEST(nor_is_one_that_ended_in_an_update_before_the_drain)
 {
     then_is_left(TASK("b", "20", "shutdown", "failed", "exit 1") "," STARTS,
-                 "web.1: its successor does not run yet");
+                 "web.1: its replacement is not running yet");
     then_is_left(TASK("b", "20", "shutdown", "complete", "") "," STARTS,
-                 "web.1: its successor does not run yet");
+                 "web.1: its replacement is not running yet");
     then_is_left(TASK("b", "35", "shutdown", "failed", "exit 1") "," STARTS, "web.1: exit 1");
     then_is_left(TASK("b", "20", "shutdown", "failed", "exit 1"), "web.1: exit 1");
 }

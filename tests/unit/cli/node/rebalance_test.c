@@ -36,7 +36,7 @@ START_TEST(a_move_that_others_have_overtaken_is_a_conflict_and_no_damage)
     then_it_ends(WORDS(PLAN(""), BEGUN, STOPPED, STOPPED, SERVICE("21")), EXIT_CONFLICT,
                  "updated or scaled");
     then_it_ends(WORDS(PLAN(""), BEGUN, STOPPED, RUNS, SERVICE("10"), NODE("drain")), EXIT_CONFLICT,
-                 "node b takes no tasks any more (drain)");
+                 "node b no longer accepts tasks (drain)");
 }
 END_TEST
 
@@ -44,7 +44,7 @@ START_TEST(one_that_fails_by_itself_says_what_is_left)
 {
     then_it_ends(WORDS(PLAN(""), BEGUN, TASK("shutdown", "pending", "no room"), RUNS, SERVICE("10"),
                        NODE("active")),
-                 EXIT_PLACEMENT, "no room; the task serves on");
+                 EXIT_PLACEMENT, "no room; the task keeps running on");
     then_it_ends(WORDS(PLAN(""), BEGUN, TASK("shutdown", "failed", "exit 1"), STOPPED),
                  EXIT_DEGRADED, "exit 1; the old task has ended too");
 }

@@ -156,7 +156,7 @@ START_TEST(a_renewal_ends_when_a_task_has_no_successor_and_the_others_run)
     ck_assert_int_eq(step(&p, 2, two_replicas, restarted, false), PROGRESS_WAIT);
     ck_assert_int_eq(step(&p, 3, two_replicas, left, false), PROGRESS_WAIT);
     ck_assert_int_eq(step(&p, 4, two_replicas, left, false), PROGRESS_NOT_RENEWED);
-    ck_assert_str_eq(p.message, "task 2 has ended and is not restarted; 1 of 2 run");
+    ck_assert_str_eq(p.message, "task 2 has ended and is not restarted; 1 of 2 are running");
     ck_assert_str_eq(p.failed_task, "t");
     progress_done(&p);
 }

@@ -89,7 +89,7 @@ START_TEST(each_flaw_of_a_root_is_named)
     } bad[] = {
         {{.curve = "P-224"}, "secp224r1 with 224 bits"},
         {{.rsa_bits = 1024}, "RSA with 1024 bits"},
-        {{.constraints = "CA:FALSE"}, "is no CA's"},
+        {{.constraints = "CA:FALSE"}, "is not a CA certificate"},
         {{.constraints = "CA:TRUE,pathlen:0"}, "pathlen:0"},
         {{.usage = "digitalSignature"}, "keyCertSign"},
         {{.names = "permitted;DNS:example.com"}, "nameConstraints"},
@@ -115,7 +115,7 @@ START_TEST(texts_that_are_no_root_and_its_key_are_refused)
     then_refused("", key, "certificate cannot be read");
     then_refused(pem, pem, "key cannot be read");
     then_refused(two, key, "multiple certificates");
-    then_refused(pem, other_key, "for another key");
+    then_refused(pem, other_key, "does not match the CA key");
 
     CLEANUP(pkey_freep) EVP_PKEY *k = x509_load_key(key, NULL);
     CLEANUP(bio_freep) BIO *b = BIO_new(BIO_s_mem());

@@ -118,7 +118,7 @@ START_TEST(a_certificate_names_the_node_whose_key_it_is_for_and_no_other)
     other = own;
     other.b[ID_BYTES - 1] ^= 1; /* the root's key is ours, and does not help */
     ck_assert_int_eq(node_of(id_text(other).s, &named, &e), ERR_UNAUTHENTICATED);
-    ck_assert(strstr(e.msg, "for another key") != NULL);
+    ck_assert(strstr(e.msg, "its key is not that node's") != NULL);
     ck_assert_int_eq(node_of("node1", &named, &e), ERR_UNAUTHENTICATED);
     ck_assert(strstr(e.msg, "names no node") != NULL);
     free_all();

@@ -100,7 +100,7 @@ START_TEST(a_socket_of_the_living_is_not_replaced)
     ck_assert_int_eq(listen_unix(NULL, NULL), 0);
     ck_assert_int_eq(listener_new_unix(&second, loop, path, NULL, heard_accept, accepted, &e),
                      ERR_EXISTS);
-    ck_assert_ptr_nonnull(strstr(e.msg, "somebody listens"));
+    ck_assert_ptr_nonnull(strstr(e.msg, "another process is already listening"));
     connect_client(0, NULL);
     run_until(clients[0].n_opens == 1);
     net_close_listener(ln);

@@ -442,7 +442,7 @@ START_TEST(what_is_larger_than_a_message_is_refused_and_harms_nobody)
     run_until(call.times == 1 && reply.times == 1 && small.times == 1);
     ck_assert_int_eq(call.rv, ERR_LIMIT);
     ck_assert_int_eq(reply.rv, ERR_LIMIT);
-    ck_assert_str_eq(reply.why, "the answer is larger than a message may be");
+    ck_assert_str_eq(reply.why, "the response exceeds the message size limit");
     ck_assert_int_eq(small.rv, 0);
     buf_done(&small.reply);
     done();
@@ -521,7 +521,7 @@ START_TEST(an_answer_to_no_question_closes_the_connection)
 {
     given_a_raw_peer(NULL);
     raw_send((struct rpc_frame){.type = RPC_REPLY, .method = M_ECHO, .call_id = 5}, "");
-    then_closed_with(ERR_CORRUPT, "nobody asked");
+    then_closed_with(ERR_CORRUPT, "sent a response to an unknown call");
     done();
 }
 END_TEST

@@ -141,11 +141,12 @@ START_TEST(no_template_can_take_all_there_is)
     then_refused("", "{{if 1}}", 5000, "", "too deeply");
     then_refused("{{1", "|print", 50000, "}}", "too deeply");
     then_refused("", "{{$x := 1}}", 50000, "", "more than 256 variables");
-    then_refused("{{$x := \"0123456789\"}}", "{{$x := print $x $x}}", 40, "", "moves more than");
+    then_refused("{{$x := \"0123456789\"}}", "{{$x := print $x $x}}", 40, "",
+                 "processes more than");
     then_refused("{{$l := split \"a a a a a a a a a a a a a a a a\" \" \"}}"
                  "{{range $l}}{{range $l}}{{range $l}}{{range $l}}{{range $l}}{{range $l}}x"
                  "{{end}}{{end}}{{end}}{{end}}{{end}}{{end}}",
-                 "", 1, "", "moves more than");
+                 "", 1, "", "processes more than");
 }
 END_TEST
 

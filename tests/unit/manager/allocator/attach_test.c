@@ -75,7 +75,7 @@ START_TEST(networks_that_are_not_for_it_are_refused_with_words)
     then_refused(attach("a", 1, 1, "front closed"), ERR_DENIED,
                  "Could not attach to network closed: network closed not manually attachable");
     then_refused(attach("a", 1, 1, "ingress"), ERR_DENIED, "not manually attachable");
-    then_refused(attach("a", 1, 1, twice), ERR_INVALID, "network front is named twice");
+    then_refused(attach("a", 1, 1, twice), ERR_INVALID, "network front is specified twice");
     given_encrypted(g, front);
     then_refused(attach("a", 1, 1, "front"), ERR_PRECONDITION, "has no ESP");
     ck_assert_uint_eq(store_service_count(g->store), 0);
@@ -259,8 +259,9 @@ START_TEST(what_a_node_says_is_looked_at_and_bounded)
     then_refused(ask("a", named(large)), ERR_INVALID, "Invalid container name");
     then_refused(attach("a", 1, 1, ""), ERR_INVALID, "1 to 32 networks");
     then_refused(attach("a", 1, 1, many), ERR_INVALID, "1 to 32 networks");
-    then_refused(ask("a", with_aliases(named("a"), "", 1)), ERR_INVALID, "is no name");
-    then_refused(ask("a", with_aliases(named("a"), large, 1)), ERR_INVALID, "is no name");
+    then_refused(ask("a", with_aliases(named("a"), "", 1)), ERR_INVALID, "is not a valid DNS name");
+    then_refused(ask("a", with_aliases(named("a"), large, 1)), ERR_INVALID,
+                 "is not a valid DNS name");
     then_refused(ask("a", with_aliases(named("a"), "x", ATTACH_ALIASES_MAX + 1)), ERR_LIMIT,
                  "aliases on");
     then_refused(ask("a", with_aliases(named("a"), large, 40)), ERR_LIMIT, "bytes");
@@ -276,7 +277,7 @@ START_TEST(a_node_has_so_many_containers_and_no_more)
     given_open_network("large", "10.8.0.0/16");
     for (unsigned i = 0; i < ATTACH_OF_NODE_MAX; i++)
         then_done(attach("a", i, 1, "large"));
-    then_refused(attach("a", ATTACH_OF_NODE_MAX, 1, "large"), ERR_LIMIT, "can have no more");
+    then_refused(attach("a", ATTACH_OF_NODE_MAX, 1, "large"), ERR_LIMIT, "reached the limit of");
     then_done(attach("a", 0, 2, "large"));
     then_done(attach("b", 0, 1, "large"));
     end();

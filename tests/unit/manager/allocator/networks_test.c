@@ -35,7 +35,7 @@ START_TEST(a_full_network_says_so_and_goes_on_by_itself)
     then_in_state(g, "web", TASK_STATE__PENDING, 4); /* and the service's own is the fifth */
     then_in_state(g, "web", TASK_STATE__NEW, 3);
     const char *error = task_in(g, "web", TASK_STATE__NEW)->error;
-    const char *words = "network web is full: 5 of 5 addresses are in use -> add a subnet";
+    const char *words = "network web is full: 5 of 5 addresses are in use; add a subnet";
     ck_assert_msg(strncmp(error, words, strlen(words)) == 0, "%s", error);
 
     end_task(g, task_in(g, "web", TASK_STATE__PENDING)->id);

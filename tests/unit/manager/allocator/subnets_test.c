@@ -132,8 +132,8 @@ START_TEST(no_subnet_holds_a_nodes_address_and_used_up_pools_say_so)
     put(g, "web", n);
     n = network();
     ck_assert_int_eq(subnets_allocate(g->store, n, false, &e), ERR_LIMIT);
-    ck_assert_str_eq(e.msg, "no subnet is free in the cluster's address pools (10.0.0.0/22): name "
-                            "one (--subnet), or remove a network that nobody needs");
+    ck_assert_str_eq(e.msg, "no subnet is free in the cluster's address pools (10.0.0.0/22): "
+                            "specify one (--subnet), or remove an unused network");
     object_free(n);
     given_free(g);
 }
@@ -192,12 +192,12 @@ START_TEST(what_is_asked_for_is_checked)
         {"192.168.7.0/24", 0, ""},
         {"10.1.2.0/24", ERR_EXISTS, "subnet 10.1.2.0/24 overlaps with 10.1.0.0/16 of network db"},
         {"10.0.0.0/24", ERR_INVALID,
-         "subnet 10.0.0.0/24 holds 10.0.0.1, the address of node a: containers could not reach the "
-         "node any more; choose another subnet"},
+         "subnet 10.0.0.0/24 contains 10.0.0.1, the address of node a: containers could no longer "
+         "reach that node; choose another subnet"},
         {"192.168.7.1/24", ERR_INVALID,
-         "subnet 192.168.7.1/24 is not the address of a network: 192.168.7.0/24 is"},
+         "subnet 192.168.7.1/24 is not a network address: use 192.168.7.0/24"},
         {"192.168.7.0/31", ERR_INVALID, "subnet 192.168.7.0/31: its prefix must have 8 to 30 bits"},
-        {"127.1.0.0/16", ERR_INVALID, "subnet 127.1.0.0/16 is not for hosts"},
+        {"127.1.0.0/16", ERR_INVALID, "subnet 127.1.0.0/16 is in a reserved address range"},
     };
     struct given *g = given_new();
     given_node(g, "a");
@@ -221,7 +221,8 @@ START_TEST(gateways_ranges_and_vnis_are_checked_too)
     Network *n = network_of("192.168.7.0/24");
     n->subnets[0]->gateway = n->subnets[0]->address + 255;
     ck_assert_int_eq(subnets_allocate(g->store, n, false, &e), ERR_INVALID);
-    ck_assert_str_eq(e.msg, "gateway 192.168.7.255 is no host's address in subnet 192.168.7.0/24");
+    ck_assert_str_eq(e.msg,
+                     "gateway 192.168.7.255 is not a usable host address in subnet 192.168.7.0/24");
     n->subnets[0]->gateway = 0;
     n->subnets[0]->range_base = n->subnets[0]->address + 256;
     n->subnets[0]->range_prefix = 25;
@@ -230,7 +231,7 @@ START_TEST(gateways_ranges_and_vnis_are_checked_too)
     n->subnets[0]->range_prefix = 0;
     n->vni = store_resource_named(g->store, RESOURCE__KIND__NETWORK, "db")->o->network->vni;
     ck_assert_int_eq(subnets_allocate(g->store, n, false, &e), ERR_EXISTS);
-    ck_assert_msg(strstr(e.msg, "is that of network db") != NULL, "%s", e.msg);
+    ck_assert_msg(strstr(e.msg, "is already used by network db") != NULL, "%s", e.msg);
     object_free(n);
     given_free(g);
 }

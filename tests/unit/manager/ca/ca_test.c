@@ -170,7 +170,7 @@ START_TEST(the_root_key_alone_makes_nobody_a_manager)
     X509 *c = read_certificate(pem);
     ck_assert_int_eq(ca_identify_manager(g->store, c, GIVEN_WALL_NS, &node, &e),
                      ERR_UNAUTHENTICATED);
-    ck_assert(strstr(e.msg, "for another key") != NULL);
+    ck_assert(strstr(e.msg, "its key is not that node's") != NULL);
     X509_free(c);
     ck_assert_int_eq(ca_issue(cluster, manager, NODE_SPEC__ROLE__MANAGER, csr, csr_len, 7,
                               GIVEN_WALL_NS, &pem, &e),
@@ -191,7 +191,7 @@ START_TEST(a_certificate_of_another_cluster_is_not_ours)
     cluster->id.data[0] ^= 1;
     X509 *c = certificate_of(a);
     ck_assert_int_eq(ca_identify(g->store, c, GIVEN_WALL_NS, &node, &e), ERR_UNAUTHENTICATED);
-    ck_assert(strstr(e.msg, "is of cluster") != NULL);
+    ck_assert(strstr(e.msg, "belongs to cluster") != NULL);
     X509_free(c);
     teardown();
 }

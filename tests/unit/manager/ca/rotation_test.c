@@ -161,7 +161,7 @@ START_TEST(another_certificate_for_the_present_key_is_no_new_root)
     CLEANUP(freep) char *key = ca_text(c->ca->key_pem);
     ck_assert_int_eq(x509_root_new(key, "again", 0, 2 * GIVEN_WALL_NS, &again, NULL), 0);
     ck_assert_int_eq(rotation_begin(c, g->loop, again, key, &e), ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(e.msg, "present root"));
+    ck_assert_ptr_nonnull(strstr(e.msg, "current root"));
     ck_assert_int_eq(roots_phase(c->ca), ROOTS_SETTLED);
     end();
 }

@@ -196,7 +196,7 @@ START_TEST(a_host_that_moves_into_a_network_is_told_and_goes_on)
     agents[0].address = "10.7.0.9";
     session_from("");
     then_node(0, NODE__STATE__READY);
-    const char *words = "this host's address 10.7.0.9 is in subnet 10.7.0.0/24 of the swarm's "
+    const char *words = "this host's address 10.7.0.9 is in subnet 10.7.0.0/24 of the swarm "
                         "network web";
     ck_assert_msg(strncmp(node(0)->message, words, strlen(words)) == 0, "%s", node(0)->message);
     pass_ms(1800, ""); /* silent, and heard again */
@@ -224,8 +224,8 @@ START_TEST(a_host_does_not_get_what_is_for_another)
     session_from("fd00::7");
     session_of(1, "fd00:0::7");
     ck_assert_str_eq(node(1)->data_addr, "");
-    ck_assert_msg(strstr(node(1)->message, "at fd00:0::7, which is node a's address") != NULL, "%s",
-                  node(1)->message);
+    ck_assert_msg(strstr(node(1)->message, "address fd00:0::7, which belongs to node a:") != NULL,
+                  "%s", node(1)->message);
     given_node_state(g, "a", NODE__STATE__DOWN); /* it has left, say, and joined as the other */
     pass_ms(6000, "b");
     ck_assert_str_eq(node(1)->data_addr, "fd00:0::7");

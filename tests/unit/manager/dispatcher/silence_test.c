@@ -182,8 +182,9 @@ START_TEST(when_half_fall_silent_at_once_nothing_moves_for_a_while)
     pass_ms(10000, "ab");
     then_node(2, NODE__STATE__SUSPECT);
     then_node(3, NODE__STATE__SUSPECT);
-    ck_assert_str_eq(store_node(g->store, agents[3].node)->o->message,
-                     "no heartbeat; 2 of 4 nodes fell silent at once: nothing moves for 15 s");
+    ck_assert_str_eq(
+        store_node(g->store, agents[3].node)->o->message,
+        "no heartbeat; 2 of 4 nodes stopped sending heartbeats at once: no tasks move for 15 s");
     pass_ms(1000, "abcd");
     then_node(2, NODE__STATE__READY);
     pass_ms(30000, "ab");

@@ -244,7 +244,7 @@ START_TEST(a_call_of_two_bytes_a_status_is_not_unpacked)
                        bytes.len);
     given_settle(g);
     ck_assert_int_eq(agents[0].last_code, ERR_LIMIT);
-    ck_assert_str_eq(agents[0].last_why, "status report: more is said at once than 65536 fields");
+    ck_assert_str_eq(agents[0].last_why, "status report: the message has more than 65536 fields");
     buf_done(&bytes);
     end();
 }

@@ -86,8 +86,8 @@ START_TEST(every_two_are_measured_and_the_wrong_side_is_named)
     }
     pass_ms(SOON_MS);
     ck_assert_uint_eq(n_ways, 6);
-    ck_assert_ptr_nonnull(strstr(buf_str(&said), "n0 -> n2: 0, nothing arrives on "));
-    ck_assert_ptr_nonnull(strstr(buf_str(&said), "though n2 hears others"));
+    ck_assert_ptr_nonnull(strstr(buf_str(&said), "n0 -> n2: 0, no packets arrive on "));
+    ck_assert_ptr_nonnull(strstr(buf_str(&said), "though n2 receives them from other nodes"));
     ck_assert_ptr_null(strstr(buf_str(&said), "n1"));
     buf_done(&said);
     end();

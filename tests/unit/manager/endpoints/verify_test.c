@@ -161,7 +161,7 @@ START_TEST(another_table_than_ours_is_told_whatever_changes_meanwhile)
     pass_ms(SOON_MS);
     answer(0, NULL, "", 0);
     answer(1, NULL, "", 1);
-    then_said("n0 front; n1 front: its table is another than the managers'; ");
+    then_said("n0 front; n1 front: its endpoint table differs from the managers'; ");
     end();
     ck_assert(is_over && is_whole == false); /* the leader ended before it could say so */
 }

@@ -47,11 +47,12 @@ START_TEST(the_side_that_drops_is_named)
     w.heard = w.bytes = 0;
     then_said(w, "4789/udp arrives at h3 and is dropped there: open it on h3's firewall");
     w.seen = 0;
-    then_said(w, "nothing arrives on 4789/udp, though h3 hears others: it is lost on the way");
+    then_said(w, "no packets arrive on 4789/udp, although h3 receives them from other nodes: they "
+                 "are lost in transit");
     w.to_sees_any = false;
-    then_said(w, "nothing arrives on 4789/udp, from nobody: open it on the way to h3");
+    then_said(w, "no packets arrive on 4789/udp from any node: open it on the path to h3");
     w.refused = w.asked;
-    then_said(w, "h2 does not send: its own firewall drops what goes to 4789/udp");
+    then_said(w, "h2 cannot send: its own firewall drops outgoing packets to 4789/udp");
 }
 END_TEST
 
@@ -62,11 +63,11 @@ START_TEST(what_is_lost_or_too_large_is_told_in_figures)
     then_said(w, "25% of the packets are lost");
     w = a_way();
     w.bytes = 1420;
-    then_said(w,
-              "packets of 1500 bytes are lost on the way, and those of 1420 arrive: make networks "
-              "with a smaller MTU");
+    then_said(
+        w, "packets of 1500 bytes are lost in transit, and those of 1420 arrive: create networks "
+           "with a smaller MTU");
     w.to_mtu = 1420;
-    then_said(w, "h2 sends packets of 1500 bytes, and h3 takes 1420: give both the same MTU");
+    then_said(w, "h2 sends packets of 1500 bytes, and h3 accepts 1420: give both the same MTU");
 }
 END_TEST
 

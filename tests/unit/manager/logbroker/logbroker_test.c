@@ -281,7 +281,7 @@ START_TEST(when_the_leader_changes_clients_are_told_to_ask_again)
     logbroker_pause(sub);
     says(0, "2");
     logbroker_free(STEAL(b));
-    then_told("a1 end: the leader changed: ask again");
+    then_told("a1 end: the leader changed: try again");
     end();
 }
 END_TEST

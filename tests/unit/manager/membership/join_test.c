@@ -101,7 +101,7 @@ START_TEST(what_a_newcomer_says_must_make_sense)
     q.token = cluster->ca->join_token_worker;
     q.availability = (NodeSpec__Availability)0x7fffffff;
     ck_assert_int_eq(join(&q, why), ERR_INVALID);
-    ck_assert_msg(strstr(why, "availability of 2147483647") != NULL, "%s", why);
+    ck_assert_msg(strstr(why, "unknown availability 2147483647") != NULL, "%s", why);
     q.availability = (NodeSpec__Availability)3;
     ck_assert_int_eq(join(&q, why), ERR_INVALID);
     q.availability = NODE_SPEC__AVAILABILITY__DRAIN;
@@ -154,7 +154,7 @@ START_TEST(who_could_not_be_reached_for_a_networks_sake_is_told)
     given_network(g, "web", "127.0.0.0/24");
     ck_assert_int_eq(join_with(cluster->ca->join_token_worker, p.csr, p.csr_len, why),
                      ERR_PRECONDITION);
-    ck_assert_msg(strstr(why, "127.0.0.1 is in subnet 127.0.0.0/24 of the swarm's network web") !=
+    ck_assert_msg(strstr(why, "127.0.0.1 is in subnet 127.0.0.0/24 of the swarm network web") !=
                       NULL,
                   "%s", why);
     joins_free(joins);

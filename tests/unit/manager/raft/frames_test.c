@@ -178,13 +178,13 @@ START_TEST(a_configuration_that_is_none_and_a_snapshot_without_end_are_refused)
     then_refused("claims a configuration of");
     install_snapshot(40);
     patch(conf_at + 1, 2); /* servers */
-    then_refused("a configuration that is none");
+    then_refused("an invalid configuration");
     install_snapshot(40);
     patch(conf_at + 1, UINT64_MAX);
-    then_refused("a configuration that is none");
+    then_refused("an invalid configuration");
     install_snapshot(40);
     sent.data[conf_at + 20] = 77; /* role */
-    then_refused("a configuration that is none");
+    then_refused("an invalid configuration");
     install_snapshot(0);
     then_refused("InstallSnapshot of 0 bytes");
     install_snapshot(UINT64_C(1) << 40);

@@ -109,7 +109,7 @@ START_TEST(a_voter_does_not_leave_when_that_costs_the_quorum)
     given("1:voter 2:voter,down 3:voter,unwanted");
     then_step("nothing");
     ck_assert_str_eq(member_next(members, n_members, 1).why,
-                     "the remaining voters have no healthy majority");
+                     "the remaining voters have no healthy quorum");
     given("1:voter 2:voter 3:voter,unwanted,down");
     then_step("remove 3");
 }

@@ -210,7 +210,7 @@ static void come_back_without_the_key(int n, const char *what)
         pump();
     ck_assert(servers[away].failed);
     ck_assert_msg(strncmp(last_failure, what, strlen(what)) == 0 &&
-                      strstr(last_failure, "sealed with data key 2") != NULL,
+                      strstr(last_failure, "encrypted with data key 2") != NULL,
                   "%s", last_failure);
     ck_assert_ptr_null(store_node(servers[away].store, last));
     server_close(away);

@@ -181,24 +181,25 @@ START_TEST(a_placed_task_is_judged_as_if_it_were_not_there)
     given_running(g, reserving(given_spec("web", 2), 2, 0), "aa"); /* all its CPUs */
     ask(1);
     then_nodes("a 1/1 here next\n");
-    ck_assert_str_eq(x.why_here, "no other node would take it");
+    ck_assert_str_eq(x.why_here, "no other node is eligible");
 
     given_wait(g, 1000);
     given_lettered(g, "b");
     ask(1);
     then_nodes("a 1/1 here\nb 0/0 next\n");
     ck_assert_str_eq(x.why_here,
-                     "a task stays where it is; today b would be chosen, which has 0 of the "
-                     "service's tasks and 0 in all, against 1 and 1 beside it here; b joined after "
-                     "the task was made");
+                     "running tasks are not moved; now b would be chosen, which has 0 of the "
+                     "service's tasks and 0 in all, against 1 and 1 here, not counting this task; "
+                     "b joined after "
+                     "the task was created");
 
     given_task(g, "web", 3, TASK_STATE__RUNNING, "b");
     ask(1);
-    ck_assert_ptr_nonnull(strstr(x.why_here, "of the 2 nodes that would take it none is a better"));
+    ck_assert_ptr_nonnull(strstr(x.why_here, "of the 2 eligible nodes none is a better"));
 
     given_availability(g, "a", NODE_SPEC__AVAILABILITY__PAUSE);
     ask(1);
-    ck_assert_str_eq(x.why_here, "the node took it then, and would not today: paused");
+    ck_assert_str_eq(x.why_here, "the node was eligible then, but is not now: paused");
     then_remedies("");
     end();
 }

@@ -152,10 +152,10 @@ START_TEST(what_must_not_move_says_why)
     given_running(g, mounting("well", MOUNT__TYPE__VOLUME, false), "ab");
     then_planned("reads.2 a>b: a has 2 tasks of the service, b has 0\n"
                  "bind: it may write to /srv of its node, which would stay behind\n"
-                 "job: it is a job: a task would begin its work again\n"
+                 "job: it is a job: a moved task would start its work again\n"
                  "one: it has one replica, and two at once are not allowed "
                  "(--update-order start-first allows them)\n"
-                 "port: it publishes port 80 in host mode: clients come to its nodes\n"
+                 "port: it publishes port 80 in host mode: clients connect to its nodes directly\n"
                  "updated: it is in the middle of an update\n"
                  "volume: its volume at /data would stay behind on the node\n");
     end();
@@ -170,7 +170,7 @@ START_TEST(a_service_with_a_move_under_way_is_left_alone)
     relocation_begin(c, g->store, relocation_candidate(g->store, the_service(g, "web"), 1),
                      id_new(g->loop), the_node(g, "b")->id, GIVEN_WALL_NS);
     given_update(g, c);
-    then_planned("web: a task of it is being moved; ask again when that is over\n");
+    then_planned("web: one of its tasks is being moved; try again when that has finished\n");
     end();
 }
 END_TEST

@@ -67,7 +67,7 @@ START_TEST(a_mistake_is_refused_with_its_place)
     then_refused("true", "write cmd:COMMAND or metric:");
     then_refused("cmd: ", "missing");
     then_refused("cmd:[ -e /ok ]", "write test");
-    then_refused("cmd:[\"a\", 1]", "list in JSON");
+    then_refused("cmd:[\"a\", 1]", "JSON list");
     then_refused("metric:/metrics sum(a) < 1", "no PORT/PATH");
     then_refused("metric:65536/m sum(a) < 1", "no PORT/PATH");
     then_refused("metric:80/m", "at the end");

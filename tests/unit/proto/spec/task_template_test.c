@@ -81,8 +81,9 @@ END_TEST
 
 START_TEST(what_makes_no_sense_is_named)
 {
-    then_refused("{{.Node.Nmae}}", "no field .Nmae here; there are: .ID, .Hostname, .Platform");
-    then_refused("{{.Service.Labels.gone}}", "no field .gone here; there are: .zone");
+    then_refused("{{.Node.Nmae}}",
+                 "no field .Nmae here; available fields: .ID, .Hostname, .Platform");
+    then_refused("{{.Service.Labels.gone}}", "no field .gone here; available fields: .zone");
     then_refused("a{{.Task.Slot", "{{ without }}");
     then_refused("{{}}", "a value is missing");
     then_refused("{{secret \"x\"}}", "function \"secret\" is not defined");

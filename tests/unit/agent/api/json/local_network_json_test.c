@@ -72,7 +72,7 @@ START_TEST(it_is_shown_as_it_was_asked_for)
     LocalNetwork *n = NULL;
     struct err e;
     ck_assert_int_eq(local_network_json_read(j, 1, &n, &warning, &e), 0);
-    ck_assert_str_eq(buf_str(&warning), "nothing follows from the options: x");
+    ck_assert_str_eq(buf_str(&warning), "these options have no effect: x");
     CLEANUP(json_decrefp) json_t *shown = local_network_json(n);
     static const char *const same[] = {"Name", "Internal", "Labels", "Options"};
     for (size_t i = 0; i < ARRAY_SIZE(same); i++)

@@ -40,7 +40,8 @@ START_TEST(without_a_table_a_container_fails_with_words)
     ck_assert(!a.fired);
     loop_manual_advance(loop, 1);
     ck_assert_int_eq(a.rv, ERR_TIMEOUT);
-    ck_assert_ptr_nonnull(strstr(a.e.msg, "no manager has told this node within 30 s"));
+    ck_assert_ptr_nonnull(
+        strstr(a.e.msg, "no manager has sent its endpoints to this node within 30 s"));
     take(FULL);
     then_story("");
     done();

@@ -74,9 +74,9 @@ START_TEST(what_would_do_nothing_or_something_else_is_refused_by_name)
     then_refused("\"swarm.update.deadline\":\"0s\"", "", "out of range");
     then_refused("\"swarm.endpoint.hold\":\"-1s\"", "", "out of range");
     then_refused("\"swarm.endpoint.hold\":\"60\"", "", "label swarm.endpoint.hold: ");
-    then_refused("\"swarm.update.strategy\":\"big-bang\"", "", "none of rolling");
+    then_refused("\"swarm.update.strategy\":\"big-bang\"", "", "not one of rolling");
     then_refused("\"swarm.update.steps\":\"10%\"", "", "it needs swarm.update.strategy");
-    then_refused(CANARY, "\"Mode\":{\"GlobalJob\":{}},", "nothing for a job");
+    then_refused(CANARY, "\"Mode\":{\"GlobalJob\":{}},", "does not apply to a job");
     then_refused(CANARY,
                  "\"EndpointSpec\":{\"Ports\":[{\"TargetPort\":80,\"PublishMode\":\"host\"}]},",
                  "mode=host");
@@ -95,8 +95,8 @@ START_TEST(a_probe_becomes_the_health_check_of_the_tasks)
                      "\"EndpointSpec\":{\"Ports\":[{\"TargetPort\":80}]},");
     ck_assert_str_eq(spec->task->container->health->test[2], "published");
     object_free(spec);
-    then_refused("\"swarm.health.tcp\":\"80/x\"", "", "no port");
-    then_refused("\"swarm.health.tcp\":\"0\"", "", "no port");
+    then_refused("\"swarm.health.tcp\":\"80/x\"", "", "not a valid port");
+    then_refused("\"swarm.health.tcp\":\"0\"", "", "not a valid port");
     then_refused("\"swarm.health.http\":\"80/ HTTP/1.1\\r\\nX: y\"", "", "as %20");
     then_refused("\"swarm.health.http\":\"80\",\"swarm.health.tcp\":\"80\"", "",
                  "one health check");

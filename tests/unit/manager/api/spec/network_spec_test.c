@@ -89,7 +89,7 @@ START_TEST(options_mean_what_they_mean_to_docker_and_others_are_named)
     ck_assert(o->network->encrypted && o->network->internal);
     ck_assert_uint_eq(o->network->mtu, 1400);
     ck_assert_uint_eq(o->network->vni, 4200);
-    ck_assert_str_eq(warning, "nothing follows from the options: speed");
+    ck_assert_str_eq(warning, "these options have no effect: speed");
     object_free(o);
     o = must_read("{\"Name\":\"web\",\"Options\":{\"encrypted\":\"false\"}}", &wants_ipv6);
     ck_assert(!o->network->encrypted);
@@ -105,7 +105,7 @@ START_TEST(what_there_is_not_is_refused_with_what_there_is)
 {
     then_refused("\"Driver\":\"bridge\"", ERR_UNIMPLEMENTED, "(network create --driver overlay)");
     then_refused("\"Scope\":\"local\"", ERR_UNIMPLEMENTED, "scope \"local\"");
-    then_refused("\"ConfigOnly\":true", ERR_UNIMPLEMENTED, "configuration of others");
+    then_refused("\"ConfigOnly\":true", ERR_UNIMPLEMENTED, "configuration-only networks");
     then_refused("\"IPAM\":{\"Driver\":\"dhcp\"}", ERR_UNIMPLEMENTED, "IPAM driver \"dhcp\"");
     then_refused("\"Ingress\":true,\"Attachable\":true", ERR_INVALID,
                  "ingress network cannot be attachable");

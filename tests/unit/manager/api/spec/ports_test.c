@@ -49,22 +49,23 @@ END_TEST
 START_TEST(a_label_that_limits_nothing_is_refused)
 {
     static const char how[] = "write swarm.port.PORT.allow_from or swarm.port.PORT.listen, where "
-                              "PORT is a published one, such as 8080 or 53/udp";
+                              "PORT is a published port, such as 8080 or 53/udp";
     const struct {
         const char *key, *value, *why;
     } bad[] = {
-        {"swarm.port.8080.allow_from", "10.0.0.0/8", "the service publishes no port 8080/tcp"},
-        {"swarm.port.80/udp.listen", "10.0.0.0/8", "the service publishes no port 80/udp"},
+        {"swarm.port.8080.allow_from", "10.0.0.0/8", "the service does not publish port 8080/tcp"},
+        {"swarm.port.80/udp.listen", "10.0.0.0/8", "the service does not publish port 80/udp"},
         {"swarm.port.80/tcpx.listen", "10.0.0.0/8", how},
         {"swarm.port.-1.listen", "::", how},
         {"swarm.port.80.allow_from", "10.0.0.0/33",
-         "\"10.0.0.0/33\" is no network: write such as 10.0.0.0/8,fd00::/8"},
+         "\"10.0.0.0/33\" is not a valid network: use a list such as 10.0.0.0/8,fd00::/8"},
         {"swarm.port.80.allow_from", "10.0.0.0/8,",
-         "\"\" is no network: write such as 10.0.0.0/8,fd00::/8"},
-        {"swarm.port.80.allow_from", "", "\"\" is no network: write such as 10.0.0.0/8,fd00::/8"},
+         "\"\" is not a valid network: use a list such as 10.0.0.0/8,fd00::/8"},
+        {"swarm.port.80.allow_from", "",
+         "\"\" is not a valid network: use a list such as 10.0.0.0/8,fd00::/8"},
         {"swarm.port.80.listen", "eth0",
-         "\"eth0\" is neither an address nor a network of the nodes: write such as 10.1.0.0/16"},
-        {"swarm.port.81.listen", "fd00::/8", "with mode=host a task is reached by IPv4 alone"},
+         "\"eth0\" is not a valid node address or network: use a value such as 10.1.0.0/16"},
+        {"swarm.port.81.listen", "fd00::/8", "with mode=host a task is reachable only over IPv4"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
         ServiceSpec *o = NULL;
@@ -158,7 +159,7 @@ END_TEST
 START_TEST(a_port_that_an_ordinary_user_has_is_published_with_a_warning)
 {
     static const char words[] =
-        "{\"Warnings\":[\"sshd has it: who calls that node does not reach the "
+        "{\"Warnings\":[\"sshd has it: clients that connect to that node do not reach the "
         "service\"]}";
     struct world *w = given_two_managers();
     w->busy_port = 8022;

@@ -115,7 +115,7 @@ START_TEST(what_is_wrong_is_said_in_dockers_words)
                          "dnsrr mode");
     then_service_refused(
         "\"EndpointSpec\":{\"Ports\":[{\"TargetPort\":22,\"PublishedPort\":2377}]}", ERR_INVALID,
-        "EndpointSpec: port 2377/tcp is the nodes' own, for the swarm: publish another one, "
+        "EndpointSpec: port 2377/tcp is reserved for the swarm's nodes: publish another port, "
         "or this one with mode=host where it is free");
     then_service_refused("\"EndpointSpec\":{\"Ports\":[{\"TargetPort\":80,\"PublishedPort\":1},"
                          "{\"TargetPort\":81,\"PublishedPort\":1}]}",
@@ -168,12 +168,13 @@ END_TEST
 
 START_TEST(a_template_that_no_task_can_fill_in_is_refused)
 {
-    then_container_refused("\"Env\":[\"A=1\",\"B={{.Task.Solt}}\"]", ERR_INVALID,
-                           "ContainerSpec: environment: invalid template B={{.Task.Solt}}: "
-                           "template: there is no field .Solt here; there are: .ID, .Name, .Slot");
+    then_container_refused(
+        "\"Env\":[\"A=1\",\"B={{.Task.Solt}}\"]", ERR_INVALID,
+        "ContainerSpec: environment: invalid template B={{.Task.Solt}}: "
+        "template: there is no field .Solt here; available fields: .ID, .Name, .Slot");
     then_container_refused("\"Hostname\":\"{{.Service.Labels.zone}}\"", ERR_INVALID,
                            "ContainerSpec: hostname: invalid template {{.Service.Labels.zone}}: "
-                           "template: there is no field .zone here; there are: none");
+                           "template: there is no field .zone here; available fields: none");
     ServiceSpec *spec = must_read("{\"Name\":\"web\",\"Labels\":{\"zone\":\"a\"},\"TaskTemplate\":"
                                   "{\"ContainerSpec\":{\"Image\":\"nginx\",\"Hostname\":"
                                   "\"{{.Service.Labels.zone}}-{{.Task.Slot}}\"}}}");
@@ -319,11 +320,12 @@ END_TEST
 START_TEST(generic_resources_are_checked)
 {
     static const char *const cases[][2] = {
-        {"{}", "a generic resource has a DiscreteResourceSpec or a NamedResourceSpec"},
+        {"{}", "a generic resource must have a DiscreteResourceSpec or a NamedResourceSpec"},
         {COUNTED("a", -1), "generic resource a: must be from 0 to 1125899906842624"},
         {COUNTED("a", 1) "," COUNTED("a", 1), "duplicate generic resource: a"},
-        {COUNTED("a=b", 1), "the kind of a generic resource has 1 to 128 characters of ASCII, and "
-                            "neither a space nor ="}};
+        {COUNTED("a=b", 1),
+         "the kind of a generic resource must have 1 to 128 ASCII characters, without "
+         "spaces or ="}};
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         CLEANUP(freep)
         char *text =
@@ -377,7 +379,8 @@ START_TEST(only_a_label_allows_new_privileges)
     then_container_refused(
         "\"Labels\":{\"swarm.allow-new-privileges\":\"true\"},"
         "\"Privileges\":{\"NoNewPrivileges\":true}",
-        ERR_INVALID, "label swarm.allow-new-privileges contradicts NoNewPrivileges: leave one out");
+        ERR_INVALID,
+        "label swarm.allow-new-privileges contradicts NoNewPrivileges: remove one of them");
 }
 END_TEST
 

@@ -27,7 +27,8 @@ START_TEST(periods_have_an_end_on_both_sides)
                  "minimum certificate expiry time is 1h0m0s, value received: 1800s");
     /* now + 292 years would be in the past */
     then_refused("{\"CAConfig\":{\"NodeCertExpiry\":9223372036854775807}}",
-                 "maximum certificate expiry time is 175200h0m0s (20 years, as the root's), value "
+                 "maximum certificate expiry time is 175200h0m0s (20 years, the lifetime of the "
+                 "root), value "
                  "received: 9223372036s");
 }
 END_TEST

@@ -108,7 +108,7 @@ START_TEST(an_old_key_opens_until_it_is_forgotten)
         keyring_add(&k, id, key_b);
     struct err e = {0};
     ck_assert_int_eq(unseal(&k, SEAL_ENTRY, out, seal_size(1), &plain, &len, &e), ERR_NOT_FOUND);
-    ck_assert_str_eq(e.msg, "sealed with data key 1, which this manager does not have");
+    ck_assert_str_eq(e.msg, "encrypted with data key 1, which this manager does not have");
 }
 END_TEST
 

@@ -337,7 +337,7 @@ START_TEST(the_port_of_the_managers_is_never_taken)
         .id = 3, .ports = &port, .n_ports = 1, .tasks4 = &m.task[0].box.m.v4.ip, .n_tasks = 1};
     OK(set_at(&m, 0, &s, 1, &e));
     ck_assert_uint_eq(ingress_conflicts(m.ingress[0], &c), 1);
-    ck_assert_str_eq(c->why, "port 2377/tcp is left to the managers of this host");
+    ck_assert_str_eq(c->why, "port 2377/tcp is reserved for this host's manager");
     ck_assert(check_at(&m, 0));
     ck_assert_int_eq(try_bind(&m, AF_INET, 2377), 0);
     mesh_end(&m);
