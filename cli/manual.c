@@ -19,7 +19,9 @@ struct entry {
 static const struct entry environment[] = {
     {"SWARM_HOST, DOCKER_HOST",
      "The address of the API if -H is not given; the default is " ADDRESS_DEFAULT "."},
-    {"DOCKER_TLS_VERIFY, DOCKER_CERT_PATH", "Use TLS, with the certificates in that directory."},
+    {"DOCKER_TLS_VERIFY", "If not empty, the same as --tlsverify."},
+    {"DOCKER_TLS", "If not empty, the same as --tls."},
+    {"DOCKER_CERT_PATH", "The directory of ca.pem, cert.pem and key.pem ($DOCKER_CONFIG)."},
     {"DOCKER_CONFIG", "The directory of config.json, which has registry logins (~/.docker)."},
     {"SWARM_REQUEST_ID", "The default of --request-id."},
 };
@@ -41,6 +43,7 @@ static const struct {
     {EXIT_NO_MANAGER, "No manager answers, or the swarm has no quorum."},
     {EXIT_JOB_FAILED, "A job failed."},
     {EXIT_CHANGES, "stack plan --exit-code found changes."},
+    {EXIT_INTERRUPTED, "A stack command was interrupted."},
 };
 
 static int compare_flags(const void *a, const void *b)
@@ -94,6 +97,21 @@ static void add_synopsis(struct buf *out, const char *line, const struct command
     roff_synopsis(out, line, args);
 }
 
+static void add_alias_note(struct buf *out, const char *line, const struct grammar_word *w)
+{
+    const struct command *c = w->command;
+    if (c->noun[0] == '\0')
+        return;
+    CLEANUP(freep) char *full = xasprintf("swarm %s %s", c->noun, c->verb);
+    if (strcmp(full, line) == 0)
+        return;
+    CLEANUP(freep)
+    char *note = w->other == NULL ? xasprintf("This is an alias of %s.", full)
+                                  : xasprintf("This is an alias of %s or swarm %s %s.", full,
+                                              w->other->noun, w->other->verb);
+    roff_paragraph(out, note);
+}
+
 static int write_command(const char *directory, const char *parent, const struct grammar_word *w,
                          struct err *e)
 {
@@ -108,6 +126,7 @@ static int write_command(const char *directory, const char *parent, const struct
         add_synopsis(&out, line, w->other);
     roff_section(&out, "DESCRIPTION");
     roff_paragraph(&out, w->help);
+    add_alias_note(&out, line, w);
     add_flags(&out, w->other != NULL ? "OPTIONS FOR CONTAINERS" : "OPTIONS", c->flags);
     if (w->other != NULL)
         add_flags(&out, "OPTIONS FOR THE SWARM", w->other->flags);
@@ -171,8 +190,11 @@ static int write_main(const char *directory, const struct grammar_word *words, s
         CLEANUP(freep) char *code = xasprintf("%d", (int)exit_codes[i].code);
         roff_item(&out, code, NULL, exit_codes[i].text);
     }
-    roff_paragraph(&out, "run, exec, start, stop and the other commands for containers use the "
-                         "exit codes of the docker CLI.");
+    roff_paragraph(&out,
+                   "The commands for standalone containers use the exit codes of the docker "
+                   "CLI: 1 for a failure and 125 for an invalid flag. run, exec, attach and "
+                   "start -a exit with the code of the process, or with 126 if it cannot be "
+                   "run and 127 if it is not found; run exits with 125 for its own failures.");
     roff_section(&out, "SEE ALSO");
     roff_paragraph(&out, "swarmd(8), and the guides in share/doc/swarmd below the installation's "
                          "prefix, such as /usr or /opt/swarm");

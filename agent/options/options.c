@@ -394,36 +394,21 @@ static int check_values(struct options *o, struct err *e)
     return read_generic(o, e) < 0 ? e->code : read_limits(o, e);
 }
 
-static void default_text(char **text, const char *value)
+static void fill_defaults(struct options *o)
 {
-    if (*text == NULL)
-        *text = xstrdup(value);
+    if (o->log_level == NULL && o->debug)
+        o->log_level = xstrdup("debug");
+    for (const struct option_line *l = option_lines; l < option_lines + option_line_count; l++) {
+        if (l->default_value == NULL || l->kind == NEGATED_FLAG) /* which is true when zeroed */
+            continue;
+        if (l->kind == LIST ? strv_len(*list_at(o, l)) == 0 : *text_at(o, l) == NULL)
+            (void)set_value(o, l, l->default_value, NULL); /* a first value always fits */
+    }
 }
 
 int options_check(struct options *o, struct err *e)
 {
-    default_text(&o->data_root, "/var/lib/swarm");
-    default_text(&o->exec_root, OPTIONS_DEFAULT_EXEC_ROOT);
-    default_text(&o->pidfile, "");
-    default_text(&o->config_file, OPTIONS_DEFAULT_CONFIG);
-    default_text(&o->log_level, o->debug ? "debug" : "info");
-    default_text(&o->log_format, "text");
-    default_text(&o->cgroup_parent, "/swarm");
-    default_text(&o->bridge, "swarm0");
-    default_text(&o->bip, "");
-    default_text(&o->metrics_addr, "");
-    default_text(&o->disk_collect_below, DISK_COLLECT_BELOW_DEFAULT);
-    default_text(&o->disk_full_below, DISK_FULL_BELOW_DEFAULT);
-    default_text(&o->pids_limit, "0");
-    default_text(&o->userns_mode, "auto");
-    default_text(&o->shm_size, "64m");
-    default_text(&o->log_driver, "json-file");
-    default_text(&o->host_gateway_ip, "");
-    default_text(&o->mtu_text, "0");
-    default_text(&o->volume_port_text, "7946");
-    default_text(&o->group, "swarm");
-    if (strv_len(o->hosts) == 0)
-        (void)list_add(&o->hosts, OPTIONS_DEFAULT_HOST, NULL); /* the first one always fits */
+    fill_defaults(o);
     int rv = check_values(o, e);
     struct options_host metrics;
     if (rv == 0 && disk_threshold_parse(o->disk_collect_below, &o->disk_limits.collect, e) < 0)
@@ -512,10 +497,12 @@ void options_usage(FILE *to)
         const struct option_line *l = &option_lines[i];
         if (l->help == NULL)
             continue;
+        CLEANUP(freep) char *text = option_description(l);
         if (l->letter != 0)
-            fprintf(to, "  -%c, --%-22s %s\n", l->letter, l->flag, l->help);
+            fprintf(to, "  -%c, --%-22s %s\n", l->letter, l->flag, text);
         else
-            fprintf(to, "      --%-22s %s\n", l->flag, l->help);
+            fprintf(to, "      --%-22s %s\n", l->flag, text);
     }
-    fprintf(to, "\ndockerd's other flags are taken and ignored, with a warning.\n");
+    fprintf(to,
+            "\nOther flags of dockerd are ignored with a warning, or refused: see swarmd(8).\n");
 }

@@ -1,4 +1,6 @@
 /* options_manual.c - swarmd(8), from the table of options: see options_manual() in options.h. */
+#include <string.h>
+
 #include "agent/options/options_reload.h"
 #include "agent/options/options_table.h"
 #include "common/mem.h"
@@ -36,35 +38,62 @@ static void add_flags(struct buf *out)
         CLEANUP(freep)
         char *term = l->letter != 0 ? xasprintf("-%c, --%s", l->letter, l->flag)
                                     : xasprintf("--%s", l->flag);
-        roff_item(out, term, l->kind == FLAG || l->kind == NEGATED_FLAG ? NULL : "value", l->help);
+        CLEANUP(freep) char *text = option_description(l);
+        roff_item(out, term, l->kind == FLAG || l->kind == NEGATED_FLAG ? NULL : "value", text);
     }
 }
 
 static void add_keys(struct buf *out)
 {
-    struct buf ignored = {0};
     roff_section(out, "DAEMON.JSON");
     roff_paragraph(out, OPTIONS_DEFAULT_CONFIG
                    " holds one JSON object, with the keys of dockerd's file. An unknown key is an "
                    "error, and so is a setting that is given both as a flag and in the file.");
-    buf_adds(&ignored, "These keys of dockerd have no effect. They cause a warning, or an error if "
-                       "ignoring the value would be unsafe:");
-    const char *separator = " ";
     for (size_t i = 0; i < option_line_count; i++) {
         const struct option_line *l = &option_lines[i];
-        if (l->key != NULL && is_ignored(l)) {
-            buf_addf(&ignored, "%s%s", separator, l->key);
-            separator = ", ";
-        } else if (l->key != NULL) {
-            CLEANUP(freep)
-            char *text = xasprintf("The same as --%s.%s", l->flag,
-                                   options_is_reloadable(l->key) ? " A reload applies it." : "");
-            roff_item(out, l->key, json_kind(l), text);
-        }
+        if (l->key == NULL || is_ignored(l))
+            continue;
+        CLEANUP(freep)
+        char *text = xasprintf("The same as --%s.%s", l->flag,
+                               options_is_reloadable(l->key) ? " A reload applies it." : "");
+        roff_item(out, l->key, json_kind(l), text);
     }
-    buf_adds(&ignored, ".");
-    roff_paragraph(out, buf_str(&ignored));
-    buf_done(&ignored);
+}
+
+static const struct refused_option *find_refusal(const struct option_line *l)
+{
+    for (const struct refused_option *r = refused_options; r->flag != NULL; r++)
+        if (strcmp(r->flag, l->flag) == 0)
+            return r;
+    return NULL;
+}
+
+static void add_ignored_keys(struct buf *out)
+{
+    CLEANUP(buf_done) struct buf keys = {0};
+    for (const struct option_line *l = option_lines; l < option_lines + option_line_count; l++)
+        if (is_ignored(l) && find_refusal(l) == NULL)
+            buf_addf(&keys, "%s%s", keys.len > 0 ? ", " : "", l->key);
+    roff_section(out, "IGNORED KEYS");
+    roff_paragraph(out,
+                   "These keys of dockerd, and their flags, cause a warning and have no effect:");
+    roff_paragraph(out, buf_str(&keys));
+}
+
+static void add_refused_keys(struct buf *out)
+{
+    roff_section(out, "REFUSED KEYS");
+    for (const struct option_line *l = option_lines; l < option_lines + option_line_count; l++) {
+        const struct refused_option *r = find_refusal(l);
+        if (r == NULL)
+            continue;
+        CLEANUP(buf_done) struct buf text = {0};
+        buf_addf(&text, "If it were ignored, %s.", r->reason);
+        for (const char *const *h = r->harmless; *h != NULL; h++)
+            buf_addf(&text, "%s%s%s", h == r->harmless ? " Only a warning for: " : ", ", *h,
+                     h[1] == NULL ? "." : "");
+        roff_item(out, l->key, NULL, buf_str(&text));
+    }
 }
 
 void options_manual(FILE *to)
@@ -81,6 +110,11 @@ void options_manual(FILE *to)
                          "its own directory. Do not run these by hand.");
     add_flags(&out);
     add_keys(&out);
+    add_ignored_keys(&out);
+    add_refused_keys(&out);
+    roff_section(&out, "ENVIRONMENT");
+    roff_item(&out, "DOCKER_SERVICE_PREFER_OFFLINE_IMAGE", NULL,
+              "If 1, a task uses the node's image without looking its tag up in the registry.");
     roff_section(&out, "SIGNALS");
     roff_item(&out, "SIGHUP", NULL,
               "Reload daemon.json. A file with an error changes nothing. Changed keys that need a "

@@ -26,10 +26,23 @@ struct option_line {
     const char *key; /* in daemon.json; NULL if it cannot stand there */
     enum kind kind;
     size_t at;
-    const char *help; /* NULL: not listed */
+    const char *default_value; /* as the flag would give it; NULL: the member stays zero */
+    const char *help;          /* NULL for the ignored options of dockerd */
 };
 
 extern const struct option_line option_lines[];
 extern const size_t option_line_count;
+
+/* The help text of `l` with its default, for the caller to free. */
+char *option_description(const struct option_line *l);
+
+/* An option of dockerd that is refused, because ignoring it would drop a protection. */
+struct refused_option {
+    const char *flag;        /* NULL ends the table */
+    const char *harmless[3]; /* values that ask for no more than holds anyway */
+    const char *reason;
+};
+
+extern const struct refused_option refused_options[];
 
 #endif
