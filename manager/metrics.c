@@ -1,4 +1,4 @@
-/* metrics.c - the manager's part of GET /metrics (deploy/metrics.md).
+/* metrics.c - the manager's part of GET /metrics (docs/reference/metrics.md).
  *
  * Each manager tells of its raft and its store. The swarm's numbers are told by the leader alone,
  * so that a sum over all hosts counts nothing twice. No task is looked at: the store counts them

@@ -6,7 +6,7 @@
  *
  * There is no registry: modules keep plain counters, and whoever is asked writes them down. The
  * samples of one metric must follow its metric_begin(), with no other's between them. Every metric
- * is a line of deploy/metrics.md. */
+ * is a line of docs/reference/metrics.md. */
 #ifndef COMMON_METRICS_H
 #define COMMON_METRICS_H
 

@@ -1,5 +1,5 @@
-/* metrics.h - GET /metrics (deploy/metrics.md): on the API's sockets, and on a port that serves
- * nothing else.
+/* metrics.h - GET /metrics (docs/reference/metrics.md): on the API's sockets, and on a port that
+ * serves nothing else.
  *
  *     rest ─► ask the manager ─► containers, a few in each turn
  *          ─► answers, one in each turn ─► rest

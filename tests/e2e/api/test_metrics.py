@@ -74,7 +74,7 @@ def by_part(lab):
 
 
 def test_the_table_is_what_is_served_and_promtool_finds_no_fault(swarm):
-    with open(os.path.join(ROOT, "deploy", "metrics.md"), encoding="utf-8") as f:
+    with open(os.path.join(ROOT, "docs", "reference", "metrics.md"), encoding="utf-8") as f:
         rows = re.findall(r"^\| `(swarm_\w+)` \| (\w+) \| (.*?) ?\| (\w+) \| (.*) \|$", f.read(), re.M)
     tells = {"leader": {"leader", "manager", "host"}, "manager": {"manager", "host"}, "host": {"host"}}
     swarm.api("h3").get("/_ping")
