@@ -1,0 +1,191 @@
+"""Checks of the documentation. Each takes the root of a source tree and returns a list of problems."""
+import ast
+import functools
+import re
+import shlex
+import subprocess
+
+from lib.guides import anchors, broken_links, commands, links, parse
+
+PRODUCT = ("agent/", "cli/", "common/", "manager/", "proto/")
+SOURCE_FILE = r"[\w/.-]+\.(?:c|h|proto)"
+
+
+@functools.cache
+def texts(root):
+    """The text files that git tracks or would add, by path."""
+    listed = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=root,
+                            check=True, text=True, stdout=subprocess.PIPE).stdout
+    found = {name: (root / name).read_bytes() for name in listed.split("\0") if (root / name).is_file()}
+    return {name: data.decode(errors="replace") for name, data in sorted(found.items()) if b"\0" not in data}
+
+
+def pages(root, below=""):
+    return [root / name for name in texts(root) if name.endswith(".md") and name.startswith(below)]
+
+
+def product_sources(root):
+    return {name: text for name, text in texts(root).items()
+            if name.startswith(PRODUCT) and name.endswith((".c", ".h"))}
+
+
+def dead_links(root):
+    return broken_links(root, pages(root))
+
+
+def dead_page_names(root):
+    """Paths of pages in sources, help texts, scripts and prose: from the root, or from the folder of the file."""
+    folders = "|".join({re.escape(name.split("/")[0]) for name in texts(root) if "/" in name})
+    problems = []
+    for name, text in texts(root).items():
+        if name.startswith("tests/docs/"):  # its cases name pages that do not exist
+            continue
+        for path, anchor in re.findall(rf"(?<![\w/.-])((?:{folders})/[\w/.-]+\.md)\b(?:#([\w-]+))?", text):
+            targets = [target for target in (root / path, (root / name).parent / path) if target.is_file()]
+            if not targets or anchor and anchor not in anchors(targets[0]):
+                problems.append(f"{name}: {path}{'#' if anchor else ''}{anchor}")
+    return problems
+
+
+def unlisted_pages(root):
+    listed = {target for _, target, _ in links(root / "docs/README.md")} | {root / "docs/README.md"}
+    return [f"docs/README.md does not link to {page.relative_to(root)}"
+            for page in pages(root, "docs/") if page not in listed]
+
+
+def references_to_sources(root):
+    """The manual states its facts itself. Only the architecture page may name source files."""
+    return [f"{page.relative_to(root)}: {source}"
+            for page in pages(root, "docs/") if page.name != "architecture.md"
+            for source in re.findall(rf"[`(]({SOURCE_FILE})[`)#:]", page.read_text(encoding="utf-8"))]
+
+
+# ---- Labels
+
+
+def label_differences(root):
+    """Compares the label reference with the string literals of the product. One that ends with a dot is a prefix."""
+    key = r"(?:swarm|stack|com\.docker)\.[\w.-]+"
+    in_code = {label for text in product_sources(root).values()
+               if "ROLE_ADMIN" not in text  # the audit log's actions, such as swarm.init, look like labels
+               for label in re.findall(rf'"({key})"', text)}
+    on_page = set(re.findall(rf"^\| `({key})` ", texts(root)["docs/reference/labels.md"], re.MULTILINE))
+
+    def same(literal, label):
+        return label.startswith(literal) if literal.endswith(".") else label == literal
+
+    return sorted([f"{literal} is missing from docs/reference/labels.md" for literal in in_code
+                   if not any(same(literal, label) for label in on_page)] +
+                  [f"{label} is in no source file" for label in on_page
+                   if not any(same(literal, label) for literal in in_code)])
+
+
+# ---- Limits
+
+SIZES = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
+MILLISECONDS = {"ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "days": 86_400_000}
+OPERATORS = {ast.Add: int.__add__, ast.Sub: int.__sub__, ast.Mult: int.__mul__, ast.LShift: int.__lshift__}
+
+
+@functools.cache
+def defines(root):
+    found = {}
+    for path, text in product_sources(root).items():
+        for name, value in re.findall(r"^#define (\w+) +(.*?) *(?:/\*.*)?$", text.replace("\\\n", ""), re.MULTILINE):
+            found.setdefault(name, {})[path] = value
+    return found
+
+
+def constant(root, name, file=""):
+    """The value of an integer #define. `file` picks among several of that name."""
+    found = defines(root).get(name, {})
+    found = {path: value for path, value in found.items() if f"/{path}".endswith(f"/{file}")} or found
+    if len(found) != 1:
+        raise LookupError(f"{name} is defined in {len(found)} files; name the current constant, or write FILE:{name}")
+    (path, text), = found.items()
+
+    def value(node):
+        if isinstance(node, ast.BinOp):
+            return OPERATORS[type(node.op)](value(node.left), value(node.right))
+        return constant(root, node.id, path) if isinstance(node, ast.Name) else node.value
+
+    return value(ast.parse(re.sub(r"\(\w+_t\)|U?INT\d+_C|(?<=\d)[uUlL]+\b", "", text), mode="eval").body)
+
+
+def in_unit_of(name, number, unit):
+    if unit in SIZES:
+        return number * SIZES[unit]
+    per_second = {"S": 1, "MS": 1000, "NS": 10**9}[re.search(r"_(S|MS|NS)(_|$)", name)[1]]
+    return number * MILLISECONDS[unit] * per_second // 1000
+
+
+def wrong_limits(root):
+    """Each figure of the limits page that is followed by `<!-- [FILE:]CONSTANT -->`."""
+    problems = []
+    for number, unit, file, name in re.findall(r"([\d,]+) ?(\w*)<!-- (?:(\S+):)?(\w+) -->",
+                                               texts(root)["docs/limits.md"]):
+        try:
+            if (value := constant(root, name, file)) != in_unit_of(name, int(number.replace(",", "")), unit):
+                problems.append(f"docs/limits.md says {number} {unit}".strip() + f", but {name} is {value}")
+        except LookupError as error:
+            problems.append(f"docs/limits.md: {error}")
+    return problems
+
+
+# ---- Commands
+
+
+def shell_lines(block):
+    with_prompts = [command.text for command in commands(block) if command.host or block.startswith("$ ")]
+    return with_prompts or block.replace("\\\n", "").splitlines()
+
+
+def swarm_commands(line):
+    """The arguments of each `swarm` in a shell line."""
+    lexer = shlex.shlex(line, posix=True, punctuation_chars=True)
+    lexer.whitespace_split = True
+    try:
+        words = list(lexer)
+    except ValueError:  # prose, or a quoted string that continues on the next line
+        return []
+    simple_commands = [[]]
+    for word in words:
+        if word and not word.strip(lexer.punctuation_chars):
+            simple_commands.append([])
+        elif simple_commands[-1] or not re.fullmatch(r"sudo|[A-Z_]+=.*", word):
+            simple_commands[-1].append(word)
+    return [words[1:] for words in simple_commands if len(words) > 1 and words[0] == "swarm"]
+
+
+@functools.cache
+def ask_for_help(swarm, *args):
+    return subprocess.run([swarm, "--host", "unix:///nonexistent", *args], stdin=subprocess.DEVNULL, check=False,
+                          capture_output=True, text=True)
+
+
+def parse_error(swarm, args):
+    """Lets the CLI parse the line with --help behind the command, so that nothing is run."""
+    while args and args[0].startswith("-"):  # global options
+        args = args[2 if args[0] in ("-H", "--host", "--tlscacert", "--tlscert", "--tlskey") else 1:]
+    if not args or args[0] == "help" or not args[0][0].islower():  # a placeholder
+        return None
+    if args[0] == "update":
+        readings = [["container", *args], ["swarm", *args]]
+    elif args[0] == "backup":
+        readings = [args, ["backup", "create", *args[1:]]]
+    else:
+        readings = [args]
+    for words in readings:
+        n = 2 if "\nCommands:\n" in ask_for_help(swarm, words[0], "--help").stdout else 1
+        done = ask_for_help(swarm, *words[:n], "--help", *words[n:])
+        if done.returncode == 0:
+            return None
+    return done.stderr.splitlines()[0]
+
+
+def wrong_commands(root, swarm):
+    """`swarm ...` lines in code blocks that name a command or a flag that does not exist."""
+    return [f"{page.relative_to(root)}: {line.strip()}: {error}"
+            for page in pages(root) for block in parse(page) if block.type in ("code_block", "fence")
+            for line in shell_lines(block.content) for args in swarm_commands(line)
+            if (error := parse_error(swarm, args))]

@@ -1,0 +1,88 @@
+"""Each check reports what is wrong in a small tree, and nothing else."""
+import subprocess
+
+import pytest
+
+import checks
+from lib.lab import ROOT
+
+
+@pytest.fixture
+def tree(tmp_path):
+    def make(files):
+        subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
+        for name, text in {"README.md": "", **files}.items():
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name).write_text(text)
+        return tmp_path
+    return make
+
+
+def test_a_link_needs_its_file_and_its_heading(tree):
+    root = tree({"docs/a.md": "# The `x` flag\n## Twice\n## Twice\n```\n# Comment\n[no](link.md)\n```\n",
+                 "README.md": "[a](docs/a.md#the-x-flag) [a](docs/a.md#twice-1) [a](docs) [a](https://example.com/x)\n"
+                              "[a](docs/b.md) [a](docs/a.md#comment) [a](#nowhere)\n"})
+    assert checks.dead_links(root) == ["README.md: docs/b.md", "README.md: docs/a.md#comment", "README.md: #nowhere"]
+
+
+def test_a_page_that_a_source_names_exists(tree):
+    root = tree({"docs/a.md": "# A\n", "cli/x.c": '/* docs/a.md#a, docs/a.md#b */ "see docs/gone.md."'})
+    assert checks.dead_page_names(root) == ["cli/x.c: docs/a.md#b", "cli/x.c: docs/gone.md"]
+
+
+def test_the_index_lists_every_page(tree):
+    root = tree({"docs/README.md": "[a](a.md)", "docs/a.md": "[b](reference/b.md)", "docs/reference/b.md": ""})
+    assert checks.unlisted_pages(root) == ["docs/README.md does not link to docs/reference/b.md"]
+
+
+def test_the_manual_sends_nobody_into_the_sources(tree):
+    root = tree({"docs/a.md": "See `store.h`, [this](../cli/x.c) and `nginx.conf`.", "docs/architecture.md": "`x.h`"})
+    assert checks.references_to_sources(root) == ["docs/a.md: store.h", "docs/a.md: ../cli/x.c"]
+
+
+def test_labels_are_compared_both_ways(tree):
+    root = tree({"manager/x.c": '"swarm.known" "swarm.new" "swarm.port."',
+                 "docs/reference/labels.md": "| `swarm.known` |\n| `swarm.old` |\n| `swarm.port.PORT.listen` |\n"})
+    assert checks.label_differences(root) == ["swarm.new is missing from docs/reference/labels.md",
+                                              "swarm.old is in no source file"]
+
+
+def test_a_limit_equals_its_constant(tree):
+    root = tree({"cli/x.h": "#define BYTES_MAX ((size_t)4u << 20) /* why */\n#define WAIT_MS (60 * UNIT)\n"
+                            "#define UNIT 1000\n",
+                 "cli/y.c": "#define UNIT 7\n",
+                 "docs/limits.md": "4 MiB<!-- BYTES_MAX --> 1 min<!-- WAIT_MS --> 7<!-- y.c:UNIT -->\n"
+                                   "5 s<!-- WAIT_MS --> 1<!-- GONE -->\n"})
+    wrong, gone = checks.wrong_limits(root)
+    assert wrong == "docs/limits.md says 5 s, but WAIT_MS is 60000"
+    assert "GONE is defined in 0 files" in gone
+
+
+def test_commands_and_flags_exist(tree, programs):
+    good = ["swarm service create --name web busybox sh --its-own-flag  # --comment", "swarm update --autolock",
+            "swarm -H tcp://h1:2376 node ls | sort --unique", "swarm backup --passphrase-file p out", "swarm COMMAND"]
+    bad = ["swarm service explode web", "echo x | sudo swarm secret create --colour x -", "swarm frobnicate"]
+    root = tree({"README.md": "".join(f"    {line}\n" for line in good + bad) +
+                 "\n```console\nh1$ swarm node ls \\\n  --colour\nswarm is not a command here\n```\n"})
+    found = [problem.split(": ")[1] for problem in checks.wrong_commands(root, programs / "swarm")]
+    assert found == [*bad, "swarm node ls   --colour"]
+
+
+def test_make_reference_reports_a_stale_page_and_rewrites_it(tmp_path, programs):
+    def make_reference(*args):
+        return subprocess.run([f"{ROOT}/deploy/make-reference", "--bin", programs, "--docs", tmp_path, *args],
+                              check=False, capture_output=True, text=True)
+
+    page = tmp_path / "a.md"
+    page.write_text(stale := "before\n<!-- generated: daemon-settings -->\nold\n<!-- end -->\nafter\n")
+    done = make_reference("--check")
+    assert (done.returncode, page.read_text()) == (1, stale)
+    assert "run deploy/make-reference" in done.stdout
+
+    assert make_reference().returncode == make_reference("--check").returncode == 0
+    lines = page.read_text().splitlines()
+    assert (lines[0], lines[-1]) == ("before", "after") and "old" not in lines
+    assert any(line.startswith("| `log-level` | `-l, --log-level` | string | `info` | yes | ") for line in lines)
+
+    page.write_text("<!-- generated: daemon-settings -->\n")
+    assert "not closed" in make_reference().stderr
