@@ -1,7 +1,6 @@
-/* http_internal.h - the insides of the HTTP server, for http_server.c, http_conn.c, http_reply.c.
+/* http_internal.h - the insides of the HTTP server, for http_server.c, http_reply.c, http_proxy.c.
  *
- *     http_server.c   the server: its connections, its end
- *     http_conn.c     a connection: from bytes to requests, when to read, time outs
+ *     http_server.c   the server and its connections: from bytes to requests, time outs
  *     http_reply.c    what a handler calls: answers, hijack, bodies */
 #ifndef COMMON_HTTP_INTERNAL_H
 #define COMMON_HTTP_INTERNAL_H
@@ -77,22 +76,13 @@ struct conn {
 
 #define REQUEST_OF(r) CONTAINER_OF((struct http_request *)(r), struct request, pub)
 
-/* http_conn.c */
-struct conn *conn_new(struct http_server *srv, struct stream *s);
-void conn_advance(struct conn *c);     /* does what can be done now; may free `c` */
-void conn_end_soon(struct conn *c);    /* at once, or after the answer to the request in hand */
-void request_abort(struct request *q); /* tells the handler, soon and once */
-void request_free(struct request *q);
-void request_on_tell(struct defer *d);
+/* http_server.c */
+void conn_advance(struct conn *c); /* does what can be done now; may free `c` */
 
 /* http_reply.c */
 void request_tell_observer(struct request *q, int status, const void *body, size_t n);
 /* An error of the server's own, for a request that no handler owns, or none at all (q NULL); the
  * connection ends after it. */
 void conn_refuse(struct conn *c, int status, const char *message);
-
-/* http_server.c */
-void server_conn_gone(struct http_server *srv);
-void server_orphan_gone(struct http_server *srv);
 
 #endif

@@ -1,8 +1,7 @@
 /* stream_internal.h - the insides of a stream, for stream*.c and listener.c only.
  *
  *     stream_connect.c   how a stream comes to be: resolving, connecting, adopting, accepting
- *     stream.c           its states and its end; what the owner calls; stream_advance()
- *     stream_io.c        bytes: the write queue, reading, and the way through TLS */
+ *     stream.c           its states, its bytes and its end; stream_advance() */
 #ifndef COMMON_STREAM_INTERNAL_H
 #define COMMON_STREAM_INTERNAL_H
 
@@ -103,17 +102,6 @@ void stream_connected(struct stream *s);
 /* Does all that can be done now. The only place that calls the owner. From the loop only. */
 void stream_advance(struct stream *s);
 void stream_begin_close(struct stream *s, int rv, const char *why);
-void stream_begin_linger(struct stream *s, int rv, const char *why);
 void stream_fail_uv(struct stream *s, int uv_error, const char *what);
-
-/* stream_io.c */
-void stream_update_reading(struct stream *s);
-void stream_flush_early(struct stream *s);
-void stream_flush_tls(struct stream *s); /* moves the session's output to the write queue */
-/* Sends what waits, then the half-close if one is wanted. */
-void stream_update_writing(struct stream *s);
-/* Calls on_data() and on_eof() while there is something to tell and the owner wants it. */
-void stream_deliver(struct stream *s);
-void stream_drop_output(struct stream *s);
 
 #endif

@@ -1,4 +1,4 @@
-/* http_conn_test.c - tests common/http/http_conn.c and http_server.c: how connections end, and what
+/* http_conn_test.c - tests common/http/http_server.c: how connections end, and what
  * becomes of the request in hand. */
 #include "tests/unit/common/http/http_fixture.h"
 

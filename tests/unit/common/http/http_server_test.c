@@ -1,4 +1,4 @@
-/* http_server_test.c - tests common/http/http_server.c, http_conn.c, http_reply.c and http_parse.c;
+/* http_server_test.c - tests common/http/http_server.c, http_reply.c and http_parse.c;
  * how connections end is in http_conn_test.c */
 #include "common/http/http_server.h"
 
