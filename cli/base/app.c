@@ -102,6 +102,12 @@ void app_report(const struct app *a, const struct err *e)
     }
 }
 
+void app_print_line(struct app *a, const char *text)
+{
+    app_print_escaped(a->out, text);
+    (void)fputc('\n', a->out);
+}
+
 char *app_escaped(const char *s)
 {
     struct buf b = {0};

@@ -6,6 +6,7 @@
 
 #include "cli/base/app.h"
 #include "cli/flags/opt.h"
+#include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/template/template.h"
@@ -228,6 +229,12 @@ int format_rows(struct app *a, const struct opts *o, bool quiet, const struct co
     if (strncmp(format, "table ", 6) == 0)
         return print_template(a, format + 6 + strspn(format + 6, " "), true, columns, rows, e);
     return print_template(a, format, false, columns, rows, e);
+}
+
+int format_by_spec_name(const void *pa, const void *pb)
+{
+    return strverscmp(spec_text(*(json_t *const *)pa, "Spec.Name"),
+                      spec_text(*(json_t *const *)pb, "Spec.Name"));
 }
 
 json_t *format_sorted(const json_t *objects, int (*compare)(const void *, const void *))

@@ -38,6 +38,8 @@ int format_rows(struct app *a, const struct opts *o, bool quiet, const struct co
 
 /* A new array of the same objects, in the order that `compare` gives two json_t *const *. */
 json_t *format_sorted(const json_t *objects, int (*compare)(const void *, const void *));
+/* A `compare`: by Spec.Name, with numbers in natural order. */
+int format_by_spec_name(const void *pa, const void *pb);
 
 /* Prints API objects: a pretty JSON array, or each one through --format. */
 int format_objects(struct app *a, const struct opts *o, const json_t *objects, struct err *e);

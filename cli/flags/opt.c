@@ -157,6 +157,12 @@ const char *opts_text(const struct opts *o, const char *name)
     return text != NULL ? text : f->def;
 }
 
+const char *opts_text_or_empty(const struct opts *o, const char *name)
+{
+    const char *s = opts_text(o, name);
+    return s != NULL ? s : "";
+}
+
 const char *opts_next(const struct opts *o, const char *name, size_t *it)
 {
     const struct flag *f = must_find(o, name);

@@ -46,6 +46,7 @@ void opts_done(struct opts *o);
 bool opts_is_set(const struct opts *o, const char *name);
 bool opts_switch(const struct opts *o, const char *name);      /* false when unset */
 const char *opts_text(const struct opts *o, const char *name); /* the last one given; or default */
+const char *opts_text_or_empty(const struct opts *o, const char *name); /* "" instead of NULL */
 /* Iterates over a list: `size_t it = 0; while ((v = opts_next(o, "env", &it)) != NULL)`. */
 const char *opts_next(const struct opts *o, const char *name, size_t *it);
 bool opts_has_flag(const struct opts *o, const char *name); /* one of the tables has it */

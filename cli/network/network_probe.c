@@ -18,18 +18,13 @@ static const struct column columns[] = {
     {0},
 };
 
-static long long number_at(const json_t *object, const char *key)
-{
-    return (long long)json_integer_value(json_get(object, key));
-}
-
 static json_t *way_row(const json_t *way)
 {
     json_t *row = json_object();
-    long long us = number_at(way, "RoundTripMicros");
+    long long us = spec_number(way, "RoundTripMicros");
     CLEANUP(freep)
-    char *arrived = xasprintf("%lld/%lld", number_at(way, "Arrived"), number_at(way, "Sent"));
-    CLEANUP(freep) char *bytes = xasprintf("%lld", number_at(way, "Bytes"));
+    char *arrived = xasprintf("%lld/%lld", spec_number(way, "Arrived"), spec_number(way, "Sent"));
+    CLEANUP(freep) char *bytes = xasprintf("%lld", spec_number(way, "Bytes"));
     CLEANUP(freep) char *trip = us == 0 ? xstrdup("-") : xasprintf("%.2f ms", (double)us / 1000);
     row_set(row, "From", spec_text(way, "From"));
     row_set(row, "To", spec_text(way, "To"));
@@ -65,7 +60,7 @@ static void print_summary(struct app *a, const json_t *answer, const char *netwo
     size_t i;
     json_t *way;
     long long shortest = 0, longest = 0, bytes_min = 0;
-    if (number_at(answer, "Measured") == 0 && json_array_size(json_get(answer, "Silent")) == 0) {
+    if (spec_number(answer, "Measured") == 0 && json_array_size(json_get(answer, "Silent")) == 0) {
         CLEANUP(freep)
         char *line = network == NULL
                          ? xstrdup("Nothing to measure: the swarm has one node.\n")
@@ -76,14 +71,14 @@ static void print_summary(struct app *a, const json_t *answer, const char *netwo
         return;
     }
     json_array_foreach(json_get(answer, "Ways"), i, way) {
-        long long us = number_at(way, "RoundTripMicros");
+        long long us = spec_number(way, "RoundTripMicros");
         shortest = us > 0 && (shortest == 0 || us < shortest) ? us : shortest;
         longest = us > longest ? us : longest;
-        long long bytes = number_at(way, "Bytes");
+        long long bytes = spec_number(way, "Bytes");
         bytes_min = bytes > 0 && (bytes_min == 0 || bytes < bytes_min) ? bytes : bytes_min;
     }
-    (void)fprintf(a->out, "Ways measured: %lld, wrong: %lld.", number_at(answer, "Measured"),
-                  number_at(answer, "Wrong"));
+    (void)fprintf(a->out, "Ways measured: %lld, wrong: %lld.", spec_number(answer, "Measured"),
+                  spec_number(answer, "Wrong"));
     if (longest > 0)
         (void)fprintf(a->out, " Round trips: %.2f to %.2f ms.", (double)shortest / 1000,
                       (double)longest / 1000);

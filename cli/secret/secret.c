@@ -118,12 +118,6 @@ static json_t *row_of(const json_t *object)
     return row;
 }
 
-static int compare_names(const void *pa, const void *pb)
-{
-    return strverscmp(spec_text(*(json_t *const *)pa, "Spec.Name"),
-                      spec_text(*(json_t *const *)pb, "Spec.Name"));
-}
-
 static int ls(struct app *a, const struct opts *o, const struct noun *noun, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *objects = NULL, *rows = json_array();
@@ -132,7 +126,7 @@ static int ls(struct app *a, const struct opts *o, const struct noun *noun, stru
     int rv = app_get_list(a, &q, o, &objects, e);
     if (rv < 0)
         return rv;
-    CLEANUP(json_decrefp) json_t *in_order = format_sorted(objects, compare_names);
+    CLEANUP(json_decrefp) json_t *in_order = format_sorted(objects, format_by_spec_name);
     size_t i;
     json_t *object;
     json_array_foreach(in_order, i, object)

@@ -17,11 +17,6 @@
 
 #define ID_SHOWN 12
 
-static long long number_at(const json_t *object, const char *path)
-{
-    return json_integer_value(spec_get(object, path));
-}
-
 /* ---- ls ---- */
 
 static const struct column columns[] = {
@@ -49,17 +44,17 @@ static const char *mode_text(const json_t *service)
 
 static char *replicas_text(const json_t *service)
 {
-    long long max = number_at(service, "Spec.TaskTemplate.Placement.MaxReplicas");
-    long long completed = number_at(service, "ServiceStatus.CompletedTasks");
+    long long max = spec_number(service, "Spec.TaskTemplate.Placement.MaxReplicas");
+    long long completed = spec_number(service, "ServiceStatus.CompletedTasks");
     struct buf b = {0};
-    buf_addf(&b, "%lld/%lld", number_at(service, "ServiceStatus.RunningTasks"),
-             number_at(service, "ServiceStatus.DesiredTasks"));
+    buf_addf(&b, "%lld/%lld", spec_number(service, "ServiceStatus.RunningTasks"),
+             spec_number(service, "ServiceStatus.DesiredTasks"));
     if (spec_get(service, "Spec.Mode.ReplicatedJob") != NULL)
         buf_addf(&b, " (%lld/%lld completed)", completed,
-                 number_at(service, "Spec.Mode.ReplicatedJob.TotalCompletions"));
+                 spec_number(service, "Spec.Mode.ReplicatedJob.TotalCompletions"));
     else if (spec_get(service, "Spec.Mode.GlobalJob") != NULL)
         buf_addf(&b, " (%lld/%lld completed)", completed,
-                 completed + number_at(service, "ServiceStatus.DesiredTasks"));
+                 completed + spec_number(service, "ServiceStatus.DesiredTasks"));
     if (max > 0)
         buf_addf(&b, " (max %lld per node)", max);
     return buf_steal_str(&b);
@@ -73,8 +68,8 @@ static char *ports_text(const json_t *service)
     json_array_foreach(spec_get(service, "Endpoint.Ports"), i, p) {
         if (strcmp(spec_text(p, "PublishMode"), "host") == 0)
             continue;
-        buf_addf(&b, "%s*:%lld->%lld/%s", b.len > 0 ? ", " : "", number_at(p, "PublishedPort"),
-                 number_at(p, "TargetPort"), spec_text(p, "Protocol"));
+        buf_addf(&b, "%s*:%lld->%lld/%s", b.len > 0 ? ", " : "", spec_number(p, "PublishedPort"),
+                 spec_number(p, "TargetPort"), spec_text(p, "Protocol"));
     }
     return buf_steal_str(&b);
 }
@@ -97,16 +92,10 @@ static json_t *service_row(const json_t *service)
     return row;
 }
 
-static int compare_names(const void *pa, const void *pb)
-{
-    return strverscmp(spec_text(*(json_t *const *)pa, "Spec.Name"),
-                      spec_text(*(json_t *const *)pb, "Spec.Name"));
-}
-
 int service_print_list(struct app *a, const struct opts *o, const json_t *services, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *rows = json_array();
-    CLEANUP(json_decrefp) json_t *in_order = format_sorted(services, compare_names);
+    CLEANUP(json_decrefp) json_t *in_order = format_sorted(services, format_by_spec_name);
     size_t i;
     json_t *s;
     json_array_foreach(in_order, i, s)

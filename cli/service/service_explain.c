@@ -14,11 +14,6 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 
-static long long number_at(const json_t *object, const char *key)
-{
-    return (long long)json_integer_value(json_get(object, key));
-}
-
 /* "no: needs 2.00 CPUs, 0.50 are free; drained" */
 static char *one_more(const json_t *node)
 {
@@ -39,12 +34,12 @@ static char *one_more(const json_t *node)
 static json_t *node_row(const json_t *node)
 {
     json_t *row = json_object();
-    long long memory = number_at(node, "FreeMemoryBytes");
+    long long memory = spec_number(node, "FreeMemoryBytes");
     const char *name = spec_text(node, "Hostname");
-    CLEANUP(freep) char *tasks = xasprintf("%lld", number_at(node, "Tasks"));
-    CLEANUP(freep) char *all = xasprintf("%lld", number_at(node, "AllTasks"));
+    CLEANUP(freep) char *tasks = xasprintf("%lld", spec_number(node, "Tasks"));
+    CLEANUP(freep) char *all = xasprintf("%lld", spec_number(node, "AllTasks"));
     CLEANUP(freep)
-    char *cpus = xasprintf("%.2f", (double)number_at(node, "FreeNanoCPUs") / 1e9);
+    char *cpus = xasprintf("%.2f", (double)spec_number(node, "FreeNanoCPUs") / 1e9);
     CLEANUP(freep) char *free_memory = units_memory_text(memory > 0 ? memory : 0);
     CLEANUP(freep) char *more = one_more(node);
     row_set(row, "Node", name[0] != '\0' ? name : spec_text(node, "ID"));
@@ -92,7 +87,7 @@ static void print_task(struct app *a, const char *indent, const json_t *answer, 
     if (is_global)
         buf_adds(&line, node);
     else
-        buf_addf(&line, "%lld", number_at(task, "Slot"));
+        buf_addf(&line, "%lld", spec_number(task, "Slot"));
     buf_addf(&line, " is %s", spec_text(task, "State"));
     if (!is_global && node[0] != '\0')
         buf_addf(&line, " on %s", node);
@@ -106,7 +101,7 @@ static void print_story(struct app *a, const json_t *answer)
 {
     size_t i;
     json_t *task;
-    long long wanted = number_at(answer, "Wanted"), running = number_at(answer, "Running");
+    long long wanted = spec_number(answer, "Wanted"), running = spec_number(answer, "Running");
     const char *name = spec_text(answer, "Name");
     const json_t *waiting = json_get(answer, "Waiting");
     long long more = wanted - running - (long long)json_array_size(waiting);
@@ -128,15 +123,15 @@ static void print_counts(struct app *a, const json_t *answer)
 {
     size_t i;
     json_t *count;
-    long long all = number_at(answer, "NodesInAll"),
+    long long all = spec_number(answer, "NodesInAll"),
               shown = (long long)json_array_size(json_get(answer, "Nodes"));
     if (all <= shown)
         return;
     (void)fprintf(a->out, "and %lld more (--node shows one). Of all %lld, %lld would take it",
-                  all - shown, all, number_at(answer, "Takers"));
+                  all - shown, all, spec_number(answer, "Takers"));
     json_array_foreach(json_get(answer, "Refused"), i, count)
         (void)fprintf(a->out, "%s %s %lld", i == 0 ? "; refused for" : ",",
-                      spec_text(count, "Filter"), number_at(count, "Nodes"));
+                      spec_text(count, "Filter"), spec_number(count, "Nodes"));
     (void)fputc('\n', a->out);
 }
 

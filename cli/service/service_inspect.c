@@ -96,11 +96,6 @@ static const struct sheet_line endpoint[] = {
 };
 /* clang-format on */
 
-static long long number_at(const json_t *object, const char *key)
-{
-    return (long long)json_integer_value(json_get(object, key));
-}
-
 /* A line that is told apart from its neighbours by what stands in it, not by a path. */
 static void print_item(const struct app *a, const char *title, const char *text)
 {
@@ -128,8 +123,8 @@ static void print_ulimits(const struct app *a, const json_t *service)
     json_t *u;
     json_array_foreach(spec_get(service, C "Ulimits"), i, u) {
         CLEANUP(freep)
-        char *text = xasprintf("%s: %lld:%lld", spec_text(u, "Name"), number_at(u, "Soft"),
-                               number_at(u, "Hard"));
+        char *text = xasprintf("%s: %lld:%lld", spec_text(u, "Name"), spec_number(u, "Soft"),
+                               spec_number(u, "Hard"));
         print_item(a, i == 0 ? "Ulimits:\n " : " ", text);
     }
 }
@@ -201,9 +196,9 @@ static void print_ports(const struct app *a, const json_t *service)
     json_array_foreach(spec_get(service, "Endpoint.Ports"), i, p) {
         const char *protocol = spec_text(p, "Protocol"), *mode = spec_text(p, "PublishMode");
         (void)fprintf(a->out, "%s PublishedPort = %lld\n", i == 0 ? "Ports:\n" : "",
-                      number_at(p, "PublishedPort"));
+                      spec_number(p, "PublishedPort"));
         print_item(a, "  Protocol = ", protocol[0] != '\0' ? protocol : "tcp");
-        (void)fprintf(a->out, "  TargetPort = %lld\n", number_at(p, "TargetPort"));
+        (void)fprintf(a->out, "  TargetPort = %lld\n", spec_number(p, "TargetPort"));
         print_item(a, "  PublishMode = ", mode[0] != '\0' ? mode : "ingress");
     }
 }

@@ -48,6 +48,11 @@ const char *spec_text(const json_t *root, const char *path)
     return s != NULL ? s : "";
 }
 
+long long spec_number(const json_t *root, const char *path)
+{
+    return json_integer_value(spec_get(root, path));
+}
+
 bool spec_says(const json_t *root, const char *path, const char *word)
 {
     return strcmp(spec_text(root, path), word) == 0;

@@ -15,6 +15,7 @@
 void spec_set(json_t *root, const char *path, json_t *value);
 json_t *spec_get(const json_t *root, const char *path);      /* NULL if absent; borrowed */
 const char *spec_text(const json_t *root, const char *path); /* "" if absent or no string */
+long long spec_number(const json_t *root, const char *path); /* 0 if absent or no integer */
 json_t *spec_object(json_t *root, const char *path);         /* made if absent; borrowed */
 json_t *spec_array(json_t *root, const char *path);          /* made if absent; borrowed */
 void spec_remove(json_t *root, const char *path);

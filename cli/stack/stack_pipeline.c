@@ -4,7 +4,6 @@
 #include <ctype.h>
 #include <poll.h>
 #include <sys/signalfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cli/base/app.h"
@@ -38,13 +37,6 @@ const struct flag pipeline_flags[] = {
     {0},
 };
 /* clang-format on */
-
-int64_t pipeline_now_ms(void)
-{
-    struct timespec ts;
-    clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 int pipeline_end_with(struct pipeline *p, int exit_code, const char *result)
 {
@@ -187,7 +179,7 @@ static int ask_turn(struct pipeline *p, json_t **ret, struct err *e)
     CLEANUP(query_done) struct query q;
     query_init(&q, "/swarm.v1/stacks/%s/turn", p->stack);
     query_add(&q, "id", p->turn);
-    p->renewed_ms = pipeline_now_ms();
+    p->renewed_ms = app_monotonic_ms();
     int rv = client_json(p->a->client, "POST", query_path(&q), NULL, ret, e);
     if (rv == ERR_NOT_FOUND) /* lost just then */
         rv = client_json(p->a->client, "POST", query_path(&q), NULL, ret, e);
@@ -202,7 +194,7 @@ static int ask_turn(struct pipeline *p, json_t **ret, struct err *e)
 static bool is_renewal_due(const struct pipeline *p)
 {
     int64_t every_ms = p->lease_ms / 5 < RENEW_MS_MAX ? p->lease_ms / 5 : RENEW_MS_MAX;
-    return p->turn != NULL && pipeline_now_ms() - p->renewed_ms >= every_ms;
+    return p->turn != NULL && app_monotonic_ms() - p->renewed_ms >= every_ms;
 }
 
 int pipeline_renew(struct pipeline *p, struct err *e)
@@ -215,7 +207,7 @@ int pipeline_renew(struct pipeline *p, struct err *e)
 static int rest(struct pipeline *p, struct err *e)
 {
     struct pollfd fd = {.fd = p->signal_fd, .events = POLLIN};
-    if (p->deadline_ms >= 0 && pipeline_now_ms() >= p->deadline_ms)
+    if (p->deadline_ms >= 0 && app_monotonic_ms() >= p->deadline_ms)
         return err_set(e, ERR_TIMEOUT, "the time that --timeout gave is over");
     return poll(&fd, 1, POLL_MS) > 0 ? err_set(e, ERR_CANCELED, "interrupted") : 0;
 }
@@ -258,7 +250,7 @@ int pipeline_take_turn(struct pipeline *p, struct err *e)
     if (p->history == NULL)
         return 0;
     query_init(&q, "/swarm.v1/stacks/%s/turns", p->stack);
-    p->renewed_ms = pipeline_now_ms();
+    p->renewed_ms = app_monotonic_ms();
     if (pipeline_call(p, "POST", &q, body, NULL, &turn, e) < 0)
         return e->code;
     p->turn = xstrdup(spec_text(turn, "ID"));
@@ -332,7 +324,7 @@ static void say_summary(struct pipeline *p, const char *error)
     CLEANUP(freep) char *whole = error != NULL ? utf8_mend(error) : NULL;
     json_t *summary =
         json_pack("{ss si sf ss*}", "Outcome", p->result, "ExitCode", p->exit_code, "Seconds",
-                  (double)(pipeline_now_ms() - p->began_ms) / 1000, "Message", whole);
+                  (double)(app_monotonic_ms() - p->began_ms) / 1000, "Message", whole);
     if (p->a->is_rerun)
         json_object_set_new(summary, "Repeated", json_true());
     json_object_update(summary, p->summary);
@@ -346,7 +338,7 @@ int pipeline_run(struct app *a, const struct opts *o,
                          .o = o,
                          .json = opts_switch(o, "json"),
                          .summary = json_object(),
-                         .began_ms = pipeline_now_ms(),
+                         .began_ms = app_monotonic_ms(),
                          .deadline_ms = -1,
                          .signal_fd = -1};
     int rv = conclude(&p, read_flags(&p, e) < 0 ? e->code : work(&p, e), e);

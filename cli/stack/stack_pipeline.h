@@ -67,7 +67,6 @@ int pipeline_renew(struct pipeline *p, struct err *e);
 int pipeline_pause(struct pipeline *p, struct err *e);
 /* Is it an error that ends by itself, as while a leader is elected? */
 bool pipeline_may_retry(int rv);
-int64_t pipeline_now_ms(void); /* monotonic */
 
 /* A request in the turn, if there is one; ends `take`. `body`, `auth` and `ret` may be NULL. */
 int pipeline_call(struct pipeline *p, const char *method, struct query *take, const json_t *body,

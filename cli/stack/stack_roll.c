@@ -270,7 +270,7 @@ static void judge(struct roll *r, struct step *s, const json_t *service, const j
      * the update may be that of a pipeline which wanted the same, and was superseded. */
     bool was_rolled_back = json_get(s->o, "Spec") == NULL && is_rollback(json_get(s->o, "There"));
     enum progress_verdict verdict =
-        progress_step(&s->progress, pipeline_now_ms(), service, tasks, nodes, was_rolled_back);
+        progress_step(&s->progress, app_monotonic_ms(), service, tasks, nodes, was_rolled_back);
     if (verdict == PROGRESS_WAIT && never)
         verdict = judge_unrestarted(&s->progress, service);
     if (!is_quiet(r))
@@ -317,7 +317,7 @@ static bool is_over(const struct roll *r)
 
 static int advance(struct roll *r, struct err *e)
 {
-    for (int64_t heard_ms = pipeline_now_ms();;) {
+    for (int64_t heard_ms = app_monotonic_ms();;) {
         if (release(r, e) < 0)
             return e->code;
         if (is_over(r))
@@ -326,8 +326,8 @@ static int advance(struct roll *r, struct err *e)
             return e->code;
         int rv = look(r, e);
         if (rv == 0)
-            heard_ms = pipeline_now_ms();
-        else if (!pipeline_may_retry(rv) || pipeline_now_ms() - heard_ms > SILENT_MS_MAX)
+            heard_ms = app_monotonic_ms();
+        else if (!pipeline_may_retry(rv) || app_monotonic_ms() - heard_ms > SILENT_MS_MAX)
             return rv;
     }
 }

@@ -79,7 +79,7 @@ static int await_task(struct pipeline *p, const char *id, bool to_its_end, json_
     CLEANUP(query_done) struct query q;
     query_init(&q, "/tasks", NULL);
     query_filter(&q, "service", id);
-    for (int64_t placed_ms = pipeline_now_ms();;) {
+    for (int64_t placed_ms = app_monotonic_ms();;) {
         CLEANUP(json_decrefp) json_t *tasks = NULL;
         if (app_get(p->a, query_path(&q), &tasks, e) < 0)
             return e->code;
@@ -93,8 +93,8 @@ static int await_task(struct pipeline *p, const char *id, bool to_its_end, json_
             return 0;
         }
         if (strcmp(state, "pending") != 0 || why[0] == '\0')
-            placed_ms = pipeline_now_ms();
-        if (pipeline_now_ms() - placed_ms > PROGRESS_PLACEMENT_MS)
+            placed_ms = app_monotonic_ms();
+        if (app_monotonic_ms() - placed_ms > PROGRESS_PLACEMENT_MS)
             return err_set(e, ERR_UNKNOWN, "%s", why);
         if (pipeline_pause(p, e) < 0)
             return e->code;

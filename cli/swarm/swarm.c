@@ -174,15 +174,9 @@ static json_t *empty_spec(void)
                      "TaskDefaults", "EncryptionConfig", "AutoLockManagers", 0);
 }
 
-static const char *text_or_empty(const struct opts *o, const char *flag)
-{
-    const char *s = opts_text(o, flag);
-    return s != NULL ? s : "";
-}
-
 static int check_availability(const struct opts *o, struct err *e)
 {
-    const char *s = text_or_empty(o, "availability");
+    const char *s = opts_text_or_empty(o, "availability");
     if (s[0] == '\0' || strcmp(s, "active") == 0 || strcmp(s, "pause") == 0 ||
         strcmp(s, "drain") == 0)
         return 0;
@@ -212,13 +206,14 @@ static int init_body(const struct opts *o, json_t **ret, struct err *e)
     while ((pool = opts_next(o, "default-addr-pool", &it)) != NULL)
         json_array_append_new(pools, json_string(pool));
     bool keeps_listen = opts_switch(o, "force-new-cluster") && !opts_is_set(o, "listen-addr");
-    *ret = json_pack(
-        "{ss ss ss sI sb sO sb ss so sI}", "ListenAddr",
-        keeps_listen ? "" : opts_text(o, "listen-addr"), "AdvertiseAddr",
-        text_or_empty(o, "advertise-addr"), "DataPathAddr", text_or_empty(o, "data-path-addr"),
-        "DataPathPort", (json_int_t)port, "ForceNewCluster", opts_switch(o, "force-new-cluster"),
-        "Spec", spec, "AutoLockManagers", opts_switch(o, "autolock"), "Availability",
-        text_or_empty(o, "availability"), "DefaultAddrPool", pools, "SubnetSize", (json_int_t)mask);
+    *ret = json_pack("{ss ss ss sI sb sO sb ss so sI}", "ListenAddr",
+                     keeps_listen ? "" : opts_text(o, "listen-addr"), "AdvertiseAddr",
+                     opts_text_or_empty(o, "advertise-addr"), "DataPathAddr",
+                     opts_text_or_empty(o, "data-path-addr"), "DataPathPort", (json_int_t)port,
+                     "ForceNewCluster", opts_switch(o, "force-new-cluster"), "Spec", spec,
+                     "AutoLockManagers", opts_switch(o, "autolock"), "Availability",
+                     opts_text_or_empty(o, "availability"), "DefaultAddrPool", pools, "SubnetSize",
+                     (json_int_t)mask);
     if (*ret != NULL && opts_switch(o, "discard-damaged-log"))
         json_object_set_new(*ret, "DiscardDamagedLog", json_true());
     return *ret != NULL ? 0 : err_set(e, ERR_INVALID, "an option is not UTF-8");
@@ -259,10 +254,11 @@ static int swarm_join(struct app *a, const struct opts *o, struct err *e)
         return ERR_INVALID;
     CLEANUP(json_decrefp) json_t *info = NULL;
     CLEANUP(json_decrefp)
-    json_t *body = json_pack("{ss ss ss s[s] ss ss}", "ListenAddr", opts_text(o, "listen-addr"),
-                             "AdvertiseAddr", text_or_empty(o, "advertise-addr"), "DataPathAddr",
-                             text_or_empty(o, "data-path-addr"), "RemoteAddrs", o->args[0],
-                             "JoinToken", token, "Availability", text_or_empty(o, "availability"));
+    json_t *body =
+        json_pack("{ss ss ss s[s] ss ss}", "ListenAddr", opts_text(o, "listen-addr"),
+                  "AdvertiseAddr", opts_text_or_empty(o, "advertise-addr"), "DataPathAddr",
+                  opts_text_or_empty(o, "data-path-addr"), "RemoteAddrs", o->args[0], "JoinToken",
+                  token, "Availability", opts_text_or_empty(o, "availability"));
     if (body == NULL)
         return err_set(e, ERR_INVALID, "an option is not UTF-8");
     int rv = client_json(a->client, "POST", "/swarm/join", body, NULL, e);

@@ -19,20 +19,14 @@ static const struct flag rejoin_own[] = {
 };
 const struct flag *const swarm_rejoin_flags[] = {rejoin_own, NULL};
 
-static const char *text_of(const struct opts *o, const char *flag)
-{
-    const char *text = opts_text(o, flag);
-    return text != NULL ? text : "";
-}
-
 int swarm_rejoin(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
     CLEANUP(json_decrefp)
-    json_t *body =
-        json_pack("{ss ss ss ss}", "RemoteAddr", o->n_args > 0 ? o->args[0] : "", "AdvertiseAddr",
-                  text_of(o, "advertise-addr"), "ListenAddr", text_of(o, "listen-addr"),
-                  "DataPathAddr", text_of(o, "data-path-addr"));
+    json_t *body = json_pack("{ss ss ss ss}", "RemoteAddr", o->n_args > 0 ? o->args[0] : "",
+                             "AdvertiseAddr", opts_text_or_empty(o, "advertise-addr"), "ListenAddr",
+                             opts_text_or_empty(o, "listen-addr"), "DataPathAddr",
+                             opts_text_or_empty(o, "data-path-addr"));
     if (body == NULL)
         return err_set(e, ERR_INVALID, "an option is not UTF-8");
     int rv = client_json(a->client, "POST", "/swarm.v1/rejoin", body, &answer, e);

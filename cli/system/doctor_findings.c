@@ -44,11 +44,6 @@ void doctor_add_host(json_t *findings, const char *node, const json_t *of_host)
         add_of_host(findings, node, f);
 }
 
-static long long number_at(const json_t *object, const char *path)
-{
-    return (long long)json_integer_value(spec_get(object, path));
-}
-
 static bool is_set(const json_t *object, const char *path)
 {
     return json_is_true(spec_get(object, path));
@@ -186,7 +181,7 @@ void doctor_judge_hosts(json_t *findings, const json_t *nodes, const json_t *hos
             continue;
         }
         answered++;
-        clocks_agree &= judge_clock(findings, hostname_of(one), number_at(host, "ClockOffsetMs"));
+        clocks_agree &= judge_clock(findings, hostname_of(one), spec_number(host, "ClockOffsetMs"));
         bool is_self = strcmp(spec_text(one, "ID"), self) == 0;
         if (!is_self)
             doctor_add_host(findings, hostname_of(one), json_get(host, "Findings"));
@@ -210,8 +205,8 @@ static void judge_way(json_t *findings, const json_t *way, long long port)
     char *remedy = NULL;
     if (is_of_size)
         remedy = xasprintf("on %s: ip link set INTERFACE mtu %lld", spec_text(way, "From"),
-                           number_at(way, "Bytes"));
-    else if (number_at(way, "Arrived") == 0)
+                           spec_number(way, "Bytes"));
+    else if (spec_number(way, "Arrived") == 0)
         remedy = xasprintf("allow %lld/udp between the nodes, in the provider's firewall too; with "
                            "ufw: ufw allow proto udp from NODE_IP to any port %lld",
                            port, port);
@@ -226,11 +221,11 @@ static void judge_way(json_t *findings, const json_t *way, long long port)
 void doctor_judge_data_path(json_t *findings, const json_t *probe, long long port)
 {
     size_t i;
-    long long shown = 0, bytes_min = 0, wrong = number_at(probe, "Wrong");
+    long long shown = 0, bytes_min = 0, wrong = spec_number(probe, "Wrong");
     json_t *way;
     json_array_foreach(json_get(probe, "Ways"), i, way) {
-        if (i == 0 || number_at(way, "Bytes") < bytes_min)
-            bytes_min = number_at(way, "Bytes");
+        if (i == 0 || spec_number(way, "Bytes") < bytes_min)
+            bytes_min = spec_number(way, "Bytes");
         if (spec_text(way, "Problem")[0] != '\0' && shown < WAYS_SHOWN_MAX) {
             judge_way(findings, way, port);
             shown++;
@@ -245,7 +240,7 @@ void doctor_judge_data_path(json_t *findings, const json_t *probe, long long por
                                          "on that node: swarm doctor"},
                    "was not measured: %s", spec_text(way, "Why"));
     }
-    if (wrong == 0 && number_at(probe, "Measured") > 0)
+    if (wrong == 0 && spec_number(probe, "Measured") > 0)
         doctor_add(findings, (struct finding_head){"", "data path", "ok", ""},
                    "%lld/udp passes between the nodes, in packets of up to %lld bytes", port,
                    bytes_min);
@@ -272,7 +267,7 @@ void doctor_judge_backups(json_t *findings, const json_t *backups, int64_t now_n
 {
     size_t i, before = json_array_size(findings);
     json_t *manager;
-    int64_t interval_ns = number_at(backups, "Schedule.Interval");
+    int64_t interval_ns = spec_number(backups, "Schedule.Interval");
     if (interval_ns <= 0) {
         doctor_add(findings,
                    (struct finding_head){"", "backups", "warning",

@@ -74,12 +74,6 @@ int volume_find_copy(struct app *a, const char *volume, const char *node, const 
     return 0;
 }
 
-static void print_line(struct app *a, const char *text)
-{
-    app_print_escaped(a->out, text);
-    (void)fputc('\n', a->out);
-}
-
 /* ---- create, inspect ---- */
 
 static int add_pairs(json_t *body, const char *member, const struct opts *o, const char *flag,
@@ -105,7 +99,7 @@ static int volume_create(struct app *a, const struct opts *o, struct err *e)
         return e->code;
     int rv = client_json(a->client, "POST", "/volumes/create", body, &answer, e);
     if (rv == 0)
-        print_line(a, spec_text(answer, "Name"));
+        app_print_line(a, spec_text(answer, "Name"));
     return rv;
 }
 
@@ -137,7 +131,7 @@ static int rm_one(struct app *a, const struct opts *o, const char *arg, struct e
         return app_remove(a, "/volumes/%s", arg, opts_switch(o, "force"), e);
     int rv = remove_from_node(a, arg, opts_text(o, "node"), NULL, e);
     if (rv == 0)
-        print_line(a, arg);
+        app_print_line(a, arg);
     return rv == ERR_NOT_FOUND && opts_switch(o, "force") ? 0 : rv;
 }
 
@@ -178,7 +172,7 @@ static int prune_superseded(struct app *a, const struct opts *o, struct err *e)
         CLEANUP(freep)
         char *line = xasprintf("%s on %s", spec_text(row, "Name"), spec_text(row, "Node"));
         (void)fputs(removed++ == 0 ? "Deleted Volumes:\n" : "", a->out);
-        print_line(a, line);
+        app_print_line(a, line);
         json_int_t size = json_integer_value(json_get(row, "Size"));
         bytes += size > 0 && size < INT64_MAX - bytes ? size : 0;
     }
@@ -212,7 +206,7 @@ static int volume_prune(struct app *a, const struct opts *o, struct err *e)
     json_t *name, *deleted = json_get(answer, "VolumesDeleted");
     json_array_foreach(deleted, i, name) {
         (void)fputs(i == 0 ? "Deleted Volumes:\n" : "", a->out);
-        print_line(a, json_is_string(name) ? json_string_value(name) : "?");
+        app_print_line(a, json_is_string(name) ? json_string_value(name) : "?");
     }
     print_reclaimed(a, json_array_size(deleted),
                     json_integer_value(json_get(answer, "SpaceReclaimed")));

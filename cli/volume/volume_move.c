@@ -100,12 +100,6 @@ static int wait_for_move(struct app *a, const struct opts *o, const char *from, 
     }
 }
 
-static void print_name(struct app *a, const char *name)
-{
-    app_print_escaped(a->out, name);
-    (void)fputc('\n', a->out);
-}
-
 int volume_move(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *source = NULL, *target = NULL;
@@ -120,7 +114,7 @@ int volume_move(struct app *a, const struct opts *o, struct err *e)
     if (rv == 0 && !opts_switch(o, "detach") && strcmp(from, to) != 0)
         rv = wait_for_move(a, o, from, to, e);
     if (rv == 0)
-        print_name(a, name);
+        app_print_line(a, name);
     return rv;
 }
 
@@ -129,6 +123,6 @@ int volume_release(struct app *a, const struct opts *o, struct err *e)
     int rv = post(a, "/swarm.v1/volumes/%s/release", o->args[0], opts_text(o, "from"),
                   opts_text(o, "to"), false, e);
     if (rv == 0)
-        print_name(a, o->args[0]);
+        app_print_line(a, o->args[0]);
     return rv;
 }
