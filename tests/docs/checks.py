@@ -38,7 +38,7 @@ def dead_page_names(root):
     folders = "|".join({re.escape(name.split("/")[0]) for name in texts(root) if "/" in name})
     problems = []
     for name, text in texts(root).items():
-        if name.startswith("tests/docs/"):  # its cases name pages that do not exist
+        if name.startswith(("tests/docs/", "tests/tidy_test.py")):  # their cases name pages that do not exist
             continue
         for path, anchor in re.findall(rf"(?<![\w/.-])((?:{folders})/[\w/.-]+\.md)\b(?:#([\w-]+))?", text):
             targets = [target for target in (root / path, (root / name).parent / path) if target.is_file()]
@@ -58,6 +58,14 @@ def references_to_sources(root):
     return [f"{page.relative_to(root)}: {source}"
             for page in pages(root, "docs/") if page.name != "architecture.md"
             for source in re.findall(rf"[`(]({SOURCE_FILE})[`)#:]", page.read_text(encoding="utf-8"))]
+
+
+def source_map_differences(root):
+    """The architecture page lists the top folders, and those directly below agent/ and manager/."""
+    in_tree = {match[0] for name in texts(root) if (match := re.match(r"(agent|manager)/[\w-]+/|\w+/", name))}
+    on_page = set(re.findall(r"^\| `(\S+/)` ", texts(root)["docs/architecture.md"], re.MULTILINE))
+    return [f"{folder} is {'missing from' if folder in in_tree else 'gone, but listed in'} docs/architecture.md"
+            for folder in sorted(in_tree ^ on_page)]
 
 
 # ---- Labels
@@ -122,7 +130,7 @@ def in_unit_of(name, number, unit):
 def wrong_limits(root):
     """Each figure of the limits page that is followed by `<!-- [FILE:]CONSTANT -->`."""
     problems = []
-    for number, unit, file, name in re.findall(r"([\d,]+) ?(\w*)<!-- (?:(\S+):)?(\w+) -->",
+    for number, unit, file, name in re.findall(r"(\d[\d,]*) ?(\w*)<!-- (?:(\S+):)?(\w+) -->",
                                                texts(root)["docs/limits.md"]):
         try:
             if (value := constant(root, name, file)) != in_unit_of(name, int(number.replace(",", "")), unit):

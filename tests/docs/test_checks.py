@@ -40,6 +40,13 @@ def test_the_manual_sends_nobody_into_the_sources(tree):
     assert checks.references_to_sources(root) == ["docs/a.md: store.h", "docs/a.md: ../cli/x.c"]
 
 
+def test_the_source_map_is_compared_both_ways(tree):
+    root = tree({"agent/a.c": "", "agent/new/deep/a.c": "", "cli/new/a.c": "",
+                 "docs/architecture.md": "| `agent/` |\n| `agent/old/` |\n| `cli/` |\n| `docs/` |\n"})
+    assert checks.source_map_differences(root) == ["agent/new/ is missing from docs/architecture.md",
+                                                   "agent/old/ is gone, but listed in docs/architecture.md"]
+
+
 def test_labels_are_compared_both_ways(tree):
     root = tree({"manager/x.c": '"swarm.known" "swarm.new" "swarm.port."',
                  "docs/reference/labels.md": "| `swarm.known` |\n| `swarm.old` |\n| `swarm.port.PORT.listen` |\n"})

@@ -14,7 +14,8 @@ def expect_none(problems):
 
 
 @pytest.mark.parametrize("check", [checks.dead_links, checks.dead_page_names, checks.unlisted_pages,
-                                   checks.references_to_sources, checks.label_differences, checks.wrong_limits])
+                                   checks.references_to_sources, checks.source_map_differences,
+                                   checks.label_differences, checks.wrong_limits])
 def test_the_pages_have_no(check):
     expect_none(check(ROOT))
 
