@@ -1,5 +1,6 @@
 /* used_ports.h - the ports of this host that no service can be published on, as the leader is told
- * them: those of its programs (network/listeners.h) and those of its standalone containers. */
+ * them: those of its programs (network/ports/listeners.h) and those of its standalone containers.
+ */
 #ifndef AGENT_USED_PORTS_H
 #define AGENT_USED_PORTS_H
 

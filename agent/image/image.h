@@ -71,7 +71,8 @@ struct image_store_options {
     const char *certs_dir;  /* <host:port>/ with *.crt, client.cert, client.key; NULL: none */
     image_in_use_fn in_use; /* NULL: nothing is in use */
     void *in_use_arg;
-    json_t *limits; /* overrides of swarm-image's limits (fetch/job.h), borrowed; NULL: none */
+    json_t *limits; /* overrides of swarm-image's limits (agent/swarm-image/job/job.h), borrowed;
+                       NULL: none */
     bool prefers_offline; /* no tag of a local image needs a lookup */
 };
 

@@ -1,7 +1,7 @@
 /* job.h - one swarm-image process: started, listened to, ended.
  *
  *     swarm-image VERB     3: the job (JSON, then closed)   0: an archive, in or out; or nothing
- *                          1: JSON lines back (fetch/out.h) 2: our stderr
+ *                          1: JSON lines back (agent/swarm-image/job/out.h) 2: our stderr
  *
  * job.h knows processes and lines; what they mean is request.c's. */
 #ifndef AGENT_IMAGE_JOB_H

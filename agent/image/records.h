@@ -59,8 +59,8 @@ int records_parse(struct records *ret, const json_t *j, records_config_fn load_c
 void records_damaged_digests(const struct records *r, void (*each)(void *arg, const char *digest),
                              void *arg);
 
-/* An image out of swarm-image's {"image":...} (fetch/assemble.h) or out of images.json, which have
- * the same members. */
+/* An image out of swarm-image's {"image":...} (agent/swarm-image/layers/assemble.h) or out of
+ * images.json, which have the same members. */
 int image_from_json(struct image **ret, const json_t *j, records_config_fn load_config, void *arg,
                     struct err *e);
 void image_free(struct image *image);

@@ -2,7 +2,7 @@
  * records.
  *
  * A selection is an array of {"id","manifest","layers": [blobs, lowest first],"tags":
- * [normalised]}, each image once: what swarm-image is told (fetch/job.h). */
+ * [normalised]}, each image once: what swarm-image is told (agent/swarm-image/job/job.h). */
 #ifndef AGENT_IMAGE_SELECTION_H
 #define AGENT_IMAGE_SELECTION_H
 

@@ -1,5 +1,6 @@
 /* visit.h - swarm-image at a container's files, or at a Dockerfile's: cp, export, diff, commit,
- * build. What the verbs want in `details` and what they answer is told in fetch/verbs.h. */
+ * build. What the verbs want in `details` and what they answer is told in
+ * agent/swarm-image/commands/verbs.h. */
 #ifndef AGENT_IMAGE_VISIT_H
 #define AGENT_IMAGE_VISIT_H
 
@@ -31,7 +32,8 @@ struct image_visit_args {
 struct image_visit_ops {
     image_bytes_cb bytes;       /* STAT, GET, EXPORT, DIFF: the answer, piece by piece */
     void (*drained)(void *arg); /* PUT, BUILD: as for image_feed() */
-    void (*line)(void *arg, const char *key, const json_t *value); /* others of fetch/out.h */
+    void (*line)(void *arg, const char *key,
+                 const json_t *value); /* others of agent/swarm-image/job/out.h */
     /* Once, when the process has ended, and a new image is on disk: {"id"}. The visit is gone. */
     image_result_cb done;
 };

@@ -49,7 +49,7 @@ void assignments_done(struct assignments *a);
 
 /* This task of the node was created, changed or removed. */
 void assignments_mark(struct assignments *a, struct id task);
-/* The same, and its spec has other secrets or configs now (store/renewal.h). */
+/* The same, and its spec has other secrets or configs now (store/change/renewal.h). */
 void assignments_mark_renewed(struct assignments *a, struct id task);
 bool assignments_pending(const struct assignments *a);
 

@@ -30,7 +30,7 @@ struct host {
     struct id id;
     bool is_known; /* the store has it */
     bool is_down;
-    bool is_lost, is_out_of_service; /* store/node_status.h */
+    bool is_lost, is_out_of_service; /* store/rules/node_status.h */
     bool is_there;                   /* says the store: ready, or silent for a moment */
     struct ip ip;             /* where others send packets for what runs there; none: nowhere */
     uint32_t ingress_address; /* 0: none */

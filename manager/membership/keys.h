@@ -21,8 +21,8 @@
  * A leader that ends half-way leaves a key that seals nothing; the next finds the cause in the
  * store (a holder that is no manager) and makes one of its own.
  *
- * The unlock key (api/autolock.h) goes to the same hosts in the same message: when the store has
- * another one, they are told.
+ * The unlock key (api/swarm/autolock.h) goes to the same hosts in the same message: when the store
+ * has another one, they are told.
  *
  * Lives as long as the manager; leads (keys_lead) as long as it does. On the loop. */
 #ifndef MANAGER_KEYS_H

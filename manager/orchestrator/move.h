@@ -24,8 +24,8 @@ bool move_starts_first(const struct service *svc, const struct task *t, enum nod
 int64_t move_end_ns(const struct service *svc, const struct node *from,
                     const struct task *successor);
 
-/* A task that may stay is moved too if somebody asks (store/relocation.h). Its successor is waited
- * for as long, but then it is the successor that goes; at once, if an update begins. */
+/* A task that may stay is moved too if somebody asks (store/rules/relocation.h). Its successor is
+ * waited for as long, but then it is the successor that goes; at once, if an update begins. */
 bool move_is_asked_for(const struct service *svc, const struct task *old,
                        const struct task *successor);
 int64_t move_given_up_ns(const struct service *svc, const struct task *successor);

@@ -29,7 +29,7 @@ struct adoption {
 };
 
 /* Adds to `c` what is needed, up to CHANGE_BYTES_GOOD. Repeat until it adds nothing. `on_dropped`
- * is called for each dropped task. Only during the grace period (store/recovery.h). */
+ * is called for each dropped task. Only during the grace period (store/rules/recovery.h). */
 struct adoption
 adoption_decide(const struct store *s, struct id node, const RunningTasks *report, Change *c,
                 void (*on_dropped)(void *arg, const RunningTask *t, const char *why), void *arg);

@@ -1,5 +1,5 @@
 /* returns.h - receives the nodes that return after a restore, and ends the grace period
- * (store/recovery.h) when all are back or its time is over.
+ * (store/rules/recovery.h) when all are back or its time is over.
  *
  * Lives as long as the manager, and acts while that leads. A new leader starts the time anew. */
 #ifndef MANAGER_RECOVERY_RETURNS_H

@@ -1,4 +1,4 @@
-/* homes.h - placing a task that has local volumes (store/volume_record.h).
+/* homes.h - placing a task that has local volumes (store/volumes/volume_record.h).
  *
  *     its slot is bound to a node that takes it        -> there
  *     ... that is down, or has no room                 -> it waits

@@ -7,7 +7,8 @@
 #include "agent/network/firewall/firewall.h"
 #include "common/ip.h"
 
-/* The bridges of swarm networks and of local networks (overlay/ifname.h), as iptables patterns. */
+/* The bridges of swarm networks and of local networks (overlay/vxlan/ifname.h), as iptables
+ * patterns. */
 #define TRAFFIC_OVERLAY_BRIDGES "sob+"
 #define TRAFFIC_LOCAL_BRIDGES   "slb+"
 

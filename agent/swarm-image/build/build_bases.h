@@ -2,8 +2,8 @@
  *
  * They come from our store, and what is not there is pulled into it first, as any pull is: buildah
  * never meets a registry or a password. */
-#ifndef AGENT_IMAGE_FETCH_BUILD_BASES_H
-#define AGENT_IMAGE_FETCH_BUILD_BASES_H
+#ifndef AGENT_SWARM_IMAGE_BUILD_BASES_H
+#define AGENT_SWARM_IMAGE_BUILD_BASES_H
 
 #include "agent/swarm-image/job/job.h"
 

@@ -4,8 +4,8 @@
  * outlives the keeper. That is tidiness, not a sandbox: with chroot isolation a RUN is the host's
  * root on the host's network. The job's directory is BUILDAH_HOME to it: names of images are made
  * of such paths, and a data root may have any characters. */
-#ifndef AGENT_IMAGE_FETCH_BUILDAH_H
-#define AGENT_IMAGE_FETCH_BUILDAH_H
+#ifndef AGENT_SWARM_IMAGE_BUILDAH_H
+#define AGENT_SWARM_IMAGE_BUILDAH_H
 
 #include "agent/swarm-image/job/job.h"
 

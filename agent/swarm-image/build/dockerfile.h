@@ -1,7 +1,7 @@
 /* dockerfile.h - which images a Dockerfile stands on. That is all we read of one: the rest is
  * buildah's. Pure. */
-#ifndef AGENT_IMAGE_FETCH_DOCKERFILE_H
-#define AGENT_IMAGE_FETCH_DOCKERFILE_H
+#ifndef AGENT_SWARM_IMAGE_DOCKERFILE_H
+#define AGENT_SWARM_IMAGE_DOCKERFILE_H
 
 #include <jansson.h>
 

@@ -1,7 +1,7 @@
 /* verbs.h - what swarm-image can be asked to do. Each verb reads a job, speaks through out.h, and
  * returns 0 or an error that main() reports. */
-#ifndef AGENT_IMAGE_FETCH_VERBS_H
-#define AGENT_IMAGE_FETCH_VERBS_H
+#ifndef AGENT_SWARM_IMAGE_VERBS_H
+#define AGENT_SWARM_IMAGE_VERBS_H
 
 #include "agent/swarm-image/job/job.h"
 

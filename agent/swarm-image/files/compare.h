@@ -4,8 +4,8 @@
  * looking is worth it. So none of overlayfs's marks needs to be understood: whiteouts, opaque and
  * redirected directories and copies of metadata alone all come out as what they mean. What the
  * runtime puts into every container (/dev, /proc, /sys, the three files of /etc) is no change. */
-#ifndef AGENT_IMAGE_FETCH_COMPARE_H
-#define AGENT_IMAGE_FETCH_COMPARE_H
+#ifndef AGENT_SWARM_IMAGE_COMPARE_H
+#define AGENT_SWARM_IMAGE_COMPARE_H
 
 #include <sys/stat.h>
 

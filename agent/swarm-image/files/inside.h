@@ -11,8 +11,8 @@
  * makes it its root, and enters the user namespace. So whatever the container renames or links
  * meanwhile, and whatever an archive says, there is nothing of the host that a path could name;
  * and ids are the container's own without anybody counting. Then it is confined: SANDBOX_INSIDE. */
-#ifndef AGENT_IMAGE_FETCH_INSIDE_H
-#define AGENT_IMAGE_FETCH_INSIDE_H
+#ifndef AGENT_SWARM_IMAGE_INSIDE_H
+#define AGENT_SWARM_IMAGE_INSIDE_H
 
 #include <sys/types.h>
 

@@ -4,8 +4,8 @@
  * meanwhile is left out; a file that shrinks is filled up with zeros, one that grows is cut. Left
  * out, too: sockets, what lies in the kernel's own file systems (/proc, /sys), and the extended
  * attributes that untar.h would not take. Of a device only the numbers are read. */
-#ifndef AGENT_IMAGE_FETCH_PACK_H
-#define AGENT_IMAGE_FETCH_PACK_H
+#ifndef AGENT_SWARM_IMAGE_PACK_H
+#define AGENT_SWARM_IMAGE_PACK_H
 
 #include <sys/stat.h>
 

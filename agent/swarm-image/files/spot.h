@@ -2,8 +2,8 @@
  *
  * As in Docker: ".." is taken away before anything is looked up; links on the way are followed, and
  * the last one only if "/" or "/." stands behind it. */
-#ifndef AGENT_IMAGE_FETCH_SPOT_H
-#define AGENT_IMAGE_FETCH_SPOT_H
+#ifndef AGENT_SWARM_IMAGE_SPOT_H
+#define AGENT_SWARM_IMAGE_SPOT_H
 
 #include <jansson.h>
 #include <sys/stat.h>

@@ -4,8 +4,8 @@
  * resolved from the tree's root descriptor with openat2(RESOLVE_IN_ROOT), once, and then acted upon
  * by parent descriptor and one plain name. Overlayfs's rules are known here: what a whiteout is,
  * and that a directory which takes the place of one must hide what lies below it. */
-#ifndef AGENT_IMAGE_FETCH_TREE_H
-#define AGENT_IMAGE_FETCH_TREE_H
+#ifndef AGENT_SWARM_IMAGE_TREE_H
+#define AGENT_SWARM_IMAGE_TREE_H
 
 #include <stdbool.h>
 #include <sys/stat.h>

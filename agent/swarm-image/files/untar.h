@@ -10,8 +10,8 @@
  * Follows OCI image-spec layer.md. Left out, and counted: device nodes, sockets, extended
  * attributes other than user.* and security.capability (a layer has no say in trusted.overlay.*).
  * The whole stream is read, also what stands behind the archive's end: its digest covers it. */
-#ifndef AGENT_IMAGE_FETCH_UNTAR_H
-#define AGENT_IMAGE_FETCH_UNTAR_H
+#ifndef AGENT_SWARM_IMAGE_UNTAR_H
+#define AGENT_SWARM_IMAGE_UNTAR_H
 
 #include <stdbool.h>
 #include <sys/types.h>

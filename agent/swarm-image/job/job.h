@@ -14,8 +14,8 @@
  *      "mount_from": "library/other"}   push: a repository there that may have the layers
  *
  * Secrets come this way only: never in arguments or the environment. */
-#ifndef AGENT_IMAGE_FETCH_JOB_H
-#define AGENT_IMAGE_FETCH_JOB_H
+#ifndef AGENT_SWARM_IMAGE_JOB_H
+#define AGENT_SWARM_IMAGE_JOB_H
 
 #include <jansson.h>
 #include <stdbool.h>

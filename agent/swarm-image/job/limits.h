@@ -1,6 +1,6 @@
 /* limits.h - how much a stranger may make us do: carried in a job, with these defaults. */
-#ifndef AGENT_IMAGE_FETCH_LIMITS_H
-#define AGENT_IMAGE_FETCH_LIMITS_H
+#ifndef AGENT_SWARM_IMAGE_LIMITS_H
+#define AGENT_SWARM_IMAGE_LIMITS_H
 
 #include <stdint.h>
 

@@ -6,8 +6,8 @@
  *     {"pushed":{...}}                     a registry has taken an image (see verbs.h)
  *     {"result":{...}}                     the verb's answer; then exit 0
  *     {"error":{"code":-4,"message":""}}   enum err_code and a sentence; then exit 1 */
-#ifndef AGENT_IMAGE_FETCH_OUT_H
-#define AGENT_IMAGE_FETCH_OUT_H
+#ifndef AGENT_SWARM_IMAGE_OUT_H
+#define AGENT_SWARM_IMAGE_OUT_H
 
 #include <jansson.h>
 #include <stdint.h>

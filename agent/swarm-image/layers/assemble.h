@@ -5,8 +5,8 @@
  *
  * Three blobs are fetched at a time, as many layers unpacked as there are processors (at most
  * three); a layer gets its place only after those below it have. */
-#ifndef AGENT_IMAGE_FETCH_ASSEMBLE_H
-#define AGENT_IMAGE_FETCH_ASSEMBLE_H
+#ifndef AGENT_SWARM_IMAGE_ASSEMBLE_H
+#define AGENT_SWARM_IMAGE_ASSEMBLE_H
 
 #include <jansson.h>
 

@@ -2,8 +2,8 @@
  *
  * A blob gets its name only after its bytes have been hashed by the keeper. Whoever finds one under
  * its name may believe it, up to what the disk did to it. */
-#ifndef AGENT_IMAGE_FETCH_BLOBS_H
-#define AGENT_IMAGE_FETCH_BLOBS_H
+#ifndef AGENT_SWARM_IMAGE_BLOBS_H
+#define AGENT_SWARM_IMAGE_BLOBS_H
 
 #include "agent/image/digest.h"
 #include "agent/swarm-image/job/job.h"

@@ -4,8 +4,8 @@
  * on failure a sentence to descriptor 5. What the bytes are is told by their first ones: gzip,
  * zstd, xz, bzip2, or nothing of these: then they are copied as they are. One layer of compression
  * only; a zstd window of more than 128 MiB is refused by the library's default. */
-#ifndef AGENT_IMAGE_FETCH_INFLATE_H
-#define AGENT_IMAGE_FETCH_INFLATE_H
+#ifndef AGENT_SWARM_IMAGE_INFLATE_H
+#define AGENT_SWARM_IMAGE_INFLATE_H
 
 #define INFLATE_IN_FD    3
 #define INFLATE_OUT_FD   4

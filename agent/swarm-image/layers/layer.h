@@ -7,8 +7,8 @@
  * layer.json: {"diff_id","parent" (chain id),"blob","blob_size","size","entries","opaque_root"}.
  * opaque_root: nothing of the layers below is to be seen. Overlayfs heeds its opaque mark on any
  * directory but the root, hence whoever lists layers stops after such a one. */
-#ifndef AGENT_IMAGE_FETCH_LAYER_H
-#define AGENT_IMAGE_FETCH_LAYER_H
+#ifndef AGENT_SWARM_IMAGE_LAYER_H
+#define AGENT_SWARM_IMAGE_LAYER_H
 
 #include <jansson.h>
 #include <stdbool.h>

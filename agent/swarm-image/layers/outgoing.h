@@ -6,8 +6,8 @@
  * the same blobs give the same manifest. A layer that is packed anew for that is kept so, and
  * announced:
  * {"repacked":{"chain","blob","blob_size"}}. */
-#ifndef AGENT_IMAGE_FETCH_OUTGOING_H
-#define AGENT_IMAGE_FETCH_OUTGOING_H
+#ifndef AGENT_SWARM_IMAGE_OUTGOING_H
+#define AGENT_SWARM_IMAGE_OUTGOING_H
 
 #include <jansson.h>
 

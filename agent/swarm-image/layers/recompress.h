@@ -5,8 +5,8 @@
  *
  * The keeper alone says that what goes out is what the config promises. The same tar gives the same
  * blob: no time is written into it. */
-#ifndef AGENT_IMAGE_FETCH_RECOMPRESS_H
-#define AGENT_IMAGE_FETCH_RECOMPRESS_H
+#ifndef AGENT_SWARM_IMAGE_RECOMPRESS_H
+#define AGENT_SWARM_IMAGE_RECOMPRESS_H
 
 #include "agent/image/manifest.h"
 #include "agent/swarm-image/job/job.h"

@@ -5,8 +5,8 @@
  * The bytes pass through the keeper between the two children, so that neither the one that
  * decompresses nor the one that makes files could lie about what was unpacked, even if a crafted
  * layer took it over. Never blocks: unpack_step() does what can be done now. */
-#ifndef AGENT_IMAGE_FETCH_UNPACK_H
-#define AGENT_IMAGE_FETCH_UNPACK_H
+#ifndef AGENT_SWARM_IMAGE_UNPACK_H
+#define AGENT_SWARM_IMAGE_UNPACK_H
 
 #include <poll.h>
 #include <stdbool.h>

@@ -1,7 +1,7 @@
 /* challenge.h - what a registry wants to see before it answers: WWW-Authenticate, and the words of
  * its refusals. Pure functions over foreign text (RFC 9110 11.6.1; Distribution "token" spec). */
-#ifndef AGENT_IMAGE_FETCH_CHALLENGE_H
-#define AGENT_IMAGE_FETCH_CHALLENGE_H
+#ifndef AGENT_SWARM_IMAGE_CHALLENGE_H
+#define AGENT_SWARM_IMAGE_CHALLENGE_H
 
 #include <stdbool.h>
 #include <stddef.h>

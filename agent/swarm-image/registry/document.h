@@ -1,6 +1,6 @@
 /* document.h - gets a manifest or a config from the registry, whole, bounded and checked. */
-#ifndef AGENT_IMAGE_FETCH_DOCUMENT_H
-#define AGENT_IMAGE_FETCH_DOCUMENT_H
+#ifndef AGENT_SWARM_IMAGE_DOCUMENT_H
+#define AGENT_SWARM_IMAGE_DOCUMENT_H
 
 #include "agent/swarm-image/registry/fetcher.h"
 #include "common/buf.h"

@@ -5,8 +5,8 @@
  * and loopback): there HTTPS unverified, then plain HTTP. Certificates of one's own lie in
  * <certs_dir>/<host[:port]>/: *.crt are authorities besides the system's, client.cert and
  * client.key are shown to the registry. */
-#ifndef AGENT_IMAGE_FETCH_ENDPOINT_H
-#define AGENT_IMAGE_FETCH_ENDPOINT_H
+#ifndef AGENT_SWARM_IMAGE_ENDPOINT_H
+#define AGENT_SWARM_IMAGE_ENDPOINT_H
 
 #include <stdbool.h>
 

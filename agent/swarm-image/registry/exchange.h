@@ -1,8 +1,8 @@
 /* exchange.h - one question to the registry that a job is for, and its answer; credentials are got
  * as they are asked for. For questions that change something there (push) or nothing (login); what
  * comes from there in bulk is transfer.h's. Blocks. */
-#ifndef AGENT_IMAGE_FETCH_EXCHANGE_H
-#define AGENT_IMAGE_FETCH_EXCHANGE_H
+#ifndef AGENT_SWARM_IMAGE_EXCHANGE_H
+#define AGENT_SWARM_IMAGE_EXCHANGE_H
 
 #include <curl/curl.h>
 

@@ -1,6 +1,6 @@
 /* fetch_child.h - the fetcher's own side, over libcurl, in SANDBOX_FETCH. See fetcher.h. */
-#ifndef AGENT_IMAGE_FETCH_FETCH_CHILD_H
-#define AGENT_IMAGE_FETCH_FETCH_CHILD_H
+#ifndef AGENT_SWARM_IMAGE_FETCH_CHILD_H
+#define AGENT_SWARM_IMAGE_FETCH_CHILD_H
 
 #include "agent/swarm-image/registry/endpoint.h"
 #include "agent/swarm-image/registry/fetcher.h"

@@ -4,8 +4,8 @@
  * into; or, in a push, the file to send. The fetcher answers with events. It checks nothing: the
  * keeper hashes what it gets, and the registry what it is sent. All
  * messages are structs over a SOCK_SEQPACKET socket pair between two halves of one program. */
-#ifndef AGENT_IMAGE_FETCH_FETCHER_H
-#define AGENT_IMAGE_FETCH_FETCHER_H
+#ifndef AGENT_SWARM_IMAGE_FETCHER_H
+#define AGENT_SWARM_IMAGE_FETCHER_H
 
 #include <stdint.h>
 #include <sys/types.h>

@@ -1,8 +1,8 @@
 /* http.h - one HTTP request over libcurl, with the same manners every time: limits on redirects,
  * connect time, stalls and header size; certificates of the endpoint; no cookies, no compression,
  * no credentials carried to another host. */
-#ifndef AGENT_IMAGE_FETCH_HTTP_H
-#define AGENT_IMAGE_FETCH_HTTP_H
+#ifndef AGENT_SWARM_IMAGE_HTTP_H
+#define AGENT_SWARM_IMAGE_HTTP_H
 
 #include <curl/curl.h>
 #include <stdbool.h>

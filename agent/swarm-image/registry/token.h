@@ -1,8 +1,8 @@
 /* token.h - gets a bearer token for one repository, or for a login (Distribution "token" and
  * "oauth2" specifications). The scope asked for is always our own repository's, whatever the
  * registry's challenge says: a hostile one must not make us fetch a token for something else. */
-#ifndef AGENT_IMAGE_FETCH_TOKEN_H
-#define AGENT_IMAGE_FETCH_TOKEN_H
+#ifndef AGENT_SWARM_IMAGE_TOKEN_H
+#define AGENT_SWARM_IMAGE_TOKEN_H
 
 #include "agent/swarm-image/registry/challenge.h"
 #include "agent/swarm-image/registry/endpoint.h"

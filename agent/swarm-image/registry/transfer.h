@@ -4,8 +4,8 @@
  *          ^                               |-> AGAIN at `not_before_ms`, resumed by Range
  *          |                               |-> CHALLENGED (401): get credentials, begin again
  *          +-------------------------------+-> FAILED */
-#ifndef AGENT_IMAGE_FETCH_TRANSFER_H
-#define AGENT_IMAGE_FETCH_TRANSFER_H
+#ifndef AGENT_SWARM_IMAGE_TRANSFER_H
+#define AGENT_SWARM_IMAGE_TRANSFER_H
 
 #include "agent/swarm-image/registry/challenge.h"
 #include "agent/swarm-image/registry/fetcher.h"

@@ -16,8 +16,8 @@
  *
  * A child dies with its keeper. If any step of the confinement fails, the child ends before it has
  * read a byte. */
-#ifndef AGENT_IMAGE_FETCH_SANDBOX_H
-#define AGENT_IMAGE_FETCH_SANDBOX_H
+#ifndef AGENT_SWARM_IMAGE_SANDBOX_H
+#define AGENT_SWARM_IMAGE_SANDBOX_H
 
 #include <stddef.h>
 #include <stdint.h>
