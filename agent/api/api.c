@@ -4,13 +4,18 @@
 #include <assert.h>
 #include <string.h>
 
+#include "agent/api/access/admit.h"
 #include "agent/api/access/audit.h"
 #include "agent/api/access/remote.h"
+#include "agent/api/events/events.h"
+#include "agent/api/exec/exec.h"
+#include "agent/api/handlers.h"
 #include "agent/api/metrics/metrics.h"
 #include "agent/api/proxy/manager_ask.h"
-#include "agent/api/request/context.h"
-#include "agent/api/route.h"
+#include "agent/api/proxy/proxy.h"
+#include "agent/api/request/reply.h"
 #include "common/api/api_version.h"
+#include "common/api/routes.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -49,15 +54,11 @@ struct api *api_new(const struct api_options *o)
 
 /* ---- sockets ---- */
 
-void api_add(struct api *a, struct stream *s)
-{
-    http_server_add(a->server, s);
-}
-
 static void on_accept(struct listener *ln, void *arg, struct stream *s)
 {
+    struct api *a = arg;
     (void)ln;
-    api_add(arg, s);
+    http_server_add(a->server, s);
 }
 
 static void listening(struct api *a, struct listener *ln)
@@ -109,16 +110,10 @@ static const struct route *find(struct http_request *r, char **ret_name)
         api_reply_err(r, &e);
         return NULL;
     }
-    const struct route *route = route_find(r->method, path, ret_name);
+    const struct route *route = route_find_in_swarmd(r->method, path, ret_name);
     if (route == NULL)
         http_reply_error(r, 404, "page not found");
-    else if (route->kind == ROUTE_LATER)
-        http_reply_error(r, 501, route->why);
-    else
-        return route;
-    freep(ret_name);
-    *ret_name = NULL;
-    return NULL;
+    return route;
 }
 
 /* Below admin only the swarm's networks are made and removed, never one of this host. */
@@ -137,12 +132,12 @@ static void on_head(struct http_request *r, void *arg)
     const struct route *route = api_admit(a, r, &role) ? find(r, &name) : NULL;
     if (route == NULL)
         return;
-    if (route->kind == ROUTE_CLUSTER && api_manager_is_starting(a))
+    if (route->swarmd == SWARMD_FORWARD && api_manager_is_starting(a))
         return; /* on_request() waits for it */
-    if (route->kind == ROUTE_CLUSTER || is_for_the_swarm_alone(r, route, role))
+    if (route->swarmd == SWARMD_FORWARD || is_for_the_swarm_alone(r, route, role))
         api_proxy(a, r);
-    else if (route->kind == ROUTE_HEAD)
-        route->handler(a, r, name);
+    else if (route->swarmd != SWARMD_BODY)
+        route_handler(route)(a, r, name);
 }
 
 static void on_request(struct http_request *r, void *arg)
@@ -150,19 +145,17 @@ static void on_request(struct http_request *r, void *arg)
     CLEANUP(freep) char *name = NULL;
     const struct route *route = find(r, &name);
     assert(route != NULL); /* on_head() has answered the others */
-    assert(route->kind == ROUTE_LOCAL || route->kind == ROUTE_CLUSTER);
-    if (route->kind == ROUTE_CLUSTER)
+    assert(route->swarmd == SWARMD_BODY || route->swarmd == SWARMD_FORWARD);
+    if (route->swarmd == SWARMD_FORWARD)
         api_proxy_when_started(arg, r);
     else
-        route->handler(arg, r, name);
+        route_handler(route)(arg, r, name);
 }
 
 /* ---- the end ---- */
 
-void api_unref(struct api *a)
+static void destroy(struct api *a)
 {
-    if (--a->pending > 0 || !a->closing)
-        return;
     void (*closed)(void *arg) = a->closed;
     void *arg = a->closed_arg;
     api_events_done(a);
@@ -186,6 +179,7 @@ void api_close(struct api *a, void (*closed)(void *arg), void *arg)
     assert(!a->closing);
     a->closing = true;
     a->cancel = true;
+    a->destroy = destroy;
     a->closed = closed;
     a->closed_arg = arg;
     a->pending += a->n_listeners + 1;

@@ -1,7 +1,7 @@
 /* api.h - the local half of the Docker Engine API: what this host can answer by itself (images,
  * volumes, containers, /info, joining a swarm); and the way to the other half.
  *
- *                      ┌── local: handlers in this folder ──► images, volumes, containers, node
+ *                      ┌── local: a folder per subject    ──► images, volumes, containers, node
  *     docker ──► api ──┤
  *                      └── cluster: passed on, byte for byte ──► swarm-manager's unix socket
  *
@@ -29,7 +29,6 @@ struct findings;
 struct image_store;
 struct loop;
 struct node_restore_request;
-struct stream;
 struct transfers;
 struct volumes;
 
@@ -128,13 +127,10 @@ struct api_tls {
     char *const *names; /* for the swarm's: ours beside this host's own; borrowed, or NULL */
 };
 
-/* Serves on TCP with TLS, to those who have a certificate, by their roles (remote.h, rights.h). May
+/* Serves on TCP with TLS, to those who have a certificate, by their roles (access/remote.h). May
  * be called several times, with the same `tls`, but not again after a failure. */
 int api_listen_tls(struct api *a, const char *host, uint16_t port, const struct api_tls *tls,
                    struct err *e);
-
-/* Serves one open stream (which it takes). */
-void api_add(struct api *a, struct stream *s);
 
 /* Serves GET /metrics and nothing else, on plain TCP, to everybody who can reach it. Once. */
 int api_listen_metrics(struct api *a, const char *host, uint16_t port, struct err *e);

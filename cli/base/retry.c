@@ -1,7 +1,6 @@
 /* retry.c - see retry.h. */
 #include "cli/base/retry.h"
 
-#include <fnmatch.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/random.h>
@@ -10,6 +9,7 @@
 #include "cli/base/client.h"
 #include "cli/base/outage.h"
 #include "common/api/api_version.h"
+#include "common/api/routes.h"
 #include "common/mem.h"
 #include "common/text/hex.h"
 
@@ -21,34 +21,9 @@
 
 bool retry_is_for(const struct request *r)
 {
-    /* Not the renewal of a turn, which its pipeline repeats, nor what swarmd does itself. */
-    static const char *const changes[] = {"POST /services/*",
-                                          "POST /secrets/*",
-                                          "POST /configs/*",
-                                          "POST /nodes/*",
-                                          "POST /networks/create",
-                                          "POST /swarm/update",
-                                          "POST /swarm.v1/*/set",
-                                          "POST /swarm.v1/client-certs/create",
-                                          "POST /swarm.v1/services/*",
-                                          "POST /swarm.v1/networks/*",
-                                          "POST /swarm.v1/stacks/*/turns",
-                                          "POST /swarm.v1/stacks/*/revisions",
-                                          "POST /swarm.v1/stacks/*/files",
-                                          "DELETE /services/*",
-                                          "DELETE /secrets/*",
-                                          "DELETE /configs/*",
-                                          "DELETE /nodes/*",
-                                          "DELETE /networks/*",
-                                          "DELETE /swarm.v1/*"};
-    CLEANUP(freep)
-    char *line = xasprintf("%s %.*s", r->method, (int)strcspn(r->path, "?"), r->path);
-    if (fnmatch("POST /swarm.v1/services/*/move", line, 0) == 0) /* rebalance.c repeats it */
-        return false;
-    for (size_t i = 0; i < ARRAY_SIZE(changes); i++)
-        if (fnmatch(changes[i], line, 0) == 0)
-            return true;
-    return false;
+    CLEANUP(freep) char *path = xstrndup(r->path, strcspn(r->path, "?"));
+    const struct route *route = route_find(r->method, path, NULL);
+    return route != NULL && route->is_retried;
 }
 
 int retry_silence_ms(const struct request *r, int64_t deadline_ms, int64_t now_ms)

@@ -1,5 +1,5 @@
 /* role.h - how much a client of the API may do. Each role may do all that those before it may.
- * Which routes that means: agent/api/access/rights.c. Pure. */
+ * Which routes that means: routes.def. Pure. */
 #ifndef COMMON_ROLE_H
 #define COMMON_ROLE_H
 

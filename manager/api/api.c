@@ -10,6 +10,7 @@
 #include "common/net/stream.h"
 #include "manager/api/encode/json_cache.h"
 #include "manager/api/events/events.h"
+#include "manager/api/handlers.h"
 #include "manager/api/request/request.h"
 #include "manager/api/services/logs.h"
 #include "manager/api/swarm/clients.h"
@@ -62,6 +63,7 @@ struct api *api_new(struct loop *loop, struct store *store, const struct api_ops
     a->store = store;
     a->ops = ops;
     a->arg = arg;
+    a->handler_of = route_handler;
     list_init(&a->requests);
     list_init(&a->log_streams);
     listings_init(&a->listings, loop);

@@ -1,13 +1,14 @@
-/* admit.c - the one place that every request passes first: who asks, whether he may, and a line in
- * the audit log for how it ends. */
+/* admit.c - see admit.h. */
+#include "agent/api/access/admit.h"
+
 #include <stdio.h>
 #include <sys/socket.h>
 
 #include "agent/api/access/audit.h"
 #include "agent/api/access/remote.h"
-#include "agent/api/access/rights.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "common/api/api_version.h"
+#include "common/api/routes.h"
 #include "common/net/stream.h"
 #include "common/text/hex.h"
 
@@ -36,11 +37,11 @@ bool api_admit(struct api *a, struct http_request *r, enum role *ret_role)
     CLEANUP(freep) char *object = NULL;
     if (api_version_split(r->path, &minor, &path, NULL) < 0)
         path = NULL; /* told to who is let in, by who would route it */
-    const struct right *right = rights_find(r->method, path != NULL ? path : "", &object);
+    const struct route *route = route_find(r->method, path != NULL ? path : "", &object);
     int rv = identify(a, s, &caller, &e);
     if (rv == 0 && caller.has_certificate && path != NULL)
-        rv = rights_check(right, caller.role, &e);
-    audit_follow(a->audit, r, &caller, right, object, rv < 0);
+        rv = route_check_role(route, caller.role, &e);
+    audit_follow(a->audit, r, &caller, route, object != NULL ? object : "", rv < 0);
     if (rv < 0) {
         api_reply_err(r, &e);
         if (caller.role == ROLE_NONE)

@@ -5,9 +5,9 @@
 
 #include "agent/api/access/caller.h"
 #include "agent/api/access/journal.h"
-#include "agent/api/access/rights.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "common/api/api_version.h"
+#include "common/api/routes.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/net/throttle.h"
@@ -286,16 +286,16 @@ static void set_detail(json_t *entry, const struct http_fields *query)
 }
 
 /* A route that the table has not heard of is a change unless its method says no. */
-static bool is_worth_a_line(const struct http_request *r, const struct right *right)
+static bool is_worth_a_line(const struct http_request *r, const struct route *route)
 {
-    return right != NULL ? right->action != NULL
+    return route != NULL ? route->audit_action != NULL
                          : strcmp(r->method, "GET") != 0 && strcmp(r->method, "HEAD") != 0;
 }
 
 void audit_follow(struct audit *log, struct http_request *r, const struct caller *caller,
-                  const struct right *right, const char *object, bool is_refused)
+                  const struct route *route, const char *object, bool is_refused)
 {
-    if (log == NULL || (!is_refused && !is_worth_a_line(r, right)))
+    if (log == NULL || (!is_refused && !is_worth_a_line(r, route)))
         return;
     struct line *l = xcalloc(1, sizeof(*l));
     *l = (struct line){log, json_pack("{sn}", "Time"), is_refused}; /* first, and filled in last */
@@ -303,7 +303,8 @@ void audit_follow(struct audit *log, struct http_request *r, const struct caller
     set_text(l->entry, "Who", caller->who);
     set_text(l->entry, "Role", role_name(caller->role));
     set_text(l->entry, "From", caller->from);
-    set_text(l->entry, "Action", right != NULL && right->action != NULL ? right->action : request);
+    set_text(l->entry, "Action",
+             route != NULL && route->audit_action != NULL ? route->audit_action : request);
     set_text(l->entry, "Object", object);
     set_detail(l->entry, &r->query);
     http_observe(r, on_outcome, l);

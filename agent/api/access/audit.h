@@ -16,21 +16,21 @@
 
 #include <stdbool.h>
 
-struct api;
+#include "agent/api/request/context.h"
+
 struct audit;
 struct caller;
-struct http_request;
-struct right;
+struct route;
 
 struct audit *audit_new(struct api *a, const char *dir);
 void audit_free(struct audit *log); /* NULL is fine */
 
-/* From on_head(): writes a line when `r` is answered, if it is a change or is refused. `right` and
- * `object` are what rights_find() gave. `log` may be NULL. */
+/* From on_head(): writes a line when `r` is answered, if it is a change or is refused. `route` and
+ * `object` are what route_find() gave. `log` may be NULL. */
 void audit_follow(struct audit *log, struct http_request *r, const struct caller *caller,
-                  const struct right *right, const char *object, bool is_refused);
+                  const struct route *route, const char *object, bool is_refused);
 
 /* GET /swarm.v1/audit?since=&until=&tail=&filters= : an array, the oldest first. */
-void api_audit(struct api *a, struct http_request *r, const char *name);
+api_handler api_audit;
 
 #endif

@@ -13,7 +13,7 @@ struct caller {
     char who[X509_NAME_BYTES]; /* the name in a certificate; "uid=0"; "anybody" on plain TCP */
     char from[64];             /* "10.0.0.7:4711"; "pid=812" */
     enum role role;
-    bool has_certificate; /* then rights.h says what it may; else it may all */
+    bool has_certificate; /* then routes.def says what it may; else it may all */
     /* For API_CLIENT_HEADER; "" unless the certificate is the swarm's. */
     char key[2 * X509_DIGEST_BYTES + 1];
 };

@@ -224,7 +224,7 @@ static void on_again(struct timer *timer)
 static void serve(struct remote *t, struct visitor *v)
 {
     v->state = VISITOR_SERVED;
-    api_add(t->api, v->stream);
+    http_server_add(t->api->server, v->stream);
 }
 
 static void check_newcomers(struct remote *t);

@@ -1,8 +1,9 @@
 /* container_files.c - docker cp, diff, export and commit: what each asks of a visitor. */
+#include "agent/api/containers/containers.h"
 #include "agent/api/containers/visitor.h"
-#include "agent/api/handlers.h"
 #include "agent/api/json/container_json.h"
 #include "agent/api/json/shapes.h"
+#include "agent/api/request/reply.h"
 #include "common/json.h"
 #include "common/mem.h"
 

@@ -1,4 +1,6 @@
-/* container_filter.c - which containers `docker ps --filter` means; see container_json.h. */
+/* container_filter.c - see container_filter.h. */
+#include "agent/api/containers/container_filter.h"
+
 #include <stdlib.h>
 #include <string.h>
 

@@ -3,9 +3,10 @@
 #include <signal.h>
 #include <string.h>
 
-#include "agent/api/handlers.h"
+#include "agent/api/containers/containers.h"
 #include "agent/api/json/shapes.h"
 #include "agent/api/request/call.h"
+#include "agent/api/request/reply.h"
 #include "agent/api/spec/container_request.h"
 #include "agent/container/spec/resolve.h"
 #include "agent/image/image.h"

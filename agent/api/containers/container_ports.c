@@ -1,9 +1,9 @@
 /* container_ports.c - the ports that a container exposes and does not publish. They change nothing
- * for it, but proxies choose by them where to send requests. See internal.h. */
+ * for it, but proxies choose by them where to send requests. See containers.h. */
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/api/request/context.h"
+#include "agent/api/containers/containers.h"
 #include "agent/image/image.h"
 #include "common/json.h"
 

@@ -2,9 +2,9 @@
  * the other. Those of tasks are the swarm's to remove. */
 #include <string.h>
 
+#include "agent/api/containers/containers.h"
 #include "agent/api/events/tell.h"
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "agent/standalone/commands.h"
 #include "common/clock.h"
 #include "common/mem.h"

@@ -2,16 +2,19 @@
  * written (SizeRw), and those with its image's (SizeRootFs). */
 #include <dirent.h>
 #include <fcntl.h>
+#include <fts.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/api/request/context.h"
+#include "agent/api/containers/containers.h"
+#include "agent/api/request/reply.h"
 #include "agent/image/image.h"
 #include "common/map.h"
 #include "common/mem.h"
 
-#define DEPTH_MAX  256        /* as deep as an export goes; what lies deeper is not counted */
-#define LINKED_MAX (1u << 18) /* files with many names that are remembered; more count by name */
+#define BLOCK_BYTES 512        /* of st_blocks */
+#define DEPTH_MAX   256        /* as deep as an export goes; what lies deeper is not counted */
+#define LINKED_MAX  (1u << 18) /* files with many names that are remembered; more count by name */
 
 struct tally {
     struct map linked;
@@ -106,4 +109,18 @@ void api_reply_sized(struct api *a, struct http_request *r, json_t *take)
     struct sized *s = xmalloc(sizeof(*s));
     *s = (struct sized){r, take};
     api_work(a, work, done, s);
+}
+
+int64_t api_tree_bytes(const char *path)
+{
+    char *const paths[] = {(char *)path, NULL};
+    FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+    int64_t sum = 0;
+    if (tree == NULL)
+        return -1;
+    for (FTSENT *f; (f = fts_read(tree)) != NULL;)
+        if (f->fts_info == FTS_F || f->fts_info == FTS_SL || f->fts_info == FTS_DEFAULT)
+            sum += (int64_t)f->fts_statp->st_blocks * BLOCK_BYTES;
+    fts_close(tree);
+    return sum;
 }

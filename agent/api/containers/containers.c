@@ -1,11 +1,13 @@
 /* containers.c - the containers of this host: list, inspect. */
+#include "agent/api/containers/containers.h"
+
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/api/containers/container_filter.h"
 #include "agent/api/exec/execs.h"
-#include "agent/api/handlers.h"
 #include "agent/api/json/container_json.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "common/json.h"
 #include "common/mem.h"
 

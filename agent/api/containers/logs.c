@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/containers/containers.h"
+#include "agent/api/request/reply.h"
 #include "agent/logs/log_frame.h"
 #include "agent/logs/log_reader.h"
 #include "common/mem.h"

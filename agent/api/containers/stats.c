@@ -9,9 +9,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/api/handlers.h"
+#include "agent/api/containers/containers.h"
 #include "agent/api/json/stats_json.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "common/fs.h"
 #include "common/mem.h"
 

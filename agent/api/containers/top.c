@@ -12,9 +12,9 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "agent/api/containers/containers.h"
 #include "agent/api/events/tell.h"
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/net/stream.h"

@@ -2,6 +2,7 @@
 #include "agent/api/containers/visitor.h"
 
 #include "agent/api/events/tell.h"
+#include "agent/api/request/reply.h"
 #include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/log.h"

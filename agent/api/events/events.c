@@ -5,12 +5,13 @@
  *     manager's /events ──► whole lines ────┘
  *
  * The manager's stream is passed on a line at a time, so that lines of both never mix. */
+#include "agent/api/events/events.h"
+
 #include <assert.h>
 #include <string.h>
 
 #include "agent/api/events/event.h"
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "common/api/api_version.h"
 #include "common/http/http_client.h"
 #include "common/json.h"

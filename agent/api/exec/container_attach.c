@@ -8,8 +8,9 @@
 #include <unistd.h>
 
 #include "agent/api/exec/attach_log.h"
-#include "agent/api/handlers.h"
+#include "agent/api/exec/exec.h"
 #include "agent/api/request/call.h"
+#include "agent/api/request/reply.h"
 #include "common/mem.h"
 
 struct joined {

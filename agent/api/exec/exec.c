@@ -1,5 +1,7 @@
 /* exec.c - `docker exec`: another process in a running container, joined to the client that started
  * it, or to nobody. What is known of each is in execs.h, the joining in attach.h. */
+#include "agent/api/exec/exec.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -10,9 +12,8 @@
 #include "agent/api/events/tell.h"
 #include "agent/api/exec/attach.h"
 #include "agent/api/exec/execs.h"
-#include "agent/api/handlers.h"
 #include "agent/api/json/shapes.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "common/json.h"
 #include "common/mem.h"
 

@@ -6,7 +6,8 @@
 
 #include "agent/api/containers/visitor.h"
 #include "agent/api/events/tell.h"
-#include "agent/api/handlers.h"
+#include "agent/api/images/images.h"
+#include "agent/api/request/reply.h"
 #include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"

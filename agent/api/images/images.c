@@ -1,9 +1,10 @@
 /* images.c - the images that are here: list, inspect, history, tag, remove, prune. */
+#include "agent/api/images/images.h"
+
 #include <string.h>
 
 #include "agent/api/events/tell.h"
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "agent/image/image.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -149,4 +150,10 @@ void api_image_prune(struct api *a, struct http_request *r, const char *name)
         change_free(c);
         api_reply_err(r, &e);
     }
+}
+
+void api_image_search(struct api *a, struct http_request *r, const char *name)
+{
+    (void)a, (void)name;
+    http_reply_error(r, 501, "searching a registry is not supported: use its web pages");
 }

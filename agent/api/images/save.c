@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "agent/api/events/tell.h"
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/images/images.h"
+#include "agent/api/request/reply.h"
 #include "agent/image/image.h"
 #include "common/json.h"
 #include "common/log.h"

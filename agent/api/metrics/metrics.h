@@ -12,7 +12,7 @@
 
 #include <stdint.h>
 
-#include "agent/api/route.h"
+#include "agent/api/request/context.h"
 
 #define METRICS_SCRAPES_MAX    16   /* that wait; more are refused */
 #define METRICS_OF_PORT_MAX    12   /* of them from the port, which asks nobody who he is */

@@ -3,9 +3,9 @@
 
 #include <string.h>
 
+#include "agent/api/containers/containers.h"
 #include "agent/api/json/stats_json.h"
 #include "agent/api/metrics/metrics.h"
-#include "agent/api/request/context.h"
 #include "common/mem.h"
 #include "common/text/metrics.h"
 

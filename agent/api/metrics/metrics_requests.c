@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "agent/api/route.h"
 #include "common/api/api_version.h"
+#include "common/api/routes.h"
 #include "common/mem.h"
 #include "common/text/metrics.h"
 
@@ -28,13 +28,12 @@ static const char *method_label(const char *method)
 
 static const char *route_label(const char *method, const char *whole_path)
 {
-    CLEANUP(freep) char *name = NULL;
     unsigned minor;
     const char *path;
     struct err e;
     if (api_version_split(whole_path, &minor, &path, &e) < 0)
         return other;
-    const struct route *route = route_find(method, path, &name);
+    const struct route *route = route_find_in_swarmd(method, path, NULL);
     return route != NULL ? route->pattern : other;
 }
 

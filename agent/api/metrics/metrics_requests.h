@@ -1,7 +1,7 @@
 /* metrics_requests.h - how the API has answered, and how fast, for each route. Pure.
  *
- * No label is a client's text: a path counts under its pattern in route.c, and what has none, like
- * a method that the API does not use, under "other". */
+ * No label is a client's text: a path counts under the pattern of route_find_in_swarmd(); one
+ * without, like a method that the API does not use, under "other". */
 #ifndef AGENT_API_METRICS_REQUESTS_H
 #define AGENT_API_METRICS_REQUESTS_H
 

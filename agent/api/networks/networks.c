@@ -1,16 +1,18 @@
 /* networks.c - the networks of this host: three that nobody makes or removes (bridge, host, none)
  * and those that people have made; beside those of the swarm, which are the manager's: of them this
  * host knows its own containers. */
+#include "agent/api/networks/networks.h"
+
 #include <string.h>
 
 #include "agent/api/events/tell.h"
-#include "agent/api/handlers.h"
 #include "agent/api/json/local_network_json.h"
 #include "agent/api/json/network_json.h"
 #include "agent/api/json/shapes.h"
 #include "agent/api/proxy/manager_ask.h"
+#include "agent/api/proxy/proxy.h"
 #include "agent/api/request/call.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "agent/network/subnet/addr.h"
 #include "agent/standalone/local_networks.h"
 #include "common/api/api_version.h"

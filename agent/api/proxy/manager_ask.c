@@ -1,6 +1,7 @@
 /* manager_ask.c - see manager_ask.h. */
 #include "agent/api/proxy/manager_ask.h"
 
+#include "agent/api/proxy/proxy.h"
 #include "agent/api/request/context.h"
 #include "common/api/api_version.h"
 #include "common/http/http_client.h"

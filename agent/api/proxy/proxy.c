@@ -1,11 +1,12 @@
-/* cluster.c - the cluster half: passed on to the manager beside us, with the caller's name on it.
- */
+/* proxy.c - see proxy.h. */
+#include "agent/api/proxy/proxy.h"
+
 #include <stdio.h>
 #include <sys/socket.h>
 
-#include "agent/api/access/rights.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "common/api/api_version.h"
+#include "common/api/routes.h"
 #include "common/http/http_proxy.h"
 #include "common/mem.h"
 #include "common/net/stream.h"
@@ -69,14 +70,14 @@ void api_set_caller(struct http_request *r)
     http_header_set(&r->headers, API_CALLER_HEADER, caller);
 }
 
-/* Docker finds the route before it asks for a manager. */
+/* Docker finds the route before it asks for a manager. Internal routes exist only with one. */
 static bool is_no_route(const struct http_request *r)
 {
-    CLEANUP(freep) char *object = NULL;
     const char *path = r->path;
     unsigned minor;
     (void)api_version_split(r->path, &minor, &path, NULL); /* checked when the head came */
-    return rights_find(r->method, path, &object) == NULL;  /* that table has each by itself */
+    const struct route *route = route_find(r->method, path, NULL);
+    return route == NULL || route->role == ROLE_NONE;
 }
 
 void api_proxy(struct api *a, struct http_request *r)

@@ -1,6 +1,7 @@
 /* call.c - see call.h. */
 #include "agent/api/request/call.h"
 
+#include "agent/api/request/reply.h"
 #include "common/mem.h"
 
 static void call_free(struct call *c)

@@ -1,7 +1,7 @@
-/* internal.h - what the files of agent/api share: the api itself and the common ways to answer.
- * Nobody outside of this folder includes it. */
-#ifndef AGENT_API_INTERNAL_H
-#define AGENT_API_INTERNAL_H
+/* context.h - struct api, which every handler gets, and the work that keeps it alive. Only files in
+ * and below agent/api include it. */
+#ifndef AGENT_API_REQUEST_CONTEXT_H
+#define AGENT_API_REQUEST_CONTEXT_H
 
 #include <jansson.h>
 #include <stdatomic.h>
@@ -18,8 +18,6 @@
 #define API_MERGE_MS    2000 /* how long /info and /networks wait for the manager's part */
 #define API_JSON        "application/json"
 #define API_BODY_MAX    (4u << 20)
-
-struct filters;
 
 struct api {
     struct loop *loop;
@@ -58,6 +56,7 @@ struct api {
 
     size_t pending; /* work in libuv's pool, and listeners and servers that close */
     bool closing;
+    void (*destroy)(struct api *a); /* called when it is closing and nothing is pending */
     void (*closed)(void *arg);
     void *closed_arg;
 };
@@ -69,37 +68,9 @@ struct api_stream {
     void (*stop)(struct api_stream *s);
 };
 
-/* ---- swarm.c ---- */
-
-/* "" is active. */
-int api_parse_availability(const char *word, NodeSpec__Availability *ret, struct err *e);
-
-/* ---- reply.c ---- */
-
-/* The version that the client speaks (it was checked before). */
-unsigned api_minor(const struct http_request *r);
-
-void api_reply_json(struct http_request *r, int status, json_t *take);
-void api_reply_err(struct http_request *r, const struct err *e);
-void api_reply_empty(struct http_request *r, int status);
-
-/* The body as a JSON object; an empty body is an empty object. NULL: answered. The caller's. */
-json_t *api_body(struct http_request *r);
-/* The same, and its members must be of the types of a table of shapes.h. */
-struct shape;
-json_t *api_body_as(struct http_request *r, const struct shape *shape);
-
-/* A moment of the query (time_parse_query()), left alone if it is not there; false: answered. */
-bool api_time(struct http_request *r, const char *name, int64_t *ret);
-/* The query's `h` and `w`; false: answered. */
-bool api_terminal_size(struct http_request *r, uint16_t *ret_rows, uint16_t *ret_cols);
-/* The query's `filters` (filters_parse()); false: answered. The caller's. */
-bool api_filters(struct http_request *r, const char *const *known, struct filters *ret);
-
-/* Credentials of X-Registry-Auth as JSON text, the caller's; NULL if there are none or they cannot
- * be read. */
-char *api_registry_auth(const struct http_request *r);
-char *api_base64_header(const struct http_request *r, const char *name); /* likewise */
+/* Answers a request, now or later. `name` is what the route's wildcard matched ("" if it has none),
+ * borrowed for the call. */
+typedef void api_handler(struct api *a, struct http_request *r, const char *name);
 
 /* Runs `work` in a worker thread, then `done` on the loop, which frees what it was given. */
 void api_work(struct api *a, void (*work)(void *arg), void (*done)(void *arg), void *arg);
@@ -107,66 +78,5 @@ void api_work(struct api *a, void (*work)(void *arg), void (*done)(void *arg), v
 void api_thread_work(struct api *a, void (*work)(void *arg), void (*done)(void *arg), void *arg);
 /* One thing less that api_close() waits for. */
 void api_unref(struct api *a);
-
-/* ---- admit.c ---- */
-
-/* First of all in on_head(). False: refused, and answered. */
-bool api_admit(struct api *a, struct http_request *r, enum role *ret_role);
-
-/* ---- cluster.c ---- */
-
-/* Passes the request on to the manager, from on_head() on; answers 503 where none is. */
-void api_proxy(struct api *a, struct http_request *r);
-/* Whether this node's manager is not up yet, and has not failed. */
-bool api_manager_is_starting(const struct api *a);
-/* As api_proxy(), from on_request() on, after waiting a few seconds at most for such a manager: a
- * script's first command after a boot must not fail. */
-void api_proxy_when_started(struct api *a, struct http_request *r);
-/* Its API_CALLER_HEADER says who asks, whatever the client has sent. */
-void api_set_caller(struct http_request *r);
-
-/* Why there is no manager to ask, in Docker's words. */
-void api_no_manager(const struct node_info *info, struct err *ret);
-
-/* ---- disk_usage.c ---- */
-
-/* The blocks of all files below `path`, on its file system alone; hard links count as often as they
- * are there. What vanishes meanwhile is left out. Blocks: in a worker. */
-int64_t api_tree_bytes(const char *path);
-
-/* ---- container_ports.c ---- */
-
-/* Add the ports that it only exposes to its JSON: of a list (the image's), and of inspect. */
-void api_exposed_list(struct api *a, json_t *summary, const struct container_view *v);
-void api_exposed_inspect(struct api *a, json_t *container, const struct container_view *v);
-
-/* ---- container_size.c ---- */
-
-/* Notes in `container`, its JSON of a list or of inspect, what api_sizes_fill() needs. */
-void api_size_ask(struct api *a, json_t *container, const struct container_view *v);
-/* Gives one such, or an array of them, SizeRw and SizeRootFs. Blocks: in a worker. */
-void api_sizes_fill(json_t *containers);
-/* Does that, and answers with them. */
-void api_reply_sized(struct api *a, struct http_request *r, json_t *take);
-
-/* ---- images.c ---- */
-
-/* Gives an image, or an array of them, what the client's version expects, and returns it. NULL is
- * fine. */
-json_t *api_images_for(const struct http_request *r, json_t *images);
-
-/* ---- events.c ---- */
-
-void api_events_done(struct api *a);
-
-/* ---- exec.c ---- */
-
-/* Hangs up on all that run, and forgets the others. */
-void api_execs_close(struct api *a);
-
-/* ---- stats.c ---- */
-
-/* What a container uses now (stats_json.h); zeroed if it does not run. */
-struct stats_sample api_stats_sample(struct api *a, const struct container_view *v);
 
 #endif

@@ -1,17 +1,15 @@
-/* reply.c - the common ways to read a request and to answer it. */
-#include <assert.h>
+/* reply.c - see reply.h. */
+#include "agent/api/request/reply.h"
+
 #include <string.h>
 #include <strings.h>
-#include <uv.h>
 
-#include "agent/api/request/context.h"
 #include "common/api/api_version.h"
 #include "common/api/base64_header.h"
 #include "common/api/json_shape.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/thread_work.h"
 #include "proto/filters.h"
 
 unsigned api_minor(const struct http_request *r)
@@ -127,65 +125,4 @@ char *api_registry_auth(const struct http_request *r)
 char *api_base64_header(const struct http_request *r, const char *name)
 {
     return base64_header_text(http_header_get(&r->headers, name));
-}
-
-/* ---- work in other threads ---- */
-
-struct api_work {
-    uv_work_t req;
-    struct api *api;
-    void (*work)(void *arg);
-    void (*done)(void *arg);
-    void *arg;
-};
-
-static void on_work(uv_work_t *req)
-{
-    struct api_work *w = CONTAINER_OF(req, struct api_work, req);
-    w->work(w->arg);
-}
-
-static void finish_work(void *arg)
-{
-    struct api_work *w = arg;
-    struct api *a = w->api;
-    w->done(w->arg);
-    free(w);
-    api_unref(a);
-}
-
-static void on_work_done(uv_work_t *req, int status)
-{
-    assert(status == 0); /* nobody cancels it */
-    finish_work(CONTAINER_OF(req, struct api_work, req));
-}
-
-static struct api_work *work_new(struct api *a, void (*work)(void *arg), void (*done)(void *arg),
-                                 void *arg)
-{
-    struct api_work *w = xcalloc(1, sizeof(*w));
-    w->api = a;
-    w->work = work;
-    w->done = done;
-    w->arg = arg;
-    a->pending++;
-    return w;
-}
-
-void api_work(struct api *a, void (*work)(void *arg), void (*done)(void *arg), void *arg)
-{
-    struct api_work *w = work_new(a, work, done, arg);
-    int rv = uv_queue_work(loop_uv(a->loop), &w->req, on_work, on_work_done);
-    assert(rv == 0); /* fails only without a callback */
-}
-
-static void run_on_thread(void *arg)
-{
-    struct api_work *w = arg;
-    w->work(w->arg);
-}
-
-void api_thread_work(struct api *a, void (*work)(void *arg), void (*done)(void *arg), void *arg)
-{
-    thread_work_start(a->loop, run_on_thread, finish_work, work_new(a, work, done, arg));
 }

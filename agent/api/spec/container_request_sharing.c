@@ -1,5 +1,5 @@
 /* container_request_sharing.c - see container_request.h: what a container has of others and of the
- * host. Only admins make containers (rights.c), and a service has no place for any of this. */
+ * host. Only admins make containers (routes.def), and a service has no place for any of this. */
 #include <string.h>
 
 #include "agent/api/spec/container_request.h"

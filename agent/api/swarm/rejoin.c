@@ -1,6 +1,6 @@
 /* rejoin.c - POST /swarm.v1/rejoin: see node_rejoin(). */
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
+#include "agent/api/swarm/swarm.h"
 #include "common/json.h"
 #include "common/mem.h"
 

@@ -10,8 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
+#include "agent/api/swarm/swarm.h"
 #include "common/fs.h"
 #include "common/ip.h"
 #include "common/json.h"

@@ -1,9 +1,11 @@
 /* swarm.c - init, join, leave and unlock: how this host gets into a swarm and out of it. */
+#include "agent/api/swarm/swarm.h"
+
 #include <string.h>
 #include <strings.h>
 
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/proxy/proxy.h"
+#include "agent/api/request/reply.h"
 #include "common/json.h"
 #include "common/mem.h"
 

@@ -2,19 +2,17 @@
  *
  * Layers are counted once, however many images have them. A volume's size is what lies in it, added
  * up by a worker, as is what containers have written themselves. */
-#include <fts.h>
 #include <string.h>
-#include <sys/stat.h>
 
-#include "agent/api/handlers.h"
+#include "agent/api/containers/containers.h"
+#include "agent/api/images/images.h"
 #include "agent/api/json/container_json.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
+#include "agent/api/system/system.h"
 #include "agent/image/image.h"
 #include "agent/volume/volume.h"
 #include "common/map.h"
 #include "common/mem.h"
-
-#define BLOCK_BYTES 512 /* of st_blocks */
 
 struct usage {
     struct api *api;
@@ -74,20 +72,6 @@ static void add_images(struct usage *u)
 }
 
 /* ---- volumes: in the worker ---- */
-
-int64_t api_tree_bytes(const char *path)
-{
-    char *const paths[] = {(char *)path, NULL};
-    FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
-    int64_t sum = 0;
-    if (tree == NULL)
-        return -1;
-    for (FTSENT *f; (f = fts_read(tree)) != NULL;)
-        if (f->fts_info == FTS_F || f->fts_info == FTS_SL || f->fts_info == FTS_DEFAULT)
-            sum += (int64_t)f->fts_statp->st_blocks * BLOCK_BYTES;
-    fts_close(tree);
-    return sum;
-}
 
 /* `type=` may be said several times; without it, all are wanted. */
 static bool is_wanted(const struct http_request *r, const char *type)

@@ -3,8 +3,8 @@
  *     GET /swarm.v1/doctor/host        {"Findings": [...]}: proto/node/host_finding.h
  *     GET /swarm.v1/doctor/data-path   {"Problems": ["h2 -> h1: ..."]}: whether VXLAN packets pass
  *                                      between a node that has just joined and others */
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
+#include "agent/api/system/system.h"
 #include "common/json.h"
 #include "proto/message.h"
 #include "proto/node/host_finding.h"

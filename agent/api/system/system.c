@@ -1,4 +1,6 @@
 /* system.c - what is asked of the daemon itself: _ping, version, info, disk usage. */
+#include "agent/api/system/system.h"
+
 #include <dirent.h>
 #include <fcntl.h>
 #include <linux/magic.h>
@@ -6,9 +8,8 @@
 #include <sys/statfs.h>
 #include <unistd.h>
 
-#include "agent/api/handlers.h"
 #include "agent/api/proxy/manager_ask.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "agent/api/system/info.h"
 #include "agent/container/runner.h"
 #include "agent/image/image.h"

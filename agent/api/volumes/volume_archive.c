@@ -3,8 +3,8 @@
  *
  * What fails before the first byte of a backup is a plain error; later the connection is closed in
  * the middle of the answer, which every client reports. */
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
+#include "agent/api/volumes/volumes.h"
 #include "agent/transfer/channel.h"
 #include "agent/transfer/transfers.h"
 #include "common/log.h"

@@ -1,10 +1,11 @@
 /* volumes.c - volumes: every call goes to a worker thread, since making and removing them blocks.
  */
+#include "agent/api/volumes/volumes.h"
+
 #include <string.h>
 
 #include "agent/api/events/tell.h"
-#include "agent/api/handlers.h"
-#include "agent/api/request/context.h"
+#include "agent/api/request/reply.h"
 #include "agent/volume/volume.h"
 #include "common/json.h"
 #include "common/mem.h"

@@ -23,11 +23,6 @@
 #include "proto/spec/userns.h"
 #include "proto/task_state.h"
 
-const char *encode_word(const char *const words[], size_t n, unsigned value)
-{
-    return value < n && words[value] != NULL ? words[value] : "unknown";
-}
-
 /* ---------------------------------------------------------------- services */
 
 static void key_json(struct json_writer *w, const char *key, json_t *take)
@@ -47,10 +42,10 @@ static void encode_ports(struct json_writer *w, const char *key, PortConfig *con
     for (size_t i = 0; i < n; i++) {
         jw_begin(w, '{');
         jw_opt_string(w, "Name", v[i]->name);
-        jw_key_string(w, "Protocol", ENCODE_WORD(spec_protocols, v[i]->protocol));
+        jw_key_string(w, "Protocol", JW_WORD(spec_protocols, v[i]->protocol));
         jw_key_int(w, "TargetPort", v[i]->target_port);
         jw_opt_int(w, "PublishedPort", v[i]->published_port);
-        jw_key_string(w, "PublishMode", ENCODE_WORD(modes, v[i]->mode));
+        jw_key_string(w, "PublishMode", JW_WORD(modes, v[i]->mode));
         jw_end(w, '}');
     }
     jw_end(w, ']');
@@ -81,7 +76,7 @@ static void encode_endpoint(struct json_writer *w, const struct store *s, const 
     static const char *const modes[] = {"vip", "dnsrr"};
     jw_key_object(w, "Endpoint");
     jw_key_object(w, "Spec");
-    jw_key_string(w, "Mode", ENCODE_WORD(modes, o->spec->endpoint_mode));
+    jw_key_string(w, "Mode", JW_WORD(modes, o->spec->endpoint_mode));
     encode_ports(w, "Ports", o->spec->ports, o->spec->n_ports);
     jw_end(w, '}');
     encode_ports(w, "Ports", o->ports, o->n_ports);
@@ -98,7 +93,7 @@ const char *update_state_name(UpdateStatus__State s)
                                         "rollback_started",
                                         "rollback_paused",
                                         "rollback_completed"};
-    return ENCODE_WORD(names, s);
+    return JW_WORD(names, s);
 }
 
 /* What is not Docker's is there only where it says something. */
@@ -107,7 +102,7 @@ static void encode_update_detail(struct json_writer *w, const Service *o)
     static const char *const causes[] = {"", "task", "deadline", "gate", "hand"};
     const UpdateStatus *u = o->update_status;
     jw_opt_int(w, "ReplacesVersion", (int64_t)u->replaces_version);
-    jw_opt_string(w, "Cause", ENCODE_WORD(causes, u->cause));
+    jw_opt_string(w, "Cause", JW_WORD(causes, u->cause));
     if (u->failed_task.len > 0)
         jw_key_string(w, "FailedTask", id_text(field_id(u->failed_task)).s);
     jw_opt_string(w, "RolledBackFor", u->rolled_back_for);
@@ -133,7 +128,7 @@ static void encode_update_status(struct json_writer *w, const Service *o)
 const char *service_mode_name(ServiceSpec__Mode m)
 {
     static const char *const names[] = {"replicated", "global", "replicated-job", "global-job"};
-    return ENCODE_WORD(names, m);
+    return JW_WORD(names, m);
 }
 
 /* Docker leaves out an Index of 0. */
@@ -256,7 +251,7 @@ const char *node_role_name(NodeSpec__Role role)
 const char *node_availability_name(NodeSpec__Availability a)
 {
     static const char *const names[] = {"active", "pause", "drain"};
-    return ENCODE_WORD(names, a);
+    return JW_WORD(names, a);
 }
 
 /* Docker's clients know four states. A node that was silent for a moment still has its tasks, and
@@ -270,7 +265,7 @@ const char *node_state_name(Node__State s)
         [NODE__STATE__SUSPECT] = "ready",
         [NODE__STATE__DISCONNECTED] = "disconnected",
     };
-    return ENCODE_WORD(names, s);
+    return JW_WORD(names, s);
 }
 
 static void encode_plugin(struct json_writer *w, const char *type, const char *name)

@@ -45,10 +45,6 @@ char *encode_tls_info(ProtobufCBinaryData root_pem, ProtobufCBinaryData issuer_p
 void encode_cluster(struct json_writer *w, const Cluster *c, const char *tls_info,
                     bool with_join_tokens, unsigned minor);
 
-/* The word of a table for an enum's value. "unknown" for a value that it has none for: what lies in
- * the store may be a worker's, or of a later version. */
-const char *encode_word(const char *const words[], size_t n, unsigned value);
-#define ENCODE_WORD(words, value) encode_word(words, ARRAY_SIZE(words), (unsigned)(value))
 /* "web.2.ID", or of a global service "web.NODE.ID"; the caller's. */
 char *encode_task_name(const struct store *s, const struct task *t);
 

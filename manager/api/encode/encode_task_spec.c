@@ -207,7 +207,7 @@ static void encode_restart(struct json_writer *w, const RestartPolicy *r)
     if (r == NULL)
         return;
     jw_key_object(w, "RestartPolicy");
-    jw_key_string(w, "Condition", ENCODE_WORD(conditions, r->condition));
+    jw_key_string(w, "Condition", JW_WORD(conditions, r->condition));
     if (r->has_delay)
         jw_key_int(w, "Delay", r->delay_ns);
     jw_key_uint(w, "MaxAttempts", r->max_attempts);

@@ -15,7 +15,6 @@
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/events/event_memory.h"
-#include "manager/api/handlers.h"
 #include "manager/api/request/request.h"
 
 #define KEPT 256

@@ -8,12 +8,15 @@
 
 #include <stdbool.h>
 
-struct api;
+#include "manager/api/request/request.h"
+
 struct events;
 
 struct events *events_new(struct api *a);
 void events_on_leadership(struct events *ev, bool is_leader); /* watches the store */
 void events_end_all(struct events *ev);                       /* ends the streams */
 void events_free(struct events *ev); /* no stream may be left; NULL is fine */
+
+request_handler events_stream;
 
 #endif

@@ -234,3 +234,8 @@ char *jw_text(struct json_writer *w)
     w->comma = false;
     return buf_steal_str(&w->out);
 }
+
+const char *jw_word(const char *const words[], size_t n, unsigned value)
+{
+    return value < n && words[value] != NULL ? words[value] : "unknown";
+}

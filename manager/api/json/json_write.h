@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "common/buf.h"
+#include "common/mem.h"
 #include "proto/objects.pb-c.h"
 
 struct json_writer {
@@ -52,5 +53,10 @@ void jw_meta(struct json_writer *w, ProtobufCBinaryData id, uint64_t version, in
              int64_t updated_ns);
 
 char *jw_text(struct json_writer *w); /* the caller's; the writer is empty */
+
+/* The word of a table for an enum's value. "unknown" for a value that it has none for: what lies in
+ * the store may be a worker's, or of a later version. */
+const char *jw_word(const char *const words[], size_t n, unsigned value);
+#define JW_WORD(words, value) jw_word(words, ARRAY_SIZE(words), (unsigned)(value))
 
 #endif

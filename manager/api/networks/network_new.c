@@ -3,7 +3,6 @@
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/networks/networks.h"
 #include "manager/api/request/request.h"

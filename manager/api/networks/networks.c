@@ -10,7 +10,6 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
-#include "manager/api/handlers.h"
 #include "manager/api/networks/network_members.h"
 #include "manager/api/request/request.h"
 #include "manager/api/spec/attachments.h"

@@ -1,11 +1,24 @@
-/* networks.h - what the two files of /networks share. */
+/* networks.h - the handlers of the swarm's networks, and what they share. */
 #ifndef MANAGER_API_NETWORKS_H
 #define MANAGER_API_NETWORKS_H
 
-struct request;
+#include "manager/api/request/request.h"
+
 struct resource;
 
 /* The network of the swarm that the path names; it has its `network`. NULL after answering. */
 const struct resource *networks_asked_for(struct request *q);
+
+/* networks.c */
+request_handler networks_list, networks_prune, networks_inspect, networks_delete;
+
+/* network_new.c */
+request_handler networks_create, networks_extend;
+
+/* verify.c */
+request_handler networks_verify;
+
+/* probe.c */
+request_handler networks_probe;
 
 #endif

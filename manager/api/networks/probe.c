@@ -9,7 +9,6 @@
  *      "Measured", "Wrong", "IsClean",               how many ways
  *      "NeedsESP"}      an encrypted network is among them: its packets go by ESP, unmeasured */
 #include "common/mem.h"
-#include "manager/api/handlers.h"
 #include "manager/api/networks/networks.h"
 #include "manager/api/request/request.h"
 

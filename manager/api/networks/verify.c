@@ -13,7 +13,6 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "manager/api/handlers.h"
 #include "manager/api/networks/networks.h"
 #include "manager/api/request/request.h"
 

@@ -2,7 +2,7 @@
  * (manager/leader/host_checks.h). Beside Docker's API. */
 #include <string.h>
 
-#include "manager/api/handlers.h"
+#include "manager/api/nodes/nodes.h"
 #include "manager/api/request/request.h"
 
 /* A client that has gone is not watched for: the round ends within seconds. */

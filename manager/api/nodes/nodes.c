@@ -1,4 +1,6 @@
 /* nodes.c - /nodes. */
+#include "manager/api/nodes/nodes.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,7 +8,6 @@
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/encode/json_cache.h"
-#include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/request/request.h"
 #include "manager/api/spec/spec.h"

@@ -14,9 +14,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/net/stream.h"
+#include "manager/api/request/caller.h"
 #include "manager/api/request/subject.h"
-#include "manager/api/stacks/stack.h"
-#include "manager/api/swarm/clients.h"
 
 #define RETRY_MS        100 /* what the leader refused is tried again */
 #define LOOK_MS         20  /* where nobody leads: is there somebody now? */
@@ -54,9 +53,8 @@ void request_at_head(struct http_request *http, bool from_gate)
         http_reply_error(http, 400, e.msg);
         return;
     }
-    CLEANUP(freep) char *word = NULL;
-    const struct route *route = route_find(http->method, rest, &word);
-    if (route == NULL) {
+    const struct route *route = route_find(http->method, rest, NULL);
+    if (route == NULL || route->manager == MANAGER_NONE) {
         http_reply_error(http, 404, "page not found");
         return;
     }
@@ -74,6 +72,14 @@ static void on_retry(struct timer *t)
     request_advance(q);
 }
 
+static void log_change(const struct request *q)
+{
+    const char *caller = http_header_get(&q->http->headers, API_CALLER_HEADER);
+    if (q->route->manager == MANAGER_WRITE)
+        log_debug("api: %s %s by %s", q->route->method, q->route->pattern,
+                  caller != NULL ? caller : "the local socket");
+}
+
 static void begin(struct api *a, struct http_request *http, uint64_t deadline_ms)
 {
     struct request *q = xcalloc(1, sizeof(*q));
@@ -83,13 +89,14 @@ static void begin(struct api *a, struct http_request *http, uint64_t deadline_ms
     (void)api_version_split(http->path, &q->minor, &rest, NULL); /* was looked at in on_head() */
     q->route = route_find(http->method, rest, &q->word);
     assert(q->route != NULL);
+    q->handle = a->handler_of(q->route);
     q->id = id_of(a, http);
     q->forwarded = http_header_get(&http->headers, HEADER_FORWARD) != NULL;
     q->tried = http_header_get(&http->headers, HEADER_TRIED) != NULL;
     q->deadline_ms = deadline_ms;
     timer_init(&q->retry, a->loop, on_retry);
     list_add_tail(&a->requests, &q->link);
-    api_note_caller(q->route, http_header_get(&http->headers, API_CALLER_HEADER));
+    log_change(q);
     request_advance(q);
 }
 
@@ -125,8 +132,8 @@ static void try_again(struct request *q)
 
 static void handle_as_leader(struct request *q)
 {
-    if (clients_admit(q) && (q->route->kind != ROUTE_WRITE || repeat_admit(q)))
-        q->route->handle(q);
+    if (caller_admit(q) && (q->route->manager != MANAGER_WRITE || repeat_admit(q)))
+        q->handle(q);
 }
 
 static void on_barrier(void *arg, int rv, const struct err *e)
@@ -144,9 +151,9 @@ static void on_barrier(void *arg, int rv, const struct err *e)
 
 static bool needs_barrier(const struct request *q)
 {
-    if (q->route->kind == ROUTE_LIST)
+    if (q->route->manager == MANAGER_LIST)
         return loop_now_ms(q->api->loop) >= q->api->lists_until_ms;
-    return q->route->kind == ROUTE_READ;
+    return q->route->manager == MANAGER_READ;
 }
 
 static void give_up(struct request *q)
@@ -243,8 +250,8 @@ static bool leads_soon(const struct api *a)
 static void request_advance(struct request *q)
 {
     struct api *a = q->api;
-    if (q->route->kind == ROUTE_LOCAL) {
-        q->route->handle(q);
+    if (q->route->manager == MANAGER_LOCAL) {
+        q->handle(q);
     } else if (loop_now_ms(a->loop) >= q->deadline_ms) {
         give_up(q);
     } else if (a->ops->is_leader(a->arg) && store_cluster(a->store) != NULL && !a->closing) {
@@ -327,7 +334,10 @@ static void send_change(struct request *q, Change *take, void (*done)(struct req
         return;
     }
     subject_of_change(q, take);
-    stack_turn_fence(q, take);
+    /* With ?turn=ID a change applies only while that deploy lock exists: a pipeline that was
+     * superseded changes nothing, however late it finds out. */
+    if (request_param(q, "turn") != NULL)
+        change_require_exists(take, OBJECT_KIND__OBJECT_RESOURCE, request_id_param(q, "turn"));
     change_request_id(take, request_id_of_choice(q, q->choices).b);
     q->done = done;
     q->in_flight = true;
@@ -382,6 +392,13 @@ const char *request_param(const struct request *q, const char *name)
 bool request_flag(const struct request *q, const char *name)
 {
     return http_param_bool(&q->http->query, name, false);
+}
+
+struct id request_id_param(const struct request *q, const char *name)
+{
+    const char *text = request_param(q, name);
+    struct id id;
+    return text != NULL && id_parse(text, &id) ? id : (struct id){0};
 }
 
 bool request_version(struct request *q, const char *what, uint64_t *ret)

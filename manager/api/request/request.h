@@ -20,6 +20,7 @@
 #include <stdint.h>
 
 #include "common/api/role.h"
+#include "common/api/routes.h"
 #include "common/err.h"
 #include "common/http/http_server.h"
 #include "common/id.h"
@@ -35,25 +36,15 @@
 struct request;
 struct json_cache;
 
-enum route_kind {
-    ROUTE_LOCAL, /* answered by any manager from what it has applied */
-    ROUTE_READ,  /* the leader's, after a barrier */
-    ROUTE_LIST,  /* the leader's, for clients that poll: one barrier serves those of 100 ms */
-    ROUTE_WRITE, /* the leader's */
-};
-
-struct route {
-    const char *method;
-    const char *pattern; /* '*' stands for one segment */
-    enum route_kind kind;
-    void (*handle)(struct request *q);
-};
+/* Ends its request as described above. */
+typedef void request_handler(struct request *q);
 
 struct api {
     struct loop *loop;
     struct store *store;
     const struct api_ops *ops;
     void *arg;
+    request_handler *(*handler_of)(const struct route *route);
 
     struct door *doors[2]; /* the unix socket, the gate */
     struct listener *listener;
@@ -67,7 +58,7 @@ struct api {
     /* Who said last that it does not lead: it is not asked again before this time. */
     struct id refused_by;
     uint64_t refused_until_ms;
-    uint64_t lists_until_ms; /* the last barrier is young enough for a ROUTE_LIST */
+    uint64_t lists_until_ms; /* the last barrier is young enough for a MANAGER_LIST */
 
     bool closing;
     unsigned closing_parts;
@@ -79,10 +70,11 @@ struct request {
     struct api *api;
     struct http_request *http;
     const struct route *route;
+    request_handler *handle;
     unsigned minor; /* of the API version the client speaks */
     char *word;     /* what stood for the route's '*'; "" if it has none */
     struct id id;
-    enum role role; /* of who asks; not known in a ROUTE_LOCAL */
+    enum role role; /* of who asks; not known in a MANAGER_LOCAL */
     uint64_t barrier_asked_ms;
     bool waits_for_barrier, in_flight;
     bool tried;         /* it was proposed, here or elsewhere, and the verdict was lost */
@@ -110,6 +102,7 @@ struct shape;
 json_t *request_json_as(struct request *q, const struct shape *shape);
 const char *request_param(const struct request *q, const char *name); /* NULL if absent */
 bool request_flag(const struct request *q, const char *name);
+struct id request_id_param(const struct request *q, const char *name); /* none if it is no id */
 /* `?version=`; on failure answers and returns false. `what`: "service". */
 bool request_version(struct request *q, const char *what, uint64_t *ret);
 
@@ -154,14 +147,5 @@ void request_at_head(struct http_request *http, bool from_gate);
 /* The lead has moved, or the API closes: those who wait for a leader go to him now. When it closes
  * and there is none they are told so. */
 void request_advance_waiting(struct api *a);
-
-/* The route for a method and a path without version, NULL if there is none; `ret_word` gets what
- * stood for '*', the caller's. */
-const struct route *route_find(const char *method, const char *path, char **ret_word);
-
-/* The one place that sees every request before its handler. Nobody is refused here: swarmd
- * has judged the route. What changes something goes into the log with its caller's name (NULL:
- * the request has none). */
-void api_note_caller(const struct route *route, const char *caller);
 
 #endif

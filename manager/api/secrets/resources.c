@@ -7,7 +7,6 @@
 #include "common/mem.h"
 #include "common/text/base64.h"
 #include "manager/api/encode/encode.h"
-#include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/request/request.h"
 #include "manager/api/secrets/resources.h"

@@ -15,13 +15,12 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
+#include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/secrets/resources.h"
 #include "manager/api/spec/confine.h"
-#include "manager/api/swarm/clients.h"
 #include "manager/store/change/renewal.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/versions.h"
@@ -38,7 +37,7 @@ struct target {
 
 static Resource__Kind kind_asked(const struct request *q)
 {
-    return q->route->handle == secrets_set ? RESOURCE__KIND__SECRET : RESOURCE__KIND__CONFIG;
+    return q->handle == secrets_set ? RESOURCE__KIND__SECRET : RESOURCE__KIND__CONFIG;
 }
 
 static const char *word_of(Resource__Kind kind)
@@ -192,7 +191,7 @@ static ServiceSpec *spec_with(const struct target *t, const ServiceSpec *old)
 static void put_service(const struct request *q, Change *c, const struct target *t,
                         const struct service *svc)
 {
-    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *who = caller_name(q);
     CLEANUP(freep) char *what = xasprintf("%s %s: another version", word_of(t->kind), t->name);
     const struct rollout_edit edit = {.spec = spec_with(t, svc->o->spec),
                                       .registry_auth = svc->o->registry_auth,
@@ -300,7 +299,7 @@ static void answer(struct request *q, bool is_changed)
     if (!q->tried && q->done_index == 0 && q->choices < REQUEST_CHOICES_MAX && !q->api->closing &&
         has_latecomer(&t)) {
         q->choices++;
-        q->route->handle(q);
+        q->handle(q);
         return;
     }
     subject_set(q, r->o->name, r->o->id);

@@ -6,7 +6,6 @@
 
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/api/handlers.h"
 #include "manager/api/json/json_write.h"
 #include "manager/api/services/services.h"
 #include "manager/api/spec/spec.h"

@@ -16,7 +16,6 @@
 
 #include "common/clock.h"
 #include "common/mem.h"
-#include "manager/api/handlers.h"
 #include "manager/api/request/request.h"
 #include "manager/api/stacks/stack.h"
 #include "manager/store/rules/job.h"

@@ -18,10 +18,9 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/text/units.h"
-#include "manager/api/handlers.h"
+#include "manager/api/request/caller.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/services/services.h"
-#include "manager/api/swarm/clients.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/relocation.h"
 #include "proto/task_state.h"
@@ -224,7 +223,7 @@ void services_move(struct request *q)
         reply_error(q, &e);
         return;
     }
-    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *who = caller_name(q);
     log_info("%s.%" PRIu64 ": %s wants it on %s -> a successor there", m.svc->o->spec->name, m.slot,
              who, hostname_of(m.to));
     int64_t now_ns = loop_wall_ns(q->api->loop);

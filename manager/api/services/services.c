@@ -6,8 +6,8 @@
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/encode/json_cache.h"
-#include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
+#include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
 #include "manager/api/request/subject.h"
 #include "manager/api/services/history.h"
@@ -21,7 +21,6 @@
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/task_defaults.h"
 #include "manager/api/spec/userns_spec.h"
-#include "manager/api/swarm/clients.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/rollout.h"
@@ -285,7 +284,7 @@ void services_create(struct request *q)
         job_begin_run(spec, NULL, loop_wall_ns(q->api->loop));
     if (auth != NULL)
         field_set(&o->registry_auth, auth);
-    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *who = caller_name(q);
     CLEANUP(freep) char *what = xasprintf("created with image %s", spec->task->container->image);
     rollout_add_revision(o, who, what, loop_wall_ns(q->api->loop));
     change_put_service(c, o);
@@ -329,7 +328,7 @@ static Service *replace_spec(struct request *q, const struct service *svc, Servi
     bool takes_previous = is_rollback || (from != NULL && strcmp(from, "previous-spec") == 0);
     if (auth == NULL && is_rollback && goes_back_to_proven(svc->o))
         auth = svc->o->proven_registry_auth;
-    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *who = caller_name(q);
     CLEANUP(freep) char *what = history_difference(svc->o->spec, take, is_rollback);
     const struct rollout_edit edit = {.spec = take,
                                       .registry_auth = auth != NULL ? auth

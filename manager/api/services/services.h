@@ -1,4 +1,5 @@
-/* services.h - what the handlers of services share. What fails has answered the request. */
+/* services.h - the handlers of services and tasks, and what they share. A function that fails has
+ * answered the request. */
 #ifndef MANAGER_API_SERVICES_H
 #define MANAGER_API_SERVICES_H
 
@@ -13,5 +14,25 @@ ServiceSpec *services_former_spec(struct request *q, const struct service *svc,
 /* May who asks have to do with the service as it is, and as it shall be? Either may be NULL. If
  * not, `spec` is freed. */
 bool services_check_role(struct request *q, ServiceSpec *spec, const struct service *old);
+
+/* ---- handlers ---- */
+
+/* services.c */
+request_handler services_list, services_create, services_inspect, services_update, services_delete;
+
+/* steer.c */
+request_handler services_pause, services_resume, services_promote, services_abort;
+
+/* history.c */
+request_handler services_history;
+
+/* explain.c */
+request_handler services_explain;
+
+/* rebalance.c */
+request_handler rebalance_show, services_move;
+
+/* tasks.c */
+request_handler tasks_list, tasks_inspect;
 
 #endif

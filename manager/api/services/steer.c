@@ -5,9 +5,8 @@
 #include <stdlib.h>
 
 #include "common/mem.h"
-#include "manager/api/handlers.h"
+#include "manager/api/request/caller.h"
 #include "manager/api/services/services.h"
-#include "manager/api/swarm/clients.h"
 #include "manager/store/rules/rollout.h"
 
 /* Edits the copy `o`; false after answering. */
@@ -28,7 +27,7 @@ static bool pause_it(struct request *q, const struct service *svc, Service *o)
     (void)svc;
     if (!rollout_is_under_way(o))
         return refuse(q, o, "update under way");
-    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *who = caller_name(q);
     rollout_pause(o, who);
     return true;
 }
@@ -58,7 +57,7 @@ static bool abort_it(struct request *q, const struct service *svc, Service *o)
     ServiceSpec *proven = services_former_spec(q, svc, rollout_proven_spec(svc->o));
     if (proven == NULL || !services_check_role(q, proven, svc))
         return false;
-    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *who = caller_name(q);
     CLEANUP(freep) char *message = xasprintf("update aborted by %s", who);
     const struct rollout_failure f = {
         .cause = UPDATE_STATUS__CAUSE__BY_HAND, .message = message, .who = who};

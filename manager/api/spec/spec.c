@@ -7,7 +7,7 @@
 #include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/api/encode/encode.h"
+#include "manager/api/json/json_write.h"
 #include "manager/api/spec/labels.h"
 #include "manager/api/spec/ports.h"
 #include "manager/store/change/change.h"
@@ -351,7 +351,7 @@ static json_t *bare_spec(const ServiceSpec *o)
         json_object_set_new(json_inside(task, "ContainerSpec"), "Image",
                             json_string(o->task->container->image));
     static const char *const modes[] = {"Replicated", "Global", "ReplicatedJob", "GlobalJob"};
-    json_inside(json_inside(j, "Mode"), ENCODE_WORD(modes, o->mode));
+    json_inside(json_inside(j, "Mode"), JW_WORD(modes, o->mode));
     return j;
 }
 

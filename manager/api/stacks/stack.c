@@ -7,8 +7,8 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/utf8.h"
+#include "manager/api/request/caller.h"
 #include "manager/api/spec/spec.h"
-#include "manager/api/swarm/clients.h"
 
 #define MESSAGE_BYTES_MAX 256
 
@@ -162,7 +162,7 @@ const char *stack_text(const json_t *object, const char *key)
 json_t *stack_signature(const struct request *q, const json_t *body)
 {
     CLEANUP(freep) char *cut = xstrndup(stack_text(body, "Message"), MESSAGE_BYTES_MAX);
-    CLEANUP(freep) char *caller = clients_who(q);
+    CLEANUP(freep) char *caller = caller_name(q);
     CLEANUP(freep) char *message = utf8_mend(cut), *who = utf8_mend(caller);
     return json_pack("{ss ss}", "Who", who, "Message", message);
 }

@@ -59,9 +59,6 @@ void stack_reply(struct request *q, int status, json_t *take);
 
 /* ---- stack_turns.c */
 
-/* With ?turn=ID any change of the API is made only while that turn is there: a pipeline that was
- * superseded changes nothing, however late it hears of it. */
-void stack_turn_fence(const struct request *q, Change *c);
 bool stack_turn_lives(const struct request *q, struct id turn);
 
 /* ---- stack_files.c: a secret or config that has given its name to another is NAME@VERSION. */
@@ -92,5 +89,10 @@ void stack_each_rollback_revision(const struct store *s,
  * any such thing. */
 bool stack_reasons_of_tasks(const ServiceSpec *old, const ServiceSpec *new, json_t *reasons);
 void stack_reasons_of_service(const ServiceSpec *old, const ServiceSpec *new, json_t *reasons);
+
+/* ---- handlers */
+
+request_handler stacks_history, stacks_forget, stacks_plan, stacks_turn_begin, stacks_turn_renew,
+    stacks_turn_end, stacks_record, stacks_file_put, stacks_file_retire;
 
 #endif

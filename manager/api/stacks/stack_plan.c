@@ -16,7 +16,6 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/base64.h"
-#include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/secrets/resources.h"
 #include "manager/api/spec/attachments.h"

@@ -20,7 +20,6 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/utf8.h"
-#include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/spec/confine.h"
 #include "manager/api/spec/spec.h"

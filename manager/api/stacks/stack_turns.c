@@ -9,10 +9,9 @@
  * The turn that holds the stack bears the stack's name, which the store gives to one alone; those
  * that wait are STACK@ID, and the oldest is next. One that was not renewed within its lease goes
  * when another wants the stack. Clocks decide only when that is: that two never
- * change the stack at once is the fence's doing. */
+ * change the stack at once is ensured by ?turn=ID (request.c). */
 #include "common/json.h"
 #include "common/mem.h"
-#include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/stacks/stack.h"
 
@@ -21,19 +20,6 @@
 #define LEASE_MS_MAX      600000
 #define TURNS_MAX         1024 /* of all stacks; others cannot keep an admin out by taking them */
 #define OUTCOME_BYTES_MAX 32
-
-static struct id id_param(const struct request *q, const char *name)
-{
-    const char *text = request_param(q, name);
-    struct id id;
-    return text != NULL && id_parse(text, &id) ? id : (struct id){0};
-}
-
-void stack_turn_fence(const struct request *q, Change *c)
-{
-    if (request_param(q, "turn") != NULL)
-        change_require_exists(c, OBJECT_KIND__OBJECT_RESOURCE, id_param(q, "turn"));
-}
 
 /* Also of one from the future: the leader before had another time. */
 static int64_t silent_ms(const struct request *q, const struct resource *r)
@@ -68,7 +54,7 @@ static const struct resource *find(const struct request *q, struct id id)
 
 static struct id own_id(const struct request *q)
 {
-    return request_param(q, "id") != NULL ? id_param(q, "id") : q->id;
+    return request_param(q, "id") != NULL ? request_id_param(q, "id") : q->id;
 }
 
 static void answer(struct request *q)
@@ -166,7 +152,7 @@ void stacks_turn_begin(struct request *q)
 static bool admit_turn(struct request *q)
 {
     struct err e;
-    if (!id_is_none(id_param(q, "id")))
+    if (!id_is_none(request_id_param(q, "id")))
         return stack_admit(q);
     err_set(&e, ERR_INVALID, "id must be the ID that the turn was given when it began");
     reply_error(q, &e);

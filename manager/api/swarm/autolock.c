@@ -6,7 +6,6 @@
 #include "common/json.h"
 #include "common/loop.h"
 #include "common/mem.h"
-#include "manager/api/handlers.h"
 #include "manager/api/request/request.h"
 #include "proto/node/unlock_key.h"
 

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 
 #include "common/err.h"
+#include "manager/api/request/request.h"
 #include "proto/objects.pb-c.h"
 
 struct loop;
@@ -18,5 +19,7 @@ struct loop;
 /* Makes the key of `c`, a cluster on the heap, agree with `spec`, which swarm_spec_apply() has
  * taken. `rotate`: a key that stays is replaced. ERR_UNIMPLEMENTED: a manager may be too old. */
 int autolock_apply(const json_t *spec, bool rotate, struct loop *loop, Cluster *c, struct err *e);
+
+request_handler swarm_unlock_key;
 
 #endif

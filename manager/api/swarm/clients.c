@@ -6,6 +6,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/hex.h"
+#include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
 #include "proto/spec/spec_json.h"
 
@@ -16,16 +17,6 @@
 #define NAME_CHARS_MAX 63
 #define CSR_BYTES_MAX  1024
 
-static const ClientCertificate *with_key(const Cluster *c, const uint8_t key[X509_DIGEST_BYTES])
-{
-    for (size_t i = 0; i < c->n_clients; i++) {
-        const ProtobufCBinaryData *k = &c->clients[i]->key_digest;
-        if (k->len == X509_DIGEST_BYTES && memcmp(k->data, key, k->len) == 0)
-            return c->clients[i];
-    }
-    return NULL;
-}
-
 /* n_clients if there is none. */
 static size_t index_of(const Cluster *c, const char *name)
 {
@@ -33,42 +24,6 @@ static size_t index_of(const Cluster *c, const char *name)
     while (i < c->n_clients && strcmp(c->clients[i]->name, name) != 0)
         i++;
     return i;
-}
-
-/* The one whose key swarmd names; NULL if it names none, or none of ours. */
-static const ClientCertificate *client_of(const struct request *q)
-{
-    const char *text = http_header_get(&q->http->headers, API_CLIENT_HEADER);
-    uint8_t key[X509_DIGEST_BYTES] = {0};
-    size_t n;
-    return hex_parse(text, key, sizeof(key), &n) ? with_key(store_cluster(q->api->store), key)
-                                                 : NULL;
-}
-
-char *clients_who(const struct request *q)
-{
-    const ClientCertificate *client = client_of(q);
-    const char *caller = http_header_get(&q->http->headers, API_CALLER_HEADER);
-    if (client != NULL)
-        return xstrdup(client->name);
-    return caller != NULL ? xstrndup(caller, strcspn(caller, " ")) : xstrdup("somebody");
-}
-
-bool clients_admit(struct request *q)
-{
-    const ClientCertificate *client = client_of(q);
-    struct err e;
-    if (http_header_get(&q->http->headers, API_CLIENT_HEADER) == NULL)
-        q->role = ROLE_ADMIN;
-    else if (client != NULL && loop_wall_ns(q->api->loop) <= client->not_after_ns)
-        q->role = role_named(client->role);
-    else
-        q->role = ROLE_NONE;
-    if (q->role != ROLE_NONE)
-        return true;
-    err_set(&e, ERR_DENIED, "this client certificate was revoked, or has ended");
-    reply_error(q, &e);
-    return false;
 }
 
 /* ---------------------------------------------------------------- reading */
@@ -194,7 +149,7 @@ static void on_created(struct request *q)
     if (!take_wish(q, &wish))
         return;
     const Cluster *c = store_cluster(q->api->store);
-    const ClientCertificate *client = with_key(c, wish.csr.key);
+    const ClientCertificate *client = caller_with_key(c, wish.csr.key);
     const struct x509_grant grant = {.common_name = wish.name,
                                      .unit = X509_UNIT_CLIENT,
                                      .use = X509_FOR_CLIENT,
@@ -215,7 +170,7 @@ static void on_created(struct request *q)
 
 static int check_room(const Cluster *c, const struct wish *w, struct err *e)
 {
-    const ClientCertificate *twin = with_key(c, w->csr.key);
+    const ClientCertificate *twin = caller_with_key(c, w->csr.key);
     if (index_of(c, w->name) < c->n_clients)
         return err_set(e, ERR_EXISTS,
                        "there is a client certificate %s: revoke it, or choose another name",
@@ -245,7 +200,7 @@ void clients_create(struct request *q)
     if (!take_wish(q, &wish))
         return;
     const Cluster *c = store_cluster(q->api->store);
-    const ClientCertificate *same = with_key(c, wish.csr.key);
+    const ClientCertificate *same = caller_with_key(c, wish.csr.key);
     http_reply_header(q->http, API_OBJECT_HEADER, wish.name);
     if (q->tried && same != NULL && strcmp(same->name, wish.name) == 0) {
         on_created(q); /* the verdict was lost, not the change */
@@ -302,7 +257,7 @@ static void on_event(struct store_watcher *w, const struct store_event *e)
     if (e->kind != OBJECT_KIND__OBJECT_CLUSTER)
         return;
     LIST_FOR_EACH(q, &a->requests, struct request, link)
-        if (q->route->handle == clients_watch && timer_running(&q->retry))
+        if (q->handle == clients_watch && timer_running(&q->retry))
             timer_start(&q->retry, 0);
 }
 

@@ -1,8 +1,8 @@
 /* metrics.c - GET /swarm.v1/metrics: this manager's lines for swarmd's /metrics, as {"Text": ...}.
  */
 #include "common/mem.h"
-#include "manager/api/handlers.h"
 #include "manager/api/request/request.h"
+#include "manager/api/swarm/swarm.h"
 
 void metrics_show(struct request *q)
 {

@@ -6,8 +6,7 @@
 #include <jansson.h>
 
 #include "common/crypto/backup_file.h"
-
-struct request;
+#include "manager/api/request/request.h"
 
 /* The callee may take the file's bytes. */
 typedef void (*backup_cb)(void *arg, int rv, struct buf *file, const struct err *e);
@@ -23,11 +22,11 @@ struct recovery_ops {
     void (*report_quorum)(void *arg, report_cb done, void *done_arg);
 };
 
-void backups_create(struct request *q);
-void backups_show(struct request *q);
-void backups_schedule(struct request *q);
-void backups_unschedule(struct request *q);
-void quorum_show(struct request *q);
-void quorum_fence(struct request *q);
+request_handler backups_create;
+request_handler backups_show;
+request_handler backups_schedule;
+request_handler backups_unschedule;
+request_handler quorum_show;
+request_handler quorum_fence;
 
 #endif

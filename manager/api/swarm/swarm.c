@@ -1,4 +1,6 @@
 /* swarm.c - /swarm, and the Swarm member of /info. */
+#include "manager/api/swarm/swarm.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,7 +9,6 @@
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/encode/json_cache.h"
-#include "manager/api/handlers.h"
 #include "manager/api/json/shape.h"
 #include "manager/api/request/request.h"
 #include "manager/api/spec/swarm_spec.h"

@@ -2,8 +2,8 @@
 #include <inttypes.h>
 
 #include "common/mem.h"
+#include "manager/api/request/caller.h"
 #include "manager/api/request/request.h"
-#include "manager/api/swarm/clients.h"
 #include "manager/api/volumes/volumes.h"
 #include "manager/store/rules/explained.h"
 #include "manager/store/rules/job.h"
@@ -54,7 +54,7 @@ static void steer(struct request *q, int (*decide)(struct steering *st, struct e
 {
     if (repeat_is_answered(q, on_done))
         return;
-    CLEANUP(freep) char *who = clients_who(q);
+    CLEANUP(freep) char *who = caller_name(q);
     CLEANUP(freep) char *reason = xasprintf("requested by %s", who);
     struct steering st = {.q = q,
                           .store = q->api->store,

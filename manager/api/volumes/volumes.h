@@ -2,18 +2,19 @@
 #ifndef MANAGER_API_VOLUMES_H
 #define MANAGER_API_VOLUMES_H
 
-struct request;
+#include "manager/api/request/request.h"
+
 struct volume_reports;
 
 /* NULL where the manager has none. */
 const struct volume_reports *volumes_reported(const struct request *q);
 
 /* volumes.c */
-void volumes_list(struct request *q); /* all, or those of the name q->word */
-void volumes_delete(struct request *q);
+request_handler volumes_list; /* all, or those of the name q->word */
+request_handler volumes_delete;
 
 /* volume_steer.c */
-void volumes_move(struct request *q);
-void volumes_release(struct request *q);
+request_handler volumes_move;
+request_handler volumes_release;
 
 #endif

@@ -13,7 +13,7 @@ import os
 import pathlib
 import re
 
-from lib.lab import ROOT
+from lib.routes import PUBLIC_ROUTES
 from lib.services import quote, tasks_of
 from lib.shapes import NEWEST, OLDEST, Shapes
 from lib.wait import wait_until
@@ -202,9 +202,8 @@ def hear(c):
 
 
 def routes_without_a_shape(asked):
-    """So that a new route is not overlooked: every one has a line in the table of rights."""
-    table = pathlib.Path(ROOT, "agent", "api", "rights.c").read_text(encoding="utf-8")
-    routes = sorted("GET " + pattern for pattern in re.findall(r'\{"GET", +"([^"]+)"', table))
+    """So that a new route is not overlooked: every one has a row in the table of routes."""
+    routes = [route for route in PUBLIC_ROUTES if route.startswith("GET ")]
     assert "GET /info" in routes
     return "".join(route + "\n" for route in routes if not fnmatch.filter(asked, route))
 

@@ -1,4 +1,4 @@
-"""Every route of the API, read from the product's own tables, and for each a request that makes sense.
+"""Every route of the API, read from the product's own table, and for each a request that makes sense.
 
 The names in these requests are those of lib/furnished.py.
 """
@@ -13,13 +13,10 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
 from image_tools import Image, tar  # noqa: E402
 
 
-def _table(source):
-    with open(os.path.join(ROOT, source), encoding="utf-8") as f:
-        return re.findall(r'^ +\{"([A-Z]+)", +"(/[^"]*)",', f.read(), re.MULTILINE)
-
-
-ROUTES = sorted({f"{method} {pattern}" for source in ("agent/api/access/rights.c", "agent/api/route.c", "manager/api/routes.c")
-                 for method, pattern in _table(source)})
+with open(os.path.join(ROOT, "common", "api", "routes.def"), encoding="utf-8") as table:
+    _ROWS = re.findall(r'^ROUTE\("(\w+)", "(\S+)", ".*",\s+ROLE_(\w+),', table.read(), re.MULTILINE)
+ROUTES = sorted(f"{method} {pattern}" for method, pattern, _ in _ROWS)
+PUBLIC_ROUTES = sorted(f"{method} {pattern}" for method, pattern, role in _ROWS if role != "NONE")
 
 
 @dataclasses.dataclass

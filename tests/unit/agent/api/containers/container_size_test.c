@@ -1,6 +1,6 @@
 /* Tests of agent/api/containers/container_size.c, on a plain directory. */
-#include "agent/api/request/context.h"
 
+#include "agent/api/containers/containers.h"
 #include "tests/lib/scratch.h"
 #include "tests/lib/unit.h"
 

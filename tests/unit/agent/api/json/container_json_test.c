@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "agent/api/containers/container_filter.h"
 #include "agent/api/json/network_json.h"
 #include "agent/api/json/stats_json.h"
 #include "common/json.h"

@@ -1,7 +1,12 @@
 /* Which line of the table a request finds, and what the star stands for. */
-#include "agent/api/route.h"
-
 #include "agent/api/handlers.h"
+
+#include "agent/api/containers/containers.h"
+#include "agent/api/exec/exec.h"
+#include "agent/api/images/images.h"
+#include "agent/api/swarm/swarm.h"
+#include "agent/api/volumes/volumes.h"
+#include "common/api/routes.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"
 
@@ -9,24 +14,24 @@ static void then_found(const char *method, const char *path, api_handler *handle
                        const char *wanted)
 {
     CLEANUP(freep) char *name = NULL;
-    const struct route *route = route_find(method, path, &name);
+    const struct route *route = route_find_in_swarmd(method, path, &name);
     ck_assert_msg(route != NULL, "%s %s finds nothing", method, path);
-    ck_assert_msg(route->handler == handler, "%s %s finds %s", method, path, route->pattern);
+    ck_assert_msg(route_handler(route) == handler, "%s %s finds %s", method, path, route->pattern);
     ck_assert_str_eq(name, wanted);
 }
 
-static void then_kind(const char *method, const char *path, enum route_kind kind)
+static void then_kind(const char *method, const char *path, enum route_swarmd kind)
 {
     CLEANUP(freep) char *name = NULL;
-    const struct route *route = route_find(method, path, &name);
+    const struct route *route = route_find_in_swarmd(method, path, &name);
     ck_assert_msg(route != NULL, "%s %s finds nothing", method, path);
-    ck_assert_msg(route->kind == kind, "%s %s finds %s", method, path, route->pattern);
+    ck_assert_msg(route->swarmd == kind, "%s %s finds %s", method, path, route->pattern);
 }
 
 static void then_nothing(const char *method, const char *path)
 {
     CLEANUP(freep) char *name = NULL;
-    const struct route *route = route_find(method, path, &name);
+    const struct route *route = route_find_in_swarmd(method, path, &name);
     ck_assert_msg(route == NULL, "%s %s finds %s", method, path, route ? route->pattern : "");
 }
 
@@ -55,12 +60,12 @@ END_TEST
 
 START_TEST(the_cluster_half_is_the_managers)
 {
-    then_kind("GET", "/swarm", ROUTE_CLUSTER);
-    then_kind("GET", "/swarm/unlockkey", ROUTE_CLUSTER);
-    then_kind("POST", "/services/web/update", ROUTE_CLUSTER);
-    then_kind("GET", "/services/web/logs", ROUTE_CLUSTER);
-    then_kind("DELETE", "/secrets/s", ROUTE_CLUSTER);
-    then_kind("GET", "/swarm.v1/client-certs", ROUTE_CLUSTER);
+    then_kind("GET", "/swarm", SWARMD_FORWARD);
+    then_kind("GET", "/swarm/unlockkey", SWARMD_FORWARD);
+    then_kind("POST", "/services/web/update", SWARMD_FORWARD);
+    then_kind("GET", "/services/web/logs", SWARMD_FORWARD);
+    then_kind("DELETE", "/secrets/s", SWARMD_FORWARD);
+    then_kind("GET", "/swarm.v1/client-certs", SWARMD_FORWARD);
 }
 END_TEST
 
@@ -82,8 +87,8 @@ END_TEST
 
 START_TEST(what_is_not_built_says_so)
 {
-    then_kind("PUT", "/containers/c/archive", ROUTE_HEAD);
-    then_kind("GET", "/images/search", ROUTE_LATER);
+    then_kind("PUT", "/containers/c/archive", SWARMD_HEAD);
+    then_kind("GET", "/images/search", SWARMD_UNSUPPORTED);
 }
 END_TEST
 
@@ -98,7 +103,7 @@ START_TEST(an_unknown_path_or_method_is_nothing)
 }
 END_TEST
 
-UNIT_MAIN("agent/api/route", names_of_images_contain_slashes, one_star_is_one_segment,
+UNIT_MAIN("agent/api/handlers", names_of_images_contain_slashes, one_star_is_one_segment,
           the_cluster_half_is_the_managers, getting_in_and_out_is_ours,
           images_go_out_under_both_of_their_paths, what_is_not_built_says_so,
           an_unknown_path_or_method_is_nothing)

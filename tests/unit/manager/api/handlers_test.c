@@ -1,8 +1,9 @@
-/* routes_test.c - which handler a request goes to. */
-#include "manager/api/request/request.h"
+/* handlers_test.c - which handler a request goes to. */
+#include "manager/api/handlers.h"
 
 #include "common/mem.h"
-#include "manager/api/handlers.h"
+#include "manager/api/services/logs.h"
+#include "manager/api/services/services.h"
 #include "tests/lib/unit.h"
 
 static void then_routed(const char *method, const char *path, void (*handle)(struct request *q),
@@ -11,7 +12,7 @@ static void then_routed(const char *method, const char *path, void (*handle)(str
     CLEANUP(freep) char *got = NULL;
     const struct route *r = route_find(method, path, &got);
     ck_assert_ptr_nonnull(r);
-    ck_assert(r->handle == handle);
+    ck_assert(route_handler(r) == handle);
     ck_assert_str_eq(got, word);
 }
 
@@ -35,4 +36,4 @@ START_TEST(routes_match_method_and_whole_path)
 }
 END_TEST
 
-UNIT_MAIN("manager/api/routes", routes_match_method_and_whole_path)
+UNIT_MAIN("manager/api/handlers", routes_match_method_and_whole_path)

@@ -1,0 +1,28 @@
+/* images.h - the handlers of /images, /build, /auth and /distribution. */
+#ifndef AGENT_API_IMAGES_IMAGES_H
+#define AGENT_API_IMAGES_IMAGES_H
+
+#include "agent/api/request/context.h"
+
+/* ---- images.c ---- */
+
+api_handler api_image_list, api_image_inspect, api_image_history, api_image_tag, api_image_remove,
+    api_image_prune, api_image_search;
+
+/* Gives an image, or an array of them, what the client's version expects, and returns it. NULL is
+ * fine. */
+json_t *api_images_for(const struct http_request *r, json_t *images);
+
+/* ---- transfer.c ---- */
+
+api_handler api_image_create, api_image_load, api_image_push, api_distribution, api_auth;
+
+/* ---- build.c ---- */
+
+api_handler api_build;
+
+/* ---- save.c ---- */
+
+api_handler api_image_save;
+
+#endif
