@@ -186,7 +186,11 @@ START_TEST(inputs_that_two_parsers_once_judged_differently)
     then_refused(":5000/web", "invalid reference format");
     then_means("reg:123456/x", "reg:123456/x:latest", "reg:123456/x:latest");
     then_means("[:]/x", "[:]/x:latest", "[:]/x:latest");
+}
+END_TEST
 
+START_TEST(the_domain_does_not_count_towards_the_length)
+{
     CLEANUP(freep) char *longest = xasprintf("reg.lan/%0255d", 0);
     CLEANUP(freep) char *too_long = xasprintf("reg.lan/%0256d", 0);
     ck_assert(is_valid(longest));
@@ -221,4 +225,4 @@ UNIT_MAIN("common/api/image_reference", what_is_left_out_is_filled_in_and_hidden
           the_familiar_form_is_never_read_as_another_name, malformed_names_are_refused,
           lengths_are_bounded, what_docker_pulls_is_a_name, what_can_never_be_pulled_is_none,
           names_and_tags_have_an_end, inputs_that_two_parsers_once_judged_differently,
-          the_parts_of_an_unchecked_text_are_found)
+          the_domain_does_not_count_towards_the_length, the_parts_of_an_unchecked_text_are_found)
