@@ -237,6 +237,7 @@ static int read_spec(const struct plan *p, json_t *j, const struct service *old,
                      struct err *e)
 {
     json_t *task = json_get(j, "TaskTemplate");
+    const ServiceSpec *old_spec = old != NULL ? old->o->spec : NULL;
     bool all_there = true;
     resolve_files(p, json_get(task, "ContainerSpec"));
     if (old != NULL)
@@ -244,9 +245,10 @@ static int read_spec(const struct plan *p, json_t *j, const struct service *old,
                             json_integer((json_int_t)old->o->spec->task->force_update));
     if (resolve_networks(p, json_get(task, "Networks"), &all_there, e) < 0 ||
         resolve_networks(p, json_get(j, "Networks"), &all_there, e) < 0 ||
-        spec_read(j, ret, e) < 0 || (all_there && attachments_complete(p->store, *ret, e) < 0))
+        spec_read_replacing(j, old_spec, ret, e) < 0 ||
+        (all_there && attachments_complete(p->store, *ret, e) < 0))
         return e->code;
-    task_defaults_apply(p->store, old != NULL ? old->o->spec : NULL, (*ret)->task);
+    task_defaults_apply(p->store, old_spec, (*ret)->task);
     if (old != NULL) /* no difference by itself: userns_spec_mark_role() */
         (*ret)->task->container->by_deploy_role = old->o->spec->task->container->by_deploy_role;
     return 0;
