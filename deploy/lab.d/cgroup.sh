@@ -37,7 +37,7 @@ cgroup_delegate() {
     read -ra controllers <"$1/cgroup.controllers" || return 0 # empty where v1 holds them all
     for controller in "${controllers[@]}"; do
         echo "+$controller" >"$1/cgroup.subtree_control" 2>/dev/null ||
-            say "cgroup controller $controller cannot be handed on from $1: -> without it"
+            say "cgroup controller $controller cannot be delegated from $1 -> continuing without it"
     done
 }
 
@@ -83,7 +83,7 @@ cgroup_kill_all() {
         kill -KILL $pids 2>/dev/null || true # some are gone already
         sleep 0.02
     done
-    die "processes that do not die: $(tr '\n' ' ' <<<"$pids")"
+    die "cannot kill these processes: $(tr '\n' ' ' <<<"$pids")"
 }
 
 # A cgroup stays busy for a moment after its last process ended.

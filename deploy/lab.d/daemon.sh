@@ -52,7 +52,7 @@ daemon_await() {
     until "$@" >/dev/null 2>&1; do
         if ! daemon_running "$name"; then
             daemon_log_tail "$name"
-            die "the daemon of $name has ended"
+            die "the daemon of $name has exited"
         elif [[ $SECONDS -ge $deadline ]]; then
             daemon_log_tail "$name"
             die "the daemon of $name did not answer within $LAB_WAIT_S s"
@@ -66,7 +66,7 @@ daemon_await_api() {
 }
 
 daemon_start() {
-    ! daemon_running "$1" || die "the daemon of $1 runs already"
+    ! daemon_running "$1" || die "the daemon of $1 is already running"
     [[ -x $LAB_SWARMD ]] || die "no daemon at $LAB_SWARMD: build first (cmake --build build)"
     daemon_spawn "$1"
     daemon_await_api "$1"

@@ -29,7 +29,7 @@ host_count() { host_names | grep -c '^h' || true; }
 
 host_known() {
     [[ $1 =~ ^h[1-9][0-9]*$ || $1 = "$REGISTRY_HOST" ]] ||
-        misused "'$1' is no host: hosts are h1, h2, ... and $REGISTRY_HOST"
+        misused "'$1' is not a host name: hosts are h1, h2, ... and $REGISTRY_HOST"
     [[ -d $(host_dir "$1") ]] || die "there is no host $1 in lab '$LAB_PREFIX': deploy/lab list"
 }
 
@@ -102,7 +102,7 @@ host_power_cut() {
         cgroup_holds "$pid" "$name" || break
         sleep 0.01
     done
-    [[ $round -lt 500 ]] || die "$name: its processes do not die"
+    [[ $round -lt 500 ]] || die "$name: cannot kill its processes"
     lan_unplug "$name"
 }
 

@@ -38,7 +38,7 @@ registry_start() {
     make_lab_dir
     lan_start no
     host_running "$REGISTRY_HOST" || host_boot "$REGISTRY_HOST" "$(host_count)"
-    ! daemon_running "$REGISTRY_HOST" || die "the registry runs already: deploy/lab registry stop"
+    ! daemon_running "$REGISTRY_HOST" || die "the registry is already running: deploy/lab registry stop"
 
     dir=$(host_dir "$REGISTRY_HOST")
     [[ $tls = no ]] || registry_make_certificate "$dir/tls"

@@ -89,8 +89,8 @@ def remote(lab, cli):
 
 def test_dockers_names_are_taken_only_where_they_are_free(host):
     over_docker, over_dockerd = host.refusals
-    assert over_docker.returncode == 1 and "/docker is there, and is not ours" in over_docker.stderr
-    assert over_dockerd.returncode == 1 and "/dockerd is there, and is not ours" in over_dockerd.stderr
+    assert over_docker.returncode == 1 and "/docker belongs to another installation" in over_docker.stderr
+    assert over_dockerd.returncode == 1 and "/dockerd belongs to another installation" in over_dockerd.stderr
     assert script(host, "h1", "readlink /proc/$(pgrep -ox dockerd)/exe").stdout == "/usr/sbin/swarmd\n"
     host.exec("h1", AS_DOCKER, "--remove")
     script(host, "h1", "test ! -L /usr/bin/docker; test ! -L /usr/sbin/dockerd; test -x /usr/bin/swarm")

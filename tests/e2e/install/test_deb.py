@@ -93,7 +93,7 @@ def test_it_is_installed_upgraded_and_removed_and_never_hides_a_real_docker(host
     depends = {d.split()[0] for d in sh(f"dpkg-deb --field {deb} Depends").stdout.split(",")}
     assert {"libcurl4", "libseccomp2", "libyaml-0-2", "passwd"} <= depends and "libraft2" not in depends
 
-    assert "/usr/bin/docker is there, and is not ours" in dpkg("--install " + deb).stderr  # docker.io's
+    assert "/usr/bin/docker belongs to another installation" in dpkg("--install " + deb).stderr  # docker.io's
     assert names() == list(NAMES) and asked() == ["restart"]
     assert sh("systemctl is-enabled swarmd; id -gn swarm-manager; getent group swarm >/dev/null").stdout.split() == [
         "enabled", "swarm-manager"]

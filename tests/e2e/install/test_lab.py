@@ -257,7 +257,7 @@ def test_a_failed_up_says_why_and_down_clears_it():
     try:
         done = broken.run("up", 2, check=False)
         assert done.returncode == 1
-        assert "the daemon of h1 has ended" in done.stderr
+        assert "the daemon of h1 has exited" in done.stderr
     finally:
         broken.down()
     assert not traces(broken, set())
@@ -265,7 +265,7 @@ def test_a_failed_up_says_why_and_down_clears_it():
 
 @pytest.mark.parametrize("command, words", [
     (("exec", "h9", "true"), "there is no host h9"),
-    (("exec", "web", "true"), "'web' is no host"),
+    (("exec", "web", "true"), "'web' is not a host name"),
     (("up", "many"), "how many hosts?"),
     (("fly",), "no command 'fly'"),
 ])
