@@ -33,7 +33,7 @@ static int open_number(int dirfd, const char *name, unsigned n, struct log_file 
     if (fstat(ret->fd, &st) < 0 || !S_ISREG(st.st_mode)) {
         closep(&ret->fd);
         ret->fd = -1;
-        return err_set(e, ERR_CORRUPT, "log %s is no file", path);
+        return err_set(e, ERR_CORRUPT, "log %s is not a regular file", path);
     }
     ret->dev = st.st_dev;
     ret->ino = st.st_ino;

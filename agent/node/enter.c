@@ -22,7 +22,9 @@ static const char already[] = "This node is already part of a swarm. Use \"docke
 static int check_free(const struct node *n, struct err *e)
 {
     if (n->request != REQUEST_NONE || n->leave != LEAVE_NOT || n->demoting)
-        return err_set(e, ERR_SWARM_STATE, "another swarm operation is in progress on this node");
+        return err_set(
+            e, ERR_SWARM_STATE,
+            "another swarm operation is in progress on this node: try again when it has finished");
     return n->state == NODE_INACTIVE ? 0 : err_set(e, ERR_SWARM_STATE, "%s", already);
 }
 
@@ -152,7 +154,9 @@ static int check_forceable(const struct node *n, bool autolock, struct err *e)
     if (n->state == NODE_LOCKED)
         return err_set(e, ERR_SWARM_STATE, NODE_LOCKED_WORDS);
     if (n->request != REQUEST_NONE || n->leave != LEAVE_NOT || n->demoting)
-        return err_set(e, ERR_SWARM_STATE, "another swarm operation is in progress on this node");
+        return err_set(
+            e, ERR_SWARM_STATE,
+            "another swarm operation is in progress on this node: try again when it has finished");
     bool is_manager = n->state == NODE_ACTIVE && n->id.role == NODE_SPEC__ROLE__MANAGER;
     if (is_manager && autolock && !identity_has_lock(&n->id))
         return err_set(e, ERR_INVALID,

@@ -43,7 +43,9 @@ static int open_keys(struct node *n, const char *text, struct err *e)
     if (n->state != NODE_LOCKED)
         return err_set(e, ERR_EXISTS, "swarm is not locked");
     if (n->request != REQUEST_NONE)
-        return err_set(e, ERR_SWARM_STATE, "another swarm operation is in progress on this node");
+        return err_set(
+            e, ERR_SWARM_STATE,
+            "another swarm operation is in progress on this node: try again when it has finished");
     if (unlock_key_parse(text, key, e) < 0)
         return e->code;
     int rv = identity_unlock(&n->id, n->dir, key, e);

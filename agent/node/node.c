@@ -316,7 +316,9 @@ void node_leave(struct node *n, bool force, node_cb cb, void *arg)
         return; /* node_left() answers */
     }
     if (n->request != REQUEST_NONE)
-        err_set(&e, ERR_SWARM_STATE, "another swarm operation is in progress on this node");
+        err_set(
+            &e, ERR_SWARM_STATE,
+            "another swarm operation is in progress on this node: try again when it has finished");
     else if (n->state == NODE_INACTIVE)
         err_set(&e, ERR_SWARM_STATE, "This node is not part of a swarm");
     else if (n->state == NODE_ACTIVE && n->id.role == NODE_SPEC__ROLE__MANAGER && !force)

@@ -145,7 +145,9 @@ static int check_state(const struct node *n, struct err *e)
     if (n->state == NODE_LOCKED)
         return err_set(e, ERR_SWARM_STATE, NODE_LOCKED_WORDS);
     if (n->request != REQUEST_NONE || n->leave != LEAVE_NOT)
-        return err_set(e, ERR_SWARM_STATE, "another swarm operation is in progress on this node");
+        return err_set(
+            e, ERR_SWARM_STATE,
+            "another swarm operation is in progress on this node: try again when it has finished");
     if (n->state != NODE_ACTIVE)
         return err_set(e, ERR_SWARM_STATE,
                        "this node is not part of a swarm: use `swarm join` with a token");

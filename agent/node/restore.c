@@ -168,7 +168,9 @@ static int check(const struct node *n, const struct node_restore_request *q, str
 {
     if (n->request != REQUEST_NONE || n->leave != LEAVE_NOT || n->demoting ||
         n->state == NODE_PENDING)
-        return err_set(e, ERR_SWARM_STATE, "another swarm operation is in progress on this node");
+        return err_set(
+            e, ERR_SWARM_STATE,
+            "another swarm operation is in progress on this node: try again when it has finished");
     if ((n->state == NODE_ACTIVE || n->state == NODE_LOCKED) &&
         !id_equal(n->id.cluster_id, q->swarm))
         return err_set(e, ERR_SWARM_STATE,

@@ -51,7 +51,7 @@ static int list_add(char ***list, const char *value, struct err *e)
 
 static void warn_dead(struct options *o, const char *name)
 {
-    buf_addf(&o->warnings, "%s has no meaning here -> ignored\n", name);
+    buf_addf(&o->warnings, "%s has no effect in swarmd -> ignored\n", name);
 }
 
 static int set_value(struct options *o, const struct option_line *l, const char *value,
@@ -298,7 +298,7 @@ static int check_registries(struct options *o, struct err *e)
     for (char **m = o->registry_mirrors; m != NULL && *m != NULL; m++) {
         if (strchr(*m, '@') != NULL) /* /info shows mirrors to all who may read */
             return err_set(e, ERR_INVALID,
-                           "--registry-mirror: a user or password must not be in it");
+                           "--registry-mirror: must not contain a user or password");
         if (behind_scheme(*m) == NULL || strcspn(behind_scheme(*m), "/") == 0)
             return err_set(e, ERR_INVALID,
                            "--registry-mirror %.100s: must be like https://mirror.example", *m);
@@ -306,7 +306,8 @@ static int check_registries(struct options *o, struct err *e)
     for (char **r = o->insecure_registries; r != NULL && *r != NULL; r++) {
         const char *name = behind_scheme(*r);
         if (name != NULL) { /* dockerd takes it off, too */
-            buf_addf(&o->warnings, "insecure registry %s is a name, no URL -> %s\n", *r, name);
+            buf_addf(&o->warnings, "insecure registry %s must be a name, not a URL -> using %s\n",
+                     *r, name);
             memmove(*r, name, strlen(name) + 1);
         }
         if (strchr(*r, '/') != NULL ? !cidr_parse(*r, &range)
@@ -353,8 +354,8 @@ static int read_generic(struct options *o, struct err *e)
         if (rv < 0)
             return err_wrap(e, "--node-generic-resource");
         if (rv == 1)
-            buf_addf(&o->warnings, "generic resource %.100s: only KIND=NUMBER counts -> ignored\n",
-                     *text);
+            buf_addf(&o->warnings,
+                     "generic resource %.100s: only KIND=NUMBER is supported -> ignored\n", *text);
     }
     return 0;
 }
@@ -378,8 +379,9 @@ static int check_values(struct options *o, struct err *e)
                        "--bridge \"%.40s\": must be a device's name of 1 to 15 characters",
                        o->bridge);
     if (strcmp(o->bridge, "none") == 0)
-        return err_set(e, ERR_INVALID,
-                       "--bridge none is not built: containers reach the outside by it");
+        return err_set(
+            e, ERR_INVALID,
+            "--bridge none is not supported: containers need the bridge for outbound traffic");
     if (o->cgroup_parent[0] != '/' || o->cgroup_parent[1] == '\0' ||
         strstr(o->cgroup_parent, "..") != NULL)
         return err_set(e, ERR_INVALID, "--cgroup-parent \"%.100s\": must be like /swarm",

@@ -26,7 +26,7 @@ int managers_parse(struct managers *m, const char *text, size_t len, struct err 
 {
     CLEANUP(json_decrefp) json_t *j = json_parse(text, len, e);
     if (j == NULL || !json_is_array(j))
-        return err_set(e, ERR_CORRUPT, "not a list of managers");
+        return err_set(e, ERR_CORRUPT, "the list of managers is invalid");
     size_t i;
     json_t *item;
     json_array_foreach(j, i, item) {

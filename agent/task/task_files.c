@@ -83,7 +83,7 @@ static int load_status(struct task_files *f, struct id id, TaskStatus **ret, str
         s = NULL;
     }
     if (s == NULL && rv == 1)
-        id_files_move_aside(f->files, id, SUFFIX_STATUS, "not a status that this version knows");
+        id_files_move_aside(f->files, id, SUFFIX_STATUS, "the status is unknown to this version");
     *ret = s;
     return rv < 0 ? rv : 0;
 }
@@ -114,7 +114,7 @@ static int load_one(void *arg, struct id id, struct err *e)
         if (s != NULL)
             task_status__free_unpacked(s, NULL);
     } else if (rv == 1) {
-        id_files_move_aside(f->files, id, SUFFIX_TASK, "not a task");
+        id_files_move_aside(f->files, id, SUFFIX_TASK, "not a valid task record");
     }
     if (a != NULL)
         assignments__free_unpacked(a, NULL);

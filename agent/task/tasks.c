@@ -252,7 +252,7 @@ static void on_settled(struct timer *timer)
     struct tasks *ts = CONTAINER_OF(timer, struct tasks, settle);
     struct task *t;
     for (size_t it = 0; (t = map_next(&ts->unnamed, &it, NULL, NULL)) != NULL;) {
-        log_info("task %s: not assigned to this node any more -> removing",
+        log_info("task %s: no longer assigned to this node -> removing",
                  id_text(task_identity(t)->id).s);
         task_forget(t);
     }

@@ -82,7 +82,7 @@ static void on_access(void *arg, int rv, const uint8_t *p, size_t n, const struc
         finish(a, e);
     } else if (a->access == NULL ||
                !id_from_bytes(a->access->node_id.data, a->access->node_id.len, &node)) {
-        (void)err_set(&unreadable, ERR_CORRUPT, "the leader's answer cannot be read");
+        (void)err_set(&unreadable, ERR_CORRUPT, "the leader's response cannot be read");
         finish(a, &unreadable);
     } else {
         if (id_equal(node, a->context->node))
@@ -120,7 +120,7 @@ static int connect_locally(struct archive *a, struct err *e)
     static const struct stream_ops not_yet = {0};
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-        return err_errno(e, errno, "make a socket pair");
+        return err_errno(e, errno, "create a socket pair");
     server_add_local(a->context->server,
                      stream_from_fd(a->timer.loop, ends[0], NULL, &not_yet, NULL));
     a->channel = channel_request(stream_from_fd(a->timer.loop, ends[1], NULL, &not_yet, NULL),

@@ -78,7 +78,7 @@ static int add_what_programs_need(struct err *e)
             0)
         return err_errno(e, errno, "mount /proc");
     if (mkdir("dev", 0755) < 0 || mknod("dev/null", S_IFREG | 0600, 0) < 0)
-        return err_errno(e, errno, "make /dev/null");
+        return err_errno(e, errno, "create /dev/null");
     return bind_mount("/dev/null", "dev/null", MS_RDONLY | MS_NOEXEC, e);
 }
 

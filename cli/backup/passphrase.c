@@ -92,7 +92,7 @@ static int ask(int tty, enum passphrase_use use, struct buf *ret, struct err *e)
     if (prompt(tty, "Repeat it: ", &again, e) < 0)
         return e->code;
     if (again.len == 0 || again.len != ret->len || memcmp(again.data, ret->data, ret->len) != 0)
-        return err_set(e, ERR_PRECONDITION, "the two passphrases differ");
+        return err_set(e, ERR_PRECONDITION, "the two passphrases differ: try again");
     return 0;
 }
 

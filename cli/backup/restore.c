@@ -111,11 +111,10 @@ static int swarm_restore(struct app *a, const struct opts *o, struct err *e)
 }
 
 static const struct flag restore_own[] = {
-    {"advertise-addr", 0, FLAG_TEXT, "string", "Address that others use: IP|INTERFACE[:PORT]",
-     NULL},
+    {"advertise-addr", 0, FLAG_TEXT, "string", "Advertised address: IP|INTERFACE[:PORT]", NULL},
     {"availability", 0, FLAG_TEXT, "string",
      "Availability: pause or drain keeps tasks off this node", NULL},
-    {"data-path-addr", 0, FLAG_TEXT, "string", "Address for the networks' traffic: IP|INTERFACE",
+    {"data-path-addr", 0, FLAG_TEXT, "string", "Address for overlay network traffic: IP|INTERFACE",
      NULL},
     {"force", 'f', FLAG_SWITCH, NULL, "Restore even if a manager of the swarm is still running",
      NULL},

@@ -14,7 +14,7 @@ int app_get(struct app *a, const char *path, json_t **ret, struct err *e)
 {
     int rv = client_json(a->client, "GET", path, NULL, ret, e);
     if (rv == 0 && *ret == NULL)
-        return err_set(e, ERR_CORRUPT, "GET %s: the answer is empty", path);
+        return err_set(e, ERR_CORRUPT, "GET %s: the response is empty", path);
     if (rv == 0 && client_warning(a->client) != NULL) {
         (void)fputs("warning: ", a->err);
         app_print_escaped(a->err, client_warning(a->client));
@@ -38,41 +38,44 @@ static const struct {
     const char *part;
     const char *next;
 } hints[] = {
-    {"Use \"docker swarm init\"", "make a swarm with `%w init`, or enter one with "
-                                  "`%w join --token TOKEN MANAGER:2377`"},
-    {"Worker nodes can't be used", "ask a manager (-H), or on a manager run "
-                                   "`%s node promote` for this node"},
+    {"Use \"docker swarm init\"",
+     "create a swarm with `%w init`, or join one with `%w join --token TOKEN MANAGER:2377`"},
+    {"Worker nodes can't be used",
+     "connect to a manager (-H), or on a manager run `%s node promote` for this node"},
     {"already part of a swarm", "leave it first: `%w leave`"},
     {"Swarm is encrypted", "run `%w unlock` with the key that `%w unlock-key` showed"},
-    {"does not have a leader", "start or reach more managers; if they are lost for ever, run "
-                               "`%w init --force-new-cluster` on one that is left"},
-    {"could not connect to the manager", "see that the address is a manager's and that port "
-                                         "2377/tcp is open to this host, then join again"},
-    {"does not contain the root",
-     "take address and token from the same swarm: `%w join-token worker` "
-     "on one of its managers shows both"},
-    {"could not choose an IP address", "say which one, or its interface: --advertise-addr"},
-    {"invalid join token", "show the right one on a manager: `%w join-token worker`"},
+    {"does not have a leader",
+     "start or reconnect enough managers for a quorum; if they are permanently lost, run `%w init "
+     "--force-new-cluster` on a surviving one"},
+    {"could not connect to the manager", "check that the address is a manager's and that this host "
+                                         "can reach its port 2377/tcp, then join again"},
+    {"does not contain the root", "use an address and a token of the same swarm: `%w join-token "
+                                  "worker` on one of its managers shows both"},
+    {"could not choose an IP address",
+     "specify the address or its interface with --advertise-addr"},
+    {"invalid join token", "get the current token on a manager: `%w join-token worker`"},
     {"update out of sequence",
-     "somebody changed it meanwhile; look at it and run the command again"},
-    {"name conflicts with an existing object", "choose another --name, or change the one that is "
-                                               "there: `%s service update`"},
+     "the object was changed concurrently; review it and run the command again"},
+    {"name conflicts with an existing object",
+     "choose another --name, or update the existing service: `%s service update`"},
     {"name must be valid as a DNS name",
-     "use letters, digits, - and _, at most 63 of them; a letter "
-     "or digit comes first and last"},
+     "use at most 63 letters, digits, - and _, and begin and end with a letter or digit"},
     {"It must be demoted to worker", "`%s node demote` first"},
-    {"is not down and can't be removed", "on it run `%w leave`; or remove it while it runs: "
-                                         "`%s node rm --force`"},
-    {"the last manager of the swarm", "make another one first: `%s node promote`"},
-    {"Removing the last manager", "hand the swarm over first (`%s node promote` another, then "
-                                  "`%s node demote` this one); `%w leave --force` gives it up"},
+    {"is not down and can't be removed",
+     "run `%w leave` on that node, or remove it while it runs: `%s node rm --force`"},
+    {"the last manager of the swarm", "promote another node first: `%s node promote`"},
+    {"Removing the last manager",
+     "hand over the swarm first (`%s node promote` another node, then `%s node demote` this one), "
+     "or abandon it with `%w leave --force`"},
     {"participating as a manager", "`%s node demote` this one first, then `%w leave`"},
-    {"is in use by service", "take it away from there first: `%s service update --network-rm`, or "
-                             "`%s service rm`"},
-    {"no manager of a swarm here", "ask a manager: only they have a certificate for the API"},
-    {"has the wrong name", "use a name or address of that host, or give its swarmd --tls-san NAME"},
-    {"client version", "this daemon is older or newer than this program; use the `%s` that came "
-                       "with it"},
+    {"is in use by service", "detach the service from the network first: `%s service update "
+                             "--network-rm`, or `%s service rm`"},
+    {"no manager of a swarm here",
+     "connect to a manager: only managers have a certificate for the API"},
+    {"has the wrong name",
+     "use a name or address in that host's certificate, or start its swarmd with --tls-san NAME"},
+    {"client version", "the daemon and this program support different API versions; use the `%s` "
+                       "that came with the daemon"},
 };
 
 const char *app_swarm(const struct app *a)
@@ -184,8 +187,8 @@ int app_self_id(struct app *a, char **ret, struct err *e)
         return 0;
     freep(ret);
     return err_set(e, ERR_SWARM_STATE,
-                   "this node is in no swarm. Use \"docker swarm init\" or "
-                   "\"docker swarm join\" first");
+                   "this node is not part of a swarm. Use \"docker swarm init\" or \"docker swarm "
+                   "join\" first");
 }
 
 int app_remove(struct app *a, const char *fmt, const char *name, bool force, struct err *e)

@@ -15,14 +15,15 @@
 #define CELL_SPACE 3
 
 const struct flag format_flags[] = {
-    {"format", 0, FLAG_TEXT, "string", "table, 'table TEMPLATE', json or a Go TEMPLATE", NULL},
-    {"json", 0, FLAG_SWITCH, NULL, "One JSON document per line", NULL},
+    {"format", 0, FLAG_TEXT, "string",
+     "Output format: table, 'table TEMPLATE', json or a Go TEMPLATE", NULL},
+    {"json", 0, FLAG_SWITCH, NULL, "Print one JSON document per line", NULL},
     {0},
 };
 
 const struct flag format_object_flags[] = {
-    {"format", 'f', FLAG_TEXT, "string", "json or a Go TEMPLATE", NULL},
-    {"json", 0, FLAG_SWITCH, NULL, "One JSON document per line", NULL},
+    {"format", 'f', FLAG_TEXT, "string", "Output format: json or a Go TEMPLATE", NULL},
+    {"json", 0, FLAG_SWITCH, NULL, "Print one JSON document per line", NULL},
     {0},
 };
 

@@ -98,7 +98,7 @@ static int await_leader(struct app *a, int64_t until_ms, struct err *why)
 static int64_t begin_retrying(const struct app *a, const struct err *why)
 {
     int64_t until_ms = app_monotonic_ms() + OUTAGE_MS_MAX;
-    (void)fputs("the answer was lost, asking again: ", a->err);
+    (void)fputs("the response was lost, trying again: ", a->err);
     app_print_escaped(a->err, why->msg);
     (void)fputc('\n', a->err);
     return a->deadline_ms != 0 && a->deadline_ms < until_ms ? a->deadline_ms : until_ms;
@@ -113,7 +113,7 @@ int retry_call(struct app *a, const struct request *r, struct response *ret, str
     }
     uint8_t random[KEY_BYTES];
     if (getrandom(random, sizeof(random), 0) != sizeof(random))
-        return err_set(e, ERR_IO, "the kernel gives no random numbers");
+        return err_set(e, ERR_IO, "cannot get random numbers from the kernel");
     CLEANUP(freep) char *key = hex_text(random, sizeof(random));
     struct request keyed = *r;
     keyed.key = r->key != NULL ? r->key : key;

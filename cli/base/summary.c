@@ -9,7 +9,7 @@
 #include "common/utf8.h"
 
 const struct flag summary_flags[] = {
-    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event, and a summary", NULL},
+    {"json", 0, FLAG_SWITCH, NULL, "Print one JSON line for each event, then a summary", NULL},
     {0},
 };
 

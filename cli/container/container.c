@@ -141,7 +141,7 @@ static const struct flag ls_own[] = {
     {"last", 'n', FLAG_TEXT, "int", "Show the n most recently created containers", NULL},
     {"latest", 'l', FLAG_SWITCH, NULL, "Show the most recently created container", NULL},
     {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
     {"size", 's', FLAG_SWITCH, NULL,
      "Show the size of each writable layer, and the total with the image", NULL},
     {0},

@@ -347,7 +347,7 @@ static const struct flag rm_own[] = {
 };
 static const struct flag prune_own[] = {
     {"filter", 0, FLAG_LIST, "filter", "Filter by label=, label!= or until=24h", NULL},
-    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
     {0},
 };
 static const struct flag disconnect_own[] = {

@@ -320,17 +320,17 @@ static int image_inspect(struct app *a, const struct opts *o, struct err *e)
 
 static const struct flag pull_own[] = {
     {"platform", 0, FLAG_TEXT, "string", "OS[/ARCH[/VARIANT]]", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     {0},
 };
 static const struct flag push_own[] = {
     {"all-tags", 'a', FLAG_SWITCH, NULL, "Include all local tags of the repository", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     {0},
 };
 static const struct flag load_own[] = {
     {"input", 'i', FLAG_TEXT, "string", "Read from this archive instead of stdin", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     {0},
 };
 static const struct flag import_own[] = {
@@ -351,7 +351,7 @@ static const struct flag rm_own[] = {
 static const struct flag prune_own[] = {
     {"all", 'a', FLAG_SWITCH, NULL, "Remove all unused images, not only dangling ones", NULL},
     {"filter", 0, FLAG_LIST, "filter", "Filter the output: KEY=VALUE", NULL},
-    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
     {0},
 };
 static const struct flag *const pull_flags[] = {pull_own, NULL};

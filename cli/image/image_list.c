@@ -20,13 +20,13 @@ const struct flag image_ls_flags[] = {
     {"digests", 0, FLAG_SWITCH, NULL, "Show digests", NULL},
     {"filter", 'f', FLAG_LIST, "filter", "Filter the output: KEY=VALUE", NULL},
     {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
     {0},
 };
 const struct flag image_history_flags[] = {
     {"human", 'H', FLAG_SWITCH, NULL, "Print human-readable sizes and times", "true"},
     {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
     {0},
 };
 

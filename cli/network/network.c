@@ -136,7 +136,7 @@ static const struct flag ls_own[] = {
     {"filter", 'f', FLAG_LIST, "filter",
      "Filter by dangling=, driver=, id=, label=, name=, scope= or type=", NULL},
     {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
     {0},
 };
 static const struct flag inspect_own[] = {
@@ -149,7 +149,7 @@ static const struct flag rm_own[] = {
 };
 static const struct flag prune_own[] = {
     {"filter", 0, FLAG_LIST, "filter", "Filter by label=, label!= or until=24h", NULL},
-    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
     {0},
 };
 static const struct flag probe_own[] = {

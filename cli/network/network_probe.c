@@ -65,7 +65,7 @@ static void print_summary(struct app *a, const json_t *answer, const char *netwo
         char *line = network == NULL
                          ? xstrdup("Nothing to measure: the swarm has one node.\n")
                          : xasprintf("Nothing to measure: network %s has containers on fewer than "
-                                     "two nodes. Without its name all nodes are measured.\n",
+                                     "two nodes. Omit its name to measure all nodes.\n",
                                      network);
         app_print_escaped(a->out, line);
         return;
@@ -77,17 +77,17 @@ static void print_summary(struct app *a, const json_t *answer, const char *netwo
         long long bytes = spec_number(way, "Bytes");
         bytes_min = bytes > 0 && (bytes_min == 0 || bytes < bytes_min) ? bytes : bytes_min;
     }
-    (void)fprintf(a->out, "Ways measured: %lld, wrong: %lld.", spec_number(answer, "Measured"),
+    (void)fprintf(a->out, "Paths measured: %lld, failed: %lld.", spec_number(answer, "Measured"),
                   spec_number(answer, "Wrong"));
     if (longest > 0)
         (void)fprintf(a->out, " Round trips: %.2f to %.2f ms.", (double)shortest / 1000,
                       (double)longest / 1000);
     if (bytes_min > 0)
-        (void)fprintf(a->out, " Largest packet: %lld bytes, VXLAN's headers included.", bytes_min);
+        (void)fprintf(a->out, " Largest packet: %lld bytes, including VXLAN headers.", bytes_min);
     (void)fputc('\n', a->out);
     if (json_is_true(json_get(answer, "NeedsESP")))
-        (void)fputs("Not measured: IP protocol 50 (ESP), by which packets of encrypted networks "
-                    "go.\n",
+        (void)fputs("Not measured: IP protocol 50 (ESP), which carries the traffic of encrypted "
+                    "networks.\n",
                     a->out);
 }
 

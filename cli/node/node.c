@@ -376,7 +376,7 @@ static int node_rm(struct app *a, const struct opts *o, struct err *e)
 static const struct flag ls_own[] = {
     {"filter", 'f', FLAG_LIST, "filter",
      "Filter by id=, label=, membership=, name=, node.label= or role=", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
     {0},
 };
 static const struct flag update_own[] = {
@@ -395,7 +395,7 @@ static const struct flag rm_own[] = {
 };
 static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
 static const struct flag inspect_own[] = {
-    {"pretty", 0, FLAG_SWITCH, NULL, "For people", NULL},
+    {"pretty", 0, FLAG_SWITCH, NULL, "Print in a human-readable format", NULL},
     {0},
 };
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};

@@ -347,7 +347,7 @@ static int make_batch(struct run *r, const json_t *moves, size_t at, size_t n, s
             open += !m->is_over;
         }
         if (open > 0 && rv >= 0 && is_late(r))
-            rv = err_set(e, ERR_TIMEOUT, "the time that --timeout gave is over");
+            rv = err_set(e, ERR_TIMEOUT, "--timeout expired");
         else if (open > 0 && rv >= 0)
             (void)poll(NULL, 0, POLL_MS);
     }
@@ -369,7 +369,7 @@ static int make_moves(struct run *r, const json_t *moves, struct err *e)
         while (app_monotonic_ms() < until_ms && !is_late(r))
             (void)poll(NULL, 0, 10);
         if (r->begun > 0 && is_late(r))
-            return err_set(e, ERR_TIMEOUT, "the time that --timeout gave is over");
+            return err_set(e, ERR_TIMEOUT, "--timeout expired");
         rv = make_batch(r, moves, at, n - at < r->parallelism ? n - at : r->parallelism, e);
     }
     return rv;

@@ -58,7 +58,7 @@ static int make_body(const struct opts *o, const char *path, json_t *body, struc
         json_object_set_new(body, "Data", json_string(text));
     }
     buf_done(&data);
-    return rv < 0 ? err_wrap(e, "read what it shall hold") : 0;
+    return rv < 0 ? err_wrap(e, "read the data") : 0;
 }
 
 static int create(struct app *a, const struct opts *o, const struct noun *noun, struct err *e)
@@ -271,21 +271,22 @@ static int config_rm(struct app *a, const struct opts *o, struct err *e)
 static const struct flag create_own[] = {
     {"label", 'l', FLAG_LIST, "list", "Labels", NULL},
     {"template-driver", 0, FLAG_TEXT, "string",
-     "golang: each task fills in {{.Task.Slot}}, {{env \"PORT\"}}, {{secret \"db\"}} ...", NULL},
-    {0},
-};
-static const struct flag driver_flag[] = {
-    {"driver", 'd', FLAG_TEXT, "string", "Who keeps it, instead of the swarm: there is none yet",
+     "Template driver: golang expands {{.Task.Slot}}, {{env \"PORT\"}}, {{secret \"db\"}} ... for "
+     "each task",
      NULL},
     {0},
 };
+static const struct flag driver_flag[] = {
+    {"driver", 'd', FLAG_TEXT, "string", "Secret driver (not supported)", NULL},
+    {0},
+};
 static const struct flag ls_own[] = {
-    {"filter", 'f', FLAG_LIST, "filter", "Only those that match: id=, label=, name=", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {"filter", 'f', FLAG_LIST, "filter", "Filter by id=, label= or name=", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
     {0},
 };
 static const struct flag inspect_own[] = {
-    {"pretty", 0, FLAG_SWITCH, NULL, "For people", NULL},
+    {"pretty", 0, FLAG_SWITCH, NULL, "Print in a human-readable format", NULL},
     {0},
 };
 static const struct flag *const secret_create_flags[] = {create_own, driver_flag, NULL};
@@ -297,16 +298,16 @@ static const struct flag *const no_flags[] = {NULL};
 
 const struct command secret_commands[] = {
     /* clang-format off */
-    {"secret", "create", "SECRET [FILE|-]", 1, 2, false, secret_create_flags, secret_create, "Make a secret of a file, or of what comes on standard input"},
-    {"secret", "inspect", "SECRET [SECRET...]", 1, ARGS_ANY, false, inspect_flags, secret_inspect, "Show all that is known of secrets, but not what they hold"},
+    {"secret", "create", "SECRET [FILE|-]", 1, 2, false, secret_create_flags, secret_create, "Create a secret from a file or standard input"},
+    {"secret", "inspect", "SECRET [SECRET...]", 1, ARGS_ANY, false, inspect_flags, secret_inspect, "Show the details of secrets, without their data"},
     {"secret", "ls", "", 0, 0, false, ls_flags, secret_ls, "List secrets"},
     {"secret", "rm", "SECRET [SECRET...]", 1, ARGS_ANY, false, no_flags, secret_rm, "Remove secrets that no service uses"},
-    {"secret", "set", "SECRET [FILE|-]", 1, 2, false, set_flags, secret_set, "Give a secret other data, or make it, and update or signal its services"},
-    {"config", "create", "CONFIG FILE|-", 2, 2, false, config_create_flags, config_create, "Make a config of a file, or of what comes on standard input"},
-    {"config", "inspect", "CONFIG [CONFIG...]", 1, ARGS_ANY, false, inspect_flags, config_inspect, "Show all that is known of configs"},
+    {"secret", "set", "SECRET [FILE|-]", 1, 2, false, set_flags, secret_set, "Create or rotate a secret, and update or signal its services"},
+    {"config", "create", "CONFIG FILE|-", 2, 2, false, config_create_flags, config_create, "Create a config from a file or standard input"},
+    {"config", "inspect", "CONFIG [CONFIG...]", 1, ARGS_ANY, false, inspect_flags, config_inspect, "Show the details of configs"},
     {"config", "ls", "", 0, 0, false, ls_flags, config_ls, "List configs"},
     {"config", "rm", "CONFIG [CONFIG...]", 1, ARGS_ANY, false, no_flags, config_rm, "Remove configs that no service uses"},
-    {"config", "set", "CONFIG [FILE|-]", 1, 2, false, set_flags, config_set, "Give a config other data, or make it, and update or signal its services"},
+    {"config", "set", "CONFIG [FILE|-]", 1, 2, false, set_flags, config_set, "Create or rotate a config, and update or signal its services"},
     {0},
     /* clang-format on */
 };

@@ -152,12 +152,12 @@ static int service_rm(struct app *a, const struct opts *o, struct err *e)
 /* ---- the table ---- */
 
 static const struct flag ls_own[] = {
-    {"filter", 'f', FLAG_LIST, "filter", "Only those that match: id=, label=, mode=, name=", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {"filter", 'f', FLAG_LIST, "filter", "Filter by id=, label=, mode= or name=", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
     {0},
 };
 static const struct flag inspect_own[] = {
-    {"pretty", 0, FLAG_SWITCH, NULL, "For people", NULL},
+    {"pretty", 0, FLAG_SWITCH, NULL, "Print in a human-readable format", NULL},
     {0},
 };
 static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
@@ -167,7 +167,8 @@ static const struct flag *const create_flags[] = {spec_create_flags, spec_flags,
 static const struct flag *const update_flags[] = {spec_update_flags, spec_flags, service_wait_flags,
                                                   NULL};
 static const struct flag explain_own[] = {
-    {"node", 0, FLAG_TEXT, "string", "Show this node too, where there are more than 100", NULL},
+    {"node", 0, FLAG_TEXT, "string", "Include this node even if the list is cut off at 100 nodes",
+     NULL},
     {0},
 };
 static const struct flag *const explain_flags[] = {explain_own, format_flags, NULL};
@@ -178,21 +179,21 @@ static const struct flag *const wait_flags[] = {service_wait_flags, NULL};
 
 const struct command service_commands[] = {
     /* clang-format off */
-    {"service", "abort", "SERVICE", 1, 1, false, wait_flags, service_abort, "Give an update up, and go back to what served before"},
-    {"service", "create", "IMAGE [COMMAND] [ARG...]", 1, ARGS_ANY, true, create_flags, service_create, "Make a service"},
-    {"service", "explain", "SERVICE[.SLOT]", 1, 1, false, explain_flags, service_explain, "Say why a task is where it is, or waits, and what would make it fit"},
-    {"service", "history", "SERVICE", 1, 1, false, report_flags, service_history, "List who has changed a service, when, and how it ended"},
-    {"service", "inspect", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, inspect_flags, service_inspect, "Show all that is known of services"},
-    {"service", "logs", "SERVICE|TASK", 1, 1, false, logs_flags, logs_service, "Show what a service's tasks have written"},
+    {"service", "abort", "SERVICE", 1, 1, false, wait_flags, service_abort, "Abort an update and return to the version that served before it"},
+    {"service", "create", "IMAGE [COMMAND] [ARG...]", 1, ARGS_ANY, true, create_flags, service_create, "Create a service"},
+    {"service", "explain", "SERVICE[.SLOT]", 1, 1, false, explain_flags, service_explain, "Explain why a task is on its node or is pending, and what would make it fit"},
+    {"service", "history", "SERVICE", 1, 1, false, report_flags, service_history, "List the changes to a service: who, when and the outcome"},
+    {"service", "inspect", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, inspect_flags, service_inspect, "Show the details of services"},
+    {"service", "logs", "SERVICE|TASK", 1, 1, false, logs_flags, logs_service, "Show the logs of a service's tasks"},
     {"service", "ls", "", 0, 0, false, ls_flags, service_ls, "List services"},
-    {"service", "pause", "SERVICE", 1, 1, false, NULL, service_pause, "Hold an update where it is"},
-    {"service", "promote", "SERVICE", 1, 1, false, wait_flags, service_promote, "Let a canary or blue-green update go on from its step"},
+    {"service", "pause", "SERVICE", 1, 1, false, NULL, service_pause, "Pause an update"},
+    {"service", "promote", "SERVICE", 1, 1, false, wait_flags, service_promote, "Advance a canary or blue-green update past its current step"},
     {"service", "ps", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, ps_flags, service_ps, "List the tasks of services"},
-    {"service", "resume", "SERVICE", 1, 1, false, wait_flags, service_resume, "Let a paused update go on"},
+    {"service", "resume", "SERVICE", 1, 1, false, wait_flags, service_resume, "Resume a paused update"},
     {"service", "rm", "SERVICE [SERVICE...]", 1, ARGS_ANY, false, NULL, service_rm, "Remove services"},
-    {"service", "rollback", "SERVICE", 1, 1, false, wait_flags, service_rollback, "Go back to a service's previous specification"},
-    {"service", "scale", "SERVICE=REPLICAS [SERVICE=REPLICAS...]", 1, ARGS_ANY, false, wait_flags, service_scale, "Change the number of tasks"},
-    {"service", "update", "SERVICE", 1, 1, false, update_flags, service_update, "Change a service"},
+    {"service", "rollback", "SERVICE", 1, 1, false, wait_flags, service_rollback, "Roll a service back to its previous specification"},
+    {"service", "scale", "SERVICE=REPLICAS [SERVICE=REPLICAS...]", 1, ARGS_ANY, false, wait_flags, service_scale, "Set the number of replicas of services"},
+    {"service", "update", "SERVICE", 1, 1, false, update_flags, service_update, "Update a service"},
     {0},
     /* clang-format on */
 };

@@ -24,7 +24,7 @@ static int network_id(void *arg, const char *name, char **ret_id, struct err *e)
     if (rv == 0)
         rv = json_get_string(network, "Id", &id, e);
     if (rv == 0 && id == NULL)
-        rv = err_set(e, ERR_CORRUPT, "network %s has no id", name);
+        rv = err_set(e, ERR_CORRUPT, "the daemon returned network %s without an id", name);
     if (rv == 0)
         *ret_id = xstrdup(id);
     return rv;

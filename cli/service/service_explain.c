@@ -23,7 +23,7 @@ static char *one_more(const json_t *node)
     json_array_foreach(json_get(node, "Refusals"), i, refusal)
         buf_addf(&out, "%s%s", i == 0 ? "no: " : "; ", spec_text(refusal, "Figures"));
     if (out.len == 0 && json_is_true(json_get(node, "Fails")))
-        buf_adds(&out, "as a last resort: it failed there again and again");
+        buf_adds(&out, "as a last resort: it failed there repeatedly");
     else if (out.len == 0)
         buf_adds(&out, json_is_true(json_get(node, "IsNext")) ? "yes, the next one" : "yes");
     if (json_is_true(json_get(node, "IsHere")))
@@ -111,7 +111,7 @@ static void print_story(struct app *a, const json_t *answer)
             print_line(a, xasprintf("why here: %s", spec_text(answer, "WhyHere")));
         return;
     }
-    (void)fprintf(a->out, "%s: %lld of %lld tasks run\n", name, running, wanted);
+    (void)fprintf(a->out, "%s: %lld of %lld tasks are running\n", name, running, wanted);
     json_array_foreach((json_t *)waiting, i, task)
         print_task(a, "  ", answer, task);
     if (more > 0)
@@ -127,7 +127,7 @@ static void print_counts(struct app *a, const json_t *answer)
               shown = (long long)json_array_size(json_get(answer, "Nodes"));
     if (all <= shown)
         return;
-    (void)fprintf(a->out, "and %lld more (--node shows one). Of all %lld, %lld would take it",
+    (void)fprintf(a->out, "and %lld more (--node shows one). Of all %lld, %lld are eligible",
                   all - shown, all, spec_number(answer, "Takers"));
     json_array_foreach(json_get(answer, "Refused"), i, count)
         (void)fprintf(a->out, "%s %s %lld", i == 0 ? "; refused for" : ",",

@@ -29,7 +29,7 @@ static int send_update(struct app *a, const struct update *u, struct err *e)
     const char *id = json_string_value(json_get(u->service, "ID"));
     const json_t *index = spec_get(u->service, "Version.Index");
     if (id == NULL || !json_is_integer(index))
-        return err_set(e, ERR_CORRUPT, "the service has no ID or version");
+        return err_set(e, ERR_CORRUPT, "the daemon returned a service without an ID or version");
     struct query q;
     CLEANUP(json_decrefp) json_t *answer = NULL;
     CLEANUP(freep)
@@ -55,7 +55,9 @@ static int get_service(struct app *a, const char *name, json_t **ret_service, js
     if (rv < 0)
         return rv;
     *ret_spec = json_get(*ret_service, "Spec");
-    return *ret_spec != NULL ? 0 : err_set(e, ERR_CORRUPT, "service %s has no spec", name);
+    return *ret_spec != NULL
+               ? 0
+               : err_set(e, ERR_CORRUPT, "the daemon returned service %s without a spec", name);
 }
 
 /* Prints the service's name as it was given, and looks on unless --detach. */

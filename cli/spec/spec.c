@@ -92,7 +92,7 @@ int spec_set_pair(json_t *object, const char *text, struct err *e)
     CLEANUP(freep)
     char *key = equals != NULL ? xstrndup(text, (size_t)(equals - text)) : xstrdup(text);
     if (key[0] == '\0')
-        return err_set(e, ERR_INVALID, "\"%s\" has no name: NAME=VALUE is expected", text);
+        return err_set(e, ERR_INVALID, "\"%s\" has no name: expected NAME=VALUE", text);
     json_object_set_new(object, key, json_string(equals != NULL ? equals + 1 : ""));
     return 0;
 }

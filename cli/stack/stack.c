@@ -374,7 +374,7 @@ static const struct flag json_flag[] = {
     {0},
 };
 static const struct flag json_summary_flag[] = {
-    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event, and a summary", NULL},
+    {"json", 0, FLAG_SWITCH, NULL, "Print one JSON line for each event, then a summary", NULL},
     {0},
 };
 static const struct flag plan_own[] = {
@@ -396,8 +396,8 @@ static const struct flag rm_own[] = {
     {0},
 };
 static const struct flag services_own[] = {
-    {"filter", 'f', FLAG_LIST, "filter", "Only those that match: id=, label=, mode=, name=", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {"filter", 'f', FLAG_LIST, "filter", "Filter by id=, label=, mode= or name=", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
     {0},
 };
 static const struct flag *const config_flags[] = {file_flags, config_own, NULL};

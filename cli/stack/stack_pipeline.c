@@ -25,15 +25,15 @@
 
 /* clang-format off */
 const struct flag pipeline_flags[] = {
-    {"detach", 'd', FLAG_SWITCH, NULL, "Wait only where depends_on asks for it", NULL},
-    {"json", 0, FLAG_SWITCH, NULL, "A line of JSON for each event, and a summary", NULL},
-    {"lease", 0, FLAG_TEXT, "duration", "If this command dies, others wait for it so long (10s)", "10s"},
-    {"message", 'm', FLAG_TEXT, "string", "For the history, and for who has to wait: a commit, a link", ""},
-    {"on-conflict", 0, FLAG_TEXT, "string", "If another is at work on the stack: wait (default), supersede, fail", "wait"},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    {"detach", 'd', FLAG_SWITCH, NULL, "Wait only where depends_on requires it", NULL},
+    {"json", 0, FLAG_SWITCH, NULL, "Print one JSON line for each event, then a summary", NULL},
+    {"lease", 0, FLAG_TEXT, "duration", "Time until the deploy lock expires if this command dies (default 10s)", "10s"},
+    {"message", 'm', FLAG_TEXT, "string", "Note for the history and for waiting deploys, such as a commit or a link", ""},
+    {"on-conflict", 0, FLAG_TEXT, "string", "If another deploy holds the lock: wait, supersede or fail (default wait)", "wait"},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     RERUN_FLAG,
     /* Longer than an update's deadline, which tells more of why it stands still. */
-    {"timeout", 0, FLAG_TEXT, "duration", "Wait at most so long in all (15m; exit code 9)", "15m"},
+    {"timeout", 0, FLAG_TEXT, "duration", "Maximum total time to wait (default 15m; exit code 9)", "15m"},
     {0},
 };
 /* clang-format on */
@@ -134,8 +134,8 @@ int pipeline_need_managers(const struct pipeline *p, struct err *e)
     if (p->history != NULL)
         return 0;
     return err_set(e, ERR_UNIMPLEMENTED,
-                   "this daemon keeps no stacks, so it has no plans and no revisions: it is "
-                   "docker's, or not all managers of its swarm are upgraded");
+                   "this daemon does not store stacks, so plans and revisions are unavailable: it "
+                   "is Docker's, or not all managers of its swarm are upgraded");
 }
 
 /* ---- signals ---- */
@@ -186,8 +186,8 @@ static int ask_turn(struct pipeline *p, json_t **ret, struct err *e)
     if (rv < 0 || strcmp(spec_text(*ret, "State"), "lost") != 0)
         return rv;
     CLEANUP(freep) char *holder = holder_words(*ret);
-    (void)err_set(e, ERR_UNKNOWN, "stack %s: superseded by %s, which goes on from here", p->stack,
-                  holder);
+    (void)err_set(e, ERR_UNKNOWN, "stack %s: superseded by %s, which takes over the deploy",
+                  p->stack, holder);
     return pipeline_end_with(p, EXIT_SUPERSEDED, "superseded");
 }
 
@@ -208,7 +208,7 @@ static int rest(struct pipeline *p, struct err *e)
 {
     struct pollfd fd = {.fd = p->signal_fd, .events = POLLIN};
     if (p->deadline_ms >= 0 && app_monotonic_ms() >= p->deadline_ms)
-        return err_set(e, ERR_TIMEOUT, "the time that --timeout gave is over");
+        return err_set(e, ERR_TIMEOUT, "--timeout expired");
     return poll(&fd, 1, POLL_MS) > 0 ? err_set(e, ERR_CANCELED, "interrupted") : 0;
 }
 
@@ -221,10 +221,11 @@ static int await_turn(struct pipeline *p, const json_t *first, struct err *e)
 {
     CLEANUP(freep) char *holder = holder_words(first);
     CLEANUP(freep)
-    char *text = xasprintf("Waiting for %s, which is at work on stack %s", holder, p->stack);
+    char *text =
+        xasprintf("Waiting for %s, which holds the deploy lock of stack %s", holder, p->stack);
     if (strcmp(opts_text(p->o, "on-conflict"), "fail") == 0)
-        return err_set(e, ERR_CONFLICT, "%s is at work on stack %s; nothing was changed", holder,
-                       p->stack);
+        return err_set(e, ERR_CONFLICT, "%s holds the deploy lock of stack %s; nothing was changed",
+                       holder, p->stack);
     pipeline_say(p, "waiting", json_pack("{ss}", "For", holder), text);
     for (;;) {
         CLEANUP(json_decrefp) json_t *turn = NULL;
@@ -268,7 +269,7 @@ static void end_turn(struct pipeline *p)
     query_add(&q, "outcome", p->result);
     if (client_json(p->a->client, "DELETE", query_path(&q), NULL, NULL, &e) == 0)
         return;
-    (void)err_wrap(&e, "warning: the history of stack %s may not say how this ended", p->stack);
+    (void)err_wrap(&e, "warning: the history of stack %s may not record the outcome", p->stack);
     app_report(p->a, &e);
 }
 
@@ -293,7 +294,7 @@ static int read_flags(struct pipeline *p, struct err *e)
         return err_wrap(e, "--lease");
     p->lease_ms = ns / 1000000;
     if (p->lease_ms < LEASE_MS_MIN || p->lease_ms > LEASE_MS_MAX)
-        return err_set(e, ERR_INVALID, "--lease: from 1s to 10m");
+        return err_set(e, ERR_INVALID, "--lease must be from 1s to 10m");
     return 0;
 }
 
@@ -304,8 +305,8 @@ static int conclude(struct pipeline *p, int rv, struct err *e)
     struct err lost = {0};
     if (pipeline_take_signal(p) != 0 && rv == ERR_CANCELED) {
         (void)err_set(e, rv,
-                      "stack %s: interrupted; what was sent goes on, and the rest is not sent: see "
-                      "`%s stack ps %s`",
+                      "stack %s: interrupted; submitted changes continue, and the rest were not "
+                      "submitted: see `%s stack ps %s`",
                       p->stack, p->a->prog, p->stack);
         (void)pipeline_end_with(p, EXIT_INTERRUPTED, "interrupted");
     }

@@ -256,7 +256,7 @@ static void judge(struct roll *r, struct step *s, const json_t *service, const j
         r->goal == ROLL_TO_RUN && (never || (!is_job && !strcmp(restarts, "on-failure")));
     CLEANUP(json_decrefp) json_t *tasks = tasks_of(service, all_tasks, may_end);
     if (is_anothers(s, service)) {
-        CLEANUP(freep) char *text = xasprintf("Somebody else has changed service %s", s->name);
+        CLEANUP(freep) char *text = xasprintf("Another client has changed service %s", s->name);
         end(r, s, "superseded", EXIT_SUPERSEDED, json_object(), text);
         return;
     }
@@ -350,8 +350,7 @@ static void tell_timeout(const struct roll *r, struct err *e)
                      s->progress.n_slots);
     }
     (void)err_set(e, ERR_TIMEOUT,
-                  "stack %s: after the time that --timeout gave %s; what was sent goes on in the "
-                  "background",
+                  "stack %s: --timeout expired: %s; submitted changes continue in the background",
                   r->p->stack, buf_str(&open));
 }
 
@@ -372,7 +371,7 @@ int stack_roll(struct pipeline *p, const json_t *steps, enum roll_goal goal, str
         tell_timeout(&r, e);
     if (r.worst != NULL && (rv == 0 || rv == ERR_TIMEOUT)) {
         if (rv == 0)
-            (void)err_set(e, ERR_UNKNOWN, "stack %s is not as wanted: service %s: %s", p->stack,
+            (void)err_set(e, ERR_UNKNOWN, "stack %s did not converge: service %s: %s", p->stack,
                           r.worst->name, r.worst->outcome);
         rv = pipeline_end_with(p, r.worst->exit_code, r.worst->outcome);
     } else if (rv == 0) {

@@ -86,7 +86,8 @@ static int await_task(struct pipeline *p, const char *id, bool to_its_end, json_
         json_t *task = json_array_get(tasks, 0);
         const char *state = spec_text(task, "Status.State"), *why = spec_text(task, "Status.Err");
         if (json_array_size(tasks) > 1)
-            return err_set(e, ERR_UNKNOWN, "its node was lost or drained: it may have run in part");
+            return err_set(e, ERR_UNKNOWN,
+                           "its node was lost or drained: the command may have run partially");
         if (task != NULL &&
             (!stack_any_task_lives(tasks) || (!to_its_end && strcmp(state, "running") == 0))) {
             *ret = json_incref(task);
@@ -136,9 +137,9 @@ static int run_job(struct pipeline *p, const json_t *job, struct err *e)
     alarm(0);
     int signal_number = pipeline_take_signal(p);
     if (rv == ERR_TIMEOUT || (rv == ERR_CANCELED && signal_number == SIGALRM)) {
-        rv = err_set(e, ERR_TIMEOUT, "it is ended: the time that --timeout gave is over");
+        rv = err_set(e, ERR_TIMEOUT, "--timeout expired: the command was stopped");
     } else if (rv == ERR_CANCELED) {
-        (void)err_set(e, rv, "interrupted: it is ended");
+        (void)err_set(e, rv, "interrupted: the command was stopped");
         rv = pipeline_end_with(p, EXIT_INTERRUPTED, "interrupted");
     }
     query_init(&q, "/services/%s", name); /* it may be made, and the answer lost */

@@ -27,14 +27,17 @@
 /* ---- settings of the whole swarm: init and update share these ---- */
 
 static const struct flag spec_own[] = {
-    {"autolock", 0, FLAG_SWITCH, NULL, "Managers need the unlock key after a restart", NULL},
-    {"cert-expiry", 0, FLAG_TEXT, "duration", "Life of node certificates (default 2160h)", NULL},
+    {"autolock", 0, FLAG_SWITCH, NULL, "Require the unlock key after a manager restarts", NULL},
+    {"cert-expiry", 0, FLAG_TEXT, "duration",
+     "Validity period of node certificates (default 2160h)", NULL},
     {"dispatcher-heartbeat", 0, FLAG_TEXT, "duration", "Time between heartbeats (default 500ms)",
      NULL},
-    {"max-snapshots", 0, FLAG_TEXT, "uint", "Raft snapshots kept besides the newest", NULL},
-    {"snapshot-interval", 0, FLAG_TEXT, "uint", "Log entries between Raft snapshots", NULL},
+    {"max-snapshots", 0, FLAG_TEXT, "uint", "Number of Raft snapshots to keep besides the newest",
+     NULL},
+    {"snapshot-interval", 0, FLAG_TEXT, "uint", "Number of log entries between Raft snapshots",
+     NULL},
     {"task-history-limit", 0, FLAG_TEXT, "int",
-     "Ended tasks kept per slot (default 5; -1 = as many as can be: 100)", NULL},
+     "Number of ended tasks to keep per slot (default 5; -1 = the maximum, 100)", NULL},
     {0},
 };
 
@@ -99,7 +102,7 @@ static int print_unlock_key(struct app *a, bool quiet, struct err *e)
         return rv;
     const char *key = spec_text(answer, "UnlockKey");
     if (key[0] == '\0')
-        return err_set(e, ERR_PRECONDITION, "no unlock key is set: the swarm is not locked by key");
+        return err_set(e, ERR_PRECONDITION, "no unlock key is set: autolock is off");
     if (quiet)
         (void)fprintf(a->out, "%s\n", key);
     else
@@ -145,7 +148,7 @@ static int swarm_join_token(struct app *a, const struct opts *o, struct err *e)
     const char *role = o->args[0];
     bool worker = strcmp(role, "worker") == 0, quiet = opts_switch(o, "quiet");
     if (!worker && strcmp(role, "manager") != 0)
-        return err_set(e, ERR_INVALID, "unknown role \"%s\": worker or manager is allowed", role);
+        return err_set(e, ERR_INVALID, "unknown role \"%s\": expected worker or manager", role);
     int rv = app_get(a, "/swarm", &swarm, e);
     if (rv == 0 && opts_switch(o, "rotate")) {
         struct rotate rotate = {.worker = worker, .manager = !worker};
@@ -192,9 +195,10 @@ static int init_body(const struct opts *o, json_t **ret, struct err *e)
     const char *mask_text = opts_text(o, "default-addr-pool-mask-length");
     if (check_availability(o, e) < 0)
         return ERR_INVALID;
-    if (port_text != NULL && (units_parse_uint(port_text, 49151, &port, e) < 0 ||
-                              (port != 0 && port < 1024 &&
-                               err_set(e, ERR_INVALID, "%s: 1024 to 49151 is allowed", port_text))))
+    if (port_text != NULL &&
+        (units_parse_uint(port_text, 49151, &port, e) < 0 ||
+         (port != 0 && port < 1024 &&
+          err_set(e, ERR_INVALID, "%s: must be from 1024 to 49151", port_text))))
         return err_wrap(e, "--data-path-port");
     if (mask_text != NULL && units_parse_uint(mask_text, 29, &mask, e) < 0)
         return err_wrap(e, "--default-addr-pool-mask-length");
@@ -289,7 +293,7 @@ static int swarm_update(struct app *a, const struct opts *o, struct err *e)
     static const struct rotate none = {0};
     CLEANUP(json_decrefp) json_t *swarm = NULL;
     if (o->n_values == 0)
-        return err_set(e, ERR_INVALID, "nothing to change: give at least one option");
+        return err_set(e, ERR_INVALID, "nothing to change: specify at least one option");
     int rv = app_get(a, "/swarm", &swarm, e);
     if (rv < 0)
         return rv;
@@ -405,48 +409,51 @@ static int swarm_ca(struct app *a, const struct opts *o, struct err *e)
 /* ---- the table ---- */
 
 static const struct flag node_own[] = {
-    {"advertise-addr", 0, FLAG_TEXT, "string", "Address that others use: IP|INTERFACE[:PORT]",
+    {"advertise-addr", 0, FLAG_TEXT, "string", "Advertised address: IP|INTERFACE[:PORT]", NULL},
+    {"availability", 0, FLAG_TEXT, "string",
+     "Availability: active, pause or drain (default active)", NULL},
+    {"data-path-addr", 0, FLAG_TEXT, "string", "Address for overlay network traffic: IP|INTERFACE",
      NULL},
-    {"availability", 0, FLAG_TEXT, "string", "active, pause or drain (default active)", NULL},
-    {"data-path-addr", 0, FLAG_TEXT, "string", "Address for the networks' traffic: IP|INTERFACE",
-     NULL},
-    {"listen-addr", 0, FLAG_TEXT, "node-addr", "Where to listen (default " LISTEN_DEFAULT ")",
+    {"listen-addr", 0, FLAG_TEXT, "node-addr", "Listen address (default " LISTEN_DEFAULT ")",
      LISTEN_DEFAULT},
     {0},
 };
 static const struct flag init_own[] = {
-    {"data-path-port", 0, FLAG_TEXT, "uint32", "UDP port of the networks (default 4789)", NULL},
-    {"default-addr-pool", 0, FLAG_LIST, "ipNetSlice", "Address pools of networks, in CIDR", NULL},
-    {"default-addr-pool-mask-length", 0, FLAG_TEXT, "uint32", "Mask of each network (default 24)",
-     NULL},
+    {"data-path-port", 0, FLAG_TEXT, "uint32",
+     "UDP port for overlay network traffic (default 4789)", NULL},
+    {"default-addr-pool", 0, FLAG_LIST, "ipNetSlice",
+     "Address pools for overlay networks, in CIDR notation", NULL},
+    {"default-addr-pool-mask-length", 0, FLAG_TEXT, "uint32",
+     "Prefix length of each network's subnet (default 24)", NULL},
     {"discard-damaged-log", 0, FLAG_SWITCH, NULL,
-     "With --force-new-cluster: lose the Raft log from its damage on", NULL},
-    {"force-new-cluster", 0, FLAG_SWITCH, NULL, "Make a swarm of one from what this manager knows",
-     NULL},
+     "With --force-new-cluster, discard the Raft log from the first damaged entry on", NULL},
+    {"force-new-cluster", 0, FLAG_SWITCH, NULL,
+     "Create a single-manager swarm from this manager's state", NULL},
     {0},
 };
 static const struct flag join_own[] = {
-    {"token", 0, FLAG_TEXT, "string", "The token that `join-token` shows", NULL},
+    {"token", 0, FLAG_TEXT, "string", "Join token, as shown by `join-token`", NULL},
     {0},
 };
 static const struct flag leave_own[] = {
-    {"force", 'f', FLAG_SWITCH, NULL, "Even if the swarm suffers from it", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Leave even if the swarm loses its quorum or its state",
+     NULL},
     {0},
 };
 static const struct flag rotate_own[] = {
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only the value", NULL},
-    {"rotate", 0, FLAG_SWITCH, NULL, "Make a new one", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Print only the token or key", NULL},
+    {"rotate", 0, FLAG_SWITCH, NULL, "Rotate the token or key", NULL},
     {0},
 };
 static const struct flag ca_own[] = {
-    {"ca-cert", 0, FLAG_TEXT, "pem-file", "The new root, instead of one that the swarm makes",
+    {"ca-cert", 0, FLAG_TEXT, "pem-file", "New root CA certificate, instead of a generated one",
      NULL},
-    {"ca-key", 0, FLAG_TEXT, "pem-file", "Its key, without a passphrase", NULL},
-    {"cert-expiry", 0, FLAG_TEXT, "duration", "Life of node certificates", NULL},
+    {"ca-key", 0, FLAG_TEXT, "pem-file", "Private key of --ca-cert, without a passphrase", NULL},
+    {"cert-expiry", 0, FLAG_TEXT, "duration", "Validity period of node certificates", NULL},
     {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait until every node has a new certificate", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "No progress output", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     {"rotate", 0, FLAG_SWITCH, NULL,
-     "Replace the root: new join tokens, and all client certificates are revoked", NULL},
+     "Rotate the root CA; changes the join tokens and revokes all client certificates", NULL},
     {0},
 };
 static const struct flag *const init_flags[] = {node_own, init_own, spec_own, NULL};
@@ -458,15 +465,15 @@ static const struct flag *const ca_flags[] = {ca_own, summary_flags, NULL};
 
 const struct command swarm_commands[] = {
     /* clang-format off */
-    {"swarm", "init", "", 0, 0, false, init_flags, swarm_init, "Make a swarm; this node is its first manager"},
-    {"swarm", "join", "HOST:PORT", 1, 1, false, join_flags, swarm_join, "Enter a swarm"},
-    {"swarm", "rejoin", "[HOST:PORT]", 0, 1, false, swarm_rejoin_flags, swarm_rejoin, "Find the swarm again after addresses have changed"},
+    {"swarm", "init", "", 0, 0, false, init_flags, swarm_init, "Create a swarm with this node as its first manager"},
+    {"swarm", "join", "HOST:PORT", 1, 1, false, join_flags, swarm_join, "Join a swarm"},
+    {"swarm", "rejoin", "[HOST:PORT]", 0, 1, false, swarm_rejoin_flags, swarm_rejoin, "Reconnect to the swarm after addresses have changed"},
     {"swarm", "leave", "", 0, 0, false, leave_flags, swarm_leave, "Leave the swarm"},
-    {"swarm", "join-token", "worker|manager", 1, 1, false, rotate_flags, swarm_join_token, "Show how others join"},
-    {"swarm", "update", "", 0, 0, false, update_flags, swarm_update, "Change the swarm's settings"},
-    {"swarm", "ca", "", 0, 0, false, ca_flags, swarm_ca, "Show or replace the root certificate"},
+    {"swarm", "join-token", "worker|manager", 1, 1, false, rotate_flags, swarm_join_token, "Show or rotate a join token"},
+    {"swarm", "update", "", 0, 0, false, update_flags, swarm_update, "Update the swarm's settings"},
+    {"swarm", "ca", "", 0, 0, false, ca_flags, swarm_ca, "Show or rotate the root CA certificate"},
     {"swarm", "unlock", "", 0, 0, false, NULL, swarm_unlock, "Unlock a manager after a restart"},
-    {"swarm", "unlock-key", "", 0, 0, false, rotate_flags, swarm_unlock_key, "Show the key that unlocks"},
+    {"swarm", "unlock-key", "", 0, 0, false, rotate_flags, swarm_unlock_key, "Show or rotate the unlock key"},
     {0},
     /* clang-format on */
 };

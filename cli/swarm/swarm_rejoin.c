@@ -10,10 +10,10 @@
 #include "common/mem.h"
 
 static const struct flag rejoin_own[] = {
-    {"advertise-addr", 0, FLAG_TEXT, "string",
-     "New address at which others reach this node (<ip|interface>[:port])", NULL},
+    {"advertise-addr", 0, FLAG_TEXT, "string", "New advertised address (<ip|interface>[:port])",
+     NULL},
     {"data-path-addr", 0, FLAG_TEXT, "string",
-     "New address for the traffic of overlay networks (<ip|interface>)", NULL},
+     "New address for overlay network traffic (<ip|interface>)", NULL},
     {"listen-addr", 0, FLAG_TEXT, "string", "New listen address (<ip|interface>[:port])", NULL},
     {0},
 };

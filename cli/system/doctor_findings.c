@@ -56,7 +56,8 @@ static void count_voters(json_t *findings, size_t managers, size_t voters, size_
     if (managers == 2)
         doctor_add(findings,
                    (struct finding_head){"", "quorum", "warning", "swarm node promote NODE"},
-                   "two managers are no safer than one: it takes three to survive the loss of any");
+                   "two managers are no safer than one: three are needed to survive the loss of a "
+                   "manager");
     else
         doctor_add(findings, (struct finding_head){"", "quorum", "ok", ""},
                    "%zu of %zu voting managers answer; the swarm survives the loss of %zu",
@@ -76,8 +77,8 @@ void doctor_judge_quorum(json_t *findings, const json_t *quorum)
         if (is_set(m, "Answers"))
             continue;
         CLEANUP(freep)
-        char *remedy = xasprintf("start it and open its port to the other managers; if it is gone "
-                                 "for good: swarm node demote %s",
+        char *remedy = xasprintf("start it and open its port to the other managers; if it is "
+                                 "permanently lost: swarm node demote %s",
                                  spec_text(m, "ID"));
         doctor_add(
             findings, (struct finding_head){spec_text(m, "Hostname"), "quorum", "error", remedy},
@@ -132,9 +133,9 @@ void doctor_judge_nodes(json_t *findings, const json_t *nodes)
         const char *message = spec_text(n, "Status.Message");
         bool is_drained = strcmp(spec_text(n, "Spec.Availability"), "drain") == 0;
         CLEANUP(freep)
-        char *remedy = xasprintf("on that node: swarm doctor; if it is gone for good: swarm node "
-                                 "rm %s",
-                                 spec_text(n, "ID"));
+        char *remedy =
+            xasprintf("on that node: swarm doctor; if it is permanently lost: swarm node rm %s",
+                      spec_text(n, "ID"));
         if (!is_ready(n))
             doctor_add(findings,
                        (struct finding_head){hostname_of(n), "nodes",
@@ -242,7 +243,7 @@ void doctor_judge_data_path(json_t *findings, const json_t *probe, long long por
     }
     if (wrong == 0 && spec_number(probe, "Measured") > 0)
         doctor_add(findings, (struct finding_head){"", "data path", "ok", ""},
-                   "%lld/udp passes between the nodes, in packets of up to %lld bytes", port,
+                   "%lld/udp is open between the nodes, for packets of up to %lld bytes", port,
                    bytes_min);
 }
 

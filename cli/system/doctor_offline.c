@@ -35,7 +35,7 @@ static int run(char *program, struct buf *ret_output, struct err *e)
     int ends[2], status = -1;
     pid_t pid;
     if (pipe2(ends, O_CLOEXEC) < 0)
-        return err_errno(e, errno, "make a pipe");
+        return err_errno(e, errno, "create a pipe");
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
     int failure = posix_spawn(&pid, program, &actions, NULL, argv, environ);

@@ -22,7 +22,7 @@ const struct flag task_list_flags[] = {
      "Filter by desired-state=, id=, label=, name=, node= or service=", NULL},
     {"no-resolve", 0, FLAG_SWITCH, NULL, "Show IDs instead of names", NULL},
     {"no-trunc", 0, FLAG_SWITCH, NULL, "Do not truncate the output", NULL},
-    {"quiet", 'q', FLAG_SWITCH, NULL, "Only ids", NULL},
+    {"quiet", 'q', FLAG_SWITCH, NULL, "Only display IDs", NULL},
     {0},
 };
 

@@ -216,10 +216,10 @@ static int volume_prune(struct app *a, const struct opts *o, struct err *e)
 /* ---- the table ---- */
 
 static const struct flag create_own[] = {
-    {"driver", 'd', FLAG_TEXT, "string", "The volume's driver", "local"},
-    {"label", 0, FLAG_LIST, "list", "A label: KEY=VALUE", NULL},
-    {"name", 0, FLAG_TEXT, "string", "The volume's name, instead of the argument", NULL},
-    {"opt", 'o', FLAG_LIST, "list", "An option of the driver: KEY=VALUE", NULL},
+    {"driver", 'd', FLAG_TEXT, "string", "Volume driver", "local"},
+    {"label", 0, FLAG_LIST, "list", "Set a label: KEY=VALUE", NULL},
+    {"name", 0, FLAG_TEXT, "string", "Volume name, instead of the argument", NULL},
+    {"opt", 'o', FLAG_LIST, "list", "Set a driver option: KEY=VALUE", NULL},
     {0},
 };
 static const struct flag inspect_own[] = {
@@ -227,17 +227,17 @@ static const struct flag inspect_own[] = {
     {0},
 };
 static const struct flag rm_own[] = {
-    {"force", 'f', FLAG_SWITCH, NULL, "No error if the volume does not exist", NULL},
-    {"node", 0, FLAG_TEXT, "node", "Remove it from this node instead of this host (not in docker)",
-     NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Do not fail if the volume does not exist", NULL},
+    {"node", 0, FLAG_TEXT, "node",
+     "Remove the volume from this node instead of the local host (not in docker)", NULL},
     {0},
 };
 static const struct flag prune_own[] = {
-    {"all", 'a', FLAG_SWITCH, NULL, "Named volumes too", NULL},
-    {"filter", 0, FLAG_LIST, "filter", "Only those that match: label=, label!=", NULL},
-    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask", NULL},
+    {"all", 'a', FLAG_SWITCH, NULL, "Include named volumes", NULL},
+    {"filter", 0, FLAG_LIST, "filter", "Filter by label= or label!=", NULL},
+    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
     {"superseded", 0, FLAG_SWITCH, NULL,
-     "Instead, remove the sources of finished moves from all nodes (not in docker)", NULL},
+     "Remove only the superseded copies that moves left on all nodes (not in docker)", NULL},
     {0},
 };
 static const struct flag *const backup_flags[] = {volume_backup_flags, NULL};
@@ -252,10 +252,10 @@ static const struct flag *const rm_flags[] = {rm_own, NULL};
 
 const struct command volume_commands[] = {
     /* clang-format off */
-    {"volume", "backup", "VOLUME", 1, 1, false, backup_flags, volume_backup, "Write a volume of any node as a tar archive (not in docker)"},
+    {"volume", "backup", "VOLUME", 1, 1, false, backup_flags, volume_backup, "Back up a volume on any node as a tar archive (not in docker)"},
     {"volume", "create", "[VOLUME]", 0, 1, false, create_flags, volume_create, "Create a volume on this host"},
     {"volume", "inspect", "VOLUME [VOLUME...]", 1, ARGS_ANY, false, inspect_flags, volume_inspect, "Show the details of volumes"},
-    {"volume", "ls", "", 0, 0, false, ls_flags, volume_list, "List volumes; on a manager those of all nodes, with size and users"},
+    {"volume", "ls", "", 0, 0, false, ls_flags, volume_list, "List volumes; on a manager, those of all nodes with their size and users"},
     {"volume", "move", "VOLUME NODE", 2, 2, false, move_flags, volume_move, "Move a volume, and the tasks that use it, to another node (not in docker)"},
     {"volume", "prune", "", 0, 0, false, prune_flags, volume_prune, "Remove unused volumes"},
     {"volume", "release", "VOLUME", 1, 1, false, release_flags, volume_release, "Let the tasks that wait for a volume start without its data (not in docker)"},

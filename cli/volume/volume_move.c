@@ -16,18 +16,18 @@
 #define PROGRESS_MS 2000 /* between two lines about the same step */
 
 const struct flag volume_move_flags[] = {
-    {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait for the move to end", NULL},
+    {"detach", 'd', FLAG_SWITCH, NULL, "Do not wait for the move to finish", NULL},
     {"force", 'f', FLAG_SWITCH, NULL,
-     "If the target has another volume of this name, keep that under a new name", NULL},
-    {"from", 0, FLAG_TEXT, "node", "The node whose copy moves, if several have one", NULL},
+     "If the target has another volume with this name, rename that volume", NULL},
+    {"from", 0, FLAG_TEXT, "node", "Node whose copy to move, if several nodes have one", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     {0},
 };
 
 const struct flag volume_release_flags[] = {
-    {"from", 0, FLAG_TEXT, "node", "Only the tasks whose copy is on this node", NULL},
+    {"from", 0, FLAG_TEXT, "node", "Release only the tasks whose copy is on this node", NULL},
     {"to", 0, FLAG_TEXT, "node",
-     "Go on with the copy that this node has, instead of an empty volume; running tasks too", NULL},
+     "Use this node's copy instead of an empty volume; also applies to running tasks", NULL},
     {0},
 };
 
@@ -67,8 +67,8 @@ static int outcome(const json_t *source, const json_t *target, const char *name,
     if (has_left && target != NULL)
         return 0;
     return err_set(e, ERR_UNKNOWN, "volume %s was not moved: %s%s", name,
-                   why[0] != '\0' ? why : "the move was given up; see `swarm events`",
-                   target != NULL ? "; --force sets the target's volume aside" : "");
+                   why[0] != '\0' ? why : "the move was aborted; see `swarm events`",
+                   target != NULL ? "; --force renames the target's volume" : "");
 }
 
 static int wait_for_move(struct app *a, const struct opts *o, const char *from, const char *to,

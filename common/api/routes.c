@@ -96,9 +96,9 @@ int route_check_role(const struct route *route, enum role role, struct err *e)
 {
     if (route == NULL || route->role == ROLE_NONE)
         return err_set(e, ERR_DENIED,
-                       "no role may ask for this over TLS: use the host's own socket");
+                       "no role may make this request over TLS: use the host's local socket");
     if (role < route->role)
-        return err_set(e, ERR_DENIED, "the role %s may not %s %s: that takes the role %s",
+        return err_set(e, ERR_DENIED, "the role %s may not %s %s: that requires the role %s",
                        role_name(role), route->method, route->pattern, role_name(route->role));
     return 0;
 }

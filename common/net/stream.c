@@ -293,7 +293,7 @@ void stream_advance(struct stream *s)
             s->ops->on_drain(s, s->arg);
     }
     if (s->state == STREAM_OPEN && s->eof_told && s->shut_done)
-        stream_begin_close(s, ERR_EOF, "both sides have ended");
+        stream_begin_close(s, ERR_EOF, "both sides have closed the connection");
     else if (s->state == STREAM_LINGERING && s->eof && s->shut_done)
         stream_begin_close(s, s->rv, NULL);
     stream_update_reading(s);
@@ -317,7 +317,7 @@ static void on_deadline(struct timer *t)
         stream_begin_close(s, ERR_TIMEOUT, why);
         return;
     case STREAM_HANDSHAKING:
-        why = xasprintf("TLS handshake with %s: not done within %u ms", s->peer,
+        why = xasprintf("TLS handshake with %s: not completed within %u ms", s->peer,
                         s->opt.handshake_timeout_ms);
         stream_begin_close(s, ERR_TIMEOUT, why);
         return;

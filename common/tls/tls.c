@@ -59,7 +59,7 @@ int tls_ctx_new(struct tls_ctx **ret, const struct tls_options *opt, struct err 
     ERR_clear_error();
     c->ssl = SSL_CTX_new(opt->server ? TLS_server_method() : TLS_client_method());
     if (c->ssl == NULL || SSL_CTX_set_min_proto_version(c->ssl, TLS1_3_VERSION) != 1)
-        return tls_err(e, "make a TLS context");
+        return tls_err(e, "create a TLS context");
     if (opt->also_1_2 && (SSL_CTX_set_min_proto_version(c->ssl, TLS1_2_VERSION) != 1 ||
                           SSL_CTX_set_cipher_list(c->ssl, "ECDHE+AESGCM:ECDHE+CHACHA20") != 1))
         return tls_err(e, "allow TLS 1.2");
@@ -152,7 +152,7 @@ static int next_certificate(BIO *b, X509 **ret, struct err *e)
     if (*ret != NULL)
         return 0;
     if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
-        (void)tls_err(e, "broken PEM");
+        (void)tls_err(e, "invalid PEM");
         return e != NULL ? (e->code = ERR_INVALID) : ERR_INVALID;
     }
     ERR_clear_error(); /* no further BEGIN line: the end */
@@ -205,7 +205,7 @@ static int use_key(SSL_CTX *ssl, const char *pem, struct err *e)
     EVP_PKEY_free(key);
     if (ok)
         return 0;
-    (void)tls_err(e, key == NULL ? "broken PEM" : "does not fit the certificate");
+    (void)tls_err(e, key == NULL ? "invalid PEM" : "does not match the certificate");
     return e != NULL ? (e->code = ERR_INVALID) : ERR_INVALID;
 }
 
@@ -270,14 +270,14 @@ static int tls_err(struct err *e, const char *what)
     int reason = ERR_GET_REASON(code);
     if (ERR_GET_LIB(code) == ERR_LIB_SSL && reason >= SSL_AD_REASON_OFFSET) {
         int alert = reason - SSL_AD_REASON_OFFSET;
-        return err_set(e, ERR_DENIED, "%s: the peer refused us with alert \"%s\"", what,
+        return err_set(e, ERR_DENIED, "%s: the peer refused the connection with alert \"%s\"", what,
                        alert == TLS13_AD_CERTIFICATE_REQUIRED ? "certificate required"
                                                               : SSL_alert_desc_string_long(alert));
     }
     if (ERR_GET_LIB(code) == ERR_LIB_SSL && reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
-        return err_set(e, ERR_DENIED, "%s: the peer showed no certificate", what);
+        return err_set(e, ERR_DENIED, "%s: the peer presented no certificate", what);
     if (ERR_GET_LIB(code) == ERR_LIB_SSL && reason == SSL_R_NO_APPLICATION_PROTOCOL)
-        return err_set(e, ERR_DENIED, "%s: the peer speaks none of our protocols (ALPN)", what);
+        return err_set(e, ERR_DENIED, "%s: the peer offers no supported protocol (ALPN)", what);
     const char *words = ERR_reason_error_string(code);
     return err_set(e, ERR_IO, "%s: %s", what, words != NULL ? words : "no reason given");
 }
@@ -358,7 +358,7 @@ int tls_session_new(struct tls_session **ret, struct tls_ctx *ctx, const char *s
                              SSL_set_tlsext_host_name(t->ssl, server_name) == 1;
         if (ok != 1) {
             tls_session_free(t);
-            return err_set(e, ERR_INVALID, "\"%s\" is no name a server can have", server_name);
+            return err_set(e, ERR_INVALID, "\"%s\" is not a valid server name", server_name);
         }
     }
     *ret = t;
@@ -467,7 +467,7 @@ int tls_session_write(struct tls_session *t, const void *p, size_t n, struct err
         return 0;
     }
     rv = outcome(t, rv, "TLS", e);
-    return rv < 0 ? rv : err_set(e, ERR_INTERNAL, "TLS would not take what we write");
+    return rv < 0 ? rv : err_set(e, ERR_INTERNAL, "TLS write failed");
 }
 
 void tls_session_close_notify(struct tls_session *t)
@@ -526,9 +526,9 @@ static int chain_err(X509_STORE_CTX *sc, const char *server_name, struct err *e)
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
         return err_set(e, ERR_DENIED, "the peer's certificate (%s) has the wrong name: not %s", who,
-                       server_name != NULL ? server_name : "what we asked for");
+                       server_name != NULL ? server_name : "the requested name");
     default:
-        return err_set(e, ERR_DENIED, "the peer's certificate (%s) is not good: %s", who,
+        return err_set(e, ERR_DENIED, "the peer's certificate (%s) is invalid: %s", who,
                        X509_verify_cert_error_string(why));
     }
 }
@@ -587,9 +587,9 @@ static int judge(struct tls_session *t, X509_STORE_CTX *sc, struct err *e)
         X509 *root = find_pinned_root(c, X509_STORE_CTX_get0_untrusted(sc));
         if (root == NULL)
             return err_set(e, ERR_DENIED,
-                           "the peer's chain does not contain the root that the token names: "
-                           "another cluster, a token from before its root was rotated, or "
-                           "somebody in between");
+                           "the peer's chain does not contain the root that the token names: the "
+                           "token is for another cluster or predates a root rotation, or the "
+                           "connection is being intercepted");
         only_root = sk_X509_new_null();
         if (only_root == NULL || sk_X509_push(only_root, root) == 0)
             abort(); /* out of memory, like mem.c */

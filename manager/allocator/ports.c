@@ -121,7 +121,10 @@ int ports_allocate(Service *svc, struct port_set *taken, struct err *e)
         if (p->published_port == 0)
             p->published_port = lowest_free(taken, p->protocol);
         if (p->published_port == 0)
-            rv = err_set(e, ERR_LIMIT, "no free port in %u-%u", PORT_CHOSEN_MIN, PORT_CHOSEN_MAX);
+            rv = err_set(
+                e, ERR_LIMIT,
+                "no free port in %u-%u; specify the published port, or remove unused services",
+                PORT_CHOSEN_MIN, PORT_CHOSEN_MAX);
         port_set_add(taken, p->protocol, p->published_port);
     }
     for (size_t i = 0; i < n_had; i++)

@@ -32,7 +32,9 @@ static void on_head(struct http_request *http, void *arg)
     /* It was one when it came; a connection may outlive that. */
     if (d->from_gate && a->ops->is_manager != NULL && s != NULL &&
         !a->ops->is_manager(a->arg, stream_peer_certificate(s))) {
-        http_reply_error(http, 403, "only managers may ask here, and you are none any more");
+        http_reply_error(
+            http, 403,
+            "only managers may use this API, and the calling node is no longer a manager");
         return;
     }
     request_at_head(http, d->from_gate);

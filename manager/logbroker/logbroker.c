@@ -162,7 +162,8 @@ struct log_subscription *logbroker_subscribe(struct logbroker *b, const struct l
                                              struct err *e)
 {
     if (b->n_subscriptions >= LOG_SUBSCRIPTIONS_MAX) {
-        (void)err_set(e, ERR_LIMIT, "too many logs are being read: %d is the limit",
+        (void)err_set(e, ERR_LIMIT,
+                      "too many logs are being read: the limit is %d; try again later",
                       LOG_SUBSCRIPTIONS_MAX);
         return NULL;
     }

@@ -131,7 +131,7 @@ static void propose(struct proposer *proposer, Change *change, update_cb cb, voi
     else if (p->bytes > bytes_max_of(change))
         finish(n, p, ERR_LIMIT, "the change is larger than 1 MiB");
     else if (n->open_n >= RAFT_NODE_WAITING_MAX || n->open_bytes >= RAFT_NODE_WAITING_BYTES)
-        finish(n, p, ERR_LIMIT, "too many changes are waiting to be committed");
+        finish(n, p, ERR_LIMIT, "too many changes are waiting to be committed: try again");
     else {
         list_add_tail(&n->open, &p->link);
         n->open_n++;

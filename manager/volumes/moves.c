@@ -53,7 +53,7 @@ static const char *why_void(const struct review *r, const struct group *g)
     if (g->move->step == VOLUME_MOVE__STEP__COMMIT)
         return NULL;
     if (!is_awaited(r->store, g->move))
-        return "no task waits for it any more";
+        return "no task is waiting for it any longer";
     for (size_t i = 0; i < g->n; i++) {
         const struct node *source = store_node(r->store, g->v[i].source);
         if (source == NULL || source->o->left)

@@ -190,7 +190,7 @@ def test_secrets_and_configs_are_kept_and_guarded(docker):
     docker("service", "create", "-d", "--name", "web", "--secret", "s1", "--config", "c1", "nginx")
     assert "secret 's1' is in use by the following service: web" in docker("secret", "rm", "s1", fails=True)
     assert "already exists" in docker("secret", "create", "s1", "-", stdin="x", fails=True)
-    assert "the template driver jinja is not known" in \
+    assert "unknown template driver jinja" in \
         docker("config", "create", "--template-driver", "jinja", "c2", "-", stdin="x", fails=True)
     docker("service", "rm", "web")
     docker("secret", "rm", "s1")

@@ -333,9 +333,9 @@ void api_audit(struct api *a, struct http_request *r, const char *name)
     s->r = r;
     s->until_ns = INT64_MAX;
     if (a->audit == NULL) {
-        http_reply_error(r, 501, "this daemon keeps no audit log");
+        http_reply_error(r, 501, "this daemon has no audit log");
     } else if (a->audit->n_searches == SEARCHES_MAX) {
-        http_reply_error(r, 429, "too many search the audit log: try again");
+        http_reply_error(r, 429, "too many audit log searches are in progress: try again");
     } else if (api_time(r, "since", &s->since_ns) && api_time(r, "until", &s->until_ns) &&
                read_tail(r, &s->tail) && api_filters(r, known, &s->filters)) {
         list_add_tail(&a->audit->searches, &STEAL(s)->link);

@@ -111,7 +111,7 @@ static void set_clients(struct remote *t, json_t *clients, uint64_t version)
         if (v->state != VISITOR_SERVED || judge(t, v, &e) == 0)
             continue;
         if (v->was_let_in)
-            log_info("API: %s at %s: %s -> put out", v->caller.who, v->caller.from, e.msg);
+            log_info("API: %s at %s: %s -> disconnected", v->caller.who, v->caller.from, e.msg);
         if (v->was_let_in || loop_now_ms(t->api->loop) - v->came_ms > STRANGER_MS)
             stream_close(v->stream);
     }
@@ -120,9 +120,9 @@ static void set_clients(struct remote *t, json_t *clients, uint64_t version)
 static void on_distrust(struct timer *timer)
 {
     struct remote *t = CONTAINER_OF(timer, struct remote, distrust);
-    log_warn(
-        "API: no word from a leader for %d s -> client certificates do not count until there is",
-        REMOTE_TRUST_MS / 1000);
+    log_warn("API: no contact with a leader for %d s -> client certificates are refused until it "
+             "is back",
+             REMOTE_TRUST_MS / 1000);
     set_clients(t, NULL, 0);
 }
 
@@ -132,11 +132,12 @@ static void take_certificate(struct remote *t, const char *pem, const char *root
     struct err e;
     t->renew_at_ms = loop_now_ms(t->api->loop) + RENEW_MS;
     if (server_tls(&tls, pem, t->key_pem, root, &e) < 0) {
-        log_warn("API: the certificate from the leader: %s -> not shown", e.msg);
+        log_warn("API: the certificate from the leader: %s -> not used", e.msg);
         return;
     }
     if (t->root_pem == NULL)
-        log_info("API: the swarm has signed for this host -> its clients may come over TLS");
+        log_info("API: the swarm has issued this host's certificate -> remote clients can connect "
+                 "over TLS");
     show(t, tls, root);
 }
 
@@ -290,7 +291,7 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
     bool is_known = judge(t, v, NULL) == 0;
     if (has_too_many(t, &v->caller)) {
         throttle_log(&t->crowded, v->came_ms, LOG_WARN,
-                     "API: %s at %s: has %d connections already -> closed", v->caller.who,
+                     "API: %s at %s: already has %d connections -> closed", v->caller.who,
                      v->caller.from, OF_ONE_MAX);
         stream_close(s);
         free(v);

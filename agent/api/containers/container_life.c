@@ -133,7 +133,7 @@ static int read_halt(const struct http_request *r, struct halt *ret, struct err 
     char *end;
     *ret = (struct halt){.has_grace = text[0] != '\0', .grace_s = strtoll(text, &end, 10)};
     if (*end != '\0')
-        return err_set(e, ERR_INVALID, "invalid value for t: \"%.60s\" is no number of seconds",
+        return err_set(e, ERR_INVALID, "invalid value for t: \"%.60s\" is not a number of seconds",
                        text);
     return read_signal(r, &ret->signo, e);
 }

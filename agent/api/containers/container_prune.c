@@ -86,7 +86,8 @@ void api_container_prune(struct api *a, struct http_request *r, const char *name
     if (!api_filters(r, known, &filters))
         return;
     if (!time_parse_until(filters_first(&filters, "until"), loop_wall_ns(a->loop), &until_ns)) {
-        http_reply_error(r, 400, "invalid filter 'until': say a time, or how long ago: 24h");
+        http_reply_error(r, 400,
+                         "invalid filter 'until': use a timestamp, or a relative time such as 24h");
         return;
     }
     struct pruning *p = xcalloc(1, sizeof(*p));

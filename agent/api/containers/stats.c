@@ -164,8 +164,8 @@ void api_container_stats(struct api *a, struct http_request *r, const char *name
     }
     if (a->n_watchers == WATCHERS_MAX) {
         err_set(&e, ERR_LIMIT,
-                "%d clients follow the statistics of containers already, the most allowed: ask "
-                "with stream=false&one-shot=true",
+                "the limit of %d clients streaming container statistics is reached: use "
+                "stream=false&one-shot=true",
                 WATCHERS_MAX);
         api_reply_err(r, &e);
         return;

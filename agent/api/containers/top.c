@@ -201,7 +201,7 @@ static void start(struct top *t)
     char *env[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
     if (pipe2(ends, O_CLOEXEC) < 0) {
         t->status = -1;
-        buf_addf(&t->said, "cannot be heard: %s", strerror(errno));
+        buf_addf(&t->said, "cannot read its output: %s", strerror(errno));
         finish(t);
         return;
     }
@@ -244,7 +244,8 @@ void api_container_top(struct api *a, struct http_request *r, const char *name)
         return;
     }
     if (rv == 0 && a->n_tops == TOPS_MAX)
-        rv = err_set(&e, ERR_LIMIT, "%d clients ask for processes already: try again", TOPS_MAX);
+        rv = err_set(&e, ERR_LIMIT, "%d process listings are already in progress: try again",
+                     TOPS_MAX);
     if (rv == 0)
         rv = a->ops->container_pids(a->ops_arg, v.id, &pids, &e);
     if (rv < 0) {

@@ -48,7 +48,7 @@ static void answer(struct visitor *v)
 {
     if (v->gone || (v->begun && v->failure.code != 0)) {
         if (!v->gone)
-            log_warn("files of %s: %s -> the answer ends early", v->container, v->failure.msg);
+            log_warn("files of %s: %s -> the response is truncated", v->container, v->failure.msg);
         http_drop(v->r);
         return;
     }
@@ -116,7 +116,7 @@ static size_t take_stat(struct visitor *v, const char *p, size_t n)
     size_t len = line_end != NULL ? (size_t)(line_end - p) : n;
     buf_add(&v->held, p, len);
     if (v->held.len > STAT_BYTES_MAX) {
-        err_set(&e, ERR_LIMIT, "where that link leads is too long to be told");
+        err_set(&e, ERR_LIMIT, "the target of that link is too long");
         end(v, &e);
         return n;
     }
@@ -284,7 +284,7 @@ int visitor_check_room(const struct api *a, struct err *e)
     return a->n_visits < API_VISITS_MAX
                ? 0
                : err_set(e, ERR_LIMIT,
-                         "%d copies, exports, commits and builds are under way: try later",
+                         "%d copies, exports, commits and builds are in progress: try again later",
                          API_VISITS_MAX);
 }
 

@@ -65,7 +65,7 @@ static int make_pipe(bool is_wanted, int *read_end, int *write_end, struct err *
     if (!is_wanted)
         return 0;
     if (pipe2(ends, O_CLOEXEC) < 0)
-        return err_errno(e, errno, "make a pipe");
+        return err_errno(e, errno, "create a pipe");
     *read_end = ends[0];
     *write_end = ends[1];
     return 0;

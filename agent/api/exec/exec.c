@@ -116,8 +116,8 @@ void api_exec_create(struct api *a, struct http_request *r, const char *name)
     if (!make_room(a, x->bytes)) {
         exec_free(x);
         http_reply_error(r, 429,
-                         "as many commands run in the containers of this host by exec as are "
-                         "allowed, 512 or 32 MiB of arguments and environment: end some");
+                         "this host has reached its exec limit (512 commands, or 32 MiB of "
+                         "arguments and environment): stop some commands");
         return;
     }
     x->api = a;
@@ -202,7 +202,7 @@ static int make_stdio(struct exec *x, int theirs[3], int ours[3], struct err *e)
             ours[i] = ends[i == 0 ? 1 : 0];
         }
         if (theirs[i] < 0)
-            return err_errno(e, errno, "make a pipe");
+            return err_errno(e, errno, "create a pipe");
     }
     return 0;
 }

@@ -130,7 +130,7 @@ static int refuse_unbuilt(const struct http_request *r, struct err *e)
 {
     static const struct {
         const char *param, *what;
-    } unbuilt[] = {{"remote", "a context by URL"},
+    } unbuilt[] = {{"remote", "a build context from a URL"},
                    {"memory", "--memory"},
                    {"memswap", "--memory-swap"},
                    {"cpushares", "--cpu-shares"},
@@ -153,10 +153,10 @@ static int refuse_unbuilt(const struct http_request *r, struct err *e)
                            unbuilt[i].what);
     }
     if (version != NULL && strcmp(version, "2") == 0)
-        return err_set(e, ERR_UNIMPLEMENTED, "there is no BuildKit here: set DOCKER_BUILDKIT=0");
+        return err_set(e, ERR_UNIMPLEMENTED, "BuildKit is not supported: set DOCKER_BUILDKIT=0");
     if (network != NULL && network[0] != '\0' && strcmp(network, "default") != 0 &&
         strcmp(network, "host") != 0 && strcmp(network, "none") != 0)
-        return err_set(e, ERR_UNIMPLEMENTED, "a build is on the host's network, or on none");
+        return err_set(e, ERR_UNIMPLEMENTED, "the network of a build must be host or none");
     return 0;
 }
 
@@ -169,7 +169,7 @@ static int add_object(json_t *details, const char *key, const char *what, const 
     if (json_is_object(j))
         return json_object_set_new(details, key, j);
     json_decref(j);
-    return err_set(e, ERR_INVALID, "%s is no JSON object", what);
+    return err_set(e, ERR_INVALID, "%s is not a JSON object", what);
 }
 
 /* NULL-terminated, the caller's. */
@@ -188,7 +188,7 @@ static json_t *details_of(const struct http_request *r, struct err *e)
     const struct http_fields *q = &r->query;
     const char *dockerfile = http_param_get(q, "dockerfile");
     if (dockerfile != NULL && strlen(dockerfile) > NAME_MAX) {
-        err_set(e, ERR_INVALID, "the Dockerfile's path has %zu bytes, and may have %d",
+        err_set(e, ERR_INVALID, "the Dockerfile's path has %zu bytes, and the limit is %d",
                 strlen(dockerfile), NAME_MAX);
         return NULL;
     }

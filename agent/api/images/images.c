@@ -155,5 +155,5 @@ void api_image_prune(struct api *a, struct http_request *r, const char *name)
 void api_image_search(struct api *a, struct http_request *r, const char *name)
 {
     (void)a, (void)name;
-    http_reply_error(r, 501, "searching a registry is not supported: use its web pages");
+    http_reply_error(r, 501, "searching a registry is not supported: use its web interface");
 }

@@ -54,7 +54,7 @@ static void on_done(void *arg, int rv, const struct err *e, const json_t *result
         http_reply_end(s->r);
     } else if (s->begun || s->gone) {
         if (!s->gone)
-            log_error("save of %s: %s -> the answer ends early", s->names[0], e->msg);
+            log_error("save of %s: %s -> the response is truncated", s->names[0], e->msg);
         http_drop(s->r);
     } else {
         api_reply_err(s->r, e);
@@ -110,7 +110,7 @@ void api_image_save(struct api *a, struct http_request *r, const char *name)
     char **names = names_of(r, name);
     if (names[0] == NULL) {
         strv_free(names);
-        http_reply_error(r, 400, "no image is named: /images/get?names=NAME");
+        http_reply_error(r, 400, "no image is specified: use /images/get?names=NAME");
         return;
     }
     struct save *s = xcalloc(1, sizeof(*s));

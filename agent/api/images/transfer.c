@@ -206,8 +206,8 @@ static void import(struct api *a, struct http_request *r)
     struct err e;
     if (strcmp(source, "-") != 0) {
         http_reply_error(r, 501,
-                         "importing from a URL is not built: fetch it, then import it from "
-                         "standard input");
+                         "importing from a URL is not supported: download the archive, then import "
+                         "it from standard input");
         return;
     }
     struct transfer *t = transfer_new(a, r, "import");

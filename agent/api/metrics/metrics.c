@@ -56,7 +56,7 @@ static void write_disk(struct buf *out, const struct disk_status *d)
     metric_single(out, "swarm_disk_free_bytes", METRIC_GAUGE,
                   "Free space of the data root's file system.", d->space.free_bytes);
     metric_single(out, "swarm_disk_full", METRIC_GAUGE,
-                  "1 while this node takes no new tasks for lack of disk space.", d->is_full);
+                  "1 while this node accepts no new tasks because its disk is full.", d->is_full);
     metric_begin(out, &collected);
     metric_add(out, &collected, LABELS("kind", "image"), d->images_collected);
     metric_add(out, &collected, LABELS("kind", "container"), d->containers_collected);
@@ -78,10 +78,10 @@ static void write_node(struct metrics *m, bool manager_answered)
     metric_single(&m->text, "swarm_node_has_session", METRIC_GAUGE,
                   "1 if this node has a session with the leader.", a->ops->has_session(a->ops_arg));
     metric_single(&m->text, "swarm_manager_up", METRIC_GAUGE,
-                  "1 if a manager runs on this host and has answered for this scrape.",
+                  "1 if a manager runs on this host and responded to this scrape.",
                   manager_answered);
     metric_single(&m->text, "swarm_api_connections", METRIC_GAUGE,
-                  "Open connections to the API, but for those of attach and exec.",
+                  "Open API connections, excluding attach and exec.",
                   http_server_connections(a->server));
     if (a->host.disk != NULL)
         write_disk(&m->text, a->host.disk);
@@ -159,7 +159,8 @@ static void queue(struct api *a, struct http_request *r, struct address from)
     if (a->closing) {
         http_reply_error(r, 503, "swarmd is stopping");
     } else if (!has_room(m, &from)) {
-        http_reply_error(r, 503, "too many wait for /metrics already: ask again in a moment");
+        http_reply_error(r, 503,
+                         "too many requests for /metrics are waiting: try again in a moment");
     } else {
         m->scrapes[m->n_scrapes++] = (struct scrape){r, from};
         if (m->phase == IDLE)
@@ -239,7 +240,7 @@ int api_listen_metrics(struct api *a, const char *host, uint16_t port, struct er
     if (listener_new_tcp(&m->listener, a->loop, host, port, &of_listener, on_port_accept, m, e) < 0)
         return err_wrap(e, "--metrics-addr");
     m->server = http_server_new(a->loop, &of_server, &ops, a);
-    log_info("/metrics is served on %s, to all who reach it", listener_address(m->listener));
+    log_info("/metrics is served on %s, without authentication", listener_address(m->listener));
     return 0;
 }
 

@@ -13,15 +13,15 @@ enum use { CPU, MEMORY, MEMORY_LIMIT, OOM_KILLS, PIDS, RX_BYTES, TX_BYTES, RX_LO
 
 // clang-format off
 static const struct metric uses[USES] = {
-    [CPU]          = {"swarm_container_cpu_seconds_total",              METRIC_COUNTER, "CPU time of a container."},
-    [MEMORY]       = {"swarm_container_memory_bytes",                   METRIC_GAUGE,   "Its memory without inactive file cache, as docker stats shows it."},
-    [MEMORY_LIMIT] = {"swarm_container_memory_limit_bytes",             METRIC_GAUGE,   "Its limit; the host's memory if it has none."},
-    [OOM_KILLS]    = {"swarm_container_oom_kills_total",                METRIC_COUNTER, "Its processes that were killed for want of memory."},
-    [PIDS]         = {"swarm_container_pids",                           METRIC_GAUGE,   "Its processes and threads; 0 on a host without the pids controller."},
-    [RX_BYTES]     = {"swarm_container_network_receive_bytes_total",    METRIC_COUNTER, "Bytes that it has received."},
-    [TX_BYTES]     = {"swarm_container_network_transmit_bytes_total",   METRIC_COUNTER, "Bytes that it has sent."},
-    [RX_LOST]      = {"swarm_container_network_receive_drops_total",    METRIC_COUNTER, "Packets for it that were dropped or faulty."},
-    [TX_LOST]      = {"swarm_container_network_transmit_drops_total",   METRIC_COUNTER, "Packets from it that were dropped or faulty."},
+    [CPU]          = {"swarm_container_cpu_seconds_total",              METRIC_COUNTER, "CPU time that the container has used."},
+    [MEMORY]       = {"swarm_container_memory_bytes",                   METRIC_GAUGE,   "Memory usage of the container without inactive file cache, as in docker stats."},
+    [MEMORY_LIMIT] = {"swarm_container_memory_limit_bytes",             METRIC_GAUGE,   "Memory limit of the container, or the host's memory if it has no limit."},
+    [OOM_KILLS]    = {"swarm_container_oom_kills_total",                METRIC_COUNTER, "Processes of the container that the OOM killer has killed."},
+    [PIDS]         = {"swarm_container_pids",                           METRIC_GAUGE,   "Processes and threads of the container; 0 on a host without the pids controller."},
+    [RX_BYTES]     = {"swarm_container_network_receive_bytes_total",    METRIC_COUNTER, "Bytes that the container has received."},
+    [TX_BYTES]     = {"swarm_container_network_transmit_bytes_total",   METRIC_COUNTER, "Bytes that the container has sent."},
+    [RX_LOST]      = {"swarm_container_network_receive_drops_total",    METRIC_COUNTER, "Inbound packets of the container that were dropped or had errors."},
+    [TX_LOST]      = {"swarm_container_network_transmit_drops_total",   METRIC_COUNTER, "Outbound packets of the container that were dropped or had errors."},
 };
 // clang-format on
 
@@ -60,7 +60,7 @@ struct survey *survey_new(struct api *a, struct buf *out)
 {
     static const struct metric containers = {
         "swarm_containers", METRIC_GAUGE,
-        "Containers of this host; the newest 2,000 that run have series of their own."};
+        "Containers on this host; the newest 2,000 running ones have their own series."};
     struct survey *s = xcalloc(1, sizeof(*s));
     s->api = a;
     a->ops->each_container(a->ops_arg, note, s);
@@ -68,7 +68,7 @@ struct survey *survey_new(struct api *a, struct buf *out)
     for (size_t i = 0; i < STATES; i++)
         metric_add(out, &containers, LABELS("state", states[i]), s->in_state[i]);
     metric_single(out, "swarm_containers_unhealthy", METRIC_GAUGE,
-                  "Those that run and fail their health check.", s->unhealthy);
+                  "Running containers that fail their health check.", s->unhealthy);
     return s;
 }
 

@@ -59,10 +59,10 @@ void request_counts_note(struct request_counts *c, const char *method, const cha
 void request_counts_write(const struct request_counts *c, struct buf *out)
 {
     static const struct metric answers = {"swarm_api_requests_total", METRIC_COUNTER,
-                                          "Requests that the API of this host has answered."};
+                                          "API requests that this host has answered."};
     static const struct metric took = {
         "swarm_api_request_duration_seconds", METRIC_HISTOGRAM,
-        "Time from the head of a request to the head of its answer, the leader's part included."};
+        "Time from the request headers to the response headers, including time on the leader."};
     metric_begin(out, &answers);
     for (size_t i = 0; i < c->n; i++) {
         const struct request_count *n = &c->v[i];

@@ -96,9 +96,9 @@ static void on_swarm_networks(void *arg, const json_t *answer)
     }
     filters_done(&c->filters);
     if (answer == NULL && c->api->ops->manager_socket(c->api->ops_arg) != NULL)
-        http_reply_header(c->r, API_WARNING_HEADER,
-                          "the manager on this node does not answer: networks of the swarm are "
-                          "missing here");
+        http_reply_header(
+            c->r, API_WARNING_HEADER,
+            "the manager on this node does not answer: swarm networks are missing from this list");
     api_reply_json(c->r, 200, list);
 }
 
@@ -301,9 +301,9 @@ void api_network_create(struct api *a, struct http_request *r, const char *name)
         api_proxy(a, r);
     } else if (driver != NULL && driver[0] != '\0' && strcmp(driver, "overlay") != 0) {
         err_set(&e, ERR_UNIMPLEMENTED,
-                "driver \"%.100s\" is not supported: a network of this host alone has the driver "
-                "bridge and the scope local. Networks of the swarm are made on a manager, with the "
-                "driver overlay (network create --driver overlay)",
+                "driver \"%.100s\" is not supported: a local network must have the driver bridge "
+                "and the scope local. Create swarm networks on a manager, with the driver overlay "
+                "(network create --driver overlay)",
                 driver);
         api_reply_err(r, &e);
     } else {
@@ -330,9 +330,9 @@ static void on_swarm_pruned(void *arg, const json_t *answer)
     CLEANUP(freep) struct prune_call *c = arg;
     json_array_extend(c->deleted, json_object_get(answer, "NetworksDeleted")); /* it may be null */
     if (answer == NULL && c->api->ops->manager_socket(c->api->ops_arg) != NULL)
-        http_reply_header(c->r, API_WARNING_HEADER,
-                          "the manager on this node does not answer: networks of the swarm may be "
-                          "left");
+        http_reply_header(
+            c->r, API_WARNING_HEADER,
+            "the manager on this node does not answer: swarm networks may not have been pruned");
     api_reply_json(c->r, 200, json_pack("{s:o}", "NetworksDeleted", c->deleted));
 }
 
@@ -381,7 +381,8 @@ void api_network_prune(struct api *a, struct http_request *r, const char *name)
     if (!api_filters(r, known, &filters))
         return;
     if (!time_parse_until(filters_first(&filters, "until"), loop_wall_ns(a->loop), &until_ns)) {
-        http_reply_error(r, 400, "invalid filter 'until': say a time, or how long ago: 24h");
+        http_reply_error(r, 400,
+                         "invalid filter 'until': use a timestamp, or a relative time such as 24h");
         return;
     }
     CLEANUP(json_decrefp) json_t *deleted = prune_here(a, &filters, until_ns);

@@ -32,7 +32,7 @@ static void finish(struct ask *q)
     if (q->status == 200 && !q->failed) {
         answer = json_parse((const char *)q->body.data, q->body.len, &e);
         if (answer == NULL)
-            log_warn("the manager's answer: %s -> left out", e.msg);
+            log_warn("the manager's response: %s -> omitted", e.msg);
     }
     struct api *a = q->api;
     timer_stop(&q->too_late);
@@ -91,7 +91,8 @@ static void on_too_late(struct timer *t)
 {
     struct ask *q = CONTAINER_OF(t, struct ask, too_late);
     if (!q->is_quiet)
-        log_warn("the manager has not answered within %d ms -> answering without it", API_MERGE_MS);
+        log_warn("the manager has not answered within %d ms -> responding without its data",
+                 API_MERGE_MS);
     give_up(q);
 }
 

@@ -46,7 +46,8 @@ static void on_abort(struct http_request *r, void *arg)
         return; /* it has only said all that it has to say */
     waiter_cancel(&c->waiter);
     if (may_read)
-        http_reply_error(r, 503, "swarmd is stopping: see with inspect what has come of it");
+        http_reply_error(
+            r, 503, "swarmd is stopping: use inspect to check whether the request took effect");
     else
         http_drop(r);
     call_free(c);

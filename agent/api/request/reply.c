@@ -70,7 +70,7 @@ json_t *api_body_as(struct http_request *r, const struct shape *shape)
     if (json_is_object(j) && shape_check(j, shape, &e) == 0)
         return STEAL(j);
     if (j != NULL && !json_is_object(j))
-        err_set(&e, ERR_INVALID, "invalid JSON: an object is expected");
+        err_set(&e, ERR_INVALID, "invalid JSON: expected an object");
     api_reply_err(r, &e);
     return NULL;
 }
@@ -92,7 +92,7 @@ static bool read_length(struct http_request *r, const char *name, uint16_t *ret)
     unsigned long n = text != NULL ? strtoul(text, &end, 10) : 0;
     if (text == NULL || end == text || *end != '\0' || n > UINT16_MAX) {
         CLEANUP(freep)
-        char *why = xasprintf("invalid size of a terminal: %.100s", text != NULL ? text : "none");
+        char *why = xasprintf("invalid terminal size: %.100s", text != NULL ? text : "none");
         http_reply_error(r, 400, why);
         return false;
     }

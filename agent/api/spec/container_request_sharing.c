@@ -30,11 +30,11 @@ static int read_modes(const json_t *body, Standalone *o, struct err *e)
     o->has_host_ipc = strcmp(ipc, "host") == 0;
     o->has_host_names = strcmp(uts, "host") == 0;
     if (pid[0] != '\0' && !o->has_host_pids && (pids_of == NULL || pids_of[0] == '\0'))
-        return err_set(e, ERR_INVALID, "invalid PID mode: %.100s: say host or container:NAME", pid);
+        return err_set(e, ERR_INVALID, "invalid PID mode: %.100s: use host or container:NAME", pid);
     if (uts[0] != '\0' && !o->has_host_names)
-        return err_set(e, ERR_INVALID, "invalid UTS mode: %.100s: say host", uts);
+        return err_set(e, ERR_INVALID, "invalid UTS mode: %.100s: use host", uts);
     if (network_of != NULL && network_of[0] == '\0')
-        return err_set(e, ERR_INVALID, "invalid network mode: say container:NAME");
+        return err_set(e, ERR_INVALID, "invalid network mode: use container:NAME");
     if (pids_of != NULL)
         field_set(&o->pids_of, pids_of);
     if (network_of != NULL && !json_is_true(json_get(body, "NetworkDisabled")))

@@ -78,7 +78,7 @@ static void on_probe_open(struct stream *s, void *arg)
     (void)err_set(&u->error, ERR_SWARM_STATE,
                   "a manager of this swarm still answers at %s, and its state may be newer than "
                   "the backup: run `swarm recover` there if it has lost its quorum. Add --force to "
-                  "take the swarm back to the backup, or --isolated to rehearse a restore",
+                  "revert the swarm to the backup, or --isolated to rehearse a restore",
                   stream_peer_address(s));
     stream_close(s);
 }

@@ -40,7 +40,7 @@ static void on_data_path(void *arg, int rv, const uint8_t *p, size_t n, const st
     }
     DataPath *m = message_unpack_within(&data_path__descriptor, PROBLEMS_MAX, n, p, NULL);
     if (m == NULL) {
-        http_reply_error(arg, 500, "the leader's answer cannot be read");
+        http_reply_error(arg, 500, "the leader's response cannot be read");
         return;
     }
     json_t *problems = json_array();
@@ -54,7 +54,7 @@ void api_doctor_data_path(struct api *a, struct http_request *r, const char *nam
 {
     (void)name;
     if (a->ops->call_leader == NULL)
-        http_reply_error(r, 501, "this daemon cannot ask the leader");
+        http_reply_error(r, 501, "this daemon cannot query the leader");
     else
         a->ops->call_leader(a->ops_arg, METHOD__DATA_PATH, NULL, 0, DATA_PATH_MS, on_data_path, r);
 }

@@ -42,7 +42,7 @@ static const char *swarm_error(const struct info_input *in)
 {
     bool is_lost = in->node->state == NODE_ACTIVE && !in->node->is_manager && in->n_managers == 0;
     return is_lost && in->node->error[0] == '\0'
-               ? "this node knows no manager: `swarm leave --force`, then join again"
+               ? "this node knows no manager: run `swarm leave --force`, then join again"
                : in->node->error;
 }
 
@@ -145,8 +145,9 @@ static json_t *warnings(const struct info_input *in)
     if (!in->ip_forward)
         json_array_append_new(j, json_string("WARNING: IPv4 forwarding is disabled"));
     if (strcmp(in->backing_fs, "overlayfs") == 0)
-        json_array_append_new(j, json_string("WARNING: the data directory lies on overlayfs, which "
-                                             "most kernels do not take as layers of another"));
+        json_array_append_new(
+            j, json_string("WARNING: the data directory is on overlayfs, which most kernels cannot "
+                           "use for the layers of another overlayfs"));
     if (json_array_size(j) > 0)
         return j;
     json_decref(j);

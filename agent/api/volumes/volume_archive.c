@@ -67,7 +67,7 @@ static void on_closed(void *arg, int rv, const struct err *e)
 {
     struct exchange *x = arg;
     if (rv < 0 && x->has_begun && !x->is_abandoned)
-        log_error("backup of volume %s: %s -> the answer ends early", x->volume, e->msg);
+        log_error("backup of volume %s: %s -> the response is truncated", x->volume, e->msg);
     if (rv < 0 && (x->has_begun || x->is_abandoned))
         http_drop(x->r);
     else if (rv < 0)

@@ -445,8 +445,9 @@ int bridge_attach(struct bridge *b, const char *id, int netns_fd, const struct n
         if (rv == 0 && !addr_pool_claim(b->pool, addr))
             rv = err_set(e, ERR_INTERNAL, "an address just released is not free");
     } else if (b->records.by_id.len >= NETWORK_CONTAINERS_MAX) {
-        rv = err_set(e, ERR_LIMIT, "bridge %s is full: it has %d containers", b->name,
-                     NETWORK_CONTAINERS_MAX);
+        rv = err_set(e, ERR_LIMIT,
+                     "bridge %s is full: it has %d containers; remove some, or use another network",
+                     b->name, NETWORK_CONTAINERS_MAX);
     } else {
         rv = addr_pool_take(b->pool, &addr, e);
     }

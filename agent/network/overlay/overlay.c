@@ -158,7 +158,7 @@ void overlay_network_leave(struct overlay *o, struct id id)
     assert(n != NULL && n->n_containers > 0);
     if (--n->n_containers > 0)
         return;
-    log_info("network %s: not needed on this host any more", n->table->head.name);
+    log_info("network %s: no longer needed on this host", n->table->head.name);
     struct remove_job *j = xcalloc(1, sizeof(*j));
     *j = (struct remove_job){.job = {.run = run_remove, .done = on_removed}, .network_id = id};
     overlay_submit(o, &j->job, "removing a network");

@@ -129,7 +129,9 @@ int addr_pool_take(struct addr_pool *p, uint32_t *ret_addr, struct err *e)
             return 0;
         }
     }
-    return err_set(e, ERR_LIMIT, "no free address left in %s", subnet_text(p->subnet).s);
+    return err_set(e, ERR_LIMIT,
+                   "no free address left in %s; remove unused containers, or use a larger subnet",
+                   subnet_text(p->subnet).s);
 }
 
 bool addr_pool_claim(struct addr_pool *p, uint32_t addr)

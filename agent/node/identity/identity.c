@@ -246,7 +246,7 @@ static int check(const struct identity *id, struct err *e)
         return corrupt(e, certificate_file);
     if (strcmp(f.common_name, id_text(id->node_id).s) != 0 ||
         strcmp(f.organization, id_text(id->cluster_id).s) != 0)
-        return err_set(e, ERR_CORRUPT, "%s is for node %s of cluster %s, %s says otherwise",
+        return err_set(e, ERR_CORRUPT, "%s is for node %s of cluster %s, which does not match %s",
                        certificate_file, f.common_name, f.organization, json_file);
     return 0;
 }

@@ -54,7 +54,7 @@ int vault_check(const struct buf *vault, struct err *e)
 {
     uint8_t digest[SHA256_DIGEST_LENGTH];
     if (vault->len < FRAME_BYTES || memcmp(vault->data, MAGIC, MAGIC_BYTES) != 0)
-        return err_set(e, ERR_CORRUPT, "not a file of locked keys");
+        return err_set(e, ERR_CORRUPT, "not a valid file of locked keys");
     size_t digested = vault->len - sizeof(digest);
     SHA256(vault->data, digested, digest);
     return memcmp(digest, vault->data + digested, sizeof(digest)) == 0

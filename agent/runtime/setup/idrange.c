@@ -42,7 +42,9 @@ int idranges_take(struct idranges *r, uint32_t *ret_base, struct err *e)
         *ret_base = r->base + at * IDRANGE_SIZE;
         return 0;
     }
-    return err_set(e, ERR_LIMIT, "all %u user id ranges of this host are in use", r->count);
+    return err_set(e, ERR_LIMIT,
+                   "all %u user id ranges of this host are in use: remove unused containers",
+                   r->count);
 }
 
 static bool find(const struct idranges *r, uint32_t base, uint32_t *ret_at)

@@ -156,7 +156,9 @@ static int path_options(const struct rootfs_overlay *o, const struct held_layers
         buf_addf(options, ",upperdir=%s,workdir=%s%s", o->upper, o->work,
                  o->lasting ? ",index=off" : "");
     if (options->len > MOUNT_OPTIONS_MAX)
-        return err_set(e, ERR_LIMIT, "too many layers for this kernel's overlayfs");
+        return err_set(
+            e, ERR_LIMIT,
+            "the image has too many layers for this kernel's overlayfs: build it with fewer");
     return 0;
 }
 

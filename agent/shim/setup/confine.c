@@ -191,7 +191,7 @@ static char **merge_env(char **base, char **over, int sync)
     size_t size = (count(base) + count(over) + 1) * sizeof(char *), n = 0;
     char **env = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (env == MAP_FAILED)
-        report_fail(sync, "make room for the environment", NULL);
+        report_fail(sync, "allocate memory for the environment", NULL);
     for (; base != NULL && *base != NULL; base++)
         if (!has_variable(over, *base))
             env[n++] = *base;

@@ -338,7 +338,7 @@ void encode_node_open(struct json_writer *w, const struct node *n, const char *t
     jw_key_string(w, "State", node_state_name(o->state));
     bool is_full = o->description != NULL && o->description->disk_full;
     jw_opt_string(w, "Message",
-                  is_full && o->message[0] == '\0' ? "its disk is full: it takes no new tasks"
+                  is_full && o->message[0] == '\0' ? "its disk is full: it accepts no new tasks"
                                                    : o->message);
     jw_opt_true(w, "DiskFull", is_full);
     jw_key_string(w, "Addr", o->addr);

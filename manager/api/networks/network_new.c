@@ -26,7 +26,7 @@ static int allocate(struct request *q, Network *n, bool wants_ipv6, struct err *
 {
     const struct api_ops *ops = q->api->ops;
     if (ops->allocate_network == NULL)
-        return err_set(e, ERR_UNIMPLEMENTED, "this manager cannot make networks");
+        return err_set(e, ERR_UNIMPLEMENTED, "this manager cannot create networks");
     return ops->allocate_network(q->api->arg, n, wants_ipv6, e);
 }
 
@@ -121,7 +121,7 @@ static int add_subnet(const json_t *j, Network *n, struct err *e)
     if (json_get(j, "Subnet") != NULL)
         return network_ipam_read_subnet(j, n, e);
     if (json_get(j, "IPRange") != NULL || json_get(j, "Gateway") != NULL)
-        return err_set(e, ERR_INVALID, "a range or a gateway needs its subnet");
+        return err_set(e, ERR_INVALID, "an IP range or a gateway requires a subnet");
     Subnet *s = xmalloc(sizeof(*s));
     subnet__init(s);
     n->subnets = xreallocarray(n->subnets, n->n_subnets + 1, sizeof(*n->subnets));

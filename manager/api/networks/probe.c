@@ -86,7 +86,7 @@ static void on_end(void *arg, bool is_whole)
     if (is_whole)
         http_reply(p->http, 200, "application/json", w.out.data, w.out.len);
     else
-        http_reply_error(p->http, 503, "the swarm has got another leader meanwhile: ask again");
+        http_reply_error(p->http, 503, "the leader changed in the meantime: try again");
     jw_done(&w);
     probing_free(p);
 }
@@ -135,7 +135,7 @@ void networks_probe(struct request *q)
                               request_flag(q, "all"), &sink, p);
     if (p->handle == NULL) {
         free(p);
-        err_set(&e, ERR_UNAVAILABLE, "the nodes are measuring already: ask again in some seconds");
+        err_set(&e, ERR_UNAVAILABLE, "the nodes are already measuring: try again in a few seconds");
         reply_error(q, &e);
         return;
     }

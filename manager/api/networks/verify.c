@@ -82,7 +82,7 @@ static void on_end(void *arg, bool is_whole)
     if (is_whole)
         http_reply(http, 200, "application/json", v->w.out.data, v->w.out.len);
     else
-        http_reply_error(http, 503, "the swarm has got another leader meanwhile: ask again");
+        http_reply_error(http, 503, "the leader changed in the meantime: try again");
     verifying_free(v);
 }
 
@@ -105,7 +105,7 @@ void networks_verify(struct request *q)
     struct err e = {0};
     const struct resource *network = NULL;
     if (a->ops->verify == NULL) {
-        err_set(&e, ERR_UNIMPLEMENTED, "this manager cannot ask nodes what is in their kernels");
+        err_set(&e, ERR_UNIMPLEMENTED, "this manager cannot query the kernel state of nodes");
         reply_error(q, &e);
         return;
     }
@@ -119,7 +119,7 @@ void networks_verify(struct request *q)
         free(v);
         if (request_wait(q))
             return;
-        err_set(&e, ERR_UNAVAILABLE, "others have the nodes verify already: ask again in a moment");
+        err_set(&e, ERR_UNAVAILABLE, "another verification is in progress: try again in a moment");
         reply_error(q, &e);
         return;
     }

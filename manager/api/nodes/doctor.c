@@ -21,5 +21,5 @@ void doctor_nodes(struct request *q)
     if (a->ops->check_hosts == NULL)
         http_reply_error(http, 501, "this manager cannot check the nodes");
     else if (!a->ops->check_hosts(a->arg, on_checked, http))
-        http_reply_error(http, 503, "too many checks are under way: try again");
+        http_reply_error(http, 503, "too many checks are in progress: try again");
 }

@@ -50,7 +50,7 @@ bool caller_admit(struct request *q)
         q->role = ROLE_NONE;
     if (q->role != ROLE_NONE)
         return true;
-    err_set(&e, ERR_DENIED, "this client certificate was revoked, or has ended");
+    err_set(&e, ERR_DENIED, "this client certificate was revoked or has expired");
     reply_error(q, &e);
     return false;
 }

@@ -235,7 +235,7 @@ static void turn_back(struct request *q)
     if (tried)
         http_drop(http); /* it may have been done here */
     else
-        http_reply_error(http, 421, "this manager does not lead");
+        http_reply_error(http, 421, "this manager is not the leader");
 }
 
 /* Raft has made us the leader, and its modules are about to begin. */
@@ -446,7 +446,7 @@ json_t *request_json_as(struct request *q, const struct shape *shape)
         if (json_is_object(j) && shape_check(j, shape, &e) == 0)
             return j;
         if (j != NULL && !json_is_object(j))
-            err_set(&e, ERR_INVALID, "invalid JSON: an object is wanted");
+            err_set(&e, ERR_INVALID, "invalid JSON: expected an object");
         json_decref(j);
     }
     reply_error(q, &e);

@@ -126,7 +126,7 @@ static int read_templating(const json_t *j, const struct noun *noun, Resource *o
     return o->template_driver[0] == '\0' || strcmp(o->template_driver, "golang") == 0
                ? 0
                : err_set(e, ERR_INVALID,
-                         "%s %s: the template driver %s is not known: there is golang", noun->word,
+                         "%s %s: unknown template driver %s: only golang is supported", noun->word,
                          o->name, o->template_driver);
 }
 

@@ -192,7 +192,7 @@ static void put_service(const struct request *q, Change *c, const struct target 
                         const struct service *svc)
 {
     CLEANUP(freep) char *who = caller_name(q);
-    CLEANUP(freep) char *what = xasprintf("%s %s: another version", word_of(t->kind), t->name);
+    CLEANUP(freep) char *what = xasprintf("%s %s: new version", word_of(t->kind), t->name);
     const struct rollout_edit edit = {.spec = spec_with(t, svc->o->spec),
                                       .registry_auth = svc->o->registry_auth,
                                       .who = who,
@@ -211,8 +211,8 @@ static int put_services(const struct request *q, Change *c, const struct target 
             put_service(q, c, t, svc);
         if (change_bytes(c) > CHANGE_BYTES_MAX)
             return err_set(e, ERR_LIMIT,
-                           "%s %s: the services that have it are too many for one change of %u "
-                           "KiB; give some of them a %s of another name",
+                           "%s %s: too many services use it for one change of at most %u KiB; give "
+                           "some of them a %s with another name",
                            word_of(t->kind), t->name, CHANGE_BYTES_MAX >> 10, word_of(t->kind));
     }
     return 0;
@@ -279,7 +279,7 @@ static const struct resource *find_set(struct request *q)
         return NULL;
     const struct resource *r = store_resource_named(q->api->store, wanted->kind, wanted->name);
     if (r == NULL || !has_same_data(r->o, wanted)) {
-        err_set(&e, ERR_CONFLICT, "%s %s was set, and somebody else has %s since",
+        err_set(&e, ERR_CONFLICT, "%s %s was set, but another client has %s since",
                 word_of(wanted->kind), wanted->name, r == NULL ? "removed it" : "set it again");
         reply_error(q, &e);
         r = NULL;

@@ -113,7 +113,7 @@ static void add_remedy(struct answer *a, const struct remedy *r)
         jw_string(&a->w, r->steps[i]);
     CLEANUP(freep) char *step = NULL, *extend = NULL;
     if (a->full != NULL) {
-        step = xasprintf("give network %s another subnet", a->full_name);
+        step = xasprintf("add a subnet to network %s", a->full_name);
         extend = xasprintf("swarm network extend %s", a->full_name);
         jw_string(&a->w, step);
     }
@@ -219,8 +219,8 @@ static int find_task(const struct store *s, const char *word, struct explain_que
     if (spec_is_global(spec) && store_find_node(s, word, &node, e) < 0)
         return e->code;
     if (node == NULL && units_parse_uint(word, INT64_MAX, &slot, e) < 0)
-        return err_set(e, ERR_INVALID, "\"%s\" is no slot: say %s.1, or %s alone", word, spec->name,
-                       spec->name);
+        return err_set(e, ERR_INVALID, "\"%s\" is not a valid slot: use %s.1, or just %s", word,
+                       spec->name, spec->name);
     slot += node == NULL && spec_is_job(spec); /* task_slot_shown() */
     for (const struct task *t = store_slot_tasks(s, x->svc, slot); t != NULL;
          t = store_next_of_slot(s, t))

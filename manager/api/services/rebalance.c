@@ -95,7 +95,7 @@ static int read_question(const struct request *q, const struct service **service
     const char *from = request_param(q, "from");
     struct id first = {0};
     if (from != NULL && from[0] != '\0' && !id_parse(from, &first))
-        return err_set(e, ERR_INVALID, "from must be the \"Next\" of an earlier answer");
+        return err_set(e, ERR_INVALID, "from must be the \"Next\" value of an earlier response");
     struct map named;
     map_init(&named, 0);
     int rv = find_named(s, request_param(q, "services"), &named, e);
@@ -154,7 +154,8 @@ static int read_move(const struct request *q, struct wanted_move *m, struct err 
                *to = request_param(q, "to");
     if (slot == NULL || from == NULL || to == NULL ||
         units_parse_uint(slot, INT64_MAX, &m->slot, e) < 0)
-        return err_set(e, ERR_INVALID, "a move needs slot, a number, and from and to, two nodes");
+        return err_set(e, ERR_INVALID,
+                       "a move requires slot (a number), and from and to (two nodes)");
     int rv = store_find_node(q->api->store, from, &m->from, e);
     return rv < 0 ? rv : store_find_node(q->api->store, to, &m->to, e);
 }
@@ -180,13 +181,13 @@ static int check_move(const struct wanted_move *m, const struct task *t, struct 
     if (why != NULL)
         return err_set(e, ERR_PRECONDITION, "no task of %s may move: %s", name, why);
     if (t == NULL || !id_equal(t->node_id, m->from->id))
-        return err_set(e, ERR_PRECONDITION, "%s.%" PRIu64 " is not one task that runs on %s", name,
-                       m->slot, hostname_of(m->from));
+        return err_set(e, ERR_PRECONDITION, "%s.%" PRIu64 " is not a single running task on %s",
+                       name, m->slot, hostname_of(m->from));
     if (m->to == m->from)
         return err_set(e, ERR_INVALID, "from and to are the same node");
     if (m->to->o->state != NODE__STATE__READY || m->to->o->left ||
         m->to->o->spec->availability != NODE_SPEC__AVAILABILITY__ACTIVE)
-        return err_set(e, ERR_PRECONDITION, "node %s takes no tasks: it is not ready and active",
+        return err_set(e, ERR_PRECONDITION, "node %s accepts no tasks: it is not ready and active",
                        hostname_of(m->to));
     return 0;
 }
@@ -224,8 +225,8 @@ void services_move(struct request *q)
         return;
     }
     CLEANUP(freep) char *who = caller_name(q);
-    log_info("%s.%" PRIu64 ": %s wants it on %s -> a successor there", m.svc->o->spec->name, m.slot,
-             who, hostname_of(m.to));
+    log_info("%s.%" PRIu64 ": %s requested a move to %s -> starting a replacement there",
+             m.svc->o->spec->name, m.slot, who, hostname_of(m.to));
     int64_t now_ns = loop_wall_ns(q->api->loop);
     Change *c = change_new(now_ns);
     relocation_begin(c, s, t, q->id, m.to->id, now_ns);

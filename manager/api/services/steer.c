@@ -26,7 +26,7 @@ static bool pause_it(struct request *q, const struct service *svc, Service *o)
 {
     (void)svc;
     if (!rollout_is_under_way(o))
-        return refuse(q, o, "update under way");
+        return refuse(q, o, "update in progress");
     CLEANUP(freep) char *who = caller_name(q);
     rollout_pause(o, who);
     return true;

@@ -20,13 +20,13 @@ bool stack_admit(struct request *q)
         n++;
     if (q->word[n] != '\0' || n > SPEC_NAME_CHARS_MAX || !isalnum((unsigned char)q->word[0]))
         err_set(&e, ERR_INVALID,
-                "the name of a stack has at most %d letters, digits and . _ -, and begins with a "
+                "a stack name must have at most %d letters, digits and . _ -, and begin with a "
                 "letter or digit",
                 SPEC_NAME_CHARS_MAX);
     else if (!store_has_level(q->api->store, STORE_LEVEL_STACKS))
         err_set(&e, ERR_UNIMPLEMENTED,
-                "not every manager of this swarm keeps stacks yet: upgrade them all (the leader's "
-                "log names those that are missing)");
+                "not every manager of this swarm supports stored stacks yet: upgrade all managers "
+                "(the leader's log lists the outdated ones)");
     else
         return true;
     reply_error(q, &e);
@@ -48,7 +48,8 @@ static int check_spelling(json_t *j, const struct shape *shape, struct err *e)
         if (s == NULL)
             continue;
         if (json_object_get(seen, s->key) != NULL)
-            return err_set(e, ERR_INVALID, "invalid JSON: %s is there in two spellings", s->key);
+            return err_set(e, ERR_INVALID, "invalid JSON: %s appears twice, in different spellings",
+                           s->key);
         json_object_set_new(seen, s->key, json_true());
         if (s->type & SHAPE_MAP) {
             json_object_foreach(v, name, named)
@@ -68,7 +69,8 @@ json_t *stack_body(struct request *q, const struct shape *shape)
     if (!stack_admit(q))
         return NULL;
     if (q->http->body.len > STACK_BODY_BYTES_MAX)
-        err_set(&e, ERR_INVALID, "stack %s is more than %u bytes of JSON: make two of it", q->word,
+        err_set(&e, ERR_INVALID,
+                "stack %s is more than %u bytes of JSON: split it into several stacks", q->word,
                 STACK_BODY_BYTES_MAX);
     else if ((body = request_json_as(q, shape)) == NULL || check_spelling(body, shape, &e) == 0)
         return STEAL(body);
@@ -80,7 +82,8 @@ int stack_check_wanted(const json_t *wanted, struct err *e)
 {
     static const char *const keys[] = {"Services", "Networks", "Secrets", "Configs"};
     if (json_dumpb(wanted, NULL, 0, JSON_COMPACT) > STACK_WANTED_BYTES_MAX)
-        return err_set(e, ERR_LIMIT, "a stack is at most %u KiB of JSON: make two of it",
+        return err_set(e, ERR_LIMIT,
+                       "a stack can be at most %u KiB of JSON: split it into several stacks",
                        STACK_WANTED_BYTES_MAX >> 10);
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
         json_t *parts = json_get(wanted, keys[i]), *part;
@@ -90,7 +93,8 @@ int stack_check_wanted(const json_t *wanted, struct err *e)
             return err_set(e, ERR_INVALID, "Wanted.%s must be an %s", keys[i],
                            i == 0 ? "array" : "object");
         if (json_array_size(parts) + json_object_size(parts) > STACK_PARTS_MAX)
-            return err_set(e, ERR_LIMIT, "a stack has at most %d %s: make two of it",
+            return err_set(e, ERR_LIMIT,
+                           "a stack can have at most %d %s: split it into several stacks",
                            STACK_PARTS_MAX, keys[i]);
         json_array_foreach(parts, k, part)
             if (stack_text(json_get(part, "Spec"), "Name")[0] == '\0')
@@ -98,8 +102,9 @@ int stack_check_wanted(const json_t *wanted, struct err *e)
         /* Else a plan would speak of one, and another be made. */
         json_object_foreach(parts, name, part)
             if (name[0] == '\0' || strcmp(stack_text(part, "Name"), name) != 0)
-                return err_set(e, ERR_INVALID, "Wanted.%s[\"%.100s\"] must have that as its Name",
-                               keys[i], name);
+                return err_set(e, ERR_INVALID,
+                               "Wanted.%s[\"%.100s\"] must have its key as its Name", keys[i],
+                               name);
     }
     return 0;
 }

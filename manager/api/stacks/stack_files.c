@@ -49,11 +49,10 @@ int stack_file_check_retire(const struct request *q, const struct resource *pres
     if (present == NULL)
         return 0;
     if (strcmp(stack_of(present->o->labels, present->o->n_labels), q->word) != 0)
-        return err_set(
-            e, ERR_PRECONDITION,
-            "%s is there with other data, and is not of stack %s: give it another `name` in "
-            "the compose file, or declare it as external",
-            present->o->name, q->word);
+        return err_set(e, ERR_PRECONDITION,
+                       "%s already exists with different data, and does not belong to stack %s: "
+                       "give it another `name` in the compose file, or declare it as external",
+                       present->o->name, q->word);
     /* The label proves nothing, for the role may set it. */
     return q->role == ROLE_ADMIN
                ? 0
@@ -78,7 +77,8 @@ static int check_query(const struct request *q, struct err *e)
     const char *kind = request_param(q, "kind"), *name = request_param(q, "name");
     if (kind == NULL || (strcmp(kind, "secret") != 0 && strcmp(kind, "config") != 0) ||
         name == NULL || strchr(name, '@') != NULL)
-        return err_set(e, ERR_INVALID, "kind must be secret or config, and name the name of one");
+        return err_set(e, ERR_INVALID,
+                       "kind must be secret or config, and name must be a valid name");
     return 0;
 }
 
@@ -87,13 +87,13 @@ static int choose(const struct request *q, const json_t *body, Resource *o, Chan
                   struct err *e)
 {
     if (strcmp(o->name, request_param(q, "name")) != 0)
-        return err_set(e, ERR_INVALID, "name and Name differ");
+        return err_set(e, ERR_INVALID, "the parameter name and the field Name differ");
     if (json_get(body, "From") == NULL) {
         field_set_id(&o->id, q->id);
         return resources_check_size(o->kind, o->data.len, e);
     }
     if (json_get(body, "Data") != NULL)
-        return err_set(e, ERR_INVALID, "%s: give Data or From, not both", o->name);
+        return err_set(e, ERR_INVALID, "%s: specify Data or From, not both", o->name);
     const struct resource *r = stack_file_find(q->api->store, o->kind, o->name, body);
     if (r == NULL)
         return err_set(e, ERR_NOT_FOUND, "that version of %s has been removed", o->name);

@@ -122,8 +122,8 @@ static int plan_network(struct plan *p, const char *name, const json_t *body, st
         return 0;
     if (strcmp(stack_of(r->o->labels, r->o->n_labels), p->q->word) != 0)
         return err_set(e, ERR_EXISTS,
-                       "network with name %s already exists, and is not of stack %s: declare it as "
-                       "external, or give it another `name`",
+                       "network with name %s already exists, and does not belong to stack %s: "
+                       "declare it as external, or give it another `name`",
                        name, p->q->word);
     set_text(change, "ID", id_text(r->id).s);
     const Network *n = r->o->network;
@@ -132,8 +132,8 @@ static int plan_network(struct plan *p, const char *name, const json_t *body, st
                       !n->attachable != !json_is_true(json_get(body, "Attachable")) ||
                       !n->encrypted != (encrypted == NULL || strcmp(encrypted, "false") == 0))) {
         set_text(change, "Action", "keep");
-        add_reason(change, json_string("internal, attachable or encrypted is not as wanted, and a "
-                                       "network never changes: give it another `name`"));
+        add_reason(change, json_string("internal, attachable or encrypted differs from the file, "
+                                       "and a network cannot be changed: give it another `name`"));
     }
     return 0;
 }
@@ -158,7 +158,7 @@ static int plan_file(struct plan *p, const struct kind *k, const char *name, con
     bool same_labels = present != NULL && has_labels(present->o, o);
     message_wipe_free(o);
     if (use == NULL && json_get(file, "From") != NULL)
-        return err_set(e, ERR_NOT_FOUND, "the version that is wanted has been removed");
+        return err_set(e, ERR_NOT_FOUND, "the requested version has been removed");
     if ((use == NULL && resources_check_size(
                             k->kind, (size_t)json_integer_value(json_get(file, "Size")), e) < 0) ||
         (use != present && stack_file_check_retire(p->q, present, e) < 0))
@@ -262,7 +262,9 @@ static int check_service(const struct plan *p, const ServiceSpec *old, const Ser
         if (both[i] == NULL)
             continue;
         if (strcmp(stack_of(both[i]->labels, both[i]->n_labels), p->q->word) != 0)
-            return err_set(e, ERR_EXISTS, "one of this name is not of stack %s", p->q->word);
+            return err_set(e, ERR_EXISTS,
+                           "an object with this name exists and does not belong to stack %s",
+                           p->q->word);
         if (p->q->role != ROLE_ADMIN && confine_check(both[i], e) < 0)
             return e->code;
     }
@@ -327,7 +329,7 @@ static int plan_service(struct plan *p, const json_t *service, struct err *e)
     const ServiceSpec *old = svc != NULL ? svc->o->spec : NULL;
     ServiceSpec *new = NULL;
     if (change_named(p, "service", name) != NULL)
-        return err_set(e, ERR_INVALID, "each service needs a name of its own");
+        return err_set(e, ERR_INVALID, "each service needs a unique name");
     if (read_spec(p, j, svc, &new, e) < 0 || check_service(p, old, new, e) < 0 ||
         check_ports(p, new, e) < 0) {
         object_free(new);

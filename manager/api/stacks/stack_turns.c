@@ -134,9 +134,10 @@ void stacks_turn_begin(struct request *q)
     else if (lease_ms < LEASE_MS_MIN || lease_ms > LEASE_MS_MAX)
         err_set(&e, ERR_INVALID, "LeaseMs must be from %d to %d", LEASE_MS_MIN, LEASE_MS_MAX);
     else if (request_param(q, "id") != NULL)
-        err_set(&e, ERR_INVALID, "the id of a new turn is not the client's to choose");
+        err_set(&e, ERR_INVALID, "a client cannot choose the id of a new deploy lock");
     else if (q->role != ROLE_ADMIN && count_turns(q) >= TURNS_MAX)
-        err_set(&e, ERR_LIMIT, "%d pipelines are at work or wait already: try later", TURNS_MAX);
+        err_set(&e, ERR_LIMIT, "%d deploys are already running or waiting: try again later",
+                TURNS_MAX);
     if (e.code != 0) {
         reply_error(q, &e);
         return;
@@ -154,7 +155,8 @@ static bool admit_turn(struct request *q)
     struct err e;
     if (!id_is_none(request_id_param(q, "id")))
         return stack_admit(q);
-    err_set(&e, ERR_INVALID, "id must be the ID that the turn was given when it began");
+    err_set(&e, ERR_INVALID,
+            "id must be the ID that was returned when the deploy lock was requested");
     reply_error(q, &e);
     return false;
 }
@@ -186,7 +188,7 @@ void stacks_turn_end(struct request *q)
         return;
     if (outcome == NULL || outcome[0] == '\0' || strlen(outcome) > OUTCOME_BYTES_MAX ||
         outcome[strspn(outcome, "abcdefghijklmnopqrstuvwxyz ")] != '\0') {
-        err_set(&e, ERR_INVALID, "outcome must be a few words in small letters");
+        err_set(&e, ERR_INVALID, "outcome must be a few lowercase words");
         reply_error(q, &e);
         return;
     }

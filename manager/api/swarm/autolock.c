@@ -15,8 +15,8 @@ int autolock_apply(const json_t *spec, bool rotate, struct loop *loop, Cluster *
     bool is_on = c->unlock_key.len > 0;
     if (wanted && c->feature_level < STORE_LEVEL_AUTOLOCK) /* its keys would stay in clear */
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "not every manager of this swarm can be locked yet: upgrade them all (the "
-                       "leader's log names those that are missing)");
+                       "not every manager of this swarm supports autolock yet: upgrade all "
+                       "managers (the leader's log lists the outdated ones)");
     if (wanted == is_on && !(is_on && rotate))
         return 0;
     if (is_on)

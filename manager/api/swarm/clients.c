@@ -63,7 +63,8 @@ struct csr {
 static int read_csr(const char *hex, struct csr *ret, struct err *e)
 {
     if (!hex_parse(hex, ret->der, sizeof(ret->der), &ret->len))
-        return err_set(e, ERR_INVALID, "a certificate request is needed: PKCS 10, its DER in hex");
+        return err_set(e, ERR_INVALID,
+                       "a certificate request is required: PKCS #10, as hex-encoded DER");
     return x509_csr_digest(ret->der, ret->len, ret->key, e);
 }
 
@@ -81,7 +82,7 @@ static int encode_certificate(struct json_writer *w, const struct api *a, const 
 {
     CLEANUP(freep) char *pem = NULL;
     if (a->ops->certify == NULL)
-        return err_set(e, ERR_UNIMPLEMENTED, "this manager signs no certificates");
+        return err_set(e, ERR_UNIMPLEMENTED, "this manager cannot sign certificates");
     if (a->ops->certify(a->arg, csr->der, csr->len, &grant, &pem, e) < 0)
         return e->code;
     jw_key_string(w, "Certificate", pem);
@@ -114,8 +115,8 @@ static int read_wish(const json_t *j, struct wish *w, struct err *e)
         return e->code;
     if (!is_name(name))
         return err_set(e, ERR_INVALID,
-                       "\"%.70s\" is no name for a client: a letter or digit, then these or _.@-, "
-                       "%d at most",
+                       "\"%.70s\" is not a valid client name: begin with a letter or digit, and "
+                       "use at most %d letters, digits and _.@-",
                        name, NAME_CHARS_MAX);
     memcpy(w->name, name, strlen(name) + 1);
     w->role = role_named(role);
@@ -123,7 +124,9 @@ static int read_wish(const json_t *j, struct wish *w, struct err *e)
         return err_set(e, ERR_INVALID, "the role must be admin, deploy or read, not \"%.40s\"",
                        role);
     if (w->life_ns <= 0 || w->life_ns > LIFE_NS_MAX)
-        return err_set(e, ERR_INVALID, "a certificate must last some time, and ten years at most");
+        return err_set(
+            e, ERR_INVALID,
+            "the validity period of a certificate must be positive and at most ten years");
     return read_csr(csr, &w->csr, e);
 }
 
@@ -156,7 +159,8 @@ static void on_created(struct request *q)
                                      .not_after_ns = client != NULL ? client->not_after_ns : 0};
     jw_begin(&w, '{');
     if (client == NULL)
-        err_set(&e, ERR_NOT_FOUND, "client certificate %s was revoked at once", wish.name);
+        err_set(&e, ERR_NOT_FOUND, "client certificate %s was revoked right after it was issued",
+                wish.name);
     if (client == NULL || encode_certificate(&w, q->api, &wish.csr, grant, &e) < 0) {
         jw_done(&w);
         reply_error(q, &e);
@@ -173,12 +177,13 @@ static int check_room(const Cluster *c, const struct wish *w, struct err *e)
     const ClientCertificate *twin = caller_with_key(c, w->csr.key);
     if (index_of(c, w->name) < c->n_clients)
         return err_set(e, ERR_EXISTS,
-                       "there is a client certificate %s: revoke it, or choose another name",
+                       "client certificate %s already exists: revoke it, or choose another name",
                        w->name);
     if (twin != NULL)
-        return err_set(e, ERR_EXISTS, "client certificate %s has this key already", twin->name);
+        return err_set(e, ERR_EXISTS, "client certificate %s already uses this key", twin->name);
     if (c->n_clients >= CLIENTS_MAX)
-        return err_set(e, ERR_LIMIT, "there are %d client certificates: revoke some", CLIENTS_MAX);
+        return err_set(e, ERR_LIMIT, "the limit of %d client certificates is reached: revoke some",
+                       CLIENTS_MAX);
     return 0;
 }
 

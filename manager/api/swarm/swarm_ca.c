@@ -37,7 +37,7 @@ static int rotate(struct request *q, Cluster *c, const char *pem, const char *ke
                        "not every manager of this swarm supports root rotation yet: upgrade all "
                        "managers (the leader's log lists the outdated ones)");
     if (a->ops->rotate_root == NULL)
-        return err_set(e, ERR_UNIMPLEMENTED, "this manager signs no certificates");
+        return err_set(e, ERR_UNIMPLEMENTED, "this manager cannot sign certificates");
     bool is_brought = pem[0] != '\0';
     return a->ops->rotate_root(a->arg, c, is_brought ? pem : NULL, is_brought ? key : NULL, e);
 }

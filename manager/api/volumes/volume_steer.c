@@ -138,7 +138,7 @@ static int check_room(const struct steering *st, const struct service *svc, stru
     int rv = 0;
     for (size_t i = 0; i < x.n_nodes && rv == 0; i++)
         if (id_equal(x.nodes[i].node_id, st->to) && x.nodes[i].n_refusals > 0)
-            rv = err_set(e, ERR_CONFLICT, "service %s uses it, and node %s does not take it: %s",
+            rv = err_set(e, ERR_CONFLICT, "service %s uses it, and cannot run on node %s: %s",
                          svc->o->spec->name, host_of(st, st->to), x.nodes[i].refusals[0].figures);
     explanation_done(&x);
     return rv;
@@ -152,7 +152,7 @@ static int start_move(struct steering *st, struct err *e)
         return err_set(e, ERR_CONFLICT, "node %s is down", host_of(st, st->to));
     if (v != NULL && v->kind != NODE_VOLUME__KIND__DIRECTORY)
         return err_set(e, ERR_CONFLICT,
-                       "it is a mount or belongs to a plugin; only directories move");
+                       "it is a mount or belongs to a plugin; only local directories can be moved");
     CLEANUP(volume_group_done)
     struct volume_group g = {.edits = &st->edits,
                              .reports = volumes_reported(st->q),
@@ -174,7 +174,7 @@ static int start_move(struct steering *st, struct err *e)
 static int decide_move(struct steering *st, struct err *e)
 {
     if (id_is_none(st->to))
-        return err_set(e, ERR_INVALID, "name the target: ?to=NODE");
+        return err_set(e, ERR_INVALID, "specify the target: ?to=NODE");
     if (id_is_none(st->from) && find_source(st, e) < 0)
         return e->code;
     if (!is_current_on(st, st->from))

@@ -106,7 +106,8 @@ def test_a_key_gets_the_first_answer_at_any_manager_but_not_for_another_request_
 
 def test_commands_whose_every_answer_is_lost_once_do_their_work_once(swarm, cutter):
     net = run(cutter.host, "network", "create", "-d", "overlay", "net")
-    assert "the answer was lost" in net.stderr and net.stdout.strip() == swarm.api("h1").get("/networks/net").json["Id"]
+    assert "the response was lost" in net.stderr
+    assert net.stdout.strip() == swarm.api("h1").get("/networks/net").json["Id"]
     assert summary(cutter.host, "secret", "set", "db", stdin="one")["Changed"]
     made = summary(cutter.host, "service", "create", "--replicas", "0", swarm.box)
     assert [s["ID"] for s in swarm.api("h1").get("/services").json] == [made["ID"]]

@@ -106,7 +106,7 @@ def test_a_manager_finds_what_is_wrong_on_other_nodes(hosts):
     hosts.exec("h3", "ip", "link", "set", "eth0", "mtu", "1500")
 
     healthy = hosts.swarm("h1", "doctor").stdout
-    for line in ("ok       swarm: nodes: 3 of 3 are ready", "ok       swarm: data path: 4789/udp passes",
+    for line in ("ok       swarm: nodes: 3 of 3 are ready", "ok       swarm: data path: 4789/udp is open",
                  "ok       swarm: clock: the clocks of 3 nodes", "ok       swarm: versions: all nodes run",
                  "ok       swarm: quorum: 1 of 1", "ok       h1: certificates:",
                  "ok       h1: ports: reaches the volume port of 2 other nodes",

@@ -133,5 +133,6 @@ def test_a_forced_start_that_fails_loses_nothing(hosts):
 def test_force_new_cluster_makes_one_of_the_rest(hosts):
     hosts.swarm("h3", "init", "--force-new-cluster", "--advertise-addr", hosts.ip("h3"))
     wait_until(lambda: hosts.api("h3").get("/v1.47/services").status == 200, 20, "h3 leads alone")
-    wait_until(lambda: "encrypts new data from now on" in hosts.run("logs", "h3").stdout, 30, "a data key that the others never see")
+    wait_until(lambda: "encrypts new data from now on" in hosts.run("logs", "h3").stdout, 30,
+               "a data key that the others never see")
     assert hosts.api("h3").get("/v1.47/services/kept").status == 200

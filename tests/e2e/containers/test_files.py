@@ -197,7 +197,8 @@ def test_no_link_archive_or_device_leads_to_the_host(docker, outside, options, r
         assert put(docker, "cc:/", entry(link + "/canary", b"taken"))
         assert put(docker, "cc:/", entry("h", type=tarfile.LNKTYPE, linkname=link + "/canary"))
     assert "is outside the directory" in put(docker, "cc:/www", entry("../" * 9 + outside + "/canary", b"taken"))
-    assert "is outside the directory" in put(docker, "cc:/www", entry("h", type=tarfile.LNKTYPE, linkname="../" * 9 + outside + "/canary"))
+    assert "is outside the directory" in \
+        put(docker, "cc:/www", entry("h", type=tarfile.LNKTYPE, linkname="../" * 9 + outside + "/canary"))
     assert put(docker, "cc:/www", entry("l", type=tarfile.SYMTYPE, linkname=outside), entry("l/canary", b"taken"))
     if runs:
         assert "belongs to a kernel file system" in put(docker, "cc:/", entry("proc/sys/kernel/domainname", b"taken"))

@@ -77,7 +77,8 @@ def test_no_subpath_leads_out_of_its_volume(docker):
     docker.once("cd /v; mkdir d; ln -s /etc absolute; ln -s .. up; ln -s ../../../../../../../../.. d/far; "
                 "ln -s ../up d/twice; ln -s /proc/self/root magic; ln -s loop loop", "-v", "traps:/v")
     for subpath in ("absolute", "up", "up/volume.json", "d/far/etc", "d/twice", "magic", "up/_data"):
-        assert "resolves outside the volume" in docker.refusal("run", "--rm", *part(subpath, "traps"), docker.image, "true")
+        assert "resolves outside the volume" in \
+            docker.refusal("run", "--rm", *part(subpath, "traps"), docker.image, "true")
     assert "levels of symbolic links" in docker.refusal("run", "--rm", *part("loop", "traps"), docker.image, "true")
     docker("create", "--name", "rests", *part("up", "traps"), docker.image, "true")
     assert "resolves outside the volume" in docker.refusal("cp", "rests:/www/volume.json", "-")
@@ -96,7 +97,8 @@ def test_nor_does_one_that_is_exchanged_for_a_link_meanwhile(docker):
 
     def both_ways():
         done = docker.attempt("run", "--rm", "--network", "none", *part("d", "race"), docker.image, "ls", "/www")
-        seen.append("refused" if b"resolves outside the volume" in done.stderr else (done.stdout + done.stderr).decode())
+        seen.append("refused" if b"resolves outside the volume" in done.stderr
+                    else (done.stdout + done.stderr).decode())
         return len(seen) >= SWAPS and len(set(seen)) > 1
     with subprocess.Popen([sys.executable, "-c", swap, data, str(os.getpid())], stdout=subprocess.PIPE) as swapper:
         try:

@@ -183,7 +183,7 @@ def test_so_is_that_of_a_standalone_container_and_of_the_data_path(story):
     assert "in use on node h2 by container mine" in wait_until(lambda: refused(8086), 10, "a refusal")
     story.lab.docker("h2", "rm", "-f", "mine")
     wait_until(lambda: refused(8086) is None, 10, "the port is free again")
-    assert "carries the swarm's networks" in refused(4789, "udp") and refused(4790, "udp")
+    assert "is the swarm's data path port" in refused(4789, "udp") and refused(4790, "udp")
 
 
 def test_a_port_that_a_user_of_one_node_has_is_published_with_a_warning(story):
@@ -199,8 +199,8 @@ def test_a_port_that_a_user_of_one_node_has_is_published_with_a_warning(story):
 
     with program(lab, "h2", 8082, "setpriv", "--reuid=1000", "--clear-groups"):
         said = wait_until(warnings, 10, "a warning")
-        assert re.fullmatch(r"port 8082/tcp is in use on node h2 by python3 \(pid \d+\): who calls that node does not "
-                            "reach the service", said[0]), said
+        assert re.fullmatch(r"port 8082/tcp is in use on node h2 by python3 \(pid \d+\): clients that connect "
+                            "to that node do not reach the service", said[0]), said
 
 
 def test_a_program_that_was_quicker_keeps_its_port_and_service_ps_says_so(story):
@@ -238,7 +238,7 @@ def test_who_may_call_a_port_and_where_it_listens(story):
     wait_until(lambda: story.ask("h3", lab.ip("h1"), 8084), 10, "an answer by the address that listens")
     wait_until(lambda: not story.ask(CLIENT, lab.ip("h2"), 8084), 10, "none by others")
     wrong = lab.swarm("h1", "service", "update", "--label-add", "swarm.port.8084.listen=eth0", "for-ingress", check=False)
-    assert wrong.returncode != 0 and '"eth0" is neither an address nor a network of the nodes' in wrong.stderr
+    assert wrong.returncode != 0 and '"eth0" is not a valid node address or network: use a value' in wrong.stderr
     lab.swarm("h1", "service", "update", "--publish-rm", "80", "for-ingress")
     assert "swarm.port" not in lab.swarm("h1", "service", "inspect", "for-ingress").stdout.split("PreviousSpec")[0]
 

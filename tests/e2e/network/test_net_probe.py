@@ -36,7 +36,7 @@ def probe(lab, *args):
 def test_an_open_way_is_measured(swarm):
     code, problems, summary = probe(swarm)
     assert (code, problems) == (0, [])
-    assert summary.startswith("Ways measured: 6, wrong: 0. Round trips: 0.")
+    assert summary.startswith("Paths measured: 6, failed: 0. Round trips: 0.")
     answer = swarm.api("h2").get("/v1.47/swarm.v1/networks/probe?all=1").json
     assert {(w["From"], w["To"]) for w in answer["Ways"]} == {(a, b) for a in HOSTS for b in HOSTS if a != b}
     assert all(w["Bytes"] == 1500 and 0 < w["RoundTripMicros"] < 100000 for w in answer["Ways"])
@@ -60,7 +60,8 @@ def test_what_is_lost_between_two_hosts_is_nobody_s_firewall(swarm):
     swarm.cut("h3", "--from", "h2", "--one-way")
     try:
         _, problems, _ = probe(swarm)
-        assert problems == ["h2 -> h3: no packets arrive on 4789/udp, although h3 receives them from other nodes: they are lost in transit"]
+        assert problems == ["h2 -> h3: no packets arrive on 4789/udp, although h3 receives them from other nodes: "
+                            "they are lost in transit"]
     finally:
         swarm.heal("h3")
 
@@ -79,4 +80,4 @@ def test_who_cannot_be_asked_is_named(swarm):
     swarm.kill("h3")
     _, problems, summary = probe(swarm)
     assert problems == ["h3: it has no session with the leader"] or problems == ["h3: no answer in time"]
-    assert summary.startswith("Ways measured: 2, wrong: 0.")
+    assert summary.startswith("Paths measured: 2, failed: 0.")

@@ -48,7 +48,7 @@ def break_it(lab, host, *command):
 def test_a_swarm_is_as_it_should_be(swarm):
     for host in ("h1", "h2"):
         assert swarm.swarm(host, "net", "verify").stdout == "Nodes: 3, networks: 2. No differences found.\n"
-    assert "Nodes: 3, networks: 1. All" in swarm.swarm("h1", "network", "verify", NET).stdout
+    assert "Nodes: 3, networks: 1. No differences" in swarm.swarm("h1", "network", "verify", NET).stdout
     answer = swarm.api("h1").get(f"/v1.47/swarm.v1/networks/{NET}/verify").json
     assert answer["IsClean"] and {a["Hostname"] for a in answer["Answers"]} == {"h1", "h2", "h3"}
     assert len({a["Checksum"] for a in answer["Answers"]}) == 1  # all have the same table

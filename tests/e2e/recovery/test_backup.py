@@ -73,7 +73,8 @@ def test_a_manager_keeps_the_last_scheduled_backups(lab, image):
     wait_until(lambda: status()["LastError"] == "", 10, "backups work again")
 
     lab.swarm("h1", "backup", "schedule", "--every", "24h", "--keep", 7)
-    assert "the passphrase is correct" in lab.swarm("h1", "backup", "verify", "--passphrase-file", passphrase, listed()[0]).stdout
+    assert "the passphrase is correct" in \
+        lab.swarm("h1", "backup", "verify", "--passphrase-file", passphrase, listed()[0]).stdout
 
 
 def test_a_restore_on_another_host_keeps_containers_and_fences_the_old_manager(lab, image):

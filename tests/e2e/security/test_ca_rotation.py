@@ -165,7 +165,7 @@ def test_docker_rotates_and_tasks_and_logs_go_on(swarm):
     assert [t["ID"] for t in tasks_of(swarm, "h1", "ticks")] == [task]
     swarm.docker("h1", "service", "rm", "ticks")
 
-    assert "before its root was rotated" in join(swarm, "h5", before["JoinTokens"]["Worker"]).stderr
+    assert "predates a root rotation" in join(swarm, "h5", before["JoinTokens"]["Worker"]).stderr
     assert swarm.swarm("h1", "client-cert", "ls", "-q").stdout == ""
     given_admin(swarm, "new")
     shutil.copy(f"{swarm.dir}/h5/new/ca.pem", f"{swarm.dir}/h5/old/ca.pem")

@@ -92,9 +92,9 @@ def test_ci_deploys_updates_and_rolls_back_and_is_not_root(swarm):
 
     assert "has a bind mount" in refusal(swarm, ci, "docker", "stack", "deploy", "-c",
                                          stack_file(swarm, "3", more='volumes: ["/:/host"]'), "shop")
-    assert "takes the role admin" in refusal(swarm, ci, "docker", "swarm", "join-token", "manager")
-    assert "takes the role admin" in refusal(swarm, ci, "docker", "run", "--privileged", swarm.box)
-    assert "takes the role admin" in refusal(swarm, ci, "swarm", "client-cert", "create", "me", "--role", "admin",
+    assert "requires the role admin" in refusal(swarm, ci, "docker", "swarm", "join-token", "manager")
+    assert "requires the role admin" in refusal(swarm, ci, "docker", "run", "--privileged", swarm.box)
+    assert "requires the role admin" in refusal(swarm, ci, "swarm", "client-cert", "create", "me", "--role", "admin",
                                              "--out", f"{ci}/me")
     assert not os.path.exists(f"{ci}/me")
     assert "SWMTKN" not in afar(swarm, ci, "docker", "info", "--format", "{{json .}}").stdout

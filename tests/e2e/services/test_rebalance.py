@@ -65,7 +65,7 @@ def test_tasks_move_to_an_empty_node_and_no_request_fails(swarm):
     web["EndpointSpec"] = {"Ports": [{"TargetPort": 80, "PublishedPort": 8080}]}
     on_h1_alone(swarm, web, service_spec("store", swarm.counted, 2, Mounts=[{"Type": "volume", "Target": "/data"}]))
     h1, h2 = node_id(swarm, "h1"), node_id(swarm, "h2")
-    assert "today h2 would be chosen" in swarm.swarm("h1", "service", "explain", "web.4").stdout
+    assert "now h2 would be chosen" in swarm.swarm("h1", "service", "explain", "web.4").stdout
     assert swarm.swarm("h1", "rebalance", check=False).returncode == 2
     assert [line.split() for line in swarm.swarm("h1", "rebalance", "--dry-run").stdout.splitlines()] == [line.split() for line in (
         "TASK FROM TO REASON",

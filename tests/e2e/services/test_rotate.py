@@ -64,7 +64,7 @@ def test_all_services_roll_and_one_that_cannot_goes_back_to_the_old_version(swar
     assert "secret db is set" in run(swarm, "secret", "set", "db", stdin="two").stdout
     assert inside(swarm, "web") + inside(swarm, "picky") == ["two"] * 3
     assert swarm.docker("h1", "secret", "ls", "--format", "{{.Name}}").stdout.split() == ["db"]
-    assert "secret db: another version" in run(swarm, "service", "history", "web").stdout
+    assert "secret db: new version" in run(swarm, "service", "history", "web").stdout
     before = {t["ID"] for t in running(swarm, "web")}
     assert summary(run(swarm, "secret", "set", "--json", "db", stdin="two"))["Outcome"] == "unchanged"
     swarm.docker("h1", "service", "update", "-d", "--label-add", "a=b", "web")  # docker sends back what it has read

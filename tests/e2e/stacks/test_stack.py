@@ -134,6 +134,6 @@ def test_waiting_for_a_stack_that_cannot_run_ends_with_the_reason(project):
     project.write("a.yml", "services: {web: {image: $IMAGE, command: sh -c 'echo no db yet; exec sleep 1000', "
                            "stop_grace_period: 0s, healthcheck: {test: 'false', start_period: 1h}}}")
     said = project.run("stack", "deploy", "--timeout", "4s", "-c", "a.yml", "nowhere", code=9)
-    assert "after the time that --timeout gave nowhere_web has 0 of" in said
+    assert "--timeout expired: nowhere_web has 0 of" in said
     assert "| no db yet" in said
     project.run("stack", "rm", "nowhere")

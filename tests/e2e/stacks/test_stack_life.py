@@ -187,8 +187,10 @@ def test_what_cannot_be_placed_or_is_an_admins_is_refused_before_anything_change
     # nor under a key in two spellings, of which one is judged and the other used
     harmless = {"Name": "x", "TaskTemplate": {"ContainerSpec": {"Image": "a"}}}
     for service in ({"spec": harmless, "SPEC": spec}, {"Spec": {"tasktemplate": spec["TaskTemplate"], **harmless}}):
-        assert "two spellings" in str(post(f"{base}/revisions?turn={turn}", {"Wanted": {**wanted, "Services": [service]}}))
-    assert "make two of it" in str(post(base + "/plan", {"Wanted": {**wanted, "Services": [], "Ballast": "x" * 2**20}}))
+        assert "different spellings" in \
+            str(post(f"{base}/revisions?turn={turn}", {"Wanted": {**wanted, "Services": [service]}}))
+    assert "split it into several stacks" in \
+        str(post(base + "/plan", {"Wanted": {**wanted, "Services": [], "Ballast": "x" * 2**20}}))
     for odd in (None, 1, [], {}, {"Spec": 1}, {"Spec": {"Name": "x", "TaskTemplate": {"Networks": [1]}}}):
         for route in ("plan", "revisions?turn=" + turn):
             for part in ({"Services": [odd]}, {"Services": [], "Secrets": {"s": odd}}):
@@ -337,7 +339,7 @@ def test_two_pipelines_wait_or_supersede_and_a_dead_one_holds_nobody_up(ci):
         return started[-1], hear(started[-1], event)
     try:
         older, _ = begin("task", "-c", "slow.yml", "-m", "first", "--lease", "5m")
-        assert "(first) is at work" in ci.deploy("--on-conflict", "fail", code=3)[-1]["Message"]
+        assert "(first) holds the deploy lock of" in ci.deploy("--on-conflict", "fail", code=3)[-1]["Message"]
         assert "nothing was changed" in ci.deploy("--timeout", "300ms", code=9)[-1]["Message"]
         newer, _ = begin("task", "-c", "slow.yml", "-m", "second", "--on-conflict", "supersede", "--lease", "5m")
         end = hear(older, "summary")

@@ -195,4 +195,4 @@ def test_a_host_dies_in_an_update_and_is_named_by_the_task_that_waited_for_it(sw
     swarm.swarm(host, "update", "--dispatcher-heartbeat", "1s")
     with in_an_update(swarm, host, "--update-delay", "500ms", "--update-parallelism", "1"):
         swarm.kill(dead)
-    assert f"stopped while {dead} still led" in swarm.swarm(host, "service", "ps", "--no-trunc", "web").stdout
+    assert f"stopped before {dead} removed it" in swarm.swarm(host, "service", "ps", "--no-trunc", "web").stdout

@@ -204,7 +204,7 @@ START_TEST(who_is_no_manager_any_more_is_answered_403_on_an_open_connection)
     dial(&h, &a);
     given_role("a", NODE_SPEC__ROLE__WORKER);
     ask(&h);
-    run_until(has(&h, "403 Forbidden") && has(&h, "only managers may ask here"));
+    run_until(has(&h, "403 Forbidden") && has(&h, "only managers may use this API"));
     heard_done(&h);
     paper_done(&a);
     teardown();

@@ -42,7 +42,7 @@ static int load_table(void *arg, struct id id, struct err *e)
     struct table *t = table_new(id);
     Endpoints *m = endpoints__unpack(NULL, b.len, b.data);
     if (m == NULL || !m->full || m->more)
-        err_set(&why, ERR_CORRUPT, "not a table");
+        err_set(&why, ERR_CORRUPT, "not a valid endpoint table");
     else
         (void)table_take(t, m, &change, &why);
     if (m != NULL)

@@ -74,8 +74,8 @@ END_TEST
 START_TEST(a_flag_of_dockerd_without_meaning_is_one_warning)
 {
     ck_assert_int_eq(parse("--icc=false", "--exec-opt", "a=1", "--exec-opt", "b=2"), 0);
-    ck_assert_str_eq(buf_str(&o.warnings), "flag --icc has no meaning here -> ignored\n"
-                                           "flag --exec-opt has no meaning here -> ignored\n");
+    ck_assert_str_eq(buf_str(&o.warnings), "flag --icc has no effect in swarmd -> ignored\n"
+                                           "flag --exec-opt has no effect in swarmd -> ignored\n");
     options_done(&o);
 }
 END_TEST
@@ -108,7 +108,7 @@ START_TEST(the_file_fills_in_what_no_flag_said)
     ck_assert_int_eq(options_check(&o, &e), 0);
     ck_assert_str_eq(o.hosts[0], "unix:///f");
     ck_assert_str_eq(o.labels[0], "a=b");
-    ck_assert_str_eq(buf_str(&o.warnings), "key \"icc\" has no meaning here -> ignored\n");
+    ck_assert_str_eq(buf_str(&o.warnings), "key \"icc\" has no effect in swarmd -> ignored\n");
     CLEANUP(freep) char *subnet = options_subnet(&o);
     ck_assert_str_eq(subnet, "10.9.0.0/24");
     options_done(&o);
@@ -228,7 +228,7 @@ START_TEST(an_insecure_registry_is_one_without_its_scheme)
     ck_assert_str_eq(o.insecure_registries[0], "x:5000");
     ck_assert_str_eq(o.insecure_registries[1], "10.0.0.0/8");
     ck_assert_str_eq(buf_str(&o.warnings),
-                     "insecure registry http://x:5000 is a name, no URL -> x:5000\n");
+                     "insecure registry http://x:5000 must be a name, not a URL -> using x:5000\n");
     options_done(&o);
 }
 END_TEST

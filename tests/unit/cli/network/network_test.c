@@ -169,8 +169,8 @@ START_TEST(probe_tells_each_way_that_is_wrong_and_each_node_that_is_silent)
 {
     struct said s = RUN(MEASURED, "probe", "--all", "web");
     ck_assert_str_eq(s.out, "h2 -> h1: nothing arrives\nh3: no answer\n"
-                            "Ways measured: 2, wrong: 1. Round trips: 0.21 to 0.21 ms. "
-                            "Largest packet: 1500 bytes, VXLAN's headers included.\n");
+                            "Paths measured: 2, failed: 1. Round trips: 0.21 to 0.21 ms. "
+                            "Largest packet: 1500 bytes, including VXLAN headers.\n");
     ck_assert_int_eq(s.code, EXIT_ERROR);
     then_asked("GET /v1.47/swarm.v1/networks/web/probe?all=1 ");
     said_done(&s);
@@ -200,12 +200,12 @@ START_TEST(probe_says_what_it_has_not_measured)
 {
     struct said s = RUN(NOTHING "}", "probe", "web");
     ck_assert_str_eq(s.out, "Nothing to measure: network web has containers on fewer than two "
-                            "nodes. Without its name all nodes are measured.\n");
+                            "nodes. Omit its name to measure all nodes.\n");
     ck_assert_int_eq(s.code, EXIT_DONE);
     said_done(&s);
     s = RUN("{\"Ways\":[],\"Measured\":2,\"Wrong\":0,\"IsClean\":true,\"NeedsESP\":true}", "probe");
-    ck_assert_str_eq(s.out, "Ways measured: 2, wrong: 0.\nNot measured: IP protocol 50 (ESP), by "
-                            "which packets of encrypted networks go.\n");
+    ck_assert_str_eq(s.out, "Paths measured: 2, failed: 0.\nNot measured: IP protocol 50 (ESP), "
+                            "which carries the traffic of encrypted networks.\n");
     said_done(&s);
 }
 END_TEST

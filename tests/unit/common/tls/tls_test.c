@@ -92,7 +92,7 @@ START_TEST(a_half_close_over_tls_ends_one_way_only)
     run_until(server.s == NULL && client.s == NULL);
     ck_assert_int_eq(server.rv, ERR_EOF);
     ck_assert_int_eq(client.rv, ERR_EOF);
-    ck_assert_str_eq(client.why, "both sides have ended");
+    ck_assert_str_eq(client.why, "both sides have closed the connection");
     done();
 }
 END_TEST
@@ -135,7 +135,7 @@ START_TEST(a_client_without_certificate_is_refused)
 {
     given_certificates();
     when_they_meet(ctx_of(true, &server_cert, &root), ctx_of(false, NULL, &root), NULL);
-    then_refused(&server, ERR_DENIED, "showed no certificate", &client, "certificate required");
+    then_refused(&server, ERR_DENIED, "presented no certificate", &client, "certificate required");
     done();
 }
 END_TEST
@@ -464,7 +464,7 @@ START_TEST(a_key_that_does_not_fit_is_called_so)
     struct tls_options opt = {
         .server = true, .chain_pem = server_cert.pem, .key_pem = client_cert.key_pem};
     ck_assert_int_eq(tls_ctx_new(&c, &opt, &e), ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(e.msg, "private key: does not fit the certificate"));
+    ck_assert_ptr_nonnull(strstr(e.msg, "private key: does not match the certificate"));
     opt.chain_pem = "not a PEM";
     ck_assert_int_eq(tls_ctx_new(&c, &opt, &e), ERR_INVALID);
     ck_assert_str_eq(e.msg, "certificate: no certificate in the PEM text");

@@ -216,7 +216,7 @@ END_TEST
 START_TEST(older_managers_and_a_node_that_left_are_reasons)
 {
     begin_over(given_new_of_level(STORE_LEVEL_NETWORKS));
-    then_refused(attach("a", 1, 1, "front"), ERR_UNIMPLEMENTED, "upgrade them all");
+    then_refused(attach("a", 1, 1, "front"), ERR_UNIMPLEMENTED, "upgrade all managers");
     then_done(detach("a", 1, 1));
     given_level(g, STORE_LEVEL_ATTACHMENTS);
     then_done(attach("a", 1, 1, "front"));
@@ -257,8 +257,8 @@ START_TEST(what_a_node_says_is_looked_at_and_bounded)
     then_refused(ask("a", named("a b")), ERR_INVALID, "Invalid container name");
     then_refused(ask("a", named(".a")), ERR_INVALID, "Invalid container name");
     then_refused(ask("a", named(large)), ERR_INVALID, "Invalid container name");
-    then_refused(attach("a", 1, 1, ""), ERR_INVALID, "1 to 32 networks");
-    then_refused(attach("a", 1, 1, many), ERR_INVALID, "1 to 32 networks");
+    then_refused(attach("a", 1, 1, ""), ERR_INVALID, "1 to 32 swarm networks");
+    then_refused(attach("a", 1, 1, many), ERR_INVALID, "1 to 32 swarm networks");
     then_refused(ask("a", with_aliases(named("a"), "", 1)), ERR_INVALID, "is not a valid DNS name");
     then_refused(ask("a", with_aliases(named("a"), large, 1)), ERR_INVALID,
                  "is not a valid DNS name");

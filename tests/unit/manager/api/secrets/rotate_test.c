@@ -280,7 +280,7 @@ START_TEST(who_was_overtaken_before_his_answer_is_told)
     timer_init(&w->timer, w->loop, on_overtaken);
     timer_start(&w->timer, 1);
     ck_assert_int_ge(set(TWO), 400);
-    ck_assert_msg(says("somebody else has set it again"), "%s", buf_str(&w->body));
+    ck_assert_msg(says("but another client has set it again"), "%s", buf_str(&w->body));
     done(w);
 }
 END_TEST
