@@ -56,7 +56,7 @@ int doctor_offline(json_t **ret, struct err *e)
     if (program == NULL)
         return err_set(e, ERR_NOT_FOUND, "swarmd is not installed with this program");
     if (geteuid() != 0)
-        return err_set(e, ERR_DENIED, "run this command as root");
+        return err_set(e, ERR_DENIED, "this check requires root");
     if (run(program, &output, e) < 0)
         return e->code;
     *ret = json_parse(buf_str(&output), output.len, e);

@@ -68,8 +68,8 @@ START_TEST(a_mistake_is_refused_with_its_place)
     then_refused("cmd: ", "missing");
     then_refused("cmd:[ -e /ok ]", "write test");
     then_refused("cmd:[\"a\", 1]", "JSON list");
-    then_refused("metric:/metrics sum(a) < 1", "no PORT/PATH");
-    then_refused("metric:65536/m sum(a) < 1", "no PORT/PATH");
+    then_refused("metric:/metrics sum(a) < 1", "not a valid PORT/PATH");
+    then_refused("metric:65536/m sum(a) < 1", "not a valid PORT/PATH");
     then_refused("metric:80/m", "at the end");
     then_refused("metric:80/m a < 1", "of a metric before: a < 1");
     then_refused("metric:80/m summary(a) < 1", "before: summary");

@@ -64,7 +64,9 @@ START_TEST(an_address_given_back_is_the_last_to_be_used_again)
     ck_assert_int_eq(addr_pool_take(p, &again, &e), 0);
     ck_assert_uint_eq(again, a[1]);
     ck_assert_int_eq(addr_pool_take(p, &again, &e), ERR_LIMIT);
-    ck_assert_str_eq(e.msg, "no free address left in 10.1.0.0/29");
+    ck_assert_str_eq(
+        e.msg,
+        "no free address left in 10.1.0.0/29; remove unused containers, or use a larger subnet");
     addr_pool_free(p);
 }
 END_TEST
