@@ -107,12 +107,6 @@ json_t *spec_new(void)
     return spec;
 }
 
-int spec_apply(json_t *spec, const struct opts *o, const struct spec_names *names, struct err *e)
-{
-    int rv = spec_apply_values(spec, o, e);
-    return rv == 0 ? spec_apply_lists(spec, o, names, e) : rv;
-}
-
 char *spec_image_with_tag(const char *image)
 {
     bool complete = image[reference_name_chars(image)] != '\0';

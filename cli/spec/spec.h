@@ -44,11 +44,6 @@ json_t *spec_new(void);
  * create (a new spec) and update (the one there is). ERR_INVALID names the flag. */
 int spec_apply(json_t *spec, const struct opts *o, const struct spec_names *names, struct err *e);
 
-/* spec_apply() in two halves. */
-int spec_apply_values(json_t *spec, const struct opts *o, struct err *e);
-int spec_apply_lists(json_t *spec, const struct opts *o, const struct spec_names *names,
-                     struct err *e);
-
 /* nginx -> nginx:latest; what has a tag or digest stays. The caller's. */
 char *spec_image_with_tag(const char *image);
 

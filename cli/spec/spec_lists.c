@@ -11,6 +11,7 @@
 #include "cli/spec/ports.h"
 #include "cli/spec/spec.h"
 #include "cli/spec/spec_items.h"
+#include "cli/spec/spec_values.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -230,8 +231,8 @@ int spec_lists_add(json_t *spec, const struct opts *o, const struct spec_list *t
     return rv;
 }
 
-int spec_apply_lists(json_t *spec, const struct opts *o, const struct spec_names *names,
-                     struct err *e)
+static int apply_lists(json_t *spec, const struct opts *o, const struct spec_names *names,
+                       struct err *e)
 {
     int rv = spec_lists_env_files(spec, o, C "Env", e);
     for (size_t i = 0; i < ARRAY_SIZE(lists) && rv == 0; i++)
@@ -245,4 +246,10 @@ int spec_apply_lists(json_t *spec, const struct opts *o, const struct spec_names
     spec_lists_capabilities(spec, o, "cap-drop", C "CapabilityDrop", C "CapabilityAdd");
     static const struct spec_list log_options = {"log-opt", T "LogDriver.Options", &item_pair};
     return edit_list(spec, o, &log_options, "log-opt", add_items, names, e);
+}
+
+int spec_apply(json_t *spec, const struct opts *o, const struct spec_names *names, struct err *e)
+{
+    int rv = spec_apply_values(spec, o, e);
+    return rv == 0 ? apply_lists(spec, o, names, e) : rv;
 }

@@ -36,4 +36,7 @@ int spec_values_set(json_t *spec, const struct opts *o, const struct spec_value 
 /* --health-cmd and --no-healthcheck, into the check at `path`; after the other --health flags. */
 int spec_values_health(json_t *spec, const struct opts *o, const char *path, struct err *e);
 
+/* The part of spec_apply() that sets the single values of a service's spec. */
+int spec_apply_values(json_t *spec, const struct opts *o, struct err *e);
+
 #endif
