@@ -125,6 +125,15 @@ def test_the_table_of_states_names_files_that_are_there():
     assert not found(tidy.check_made_by, row % "agent/task/task.c", "proto/task_state.c")
 
 
+@pytest.mark.parametrize("path, definition, routed", [
+    ("agent/api/system/a.c", "void %s(struct api *a, struct http_request *r, const char *name)\n{\n}", "api_ping"),
+    ("manager/api/nodes/a.c", "void %s(struct request *q)\n{\n}", "nodes_list"),
+])
+def test_a_handler_has_a_row_in_the_table_of_routes(path, definition, routed):
+    assert found(tidy.check_handlers, definition % routed[:-1], path)
+    assert not found(tidy.check_handlers, definition % routed, path)
+
+
 @pytest.fixture
 def root(tmp_path, monkeypatch):
     """An empty repository in the place of ours."""

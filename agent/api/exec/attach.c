@@ -5,7 +5,6 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "agent/api/request/reply.h"
 #include "common/http/http_server.h"
 #include "common/loop.h"
 #include "common/mem.h"

@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <string.h>
 
-#include "agent/api/request/context.h"
 #include "agent/container/spec/local_id.h"
 #include "common/json.h"
 #include "common/mem.h"
