@@ -54,11 +54,15 @@ struct api *api_new(const struct api_options *o)
 
 /* ---- sockets ---- */
 
+void api_add(struct api *a, struct stream *s)
+{
+    http_server_add(a->server, s);
+}
+
 static void on_accept(struct listener *ln, void *arg, struct stream *s)
 {
-    struct api *a = arg;
     (void)ln;
-    http_server_add(a->server, s);
+    api_add(arg, s);
 }
 
 static void listening(struct api *a, struct listener *ln)

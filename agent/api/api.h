@@ -29,6 +29,7 @@ struct findings;
 struct image_store;
 struct loop;
 struct node_restore_request;
+struct stream;
 struct transfers;
 struct volumes;
 
@@ -131,6 +132,9 @@ struct api_tls {
  * be called several times, with the same `tls`, but not again after a failure. */
 int api_listen_tls(struct api *a, const char *host, uint16_t port, const struct api_tls *tls,
                    struct err *e);
+
+/* Serves one open stream (which it takes). */
+void api_add(struct api *a, struct stream *s);
 
 /* Serves GET /metrics and nothing else, on plain TCP, to everybody who can reach it. Once. */
 int api_listen_metrics(struct api *a, const char *host, uint16_t port, struct err *e);
