@@ -18,6 +18,7 @@
 #include "agent/disk_collector.h"
 #include "agent/docker_socket.h"
 #include "agent/executor/log_server.h"
+#include "agent/executor/task_executor.h"
 #include "agent/host/host.h"
 #include "agent/host/roots.h"
 #include "agent/host_check.h"
@@ -33,6 +34,7 @@
 #include "agent/runtime/runtime.h"
 #include "agent/secret/secrets.h"
 #include "agent/shutdown.h"
+#include "agent/standalone/standalones.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
 #include "agent/transfer/transfers.h"
@@ -292,13 +294,10 @@ static int open_parts(struct agent *g, struct err *e)
                                                     .overlay = g->overlay,
                                                     .resolver = g->resolver,
                                                     .volumes = g->volumes,
-                                                    .secrets = g->secrets,
                                                     .data_root = o->data_root,
                                                     .api_hosts = o->hosts,
                                                     .bridge = o->bridge,
                                                     .swarm_probe_path = swarm_probe,
-                                                    .call_leader = agent_call_for_container,
-                                                    .call_leader_arg = g,
                                                     .make_room = agent_make_room,
                                                     .make_room_arg = g,
                                                     .defaults = container_defaults_of(o),
@@ -309,8 +308,11 @@ static int open_parts(struct agent *g, struct err *e)
     if (open_images(g, e) < 0)
         return err_wrap(e, "images");
     runner_set_images(g->runner, g->images);
+    g->standalones = standalones_new(g->runner, agent_call_for_container, g);
+    struct executor *executor =
+        task_executor_new(g->runner, g->secrets, standalones_attachments(g->standalones));
     g->reporter = reporter_new(g->loop);
-    if (tasks_new(&g->tasks, g->loop, runner_executor(g->runner), g->reporter, tasks, e) < 0)
+    if (tasks_new(&g->tasks, g->loop, executor, g->reporter, tasks, e) < 0)
         return err_wrap(e, "tasks");
     g->log_server = log_server_new(g->loop, g->runner, agent_send_logs, g);
     g->session = session_new(g->loop, agent, &agent_session_ops, g);
@@ -323,6 +325,7 @@ static int open_parts(struct agent *g, struct err *e)
                                            .images = g->images,
                                            .volumes = g->volumes,
                                            .runner = g->runner,
+                                           .standalones = g->standalones,
                                            .audit_dir = audit,
                                            .host = g->host});
     runner_on_event(g->runner, agent_on_container_event, g);
@@ -529,6 +532,7 @@ static void close_tasks(struct agent *g)
 static void close_runner(struct agent *g)
 {
     step_begin(g, close_tasks);
+    g->standalones = NULL;
     CLOSE(g, runner, runner_close);
     CLOSE(g, plugin_watch, plugin_watch_close);
     step_go(g);

@@ -49,6 +49,7 @@ struct agent {
     struct volumes *volumes;
     struct secrets *secrets;
     struct runner *runner;
+    struct standalones *standalones; /* the runner frees it */
     struct image_store *images;
     struct reporter *reporter;
     struct tasks *tasks;

@@ -144,7 +144,7 @@ static void on_needed(void *arg, int rv, const uint8_t *p, size_t n, const struc
         timer_start(&d->timer, 0);
         return;
     }
-    if (rv == ERR_NOT_FOUND && strcmp(e->msg, RUNNER_NO_SWARM) == 0) {
+    if (rv == ERR_NOT_FOUND && strcmp(e->msg, LEADER_CALL_NO_SWARM) == 0) {
         remove_some(d, &none);
         return;
     }

@@ -11,6 +11,7 @@
 #define AGENT_DISK_COLLECTOR_H
 
 #include "agent/container/runner.h"
+#include "agent/standalone/leader_calls.h"
 #include "common/disk/disk_space.h"
 
 struct disk_collector;
@@ -22,7 +23,7 @@ struct disk_collector_options {
     struct image_store *images;
     struct runner *runner;
     struct disk_status *status; /* kept up to date */
-    runner_call *call_leader;
+    leader_call *call_leader;
     void (*on_full_changed)(void *arg);
     void (*on_image_removed)(void *arg, const char *image_id);
     void *arg;

@@ -25,6 +25,7 @@
 #include "agent/resolver/resolver.h"
 #include "agent/secret/secrets.h"
 #include "agent/shutdown.h"
+#include "agent/standalone/leader_calls.h"
 #include "agent/task/reporter.h"
 #include "agent/task/tasks.h"
 #include "agent/transfer/transfers.h"
@@ -561,7 +562,7 @@ void agent_call_for_container(void *arg, uint16_t method, const void *p, size_t 
     else if (node_state(g->node) == NODE_LOCKED)
         cb(cb_arg, err_set(&e, ERR_UNAVAILABLE, NODE_LOCKED_WORDS), NULL, 0, &e);
     else if (node_state(g->node) == NODE_INACTIVE)
-        cb(cb_arg, err_set(&e, ERR_NOT_FOUND, RUNNER_NO_SWARM), NULL, 0, &e);
+        cb(cb_arg, err_set(&e, ERR_NOT_FOUND, LEADER_CALL_NO_SWARM), NULL, 0, &e);
     else
         session_call(g->session, method, p, n, timeout_ms, cb, cb_arg);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/agent_internal.h"
+#include "agent/container/runner.h"
 #include "agent/host/shutdown_command.h"
 #include "agent/options/options.h"
 #include "agent/standalone/shutdown.h"
@@ -90,7 +91,7 @@ static void begin(struct shutdown *s)
         send_progress(s);
         return;
     }
-    runner_hold_restarts(s->agent->runner);
+    standalones_hold_restarts(s->agent->standalones);
     enter(s, STARTING);
     timer_start(&s->timer, 0);
 }
@@ -164,7 +165,7 @@ static bool has_moved(struct shutdown *s, uint64_t now_ms)
 static bool has_stopped(struct shutdown *s, uint64_t now_ms)
 {
     struct agent *g = s->agent;
-    size_t left = tasks_stop_all(g->tasks) + runner_stop_standalones(g->runner);
+    size_t left = tasks_stop_all(g->tasks) + standalones_stop(g->standalones);
     if (left > 0 && now_ms >= s->until_ms)
         s->failure = "some containers did not end after their grace period; a file server or a "
                      "volume plugin may not be answering";

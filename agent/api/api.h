@@ -104,8 +104,9 @@ struct api_options {
     void *ops_arg;
     struct image_store *images; /* NULL in tests that need none; then no such request may come */
     struct volumes *volumes;    /* likewise */
-    struct runner *runner;      /* likewise: for commands on containers */
-    const char *audit_dir;      /* copied; NULL in tests that need no audit log */
+    struct runner *runner;      /* likewise: for visits to containers */
+    struct standalones *standalones; /* likewise: for commands on them */
+    const char *audit_dir;           /* copied; NULL in tests that need no audit log */
     struct api_host host;
 };
 

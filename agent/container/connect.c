@@ -11,28 +11,27 @@
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/table/names.h"
 #include "agent/resolver/resolver.h"
-#include "agent/standalone/standalone.h"
 #include "common/linux/docker_paths.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/network/network_address.h"
 #include "proto/spec/stack_label.h"
 
-static void advance(struct unit *u);
+static void advance(struct container *c);
 
-static void fail(struct unit *u, int rv, const struct err *e)
+static void fail(struct container *c, int rv, const struct err *e)
 {
-    u->connecting = CONNECT_NOT;
-    u->step_done(u, rv, e);
+    c->net.step = CONNECT_NOT;
+    c->net.done(c, rv, e);
 }
 
 /* ---------------------------------------------------------------- networks of the swarm */
 
 /* Where it is to be; how many networks that are. */
-static int places_of(const struct unit *u, struct overlay_place ret[TASK_NETWORKS_MAX],
+static int places_of(const struct container *c, struct overlay_place ret[TASK_NETWORKS_MAX],
                      struct err *e)
 {
-    const struct record *r = &u->record;
+    const struct record *r = &c->record;
     struct id ids[TASK_NETWORKS_MAX];
     size_t n = task_networks(r->spec->spec, ids);
     if (n != r->n_addresses)
@@ -41,84 +40,83 @@ static int places_of(const struct unit *u, struct overlay_place ret[TASK_NETWORK
                        "of an earlier version than this node",
                        n, r->n_addresses);
     for (size_t i = 0; i < n; i++)
-        ret[i] = (struct overlay_place){ids[i], r->addresses[i], u->slots[i]};
+        ret[i] = (struct overlay_place){ids[i], r->addresses[i], c->net.slots[i]};
     return (int)n;
 }
 
-static bool has_way_out(const struct unit *u)
+static bool has_way_out(const struct container *c)
 {
-    const TaskSpec *t = u->record.spec->spec;
+    const TaskSpec *t = c->record.spec->spec;
     if (launch_net_of(t) != NET_PRIVATE)
         return false;
     for (size_t i = 0; i < t->n_networks; i++)
         if (strcmp(t->networks[i]->target, "bridge") == 0)
             return true;
-    return !u->on_overlay || u->record.has_resolver ||
-           (u->standalone != NULL && u->standalone->o->keeps_way_out) ||
-           (u->n_networks > 0 && !overlay_is_internal(u->runner->overlay, u->id));
+    return !c->net.on_overlay || c->record.has_resolver || c->net.keeps_way_out ||
+           (c->net.n_networks > 0 && !overlay_is_internal(c->runner->overlay, c->id));
 }
 
 /* A proxy that reads the API connects to virtual IPs that it has never looked up. */
-static bool mounts_api_socket(const struct unit *u)
+static bool mounts_api_socket(const struct container *c)
 {
-    const ContainerSpec *c = u->record.spec->spec->container;
-    for (size_t i = 0; i < c->n_mounts; i++)
-        if (c->mounts[i]->type == MOUNT__TYPE__BIND &&
-            docker_paths_is_api_socket(&u->runner->docker_paths, c->mounts[i]->source))
+    const ContainerSpec *cs = c->record.spec->spec->container;
+    for (size_t i = 0; i < cs->n_mounts; i++)
+        if (cs->mounts[i]->type == MOUNT__TYPE__BIND &&
+            docker_paths_is_api_socket(&c->runner->docker_paths, cs->mounts[i]->source))
             return true;
     return false;
 }
 
-static const char *host_resolv(const struct unit *u)
+static const char *host_resolv(const struct container *c)
 {
-    return u->host_resolv != NULL ? u->host_resolv : u->runner->dns.text;
+    return c->draft.host_resolv != NULL ? c->draft.host_resolv : c->runner->dns.text;
 }
 
-static size_t servers_of(const struct unit *u, struct ip ret[RESOLVER_SERVERS_MAX])
+static size_t servers_of(const struct container *c, struct ip ret[RESOLVER_SERVERS_MAX])
 {
-    return has_way_out(u) ? resolv_conf_servers(u->record.spec, host_resolv(u), ret) : 0;
+    return has_way_out(c) ? resolv_conf_servers(c->record.spec, host_resolv(c), ret) : 0;
 }
 
 /* Of its networks from the `first` on; with `id`, of that one alone. Those that it starts or ends
  * with are part of that event. */
-static void tell(struct unit *u, const char *action, size_t first, const char *id)
+static void tell(struct container *c, const char *action, size_t first, const char *id)
 {
-    struct runner_event event = {.type = "network", .action = action, .container_id = u->id};
-    for (size_t i = first; u->phase == UNIT_RUNNING && i < u->n_networks; i++) {
-        const struct shown_id shown = local_id_of(&u->networks[i]);
+    struct runner_event event = {.type = "network", .action = action, .container_id = c->id};
+    for (size_t i = first; container_is_running(c) && i < c->net.n_networks; i++) {
+        const struct shown_id shown = local_id_of(&c->net.networks[i]);
         event.id = shown.s;
-        event.name = u->networks[i].name;
-        event.driver = u->networks[i].is_local ? "bridge" : "overlay";
-        if (id == NULL || strcmp(id, u->networks[i].id.s) == 0)
-            runner_tell(u->runner, &event);
+        event.name = c->net.networks[i].name;
+        event.driver = c->net.networks[i].is_local ? "bridge" : "overlay";
+        if (id == NULL || strcmp(id, c->net.networks[i].id.s) == 0)
+            runner_tell(c->runner, &event);
     }
 }
 
 static void on_kept(void *arg, int rv, const struct err *e)
 {
-    struct unit *u = arg;
-    if (rv < 0 && rv != ERR_CANCELED && !unit_is_dead(u))
-        log_warn("container %.12s: %s -> it finds no names while swarmd restarts", u->id, e->msg);
-    unit_unref(u);
+    struct container *c = arg;
+    if (rv < 0 && rv != ERR_CANCELED && !container_is_dead(c))
+        log_warn("container %.12s: %s -> it finds no names while swarmd restarts", c->id, e->msg);
+    container_unref(c);
 }
 
 /* Its name server. The sockets are kept by the container's shim, too: what is asked while swarmd
  * restarts waits in them. */
-static int give_names(struct unit *u, int udp_fd, int tcp_fd, struct err *e)
+static int give_names(struct container *c, int udp_fd, int tcp_fd, struct err *e)
 {
-    struct runner *r = u->runner;
+    struct runner *r = c->runner;
     struct ip servers[RESOLVER_SERVERS_MAX];
-    const ContainerSpec *spec = u->record.spec->spec->container;
-    size_t n = servers_of(u, servers);
-    runtime_keep(r->runtime, u->id, (const int[]){udp_fd, tcp_fd}, 2, on_kept, unit_ref(u));
-    const struct resolver_client c = {.container_id = u->id,
-                                      .udp_fd = udp_fd,
-                                      .tcp_fd = tcp_fd,
-                                      .servers = servers,
-                                      .n_servers = n,
-                                      .has_own_servers = spec->n_dns_nameservers > 0};
+    const ContainerSpec *spec = c->record.spec->spec->container;
+    size_t n = servers_of(c, servers);
+    runtime_keep(r->runtime, c->id, (const int[]){udp_fd, tcp_fd}, 2, on_kept, container_ref(c));
+    const struct resolver_client request = {.container_id = c->id,
+                                            .udp_fd = udp_fd,
+                                            .tcp_fd = tcp_fd,
+                                            .servers = servers,
+                                            .n_servers = n,
+                                            .has_own_servers = spec->n_dns_nameservers > 0};
     host_dns_watch(r);
-    return resolver_add(r->resolver, &c, e);
+    return resolver_add(r->resolver, &request, e);
 }
 
 static void close_both(int udp_fd, int tcp_fd)
@@ -130,54 +128,55 @@ static void close_both(int udp_fd, int tcp_fd)
 static void on_overlay(void *arg, int rv, const struct overlay_interface *interfaces, size_t n,
                        int dns_udp_fd, int dns_tcp_fd, const struct err *e)
 {
-    struct unit *u = arg;
+    struct container *c = arg;
     struct err why = {0};
-    if (unit_is_dead(u)) {
+    if (container_is_dead(c)) {
         close_both(dns_udp_fd, dns_tcp_fd);
-        unit_unref(u);
+        container_unref(c);
         return;
     }
     if (rv == 0) {
-        unit_set_networks(u, interfaces, n);
-        tell(u, "connect", 0, NULL);
-        rv = give_names(u, dns_udp_fd, dns_tcp_fd, &why);
+        container_set_networks(c, interfaces, n);
+        tell(c, "connect", 0, NULL);
+        rv = give_names(c, dns_udp_fd, dns_tcp_fd, &why);
     } else {
         why = *e;
-        u->on_overlay = u->on_overlay && u->connecting != CONNECT_FIRST; /* it has undone all */
+        c->net.on_overlay =
+            c->net.on_overlay && c->net.step != CONNECT_FIRST; /* it has undone all */
     }
     if (rv < 0)
-        fail(u, rv, &why);
+        fail(c, rv, &why);
     else
-        advance(u);
-    unit_unref(u);
+        advance(c);
+    container_unref(c);
 }
 
 /* True if there is nothing to do. */
-static bool join_overlay(struct unit *u)
+static bool join_overlay(struct container *c)
 {
     struct overlay_place places[TASK_NETWORKS_MAX];
     struct err e = {0};
-    int n = places_of(u, places, &e);
-    if (n == 0 && !resolv_conf_needs_resolver(u->record.spec, host_resolv(u)))
+    int n = places_of(c, places, &e);
+    if (n == 0 && !resolv_conf_needs_resolver(c->record.spec, host_resolv(c)))
         return true;
-    if (n == 0 && u->standalone != NULL) { /* a task's record says so already */
-        u->standalone->o->keeps_resolver = true;
-        standalone_save(u->standalone);
+    if (n == 0) {
+        c->net.keeps_resolver = true;
+        c->ops->changed(c);
     }
-    CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(u->runner->runtime, u->id, &e);
+    CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(c->runner->runtime, c->id, &e);
     if (fd < 0) {
-        fail(u, fd, &e);
+        fail(c, fd, &e);
         return false;
     }
-    const struct overlay_container c = {.id = u->id,
-                                        .netns_fd = fd,
-                                        .places = places,
-                                        .n = (size_t)n,
-                                        .dns_udp_fd = -1,
-                                        .dns_tcp_fd = -1,
-                                        .needs_all_vips = mounts_api_socket(u)};
-    u->on_overlay = true;
-    overlay_attach(u->runner->overlay, &c, on_overlay, unit_ref(u));
+    const struct overlay_container request = {.id = c->id,
+                                              .netns_fd = fd,
+                                              .places = places,
+                                              .n = (size_t)n,
+                                              .dns_udp_fd = -1,
+                                              .dns_tcp_fd = -1,
+                                              .needs_all_vips = mounts_api_socket(c)};
+    c->net.on_overlay = true;
+    overlay_attach(c->runner->overlay, &request, on_overlay, container_ref(c));
     return false;
 }
 
@@ -185,31 +184,31 @@ static bool join_overlay(struct unit *u)
 
 static void on_bridge(void *arg, int rv, const struct network_attachment *a, const struct err *e)
 {
-    struct unit *u = arg;
-    if (!unit_is_dead(u)) {
+    struct container *c = arg;
+    if (!container_is_dead(c)) {
         if (rv == 0)
-            unit_set_attachment(u, a);
-        if (rv == 0 && u->on_overlay)
-            overlay_look_again(u->runner->overlay, u->id);
+            container_set_attachment(c, a);
+        if (rv == 0 && c->net.on_overlay)
+            overlay_look_again(c->runner->overlay, c->id);
         if (rv < 0)
-            fail(u, rv, e);
+            fail(c, rv, e);
         else
-            advance(u);
+            advance(c);
     }
-    unit_unref(u);
+    container_unref(c);
 }
 
-static bool join_bridge(struct unit *u)
+static bool join_bridge(struct container *c)
 {
     struct network_port *ports = NULL;
     struct err e = {0};
     size_t n = 0;
-    int rv = launch_ports(u->record.spec, &ports, &n, &e);
-    bool is_internal = !has_way_out(u);
+    int rv = launch_ports(c->record.spec, &ports, &n, &e);
+    bool is_internal = !has_way_out(c);
     if (rv == 0 && n > 0 && is_internal)
         rv = err_set(
             &e, ERR_INVALID,
-            u->standalone != NULL
+            !c->ops->is_task
                 ? "a container that is on internal networks alone publishes no port: put it on "
                   "another one too"
                 : "a port published with mode=host would be a way out of an internal network: "
@@ -218,11 +217,11 @@ static bool join_bridge(struct unit *u)
         free(ports);
         return true;
     }
-    CLEANUP(closep) int fd = rv < 0 ? rv : runtime_open_netns(u->runner->runtime, u->id, &e);
+    CLEANUP(closep) int fd = rv < 0 ? rv : runtime_open_netns(c->runner->runtime, c->id, &e);
     if (fd < 0)
-        fail(u, fd, &e);
+        fail(c, fd, &e);
     else
-        network_attach(u->runner->network, u->id, fd, ports, n, on_bridge, unit_ref(u));
+        network_attach(c->runner->network, c->id, fd, ports, n, on_bridge, container_ref(c));
     free(ports);
     return false;
 }
@@ -231,66 +230,66 @@ static bool join_bridge(struct unit *u)
 
 static void on_named(void *arg, int rv, const struct err *e)
 {
-    struct unit *u = arg;
-    if (!unit_is_dead(u)) {
+    struct container *c = arg;
+    if (!container_is_dead(c)) {
         if (rv < 0)
-            fail(u, rv, e);
+            fail(c, rv, e);
         else
-            advance(u);
+            advance(c);
     }
-    unit_unref(u);
+    container_unref(c);
 }
 
-static void write_resolv_conf(struct unit *u)
+static void write_resolv_conf(struct container *c)
 {
-    CLEANUP(freep) char *text = resolv_conf_text(u->record.spec, host_resolv(u));
-    runtime_set_resolv_conf(u->runner->runtime, u->id, text, on_named, unit_ref(u));
+    CLEANUP(freep) char *text = resolv_conf_text(c->record.spec, host_resolv(c));
+    runtime_set_resolv_conf(c->runner->runtime, c->id, text, on_named, container_ref(c));
 }
 
 /* For its hostname in /etc/hosts: where its peers find it (agent/network/overlay/lookup.c). */
-static const char *own_address(const struct unit *u)
+static const char *own_address(const struct container *c)
 {
-    const AssignedSpec *s = u->record.spec;
+    const AssignedSpec *s = c->record.spec;
     const char *stack = stack_of_labels(s->service_labels, s->n_service_labels);
-    for (size_t i = 0; i < u->n_networks; i++)
-        if (names_is_stack_network(u->networks[i].name, stack))
-            return u->networks[i].ip.s;
-    return u->n_networks > 0 ? u->networks[0].ip.s : u->ip_text;
+    for (size_t i = 0; i < c->net.n_networks; i++)
+        if (names_is_stack_network(c->net.networks[i].name, stack))
+            return c->net.networks[i].ip.s;
+    return c->net.n_networks > 0 ? c->net.networks[0].ip.s : c->net.ip_text;
 }
 
-static void advance(struct unit *u)
+static void advance(struct container *c)
 {
-    switch (u->stopping ? CONNECT_NAME : u->connecting) {
+    switch (c->stop.is_requested || c->life.failure.code != 0 ? CONNECT_NAME : c->net.step) {
     case CONNECT_NOT:
-        u->connecting = CONNECT_OVERLAY;
-        if (!join_overlay(u))
+        c->net.step = CONNECT_OVERLAY;
+        if (!join_overlay(c))
             return;
         /* fall through */
     case CONNECT_OVERLAY:
-        u->connecting = CONNECT_BRIDGE;
-        if (!join_bridge(u))
+        c->net.step = CONNECT_BRIDGE;
+        if (!join_bridge(c))
             return;
         /* fall through */
     case CONNECT_BRIDGE:
-        u->connecting = CONNECT_NAME;
-        runtime_name_address(u->runner->runtime, u->id, own_address(u), on_named, unit_ref(u));
+        c->net.step = CONNECT_NAME;
+        runtime_name_address(c->runner->runtime, c->id, own_address(c), on_named, container_ref(c));
         return;
     case CONNECT_FIRST: /* of a container that runs */
-        u->connecting = CONNECT_NAME;
-        write_resolv_conf(u);
+        c->net.step = CONNECT_NAME;
+        write_resolv_conf(c);
         return;
     case CONNECT_NAME:
-        u->connecting = CONNECT_NOT;
-        u->step_done(u, 0, NULL);
+        c->net.step = CONNECT_NOT;
+        c->net.done(c, 0, NULL);
         return;
     }
 }
 
-void connect_begin(struct unit *u, unit_cb *done)
+void connect_begin(struct container *c, container_cb *done)
 {
-    assert(u->connecting == CONNECT_NOT);
-    u->step_done = done;
-    advance(u);
+    assert(c->net.step == CONNECT_NOT);
+    c->net.done = done;
+    advance(c);
 }
 
 static void on_canceled(void *arg, int rv, const struct err *e)
@@ -298,27 +297,32 @@ static void on_canceled(void *arg, int rv, const struct err *e)
     (void)arg, (void)rv, (void)e; /* on_overlay() has heard */
 }
 
-void connect_cancel(struct unit *u)
+void connect_cancel(struct container *c)
 {
-    if (u->connecting == CONNECT_OVERLAY)
-        overlay_detach(u->runner->overlay, u->id, on_canceled, NULL);
+    if (c->net.step == CONNECT_OVERLAY)
+        overlay_detach(c->runner->overlay, c->id, on_canceled, NULL);
 }
 
 /* ---------------------------------------------------------------- after a restart */
 
 struct again {
-    struct unit *unit;
+    struct container *container;
     void (*done)(struct runner *r);
 };
 
+static bool is_wanted(const struct container *c)
+{
+    return c->life.is_alive && !container_is_removing(c);
+}
+
 static void finish_again(struct again *a)
 {
-    a->unit->is_taking_in = false;
-    if (!unit_is_dead(a->unit))
-        a->done(a->unit->runner);
-    if (!unit_is_dead(a->unit) && a->unit->standalone != NULL)
-        standalone_advance(a->unit->standalone); /* who wants to connect it has waited */
-    unit_unref(a->unit);
+    a->container->net.is_taking_in = false;
+    if (!container_is_dead(a->container))
+        a->done(a->container->runner);
+    if (!container_is_dead(a->container))
+        a->container->ops->changed(a->container); /* who wants to connect it has waited */
+    container_unref(a->container);
     free(a);
 }
 
@@ -326,14 +330,14 @@ static void on_overlay_again(void *arg, int rv, const struct overlay_interface *
                              size_t n, int dns_udp_fd, int dns_tcp_fd, const struct err *e)
 {
     struct again *a = arg;
-    struct unit *u = a->unit;
+    struct container *c = a->container;
     struct err why = {0};
-    if (unit_is_dead(u) || u->phase >= UNIT_ENDED || rv < 0) { /* taken off it, or we end */
+    if (container_is_dead(c) || !is_wanted(c) || rv < 0) { /* taken off it, or we end */
         close_both(dns_udp_fd, dns_tcp_fd);
     } else {
-        unit_set_networks(u, interfaces, n);
-        if (give_names(u, dns_udp_fd, dns_tcp_fd, &why) < 0)
-            log_error("container %.12s: %s -> it finds no names", u->id, why.msg);
+        container_set_networks(c, interfaces, n);
+        if (give_names(c, dns_udp_fd, dns_tcp_fd, &why) < 0)
+            log_error("container %.12s: %s -> it finds no names", c->id, why.msg);
     }
     (void)e;
     finish_again(a);
@@ -341,38 +345,38 @@ static void on_overlay_again(void *arg, int rv, const struct overlay_interface *
 
 static void attach_again(struct again *a, int dns_udp_fd, int dns_tcp_fd)
 {
-    struct unit *u = a->unit;
+    struct container *c = a->container;
     struct overlay_place places[TASK_NETWORKS_MAX];
     struct err e = {0};
-    int n = places_of(u, places, &e);
-    CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(u->runner->runtime, u->id, &e);
+    int n = places_of(c, places, &e);
+    CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(c->runner->runtime, c->id, &e);
     if (fd < 0) {
-        log_error("container %.12s: not taken in on its networks: %s", u->id, e.msg);
+        log_error("container %.12s: not taken in on its networks: %s", c->id, e.msg);
         close_both(dns_udp_fd, dns_tcp_fd);
         finish_again(a);
         return;
     }
-    const struct overlay_container c = {.id = u->id,
-                                        .netns_fd = fd,
-                                        .places = places,
-                                        .n = (size_t)n,
-                                        .was_connected = true,
-                                        .dns_udp_fd = dns_udp_fd,
-                                        .dns_tcp_fd = dns_tcp_fd,
-                                        .needs_all_vips = mounts_api_socket(u)};
-    u->on_overlay = true;
-    overlay_attach(u->runner->overlay, &c, on_overlay_again, a);
+    const struct overlay_container request = {.id = c->id,
+                                              .netns_fd = fd,
+                                              .places = places,
+                                              .n = (size_t)n,
+                                              .was_connected = true,
+                                              .dns_udp_fd = dns_udp_fd,
+                                              .dns_tcp_fd = dns_tcp_fd,
+                                              .needs_all_vips = mounts_api_socket(c)};
+    c->net.on_overlay = true;
+    overlay_attach(c->runner->overlay, &request, on_overlay_again, a);
 }
 
 static void on_kept_sockets(void *arg, int rv, const int *fds, size_t n, const struct err *e)
 {
     struct again *a = arg;
-    struct unit *u = a->unit;
+    struct container *c = a->container;
     bool both = rv == 0 && n == 2;
     if (rv < 0 && rv != ERR_CANCELED)
-        log_warn("container %.12s: %s -> its name server gets new sockets", u->id, e->msg);
-    if (!unit_is_dead(u) && u->phase < UNIT_ENDED) {
-        u->was_nameless = rv == 0 && !both;
+        log_warn("container %.12s: %s -> its name server gets new sockets", c->id, e->msg);
+    if (!container_is_dead(c) && is_wanted(c)) {
+        c->net.was_nameless = rv == 0 && !both;
         attach_again(a, both ? fds[0] : -1, both ? fds[1] : -1);
         return;
     }
@@ -381,68 +385,68 @@ static void on_kept_sockets(void *arg, int rv, const int *fds, size_t n, const s
     finish_again(a);
 }
 
-void connect_again(struct unit *u, void (*done)(struct runner *r))
+void connect_again(struct container *c, void (*done)(struct runner *r))
 {
     struct again *a = xcalloc(1, sizeof(*a));
-    a->unit = unit_ref(u);
+    a->container = container_ref(c);
     a->done = done;
-    u->is_taking_in = true;
-    runtime_kept(u->runner->runtime, u->id, on_kept_sockets, a);
+    c->net.is_taking_in = true;
+    runtime_kept(c->runner->runtime, c->id, on_kept_sockets, a);
 }
 
 /* ---------------------------------------------------------------- off */
 
 struct parting {
-    struct unit *unit;
-    void (*done)(struct unit *u);
+    struct container *container;
+    void (*done)(struct container *c);
     unsigned left; /* networks that have not answered */
 };
 
 static void on_off(void *arg, int rv, const struct err *e)
 {
     struct parting *p = arg;
-    struct unit *u = p->unit;
+    struct container *c = p->container;
     if (rv < 0 && rv != ERR_CANCELED)
-        log_warn("container %.12s: not taken off the network: %s", u->id, e->msg);
+        log_warn("container %.12s: not taken off the network: %s", c->id, e->msg);
     if (--p->left > 0)
         return;
     if (p->done != NULL)
-        p->done(u);
-    unit_unref(u);
+        p->done(c);
+    container_unref(c);
     free(p);
 }
 
-static struct parting *parting_new(struct unit *u, void (*done)(struct unit *u))
+static struct parting *parting_new(struct container *c, void (*done)(struct container *c))
 {
     struct parting *p = xcalloc(1, sizeof(*p));
-    *p = (struct parting){.unit = unit_ref(u), .done = done};
+    *p = (struct parting){.container = container_ref(c), .done = done};
     return p;
 }
 
 static void leave_overlay(struct parting *p)
 {
-    struct unit *u = p->unit;
-    u->on_overlay = false;
+    struct container *c = p->container;
+    c->net.on_overlay = false;
     p->left++;
-    resolver_remove(u->runner->resolver, u->id);
-    overlay_detach(u->runner->overlay, u->id, on_off, p);
+    resolver_remove(c->runner->resolver, c->id);
+    overlay_detach(c->runner->overlay, c->id, on_off, p);
 }
 
-void disconnect(struct unit *u, void (*done)(struct unit *u))
+void disconnect(struct container *c, void (*done)(struct container *c))
 {
-    struct parting *p = parting_new(u, done);
+    struct parting *p = parting_new(c, done);
     p->left = 1;
-    if (u->on_overlay)
+    if (c->net.on_overlay)
         leave_overlay(p);
-    network_detach(u->runner->network, u->id, on_off, p);
+    network_detach(c->runner->network, c->id, on_off, p);
 }
 
-void disconnect_overlay(struct unit *u)
+void disconnect_overlay(struct container *c)
 {
-    tell(u, "disconnect", 0, NULL);
-    unit_set_networks(u, NULL, 0);
-    if (u->on_overlay)
-        leave_overlay(parting_new(u, NULL));
+    tell(c, "disconnect", 0, NULL);
+    container_set_networks(c, NULL, 0);
+    if (c->net.on_overlay)
+        leave_overlay(parting_new(c, NULL));
 }
 
 /* ---------------------------------------------------------------- while it runs */
@@ -450,68 +454,79 @@ void disconnect_overlay(struct unit *u)
 static void on_joined(void *arg, int rv, const struct overlay_interface *interfaces, size_t n,
                       int dns_udp_fd, int dns_tcp_fd, const struct err *e)
 {
-    struct unit *u = arg;
+    struct container *c = arg;
     (void)n, (void)dns_udp_fd, (void)dns_tcp_fd; /* one, and none */
-    if (rv == 0 && !unit_is_dead(u)) {
-        unit_add_network(u, interfaces);
-        tell(u, "connect", u->n_networks - 1, NULL);
+    if (rv == 0 && !container_is_dead(c)) {
+        container_add_network(c, interfaces);
+        tell(c, "connect", c->net.n_networks - 1, NULL);
     }
-    on_named(u, rv, e);
+    on_named(c, rv, e);
 }
 
-void connect_network(struct unit *u, struct id network, unit_cb *done)
+void connect_network(struct container *c, struct id network, container_cb *done)
 {
     struct overlay_place places[TASK_NETWORKS_MAX];
-    int n = places_of(u, places, NULL), i = 0;
+    int n = places_of(c, places, NULL), i = 0;
     while (i < n && !id_equal(places[i].network, network))
         i++;
-    assert(i < n && u->connecting == CONNECT_NOT);
-    u->step_done = done;
-    u->connecting = u->on_overlay ? CONNECT_NAME : CONNECT_FIRST;
-    if (u->on_overlay)
-        overlay_join(u->runner->overlay, u->id, &places[i], on_joined, unit_ref(u));
+    assert(i < n && c->net.step == CONNECT_NOT);
+    c->net.done = done;
+    c->net.step = c->net.on_overlay ? CONNECT_NAME : CONNECT_FIRST;
+    if (c->net.on_overlay)
+        overlay_join(c->runner->overlay, c->id, &places[i], on_joined, container_ref(c));
     else
-        (void)join_overlay(u); /* it has a place */
+        (void)join_overlay(c); /* it has a place */
 }
 
-void disconnect_network(struct unit *u, struct id network, void (*done)(struct unit *u))
+void disconnect_network(struct container *c, struct id network, void (*done)(struct container *c))
 {
-    struct parting *p = parting_new(u, done);
+    struct parting *p = parting_new(c, done);
     p->left = 1;
-    tell(u, "disconnect", 0, id_text(network).s);
-    unit_forget_network(u, id_text(network).s);
-    overlay_part(u->runner->overlay, u->id, network, on_off, p);
+    tell(c, "disconnect", 0, id_text(network).s);
+    container_forget_network(c, id_text(network).s);
+    overlay_part(c->runner->overlay, c->id, network, on_off, p);
 }
 
-void connect_update_servers(struct unit *u)
+static void update_servers(struct container *c)
 {
-    struct runner *r = u->runner;
+    struct runner *r = c->runner;
     struct ip servers[RESOLVER_SERVERS_MAX];
-    if (u->connecting == CONNECT_NOT && !u->is_taking_in && has_way_out(u))
-        resolver_set_servers(r->resolver, u->id, servers,
-                             resolv_conf_servers(u->record.spec, r->dns.text, servers));
+    if (c->net.step == CONNECT_NOT && !c->net.is_taking_in && has_way_out(c))
+        resolver_set_servers(r->resolver, c->id, servers,
+                             resolv_conf_servers(c->record.spec, r->dns.text, servers));
 }
 
-void connect_resolver(struct unit *u, unit_cb *done)
+void connect_on_host_dns(struct runner *r, bool is_usable)
 {
-    u->step_done = done;
-    u->connecting = CONNECT_NAME; /* the last step */
-    write_resolv_conf(u);
+    LIST_FOR_EACH(c, &r->containers, struct container, link) {
+        if (!c->net.on_overlay)
+            continue;
+        if (is_usable)
+            update_servers(c);
+        host_dns_watch(r);
+    }
 }
 
-bool connect_way_out(struct unit *u, unit_cb *done)
+void connect_resolver(struct container *c, container_cb *done)
+{
+    c->net.done = done;
+    c->net.step = CONNECT_NAME; /* the last step */
+    write_resolv_conf(c);
+}
+
+bool connect_way_out(struct container *c, container_cb *done)
 {
     struct ip servers[RESOLVER_SERVERS_MAX];
-    bool has_bridge = u->ip_text[0] != '\0';
-    if (u->on_overlay)
-        resolver_set_servers(u->runner->resolver, u->id, servers, servers_of(u, servers));
-    if (has_bridge == has_way_out(u))
+    bool has_bridge = c->net.ip_text[0] != '\0';
+    if (c->net.on_overlay)
+        resolver_set_servers(c->runner->resolver, c->id, servers, servers_of(c, servers));
+    if (has_bridge == has_way_out(c))
         return true;
-    u->step_done = done;
-    u->connecting = CONNECT_NAME; /* the last step */
+    c->net.done = done;
+    c->net.step = CONNECT_NAME; /* the last step */
     if (!has_bridge)
-        return join_bridge(u);
-    unit_forget_bridge(u);
-    network_detach(u->runner->network, u->id, on_named, unit_ref(u));
+        return join_bridge(c);
+    container_forget_bridge(c);
+    network_detach(c->runner->network, c->id, on_named, container_ref(c));
     return false;
 }

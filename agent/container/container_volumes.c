@@ -1,12 +1,13 @@
-/* unit_volumes.c - see unit_volumes.h. */
+/* container_volumes.c - see container_volumes.h. */
 #include "agent/container/container_volumes.h"
 
 #include <assert.h>
 
 #include "agent/container/container.h"
 #include "agent/container/fill.h"
-#include "agent/container/visit.h"
 #include "agent/volume/volume.h"
+#include "common/disk/reach.h"
+#include "common/fs.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -14,9 +15,9 @@
 #include "proto/message.h"
 #include "proto/spec/mount.h"
 
-static const ContainerSpec *spec_of(const struct unit *u)
+static const ContainerSpec *spec_of(const struct container *c)
 {
-    return u->record.spec->spec->container;
+    return c->record.spec->spec->container;
 }
 
 /* False, too, for an anonymous volume that was never made. */
@@ -25,71 +26,83 @@ static bool is_made_volume(const Mount *m)
     return m->type == MOUNT__TYPE__VOLUME && m->source[0] != '\0';
 }
 
-void unit_volumes_done(struct unit_volumes *v)
+bool container_has_volumes(const struct container *c)
 {
-    for (size_t i = 0; i < v->n_paths; i++)
-        free(v->paths[i]);
-    free(v->paths);
-    free(v->sources);
-}
-
-bool unit_has_volumes(const struct unit *u)
-{
-    for (size_t i = 0; i < spec_of(u)->n_mounts; i++)
-        if (spec_of(u)->mounts[i]->type == MOUNT__TYPE__VOLUME)
+    for (size_t i = 0; i < spec_of(c)->n_mounts; i++)
+        if (spec_of(c)->mounts[i]->type == MOUNT__TYPE__VOLUME)
             return true;
     return false;
 }
 
 /* ---- jobs ---- */
 
+static void begin_job(struct container *c, struct volume_job job);
+static int release_all(struct container *c, struct err *e);
+
 static void run_job(void *arg)
 {
-    struct unit *u = arg;
-    u->volumes.job.run(u);
+    struct container *c = arg;
+    struct err e = {0};
+    int rv = c->volumes.job.run(c, &e);
+    c->volumes.error = e;
+    c->volumes.error.code = rv < 0 ? rv : 0;
+}
+
+static void send_events(struct container *c, const char *action)
+{
+    struct buf *changed = &c->volumes.changed;
+    struct runner_event event = {.type = "volume", .action = action};
+    for (size_t at = 0; at < changed->len && !container_is_dead(c);) {
+        event.name = (const char *)changed->data + at;
+        event.driver = event.name + strlen(event.name) + 1;
+        at += strlen(event.name) + strlen(event.driver) + 2;
+        runner_tell(c->runner, &event);
+    }
+    buf_done(changed);
 }
 
 static void on_job_done(void *arg)
 {
-    struct unit *u = arg;
-    struct runner *r = u->runner; /* it stays while it has work */
-    const struct unit_volumes_job job = u->volumes.job, next = u->volumes.next;
-    u->volumes.job = u->volumes.next = (struct unit_volumes_job){0};
-    unit_event_volumes(u, u->torn_down != NULL ? "destroy" : "create");
-    if (next.run != NULL && !unit_is_dead(u))
-        unit_volumes_run(u, next);
-    if (job.done != NULL && !unit_is_dead(u))
-        job.done(u);
+    struct container *c = arg;
+    struct runner *r = c->runner; /* it stays while it has work */
+    const struct volume_job job = c->volumes.job, next = c->volumes.next;
+    c->volumes.job = c->volumes.next = (struct volume_job){0};
+    const struct err e = c->volumes.error;
+    send_events(c, job.run == release_all ? "destroy" : "create");
+    if (next.run != NULL && !container_is_dead(c))
+        begin_job(c, next);
+    if (job.done != NULL && !container_is_dead(c))
+        job.done(c, e.code, &e);
     runner_work_done(r);
-    unit_unref(u);
+    container_unref(c);
 }
 
 static void run_in_pool(uv_work_t *w)
 {
-    run_job(CONTAINER_OF(w, struct unit, work));
+    run_job(CONTAINER_OF(w, struct container, volumes.work));
 }
 
 static void on_pool_done(uv_work_t *w, int status)
 {
     (void)status;
-    on_job_done(CONTAINER_OF(w, struct unit, work));
+    on_job_done(CONTAINER_OF(w, struct container, volumes.work));
 }
 
-void unit_volumes_run(struct unit *u, struct unit_volumes_job job)
+static void begin_job(struct container *c, struct volume_job job)
 {
-    if (u->volumes.job.run != NULL) {
-        assert(u->volumes.next.run == NULL);
-        u->volumes.next = job;
+    if (c->volumes.job.run != NULL) {
+        assert(c->volumes.next.run == NULL);
+        c->volumes.next = job;
         return;
     }
-    u->volumes.job = job;
-    u->runner->n_working++;
-    unit_ref(u);
-    if (spec_of(u)->n_mounts > 0) {
-        thread_work_start(u->runner->loop, run_job, on_job_done, u);
+    c->volumes.job = job;
+    c->runner->n_working++;
+    container_ref(c);
+    if (spec_of(c)->n_mounts > 0) {
+        thread_work_start(c->runner->loop, run_job, on_job_done, c);
         return;
     }
-    int rv = uv_queue_work(loop_uv(u->runner->loop), &u->work, run_in_pool, on_pool_done);
+    int rv = uv_queue_work(loop_uv(c->runner->loop), &c->volumes.work, run_in_pool, on_pool_done);
     assert(rv == 0);
 }
 
@@ -103,16 +116,15 @@ static json_t *object_of(KeyValue *const *pairs, size_t n)
     return o;
 }
 
-static struct volume_spec volume_spec_of(struct unit *u, const Mount *m)
+static struct volume_spec volume_spec_of(struct container *c, const Mount *m)
 {
     return (struct volume_spec){.name = m->source,
                                 .driver = m->driver,
                                 .options = object_of(m->driver_options, m->n_driver_options),
                                 .labels = object_of(m->labels, m->n_labels),
-                                .is_of_task =
-                                    u->standalone == NULL && u->volumes_mode == VOLUMES_FILL,
-                                .by_deploy_role = spec_of(u)->by_deploy_role,
-                                .cancel = &u->volumes.cancel};
+                                .is_of_task = c->ops->is_task && c->volumes.mode == VOLUMES_FILL,
+                                .by_deploy_role = spec_of(c)->by_deploy_role,
+                                .cancel = &c->volumes.cancel};
 }
 
 static void volume_spec_done(struct volume_spec *spec)
@@ -121,179 +133,243 @@ static void volume_spec_done(struct volume_spec *spec)
     json_decref((json_t *)spec->labels);
 }
 
-static void note_change(struct unit *u, const char *name, const char *driver)
+static void note_change(struct container *c, const char *name, const char *driver)
 {
-    buf_add(&u->changed_volumes, name, strlen(name) + 1);
-    buf_add(&u->changed_volumes, driver, strlen(driver) + 1);
+    buf_add(&c->volumes.changed, name, strlen(name) + 1);
+    buf_add(&c->volumes.changed, driver, strlen(driver) + 1);
 }
 
-int unit_volumes_check(struct unit *u, struct err *e)
+static int check_all(struct container *c, struct err *e)
 {
-    const ContainerSpec *c = spec_of(u);
-    for (size_t i = 0; i < c->n_mounts; i++) {
-        if (!is_made_volume(c->mounts[i]))
+    const ContainerSpec *cs = spec_of(c);
+    for (size_t i = 0; i < cs->n_mounts; i++) {
+        if (!is_made_volume(cs->mounts[i]))
             continue;
-        CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(u, c->mounts[i]);
-        if (volume_check(u->runner->volumes, &spec, e) < 0)
-            return err_wrap(e, "mount %s", c->mounts[i]->target);
+        CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(c, cs->mounts[i]);
+        if (volume_check(c->runner->volumes, &spec, e) < 0)
+            return err_wrap(e, "mount %s", cs->mounts[i]->target);
     }
     return 0;
 }
 
 /* Makes or finds the volume. While nobody can see the container yet, the mount gets the name of an
  * anonymous volume, and the driver of a plugin's. */
-static int hold_volume(struct unit *u, Mount *m, struct err *e)
+static int hold_volume(struct container *c, Mount *m, struct err *e)
 {
-    struct volumes *vs = u->runner->volumes;
-    CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(u, m);
+    struct volumes *vs = c->runner->volumes;
+    CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(c, m);
     CLEANUP(buf_done) struct buf name = {0};
     bool is_new = !volume_exists(vs, m->source);
-    int rv = volume_create(vs, &spec, loop_wall_ns(u->runner->loop), &name, e);
+    int rv = volume_create(vs, &spec, loop_wall_ns(c->runner->loop), &name, e);
     if (rv < 0)
         return rv;
     if (m->source[0] == '\0')
         field_set(&m->source, buf_str(&name));
     CLEANUP(freep) char *driver = volume_driver(vs, m->source);
     if (is_new)
-        note_change(u, m->source, driver);
-    if (u->volumes_mode == VOLUMES_FILL && strcmp(driver, "local") != 0)
+        note_change(c, m->source, driver);
+    if (c->volumes.mode == VOLUMES_FILL && strcmp(driver, "local") != 0)
         field_set(&m->driver, driver);
-    return volume_hold(vs, m->source, u->id, e);
+    return volume_hold(vs, m->source, c->id, e);
 }
 
-static int attach_volume(struct unit *u, const Mount *m, char **path, struct err *e)
+static int attach_volume(struct container *c, const Mount *m, char **path, struct err *e)
 {
-    CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(u, m);
+    CLEANUP(volume_spec_done) struct volume_spec spec = volume_spec_of(c, m);
     free(STEAL(*path));
-    int rv = volume_attach(u->runner->volumes, &spec, u->id, path, e);
+    int rv = volume_attach(c->runner->volumes, &spec, c->id, path, e);
     if (rv < 0)
         return rv;
-    u->volumes.is_attached |= rv > 0;
-    const struct fill fill = {.data_root = u->runner->data_root,
-                              .container_id = u->id,
-                              .layers = (const char *const *)u->layers,
+    c->volumes.is_attached |= rv > 0;
+    const struct fill fill = {.data_root = c->runner->data_root,
+                              .container_id = c->id,
+                              .layers = (const char *const *)c->draft.layers,
                               .volume = m->source,
                               .target = m->target,
-                              .cancel = &u->volumes.cancel};
-    if (m->no_copy || m->subpath[0] != '\0' || u->volumes_mode != VOLUMES_FILL)
+                              .cancel = &c->volumes.cancel};
+    if (m->no_copy || m->subpath[0] != '\0' || c->volumes.mode != VOLUMES_FILL)
         return 0;
-    return fill_volume(u->runner->volumes, &fill, e);
+    return fill_volume(c->runner->volumes, &fill, e);
 }
 
-int unit_volumes_mount(struct unit *u, struct err *e)
+static int mount_volumes(struct container *c, struct err *e)
 {
-    const ContainerSpec *c = spec_of(u);
-    struct unit_volumes *v = &u->volumes;
-    for (size_t i = 0; i < c->n_mounts; i++)
-        if (c->mounts[i]->type == MOUNT__TYPE__VOLUME && hold_volume(u, c->mounts[i], e) < 0)
-            return err_wrap(e, "mount %s", c->mounts[i]->target);
+    const ContainerSpec *cs = spec_of(c);
+    struct container_volumes *v = &c->volumes;
+    for (size_t i = 0; i < cs->n_mounts; i++)
+        if (cs->mounts[i]->type == MOUNT__TYPE__VOLUME && hold_volume(c, cs->mounts[i], e) < 0)
+            return err_wrap(e, "mount %s", cs->mounts[i]->target);
     if (v->paths == NULL) {
-        v->paths = xcalloc(c->n_mounts + 1, sizeof(*v->paths));
-        v->n_paths = c->n_mounts;
+        v->paths = xcalloc(cs->n_mounts + 1, sizeof(*v->paths));
+        v->n_paths = cs->n_mounts;
     }
-    assert(v->n_paths == c->n_mounts);
-    for (size_t i = 0; i < c->n_mounts; i++)
-        if (is_made_volume(c->mounts[i]) && attach_volume(u, c->mounts[i], &v->paths[i], e) < 0)
-            return err_wrap(e, "mount %s", c->mounts[i]->target);
+    assert(v->n_paths == cs->n_mounts);
+    for (size_t i = 0; i < cs->n_mounts; i++)
+        if (is_made_volume(cs->mounts[i]) && attach_volume(c, cs->mounts[i], &v->paths[i], e) < 0)
+            return err_wrap(e, "mount %s", cs->mounts[i]->target);
     return 0;
 }
 
-char *const *unit_volumes_sources(struct unit *u)
+static int make_bind_source(struct container *c, const Mount *m, struct err *e)
 {
-    const ContainerSpec *c = spec_of(u);
-    struct unit_volumes *v = &u->volumes;
-    char *const *shown = unit_mount_sources(u);
-    v->sources = xreallocarray(v->sources, c->n_mounts + 1, sizeof(*v->sources));
-    for (size_t i = 0; i < c->n_mounts; i++) {
+    struct runner *r = c->runner;
+    CLEANUP(closep) int fd = -1;
+    if (docker_paths_is_api_socket(&r->docker_paths, m->source))
+        return 0; /* it is there before any container is created */
+    CLEANUP(freep) char *source = docker_paths_resolve(&r->docker_paths, m->source);
+    int rv = reach_open_cancelable(r->reach, source, REACH_PATIENCE_MS, &c->volumes.cancel, &fd, e);
+    if (rv == 0)
+        return 0;
+    if (rv == ERR_TIMEOUT || rv == ERR_CANCELED || rv == ERR_LIMIT)
+        return err_wrap(e, "mount %s", m->target);
+    if (m->create_source)
+        return fs_mkdirs(source, 0755, e);
+    return err_set(e, ERR_INVALID,
+                   "invalid mount config for type \"bind\": bind source path does not exist: %s",
+                   m->source);
+}
+
+static int mount_all(struct container *c, struct err *e)
+{
+    const ContainerSpec *cs = spec_of(c);
+    int rv = 0;
+    for (size_t i = 0; i < cs->n_mounts && rv == 0; i++)
+        if (cs->mounts[i]->type == MOUNT__TYPE__BIND)
+            rv = make_bind_source(c, cs->mounts[i], e);
+    if (rv == 0)
+        rv = mount_volumes(c, e);
+    if (rv == 0 && c->volumes.mode == VOLUMES_FILL && c->ops->render != NULL)
+        rv = c->ops->render(c, e);
+    c->draft.host_resolv = host_dns_read(&c->runner->dns, c->volumes.net);
+    return rv;
+}
+
+static void begin_mounting(struct container *c, enum volumes_mode mode, struct volume_job job)
+{
+    c->volumes.mode = mode;
+    c->volumes.net = launch_net(c->record.spec);
+    c->volumes.cancel = false;
+    begin_job(c, job);
+}
+
+void container_volumes_check(struct container *c, container_cb *done)
+{
+    begin_mounting(c, VOLUMES_FILL, (struct volume_job){check_all, done});
+}
+
+void container_volumes_mount(struct container *c, enum volumes_mode mode, container_cb *done)
+{
+    begin_mounting(c, mode, (struct volume_job){mount_all, done});
+}
+
+char *const *container_volumes_sources(struct container *c)
+{
+    const ContainerSpec *cs = spec_of(c);
+    struct container_volumes *v = &c->volumes;
+    char *const *shown = container_mount_sources(c);
+    v->sources = xreallocarray(v->sources, cs->n_mounts + 1, sizeof(*v->sources));
+    for (size_t i = 0; i < cs->n_mounts; i++) {
         char *path = i < v->n_paths ? v->paths[i] : NULL;
-        CLEANUP(freep) char *plugin = mount_plugin_name(c->mounts[i]->driver);
+        CLEANUP(freep) char *plugin = mount_plugin_name(cs->mounts[i]->driver);
         if (path != NULL && plugin != NULL) { /* inspect shows a plugin's path as the Source */
-            free(u->mount_sources[i]);
-            u->mount_sources[i] = xstrdup(path);
+            free(c->view.mount_sources[i]);
+            c->view.mount_sources[i] = xstrdup(path);
         }
         v->sources[i] = path != NULL ? path : shown[i];
     }
-    v->sources[c->n_mounts] = NULL;
+    v->sources[cs->n_mounts] = NULL;
     return v->sources;
 }
 
 /* ---- unmounting ---- */
 
-void unit_volumes_release(struct unit *u)
+static int release_all(struct container *c, struct err *e)
 {
-    struct volumes *vs = u->runner->volumes;
-    const atomic_bool *cancel = &u->runner->cancel;
-    const ContainerSpec *c = spec_of(u);
-    u->volumes.is_attached = false;
-    for (size_t i = 0; i < c->n_mounts; i++) {
-        struct err e = {0};
-        const char *name = c->mounts[i]->source;
-        if (!is_made_volume(c->mounts[i]))
+    struct volumes *vs = c->runner->volumes;
+    const atomic_bool *cancel = &c->runner->cancel;
+    const ContainerSpec *cs = spec_of(c);
+    c->volumes.is_attached = false;
+    for (size_t i = 0; i < cs->n_mounts; i++) {
+        const char *name = cs->mounts[i]->source;
+        if (!is_made_volume(cs->mounts[i]))
             continue;
-        int rv = volume_release(vs, name, u->id, cancel, &e);
-        if (rv == 0 && !u->keeps_volumes && volume_is_anonymous(vs, name)) {
+        int rv = volume_release(vs, name, c->id, cancel, e);
+        if (rv == 0 && !c->volumes.keeps_anonymous && volume_is_anonymous(vs, name)) {
             CLEANUP(freep) char *driver = volume_driver(vs, name);
-            rv = volume_remove(vs, name, VOLUME_REMOVE, cancel, &e);
+            rv = volume_remove(vs, name, VOLUME_REMOVE, cancel, e);
             if (rv == 0)
-                note_change(u, name, driver);
+                note_change(c, name, driver);
         }
         if (rv < 0 && rv != ERR_EXISTS) /* in use: another has it by --volumes-from */
-            log_warn("container %.12s: %s", u->id, e.msg);
+            log_warn("container %.12s: %s", c->id, e->msg);
     }
+    return 0;
 }
 
-static void detach_all(struct unit *u)
+void container_volumes_release(struct container *c, container_cb *done)
 {
-    const ContainerSpec *c = spec_of(u);
-    for (size_t i = 0; i < c->n_mounts; i++) {
-        struct err e = {0};
-        if (is_made_volume(c->mounts[i]) && volume_detach(u->runner->volumes, c->mounts[i]->source,
-                                                          u->id, &u->runner->cancel, &e) < 0)
-            log_warn("container %.12s: %s", u->id, e.msg);
-    }
+    begin_job(c, (struct volume_job){release_all, done});
 }
 
-bool unit_volumes_detach(struct unit *u, unit_volumes_fn *done)
+static int detach_all(struct container *c, struct err *e)
 {
-    if (u->volumes.job.run != NULL || !u->volumes.is_attached || unit_is_dead(u) ||
-        visits_use_volumes(u))
+    const ContainerSpec *cs = spec_of(c);
+    for (size_t i = 0; i < cs->n_mounts; i++) {
+        if (is_made_volume(cs->mounts[i]) &&
+            volume_detach(c->runner->volumes, cs->mounts[i]->source, c->id, &c->runner->cancel, e) <
+                0)
+            log_warn("container %.12s: %s", c->id, e->msg);
+    }
+    return 0;
+}
+
+static bool visits_use_volumes(const struct container *c)
+{
+    LIST_FOR_EACH(v, &c->visits, struct container_visit, link)
+        if (v->uses_volumes)
+            return true;
+    return false;
+}
+
+bool container_volumes_detach(struct container *c, container_cb *done)
+{
+    if (c->volumes.job.run != NULL || !c->volumes.is_attached || container_is_dead(c) ||
+        visits_use_volumes(c))
         return false;
-    u->volumes.is_attached = false;
-    unit_volumes_run(u, (struct unit_volumes_job){.run = detach_all, .done = done});
+    c->volumes.is_attached = false;
+    begin_job(c, (struct volume_job){.run = detach_all, .done = done});
     return true;
 }
 
-bool unit_volumes_are_detaching(const struct unit *u)
+bool container_volumes_are_detaching(const struct container *c)
 {
-    return u->volumes.job.run == detach_all && u->volumes.job.done != NULL;
+    return c->volumes.job.run == detach_all && c->volumes.job.done != NULL;
 }
 
 /* ---- after a restart of swarmd ---- */
 
-void unit_volumes_adopt_begin(struct unit *u)
+void container_volumes_adopt_begin(struct container *c)
 {
-    u->volumes.is_kept_mounted = u->phase < UNIT_ENDED;
+    c->volumes.is_kept_mounted = c->life.is_alive;
 }
 
-void unit_volumes_adopt(struct unit *u)
+void container_volumes_adopt(struct container *c)
 {
-    const ContainerSpec *c = spec_of(u);
-    bool is_alive = u->volumes.is_kept_mounted;
-    u->volumes.is_kept_mounted = false;
-    for (size_t i = 0; i < c->n_mounts; i++) {
+    const ContainerSpec *cs = spec_of(c);
+    bool is_alive = c->volumes.is_kept_mounted;
+    c->volumes.is_kept_mounted = false;
+    for (size_t i = 0; i < cs->n_mounts; i++) {
         struct err e = {0};
-        if (c->mounts[i]->type != MOUNT__TYPE__VOLUME)
+        if (cs->mounts[i]->type != MOUNT__TYPE__VOLUME)
             continue;
-        int rv = volume_adopt(u->runner->volumes, c->mounts[i]->source, u->id, is_alive, &e);
+        int rv = volume_adopt(c->runner->volumes, cs->mounts[i]->source, c->id, is_alive, &e);
         if (rv < 0)
-            log_warn("container %.12s: %s", u->id, e.msg);
-        u->volumes.is_kept_mounted |= rv > 0;
+            log_warn("container %.12s: %s", c->id, e.msg);
+        c->volumes.is_kept_mounted |= rv > 0;
     }
 }
 
-void unit_volumes_adopt_end(struct unit *u)
+void container_volumes_adopt_end(struct container *c)
 {
-    u->volumes.is_attached = u->volumes.is_kept_mounted;
-    if (u->phase == UNIT_ENDED) /* meanwhile */
-        (void)unit_volumes_detach(u, NULL);
+    c->volumes.is_attached = c->volumes.is_kept_mounted;
 }

@@ -3,8 +3,8 @@
  * What was asked for (image, command, labels, mounts) is the note that the runtime keeps beside
  * each container, so it survives a restart of swarmd; how it is now comes from the runtime. Views
  * are borrowed for the callback or, from containers_find(), until the loop turns. */
-#ifndef AGENT_EXECUTOR_CONTAINERS_H
-#define AGENT_EXECUTOR_CONTAINERS_H
+#ifndef AGENT_CONTAINER_CONTAINERS_H
+#define AGENT_CONTAINER_CONTAINERS_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -18,9 +18,14 @@
 #include "common/ip.h"
 #include "proto/standalone.pb-c.h"
 
+struct container;
 struct runner;
 
-#define MAC_CHARS 17
+#define CONTAINER_ID_CHARS 64
+#define MAC_CHARS          17
+
+/* How a step on a container has ended. */
+typedef void container_cb(struct container *c, int rv, const struct err *e);
 
 /* A network that a container is on, other than the three that every host has. */
 struct container_network {
@@ -100,5 +105,17 @@ int containers_stats(const struct runner *r, const char *id, struct cgroup_stats
 void containers_exec(struct runner *r, const char *id, const struct runtime_exec *exec,
                      runtime_exec_cb cb, void *arg);
 int containers_pids(const struct runner *r, const char *id, struct buf *ret, struct err *e);
+
+/* ---- for agent/container and the owners ---- */
+
+/* As containers_find(). */
+struct container *container_by_ref(struct runner *r, const char *ref, struct err *e);
+/* Of one that the runtime has removed it lacks what only the runtime knew. */
+struct container_view container_view(struct container *c);
+
+/* Sends an event with its view: runner_container_cb. */
+void container_event(struct container *c, const char *action);
+void container_event_with(struct container *c, const char *action, const char *const *more);
+void container_event_kill(struct container *c, int signo);
 
 #endif

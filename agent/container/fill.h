@@ -3,8 +3,8 @@
  * The image is seen through an overlay of its layers that nothing else mounts, made in
  * <data_root>/tmp/fill-<container id>, which is gone again on return. A swarmd that is killed
  * meanwhile leaves it; the next one sweeps. All of this blocks: call it in a worker. */
-#ifndef AGENT_EXECUTOR_FILL_H
-#define AGENT_EXECUTOR_FILL_H
+#ifndef AGENT_CONTAINER_FILL_H
+#define AGENT_CONTAINER_FILL_H
 
 #include <stdatomic.h>
 

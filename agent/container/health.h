@@ -12,8 +12,8 @@
  * every HEALTH_EAGER_MS_MAX.
  *
  * Embedded in its container; who runs the check and who hears of it is given by ops. */
-#ifndef AGENT_EXECUTOR_HEALTH_H
-#define AGENT_EXECUTOR_HEALTH_H
+#ifndef AGENT_CONTAINER_HEALTH_H
+#define AGENT_CONTAINER_HEALTH_H
 
 #include <stdbool.h>
 #include <stddef.h>

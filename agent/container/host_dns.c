@@ -4,8 +4,7 @@
 #include <assert.h>
 #include <fcntl.h>
 
-#include "agent/container/connect.h"
-#include "agent/container/container.h"
+#include "agent/container/runner_parts.h"
 #include "common/buf.h"
 #include "common/fs.h"
 #include "common/log.h"
@@ -20,9 +19,9 @@ static void on_poll(struct timer *t);
 static void read_again(uv_work_t *w);
 static void on_read(uv_work_t *w, int status);
 
-void host_dns_init(struct runner *r, const struct dns_defaults *defaults)
+void host_dns_init(struct runner *r, const struct dns_defaults *defaults, host_dns_cb *cb)
 {
-    r->dns = (struct host_dns){.defaults = *defaults};
+    r->dns = (struct host_dns){.defaults = *defaults, .on_read = cb};
     timer_init(&r->dns.poll, r->loop, on_poll);
 }
 
@@ -90,12 +89,6 @@ static void on_read(uv_work_t *w, int status)
         free(r->dns.text);
         r->dns.text = STEAL(text);
     }
-    LIST_FOR_EACH(u, &r->units, struct unit, link) {
-        if (!u->on_overlay)
-            continue;
-        if (is_usable)
-            connect_update_servers(u);
-        host_dns_watch(r);
-    }
+    r->dns.on_read(r, is_usable);
     runner_work_done(r);
 }

@@ -3,8 +3,8 @@
  * A new container gets what the files say at that moment. While any container has an embedded
  * resolver the files are read again every few seconds, so that forwarding follows a new DHCP lease
  * or VPN. Part of the runner, on its loop. */
-#ifndef AGENT_EXECUTOR_HOST_DNS_H
-#define AGENT_EXECUTOR_HOST_DNS_H
+#ifndef AGENT_CONTAINER_HOST_DNS_H
+#define AGENT_CONTAINER_HOST_DNS_H
 
 #include <uv.h>
 
@@ -14,16 +14,20 @@
 
 struct runner;
 
+/* The files were read again. `is_usable`: `text` has what they say. */
+typedef void host_dns_cb(struct runner *r, bool is_usable);
+
 struct host_dns {
     struct dns_defaults defaults; /* borrowed */
     char *text;                   /* the last result of host_dns_read(); NULL before the first */
     char *next;                   /* the worker's */
+    host_dns_cb *on_read;
     struct timer poll;
     uv_work_t work;
     bool is_reading;
 };
 
-void host_dns_init(struct runner *r, const struct dns_defaults *defaults);
+void host_dns_init(struct runner *r, const struct dns_defaults *defaults, host_dns_cb *cb);
 
 /* The `host_text` of resolv_conf.h for a container with this kind of network. Blocks: call it in a
  * worker. The caller frees it. */

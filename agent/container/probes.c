@@ -16,7 +16,7 @@
 struct probe_run {
     struct list link;
     struct runner *runner;
-    struct unit *unit;
+    struct container *container;
     struct probe_wish wish;
     probe_cb *cb;
     void *arg;
@@ -50,7 +50,7 @@ static void tell(struct probe_run *p)
     make_printable(report.text);
     closep(&p->pipe);
     p->cb(p->arg, &report);
-    unit_unref(p->unit);
+    container_unref(p->container);
     runner_work_done(p->runner);
     free(p);
 }
@@ -79,11 +79,11 @@ static void on_deadline(struct timer *t)
     (void)uv_process_kill(&p->process, SIGKILL); /* or it has just ended */
 }
 
-static int open_netns(const struct unit *u, struct err *e)
+static int open_netns(const struct container *c, struct err *e)
 {
-    if (unit_is_dead(u) || u->phase != UNIT_RUNNING)
+    if (container_is_dead(c) || !container_is_running(c))
         return err_set(e, ERR_PRECONDITION, "the container does not run");
-    return runtime_open_netns(u->runner->runtime, u->id, e);
+    return runtime_open_netns(c->runner->runtime, c->id, e);
 }
 
 static void spawn(struct probes *all, struct probe_run *p, int netns, int out)
@@ -120,7 +120,7 @@ static void on_turn(struct timer *t)
     list_remove(&p->link);
     if (!list_empty(&all->waiting))
         timer_start(&all->turn, TURN_MS);
-    int netns = open_netns(p->unit, &p->failure);
+    int netns = open_netns(p->container, &p->failure);
     if (netns >= 0 && pipe2(ends, O_CLOEXEC | O_NONBLOCK) == 0) {
         p->pipe = ends[0];
         spawn(all, p, netns, ends[1]);
@@ -141,12 +141,16 @@ void probes_init(struct probes *p, struct loop *loop, const char *program)
     timer_init(&p->turn, loop, on_turn);
 }
 
-void probes_start(struct unit *u, const struct probe_wish *wish, probe_cb *cb, void *arg)
+void probes_start(struct container *c, const struct probe_wish *wish, probe_cb *cb, void *arg)
 {
-    struct runner *r = u->runner;
+    struct runner *r = c->runner;
     struct probe_run *p = xmalloc(sizeof(*p));
-    *p = (struct probe_run){
-        .runner = r, .unit = unit_ref(u), .wish = *wish, .cb = cb, .arg = arg, .pipe = -1};
+    *p = (struct probe_run){.runner = r,
+                            .container = container_ref(c),
+                            .wish = *wish,
+                            .cb = cb,
+                            .arg = arg,
+                            .pipe = -1};
     timer_init(&p->deadline, r->loop, on_deadline);
     r->n_working++;
     if (list_empty(&r->probes.waiting))
@@ -156,7 +160,7 @@ void probes_start(struct unit *u, const struct probe_wish *wish, probe_cb *cb, v
 
 void probes_stop(struct probes *all)
 {
-    LIST_FOR_EACH(p, &all->running, struct probe_run, link) /* who waits finds its unit dead */
+    LIST_FOR_EACH(p, &all->running, struct probe_run, link) /* who waits finds its container dead */
         (void)uv_process_kill(&p->process, SIGKILL);
 }
 

@@ -4,14 +4,14 @@
  *
  * One is started in a turn of the loop. A container has at most one for its health and one for a
  * gate, so none waits for another container's slow server. Part of the runner. */
-#ifndef AGENT_EXECUTOR_PROBES_H
-#define AGENT_EXECUTOR_PROBES_H
+#ifndef AGENT_CONTAINER_PROBES_H
+#define AGENT_CONTAINER_PROBES_H
 
 #include "agent/probe/report.h"
 #include "common/loop.h"
 
 struct runner;
-struct unit;
+struct container;
 
 struct probes {
     char *program;
@@ -33,7 +33,7 @@ typedef void probe_cb(void *arg, const struct probe_report *report);
 
 void probes_init(struct probes *p, struct loop *loop, const char *program);
 /* The runner must not be closing. */
-void probes_start(struct unit *u, const struct probe_wish *wish, probe_cb *cb, void *arg);
+void probes_start(struct container *c, const struct probe_wish *wish, probe_cb *cb, void *arg);
 /* Kills them; each counts as work of the runner until it is told. */
 void probes_stop(struct probes *p);
 void probes_done(struct probes *p);

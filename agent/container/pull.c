@@ -1,8 +1,6 @@
-/* pull.c - brings a task's image to this node, and keeps a tag up to date. See unit.h.
- *
- *     not here ──────────────────────────────────────────► pull
- *     here by a tag ─► lookup ─► another or no digest ───► pull
- *                        └─► the same digest, or no answer: the local image serves */
+/* pull.c - see pull.h. */
+#include "agent/container/pull.h"
+
 #include <string.h>
 
 #include "agent/container/container.h"
@@ -12,16 +10,16 @@
 #include "common/log.h"
 #include "common/mem.h"
 
-static const char *reference_of(const struct unit *u)
+static const char *reference_of(const struct container *c)
 {
-    return u->task->spec->spec->container->image;
+    return c->pull.source.reference;
 }
 
 /* A service keeps X-Registry-Auth as it came. Like Docker we pull without one that cannot be read;
  * why not is not said, for the parser's words would quote it. */
-static char *login_of(const struct unit *u)
+static char *login_of(const struct container *c)
 {
-    const char *header = u->task->spec->registry_auth;
+    const char *header = c->pull.source.registry_auth;
     CLEANUP(freep) char *text = base64_header_text(header);
     CLEANUP(json_decrefp) json_t *j = text != NULL ? json_parse(text, strlen(text), NULL) : NULL;
     if (json_is_object(j))
@@ -29,7 +27,7 @@ static char *login_of(const struct unit *u)
     if (header[0] != '\0')
         log_warn(
             "container %.12s: its X-Registry-Auth is no JSON object in base64 -> pulling without",
-            u->id);
+            c->id);
     return NULL;
 }
 
@@ -40,147 +38,142 @@ static void wipe_login(char **login)
     free(*login);
 }
 
-/* Does the task replace one that serves? Then it must fail rather than let an update complete on an
- * image that is known to be out of date. Any other task is better than none. */
-static bool replaces_a_task(const struct unit *u)
+static void pull_failed(struct container *c, int rv, const struct err *why)
 {
-    if (u->task->is_held)
-        return true;
-    LIST_FOR_EACH(other, &u->runner->units, struct unit, link)
-        if (other->phase == UNIT_RUNNING && other->standalone == NULL &&
-            id_equal(other->record.service_id, u->task->service_id) &&
-            other->record.spec->spec_version < u->task->spec->spec_version)
-            return true;
-    return false;
-}
-
-static void pull_failed(struct unit *u, int rv, const struct err *why)
-{
-    bool is_here = image_resolve(u->runner->images, reference_of(u), NULL) != NULL;
-    if (is_here && !(u->tag_has_moved && replaces_a_task(u))) {
-        log_warn("container %.12s: cannot pull %s: %s -> using the local image", u->id,
-                 reference_of(u), why->msg);
-        prepare_on_step(u, 0, NULL);
+    bool is_here = image_resolve(c->runner->images, reference_of(c), NULL) != NULL;
+    if (is_here && !(c->pull.tag_has_moved && c->pull.source.must_be_current(c))) {
+        log_warn("container %.12s: cannot pull %s: %s -> using the local image", c->id,
+                 reference_of(c), why->msg);
+        c->pull.done(c, 0, NULL);
         return;
     }
     struct err e = *why;
     e.code = rv;
     /* Docker's words for a task without an image, and behind them what the registry said. */
-    (void)err_wrap(&e, "No such image: %s%s", reference_of(u),
+    (void)err_wrap(&e, "No such image: %s%s", reference_of(c),
                    is_here ? " (the tag names a newer image than this node has)" : "");
-    prepare_on_step(u, rv, &e);
+    c->pull.done(c, rv, &e);
 }
 
 static void on_progress(void *arg, const char *line)
 {
-    const struct unit *u = arg;
-    log_debug("container %.12s: pull: %s", u->id, line);
+    const struct container *c = arg;
+    log_debug("container %.12s: pull: %s", c->id, line);
 }
 
 /* The request has come back. True: the container still needs its image. */
-static bool goes_on(struct unit *u)
+static bool goes_on(struct container *c)
 {
-    u->pull = NULL;
-    if (unit_is_dead(u))
+    c->pull.request = NULL;
+    if (container_is_dead(c))
         return false;
-    if (!u->stopping)
+    if (c->life.failure.code == 0)
         return true;
-    prepare_on_step(u, 0, NULL);
+    c->pull.done(c, 0, NULL);
     return false;
 }
 
-static void pull(struct unit *u);
+static void pull(struct container *c);
 
 static void on_room(void *arg, bool has_freed)
 {
-    struct unit *u = arg;
-    struct err why = u->error;
-    u->error = (struct err){0};
-    bool is_wanted = goes_on(u);
+    struct container *c = arg;
+    CLEANUP(freep) struct err *why = STEAL(c->pull.no_room);
+    bool is_wanted = goes_on(c);
     if (is_wanted && has_freed)
-        pull(u);
+        pull(c);
     else if (is_wanted)
-        pull_failed(u, why.code, &why);
-    unit_unref(u);
+        pull_failed(c, why->code, why);
+    container_unref(c);
 }
 
-static bool waits_for_room(struct unit *u, int rv, const struct err *why)
+static bool waits_for_room(struct container *c, int rv, const struct err *why)
 {
-    const struct runner *r = u->runner;
-    if (r->make_room == NULL || !r->make_room(r->make_room_arg, why, on_room, u))
+    const struct runner *r = c->runner;
+    if (r->make_room == NULL || !r->make_room(r->make_room_arg, why, on_room, c))
         return false;
-    log_info("container %.12s: no disk space for %s -> freeing some", u->id, reference_of(u));
-    unit_ref(u)->error = *why;
-    u->error.code = rv;
+    log_info("container %.12s: no disk space for %s -> freeing some", c->id, reference_of(c));
+    container_ref(c)->pull.no_room = xmemdup(why, sizeof(*why));
+    c->pull.no_room->code = rv;
     return true;
 }
 
 static void on_pulled(void *arg, int rv, const struct err *e, const json_t *result)
 {
     (void)result;
-    struct unit *u = arg;
-    bool is_wanted = goes_on(u);
+    struct container *c = arg;
+    bool is_wanted = goes_on(c);
     if (is_wanted && rv < 0) {
-        if (!waits_for_room(u, rv, e))
-            pull_failed(u, rv, e);
+        if (!waits_for_room(c, rv, e))
+            pull_failed(c, rv, e);
     } else if (is_wanted) {
-        runner_tell(u->runner, &(struct runner_event){
-                                   .type = "image", .action = "pull", .name = reference_of(u)});
-        prepare_on_step(u, 0, NULL);
+        runner_tell(c->runner, &(struct runner_event){
+                                   .type = "image", .action = "pull", .name = reference_of(c)});
+        c->pull.done(c, 0, NULL);
     }
-    unit_unref(u);
+    container_unref(c);
 }
 
-static void pull(struct unit *u)
+static void pull(struct container *c)
 {
     struct err e = {0};
-    log_info("container %.12s: pulling %s", u->id, reference_of(u));
-    CLEANUP(wipe_login) char *login = login_of(u);
-    const struct image_pull_args args = {.reference = reference_of(u), .auth = login};
-    u->pull = image_pull(u->runner->images, &args, on_progress, on_pulled, unit_ref(u), &e);
-    if (u->pull == NULL) {
-        pull_failed(u, e.code, &e);
-        unit_unref(u);
+    log_info("container %.12s: pulling %s", c->id, reference_of(c));
+    CLEANUP(wipe_login) char *login = login_of(c);
+    const struct image_pull_args args = {.reference = reference_of(c), .auth = login};
+    c->pull.request =
+        image_pull(c->runner->images, &args, on_progress, on_pulled, container_ref(c), &e);
+    if (c->pull.request == NULL) {
+        pull_failed(c, e.code, &e);
+        container_unref(c);
     }
 }
 
-static void use_lookup(struct unit *u, int rv, const struct err *e, const char *digest)
+static void use_lookup(struct container *c, int rv, const struct err *e, const char *digest)
 {
     if (rv < 0)
-        log_warn("container %.12s: cannot look up %s: %s -> using the local image", u->id,
-                 reference_of(u), e->msg);
-    if (rv < 0 || image_has_digest(u->runner->images, reference_of(u), digest)) {
-        prepare_on_step(u, 0, NULL);
+        log_warn("container %.12s: cannot look up %s: %s -> using the local image", c->id,
+                 reference_of(c), e->msg);
+    if (rv < 0 || image_has_digest(c->runner->images, reference_of(c), digest)) {
+        c->pull.done(c, 0, NULL);
         return;
     }
-    u->tag_has_moved = digest[0] != '\0';
-    pull(u);
+    c->pull.tag_has_moved = digest[0] != '\0';
+    pull(c);
 }
 
 static void on_looked_up(void *arg, int rv, const struct err *e, const json_t *result)
 {
-    struct unit *u = arg;
+    struct container *c = arg;
     const char *digest = json_string_value(json_object_get(result, "digest"));
-    if (goes_on(u))
-        use_lookup(u, rv, e, digest != NULL ? digest : "");
-    unit_unref(u);
+    if (goes_on(c))
+        use_lookup(c, rv, e, digest != NULL ? digest : "");
+    container_unref(c);
 }
 
-bool pull_begin(struct unit *u)
+void container_pull(struct container *c, container_cb *done)
 {
-    struct image_store *images = u->runner->images;
+    struct image_store *images = c->runner->images;
     struct err e = {0};
-    if (image_resolve(images, reference_of(u), &e) == NULL && e.code == ERR_NOT_FOUND) {
-        pull(u);
-        return true;
+    c->pull.done = done;
+    if (image_resolve(images, reference_of(c), &e) == NULL && e.code == ERR_NOT_FOUND) {
+        pull(c);
+        return;
     }
-    if (!image_needs_lookup(images, reference_of(u)))
-        return false;
-    CLEANUP(wipe_login) char *login = login_of(u);
-    u->pull = image_lookup(images, reference_of(u), login, on_looked_up, unit_ref(u), &e);
-    if (u->pull == NULL) {
-        use_lookup(u, e.code, &e, "");
-        unit_unref(u);
+    if (!image_needs_lookup(images, reference_of(c))) {
+        done(c, 0, NULL);
+        return;
     }
-    return true;
+    CLEANUP(wipe_login) char *login = login_of(c);
+    c->pull.request =
+        image_lookup(images, reference_of(c), login, on_looked_up, container_ref(c), &e);
+    if (c->pull.request == NULL) {
+        use_lookup(c, e.code, &e, "");
+        container_unref(c);
+    }
+}
+
+void container_pull_cancel(struct container *c)
+{
+    if (c->pull.request != NULL)
+        image_request_cancel(c->pull.request);
 }

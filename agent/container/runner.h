@@ -1,28 +1,18 @@
-/* runner.h - the executor that runs tasks as containers: image, volumes, runtime and network put
- * together.
+/* runner.h - the containers of this host: puts images, volumes, the runtime and the networks
+ * together for them, and adopts those that an earlier swarmd has left.
  *
- *     prepare   image (pulled if it is not here) ─► secrets, configs ─► volumes ─► container ─►
- *               networks
- *     start     go ─► healthy (at once, if nothing checks)
- *     wait      ended; that it has turned unhealthy is told before (agent/task/executor.h)
- *     shutdown  stop signal ─► grace period ─► SIGKILL
- *     remove    container, its anonymous volumes, its place on the network
- *
- * It runs the containers that people make, too: commands.h.
- *
- * What it knows of its containers is the note beside each (record.h): runner_open() of the next
- * swarmd reads them again. Lives as long as swarmd, on its loop. */
-#ifndef AGENT_EXECUTOR_RUNNER_H
-#define AGENT_EXECUTOR_RUNNER_H
+ * It makes no container itself. That is for the owners, agent/executor and agent/standalone, which
+ * are made after runner_new() and before runner_open(), and are freed with the runner. Lives as
+ * long as swarmd, on its loop. */
+#ifndef AGENT_CONTAINER_RUNNER_H
+#define AGENT_CONTAINER_RUNNER_H
 
 #include "agent/container/spec/defaults.h"
 #include "agent/container/spec/limits.h"
 #include "agent/container/spec/resolv_conf.h"
 #include "agent/image/image.h"
-#include "agent/task/executor.h"
 #include "common/err.h"
 #include "common/id.h"
-#include "common/net/rpc.h"
 
 struct container_view;
 struct loop;
@@ -31,14 +21,7 @@ struct overlay;
 struct resolver;
 struct runner;
 struct runtime;
-struct secrets;
 struct volumes;
-
-/* As session_call(). `cb` may come within the call; outside of a swarm with ERR_NOT_FOUND and these
- * words. */
-#define RUNNER_NO_SWARM "this host is in no swarm"
-typedef void runner_call(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
-                         rpc_reply_cb cb, void *cb_arg);
 
 /* A pull has failed with `why`. True if that was for lack of disk space: `cb` comes later, once,
  * from the loop, and says whether another attempt has more. */
@@ -51,7 +34,6 @@ struct runner_options {
     struct overlay *overlay; /* these two may be NULL in tests without networks of the swarm */
     struct resolver *resolver;
     struct volumes *volumes;
-    struct secrets *secrets;
     const char *data_root;
     char *const *api_hosts; /* borrowed: see docker_paths.h */
     const char *bridge;     /* its name, as network mode of containers; NULL: "swarm0" */
@@ -61,8 +43,6 @@ struct runner_options {
     const char
         *host_gateway; /* for host-gateway in extra_hosts; NULL or "": the bridge's address */
     struct container_defaults defaults;
-    runner_call *call_leader; /* for standalone containers on networks of the swarm */
-    void *call_leader_arg;
     runner_make_room *make_room; /* may be NULL */
     void *make_room_arg;
 };
@@ -86,8 +66,6 @@ void runner_sweep(struct runner *r);
 
 /* Once the API listens: containers that have the last swarmd's socket mounted get the new one. */
 void runner_rebind_api_socket(struct runner *r);
-
-struct executor *runner_executor(struct runner *r);
 
 /* For image_store_options.in_use; `arg` is the runner. */
 enum image_use runner_image_in_use(void *arg, const char *image_id, char container_id[65]);
@@ -113,9 +91,8 @@ struct runner_event {
 void runner_on_other_event(struct runner *r,
                            void (*cb)(void *arg, const struct runner_event *event), void *arg);
 
-/* Where the log of a task's container is: NULL and `e` if there is none. Borrowed until the loop
- * turns. `ret_ended`: it grows no more. */
-const char *runner_log_path(struct runner *r, struct id task_id, bool *ret_ended, struct err *e);
+/* For the shutdown of the host: of all containers that have not ended. */
+uint64_t runner_longest_grace_ms(struct runner *r);
 
 /* As log_forwarders_warning(). */
 char *runner_log_warning(const struct runner *r);

@@ -1,70 +1,56 @@
-/* teardown.c - a container away again, from the network to its volumes: after its life, or when
- * making it failed. */
-#include <assert.h>
-#include <string.h>
+/* teardown.c - see teardown.h. */
+#include "agent/container/teardown.h"
 
 #include "agent/container/connect.h"
 #include "agent/container/container.h"
 #include "agent/container/container_log.h"
-#include "agent/container/visit.h"
 #include "common/log.h"
 #include "common/mem.h"
 
-/* Over: the callback may begin the next one, or drop the unit. */
-static void finish(struct unit *u, int rv, const struct err *e)
+/* The callback may begin the next one, or drop the container. */
+static void finish(struct container *c, int rv, const struct err *e)
 {
-    unit_cb *done = STEAL(u->torn_down);
-    done(u, rv, e);
+    container_cb *done = STEAL(c->torn_down);
+    done(c, rv, e);
 }
 
-static void on_released(struct unit *u)
+static void on_released(struct container *c, int rv, const struct err *e)
 {
-    finish(u, 0, NULL);
+    if (c->ops->erase != NULL)
+        c->ops->erase(c, finish);
+    else
+        finish(c, rv, e);
 }
-
-/* ---------------------------------------------------------------- container, network */
 
 static void on_removed(void *arg, int rv, const struct err *e)
 {
-    struct unit *u = arg;
+    struct container *c = arg;
     bool failed = rv < 0 && rv != ERR_NOT_FOUND;
-    if (unit_is_dead(u)) {
-        unit_unref(u);
+    if (container_is_dead(c)) {
+        container_unref(c);
         return;
     }
     if (failed)
-        log_warn("container %.12s: not removed: %s", u->id, e->msg);
+        log_warn("container %.12s: not removed: %s", c->id, e->msg);
     else
-        unit_log_remove(u);
-    bool stop = failed && u->teardown_mode == TEARDOWN_STOP_ON_ERROR;
-    if (stop || u->record.spec == NULL) { /* without a spec it has no volumes */
-        finish(u, stop ? rv : 0, stop ? e : NULL);
-        unit_unref(u);
-        return;
-    }
-    unit_volumes_run(u,
-                     (struct unit_volumes_job){.run = unit_volumes_release, .done = on_released});
-    unit_unref(u);
+        container_log_remove(c);
+    if (failed && c->life.is_listed)
+        finish(c, rv, e);
+    else if (c->record.spec == NULL) /* it has no volumes */
+        on_released(c, 0, NULL);
+    else
+        container_volumes_release(c, on_released);
+    container_unref(c);
 }
 
-static void on_disconnected(struct unit *u)
+static void on_disconnected(struct container *c)
 {
-    if (!unit_is_dead(u))
-        runtime_remove(u->runner->runtime, u->id, on_removed, unit_ref(u));
+    if (!container_is_dead(c))
+        runtime_remove(c->runner->runtime, c->id, on_removed, container_ref(c));
 }
 
-void teardown_begin(struct unit *u, enum teardown_mode mode, unit_cb *done)
+void teardown_begin(struct container *c, container_cb *done)
 {
-    assert(u->torn_down == NULL); /* a second one would queue `work` twice */
-    u->teardown_mode = mode;
-    u->torn_down = done;
-    u->awaits_visitors = visits_evict(u);
-    if (!u->awaits_visitors)
-        disconnect(u, on_disconnected);
-}
-
-void teardown_go_on(struct unit *u)
-{
-    u->awaits_visitors = false;
-    disconnect(u, on_disconnected);
+    c->torn_down = done;
+    disconnect(c, on_disconnected);
 }

@@ -7,13 +7,12 @@
  * started meanwhile, and no other visit mounts or pauses it, for only one overlay at a time may
  * write to an upper directory. A removal is not held: it throws visitors out, and waits until they
  * have left. Every visit must have left before the runner closes. */
-#ifndef AGENT_EXECUTOR_VISIT_H
-#define AGENT_EXECUTOR_VISIT_H
+#ifndef AGENT_CONTAINER_VISIT_H
+#define AGENT_CONTAINER_VISIT_H
 
 #include "agent/runtime/access.h"
 
 struct runner;
-struct unit;
 struct visit;
 
 #define VISIT_PAUSED 256 /* beside enum access_want: if it runs, it is frozen until the end */
@@ -32,15 +31,5 @@ struct visit *visit_begin(struct runner *r, const char *ref, unsigned wants,
 void visit_yield(struct visit *v);
 /* At any time, also twice; nothing of the visitor writes any more. Only left() follows. */
 void visit_end(struct visit *v);
-
-/* ---- for the executor ---- */
-
-bool visits_hold(const struct unit *u);
-/* Is a visitor at the files of its volumes? The last one who leaves unmounts them. */
-bool visits_use_volumes(const struct unit *u);
-/* The container has moved on: who waits looks again. */
-void visits_wake(struct unit *u);
-/* False if there are none; else teardown_go_on() is called when the last has left. */
-bool visits_evict(struct unit *u);
 
 #endif

@@ -4,8 +4,8 @@
  *                     the outcome is known   and may be told
  *
  * A waiter is embedded in its owner, who sets `cb` and keeps it until then, or cancels it. */
-#ifndef AGENT_EXECUTOR_WAITER_H
-#define AGENT_EXECUTOR_WAITER_H
+#ifndef AGENT_CONTAINER_WAITER_H
+#define AGENT_CONTAINER_WAITER_H
 
 #include <stdbool.h>
 
@@ -40,7 +40,7 @@ struct waiter {
 /* The callback will not come; what was asked for goes on. Only between waiter_add() and it. */
 void waiter_cancel(struct waiter *w);
 
-/* ---- for the executor ---- */
+/* ---- for the container and its owner ---- */
 
 /* `until` 0: it is settled, and well. */
 void waiter_add(struct list *waiters, struct waiter *w, struct loop *loop, unsigned until);

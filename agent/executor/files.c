@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "agent/container/spec/resolve.h"
+#include "agent/executor/resolve_task.h"
 #include "agent/secret/secrets.h"
 #include "common/buf.h"
 #include "common/mem.h"
@@ -100,7 +100,7 @@ int files_collect(struct files *f, const struct secrets *s, const ContainerSpec 
     return rv;
 }
 
-struct container_mount files_mount(const struct file *f)
+static struct container_mount mount_of(const struct file *f)
 {
     return (struct container_mount){.type = MOUNT_FILE,
                                     .target = f->target,
@@ -109,6 +109,14 @@ struct container_mount files_mount(const struct file *f)
                                     .data_uid = f->uid,
                                     .data_gid = f->gid,
                                     .data_mode = f->mode};
+}
+
+struct container_mount *files_mounts(const struct files *f)
+{
+    struct container_mount *mounts = xcalloc(f->n + 1, sizeof(*mounts));
+    for (size_t i = 0; i < f->n; i++)
+        mounts[i] = mount_of(&f->v[i]);
+    return mounts;
 }
 
 /* ---------------------------------------------------------------- templates */

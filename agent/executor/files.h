@@ -45,8 +45,8 @@ int files_collect(struct files *f, const struct secrets *s, const ContainerSpec 
 int files_fill(struct files *f, const struct executor_task *t, const struct resolve_node *node,
                const ContainerSpec *c, struct err *e);
 
-/* For the runtime; borrows from `f`. */
-struct container_mount files_mount(const struct file *f);
+/* One for each file, for the runtime. The array is the caller's to free; it borrows from `f`. */
+struct container_mount *files_mounts(const struct files *f);
 
 void files_done(struct files *f);
 

@@ -3,14 +3,14 @@
 
 #include <ctype.h>
 
-#include "agent/container/container.h"
+#include "agent/executor/task_container.h"
 #include "common/mem.h"
 #include "proto/gate/update_gate.h"
 
 #define QUOTED_BYTES 400 /* of what a command says, the last */
 
 struct attempt {
-    struct unit *unit; /* NULL until it is begun */
+    struct container *container; /* NULL until it is begun */
     uint64_t number;
     struct id task;
     struct update_gate *gate;
@@ -20,9 +20,9 @@ struct attempt {
     void *arg;
 };
 
-static bool runs(const struct unit *u)
+static bool runs(const struct container *c)
 {
-    return u != NULL && !unit_is_dead(u) && u->phase == UNIT_RUNNING && !u->stopping;
+    return c != NULL && !container_is_dead(c) && container_is_running(c) && !c->stop.is_requested;
 }
 
 /* `tallies` may be NULL. */
@@ -45,11 +45,11 @@ static void finish(struct attempt *t, GateAnswer__Outcome outcome, const char *m
         rows[i].max = tallies[i].max;
     }
     /* What a container does on its way down says nothing about the gate. */
-    if (t->unit == NULL || runs(t->unit))
+    if (t->container == NULL || runs(t->container))
         t->answer(t->arg, &a);
-    if (t->unit != NULL) {
-        t->unit->is_at_gate = false;
-        unit_unref(t->unit);
+    if (t->container != NULL) {
+        task_container_of(t->container)->is_at_gate = false;
+        container_unref(t->container);
     }
     update_gate_free(t->gate);
     free(t->url);
@@ -92,20 +92,20 @@ static void on_ran(void *arg, int rv, const struct runtime_exec_result *result, 
     }
 }
 
-static void begin(struct attempt *t, struct unit *u)
+static void begin(struct attempt *t, struct container *c)
 {
-    t->unit = unit_ref(u);
-    u->is_at_gate = true;
+    t->container = container_ref(c);
+    task_container_of(c)->is_at_gate = true;
     if (t->gate->argv != NULL) {
         t->exec = (struct runtime_exec){.args = (const char *const *)t->gate->argv,
                                         .timeout_ms = UPDATE_GATE_COMMAND_MS};
-        runtime_exec(u->runner->runtime, u->id, &t->exec, on_ran, t);
+        runtime_exec(c->runner->runtime, c->id, &t->exec, on_ran, t);
         return;
     }
     t->url = probe_target_url(&t->gate->target);
     const struct probe_wish wish = {
         .url = t->url, .expression = t->gate->expression, .timeout_ms = UPDATE_GATE_SCRAPE_MS};
-    probes_start(u, &wish, on_scraped, t);
+    probes_start(c, &wish, on_scraped, t);
 }
 
 void gate_try(struct runner *r, const GateAsk *q, void (*answer)(void *arg, const GateAnswer *a),
@@ -113,16 +113,17 @@ void gate_try(struct runner *r, const GateAsk *q, void (*answer)(void *arg, cons
 {
     struct id task = {0};
     struct err e;
-    (void)id_from_bytes(q->task_id.data, q->task_id.len, &task); /* else no unit is found */
-    struct unit *u = id_is_none(task) ? NULL : unit_find(r, task);
-    if (u != NULL && u->is_at_gate)
+    (void)id_from_bytes(q->task_id.data, q->task_id.len, &task); /* else no container is found */
+    const struct task_container *owner = task_container_find(r, task);
+    if (owner != NULL && owner->is_at_gate)
         return;
+    struct container *c = owner != NULL ? owner->container : NULL;
     struct attempt *t = xmalloc(sizeof(*t));
     *t = (struct attempt){.number = q->number, .task = task, .answer = answer, .arg = arg};
-    if (!runs(u))
+    if (!runs(c))
         finish(t, GATE_ANSWER__OUTCOME__UNKNOWN, "its container does not run", NULL);
     else if (update_gate_parse(&t->gate, q->gate, &e) < 0) /* a newer manager's */
         finish(t, GATE_ANSWER__OUTCOME__UNKNOWN, e.msg, NULL);
     else
-        begin(t, u);
+        begin(t, c);
 }

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "agent/container/container.h"
+#include "agent/executor/task_container.h"
 #include "agent/logs/log_reader.h"
 #include "common/list.h"
 #include "common/log.h"
@@ -45,7 +45,7 @@ struct task_log {
     struct source *source; /* NULL: it ended; the reader is closing */
     struct log_server *server;
     struct id task_id;
-    char container_id[EXECUTOR_CONTAINER_ID_CHARS + 1];
+    char container_id[CONTAINER_ID_CHARS + 1];
     struct log_reader *reader;
     bool ended;
 };
@@ -171,12 +171,25 @@ static void on_reader_closed(void *arg)
     finish_close_if_done(server);
 }
 
+/* Where the log of a task's container is: NULL and `e` if there is none. Borrowed until the loop
+ * turns. */
+static const char *log_path_of(const struct container_info *info, struct id task_id, struct err *e)
+{
+    if (info->id == NULL)
+        err_set(e, ERR_NOT_FOUND, "task %s has no container on this node", id_text(task_id).s);
+    else if (info->log_path == NULL)
+        err_set(e, ERR_NOT_FOUND, "task %s keeps no log (log driver \"none\")", id_text(task_id).s);
+    return info->log_path;
+}
+
 static void add_log(struct source *s, const LogsStart *q, struct id task_id)
 {
     struct log_server *server = s->server;
     struct err e = {0};
-    bool ended = false;
-    const char *path = runner_log_path(server->runner, task_id, &ended, &e);
+    const struct task_container *owner = task_container_find(server->runner, task_id);
+    const struct container_info info =
+        owner != NULL ? container_runtime_info(owner->container) : (struct container_info){0};
+    const char *path = log_path_of(&info, task_id, &e);
     if (path == NULL) {
         send_data(s, false, e.msg);
         return;
@@ -185,15 +198,14 @@ static void add_log(struct source *s, const LogsStart *q, struct id task_id)
     t->source = s;
     t->server = server;
     t->task_id = task_id;
-    const struct unit *u = unit_find(server->runner, task_id);
-    memcpy(t->container_id, u->id, sizeof(t->container_id));
+    memcpy(t->container_id, info.id, sizeof(t->container_id));
     const struct log_reader_options opt = {.path = path,
                                            .want_stdout = q->stdout,
                                            .want_stderr = q->stderr,
                                            .tail = q->tail,
                                            .since_ns = q->since_ns,
                                            .until_ns = q->until_ns,
-                                           .follow = q->follow && !ended,
+                                           .follow = q->follow && info.state != CONTAINER_EXITED,
                                            .details = true};
     list_add_tail(&s->logs, &t->link);
     s->n_reading++;

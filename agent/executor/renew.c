@@ -1,18 +1,16 @@
-/* renew.c - other secrets and configs for a task's container that lives: executor.renew.
- *
- *     collect ─► templates, in a worker ─► the runtime swaps the files ─► the signal
- *
- * It counts as work of the runner's from end to end, so that its task gets an answer whatever
- * becomes of the unit meanwhile. */
+/* renew.c - see renew.h. */
+#include "agent/executor/renew.h"
+
 #include <assert.h>
 #include <string.h>
 
-#include "agent/container/container.h"
+#include "agent/executor/task_container.h"
 #include "common/mem.h"
 
 struct renewal {
+    struct task_executor *executor;
     struct runner *runner;
-    struct unit *unit; /* a reference */
+    struct container *container; /* a reference */
     const struct executor_task *task;
     struct executor_req *req;
     enum { RENEWAL_NEW, RENEWAL_FILLING, RENEWAL_SWAPPING, RENEWAL_SIGNALLING } step;
@@ -27,18 +25,17 @@ static void advance(struct renewal *k);
 
 static void finish(struct renewal *k, int rv, const struct err *e)
 {
-    unit_answer_none(k->runner, k->req, rv, e);
+    answers_send(&k->executor->answers, k->req, rv, e);
     runner_work_done(k->runner);
-    unit_unref(k->unit);
+    container_unref(k->container);
     files_done(&k->files);
     free(k->mounts);
     free(k);
 }
 
-static bool lives(const struct unit *u)
+static bool lives(const struct container *c)
 {
-    return u != NULL && !unit_is_dead(u) && !u->stopping && !u->runner->closing &&
-           (u->phase == UNIT_CREATED || u->phase == UNIT_RUNNING);
+    return !container_is_dead(c) && !c->stop.is_requested && container_has_process(c);
 }
 
 static int say_over(const struct runner *r, struct err *e)
@@ -51,7 +48,7 @@ static int say_over(const struct runner *r, struct err *e)
 static void on_step(void *arg, int rv, const struct err *e)
 {
     struct renewal *k = arg;
-    if (rv < 0 && lives(k->unit))
+    if (rv < 0 && lives(k->container))
         finish(k, rv, e);
     else
         advance(k);
@@ -60,7 +57,7 @@ static void on_step(void *arg, int rv, const struct err *e)
 static void on_work(uv_work_t *w)
 {
     struct renewal *k = CONTAINER_OF(w, struct renewal, work);
-    const ContainerSpec *resolved = k->unit->record.spec->spec->container; /* for {{env}} */
+    const ContainerSpec *resolved = k->container->record.spec->spec->container; /* for {{env}} */
     if (files_fill(&k->files, k->task, &k->node, resolved, &k->error) == 0)
         k->error = (struct err){0};
 }
@@ -74,7 +71,7 @@ static void on_worked(uv_work_t *w, int status)
 
 static void fill(struct renewal *k)
 {
-    int rv = files_collect(&k->files, k->runner->secrets, k->task->renewed_spec, &k->error);
+    int rv = files_collect(&k->files, k->executor->secrets, k->task->renewed_spec, &k->error);
     if (rv != 0) {
         finish(k, k->error.code, &k->error);
         return;
@@ -87,20 +84,18 @@ static void fill(struct renewal *k)
 
 static void swap(struct renewal *k)
 {
-    k->mounts = xcalloc(k->files.n + 1, sizeof(*k->mounts));
-    for (size_t i = 0; i < k->files.n; i++)
-        k->mounts[i] = files_mount(&k->files.v[i]);
-    runtime_swap_files(k->runner->runtime, k->unit->id, k->mounts, k->files.n, on_step, k);
+    k->mounts = files_mounts(&k->files);
+    runtime_swap_files(k->runner->runtime, k->container->id, k->mounts, k->files.n, on_step, k);
 }
 
 static void advance(struct renewal *k)
 {
-    struct unit *u = k->unit;
-    if (!lives(u)) {
+    struct container *c = k->container;
+    if (!lives(c)) {
         finish(k, say_over(k->runner, &k->error), &k->error);
         return;
     }
-    const char *signal = u->record.spec->spec->container->renew_signal;
+    const char *signal = c->record.spec->spec->container->renew_signal;
     switch (k->step++) {
     case RENEWAL_NEW:
         fill(k);
@@ -109,9 +104,9 @@ static void advance(struct renewal *k)
         swap(k);
         return;
     case RENEWAL_SWAPPING:
-        if (u->phase == UNIT_RUNNING && strcmp(signal, "none") != 0) {
-            unit_event_kill(u, resolve_signal(signal));
-            runtime_signal(k->runner->runtime, u->id, resolve_signal(signal), on_step, k);
+        if (container_is_running(c) && strcmp(signal, "none") != 0) {
+            container_event_kill(c, resolve_signal(signal));
+            runtime_signal(k->runner->runtime, c->id, resolve_signal(signal), on_step, k);
             return;
         }
         /* fall through */
@@ -120,17 +115,22 @@ static void advance(struct renewal *k)
     }
 }
 
-void renew_begin(struct executor *x, const struct executor_task *t, struct executor_req *req)
+void renew_begin(struct executor *verbs, const struct executor_task *task, struct executor_req *req)
 {
-    struct runner *r = runner_of(x);
-    struct unit *u = unit_find(r, t->id);
+    struct task_executor *x = CONTAINER_OF(verbs, struct task_executor, verbs);
+    struct runner *r = x->runner;
+    const struct task_container *t = task_container_find(r, task->id);
     struct err e = {0};
-    if (!lives(u)) {
-        unit_answer_none(r, req, say_over(r, &e), &e);
+    if (t == NULL || !lives(t->container)) {
+        answers_send(&x->answers, req, say_over(r, &e), &e);
         return;
     }
     struct renewal *k = xcalloc(1, sizeof(*k));
-    *k = (struct renewal){.runner = r, .unit = unit_ref(u), .task = t, .req = req};
+    *k = (struct renewal){.executor = x,
+                          .runner = r,
+                          .container = container_ref(t->container),
+                          .task = task,
+                          .req = req};
     r->n_working++;
     advance(k);
 }

@@ -28,7 +28,7 @@ static struct claim *claim_of(struct standalone *s, const Place *p)
 static void answer_task(struct standalone *s, struct claim *c)
 {
     if (c->step != NULL)
-        unit_answer_none(s->unit->runner, STEAL(c->step), 0, NULL);
+        answers_send(&s->set->answers, STEAL(c->step), 0, NULL);
 }
 
 static void forget(struct standalone *s, Place *p)
@@ -41,7 +41,7 @@ static void forget(struct standalone *s, Place *p)
 /* ---------------------------------------------------------------- calls to the leader */
 
 struct call {
-    struct unit *unit;
+    struct container *container;
     uint64_t number;
 };
 
@@ -59,13 +59,13 @@ static void call(struct standalone *s, const Place *p, uint16_t method, const Pr
                  runtime_cb cb)
 {
     struct call *c = xcalloc(1, sizeof(*c));
-    *c = (struct call){unit_ref(s->unit), p->number};
-    leader_calls_add(&s->unit->runner->leader_calls, method, m, cb, c);
+    *c = (struct call){container_ref(s->container), p->number};
+    leader_calls_add(&s->set->leader_calls, method, m, cb, c);
 }
 
 static uint64_t asked_for_ms(const struct standalone *s)
 {
-    return loop_now_ms(s->unit->runner->loop) - s->asked_at_ms;
+    return loop_now_ms(s->container->runner->loop) - s->asked_at_ms;
 }
 
 static void end_asking(struct standalone *s, const struct err *why)
@@ -88,7 +88,7 @@ static void heard(struct standalone *s, int rv, const struct err *e)
     }
     struct err why = *e;
     why.code = rv;
-    if (strcmp(e->msg, RUNNER_NO_SWARM) == 0)
+    if (strcmp(e->msg, LEADER_CALL_NO_SWARM) == 0)
         err_set(&why, rv, "network %.200s not found", s->asking->target);
     end_asking(s, &why);
 }
@@ -96,10 +96,10 @@ static void heard(struct standalone *s, int rv, const struct err *e)
 static void on_asked(void *arg, int rv, const struct err *e)
 {
     CLEANUP(freep) struct call *c = arg;
-    struct standalone *s = c->unit->standalone;
-    if (!unit_is_dead(c->unit) && s->asking != NULL && s->asking->number == c->number)
+    struct standalone *s = standalone_of(c->container);
+    if (!container_is_dead(c->container) && s->asking != NULL && s->asking->number == c->number)
         heard(s, rv, e);
-    unit_unref(c->unit);
+    container_unref(c->container);
 }
 
 static void ask(struct standalone *s)
@@ -120,14 +120,14 @@ static void ask(struct standalone *s)
 
 void attachment_ask(struct standalone *s, const NetworkAttachment *to)
 {
-    struct loop *loop = s->unit->runner->loop;
+    struct loop *loop = s->container->runner->loop;
     struct err e;
     Place *p = place_on(s->o, to->target);
     if (p != NULL) /* asked for in vain */
         forget(s, p);
     s->busy = true;
     p = place_new(s, to->target, &e);
-    const LocalNetwork *local = local_network_find(s->unit->runner, to->target);
+    const LocalNetwork *local = local_network_find(s->set, to->target);
     if (p == NULL || local != NULL) {
         bool has_it = p != NULL && local_place_take(s, p, local, to, &e) == 0;
         standalone_step_done(s, has_it ? NULL : &e);
@@ -164,9 +164,9 @@ static void on_released(void *arg, int rv, const struct err *e)
 {
     CLEANUP(freep) struct call *c = arg;
     (void)rv, (void)e; /* if it did not hear us it hears of the task's end */
-    if (!unit_is_dead(c->unit) && --c->unit->standalone->n_releasing == 0)
-        standalone_step_done(c->unit->standalone, NULL);
-    unit_unref(c->unit);
+    if (!container_is_dead(c->container) && --standalone_of(c->container)->n_releasing == 0)
+        standalone_step_done(standalone_of(c->container), NULL);
+    container_unref(c->container);
 }
 
 void attachment_release(struct standalone *s, Place *p)
@@ -213,7 +213,7 @@ void attachment_on_running(struct standalone *s)
 /* The address may be another's soon. */
 static void lose(struct standalone *s, Place *p)
 {
-    struct unit *u = s->unit;
+    struct container *c = s->container;
     struct err e;
     struct id network;
     err_set(&e, ERR_UNAVAILABLE, "the swarm has taken the container's address back");
@@ -225,12 +225,12 @@ static void lose(struct standalone *s, Place *p)
     }
     log_warn("container %.12s: the swarm keeps no address for it on network %s any more -> off it",
              s->o->id, p->target);
-    standalone_abort(s, &e);
-    if ((s->stage == STAGE_STARTING || s->stage == STAGE_RUNNING) &&
+    container_cancel(c, &e);
+    if ((s->container->life.state == LIFE_STARTING || s->container->life.state == LIFE_RUNNING) &&
         id_parse(p->network_id, &network)) {
-        s->o->keeps_resolver = u->on_overlay || u->is_taking_in;
-        s->o->keeps_way_out = u->ip_text[0] != '\0';
-        disconnect_network(u, network, NULL);
+        s->container->net.keeps_resolver = c->net.on_overlay || c->net.is_taking_in;
+        s->container->net.keeps_way_out = c->net.ip_text[0] != '\0';
+        disconnect_network(c, network, NULL);
     }
     forget(s, p);
     standalone_save(s);
@@ -238,15 +238,20 @@ static void lose(struct standalone *s, Place *p)
 
 /* ---------------------------------------------------------------- the task's verbs */
 
+static struct standalones *set_of(struct executor *x)
+{
+    return CONTAINER_OF(x, struct standalones, attachments);
+}
+
 /* Which place it is, and whose; NULL: nobody's any more. */
 static Place *claim(struct executor *x, const struct executor_task *t, struct standalone **ret)
 {
     const Attachment *a = t->spec->spec->attachment;
-    LIST_FOR_EACH(u, &runner_of(x)->units, struct unit, link) {
-        struct standalone *s = u->standalone;
+    LIST_FOR_EACH(c, &set_of(x)->runner->containers, struct container, link) {
+        struct standalone *s = standalone_of(c);
         for (size_t i = 0; s != NULL && i < s->o->n_places; i++) {
             Place *p = s->o->places[i];
-            if (a->number == 0 || p->number != a->number || strcmp(u->id, a->container_id) != 0)
+            if (a->number == 0 || p->number != a->number || strcmp(c->id, a->container_id) != 0)
                 continue;
             claim_of(s, p)->is_known = true;
             *ret = s;
@@ -275,15 +280,15 @@ static void x_prepare(struct executor *x, const struct executor_task *t, struct 
         end_asking(s, take_address(s, t, &e) < 0 ? &e : NULL);
     if (p == NULL || p->address == 0)
         err_set(&e, ERR_NOT_FOUND, "its container wants no address any more");
-    unit_answer_none(runner_of(x), req, e.code, &e);
+    answers_send(&set_of(x)->answers, req, e.code, &e);
 }
 
 static void x_start(struct executor *x, const struct executor_task *t, struct executor_req *req)
 {
     struct standalone *s = NULL;
     const Place *p = claim(x, t, &s);
-    if (p == NULL || s->stage == STAGE_RUNNING)
-        unit_answer_none(runner_of(x), req, 0, NULL);
+    if (p == NULL || s->container->life.state == LIFE_RUNNING)
+        answers_send(&set_of(x)->answers, req, 0, NULL);
     else
         *claim_of(s, p) = (struct claim){.step = req, .is_known = true};
 }
@@ -293,7 +298,7 @@ static void x_wait(struct executor *x, const struct executor_task *t, struct exe
     struct standalone *s = NULL;
     const Place *p = claim(x, t, &s);
     if (p == NULL)
-        unit_answer_none(runner_of(x), req, 0, NULL);
+        answers_send(&set_of(x)->answers, req, 0, NULL);
     else
         *claim_of(s, p) = (struct claim){.step = req, .waits = true, .is_known = true};
 }
@@ -305,20 +310,20 @@ static void x_end(struct executor *x, const struct executor_task *t, struct exec
     Place *p = claim(x, t, &s);
     if (p != NULL)
         lose(s, p);
-    unit_answer_none(runner_of(x), req, 0, NULL);
+    answers_send(&set_of(x)->answers, req, 0, NULL);
 }
 
 static void x_adopt(struct executor *x, const struct executor_task *t, struct executor_req *req)
 {
     struct standalone *s = NULL;
     req->found = claim(x, t, &s) != NULL ? FOUND_RUNNING : FOUND_NOTHING;
-    unit_answer_none(runner_of(x), req, 0, NULL);
+    answers_send(&set_of(x)->answers, req, 0, NULL);
 }
 
 static void x_sweep(struct executor *x)
 {
-    LIST_FOR_EACH(u, &runner_of(x)->units, struct unit, link) {
-        struct standalone *s = u->standalone;
+    LIST_FOR_EACH(c, &set_of(x)->runner->containers, struct container, link) {
+        struct standalone *s = standalone_of(c);
         for (size_t i = s != NULL ? s->o->n_places : 0; i-- > 0;) {
             Place *p = s->o->places[i];
             if (p->number != 0 && p->address != 0 && !claim_of(s, p)->is_known)

@@ -1,88 +1,92 @@
-/* commands.c - see commands.h: those about a container's life. What changes its settings is in
- * commands_change.c. */
+/* commands.c - see commands.h. */
 #include "agent/standalone/commands.h"
 
 #include <signal.h>
 #include <stdio.h>
 
+#include "agent/container/health_check.h"
 #include "agent/container/spec/launch_log.h"
-#include "agent/standalone/commands_internal.h"
+#include "agent/standalone/supervisor.h"
 #include "common/mem.h"
 #include "proto/message.h"
+#include "proto/spec/spec_json.h"
 
 #define SECOND_NS   INT64_C(1000000000)
 #define GRACE_S_MAX (INT64_MAX / SECOND_NS)
 
 /* ---------------------------------------------------------------- what they share */
 
-struct standalone *command_find(struct runner *r, const char *ref, const char *verb, struct err *e)
+/* Brings an answer of the runtime to a waiter, who may have gone meanwhile. */
+struct relay {
+    struct container *container;
+    uint64_t number;
+    void (*then)(struct container *c); /* after a success; may be NULL */
+    int64_t logged_until_ns;           /* for the waiter's */
+};
+
+/* The standalone container that `ref` names; else NULL, and "cannot VERB ...". */
+static struct standalone *command_find(struct standalones *set, const char *ref, const char *verb,
+                                       struct err *e)
 {
-    struct unit *u = unit_by_ref(r, ref, e);
-    if (u == NULL)
+    struct container *c = container_by_ref(set->runner, ref, e);
+    if (c == NULL)
         return NULL;
-    if (u->standalone == NULL)
+    if (standalone_of(c) == NULL)
         err_set(e, ERR_EXISTS,
                 "cannot %s container %s: it belongs to a task of service %s, which the swarm looks "
                 "after; change the service, or `kill` the container to have it replaced",
-                verb, u->record.name, u->record.spec->service_name);
-    else if (u->standalone->must_remove)
+                verb, c->record.name, c->record.spec->service_name);
+    else if (standalone_of(c)->must_remove)
         err_set(e, ERR_EXISTS, "cannot %s container %s: its removal is already in progress", verb,
-                u->record.name);
+                c->record.name);
     else
-        return u->standalone;
+        return standalone_of(c);
     return NULL;
 }
 
-static void let_answers_out(struct unit *u)
+/* Adds the waiter, and sees to it that it is answered. Returns 0. */
+static int command_await(struct container *c, struct waiter *w, unsigned until)
 {
-    if (u->standalone != NULL)
-        standalone_advance(u->standalone); /* when the disk has it */
-    else
-        waiters_release(&u->waiters);
-}
-
-int command_await(struct unit *u, struct waiter *w, unsigned until)
-{
-    waiter_add(&u->waiters, w, u->runner->loop, until);
-    let_answers_out(u);
+    waiter_add(&c->waiters, w, c->runner->loop, until);
+    c->ops->changed(c);
     return 0;
 }
 
-struct relay *relay_new(struct unit *u, struct waiter *w, void (*then)(struct unit *u))
+static struct relay *relay_new(struct container *c, struct waiter *w,
+                               void (*then)(struct container *c))
 {
     struct relay *p = xcalloc(1, sizeof(*p));
-    *p = (struct relay){.unit = unit_ref(u), .number = ++u->n_relays, .then = then};
-    waiter_add(&u->waiters, w, u->runner->loop, UNTIL_ANSWERED);
+    *p = (struct relay){.container = container_ref(c), .number = ++c->n_relays, .then = then};
+    waiter_add(&c->waiters, w, c->runner->loop, UNTIL_ANSWERED);
     w->number = p->number;
     return p;
 }
 
-void relay_on_answer(void *arg, int rv, const struct err *e)
+static void relay_on_answer(void *arg, int rv, const struct err *e)
 {
     CLEANUP(freep) struct relay *p = arg;
-    struct unit *u = p->unit;
-    if (!unit_is_dead(u)) {
-        LIST_FOR_EACH(w, &u->waiters, struct waiter, link)
+    struct container *c = p->container;
+    if (!container_is_dead(c)) {
+        LIST_FOR_EACH(w, &c->waiters, struct waiter, link)
             if (w->number == p->number) {
                 w->logged_until_ns = p->logged_until_ns;
                 waiter_settle(w, 0, rv < 0 ? e : NULL);
             }
         if (rv == 0 && p->then != NULL)
-            p->then(u);
-        let_answers_out(u);
+            p->then(c);
+        c->ops->changed(c);
     }
-    unit_unref(u);
+    container_unref(c);
 }
 
-static bool is_paused(const struct unit *u)
+static bool is_paused(const struct container *c)
 {
-    struct container_info info;
-    return runtime_inspect(u->runner->runtime, u->id, &info, NULL) == 0 && info.paused;
+    return container_runtime_info(c).paused;
 }
 
-static int not_running(const struct unit *u, struct err *e)
+static int not_running(const struct container *c, struct err *e)
 {
-    return err_set(e, ERR_EXISTS, "container %s is not running", u->id);
+    return err_set(e, ERR_EXISTS, "container %s is not running", c->id);
 }
 
 /* ---------------------------------------------------------------- create, start */
@@ -96,64 +100,62 @@ static void set_volume_driver(Standalone *o, size_t first)
             field_set(&c->mounts[i]->driver, o->volume_driver);
 }
 
-static int complete(struct runner *r, Standalone *o, struct err *e)
+static int complete(struct standalones *set, Standalone *o, struct err *e)
 {
-    if (r->n_standalones >= STANDALONES_MAX)
+    if (set->count >= STANDALONES_MAX)
         return err_set(e, ERR_LIMIT,
                        "this host has %d containers beside those of services: remove some "
                        "(container prune)",
                        STANDALONES_MAX);
-    launch_log_defaults(o->spec, r->limits.log_driver);
-    const struct image *image = image_resolve(r->images, o->image_id, e);
+    launch_log_defaults(o->spec, set->runner->limits.log_driver);
+    const struct image *image = image_resolve(set->runner->images, o->image_id, e);
     set_volume_driver(o, 0);
-    if (image == NULL || sharing_resolve(r, o, e) < 0)
+    if (image == NULL || sharing_resolve(set->runner, o, e) < 0)
         return e->code;
     size_t first_of_image = o->spec->container->n_mounts;
-    if (resolve_with_image(o->spec, &r->node, image->config, e) < 0 ||
+    if (resolve_with_image(o->spec, &set->runner->node, image->config, e) < 0 ||
         launch_check(o->spec, e) < 0 || launch_log_check(o->spec, e) < 0)
         return e->code;
     set_volume_driver(o, first_of_image);
     if (o->name[0] != '\0')
-        return standalone_check_name(r, o->name, e);
-    CLEANUP(freep) char *name = standalone_make_name(r);
+        return standalone_check_name(set->runner, o->name, e);
+    CLEANUP(freep) char *name = standalone_make_name(set->runner);
     field_set(&o->name, name);
     return 0;
 }
 
-int command_create(struct runner *r, Standalone *asked, char ret_id[65], struct waiter *w,
+int command_create(struct standalones *set, Standalone *asked, char ret_id[65], struct waiter *w,
                    struct err *e)
 {
-    if (complete(r, asked, e) < 0) {
+    if (complete(set, asked, e) < 0) {
         message_wipe_free(asked);
         return e->code;
     }
-    unit_make_id(r, ret_id);
+    container_make_id(set->runner, ret_id);
     field_set(&asked->id, ret_id);
-    asked->created_ns = loop_wall_ns(r->loop);
-    struct standalone *s = standalone_new(r, asked);
-    standalone_begin(s);
-    return command_await(s->unit, w, UNTIL_MADE);
+    asked->created_ns = loop_wall_ns(set->runner->loop);
+    return command_await(supervisor_create(set, asked)->container, w, UNTIL_MADE);
 }
 
 static int want_running(struct standalone *s, struct waiter *w)
 {
     s->o->is_wanted = s->by_command = true;
-    s->o->was_stopped = s->unit->was_killed = false;
+    s->o->was_stopped = s->container->stop.is_kill = false;
     s->o->restarts = 0;
     s->delay_ms = 0;
     timer_stop(&s->delay);
     standalone_save(s);
-    return command_await(s->unit, w, UNTIL_STARTED);
+    return command_await(s->container, w, UNTIL_STARTED);
 }
 
-int command_start(struct runner *r, const char *ref, struct waiter *w, struct err *e)
+int command_start(struct standalones *set, const char *ref, struct waiter *w, struct err *e)
 {
-    struct standalone *s = command_find(r, ref, "start", e);
+    struct standalone *s = command_find(set, ref, "start", e);
     if (s == NULL)
         return e->code;
-    if (is_paused(s->unit))
+    if (is_paused(s->container))
         return err_set(e, ERR_EXISTS, "cannot start a paused container, try unpause instead");
-    if (s->unit->phase != UNIT_RUNNING || s->unit->stopping)
+    if (!container_is_running(s->container) || s->container->stop.is_requested)
         return want_running(s, w);
     if (!s->o->is_wanted) { /* it has outlived its stop signal: its restart policy holds again */
         s->o->is_wanted = true;
@@ -165,11 +167,14 @@ int command_start(struct runner *r, const char *ref, struct waiter *w, struct er
 
 /* ---------------------------------------------------------------- stop, kill, remove */
 
-static void halt(struct unit *u, struct halt how)
+static void halt(struct container *c, struct halt how)
 {
     int64_t grace_s = how.grace_s < GRACE_S_MAX ? how.grace_s : GRACE_S_MAX;
-    int signo = how.signo != 0 ? how.signo : run_stop_signal(u);
-    run_halt(u, signo, !how.has_grace ? run_grace_ns(u) : grace_s < 0 ? -1 : grace_s * SECOND_NS);
+    int signo = how.signo != 0 ? how.signo : container_stop_signal(c);
+    container_stop(c, signo,
+                   !how.has_grace ? container_grace_ns(c)
+                   : grace_s < 0  ? -1
+                                  : grace_s * SECOND_NS);
 }
 
 /* No other run follows the present one, and one that has not begun does not. */
@@ -180,82 +185,83 @@ static void want_rest(struct standalone *s)
     s->o->was_stopped = true;
     timer_stop(&s->delay);
     err_set(&e, ERR_CANCELED, "the container was stopped before it had started");
-    if (s->stage != STAGE_STARTING)
-        waiters_settle(&s->unit->waiters, UNTIL_STARTED, 0, &e);
-    standalone_abort(s, &e);
+    if (s->container->life.state != LIFE_STARTING)
+        waiters_settle(&s->container->waiters, UNTIL_STARTED, 0, &e);
+    container_cancel(s->container, &e);
 }
 
 static bool has_process(const struct standalone *s)
 {
-    return s->stage == STAGE_STARTING || s->unit->phase == UNIT_RUNNING;
+    return s->container->life.state == LIFE_STARTING || container_is_running(s->container);
 }
 
-static int stop(struct unit *u, struct halt how, struct waiter *w)
+static int stop(struct container *c, struct halt how, struct waiter *w)
 {
-    struct standalone *s = u->standalone;
-    if (s == NULL ? u->phase != UNIT_RUNNING : !standalone_is_active(s))
+    struct standalone *s = standalone_of(c);
+    if (s == NULL ? !container_is_running(c) : !standalone_is_active(s))
         return 1;
     if (s != NULL)
         want_rest(s);
     if (s == NULL || has_process(s))
-        halt(u, how);
+        halt(c, how);
     if (s != NULL)
         standalone_save(s);
-    return command_await(u, w, UNTIL_EXIT | UNTIL_AT_REST);
+    return command_await(c, w, UNTIL_EXIT | UNTIL_AT_REST);
 }
 
-int command_stop(struct runner *r, const char *ref, struct halt how, struct waiter *w,
+int command_stop(struct standalones *set, const char *ref, struct halt how, struct waiter *w,
                  struct err *e)
 {
-    struct unit *u = unit_by_ref(r, ref, e);
-    if (u == NULL)
+    struct container *c = container_by_ref(set->runner, ref, e);
+    if (c == NULL)
         return e->code;
-    u->was_killed = false;
-    return stop(u, how, w);
+    c->stop.is_kill = false;
+    return stop(c, how, w);
 }
 
-int command_restart(struct runner *r, const char *ref, struct halt how, struct waiter *w,
+int command_restart(struct standalones *set, const char *ref, struct halt how, struct waiter *w,
                     struct err *e)
 {
-    struct standalone *s = command_find(r, ref, "restart", e);
+    struct standalone *s = command_find(set, ref, "restart", e);
     if (s == NULL)
         return e->code;
-    if (s->unit->phase == UNIT_RUNNING)
-        halt(s->unit, how);
+    if (container_is_running(s->container))
+        halt(s->container, how);
     s->is_restart = true;
     return want_running(s, w);
 }
 
-int command_kill(struct runner *r, const char *ref, int signo, struct waiter *w, struct err *e)
+int command_kill(struct standalones *set, const char *ref, int signo, struct waiter *w,
+                 struct err *e)
 {
-    struct unit *u = unit_by_ref(r, ref, e);
-    if (u == NULL)
+    struct container *c = container_by_ref(set->runner, ref, e);
+    if (c == NULL)
         return e->code;
-    if (!u->stopping &&
-        (signo == SIGKILL || (u->standalone != NULL && signo == run_stop_signal(u))))
-        u->was_killed = true;
-    if (signo == SIGKILL && stop(u, (struct halt){SIGKILL, true, -1}, w) == 0)
+    if (!c->stop.is_requested &&
+        (signo == SIGKILL || (standalone_of(c) != NULL && signo == container_stop_signal(c))))
+        c->stop.is_kill = true;
+    if (signo == SIGKILL && stop(c, (struct halt){SIGKILL, true, -1}, w) == 0)
         return 0;
-    if (u->phase != UNIT_RUNNING) {
-        not_running(u, e);
-        return err_wrap(e, "cannot kill container: %s", u->record.name);
+    if (!container_is_running(c)) {
+        not_running(c, e);
+        return err_wrap(e, "cannot kill container: %s", c->record.name);
     }
-    if (u->standalone != NULL && signo == run_stop_signal(u)) {
-        want_rest(u->standalone);
-        standalone_save(u->standalone);
+    if (standalone_of(c) != NULL && signo == container_stop_signal(c)) {
+        want_rest(standalone_of(c));
+        standalone_save(standalone_of(c));
     }
-    unit_event_kill(u, signo);
-    runtime_signal(r->runtime, u->id, signo, relay_on_answer, relay_new(u, w, NULL));
+    container_event_kill(c, signo);
+    runtime_signal(set->runner->runtime, c->id, signo, relay_on_answer, relay_new(c, w, NULL));
     return 0;
 }
 
-int command_remove(struct runner *r, const char *ref, unsigned flags, struct waiter *w,
+int command_remove(struct standalones *set, const char *ref, unsigned flags, struct waiter *w,
                    struct err *e)
 {
-    struct unit *u = unit_by_ref(r, ref, e);
-    if (u != NULL && u->standalone != NULL && u->standalone->must_remove)
-        return command_await(u, w, UNTIL_REMOVED); /* `rm -f` of one that removes itself */
-    struct standalone *s = command_find(r, ref, "remove", e);
+    struct container *c = container_by_ref(set->runner, ref, e);
+    if (c != NULL && standalone_of(c) != NULL && standalone_of(c)->must_remove)
+        return command_await(c, w, UNTIL_REMOVED); /* `rm -f` of one that removes itself */
+    struct standalone *s = command_find(set, ref, "remove", e);
     if (s == NULL)
         return e->code;
     if ((s->o->is_wanted || has_process(s)) && (flags & REMOVE_RUNNING) == 0)
@@ -264,121 +270,244 @@ int command_remove(struct runner *r, const char *ref, unsigned flags, struct wai
             "cannot remove container \"/%s\": container is %s: stop the container before "
             "removing or force remove",
             s->o->name,
-            is_paused(u)     ? "paused"
+            is_paused(c)     ? "paused"
             : has_process(s) ? "running"
                              : "restarting");
     s->must_remove = true;
-    u->keeps_volumes = (flags & REMOVE_VOLUMES) == 0;
+    c->volumes.keeps_anonymous = (flags & REMOVE_VOLUMES) == 0;
     want_rest(s);
     if (has_process(s))
-        halt(u, (struct halt){SIGKILL, true, -1});
-    return command_await(u, w, UNTIL_REMOVED);
+        halt(c, (struct halt){SIGKILL, true, -1});
+    return command_await(c, w, UNTIL_REMOVED);
 }
 
-int command_wait(struct runner *r, const char *ref, enum wait_for what, struct waiter *w,
+/* Its run has ended, and those who wait for that have not been answered yet. */
+static bool is_clearing_away(const struct standalone *s)
+{
+    const struct lifecycle *l = &s->container->life;
+    return s->is_releasing || (!l->is_alive && l->state >= LIFE_RUNNING && l->state < LIFE_STOPPED);
+}
+
+int command_wait(struct standalones *set, const char *ref, enum wait_for what, struct waiter *w,
                  struct err *e)
 {
-    struct unit *u = unit_by_ref(r, ref, e);
-    if (u == NULL)
+    struct container *c = container_by_ref(set->runner, ref, e);
+    if (c == NULL)
         return e->code;
-    const struct standalone *s = u->standalone;
-    if (what == WAIT_NEXT_EXIT && s != NULL && u->phase == UNIT_ENDED &&
-        s->stage >= STAGE_RUNNING && s->stage <= STAGE_RELEASING)
-        return command_await(u, w, UNTIL_LATER_EXIT);
+    const struct standalone *s = standalone_of(c);
+    if (what == WAIT_NEXT_EXIT && s != NULL && is_clearing_away(s))
+        return command_await(c, w, UNTIL_LATER_EXIT);
     if (what != WAIT_NOT_RUNNING)
-        return command_await(u, w, what == WAIT_REMOVED ? UNTIL_REMOVED : UNTIL_EXIT);
-    if (s != NULL ? standalone_is_active(s) : u->phase == UNIT_RUNNING)
-        return command_await(u, w, UNTIL_EXIT | UNTIL_AT_REST);
-    w->exit_code = unit_view(u).exit_code;
-    return command_await(u, w, 0);
+        return command_await(c, w, what == WAIT_REMOVED ? UNTIL_REMOVED : UNTIL_EXIT);
+    if (s != NULL ? standalone_is_active(s) : container_is_running(c))
+        return command_await(c, w, UNTIL_EXIT | UNTIL_AT_REST);
+    w->exit_code = container_view(c).exit_code;
+    return command_await(c, w, 0);
 }
 
 /* ---------------------------------------------------------------- pause */
 
-static void paused(struct unit *u)
+static void paused(struct container *c)
 {
-    health_stop(&u->health);
-    unit_event(u, "pause");
+    health_stop(&c->health);
+    container_event(c, "pause");
 }
 
-static void unpaused(struct unit *u)
+static void unpaused(struct container *c)
 {
-    if (u->phase == UNIT_RUNNING && !u->stopping)
-        health_begin(&u->health, u->record.spec->spec->container->health);
-    unit_event(u, "unpause");
+    if (container_is_running(c) && !c->stop.is_requested)
+        health_check_begin(c);
+    container_event(c, "unpause");
 }
 
-int command_pause(struct runner *r, const char *ref, struct waiter *w, struct err *e)
+int command_pause(struct standalones *set, const char *ref, struct waiter *w, struct err *e)
 {
-    struct standalone *s = command_find(r, ref, "pause", e);
+    struct standalone *s = command_find(set, ref, "pause", e);
     if (s == NULL)
         return e->code;
-    if (s->unit->phase != UNIT_RUNNING)
-        return not_running(s->unit, e);
-    if (is_paused(s->unit))
+    if (!container_is_running(s->container))
+        return not_running(s->container, e);
+    if (is_paused(s->container))
         return err_set(e, ERR_EXISTS, "container %s is already paused", s->o->id);
-    runtime_pause(r->runtime, s->o->id, relay_on_answer, relay_new(s->unit, w, paused));
+    runtime_pause(set->runner->runtime, s->o->id, relay_on_answer,
+                  relay_new(s->container, w, paused));
     return 0;
 }
 
-int command_unpause(struct runner *r, const char *ref, struct waiter *w, struct err *e)
+int command_unpause(struct standalones *set, const char *ref, struct waiter *w, struct err *e)
 {
-    struct standalone *s = command_find(r, ref, "unpause", e);
+    struct standalone *s = command_find(set, ref, "unpause", e);
     if (s == NULL)
         return e->code;
-    if (!is_paused(s->unit))
+    if (!is_paused(s->container))
         return err_set(e, ERR_EXISTS, "Container %s is not paused", s->o->id);
-    runtime_unpause(r->runtime, s->o->id, relay_on_answer, relay_new(s->unit, w, unpaused));
+    runtime_unpause(set->runner->runtime, s->o->id, relay_on_answer,
+                    relay_new(s->container, w, unpaused));
     return 0;
 }
 
 /* ---------------------------------------------------------------- its stdio */
 
-static bool has_stdio(const struct unit *u)
-{
-    return u->phase == UNIT_CREATED || u->phase == UNIT_RUNNING;
-}
-
-int command_attach(struct runner *r, const char *ref, const struct runtime_stdio *stdio,
+int command_attach(struct standalones *set, const char *ref, const struct runtime_stdio *stdio,
                    bool after_log, struct waiter *w, struct err *e)
 {
-    struct unit *u = unit_by_ref(r, ref, e);
-    if (u == NULL)
+    struct container *c = container_by_ref(set->runner, ref, e);
+    if (c == NULL)
         return e->code;
-    if (is_paused(u))
+    if (is_paused(c))
         return err_set(e, ERR_EXISTS, "container %s is paused, unpause the container before attach",
-                       u->record.name);
-    if (has_stdio(u) || (u->standalone != NULL && !u->standalone->must_remove))
-        unit_event(u, "attach");
-    w->logged_until_ns = loop_wall_ns(r->loop);
-    if (has_stdio(u)) {
-        struct relay *p = relay_new(u, w, NULL);
+                       c->record.name);
+    if (container_has_process(c) || (standalone_of(c) != NULL && !standalone_of(c)->must_remove))
+        container_event(c, "attach");
+    w->logged_until_ns = loop_wall_ns(set->runner->loop);
+    if (container_has_process(c)) {
+        struct relay *p = relay_new(c, w, NULL);
         struct runtime_stdio ours = *stdio;
         p->logged_until_ns = w->logged_until_ns;
         ours.logged_until_ns = after_log ? &p->logged_until_ns : NULL;
-        runtime_attach(r->runtime, u->id, &ours, relay_on_answer, p);
+        runtime_attach(set->runner->runtime, c->id, &ours, relay_on_answer, p);
         return 0;
     }
-    if (u->standalone == NULL || u->standalone->must_remove)
-        return not_running(u, e);
-    return standalone_keep_joiner(u->standalone, stdio, e) < 0 ? e->code : command_await(u, w, 0);
+    if (standalone_of(c) == NULL || standalone_of(c)->must_remove)
+        return not_running(c, e);
+    return standalone_keep_joiner(standalone_of(c), stdio, e) < 0 ? e->code
+                                                                  : command_await(c, w, 0);
 }
 
-int command_resize(struct runner *r, const char *ref, uint16_t rows, uint16_t cols,
+int command_resize(struct standalones *set, const char *ref, uint16_t rows, uint16_t cols,
                    struct waiter *w, struct err *e)
 {
-    struct unit *u = unit_by_ref(r, ref, e);
-    if (u == NULL)
+    struct container *c = container_by_ref(set->runner, ref, e);
+    if (c == NULL)
         return e->code;
-    if (u->standalone != NULL) {
-        u->standalone->rows = rows;
-        u->standalone->cols = cols;
+    if (standalone_of(c) != NULL) {
+        standalone_of(c)->rows = rows;
+        standalone_of(c)->cols = cols;
     }
-    if (!has_stdio(u))
-        return u->standalone != NULL ? command_await(u, w, 0) : not_running(u, e);
+    if (!container_has_process(c))
+        return standalone_of(c) != NULL ? command_await(c, w, 0) : not_running(c, e);
     CLEANUP(freep) char *height = xasprintf("%u", rows);
     CLEANUP(freep) char *width = xasprintf("%u", cols);
-    unit_event_with(u, "resize", (const char *const[]){"height", height, "width", width, NULL});
-    runtime_resize(r->runtime, u->id, rows, cols, relay_on_answer, relay_new(u, w, NULL));
+    container_event_with(c, "resize",
+                         (const char *const[]){"height", height, "width", width, NULL});
+    runtime_resize(set->runner->runtime, c->id, rows, cols, relay_on_answer, relay_new(c, w, NULL));
     return 0;
+}
+
+/* ---------------------------------------------------------------- rename */
+
+static bool is_known_to_the_swarm(const Standalone *o)
+{
+    for (size_t i = 0; i < o->n_places; i++)
+        if (o->places[i]->number != 0)
+            return true;
+    return false;
+}
+
+int command_rename(struct standalones *set, const char *ref, const char *name, struct waiter *w,
+                   struct err *e)
+{
+    struct standalone *s = command_find(set, ref, "rename", e);
+    if (s == NULL)
+        return e->code;
+    if (strcmp(s->o->name, name) == 0)
+        return err_set(e, ERR_INVALID,
+                       "Renaming a container with the same name as its current name");
+    if (standalone_check_name(set->runner, name, e) < 0)
+        return e->code;
+    if (is_known_to_the_swarm(s->o))
+        return err_set(
+            e, ERR_EXISTS,
+            "cannot rename container %s while others on networks of the swarm know it by "
+            "that name: stop it first, or disconnect it from them",
+            s->o->name);
+    CLEANUP(freep) char *old_name = xasprintf("/%s", s->o->name);
+    field_set(&s->o->name, name);
+    free(s->container->record.name);
+    s->container->record.name = xstrdup(name);
+    local_place_renamed(s);
+    attachment_place(s);
+    standalone_save(s);
+    container_event_with(s->container, "rename", (const char *const[]){"oldName", old_name, NULL});
+    return command_await(s->container, w, 0);
+}
+
+/* ---------------------------------------------------------------- update */
+
+static void replace_resources(Resources **at, const Resources *with)
+{
+    Resources *copy = with != NULL ? message_copy(&with->base) : NULL;
+    message_wipe_free(*at);
+    *at = copy;
+}
+
+static void take_settings(struct standalone *s, const Standalone *from)
+{
+    Standalone *o = s->o;
+    o->restart = from->restart;
+    o->max_restarts = from->max_restarts;
+    replace_resources(&o->spec->limits, from->spec->limits);
+    replace_resources(&o->spec->reservations, from->spec->reservations);
+    o->spec->container->cpu_shares = from->spec->container->cpu_shares;
+    o->spec->container->memory_swap_bytes = from->spec->container->memory_swap_bytes;
+    field_set(&o->spec->container->cpuset_cpus, from->spec->container->cpuset_cpus);
+    attachment_place(s);
+    standalone_save(s);
+    container_event(s->container, "update");
+}
+
+/* What the kernel refuses does not become its settings. */
+struct update {
+    struct relay *relay;
+    Standalone *changed;
+};
+
+static void on_limits_set(void *arg, int rv, const struct err *e)
+{
+    CLEANUP(freep) struct update *p = arg;
+    struct container *c = p->relay->container;
+    if (rv == 0 && !container_is_dead(c) && c->life.state != LIFE_CREATING)
+        take_settings(standalone_of(c), p->changed);
+    message_wipe_free(p->changed);
+    relay_on_answer(p->relay, rv, e);
+}
+
+int command_update(struct standalones *set, const char *ref, const Standalone *to, struct waiter *w,
+                   struct err *e)
+{
+    struct standalone *s = command_find(set, ref, "update", e);
+    if (s == NULL)
+        return e->code;
+    if (s->container->life.state >= LIFE_CREATING && s->container->life.state < LIFE_RUNNING)
+        return err_set(e, ERR_EXISTS, "container %s is being started: update it in a moment",
+                       s->o->name);
+    if (!container_is_running(s->container)) {
+        take_settings(s, to);
+        return command_await(s->container, w, 0);
+    }
+    const struct cgroup_limits limits = launch_limits(to->spec, &set->runner->limits);
+    struct update *p = xcalloc(1, sizeof(*p));
+    *p = (struct update){relay_new(s->container, w, NULL), message_copy(&to->base)};
+    runtime_set_limits(set->runner->runtime, s->o->id, &limits, on_limits_set, p);
+    return 0;
+}
+
+/* ---------------------------------------------------------------- networks */
+
+int command_connect(struct standalones *set, const char *ref, const NetworkAttachment *to,
+                    struct waiter *w, struct err *e)
+{
+    struct standalone *s = command_find(set, ref, "connect", e);
+    return s == NULL ? e->code : rewire_add(s, REWIRE_CONNECT, message_copy(&to->base), w, e);
+}
+
+int command_disconnect(struct standalones *set, const char *ref, const char *network,
+                       struct waiter *w, struct err *e)
+{
+    struct standalone *s = command_find(set, ref, "disconnect", e);
+    if (s == NULL)
+        return e->code;
+    NetworkAttachment *from = SPEC_HEAP(NetworkAttachment, network_attachment);
+    field_set(&from->target, network);
+    return rewire_add(s, REWIRE_DISCONNECT, from, w, e);
 }

@@ -33,7 +33,7 @@ static void on_send(struct defer *d)
     }
 }
 
-void leader_calls_init(struct leader_calls *q, struct loop *loop, runner_call *call, void *arg)
+void leader_calls_init(struct leader_calls *q, struct loop *loop, leader_call *call, void *arg)
 {
     *q = (struct leader_calls){.call = call, .call_arg = arg};
     list_init(&q->waiting);

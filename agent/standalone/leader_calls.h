@@ -1,27 +1,33 @@
 /* leader_calls.h - the calls that containers make to the leader, in their order and few at a time:
  * a manager takes 8 from one node, and the statuses of its tasks must find room among them. A
  * container waits for its answers before it asks again, which bounds the queue. */
-#ifndef AGENT_EXECUTOR_LEADER_CALLS_H
-#define AGENT_EXECUTOR_LEADER_CALLS_H
+#ifndef AGENT_STANDALONE_LEADER_CALLS_H
+#define AGENT_STANDALONE_LEADER_CALLS_H
 
 #include <protobuf-c/protobuf-c.h>
 
-#include "agent/container/runner.h"
 #include "common/list.h"
 #include "common/loop.h"
+#include "common/net/rpc.h"
+
+/* As session_call(). `cb` may come within the call; outside of a swarm with ERR_NOT_FOUND and this
+ * message. */
+#define LEADER_CALL_NO_SWARM "this host is in no swarm"
+typedef void leader_call(void *arg, uint16_t method, const void *p, size_t n, uint32_t timeout_ms,
+                         rpc_reply_cb cb, void *cb_arg);
 
 #define LEADER_CALLS_AT_ONCE 4
 #define LEADER_CALL_MS       2000 /* `docker stop` waits no longer for a leader that is silent */
 
 struct leader_calls {
-    runner_call *call;
+    leader_call *call;
     void *call_arg;
     struct list waiting;
     unsigned n_out;
     struct defer send;
 };
 
-void leader_calls_init(struct leader_calls *q, struct loop *loop, runner_call *call, void *arg);
+void leader_calls_init(struct leader_calls *q, struct loop *loop, leader_call *call, void *arg);
 /* Those that wait get ERR_CANCELED. None may be out: the session has closed before. */
 void leader_calls_done(struct leader_calls *q);
 

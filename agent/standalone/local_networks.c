@@ -14,20 +14,20 @@
 
 #define FILE_BYTES_MAX (128u << 20)
 
-static char *path_of(const struct runner *r)
+static char *path_of(const struct standalones *set)
 {
-    return xasprintf("%s/network/local", r->data_root);
+    return xasprintf("%s/network/local", set->runner->data_root);
 }
 
-const LocalNetwork *local_network_at(const struct runner *r, size_t i)
+const LocalNetwork *local_network_at(const struct standalones *set, size_t i)
 {
-    return i < r->locals.n_made ? r->locals.all[i] : NULL;
+    return i < set->locals.n_made ? set->locals.all[i] : NULL;
 }
 
-const LocalNetwork *local_network_find(const struct runner *r, const char *ref)
+const LocalNetwork *local_network_find(const struct standalones *set, const char *ref)
 {
     const LocalNetwork *n, *by_name = NULL, *by_id = NULL;
-    for (size_t i = 0; (n = local_network_at(r, i)) != NULL; i++) {
+    for (size_t i = 0; (n = local_network_at(set, i)) != NULL; i++) {
         const struct shown_id shown = local_id_shown(n->id);
         /* Places say the one, clients the other: no name may stand in their way. */
         if (strcmp(n->id, ref) == 0 || strcmp(shown.s, ref) == 0)
@@ -52,12 +52,12 @@ static void drop(struct locals *l, size_t i)
     memmove(&l->all[i], &l->all[i + 1], (--l->n - i) * sizeof(*l->all));
 }
 
-static void tell(struct runner *r, const LocalNetwork *n, const char *action)
+static void tell(struct standalones *set, const LocalNetwork *n, const char *action)
 {
     log_info("network %s of this host: %s", n->name, action);
     const struct shown_id id = local_id_shown(n->id);
     runner_tell(
-        r,
+        set->runner,
         &(struct runner_event){
             .type = "network", .action = action, .id = id.s, .name = n->name, .driver = "bridge"});
 }
@@ -71,9 +71,9 @@ static bool makes_sense(const LocalNetwork *n)
            n->network->local && network_is_valid(n->network);
 }
 
-int locals_load(struct runner *r, struct err *e)
+int locals_load(struct standalones *set, struct err *e)
 {
-    CLEANUP(freep) char *path = path_of(r);
+    CLEANUP(freep) char *path = path_of(set);
     CLEANUP(buf_done) struct buf bytes = {0};
     int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_PROTOBUF, FILE_BYTES_MAX, &bytes, e);
     if (rv == ERR_CORRUPT)
@@ -87,26 +87,26 @@ int locals_load(struct runner *r, struct err *e)
     LocalNetworks *file = local_networks__unpack(NULL, bytes.len, bytes.data);
     for (size_t i = 0; file != NULL && i < file->n_networks; i++)
         if (makes_sense(file->networks[i]))
-            append(&r->locals, message_copy(&file->networks[i]->base));
-    if (file == NULL || file->n_networks != r->locals.n) {
+            append(&set->locals, message_copy(&file->networks[i]->base));
+    if (file == NULL || file->n_networks != set->locals.n) {
         log_error("%s makes no sense -> networks of this host are missing: make them again", path);
         checksum_keep_damaged(AT_FDCWD, path);
     }
-    r->locals.n_made = r->locals.n;
+    set->locals.n_made = set->locals.n;
     message_wipe_free(file);
     return 0;
 }
 
-void locals_done(struct runner *r)
+void locals_done(struct standalones *set)
 {
-    while (r->locals.n > 0)
-        drop(&r->locals, r->locals.n - 1);
-    free(r->locals.all);
+    while (set->locals.n > 0)
+        drop(&set->locals, set->locals.n - 1);
+    free(set->locals.all);
 }
 
 struct writing {
     uv_work_t work;
-    struct runner *runner;
+    struct standalones *set;
     char *path;
     struct buf bytes;
     size_t n_new;    /* networks that are made by it */
@@ -115,7 +115,7 @@ struct writing {
     struct err e;
 };
 
-static void save(struct runner *r);
+static void save(struct standalones *set);
 
 static void write_file(uv_work_t *work)
 {
@@ -127,16 +127,16 @@ static void write_file(uv_work_t *work)
 static void on_written(uv_work_t *work, int status)
 {
     CLEANUP(freep) struct writing *w = CONTAINER_OF(work, struct writing, work);
-    struct runner *r = w->runner;
-    struct locals *l = &r->locals;
+    struct standalones *set = w->set;
+    struct locals *l = &set->locals;
     (void)status; /* nobody cancels it */
     for (size_t i = 0; i < w->n_new; i++) {
         if (w->rv < 0) {
             drop(l, l->n_made);
             continue;
         }
-        local_place_publish(r, l->all[l->n_made]);
-        tell(r, l->all[l->n_made++], "create");
+        local_table_publish(set->runner, l->all[l->n_made]);
+        tell(set, l->all[l->n_made++], "create");
     }
     LIST_FOR_EACH(waiter, &l->waiters, struct waiter, link)
         if (waiter->number == w->number)
@@ -144,15 +144,15 @@ static void on_written(uv_work_t *work, int status)
     waiters_release(&l->waiters);
     l->is_saving = false;
     if (l->is_dirty)
-        save(r);
+        save(set);
     buf_done(&w->bytes);
     free(w->path);
-    runner_work_done(r);
+    runner_work_done(set->runner);
 }
 
-static void save(struct runner *r)
+static void save(struct standalones *set)
 {
-    struct locals *l = &r->locals;
+    struct locals *l = &set->locals;
     l->is_dirty = l->is_saving;
     if (l->is_saving)
         return;
@@ -161,20 +161,20 @@ static void save(struct runner *r)
     file.n_networks = l->n;
     struct writing *w = xcalloc(1, sizeof(*w));
     *w = (struct writing){
-        .runner = r, .path = path_of(r), .n_new = l->n - l->n_made, .number = ++l->n_writes};
+        .set = set, .path = path_of(set), .n_new = l->n - l->n_made, .number = ++l->n_writes};
     w->bytes.len = local_networks__pack(
         &file, buf_reserve(&w->bytes, local_networks__get_packed_size(&file) + 1));
     l->is_saving = true;
-    r->n_working++;
-    int rv = uv_queue_work(loop_uv(r->loop), &w->work, write_file, on_written);
+    set->runner->n_working++;
+    int rv = uv_queue_work(loop_uv(set->runner->loop), &w->work, write_file, on_written);
     assert(rv == 0);
 }
 
-int local_networks_await(struct runner *r, struct waiter *w)
+int local_networks_await(struct standalones *set, struct waiter *w)
 {
-    waiter_add(&r->locals.waiters, w, r->loop, UNTIL_ANSWERED);
-    w->number = r->locals.n_writes + 1;
-    save(r);
+    waiter_add(&set->locals.waiters, w, set->runner->loop, UNTIL_ANSWERED);
+    w->number = set->locals.n_writes + 1;
+    save(set);
     return 0;
 }
 
@@ -182,22 +182,22 @@ int local_networks_await(struct runner *r, struct waiter *w)
 
 /* A worker has nobody to ask for the swarm's names. Who is on one by this name would find itself on
  * the new network after its next start. */
-static bool is_name_in_use(struct runner *r, const char *name)
+static bool is_name_in_use(struct standalones *set, const char *name)
 {
-    LIST_FOR_EACH(u, &r->units, struct unit, link) {
-        for (size_t i = 0; i < u->n_networks; i++)
-            if (strcmp(u->networks[i].name, name) == 0)
+    LIST_FOR_EACH(c, &set->runner->containers, struct container, link) {
+        for (size_t i = 0; i < c->net.n_networks; i++)
+            if (strcmp(c->net.networks[i].name, name) == 0)
                 return true;
-        const Place *p = u->standalone != NULL ? place_on(u->standalone->o, name) : NULL;
+        const Place *p = standalone_of(c) != NULL ? place_on(standalone_of(c)->o, name) : NULL;
         if (p != NULL && p->number != 0)
             return true;
     }
     return false;
 }
 
-static int complete(struct runner *r, LocalNetwork *n, struct err *e)
+static int complete(struct standalones *set, LocalNetwork *n, struct err *e)
 {
-    const struct locals *l = &r->locals;
+    const struct locals *l = &set->locals;
     CLEANUP(freep) struct local_address *own = NULL;
     size_t n_own = 0;
     if (l->n >= LOCAL_NETWORKS_MAX)
@@ -206,7 +206,7 @@ static int complete(struct runner *r, LocalNetwork *n, struct err *e)
     for (size_t i = 0; i < l->n; i++)
         if (strcmp(l->all[i]->name, n->name) == 0)
             return err_set(e, ERR_EXISTS, "network with name %s already exists", n->name);
-    if (is_name_in_use(r, n->name))
+    if (is_name_in_use(set, n->name))
         return err_set(e, ERR_EXISTS,
                        "network with name %s already exists: it is the swarm's, and containers of "
                        "this host are on it -> choose another name",
@@ -214,27 +214,27 @@ static int complete(struct runner *r, LocalNetwork *n, struct err *e)
     if (ip_local_addresses(&own, &n_own, e) < 0)
         return e->code;
     const struct local_ground ground = {l->all, l->n, own, n_own};
-    field_set(&n->id, id_text(id_new(r->loop)).s);
-    n->created_ns = loop_wall_ns(r->loop);
+    field_set(&n->id, id_text(id_new(set->runner->loop)).s);
+    n->created_ns = loop_wall_ns(set->runner->loop);
     return local_subnet_complete(n->network, &ground, e);
 }
 
-int local_network_create(struct runner *r, LocalNetwork *asked, struct shown_id *ret_id,
+int local_network_create(struct standalones *set, LocalNetwork *asked, struct shown_id *ret_id,
                          struct waiter *w, struct err *e)
 {
-    if (complete(r, asked, e) < 0) {
+    if (complete(set, asked, e) < 0) {
         message_wipe_free(asked);
         return e->code;
     }
     *ret_id = local_id_shown(asked->id);
-    append(&r->locals, asked);
-    return local_networks_await(r, w);
+    append(&set->locals, asked);
+    return local_networks_await(set, w);
 }
 
-int local_network_remove(struct runner *r, const LocalNetwork *n, struct err *e)
+int local_network_remove(struct standalones *set, const LocalNetwork *n, struct err *e)
 {
-    struct locals *l = &r->locals;
-    const char *user = local_network_user(r, n);
+    struct locals *l = &set->locals;
+    const char *user = local_network_user(set, n);
     size_t i = 0;
     if (user != NULL)
         return err_set(e, ERR_DENIED,
@@ -243,8 +243,8 @@ int local_network_remove(struct runner *r, const LocalNetwork *n, struct err *e)
                        n->name, local_id_shown(n->id).s, user);
     while (l->all[i] != n)
         i++;
-    local_place_withdraw(r, n);
-    tell(r, n, "destroy");
+    local_table_withdraw(set->runner, n);
+    tell(set, n, "destroy");
     drop(l, i);
     l->n_made--;
     return 0;

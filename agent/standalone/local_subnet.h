@@ -1,7 +1,7 @@
 /* local_subnet.h - the addresses of a network of this host: which it gets, and which a container
  * gets of them. Pure. */
-#ifndef AGENT_EXECUTOR_LOCAL_SUBNET_H
-#define AGENT_EXECUTOR_LOCAL_SUBNET_H
+#ifndef AGENT_STANDALONE_LOCAL_SUBNET_H
+#define AGENT_STANDALONE_LOCAL_SUBNET_H
 
 #include "agent/network/overlay/table/numbers.h"
 #include "common/ip.h"

@@ -1,23 +1,9 @@
-/* places.c - a standalone container's addresses on its networks, and the spec that its unit sees:
- * with those networks by their ids, as a task's. */
+/* places.c - a standalone container's addresses on its networks, and the spec that its container
+ * sees: with those networks by their ids, as a task's. */
 #include "agent/standalone/standalone.h"
 #include "common/mem.h"
 #include "proto/message.h"
 #include "proto/spec/spec_json.h"
-
-bool places_make_sense(const Standalone *o)
-{
-    uint64_t slots = 0;
-    struct id id;
-    for (size_t i = 0; i < o->n_places; i++) {
-        const Place *p = o->places[i];
-        if (p->slot == 0 || p->slot > TASK_NETWORKS_MAX || (slots >> p->slot & 1) != 0 ||
-            (p->address != 0 && !id_parse(p->network_id, &id)))
-            return false;
-        slots |= UINT64_C(1) << p->slot;
-    }
-    return true;
-}
 
 bool places_are_for(const char *target)
 {
@@ -89,7 +75,7 @@ void place_free(struct standalone *s, Place *p)
 void attachment_place(struct standalone *s)
 {
     const Standalone *o = s->o;
-    struct record *record = &s->unit->record;
+    struct record *record = &s->container->record;
     size_t n = 0;
     record->addresses =
         xreallocarray(record->addresses, o->spec->n_networks + 1, sizeof(*record->addresses));
@@ -101,7 +87,7 @@ void attachment_place(struct standalone *s)
             continue;
         if (p != NULL) {
             on.target = p->network_id;
-            s->unit->slots[record->n_addresses] = (uint8_t)p->slot;
+            s->container->net.slots[record->n_addresses] = (uint8_t)p->slot;
             record->addresses[record->n_addresses++] = p->address;
         }
         s->places[n] = on;

@@ -1,7 +1,7 @@
 /* restart_policy.h - whether a standalone container is started again, and when. Docker's rules.
  * Pure. */
-#ifndef AGENT_EXECUTOR_RESTART_POLICY_H
-#define AGENT_EXECUTOR_RESTART_POLICY_H
+#ifndef AGENT_STANDALONE_RESTART_POLICY_H
+#define AGENT_STANDALONE_RESTART_POLICY_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -7,7 +7,7 @@
  *
  *     mend         NEW ─► NAMING ─► MENDING       swarmd may have been killed between any two
  *
- * Its turn is between two runs or within one, and the container's own story waits meanwhile. One
+ * Its turn is between two runs or within one, and the container is held meanwhile. One
  * that does not run is given its address and gives it back: so it hears now, and not at its next
  * start, of a network that is not there or not for it.
  *
@@ -44,7 +44,7 @@ static struct rewiring *first(const struct standalone *s)
 
 static bool runs(const struct standalone *s)
 {
-    return s->stage == STAGE_RUNNING && s->unit->phase == UNIT_RUNNING;
+    return container_is_running(s->container);
 }
 
 static void rewiring_free(struct rewiring *r)
@@ -63,7 +63,7 @@ void rewire_free_all(struct standalone *s)
 int rewire_add(struct standalone *s, enum rewire what, NetworkAttachment *which, struct waiter *w,
                struct err *e)
 {
-    struct unit *u = s->unit;
+    struct container *c = s->container;
     size_t n = 0;
     LIST_FOR_EACH(r, &s->rewirings, struct rewiring, link)
         n++;
@@ -73,9 +73,9 @@ int rewire_add(struct standalone *s, enum rewire what, NetworkAttachment *which,
                        s->o->name);
     }
     struct rewiring *r = xcalloc(1, sizeof(*r));
-    *r = (struct rewiring){.what = what, .which = which, .number = ++u->n_relays};
+    *r = (struct rewiring){.what = what, .which = which, .number = ++c->n_relays};
     list_add_tail(&s->rewirings, &r->link);
-    waiter_add(&u->waiters, w, u->runner->loop, UNTIL_ANSWERED);
+    waiter_add(&c->waiters, w, c->runner->loop, UNTIL_ANSWERED);
     w->number = r->number;
     standalone_advance(s);
     return 0;
@@ -94,16 +94,16 @@ void rewire_mend(struct standalone *s)
 static size_t index_of(const struct standalone *s, const char *ref)
 {
     const TaskSpec *t = s->o->spec;
-    const struct unit *u = s->unit;
+    const struct container *c = s->container;
     for (size_t i = 0; i < t->n_networks; i++)
         if (strcmp(t->networks[i]->target, ref) == 0)
             return i;
-    const LocalNetwork *local = local_network_find(u->runner, ref);
+    const LocalNetwork *local = local_network_find(s->set, ref);
     for (size_t i = 0; local != NULL && i < t->n_networks; i++)
-        if (local_network_find(u->runner, t->networks[i]->target) == local)
+        if (local_network_find(s->set, t->networks[i]->target) == local)
             return i;
-    for (size_t i = 0; i < u->n_networks; i++)
-        ref = strcmp(u->networks[i].name, ref) == 0 ? u->networks[i].id.s : ref;
+    for (size_t i = 0; i < c->net.n_networks; i++)
+        ref = strcmp(c->net.networks[i].name, ref) == 0 ? c->net.networks[i].id.s : ref;
     for (size_t i = 0; i < t->n_networks && strlen(ref) >= PLACE_SHORT_ID_CHARS; i++) {
         const Place *p = place_on(s->o, t->networks[i]->target);
         if (p != NULL && strncmp(p->network_id, ref, strlen(ref)) == 0)
@@ -133,14 +133,15 @@ void rewire_take_in(struct standalone *s)
              o->rewiring);
     Place *p = place_on(o, o->rewiring);
     if (p != NULL) {
-        o->keeps_resolver |= p->address != 0 && s->stage == STAGE_RUNNING;
+        s->container->net.keeps_resolver |=
+            p->address != 0 && s->container->life.state == LIFE_RUNNING;
         place_free(s, p); /* what the kernel has of it is swept */
     }
     for (size_t i = o->spec->n_networks; i-- > 0;)
         if (strcmp(o->spec->networks[i]->target, o->rewiring) == 0)
             remove_at(s, i);
     field_set(&o->rewiring, "");
-    s->is_dirty |= s->stage == STAGE_IDLE; /* else the file says the same, until its next change */
+    s->is_dirty |= standalone_is_idle(s); /* else the file says the same, until its next change */
 }
 
 static int add_to_spec(struct standalone *s, const NetworkAttachment *to, struct err *e)
@@ -184,20 +185,13 @@ void rewire_abort(struct standalone *s, const struct err *why)
     if (r->step == ASKING)
         attachment_cancel(s);
     else
-        disconnect_overlay(s->unit);
+        disconnect_overlay(s->container);
 }
 
-static void on_step(struct unit *u, int rv, const struct err *e)
+static void on_parted(struct container *c)
 {
-    struct err failure = rv < 0 ? *e : (struct err){0};
-    failure.code = rv;
-    standalone_step_done(u->standalone, rv < 0 ? &failure : NULL);
-}
-
-static void on_parted(struct unit *u)
-{
-    if (!unit_is_dead(u))
-        standalone_step_done(u->standalone, NULL);
+    if (!container_is_dead(c))
+        standalone_step_done(standalone_of(c), NULL);
 }
 
 /* ---------------------------------------------------------------- the story */
@@ -209,21 +203,22 @@ static void tell_bridge(struct standalone *s, const struct rewiring *r)
                                        .action =
                                            r->what == REWIRE_CONNECT ? "connect" : "disconnect",
                                        .name = "bridge",
-                                       .container_id = s->unit->id};
+                                       .container_id = s->container->id};
     if (r->failure.code == 0 && runs(s) && strcmp(r->which->target, "bridge") == 0)
-        runner_tell(s->unit->runner, &event);
+        runner_tell(s->container->runner, &event);
 }
 
 static void finish(struct standalone *s, struct rewiring *r)
 {
     tell_bridge(s, r);
-    LIST_FOR_EACH(w, &s->unit->waiters, struct waiter, link)
+    LIST_FOR_EACH(w, &s->container->waiters, struct waiter, link)
         if (w->number == r->number)
             waiter_settle(w, 0, r->failure.code != 0 ? &r->failure : NULL);
     field_set(&s->o->rewiring, "");
     if (r->step != NEW)
         standalone_save(s);
     rewiring_free(r);
+    container_release(s->container);
 }
 
 /* Sets r->network. False: it has no address there. */
@@ -236,10 +231,11 @@ static bool find_network(const struct standalone *s, struct rewiring *r)
 static void part(struct standalone *s, struct rewiring *r)
 {
     r->step = PARTING;
-    s->busy = s->stage == STAGE_RUNNING && (find_network(s, r) || !id_is_none(r->network));
+    s->busy =
+        s->container->life.state == LIFE_RUNNING && (find_network(s, r) || !id_is_none(r->network));
     if (s->busy) {
-        s->o->keeps_resolver = s->unit->on_overlay;
-        disconnect_network(s->unit, r->network, on_parted);
+        s->container->net.keeps_resolver = s->container->net.on_overlay;
+        disconnect_network(s->container, r->network, on_parted);
     }
     remove_at(s, index_of(s, r->which->target));
 }
@@ -248,7 +244,7 @@ static void mend_way_out(struct standalone *s, struct rewiring *r, enum step ste
 {
     r->step = step;
     s->busy = runs(s);
-    if (s->busy && connect_way_out(s->unit, on_step))
+    if (s->busy && connect_way_out(s->container, standalone_on_step))
         s->busy = false;
 }
 
@@ -280,7 +276,7 @@ static int begin(struct standalone *s, struct rewiring *r, struct err *e)
                        s->o->id, target);
     field_set(&r->which->target, t->networks[i]->target);
     field_set(&s->o->rewiring, r->which->target);
-    s->o->keeps_way_out = false;
+    s->container->net.keeps_way_out = false;
     part(s, r);
     return 0;
 }
@@ -290,7 +286,7 @@ static void join(struct standalone *s, struct rewiring *r)
     r->step = JOINING;
     s->busy = runs(s) && find_network(s, r);
     if (s->busy)
-        connect_network(s->unit, r->network, on_step);
+        connect_network(s->container, r->network, standalone_on_step);
 }
 
 static void release(struct standalone *s, struct rewiring *r)
@@ -304,15 +300,16 @@ static void release(struct standalone *s, struct rewiring *r)
 static void mend_names(struct standalone *s, struct rewiring *r)
 {
     r->step = NAMING;
-    s->busy = runs(s) && s->unit->was_nameless && s->unit->n_networks > 0;
+    s->busy = runs(s) && s->container->net.was_nameless && s->container->net.n_networks > 0;
     if (s->busy)
-        connect_resolver(s->unit, on_step);
+        connect_resolver(s->container, standalone_on_step);
 }
 
 static void take_step(struct standalone *s, struct rewiring *r)
 {
     switch (r->step) {
     case NEW:
+        container_hold(s->container);
         if (r->what == REWIRE_MEND)
             mend_names(s, r);
         else if (begin(s, r, &r->failure) < 0)
@@ -325,7 +322,7 @@ static void take_step(struct standalone *s, struct rewiring *r)
         mend_way_out(s, r, WAY_OUT);
         return;
     case WAY_OUT:
-        if (s->stage == STAGE_IDLE) {
+        if (standalone_is_idle(s)) {
             release(s, r);
         } else if (runs(s) && places_are_for(r->which->target) && !find_network(s, r)) {
             err_set(&r->failure, ERR_UNAVAILABLE,
@@ -353,6 +350,7 @@ static void take_step(struct standalone *s, struct rewiring *r)
         if (r->failure.code != 0)
             log_warn("container %.12s: %s -> restart it", s->o->id, r->failure.msg);
         rewiring_free(r);
+        container_release(s->container);
         return;
     }
 }
@@ -361,7 +359,7 @@ bool rewire_advance(struct standalone *s)
 {
     struct rewiring *r = first(s);
     if (r == NULL ||
-        (r->step == NEW && s->stage != STAGE_IDLE && (!runs(s) || s->unit->is_taking_in)))
+        (r->step == NEW && !standalone_is_idle(s) && (!runs(s) || s->container->net.is_taking_in)))
         return false;
     if (r->step == ASKING && s->is_saving)
         return true; /* the next swarmd must know of the address */

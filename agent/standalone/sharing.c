@@ -7,15 +7,15 @@
 #define HOSTNAME_CHARS 12 /* of its id, where a container has no other */
 
 /* The other's error is not this container's 404: clients would pull the image for it. */
-static const struct unit *find_other(struct runner *r, const char *ref, const char *flag,
-                                     struct err *e)
+static const struct container *find_other(struct runner *r, const char *ref, const char *flag,
+                                          struct err *e)
 {
-    const struct unit *u = unit_by_ref(r, ref, e);
-    if (u == NULL) {
+    const struct container *c = container_by_ref(r, ref, e);
+    if (c == NULL) {
         e->code = ERR_INVALID;
         err_wrap(e, "%s", flag);
     }
-    return u;
+    return c;
 }
 
 /* ---------------------------------------------------------------- mounts */
@@ -45,7 +45,7 @@ static int borrow_all(struct runner *r, ContainerSpec *c, size_t n_own, const ch
     const char *mode = from + strlen(ref);
     if (mode[0] != '\0' && strcmp(mode, ":ro") != 0 && strcmp(mode, ":rw") != 0)
         return err_set(e, ERR_INVALID, "--volumes-from: invalid mode: %.100s", mode + 1);
-    const struct unit *other = find_other(r, ref, "--volumes-from", e);
+    const struct container *other = find_other(r, ref, "--volumes-from", e);
     if (other == NULL)
         return e->code;
     const ContainerSpec *theirs = other->record.spec->spec->container;
@@ -66,13 +66,13 @@ static const char *beside_id(const Standalone *o)
 
 static int resolve_network(struct runner *r, Standalone *o, struct err *e)
 {
-    const struct unit *other = find_other(r, o->network_of, "--network", e);
+    const struct container *other = find_other(r, o->network_of, "--network", e);
     if (other == NULL)
         return e->code;
-    if (other->standalone != NULL && other->standalone->o->network_of[0] != '\0')
+    if (standalone_of(other) != NULL && standalone_of(other)->o->network_of[0] != '\0')
         return err_set(e, ERR_INVALID,
                        "container %s is on the network of container %.12s: name that one",
-                       other->record.name, other->standalone->o->network_of);
+                       other->record.name, standalone_of(other)->o->network_of);
     const char *name = other->record.spec->spec->container->hostname;
     CLEANUP(freep)
     char *hostname = name[0] != '\0' ? xstrdup(name) : xstrndup(other->id, HOSTNAME_CHARS);
@@ -86,7 +86,7 @@ static int resolve_network(struct runner *r, Standalone *o, struct err *e)
 
 static int resolve_pids(struct runner *r, Standalone *o, struct err *e)
 {
-    const struct unit *other = find_other(r, o->pids_of, "--pid", e);
+    const struct container *other = find_other(r, o->pids_of, "--pid", e);
     if (other == NULL)
         return e->code;
     field_set(&o->pids_of, other->id);
@@ -114,7 +114,7 @@ int sharing_resolve(struct runner *r, Standalone *o, struct err *e)
 static pid_t pid_of(const struct standalone *s, const char *id)
 {
     struct container_info info;
-    bool runs = runtime_inspect(s->unit->runner->runtime, id, &info, NULL) == 0 &&
+    bool runs = runtime_inspect(s->container->runner->runtime, id, &info, NULL) == 0 &&
                 info.state == CONTAINER_RUNNING;
     return runs ? info.pid : 0;
 }
@@ -138,7 +138,7 @@ int sharing_check(const struct standalone *s, struct err *e)
     const char *id = beside_id(s->o);
     if (id == NULL || pid_of(s, id) != 0)
         return 0;
-    const struct unit *other = unit_by_ref(s->unit->runner, id, NULL);
+    const struct container *other = container_by_ref(s->container->runner, id, NULL);
     return other != NULL ? err_set(e, ERR_EXISTS,
                                    "cannot join the namespaces of container %s: it is not running",
                                    other->record.name)

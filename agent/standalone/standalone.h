@@ -1,35 +1,40 @@
-/* standalone.h - the life of a container that a person has made: what standalone*.c, attachment.c
- * and commands.c share. It drives a unit as a task would, and keeps it over many runs.
+/* standalone.h - a container that a person has made, as the files of this folder share it.
  *
- *     NEW ─► IDLE ─► ADDRESSING ─► MOUNTING ─► MAKING ─► CONNECTING ─► STARTING ─► RUNNING
- *            │ ▲         └────────────┴──────────┴───────────┴────────────┴─► ENDING ◄─┘
- *            │ └─────────────────────── RELEASING ◄──────── CLEARING ◄──────────┘
- *            └─► REMOVING
- *
- * Commands only say what is wanted, and add a waiter; standalone_advance() gets there. */
-#ifndef AGENT_EXECUTOR_STANDALONE_H
-#define AGENT_EXECUTOR_STANDALONE_H
+ * Its state is that of its container (agent/container/lifecycle.h), which it keeps over many runs.
+ * Commands only say what is wanted, and add a waiter; supervisor.c gets there. */
+#ifndef AGENT_STANDALONE_STANDALONE_H
+#define AGENT_STANDALONE_STANDALONE_H
 
-#include "agent/container/container.h"
+#include "agent/container/lifecycle.h"
+#include "agent/container/waiter.h"
+#include "agent/standalone/leader_calls.h"
+#include "agent/task/answers.h"
 #include "proto/network/network_address.h"
 #include "proto/standalone.pb-c.h"
 
-#define PLACE_SHORT_ID_CHARS 12           /* of a network or a container, as people see it */
+#define PLACE_SHORT_ID_CHARS 12 /* of a network or a container, as people see it */
+#define LOCAL_ALIASES_MAX    64 /* of a container on one network, as on those of the swarm */
 #define STANDALONE_NOTE      "standalone" /* what the runtime keeps; all else is in our own file */
 
-enum stage {
-    STAGE_NEW,        /* its volumes are made, its file written: nobody sees it yet */
-    STAGE_IDLE,       /* no process; if it is wanted, until `delay` is over */
-    STAGE_ADDRESSING, /* the leader is asked for its place on networks of the swarm */
-    STAGE_MOUNTING,
-    STAGE_MAKING,
-    STAGE_CONNECTING,
-    STAGE_STARTING,
-    STAGE_RUNNING,
-    STAGE_ENDING,    /* until nothing of this run lives */
-    STAGE_CLEARING,  /* off its networks */
-    STAGE_RELEASING, /* the leader takes the addresses back */
-    STAGE_REMOVING,
+/* local_networks.c */
+struct locals {
+    LocalNetwork **all; /* oldest first */
+    size_t n, n_made;   /* those behind `n_made` are not on disk yet: nobody sees them */
+    struct list waiters;
+    uint64_t n_writes;
+    bool is_saving, is_dirty;
+};
+
+struct standalones {
+    struct runner *runner;
+    struct runner_owner owner;
+    size_t count;
+    bool is_resumed;     /* all that was there is adopted: they may move */
+    bool holds_restarts; /* the host is shutting down: shutdown.h */
+    struct executor attachments;
+    struct answers answers;
+    struct leader_calls leader_calls;
+    struct locals locals;
 };
 
 /* The task of a Place's attachment. */
@@ -41,15 +46,15 @@ struct claim {
 };
 
 struct standalone {
-    struct unit *unit; /* which owns us */
-    Standalone *o;     /* as on disk, or about to be */
-    enum stage stage;
-    bool busy;          /* a step is on its way, and brings us back */
-    struct defer kick;  /* of standalone_advance() */
-    struct err failure; /* why this run does not begin; code 0: nothing against it */
-    int64_t began_ns;   /* when it set out for this run */
+    struct container *container; /* which frees us */
+    struct standalones *set;     /* valid unless the container is dead */
+    Standalone *o;               /* as on disk, or about to be */
+    struct defer kick;           /* of standalone_advance() */
+    bool busy;                   /* a step of our own is on its way, and brings us back */
+    struct err failure;          /* of that step, until the supervisor has dealt with it */
+    int64_t began_ns;            /* when it set out for this run */
+    bool is_releasing;           /* a run is over, and the leader may have to be told */
 
-    bool was_made;   /* somebody was told that it is there */
     bool by_command; /* the next or present start is a person's, not the policy's */
     bool is_restart; /* and that person has said `restart` */
     bool must_remove;
@@ -60,7 +65,7 @@ struct standalone {
     size_t n_joiners;
     uint16_t rows, cols; /* of its terminal; 0: not said */
 
-    /* unit->record.spec: o->spec, with the networks that it has a place on, by their ids */
+    /* container->record.spec: o->spec, with the networks that it has a place on, by their ids */
     AssignedSpec assigned;
     TaskSpec placed;
     NetworkAttachment places[TASK_NETWORKS_MAX], *place_list[TASK_NETWORKS_MAX];
@@ -81,19 +86,15 @@ struct standalone {
 };
 
 /* standalone.c */
-/* A unit for `o`, which is taken; IDLE. */
-struct standalone *standalone_new(struct runner *r, Standalone *o);
-void standalone_free(struct standalone *s); /* with its unit */
-void standalone_stop_timers(struct standalone *s);
-void standalone_begin(struct standalone *s);   /* of one that was asked for just now */
-void standalone_advance(struct standalone *s); /* soon, from the loop */
-/* The step on its way is over; `failure` (NULL: none) ends the run before it begins. */
+struct standalone *standalone_of(const struct container *c); /* NULL: it is a task's */
+void standalone_advance(struct standalone *s); /* the supervisor looks at it soon, from the loop */
+/* The step on its way is over. `failure` (NULL: none) ends what it was part of: the making of the
+ * container, a change of its networks, or a run. */
 void standalone_step_done(struct standalone *s, const struct err *failure);
-/* A run that has not begun yet shall not. */
-void standalone_abort(struct standalone *s, const struct err *why);
-void standalone_on_exit(struct standalone *s);
-void standalone_found(struct standalone *s, const struct container_info *info); /* at the start */
-void standalone_resume(struct standalone *s);                                   /* and then */
+container_cb standalone_on_step; /* the same */
+void standalone_stop_timers(struct standalone *s);
+/* Between two runs, with nothing left to do about the last one. */
+bool standalone_is_idle(const struct standalone *s);
 /* It runs, or is about to again. */
 bool standalone_is_active(const struct standalone *s);
 
@@ -103,13 +104,14 @@ void standalone_join_all(struct standalone *s); /* to the container that is abou
 void standalone_drop_joiners(struct standalone *s);
 
 /* standalone_file.c: <data_root>/standalone/<id>, one packed Standalone each */
-/* Makes a unit of each. Blocks: at the start. For a file that makes no sense there is one that can
- * only be removed. */
-int standalone_load_all(struct runner *r, struct err *e);
+/* Hands each to `take`, oldest first. Blocks: at the start. For a file that makes no sense there is
+ * one that can only be removed. */
+int standalone_load_all(struct standalones *set,
+                        void (*take)(struct standalones *set, Standalone *o), struct err *e);
 /* `o` has changed; standalone_advance() comes when that is on disk, or has failed to. */
 void standalone_save(struct standalone *s);
 void standalone_on_save_again(struct timer *t);
-void standalone_delete_file(struct standalone *s); /* a step */
+void standalone_delete_file(struct container *c, container_cb *done); /* container_ops.erase */
 
 /* standalone_name.c */
 /* ERR_INVALID, or ERR_EXISTS if another container has it. Without the API's leading slash. */
@@ -125,8 +127,7 @@ void sharing_launch(const struct standalone *s, struct container_spec *spec);
 /* ERR_EXISTS unless the container that it joins runs, if there is one. */
 int sharing_check(const struct standalone *s, struct err *e);
 
-/* places.c: o->places, and what its unit sees of them */
-bool places_make_sense(const Standalone *o);
+/* places.c: o->places, and what its container sees of them */
 bool places_are_for(const char *target);                  /* it is not bridge, host or none */
 Place *place_on(const Standalone *o, const char *target); /* or NULL */
 /* The first of its networks on which it has no address yet; NULL: none. */
@@ -136,21 +137,25 @@ Place *place_new(struct standalone *s, const char *target, struct err *e);
 /* Saves. ERR_DENIED: it is on that network already, under another of its names. */
 int place_set(struct standalone *s, Place *p, struct id network, uint32_t address, struct err *e);
 void place_free(struct standalone *s, Place *p);
-void attachment_place(struct standalone *s); /* unit->record, after `o` has changed */
+void attachment_place(struct standalone *s); /* container->record, after `o` has changed */
 
 /* local_networks.c */
-int locals_load(struct runner *r, struct err *e); /* blocks: at the start */
-void locals_done(struct runner *r);
+int locals_load(struct standalones *set, struct err *e); /* blocks: at the start */
+void locals_done(struct standalones *set);
 
 /* local_place.c: its places on networks of this host (local_networks.h), which have no `number` */
 int local_place_take(struct standalone *s, Place *p, const LocalNetwork *n,
                      const NetworkAttachment *to, struct err *e);
 void local_place_release(struct standalone *s, Place *p);
 void local_place_renamed(struct standalone *s);
-void local_place_take_in(struct runner *r); /* at the start, once it is known who runs */
-/* The overlay hears of the network and who is on it; that it is gone. */
-void local_place_publish(struct runner *r, const LocalNetwork *n);
-void local_place_withdraw(struct runner *r, const LocalNetwork *n);
+void local_place_take_in(struct standalones *set); /* at the start, once it is known who runs */
+
+/* local_table.c: the endpoint table of a network of this host */
+/* The container's place on that network; NULL: none. */
+const Place *local_table_place(const struct container *c, const LocalNetwork *n);
+/* The overlay receives the network and who is on it; that it is gone. */
+void local_table_publish(struct runner *r, const LocalNetwork *n);
+void local_table_withdraw(struct runner *r, const LocalNetwork *n);
 
 /* rewire.c: `network connect` and `disconnect`, one after the other, between runs or within one */
 /* Takes `which`. The waiter is answered. ERR_LIMIT: too many wait. */

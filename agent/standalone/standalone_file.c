@@ -24,6 +24,20 @@ static char *dir_of(const struct runner *r)
 
 /* ---------------------------------------------------------------- reading */
 
+static bool places_make_sense(const Standalone *o)
+{
+    uint64_t slots = 0;
+    struct id id;
+    for (size_t i = 0; i < o->n_places; i++) {
+        const Place *p = o->places[i];
+        if (p->slot == 0 || p->slot > TASK_NETWORKS_MAX || (slots >> p->slot & 1) != 0 ||
+            (p->address != 0 && !id_parse(p->network_id, &id)))
+            return false;
+        slots |= UINT64_C(1) << p->slot;
+    }
+    return true;
+}
+
 static bool makes_sense(const Standalone *o, const char *id)
 {
     return o != NULL && strcmp(o->id, id) == 0 && o->spec != NULL && o->spec->container != NULL &&
@@ -82,8 +96,10 @@ static int load(const struct runner *r, int dir, const char *id, Standalone **re
     return 0;
 }
 
-int standalone_load_all(struct runner *r, struct err *e)
+int standalone_load_all(struct standalones *set,
+                        void (*take)(struct standalones *set, Standalone *o), struct err *e)
 {
+    const struct runner *r = set->runner;
     CLEANUP(freep) char *path = dir_of(r);
     CLEANUP(freep) Standalone **all = NULL;
     size_t n = 0;
@@ -93,7 +109,7 @@ int standalone_load_all(struct runner *r, struct err *e)
     if (dir == NULL)
         return errno == ENOENT ? 0 : err_errno(e, errno, "list %s", path);
     for (const struct dirent *d; rv == 0 && (d = readdir(dir)) != NULL;) {
-        if (strlen(d->d_name) != EXECUTOR_CONTAINER_ID_CHARS)
+        if (strlen(d->d_name) != CONTAINER_ID_CHARS)
             continue;
         all = xreallocarray(all, n + 1, sizeof(*all));
         rv = load(r, dirfd(dir), d->d_name, &all[n], e);
@@ -102,10 +118,8 @@ int standalone_load_all(struct runner *r, struct err *e)
     closedir(dir);
     if (n > 0)
         qsort(all, n, sizeof(*all), by_age);
-    for (size_t i = 0; i < n; i++) {
-        struct standalone *s = standalone_new(r, all[i]);
-        s->was_made = s->unit->keeps_volumes = true;
-    }
+    for (size_t i = 0; i < n; i++)
+        take(set, all[i]);
     return rv < 0 ? err_wrap(e, "%s", path) : 0;
 }
 
@@ -113,16 +127,17 @@ int standalone_load_all(struct runner *r, struct err *e)
 
 struct writing {
     uv_work_t work;
-    struct unit *unit;
+    struct container *container;
     char *dir;
-    struct buf bytes; /* none: the file goes */
+    struct buf bytes;
+    container_cb *deleted; /* NULL: the file is written */
     struct err e;
 };
 
 static void write_file(uv_work_t *work)
 {
     struct writing *w = CONTAINER_OF(work, struct writing, work);
-    CLEANUP(freep) char *path = xasprintf("%s/%s", w->dir, w->unit->id);
+    CLEANUP(freep) char *path = xasprintf("%s/%s", w->dir, w->container->id);
     if (fs_mkdirs(w->dir, 0700, &w->e) == 0 &&
         checksum_write_file(AT_FDCWD, path, CHECKSUM_PROTOBUF, w->bytes.data, w->bytes.len,
                             &w->e) == 0)
@@ -133,16 +148,16 @@ static void delete_file(uv_work_t *work)
 {
     struct writing *w = CONTAINER_OF(work, struct writing, work);
     CLEANUP(closep) int dir = open(w->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (dir >= 0 && unlinkat(dir, w->unit->id, 0) == 0)
+    if (dir >= 0 && unlinkat(dir, w->container->id, 0) == 0)
         (void)fs_sync_dir(dir, &w->e); /* `e` tells */
     else if (errno != ENOENT)
-        err_errno(&w->e, errno, "remove %s/%s", w->dir, w->unit->id);
+        err_errno(&w->e, errno, "remove %s/%s", w->dir, w->container->id);
 }
 
 static void saved(struct standalone *s, const struct err *e)
 {
     s->is_saving = false;
-    if (e->code != 0 && s->stage == STAGE_NEW) {
+    if (e->code != 0 && !s->container->life.is_listed) {
         standalone_step_done(s, e);
         return;
     }
@@ -158,23 +173,24 @@ static void saved(struct standalone *s, const struct err *e)
 static void on_written(uv_work_t *work, int status)
 {
     struct writing *w = CONTAINER_OF(work, struct writing, work);
-    struct unit *u = w->unit;
-    (void)status; /* nobody cancels it */
-    if (w->bytes.len == 0 && !unit_is_dead(u))
-        standalone_step_done(u->standalone, w->e.code != 0 ? &w->e : NULL);
-    else if (w->bytes.len > 0)
-        saved(u->standalone, &w->e); /* also while the runner closes, which waits for the next */
-    runner_work_done(u->runner);
+    struct container *c = w->container;
+    struct runner *r = c->runner; /* it stays while it has work */
+    (void)status;                 /* nobody cancels it */
+    if (w->deleted == NULL)
+        saved(standalone_of(c), &w->e); /* also while the runner closes, which waits for the next */
+    else if (!container_is_dead(c))
+        w->deleted(c, w->e.code, &w->e);
+    runner_work_done(r);
     buf_wipe(&w->bytes);
     free(w->dir);
     free(w);
-    unit_unref(u);
+    container_unref(c);
 }
 
 static void begin(struct standalone *s, struct writing *w, uv_work_cb run)
 {
-    struct runner *r = s->unit->runner;
-    w->unit = unit_ref(s->unit);
+    struct runner *r = s->container->runner;
+    w->container = container_ref(s->container);
     w->dir = dir_of(r);
     r->n_working++;
     int rv = uv_queue_work(loop_uv(r->loop), &w->work, run, on_written);
@@ -184,11 +200,13 @@ static void begin(struct standalone *s, struct writing *w, uv_work_cb run)
 void standalone_save(struct standalone *s)
 {
     s->is_dirty = s->is_saving;
-    if (s->is_saving || s->stage == STAGE_REMOVING)
+    if (s->is_saving || container_is_removing(s->container))
         return;
     struct writing *w = xcalloc(1, sizeof(*w));
-    s->o->is_halting = s->unit->stopping;
-    s->o->is_restarting = s->unit->stopping && s->by_command;
+    s->o->is_halting = s->container->stop.is_requested;
+    s->o->is_restarting = s->container->stop.is_requested && s->by_command;
+    s->o->keeps_resolver = s->container->net.keeps_resolver;
+    s->o->keeps_way_out = s->container->net.keeps_way_out;
     w->bytes.len =
         standalone__pack(s->o, buf_reserve(&w->bytes, standalone__get_packed_size(s->o)));
     s->is_saving = true;
@@ -199,12 +217,14 @@ void standalone_save(struct standalone *s)
 void standalone_on_save_again(struct timer *t)
 {
     struct standalone *s = CONTAINER_OF(t, struct standalone, save_again);
-    if (!unit_is_dead(s->unit))
+    if (!container_is_dead(s->container))
         standalone_save(s);
 }
 
-void standalone_delete_file(struct standalone *s)
+void standalone_delete_file(struct container *c, container_cb *done)
 {
-    assert(!s->is_saving);
-    begin(s, xcalloc(1, sizeof(struct writing)), delete_file);
+    struct writing *w = xcalloc(1, sizeof(*w));
+    assert(!standalone_of(c)->is_saving);
+    w->deleted = done;
+    begin(standalone_of(c), w, delete_file);
 }

@@ -8,11 +8,11 @@
 #define NAME_CHARS_MAX 128 /* with that of a network behind it, it is a name of the DNS */
 #define PLAIN_TRIES    4   /* of names without a number */
 
-static const struct unit *bearer_of(struct runner *r, const char *name)
+static const struct container *bearer_of(struct runner *r, const char *name)
 {
-    LIST_FOR_EACH(u, &r->units, struct unit, link)
-        if (strcmp(u->record.name, name) == 0)
-            return u;
+    LIST_FOR_EACH(c, &r->containers, struct container, link)
+        if (strcmp(c->record.name, name) == 0)
+            return c;
     return NULL;
 }
 
@@ -28,7 +28,7 @@ int standalone_check_name(struct runner *r, const char *name, struct err *e)
     if (n > NAME_CHARS_MAX)
         return err_set(e, ERR_INVALID, "Invalid container name: %zu characters, at most %d", n,
                        NAME_CHARS_MAX);
-    const struct unit *other = bearer_of(r, name);
+    const struct container *other = bearer_of(r, name);
     if (other == NULL)
         return 0;
     return err_set(

@@ -58,21 +58,21 @@ int standalone_keep_joiner(struct standalone *s, const struct runtime_stdio *std
 
 static void on_joined(void *arg, int rv, const struct err *e)
 {
-    struct unit *u = arg;
-    if (rv < 0 && !unit_is_dead(u))
-        log_warn("container %.12s: a client is not joined to it: %s", u->id, e->msg);
-    unit_unref(u);
+    struct container *c = arg;
+    if (rv < 0 && !container_is_dead(c))
+        log_warn("container %.12s: a client is not joined to it: %s", c->id, e->msg);
+    container_unref(c);
 }
 
 /* Its shim hears these before the word to start: nobody need wait for them. */
 void standalone_join_all(struct standalone *s)
 {
-    struct unit *u = s->unit;
+    struct container *c = s->container;
     for (size_t i = 0; i < s->n_joiners; i++)
-        runtime_attach(u->runner->runtime, u->id, &s->joiners[i], on_joined, unit_ref(u));
+        runtime_attach(c->runner->runtime, c->id, &s->joiners[i], on_joined, container_ref(c));
     standalone_drop_joiners(s);
     if (s->rows != 0)
-        runtime_resize(u->runner->runtime, u->id, s->rows, s->cols, on_joined, unit_ref(u));
+        runtime_resize(c->runner->runtime, c->id, s->rows, s->cols, on_joined, container_ref(c));
 }
 
 void standalone_drop_joiners(struct standalone *s)

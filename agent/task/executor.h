@@ -105,8 +105,8 @@ struct executor {
     executor_step *adopt;
     /* All tasks that there are have been named: what none of them has asked for goes. */
     void (*sweep)(struct executor *x);
-    /* The verbs for a task that is an Attachment (proto/objects.proto); they get this executor. */
-    const struct executor *for_attachments;
+    /* The verbs for a task that is an Attachment (proto/objects.proto). */
+    struct executor *for_attachments;
 };
 
 #endif

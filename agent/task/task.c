@@ -199,7 +199,7 @@ static void on_adopted(struct executor_req *req, int rv, const struct err *e);
 static void on_end_done(struct executor_req *req, int rv, const struct err *e);
 static void on_renewed(struct executor_req *req, int rv, const struct err *e);
 
-static const struct executor *verbs_of(const struct task *t)
+static struct executor *verbs_of(const struct task *t)
 {
     return t->identity.spec->spec->attachment != NULL ? t->executor->for_attachments : t->executor;
 }
@@ -210,7 +210,7 @@ static void begin(struct task *t, executor_step *step)
     t->step_running = true;
     t->step = (struct executor_req){
         .cb = on_step_done, .on_unhealthy = on_unhealthy, .on_paused = on_paused};
-    step(t->executor, &t->identity, &t->step);
+    step(verbs_of(t), &t->identity, &t->step);
 }
 
 static void begin_end(struct task *t, executor_step *step)
@@ -218,7 +218,7 @@ static void begin_end(struct task *t, executor_step *step)
     assert(!t->end_running);
     t->end_running = true;
     t->end = (struct executor_req){.cb = on_end_done};
-    step(t->executor, &t->identity, &t->end);
+    step(verbs_of(t), &t->identity, &t->end);
 }
 
 /* A wait far longer than the restart delay comes from a clock that was wrong, or is. */
@@ -534,7 +534,7 @@ void task_adopt(struct task *t, const TaskStatus *status)
     assert(!t->step_running);
     t->step_running = true;
     t->step = (struct executor_req){.cb = on_adopted};
-    verbs_of(t)->adopt(t->executor, &t->identity, &t->step);
+    verbs_of(t)->adopt(verbs_of(t), &t->identity, &t->step);
 }
 
 /* Which step a task goes on with, by where it was and what is left of it. NULL: it goes on by

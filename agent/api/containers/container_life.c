@@ -82,7 +82,7 @@ void api_container_create(struct api *a, struct http_request *r, const char *nam
     int rv = read_new(a, body, param(r, "platform"), &o, json_object_get(c->body, "Warnings"), &e);
     if (rv == 0) {
         field_set(&o->name, name_param(r));
-        rv = command_create(a->runner, o, id, &c->waiter, &e);
+        rv = command_create(a->standalones, o, id, &c->waiter, &e);
         json_object_set_new(c->body, "Id", json_string(id));
     }
     call_begun(c, rv, &e);
@@ -113,7 +113,7 @@ void api_container_start(struct api *a, struct http_request *r, const char *name
     struct err e;
     struct call *c = call_new(a, r, 204);
     c->answer = answer_start;
-    call_begun(c, command_start(a->runner, name, &c->waiter, &e), &e);
+    call_begun(c, command_start(a->standalones, name, &c->waiter, &e), &e);
 }
 
 /* ---- stop, restart, kill ---- */
@@ -144,7 +144,7 @@ void api_container_stop(struct api *a, struct http_request *r, const char *name)
     struct err e;
     struct call *c = call_new(a, r, 204);
     int rv = read_halt(r, &how, &e);
-    call_begun(c, rv < 0 ? rv : command_stop(a->runner, name, how, &c->waiter, &e), &e);
+    call_begun(c, rv < 0 ? rv : command_stop(a->standalones, name, how, &c->waiter, &e), &e);
 }
 
 void api_container_restart(struct api *a, struct http_request *r, const char *name)
@@ -154,7 +154,7 @@ void api_container_restart(struct api *a, struct http_request *r, const char *na
     struct call *c = call_new(a, r, 204);
     int rv = read_halt(r, &how, &e);
     c->answer = answer_start;
-    call_begun(c, rv < 0 ? rv : command_restart(a->runner, name, how, &c->waiter, &e), &e);
+    call_begun(c, rv < 0 ? rv : command_restart(a->standalones, name, how, &c->waiter, &e), &e);
 }
 
 void api_container_kill(struct api *a, struct http_request *r, const char *name)
@@ -163,7 +163,7 @@ void api_container_kill(struct api *a, struct http_request *r, const char *name)
     struct err e;
     struct call *c = call_new(a, r, 204);
     int rv = read_signal(r, &signo, &e);
-    call_begun(c, rv < 0 ? rv : command_kill(a->runner, name, signo, &c->waiter, &e), &e);
+    call_begun(c, rv < 0 ? rv : command_kill(a->standalones, name, signo, &c->waiter, &e), &e);
 }
 
 /* ---- wait ---- */
@@ -192,7 +192,7 @@ void api_container_wait(struct api *a, struct http_request *r, const char *name)
         i++;
     struct call *c = call_new(a, r, 200);
     int rv = i < ARRAY_SIZE(conditions)
-                 ? command_wait(a->runner, name, (enum wait_for)i, &c->waiter, &e)
+                 ? command_wait(a->standalones, name, (enum wait_for)i, &c->waiter, &e)
                  : err_set(&e, ERR_INVALID, "invalid condition: \"%.60s\"", condition);
     c->answer = answer_wait;
     c->has_begun = rv == 0;
@@ -212,7 +212,7 @@ void api_container_remove(struct api *a, struct http_request *r, const char *nam
     call_begun(c,
                http_param_bool(&r->query, "link", false)
                    ? err_set(&e, ERR_UNIMPLEMENTED, "links between containers are not supported")
-                   : command_remove(a->runner, name, flags, &c->waiter, &e),
+                   : command_remove(a->standalones, name, flags, &c->waiter, &e),
                &e);
 }
 
@@ -220,21 +220,21 @@ void api_container_pause(struct api *a, struct http_request *r, const char *name
 {
     struct err e;
     struct call *c = call_new(a, r, 204);
-    call_begun(c, command_pause(a->runner, name, &c->waiter, &e), &e);
+    call_begun(c, command_pause(a->standalones, name, &c->waiter, &e), &e);
 }
 
 void api_container_unpause(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
     struct call *c = call_new(a, r, 204);
-    call_begun(c, command_unpause(a->runner, name, &c->waiter, &e), &e);
+    call_begun(c, command_unpause(a->standalones, name, &c->waiter, &e), &e);
 }
 
 void api_container_rename(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
     struct call *c = call_new(a, r, 204);
-    call_begun(c, command_rename(a->runner, name, name_param(r), &c->waiter, &e), &e);
+    call_begun(c, command_rename(a->standalones, name, name_param(r), &c->waiter, &e), &e);
 }
 
 void api_container_update(struct api *a, struct http_request *r, const char *name)
@@ -252,7 +252,7 @@ void api_container_update(struct api *a, struct http_request *r, const char *nam
     if (changed != NULL)
         rv = container_request_limits(body, changed, json_object_get(c->body, "Warnings"), &e);
     if (rv == 0) /* a task's is refused there */
-        rv = command_update(a->runner, name, changed, &c->waiter, &e);
+        rv = command_update(a->standalones, name, changed, &c->waiter, &e);
     message_wipe_free(changed);
     call_begun(c, rv, &e);
 }
@@ -272,7 +272,8 @@ void api_network_connect(struct api *a, struct http_request *r, const char *name
     bool is_read = json_get_string(body, "Container", &container, &e) == 0 &&
                    json_get_object(body, "EndpointConfig", &endpoint, &e) == 0 &&
                    container_request_network(name, endpoint, &to, &e) == 0;
-    call_begun(c, is_read ? command_connect(a->runner, container, to, &c->waiter, &e) : e.code, &e);
+    call_begun(c, is_read ? command_connect(a->standalones, container, to, &c->waiter, &e) : e.code,
+               &e);
     message_wipe_free(to);
 }
 
@@ -285,6 +286,7 @@ void api_network_disconnect(struct api *a, struct http_request *r, const char *n
         return;
     struct call *c = call_new(a, r, 200);
     int rv = json_get_string(body, "Container", &container, &e);
-    call_begun(c, rv < 0 ? rv : command_disconnect(a->runner, container, network, &c->waiter, &e),
+    call_begun(c,
+               rv < 0 ? rv : command_disconnect(a->standalones, container, network, &c->waiter, &e),
                &e);
 }

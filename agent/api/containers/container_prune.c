@@ -54,7 +54,7 @@ static void advance(void *arg)
     struct err e;
     while (!p->api->closing && p->next < json_array_size(p->candidates)) {
         const json_t *id = json_array_get(json_array_get(p->candidates, p->next++), 0);
-        if (command_remove(p->api->runner, json_string_value(id), 0, &p->waiter, &e) == 0)
+        if (command_remove(p->api->standalones, json_string_value(id), 0, &p->waiter, &e) == 0)
             return;
     }
     tell_pruned(p->api, "container", p->bytes);

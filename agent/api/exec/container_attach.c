@@ -85,7 +85,8 @@ static int join(struct call *c, const struct container_view *v, struct err *e)
     if (rv == 0)
         rv = make_pipe(err && !v->tty, &c->pipes[2], &theirs.err, e);
     if (rv == 0)
-        rv = command_attach(c->api->runner, v->id, &theirs, c->log_path != NULL, &c->waiter, e);
+        rv =
+            command_attach(c->api->standalones, v->id, &theirs, c->log_path != NULL, &c->waiter, e);
     closep(&theirs.in);
     closep(&theirs.out);
     closep(&theirs.err);
@@ -121,5 +122,5 @@ void api_container_resize(struct api *a, struct http_request *r, const char *nam
     if (!api_terminal_size(r, &rows, &cols))
         return;
     struct call *c = call_new(a, r, 200);
-    call_begun(c, command_resize(a->runner, name, rows, cols, &c->waiter, &e), &e);
+    call_begun(c, command_resize(a->standalones, name, rows, cols, &c->waiter, &e), &e);
 }

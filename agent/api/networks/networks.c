@@ -26,12 +26,12 @@
 /* Those that people have made on this host; NULL: none. */
 static const LocalNetwork *made_at(const struct api *a, size_t i)
 {
-    return a->runner != NULL ? local_network_at(a->runner, i) : NULL;
+    return a->standalones != NULL ? local_network_at(a->standalones, i) : NULL;
 }
 
 static const LocalNetwork *find_made(const struct api *a, const char *ref)
 {
-    return a->runner != NULL ? local_network_find(a->runner, ref) : NULL;
+    return a->standalones != NULL ? local_network_find(a->standalones, ref) : NULL;
 }
 
 /* ---- list ---- */
@@ -83,7 +83,7 @@ static void on_swarm_networks(void *arg, const json_t *answer)
     const LocalNetwork *made;
     for (size_t i = 0; (made = made_at(c->api, i)) != NULL; i++) {
         bool is_used = filters_has(&c->filters, "dangling") &&
-                       local_network_user(c->api->runner, made) != NULL;
+                       local_network_user(c->api->standalones, made) != NULL;
         if (local_network_json_matches(made, is_used, &c->filters))
             json_array_append_new(list, local_network_json(made));
     }
@@ -208,8 +208,8 @@ void api_network_remove(struct api *a, struct http_request *r, const char *name)
     if (made != NULL) {
         struct err e;
         struct call *c = call_new(a, r, 204);
-        int rv = local_network_remove(a->runner, made, &e);
-        call_begun(c, rv < 0 ? rv : local_networks_await(a->runner, &c->waiter), &e);
+        int rv = local_network_remove(a->standalones, made, &e);
+        call_begun(c, rv < 0 ? rv : local_networks_await(a->standalones, &c->waiter), &e);
         return;
     }
     if (i == NETWORK_JSON_COUNT || (has_manager && !network_json_is_named(i, name))) {
@@ -255,7 +255,7 @@ static void on_swarm_names(void *arg, const json_t *answer)
     else if (is_among(answer, q->asked->name))
         rv = err_set(&e, ERR_EXISTS, "network with name %s already exists", q->asked->name);
     else
-        rv = local_network_create(q->api->runner, STEAL(q->asked), &id, &c->waiter, &e);
+        rv = local_network_create(q->api->standalones, STEAL(q->asked), &id, &c->waiter, &e);
     c->body = json_pack("{s:s s:s}", "Id", id.s, "Warning", buf_str(&q->warning));
     message_wipe_free(q->asked);
     buf_done(&q->warning);
@@ -364,7 +364,7 @@ static json_t *prune_here(struct api *a, const struct filters *f, int64_t until_
     const LocalNetwork *n;
     for (size_t i = 0; (n = made_at(a, i)) != NULL;) {
         CLEANUP(json_decrefp) json_t *name = json_string(n->name);
-        if (is_to_prune(n, f, until_ns) && local_network_remove(a->runner, n, NULL) == 0)
+        if (is_to_prune(n, f, until_ns) && local_network_remove(a->standalones, n, NULL) == 0)
             json_array_append(deleted, name);
         else
             i++;
@@ -391,7 +391,7 @@ void api_network_prune(struct api *a, struct http_request *r, const char *name)
         struct call *c = call_new(a, r, 200);
         c->body = STEAL(deleted);
         c->answer = answer_prune;
-        call_begun(c, local_networks_await(a->runner, &c->waiter), NULL);
+        call_begun(c, local_networks_await(a->standalones, &c->waiter), NULL);
     } else if (a->ops->manager_socket(a->ops_arg) != NULL) {
         api_proxy(a, r);
     } else {

@@ -1,7 +1,7 @@
 /* call.h - a request that waits for a command on a container (agent/standalone/commands.h):
  *
  *     struct call *c = call_new(a, r, 204);
- *     call_begun(c, command_pause(a->runner, name, &c->waiter, &e), &e);
+ *     call_begun(c, command_pause(a->standalones, name, &c->waiter, &e), &e);
  *
  * A client that goes is forgotten, and the command goes on. */
 #ifndef AGENT_API_CALL_H

@@ -27,6 +27,7 @@ struct api {
     struct volumes *volumes;
     atomic_bool cancel; /* set by api_close(), for api_thread_work() */
     struct runner *runner;
+    struct standalones *standalones;
     struct api_host host;
 
     struct http_fields headers; /* on every response */

@@ -1,6 +1,6 @@
 /* defaults.h - the daemon's defaults for containers (daemon.json), and what Docker's are. Pure. */
-#ifndef AGENT_EXECUTOR_DEFAULTS_H
-#define AGENT_EXECUTOR_DEFAULTS_H
+#ifndef AGENT_CONTAINER_SPEC_DEFAULTS_H
+#define AGENT_CONTAINER_SPEC_DEFAULTS_H
 
 #include <stdbool.h>
 #include <stddef.h>

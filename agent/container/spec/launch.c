@@ -13,22 +13,6 @@
 #include "proto/network/network_address.h"
 #include "proto/spec/userns.h"
 
-enum container_net launch_net_of(const TaskSpec *t)
-{
-    for (size_t i = 0; i < t->n_networks; i++) {
-        if (strcmp(t->networks[i]->target, "host") == 0)
-            return NET_HOST;
-        if (strcmp(t->networks[i]->target, "none") == 0)
-            return NET_NONE;
-    }
-    return NET_PRIVATE;
-}
-
-enum container_net launch_net(const AssignedSpec *spec)
-{
-    return launch_net_of(spec->spec);
-}
-
 static int check_networks(const AssignedSpec *s, struct err *e)
 {
     struct id ids[TASK_NETWORKS_MAX], id;
@@ -88,7 +72,7 @@ static int make_mount(struct container_mount *to, const Mount *m, const char *so
 }
 
 static int make_mounts(struct launch *l, const ContainerSpec *c, char *const *mount_sources,
-                       const struct files *files, struct err *e)
+                       const struct launch_files *files, struct err *e)
 {
     size_t n_files = files != NULL ? files->n : 0;
     l->mounts = xcalloc(c->n_mounts + n_files + 1, sizeof(*l->mounts));
@@ -99,7 +83,7 @@ static int make_mounts(struct launch *l, const ContainerSpec *c, char *const *mo
         if (l->mounts[i].type == MOUNT_TMPFS)
             l->mounts[i].no_exec = l->mounts[i].tmpfs_target_mode = true;
     for (size_t i = 0; i < n_files; i++)
-        l->mounts[c->n_mounts + i] = files_mount(&files->v[i]);
+        l->mounts[c->n_mounts + i] = files->mounts[i];
     l->spec.mounts = l->mounts;
     l->spec.mount_count = c->n_mounts + n_files;
     return 0;
@@ -214,7 +198,7 @@ static int32_t grace_ms(const ContainerSpec *c)
 
 int launch_make(struct launch *l, const char *id, const char *note, const struct record *r,
                 const struct limits *limits, char *const *layers, char *const *mount_sources,
-                const struct files *files, const char *host_resolv, struct err *e)
+                const struct launch_files *files, const char *host_resolv, struct err *e)
 {
     const ContainerSpec *c = r->spec->spec->container;
     *l = (struct launch){0};

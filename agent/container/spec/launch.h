@@ -1,14 +1,20 @@
 /* launch.h - a resolved spec as the runtime wants it: struct container_spec, and the memory that it
  * points to. Pure, but for launch_ports(). */
-#ifndef AGENT_EXECUTOR_LAUNCH_H
-#define AGENT_EXECUTOR_LAUNCH_H
+#ifndef AGENT_CONTAINER_SPEC_LAUNCH_H
+#define AGENT_CONTAINER_SPEC_LAUNCH_H
 
+#include "agent/container/spec/launch_net.h"
 #include "agent/container/spec/limits.h"
 #include "agent/container/spec/record.h"
-#include "agent/executor/files.h"
 #include "agent/network/network.h"
 #include "agent/runtime/spec/container_spec.h"
 #include "common/err.h"
+
+/* Secrets and configs, as mounts of the type MOUNT_FILE. */
+struct launch_files {
+    const struct container_mount *mounts;
+    size_t n;
+};
 
 struct launch {
     struct container_spec spec; /* everything in it is ours or the record's */
@@ -21,19 +27,16 @@ struct launch {
 };
 
 /* Borrows record, layers, note, id and `files` (NULL: none) until launch_done(). `mount_sources`:
- * unit_mount_sources(). `host_resolv` is the result of host_dns_read(). `limits` hold
+ * container_mount_sources(). `host_resolv` is the result of host_dns_read(). `limits` hold
  * where the spec has none.
  */
 int launch_make(struct launch *l, const char *id, const char *note, const struct record *r,
                 const struct limits *limits, char *const *layers, char *const *mount_sources,
-                const struct files *files, const char *host_resolv, struct err *e);
+                const struct launch_files *files, const char *host_resolv, struct err *e);
 void launch_done(struct launch *l);
 
 /* "host" or "private"; any other word is the default. */
 enum container_userns launch_userns_mode(const char *word);
-
-enum container_net launch_net(const AssignedSpec *spec);
-enum container_net launch_net_of(const TaskSpec *t);
 
 /* What of a standalone container's spec no start could ever carry out. */
 int launch_check(const TaskSpec *t, struct err *e);

@@ -1,7 +1,7 @@
 /* launch_log.h - a container's log driver and options as the runtime wants them. Pure, but for
  * warnings in swarmd's log. */
-#ifndef AGENT_EXECUTOR_LAUNCH_LOG_H
-#define AGENT_EXECUTOR_LAUNCH_LOG_H
+#ifndef AGENT_CONTAINER_SPEC_LAUNCH_LOG_H
+#define AGENT_CONTAINER_SPEC_LAUNCH_LOG_H
 
 #include <jansson.h>
 

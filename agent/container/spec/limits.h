@@ -1,6 +1,6 @@
 /* limits.h - how much of its host a container may use up where its spec says nothing. Pure. */
-#ifndef AGENT_EXECUTOR_LIMITS_H
-#define AGENT_EXECUTOR_LIMITS_H
+#ifndef AGENT_CONTAINER_SPEC_LIMITS_H
+#define AGENT_CONTAINER_SPEC_LIMITS_H
 
 #include <stdint.h>
 

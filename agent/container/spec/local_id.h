@@ -1,7 +1,7 @@
 /* local_id.h - how the id of a network is shown. In Docker those of one host have 64 hex digits;
  * ours are ids like the swarm's (common/id.h), on disk and towards the kernel. Pure. */
-#ifndef AGENT_EXECUTOR_LOCAL_ID_H
-#define AGENT_EXECUTOR_LOCAL_ID_H
+#ifndef AGENT_CONTAINER_SPEC_LOCAL_ID_H
+#define AGENT_CONTAINER_SPEC_LOCAL_ID_H
 
 #include "common/id.h"
 

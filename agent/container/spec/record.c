@@ -1,11 +1,11 @@
 /* record.c - see record.h. */
 #include "agent/container/spec/record.h"
 
-#include <openssl/evp.h>
 #include <string.h>
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "proto/network/network_address.h"
 
 #define RECORD_VERSION 1
@@ -24,9 +24,8 @@ char *record_text(const struct record *r)
 {
     size_t n = assigned_spec__get_packed_size(r->spec);
     CLEANUP(freep) uint8_t *p = xmalloc(n + 1);
-    CLEANUP(freep) char *base64 = xmalloc((n + 2) / 3 * 4 + 1);
     assigned_spec__pack(r->spec, p);
-    EVP_EncodeBlock((unsigned char *)base64, p, (int)n);
+    CLEANUP(freep) char *base64 = base64_encode(p, n);
     json_t *addresses = json_array();
     for (size_t i = 0; i < r->n_addresses; i++)
         json_array_append_new(addresses, json_integer(r->addresses[i]));
@@ -42,14 +41,9 @@ char *record_text(const struct record *r)
 
 static AssignedSpec *decode(const char *base64)
 {
-    size_t len = strlen(base64);
-    CLEANUP(freep) uint8_t *p = xmalloc(len + 3);
-    int n = EVP_DecodeBlock(p, (const unsigned char *)base64, (int)len);
-    if (n < 0)
-        return NULL;
-    for (size_t i = len; i > 0 && i > len - 2 && base64[i - 1] == '='; i--)
-        n--; /* OpenSSL counts the padding in */
-    AssignedSpec *s = assigned_spec__unpack(NULL, (size_t)n, p);
+    size_t n = 0;
+    CLEANUP(freep) uint8_t *p = base64_decode(base64, &n);
+    AssignedSpec *s = p != NULL ? assigned_spec__unpack(NULL, n, p) : NULL;
     if (s != NULL && (s->spec == NULL || s->spec->container == NULL)) {
         assigned_spec__free_unpacked(s, NULL);
         return NULL;

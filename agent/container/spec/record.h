@@ -1,11 +1,12 @@
-/* record.h - what the executor remembers of a container: the note that the runtime keeps beside it.
+/* record.h - what is known of a container, and for a task's the note that the runtime keeps beside
+ * it.
  *
  * {"v":1, "task":"..", "node":"..", "slot":1, "name":"web.1..", "image":"sha256:..",
  *  "addresses":[5], "spec":"<base64 of the resolved AssignedSpec>", "resolver":true (optional)}
  *
  * With it a restarted swarmd knows its containers again without asking anybody. */
-#ifndef AGENT_EXECUTOR_RECORD_H
-#define AGENT_EXECUTOR_RECORD_H
+#ifndef AGENT_CONTAINER_SPEC_RECORD_H
+#define AGENT_CONTAINER_SPEC_RECORD_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "agent/container/spec/launch.h"
+#include "agent/container/spec/launch_net.h"
 #include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"

@@ -8,8 +8,8 @@
  *
  * Servers, search domains and options are each the spec's, else the daemon's, else the host's. No
  * public server is ever filled in. */
-#ifndef AGENT_EXECUTOR_RESOLV_CONF_H
-#define AGENT_EXECUTOR_RESOLV_CONF_H
+#ifndef AGENT_CONTAINER_SPEC_RESOLV_CONF_H
+#define AGENT_CONTAINER_SPEC_RESOLV_CONF_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -4,24 +4,15 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "agent/container/spec/launch.h"
+#include "agent/container/spec/launch_net.h"
 #include "common/linux/linux_names.h"
 #include "common/mem.h"
 #include "common/text/path.h"
 #include "proto/gate/probe_target.h"
 #include "proto/message.h"
-#include "proto/spec/generic.h"
 #include "proto/spec/mount.h"
 
 _Static_assert(TASK_MOUNTS_MAX == CONTAINER_MOUNTS_MAX, "the managers warn of the nodes' limit");
-
-char *resolve_name(const struct executor_task *t, struct id node_id)
-{
-    if (t->slot != 0)
-        return xasprintf("%s.%llu.%s", t->spec->service_name, (unsigned long long)t->slot,
-                         id_text(t->id).s);
-    return xasprintf("%s.%s.%s", t->spec->service_name, id_text(node_id).s, id_text(t->id).s);
-}
 
 int resolve_signal(const char *name)
 {
@@ -137,22 +128,6 @@ static void resolve_labels(ContainerSpec *c, const struct image_config *image)
     }
 }
 
-static void label_task(ContainerSpec *c, const struct executor_task *t, struct id node_id)
-{
-    CLEANUP(freep) char *name = resolve_name(t, node_id);
-    struct id_text node = id_text(node_id), service = id_text(t->service_id), task = id_text(t->id);
-    const struct {
-        const char *key, *value;
-    } ours[] = {{"com.docker.swarm.node.id", node.s},
-                {"com.docker.swarm.service.id", service.s},
-                {"com.docker.swarm.service.name", t->spec->service_name},
-                {"com.docker.swarm.task", ""},
-                {"com.docker.swarm.task.id", task.s},
-                {"com.docker.swarm.task.name", name}};
-    for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
-        set_label(c, ours[i].key, strlen(ours[i].key), ours[i].value, true);
-}
-
 /* Members that the spec leaves open are the image's; a check in the spec replaces the command. */
 static void resolve_health(ContainerSpec *c, const struct image_healthcheck *image)
 {
@@ -227,42 +202,6 @@ static void resolve_hosts(ContainerSpec *c, const char *gateway)
     }
 }
 
-void resolve_facts_init(struct resolve_facts *f, const struct executor_task *t,
-                        const struct resolve_node *node)
-{
-    *f = (struct resolve_facts){.node_id = id_text(node->id),
-                                .service_id = id_text(t->service_id),
-                                .task_id = id_text(t->id),
-                                .name = resolve_name(t, node->id)};
-    snprintf(f->slot, sizeof(f->slot), "%llu", (unsigned long long)t->slot);
-    f->facts = (struct task_facts){.node_id = f->node_id.s,
-                                   .node_hostname = node->hostname,
-                                   .node_os = "linux",
-                                   .node_architecture = node->architecture,
-                                   .service_id = f->service_id.s,
-                                   .service_name = t->spec->service_name,
-                                   .service_labels = t->spec->service_labels,
-                                   .n_service_labels = t->spec->n_service_labels,
-                                   .task_id = f->task_id.s,
-                                   .task_name = f->name,
-                                   .task_slot = t->slot != 0 ? f->slot : f->node_id.s};
-}
-
-void resolve_facts_done(struct resolve_facts *f)
-{
-    free(f->name);
-}
-
-static int fill_templates(ContainerSpec *c, const struct executor_task *t,
-                          const struct resolve_node *node, struct err *e)
-{
-    struct resolve_facts f;
-    resolve_facts_init(&f, t, node);
-    int rv = task_template_expand_spec(c, &f.facts, e);
-    resolve_facts_done(&f);
-    return rv;
-}
-
 int resolve_with_image(TaskSpec *t, const struct resolve_node *node,
                        const struct image_config *image, struct err *e)
 {
@@ -286,40 +225,21 @@ int resolve_with_image(TaskSpec *t, const struct resolve_node *node,
                : 0;
 }
 
-/* Behind the spec's own variables, of which one of the same name goes. */
-static void tell_generic(ContainerSpec *c, const Resources *reserved)
+void resolve_set_label(ContainerSpec *c, const char *key, const char *value)
 {
-    for (size_t i = 0; reserved != NULL && i < reserved->n_generic; i++) {
-        CLEANUP(freep) char *variable = generic_variable(reserved->generic[i]);
-        size_t kept = 0;
-        for (size_t k = 0; k < c->n_env; k++)
-            if (same_name(c->env[k], variable))
-                free(c->env[k]);
-            else
-                c->env[kept++] = c->env[k];
-        c->n_env = kept;
-        add_text(&c->env, &c->n_env, variable);
-    }
+    set_label(c, key, strlen(key), value, true);
 }
 
-int resolve_spec(const struct executor_task *t, const struct resolve_node *node,
-                 const struct image_config *image, AssignedSpec **ret, struct err *e)
+void resolve_set_variable(ContainerSpec *c, const char *variable)
 {
-    AssignedSpec public = *t->spec; /* a shallow copy */
-    public.registry_auth = (char *)"";
-    AssignedSpec *s = message_copy(&public.base);
-
-    int rv = fill_templates(s->spec->container, t, node, e);
-    if (rv == 0)
-        rv = resolve_with_image(s->spec, node, image, e);
-    if (rv < 0) {
-        assigned_spec__free_unpacked(s, NULL);
-        return rv;
-    }
-    label_task(s->spec->container, t, node->id);
-    tell_generic(s->spec->container, s->spec->reservations);
-    *ret = s;
-    return 0;
+    size_t kept = 0;
+    for (size_t k = 0; k < c->n_env; k++)
+        if (same_name(c->env[k], variable))
+            free(c->env[k]);
+        else
+            c->env[kept++] = c->env[k];
+    c->n_env = kept;
+    add_text(&c->env, &c->n_env, variable);
 }
 
 int64_t resolve_grace_ns(const ContainerSpec *c)

@@ -129,6 +129,7 @@ static void connected(struct attachment *a, struct overlay_interface *interfaces
     for (size_t i = 0; i < c->n; i++) {
         const struct table *t = overlay_network(a->overlay, c->places[i].network)->table;
         interfaces[i].network_name = t->head.name;
+        interfaces[i].is_local = t->head.network->local;
         interfaces[i].gateway = gateway_of(t->head.network, interfaces[i].v4.ip);
     }
     if (a->joins != NULL) {

@@ -103,6 +103,7 @@ struct overlay_container {
 struct overlay_interface {
     struct id network;
     const char *network_name;
+    bool is_local; /* the network is of this host alone */
     char ifname[IFNAMSIZ];
     struct cidr v4, v6; /* v6.ip may be none */
     struct ip gateway;  /* an address that is kept free; no way leads there */

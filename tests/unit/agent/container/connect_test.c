@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <uv.h>
 
+#include "agent/executor/task_executor.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/resolver/resolver.h"
 #include "agent/secret/secrets.h"
@@ -102,7 +103,9 @@ void resolver_remove(struct resolver *r, const char *container_id)
 
 static uv_loop_t uv;
 static struct runner *runner;
-static struct unit *unit;
+static struct executor *executor;
+static struct executor_task task;
+static struct container *container;
 static uint32_t address = 5;
 
 struct reply {
@@ -126,38 +129,42 @@ static AssignedSpec *make_spec(void)
 {
     struct id_text id = id_text((struct id){{7}});
     AssignedSpec spec = ASSIGNED_SPEC__INIT;
-    TaskSpec task = TASK_SPEC__INIT;
-    ContainerSpec container = CONTAINER_SPEC__INIT;
+    TaskSpec task_spec = TASK_SPEC__INIT;
+    ContainerSpec container_spec = CONTAINER_SPEC__INIT;
     NetworkAttachment network = NETWORK_ATTACHMENT__INIT, *networks[] = {&network};
     network.target = id.s;
-    task.networks = networks;
-    task.n_networks = 1;
-    task.container = &container;
-    spec.spec = &task;
+    task_spec.networks = networks;
+    task_spec.n_networks = 1;
+    task_spec.container = &container_spec;
+    spec.spec = &task_spec;
     return message_copy(&spec.base);
 }
 
 static struct secrets *secrets;
 
+static void let_be_done(const char *what, int rv);
+
 static void given(void)
 {
+    static char *cmd[] = {(char *)"/bin/app", NULL};
+    static struct image_config config = {.cmd = cmd};
+    static const struct image image = {.id = (char *)"sha256:1", .config = &config};
     uv_loop_init(&uv);
     secrets = secrets_new();
-    const struct runner_options options = {.secrets = secrets, .data_root = "/nowhere"};
-    runner = runner_new(loop_uv_new(&uv), &options);
-    unit = unit_new(runner);
-    memcpy(unit->id, CONTAINER, sizeof(CONTAINER));
+    runner = runner_new(loop_uv_new(&uv), &(struct runner_options){.data_root = "/nowhere"});
+    executor = task_executor_new(runner, secrets, NULL);
+    the_image = &image;
+    task = (struct executor_task){
+        .id = {{8}}, .slot = 1, .spec = make_spec(), .addresses = &address, .n_addresses = 1};
+    prepared.req.cb = ended.req.cb = on_reply;
+    executor->prepare(executor, &task, &prepared.req);
+    while (n_asked == 0)
+        uv_run(&uv, UV_RUN_ONCE);
+    container = LIST_FIRST(&runner->containers, struct container, link);
+    memcpy(container->id, CONTAINER, sizeof(CONTAINER));
     note = xstrdup("");
     state = CONTAINER_CREATED;
-    unit->record.spec = make_spec();
-    unit->record.name = xstrdup("web.1.x");
-    unit->record.addresses = xmemdup(&address, sizeof(address));
-    unit->record.n_addresses = 1;
-    unit->host_resolv = xstrdup("");
-    unit->phase = UNIT_NETWORK;
-    prepared.req.cb = ended.req.cb = on_reply;
-    unit->step = &prepared.req;
-    connect_begin(unit, prepare_on_step);
+    let_be_done("create", 0);
 }
 
 static void overlay_says(int rv)
@@ -212,6 +219,7 @@ static void done(void)
     loop_free(loop);
     ck_assert_int_eq(uv_loop_close(&uv), 0);
     secrets_free(secrets);
+    message_wipe_free((void *)task.spec);
     free(note);
 }
 
@@ -232,8 +240,8 @@ START_TEST(it_is_on_the_swarm_s_networks_first_and_known_by_its_address_there)
     ck_assert_str_eq(address_named, "10.0.1.5");
     run_until(&prepared.done);
     ck_assert_int_eq(prepared.rv, 0);
-    ck_assert_str_eq(unit->networks[0].name, "net");
-    ck_assert_str_eq(unit->ip_text, "172.30.0.2");
+    ck_assert_str_eq(container->net.networks[0].name, "net");
+    ck_assert_str_eq(container->net.ip_text, "172.30.0.2");
     done();
 }
 END_TEST
@@ -271,8 +279,7 @@ END_TEST
 START_TEST(a_shutdown_ends_the_wait_for_a_network)
 {
     given();
-    unit->end = &ended.req;
-    prepare_cancel(unit);
+    executor->shutdown(executor, &task, &ended.req);
     overlay_says(ERR_CANCELED); /* as overlay.h promises: before the answer to detach */
     let_be_done("off", 0);
     let_be_done("off", 0);
@@ -287,7 +294,7 @@ START_TEST(a_shutdown_ends_the_wait_for_a_network)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/connect",
+UNIT_MAIN("agent/container/connect",
           it_is_on_the_swarm_s_networks_first_and_known_by_its_address_there,
           on_internal_networks_alone_there_is_no_way_out,
           a_network_that_does_not_come_leaves_nothing, a_shutdown_ends_the_wait_for_a_network)

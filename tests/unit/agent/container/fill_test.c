@@ -90,5 +90,5 @@ START_TEST(a_new_volume_gets_what_the_image_has_and_nothing_else_is_left)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/fill", what_a_cut_off_filling_left_is_swept_but_not_through_its_mounts,
+UNIT_MAIN("agent/container/fill", what_a_cut_off_filling_left_is_swept_but_not_through_its_mounts,
           a_new_volume_gets_what_the_image_has_and_nothing_else_is_left)

@@ -168,7 +168,7 @@ START_TEST(a_probe_is_eager_until_the_task_is_healthy)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/health", a_probe_is_eager_until_the_task_is_healthy,
+UNIT_MAIN("agent/container/health", a_probe_is_eager_until_the_task_is_healthy,
           a_success_makes_healthy_and_failures_in_a_row_unhealthy,
           in_the_start_period_failures_do_not_count_and_checks_come_fast,
           a_check_runs_only_when_the_one_before_has_ended, the_last_five_results_are_kept,

@@ -1,7 +1,7 @@
 /* played.h - runtime, network and images as the tests of the executor have them: what it asks of
  * them waits until the test lets it be done. */
-#ifndef TESTS_UNIT_AGENT_EXECUTOR_PLAYED_H
-#define TESTS_UNIT_AGENT_EXECUTOR_PLAYED_H
+#ifndef TESTS_UNIT_AGENT_CONTAINER_PLAYED_H
+#define TESTS_UNIT_AGENT_CONTAINER_PLAYED_H
 
 #include <fcntl.h>
 #include <stdio.h>

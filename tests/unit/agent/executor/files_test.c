@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "agent/container/spec/resolve.h"
+#include "agent/executor/resolve_task.h"
 #include "agent/secret/secrets.h"
 #include "common/mem.h"
 #include "tests/lib/unit.h"

@@ -1,4 +1,4 @@
-/* prepare_test.c - tests how agent/executor/prepare.c waits for secrets.
+/* prepare_test.c - tests how a task's prepare waits for secrets.
  *
  * Runtime, network and images are played (played.h); volumes, secrets and loop are real. */
 #include <stdio.h>
@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "agent/container/runner.h"
+#include "agent/executor/task_executor.h"
 #include "agent/image/config.h"
 #include "agent/secret/secrets.h"
 #include "agent/volume/volume.h"
@@ -89,10 +90,9 @@ static void given_waiting(void)
     loop = loop_uv_new(&uv);
     ck_assert_msg(volumes_open(&volumes, dir, &e) == 0, "%s", e.msg);
     secrets = secrets_new();
-    const struct runner_options options = {
-        .volumes = volumes, .secrets = secrets, .data_root = dir};
+    const struct runner_options options = {.volumes = volumes, .data_root = dir};
     runner = runner_new(loop, &options);
-    executor = runner_executor(runner);
+    executor = task_executor_new(runner, secrets, NULL);
     make_task();
     the_image = &image;
     on_create = look;

@@ -90,7 +90,7 @@ START_TEST(addresses_come_from_the_range_around_the_gateway_and_others_are_for_w
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/local_subnet",
+UNIT_MAIN("agent/standalone/local_subnet",
           a_subnet_is_chosen_beside_those_of_the_host_and_of_others_until_none_is_left,
           a_subnet_that_is_somebodys_is_refused_with_his_name,
           addresses_come_from_the_range_around_the_gateway_and_others_are_for_who_asks)

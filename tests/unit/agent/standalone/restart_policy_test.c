@@ -46,6 +46,6 @@ START_TEST(the_delay_doubles_up_to_a_minute_and_a_long_life_forgives)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/restart_policy", on_failure_counts_failures_alone,
+UNIT_MAIN("agent/standalone/restart_policy", on_failure_counts_failures_alone,
           who_was_stopped_comes_back_only_with_always_and_a_new_daemon,
           the_delay_doubles_up_to_a_minute_and_a_long_life_forgives)

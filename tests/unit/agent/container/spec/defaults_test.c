@@ -73,7 +73,8 @@ START_TEST(a_spec_of_version_0_1_counts_as_the_role_deploys_if_that_could_write_
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/defaults", swap_is_as_large_as_the_memory_limit_unless_a_total_is_given,
+UNIT_MAIN("agent/container/spec/defaults",
+          swap_is_as_large_as_the_memory_limit_unless_a_total_is_given,
           a_spec_of_version_0_1_keeps_no_new_privileges,
           the_daemon_forbids_new_privileges_unless_the_spec_allows_them,
           a_spec_of_version_0_1_counts_as_the_role_deploys_if_that_could_write_it)

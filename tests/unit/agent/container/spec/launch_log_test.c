@@ -72,5 +72,5 @@ START_TEST(an_unknown_option_is_a_typing_error)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/launch_log", own_options_win_one_by_one,
+UNIT_MAIN("agent/container/spec/launch_log", own_options_win_one_by_one,
           another_driver_gets_only_the_node_s_cache_options, an_unknown_option_is_a_typing_error)

@@ -74,5 +74,5 @@ START_TEST(a_port_is_published_at_the_addresses_that_the_host_has_there)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/launch", the_host_limits_processes_where_the_spec_does_not,
+UNIT_MAIN("agent/container/spec/launch", the_host_limits_processes_where_the_spec_does_not,
           a_port_is_published_at_the_addresses_that_the_host_has_there)

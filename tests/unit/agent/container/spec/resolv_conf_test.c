@@ -150,7 +150,7 @@ START_TEST(a_bom_crlf_and_comments_are_read_like_a_clean_file)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/resolv_conf",
+UNIT_MAIN("agent/container/spec/resolv_conf",
           on_a_network_of_the_swarm_its_own_name_server_asks_the_others,
           on_the_bridge_alone_it_has_the_host_s_servers,
           servers_that_the_bridge_cannot_reach_are_asked_by_the_embedded_resolver,

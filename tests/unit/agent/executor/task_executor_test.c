@@ -1,4 +1,4 @@
-/* runner_test.c - tests agent/container/runner.c with run.c, teardown.c and containers.c: units
+/* task_executor_test.c - tests agent/executor/task_executor.c on the real life cycle: containers
  * that go while others ask for them.
  *
  * Runtime, network and images are played here; volumes and loop are real. What the executor asks of
@@ -13,6 +13,7 @@
 
 #include "agent/container/containers.h"
 #include "agent/container/spec/record.h"
+#include "agent/executor/task_executor.h"
 #include "agent/network/network.h"
 #include "agent/runtime/runtime.h"
 #include "agent/secret/secrets.h"
@@ -129,10 +130,9 @@ static void given_left_and_found(enum container_state how, bool *opened)
     const struct volume_spec volume = {.name = "data"};
     ck_assert_int_eq(volume_create(volumes, &volume, 1, &name, &e), 0);
     buf_done(&name);
-    const struct runner_options options = {
-        .volumes = volumes, .secrets = secrets = secrets_new(), .data_root = dir};
+    const struct runner_options options = {.volumes = volumes, .data_root = dir};
     runner = runner_new(loop, &options);
-    executor = runner_executor(runner);
+    executor = task_executor_new(runner, secrets = secrets_new(), NULL);
     runner_on_event(runner, on_event, NULL);
     pthread_mutex_lock(&volumes->lock); /* so that this has a moment's length */
     runner_open(runner, on_opened, opened);
@@ -424,7 +424,8 @@ START_TEST(who_closes_it_while_it_opens_waits_for_the_network)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/runner", a_task_named_while_its_container_is_swept_is_prepared_after_it,
+UNIT_MAIN("agent/executor/task_executor",
+          a_task_named_while_its_container_is_swept_is_prepared_after_it,
           a_task_whose_container_ran_before_the_disk_said_so_keeps_it,
           before_the_leader_has_named_all_tasks_only_what_never_ran_is_swept,
           a_container_that_is_told_to_stop_is_not_swept,

@@ -1,5 +1,5 @@
 /* resolve_test.c - what spec and image say together. */
-#include "agent/container/spec/resolve.h"
+#include "agent/executor/resolve_task.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -122,7 +122,7 @@ START_TEST(a_template_that_cannot_be_filled_in_is_named)
     container.hostname = (char *)"{{.Service.Labels.zone}}";
     ck_assert_int_eq(resolve_spec(&task, &node, &image, &s, &e), ERR_INVALID);
     ck_assert_str_eq(e.msg, "hostname: invalid template {{.Service.Labels.zone}}: template: "
-                            "there is no field .zone here; there are: none");
+                            "there is no field .zone here; available fields: none");
 }
 END_TEST
 
@@ -324,7 +324,7 @@ START_TEST(a_note_that_is_not_ours_is_refused)
 }
 END_TEST
 
-UNIT_MAIN("agent/executor/resolve", the_command_line_follows_dockers_rules,
+UNIT_MAIN("agent/executor/resolve_task", the_command_line_follows_dockers_rules,
           nothing_to_run_is_refused, templates_are_filled_in_for_the_task,
           a_template_that_cannot_be_filled_in_is_named,
           a_container_on_the_hosts_network_has_its_name, host_gateway_is_the_nodes_address,

@@ -1,0 +1,36 @@
+/* pull.h - brings a container's image to this node, and keeps a tag up to date.
+ *
+ *     not here ──────────────────────────────────────────► pull
+ *     here by a tag ─► lookup ─► another or no digest ───► pull
+ *                        └─► the same digest, or no answer: the local image serves */
+#ifndef AGENT_CONTAINER_PULL_H
+#define AGENT_CONTAINER_PULL_H
+
+#include <stdbool.h>
+
+#include "agent/container/containers.h"
+
+struct image_request;
+
+struct image_source {
+    const char *reference;
+    const char *registry_auth; /* as in the header X-Registry-Auth; "": none */
+    /* The tag names a newer image, which cannot be pulled. True: fail rather than run the old. */
+    bool (*must_be_current)(const struct container *c);
+};
+
+/* Embedded in the container. */
+struct pull {
+    struct image_source source;
+    container_cb *done;
+    struct image_request *request;
+    bool tag_has_moved;  /* the registry has another image under the tag than this node */
+    struct err *no_room; /* why the last attempt failed, while disk space is being freed */
+};
+
+/* `done` comes once, unless the container dies; possibly from inside the call. */
+void container_pull(struct container *c, container_cb *done);
+/* After `life.failure` was set: `done` comes soon. */
+void container_pull_cancel(struct container *c);
+
+#endif
