@@ -1,10 +1,5 @@
 """A swarm that the released programs (RELEASE_BIN) run is upgraded host by host. At every step its tasks run on,
 and old and new hosts work together."""
-import os
-
-import pytest
-
-from lib.lab import Lab, take_down_orphans
 from lib.networks import what_differs
 from lib.programs import BUILT
 from lib.standalone import Docker
@@ -12,15 +7,6 @@ from lib.wait import wait_until
 
 HOSTS = ("h1", "h2", "h3")
 SERVE = "echo began; cat /etc/hostname >/www/index.html; exec httpd -f -p 80 -h /www"
-
-
-@pytest.fixture
-def lab():
-    take_down_orphans()
-    made = Lab(LAB_BIN=os.environ["RELEASE_BIN"])
-    yield made
-    print(made.log_tails())  # shown beside a failure
-    made.down()
 
 
 def import_image(lab, host):

@@ -1,23 +1,11 @@
 """Services with local volumes are updated and drained while a manager, then only a worker, runs the release."""
 import os
 
-import pytest
-
-from lib.lab import Lab, take_down_orphans
 from lib.programs import BUILT
 from lib.services import leader, node_id, tasks_of
 from lib.wait import wait_until
 
 PATIENCE_S = 60
-
-
-@pytest.fixture
-def lab():
-    take_down_orphans()
-    made = Lab(LAB_BIN=os.environ["RELEASE_BIN"])
-    yield made
-    print(made.log_tails())  # shown beside a failure
-    made.down()
 
 
 def await_tasks(lab, service, *hosts):

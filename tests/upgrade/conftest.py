@@ -1,0 +1,24 @@
+"""Labs whose hosts begin with the released programs, which are in the folder RELEASE_BIN."""
+import os
+
+import pytest
+
+from lib.lab import Lab, take_down_orphans
+
+
+def lab_of_the_release():
+    take_down_orphans()
+    made = Lab(LAB_BIN=os.environ["RELEASE_BIN"])
+    yield made
+    print(made.log_tails())  # shown beside a failure
+    made.down()
+
+
+@pytest.fixture
+def lab():
+    yield from lab_of_the_release()
+
+
+@pytest.fixture(scope="module")
+def module_lab():
+    yield from lab_of_the_release()
