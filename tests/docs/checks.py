@@ -74,9 +74,7 @@ def source_map_differences(root):
 def label_differences(root):
     """Compares the label reference with the string literals of the product. One that ends with a dot is a prefix."""
     key = r"(?:swarm|stack|com\.docker)\.[\w.-]+"
-    in_code = {label for text in product_sources(root).values()
-               if "ROLE_ADMIN" not in text  # the audit log's actions, such as swarm.init, look like labels
-               for label in re.findall(rf'"({key})"', text)}
+    in_code = {label for text in product_sources(root).values() for label in re.findall(rf'"({key})"', text)}
     on_page = set(re.findall(rf"^\| `({key})` ", texts(root)["docs/reference/labels.md"], re.MULTILINE))
 
     def same(literal, label):
