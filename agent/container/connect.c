@@ -36,8 +36,8 @@ static int places_of(const struct container *c, struct overlay_place ret[TASK_NE
     size_t n = task_networks(r->spec->spec, ids);
     if (n != r->n_addresses)
         return err_set(e, ERR_INVALID,
-                       "the task has %zu networks of the swarm and %zu addresses: its managers are "
-                       "of an earlier version than this node",
+                       "the task has %zu swarm networks and %zu addresses: the managers run an "
+                       "older version than this node; upgrade them",
                        n, r->n_addresses);
     for (size_t i = 0; i < n; i++)
         ret[i] = (struct overlay_place){ids[i], r->addresses[i], c->net.slots[i]};
@@ -96,7 +96,8 @@ static void on_kept(void *arg, int rv, const struct err *e)
 {
     struct container *c = arg;
     if (rv < 0 && rv != ERR_CANCELED && !container_is_dead(c))
-        log_warn("container %.12s: %s -> it finds no names while swarmd restarts", c->id, e->msg);
+        log_warn("container %.12s: %s -> it cannot resolve names while swarmd restarts", c->id,
+                 e->msg);
     container_unref(c);
 }
 
@@ -206,13 +207,11 @@ static bool join_bridge(struct container *c)
     int rv = launch_ports(c->record.spec, &ports, &n, &e);
     bool is_internal = !has_way_out(c);
     if (rv == 0 && n > 0 && is_internal)
-        rv = err_set(
-            &e, ERR_INVALID,
-            !c->ops->is_task
-                ? "a container that is on internal networks alone publishes no port: put it on "
-                  "another one too"
-                : "a port published with mode=host would be a way out of an internal network: "
-                  "publish it without");
+        rv = err_set(&e, ERR_INVALID,
+                     !c->ops->is_task ? "a container that is only on internal networks cannot "
+                                        "publish ports: connect it to another network too"
+                                      : "a port published with mode=host would open an internal "
+                                        "network to the outside: publish it with mode=ingress");
     if (rv == 0 && is_internal) {
         free(ports);
         return true;
@@ -337,7 +336,7 @@ static void on_overlay_again(void *arg, int rv, const struct overlay_interface *
     } else {
         container_set_networks(c, interfaces, n);
         if (give_names(c, dns_udp_fd, dns_tcp_fd, &why) < 0)
-            log_error("container %.12s: %s -> it finds no names", c->id, why.msg);
+            log_error("container %.12s: %s -> it cannot resolve names", c->id, why.msg);
     }
     (void)e;
     finish_again(a);
@@ -351,7 +350,7 @@ static void attach_again(struct again *a, int dns_udp_fd, int dns_tcp_fd)
     int n = places_of(c, places, &e);
     CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(c->runner->runtime, c->id, &e);
     if (fd < 0) {
-        log_error("container %.12s: not taken in on its networks: %s", c->id, e.msg);
+        log_error("container %.12s: its network endpoints were not adopted: %s", c->id, e.msg);
         close_both(dns_udp_fd, dns_tcp_fd);
         finish_again(a);
         return;
@@ -374,7 +373,7 @@ static void on_kept_sockets(void *arg, int rv, const int *fds, size_t n, const s
     struct container *c = a->container;
     bool both = rv == 0 && n == 2;
     if (rv < 0 && rv != ERR_CANCELED)
-        log_warn("container %.12s: %s -> its name server gets new sockets", c->id, e->msg);
+        log_warn("container %.12s: %s -> its DNS server gets new sockets", c->id, e->msg);
     if (!container_is_dead(c) && is_wanted(c)) {
         c->net.was_nameless = rv == 0 && !both;
         attach_again(a, both ? fds[0] : -1, both ? fds[1] : -1);
@@ -407,7 +406,7 @@ static void on_off(void *arg, int rv, const struct err *e)
     struct parting *p = arg;
     struct container *c = p->container;
     if (rv < 0 && rv != ERR_CANCELED)
-        log_warn("container %.12s: not taken off the network: %s", c->id, e->msg);
+        log_warn("container %.12s: not disconnected from the network: %s", c->id, e->msg);
     if (--p->left > 0)
         return;
     if (p->done != NULL)

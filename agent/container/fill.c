@@ -48,7 +48,7 @@ int fill_volume(struct volumes *vs, const struct fill *f, struct err *e)
         rv = volume_populate(vs, f->volume, f->container_id, &from, f->cancel, e);
     closep(&fd);
     (void)remove_dir(dir, NULL); /* what is left is swept at the next start */
-    return rv < 0 ? err_wrap(e, "fill volume %s", f->volume) : 0;
+    return rv < 0 ? err_wrap(e, "populate volume %s", f->volume) : 0;
 }
 
 void fill_sweep(const char *data_root)

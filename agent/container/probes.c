@@ -82,7 +82,7 @@ static void on_deadline(struct timer *t)
 static int open_netns(const struct container *c, struct err *e)
 {
     if (container_is_dead(c) || !container_is_running(c))
-        return err_set(e, ERR_PRECONDITION, "the container does not run");
+        return err_set(e, ERR_PRECONDITION, "the container is not running");
     return runtime_open_netns(c->runner->runtime, c->id, e);
 }
 

@@ -25,9 +25,9 @@ static char *login_of(const struct container *c)
     if (json_is_object(j))
         return STEAL(text);
     if (header[0] != '\0')
-        log_warn(
-            "container %.12s: its X-Registry-Auth is no JSON object in base64 -> pulling without",
-            c->id);
+        log_warn("container %.12s: its X-Registry-Auth is not a base64-encoded JSON object -> "
+                 "pulling without credentials",
+                 c->id);
     return NULL;
 }
 

@@ -34,11 +34,11 @@ static void on_exit_event(void *arg, const struct container_info *info)
 static void take_in(void *arg, const struct container_info *info)
 {
     struct runner *r = arg;
-    struct err why = {.msg = "it has no note"};
+    struct err why = {.msg = "it has no metadata"};
     LIST_FOR_EACH(o, &r->owners, struct runner_owner, link)
         if (info->note != NULL && o->adopt(o, info, &why))
             return;
-    log_warn("container %.12s: not one of ours (%s) -> left alone", info->id, why.msg);
+    log_warn("container %.12s: not created by swarmd (%s) -> ignored", info->id, why.msg);
 }
 
 static void on_taken_in(struct runner *r)

@@ -55,8 +55,9 @@ static int describe(struct file *f, const FileReference *ref, struct err *e)
     f->mode = ref->mode;
     f->target = path_resolve(f->is_secret ? SECRETS_DIRECTORY : "/", ref->target);
     if (parse_owner(ref->uid, &f->uid) < 0 || parse_owner(ref->gid, &f->gid) < 0)
-        return err_set(e, ERR_INVALID, "%s %s: owner %s:%s: give the ids of user and group",
-                       kind_of(f), ref->name, ref->uid, ref->gid);
+        return err_set(e, ERR_INVALID,
+                       "%s %s: owner %s:%s: specify the user and group as numeric ids", kind_of(f),
+                       ref->name, ref->uid, ref->gid);
     return 0;
 }
 
@@ -148,7 +149,7 @@ static json_t *get_file(const struct filling *g, bool is_secret, const char *wor
     bool is_text = memchr(f->data, '\0', f->len) == NULL;
     json_t *v = is_text ? json_stringn((const char *)f->data, f->len) : NULL;
     if (v == NULL)
-        (void)err_set(e, ERR_INVALID, "the %s %s is no text in UTF-8", kind, word);
+        (void)err_set(e, ERR_INVALID, "the %s %s is not valid UTF-8 text", kind, word);
     return v;
 }
 
@@ -182,7 +183,7 @@ static int fill_one(const struct file *f, const struct filling *g, const struct 
     static const struct template_lookup lookups[] = {
         {"secret", get_secret}, {"config", get_config}, {"env", get_env}, {NULL, NULL}};
     if (memchr(f->data, '\0', f->len) != NULL)
-        return err_set(e, ERR_INVALID, "a template is a text, and this has a zero byte");
+        return err_set(e, ERR_INVALID, "a template must be text, but this one contains a NUL byte");
     char *text = xstrndup((const char *)f->data, f->len);
     const struct task_template t = {.text = text,
                                     .facts = facts,

@@ -72,8 +72,8 @@ static char *words_of(const struct runtime_exec_result *result)
         end--;
     size_t len = end < QUOTED_BYTES ? end : QUOTED_BYTES;
     if (result->timed_out)
-        return xasprintf("the command did not end within %d s", UPDATE_GATE_COMMAND_MS / 1000);
-    return xasprintf("the command ended with %d%s%s%.*s", result->exit_code,
+        return xasprintf("the command did not exit within %d s", UPDATE_GATE_COMMAND_MS / 1000);
+    return xasprintf("the command exited with %d%s%s%.*s", result->exit_code,
                      result->output_cut ? " (it printed more than the 4 KiB that are kept)" : "",
                      len > 0 ? ": " : "", (int)len, result->output + end - len);
 }
@@ -121,7 +121,7 @@ void gate_try(struct runner *r, const GateAsk *q, void (*answer)(void *arg, cons
     struct attempt *t = xmalloc(sizeof(*t));
     *t = (struct attempt){.number = q->number, .task = task, .answer = answer, .arg = arg};
     if (!runs(c))
-        finish(t, GATE_ANSWER__OUTCOME__UNKNOWN, "its container does not run", NULL);
+        finish(t, GATE_ANSWER__OUTCOME__UNKNOWN, "its container is not running", NULL);
     else if (update_gate_parse(&t->gate, q->gate, &e) < 0) /* a newer manager's */
         finish(t, GATE_ANSWER__OUTCOME__UNKNOWN, e.msg, NULL);
     else

@@ -272,7 +272,7 @@ void log_server_start(struct log_server *server, const LogsStart *q)
     list_add_tail(&server->sources, &s->link);
     server->n_sources++;
     if (server->n_sources > LOG_SERVER_SOURCES_MAX || q->n_task_ids > LOG_SERVER_TASKS_MAX) {
-        send_data(s, true, "too many readers of logs on this node");
+        send_data(s, true, "too many log readers on this node: try again later");
         drop(s);
         return;
     }

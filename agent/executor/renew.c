@@ -41,7 +41,7 @@ static bool lives(const struct container *c)
 static int say_over(const struct runner *r, struct err *e)
 {
     if (r->closing)
-        return err_set(e, ERR_UNAVAILABLE, "swarmd is ending");
+        return err_set(e, ERR_UNAVAILABLE, "swarmd is shutting down");
     return err_set(e, ERR_CANCELED, "the container has ended");
 }
 

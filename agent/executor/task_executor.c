@@ -162,7 +162,7 @@ static void remove_if_unclaimed(struct container *c)
     const struct task_container *t = task_container_of(c);
     if (t == NULL || t->is_claimed || container_is_removing(c))
         return;
-    log_info("container %.12s: no task wants it -> removed", c->id);
+    log_info("container %.12s: belongs to no task -> removed", c->id);
     container_remove(c);
 }
 

@@ -41,7 +41,7 @@ int runtime_open_netns(const struct runtime *rt, const char *id, struct err *e)
         return ERR_NOT_FOUND;
     instance_info(c, &info);
     if (info.pid == 0 || c->shim == NULL)
-        return err_set(e, ERR_PRECONDITION, "the container does not run");
+        return err_set(e, ERR_PRECONDITION, "the container is not running");
     CLEANUP(freep) char *path = xasprintf("/proc/%d", (int)info.pid);
     CLEANUP(closep) int proc = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int fd = proc < 0 ? -1 : openat(proc, "ns/net", O_RDONLY | O_CLOEXEC);

@@ -148,8 +148,8 @@ void attachment_on_ask_again(struct timer *t)
         return;
     }
     err_set(&e, ERR_TIMEOUT,
-            "attaching to network failed: no manager has given the container its addresses within "
-            "%d s; `node ls` on a manager says whether the swarm has a leader and sees this node",
+            "attaching to network failed: no manager assigned the container's addresses within %d "
+            "s; run `node ls` on a manager to check that the swarm has a leader and sees this node",
             PATIENCE_MS / 1000);
     end_asking(s, &e);
 }
@@ -216,14 +216,15 @@ static void lose(struct standalone *s, Place *p)
     struct container *c = s->container;
     struct err e;
     struct id network;
-    err_set(&e, ERR_UNAVAILABLE, "the swarm has taken the container's address back");
+    err_set(&e, ERR_UNAVAILABLE, "the swarm has released the container's address");
     if (s->asking == p)
         end_asking(s, &e);
     if (p->address == 0) {
         forget(s, p);
         return;
     }
-    log_warn("container %.12s: the swarm keeps no address for it on network %s any more -> off it",
+    log_warn("container %.12s: the swarm no longer holds an address for it on network %s -> "
+             "disconnected",
              s->o->id, p->target);
     container_cancel(c, &e);
     if ((s->container->life.state == LIFE_STARTING || s->container->life.state == LIFE_RUNNING) &&
@@ -266,7 +267,7 @@ static int take_address(struct standalone *s, const struct executor_task *t, str
     struct id ids[TASK_NETWORKS_MAX];
     size_t n = task_networks(t->spec->spec, ids);
     if (n != 1 || t->n_addresses != 1 || t->addresses[0] == 0)
-        return err_set(e, ERR_CORRUPT, "the leader has given %zu addresses on %zu networks",
+        return err_set(e, ERR_CORRUPT, "the leader assigned %zu addresses on %zu networks",
                        t->n_addresses, n);
     return place_set(s, s->asking, ids[0], t->addresses[0], e);
 }
@@ -279,7 +280,7 @@ static void x_prepare(struct executor *x, const struct executor_task *t, struct 
     if (p != NULL && s->asking == p)
         end_asking(s, take_address(s, t, &e) < 0 ? &e : NULL);
     if (p == NULL || p->address == 0)
-        err_set(&e, ERR_NOT_FOUND, "its container wants no address any more");
+        err_set(&e, ERR_NOT_FOUND, "its container no longer needs an address");
     answers_send(&set_of(x)->answers, req, e.code, &e);
 }
 

@@ -33,8 +33,8 @@ static struct standalone *command_find(struct standalones *set, const char *ref,
         return NULL;
     if (standalone_of(c) == NULL)
         err_set(e, ERR_EXISTS,
-                "cannot %s container %s: it belongs to a task of service %s, which the swarm looks "
-                "after; change the service, or `kill` the container to have it replaced",
+                "cannot %s container %s: it belongs to a task of service %s, which the swarm "
+                "manages; update the service, or `kill` the container to have it replaced",
                 verb, c->record.name, c->record.spec->service_name);
     else if (standalone_of(c)->must_remove)
         err_set(e, ERR_EXISTS, "cannot %s container %s: its removal is already in progress", verb,
@@ -104,7 +104,7 @@ static int complete(struct standalones *set, Standalone *o, struct err *e)
 {
     if (set->count >= STANDALONES_MAX)
         return err_set(e, ERR_LIMIT,
-                       "this host has %d containers beside those of services: remove some "
+                       "this host has reached the limit of %d standalone containers: remove some "
                        "(container prune)",
                        STANDALONES_MAX);
     launch_log_defaults(o->spec, set->runner->limits.log_driver);
@@ -416,11 +416,10 @@ int command_rename(struct standalones *set, const char *ref, const char *name, s
     if (standalone_check_name(set->runner, name, e) < 0)
         return e->code;
     if (is_known_to_the_swarm(s->o))
-        return err_set(
-            e, ERR_EXISTS,
-            "cannot rename container %s while others on networks of the swarm know it by "
-            "that name: stop it first, or disconnect it from them",
-            s->o->name);
+        return err_set(e, ERR_EXISTS,
+                       "cannot rename container %s while its name is registered on swarm networks: "
+                       "stop it first, or disconnect it from them",
+                       s->o->name);
     CLEANUP(freep) char *old_name = xasprintf("/%s", s->o->name);
     field_set(&s->o->name, name);
     free(s->container->record.name);
@@ -479,7 +478,7 @@ int command_update(struct standalones *set, const char *ref, const Standalone *t
     if (s == NULL)
         return e->code;
     if (s->container->life.state >= LIFE_CREATING && s->container->life.state < LIFE_RUNNING)
-        return err_set(e, ERR_EXISTS, "container %s is being started: update it in a moment",
+        return err_set(e, ERR_EXISTS, "container %s is starting: try the update again in a moment",
                        s->o->name);
     if (!container_is_running(s->container)) {
         take_settings(s, to);

@@ -77,11 +77,10 @@ int locals_load(struct standalones *set, struct err *e)
     CLEANUP(buf_done) struct buf bytes = {0};
     int rv = checksum_read_file(AT_FDCWD, path, CHECKSUM_PROTOBUF, FILE_BYTES_MAX, &bytes, e);
     if (rv == ERR_CORRUPT)
-        return err_set(
-            e, rv,
-            "%s is damaged: its checksum does not match -> put back a copy of it; or move "
-            "it away, and create this host's bridge networks again",
-            path);
+        return err_set(e, rv,
+                       "%s is damaged: its checksum does not match; restore a copy of it, or move "
+                       "it away and create this host's bridge networks again",
+                       path);
     if (rv < 0)
         return rv == ERR_NOT_FOUND ? 0 : err_wrap(e, "%s", path);
     LocalNetworks *file = local_networks__unpack(NULL, bytes.len, bytes.data);
@@ -89,7 +88,9 @@ int locals_load(struct standalones *set, struct err *e)
         if (makes_sense(file->networks[i]))
             append(&set->locals, message_copy(&file->networks[i]->base));
     if (file == NULL || file->n_networks != set->locals.n) {
-        log_error("%s makes no sense -> networks of this host are missing: make them again", path);
+        log_error(
+            "%s has invalid content -> this host's local networks are missing: create them again",
+            path);
         checksum_keep_damaged(AT_FDCWD, path);
     }
     set->locals.n_made = set->locals.n;
@@ -201,15 +202,17 @@ static int complete(struct standalones *set, LocalNetwork *n, struct err *e)
     CLEANUP(freep) struct local_address *own = NULL;
     size_t n_own = 0;
     if (l->n >= LOCAL_NETWORKS_MAX)
-        return err_set(e, ERR_LIMIT, "this host has %d networks: remove some (network prune)",
-                       LOCAL_NETWORKS_MAX);
+        return err_set(
+            e, ERR_LIMIT,
+            "this host has reached the limit of %d networks: remove some (network prune)",
+            LOCAL_NETWORKS_MAX);
     for (size_t i = 0; i < l->n; i++)
         if (strcmp(l->all[i]->name, n->name) == 0)
             return err_set(e, ERR_EXISTS, "network with name %s already exists", n->name);
     if (is_name_in_use(set, n->name))
         return err_set(e, ERR_EXISTS,
-                       "network with name %s already exists: it is the swarm's, and containers of "
-                       "this host are on it -> choose another name",
+                       "network with name %s already exists: it is a swarm network that containers "
+                       "on this host use; choose another name",
                        n->name);
     if (ip_local_addresses(&own, &n_own, e) < 0)
         return e->code;

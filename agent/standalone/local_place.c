@@ -21,12 +21,13 @@ void local_place_renamed(struct standalone *s)
 static int check_aliases(const NetworkAttachment *to, const char *name, struct err *e)
 {
     if (to->n_aliases > LOCAL_ALIASES_MAX)
-        return err_set(e, ERR_LIMIT, "a container has at most %d aliases there", LOCAL_ALIASES_MAX);
+        return err_set(e, ERR_LIMIT, "a container can have at most %d aliases on this network",
+                       LOCAL_ALIASES_MAX);
     for (size_t i = 0; i < to->n_aliases; i++)
         if (!dns_name_is_valid(to->aliases[i]) && strcmp(to->aliases[i], name) != 0)
             return err_set(e, ERR_INVALID,
-                           "alias \"%.100s\" is no name that can be looked up: it has no spaces, "
-                           "and 1 to 63 characters between dots",
+                           "alias \"%.100s\" is not a valid DNS name: it must have no spaces, and "
+                           "1 to 63 characters between dots",
                            to->aliases[i]);
     return 0;
 }

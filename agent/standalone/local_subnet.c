@@ -46,7 +46,7 @@ static int choose_subnet(Network *n, const struct local_ground *g, struct err *e
             return 0;
         }
     return err_set(e, ERR_INVALID,
-                   "all predefined address pools have been fully subnetted: name a --subnet, or "
+                   "all predefined address pools have been fully subnetted: specify a --subnet, or "
                    "remove networks (network prune)");
 }
 
@@ -76,7 +76,8 @@ int local_subnet_complete(Network *n, const struct local_ground *g, struct err *
     n->local = true;
     n->vni = free_number(g);
     if (rv == 0 && !network_is_valid(n))
-        return err_set(e, ERR_INVALID, "ipam configuration: these subnets make no network");
+        return err_set(e, ERR_INVALID,
+                       "ipam configuration: these subnets do not form a valid network");
     return rv;
 }
 
@@ -115,11 +116,11 @@ int local_subnet_pick(const Network *n, const struct numbers *taken, const char 
             "invalid address %.100s: It does not belong to any of this network's subnets", asked);
     if (!network_address_can_be_owned(n, number))
         return err_set(e, ERR_INVALID,
-                       "invalid address %s: it is reserved, as the gateway's and the first and "
-                       "last of a subnet are -> choose another",
+                       "invalid address %s: the gateway and the first and last address of a subnet "
+                       "are reserved; choose another",
                        asked);
     if (numbers_has(taken, number))
-        return err_set(e, ERR_EXISTS, "Address already in use: %s -> choose another", asked);
+        return err_set(e, ERR_EXISTS, "Address already in use: %s; choose another", asked);
     *ret = number;
     return 0;
 }

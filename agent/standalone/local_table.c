@@ -86,7 +86,7 @@ static void send_table(struct runner *r, const LocalNetwork *n, Endpoints m)
     (void)id_parse(n->id, &id); /* it was looked at when it was made, or read */
     m.network_id = (ProtobufCBinaryData){ID_BYTES, id.b};
     if (!r->closing && overlay_take(r->overlay, &m, &e) < 0)
-        log_error("%s -> its containers do not find each other", e.msg);
+        log_error("%s -> its containers cannot resolve each other's names", e.msg);
 }
 
 void local_table_publish(struct runner *r, const LocalNetwork *n)

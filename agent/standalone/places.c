@@ -35,7 +35,10 @@ Place *place_new(struct standalone *s, const char *target, struct err *e)
     Standalone *o = s->o;
     uint64_t taken = 1;
     if (o->n_places == TASK_NETWORKS_MAX) {
-        err_set(e, ERR_LIMIT, "a container can be on %d networks", TASK_NETWORKS_MAX);
+        err_set(e, ERR_LIMIT,
+                "cannot connect the container to %.200s: the limit of %d networks per container is "
+                "reached; disconnect one first",
+                target, TASK_NETWORKS_MAX);
         return NULL;
     }
     for (size_t i = 0; i < o->n_places; i++)

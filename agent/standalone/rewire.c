@@ -69,7 +69,8 @@ int rewire_add(struct standalone *s, enum rewire what, NetworkAttachment *which,
         n++;
     if (n == WAITING_MAX) {
         message_wipe_free(which);
-        return err_set(e, ERR_LIMIT, "%zu changes of the networks of container %s wait already", n,
+        return err_set(e, ERR_LIMIT,
+                       "%zu network changes of container %s are already waiting: try again", n,
                        s->o->name);
     }
     struct rewiring *r = xcalloc(1, sizeof(*r));
@@ -129,8 +130,9 @@ void rewire_take_in(struct standalone *s)
     Standalone *o = s->o;
     if (o->rewiring[0] == '\0')
         return;
-    log_info("container %.12s: swarmd ended while network %s came or went -> off it", o->id,
-             o->rewiring);
+    log_info("container %.12s: swarmd stopped while network %s was being connected or disconnected "
+             "-> disconnected",
+             o->id, o->rewiring);
     Place *p = place_on(o, o->rewiring);
     if (p != NULL) {
         s->container->net.keeps_resolver |=
@@ -325,8 +327,7 @@ static void take_step(struct standalone *s, struct rewiring *r)
         if (standalone_is_idle(s)) {
             release(s, r);
         } else if (runs(s) && places_are_for(r->which->target) && !find_network(s, r)) {
-            err_set(&r->failure, ERR_UNAVAILABLE,
-                    "the swarm has taken the container's address back");
+            err_set(&r->failure, ERR_UNAVAILABLE, "the swarm has released the container's address");
         } else {
             finish(s, r);
         }

@@ -70,9 +70,10 @@ static int resolve_network(struct runner *r, Standalone *o, struct err *e)
     if (other == NULL)
         return e->code;
     if (standalone_of(other) != NULL && standalone_of(other)->o->network_of[0] != '\0')
-        return err_set(e, ERR_INVALID,
-                       "container %s is on the network of container %.12s: name that one",
-                       other->record.name, standalone_of(other)->o->network_of);
+        return err_set(
+            e, ERR_INVALID,
+            "container %s shares the network of container %.12s: specify that container instead",
+            other->record.name, standalone_of(other)->o->network_of);
     const char *name = other->record.spec->spec->container->hostname;
     CLEANUP(freep)
     char *hostname = name[0] != '\0' ? xstrdup(name) : xstrndup(other->id, HOSTNAME_CHARS);
@@ -90,10 +91,11 @@ static int resolve_pids(struct runner *r, Standalone *o, struct err *e)
     if (other == NULL)
         return e->code;
     field_set(&o->pids_of, other->id);
-    return strcmp(beside_id(o), other->id) == 0 ? 0
-                                                : err_set(e, ERR_UNIMPLEMENTED,
-                                                          "--network and --pid must name the same "
-                                                          "container: it gets that one's user ids");
+    return strcmp(beside_id(o), other->id) == 0
+               ? 0
+               : err_set(e, ERR_UNIMPLEMENTED,
+                         "--network and --pid must name the same container, whose user ids this "
+                         "one shares");
 }
 
 int sharing_resolve(struct runner *r, Standalone *o, struct err *e)
@@ -144,6 +146,6 @@ int sharing_check(const struct standalone *s, struct err *e)
                                    other->record.name)
                          : err_set(e, ERR_EXISTS,
                                    "cannot join the namespaces of container %.12s: it was removed; "
-                                   "make this one anew",
+                                   "create this container again",
                                    id);
 }

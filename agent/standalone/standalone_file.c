@@ -162,7 +162,7 @@ static void saved(struct standalone *s, const struct err *e)
         return;
     }
     if (e->code != 0) { /* a full disk must not keep anybody from stopping what fills it */
-        log_warn("container %.12s: %s -> written again later", s->o->id, e->msg);
+        log_warn("container %.12s: %s -> retrying later", s->o->id, e->msg);
         timer_start(&s->save_again, SAVE_AGAIN_MS);
     } else if (s->is_dirty) {
         standalone_save(s);

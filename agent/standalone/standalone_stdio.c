@@ -46,7 +46,8 @@ int standalone_keep_joiner(struct standalone *s, const struct runtime_stdio *std
     struct runtime_stdio p = {-1, -1, -1, stdio->stdin_once, NULL};
     forget_the_left(s);
     if (s->n_joiners == ARRAY_SIZE(s->joiners))
-        return err_set(e, ERR_LIMIT, "%zu clients are attached to container %s already: end one",
+        return err_set(e, ERR_LIMIT,
+                       "the limit of %zu clients attached to container %s is reached: detach one",
                        s->n_joiners, s->o->name);
     if (!copy(stdio->in, &p.in) || !copy(stdio->out, &p.out) || !copy(stdio->err, &p.err)) {
         close_all(&p);
@@ -60,7 +61,7 @@ static void on_joined(void *arg, int rv, const struct err *e)
 {
     struct container *c = arg;
     if (rv < 0 && !container_is_dead(c))
-        log_warn("container %.12s: a client is not joined to it: %s", c->id, e->msg);
+        log_warn("container %.12s: a client could not be attached: %s", c->id, e->msg);
     container_unref(c);
 }
 

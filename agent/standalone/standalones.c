@@ -36,7 +36,7 @@ static bool adopt(struct runner_owner *o, const struct container_info *info, str
     if (c != NULL && standalone_of(c) != NULL)
         supervisor_adopt(standalone_of(c), info);
     else
-        log_warn("container %.12s: its file standalone/%s is missing -> left alone", info->id,
+        log_warn("container %.12s: its file standalone/%s is missing -> ignored", info->id,
                  info->id);
     return true;
 }

@@ -161,8 +161,8 @@ static int read_address(const Network *n, const char *text, uint32_t *ret, struc
     *ret = network_address_number(n, ip);
     if (!network_address_can_be_owned(n, *ret))
         return err_set(e, ERR_INVALID,
-                       "invalid address %s: it is reserved, as the gateway's and the first and "
-                       "last of a subnet are -> choose another",
+                       "invalid address %s: the gateway and the first and last address of a subnet "
+                       "are reserved; choose another",
                        text);
     return 0;
 }
@@ -224,7 +224,7 @@ static int take_address(struct networks *networks, const struct place *p, struct
         return 0;
     }
     if (p->asked != 0)
-        return err_set(e, ERR_EXISTS, "Address already in use: %s -> choose another",
+        return err_set(e, ERR_EXISTS, "Address already in use: %s; choose another",
                        ip_text(network_address(p->network->o->network, p->asked, AF_INET).ip).s);
     CLEANUP(freep) char *why = networks_why_none(networks, network);
     return err_set(e, ERR_LIMIT, "%s", why);

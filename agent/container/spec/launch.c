@@ -20,15 +20,14 @@ static int check_networks(const AssignedSpec *s, struct err *e)
         const char *name = s->spec->networks[i]->target;
         if (strcmp(name, "host") != 0 && strcmp(name, "none") != 0 && strcmp(name, "bridge") != 0 &&
             !id_parse(name, &id))
-            return err_set(e, ERR_UNIMPLEMENTED,
-                           "network %s: this node has bridge, host and none, beside those of the "
-                           "swarm",
-                           name);
+            return err_set(
+                e, ERR_UNIMPLEMENTED,
+                "network %s: this node supports only bridge, host, none and swarm networks", name);
     }
     return launch_net(s) == NET_PRIVATE || task_networks(s->spec, ids) == 0
                ? 0
                : err_set(e, ERR_INVALID,
-                         "a container on the network host or none cannot be on another one");
+                         "a container on the network host or none cannot be on another network");
 }
 
 /* Two lists of texts as one NULL-terminated vector; the texts stay borrowed. */
@@ -48,7 +47,7 @@ static int make_mount(struct container_mount *to, const Mount *m, const char *so
                                                       [MOUNT__TYPE__VOLUME] = MOUNT_VOLUME,
                                                       [MOUNT__TYPE__TMPFS] = MOUNT_TMPFS};
     if ((unsigned)m->type >= ARRAY_SIZE(types))
-        return err_set(e, ERR_INVALID, "mount %s: of an unknown kind", m->target);
+        return err_set(e, ERR_INVALID, "mount %s: unknown type", m->target);
     *to = (struct container_mount){.type = types[m->type],
                                    .source = source,
                                    .target = m->target,
@@ -175,11 +174,12 @@ struct cgroup_limits launch_limits(const TaskSpec *t, const struct limits *other
 int launch_check(const TaskSpec *t, struct err *e)
 {
     if (t->n_networks > TASK_NETWORKS_MAX)
-        return err_set(e, ERR_INVALID, "%zu networks: a container can be on %d", t->n_networks,
-                       TASK_NETWORKS_MAX);
+        return err_set(e, ERR_INVALID,
+                       "%zu networks: the limit per container is %d; use fewer networks",
+                       t->n_networks, TASK_NETWORKS_MAX);
     if (t->n_networks > 1 && launch_net_of(t) != NET_PRIVATE)
         return err_set(e, ERR_INVALID,
-                       "a container on the network host or none cannot be on another one");
+                       "a container on the network host or none cannot be on another network");
     return 0;
 }
 
@@ -290,11 +290,11 @@ static int add_places(const PortConfig *p, const struct network_port *port,
         (*ports)[*n] = *port;
         (*ports)[(*n)++].host_ip.s_addr = htonl(ip_to_v4(own[i].cidr.ip));
     }
-    return rv < 0 || *n > before ? rv
-                                 : err_set(e, ERR_INVALID,
-                                           "port %u is to listen in %s: this host has no address "
-                                           "there",
-                                           p->published_port, p->listen);
+    return rv < 0 || *n > before
+               ? rv
+               : err_set(e, ERR_INVALID,
+                         "port %u is restricted to %s: this host has no address there",
+                         p->published_port, p->listen);
 }
 
 int launch_ports(const AssignedSpec *spec, struct network_port **ret, size_t *ret_n, struct err *e)

@@ -58,7 +58,7 @@ static int parse_addresses(struct record *r, const json_t *j, struct err *e)
         return ERR_CORRUPT;
     size_t n = json_array_size(list);
     if (n > TASK_NETWORKS_MAX)
-        return err_set(e, ERR_CORRUPT, "a note with %zu addresses", n);
+        return err_set(e, ERR_CORRUPT, "container metadata with %zu addresses", n);
     r->addresses = xcalloc(n + 1, sizeof(*r->addresses));
     for (; r->n_addresses < n; r->n_addresses++)
         r->addresses[r->n_addresses] =
@@ -77,13 +77,13 @@ int record_parse(struct record *ret, const char *text, struct err *e)
         json_get_string(j, "service", &service, e) < 0 ||
         json_get_uint64(j, "slot", &r.slot, e) < 0 || json_get_string(j, "name", &name, e) < 0 ||
         json_get_string(j, "image", &image, e) < 0 || json_get_string(j, "spec", &spec, e) < 0)
-        return err_set(e, ERR_CORRUPT, "not a note of ours");
+        return err_set(e, ERR_CORRUPT, "the container metadata was not written by swarmd");
     if (version != RECORD_VERSION || !id_parse(task, &r.task_id) ||
         !id_parse(service, &r.service_id))
-        return err_set(e, ERR_CORRUPT, "a note of another version, or without a task");
+        return err_set(e, ERR_CORRUPT, "container metadata of another version, or without a task");
     r.spec = decode(spec);
     if (r.spec == NULL)
-        return err_set(e, ERR_CORRUPT, "a note without a spec");
+        return err_set(e, ERR_CORRUPT, "container metadata without a spec");
     if (parse_addresses(&r, j, e) < 0) {
         record_done(&r);
         return ERR_CORRUPT;

@@ -190,7 +190,7 @@ def test_a_sidecar_sees_the_network_and_the_processes_of_another(docker):
         assert why in docker.refusal("run", "--rm", *net, *options, docker.image, "true")
     listed = json.loads(docker.lab.exec("h1", "curl", "-s", "--unix-socket", "/run/swarm/swarm.sock", "http://h/containers/json").stdout)
     assert [c["HostConfig"]["NetworkMode"] for c in listed if c["Names"] == ["/side"]] == ["container:" + web]
-    assert "name that one" in docker.refusal("create", "--network", "container:side", docker.image, "true")
+    assert "specify that container instead" in docker.refusal("create", "--network", "container:side", docker.image, "true")
     assert "cannot be connected" in docker.refusal("network", "connect", "app", "side")
 
     docker.lab.daemon("h1", "kill9")

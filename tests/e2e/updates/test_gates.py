@@ -128,7 +128,7 @@ RATIO = 'metric:80/metrics sum(req{code=~"5.."}) / sum(req) < 0.01'
 # the gate, flags of the update, exit code, words on stderr
 GATES = {
     "yes": ('cmd:test "$(id -u)" = 1000 && test "$V" = 2', ("--user", "1000"), 0, ""),
-    "no": ("cmd:echo the schema is old; exit 4", BACK, 7, "the command ended with 4: the schema is old"),
+    "no": ("cmd:echo the schema is old; exit 4", BACK, 7, "the command exited with 4: the schema is old"),
     "absent": ('cmd:["/check"]', (), 8, "/check: No such file"),
     "few": (RATIO, ("--env-add", metrics(1, 999)), 0, ""),
     "many": (RATIO, ("--env-add", metrics(5, 95), *BACK), 7, "does not hold: it is 0.05 < 0.01"),

@@ -107,7 +107,7 @@ START_TEST(owner_mode_and_place_are_as_asked)
     files_done(&files);
     key->uid = (char *)"www";
     ck_assert_int_eq(files_collect(&files, secrets, &container, &e), ERR_INVALID);
-    ck_assert_str_eq(e.msg, "secret key: owner www:: give the ids of user and group");
+    ck_assert_str_eq(e.msg, "secret key: owner www:: specify the user and group as numeric ids");
     end();
 }
 END_TEST
@@ -167,7 +167,7 @@ START_TEST(a_template_that_makes_no_sense_is_named)
         const char *text, *why;
     } cases[] = {
         {"{{secret \"none\"}}", "config conf: the service has no secret none"},
-        {"{{secret \"raw\"}}", "config conf: the secret raw is no text in UTF-8"},
+        {"{{secret \"raw\"}}", "config conf: the secret raw is not valid UTF-8 text"},
         {"{{.Task.Nope}}", "config conf: template: there is no field .Nope here"},
         {"{{if}}", "config conf: template"},
     };

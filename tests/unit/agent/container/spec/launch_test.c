@@ -66,7 +66,7 @@ START_TEST(a_port_is_published_at_the_addresses_that_the_host_has_there)
     p.listen = (char *)"203.0.113.0/24";
     ck_assert_int_eq(launch_ports(&assigned, &got, &n, &e), ERR_INVALID);
     ck_assert_str_eq(e.msg,
-                     "port 8080 is to listen in 203.0.113.0/24: this host has no address there");
+                     "port 8080 is restricted to 203.0.113.0/24: this host has no address there");
     p.listen = (char *)"";
     ck_assert_int_eq(launch_ports(&assigned, &got, &n, &e), 0);
     ck_assert_uint_eq(got->host_ip.s_addr, INADDR_ANY);
