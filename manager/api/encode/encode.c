@@ -8,7 +8,6 @@
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/text/base64.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/swarm_spec.h"
 #include "manager/store/change/change.h"
@@ -356,12 +355,6 @@ void encode_manager_status(struct json_writer *w, const struct node *n, bool is_
 }
 
 /* ---------------------------------------------------------------- secrets and configs */
-
-void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData data)
-{
-    CLEANUP(freep) char *text = base64_encode(data.data, data.len);
-    jw_key_string(w, key, text);
-}
 
 void encode_resource(struct json_writer *w, const struct resource *r)
 {

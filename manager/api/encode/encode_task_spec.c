@@ -2,6 +2,7 @@
  * spec_container.c. See encode.h. */
 #include "common/id.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 #include "manager/api/encode/encode.h"
 #include "manager/store/change/change.h"
 #include "proto/spec/generic.h"
@@ -286,4 +287,10 @@ void encode_task_spec(struct json_writer *w, const TaskSpec *t)
     jw_key_uint(w, "ForceUpdate", t->force_update);
     jw_key_string(w, "Runtime", "container");
     jw_end(w, '}');
+}
+
+void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData data)
+{
+    CLEANUP(freep) char *text = base64_encode(data.data, data.len);
+    jw_key_string(w, key, text);
 }
