@@ -74,7 +74,7 @@ def test_why_a_task_waits_is_explained_in_figures(host):
     wait_until(lambda: "no suitable node (insufficient resources on 1 node)" in said(host, "service", "explain",
                                                                                     "big")[1], 10)
     words = said(host, "service", "explain", "big")[1]
-    assert "big: 0 of 1 tasks run" in words and "no: needs 500.00 CPUs" in words
+    assert "big: 0 of 1 tasks are running" in words and "no: needs 500.00 CPUs" in words
     answer = json.loads(host.swarm("h1", "service", "explain", "--json", "big").stdout)
     assert answer["Waiting"][0]["State"] == "pending" and answer["Nodes"][0]["RefusedBy"] == "resources"
     assert said(host, "service", "explain", "nope") == (1, "swarm: service nope not found\n")

@@ -87,7 +87,7 @@ def test_a_lone_manager_refuses_a_damaged_log_says_why_and_has_two_ways_out(own_
                  lab.swarm("h1", "info"), lab.docker("h1", "info", check=False)):
         text = said.stdout + said.stderr
         assert f"{segment.name}, offset " in text and "swarm restore FILE" in text and DISCARD in text, text
-    delay = re.compile(r"did not start: .* again in (\d+) ms")
+    delay = re.compile(r"did not start: .* retrying in (\d+) ms")
     wait_until(lambda: delay.findall(log_of(lab, "h1"))[:5] == ["100", "200", "400", "800", "1600"], 20,
                "restarts back off")
     assert lab.swarm("h1", "init", "--force-new-cluster", check=False).returncode != 0
