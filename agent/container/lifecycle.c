@@ -151,6 +151,8 @@ static void send_events(struct container *c, enum life_state to)
     } else if (to == LIFE_RUNNING) {
         container_log_update(c);
         container_event(c, "start");
+    } else if (to == LIFE_KILLING && c->life.state != LIFE_STARTING) {
+        container_event_kill(c, SIGKILL);
     } else if (to == LIFE_DISCONNECTING && c->life.state == LIFE_RUNNING) {
         if (container_runtime_info(c).oom_killed)
             container_event(c, "oom");
@@ -367,9 +369,11 @@ static void enter_running(struct container *c)
         send_stop(c);
 }
 
+/* After a failed start the exit is usually on its way already: the signal only makes sure of it,
+ * and is no event. */
 static void enter_killing(struct container *c)
 {
-    send_signal(c, SIGKILL);
+    runtime_signal(c->runner->runtime, c->id, SIGKILL, on_signalled, container_ref(c));
 }
 
 /* The unmount begins now, too: UNMOUNTING only waits for the rest of it. */

@@ -218,7 +218,7 @@ START_TEST(a_standalone_one_that_is_canceled_is_killed_and_can_run_again)
     container_create(container, NULL);
     run_until("create");
     when_canceled();
-    then_traced(UP "killing <kill> (signal) ");
+    then_traced(UP "<kill> killing (signal) ");
     when_it_exits();
     then_traced(DOWN);
     container_create(container, NULL);
@@ -251,13 +251,28 @@ START_TEST(a_program_that_ends_before_its_start_is_answered_has_run)
 }
 END_TEST
 
-START_TEST(a_task_whose_program_cannot_be_started_keeps_its_container)
+/* The shim answers the start first, and then reports the exit. */
+START_TEST(a_program_that_cannot_be_started_sends_no_event_and_keeps_its_container)
+{
+    for (enum kind kind = TASK; kind <= STANDALONE; kind++) {
+        given_starting(kind);
+        answer(ERR_NOT_FOUND);
+        then_traced(CREATED "starting (start) killing (signal) ");
+        when_it_exits();
+        then_traced(DOWN);
+        ck_assert_int_eq(failure.code, ERR_NOT_FOUND);
+        done();
+    }
+}
+END_TEST
+
+START_TEST(a_start_that_fails_after_the_exit_kills_nothing)
 {
     given_starting(TASK);
     when_it_exits();
-    answer(ERR_NOT_FOUND);
+    answer(ERR_UNAVAILABLE);
     then_traced(CREATED "starting (start) " DOWN);
-    ck_assert_int_eq(failure.code, ERR_NOT_FOUND);
+    ck_assert_int_eq(failure.code, ERR_UNAVAILABLE);
     done();
 }
 END_TEST
@@ -320,7 +335,7 @@ UNIT_MAIN("agent/container/lifecycle", both_kinds_go_through_the_same_states,
           a_standalone_one_that_is_canceled_is_killed_and_can_run_again,
           it_waits_for_its_owner_and_fails_with_it,
           a_program_that_ends_before_its_start_is_answered_has_run,
-          a_task_whose_program_cannot_be_started_keeps_its_container,
-          a_stop_during_the_start_follows_it,
+          a_program_that_cannot_be_started_sends_no_event_and_keeps_its_container,
+          a_start_that_fails_after_the_exit_kills_nothing, a_stop_during_the_start_follows_it,
           an_adopted_one_goes_on_from_where_it_was_once_it_is_released,
           a_removal_waits_for_visitors_and_can_be_repeated_if_it_fails)
