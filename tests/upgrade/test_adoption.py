@@ -14,7 +14,7 @@ from lib.wait import wait_until
 
 PATIENCE_S = 60
 BURST = 12
-SLEEP = "trap 'exit 0' TERM; while :; do sleep 0.2; done"
+SLEEP = "trap 'exit 0' TERM; touch /tmp/up; while :; do sleep 0.2; done"
 SERVE = "mkdir /www; echo served >/www/index.html; exec httpd -f -p 80 -h /www"
 # Notes its stop signal and runs on, until /tmp/go exists.
 LINGER = "trap 'touch /tmp/told' TERM; touch /tmp/up; until [ -e /tmp/go ]; do sleep 0.1; done; rm /tmp/go"
@@ -60,6 +60,7 @@ def hold_standalones(docker, shared):
     docker.start("running", SERVE, "--network", "overlay")
     docker("network", "connect", "local", "running")
     docker.start("paused", SLEEP)
+    eventually(lambda: has_file(docker, "paused", "/tmp/up"), "it handles its stop signal")
     docker("pause", "paused")
     docker.start("exited", "exit 7")
     docker("wait", "exited")
@@ -115,7 +116,7 @@ def host(module_lab):
 
 def test_what_runs_keeps_its_process_and_its_networks(host):
     assert {name: host.docker.state(name)["Pid"] for name in host.pids} == host.pids
-    assert set(host.docker.networks("running")) == {"overlay", "local"}
+    eventually(lambda: set(host.docker.networks("running")) == {"overlay", "local"}, "its endpoints are adopted")
     eventually(lambda: host.docker.fetch("running", "tasks.running") == "served", "the task answers by name")
     assert host.docker.state("paused")["Status"] == "paused"
     host.docker("unpause", "paused")
@@ -149,7 +150,7 @@ def test_what_has_ended_keeps_its_exit_code_and_log(host):
         assert host.boxes.wait_over(service)["Status"]["Err"] == f"task: non-zero exit ({code})"
         assert host.docker("logs", host.tasks[service]) == "last words"
     assert host.docker.state("exited")["ExitCode"] == 7
-    assert host.docker.state("ending")["ExitCode"] == 33
+    eventually(lambda: host.docker.state("ending")["ExitCode"] == 33, "its exit is known")
     eventually(lambda: host.docker("ps", "-aq", "--filter", "name=^removing$") == "", "--rm has removed it")
     eventually(lambda: has_file(host.docker, "crashing", "/shared/go"), "its restart policy has started it")
 
