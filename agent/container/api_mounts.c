@@ -14,7 +14,7 @@ static void on_rebound(void *arg, int rv, const struct err *e)
     container_unref(c);
 }
 
-static void rebind_unit(struct runner *r, struct container *c)
+static void rebind_container(struct runner *r, struct container *c)
 {
     struct container_info info;
     struct err e;
@@ -37,5 +37,5 @@ static void rebind_unit(struct runner *r, struct container *c)
 void runner_rebind_api_socket(struct runner *r)
 {
     LIST_FOR_EACH(c, &r->containers, struct container, link)
-        rebind_unit(r, c);
+        rebind_container(r, c);
 }

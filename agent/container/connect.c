@@ -2,8 +2,6 @@
 #include "agent/container/connect.h"
 
 #include <assert.h>
-#include <stdio.h>
-#include <unistd.h>
 
 #include "agent/container/host_dns.h"
 #include "agent/container/spec/local_id.h"

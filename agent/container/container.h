@@ -179,7 +179,8 @@ bool container_is_removing(const struct container *c);
 /* The runtime has a process of it that waits to be started, is being started, or runs. */
 bool container_has_process(const struct container *c);
 bool container_is_running(const struct container *c);
-/* No run is under way, though the last one's networks and volumes may not be released yet. */
+/* No run is under way, though the last one's networks and volumes may not be released yet. False
+ * while it is being removed. */
 bool container_has_ended(const struct container *c);
 
 /* All zero if the runtime does not know it. Valid until the loop turns. */

@@ -331,14 +331,13 @@ static bool visits_use_volumes(const struct container *c)
     return false;
 }
 
-bool container_volumes_detach(struct container *c, container_cb *done)
+void container_volumes_detach(struct container *c, container_cb *done)
 {
     if (c->volumes.job.run != NULL || !c->volumes.is_attached || container_is_dead(c) ||
         visits_use_volumes(c))
-        return false;
+        return;
     c->volumes.is_attached = false;
     begin_job(c, (struct volume_job){.run = detach_all, .done = done});
-    return true;
 }
 
 bool container_volumes_are_detaching(const struct container *c)

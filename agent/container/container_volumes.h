@@ -57,9 +57,9 @@ void container_volumes_release(struct container *c, container_cb *done);
  * container. Borrowed until the next job. */
 char *const *container_volumes_sources(struct container *c);
 
-/* Unmounts what only a running container needs. Returns false, and never calls `done`, if there is
- * nothing to unmount. */
-bool container_volumes_detach(struct container *c, container_cb *done);
+/* Unmounts what only a running container needs. Does nothing, and never calls `done`, if there is
+ * nothing to unmount, another job is under way, or a visit uses the volumes. */
+void container_volumes_detach(struct container *c, container_cb *done);
 /* Is the `done` of container_volumes_detach() still to come? */
 bool container_volumes_are_detaching(const struct container *c);
 

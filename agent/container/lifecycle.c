@@ -11,7 +11,6 @@
 #include "agent/container/health_check.h"
 #include "agent/container/teardown.h"
 #include "agent/container/waiter.h"
-#include "agent/image/reclaim.h"
 #include "common/log.h"
 #include "common/mem.h"
 
@@ -194,7 +193,7 @@ void container_advance(struct container *c)
             l->has_news = true;
     }
     if (l->state == LIFE_STOPPED && list_empty(&c->visits))
-        (void)container_volumes_detach(c, NULL); /* mounted to be filled, or for a visit */
+        container_volumes_detach(c, NULL); /* mounted to be filled, or for a visit */
     l->is_advancing = false;
     container_unref(c);
 }
@@ -384,7 +383,7 @@ static void enter_disconnecting(struct container *c)
     container_free_draft(c);
     c->life.is_busy = true;
     disconnect(c, on_disconnected);
-    (void)container_volumes_detach(c, on_unmounted);
+    container_volumes_detach(c, on_unmounted);
 }
 
 static void enter_stopped(struct container *c)

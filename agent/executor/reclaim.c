@@ -5,7 +5,6 @@
 
 #include "agent/executor/task_container.h"
 #include "common/log.h"
-#include "common/mem.h"
 
 /* Until then its task may still be reporting the end, and an update reading its log tail. */
 #define ENDED_NS_MIN 3000000000LL

@@ -14,7 +14,6 @@
 #include "agent/standalone/standalone.h"
 #include "common/log.h"
 #include "common/mem.h"
-#include "proto/message.h"
 
 #define PATIENCE_MS  20000 /* for a leader, and then for its word; Docker's */
 #define TAKEN_MS     2000  /* for an address: who had it may have ended this moment */

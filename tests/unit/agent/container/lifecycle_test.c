@@ -6,7 +6,6 @@
 
 #include <signal.h>
 
-#include "agent/image/config.h"
 #include "common/mem.h"
 #include "tests/unit/agent/container/played.h"
 

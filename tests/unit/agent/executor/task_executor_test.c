@@ -222,7 +222,7 @@ START_TEST(a_task_named_while_its_container_is_swept_is_prepared_after_it)
     settle();
     ck_assert(!prepare.done);
     then_the_container_goes();
-    let_be_done("detach", 0); /* the new unit came as far as its image, and is undone */
+    let_be_done("detach", 0); /* the new container came as far as its image, and is undone */
     let_be_done("remove", ERR_NOT_FOUND);
     run_until(&prepare.done);
     ck_assert_int_eq(prepare.rv, ERR_NOT_FOUND);
