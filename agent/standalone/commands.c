@@ -259,7 +259,9 @@ int command_remove(struct standalones *set, const char *ref, unsigned flags, str
                    struct err *e)
 {
     struct container *c = container_by_ref(set->runner, ref, e);
-    if (c != NULL && standalone_of(c) != NULL && standalone_of(c)->must_remove)
+    if (c == NULL)
+        return e->code;
+    if (standalone_of(c) != NULL && standalone_of(c)->must_remove)
         return command_await(c, w, UNTIL_REMOVED); /* `rm -f` of one that removes itself */
     struct standalone *s = command_find(set, ref, "remove", e);
     if (s == NULL)
@@ -471,8 +473,8 @@ static void on_limits_set(void *arg, int rv, const struct err *e)
     relay_on_answer(p->relay, rv, e);
 }
 
-int command_update(struct standalones *set, const char *ref, const Standalone *to, struct waiter *w,
-                   struct err *e)
+int command_update(struct standalones *set, const char *ref, const Standalone *changed,
+                   struct waiter *w, struct err *e)
 {
     struct standalone *s = command_find(set, ref, "update", e);
     if (s == NULL)
@@ -481,12 +483,12 @@ int command_update(struct standalones *set, const char *ref, const Standalone *t
         return err_set(e, ERR_EXISTS, "container %s is starting: try the update again in a moment",
                        s->o->name);
     if (!container_is_running(s->container)) {
-        take_settings(s, to);
+        take_settings(s, changed);
         return command_await(s->container, w, 0);
     }
-    const struct cgroup_limits limits = launch_limits(to->spec, &set->runner->limits);
+    const struct cgroup_limits limits = launch_limits(changed->spec, &set->runner->limits);
     struct update *p = xcalloc(1, sizeof(*p));
-    *p = (struct update){relay_new(s->container, w, NULL), message_copy(&to->base)};
+    *p = (struct update){relay_new(s->container, w, NULL), message_copy(&changed->base)};
     runtime_set_limits(set->runner->runtime, s->o->id, &limits, on_limits_set, p);
     return 0;
 }

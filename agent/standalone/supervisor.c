@@ -1,5 +1,5 @@
-/* supervisor.c - see supervisor.h. The container's moves only leave notes; advance() acts on them,
- * and on commands, from the loop. */
+/* supervisor.c - see supervisor.h. on_moved() records what happens to the container. advance()
+ * runs from the loop, and asks the life cycle for what commands and the restart policy want. */
 #include "agent/standalone/supervisor.h"
 
 #include <string.h>
@@ -79,8 +79,8 @@ static void describe(const struct container *c, struct container_view *v)
 static void on_started(struct standalone *s)
 {
     struct container *c = s->container;
-    if (!(c->stop.is_requested &&
-          s->by_command)) { /* else who asked after the stop waits for the next run */
+    bool wants_next_run = c->stop.is_requested && s->by_command; /* a start came after a stop */
+    if (!wants_next_run) {
         s->by_command = false;
         waiters_settle(&c->waiters, UNTIL_STARTED, 0, NULL);
     }
