@@ -1,6 +1,7 @@
 /* volume_mount.c - see volume_mount.h. */
 #include "agent/volume/mount/volume_mount.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -20,6 +21,7 @@ static int resolve(const char *server, char ret[NI_MAXHOST], struct err *e)
     struct addrinfo *all = NULL;
     int rv = getaddrinfo(server, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &all);
     if (rv == 0) {
+        assert(all != NULL);
         const struct addrinfo *a = all;
         while (a != NULL && a->ai_family != AF_INET)
             a = a->ai_next;
