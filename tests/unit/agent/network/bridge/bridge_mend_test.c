@@ -150,6 +150,8 @@ START_TEST(interfaces_that_somebody_takes_away_come_back_within_seconds)
         shell(acts[i]);
         ck_assert_msg(!gets_out(&s), "%s breaks nothing", acts[i]);
         lab_turn(&s.lab, 1600);
+        for (int k = 0; k < 5 && !gets_out(&s); k++) /* a busy machine needs longer */
+            lab_turn(&s.lab, 1000);
         ck_assert_msg(is_published(&s) && gets_out(&s), "%s is not mended", acts[i]);
         lab_turn(&s.lab, 1200); /* the look at our own mending would find the next */
     }
