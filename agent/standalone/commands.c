@@ -447,6 +447,7 @@ static void take_settings(struct standalone *s, const Standalone *from)
     Standalone *o = s->o;
     o->restart = from->restart;
     o->max_restarts = from->max_restarts;
+    field_set(&o->json, from->json);
     replace_resources(&o->spec->limits, from->spec->limits);
     replace_resources(&o->spec->reservations, from->spec->reservations);
     o->spec->container->cpu_shares = from->spec->container->cpu_shares;

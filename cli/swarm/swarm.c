@@ -32,10 +32,10 @@ static const struct flag spec_own[] = {
      "Validity period of node certificates (default 2160h)", NULL},
     {"dispatcher-heartbeat", 0, FLAG_TEXT, "duration", "Time between heartbeats (default 500ms)",
      NULL},
-    {"max-snapshots", 0, FLAG_TEXT, "uint", "Number of Raft snapshots to keep besides the newest",
+    {"max-snapshots", 0, FLAG_TEXT, "uint", "Number of old Raft snapshots to keep (no effect)",
      NULL},
-    {"snapshot-interval", 0, FLAG_TEXT, "uint", "Number of log entries between Raft snapshots",
-     NULL},
+    {"snapshot-interval", 0, FLAG_TEXT, "uint",
+     "Number of log entries between Raft snapshots (no effect)", NULL},
     {"task-history-limit", 0, FLAG_TEXT, "int",
      "Number of ended tasks to keep per slot (default 5; -1 = the maximum, 100)", NULL},
     {0},
@@ -76,6 +76,16 @@ static int apply_settings(json_t *spec, const struct opts *o, struct err *e)
 struct rotate {
     bool worker, manager, unlock_key;
 };
+
+/* The responses of init and update name the settings without effect in a header. */
+static void print_warning(struct app *a)
+{
+    if (client_warning(a->client) == NULL)
+        return;
+    (void)fputs("warning: ", a->err);
+    app_print_escaped(a->err, client_warning(a->client));
+    (void)fputc('\n', a->err);
+}
 
 static int update_swarm(struct app *a, const json_t *swarm, const struct rotate *rotate,
                         struct err *e)
@@ -231,6 +241,7 @@ static int swarm_init(struct app *a, const struct opts *o, struct err *e)
         rv = client_json(a->client, "POST", "/swarm/init", body, &node_id, e);
     if (rv < 0)
         return rv;
+    print_warning(a);
     long long data_port = (long long)json_integer_value(json_get(body, "DataPathPort"));
     (void)fprintf(a->out, "Swarm initialized: current node (%s) is now a manager.\n\n",
                   json_is_string(node_id) ? json_string_value(node_id) : "?");
@@ -303,6 +314,7 @@ static int swarm_update(struct app *a, const struct opts *o, struct err *e)
         rv = update_swarm(a, swarm, &none, e);
     if (rv < 0)
         return rv;
+    print_warning(a);
     (void)fprintf(a->out, "Swarm updated.\n");
     return opts_switch(o, "autolock") && !was_locked ? print_unlock_key(a, false, e) : 0;
 }

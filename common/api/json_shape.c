@@ -25,7 +25,7 @@ static int check_integer(const json_t *v, const char *key, unsigned type, struct
     if (n < 0 && type != SHAPE_INT)
         return err_set(e, ERR_INVALID, "invalid JSON: %s must not be negative, is %lld", key,
                        (long long)n);
-    if (n > UINT32_MAX && type == SHAPE_UINT32)
+    if ((n > UINT32_MAX && type == SHAPE_UINT32) || (n > UINT16_MAX && type == SHAPE_UINT16))
         return err_set(e, ERR_INVALID, "invalid JSON: %s is too large: %lld", key, (long long)n);
     return 0;
 }
@@ -65,6 +65,8 @@ static int check_value(const json_t *v, const struct shape *s, unsigned type, st
     switch (type) {
     case SHAPE_TEXT:
         return json_is_string(v) ? 0 : json_wrong_type(v, s->key, "string", e);
+    case SHAPE_WORDS:
+        return json_is_string(v) ? 0 : check_list(v, s, SHAPE_TEXT, e);
     case SHAPE_BASE64:
         return json_is_string(v) && base64_is_strict(json_string_value(v))
                    ? 0
@@ -73,6 +75,7 @@ static int check_value(const json_t *v, const struct shape *s, unsigned type, st
         return json_is_boolean(v) ? 0 : json_wrong_type(v, s->key, "bool", e);
     case SHAPE_INT:
     case SHAPE_UINT:
+    case SHAPE_UINT16:
     case SHAPE_UINT32:
         return check_integer(v, s->key, type, e);
     case SHAPE_FLOAT32:

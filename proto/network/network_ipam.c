@@ -63,17 +63,11 @@ struct config {
 static int read_config(const json_t *j, struct config *c, struct err *e)
 {
     const char *subnet = "";
-    json_t *reserved = NULL;
     c->range = c->gateway = "";
     if (json_get_string(j, "Subnet", &subnet, e) < 0 ||
         json_get_string(j, "IPRange", &c->range, e) < 0 ||
-        json_get_string(j, "Gateway", &c->gateway, e) < 0 ||
-        json_get_object(j, "AuxiliaryAddresses", &reserved, e) < 0)
+        json_get_string(j, "Gateway", &c->gateway, e) < 0)
         return e->code;
-    if (json_object_size(reserved) > 0)
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "auxiliary addresses are not supported: reserve addresses with an IP range "
-                       "that excludes them");
     if (!cidr_parse(subnet, &c->subnet))
         return err_set(e, ERR_INVALID, "ipam configuration: invalid subnet %s", subnet);
     c->subnet = cidr_network(c->subnet);

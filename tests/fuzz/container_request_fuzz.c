@@ -62,7 +62,7 @@ static void update(Standalone *o, const json_t *host, const json_t *shown)
 {
     struct err e = {0};
     CLEANUP(json_decrefp) json_t *warnings = json_array();
-    assert(container_request_limits(host, o, warnings, &e) == 0);
+    assert(container_request_update(host, o, warnings, &e) == 0);
     CLEANUP(json_decrefp) json_t *after = inspect(o);
     assert(json_equal(shown, after));
 }

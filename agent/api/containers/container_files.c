@@ -2,8 +2,8 @@
 #include "agent/api/containers/containers.h"
 #include "agent/api/containers/visitor.h"
 #include "agent/api/json/container_json.h"
-#include "agent/api/json/shapes.h"
 #include "agent/api/request/reply.h"
+#include "common/api/fields.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -85,7 +85,7 @@ void api_commit(struct api *a, struct http_request *r, const char *name)
     (void)name;
     bool is_null = strncmp(buf_str(&r->body), "null", 4) == 0; /* docker's way to send nothing */
     CLEANUP(json_decrefp)
-    json_t *asked = is_null ? json_object() : api_body_as(r, api_container_shape);
+    json_t *asked = is_null ? json_object() : api_body_as(r, container_shape);
     if (asked == NULL)
         return;
     if (a->ops->find_container(a->ops_arg, param(r, "container"), &v, &e) < 0) {
@@ -95,6 +95,8 @@ void api_commit(struct api *a, struct http_request *r, const char *name)
     for (char *const *arg = v.args + v.n_entrypoint; *arg != NULL; arg++)
         buf_addf(&command, "%s%s", command.len > 0 ? " " : "", *arg);
     CLEANUP(json_decrefp) json_t *inspected = container_inspect_json(&v);
+    /* Inspect also lists the names that unset a variable. */
+    json_object_set_new(json_object_get(inspected, "Config"), "Env", json_strings(v.env));
     CLEANUP(freep) char *named = xasprintf("%s%s%s", repo, tag[0] != '\0' ? ":" : "", tag);
     const struct visitor_plan plan = {
         .verb = IMAGE_COMMIT,

@@ -10,6 +10,8 @@
 #include "agent/api/spec/container_request.h"
 #include "agent/container/spec/resolve.h"
 #include "agent/image/image.h"
+#include "common/api/field_effect.h"
+#include "common/api/fields.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/message.h"
@@ -40,6 +42,19 @@ static bool is_for(const struct image_config *image, const char *platform)
            (strncmp(platform, own, n) == 0 && (platform[n] == '\0' || platform[n] == '/'));
 }
 
+/* `"Entrypoint": []` drops the image's entrypoint and, unlike [""], keeps its command. */
+static void drop_entrypoint(ContainerSpec *c, const struct image_config *image)
+{
+    c->command = xreallocarray(c->command, 1, sizeof(*c->command));
+    c->command[c->n_command++] = xstrdup("");
+    if (c->n_args > 0)
+        return;
+    c->n_args = strv_len(image->cmd);
+    c->args = xreallocarray(c->args, c->n_args + 1, sizeof(*c->args));
+    for (size_t i = 0; i < c->n_args; i++)
+        c->args[i] = xstrdup(image->cmd[i]);
+}
+
 static int read_new(struct api *a, const json_t *body, const char *platform, Standalone **ret,
                     json_t *warnings, struct err *e)
 {
@@ -60,6 +75,8 @@ static int read_new(struct api *a, const json_t *body, const char *platform, Sta
     *e = (struct err){0};
     if (container_request_read(body, image->config->exposed_ports, ret, warnings, e) < 0)
         return e->code;
+    if (json_get(body, "Entrypoint") != NULL && (*ret)->spec->container->n_command == 0)
+        drop_entrypoint((*ret)->spec->container, image->config);
     field_set(&(*ret)->image_id, image->id);
     return 0;
 }
@@ -74,7 +91,7 @@ void api_container_create(struct api *a, struct http_request *r, const char *nam
         http_reply_error(r, 413, "a container's configuration is larger than 1 MiB");
         return;
     }
-    CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_container_shape);
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, container_shape);
     if (body == NULL)
         return;
     struct call *c = call_new(a, r, 201);
@@ -241,16 +258,18 @@ void api_container_update(struct api *a, struct http_request *r, const char *nam
 {
     struct container_view v;
     struct err e = {0};
-    CLEANUP(json_decrefp) json_t *body = api_body_as(r, api_host_config_shape);
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, container_update_shape);
     if (body == NULL)
         return;
+    if (api_minor(r) < 40 && shape_is_zero(json_get(body, "PidsLimit")))
+        json_object_del(body, "PidsLimit"); /* such clients send 0 for "unchanged" */
     struct call *c = call_new(a, r, 200);
     c->body = json_pack("{s:[]}", "Warnings");
     int rv = containers_find(a->runner, name, &v, &e);
     Standalone *changed =
         rv == 0 && v.standalone != NULL ? message_copy(&v.standalone->base) : NULL;
     if (changed != NULL)
-        rv = container_request_limits(body, changed, json_object_get(c->body, "Warnings"), &e);
+        rv = container_request_update(body, changed, json_object_get(c->body, "Warnings"), &e);
     if (rv == 0) /* a task's is refused there */
         rv = command_update(a->standalones, name, changed, &c->waiter, &e);
     message_wipe_free(changed);
@@ -265,11 +284,12 @@ void api_network_connect(struct api *a, struct http_request *r, const char *name
     json_t *endpoint = NULL;
     NetworkAttachment *to = NULL;
     struct err e = {0};
-    CLEANUP(json_decrefp) json_t *body = api_body(r);
+    CLEANUP(json_decrefp) json_t *body = api_body_as(r, connect_shape);
     if (body == NULL)
         return;
     struct call *c = call_new(a, r, 200);
-    bool is_read = json_get_string(body, "Container", &container, &e) == 0 &&
+    bool is_read = field_effect_check(body, connect_shape, &e) == 0 &&
+                   json_get_string(body, "Container", &container, &e) == 0 &&
                    json_get_object(body, "EndpointConfig", &endpoint, &e) == 0 &&
                    container_request_network(name, endpoint, &to, &e) == 0;
     call_begun(c, is_read ? command_connect(a->standalones, container, to, &c->waiter, &e) : e.code,

@@ -32,6 +32,7 @@ static void list_one(void *arg, const struct container_view *v)
         json_decref(j);
         return;
     }
+    api_name_networks(l->api, j, v);
     if (l->wants_sizes)
         api_size_ask(l->api, j, v);
     json_array_append_new(l->list, j);
@@ -106,6 +107,8 @@ void api_container_inspect(struct api *a, struct http_request *r, const char *na
     }
     json_t *j = container_inspect_json(&v);
     api_exposed_inspect(a, j, &v);
+    api_add_image_volumes(a, j, &v);
+    api_name_networks(a, j, &v);
     add_execs(a, j, v.id);
     if (!http_param_bool(&r->query, "size", false)) {
         api_reply_json(r, 200, j);

@@ -31,6 +31,13 @@ api_handler api_container_prune;
 void api_exposed_list(struct api *a, json_t *summary, const struct container_view *v);
 void api_exposed_inspect(struct api *a, json_t *container, const struct container_view *v);
 
+/* ---- container_references.c ---- */
+
+/* Adds them to Config.Volumes of its inspect JSON. */
+void api_add_image_volumes(struct api *a, json_t *container, const struct container_view *v);
+/* Gives the networks of this host their names and ids in its JSON, of a list or of inspect. */
+void api_name_networks(struct api *a, json_t *container, const struct container_view *v);
+
 /* ---- container_size.c ---- */
 
 /* Notes in `container`, its JSON of a list or of inspect, what api_sizes_fill() needs. */

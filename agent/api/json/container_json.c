@@ -5,9 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/api/json/container_asked.h"
 #include "agent/api/json/host_config.h"
 #include "agent/api/json/network_json.h"
 #include "agent/container/spec/local_id.h"
+#include "common/api/fields.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -90,17 +92,34 @@ static json_t *time_json(int64_t ns)
 
 /* ---- parts that both shapes have ---- */
 
-static json_t *mounts_json(const struct container_view *v)
+/* The options of its entry in Binds. Docker says "z" for a local volume that was named without. */
+static const char *mount_mode(const Mount *m, const json_t *of_binds, bool is_of_mounts)
 {
+    bool is_local =
+        m->type == MOUNT__TYPE__VOLUME && (m->driver[0] == '\0' || strcmp(m->driver, "local") == 0);
+    if (json_string_length(of_binds) > 0)
+        return json_string_value(of_binds);
+    return is_local && (is_of_mounts || json_is_string(of_binds)) ? "z" : "";
+}
+
+/* `asked`: container_asked_read(), or NULL for a task's. */
+static json_t *mounts_json(const struct container_view *v, const json_t *asked)
+{
+    CLEANUP(json_decrefp) json_t *modes = container_asked_bind_modes(asked);
+    size_t n_of_mounts =
+        json_array_size(json_object_get(json_object_get(asked, "HostConfig"), "Mounts"));
     json_t *list = json_array();
     for (size_t i = 0; i < v->n_mounts; i++) {
         const Mount *m = v->mounts[i];
+        if (asked != NULL && m->type == MOUNT__TYPE__TMPFS && i >= n_of_mounts)
+            continue; /* Docker shows it in HostConfig.Tmpfs alone */
+        const char *mode = mount_mode(m, json_object_get(modes, m->target), i < n_of_mounts);
         json_t *j =
             json_pack("{s:s s:s s:s s:s s:b s:s}", "Type", host_config_mount_type(m), "Source",
                       m->type == MOUNT__TYPE__BIND ? m->source
                       : v->mount_sources != NULL   ? v->mount_sources[i]
                                                    : "",
-                      "Destination", m->target, "Mode", "", "RW", !m->read_only, "Propagation",
+                      "Destination", m->target, "Mode", mode, "RW", !m->read_only, "Propagation",
                       m->type == MOUNT__TYPE__BIND && m->propagation[0] == '\0' ? "rprivate"
                                                                                 : m->propagation);
         if (m->type == MOUNT__TYPE__VOLUME) {
@@ -116,17 +135,52 @@ static json_t *mounts_json(const struct container_view *v)
 struct endpoint {
     const char *network_id, *ip, *ip6, *gateway, *mac;
     unsigned ip_prefix, ip6_prefix;
-    json_t *aliases; /* taken */
+    json_t *aliases;                /* taken */
+    const NetworkAttachment *asked; /* of a standalone container; or NULL */
 };
+
+static json_t *ipam_config_json(const NetworkAttachment *asked)
+{
+    return asked != NULL && asked->ipv4_address[0] != '\0'
+               ? json_pack("{s:s}", "IPv4Address", asked->ipv4_address)
+               : json_null();
+}
+
+/* Only user-defined networks have DNS. */
+static json_t *dns_names_json(const struct container_view *v, const NetworkAttachment *asked)
+{
+    size_t i = asked != NULL ? network_json_find(asked->target) : NETWORK_JSON_COUNT;
+    if (asked == NULL || (i < NETWORK_JSON_COUNT && network_json_is_named(i, asked->target)))
+        return json_null();
+    json_t *names = json_pack("[s]", v->name);
+    for (size_t k = 0; k < asked->n_aliases; k++)
+        if (strcmp(asked->aliases[k], v->name) != 0)
+            json_array_append_new(names, json_string(asked->aliases[k]));
+    json_array_append_new(names, json_sprintf("%.12s", v->id));
+    return names;
+}
+
+static const NetworkAttachment *attachment_of(const Standalone *o, const char *network_id)
+{
+    for (size_t i = 0; o != NULL && i < o->n_places; i++) {
+        if (strcmp(o->places[i]->network_id, network_id) != 0)
+            continue;
+        for (size_t k = 0; k < o->spec->n_networks; k++)
+            if (strcmp(o->spec->networks[k]->target, o->places[i]->target) == 0)
+                return o->spec->networks[k];
+    }
+    return NULL;
+}
 
 static json_t *endpoint_json(const struct container_view *v, const struct endpoint *p)
 {
-    return json_pack(
-        "{s:n s:n s:o s:s s:n s:s s:s s:s s:s s:i s:s s:s s:i s:n}", "IPAMConfig", "Links",
-        "Aliases", p->aliases, "MacAddress", p->mac, "DriverOpts", "NetworkID", p->network_id,
-        "EndpointID", v->state == CONTAINER_RUNNING ? v->id : "", "Gateway", p->gateway,
-        "IPAddress", p->ip, "IPPrefixLen", (int)p->ip_prefix, "IPv6Gateway", "",
-        "GlobalIPv6Address", p->ip6, "GlobalIPv6PrefixLen", (int)p->ip6_prefix, "DNSNames");
+    return json_pack("{s:o s:n s:o s:s s:n s:i s:s s:s s:s s:s s:i s:s s:s s:i s:o}", "IPAMConfig",
+                     ipam_config_json(p->asked), "Links", "Aliases", p->aliases, "MacAddress",
+                     p->mac, "DriverOpts", "GwPriority", 0, "NetworkID", p->network_id,
+                     "EndpointID", v->state == CONTAINER_RUNNING ? v->id : "", "Gateway",
+                     p->gateway, "IPAddress", p->ip, "IPPrefixLen", (int)p->ip_prefix,
+                     "IPv6Gateway", "", "GlobalIPv6Address", p->ip6, "GlobalIPv6PrefixLen",
+                     (int)p->ip6_prefix, "DNSNames", dns_names_json(v, p->asked));
 }
 
 /* The networks that a standalone container will be on when it runs. */
@@ -140,6 +194,7 @@ static void add_asked_for(json_t *j, const struct container_view *v)
                                    .ip6 = "",
                                    .gateway = "",
                                    .mac = "",
+                                   .asked = n,
                                    .aliases = host_config_texts(n->aliases, n->n_aliases)};
         json_object_set_new(j, n->target, endpoint_json(v, &p));
     }
@@ -162,6 +217,7 @@ static json_t *endpoints_json(const struct container_view *v)
                                    .mac = n->mac,
                                    .ip_prefix = n->ip_prefix,
                                    .ip6_prefix = n->ip6_prefix,
+                                   .asked = attachment_of(v->standalone, n->id.s),
                                    .aliases = host_config_texts(n->aliases, n->n_aliases)};
         json_object_set_new(j, n->name, endpoint_json(v, &p));
     }
@@ -212,6 +268,9 @@ json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
     CLEANUP(freep) char *slashed = xasprintf("/%s", v->name);
     struct buf status = {0};
     container_status(&status, v, now_ns);
+    CLEANUP(json_decrefp)
+    json_t *asked =
+        v->standalone != NULL && v->n_mounts > 0 ? container_asked_read(v->standalone) : NULL;
     json_t *ports = json_array();
     for (size_t i = 0; i < v->n_ports && v->state == CONTAINER_RUNNING; i++)
         json_array_append_new(
@@ -225,7 +284,11 @@ json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
         (json_int_t)(v->created_ns / SECOND), "Ports", ports, "Labels",
         host_config_pairs(v->labels, v->n_labels), "State", container_state_word(v), "Status",
         buf_str(&status), "HostConfig", "NetworkMode", network_json_of_mode(v->network_mode),
-        "NetworkSettings", "Networks", endpoints_json(v), "Mounts", mounts_json(v));
+        "NetworkSettings", "Networks", endpoints_json(v), "Mounts", mounts_json(v, asked));
+    json_object_set_new(j, "Health",
+                        json_pack("{s:s s:i}", "Status",
+                                  v->health == HEALTH_NONE ? "none" : health_state_name(v->health),
+                                  "FailingStreak", v->failing_streak));
     if (v->standalone != NULL)
         add_mode(json_object_get(j, "HostConfig"), "NetworkMode", false, v->standalone->network_of);
     buf_done(&status);
@@ -258,10 +321,13 @@ static json_t *state_json(const struct container_view *v)
 
 static json_t *healthcheck_json(const HealthConfig *h)
 {
-    return json_pack("{s:o s:I s:I s:I s:I s:I}", "Test", host_config_texts(h->test, h->n_test),
-                     "Interval", (json_int_t)h->interval_ns, "Timeout", (json_int_t)h->timeout_ns,
-                     "StartPeriod", (json_int_t)h->start_period_ns, "StartInterval",
-                     (json_int_t)h->start_interval_ns, "Retries", (json_int_t)h->retries);
+    json_t *j =
+        json_pack("{s:o s:I s:I s:I s:I s:I}", "Test", host_config_texts(h->test, h->n_test),
+                  "Interval", (json_int_t)h->interval_ns, "Timeout", (json_int_t)h->timeout_ns,
+                  "StartPeriod", (json_int_t)h->start_period_ns, "StartInterval",
+                  (json_int_t)h->start_interval_ns, "Retries", (json_int_t)h->retries);
+    shape_omit_zeros(j, health_shape);
+    return j;
 }
 
 static json_t *exposed_json(const TaskSpec *t)
@@ -319,13 +385,46 @@ static json_t *network_settings_json(const struct container_view *v)
                      endpoints_json(v));
 }
 
+/* As in Docker: the request's variables, then those of the image that it does not name. */
+static json_t *env_json(const json_t *asked, char *const *resolved)
+{
+    CLEANUP(json_decrefp) json_t *names = json_object();
+    json_t *env = json_array(), *variable;
+    size_t i;
+    json_array_foreach(asked, i, variable) {
+        const char *text = json_string_value(variable);
+        if (text == NULL)
+            continue;
+        json_object_setn_new(names, text, strcspn(text, "="), json_true());
+        json_array_append(env, variable);
+    }
+    for (; resolved != NULL && *resolved != NULL; resolved++)
+        if (json_object_getn(names, *resolved, strcspn(*resolved, "=")) == NULL)
+            json_array_append_new(env, json_string(*resolved));
+    return env;
+}
+
+/* The spec has all mounts and ports in one list each, and a CPU quota as NanoCpus. */
+static void add_request(json_t *j, const struct container_view *v, const json_t *asked)
+{
+    json_t *config = json_object_get(j, "Config"), *asked_config = json_object_get(asked, "Config");
+    json_t *host = json_object_get(j, "HostConfig"),
+           *asked_host = json_object_get(asked, "HostConfig");
+    json_object_update(config, asked_config);
+    if (json_object_get(asked_config, "Env") != NULL)
+        json_object_set_new(config, "Env", env_json(json_object_get(asked_config, "Env"), v->env));
+    json_object_set_new(host, "Mounts", json_array());
+    json_object_set_new(host, "PortBindings", json_object());
+    if (json_object_get(asked_host, "CpuQuota") != NULL)
+        json_object_set_new(host, "NanoCpus", json_integer(0));
+    json_object_update(host, asked_host);
+}
+
 static void add_standalone(json_t *j, const Standalone *o)
 {
     static const char *const policies[] = {"no", "always", "unless-stopped", "on-failure"};
-    CLEANUP(json_decrefp) json_t *asked = json_parse(o->json, strlen(o->json), NULL);
     json_t *host = json_object_get(j, "HostConfig");
-    json_object_update(json_object_get(j, "Config"), json_object_get(asked, "Config"));
-    json_object_update(host, json_object_get(asked, "HostConfig"));
+    json_object_set_new(host, "ConsoleSize", json_pack("[ii]", (int)o->rows, (int)o->cols));
     add_mode(host, "NetworkMode", false, o->network_of);
     add_mode(host, "PidMode", o->has_host_pids, o->pids_of);
     add_mode(host, "IpcMode", o->has_host_ipc, "");
@@ -357,19 +456,25 @@ static void add_etc_paths(json_t *j, const struct container_view *v)
 json_t *container_inspect_json(const struct container_view *v)
 {
     CLEANUP(freep) char *slashed = xasprintf("/%s", v->name);
+    CLEANUP(json_decrefp)
+    json_t *asked = v->standalone != NULL ? container_asked_read(v->standalone) : NULL;
     const char *path = v->args != NULL && v->args[0] != NULL ? v->args[0] : "";
-    json_t *j = json_pack(
-        "{s:s s:o s:s s:o s:o s:s s:s s:s s:i s:s s:s s:s s:n s:o s:o s:o s:o s:s s:s "
-        "s:{s:s s:{s:s}}}",
-        "Id", v->id, "Created", time_json(v->created_ns), "Path", path, "Args",
-        json_strings(path[0] != '\0' ? v->args + 1 : NULL), "State", state_json(v), "Image",
-        v->image_id, "LogPath", v->log_path != NULL ? v->log_path : "", "Name", slashed,
-        "RestartCount", 0, "Driver", "overlay2", "Platform", "linux", "MountLabel", "", "ExecIDs",
-        "HostConfig", host_config_json(v), "Mounts", mounts_json(v), "Config", config_json(v),
-        "NetworkSettings", network_settings_json(v), "ProcessLabel", "", "AppArmorProfile", "",
-        "GraphDriver", "Name", "overlay2", "Data", "UpperDir", v->upper_path);
+    json_t *j =
+        json_pack("{s:s s:o s:s s:o s:o s:s s:s s:s s:i s:s s:s s:s s:n s:o s:o s:o s:o s:s s:s "
+                  "s:{s:s s:{s:s}}}",
+                  "Id", v->id, "Created", time_json(v->created_ns), "Path", path, "Args",
+                  json_strings(path[0] != '\0' ? v->args + 1 : NULL), "State", state_json(v),
+                  "Image", v->image_id, "LogPath", v->log_path != NULL ? v->log_path : "", "Name",
+                  slashed, "RestartCount", 0, "Driver", "overlay2", "Platform", "linux",
+                  "MountLabel", "", "ExecIDs", "HostConfig", host_config_json(v), "Mounts",
+                  mounts_json(v, asked), "Config", config_json(v), "NetworkSettings",
+                  network_settings_json(v), "ProcessLabel", "", "AppArmorProfile", "",
+                  "GraphDriver", "Name", "overlay2", "Data", "UpperDir", v->upper_path);
     add_etc_paths(j, v);
-    if (v->standalone != NULL)
+    if (v->standalone != NULL) {
+        add_request(j, v, asked);
         add_standalone(j, v->standalone);
+    }
+    shape_fill_zeros(json_object_get(j, "HostConfig"), host_config_shape);
     return j;
 }

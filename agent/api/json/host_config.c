@@ -75,7 +75,17 @@ const char *host_config_mount_type(const Mount *m)
     return (unsigned)m->type < ARRAY_SIZE(types) ? types[m->type] : "unknown";
 }
 
-json_t *host_config_mount(const Mount *m)
+void host_config_mount_source(json_t *j, const Mount *m)
+{
+    if (m->create_source)
+        json_object_set_new(json_inside(j, "BindOptions"), "CreateMountpoint", json_true());
+    if (m->driver[0] != '\0' || m->n_driver_options > 0)
+        json_object_set_new(json_inside(j, "VolumeOptions"), "DriverConfig",
+                            json_pack("{s:s s:o}", "Name", m->driver, "Options",
+                                      host_config_pairs(m->driver_options, m->n_driver_options)));
+}
+
+static json_t *mount_json(const Mount *m)
 {
     json_t *j = json_pack("{s:s s:s}", "Type", host_config_mount_type(m), "Target", m->target);
     if (m->source[0] != '\0')
@@ -96,6 +106,7 @@ json_t *host_config_mount(const Mount *m)
         json_object_set_new(j, "TmpfsOptions",
                             json_pack("{s:I s:I}", "SizeBytes", (json_int_t)m->tmpfs_size_bytes,
                                       "Mode", (json_int_t)m->tmpfs_mode));
+    host_config_mount_source(j, m);
     return j;
 }
 
@@ -105,7 +116,7 @@ static json_t *mounts_json(const ContainerSpec *c)
 {
     json_t *j = json_array();
     for (size_t i = 0; i < c->n_mounts; i++)
-        json_array_append_new(j, host_config_mount(c->mounts[i]));
+        json_array_append_new(j, mount_json(c->mounts[i]));
     return j;
 }
 
@@ -173,6 +184,22 @@ static void add_walls(json_t *j, const struct container_view *v)
 
 /* ---- all of it ---- */
 
+/* The spec's lines "IP name..." as "name:IP". */
+static json_t *extra_hosts_json(const ContainerSpec *c)
+{
+    json_t *j = json_array();
+    for (size_t i = 0; i < c->n_hosts; i++) {
+        const char *line = c->hosts[i];
+        size_t n_address = strcspn(line, " \t"), n;
+        for (const char *name = line + n_address; *(name += strspn(name, " \t")) != '\0';
+             name += n) {
+            n = strcspn(name, " \t");
+            json_array_append_new(j, json_sprintf("%.*s:%.*s", (int)n, name, (int)n_address, line));
+        }
+    }
+    return j;
+}
+
 static json_t *log_json(const struct container_view *v)
 {
     const LogDriver *d = v->task->log_driver;
@@ -194,11 +221,12 @@ json_t *host_config_json(const struct container_view *v)
         "PortBindings", host_config_ports(v->task->host_ports, v->task->n_host_ports, ""),
         "PublishAllPorts", 0, "Dns", host_config_texts(c->dns_nameservers, c->n_dns_nameservers),
         "DnsSearch", host_config_texts(c->dns_search, c->n_dns_search), "DnsOptions",
-        host_config_texts(c->dns_options, c->n_dns_options), "ExtraHosts",
-        host_config_texts(c->hosts, c->n_hosts), "Runtime", "swarm-shim", "ShmSize",
+        host_config_texts(c->dns_options, c->n_dns_options), "ExtraHosts", extra_hosts_json(c),
+        "Runtime", "swarm-shim", "ShmSize",
         (json_int_t)(c->shm_bytes != 0 ? c->shm_bytes : SHM_BYTES), "VolumesFrom", "Devices");
     if (c->init != CONTAINER_SPEC__TRISTATE__UNSET)
         json_object_set_new(j, "Init", json_boolean(c->init == CONTAINER_SPEC__TRISTATE__YES));
+    json_object_set_new(j, "ConsoleSize", json_pack("[ii]", 0, 0));
     add_limits(j, v->task);
     add_walls(j, v);
     return j;

@@ -16,8 +16,8 @@ const char *host_config_protocol(const PortConfig *p); /* "tcp" */
 /* "bind"; of a kind that this version does not know: "unknown". */
 const char *host_config_mount_type(const Mount *m);
 
-/* As an element of Mounts. */
-json_t *host_config_mount(const Mount *m);
+/* Adds CreateMountpoint and DriverConfig to `j`, its element of Mounts. */
+void host_config_mount_source(json_t *j, const Mount *m);
 
 /* The one address at which it is published, if it is one. */
 json_t *host_config_address(const PortConfig *p, const char *otherwise);

@@ -7,6 +7,8 @@
 #include "agent/api/json/host_config.h"
 #include "agent/api/json/network_json.h"
 #include "agent/container/spec/local_id.h"
+#include "common/api/field_effect.h"
+#include "common/api/fields.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "proto/dns_name.h"
@@ -84,26 +86,18 @@ static int read_all(const json_t *j, uint64_t chance, LocalNetwork *o, struct bu
                     struct err *e)
 {
     Network *n = o->network;
-    const char *from = "", *ignored = "";
-    bool has_ipv4 = true, has_ipv6 = false, internal = false, attachable = false, is_config = false;
-    if (spec_text(j, "Name", &o->name, e) < 0 || check_name(o->name, e) < 0 ||
-        json_get_string(j, "Driver", &ignored, e) < 0 ||
+    bool has_ipv4 = true, has_ipv6 = false, internal = false, attachable = false;
+    if (shape_check(j, network_shape, e) < 0 || field_effect_check(j, network_shape, e) < 0 ||
+        spec_text(j, "Name", &o->name, e) < 0 || check_name(o->name, e) < 0 ||
         spec_values(j, "Labels", &o->n_labels, &o->labels, e) < 0 ||
         spec_values(j, "Options", &o->n_options, &o->options, e) < 0 ||
         json_get_bool(j, "EnableIPv4", &has_ipv4, e) < 0 ||
         json_get_bool(j, "EnableIPv6", &has_ipv6, e) < 0 ||
         json_get_bool(j, "Internal", &internal, e) < 0 ||
-        json_get_bool(j, "Attachable", &attachable, e) < 0 ||
-        json_get_bool(j, "ConfigOnly", &is_config, e) < 0 ||
-        json_get_string(json_get(j, "ConfigFrom"), "Network", &from, e) < 0 ||
-        network_ipam_read(j, n, e) < 0)
+        json_get_bool(j, "Attachable", &attachable, e) < 0 || network_ipam_read(j, n, e) < 0)
         return e->code;
     if (!has_ipv4)
         return err_set(e, ERR_UNIMPLEMENTED, "a network without IPv4 is not supported");
-    if (is_config || from[0] != '\0')
-        return err_set(
-            e, ERR_UNIMPLEMENTED,
-            "configuration-only networks are not supported: set the options on each network");
     n->internal = internal;
     n->attachable = attachable;
     if (has_ipv6 && n->ipv6_base.len == 0)
@@ -142,9 +136,15 @@ static json_t *subnets_json(const Network *n)
             json_object_set_new(j, "IPRange", json_string(cidr_text(range).s));
         json_array_append_new(list, j);
     }
-    if (n->ipv6_base.len > 0)
-        json_array_append_new(list,
-                              json_pack("{s:s}", "Subnet", cidr_text(network_subnet_ipv6(n)).s));
+    if (n->ipv6_base.len == 0)
+        return list;
+    json_t *j = json_pack("{s:s}", "Subnet", cidr_text(network_subnet_ipv6(n)).s);
+    if (n->n_subnets > 0 && n->subnets[0]->gateway != 0) {
+        uint32_t number = n->subnets[0]->gateway - n->subnets[0]->address;
+        json_object_set_new(j, "Gateway",
+                            json_string(ip_text(network_address(n, number, AF_INET6).ip).s));
+    }
+    json_array_append_new(list, j);
     return list;
 }
 

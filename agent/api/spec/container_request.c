@@ -3,7 +3,9 @@
 
 #include <string.h>
 
-#include "agent/api/json/host_config.h"
+#include "agent/api/json/container_asked.h"
+#include "common/api/field_effect.h"
+#include "common/api/fields.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "proto/logs/log_config.h"
@@ -14,61 +16,6 @@
 #define CPU_PERIOD_DEFAULT 100000 /* µs, as the next two */
 #define CPU_PERIOD_MAX     1000000
 #define CPU_US_MIN         1000
-
-/* ---------------------------------------------------------------- what is not done here */
-
-/* Clients send every member, most of them empty. */
-static bool is_said(const json_t *v)
-{
-    return json_is_true(v) || json_number_value(v) != 0 || json_string_length(v) > 0 ||
-           json_array_size(v) > 0 || json_object_size(v) > 0;
-}
-
-static int refuse_unknown(const json_t *host, struct err *e)
-{
-    // clang-format off
-    static const struct {
-        const char *key, *flag, *fine[4];
-    } table[] = {
-        {"Links",                "--link (containers find each other on an overlay network)", {0}},
-        {"IpcMode",              "--ipc other than private or host", {"private", "shareable", "host"}},
-        {"CgroupnsMode",         "--cgroupns",           {"private"}},
-        {"CgroupParent",         "--cgroup-parent",      {0}},
-        {"Runtime",              "--runtime",            {"runc", "swarm-shim"}},
-        {"Isolation",            "--isolation",          {"default"}},
-        {"DeviceRequests",       "--gpus",               {0}},
-        {"DeviceCgroupRules",    "--device-cgroup-rule", {0}},
-        {"MaskedPaths",          "custom MaskedPaths",   {0}},
-        {"ReadonlyPaths",        "custom ReadonlyPaths", {0}},
-        {"StorageOpt",           "--storage-opt",        {0}},
-    };
-    // clang-format on
-    for (size_t i = 0; i < ARRAY_SIZE(table); i++) {
-        const json_t *v = json_get(host, table[i].key);
-        bool is_fine = !is_said(v);
-        for (const char *const *word = table[i].fine; json_is_string(v) && *word != NULL; word++)
-            is_fine |= strcmp(*word, json_string_value(v)) == 0;
-        if (!is_fine)
-            return err_set(e, ERR_UNIMPLEMENTED, "%s is not supported", table[i].flag);
-    }
-    return 0;
-}
-
-/* As Docker does where a kernel lacks a controller. */
-static void warn_of_the_ignored(const json_t *j, json_t *warnings)
-{
-    static const char *const keys[] = {
-        "BlkioWeight",         "BlkioWeightDevice",    "BlkioDeviceReadBps", "BlkioDeviceWriteBps",
-        "BlkioDeviceReadIOps", "BlkioDeviceWriteIOps", "CpuRealtimePeriod",  "CpuRealtimeRuntime",
-        "CpusetMems",          "KernelMemory",         "Annotations",        "OomKillDisable"};
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        if (is_said(json_get(j, keys[i])))
-            json_array_append_new(warnings,
-                                  json_sprintf("%s is not supported: discarded", keys[i]));
-    if (json_integer_value(json_get(j, "MemorySwappiness")) > 0)
-        json_array_append_new(warnings,
-                              json_string("MemorySwappiness is not supported: discarded"));
-}
 
 /* ---------------------------------------------------------------- limits */
 
@@ -83,7 +30,7 @@ static int read_amount(const json_t *j, const char *key, int64_t *field, struct 
     return 0;
 }
 
-static int read_cpus(const json_t *j, TaskSpec *t, struct err *e)
+static int read_cpus(const json_t *j, TaskSpec *t, json_t *warnings, struct err *e)
 {
     int64_t quota = 0, period = CPU_PERIOD_DEFAULT, shares = (int64_t)t->container->cpu_shares;
     const char *cpuset = "";
@@ -101,7 +48,11 @@ static int read_cpus(const json_t *j, TaskSpec *t, struct err *e)
                        (long long)quota, (long long)period);
     if (cpuset[strspn(cpuset, "0123456789,-")] != '\0')
         return err_set(e, ERR_INVALID, "Invalid value %.100s for cpuset cpus", cpuset);
-    if (quota != 0)
+    bool has_nano_cpus = !shape_is_zero(json_get(j, "NanoCpus"));
+    if (quota > 0 && has_nano_cpus)
+        json_array_append_new(
+            warnings, json_string("NanoCpus has no effect beside CpuQuota: set only one of them"));
+    if (quota > 0 || (quota < 0 && !has_nano_cpus))
         t->limits->nano_cpus = quota > 0 ? quota * SECOND_NS / period : 0;
     if (cpuset[0] != '\0')
         field_set(&t->container->cpuset_cpus, cpuset);
@@ -149,7 +100,8 @@ static int read_swap(const json_t *j, TaskSpec *t, json_t *warnings, struct err 
     return 0;
 }
 
-int container_request_limits(const json_t *j, Standalone *o, json_t *warnings, struct err *e)
+/* As HostConfig and the body of an update have them. */
+static int container_request_limits(const json_t *j, Standalone *o, json_t *warnings, struct err *e)
 {
     TaskSpec *t = o->spec;
     int64_t pids = 0;
@@ -157,28 +109,16 @@ int container_request_limits(const json_t *j, Standalone *o, json_t *warnings, s
     t->reservations = t->reservations != NULL ? t->reservations : SPEC_HEAP(Resources, resources);
     if (read_amount(j, "Memory", &t->limits->memory_bytes, e) < 0 ||
         read_amount(j, "MemoryReservation", &t->reservations->memory_bytes, e) < 0 ||
-        json_get_int64(j, "PidsLimit", &pids, e) < 0 || read_cpus(j, t, e) < 0 ||
+        json_get_int64(j, "PidsLimit", &pids, e) < 0 || read_cpus(j, t, warnings, e) < 0 ||
         spec_check_resources(t->limits, e) < 0 || read_restart(j, o, e) < 0 ||
         read_swap(j, t, warnings, e) < 0)
         return e->code;
-    if (pids != 0)
+    if (pids != 0 || (json_get(j, "PidsLimit") != NULL && t->limits->pids > 0))
         t->limits->pids = pids > 0 ? pids : -1;
-    warn_of_the_ignored(j, warnings);
     return 0;
 }
 
 /* ---------------------------------------------------------------- the process */
-
-/* A list of texts, or one. */
-static int read_words(const json_t *j, const char *key, size_t *n, char ***field, struct err *e)
-{
-    const json_t *v = json_get(j, key);
-    if (!json_is_string(v))
-        return spec_texts(j, key, n, field, e);
-    *field = xcalloc(1, sizeof(**field));
-    (*field)[(*n)++] = xstrdup(json_string_value(v));
-    return 0;
-}
 
 static int read_flag(const json_t *j, const char *key, protobuf_c_boolean *field, struct err *e)
 {
@@ -192,8 +132,8 @@ static int read_process(const json_t *j, ContainerSpec *c, struct err *e)
 {
     int64_t grace_s = 0;
     if (spec_text(j, "Image", &c->image, e) < 0 ||
-        read_words(j, "Entrypoint", &c->n_command, &c->command, e) < 0 ||
-        read_words(j, "Cmd", &c->n_args, &c->args, e) < 0 ||
+        spec_texts(j, "Entrypoint", &c->n_command, &c->command, e) < 0 ||
+        spec_texts(j, "Cmd", &c->n_args, &c->args, e) < 0 ||
         spec_texts(j, "Env", &c->n_env, &c->env, e) < 0 ||
         spec_text(j, "WorkingDir", &c->dir, e) < 0 || spec_text(j, "User", &c->user, e) < 0 ||
         spec_text(j, "Hostname", &c->hostname, e) < 0 ||
@@ -265,8 +205,8 @@ static int read_walls(const json_t *host, ContainerSpec *c, struct err *e)
     char **options = NULL;
     if (spec_read_user_namespace(host, c, e) < 0 ||
         read_flag(host, "ReadonlyRootfs", &c->read_only, e) < 0 ||
-        read_words(host, "CapAdd", &c->n_cap_add, &c->cap_add, e) < 0 ||
-        read_words(host, "CapDrop", &c->n_cap_drop, &c->cap_drop, e) < 0 ||
+        spec_texts(host, "CapAdd", &c->n_cap_add, &c->cap_add, e) < 0 ||
+        spec_texts(host, "CapDrop", &c->n_cap_drop, &c->cap_drop, e) < 0 ||
         spec_texts(host, "GroupAdd", &c->n_groups, &c->groups, e) < 0 ||
         spec_values(host, "Sysctls", &c->n_sysctls, &c->sysctls, e) < 0 ||
         spec_read_ulimits(host, c, e) < 0 || json_get_strings(host, "SecurityOpt", &options, e) < 0)
@@ -283,7 +223,7 @@ static int read_host(const json_t *host, ContainerSpec *c, struct err *e)
 {
     int64_t oom = 0;
     bool init = false;
-    if (refuse_unknown(host, e) < 0 || read_walls(host, c, e) < 0 || read_hosts(host, c, e) < 0 ||
+    if (read_walls(host, c, e) < 0 || read_hosts(host, c, e) < 0 ||
         spec_texts(host, "Dns", &c->n_dns_nameservers, &c->dns_nameservers, e) < 0 ||
         spec_texts(host, "DnsSearch", &c->n_dns_search, &c->dns_search, e) < 0 ||
         spec_texts(host, "DnsOptions", &c->n_dns_options, &c->dns_options, e) < 0 ||
@@ -317,39 +257,16 @@ static int read_log(const json_t *host, TaskSpec *t, json_t *warnings, struct er
 
 /* ---------------------------------------------------------------- all of it */
 
-static json_t *members_of(const json_t *j, const char *const *keys)
+static void warn_of_empty_bindings(const json_t *host, json_t *warnings)
 {
-    json_t *ret = json_object();
-    for (; *keys != NULL; keys++)
-        if (json_get(j, *keys) != NULL)
-            json_object_set(ret, *keys, json_get(j, *keys));
-    return ret;
-}
-
-/* Clients read these back, and a spec has no place for them in this form. */
-static int keep_for_inspect(const json_t *body, const json_t *host, Standalone *o, struct err *e)
-{
-    static const char *const flags[] = {"AttachStdin", "AttachStdout", "AttachStderr", "StdinOnce",
-                                        NULL};
-    static const char *const of_host[] = {"Binds",           "Tmpfs",       "Devices",
-                                          "PortBindings",    "NetworkMode", "ExtraHosts",
-                                          "PublishAllPorts", "SecurityOpt", "VolumesFrom",
-                                          "VolumeDriver",    NULL};
-    bool ignored;
-    for (const char *const *flag = flags; *flag != NULL; flag++)
-        if (json_get_bool(body, *flag, &ignored, e) < 0)
-            return e->code;
-    json_t *config = members_of(body, flags), *asked = members_of(host, of_host), *v;
-    const char *key;
-    json_object_foreach(json_get(body, "ExposedPorts"), key, v)
-        json_object_set_new(json_inside(config, "ExposedPorts"), key, json_object());
-    json_t *mounts = json_array(); /* as they were understood: those of Mounts come first */
-    for (size_t i = 0; i < json_array_size(json_get(host, "Mounts")); i++)
-        json_array_append_new(mounts, host_config_mount(o->spec->container->mounts[i]));
-    json_object_set_new(asked, "Mounts", mounts);
-    CLEANUP(json_decrefp) json_t *j = json_pack("{s:o s:o}", "Config", config, "HostConfig", asked);
-    o->json = json_text(j);
-    return 0;
+    const char *port;
+    json_t *list;
+    json_object_foreach(json_get(host, "PortBindings"), port, list)
+        if (json_array_size(list) == 0)
+            json_array_append_new(
+                warnings, json_sprintf("HostConfig.PortBindings of %s is empty, so the port "
+                                       "is not published: add a binding",
+                                       port));
 }
 
 static int read_all(const json_t *body, char *const *exposed, Standalone *o, json_t *warnings,
@@ -377,17 +294,55 @@ static int read_all(const json_t *body, char *const *exposed, Standalone *o, jso
         json_array_append_new(warnings, json_sprintf("Published ports are discarded when using %s "
                                                      "network mode",
                                                      t->networks[0]->target));
-    return keep_for_inspect(body, host, o, e);
+    warn_of_empty_bindings(host, warnings);
+    container_asked_keep(o, body);
+    return 0;
 }
 
-int container_request_read(const json_t *body, char *const *exposed, Standalone **ret,
+int container_request_read(const json_t *sent, char *const *exposed, Standalone **ret,
                            json_t *warnings, struct err *e)
 {
+    if (shape_check(sent, container_shape, e) < 0)
+        return e->code;
+    CLEANUP(json_decrefp) json_t *body = shape_normalise(sent, container_shape);
+    if (field_effect_check(body, container_shape, e) < 0)
+        return e->code;
+    field_effect_warn(body, container_shape, warnings);
     Standalone *o = SPEC_HEAP(Standalone, standalone);
     if (read_all(body, exposed, o, warnings, e) < 0) {
         message_wipe_free(o);
         return e->code;
     }
     *ret = o;
+    return 0;
+}
+
+/* The quota and the period are one limit: an update of one keeps the other. */
+static void complete_cpu_quota(json_t *update, const Standalone *o)
+{
+    static const char *const keys[] = {"CpuQuota", "CpuPeriod"};
+    if (!shape_is_zero(json_object_get(update, "NanoCpus")) ||
+        (shape_is_zero(json_object_get(update, keys[0])) &&
+         shape_is_zero(json_object_get(update, keys[1]))))
+        return;
+    CLEANUP(json_decrefp) json_t *asked = container_asked_read(o);
+    const json_t *host = json_object_get(asked, "HostConfig");
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        json_t *before = json_object_get(host, keys[i]);
+        if (json_integer_value(before) > 0 && shape_is_zero(json_object_get(update, keys[i])))
+            json_object_set(update, keys[i], before);
+    }
+}
+
+int container_request_update(const json_t *sent, Standalone *o, json_t *warnings, struct err *e)
+{
+    if (shape_check(sent, container_update_shape, e) < 0)
+        return e->code;
+    CLEANUP(json_decrefp) json_t *update = shape_normalise(sent, container_update_shape);
+    field_effect_warn(update, container_update_shape, warnings);
+    complete_cpu_quota(update, o);
+    if (container_request_limits(update, o, warnings, e) < 0)
+        return e->code;
+    container_asked_update(o, update);
     return 0;
 }

@@ -3,7 +3,7 @@
  * NetworkConnect. Pure.
  *
  * What this host cannot do is refused (ERR_UNIMPLEMENTED); what it can do without is named in
- * `warnings`, an array. `e` must not be NULL, and its code 0. */
+ * `warnings`, an array: common/api/fields.c says which. `e` must not be NULL, and its code 0. */
 #ifndef AGENT_API_CONTAINER_REQUEST_H
 #define AGENT_API_CONTAINER_REQUEST_H
 
@@ -16,14 +16,15 @@
 /* The body of POST /containers/create. `exposed`: the image's ports ("80/tcp"), NULL or
  * NULL-terminated. *ret is the caller's (message_wipe_free()); id, name and image id are not set.
  */
-int container_request_read(const json_t *body, char *const *exposed, Standalone **ret,
+int container_request_read(const json_t *sent, char *const *exposed, Standalone **ret,
                            json_t *warnings, struct err *e);
 
-/* Limits and restart policy, as HostConfig and the body of an update have them: what is absent or 0
- * stays as it is in `o`. */
-int container_request_limits(const json_t *j, Standalone *o, json_t *warnings, struct err *e);
+/* The body of POST /containers/{name}/update: what is absent or 0 stays as it is in `o`, but a
+ * PidsLimit of 0 removes the limit. */
+int container_request_update(const json_t *sent, Standalone *o, json_t *warnings, struct err *e);
 
-/* A network by its name or id, with its EndpointSettings (NULL: none). The caller's. */
+/* A network by its name or id, with its EndpointSettings (NULL: none), which have passed
+ * field_effect_check(). The caller's. */
 int container_request_network(const char *name, const json_t *endpoint, NetworkAttachment **ret,
                               struct err *e);
 /* How a spec names it: "default" and the ids of this host's own become their names. Borrowed. */

@@ -163,8 +163,10 @@ int container_request_read_mounts(const json_t *body, ContainerSpec *c, struct e
     json_object_foreach(tmpfs, target, v)
         if (e->code == 0)
             (void)read_tmpfs(target, v, c, e);
-    json_object_foreach(volumes, target, v)
-        if (e->code == 0 && !has_mount_at(c, target))
-            (void)add_mount(c, MOUNT__TYPE__VOLUME, target, e);
+    json_object_foreach(volumes, target, v) {
+        CLEANUP(freep) char *clean = target[0] == '/' ? path_clean(target) : xstrdup(target);
+        if (e->code == 0 && !has_mount_at(c, clean))
+            (void)add_mount(c, MOUNT__TYPE__VOLUME, clean, e);
+    }
     return e->code != 0 ? e->code : read_devices(host, c, e);
 }

@@ -26,27 +26,12 @@ static int read_endpoint(const json_t *endpoint, NetworkAttachment *n, struct er
 {
     size_t i = network_json_find(n->target);
     bool is_ours = i < NETWORK_JSON_COUNT && network_json_is_named(i, n->target);
-    const char *v6 = "", *mac = "";
     json_t *ipam = NULL;
     struct ip ip;
     if (spec_texts(endpoint, "Aliases", &n->n_aliases, &n->aliases, e) < 0 ||
-        spec_values(endpoint, "DriverOpts", &n->n_driver_options, &n->driver_options, e) < 0 ||
-        json_get_string(endpoint, "MacAddress", &mac, e) < 0 ||
         json_get_object(endpoint, "IPAMConfig", &ipam, e) < 0 ||
-        spec_text(ipam, "IPv4Address", &n->ipv4_address, e) < 0 ||
-        json_get_string(ipam, "IPv6Address", &v6, e) < 0)
+        spec_text(ipam, "IPv4Address", &n->ipv4_address, e) < 0)
         return e->code;
-    if (v6[0] != '\0' || mac[0] != '\0')
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "a container's IPv6 and MAC addresses are derived from its IPv4 address: "
-                       "choose that with --ip");
-    if (n->n_driver_options > 0 || json_array_size(json_get(ipam, "LinkLocalIPs")) > 0 ||
-        json_array_size(json_get(endpoint, "Links")) > 0 ||
-        json_integer_value(json_get(endpoint, "GwPriority")) != 0)
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "network %.200s: driver options, links, link-local addresses and priorities "
-                       "of a container's interface are not supported",
-                       n->target);
     if (is_ours && n->n_aliases > 0)
         return err_set(e, ERR_INVALID,
                        "network-scoped aliases are only supported for user-defined networks");
@@ -107,9 +92,6 @@ static int read_networks(const json_t *body, TaskSpec *t, struct err *e)
         mode = "none";
         endpoints = NULL;
     }
-    if (json_string_length(json_get(body, "MacAddress")) > 0)
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "a container's MAC address is derived from its IPv4 address");
     if (json_object_size(endpoints) > 0 && (mode[0] == '\0' || strcmp(mode, "default") == 0))
         mode = json_object_iter_key(json_object_iter(endpoints));
     json_object_foreach(endpoints, name, endpoint)

@@ -6,6 +6,9 @@
 
 #include "agent/api/proxy/proxy.h"
 #include "agent/api/request/reply.h"
+#include "common/api/api_version.h"
+#include "common/api/field_effect.h"
+#include "common/api/fields.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -128,6 +131,9 @@ void api_swarm_init(struct api *a, struct http_request *r, const char *name)
         api_reply_err(r, &e);
     } else {
         CLEANUP(freep) char *spec_text = spec != NULL ? json_dumps(spec, JSON_COMPACT) : NULL;
+        CLEANUP(freep) char *warning = field_effect_warning(spec, swarm_shape);
+        if (warning != NULL)
+            http_reply_header(r, API_WARNING_HEADER, warning);
         q.spec_json = spec_text;
         q.autolock |=
             json_is_true(json_get(json_get(spec, "EncryptionConfig"), "AutoLockManagers"));

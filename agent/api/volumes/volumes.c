@@ -7,6 +7,8 @@
 #include "agent/api/events/tell.h"
 #include "agent/api/request/reply.h"
 #include "agent/volume/volume.h"
+#include "common/api/field_effect.h"
+#include "common/api/fields.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/filters.h"
@@ -94,7 +96,8 @@ static int act_create(struct volume_call *c, struct err *e)
 {
     struct volume_spec spec = {.cancel = &c->api->cancel};
     json_t *options = NULL, *labels = NULL;
-    if (json_get_string(c->body, "Name", &spec.name, e) < 0 ||
+    if (field_effect_check(c->body, volume_shape, e) < 0 ||
+        json_get_string(c->body, "Name", &spec.name, e) < 0 ||
         json_get_string(c->body, "Driver", &spec.driver, e) < 0 ||
         json_get_object(c->body, "DriverOpts", &options, e) < 0 ||
         json_get_object(c->body, "Labels", &labels, e) < 0)
@@ -148,7 +151,7 @@ void api_volume_create(struct api *a, struct http_request *r, const char *name)
 {
     (void)name;
     struct volume_call c = {.act = act_create, .status = 201, .action = "create"};
-    c.body = api_body(r);
+    c.body = api_body_as(r, volume_shape);
     if (c.body != NULL)
         begin(a, r, &c);
 }

@@ -1,5 +1,6 @@
 /* network_new.c - POST /networks/create, and one more subnet for a network that is full. Both
  * choose from what nobody has, and choose anew if somebody was quicker. */
+#include "common/api/field_effect.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -118,6 +119,8 @@ static void on_extended(struct request *q)
 /* Appends the subnet that the body asks for, or one to be chosen. */
 static int add_subnet(const json_t *j, Network *n, struct err *e)
 {
+    if (field_effect_check(j, subnet_shape, e) < 0)
+        return e->code;
     if (json_get(j, "Subnet") != NULL)
         return network_ipam_read_subnet(j, n, e);
     if (json_get(j, "IPRange") != NULL || json_get(j, "Gateway") != NULL)

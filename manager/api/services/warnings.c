@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "common/api/field_effect.h"
+#include "common/api/fields.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/json/json_write.h"
@@ -98,15 +100,10 @@ static void add_pending(struct warnings *all, const struct store *s, const TaskS
     }
 }
 
-/* Clients in Go send the members that they have no value for as "". */
-static bool has_text(json_t *object)
+static void add_lines(struct warnings *all, const json_t *lines)
 {
-    const char *key;
-    json_t *v;
-    json_object_foreach(object, key, v)
-        if (json_string_length(v) > 0)
-            return true;
-    return false;
+    for (size_t i = 0; i < json_array_size(lines); i++)
+        add(all, xstrdup(json_string_value(json_array_get(lines, i))));
 }
 
 static bool has_mode(const json_t *profile, const char *word)
@@ -122,27 +119,18 @@ static void add_without_effect(struct warnings *all, const ServiceSpec *spec)
     json_t *p = json_get(json_get(json_get(j, "TaskTemplate"), "ContainerSpec"), "Privileges");
     add_aliases(all, json_get(json_get(j, "TaskTemplate"), "Networks"));
     add_aliases(all, json_get(j, "Networks"));
-    json_t *apparmor = json_get(p, "AppArmor"), *seccomp = json_get(p, "Seccomp");
-    const struct {
-        bool is_asked;
-        const char *what;
-    } walls[] = {
-        {has_text(apparmor) && !has_mode(apparmor, "disabled"), "the AppArmor profile"},
-        {has_text(json_get(p, "SELinuxContext")), "the SELinux context"},
-        {has_text(json_get(p, "CredentialSpec")), "the credential spec"},
-        {json_string_length(json_get(seccomp, "Profile")) > 0 && !has_mode(seccomp, "custom"),
-         "a seccomp profile whose Mode is not \"custom\""}};
-    for (size_t i = 0; i < ARRAY_SIZE(walls); i++)
-        if (walls[i].is_asked)
-            add(all, xasprintf("%s is stored but has no effect: the containers run without it",
-                               walls[i].what));
+    const json_t *seccomp = json_get(p, "Seccomp");
+    if (json_string_length(json_get(seccomp, "Profile")) > 0 && !has_mode(seccomp, "custom"))
+        add(all, xstrdup("Seccomp.Profile has no effect: set Seccomp.Mode to \"custom\""));
+    CLEANUP(json_decrefp) json_t *lines = json_array();
+    field_effect_warn(j, service_shape, lines);
+    add_lines(all, lines);
 }
 
 static void add_log(struct warnings *all, const TaskSpec *t)
 {
     CLEANUP(json_decrefp) json_t *lines = log_warnings(t->log_driver);
-    for (size_t i = 0; i < json_array_size(lines); i++)
-        add(all, xstrdup(json_string_value(json_array_get(lines, i))));
+    add_lines(all, lines);
 }
 
 void warnings_write(const struct request *q, const struct service *svc, struct json_writer *w)

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/api/field_effect.h"
+#include "common/api/fields.h"
 #include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -74,11 +76,10 @@ char *network_spec_warning(const Resource *o)
 static int check_kind(const json_t *j, struct err *e)
 {
     const char *driver = "", *scope = "";
-    bool has_ipv4 = true, config_only = false;
+    bool has_ipv4 = true;
     if (json_get_string(j, "Driver", &driver, e) < 0 ||
         json_get_string(j, "Scope", &scope, e) < 0 ||
-        json_get_bool(j, "EnableIPv4", &has_ipv4, e) < 0 ||
-        json_get_bool(j, "ConfigOnly", &config_only, e) < 0)
+        json_get_bool(j, "EnableIPv4", &has_ipv4, e) < 0)
         return e->code;
     if (driver[0] != '\0' && strcmp(driver, "overlay") != 0)
         return err_set(e, ERR_UNIMPLEMENTED,
@@ -92,11 +93,7 @@ static int check_kind(const json_t *j, struct err *e)
                        scope);
     if (!has_ipv4)
         return err_set(e, ERR_UNIMPLEMENTED, "a network without IPv4 is not supported");
-    if (config_only || json_get(j, "ConfigFrom") != NULL)
-        return err_set(
-            e, ERR_UNIMPLEMENTED,
-            "configuration-only networks are not supported: set the options on each network");
-    return 0;
+    return field_effect_check(j, network_shape, e);
 }
 
 static int read_flags(const json_t *j, Network *n, struct err *e)

@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/api/field_effect.h"
+#include "common/api/fields.h"
 #include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -213,7 +215,8 @@ static int read_service(const json_t *j, ServiceSpec *o, struct err *e)
     json_t *task = NULL;
     if (!json_is_object(j))
         return err_set(e, ERR_INVALID, "invalid JSON: a service spec must be an object");
-    if (spec_text(j, "Name", &o->name, e) < 0 || spec_check_name(o->name, e) < 0 ||
+    if (field_effect_check(j, service_shape, e) < 0 || spec_text(j, "Name", &o->name, e) < 0 ||
+        spec_check_name(o->name, e) < 0 ||
         spec_values(j, "Labels", &o->n_labels, &o->labels, e) < 0 ||
         json_get_object(j, "TaskTemplate", &task, e) < 0)
         return e->code;
@@ -315,7 +318,6 @@ static void fill_update(json_t *spec, const char *key)
         return;
     json_fill(u, "Parallelism", json_integer(1));
     json_fill(u, "FailureAction", json_string("pause"));
-    json_fill(u, "MaxFailureRatio", json_integer(0));
     json_fill(u, "Order", json_string("stop-first"));
 }
 
@@ -330,7 +332,6 @@ static void insert_defaults(json_t *spec, const ServiceSpec *o)
     json_t *restart = json_inside(task, "RestartPolicy");
     json_fill(restart, "Condition", json_string("any"));
     json_fill(restart, "Delay", json_integer(5 * SECOND_NS));
-    json_fill(restart, "MaxAttempts", json_integer(0));
     json_inside(task, "Placement");
     if (!spec_is_job(o)) { /* Docker does so for jobs too, and then refuses what it has given */
         fill_update(spec, "UpdateConfig");
@@ -386,10 +387,10 @@ json_t *spec_json(const ServiceSpec *spec, bool with_defaults)
     json_t *j = spec->json[0] != '\0' ? json_parse(spec->json, strlen(spec->json), NULL) : NULL;
     if (j == NULL)
         j = bare_spec(spec);
+    shape_omit_zeros(j, service_shape);
     json_inside(j, "Labels");
     json_t *task = json_inside(j, "TaskTemplate");
     json_fill(json_inside(task, "ContainerSpec"), "Isolation", json_string("default"));
-    json_fill(task, "ForceUpdate", json_integer(0));
     json_fill(task, "Runtime", json_string("container"));
     fill_words(j);
     json_t *mode = json_inside(j, "Mode");
@@ -402,5 +403,6 @@ json_t *spec_json(const ServiceSpec *spec, bool with_defaults)
                                       "TotalCompletions", (json_int_t)spec->total_completions));
     if (with_defaults)
         insert_defaults(j, spec);
+    shape_fill_zeros(j, service_shape);
     return j;
 }

@@ -179,9 +179,9 @@ static int check_runtime(const json_t *j, struct err *e)
     const char *runtime = "";
     if (json_get_string(j, "Runtime", &runtime, e) < 0)
         return e->code;
-    if (json_get(j, "NetworkAttachmentSpec") != NULL || strcmp(runtime, "attachment") == 0)
+    if (strcmp(runtime, "attachment") == 0)
         return err_set(e, ERR_UNIMPLEMENTED, "network attachments are not supported");
-    if (json_get(j, "PluginSpec") != NULL || strcmp(runtime, "plugin") == 0)
+    if (strcmp(runtime, "plugin") == 0)
         return err_set(e, ERR_UNIMPLEMENTED, "plugin services are not supported");
     if (runtime[0] != '\0' && strcmp(runtime, "container") != 0)
         return err_set(e, ERR_INVALID, "mismatched Runtime and *Spec fields");

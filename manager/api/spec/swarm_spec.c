@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/field_effect.h"
+#include "common/api/fields.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "manager/store/change/change.h"
@@ -51,11 +53,10 @@ static int read_dispatcher(const json_t *j, Cluster *c, struct err *e)
 
 static int read_ca(const json_t *j, Cluster *c, struct err *e)
 {
-    json_t *ca = NULL, *external = NULL;
+    json_t *ca = NULL;
     int64_t expiry = CERT_EXPIRY_NS;
     if (json_get_object(j, "CAConfig", &ca, e) < 0 ||
-        json_get_int64(ca, "NodeCertExpiry", &expiry, e) < 0 ||
-        json_get_array(ca, "ExternalCAs", &external, e) < 0)
+        json_get_int64(ca, "NodeCertExpiry", &expiry, e) < 0)
         return -1;
     if (expiry != 0 && expiry < CERT_EXPIRY_NS_MIN)
         return err_set(e, ERR_INVALID,
@@ -66,11 +67,6 @@ static int read_ca(const json_t *j, Cluster *c, struct err *e)
                        "maximum certificate expiry time is %dh0m0s (20 years, the lifetime of the "
                        "root), value received: %llds",
                        CERT_EXPIRY_HOURS_MAX, (long long)(expiry / SECOND_NS));
-    if (json_array_size(external) > 0)
-        return err_set(
-            e, ERR_UNIMPLEMENTED,
-            "external CAs are not supported: the managers would keep signing certificates without "
-            "it. To use your own root: `swarm ca --rotate --ca-cert FILE --ca-key FILE`");
     /* An update has taken these out: swarm_ca.h. */
     if (json_string_length(json_get(ca, "SigningCAKey")) > 0 ||
         json_string_length(json_get(ca, "SigningCACert")) > 0)
@@ -86,8 +82,8 @@ static int read_all(const json_t *j, Cluster *c, struct err *e)
     const char *name = "default";
     json_t *encryption = NULL;
     bool autolock = false; /* only checked: autolock.h acts on it */
-    if (json_get_string(j, "Name", &name, e) < 0 || read_orchestration(j, c, e) < 0 ||
-        read_dispatcher(j, c, e) < 0 || read_ca(j, c, e) < 0 ||
+    if (field_effect_check(j, swarm_shape, e) < 0 || json_get_string(j, "Name", &name, e) < 0 ||
+        read_orchestration(j, c, e) < 0 || read_dispatcher(j, c, e) < 0 || read_ca(j, c, e) < 0 ||
         json_get_object(j, "EncryptionConfig", &encryption, e) < 0 ||
         json_get_bool(encryption, "AutoLockManagers", &autolock, e) < 0)
         return -1;
@@ -120,6 +116,7 @@ json_t *swarm_spec_json(const Cluster *c)
         json_decref(j);
         j = json_object();
     }
+    shape_omit_zeros(j, swarm_shape);
     json_object_set_new(j, "Name", json_string("default"));
     json_inside(j, "Labels");
     json_fill(json_inside(j, "Orchestration"), "TaskHistoryRetentionLimit",

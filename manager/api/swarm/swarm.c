@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/api_version.h"
+#include "common/api/field_effect.h"
 #include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -53,6 +55,11 @@ static int apply_update(struct request *q, json_t *j, Cluster *c, struct err *e)
 
 static void on_updated(struct request *q)
 {
+    const char *text = store_cluster(q->api->store)->spec_json;
+    CLEANUP(json_decrefp) json_t *spec = json_parse(text, strlen(text), NULL);
+    CLEANUP(freep) char *warning = field_effect_warning(spec, swarm_shape);
+    if (warning != NULL)
+        http_reply_header(q->http, API_WARNING_HEADER, warning);
     reply_nothing(q, 200);
 }
 

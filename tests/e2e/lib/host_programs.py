@@ -27,7 +27,7 @@ def libraries(*paths):
     return [program(path) for path in sorted(found)]
 
 
-def load_image(lab: Lab, name, *entries):
+def load_image(lab: Lab, name, *entries, config=None):
     """Gives host h1 an image of busybox, the users root and app (1000), and the tar `entries`."""
     busybox = shutil.which("busybox")
     applets = subprocess.run([busybox, "--list"], check=True, text=True, stdout=subprocess.PIPE).stdout.split()
@@ -41,7 +41,7 @@ def load_image(lab: Lab, name, *entries):
         *entries,
     )
     with tempfile.NamedTemporaryFile() as archive:
-        archive.write(Image(layer, config={"Cmd": ["sh"]}).docker_archive(name))
+        archive.write(Image(layer, config=config or {"Cmd": ["sh"]}).docker_archive(name))
         archive.flush()
         subprocess.run(["docker", "-H", f"unix://{lab.socket('h1')}", "load", "-q", "-i", archive.name], check=True)
     return name

@@ -92,7 +92,7 @@ START_TEST(no_swarm_begins_with_a_spec_that_an_update_refuses)
         {"{\"CAConfig\":{\"NodeCertExpiry\":120000000000}}", ERR_INVALID,
          "minimum certificate expiry time is 1h0m0s, value received: 120s"},
         {"{\"CAConfig\":{\"ExternalCAs\":[{\"URL\":\"https://ca\"}]}}", ERR_UNIMPLEMENTED,
-         "external CAs are not supported"},
+         "CAConfig.ExternalCAs: external CAs are not supported"},
         {"{\"Orchestration\":", ERR_INVALID, "spec of the swarm: "},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

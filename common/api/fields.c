@@ -1,0 +1,562 @@
+/* fields.c - see fields.h. The tables follow docker's api/types.
+ *
+ * A row without STORED, IGNORED or REFUSED promises that the field works. deploy/make-reference
+ * reads this file: write one row a line. Each table below a heading is a section of the page. */
+#include "common/api/fields.h"
+
+#include "common/api/json_shape_table.h"
+
+#define WINDOWS_ONLY "it is a setting for Windows"
+#define NO_SELINUX   "the containers run without SELinux labels"
+#define NO_KMEM      "kernel memory counts towards Memory"
+#define NO_MAC                                                                                     \
+    "a MAC address cannot be chosen: it is derived from the IPv4 address, which --ip sets"
+#define NO_LINKS                                                                                   \
+    "--link is not supported: containers find each other by name on a user-defined network"
+#define NO_TEMPLATES                                                                               \
+    "configuration-only networks are not supported: set the options on each network"
+#define NOT_APPLIED "this limit is not applied"
+#define NOT_UPDATED "an update cannot change it; create the container again"
+#define OWN_RAFT    "the managers choose their Raft settings themselves"
+#define FOR_BUILDS  "only image builds read it"
+#define FOR_CLIENTS "only clients read it"
+#define REPORTED    "the daemon reports it; a request cannot set it"
+
+// clang-format off
+const struct shape driver_shape[] = {
+    TEXT("Name"),
+    LABELS("Options"),
+    {0}};
+const struct shape health_shape[] = {
+    TEXTS("Test"),
+    INT("Interval"),
+    INT("Timeout"),
+    INT("StartPeriod"),
+    INT("StartInterval"),
+    INT("Retries"),
+    {0}};
+static const struct shape ulimit[] = {
+    TEXT("Name", ALWAYS),
+    INT("Hard", ALWAYS),
+    INT("Soft", ALWAYS),
+    {0}};
+static const struct shape bind_options[] = {
+    TEXT("Propagation"),
+    BOOL("NonRecursive"),
+    BOOL("CreateMountpoint"),
+    BOOL("ReadOnlyNonRecursive", IGNORED("the submounts of a read-only bind mount are read-only too")),
+    BOOL("ReadOnlyForceRecursive"),
+    {0}};
+static const struct shape volume_options[] = {
+    BOOL("NoCopy"),
+    LABELS("Labels"),
+    TEXT("Subpath"),
+    OBJECT("DriverConfig", driver_shape),
+    {0}};
+static const struct shape tmpfs_options[] = {
+    INT("SizeBytes"),
+    UINT32("Mode"),
+    WORD_LISTS("Options", WORKS("`exec` and `noexec`, as in Docker")),
+    {0}};
+static const struct shape image_options[] = {
+    TEXT("Subpath", IGNORED("images cannot be mounted")),
+    {0}};
+static const struct shape mount[] = {
+    TEXT("Type", WORKS("`bind`, `volume` and `tmpfs`; another type is refused for a container, and keeps a service's tasks pending with a warning")),
+    TEXT("Source"),
+    TEXT("Target"),
+    BOOL("ReadOnly"),
+    TEXT("Consistency", STORED("it is a setting for macOS")),
+    OBJECT("BindOptions", bind_options),
+    OBJECT("VolumeOptions", volume_options),
+    OBJECT("TmpfsOptions", tmpfs_options),
+    OBJECT("ImageOptions", image_options),
+    OBJECT("ClusterOptions", NULL, STORED("it has no fields")),
+    {0}};
+
+static const struct shape log_config[] = {
+    TEXT("Type", WORKS("an unsupported log driver is refused")),
+    LABELS("Config", WORKS("an option without effect causes a warning")),
+    {0}};
+static const struct shape port_binding[] = {
+    TEXT("HostIp", ALWAYS, WORKS("an IPv6 address is refused")),
+    TEXT("HostPort", ALWAYS, WORKS("a range of ports is refused")),
+    {0}};
+static const struct shape restart_policy[] = {
+    TEXT("Name"),
+    INT("MaximumRetryCount"),
+    {0}};
+static const struct shape device[] = {
+    TEXT("PathOnHost", ALWAYS),
+    TEXT("PathInContainer", ALWAYS),
+    TEXT("CgroupPermissions", ALWAYS),
+    {0}};
+static const struct shape device_request[] = {
+    TEXT("Driver", ALWAYS),
+    INT("Count", ALWAYS),
+    TEXTS("DeviceIDs", ALWAYS),
+    WORD_LISTS("Capabilities", ALWAYS),
+    LABELS("Options", ALWAYS),
+    {0}};
+static const struct shape device_weight[] = {
+    TEXT("Path", ALWAYS),
+    UINT16("Weight", ALWAYS),
+    {0}};
+static const struct shape device_rate[] = {
+    TEXT("Path", ALWAYS),
+    UINT("Rate", ALWAYS),
+    {0}};
+const struct shape host_config_shape[] = {
+    TEXTS("Binds", ALWAYS),
+    OBJECTS("Mounts", mount),
+    LABELS("Tmpfs"),
+    TEXT("VolumeDriver", ALWAYS, WORKS("also for the volumes in `Mounts` that name no driver")),
+    TEXTS("VolumesFrom", ALWAYS),
+    LABELS("StorageOpt", REFUSED("--storage-opt is not supported: put the data that needs a size limit on a volume or a tmpfs")),
+    BOOL("ReadonlyRootfs", ALWAYS),
+    INT("ShmSize", ALWAYS),
+    TEXT("ContainerIDFile", ALWAYS, STORED(FOR_CLIENTS)),
+    LABELS("Annotations", STORED("only other OCI runtimes read them")),
+    OBJECT("LogConfig", log_config, ALWAYS),
+    OBJECT("RestartPolicy", restart_policy, ALWAYS),
+    BOOL("AutoRemove", ALWAYS),
+    BOOL("Init", EVEN_ZERO),
+    UINTS("ConsoleSize", ALWAYS),
+    TEXT("Runtime", REFUSED("--runtime is not supported: swarmd has only its built-in runtime"), EXCEPT("runc swarm-shim")),
+    TEXT("NetworkMode", ALWAYS),
+    LISTS_BY_NAME("PortBindings", port_binding, ALWAYS, WORKS("SCTP is refused, and an empty list causes a warning")),
+    BOOL("PublishAllPorts", ALWAYS),
+    TEXTS("Dns", ALWAYS),
+    TEXTS("DnsOptions", ALWAYS),
+    TEXTS("DnsSearch", ALWAYS),
+    TEXTS("ExtraHosts", ALWAYS),
+    TEXTS("Links", ALWAYS, REFUSED(NO_LINKS)),
+    BOOL("Privileged", ALWAYS),
+    WORDS("CapAdd", ALWAYS),
+    WORDS("CapDrop", ALWAYS),
+    TEXTS("GroupAdd", ALWAYS),
+    TEXTS("SecurityOpt", ALWAYS, WORKS("AppArmor profiles and SELinux labels are refused")),
+    LABELS("Sysctls"),
+    TEXTS("MaskedPaths", ALWAYS, REFUSED("custom masked paths are not supported")),
+    TEXTS("ReadonlyPaths", ALWAYS, REFUSED("custom read-only paths are not supported")),
+    TEXT("IpcMode", ALWAYS, REFUSED("--ipc other than private or host is not supported"), EXCEPT("private shareable host")),
+    TEXT("CgroupnsMode", ALWAYS, REFUSED("--cgroupns is not supported"), EXCEPT("private")),
+    TEXT("PidMode", ALWAYS),
+    TEXT("UTSMode", ALWAYS),
+    TEXT("UsernsMode", ALWAYS),
+    TEXT("Cgroup", ALWAYS, STORED("nothing reads it")),
+    TEXT("CgroupParent", ALWAYS, REFUSED("--cgroup-parent is not supported")),
+    OBJECTS("Devices", device, ALWAYS),
+    TEXTS("DeviceCgroupRules", ALWAYS, REFUSED("--device-cgroup-rule is not supported")),
+    OBJECTS("DeviceRequests", device_request, ALWAYS, REFUSED("--gpus is not supported")),
+    INT("NanoCpus", ALWAYS),
+    INT("CpuPeriod", ALWAYS),
+    INT("CpuQuota", ALWAYS),
+    INT("CpuShares", ALWAYS),
+    TEXT("CpusetCpus", ALWAYS),
+    TEXT("CpusetMems", ALWAYS, IGNORED(NOT_APPLIED)),
+    INT("CpuRealtimePeriod", ALWAYS, IGNORED(NOT_APPLIED)),
+    INT("CpuRealtimeRuntime", ALWAYS, IGNORED(NOT_APPLIED)),
+    INT("Memory", ALWAYS),
+    INT("MemoryReservation", ALWAYS),
+    INT("MemorySwap", ALWAYS),
+    INT("MemorySwappiness", ALWAYS, EVEN_ZERO, IGNORED(NOT_APPLIED), EXCEPT("-1")),
+    BOOL("OomKillDisable", ALWAYS, EVEN_ZERO, IGNORED(NOT_APPLIED)),
+    INT("OomScoreAdj", ALWAYS),
+    INT("KernelMemory", IGNORED(NO_KMEM)),
+    INT("KernelMemoryTCP", IGNORED(NO_KMEM)),
+    INT("PidsLimit", ALWAYS, EVEN_ZERO),
+    OBJECTS("Ulimits", ulimit, ALWAYS),
+    UINT16("BlkioWeight", ALWAYS, IGNORED(NOT_APPLIED)),
+    OBJECTS("BlkioWeightDevice", device_weight, ALWAYS, IGNORED(NOT_APPLIED)),
+    OBJECTS("BlkioDeviceReadBps", device_rate, ALWAYS, IGNORED(NOT_APPLIED)),
+    OBJECTS("BlkioDeviceWriteBps", device_rate, ALWAYS, IGNORED(NOT_APPLIED)),
+    OBJECTS("BlkioDeviceReadIOps", device_rate, ALWAYS, IGNORED(NOT_APPLIED)),
+    OBJECTS("BlkioDeviceWriteIOps", device_rate, ALWAYS, IGNORED(NOT_APPLIED)),
+    TEXT("Isolation", ALWAYS, REFUSED("--isolation is not supported: it is a setting for Windows"), EXCEPT("default")),
+    INT("CpuCount", ALWAYS, IGNORED(WINDOWS_ONLY)),
+    INT("CpuPercent", ALWAYS, IGNORED(WINDOWS_ONLY)),
+    UINT("IOMaximumIOps", ALWAYS, IGNORED(WINDOWS_ONLY)),
+    UINT("IOMaximumBandwidth", ALWAYS, IGNORED(WINDOWS_ONLY)),
+    {0}};
+
+static const struct shape endpoint_ipam[] = {
+    TEXT("IPv4Address"),
+    TEXT("IPv6Address", REFUSED("an IPv6 address cannot be chosen: it is derived from the IPv4 address, which --ip sets")),
+    TEXTS("LinkLocalIPs", REFUSED("link-local addresses are not supported")),
+    {0}};
+static const struct shape endpoint[] = {
+    TEXTS("Aliases"),
+    OBJECT("IPAMConfig", endpoint_ipam),
+    TEXT("MacAddress", REFUSED(NO_MAC)),
+    TEXTS("Links", REFUSED(NO_LINKS)),
+    LABELS("DriverOpts", REFUSED("driver options of a container's interface are not supported")),
+    INT("GwPriority", REFUSED("gateway priorities are not supported")),
+    TEXT("NetworkID", STORED(REPORTED)),
+    TEXT("EndpointID", STORED(REPORTED)),
+    TEXT("Gateway", STORED(REPORTED)),
+    TEXT("IPAddress", STORED(REPORTED)),
+    INT("IPPrefixLen", STORED(REPORTED)),
+    TEXT("IPv6Gateway", STORED(REPORTED)),
+    TEXT("GlobalIPv6Address", STORED(REPORTED)),
+    INT("GlobalIPv6PrefixLen", STORED(REPORTED)),
+    TEXTS("DNSNames", STORED(REPORTED)),
+    {0}};
+static const struct shape networking[] = {
+    BY_NAME("EndpointsConfig", endpoint),
+    {0}};
+
+/* ---- Container: POST /containers/create ---- */
+const struct shape container_shape[] = {
+    TEXT("Image"),
+    WORDS("Entrypoint"),
+    WORDS("Cmd"),
+    TEXTS("Env"),
+    TEXT("WorkingDir"),
+    TEXT("User"),
+    TEXT("Hostname"),
+    TEXT("Domainname"),
+    LABELS("Labels"),
+    BOOL("Tty"),
+    BOOL("OpenStdin"),
+    BOOL("StdinOnce"),
+    BOOL("AttachStdin", STORED(FOR_CLIENTS)),
+    BOOL("AttachStdout", STORED(FOR_CLIENTS)),
+    BOOL("AttachStderr", STORED(FOR_CLIENTS)),
+    BY_NAME("ExposedPorts", NULL),
+    BY_NAME("Volumes", NULL),
+    OBJECT("Healthcheck", health_shape),
+    TEXT("StopSignal"),
+    INT("StopTimeout", EVEN_ZERO),
+    BOOL("NetworkDisabled"),
+    TEXT("MacAddress", REFUSED(NO_MAC)),
+    BOOL("ArgsEscaped", STORED(WINDOWS_ONLY)),
+    TEXTS("OnBuild", STORED(FOR_BUILDS)),
+    WORDS("Shell", IGNORED("a health check in shell form runs with /bin/sh -c")),
+    OBJECT("HostConfig", host_config_shape),
+    OBJECT("NetworkingConfig", networking),
+    {0}};
+
+/* ---- Container update: POST /containers/{name}/update ---- */
+const struct shape container_update_shape[] = {
+    OBJECT("RestartPolicy", restart_policy),
+    INT("NanoCpus"),
+    INT("CpuPeriod"),
+    INT("CpuQuota"),
+    INT("CpuShares"),
+    TEXT("CpusetCpus"),
+    TEXT("CpusetMems", IGNORED(NOT_APPLIED)),
+    INT("CpuRealtimePeriod", IGNORED(NOT_APPLIED)),
+    INT("CpuRealtimeRuntime", IGNORED(NOT_APPLIED)),
+    INT("Memory"),
+    INT("MemoryReservation"),
+    INT("MemorySwap"),
+    INT("MemorySwappiness", EVEN_ZERO, IGNORED(NOT_UPDATED), EXCEPT("-1")),
+    BOOL("OomKillDisable", IGNORED(NOT_UPDATED)),
+    INT("KernelMemory", IGNORED(NO_KMEM)),
+    INT("KernelMemoryTCP", IGNORED(NO_KMEM)),
+    INT("PidsLimit", EVEN_ZERO),
+    OBJECTS("Ulimits", ulimit, IGNORED(NOT_UPDATED)),
+    UINT16("BlkioWeight", IGNORED(NOT_APPLIED)),
+    OBJECTS("BlkioWeightDevice", device_weight, IGNORED(NOT_UPDATED)),
+    OBJECTS("BlkioDeviceReadBps", device_rate, IGNORED(NOT_UPDATED)),
+    OBJECTS("BlkioDeviceWriteBps", device_rate, IGNORED(NOT_UPDATED)),
+    OBJECTS("BlkioDeviceReadIOps", device_rate, IGNORED(NOT_UPDATED)),
+    OBJECTS("BlkioDeviceWriteIOps", device_rate, IGNORED(NOT_UPDATED)),
+    TEXT("CgroupParent", IGNORED(NOT_UPDATED)),
+    OBJECTS("Devices", device, IGNORED(NOT_UPDATED)),
+    TEXTS("DeviceCgroupRules", IGNORED(NOT_UPDATED)),
+    OBJECTS("DeviceRequests", device_request, IGNORED(NOT_UPDATED)),
+    INT("CpuCount", IGNORED(WINDOWS_ONLY)),
+    INT("CpuPercent", IGNORED(WINDOWS_ONLY)),
+    UINT("IOMaximumIOps", IGNORED(WINDOWS_ONLY)),
+    UINT("IOMaximumBandwidth", IGNORED(WINDOWS_ONLY)),
+    {0}};
+
+const struct shape subnet_shape[] = {
+    TEXT("Subnet"),
+    TEXT("IPRange", WORKS("refused for an IPv6 subnet")),
+    TEXT("Gateway", WORKS("an IPv6 gateway must have the same offset in its subnet as the IPv4 gateway")),
+    LABELS("AuxiliaryAddresses", REFUSED("auxiliary addresses are not supported: reserve addresses with an IP range that excludes them")),
+    {0}};
+static const struct shape ipam[] = {
+    TEXT("Driver", WORKS("a driver other than `default` is refused")),
+    LABELS("Options", STORED("the default IPAM driver has no options")),
+    OBJECTS("Config", subnet_shape),
+    {0}};
+static const struct shape config_from[] = {
+    TEXT("Network"),
+    {0}};
+
+/* ---- Network: POST /networks/create ---- */
+const struct shape network_shape[] = {
+    TEXT("Name"),
+    LABELS("Labels"),
+    TEXT("Driver", WORKS("a driver other than `bridge` and `overlay` is refused")),
+    TEXT("Scope", WORKS("a scope other than `local` for `bridge` and `swarm` for `overlay` is refused")),
+    BOOL("EnableIPv4", EVEN_ZERO, WORKS("`false` is refused")),
+    BOOL("EnableIPv6"),
+    OBJECT("IPAM", ipam),
+    BOOL("Internal"),
+    BOOL("Attachable"),
+    BOOL("Ingress"),
+    BOOL("ConfigOnly", REFUSED(NO_TEMPLATES)),
+    OBJECT("ConfigFrom", config_from, REFUSED(NO_TEMPLATES)),
+    LABELS("Options", WORKS("an option without effect causes a warning, or is refused if it would restrict traffic")),
+    BOOL("CheckDuplicate", STORED("names are always unique")),
+    {0}};
+
+/* ---- Network connect: POST /networks/{name}/connect ---- */
+const struct shape connect_shape[] = {
+    TEXT("Container"),
+    OBJECT("EndpointConfig", endpoint),
+    {0}};
+
+/* ---- Volume: POST /volumes/create ---- */
+const struct shape volume_shape[] = {
+    TEXT("Name"),
+    LABELS("Labels"),
+    TEXT("Driver"),
+    LABELS("DriverOpts", WORKS("the local driver's option `size` is refused")),
+    OBJECT("ClusterVolumeSpec", NULL, REFUSED("cluster (CSI) volumes are not supported: use a local volume or a volume plugin")),
+    {0}};
+
+static const struct shape file[] = {
+    TEXT("Name", EVEN_ZERO),
+    TEXT("UID", EVEN_ZERO),
+    TEXT("GID", EVEN_ZERO),
+    UINT32("Mode", EVEN_ZERO),
+    {0}};
+static const struct shape secret[] = {
+    OBJECT("File", file),
+    TEXT("SecretID", ALWAYS),
+    TEXT("SecretName", ALWAYS),
+    {0}};
+static const struct shape config[] = {
+    OBJECT("File", file),
+    OBJECT("Runtime", NULL, WORKS("the config is not mounted")),
+    TEXT("ConfigID", ALWAYS),
+    TEXT("ConfigName", ALWAYS),
+    {0}};
+static const struct shape dns[] = {
+    TEXTS("Nameservers"),
+    TEXTS("Search"),
+    TEXTS("Options"),
+    {0}};
+static const struct shape credential[] = {
+    TEXT("Config", ALWAYS),
+    TEXT("File", ALWAYS),
+    TEXT("Registry", ALWAYS),
+    {0}};
+static const struct shape selinux[] = {
+    BOOL("Disable", ALWAYS),
+    TEXT("User", ALWAYS, IGNORED(NO_SELINUX)),
+    TEXT("Role", ALWAYS, IGNORED(NO_SELINUX)),
+    TEXT("Type", ALWAYS, IGNORED(NO_SELINUX)),
+    TEXT("Level", ALWAYS, IGNORED(NO_SELINUX)),
+    {0}};
+static const struct shape seccomp[] = {
+    TEXT("Mode"),
+    BASE64("Profile", WORKS("causes a warning unless `Mode` is `custom`")),
+    {0}};
+static const struct shape apparmor[] = {
+    TEXT("Mode", IGNORED("the containers run without an AppArmor profile"), EXCEPT("disabled")),
+    {0}};
+static const struct shape privileges[] = {
+    OBJECT("CredentialSpec", credential, ALWAYS, IGNORED(WINDOWS_ONLY)),
+    OBJECT("SELinuxContext", selinux, ALWAYS),
+    OBJECT("Seccomp", seccomp),
+    OBJECT("AppArmor", apparmor),
+    BOOL("NoNewPrivileges", ALWAYS),
+    {0}};
+static const struct shape container_spec[] = {
+    TEXT("Image"),
+    LABELS("Labels"),
+    TEXTS("Command"),
+    TEXTS("Args"),
+    TEXT("Hostname"),
+    TEXTS("Env"),
+    TEXT("Dir"),
+    TEXT("User"),
+    TEXTS("Groups"),
+    OBJECT("Privileges", privileges),
+    BOOL("Init", EVEN_ZERO),
+    TEXT("StopSignal"),
+    BOOL("TTY"),
+    BOOL("OpenStdin"),
+    BOOL("ReadOnly"),
+    OBJECTS("Mounts", mount),
+    INT("StopGracePeriod", EVEN_ZERO),
+    OBJECT("Healthcheck", health_shape),
+    TEXTS("Hosts"),
+    OBJECT("DNSConfig", dns),
+    OBJECTS("Secrets", secret),
+    OBJECTS("Configs", config),
+    TEXT("Isolation", IGNORED(WINDOWS_ONLY), EXCEPT("default")),
+    LABELS("Sysctls"),
+    TEXTS("CapabilityAdd"),
+    TEXTS("CapabilityDrop"),
+    OBJECTS("Ulimits", ulimit),
+    INT("OomScoreAdj"),
+    BOOL("Privileged", EVEN_ZERO, WORKS("not in Docker")),
+    TEXT("UsernsMode", EVEN_ZERO, WORKS("not in Docker")),
+    {0}};
+static const struct shape named_resource[] = {
+    TEXT("Kind"),
+    TEXT("Value"),
+    {0}};
+static const struct shape discrete_resource[] = {
+    TEXT("Kind"),
+    INT("Value"),
+    {0}};
+static const struct shape generic_resource[] = {
+    OBJECT("NamedResourceSpec", named_resource, WORKS("keeps the tasks pending, with a warning")),
+    OBJECT("DiscreteResourceSpec", discrete_resource),
+    {0}};
+static const struct shape limits[] = {
+    INT("NanoCPUs"),
+    INT("MemoryBytes"),
+    INT("Pids"),
+    OBJECTS("GenericResources", generic_resource, IGNORED("generic resources belong in Reservations")),
+    {0}};
+static const struct shape reservations[] = {
+    INT("NanoCPUs"),
+    INT("MemoryBytes"),
+    INT("Pids", IGNORED("a number of processes belongs in Limits")),
+    OBJECTS("GenericResources", generic_resource),
+    {0}};
+static const struct shape resources[] = {
+    OBJECT("Limits", limits),
+    OBJECT("Reservations", reservations),
+    INT("SwapBytes", EVEN_ZERO, IGNORED("a task may use as much swap as its memory limit")),
+    INT("MemorySwappiness", EVEN_ZERO, IGNORED("the node's swappiness applies"), EXCEPT("-1")),
+    {0}};
+static const struct shape restart[] = {
+    TEXT("Condition"),
+    INT("Delay", EVEN_ZERO),
+    UINT("MaxAttempts", ALWAYS),
+    INT("Window", EVEN_ZERO),
+    {0}};
+static const struct shape spread[] = {
+    TEXT("SpreadDescriptor", EVEN_ZERO),
+    {0}};
+static const struct shape preference[] = {
+    OBJECT("Spread", spread),
+    {0}};
+static const struct shape platform[] = {
+    TEXT("Architecture"),
+    TEXT("OS"),
+    {0}};
+static const struct shape placement[] = {
+    TEXTS("Constraints", WORKS("an unknown node attribute is refused")),
+    OBJECTS("Preferences", preference),
+    UINT("MaxReplicas"),
+    OBJECTS("Platforms", platform),
+    {0}};
+static const struct shape attachment[] = {
+    TEXT("Target"),
+    TEXTS("Aliases", WORKS("an alias that is not a DNS name causes a warning")),
+    LABELS("DriverOpts", IGNORED("a task's interface has no driver options")),
+    {0}};
+static const struct shape task[] = {
+    OBJECT("ContainerSpec", container_spec),
+    OBJECT("PluginSpec", NULL, REFUSED("plugin services are not supported")),
+    OBJECT("NetworkAttachmentSpec", NULL, REFUSED("network attachments are not supported")),
+    OBJECT("Resources", resources),
+    OBJECT("RestartPolicy", restart),
+    OBJECT("Placement", placement),
+    OBJECTS("Networks", attachment),
+    OBJECT("LogDriver", driver_shape, WORKS("an unsupported driver or option causes a warning")),
+    UINT("ForceUpdate", ALWAYS),
+    TEXT("Runtime", WORKS("a runtime other than `container` is refused")),
+    {0}};
+static const struct shape replicated[] = {
+    UINT("Replicas", EVEN_ZERO),
+    {0}};
+static const struct shape replicated_job[] = {
+    UINT("MaxConcurrent", EVEN_ZERO),
+    UINT("TotalCompletions", EVEN_ZERO),
+    {0}};
+static const struct shape mode[] = {
+    OBJECT("Replicated", replicated),
+    OBJECT("Global", NULL),
+    OBJECT("ReplicatedJob", replicated_job),
+    OBJECT("GlobalJob", NULL),
+    {0}};
+static const struct shape update[] = {
+    UINT("Parallelism", ALWAYS),
+    INT("Delay"),
+    TEXT("FailureAction"),
+    INT("Monitor"),
+    FLOAT32("MaxFailureRatio", ALWAYS),
+    TEXT("Order"),
+    {0}};
+static const struct shape port[] = {
+    TEXT("Name", STORED(FOR_CLIENTS)),
+    TEXT("Protocol", WORKS("`sctp` in the mode `host` causes a warning, and the tasks are rejected")),
+    UINT32("TargetPort"),
+    UINT32("PublishedPort"),
+    TEXT("PublishMode"),
+    {0}};
+static const struct shape endpoint_spec[] = {
+    TEXT("Mode"),
+    OBJECTS("Ports", port),
+    {0}};
+
+/* ---- Service: POST /services/create, POST /services/{name}/update ---- */
+const struct shape service_shape[] = {
+    TEXT("Name"),
+    LABELS("Labels"),
+    OBJECT("TaskTemplate", task),
+    OBJECT("Mode", mode),
+    OBJECT("UpdateConfig", update),
+    OBJECT("RollbackConfig", update),
+    OBJECTS("Networks", attachment, WORKS("as in Docker, only without `TaskTemplate.Networks`")),
+    OBJECT("EndpointSpec", endpoint_spec),
+    {0}};
+
+static const struct shape orchestration[] = {
+    INT("TaskHistoryRetentionLimit", EVEN_ZERO),
+    {0}};
+static const struct shape raft[] = {
+    UINT("SnapshotInterval", IGNORED(OWN_RAFT), EXCEPT("10000")),
+    UINT("KeepOldSnapshots", IGNORED(OWN_RAFT)),
+    UINT("LogEntriesForSlowFollowers", IGNORED(OWN_RAFT), EXCEPT("500")),
+    INT("ElectionTick", IGNORED(OWN_RAFT), EXCEPT("10")),
+    INT("HeartbeatTick", IGNORED(OWN_RAFT), EXCEPT("1")),
+    {0}};
+static const struct shape dispatcher[] = {
+    INT("HeartbeatPeriod"),
+    {0}};
+static const struct shape external_ca[] = {
+    TEXT("Protocol"),
+    TEXT("URL"),
+    LABELS("Options"),
+    TEXT("CACert"),
+    {0}};
+static const struct shape ca[] = {
+    INT("NodeCertExpiry"),
+    OBJECTS("ExternalCAs", external_ca, REFUSED("external CAs are not supported: the managers would keep signing certificates without it. To use your own root: `swarm ca --rotate --ca-cert FILE --ca-key FILE`")),
+    TEXT("SigningCACert", WORKS("refused for a new swarm")),
+    TEXT("SigningCAKey", WORKS("refused for a new swarm")),
+    UINT("ForceRotate"),
+    {0}};
+static const struct shape task_defaults[] = {
+    OBJECT("LogDriver", driver_shape),
+    {0}};
+static const struct shape encryption[] = {
+    BOOL("AutoLockManagers", ALWAYS),
+    {0}};
+
+/* ---- Swarm: POST /swarm/update, and the Spec of POST /swarm/init ---- */
+const struct shape swarm_shape[] = {
+    TEXT("Name", WORKS("must be `default`, as in Docker")),
+    LABELS("Labels"),
+    OBJECT("Orchestration", orchestration),
+    OBJECT("Raft", raft),
+    OBJECT("Dispatcher", dispatcher),
+    OBJECT("CAConfig", ca),
+    OBJECT("TaskDefaults", task_defaults),
+    OBJECT("EncryptionConfig", encryption),
+    {0}};
+// clang-format on
