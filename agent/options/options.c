@@ -204,12 +204,17 @@ static int add_members(struct options *o, const struct option_line *l, const jso
     return 0;
 }
 
+static bool is_unset(const json_t *value)
+{
+    return json_is_null(value) || (json_is_string(value) && json_string_length(value) == 0);
+}
+
 static int apply_key(struct options *o, const struct option_line *l, const json_t *value,
                      struct err *e)
 {
     size_t i;
     json_t *item;
-    if (json_is_null(value) || (json_is_string(value) && json_string_length(value) == 0))
+    if (is_unset(value))
         return 0;
     switch (l->kind) {
     case TEXT:
@@ -252,6 +257,49 @@ static int apply_key(struct options *o, const struct option_line *l, const json_
     return 0;
 }
 
+static int merge_key(struct options *o, const bool *set, const char *path, const char *key,
+                     const json_t *value, struct err *e)
+{
+    size_t i = 0;
+    while (i < option_line_count &&
+           (option_lines[i].key == NULL || strcmp(option_lines[i].key, key) != 0))
+        i++;
+    if (i == option_line_count)
+        return err_set(e, ERR_INVALID,
+                       "unable to configure the daemon with file %s: the following directives "
+                       "don't match any configuration option: %.100s",
+                       path, key);
+    if (set[i])
+        return err_set(e, ERR_INVALID,
+                       "unable to configure the daemon with file %s: the following directives "
+                       "are specified both as a flag and in the configuration file: %s",
+                       path, key);
+    if (apply_key(o, &option_lines[i], value, e) < 0)
+        return err_wrap(e, "%s: \"%s\"", path, key);
+    return 0;
+}
+
+/* {"proxies": {"http-proxy": "...", "https-proxy": "...", "no-proxy": "..."}} */
+static int merge_proxies(struct options *o, const bool *set, const char *path,
+                         const json_t *proxies, struct err *e)
+{
+    const char *key;
+    json_t *value;
+    if (!json_is_object(proxies) && !is_unset(proxies))
+        return err_set(e, ERR_INVALID, "%s: \"proxies\": must be an object", path);
+    json_object_foreach((json_t *)proxies, key, value) {
+        if (strcmp(key, "http-proxy") != 0 && strcmp(key, "https-proxy") != 0 &&
+            strcmp(key, "no-proxy") != 0)
+            buf_addf(&o->warnings,
+                     "key \"%.40s\" of \"proxies\" is none of http-proxy, https-proxy and "
+                     "no-proxy -> ignored\n",
+                     key);
+        else if (merge_key(o, set, path, key, value, e) < 0)
+            return e->code;
+    }
+    return 0;
+}
+
 int options_merge_file(struct options *o, const bool *set, const char *path, const json_t *file,
                        struct err *e)
 {
@@ -260,22 +308,10 @@ int options_merge_file(struct options *o, const bool *set, const char *path, con
     if (!json_is_object(file))
         return err_set(e, ERR_INVALID, "%s must be a JSON object", path);
     json_object_foreach((json_t *)file, key, value) {
-        size_t i = 0;
-        while (i < option_line_count &&
-               (option_lines[i].key == NULL || strcmp(option_lines[i].key, key) != 0))
-            i++;
-        if (i == option_line_count)
-            return err_set(e, ERR_INVALID,
-                           "unable to configure the daemon with file %s: the following directives "
-                           "don't match any configuration option: %.100s",
-                           path, key);
-        if (set[i])
-            return err_set(e, ERR_INVALID,
-                           "unable to configure the daemon with file %s: the following directives "
-                           "are specified both as a flag and in the configuration file: %s",
-                           path, key);
-        if (apply_key(o, &option_lines[i], value, e) < 0)
-            return err_wrap(e, "%s: \"%s\"", path, key);
+        int rv = strcmp(key, "proxies") == 0 ? merge_proxies(o, set, path, value, e)
+                                             : merge_key(o, set, path, key, value, e);
+        if (rv < 0)
+            return rv;
     }
     return 0;
 }
@@ -400,6 +436,10 @@ static void fill_defaults(struct options *o)
 {
     if (o->log_level == NULL && o->debug)
         o->log_level = xstrdup("debug");
+    if (strv_len(o->cdi_spec_dirs) == 0) { /* the first values of a list always fit */
+        (void)list_add(&o->cdi_spec_dirs, "/etc/cdi", NULL);
+        (void)list_add(&o->cdi_spec_dirs, "/var/run/cdi", NULL);
+    }
     for (const struct option_line *l = option_lines; l < option_lines + option_line_count; l++) {
         if (l->default_value == NULL || l->kind == NEGATED_FLAG) /* which is true when zeroed */
             continue;

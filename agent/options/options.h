@@ -33,6 +33,8 @@ struct options {
     char *metrics_addr; /* "": none */
     char *cgroup_parent, *bridge, *bip;
     char **labels, **insecure_registries, **registry_mirrors;
+    char *http_proxy, *https_proxy, *no_proxy; /* "": not set */
+    char **cdi_spec_dirs;
     char **address_pools; /* "base=10.0.0.0/8,size=24" */
     char **generic_texts; /* "licence=2" */
     char *pids_limit;

@@ -72,7 +72,7 @@ static void add_ignored_keys(struct buf *out)
 {
     CLEANUP(buf_done) struct buf keys = {0};
     for (const struct option_line *l = option_lines; l < option_lines + option_line_count; l++)
-        if (is_ignored(l) && find_refusal(l) == NULL)
+        if (l->key != NULL && is_ignored(l) && find_refusal(l) == NULL)
             buf_addf(&keys, "%s%s", keys.len > 0 ? ", " : "", l->key);
     roff_section(out, "IGNORED KEYS");
     roff_paragraph(out,

@@ -360,8 +360,26 @@ START_TEST(the_bridges_own_network_wins_over_a_pool)
 }
 END_TEST
 
-UNIT_MAIN("agent/options/options", a_list_flag_is_repeatable_and_both_spellings_count,
-          nothing_said_means_the_defaults, a_flag_of_dockerd_without_meaning_is_one_warning,
+START_TEST(proxies_are_read_from_their_object_and_from_flags)
+{
+    ck_assert_int_eq(parse("--no-proxy", ".lan"), 0);
+    ck_assert_int_eq(merge("{\"proxies\":{\"no-proxy\":\"x\"}}"), ERR_INVALID);
+    ck_assert_int_eq(merge("{\"proxies\":[]}"), ERR_INVALID);
+    ck_assert_int_eq(merge("{\"proxies\":{\"https-proxy\":\"http://p:3128\",\"debug\":true}}"), 0);
+    ck_assert_int_eq(options_check(&o, &e), 0);
+    ck_assert_str_eq(o.http_proxy, "");
+    ck_assert_str_eq(o.https_proxy, "http://p:3128");
+    ck_assert_str_eq(o.no_proxy, ".lan");
+    ck_assert(!o.debug);
+    ck_assert_ptr_nonnull(strstr(buf_str(&o.warnings), "key \"debug\" of \"proxies\""));
+    ck_assert_str_eq(o.cdi_spec_dirs[1], "/var/run/cdi");
+    options_done(&o);
+}
+END_TEST
+
+UNIT_MAIN("agent/options/options", proxies_are_read_from_their_object_and_from_flags,
+          a_list_flag_is_repeatable_and_both_spellings_count, nothing_said_means_the_defaults,
+          a_flag_of_dockerd_without_meaning_is_one_warning,
           the_address_for_metrics_is_numeric_or_refused, an_unknown_flag_is_an_error,
           the_file_fills_in_what_no_flag_said, what_stands_in_both_places_is_an_error,
           an_unknown_key_or_a_wrong_type_is_an_error, values_that_cannot_be_are_refused,
