@@ -14,6 +14,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "common/text/utf16.h"
 #include "proto/message.h"
 #include "proto/spec/generic.h"
 
@@ -484,9 +485,11 @@ char *options_subnet(const struct options *o)
 
 /* ---- all of it ---- */
 
-/* Editors leave byte order marks, and `touch` an empty file. */
-static json_t *parse_file(struct buf *text, struct err *e)
+/* Editors leave byte order marks, PowerShell writes UTF-16, and `touch` leaves an empty file. */
+static json_t *parse_file(struct buf *bytes, struct err *e)
 {
+    CLEANUP(buf_done) struct buf converted = {0};
+    struct buf *text = utf16_to_utf8(buf_str(bytes), bytes->len, &converted) ? &converted : bytes;
     const char *all = buf_str(text);
     size_t skip = strncmp(all, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
     if (skip + strspn(all + skip, " \t\r\n") == text->len)

@@ -10,13 +10,33 @@
 static struct options o;
 static struct err e;
 
-static int parse_file(const char *text)
+static int parse_bytes(const char *text, size_t len)
 {
     CLEANUP(closep) int fd = memfd_create("daemon.json", 0);
-    ck_assert_int_eq(fs_write_all(fd, text, strlen(text), &e), 0);
+    ck_assert_int_eq(fs_write_all(fd, text, len, &e), 0);
     CLEANUP(freep) char *path = xasprintf("/proc/self/fd/%d", fd);
     return options_parse(&o, 3, (char *[]){"swarmd", "--config-file", path, NULL}, &e);
 }
+
+static int parse_file(const char *text)
+{
+    return parse_bytes(text, strlen(text));
+}
+
+START_TEST(a_file_may_be_utf16_or_dev_null)
+{
+    static const char utf16[] = "\xff\xfe{\0\"\0m\0t\0u\0\"\0:\0009\0009\0009\0}\0\r\0\n\0";
+    ck_assert_int_eq(parse_bytes(utf16, sizeof(utf16) - 1), 0);
+    ck_assert_uint_eq(o.mtu, 999);
+    options_done(&o);
+    ck_assert_int_eq(parse_bytes(utf16, 2), 0);
+    options_done(&o);
+    ck_assert_int_eq(
+        options_parse(&o, 2, (char *[]){"swarmd", "--config-file=/dev/null", NULL}, &e), 0);
+    ck_assert_str_eq(o.hosts[0], OPTIONS_DEFAULT_HOST);
+    options_done(&o);
+}
+END_TEST
 
 START_TEST(the_keys_are_read_as_dockerd_writes_them)
 {
@@ -72,6 +92,7 @@ START_TEST(a_bad_value_is_refused_by_name)
 }
 END_TEST
 
-UNIT_MAIN("agent/options/options_containers", the_keys_are_read_as_dockerd_writes_them,
+UNIT_MAIN("agent/options/options_containers", a_file_may_be_utf16_or_dev_null,
+          the_keys_are_read_as_dockerd_writes_them,
           an_empty_file_and_one_with_a_byte_order_mark_read_like_clean_ones,
           a_bad_value_is_refused_by_name)
