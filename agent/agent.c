@@ -374,6 +374,7 @@ static int open_node(struct agent *g, struct err *e)
     struct node_options opt = {.data_root = o->data_root,
                                .exec_root = o->exec_root,
                                .manager_path = manager,
+                               .default_advertise_addr = o->default_advertise_addr,
                                .log_level = o->log_level,
                                .log_json = strcmp(o->log_format, "json") == 0};
     return node_open(&g->node, g->loop, &opt, &agent_node_ops, g, e);

@@ -28,6 +28,11 @@ static int check_free(const struct node *n, struct err *e)
     return n->state == NODE_INACTIVE ? 0 : err_set(e, ERR_SWARM_STATE, "%s", already);
 }
 
+static const char *advertise_or_default(const struct node *n, const char *given)
+{
+    return given != NULL && given[0] != '\0' ? given : n->default_advertise;
+}
+
 /* Both addresses as given, or as this host has them. `need` an advertised one: else it may be "".
  */
 static int choose_addresses(const char *listen, const char *advertise, bool need, char **ret_listen,
@@ -215,8 +220,8 @@ int node_choose_manager_addresses(struct node *n, const struct node_init_request
     if (n->state == NODE_ACTIVE && n->addresses.advertise[0] != '\0')
         return choose_forced_addresses(n, q, e);
     id->is_advertise_given = true;
-    if (choose_addresses(q->listen_addr, q->advertise_addr, true, &id->listen_addr,
-                         &id->advertise_addr, e) < 0 ||
+    if (choose_addresses(q->listen_addr, advertise_or_default(n, q->advertise_addr), true,
+                         &id->listen_addr, &id->advertise_addr, e) < 0 ||
         take_data_address(q->data_path_addr, &id->data_addr, e) < 0)
         return ERR_INVALID;
     return 0;
@@ -349,7 +354,8 @@ static int begin_join(struct node *n, const struct node_join_request *q, struct 
         return ERR_INVALID;
     free(n->join_data);
     n->join_data = data;
-    if (choose_addresses(q->listen_addr, q->advertise_addr, false, &listen, &advertise, e) < 0)
+    if (choose_addresses(q->listen_addr, advertise_or_default(n, q->advertise_addr), false, &listen,
+                         &advertise, e) < 0)
         return ERR_INVALID;
     free(n->join_listen);
     free(n->join_advertise);

@@ -201,6 +201,8 @@ int node_open(struct node **ret, struct loop *loop, const struct node_options *o
     n->arg = arg;
     n->dir = STEAL(dir);
     n->data_root = xstrdup(opt->data_root);
+    n->default_advertise =
+        xstrdup(opt->default_advertise_addr != NULL ? opt->default_advertise_addr : "");
     timer_init(&n->patience, loop, on_impatient);
     timer_init(&n->keep_again, loop, on_keep_again);
     defer_init(&n->answer, loop, on_answer);
@@ -534,6 +536,7 @@ static void finish_close(struct defer *d)
     identity_done(&n->made);
     free(n->dir);
     free(n->data_root);
+    free(n->default_advertise);
     free(n->join_listen);
     free(n->join_advertise);
     free(n->join_data);

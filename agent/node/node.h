@@ -49,6 +49,7 @@ struct node_options {
     const char *manager_user; /* NULL: "swarm-manager" */
     const char *log_level;    /* handed on to the manager; NULL: "info" */
     bool log_json;
+    const char *default_advertise_addr; /* for requests that name none; NULL or "": none */
 };
 
 struct node_ops {

@@ -57,6 +57,7 @@ struct node {
     struct err answer_error;
 
     struct join *join;
+    char *default_advertise; /* "": none */
     char *join_listen, *join_advertise, *join_data;
     struct manager_process *manager;
     struct restore *restore; /* while the request is one: restore.h */

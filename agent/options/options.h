@@ -30,7 +30,8 @@ struct options {
     char **hosts; /* unix:///path, tcp://host:port */
     char *data_root, *exec_root, *pidfile, *config_file;
     char *log_level, *log_format;
-    char *metrics_addr; /* "": none */
+    char *metrics_addr;           /* "": none */
+    char *default_advertise_addr; /* "": none */
     char *cgroup_parent, *bridge, *bip;
     char **labels, **insecure_registries, **registry_mirrors;
     char *http_proxy, *https_proxy, *no_proxy; /* "": not set */

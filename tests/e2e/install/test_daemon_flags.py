@@ -1,4 +1,6 @@
 """swarmd with the settings of a dockerd that was here before: it leaves what is not its own alone."""
+import contextlib
+
 import pytest
 
 from lib.programs import BUILT
@@ -63,3 +65,25 @@ def test_its_own_are_found_again_also_without_stdin_stdout_and_stderr(host):
             finally:
                 sh(host, "kill $(cat /run/swarmd.pid)")
             assert daemon.wait(30) == 0
+
+
+@contextlib.contextmanager
+def running(lab, *launcher, **others):
+    """A swarmd that answers on the default socket; `launcher` is a command that executes it."""
+    given = flags(lab, **{"bridge": "mine", "bip": "172.29.2.1/24", "pidfile": "/run/swarmd.pid", **others})
+    with lab.popen("exec", "h1", *launcher, SWARMD, *given) as daemon:
+        try:
+            wait_until(lambda: lab.api("h1").get("/_ping").status == 200, 30)
+            yield lab.api("h1")
+        finally:
+            sh(lab, "kill $(cat /run/swarmd.pid)")
+        assert daemon.wait(30) == 0
+
+
+def test_the_default_address_is_advertised_unless_init_names_one(host):
+    sh(host, "ip link add second type bridge; ip address add 192.168.7.2/24 dev second; ip link set second up")
+    with running(host, swarm_default_advertise_addr="second") as api:
+        for given, advertised in (("", "192.168.7.2"), (host.ip("h1"), host.ip("h1"))):
+            assert api.post("/swarm/init", {"ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": given}).status == 200
+            assert api.get("/info").json["Swarm"]["NodeAddr"] == advertised
+            assert api.post("/swarm/leave?force=1").status == 200
