@@ -37,7 +37,7 @@ struct volumes;
 struct agent {
     struct loop *loop;
     const struct options *options;
-    int lock_fd;
+    int lock_fd, netns_lock_fd;
 
     /* In the order in which they are opened; NULL: not open (yet, or any more). */
     struct runtime *runtime;

@@ -87,3 +87,12 @@ def test_the_default_address_is_advertised_unless_init_names_one(host):
             assert api.post("/swarm/init", {"ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": given}).status == 200
             assert api.get("/info").json["Swarm"]["NodeAddr"] == advertised
             assert api.post("/swarm/leave?force=1").status == 200
+
+
+def test_a_second_swarmd_in_the_network_namespace_is_refused(host):
+    with running(host):
+        before = sh(host, "ip -o link show mine; nft list tables")
+        said = refusal(host, data_root=f"{host.dir}/h1/other", exec_root="/run/other", bridge="other",
+                       host="unix:///run/other/api.sock")
+        assert f"another swarmd (pid {sh(host, 'cat /run/swarmd.pid').strip()}) runs in this network namespace" in said
+        assert sh(host, "ip -o link show mine; nft list tables") == before

@@ -1,0 +1,62 @@
+/* netns_lock.c - see netns_lock.h. The lock is an abstract Unix socket: its name is visible in one
+ * network namespace only, and the kernel releases it. Any user can bind such a name, so only a
+ * holder that is root keeps swarmd from starting. */
+#include "agent/host/netns_lock.h"
+
+#include <errno.h>
+#include <stddef.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "common/fs.h"
+#include "common/log.h"
+#include "common/mem.h"
+
+#define NAME     "swarmd.lock"
+#define ATTEMPTS 10 /* the holder may be exiting, or between its bind() and listen() */
+#define PAUSE_US 20000
+
+static const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "\0" NAME};
+static const socklen_t address_len = offsetof(struct sockaddr_un, sun_path) + sizeof(NAME);
+
+static bool is_held_by_root(pid_t *ret_pid)
+{
+    struct ucred holder = {0};
+    socklen_t len = sizeof(holder);
+    CLEANUP(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0 || connect(fd, (const struct sockaddr *)&address, address_len) < 0 ||
+        getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &holder, &len) < 0)
+        return false;
+    *ret_pid = holder.pid;
+    return holder.uid == 0;
+}
+
+int netns_lock_take(int *ret_fd, struct err *e)
+{
+    CLEANUP(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return err_errno(e, errno, "create a socket");
+    for (int i = 0; i < ATTEMPTS; i++) {
+        if (bind(fd, (const struct sockaddr *)&address, address_len) == 0 &&
+            listen(fd, SOMAXCONN) == 0) {
+            *ret_fd = fd;
+            fd = -1;
+            return 0;
+        }
+        if (errno != EADDRINUSE)
+            return err_errno(e, errno, "lock the network namespace");
+        (void)usleep(PAUSE_US); /* a shorter pause does no harm */
+    }
+    pid_t pid = 0;
+    if (is_held_by_root(&pid))
+        return err_set(e, ERR_EXISTS,
+                       "another swarmd (pid %d) runs in this network namespace, and each would "
+                       "remove the other's interfaces: stop it, or start this one in a network "
+                       "namespace of its own",
+                       (int)pid);
+    log_warn("another program has bound the socket @" NAME
+             " -> a second swarmd in this network namespace will not be refused");
+    *ret_fd = -1;
+    return 0;
+}
