@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -414,6 +415,33 @@ static int listen_tcp(struct agent *g, const struct options_host *host, struct e
     return api_listen_tcp(g->api, host->host, host->port, e);
 }
 
+static int socket_option(int fd, int name)
+{
+    int value = 0;
+    socklen_t len = sizeof(value);
+    return getsockopt(fd, SOL_SOCKET, name, &value, &len) == 0 ? value : -1;
+}
+
+/* A TCP socket from the service manager needs the same protection as tcp://. */
+static int listen_passed(struct agent *g, const char *name, int fd, struct err *e)
+{
+    const struct options *o = g->options;
+    const struct api_tls tls = {o->tlscacert, o->tlscert, o->tlskey, o->tls_names};
+    if (socket_option(fd, SO_ACCEPTCONN) != 1 || socket_option(fd, SO_TYPE) != SOCK_STREAM)
+        return err_set(e, ERR_INVALID,
+                       "-H %s is not a listening stream socket: its socket unit needs "
+                       "ListenStream= and Accept=no",
+                       name);
+    if (socket_option(fd, SO_DOMAIN) == AF_UNIX)
+        return api_listen_fd(g->api, fd, e);
+    if (options_check_tcp(o, name, e) < 0)
+        return e->code;
+    if (o->tlsverify)
+        return api_listen_tls_fd(g->api, fd, &tls, e);
+    log_warn("%s has no TLS -> anyone who can connect has root access to this host", name);
+    return api_listen_fd(g->api, fd, e);
+}
+
 static int listen_all(struct agent *g, struct err *e)
 {
     gid_t group = api_group(g->options->group);
@@ -421,7 +449,11 @@ static int listen_all(struct agent *g, struct err *e)
     for (char **h = g->options->hosts; *h != NULL; h++) {
         int rv = options_host_parse(g->options, *h, &host, e);
         assert(rv == 0); /* options_check() has accepted it */
-        if (host.is_unix ? listen_unix(g, host.path, group, e) < 0 : listen_tcp(g, &host, e) < 0)
+        if (host.passed_fd != 0)
+            rv = listen_passed(g, *h, host.passed_fd, e);
+        else
+            rv = host.is_unix ? listen_unix(g, host.path, group, e) : listen_tcp(g, &host, e);
+        if (rv < 0)
             return e->code;
     }
     docker_socket_listen_for_clients(g->api, g->options, group);

@@ -162,6 +162,13 @@ static int write_pidfile(struct program *p, struct err *e)
     return 0;
 }
 
+/* No child may inherit them, whether or not -H names them. */
+static void keep_passed_sockets(const struct options *o)
+{
+    for (int i = 0; i < o->n_passed_sockets; i++) /* one that is not open fails when it is used */
+        (void)fcntl(OPTIONS_FIRST_PASSED_FD + i, F_SETFD, FD_CLOEXEC);
+}
+
 /* To be called once the options are good. */
 static int run(struct program *p)
 {
@@ -175,6 +182,7 @@ static int run(struct program *p)
     signal(SIGPIPE, SIG_IGN);
     umask(0022);
     raise_file_limit();
+    keep_passed_sockets(&p->options);
     uv_loop_init(&p->uv);
     p->loop = loop_uv_new(&p->uv);
     uv_signal_init(&p->uv, &p->term);

@@ -103,6 +103,19 @@ int api_listen_tcp(struct api *a, const char *host, uint16_t port, struct err *e
     return 0;
 }
 
+int api_listen_fd(struct api *a, int fd, struct err *e)
+{
+    struct listener *ln;
+    if (a->n_listeners == API_LISTENERS)
+        return err_set(e, ERR_LIMIT, "more than %d addresses to listen on", API_LISTENERS);
+    if (listener_from_fd(&ln, a->loop, fd, NULL, on_accept, a, e) < 0)
+        return e->code;
+    if (listener_port(ln) != 0)
+        a->plain[a->n_plain++] = xstrdup(listener_address(ln));
+    listening(a, ln);
+    return 0;
+}
+
 /* ---- who answers ---- */
 
 /* NULL: the request has been answered. *ret_name is the caller's to free. */

@@ -134,6 +134,11 @@ struct api_tls {
 int api_listen_tls(struct api *a, const char *host, uint16_t port, const struct api_tls *tls,
                    struct err *e);
 
+/* As api_listen_tcp() and api_listen_tls(), on a listening socket, which they take. The first also
+ * takes a Unix socket. */
+int api_listen_fd(struct api *a, int fd, struct err *e);
+int api_listen_tls_fd(struct api *a, int fd, const struct api_tls *tls, struct err *e);
+
 /* Serves one open stream (which it takes). */
 void api_add(struct api *a, struct stream *s);
 

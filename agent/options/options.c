@@ -500,7 +500,7 @@ static json_t *parse_file(struct buf *bytes, struct err *e)
 int options_parse(struct options *o, int argc, char *const *argv, struct err *e)
 {
     bool set[OPTIONS_MAX] = {false};
-    *o = (struct options){0};
+    *o = (struct options){.n_passed_sockets = options_count_passed_sockets()};
     if (options_parse_args(o, argc, argv, set, e) < 0)
         return e->code;
     if (o->help || o->version || o->man_page)

@@ -24,10 +24,12 @@
 #define OPTIONS_DEFAULT_SOCKET    "/run/swarm/swarm.sock"
 #define OPTIONS_DEFAULT_HOST      "unix://" OPTIONS_DEFAULT_SOCKET
 #define OPTIONS_DEFAULT_CONFIG    "/etc/swarm/daemon.json"
+#define OPTIONS_FIRST_PASSED_FD   3
 
 /* All texts are never NULL once options_parse() succeeded; lists are NULL-terminated. */
 struct options {
-    char **hosts; /* unix:///path, tcp://host:port */
+    char **hosts;         /* unix:///path, tcp://host:port, fd://number */
+    int n_passed_sockets; /* by socket activation, from OPTIONS_FIRST_PASSED_FD on */
     char *data_root, *exec_root, *pidfile, *config_file;
     char *log_level, *log_format;
     char *metrics_addr;           /* "": none */
@@ -101,6 +103,7 @@ void options_manual(FILE *to); /* swarmd(8), as roff */
 /* Where a -H points. */
 struct options_host {
     bool is_unix;
+    int passed_fd;    /* of fd://; else 0 */
     const char *path; /* borrowed from the text */
     char host[256];
     unsigned short port;
@@ -109,7 +112,13 @@ struct options_host {
  * without a port 2376 with --tlsverify and else 2375; "unix://" is our own socket. */
 int options_host_parse(const struct options *o, const char *text, struct options_host *ret,
                        struct err *e);
-int options_check_hosts(const struct options *o, struct err *e); /* a part of options_check() */
+/* A part of options_check(). Replaces fd:// by the sockets that were passed, or by the default
+ * socket if there are none. */
+int options_check_hosts(struct options *o, struct err *e);
+/* ERR_INVALID unless TCP at `address` would have client certificates, or is meant to be open. */
+int options_check_tcp(const struct options *o, const char *address, struct err *e);
+/* How many sockets the service manager has passed to this process: see sd_listen_fds(3). */
+int options_count_passed_sockets(void);
 
 /* Where --metrics-addr points: "10.0.0.1:9323", ":9323", "localhost:9323". */
 int options_metrics_parse(const char *text, struct options_host *ret, struct err *e);

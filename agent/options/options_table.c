@@ -8,7 +8,7 @@
 // clang-format off
 const struct option_line option_lines[] = {
     {"host", 'H', "hosts", LIST, AT(hosts), OPTIONS_DEFAULT_HOST,
-     "Address of the API: unix:///PATH or tcp://HOST:PORT; repeatable"},
+     "Address of the API: unix:///PATH, tcp://HOST:PORT or fd://; repeatable"},
     {"data-root", 0, "data-root", TEXT, AT(data_root), "/var/lib/swarm",
      "Directory for images, volumes, containers and the swarm's state"},
     {"exec-root", 0, "exec-root", TEXT, AT(exec_root), OPTIONS_DEFAULT_EXEC_ROOT,

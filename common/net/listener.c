@@ -333,6 +333,12 @@ int listener_from_fd(struct listener **ret, struct loop *l, int fd,
                      const struct listener_options *opt, listener_accept_cb cb, void *arg,
                      struct err *e)
 {
+    struct sockaddr_un sa = {0};
+    socklen_t len = sizeof(sa);
+    if (getsockname(fd, (struct sockaddr *)&sa, &len) == 0 && sa.sun_family == AF_UNIX)
+        return listener_adopt(ret, l, fd, false,
+                              xasprintf("unix://%.*s", (int)sizeof(sa.sun_path), sa.sun_path), opt,
+                              cb, arg, e);
     uint16_t port;
     char *address = tcp_address_text(fd, &port);
     int rv = listener_adopt(ret, l, fd, true, address, opt, cb, arg, e);

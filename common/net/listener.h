@@ -47,8 +47,8 @@ int listener_new_unix(struct listener **ret, struct loop *l, const char *path,
                       const struct listener_options *opt, listener_accept_cb cb, void *arg,
                       struct err *e);
 
-/* A TCP socket that somebody else has bound, perhaps in another network namespace. Takes `fd`, also
- * on failure. */
+/* A TCP or Unix socket that somebody else has bound, perhaps in another network namespace. Takes
+ * `fd`, also on failure. A socket file stays when the listener closes. */
 int listener_from_fd(struct listener **ret, struct loop *l, int fd,
                      const struct listener_options *opt, listener_accept_cb cb, void *arg,
                      struct err *e);

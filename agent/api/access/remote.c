@@ -348,8 +348,9 @@ static int remote_start(struct api *a, const struct api_tls *o, struct err *e)
     return t->is_foreign ? use_files(t, o, e) : use_swarm(t, e);
 }
 
-int api_listen_tls(struct api *a, const char *host, uint16_t port, const struct api_tls *tls,
-                   struct err *e)
+/* On `fd`, unless that is -1. */
+static int listen_tls(struct api *a, int fd, const char *host, uint16_t port,
+                      const struct api_tls *tls, struct err *e)
 {
     if (a->remote == NULL && remote_start(a, tls, e) < 0)
         return e->code;
@@ -362,11 +363,25 @@ int api_listen_tls(struct api *a, const char *host, uint16_t port, const struct 
     struct listener *ln;
     if (a->n_listeners == API_LISTENERS)
         return err_set(e, ERR_LIMIT, "more than %d addresses to listen on", API_LISTENERS);
-    if (listener_new_tcp(&ln, a->loop, host, port, &opt, on_accept, t, e) < 0)
+    if (fd >= 0 && listener_from_fd(&ln, a->loop, fd, &opt, on_accept, t, e) < 0)
+        return e->code;
+    if (fd < 0 && listener_new_tcp(&ln, a->loop, host, port, &opt, on_accept, t, e) < 0)
         return err_wrap(e, "listen on tcp://%s:%u", host, port);
     a->listeners[a->n_listeners++] = t->listeners[t->n_listeners++] = ln;
     log_info("API listens on %s, with TLS", listener_address(ln));
     return 0;
+}
+
+int api_listen_tls(struct api *a, const char *host, uint16_t port, const struct api_tls *tls,
+                   struct err *e)
+{
+    return listen_tls(a, -1, host, port, tls, e);
+}
+
+int api_listen_tls_fd(struct api *a, int fd, const struct api_tls *tls, struct err *e)
+{
+    assert(fd >= 0);
+    return listen_tls(a, fd, "", 0, tls, e);
 }
 
 void remote_close(struct remote *t)

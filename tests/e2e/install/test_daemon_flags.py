@@ -96,3 +96,28 @@ def test_a_second_swarmd_in_the_network_namespace_is_refused(host):
                        host="unix:///run/other/api.sock")
         assert f"another swarmd (pid {sh(host, 'cat /run/swarmd.pid').strip()}) runs in this network namespace" in said
         assert sh(host, "ip -o link show mine; nft list tables") == before
+
+
+# What systemd does for a socket unit: the default socket becomes descriptor 3, and a TCP port descriptor 4.
+ACTIVATE = """
+import os, socket, sys
+path = "/run/swarm/swarm.sock"
+os.makedirs(os.path.dirname(path), exist_ok=True)
+if os.path.exists(path):
+    os.unlink(path)
+sockets = [socket.create_server(path, family=socket.AF_UNIX), socket.create_server(("127.0.0.1", 2375))]
+assert [s.fileno() for s in sockets] == [3, 4]
+for s in sockets:
+    s.set_inheritable(True)
+os.execve(sys.argv[1], sys.argv[1:], {**os.environ, "LISTEN_PID": str(os.getpid()), "LISTEN_FDS": "2"})
+"""
+SYSTEMD = ("/usr/bin/python3", "-c", ACTIVATE)
+
+
+def test_passed_sockets_are_served_and_tcp_only_when_it_is_meant(host):
+    done = host.exec("h1", "timeout", 20, *SYSTEMD, SWARMD, *flags(host, bridge="mine", host="fd://"), check=False)
+    assert done.returncode == 1 and "-H fd://4: anyone who can connect" in done.stderr
+    with running(host, *SYSTEMD, host="fd://", insecure_plain_tcp="true") as api:
+        assert sh(host, "curl -sS --noproxy '*' http://127.0.0.1:2375/_ping") == "OK"
+        assert any("http://127.0.0.1:2375" in warning for warning in api.get("/info").json["Warnings"])
+    sh(host, "test -S /run/swarm/swarm.sock")  # it is the service manager's

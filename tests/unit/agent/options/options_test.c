@@ -184,7 +184,6 @@ START_TEST(values_that_cannot_be_are_refused)
         const char *flag, *value;
     } bad[] = {{"-H", "tcp://0.0.0.0:2375"},
                {"-H", "unix://x"},
-               {"-H", "fd://"},
                {"--log-level", "loud"},
                {"--log-format", "xml"},
                {"--label", "novalue"},
@@ -305,7 +304,27 @@ START_TEST(hosts_are_spelled_as_with_dockerd)
     }
     ck_assert_int_eq(options_host_parse(&o, "unix://", &h, &e), 0);
     ck_assert_str_eq(h.path, "/run/swarm/swarm.sock");
-    ck_assert_int_eq(checked(parse("-H", "fd://", "--tlsverify")), ERR_INVALID);
+}
+END_TEST
+
+START_TEST(fd_means_the_passed_sockets_or_else_the_default_one)
+{
+    ck_assert_int_eq(parse("-H", "fd://", "-H", OPTIONS_DEFAULT_HOST), 0);
+    ck_assert_int_eq(options_check(&o, &e), 0);
+    ck_assert_str_eq(o.hosts[0], OPTIONS_DEFAULT_HOST);
+    ck_assert_ptr_null(o.hosts[1]);
+    options_done(&o);
+
+    ck_assert_int_eq(parse("-H", "fd://4", "-H", "fd://"), 0);
+    o.n_passed_sockets = 2;
+    ck_assert_int_eq(options_check(&o, &e), 0);
+    ck_assert_str_eq(o.hosts[0], "fd://4");
+    ck_assert_str_eq(o.hosts[1], "fd://3");
+    ck_assert_ptr_null(o.hosts[2]);
+    struct options_host h;
+    ck_assert_int_eq(options_host_parse(&o, "fd://5", &h, &e), ERR_INVALID);
+    ck_assert_int_eq(options_host_parse(&o, "fd://2", &h, &e), ERR_INVALID);
+    options_done(&o);
 }
 END_TEST
 
@@ -377,7 +396,8 @@ START_TEST(proxies_are_read_from_their_object_and_from_flags)
 }
 END_TEST
 
-UNIT_MAIN("agent/options/options", proxies_are_read_from_their_object_and_from_flags,
+UNIT_MAIN("agent/options/options", fd_means_the_passed_sockets_or_else_the_default_one,
+          proxies_are_read_from_their_object_and_from_flags,
           a_list_flag_is_repeatable_and_both_spellings_count, nothing_said_means_the_defaults,
           a_flag_of_dockerd_without_meaning_is_one_warning,
           the_address_for_metrics_is_numeric_or_refused, an_unknown_flag_is_an_error,
