@@ -5,6 +5,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "agent/api/exec/key_watch.h"
 #include "common/http/http_server.h"
 #include "common/loop.h"
 #include "common/mem.h"
@@ -43,6 +44,10 @@ struct attach {
     char *words;             /* of attach_say(), for then; NULL = none */
     void (*more)(void *arg); /* of the prelude; NULL = none, or over */
     void *more_arg;
+
+    struct key_watch keys;
+    void (*detached)(void *arg); /* NULL: no keys detach */
+    void *detached_arg;
 
     bool given;      /* the ends are here */
     bool client_eof; /* it will say no more */
@@ -85,6 +90,14 @@ struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, u
     if (a->client != NULL)
         stream_pause_read(a->client); /* until there is a stdin */
     return a;
+}
+
+void attach_detach_on(struct attach *a, const struct detach_keys *keys, void (*detached)(void *arg),
+                      void *arg)
+{
+    a->keys = (struct key_watch){.keys = *keys};
+    a->detached = detached;
+    a->detached_arg = arg;
 }
 
 /* ---- the process's side ---- */
@@ -215,18 +228,35 @@ static const struct stream_ops end_ops = {
 
 /* ---- the client's side ---- */
 
+static void write_stdin(struct attach *a, const uint8_t *p, size_t n)
+{
+    struct stream *in = a->client_eof ? NULL : process_in(a);
+    if (in != NULL && n > 0 && !stream_write(in, p, n))
+        stream_pause_read(a->client); /* until on_end_drain() */
+}
+
 static void on_client_data(struct stream *s, void *arg, const uint8_t *p, size_t n)
 {
     struct attach *a = arg;
-    struct stream *in = a->client_eof ? NULL : process_in(a);
-    if (in != NULL && !stream_write(in, p, n))
-        stream_pause_read(s); /* until on_end_drain() */
+    if (a->detached == NULL) {
+        write_stdin(a, p, n);
+        return;
+    }
+    CLEANUP(buf_done) struct buf typed = {0};
+    bool detaches = key_watch_feed(&a->keys, p, n, &typed);
+    write_stdin(a, typed.data, typed.len);
+    if (!detaches)
+        return;
+    stream_close(s);
+    if (!a->over)
+        a->detached(a->detached_arg);
 }
 
 static void on_client_eof(struct stream *s, void *arg)
 {
     struct attach *a = arg;
     (void)s;
+    write_stdin(a, a->keys.keys.bytes, a->keys.held);
     a->client_eof = true;
     end_stdin(a);
     if (a->is_relayed)

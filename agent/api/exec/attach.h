@@ -21,6 +21,7 @@
 #include <stdint.h>
 
 struct attach;
+struct detach_keys;
 struct http_request;
 struct loop;
 
@@ -29,6 +30,11 @@ struct loop;
  * makes one without a client. `gone` comes once, from the loop, as its last word. */
 struct attach *attach_new(struct loop *l, struct http_request *r, bool framed, unsigned api_minor,
                           void (*gone)(void *arg), void *arg);
+
+/* When the client types `keys` its connection is closed, and the process runs on. `detached` is
+ * called then, but never after attach_end() or attach_close(). Before the ends are given. */
+void attach_detach_on(struct attach *a, const struct detach_keys *keys, void (*detached)(void *arg),
+                      void *arg);
 
 /* Our ends of the process's pipes; -1 = none. Takes them. */
 void attach_pipes(struct attach *a, int in, int out, int err);

@@ -4,9 +4,11 @@
  * its log comes first, up to where the pipes begin; without stream=1 there are no pipes. */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/api/events/tell.h"
 #include "agent/api/exec/attach_log.h"
 #include "agent/api/exec/exec.h"
 #include "agent/api/request/call.h"
@@ -18,6 +20,7 @@ struct joined {
     struct api *api;
     struct attach *attach;
     struct list link;
+    char container_id[CONTAINER_ID_CHARS + 1];
 };
 
 static void on_gone(void *arg)
@@ -26,6 +29,12 @@ static void on_gone(void *arg)
     list_remove(&j->stream.link);
     list_remove(&j->link);
     api_unref(j->api);
+}
+
+static void on_detached(void *arg)
+{
+    const struct joined *j = arg;
+    tell_container_id(j->api, j->container_id, "detach", NULL);
 }
 
 static void on_api_stops(struct api_stream *stream)
@@ -50,6 +59,9 @@ static void answer_attach(struct call *c, int rv, const struct err *e)
     j->api = a;
     j->stream.stop = on_api_stops;
     j->attach = attach_new(a->loop, c->r, !c->has_terminal, api_minor(c->r), on_gone, j);
+    memcpy(j->container_id, c->container_id, sizeof(j->container_id));
+    if (c->keys.len > 0)
+        attach_detach_on(j->attach, &c->keys, on_detached, j);
     a->pending++;
     list_add_tail(&a->streams, &j->stream.link);
     list_add_tail(&a->joined, &j->link);
@@ -101,12 +113,18 @@ void api_container_attach(struct api *a, struct http_request *r, const char *nam
         attach_look(j->attach);
     struct call *c = call_new(a, r, 200);
     c->answer = answer_attach;
-    int rv = containers_find(a->runner, name, &v, &e);
+    struct detach_keys keys;
+    int rv = detach_keys_parse(http_param_get(&r->query, "detachKeys"), &keys, &e);
+    if (rv == 0)
+        rv = containers_find(a->runner, name, &v, &e);
     if (rv < 0) {
         call_begun(c, rv, &e);
         return;
     }
     c->has_terminal = v.tty;
+    if (v.tty && v.open_stdin && http_param_bool(&r->query, "stdin", false))
+        c->keys = keys;
+    (void)snprintf(c->container_id, sizeof(c->container_id), "%s", v.id); /* it fits */
     if (http_param_bool(&r->query, "logs", false) && v.log_path != NULL && v.log_path[0] != '\0')
         c->log_path = xstrdup(v.log_path);
     if (http_param_bool(&r->query, "stream", false))

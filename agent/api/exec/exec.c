@@ -248,6 +248,11 @@ static void on_attach_gone(void *arg)
     api_unref(arg);
 }
 
+static void on_detached(void *arg)
+{
+    tell_event(arg, "exec_detach");
+}
+
 static void on_abort(struct http_request *r, void *arg)
 {
     struct exec *x = arg;
@@ -278,6 +283,8 @@ void api_exec_start(struct api *a, struct http_request *r, const char *id)
             x->attach =
                 attach_new(a->loop, detach ? NULL : r, !tty, api_minor(r), on_attach_gone, a);
         }
+        if (!detach && x->run.tty && x->wants_stdin)
+            attach_detach_on(x->attach, &x->keys, on_detached, x);
         if (detach) {
             x->r = r;
             http_watch(r, &watch, x);

@@ -5,6 +5,7 @@
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "common/text/base64.h"
 
 static int read_text(const json_t *body, const char *key, char **ret, struct err *e)
 {
@@ -27,12 +28,20 @@ static int read_size(const json_t *body, struct runtime_exec *run, struct err *e
     return rv;
 }
 
+static int read_keys(const json_t *body, struct exec *x, struct err *e)
+{
+    const char *text = "";
+    if (json_get_string(body, "DetachKeys", &text, e) < 0)
+        return e->code;
+    x->has_own_keys = text[0] != '\0';
+    return detach_keys_parse(text, &x->keys, e);
+}
+
 static int read_body(struct exec *x, const json_t *body, struct err *e)
 {
     if (json_get_strings(body, "Cmd", &x->args, e) < 0 ||
         json_get_strings(body, "Env", &x->env, e) < 0 || read_text(body, "User", &x->user, e) < 0 ||
-        read_text(body, "WorkingDir", &x->cwd, e) < 0 ||
-        read_text(body, "DetachKeys", &x->detach_keys, e) < 0 ||
+        read_text(body, "WorkingDir", &x->cwd, e) < 0 || read_keys(body, x, e) < 0 ||
         json_get_bool(body, "Tty", &x->run.tty, e) < 0 ||
         json_get_bool(body, "Privileged", &x->run.privileged, e) < 0 ||
         json_get_bool(body, "AttachStdin", &x->wants_stdin, e) < 0 ||
@@ -87,8 +96,7 @@ int exec_new(struct exec **ret, const json_t *body, const struct container_view 
         return rv;
     }
     keep_what_was_said(x, v);
-    x->bytes = sizeof(*x) + bytes_of(x->args) + bytes_of(x->env) + strlen(x->user) +
-               strlen(x->cwd) + strlen(x->detach_keys);
+    x->bytes = sizeof(*x) + bytes_of(x->args) + bytes_of(x->env) + strlen(x->user) + strlen(x->cwd);
     x->container_id = xstrdup(v->id);
     x->run.args = (const char *const *)x->args;
     x->run.env = (const char *const *)x->env;
@@ -106,13 +114,13 @@ void exec_free(struct exec *x)
     strv_free(x->env);
     free(x->user);
     free(x->cwd);
-    free(x->detach_keys);
     free(x);
 }
 
 json_t *exec_json(const struct exec *x)
 {
     json_t *code = x->state == EXEC_ENDED ? json_integer(x->exit_code) : json_null();
+    CLEANUP(freep) char *keys = base64_encode(x->keys.bytes, x->has_own_keys ? x->keys.len : 0);
     json_t *process =
         json_pack("{s:b s:s s:o s:b s:s}", "tty", x->run.tty, "entrypoint", x->args[0], "arguments",
                   json_strings(x->args + 1), "privileged", x->run.privileged, "user", x->user);
@@ -120,7 +128,7 @@ json_t *exec_json(const struct exec *x)
                      x->state == EXEC_RUNNING, "ExitCode", code, "ProcessConfig", process,
                      "OpenStdin", x->wants_stdin, "OpenStderr", x->wants_stderr, "OpenStdout",
                      x->wants_stdout, "CanRemove", x->state == EXEC_ENDED, "ContainerID",
-                     x->container_id, "DetachKeys", x->detach_keys, "Pid", (int)x->pid);
+                     x->container_id, "DetachKeys", keys, "Pid", (int)x->pid);
 }
 
 char *exec_failure_text(const struct exec *x, const struct err *e)

@@ -12,6 +12,7 @@
 #include <jansson.h>
 
 #include "agent/container/containers.h"
+#include "common/api/detach_keys.h"
 #include "common/list.h"
 
 #define EXECS_MAX       512
@@ -34,7 +35,9 @@ struct exec {
     char id[EXEC_ID_CHARS + 1];
     char *container_id;
     char **args, **env;
-    char *user, *cwd, *detach_keys;
+    char *user, *cwd;
+    struct detach_keys keys;
+    bool has_own_keys; /* else they are the default */
     bool wants_stdin, wants_stdout, wants_stderr;
     struct runtime_exec run; /* points to the above */
     size_t bytes;            /* that the above take */

@@ -9,6 +9,7 @@
 
 #include "agent/api/request/context.h"
 #include "agent/standalone/commands.h"
+#include "common/api/detach_keys.h"
 
 struct call {
     struct waiter waiter;
@@ -20,9 +21,11 @@ struct call {
     bool has_begun; /* the head of the answer is out */
     /* Ends the request in place of `status` and `body`; NULL: nobody. */
     void (*answer)(struct call *c, int rv, const struct err *e);
-    int pipes[3];      /* of an attach: our ends, closed with the call; -1: none */
-    bool has_terminal; /* likewise */
-    char *log_path;    /* likewise, if the log comes first; ours */
+    int pipes[3];            /* of an attach: our ends, closed with the call; -1: none */
+    bool has_terminal;       /* likewise */
+    char *log_path;          /* likewise, if the log comes first; ours */
+    struct detach_keys keys; /* likewise; of length 0 if none apply */
+    char container_id[CONTAINER_ID_CHARS + 1]; /* likewise */
 };
 
 struct call *call_new(struct api *a, struct http_request *r, int status);

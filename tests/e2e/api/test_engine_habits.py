@@ -1,0 +1,73 @@
+"""What programs that speak the Engine API themselves rely on, where Docker's CLI does not."""
+import json
+import time
+
+import pytest
+
+from lib import wire
+from lib.furnished import busybox
+from lib.standalone import Docker
+from lib.wait import wait_until
+
+UPGRADE = ("Connection: Upgrade", "Upgrade: tcp")
+
+
+@pytest.fixture(scope="module")
+def docker(lab):
+    lab.up(1)
+    assert lab.api("h1").post("/images/load", busybox().docker_archive("box:1")).status == 200
+    made = Docker(lab, "h1", "box:1")
+    made("run", "-dit", "--name", "box", "-e", "OLD=old", made.image, "cat")
+    return made
+
+
+@pytest.fixture
+def api(docker):
+    return docker.lab.api("h1")
+
+
+def read_until(client, text):
+    heard = b""
+    while text not in heard:
+        piece = client.recv(1)
+        assert piece, heard
+        heard += piece
+    return heard
+
+
+def past_events(api, **filters):
+    query = json.dumps({key: [value] for key, value in filters.items()}, separators=(",", ":"))
+    return [json.loads(line) for line in api.get(f"/events?since=1&until={time.time():.6f}&filters={query}").text.splitlines()]
+
+
+def type_and_detach(client, keys):
+    read_until(client, b"\r\n\r\n")
+    client.sendall(keys[:1] + b"still here\n")
+    read_until(client, b"still here")
+    client.sendall(keys)
+    while client.recv(4096):
+        pass
+
+
+def test_detach_keys_end_an_attach_and_not_the_container(docker, api):
+    assert api.post("/containers/box/attach?stream=1&stdin=1&detachKeys=ctrl-1").status == 400
+    for query, keys in (("", b"\x10\x11"), ("&detachKeys=ctrl-a,x", b"\x01x")):
+        target = "/containers/box/attach?stream=1&stdin=1&stdout=1" + query
+        with wire.connect(docker.lab.socket("h1"), "POST", target, *UPGRADE) as client:
+            type_and_detach(client, keys)
+    assert len(past_events(api, event="detach")) == 2
+    assert docker.state("box")["Running"]
+
+
+def test_detach_keys_end_the_connection_of_an_exec(docker, api):
+    spec = {"Cmd": ["cat"], "Tty": True, "AttachStdin": True, "AttachStdout": True}
+    assert api.post("/containers/box/exec", {**spec, "DetachKeys": "nonsense"}).status == 400
+    made = api.post("/containers/box/exec", {**spec, "DetachKeys": "ctrl-a,x"}).json["Id"]
+    body = b'{"Tty": true}'
+    with wire.connect(docker.lab.socket("h1"), "POST", f"/exec/{made}/start", *UPGRADE, wire.JSON,
+                      f"Content-Length: {len(body)}") as client:
+        client.sendall(body)
+        type_and_detach(client, b"\x01x")
+    assert [e["Actor"]["Attributes"]["execID"] for e in past_events(api, event="exec_detach")] == [made]
+    seen = api.get(f"/exec/{made}/json").json
+    assert (seen["Running"], seen["DetachKeys"]) == (True, "AXg=")  # base64, as Go's clients read it
