@@ -262,6 +262,26 @@ static void on_abort(struct http_request *r, void *arg)
 
 static const struct http_watch watch = {.on_abort = on_abort};
 
+/* Docker takes the connection before it looks at the exec, so a client that attaches reads the
+ * refusal from the stream. `docker compose watch` depends on that. */
+static void refuse_second_start(const struct exec *x, struct http_request *r, bool detach, bool tty)
+{
+    CLEANUP(freep)
+    char *why = xasprintf("exec command %s %s", x->id,
+                          x->state == EXEC_ENDED ? "has already run" : "is already running");
+    if (detach) {
+        http_reply_error(r, 409, why);
+        return;
+    }
+    CLEANUP(freep) char *line = xasprintf("%s\r\n", why);
+    x->api->pending++;
+    struct attach *refused =
+        attach_new(x->api->loop, r, !tty, api_minor(r), on_attach_gone, x->api);
+    attach_say(refused, line);
+    attach_pipes(refused, -1, -1, -1);
+    attach_end(refused);
+}
+
 void api_exec_start(struct api *a, struct http_request *r, const char *id)
 {
     struct container_view v;
@@ -273,10 +293,8 @@ void api_exec_start(struct api *a, struct http_request *r, const char *id)
         return;
     if (json_get_bool(body, "Detach", &detach, &e) < 0 || json_get_bool(body, "Tty", &tty, &e) < 0)
         api_reply_err(r, &e);
-    else if (x->state == EXEC_ENDED)
-        reply_text(r, 409, "exec command ", id, " has already run");
     else if (x->state != EXEC_NEW)
-        reply_text(r, 409, "exec command ", id, " is already running");
+        refuse_second_start(x, r, detach, tty);
     else if (find_running(a, r, x->container_id, &v)) {
         if (!detach || x->run.tty) { /* a terminal needs somebody at its other end */
             a->pending++;

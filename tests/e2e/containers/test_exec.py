@@ -268,7 +268,7 @@ def test_the_wire_with_and_without_upgrade(box):
             assert said == (b"ab\r\n" + body if tty else body)  # a terminal echoes
             told = api.get(f"/v1.47/exec/{made.json['Id']}/json").json
             assert (told["Running"], told["ExitCode"], told["ContainerID"]) == (False, 0, box.id)
-            assert api.post(f"/v1.47/exec/{made.json['Id']}/start", {}).status == 409
+            assert api.post(f"/v1.47/exec/{made.json['Id']}/start", {"Detach": True}).status == 409
 
 
 def test_docker_py_finds_what_it_knows(box):

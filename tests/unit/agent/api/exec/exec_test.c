@@ -235,9 +235,12 @@ START_TEST(a_detached_start_is_answered_when_it_runs)
     when_it_ends(7);
     stream_write(client.s, look, strlen(look));
     run_until(heard("\"Running\":false,\"ExitCode\":7"));
-    start(exec, "", "{}");
+    start(exec, "", "{\"Detach\":true}");
     run_until(heard("has already run"));
     ck_assert(heard("HTTP/1.1 409 "));
+    start(exec, "", "{}");
+    run_until(client.n_eofs == 1);
+    ck_assert(heard("HTTP/1.1 200 ") && heard("has already run\r\n"));
     done();
 }
 END_TEST
