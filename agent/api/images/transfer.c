@@ -3,7 +3,10 @@
  *
  * The answer to a pull or push is a stream of progress lines. Its status is decided when there is
  * something to say: what fails before the first line is a plain error, later it is a line of its
- * own. A client that does not keep up misses progress, never the end. */
+ * own. A client that does not keep up misses progress, never the end.
+ *
+ * An import and a quiet load send nothing until the images are on disk, for clients take the status
+ * 200 to mean that. An archive that has arrived whole is loaded even if its client hangs up. */
 #include <string.h>
 
 #include "agent/api/events/tell.h"
@@ -23,7 +26,10 @@ struct transfer {
     bool begun;                    /* status and headers are out */
     bool full;                     /* the client does not keep up */
     bool gone;                     /* nobody listens any more */
-    const char *action;            /* of the event */
+    bool is_quiet;                 /* no progress, and the other lines wait in `held` */
+    bool has_archive;              /* all of it has arrived */
+    struct buf held;
+    const char *action; /* of the event */
     char *reference;
     char **changes;
 };
@@ -33,6 +39,7 @@ static void transfer_free(struct transfer *t)
     list_remove(&t->stream.link);
     strv_free(t->changes);
     free(t->reference);
+    buf_done(&t->held);
     free(t);
 }
 
@@ -64,14 +71,19 @@ static void on_progress(void *arg, const char *line)
     if (strcmp(t->action, "load") == 0)
         tell_loaded(t, line);
     /* Bars may be dropped; lines without progressDetail are what people read afterwards. */
-    if (!t->gone && (!t->full || strstr(line, "\"progressDetail\"") == NULL))
+    if (t->gone || ((t->full || t->is_quiet) && strstr(line, "\"progressDetail\"") != NULL))
+        return;
+    if (t->is_quiet)
+        buf_addf(&t->held, "%s%s", t->held.len > 0 ? "\r\n" : "", line);
+    else
         say(t, line);
 }
 
 static void end_with_error(struct transfer *t, const struct err *e)
 {
     if (!t->begun) {
-        api_reply_err(t->r, e);
+        bool is_bad_archive = t->is_quiet && e->code == ERR_CORRUPT;
+        http_reply_error(t->r, is_bad_archive ? 400 : err_http_status(e->code), e->msg);
         return;
     }
     CLEANUP(json_decrefp)
@@ -94,12 +106,15 @@ static void tell_transfer(const struct transfer *t, const json_t *result)
 static void on_done(void *arg, int rv, const struct err *e, const json_t *result)
 {
     struct transfer *t = arg;
+    if (rv == 0 && !t->api->closing)
+        tell_transfer(t, result);
     if (t->gone) {
         http_drop(t->r);
     } else if (rv < 0) {
         end_with_error(t, e);
     } else {
-        tell_transfer(t, result);
+        if (t->held.len > 0)
+            say(t, buf_str(&t->held));
         if (!t->begun)
             http_reply_begin(t->r, 200, API_JSON);
         http_reply_end(t->r);
@@ -118,7 +133,11 @@ static void give_up(struct transfer *t)
 static void on_abort(struct http_request *r, void *arg)
 {
     (void)r;
-    give_up(arg);
+    struct transfer *t = arg;
+    if (t->has_archive)
+        t->gone = true; /* on_done() ends the request */
+    else
+        give_up(t);
 }
 
 static void on_client_drained(struct http_request *r, void *arg)
@@ -173,6 +192,7 @@ static void on_archive_end(struct http_request *r, void *arg)
 {
     (void)r;
     struct transfer *t = arg;
+    t->has_archive = !t->gone;
     if (!t->gone)
         image_feed_end(t->request);
 }
@@ -191,6 +211,7 @@ void api_image_load(struct api *a, struct http_request *r, const char *name)
     (void)name;
     struct err e;
     struct transfer *t = transfer_new(a, r, "load");
+    t->is_quiet = http_param_bool(&r->query, "quiet", true);
     if (begin(t,
               image_load(a->images, http_param_get(&r->query, "platform"), on_progress,
                          on_job_drained, on_done, t, &e),
@@ -211,6 +232,7 @@ static void import(struct api *a, struct http_request *r)
         return;
     }
     struct transfer *t = transfer_new(a, r, "import");
+    t->is_quiet = true;
     if (repo != NULL && repo[0] != '\0')
         t->reference =
             tag != NULL && tag[0] != '\0' ? xasprintf("%s:%s", repo, tag) : xstrdup(repo);

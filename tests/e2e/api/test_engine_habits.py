@@ -9,6 +9,8 @@ from lib.furnished import busybox
 from lib.standalone import Docker
 from lib.wait import wait_until
 
+from image_tools import Image, tar
+
 UPGRADE = ("Connection: Upgrade", "Upgrade: tcp")
 
 
@@ -71,3 +73,24 @@ def test_detach_keys_end_the_connection_of_an_exec(docker, api):
     assert [e["Actor"]["Attributes"]["execID"] for e in past_events(api, event="exec_detach")] == [made]
     seen = api.get(f"/exec/{made}/json").json
     assert (seen["Running"], seen["DetachKeys"]) == (True, "AXg=")  # base64, as Go's clients read it
+
+
+def upload(docker, target, body):
+    client = wire.connect(docker.lab.socket("h1"), "POST", target, f"Content-Length: {len(body)}")
+    client.sendall(body)
+    return client
+
+
+def test_a_quiet_load_and_an_import_are_done_when_they_are_answered(docker, api):
+    layer = tar(("file", "x" * 4_000_000))
+    for name, target, body in (("loaded:1", "/images/load?quiet=1", Image(layer).docker_archive("loaded:1")),
+                               ("imported:1", "/images/create?fromSrc=-&repo=imported:1", layer)):
+        with upload(docker, target, body) as client:
+            assert b" 200 " in read_until(client, b"\r\n")
+        assert api.get(f"/images/{name}/json").status == 200
+
+
+def test_a_load_with_progress_outlives_its_client(docker, api):
+    with upload(docker, "/images/load?quiet=0", Image(tar(("file", "y" * 4_000_000))).docker_archive("left:1")) as client:
+        assert b" 200 " in read_until(client, b"\r\n")
+    wait_until(lambda: api.get("/images/left:1/json").status == 200, 20)
