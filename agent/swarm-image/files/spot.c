@@ -29,7 +29,10 @@ int spot_find(struct spot *s, int root, const char *path, struct err *e)
 {
     CLEANUP(freep) char *absolute = xasprintf("/%s", path);
     const char *last = strrchr(absolute, '/') + 1;
-    bool is_dot = strcmp(last, ".") == 0;
+    size_t end = strlen(absolute);
+    while (end > 1 && absolute[end - 1] == '/')
+        end--;
+    bool is_dot = end >= 2 && strncmp(absolute + end - 2, "/.", 2) == 0; /* also "dir/./" */
     *s = (struct spot){.path = path_clean(absolute)};
     const char *name = strrchr(s->path, '/') + 1;
     bool follows = is_dot || last[0] == '\0' || name[0] == '\0';

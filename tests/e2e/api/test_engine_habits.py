@@ -1,5 +1,7 @@
 """What programs that speak the Engine API themselves rely on, where Docker's CLI does not."""
+import io
 import json
+import tarfile
 import time
 
 import pytest
@@ -94,3 +96,10 @@ def test_a_load_with_progress_outlives_its_client(docker, api):
     with upload(docker, "/images/load?quiet=0", Image(tar(("file", "y" * 4_000_000))).docker_archive("left:1")) as client:
         assert b" 200 " in read_until(client, b"\r\n")
     wait_until(lambda: api.get("/images/left:1/json").status == 200, 20)
+
+
+@pytest.mark.parametrize("path, name", [("./", "./bin/busybox"), ("/./", "./bin/busybox"), ("bin/./", "./busybox"),
+                                        ("bin/.", "./busybox"), ("bin/", "bin/busybox"), ("/", "/bin/busybox")])
+def test_an_archive_is_named_after_the_last_part_of_its_path(api, path, name):
+    with tarfile.open(fileobj=io.BytesIO(api.get(f"/containers/box/archive?path={path}").body)) as archive:
+        assert name in archive.getnames()
