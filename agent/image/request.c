@@ -450,7 +450,8 @@ static int import_spec(json_t *spec, const struct image_import_args *args, struc
         return ERR_INVALID;
     if (args->reference == NULL || args->reference[0] == '\0')
         return 0;
-    if (reference_parse(&ref, args->reference, e) < 0)
+    if (reference_check_new_name(args->reference, e) < 0 ||
+        reference_parse(&ref, args->reference, e) < 0)
         return ERR_INVALID;
     int rv = ref.digest != NULL ? err_set(e, ERR_INVALID, "cannot import digest reference") : 0;
     if (rv == 0) {

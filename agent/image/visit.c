@@ -97,7 +97,7 @@ static void on_end(struct job *job, int rv, const struct err *e)
 static int add_tag(json_t *tags, const char *name, struct err *e)
 {
     struct reference ref;
-    if (reference_parse(&ref, name, e) < 0)
+    if (reference_check_new_name(name, e) < 0 || reference_parse(&ref, name, e) < 0)
         return ERR_INVALID;
     bool has_digest = ref.digest != NULL;
     if (!has_digest) {

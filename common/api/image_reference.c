@@ -226,6 +226,16 @@ void reference_done(struct reference *r)
     *r = (struct reference){0};
 }
 
+int reference_check_new_name(const char *text, struct err *e)
+{
+    CLEANUP(reference_done) struct reference r = {0};
+    if (reference_parse(&r, text, NULL) < 0 || strcmp(r.domain, DEFAULT_DOMAIN) != 0 ||
+        strcmp(r.path, OFFICIAL "sha256") != 0)
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "refusing to create an ambiguous tag using digest algorithm as name");
+}
+
 void reference_default_tag(struct reference *r)
 {
     if (r->tag == NULL && r->digest == NULL)

@@ -35,6 +35,10 @@ void reference_done(struct reference *r);
 size_t reference_domain_chars(const char *text); /* 0: it has no domain */
 size_t reference_name_chars(const char *text);
 
+/* ERR_INVALID if no image may be given the name `text`, because it would be read as an image id:
+ * "sha256:abc". Other faults are left to reference_parse(). */
+int reference_check_new_name(const char *text, struct err *e);
+
 /* Sets :latest when there is neither tag nor digest. */
 void reference_default_tag(struct reference *r);
 

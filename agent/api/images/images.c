@@ -6,6 +6,7 @@
 #include "agent/api/events/tell.h"
 #include "agent/api/request/reply.h"
 #include "agent/image/image.h"
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/filters.h"
@@ -123,7 +124,8 @@ void api_image_tag(struct api *a, struct http_request *r, const char *name)
     CLEANUP(freep)
     char *full = tag != NULL && tag[0] != '\0' ? xasprintf("%s:%s", repo, tag) : xstrdup(repo);
     struct image_change *c = change_new(a, r, full);
-    if (image_tag(a->images, name, full, on_changed, c, &e) < 0) {
+    if (reference_check_new_name(full, &e) < 0 ||
+        image_tag(a->images, name, full, on_changed, c, &e) < 0) {
         change_free(c);
         api_reply_err(r, &e);
     }

@@ -103,3 +103,10 @@ def test_a_load_with_progress_outlives_its_client(docker, api):
 def test_an_archive_is_named_after_the_last_part_of_its_path(api, path, name):
     with tarfile.open(fileobj=io.BytesIO(api.get(f"/containers/box/archive?path={path}").body)) as archive:
         assert name in archive.getnames()
+
+
+@pytest.mark.parametrize("target", ["/images/box:1/tag?repo=sha256&tag=abc", "/commit?container=box&repo=library/sha256",
+                                    "/images/create?fromSrc=-&repo=sha256:abc"])
+def test_a_name_that_reads_as_an_image_id_is_refused(api, target):
+    answer = api.post(target)
+    assert answer.status == 400 and "ambiguous tag" in answer.text
