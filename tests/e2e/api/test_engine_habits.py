@@ -110,3 +110,9 @@ def test_an_archive_is_named_after_the_last_part_of_its_path(api, path, name):
 def test_a_name_that_reads_as_an_image_id_is_refused(api, target):
     answer = api.post(target)
     assert answer.status == 400 and "ambiguous tag" in answer.text
+
+
+def test_a_change_of_a_commit_sees_the_variables_of_the_container(docker, api):
+    docker("commit", "-c", "ENV OLD=new:$OLD", "-c", "WORKDIR /$OLD", "box", "changed:1")
+    config = api.get("/images/changed:1/json").json["Config"]
+    assert "OLD=new:old" in config["Env"] and config["WorkingDir"] == "/new:old"

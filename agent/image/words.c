@@ -1,0 +1,166 @@
+/* words.c - see words.h. */
+#include "agent/image/words.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <stdbool.h>
+#include <string.h>
+
+#include "common/buf.h"
+#include "common/mem.h"
+
+#define NESTING_MAX       16
+#define TRIMMED_BYTES_MAX 4096 /* each of a value's prefixes is matched in turn */
+
+struct expansion {
+    const char *at;
+    const json_t *env;
+    unsigned depth;
+    struct err *e;
+};
+
+static int expand_until(struct expansion *x, char end, struct buf *out);
+
+char *words_next(const char **text)
+{
+    const char *start = *text + strspn(*text, " \t\r\n"), *at = start;
+    char quote = '\0';
+    for (; *at != '\0' && (quote != '\0' || strchr(" \t\r\n", *at) == NULL); at++) {
+        if (*at == '\\' && at[1] != '\0' && quote != '\'')
+            at++;
+        else if (*at == quote)
+            quote = '\0';
+        else if (quote == '\0' && (*at == '"' || *at == '\''))
+            quote = *at;
+    }
+    *text = at;
+    return at > start ? xstrndup(start, (size_t)(at - start)) : NULL;
+}
+
+char *words_expand(const char *text, const json_t *env, struct err *e)
+{
+    struct expansion x = {.at = text, .env = env, .e = e};
+    CLEANUP(buf_done) struct buf out = {0};
+    if (expand_until(&x, '\0', &out) == 0)
+        return xstrdup(buf_str(&out));
+    (void)err_wrap(e, "failed to process \"%.60s\"", text); /* NULL stands for the code */
+    return NULL;
+}
+
+static char *take_name(struct expansion *x)
+{
+    const char *start = x->at;
+    bool is_number = isdigit((unsigned char)*start) != 0;
+    while (isdigit((unsigned char)*x->at) ||
+           (!is_number && (isalpha((unsigned char)*x->at) || *x->at == '_')))
+        x->at++;
+    return xstrndup(start, (size_t)(x->at - start));
+}
+
+/* NULL: it is not set. The last one counts. */
+static const char *value_of(const json_t *env, const char *name)
+{
+    size_t n = strlen(name);
+    for (size_t i = json_array_size(env); i > 0; i--) {
+        const char *pair = json_string_value(json_array_get(env, i - 1));
+        if (pair != NULL && strncmp(pair, name, n) == 0 && pair[n] == '=')
+            return pair + n + 1;
+    }
+    return NULL;
+}
+
+/* Adds `value` without its shortest or longest prefix ('#') or suffix ('%') that fits `pattern`. */
+static void add_trimmed(struct buf *out, const char *value, char side, bool is_longest,
+                        const char *pattern)
+{
+    size_t len = strlen(value);
+    for (size_t i = 0; i <= len; i++) {
+        size_t n = is_longest ? len - i : i, cut = side == '#' ? n : len - n;
+        if (((unsigned char)value[cut] & 0xc0) == 0x80) /* within a character */
+            continue;
+        CLEANUP(freep) char *head = xstrndup(value, cut);
+        if (fnmatch(pattern, side == '#' ? head : value + cut, 0) == 0) {
+            buf_adds(out, side == '#' ? value + cut : head);
+            return;
+        }
+    }
+    buf_adds(out, value);
+}
+
+/* What follows "${NAME", unless that is the closing brace. */
+static int expand_modified(struct expansion *x, const char *name, struct buf *out)
+{
+    const char *value = value_of(x->env, name);
+    bool has_colon = *x->at == ':';
+    x->at += has_colon;
+    char modifier = *x->at;
+    if (modifier == '\0' || strchr(has_colon ? "-+?" : "-+?#%", modifier) == NULL)
+        return err_set(x->e, ERR_INVALID,
+                       "${%.60s must be followed by } or by one of :- - :+ + :? ? # ## %% %%%%",
+                       name);
+    bool trims = modifier == '#' || modifier == '%';
+    bool is_longest = trims && x->at[1] == modifier;
+    x->at += is_longest ? 2 : 1;
+    CLEANUP(buf_done) struct buf word = {0};
+    int rv = expand_until(x, '}', &word);
+    if (rv < 0)
+        return rv;
+    bool is_set = value != NULL && (!has_colon || value[0] != '\0');
+    if (modifier == '?' && !is_set)
+        return err_set(x->e, ERR_INVALID, "%.60s: %.200s", name,
+                       word.len > 0 ? buf_str(&word) : "is not allowed to be unset or empty");
+    if (trims && is_set && strlen(value) + word.len > TRIMMED_BYTES_MAX)
+        return err_set(x->e, ERR_LIMIT, "%.60s and its pattern have more than %d bytes", name,
+                       TRIMMED_BYTES_MAX);
+    if (trims)
+        add_trimmed(out, is_set ? value : "", modifier, is_longest, buf_str(&word));
+    else if (modifier == '+')
+        buf_adds(out, is_set ? buf_str(&word) : "");
+    else
+        buf_adds(out, is_set ? value : buf_str(&word));
+    return 0;
+}
+
+/* What follows a dollar sign. */
+static int expand_variable(struct expansion *x, struct buf *out)
+{
+    bool has_braces = *x->at == '{';
+    x->at += has_braces;
+    CLEANUP(freep) char *name = take_name(x);
+    if (name[0] == '\0' && has_braces)
+        return err_set(x->e, ERR_INVALID, "${ must be followed by the name of a variable");
+    if (has_braces && *x->at != '}')
+        return expand_modified(x, name, out);
+    x->at += has_braces;
+    const char *value = name[0] != '\0' ? value_of(x->env, name) : "$";
+    buf_adds(out, value != NULL ? value : "");
+    return 0;
+}
+
+/* Up to and including `end`, which is a quote, a brace, or the end of the text. */
+static int expand_until(struct expansion *x, char end, struct buf *out)
+{
+    int rv = 0;
+    if (++x->depth > NESTING_MAX)
+        return err_set(x->e, ERR_LIMIT, "more than %d levels of nesting", NESTING_MAX);
+    while (rv == 0 && *x->at != end && *x->at != '\0') {
+        char c = *x->at++;
+        bool is_special = end != '\'';
+        if (is_special && c == '$')
+            rv = expand_variable(x, out);
+        else if (is_special && c == '\\' && *x->at != '\0' &&
+                 (end != '"' || strchr("\"$\\", *x->at) != NULL))
+            buf_add(out, x->at++, 1);
+        else if (is_special && end != '"' && (c == '"' || c == '\''))
+            rv = expand_until(x, c, out);
+        else
+            buf_add(out, &c, 1);
+        if (rv == 0 && out->len > WORDS_BYTES_MAX)
+            rv = err_set(x->e, ERR_LIMIT, "it expands to more than %u bytes", WORDS_BYTES_MAX);
+    }
+    if (rv == 0 && *x->at != end)
+        rv = err_set(x->e, ERR_INVALID, "the closing %c is missing", end);
+    x->at += rv == 0 && end != '\0';
+    x->depth--;
+    return rv;
+}
