@@ -156,6 +156,7 @@ struct container {
 
     struct lifecycle life;
     struct stop_request stop;
+    bool removes_after_end; /* a task's, by `docker rm`: once the task has learned how it ended */
     struct draft draft;
     struct pull pull;
     struct container_volumes volumes;

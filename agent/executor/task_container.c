@@ -260,6 +260,7 @@ static void on_moved(struct container *c, enum life_state from)
         return;
     case LIFE_STOPPED:
         if (from == LIFE_REMOVING) { /* the task asks again */
+            waiters_settle(&c->waiters, UNTIL_REMOVED, 0, failure);
             task_container_answer(t, &t->step, failure->code, failure);
             task_container_answer(t, &t->end, failure->code, failure);
         }
@@ -285,6 +286,10 @@ static void on_changed(struct container *c)
             task_container_answer(t, &t->step, 0, NULL);
     } else if (container_has_ended(c) && !container_volumes_are_detaching(c)) {
         answer_end(t); /* not earlier: its successor may need a volume on another node */
+        if (c->removes_after_end) {
+            c->removes_after_end = false;
+            container_remove(c);
+        }
     }
 }
 

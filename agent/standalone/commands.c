@@ -255,26 +255,57 @@ int command_kill(struct standalones *set, const char *ref, int signo, struct wai
     return 0;
 }
 
+static int needs_force(const char *name, const char *state, struct err *e)
+{
+    return err_set(e, ERR_EXISTS,
+                   "cannot remove container \"/%s\": container is %s: stop the container before "
+                   "removing or force remove",
+                   name, state);
+}
+
+/* Its task ends as if the container had been killed, and the swarm replaces it. */
+static int remove_of_task(struct container *c, unsigned flags, struct waiter *w, struct err *e)
+{
+    if (container_is_removing(c))
+        return command_await(c, w, UNTIL_REMOVED);
+    bool has_started = c->life.state == LIFE_STARTING || container_is_running(c);
+    if (has_started && (flags & REMOVE_RUNNING) == 0)
+        return needs_force(c->record.name, "running", e);
+    c->volumes.keeps_anonymous = (flags & REMOVE_VOLUMES) == 0;
+    c->removes_after_end = true;
+    container_hold(c); /* until the waiter is there */
+    if (has_started) {
+        c->stop.is_kill = true;
+        halt(c, (struct halt){SIGKILL, true, -1});
+    } else {
+        struct err why;
+        err_set(&why, ERR_UNAVAILABLE, "the container was removed before it had started");
+        container_cancel(c, &why);
+    }
+    int rv = command_await(c, w, UNTIL_REMOVED);
+    container_release(c);
+    return rv;
+}
+
 int command_remove(struct standalones *set, const char *ref, unsigned flags, struct waiter *w,
                    struct err *e)
 {
     struct container *c = container_by_ref(set->runner, ref, e);
     if (c == NULL)
         return e->code;
-    if (standalone_of(c) != NULL && standalone_of(c)->must_remove)
+    if (standalone_of(c) == NULL)
+        return remove_of_task(c, flags, w, e);
+    if (standalone_of(c)->must_remove)
         return command_await(c, w, UNTIL_REMOVED); /* `rm -f` of one that removes itself */
     struct standalone *s = command_find(set, ref, "remove", e);
     if (s == NULL)
         return e->code;
     if ((s->o->is_wanted || has_process(s)) && (flags & REMOVE_RUNNING) == 0)
-        return err_set(
-            e, ERR_EXISTS,
-            "cannot remove container \"/%s\": container is %s: stop the container before "
-            "removing or force remove",
-            s->o->name,
-            is_paused(c)     ? "paused"
-            : has_process(s) ? "running"
-                             : "restarting");
+        return needs_force(s->o->name,
+                           is_paused(c)     ? "paused"
+                           : has_process(s) ? "running"
+                                            : "restarting",
+                           e);
     s->must_remove = true;
     c->volumes.keeps_anonymous = (flags & REMOVE_VOLUMES) == 0;
     want_rest(s);

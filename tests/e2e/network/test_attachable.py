@@ -181,12 +181,19 @@ def test_it_is_back_with_its_host_and_drain_leaves_it_alone(hosts):
     h1("node", "update", "--availability", "active", "h2")
 
 
-def test_a_task_s_container_may_be_killed_and_not_removed(hosts):
+def test_a_task_s_container_may_be_killed_or_removed_and_is_replaced(hosts):
     h1, _, _ = hosts
     task = h1("ps", "-q")
-    assert "belongs to a task of service web" in h1.refusal("rm", "-f", task)
+    assert "belongs to a task of service web" in h1.refusal("pause", task)
+    assert "container is running" in h1.refusal("rm", task)
     h1("kill", task)
     wait_until(lambda: h1("ps", "-q") not in ("", task), 15, "another has taken its place")
+    second = h1("ps", "-q")
+    h1("rm", task)
+    h1("rm", "-f", second)
+    assert not {task, second} & set(h1("ps", "-aq").split())
+    wait_until(lambda: h1("ps", "-q"), 15, "a third one runs")
+    wait_until(lambda: h1("service", "ps", "--no-trunc", "web").count("non-zero exit (137)") == 2, 15, "both have failed")
 
 
 def test_when_its_node_leaves_it_runs_on_without_the_network(hosts):
