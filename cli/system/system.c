@@ -95,6 +95,7 @@ static const struct {
 } info_lines[] = {
     {"Name", "Name"},
     {"Server Version", "ServerVersion"},
+    {"Swarm Version", "SwarmVersion"},
     {"Containers", "Containers"},
     {" Running", "ContainersRunning"},
     {"Images", "Images"},
@@ -188,6 +189,17 @@ static int system_info(struct app *a, const struct opts *o, struct err *e)
     return 0;
 }
 
+/* "Version" is the release of Docker that the daemon matches, except in version 0.1. */
+static const char *own_version(const json_t *server)
+{
+    size_t i;
+    json_t *component;
+    json_array_foreach(json_get(server, "Components"), i, component)
+        if (strcmp(spec_text(component, "Name"), "Swarm") == 0)
+            return spec_text(component, "Version");
+    return spec_text(server, "Version");
+}
+
 static int system_version(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *server = NULL;
@@ -205,7 +217,7 @@ static int system_version(struct app *a, const struct opts *o, struct err *e)
         (void)fprintf(a->out, "Client:\n Version:      %s\n API version:  %s\n", SWARM_VERSION,
                       API_VERSION);
         if (rv == 0) {
-            CLEANUP(freep) char *version = app_escaped(spec_text(server, "Version"));
+            CLEANUP(freep) char *version = app_escaped(own_version(server));
             CLEANUP(freep) char *kernel = app_escaped(spec_text(server, "KernelVersion"));
             (void)fprintf(a->out,
                           "\nServer:\n Version:      %s\n API version:  %s (minimum %s)\n"

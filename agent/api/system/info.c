@@ -28,11 +28,14 @@ json_t *version_json(const struct api_host *host)
     json_t *details = json_pack("{s:s s:s s:s s:s s:s s:s}", "ApiVersion", API_VERSION, "Arch",
                                 f->image_arch, "Experimental", "false", "KernelVersion", f->kernel,
                                 "MinAPIVersion", API_VERSION_MIN, "Os", "linux");
-    return json_pack("{s:{s:s} s:[{s:s s:s s:o}] s:s s:s s:s s:s s:s s:s s:s s:s s:s}", "Platform",
-                     "Name", "Swarm", "Components", "Name", "Engine", "Version", SWARM_VERSION,
-                     "Details", details, "Version", SWARM_VERSION, "ApiVersion", API_VERSION,
-                     "MinAPIVersion", API_VERSION_MIN, "GitCommit", "", "GoVersion", "", "Os",
-                     "linux", "Arch", f->image_arch, "KernelVersion", f->kernel, "BuildTime", "");
+    json_t *components =
+        json_pack("[{s:s s:s s:o} {s:s s:s}]", "Name", "Engine", "Version", INFO_ENGINE_VERSION,
+                  "Details", details, "Name", "Swarm", "Version", SWARM_VERSION);
+    return json_pack("{s:{s:s} s:o s:s s:s s:s s:s s:s s:s s:s s:s s:s}", "Platform", "Name",
+                     "Swarm", "Components", components, "Version", INFO_ENGINE_VERSION,
+                     "ApiVersion", API_VERSION, "MinAPIVersion", API_VERSION_MIN, "GitCommit", "",
+                     "GoVersion", "", "Os", "linux", "Arch", f->image_arch, "KernelVersion",
+                     f->kernel, "BuildTime", "");
 }
 
 /* ---- /info ---- */
@@ -187,7 +190,7 @@ static void add_host(json_t *j, const struct info_input *in)
     json_t *more = json_pack(
         "{s:s s:s s:s s:s s:s s:s s:s s:s s:I s:I s:o? s:s s:s s:s s:s s:o s:s s:b s:b s:s s:I s:I "
         "s:I s:o s:[] s:n s:o}",
-        "ID", host->id, "Name", host->name, "ServerVersion", SWARM_VERSION, "KernelVersion",
+        "ID", host->id, "Name", host->name, "ServerVersion", INFO_ENGINE_VERSION, "KernelVersion",
         f->kernel, "OperatingSystem", f->os, "OSVersion", f->os_version, "OSType", "linux",
         "Architecture", f->arch, "NCPU", (json_int_t)f->cpus, "MemTotal",
         (json_int_t)f->memory_bytes, "GenericResources", generic_json(host->resources),
@@ -210,6 +213,7 @@ json_t *info_json(const struct info_input *in)
     add_host(j, in);
     add_abilities(j, in);
     add_runtime(j, in);
+    json_object_set_new(j, "SwarmVersion", json_string(SWARM_VERSION));
     json_object_set_new(j, "Swarm", swarm_part(in));
     return j;
 }

@@ -116,3 +116,12 @@ def test_a_change_of_a_commit_sees_the_variables_of_the_container(docker, api):
     docker("commit", "-c", "ENV OLD=new:$OLD", "-c", "WORKDIR /$OLD", "box", "changed:1")
     config = api.get("/images/changed:1/json").json["Config"]
     assert "OLD=new:old" in config["Env"] and config["WorkingDir"] == "/new:old"
+
+
+def test_the_engine_has_a_version_of_docker_s_and_ours_beside_it(docker, api):
+    version, info = api.get("/version").json, api.get("/info").json
+    ours = docker.lab.swarm("h1", "--version").stdout.split()[-1]
+    assert [int(part) for part in version["Version"].split(".")] > [27]
+    assert {c["Name"]: c["Version"] for c in version["Components"]} == {"Engine": version["Version"], "Swarm": ours}
+    assert (info["ServerVersion"], info["SwarmVersion"]) == (version["Version"], ours)
+    assert f"Server:\n Version:      {ours}\n" in docker.lab.swarm("h1", "version").stdout
