@@ -32,6 +32,26 @@ json_t *api_images_for(const struct http_request *r, json_t *images)
     return images;
 }
 
+static void count_container(void *arg, const struct container_view *v)
+{
+    json_t *counts = arg;
+    json_int_t before = json_integer_value(json_object_get(counts, v->image_id));
+    json_object_set_new(counts, v->image_id, json_integer(before + 1));
+}
+
+void api_images_count_containers(struct api *a, json_t *images)
+{
+    size_t i;
+    json_t *image;
+    CLEANUP(json_decrefp) json_t *counts = json_object();
+    a->ops->each_container(a->ops_arg, count_container, counts);
+    json_array_foreach(images, i, image) {
+        const json_t *count =
+            json_object_get(counts, json_string_value(json_object_get(image, "Id")));
+        json_object_set_new(image, "Containers", json_integer(json_integer_value(count)));
+    }
+}
+
 void api_image_list(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;

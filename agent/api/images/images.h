@@ -13,6 +13,9 @@ api_handler api_image_list, api_image_inspect, api_image_history, api_image_tag,
  * fine. */
 json_t *api_images_for(const struct http_request *r, json_t *images);
 
+/* Sets "Containers" of each image in the array. */
+void api_images_count_containers(struct api *a, json_t *images);
+
 /* ---- transfer.c ---- */
 
 api_handler api_image_create, api_image_load, api_image_push, api_distribution, api_auth;

@@ -19,7 +19,7 @@ struct usage {
     struct http_request *r;
     bool wants_containers, wants_volumes; /* measuring them takes long */
     json_t *containers, *images, *volumes;
-    int64_t layers_bytes, now_ns;
+    int64_t layers_bytes, used_layers_bytes, now_ns;
 };
 
 static void add_container(void *arg, const struct container_view *v)
@@ -30,16 +30,11 @@ static void add_container(void *arg, const struct container_view *v)
     json_array_append_new(u->containers, j);
 }
 
-static size_t count_users(const json_t *containers, const char *type_key, const char *wanted)
+static size_t count_users(const json_t *containers, const char *wanted)
 {
     size_t n = 0, i, j;
     json_t *container, *mount;
     json_array_foreach(containers, i, container) {
-        if (strcmp(type_key, "ImageID") == 0) {
-            const char *id = json_string_value(json_object_get(container, "ImageID"));
-            n += id != NULL && strcmp(id, wanted) == 0;
-            continue;
-        }
         bool uses = false;
         json_array_foreach(json_object_get(container, "Mounts"), j, mount) {
             const char *volume = json_string_value(json_object_get(mount, "Name"));
@@ -50,25 +45,66 @@ static size_t count_users(const json_t *containers, const char *type_key, const 
     return n;
 }
 
+static json_int_t number_of(const json_t *item, const char *key)
+{
+    return json_integer_value(json_object_get(item, key));
+}
+
+/* NULL: it is gone. */
+static const struct image *image_of(const struct usage *u, const json_t *item)
+{
+    const char *id = json_string_value(json_object_get(item, "Id"));
+    return id != NULL ? image_resolve(u->api->images, id, NULL) : NULL;
+}
+
+struct layer_use {
+    size_t images;
+    bool has_container;
+};
+
+static void count_layers(struct usage *u, struct map *uses, const json_t *item)
+{
+    const struct image *image = image_of(u, item);
+    for (size_t k = 0; image != NULL && k < image->layers_len; k++) {
+        const struct image_layer *layer = &image->layers[k];
+        struct layer_use *use = map_get(uses, &layer->chain, sizeof(layer->chain));
+        if (use == NULL) {
+            use = xcalloc(1, sizeof(*use));
+            map_set(uses, &layer->chain, sizeof(layer->chain), use);
+            u->layers_bytes += layer->size;
+        }
+        use->images++;
+        if (!use->has_container && number_of(item, "Containers") > 0) {
+            use->has_container = true;
+            u->used_layers_bytes += layer->size;
+        }
+    }
+}
+
+static json_int_t shared_bytes(const struct map *uses, const struct image *image)
+{
+    json_int_t bytes = 0;
+    for (size_t k = 0; image != NULL && k < image->layers_len; k++) {
+        const struct image_layer *layer = &image->layers[k];
+        const struct layer_use *use = map_get(uses, &layer->chain, sizeof(layer->chain));
+        bytes += use->images > 1 ? layer->size : 0;
+    }
+    return bytes;
+}
+
 static void add_images(struct usage *u)
 {
-    struct map seen;
+    struct map uses;
     size_t i;
     json_t *image;
-    map_init(&seen, 0);
-    json_array_foreach(u->images, i, image) {
-        const char *id = json_string_value(json_object_get(image, "Id"));
-        const struct image *found = id != NULL ? image_resolve(u->api->images, id, NULL) : NULL;
-        for (size_t k = 0; found != NULL && k < found->layers_len; k++) {
-            const struct image_layer *layer = &found->layers[k];
-            if (map_set(&seen, &layer->chain, sizeof(layer->chain), u) == NULL)
-                u->layers_bytes += layer->size;
-        }
-        json_object_set_new(
-            image, "Containers",
-            json_integer((json_int_t)count_users(u->containers, "ImageID", id != NULL ? id : "")));
-    }
-    map_done(&seen, NULL);
+    map_init(&uses, 0);
+    api_images_count_containers(u->api, u->images);
+    json_array_foreach(u->images, i, image)
+        count_layers(u, &uses, image);
+    json_array_foreach(u->images, i, image)
+        json_object_set_new(image, "SharedSize",
+                            json_integer(shared_bytes(&uses, image_of(u, image))));
+    map_done(&uses, free);
 }
 
 /* ---- volumes: in the worker ---- */
@@ -98,7 +134,7 @@ static void work(void *arg)
         json_int_t bytes = is_mount ? -1 : api_tree_bytes(path);
         json_object_set_new(volume, "UsageData",
                             json_pack("{s:I s:I}", "Size", bytes, "RefCount",
-                                      (json_int_t)count_users(u->containers, "Mounts", name)));
+                                      (json_int_t)count_users(u->containers, name)));
     }
 }
 

@@ -125,3 +125,10 @@ def test_the_engine_has_a_version_of_docker_s_and_ours_beside_it(docker, api):
     assert {c["Name"]: c["Version"] for c in version["Components"]} == {"Engine": version["Version"], "Swarm": ours}
     assert (info["ServerVersion"], info["SwarmVersion"]) == (version["Version"], ours)
     assert f"Server:\n Version:      {ours}\n" in docker.lab.swarm("h1", "version").stdout
+
+
+def test_disk_usage_says_what_images_share(docker, api):
+    docker("commit", "box", "on-top:1")
+    images = {tag: image for image in api.get("/system/df").json["Images"] for tag in image["RepoTags"]}
+    assert images["on-top:1"]["SharedSize"] == images["box:1"]["SharedSize"] == images["box:1"]["Size"] > 0
+    assert (images["box:1"]["Containers"], images["on-top:1"]["Containers"]) == (1, 0)
