@@ -76,13 +76,16 @@ struct stats_sample api_stats_sample(struct api *a, const struct container_view 
     return s;
 }
 
-static json_t *answer(struct api *a, const struct container_view *v, const struct stats_sample *now,
-                      const struct stats_sample *before)
+static json_t *answer(struct api *a, const struct http_request *r, const struct container_view *v,
+                      const struct stats_sample *now, const struct stats_sample *before)
 {
     const struct host_facts *f = &a->host.facts;
     const struct stats_host host = {
         .cpus = f->cpus, .memory_bytes = f->memory_bytes, .cgroup_version = f->cgroup_version};
-    return stats_json(v, &host, now, before);
+    json_t *j = stats_json(v, &host, now, before);
+    if (api_minor(r) >= 52)
+        json_object_set_new(j, "os_type", json_string("linux"));
+    return j;
 }
 
 /* ---- the stream ---- */
@@ -131,7 +134,7 @@ static void on_timer(struct timer *t)
     bool there = w->api->ops->find_container(w->api->ops_arg, w->container_id, &v, NULL) == 0;
     if (there) {
         struct stats_sample now = api_stats_sample(w->api, &v);
-        json_t *j = answer(w->api, &v, &now, &w->before);
+        json_t *j = answer(w->api, w->r, &v, &now, &w->before);
         CLEANUP(freep) char *dumped = json_dumps(j, JSON_COMPACT);
         CLEANUP(freep) char *text = xasprintf("%s\n", dumped);
         json_decref(j);
@@ -159,7 +162,7 @@ void api_container_stats(struct api *a, struct http_request *r, const char *name
     struct stats_sample first = api_stats_sample(a, &v);
     if (v.state != CONTAINER_RUNNING ||
         (!goes_on && http_param_bool(&r->query, "one-shot", false))) {
-        api_reply_json(r, 200, answer(a, &v, &first, &none));
+        api_reply_json(r, 200, answer(a, r, &v, &first, &none));
         return;
     }
     if (a->n_watchers == WATCHERS_MAX) {

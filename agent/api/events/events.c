@@ -18,6 +18,7 @@
 #include "common/mem.h"
 #include "common/net/stream.h"
 
+#define JSON_SEQUENCE  "application/json-seq"
 #define LINE_BYTES_MAX (1u << 20)
 #define MANAGER_MS_MAX                                                                             \
     2000 /* how long after its own time a reader waits for the manager's past                      \
@@ -34,6 +35,7 @@ struct reader {
     struct http_client *manager; /* NULL: none, or it has ended */
     struct buf line;             /* of the manager, unfinished */
     bool full;
+    bool is_sequence; /* RFC 7464: a record separator before each line */
 };
 
 static void reader_free(struct reader *rd)
@@ -96,6 +98,18 @@ static void on_until(struct timer *t)
     on_api_stops(&rd->stream);
 }
 
+static void send_lines(struct reader *rd, const char *p, size_t n)
+{
+    CLEANUP(buf_done) struct buf records = {0};
+    for (size_t i = 0; rd->is_sequence && i < n; i++) {
+        if (i == 0 || p[i - 1] == '\n')
+            buf_adds(&records, "\x1e");
+        buf_add(&records, p + i, 1);
+    }
+    rd->full = rd->is_sequence ? !http_reply_chunk(rd->r, records.data, records.len)
+                               : !http_reply_chunk(rd->r, p, n);
+}
+
 /* ---- this host's ---- */
 
 /* A reader that does not keep up loses events of this host: they are told, not stored, and one
@@ -105,7 +119,7 @@ static void offer(struct reader *rd, const json_t *event)
     if (rd->full || rd->is_over || !event_matches(&rd->query, event))
         return;
     CLEANUP(freep) char *text = json_text(event);
-    rd->full = !http_reply_chunk(rd->r, text, strlen(text));
+    send_lines(rd, text, strlen(text));
 }
 
 void api_event(struct api *a, const char *type, const char *action, const char *id,
@@ -144,7 +158,7 @@ static void on_manager_data(struct http_client *c, void *arg, const uint8_t *p, 
     if (last == NULL)
         return;
     size_t whole = (size_t)(last - rd->line.data) + 1;
-    rd->full = !http_reply_chunk(rd->r, rd->line.data, whole);
+    send_lines(rd, (const char *)rd->line.data, whole);
     buf_consume(&rd->line, whole);
     if (rd->full)
         http_client_pause(c);
@@ -190,6 +204,19 @@ static void follow_manager(struct reader *rd, const char *target)
 
 /* ---- the request ---- */
 
+static const char *content_type(const struct http_request *r)
+{
+    static const struct {
+        unsigned since;
+        const char *type;
+    } offers[] = {{53, "application/jsonl"}, {52, "application/x-ndjson"}, {52, JSON_SEQUENCE}};
+    for (size_t i = 0; i < ARRAY_SIZE(offers); i++)
+        if (api_minor(r) >= offers[i].since &&
+            http_header_has_token(&r->headers, "Accept", offers[i].type))
+            return offers[i].type;
+    return API_JSON;
+}
+
 void api_events(struct api *a, struct http_request *r, const char *name)
 {
     static const char *const known[] = {"config", "container", "daemon", "event",  "image",
@@ -219,7 +246,9 @@ void api_events(struct api *a, struct http_request *r, const char *name)
     list_add_tail(&a->readers, &rd->link);
     a->n_readers++;
     http_watch(r, &watch, rd);
-    http_reply_begin(r, 200, API_JSON);
+    const char *type = content_type(r);
+    rd->is_sequence = strcmp(type, JSON_SEQUENCE) == 0;
+    http_reply_begin(r, 200, type);
     if (q.since_ns != 0 || q.until_ns != 0)
         offer_kept(rd);
     if (q.until_ns != 0) {

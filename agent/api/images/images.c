@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/api/events/tell.h"
+#include "agent/api/images/platforms.h"
 #include "agent/api/request/reply.h"
 #include "agent/image/image.h"
 #include "common/api/image_reference.h"
@@ -68,19 +69,54 @@ void api_image_list(struct api *a, struct http_request *r, const char *name)
         json_object_set_new(given.keys, "reference", json_pack("[o*]", json_string(name)));
         filters = by_name = json_text(given.keys);
     }
-    reply_json_or_err(r, api_images_for(r, image_list_json(a->images, filters, &e)), &e);
+    json_t *images = image_list_json(a->images, filters, &e);
+    if (api_minor(r) >= 51)
+        api_images_count_containers(a, images);
+    reply_json_or_err(r, api_images_for(r, images), &e);
+}
+
+static void omit_empty(json_t *object, const char *const *keys)
+{
+    for (; *keys != NULL; keys++) {
+        const json_t *v = json_object_get(object, *keys);
+        if (!json_is_true(v) &&
+            json_string_length(v) + json_array_size(v) + json_object_size(v) == 0)
+            json_object_del(object, *keys);
+    }
+}
+
+static void trim_inspect(json_t *image, unsigned minor)
+{
+    static const char *const of_containers[] = {
+        "Hostname", "Domainname", "AttachStdin", "AttachStdout", "AttachStderr",
+        "Tty",      "OpenStdin",  "StdinOnce",   "Image",        NULL};
+    static const char *const of_config[] = {"Cmd",  "Entrypoint", "Env",        "Labels", "OnBuild",
+                                            "User", "Volumes",    "WorkingDir", NULL};
+    static const char *const of_image[] = {"Parent", "Comment", "DockerVersion", "Author", NULL};
+    json_t *config = json_object_get(image, "Config");
+    for (const char *const *key = of_containers; minor >= 50 && *key != NULL; key++)
+        json_object_del(config, *key);
+    if (minor >= 52) {
+        omit_empty(config, of_config);
+        omit_empty(image, of_image);
+    }
 }
 
 void api_image_inspect(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
-    reply_json_or_err(r, api_images_for(r, image_inspect_json(a->images, name, &e)), &e);
+    if (!api_image_has_platform(a, r, name, "platform", 49))
+        return;
+    json_t *image = image_inspect_json(a->images, name, &e);
+    trim_inspect(image, api_minor(r));
+    reply_json_or_err(r, api_images_for(r, image), &e);
 }
 
 void api_image_history(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
-    reply_json_or_err(r, image_history_json(a->images, name, &e), &e);
+    if (api_image_has_platform(a, r, name, "platform", 48))
+        reply_json_or_err(r, image_history_json(a->images, name, &e), &e);
 }
 
 /* ---- changes: the answer comes when they are on disk ---- */
@@ -154,6 +190,8 @@ void api_image_tag(struct api *a, struct http_request *r, const char *name)
 void api_image_remove(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
+    if (!api_image_has_platform(a, r, name, "platforms", 50))
+        return;
     struct image_change *c = change_new(a, r, NULL);
     bool force = http_param_bool(&r->query, "force", false);
     if (image_remove(a->images, name, force, &c->answer, on_changed, c, &e) < 0) {

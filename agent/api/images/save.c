@@ -8,6 +8,7 @@
 
 #include "agent/api/events/tell.h"
 #include "agent/api/images/images.h"
+#include "agent/api/images/platforms.h"
 #include "agent/api/request/reply.h"
 #include "agent/image/image.h"
 #include "common/json.h"
@@ -112,6 +113,12 @@ void api_image_save(struct api *a, struct http_request *r, const char *name)
         strv_free(names);
         http_reply_error(r, 400, "no image is specified: use /images/get?names=NAME");
         return;
+    }
+    for (char **each = names; *each != NULL; each++) {
+        if (!api_image_has_platform(a, r, *each, "platform", 48)) {
+            strv_free(names);
+            return;
+        }
     }
     struct save *s = xcalloc(1, sizeof(*s));
     list_init(&s->stream.link);

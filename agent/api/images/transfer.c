@@ -11,6 +11,7 @@
 
 #include "agent/api/events/tell.h"
 #include "agent/api/images/images.h"
+#include "agent/api/images/platforms.h"
 #include "agent/api/request/reply.h"
 #include "agent/image/image.h"
 #include "common/json.h"
@@ -210,12 +211,12 @@ void api_image_load(struct api *a, struct http_request *r, const char *name)
 {
     (void)name;
     struct err e;
+    CLEANUP(freep) char *platform = api_platform_to_load(r);
+    if (platform == NULL)
+        return;
     struct transfer *t = transfer_new(a, r, "load");
     t->is_quiet = http_param_bool(&r->query, "quiet", true);
-    if (begin(t,
-              image_load(a->images, http_param_get(&r->query, "platform"), on_progress,
-                         on_job_drained, on_done, t, &e),
-              &e))
+    if (begin(t, image_load(a->images, platform, on_progress, on_job_drained, on_done, t, &e), &e))
         http_body_stream(r, &archive_ops, t);
 }
 

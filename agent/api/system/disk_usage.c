@@ -138,6 +138,58 @@ static void work(void *arg)
     }
 }
 
+/* ---- the answer ---- */
+
+struct totals {
+    json_int_t active, bytes, reclaimable_bytes;
+};
+
+static void add_item(struct totals *t, bool is_active, json_int_t bytes)
+{
+    bytes = bytes > 0 ? bytes : 0; /* -1: not known */
+    t->active += is_active;
+    t->bytes += bytes;
+    t->reclaimable_bytes += is_active ? 0 : bytes;
+}
+
+static void set_usage(json_t *answer, const char *key, json_t *items, struct totals t,
+                      bool is_verbose)
+{
+    if (json_is_array(items))
+        json_object_set_new(answer, key,
+                            json_pack("{s:I s:I s:I s:I s:O*}", "ActiveCount", t.active,
+                                      "TotalCount", (json_int_t)json_array_size(items),
+                                      "Reclaimable", t.reclaimable_bytes, "TotalSize", t.bytes,
+                                      "Items", is_verbose ? items : NULL));
+}
+
+/* From API 1.52 on. */
+static void add_totals(const struct usage *u, json_t *answer, bool is_verbose)
+{
+    struct totals images = {0, u->layers_bytes, u->layers_bytes - u->used_layers_bytes};
+    struct totals containers = {0}, volumes = {0};
+    size_t i;
+    json_t *item;
+    json_array_foreach(u->images, i, item)
+        images.active += number_of(item, "Containers") > 0;
+    json_array_foreach(u->containers, i, item) {
+        const char *state = json_string_value(json_object_get(item, "State"));
+        add_item(&containers,
+                 strcmp(state, "running") == 0 || strcmp(state, "paused") == 0 ||
+                     strcmp(state, "restarting") == 0,
+                 number_of(item, "SizeRw"));
+    }
+    json_array_foreach(u->volumes, i, item) {
+        const json_t *use = json_object_get(item, "UsageData");
+        add_item(&volumes, number_of(use, "RefCount") > 0, number_of(use, "Size"));
+    }
+    set_usage(answer, "ImageUsage", u->images, images, is_verbose);
+    set_usage(answer, "ContainerUsage", u->containers, containers, is_verbose);
+    set_usage(answer, "VolumeUsage", u->volumes, volumes, is_verbose);
+    if (is_wanted(u->r, "build-cache"))
+        json_object_set_new(answer, "BuildCacheUsage", json_object());
+}
+
 static void done(void *arg)
 {
     CLEANUP(freep) struct usage *u = arg;
@@ -145,10 +197,16 @@ static void done(void *arg)
         json_decref(u->containers);
         u->containers = json_null();
     }
-    api_reply_json(u->r, 200,
-                   json_pack("{s:I s:o s:o s:o s:[] s:i}", "LayersSize",
-                             (json_int_t)u->layers_bytes, "Images", u->images, "Containers",
-                             u->containers, "Volumes", u->volumes, "BuildCache", "BuilderSize", 0));
+    CLEANUP(json_decrefp)
+    json_t *lists = json_pack("{s:I s:o s:o s:o s:[] s:i}", "LayersSize",
+                              (json_int_t)u->layers_bytes, "Images", u->images, "Containers",
+                              u->containers, "Volumes", u->volumes, "BuildCache", "BuilderSize", 0);
+    bool has_totals = api_minor(u->r) >= 52;
+    bool is_verbose = has_totals && http_param_bool(&u->r->query, "verbose", false);
+    json_t *answer = is_verbose ? json_object() : json_incref(lists);
+    if (has_totals)
+        add_totals(u, answer, is_verbose);
+    api_reply_json(u->r, 200, answer);
 }
 
 void api_disk_usage(struct api *a, struct http_request *r, const char *name)

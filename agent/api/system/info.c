@@ -204,6 +204,27 @@ static void add_host(json_t *j, const struct info_input *in)
     json_decref(more);
 }
 
+static void fit_to_version(json_t *j, unsigned minor)
+{
+    static const struct {
+        unsigned since;
+        const char *inside, *key;
+    } dropped[] = {{49, "RegistryConfig", "AllowNondistributableArtifactsCIDRs"},
+                   {49, "RegistryConfig", "AllowNondistributableArtifactsHostnames"},
+                   {49, "ContainerdCommit", "Expected"},
+                   {49, "RuncCommit", "Expected"},
+                   {49, "InitCommit", "Expected"},
+                   {50, NULL, "BridgeNfIptables"},
+                   {50, NULL, "BridgeNfIp6tables"},
+                   {52, NULL, "KernelMemoryTCP"}};
+    for (size_t i = 0; i < ARRAY_SIZE(dropped); i++)
+        if (minor >= dropped[i].since)
+            json_object_del(dropped[i].inside != NULL ? json_object_get(j, dropped[i].inside) : j,
+                            dropped[i].key);
+    if (minor >= 49)
+        json_object_set_new(j, "FirewallBackend", json_pack("{s:s}", "Driver", "nftables"));
+}
+
 json_t *info_json(const struct info_input *in)
 {
     json_t *j = json_pack(
@@ -215,5 +236,6 @@ json_t *info_json(const struct info_input *in)
     add_runtime(j, in);
     json_object_set_new(j, "SwarmVersion", json_string(SWARM_VERSION));
     json_object_set_new(j, "Swarm", swarm_part(in));
+    fit_to_version(j, in->api_minor);
     return j;
 }

@@ -25,6 +25,7 @@ struct info_input {
     const struct findings *firewall; /* may be NULL */
     const char *log_warning;         /* may be NULL */
     int64_t now_ns;
+    unsigned api_minor; /* of the request */
 };
 
 json_t *info_json(const struct info_input *in);

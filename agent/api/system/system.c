@@ -132,6 +132,7 @@ static void on_swarm_info(void *arg, const json_t *answer)
                             .ip_forward = forwards_ip(),
                             .limits_swap = limits_swap(a->host.facts.cgroup_version),
                             .plain_addresses = a->plain,
+                            .api_minor = api_minor(c->r),
                             .now_ns = loop_wall_ns(a->loop)};
     if (a->ops->firewall_findings != NULL)
         in.firewall = a->ops->firewall_findings(a->ops_arg);

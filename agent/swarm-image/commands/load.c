@@ -124,6 +124,15 @@ static int read_tags(char *const *texts, json_t *ret, struct err *e)
     return 0;
 }
 
+/* A config that cannot be read is reported later. */
+static bool is_for_other_platform(const struct job *job, const struct buf *config)
+{
+    CLEANUP(image_config_freep) struct image_config *c = NULL;
+    struct err e = {0};
+    return job->platform_asked && image_config_parse(&c, config->data, config->len, &e) == 0 &&
+           c->architecture[0] != '\0' && strcmp(c->architecture, job->platform.architecture) != 0;
+}
+
 /* `config` and `blobs` are in hand: unpacks the layers and announces the image. Takes `tags`. */
 static int finish_image(struct load *l, const struct buf *config, const struct descriptor *blobs,
                         size_t n, const struct digest *manifest, const char *manifest_type,
@@ -131,6 +140,10 @@ static int finish_image(struct load *l, const struct buf *config, const struct d
 {
     struct assembly a = {0};
     struct digest id;
+    if (is_for_other_platform(l->job, config)) {
+        json_decref(tags);
+        return 0;
+    }
     int rv = assembly_init(&a, l->job, config, blobs, n, e);
     a.loading = true;
     if (rv == 0)
@@ -318,7 +331,10 @@ int verb_load(struct job *job, struct err *e)
         rv = err_set(e, ERR_INVALID,
                      "the archive has no manifest.json and no index.json that can be read: %s",
                      missing.msg);
-    if (rv == 0 && l.images == 0)
+    if (rv == 0 && l.images == 0 && job->platform_asked)
+        rv = err_set(e, ERR_NOT_FOUND, "the archive has no image for %s",
+                     platform_text(&job->platform).s);
+    else if (rv == 0 && l.images == 0)
         rv = err_set(e, ERR_INVALID, "the archive has no image");
     if (rv == 0)
         out_line("result", json_object());
