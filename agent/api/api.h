@@ -9,7 +9,7 @@
  * under that name is dropped. Where no manager runs, the cluster half answers 503 in Docker's
  * words. /info, /networks and /events are answered here and filled up with the manager's.
  *
- * Engine API 1.47, minimum 1.24. Lives as long as swarmd, on its loop; nothing here blocks it. */
+ * Engine API 1.54, minimum 1.24. Lives as long as swarmd, on its loop; nothing here blocks it. */
 #ifndef AGENT_API_API_H
 #define AGENT_API_API_H
 

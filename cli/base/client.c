@@ -308,7 +308,7 @@ static int send_request(int fd, const struct request *r, struct err *e)
 {
     struct buf b = {0};
     CLEANUP(freep) char *body = r->body != NULL ? json_dumps(r->body, JSON_COMPACT) : NULL;
-    buf_addf(&b, "%s /v" API_VERSION "%s HTTP/1.1\r\n", r->method, r->path);
+    buf_addf(&b, "%s /v" API_VERSION_DEFAULT "%s HTTP/1.1\r\n", r->method, r->path);
     buf_adds(&b, "Host: docker\r\nUser-Agent: Swarm-Client/" SWARM_VERSION "\r\n");
     if (r->registry_auth != NULL)
         buf_addf(&b, "X-Registry-Auth: %s\r\n", r->registry_auth);

@@ -1,9 +1,9 @@
 /* client.h - HTTP/1.1 to the Docker Engine API, one request at a time, on blocking sockets.
  *
  * A connection is kept between requests and replaced when it went stale. Paths are without the
- * version; the client puts API_VERSION in front. What answers with a status of 400 or more is
- * turned into an error with the server's own message (client_json, client_stream), its code chosen
- * so that the program can exit with the matching code (app.h). */
+ * version; the client puts API_VERSION_DEFAULT in front. What answers with a status of 400 or more
+ * is turned into an error with the server's own message (client_json, client_stream), its code
+ * chosen so that the program can exit with the matching code (app.h). */
 #ifndef CLI_CLIENT_H
 #define CLI_CLIENT_H
 

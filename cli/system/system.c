@@ -209,13 +209,13 @@ static int system_version(struct app *a, const struct opts *o, struct err *e)
         CLEANUP(json_decrefp)
         json_t *both =
             json_pack("[{s{ss ss} so*}]", "Client", "Version", SWARM_VERSION, "ApiVersion",
-                      API_VERSION, "Server", server != NULL ? json_incref(server) : NULL);
+                      API_VERSION_DEFAULT, "Server", server != NULL ? json_incref(server) : NULL);
         int printed = format_objects(a, o, both, e);
         if (printed < 0)
             return printed;
     } else {
         (void)fprintf(a->out, "Client:\n Version:      %s\n API version:  %s\n", SWARM_VERSION,
-                      API_VERSION);
+                      API_VERSION_DEFAULT);
         if (rv == 0) {
             CLEANUP(freep) char *version = app_escaped(own_version(server));
             CLEANUP(freep) char *kernel = app_escaped(spec_text(server, "KernelVersion"));

@@ -8,7 +8,7 @@
 
 int api_version_split(const char *path, unsigned *ret_minor, const char **ret_rest, struct err *e)
 {
-    *ret_minor = API_MINOR;
+    *ret_minor = API_MINOR_DEFAULT;
     *ret_rest = path;
     if (strncmp(path, "/v", 2) != 0 || path[2] < '0' || path[2] > '9')
         return 0;
@@ -26,11 +26,25 @@ int api_version_split(const char *path, unsigned *ret_minor, const char **ret_re
                        "client version %.*s is too old. Minimum supported API version is "
                        "%s, please upgrade your client to a newer version",
                        shown, text, API_VERSION_MIN);
-    if (major > 1 || minor > API_MINOR_TOLERATED)
+    if (major > 1 || minor > API_MINOR)
         return err_set(e, ERR_INVALID,
                        "client version %.*s is too new. Maximum supported API version is %s", shown,
                        text, API_VERSION);
-    *ret_minor = minor > API_MINOR ? API_MINOR : (unsigned)minor;
+    *ret_minor = (unsigned)minor;
     *ret_rest = text + n;
     return 0;
+}
+
+void api_version_limit_for_managers(char *target)
+{
+    static const char limit[] = "/v1.51/";
+    const size_t n = strlen(limit);
+    char *path = target;
+    if (target[0] != '/') { /* "http://host/v1.52/info" */
+        char *host = strstr(target, "://");
+        path = host != NULL ? strchr(host + 3, '/') : NULL;
+    }
+    if (path != NULL && strncmp(path, "/v1.", 4) == 0 && strspn(path + 4, "0123456789") == 2 &&
+        path[n - 1] == '/' && strncmp(path, limit, n) > 0)
+        memcpy(path, limit, n);
 }

@@ -5,13 +5,13 @@
 
 #include "common/err.h"
 
-#define API_VERSION     "1.47"
+#define API_VERSION     "1.54"
 #define API_VERSION_MIN "1.24"
-#define API_MINOR       47
+#define API_MINOR       54
 #define API_MINOR_MIN   24
-/* Newer versions than ours that are answered all the same, as 1.47: some clients do not negotiate,
- * and nothing they ask of us has changed up to here. */
-#define API_MINOR_TOLERATED 51
+/* Of a path without a version, and of our command line: neither changes with a newer API. */
+#define API_VERSION_DEFAULT "1.47"
+#define API_MINOR_DEFAULT   47
 
 /* Who asks, in words: set by swarmd on what it passes on to its manager, and kept by managers among
  * each other. What a client sends by this name is dropped. */
@@ -42,9 +42,13 @@
 /* What an answer lacks, in words for people: set by swarmd. */
 #define API_WARNING_HEADER "x-swarm-warning"
 
-/* Splits the version off: *ret_minor is what the client speaks (API_MINOR without one, never more),
+/* Splits the version off: *ret_minor is what the client speaks (API_MINOR_DEFAULT without one),
  * and *ret_rest points into `path`. ERR_INVALID in Docker's words for a version that we do not
  * speak; what only looks like one ("/version", "/vx/info") is none. */
 int api_version_split(const char *path, unsigned *ret_minor, const char **ret_rest, struct err *e);
+
+/* Lowers the version in a request target, in place, to the newest that a manager of version 0.1
+ * accepts: it may be the leader. Managers answer all later versions alike. */
+void api_version_limit_for_managers(char *target);
 
 #endif

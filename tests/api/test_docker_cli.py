@@ -248,7 +248,7 @@ def web(**container):
 ERRORS = [
     ("GET", "/services/nope", None, 404, "service nope not found"),
     ("GET", "/v1.99/nodes", None, 400,
-     "client version 1.99 is too new. Maximum supported API version is 1.47"),
+     "client version 1.99 is too new. Maximum supported API version is 1.54"),
     ("PUT", "/services", None, 404, "page not found"),
     ("GET", "/services?filters={\"foo\":[\"x\"]}", None, 400, "invalid filter 'foo'"),
     ("GET", "/tasks?filters={\"desired-state\":[\"bogus\"]}", None, 500,

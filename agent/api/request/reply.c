@@ -14,7 +14,7 @@
 
 unsigned api_minor(const struct http_request *r)
 {
-    unsigned minor = API_MINOR;
+    unsigned minor = API_MINOR_DEFAULT;
     const char *rest;
     (void)api_version_split(r->path, &minor, &rest, NULL); /* checked when the head came */
     return minor;

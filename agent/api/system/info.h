@@ -9,7 +9,7 @@
 /* The release of Docker that introduced API_VERSION. Clients compare the engine's version with
  * Docker's numbers, so ours is reported beside it: as the component "Swarm", and as SwarmVersion.
  */
-#define INFO_ENGINE_VERSION "27.5.1"
+#define INFO_ENGINE_VERSION "29.3.0"
 
 struct info_input {
     const struct api_host *host;

@@ -132,3 +132,49 @@ def test_disk_usage_says_what_images_share(docker, api):
     images = {tag: image for image in api.get("/system/df").json["Images"] for tag in image["RepoTags"]}
     assert images["on-top:1"]["SharedSize"] == images["box:1"]["SharedSize"] == images["box:1"]["Size"] > 0
     assert (images["box:1"]["Containers"], images["on-top:1"]["Containers"]) == (1, 0)
+
+
+@pytest.mark.parametrize("minor, path, field, is_added", [
+    (49, "/info", "FirewallBackend", True), (50, "/info", "BridgeNfIptables", False), (52, "/info", "KernelMemoryTCP", False),
+    (50, "/images/box:1/json", "Hostname", False), (52, "/images/box:1/json", "Entrypoint", False),
+    (52, "/containers/box/stats?stream=0&one-shot=1", "os_type", True), (52, "/system/df", "ImageUsage", True)])
+def test_a_field_comes_or_goes_with_its_version(api, minor, path, field, is_added):
+    def has_it(version):
+        answer = api.get(version + path)
+        assert answer.status == 200, answer
+        return f'"{field}":' in answer.text
+    assert [has_it(v) for v in ("", f"/v1.{minor - 1}", f"/v1.{minor}", "/v1.54")] == [not is_added] * 2 + [is_added] * 2
+
+
+def test_images_and_their_usage_count_containers(api):
+    def containers(minor):
+        return next(i["Containers"] for i in api.get(f"/v1.{minor}/images/json").json if "box:1" in i["RepoTags"])
+    assert (containers(50), containers(51)) == (-1, 1)
+    old, new = api.get("/v1.51/system/df").json, api.get("/v1.52/system/df?verbose=1").json
+    used = next(i["Size"] for i in old["Images"] if "box:1" in i["RepoTags"])
+    assert new["ImageUsage"] == {"ActiveCount": 1, "TotalCount": len(old["Images"]), "TotalSize": old["LayersSize"],
+                                 "Reclaimable": old["LayersSize"] - used, "Items": old["Images"]}
+    assert (new["ContainerUsage"]["ActiveCount"], new["ContainerUsage"]["Reclaimable"]) == (1, 0) and "Images" not in new
+
+
+@pytest.mark.parametrize("method, path", [("GET", "/images/small:1/json?platform="), ("GET", "/images/small:1/history?platform="),
+                                          ("GET", "/images/get?names=small:1&platform="), ("POST", "/images/load?platform="),
+                                          ("DELETE", "/images/small:1?platforms=")])
+def test_a_platform_must_be_that_of_the_image(api, method, path):
+    archive = Image(tar(("small", "x"))).docker_archive("small:1")
+    assert api.post("/images/load", archive).status == 200
+    own = api.get("/images/small:1/json").json["Architecture"]
+    for architecture, status in (("", 400), ("mips", 404), (own, 200)):
+        target = f'/v1.54{path}{{"os":"linux","architecture":"{architecture}"}}'
+        assert api.request(method, target, archive if method == "POST" else None).status == status
+
+
+def test_events_come_in_the_type_that_is_accepted_also_from_the_manager(docker, api):
+    docker("swarm", "init", "--advertise-addr", docker.lab.ip("h1"))
+    assert api.post("/v1.54/secrets/create", {"Name": "s", "Data": "eA=="}).status == 201
+    target = f"/v1.54/events?since=1&until={time.time():.6f}"
+    for kind, start in (("application/json-seq", "\x1e{"), ("application/x-ndjson", "{"), ("application/jsonl", "{")):
+        answer = api.request("GET", target, headers={"Accept": kind})
+        lines = answer.text.removesuffix("\n").split("\n")
+        assert answer.headers["Content-Type"] == kind and all(line.startswith(start) for line in lines)
+        assert {json.loads(line.lstrip("\x1e"))["scope"] for line in lines} == {"local", "swarm"}

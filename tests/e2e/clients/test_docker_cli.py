@@ -158,7 +158,7 @@ def test_info_and_version_are_whole_and_true(docker):
                  "Node Address: " + docker.lab.ip("h1")):
         assert line in info, line
     assert "Is Manager: false" in docker("h3", "info")
-    assert docker("h1", "version", "--format", "{{.Server.APIVersion}}") == "1.47"
+    assert docker("h1", "version", "--format", "{{.Server.APIVersion}}") == "1.54"
 
 
 FLAGS = ["--env", "A=b", "--label", "l=1", "--container-label", "c=1", "--hostname", "box", "--user", "root",

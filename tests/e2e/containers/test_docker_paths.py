@@ -27,7 +27,7 @@ def docker(lab):
 
 
 def answers(docker, container, user="0"):
-    return b'"ApiVersion":"1.47"' in docker.attempt("exec", "-u", user, container, *ASK).stdout
+    return b'"ApiVersion":"1.54"' in docker.attempt("exec", "-u", user, container, *ASK).stdout
 
 
 def test_the_hosts_clients_find_the_api_at_dockers_path(lab, docker):
@@ -99,7 +99,7 @@ print("called" if select.select([s], [], [], 0)[0] else "never called")"""
         assert other.stdout.readline() == "listening\n"
         inode = lab.exec("h1", "stat", "-c", "%i", SOCKET).stdout
         lab.daemon("h1", "start")
-        assert '"ApiVersion":"1.47"' in docker.once(" ".join(map(str, ASK)), "-v", f"{SOCKET}:{SOCKET}")
+        assert '"ApiVersion":"1.54"' in docker.once(" ".join(map(str, ASK)), "-v", f"{SOCKET}:{SOCKET}")
         assert lab.exec("h1", "stat", "-c", "%i", SOCKET).stdout == inode
     finally:
         said = other.communicate("\n", timeout=10)[0]

@@ -205,7 +205,7 @@ START_TEST(a_ping_says_who_we_are)
     given_api();
     say(GET("/_ping"));
     run_until(heard("\r\n\r\nOK"));
-    ck_assert(heard("HTTP/1.1 200 OK\r\n") && heard("Api-Version: 1.47\r\n"));
+    ck_assert(heard("HTTP/1.1 200 OK\r\n") && heard("Api-Version: 1.54\r\n"));
     ck_assert(heard("Ostype: linux\r\n") && heard("Builder-Version: 1\r\n"));
     ck_assert(heard("Swarm: inactive\r\n") && heard("Docker-Experimental: false\r\n"));
     done();
@@ -227,7 +227,7 @@ START_TEST(errors_carry_the_version_too)
     given_api();
     say(GET("/v1.99/info"));
     run_until(heard("too new"));
-    ck_assert(heard("HTTP/1.1 400 Bad Request\r\nApi-Version: 1.47\r\n"));
+    ck_assert(heard("HTTP/1.1 400 Bad Request\r\nApi-Version: 1.54\r\n"));
     done();
 }
 END_TEST

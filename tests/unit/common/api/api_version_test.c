@@ -23,7 +23,7 @@ static void then_refused(const char *path, const char *words)
     ck_assert_str_eq(e.msg, words);
 }
 
-START_TEST(a_path_without_a_version_means_our_own)
+START_TEST(a_path_without_a_version_means_1_47)
 {
     then_split("/info", 47, "/info");
 }
@@ -33,27 +33,39 @@ START_TEST(a_version_is_split_off)
 {
     then_split("/v1.24/services", 24, "/services");
     then_split("/v1.47/services/a/b", 47, "/services/a/b");
+    then_split("/v1.54/info", 54, "/info");
 }
 END_TEST
 
-START_TEST(somewhat_newer_clients_are_answered_as_ours)
+static void then_forwarded(const char *target, const char *as)
 {
-    then_split("/v1.51/info", 47, "/info");
+    CLEANUP(freep) char *copy = xstrdup(target);
+    api_version_limit_for_managers(copy);
+    ck_assert_str_eq(copy, as);
+}
+
+START_TEST(managers_get_no_version_that_a_released_one_refuses)
+{
+    then_forwarded("/v1.54/services?x=/v1.54/", "/v1.51/services?x=/v1.54/");
+    then_forwarded("http://h/v1.52/tasks", "http://h/v1.51/tasks");
+    static const char *const kept[] = {"/v1.41/nodes", "/nodes/v1.54/", "/v1.5", "/v1.54", "*"};
+    for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
+        then_forwarded(kept[i], kept[i]);
 }
 END_TEST
 
 START_TEST(too_new_and_too_old_are_refused_in_dockers_words)
 {
-    then_refused("/v1.52/x",
-                 "client version 1.52 is too new. Maximum supported API version is 1.47");
-    then_refused("/v2/x", "client version 2 is too new. Maximum supported API version is 1.47");
+    then_refused("/v1.55/x",
+                 "client version 1.55 is too new. Maximum supported API version is 1.54");
+    then_refused("/v2/x", "client version 2 is too new. Maximum supported API version is 1.54");
     then_refused("/v1.23/x", "client version 1.23 is too old. Minimum supported API version is "
                              "1.24, please upgrade your client to a newer version");
     then_refused("/v1/x", "client version 1 is too old. Minimum supported API version is "
                           "1.24, please upgrade your client to a newer version");
     then_refused("/v1.99999999999999999999999999999999/x",
                  "client version 1.99999999999999 is too new. Maximum supported API version is "
-                 "1.47");
+                 "1.54");
 }
 END_TEST
 
@@ -66,7 +78,7 @@ START_TEST(what_only_looks_like_a_version_is_a_path)
 }
 END_TEST
 
-UNIT_MAIN("common/api_version", a_path_without_a_version_means_our_own, a_version_is_split_off,
-          somewhat_newer_clients_are_answered_as_ours,
+UNIT_MAIN("common/api_version", a_path_without_a_version_means_1_47, a_version_is_split_off,
+          managers_get_no_version_that_a_released_one_refuses,
           too_new_and_too_old_are_refused_in_dockers_words,
           what_only_looks_like_a_version_is_a_path)
