@@ -32,22 +32,33 @@ static bool is_held_by_root(pid_t *ret_pid)
     return holder.uid == 0;
 }
 
+/* 0, or errno. */
+static int bind_name(int fd)
+{
+    int failure = EADDRINUSE;
+    for (int i = 0; i < ATTEMPTS && failure == EADDRINUSE; i++) {
+        if (i > 0)
+            (void)usleep(PAUSE_US); /* a shorter pause does no harm */
+        bool is_bound = bind(fd, (const struct sockaddr *)&address, address_len) == 0 &&
+                        listen(fd, SOMAXCONN) == 0;
+        failure = is_bound ? 0 : errno;
+    }
+    return failure;
+}
+
 int netns_lock_take(int *ret_fd, struct err *e)
 {
-    CLEANUP(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return err_errno(e, errno, "create a socket");
-    for (int i = 0; i < ATTEMPTS; i++) {
-        if (bind(fd, (const struct sockaddr *)&address, address_len) == 0 &&
-            listen(fd, SOMAXCONN) == 0) {
-            *ret_fd = fd;
-            fd = -1;
-            return 0;
-        }
-        if (errno != EADDRINUSE)
-            return err_errno(e, errno, "lock the network namespace");
-        (void)usleep(PAUSE_US); /* a shorter pause does no harm */
+    int failure = bind_name(fd);
+    if (failure == 0) {
+        *ret_fd = fd;
+        return 0;
     }
+    closep(&fd);
+    if (failure != EADDRINUSE)
+        return err_errno(e, failure, "lock the network namespace");
     pid_t pid = 0;
     if (is_held_by_root(&pid))
         return err_set(e, ERR_EXISTS,

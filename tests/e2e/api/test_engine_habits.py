@@ -41,7 +41,8 @@ def read_until(client, text):
 
 def past_events(api, **filters):
     query = json.dumps({key: [value] for key, value in filters.items()}, separators=(",", ":"))
-    return [json.loads(line) for line in api.get(f"/events?since=1&until={time.time():.6f}&filters={query}").text.splitlines()]
+    answer = api.get(f"/events?since=1&until={time.time():.6f}&filters={query}")
+    return [json.loads(line) for line in answer.text.splitlines()]
 
 
 def type_and_detach(client, keys):
@@ -93,7 +94,8 @@ def test_a_quiet_load_and_an_import_are_done_when_they_are_answered(docker, api)
 
 
 def test_a_load_with_progress_outlives_its_client(docker, api):
-    with upload(docker, "/images/load?quiet=0", Image(tar(("file", "y" * 4_000_000))).docker_archive("left:1")) as client:
+    archive = Image(tar(("file", "y" * 4_000_000))).docker_archive("left:1")
+    with upload(docker, "/images/load?quiet=0", archive) as client:
         assert b" 200 " in read_until(client, b"\r\n")
     wait_until(lambda: api.get("/images/left:1/json").status == 200, 20)
 
@@ -105,7 +107,8 @@ def test_an_archive_is_named_after_the_last_part_of_its_path(api, path, name):
         assert name in archive.getnames()
 
 
-@pytest.mark.parametrize("target", ["/images/box:1/tag?repo=sha256&tag=abc", "/commit?container=box&repo=library/sha256",
+@pytest.mark.parametrize("target", ["/images/box:1/tag?repo=sha256&tag=abc",
+                                    "/commit?container=box&repo=library/sha256",
                                     "/images/create?fromSrc=-&repo=sha256:abc"])
 def test_a_name_that_reads_as_an_image_id_is_refused(api, target):
     answer = api.post(target)
@@ -135,7 +138,8 @@ def test_disk_usage_says_what_images_share(docker, api):
 
 
 @pytest.mark.parametrize("minor, path, field, is_added", [
-    (49, "/info", "FirewallBackend", True), (50, "/info", "BridgeNfIptables", False), (52, "/info", "KernelMemoryTCP", False),
+    (49, "/info", "FirewallBackend", True), (50, "/info", "BridgeNfIptables", False),
+    (52, "/info", "KernelMemoryTCP", False),
     (50, "/images/box:1/json", "Hostname", False), (52, "/images/box:1/json", "Entrypoint", False),
     (52, "/containers/box/stats?stream=0&one-shot=1", "os_type", True), (52, "/system/df", "ImageUsage", True)])
 def test_a_field_comes_or_goes_with_its_version(api, minor, path, field, is_added):
@@ -143,7 +147,8 @@ def test_a_field_comes_or_goes_with_its_version(api, minor, path, field, is_adde
         answer = api.get(version + path)
         assert answer.status == 200, answer
         return f'"{field}":' in answer.text
-    assert [has_it(v) for v in ("", f"/v1.{minor - 1}", f"/v1.{minor}", "/v1.54")] == [not is_added] * 2 + [is_added] * 2
+    assert has_it("") == has_it(f"/v1.{minor - 1}") != is_added
+    assert has_it(f"/v1.{minor}") == has_it("/v1.54") == is_added
 
 
 def test_images_and_their_usage_count_containers(api):
@@ -154,12 +159,14 @@ def test_images_and_their_usage_count_containers(api):
     used = next(i["Size"] for i in old["Images"] if "box:1" in i["RepoTags"])
     assert new["ImageUsage"] == {"ActiveCount": 1, "TotalCount": len(old["Images"]), "TotalSize": old["LayersSize"],
                                  "Reclaimable": old["LayersSize"] - used, "Items": old["Images"]}
-    assert (new["ContainerUsage"]["ActiveCount"], new["ContainerUsage"]["Reclaimable"]) == (1, 0) and "Images" not in new
+    assert (new["ContainerUsage"]["ActiveCount"], new["ContainerUsage"]["Reclaimable"]) == (1, 0)
+    assert "Images" not in new
 
 
-@pytest.mark.parametrize("method, path", [("GET", "/images/small:1/json?platform="), ("GET", "/images/small:1/history?platform="),
-                                          ("GET", "/images/get?names=small:1&platform="), ("POST", "/images/load?platform="),
-                                          ("DELETE", "/images/small:1?platforms=")])
+@pytest.mark.parametrize("method, path", [
+    ("GET", "/images/small:1/json?platform="), ("GET", "/images/small:1/history?platform="),
+    ("GET", "/images/get?names=small:1&platform="), ("POST", "/images/load?platform="),
+    ("DELETE", "/images/small:1?platforms=")])
 def test_a_platform_must_be_that_of_the_image(api, method, path):
     archive = Image(tar(("small", "x"))).docker_archive("small:1")
     assert api.post("/images/load", archive).status == 200
