@@ -1,0 +1,152 @@
+"""The rows about pulling an image that the host does not have, beside Docker Engine."""
+import gzip
+import hashlib
+import io
+import json
+import os
+import pathlib
+import subprocess
+import tarfile
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+from daemons import KINDS, Swarm, elapsed
+from machine import wait_for
+from table import Row, Series
+
+ROUNDS = int(os.environ.get("BENCH_ROUNDS", "5"))
+MB = 1000 * 1000
+LAYERS_MB = [80, 120, 60, 30, 9, 1]  # unpacked
+FILE_BYTES_MAX = 8 * MB
+SOURCES = ("/usr/bin", "/usr/include", "/usr/lib")
+OCI = "application/vnd.oci.image."
+ADDRESS = "127.0.0.1:5000"
+REGISTRY = """version: 0.1
+log: {{level: error, accesslog: {{disabled: true}}}}
+storage: {{filesystem: {{rootdirectory: {root}}}}}
+http: {{addr: {address}}}
+"""
+
+
+def _files() -> Iterator[pathlib.Path]:
+    """Programs, headers and libraries of this machine: they compress as those of an image do."""
+    for source in SOURCES:
+        for folder, folders, names in os.walk(source):
+            folders.sort()
+            for path in (pathlib.Path(folder, name) for name in sorted(names)):
+                if not path.is_symlink() and path.is_file() and path.stat().st_size <= FILE_BYTES_MAX:
+                    yield path
+
+
+def _layer(files: Iterator[pathlib.Path], size: int) -> bytes:
+    out = io.BytesIO()
+    with tarfile.open(fileobj=out, mode="w") as tar:
+        while out.tell() < size:
+            tar.add(next(files))
+    return out.getvalue()
+
+
+def _digest(data: bytes) -> str:
+    return "sha256:" + hashlib.sha256(data).hexdigest()
+
+
+def _link(root: pathlib.Path, where: str, digest: str) -> None:
+    path = root / "repositories/app" / where / "link"
+    path.parent.mkdir(parents=True)
+    path.write_text(digest)
+
+
+def _store(root: pathlib.Path, kind: str, data: bytes) -> dict[str, object]:
+    """Writes a blob as docker-registry keeps it, and returns its descriptor."""
+    digest = _digest(data)
+    path = root / "blobs/sha256" / digest[7:9] / digest[7:] / "data"
+    path.parent.mkdir(parents=True)
+    path.write_bytes(data)
+    folder = "_manifests/revisions" if kind.startswith("manifest") else "_layers"
+    _link(root, f"{folder}/sha256/{digest[7:]}", digest)
+    return {"mediaType": OCI + kind, "digest": digest, "size": len(data)}
+
+
+def _publish(root: pathlib.Path) -> str:
+    """Returns the image's id."""
+    files = _files()
+    tars = [_layer(files, size * MB) for size in LAYERS_MB]
+    with ThreadPoolExecutor() as pool:
+        layers = [_store(root, "layer.v1.tar+gzip", packed) for packed in pool.map(lambda t: gzip.compress(t, 4), tars)]
+    config = json.dumps({"architecture": "amd64", "os": "linux", "config": {},
+                         "rootfs": {"type": "layers", "diff_ids": [_digest(t) for t in tars]}}).encode()
+    manifest = json.dumps({"schemaVersion": 2, "mediaType": OCI + "manifest.v1+json", "layers": layers,
+                           "config": _store(root, "config.v1+json", config)}).encode()
+    _store(root, "manifest.v1+json", manifest)
+    _link(root, "_manifests/tags/1/current", _digest(manifest))
+    return _digest(config)
+
+
+def _serve(host: Swarm, root: pathlib.Path) -> None:
+    """The registry ends with the lab's host."""
+    config = pathlib.Path(host.hosts.dir, "h1", "registry.yml")
+    config.write_text(REGISTRY.format(root=root, address=ADDRESS))
+    host.hosts.exec("h1", "sh", "-c", f"setsid -f docker-registry serve {config} >/dev/null 2>&1 </dev/null")
+    wait_for(lambda: host.hosts.exec("h1", "curl", "-sf", "--noproxy", "*", f"http://{ADDRESS}/v2/",
+                                     check=False).returncode == 0, 20, "the registry answers", 0.1)
+
+
+def _pull(host: Swarm) -> None:
+    host.client("h1", 300).ok("POST", f"/images/create?fromImage={ADDRESS}/app&tag=1")
+
+
+def _remove(host: Swarm, image_id: str) -> None:
+    client = host.client("h1", 300)
+    assert client.ok("GET", f"/images/{ADDRESS}/app:1/json")["Id"] == image_id
+    client.ok("DELETE", f"/images/{image_id}?force=1")
+    store = pathlib.Path(host.hosts.dir, "h1/data/image")
+    wait_for(lambda: not [*store.glob("layers/*"), *store.glob("tmp/*")], 60, "the layers are deleted", 0.1)
+    subprocess.run(["sync", "-f", host.hosts.dir], check=True)
+
+
+def _peak_mb(host: Swarm) -> float:
+    """The highest PSS of the daemons and their children during a pull, without the registry's."""
+    def pss_kb(pid: int) -> int:
+        try:
+            lines = pathlib.Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
+        except OSError:  # it has ended
+            return 0
+        return sum(int(line.split()[1]) for line in lines if line.startswith("Pss:"))
+
+    peak = 0
+    with ThreadPoolExecutor(1) as pool:
+        pulling = pool.submit(_pull, host)
+        while not pulling.done():
+            own, sandboxed = host.daemon_pids("h1"), host.container_pids("h1")
+            pids = [pid for pid, name in own.items() if name != "docker-registry"] + sandboxed
+            peak = max(peak, sum(map(pss_kb, pids)))
+        pulling.result()
+    return peak / 1000
+
+
+def pull() -> list[Row]:
+    hosts = {kind: Swarm(kind, 1) for kind in KINDS}
+    seconds: dict[str, list[float]] = {kind: [] for kind in KINDS}
+    peak = {}
+    try:
+        for host in hosts.values():
+            host.hosts.up(1)
+        root = pathlib.Path(hosts["ours"].hosts.dir, "h1", "published")
+        image_id = _publish(root / "docker/registry/v2")
+        for kind, host in hosts.items():  # which also warms the registry up
+            _serve(host, root)
+            peak[kind] = Series([_peak_mb(host)])
+            _remove(host, image_id)
+        for _ in range(ROUNDS):
+            for kind, host in hosts.items():
+                seconds[kind].append(elapsed(lambda: _pull(host)))
+                _remove(host, image_id)
+    finally:
+        for host in hosts.values():
+            host.hosts.down()
+    return [Row(f"cold pull of {sum(LAYERS_MB)} MB in {len(LAYERS_MB)} layers", "s", Series(seconds["ours"]),
+                Series(seconds["docker"]), "Docker", "0.6 ×"),
+            Row("… peak PSS of the daemons and their children", "MB", peak["ours"], peak["docker"], "Docker", "")]
+
+
+ROWS = {"pull": pull}
