@@ -50,7 +50,8 @@
 #include "proto/logs/log_config.h"
 #include "proto/node/description.h"
 
-#define CERTS_DIR "/etc/swarm/certs.d"
+#define CERTS_DIR        "/etc/swarm/certs.d"
+#define DOCKER_CERTS_DIR "/etc/docker/certs.d"
 
 /* ---- directories and their lock ---- */
 
@@ -158,18 +159,20 @@ static int describe_host(struct agent *g, struct err *e)
         return err_errno(e, errno, "gethostname");
     if (read_engine_id(g, e) < 0)
         return e->code;
-    g->host = (struct api_host){.name = g->hostname,
-                                .id = g->engine_id,
-                                .data_root = o->data_root,
-                                .log_driver = o->limits.log_driver->name,
-                                .labels = o->labels,
-                                .resources = &g->resources,
-                                .engine = &g->engine,
-                                .disk = &g->disk,
-                                .insecure_registries = o->insecure_registries,
-                                .registry_mirrors = o->registry_mirrors,
-                                .no_new_privileges = o->no_new_privileges,
-                                .debug = o->debug};
+    g->host = (struct api_host){
+        .name = g->hostname,
+        .id = g->engine_id,
+        .data_root = o->data_root,
+        .log_driver = o->limits.log_driver->name,
+        .labels = o->labels,
+        .resources = &g->resources,
+        .engine = &g->engine,
+        .disk = &g->disk,
+        .insecure_registries = o->insecure_registries,
+        .registry_mirrors = o->registry_mirrors,
+        .proxies = {.http = o->http_proxy, .https = o->https_proxy, .no_proxy = o->no_proxy},
+        .no_new_privileges = o->no_new_privileges,
+        .debug = o->debug};
     struct host_facts *f = &g->host.facts;
     host_facts_read(f);
     g->platform = (Platform)PLATFORM__INIT;
@@ -235,15 +238,23 @@ static int open_images(struct agent *g, struct err *e)
     const struct options *o = g->options;
     CLEANUP(freep) char *swarm_image = program("swarm-image");
     const char *offline = getenv("DOCKER_SERVICE_PREFER_OFFLINE_IMAGE"); /* as dockerd reads it */
-    struct image_store_options opt = {.data_root = o->data_root,
-                                      .swarm_image_path = swarm_image,
-                                      .insecure_registries = o->insecure_registries,
-                                      .registry_mirrors = o->registry_mirrors,
-                                      .certs_dir = CERTS_DIR,
-                                      .prefers_offline =
-                                          offline != NULL && strcmp(offline, "1") == 0,
-                                      .in_use = runner_image_in_use,
-                                      .in_use_arg = g->runner};
+    struct disk_threshold full = o->disk_limits.full;
+    CLEANUP(json_decrefp)
+    json_t *limits =
+        json_pack("{s:I, s:I}", "reserve_percent", (json_int_t)full.percent, "reserve_bytes",
+                  (json_int_t)(full.bytes < INT64_MAX ? full.bytes : INT64_MAX));
+    struct image_store_options opt = {
+        .data_root = o->data_root,
+        .swarm_image_path = swarm_image,
+        .insecure_registries = o->insecure_registries,
+        .registry_mirrors = o->registry_mirrors,
+        .certs_dir = CERTS_DIR,
+        .docker_certs_dir = DOCKER_CERTS_DIR,
+        .proxies = {.http = o->http_proxy, .https = o->https_proxy, .no_proxy = o->no_proxy},
+        .limits = limits,
+        .prefers_offline = offline != NULL && strcmp(offline, "1") == 0,
+        .in_use = runner_image_in_use,
+        .in_use_arg = g->runner};
     return image_store_open(&g->images, g->loop, &opt, e);
 }
 

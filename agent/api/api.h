@@ -18,6 +18,7 @@
 #include <stddef.h>
 
 #include "agent/container/containers.h"
+#include "agent/image/proxies.h"
 #include "agent/node/node.h"
 #include "agent/session/session.h"
 #include "common/err.h"
@@ -87,6 +88,7 @@ struct api_host {
     const char *data_root; /* "/var/lib/swarm" */
     char *const *labels;   /* "k=v"; this and the next two NULL or NULL-terminated */
     char *const *insecure_registries, *const *registry_mirrors;
+    struct proxies proxies;          /* as configured */
     const Resources *resources;      /* for its generic ones; may be NULL */
     const EngineDescription *engine; /* for its volume plugins, which change; may be NULL */
     const struct disk_status *disk;  /* changes; may be NULL */

@@ -3,12 +3,17 @@
 
 #include <ctype.h>
 #include <string.h>
+#include <strings.h>
 
 #include "agent/image/manifest.h"
+#include "common/buf.h"
 #include "common/clock.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/path.h"
+#include "common/utf8.h"
+
+#define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
 
 static int read_text(const json_t *j, const char *key, char **ret, struct err *e)
 {
@@ -19,29 +24,57 @@ static int read_text(const json_t *j, const char *key, char **ret, struct err *e
     return 0;
 }
 
+/* A single string is a list of one, as with Docker's StrSlice. */
 static int read_list(const json_t *j, const char *key, char ***ret, struct err *e)
 {
-    json_t *a;
-    if (json_get_array(j, key, &a, e) < 0)
-        return ERR_INVALID;
-    if (json_array_size(a) > IMAGE_LIST_MAX)
+    const json_t *a = json_get(j, key);
+    if (a == NULL)
+        return 0;
+    if (!json_is_array(a) && !json_is_string(a))
+        return json_wrong_type(a, key, "array", e);
+    size_t n = json_is_array(a) ? json_array_size(a) : 1;
+    if (n > IMAGE_LIST_MAX)
         return err_set(e, ERR_LIMIT, "%s has more than %d entries", key, IMAGE_LIST_MAX);
-    return json_get_strings(j, key, ret, e);
+    char **v = *ret = xcalloc(n + 1, sizeof(*v));
+    for (size_t i = 0; i < n; i++) {
+        const json_t *item = json_is_array(a) ? json_array_get(a, i) : a;
+        if (!json_is_string(item) && !json_is_null(item))
+            return json_wrong_type(item, key, "array of strings", e);
+        v[i] = xstrdup(json_is_string(item) ? json_string_value(item) : "");
+    }
+    return 0;
 }
 
-/* "80", "80/tcp", "8000-8010/udp" */
-static bool port_ok(const char *s)
+/* "80", "80/tcp" or "8000-8010/udp", with the protocol in any case; NULL for anything else. */
+static char *port_text(const char *key, const json_t *value)
 {
-    size_t n = strspn(s, "0123456789-");
-    return n > 0 && isdigit((unsigned char)s[0]) &&
-           (s[n] == '\0' || strcmp(s + n, "/tcp") == 0 || strcmp(s + n, "/udp") == 0 ||
-            strcmp(s + n, "/sctp") == 0);
+    static const char *const protocols[] = {"/tcp", "/udp", "/sctp"};
+    (void)value;
+    size_t n = strspn(key, "0123456789-");
+    if (!isdigit((unsigned char)key[0]))
+        return NULL;
+    if (key[n] == '\0')
+        return xstrdup(key);
+    for (size_t i = 0; i < ARRAY_SIZE(protocols); i++)
+        if (strcasecmp(key + n, protocols[i]) == 0 || strcmp(key + n, "/") == 0)
+            return xasprintf("%.*s%s", (int)n, key, protocols[i]);
+    return NULL;
 }
 
-enum keys_kind { KEYS_PORTS, KEYS_VOLUMES, KEYS_LABELS };
+static char *volume_text(const char *key, const json_t *value)
+{
+    (void)value;
+    return key[0] != '\0' ? path_clean(key) : NULL;
+}
 
-/* The members of an object, as texts. */
-static int read_keys(const json_t *j, const char *key, enum keys_kind kind, char ***ret,
+static char *label_text(const char *key, const json_t *value)
+{
+    return xasprintf("%s=%s", key, json_is_string(value) ? json_string_value(value) : "");
+}
+
+/* The members of an object, each once, as `text_of` writes them; where that is NULL, not at all. */
+static int read_keys(const json_t *j, const char *key, size_t max,
+                     char *(*text_of)(const char *key, const json_t *value), char ***ret,
                      struct err *e)
 {
     json_t *o, *value;
@@ -51,20 +84,16 @@ static int read_keys(const json_t *j, const char *key, enum keys_kind kind, char
         return ERR_INVALID;
     if (o == NULL)
         return 0;
-    if (json_object_size(o) > IMAGE_LIST_MAX)
-        return err_set(e, ERR_LIMIT, "%s has more than %d entries", key, IMAGE_LIST_MAX);
+    if (json_object_size(o) > max)
+        return err_set(e, ERR_LIMIT, "%s has more than %zu entries", key, max);
+    CLEANUP(json_decrefp) json_t *seen = json_object();
     char **v = *ret = xcalloc(json_object_size(o) + 1, sizeof(*v));
     json_object_foreach(o, k, value) {
-        if (kind == KEYS_PORTS && !port_ok(k))
-            return err_set(e, ERR_INVALID, "bad exposed port \"%.40s\"", k);
-        if (kind == KEYS_VOLUMES && k[0] != '/')
-            return err_set(e, ERR_INVALID, "volume \"%.100s\" is not an absolute path", k);
-        if (kind == KEYS_LABELS && (!json_is_string(value) ||
-                                    strlen(json_string_value(value)) != json_string_length(value)))
-            return err_set(e, ERR_INVALID, "label \"%.100s\" is not a string", k);
-        v[n++] = kind == KEYS_PORTS     ? xstrdup(k)
-                 : kind == KEYS_VOLUMES ? path_clean(k)
-                                        : xasprintf("%s=%s", k, json_string_value(value));
+        CLEANUP(freep) char *text = text_of(k, value);
+        if (text == NULL || json_object_get(seen, text) != NULL)
+            continue;
+        json_object_set_new(seen, text, json_true());
+        v[n++] = STEAL(text);
     }
     return 0;
 }
@@ -83,9 +112,10 @@ static int read_healthcheck(struct image_healthcheck *h, const json_t *config, s
         json_get_int64(j, "StartInterval", &h->start_interval_ns, e) < 0 ||
         json_get_int64(j, "Retries", &h->retries, e) < 0)
         return err_wrap(e, "healthcheck");
-    if (h->interval_ns < 0 || h->timeout_ns < 0 || h->start_period_ns < 0 ||
-        h->start_interval_ns < 0 || h->retries < 0)
-        return err_set(e, ERR_INVALID, "healthcheck: a negative time or count");
+    int64_t *numbers[] = {&h->interval_ns, &h->timeout_ns, &h->start_period_ns,
+                          &h->start_interval_ns, &h->retries};
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
+        *numbers[i] = *numbers[i] < 0 ? 0 : *numbers[i];
     return 0;
 }
 
@@ -100,9 +130,10 @@ static int read_run(struct image_config *c, const json_t *j, struct err *e)
         read_list(run, "Entrypoint", &c->entrypoint, e) < 0 ||
         read_list(run, "Shell", &c->shell, e) < 0 ||
         read_list(run, "OnBuild", &c->on_build, e) < 0 ||
-        read_keys(run, "ExposedPorts", KEYS_PORTS, &c->exposed_ports, e) < 0 ||
-        read_keys(run, "Volumes", KEYS_VOLUMES, &c->volumes, e) < 0 ||
-        read_keys(run, "Labels", KEYS_LABELS, &c->labels, e) < 0 ||
+        read_keys(run, "ExposedPorts", (size_t)IMAGE_PORTS_MAX, port_text, &c->exposed_ports, e) <
+            0 ||
+        read_keys(run, "Volumes", IMAGE_LIST_MAX, volume_text, &c->volumes, e) < 0 ||
+        read_keys(run, "Labels", IMAGE_LIST_MAX, label_text, &c->labels, e) < 0 ||
         read_text(run, "User", &c->user, e) < 0 ||
         read_text(run, "StopSignal", &c->stop_signal, e) < 0 ||
         read_text(run, "WorkingDir", &dir, e) < 0 || read_healthcheck(&c->healthcheck, run, e) < 0)
@@ -163,6 +194,8 @@ static int parse(struct image_config *c, const json_t *j, struct err *e)
         read_run(c, j, e) < 0 || read_diff_ids(c, j, e) < 0)
         return e != NULL ? e->code : ERR_INVALID;
     (void)time_parse_rfc3339(c->created, &c->created_ns); /* distroless images say year 1 */
+    for (char *s = c->os; *s != '\0'; s++)
+        *s = (char)tolower((unsigned char)*s);
     if (c->os[0] == '\0') {
         free(c->os);
         c->os = xstrdup("linux"); /* Docker's images of old do not say it */
@@ -177,7 +210,7 @@ int image_config_parse(struct image_config **ret, const void *p, size_t n, struc
         e = &local;
     if (n > IMAGE_CONFIG_BYTES_MAX)
         return err_set(e, ERR_LIMIT, "%zu bytes, more than %u", n, IMAGE_CONFIG_BYTES_MAX);
-    CLEANUP(json_decrefp) json_t *j = json_parse(p, n, e);
+    CLEANUP(json_decrefp) json_t *j = image_config_json(p, n, e);
     if (j == NULL)
         return ERR_INVALID;
     CLEANUP(image_config_freep) struct image_config *c = xcalloc(1, sizeof(*c));
@@ -185,6 +218,48 @@ int image_config_parse(struct image_config **ret, const void *p, size_t n, struc
         return e->code;
     *ret = STEAL(c);
     return 0;
+}
+
+/* The code unit of the "\uXXXX" at `s`; -1 if there is none. */
+static long escaped_unit(const char *s, size_t n)
+{
+    char hex[5] = "";
+    if (n < 6 || s[0] != '\\' || s[1] != 'u')
+        return -1;
+    memcpy(hex, s + 2, 4);
+    return strspn(hex, "0123456789abcdefABCDEF") == 4 ? strtol(hex, NULL, 16) : -1;
+}
+
+/* Copies one character or escape, or U+FFFD in its place. Returns its length in `s`. */
+static size_t copy_character(struct buf *to, const char *s, size_t n)
+{
+    long unit = escaped_unit(s, n);
+    size_t len = unit >= 0 ? 6 : n > 1 && s[0] == '\\' && s[1] == '\\' ? 2 : utf8_char(s, n);
+    bool is_valid = len > 0 && unit != 0;
+    if (unit >= 0xd800 && unit <= 0xdfff) {
+        long low = escaped_unit(s + 6, n - 6);
+        is_valid = unit <= 0xdbff && low >= 0xdc00 && low <= 0xdfff;
+        len = is_valid ? 12 : 6;
+    }
+    if (is_valid)
+        buf_add(to, s, len);
+    else
+        buf_adds(to, REPLACEMENT);
+    return len > 0 ? len : 1;
+}
+
+json_t *image_config_json(const void *p, size_t n, struct err *e)
+{
+    json_t *j = json_parse(p, n, e);
+    if (j != NULL)
+        return j;
+    CLEANUP(buf_done) struct buf text = {0};
+    for (size_t at = 0; at < n;)
+        at += copy_character(&text, (const char *)p + at, n - at);
+    j = json_loadb(buf_str(&text), text.len, 0, NULL);
+    if (j != NULL && e != NULL)
+        *e = (struct err){0};
+    return j;
 }
 
 void image_config_free(struct image_config *c)

@@ -2,7 +2,8 @@
  *
  * The JSON document whose digest is the image id (OCI image-spec config.md; Docker's is the same
  * with more members). It comes from strangers: sizes, types and paths are checked here, once, and
- * paths are cleaned so that "/../../etc" is "/etc" for whoever uses them. */
+ * paths are cleaned so that "/../../etc" is "/etc" for whoever uses them. What Docker reads is
+ * read: a null label or argument is "", and an exposed port that is none is left out. */
 #ifndef AGENT_IMAGE_CONFIG_H
 #define AGENT_IMAGE_CONFIG_H
 
@@ -15,7 +16,8 @@
 #include "common/err.h"
 
 #define IMAGE_CONFIG_BYTES_MAX (4u << 20)
-#define IMAGE_LIST_MAX         4096 /* entries of env, labels, volumes, ... */
+#define IMAGE_LIST_MAX         4096        /* entries of env, labels, volumes, ... */
+#define IMAGE_PORTS_MAX        (3 * 65536) /* EXPOSE lists each port of a range */
 
 struct image_healthcheck {
     char **test; /* {"CMD-SHELL","..."}, {"NONE"}; NULL: the image has no check */
@@ -41,6 +43,9 @@ struct image_config {
 };
 
 int image_config_parse(struct image_config **ret, const void *p, size_t n, struct err *e);
+/* The document as Go reads it: the last of equal keys counts, and what is no character is U+FFFD
+ * (here NUL too). NULL on failure. */
+json_t *image_config_json(const void *p, size_t n, struct err *e);
 void image_config_free(struct image_config *c);
 void image_config_freep(struct image_config **c);
 

@@ -114,6 +114,8 @@ static void store_free(struct image_store *s)
     free(s->root);
     free(s->swarm_image_path);
     free(s->certs_dir);
+    free(s->docker_certs_dir);
+    json_decref(s->proxies);
     strv_free(s->insecure_registries);
     strv_free(s->registry_mirrors);
     json_decref(s->limits);
@@ -148,6 +150,9 @@ int image_store_open(struct image_store **ret, struct loop *loop,
     s->root = xasprintf("%s/image", o->data_root);
     s->swarm_image_path = xstrdup(o->swarm_image_path);
     s->certs_dir = o->certs_dir != NULL ? xstrdup(o->certs_dir) : NULL;
+    s->docker_certs_dir = o->docker_certs_dir != NULL ? xstrdup(o->docker_certs_dir) : NULL;
+    s->proxies = json_pack("{s:s*, s:s*, s:s*}", "http", o->proxies.http, "https", o->proxies.https,
+                           "no_proxy", o->proxies.no_proxy);
     image_store_set_registries(s, o->insecure_registries, o->registry_mirrors);
     s->limits = o->limits != NULL ? json_deep_copy(o->limits) : NULL;
     s->prefers_offline = o->prefers_offline;

@@ -25,6 +25,7 @@
 
 #include "agent/image/config.h"
 #include "agent/image/digest.h"
+#include "agent/image/proxies.h"
 #include "common/err.h"
 
 struct loop;
@@ -68,7 +69,9 @@ struct image_store_options {
     const char *data_root;        /* the store is its subdirectory "image" */
     const char *swarm_image_path; /* the program */
     char *const *insecure_registries, *const *registry_mirrors; /* NULL or NULL-terminated */
-    const char *certs_dir;  /* <host:port>/ with *.crt, client.cert, client.key; NULL: none */
+    /* Each has <host:port>/ with *.crt, *.cert and *.key; NULL: none. */
+    const char *certs_dir, *docker_certs_dir;
+    struct proxies proxies;
     image_in_use_fn in_use; /* NULL: nothing is in use */
     void *in_use_arg;
     json_t *limits; /* overrides of swarm-image's limits (agent/swarm-image/job/job.h), borrowed;

@@ -25,18 +25,22 @@ static const struct {
     {OCI_INDEX, MANIFEST_INDEX},
 };
 
+/* Early registries and tools wrote the last four, and Docker takes them. */
 static const char *const config_types[] = {
     "application/vnd.docker.container.image.v1+json",
     "application/vnd.oci.image.config.v1+json",
+    "application/octet-stream",
+    "application/json",
+    "text/html",
+    "",
 };
 
+/* Beginnings of the types of layers. The compression is told from the bytes. */
 static const char *const layer_types[] = {
-    "application/vnd.docker.image.rootfs.diff.tar.gzip",
-    "application/vnd.docker.image.rootfs.diff.tar.zstd",
-    "application/vnd.docker.image.rootfs.diff.tar",
-    "application/vnd.oci.image.layer.v1.tar+gzip",
-    "application/vnd.oci.image.layer.v1.tar+zstd",
-    "application/vnd.oci.image.layer.v1.tar",
+    "application/vnd.docker.",  "application/vnd.oci.image.layer.",
+    "application/octet-stream", "application/tar",
+    "application/x-tar",        "application/gzip",
+    "application/x-gzip",
 };
 
 const char *manifest_accept(void)
@@ -50,6 +54,14 @@ static bool is_one_of(const char *s, const char *const *set, size_t n)
         if (strcmp(s, set[i]) == 0)
             return true;
     return false;
+}
+
+static bool is_layer_type(const char *type)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(layer_types); i++)
+        if (strncmp(type, layer_types[i], strlen(layer_types[i])) == 0)
+            return strstr(type, "+encrypted") == NULL;
+    return type[0] == '\0';
 }
 
 /* Copies a member into a fixed field; too long is an error, absent leaves it empty. */
@@ -164,9 +176,8 @@ static int check_types(struct manifest *m, const char *content_type, const json_
         said[n] = '\0';
         if (check_kind(m, said, "content type", e) < 0)
             return ERR_INVALID;
-        if (m->media_type[0] != '\0' && strcmp(m->media_type, said) != 0)
-            return err_set(e, ERR_INVALID, "mediaType %s was served as %s", m->media_type, said);
-        memcpy(m->media_type, said, n + 1);
+        if (m->media_type[0] == '\0')
+            memcpy(m->media_type, said, n + 1);
     }
     if (m->media_type[0] == '\0')
         snprintf(m->media_type, sizeof(m->media_type), "%s",
@@ -189,7 +200,7 @@ static int parse_image(struct manifest *m, const json_t *j, struct err *e)
         parse_entries(m, layers, MANIFEST_LAYERS_MAX, e) < 0)
         return err_wrap(e, "layers");
     for (size_t i = 0; i < m->len; i++)
-        if (!is_one_of(m->entries[i].media_type, layer_types, ARRAY_SIZE(layer_types)))
+        if (!is_layer_type(m->entries[i].media_type))
             return err_set(e, ERR_INVALID, "layer of type %s is not supported",
                            m->entries[i].media_type);
     return 0;
@@ -238,46 +249,6 @@ void manifest_done(struct manifest *m)
     *m = (struct manifest){0};
 }
 
-/* 0 = does not fit; more is better. */
-static int fitness(const struct descriptor *d, const struct platform *want)
-{
-    const struct platform *p = &d->platform;
-    bool is_manifest =
-        strcmp(d->media_type, DOCKER_MANIFEST) == 0 || strcmp(d->media_type, OCI_MANIFEST) == 0;
-    if (!is_manifest || strcmp(p->os, want->os) != 0 ||
-        strcmp(p->architecture, want->architecture) != 0)
-        return 0;
-    if (strcmp(p->variant, want->variant) == 0)
-        return 100;
-    bool arm = strcmp(p->architecture, "arm") == 0;
-    if (arm) { /* a newer core runs older code */
-        int have = p->variant[0] == 'v' ? p->variant[1] - '0' : 7;
-        int core = want->variant[0] == 'v' ? want->variant[1] - '0' : 7;
-        return have >= 5 && have <= core ? 10 + have : 0;
-    }
-    const char *base = strcmp(p->architecture, "arm64") == 0 ? "v8" : "v1";
-    const char *have = p->variant[0] != '\0' ? p->variant : base;
-    const char *core = want->variant[0] != '\0' ? want->variant : base;
-    if (strcmp(have, core) == 0)
-        return 50;
-    return strcmp(have, base) == 0 ? 20 : 0; /* every core runs its family's base */
-}
-
-const struct descriptor *manifest_choose(const struct manifest *index, const struct platform *want)
-{
-    assert(index->kind == MANIFEST_INDEX);
-    const struct descriptor *best = NULL;
-    int best_fit = 0;
-    for (size_t i = 0; i < index->len; i++) {
-        int fit = fitness(&index->entries[i], want);
-        if (fit > best_fit) {
-            best = &index->entries[i];
-            best_fit = fit;
-        }
-    }
-    return best;
-}
-
 /* uname's and people's names for an architecture, and Go's, which images use. */
 static const struct {
     const char *alias, *architecture, *variant;
@@ -298,6 +269,62 @@ static void normalise(struct platform *p)
     }
     if (strcmp(p->architecture, "arm64") == 0 && strcmp(p->variant, "v8") == 0)
         p->variant[0] = '\0';
+}
+
+/* 0 = does not fit; more is better. */
+static int platform_fitness(const struct platform *p, const struct platform *want)
+{
+    if (p->os[0] == '\0' && p->architecture[0] == '\0')
+        return 1; /* for any platform */
+    if (strcmp(p->os, want->os) != 0)
+        return 0;
+    if (strcmp(want->architecture, "amd64") == 0 && strcmp(p->architecture, "386") == 0)
+        return 2;
+    if (strcmp(want->architecture, "arm64") == 0 && strcmp(p->architecture, "arm") == 0)
+        return strcmp(p->variant, "v5") == 0 || strcmp(p->variant, "v6") == 0 ? 2 : 3;
+    if (strcmp(p->architecture, want->architecture) != 0)
+        return 0;
+    if (strcmp(p->variant, want->variant) == 0)
+        return 100;
+    bool arm = strcmp(p->architecture, "arm") == 0;
+    if (arm) { /* a newer core runs older code */
+        int have = p->variant[0] == 'v' ? p->variant[1] - '0' : 7;
+        int core = want->variant[0] == 'v' ? want->variant[1] - '0' : 7;
+        return have >= 5 && have <= core ? 10 + have : 0;
+    }
+    const char *base = strcmp(p->architecture, "arm64") == 0 ? "v8" : "v1";
+    const char *have = p->variant[0] != '\0' ? p->variant : base;
+    const char *core = want->variant[0] != '\0' ? want->variant : base;
+    if (strcmp(have, core) == 0)
+        return 50;
+    return strcmp(have, base) == 0 ? 20 : 0; /* every core runs its family's base */
+}
+
+/* For the same platform, a manifest is better than a nested index. */
+static int fitness(const struct descriptor *d, const struct platform *want)
+{
+    struct platform p = d->platform;
+    normalise(&p);
+    int fit = platform_fitness(&p, want);
+    for (size_t i = 0; fit > 0 && i < ARRAY_SIZE(kinds); i++)
+        if (strcmp(kinds[i].media_type, d->media_type) == 0)
+            return 2 * fit + (kinds[i].kind == MANIFEST_IMAGE);
+    return 0;
+}
+
+const struct descriptor *manifest_choose(const struct manifest *index, const struct platform *want)
+{
+    assert(index->kind == MANIFEST_INDEX);
+    const struct descriptor *best = NULL;
+    int best_fit = 0;
+    for (size_t i = 0; i < index->len; i++) {
+        int fit = fitness(&index->entries[i], want);
+        if (fit > best_fit) {
+            best = &index->entries[i];
+            best_fit = fit;
+        }
+    }
+    return best;
 }
 
 int platform_parse(const char *text, struct platform *ret, struct err *e)

@@ -4,9 +4,9 @@
  * manifest list) names one manifest per platform. Both in OCI's and in Docker's media types
  * (OCI image-spec manifest.md, image-index.md; Docker image manifest v2 schema 2).
  *
- * A document that could be read as both kinds, or whose own mediaType contradicts how it was
- * served, is refused (CVE-2021-41190). A layer's `urls` are never followed (CVE-2020-15157);
- * layers that exist only there ("foreign") are refused. */
+ * A document that could be read as both kinds, or whose own mediaType is of another kind than it
+ * was served as, is refused (CVE-2021-41190). A layer's `urls` are never followed (CVE-2020-15157):
+ * a "foreign" layer has to be in the registry too. */
 #ifndef AGENT_IMAGE_MANIFEST_H
 #define AGENT_IMAGE_MANIFEST_H
 
@@ -56,7 +56,8 @@ void manifest_done(struct manifest *m);
 const char *manifest_accept(void);
 
 /* Entry of `index` that fits `want` best, or NULL. An exact variant wins; arm v7 can run v6 and v5;
- * arm64 without a variant is v8. Entries that are no images (attestations) never fit. */
+ * arm64 without a variant is v8. The last resorts are the 32-bit architecture, and an entry without
+ * a platform. Entries that are no images (attestations) never fit. The entry may be an index. */
 const struct descriptor *manifest_choose(const struct manifest *index, const struct platform *want);
 
 /* "linux/arm64/v8", "linux/amd64"; "arm64" alone is linux. ERR_INVALID with Docker's words. */

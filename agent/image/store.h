@@ -19,9 +19,9 @@
 struct image_store {
     struct loop *loop;
     char *root; /* <data_root>/image */
-    char *swarm_image_path, *certs_dir;
+    char *swarm_image_path, *certs_dir, *docker_certs_dir;
     char **insecure_registries, **registry_mirrors;
-    json_t *limits;
+    json_t *limits, *proxies;
     bool prefers_offline;
     image_in_use_fn in_use;
     void *in_use_arg;

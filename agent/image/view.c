@@ -65,7 +65,7 @@ static json_t *read_document(const struct image_store *s, const struct image *im
     struct buf text = {0};
     json_t *j = NULL;
     if (image_store_read_blob(s, image->id, &text, e) == 0)
-        j = json_parse((const char *)text.data, text.len, e);
+        j = image_config_json(text.data, text.len, e);
     buf_done(&text);
     if (j == NULL)
         err_wrap(e, "image %.19s", image->id);

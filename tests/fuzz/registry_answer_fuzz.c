@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/swarm-image/registry/challenge.h"
+#include "agent/swarm-image/registry/http.h"
 #include "agent/swarm-image/registry/token.h"
 #include "common/mem.h"
 
@@ -80,6 +81,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     CLEANUP(freep) char *text = xstrndup((const char *)p, n);
     struct challenge c = {0};
     as_challenge(text, &c);
+    assert(is_printable(http_url_text(text).s)); /* as the target of a redirect */
     as_token(p, n);
     as_refusal(p, n, &c);
     return 0;

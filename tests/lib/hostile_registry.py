@@ -41,6 +41,8 @@ def half(body, share=0.5):
             h.send_header("Content-Range", f"bytes {start}-{len(body) - 1}/{len(body)}")
         h.send_header("Content-Length", str(len(rest)))
         h.end_headers()
+        if h.command == "HEAD":
+            return
         h.wfile.write(rest[:max(1, int(len(rest) * share))])
         h.wfile.flush()
         h.close_connection = True
@@ -162,7 +164,7 @@ class Registry:
             self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
         self.port = self.server.server_address[1]
         self.host = f"127.0.0.1:{self.port}"
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+        threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
 
     def close(self):
         self.server.shutdown()

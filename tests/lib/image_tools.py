@@ -170,8 +170,8 @@ class Store:
             (self.path / sub).mkdir(parents=True)
         self.jobs = 0
 
-    def run(self, verb, stdin=b"", timeout=60, env=None, **job):
-        """Runs one job to its end."""
+    def run(self, verb, stdin=b"", timeout=60, env=None, wrapper=(), **job):
+        """Runs one job to its end; `wrapper` is a command that runs its arguments."""
         self.jobs += 1
         tmp = self.path / "tmp" / str(self.jobs)
         tmp.mkdir()
@@ -181,7 +181,7 @@ class Store:
             source.write(stdin)
             source.seek(0)
             process = subprocess.Popen(
-                ["bash", "-c", f'exec "$0" "$1" 3<&{read_end}', swarm_image(), verb],
+                ["bash", "-c", f'exec "$0" "$@" 3<&{read_end}', *wrapper, swarm_image(), verb],
                 stdin=source, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                 pass_fds=[read_end], env=env)
             os.close(read_end)

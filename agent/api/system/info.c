@@ -187,6 +187,9 @@ static void add_host(json_t *j, const struct info_input *in)
 {
     const struct api_host *host = in->host;
     const struct host_facts *f = &host->facts;
+    struct proxies proxies = proxies_resolve(&host->proxies);
+    CLEANUP(freep) char *http_proxy = proxy_url_masked(proxies.http);
+    CLEANUP(freep) char *https_proxy = proxy_url_masked(proxies.https);
     json_t *more = json_pack(
         "{s:s s:s s:s s:s s:s s:s s:s s:s s:I s:I s:o? s:s s:s s:s s:s s:o s:s s:b s:b s:s s:I s:I "
         "s:I s:o s:[] s:n s:o}",
@@ -194,12 +197,12 @@ static void add_host(json_t *j, const struct info_input *in)
         f->kernel, "OperatingSystem", f->os, "OSVersion", f->os_version, "OSType", "linux",
         "Architecture", f->arch, "NCPU", (json_int_t)f->cpus, "MemTotal",
         (json_int_t)f->memory_bytes, "GenericResources", generic_json(host->resources),
-        "DockerRootDir", host->data_root, "HttpProxy", "", "HttpsProxy", "", "NoProxy", "",
-        "Labels", json_strings(host->labels), "IndexServerAddress", DOCKER_HUB,
-        "LiveRestoreEnabled", true, "Debug", host->debug, "SystemTime", time_rfc3339(in->now_ns).s,
-        "NFd", (json_int_t)in->open_files, "NGoroutines", (json_int_t)0, "NEventsListener",
-        (json_int_t)in->event_readers, "RegistryConfig", registry_part(host), "CDISpecDirs",
-        "DefaultAddressPools", "Warnings", warnings(in));
+        "DockerRootDir", host->data_root, "HttpProxy", http_proxy, "HttpsProxy", https_proxy,
+        "NoProxy", proxies.no_proxy, "Labels", json_strings(host->labels), "IndexServerAddress",
+        DOCKER_HUB, "LiveRestoreEnabled", true, "Debug", host->debug, "SystemTime",
+        time_rfc3339(in->now_ns).s, "NFd", (json_int_t)in->open_files, "NGoroutines", (json_int_t)0,
+        "NEventsListener", (json_int_t)in->event_readers, "RegistryConfig", registry_part(host),
+        "CDISpecDirs", "DefaultAddressPools", "Warnings", warnings(in));
     json_object_update(j, more);
     json_decref(more);
 }

@@ -71,7 +71,7 @@ static json_t *read_config(const struct job *job, const json_t *base, struct err
     }
     CLEANUP(closep) int fd = blob_open(job, &id, e);
     json_t *j = fd >= 0 && fs_read_fd(fd, IMAGE_CONFIG_BYTES_MAX, &text, e) == 0
-                    ? json_parse(buf_str(&text), text.len, e)
+                    ? image_config_json(text.data, text.len, e)
                     : NULL;
     buf_done(&text);
     return j;

@@ -10,6 +10,10 @@
 #include "agent/swarm-image/registry/document.h"
 #include "common/mem.h"
 
+#define INDEX_DEPTH_MAX 4
+/* Whoever creates a service waits for `distribution`, and can go on without its answer. */
+#define DISTRIBUTION_OUTAGE_MS 5000
+
 struct pull {
     struct job *job;
     struct fetcher fetcher;
@@ -35,27 +39,30 @@ static void pull_done(struct pull *p)
 static int keep_document(const struct pull *p, const struct document *d, struct err *e)
 {
     struct digest digest;
-    return blob_write(p->job, d->bytes.data, d->bytes.len, &digest, e);
+    return d->is_stored ? 0 : blob_write(p->job, d->bytes.data, d->bytes.len, &digest, e);
 }
 
-/* The image manifest: what was asked for, or the index's entry for our platform. */
+/* The image manifest: what was asked for, or the entry for our platform in an index, which may be
+ * nested in others. */
 static int get_image_manifest(struct pull *p, const struct manifest **ret, struct err *e)
 {
     *ret = &p->top_manifest;
-    if (p->top_manifest.kind == MANIFEST_IMAGE)
-        return 0;
-    const struct descriptor *d = document_choose(p->job, &p->top_manifest, e);
-    if (d == NULL)
-        return e->code;
-    if (document_get(&p->fetcher, p->job, FETCH_MANIFEST, digest_text(&d->digest).s, d->size,
-                     &p->image, e) < 0)
-        return e->code;
-    if (manifest_parse(&p->image_manifest, d->media_type, p->image.bytes.data, p->image.bytes.len,
-                       e) < 0)
-        return err_wrap(e, "manifest sha256:%s", d->digest.hex);
-    if (p->image_manifest.kind != MANIFEST_IMAGE)
-        return err_set(e, ERR_INVALID, "nested image indexes are not supported");
-    *ret = &p->image_manifest;
+    for (int depth = 0; (*ret)->kind == MANIFEST_INDEX; depth++) {
+        if (depth == INDEX_DEPTH_MAX)
+            return err_set(e, ERR_LIMIT, "image indexes are nested more than %d deep",
+                           INDEX_DEPTH_MAX);
+        const struct descriptor *chosen = document_choose(p->job, *ret, e);
+        if (chosen == NULL)
+            return e->code;
+        const struct descriptor d = *chosen;
+        manifest_done(&p->image_manifest);
+        if (document_get(&p->fetcher, p->job, FETCH_MANIFEST, &d, &p->image, e) < 0)
+            return e->code;
+        if (manifest_parse(&p->image_manifest, d.media_type, p->image.bytes.data,
+                           p->image.bytes.len, e) < 0)
+            return err_wrap(e, "manifest sha256:%s", d.digest.hex);
+        *ret = &p->image_manifest;
+    }
     return 0;
 }
 
@@ -93,8 +100,7 @@ static int get_image(struct pull *p, struct err *e)
                p->job->ref.path);
     if (get_image_manifest(p, &m, e) < 0)
         return e->code;
-    if (document_get(&p->fetcher, p->job, FETCH_BLOB, digest_text(&m->config.digest).s,
-                     m->config.size, &p->config, e) < 0)
+    if (document_get(&p->fetcher, p->job, FETCH_BLOB, &m->config, &p->config, e) < 0)
         return err_wrap(e, "image config");
     if (check_platform(p, m, e) < 0 ||
         assembly_init(&p->assembly, p->job, &p->config.bytes, m->entries, m->len, e) < 0)
@@ -168,8 +174,7 @@ static int single_platform(struct pull *p, json_t *platforms, struct err *e)
     CLEANUP(image_config_freep) struct image_config *c = NULL;
     const struct descriptor *d = &p->top_manifest.config;
     struct platform platform = {0};
-    if (document_get(&p->fetcher, p->job, FETCH_BLOB, digest_text(&d->digest).s, d->size,
-                     &p->config, e) < 0 ||
+    if (document_get(&p->fetcher, p->job, FETCH_BLOB, d, &p->config, e) < 0 ||
         image_config_parse(&c, p->config.bytes.data, p->config.bytes.len, e) < 0)
         return err_wrap(e, "image config");
     snprintf(platform.os, sizeof(platform.os), "%s", c->os);
@@ -197,5 +202,6 @@ static int describe(struct pull *p, struct err *e)
 
 int verb_distribution(struct job *job, struct err *e)
 {
+    job->limits.outage_ms = DISTRIBUTION_OUTAGE_MS;
     return with_fetcher(&(struct pull){.job = job}, describe, e);
 }

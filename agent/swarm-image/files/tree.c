@@ -44,9 +44,12 @@ int tree_clean_path(const char *path, char out[TREE_PATH_MAX], struct err *e)
         size_t n = strcspn(s, "/");
         if (n == 0)
             break;
-        if (n == 2 && s[0] == '.' && s[1] == '.')
-            return err_set(e, ERR_INVALID, "path \"%.100s\" is outside the layer", path);
-        if (!(n == 1 && s[0] == '.')) {
+        if (n == 2 && s[0] == '.' && s[1] == '.') {
+            if (depth-- == 0)
+                return err_set(e, ERR_INVALID, "path \"%.100s\" is outside the layer", path);
+            const char *slash = memrchr(out, '/', len);
+            len = slash != NULL ? (size_t)(slash - out) : 0;
+        } else if (!(n == 1 && s[0] == '.')) {
             if (n > TREE_NAME_MAX || len + n + 2 > TREE_PATH_MAX || ++depth > TREE_DEPTH_MAX)
                 return err_set(e, ERR_INVALID, "path \"%.100s...\" is too long or too deep", path);
             if (len > 0)

@@ -32,8 +32,8 @@ struct tree {
 int tree_open(struct tree *t, struct err *e);
 void tree_done(struct tree *t);
 
-/* Cleans `path` ("./a//b/" -> "a/b", "/a" -> "a", "." -> "") into `out`; ".." anywhere, a long name
- * or a deep path is ERR_INVALID. */
+/* Cleans `path` ("./a//b/" -> "a/b", "/a" -> "a", "a/../b" -> "b", "." -> "") into `out`; a ".."
+ * above the root, a long name or a deep path is ERR_INVALID. */
 int tree_clean_path(const char *path, char out[TREE_PATH_MAX], struct err *e);
 
 /* Where an entry goes: the open parent directory (borrowed until the next call) and the name.

@@ -12,14 +12,16 @@
 
 #include "agent/swarm-image/files/tree.h"
 #include "common/fs.h"
+#include "common/map.h"
 #include "common/mem.h"
 
-#define BLOCK_BYTES     65536
-#define WHITEOUT        ".wh."
-#define WHITEOUT_META   ".wh..wh."
-#define WHITEOUT_OPQ    ".wh..wh..opq"
-#define XATTRS_MAX      64
-#define XATTR_BYTES_MAX 65536
+#define BLOCK_BYTES      65536
+#define RECORD_BYTES     512
+#define WHITEOUT         ".wh."
+#define WHITEOUT_META    ".wh..wh."
+#define WHITEOUT_OPQ     ".wh..wh..opq"
+#define DEVICE_NODES_MAX 65536
+#define XATTR_BYTES_MAX  65536
 
 /* A directory's times and mode are set last: what is made in it changes the one and may need more
  * than the other. */
@@ -35,6 +37,9 @@ struct untar {
     struct late_dir *late;
     size_t late_len, late_cap;
     uint64_t bytes, entries, skipped;
+    struct map devices;   /* the paths of those left out, for hard links to them */
+    int64_t stream_bytes; /* read so far, without the padding that was added */
+    bool is_padded;
     char block[BLOCK_BYTES]; /* of the stream, as libarchive reads it */
 };
 
@@ -44,8 +49,9 @@ static int clean_path(const struct untar *u, const char *name, char out[TREE_PAT
 {
     if (u->job->into == NULL)
         return tree_clean_path(name, out, e);
-    CLEANUP(freep) char *path = xasprintf("%s/%s", u->job->into->dir, name);
-    return tree_clean_path(path, out, NULL) < 0
+    bool is_inside = tree_clean_path(name, out, NULL) == 0;
+    CLEANUP(freep) char *path = xasprintf("%s/%s", u->job->into->dir, is_inside ? out : "");
+    return !is_inside || tree_clean_path(path, out, NULL) < 0
                ? err_set(e, ERR_INVALID, "\"%.200s\" is outside the directory, or is too long",
                          name)
                : 0;
@@ -89,10 +95,7 @@ static int set_xattrs(struct untar *u, int fd, struct archive_entry *ae, const c
     const char *name;
     const void *value;
     size_t size;
-    int n = archive_entry_xattr_reset(ae);
-    if (n > XATTRS_MAX)
-        return err_set(e, ERR_LIMIT, "%s: %d extended attributes, more than %d", path, n,
-                       XATTRS_MAX);
+    (void)archive_entry_xattr_reset(ae); /* their number: libarchive bounds the header */
     while (archive_entry_xattr_next(ae, &name, &value, &size) == ARCHIVE_OK) {
         if (name == NULL || !untar_takes_xattr(name) || size > XATTR_BYTES_MAX) {
             u->skipped++;
@@ -109,16 +112,25 @@ static int set_xattrs(struct untar *u, int fd, struct archive_entry *ae, const c
     return 0;
 }
 
+/* Whether the stream really reaches `position`, and not only with the padding of read_stream(). */
+static bool is_cut_before(const struct untar *u, int64_t position)
+{
+    return u->is_padded && position > u->stream_bytes;
+}
+
 static int write_content(struct untar *u, int fd, const char *path, struct err *e)
 {
     const void *block;
     size_t n;
-    la_int64_t offset, end = 0;
+    la_int64_t offset, end = 0, position = archive_filter_bytes(u->a, 0);
     int rv;
     while ((rv = archive_read_data_block(u->a, &block, &n, &offset)) == ARCHIVE_OK ||
            rv == ARCHIVE_WARN) {
         if (offset < 0 || (uint64_t)offset + n > u->job->limits.layer_bytes)
             return err_set(e, ERR_LIMIT, "%s is too large", path);
+        position += (la_int64_t)n;
+        if (is_cut_before(u, position))
+            return err_set(e, ERR_CORRUPT, "%s: the archive ends within this file", path);
         for (size_t done = 0; done < n;) {
             ssize_t w = pwrite(fd, (const char *)block + done, n - done, offset + (off_t)done);
             if (w < 0 && errno == EINTR)
@@ -217,6 +229,15 @@ static int make_symlink(struct archive_entry *ae, const struct tree_place *at, c
                : 0;
 }
 
+static int skip_device(struct untar *u, const char *path, struct err *e)
+{
+    if (u->devices.len == DEVICE_NODES_MAX)
+        return err_set(e, ERR_LIMIT, "more than %d device nodes", DEVICE_NODES_MAX);
+    map_sets(&u->devices, path, u);
+    u->skipped++;
+    return 0;
+}
+
 /* The target is another entry of the same archive, by its path from the root. */
 static int make_hardlink(struct untar *u, const char *target, const char *path, struct err *e)
 {
@@ -227,6 +248,8 @@ static int make_hardlink(struct untar *u, const char *target, const char *path, 
         return err_set(e, ERR_INVALID, "%s: hard link to the root", path);
     if (strcmp(clean, path) == 0)
         return err_set(e, ERR_INVALID, "%s: hard link to itself", path);
+    if (map_gets(&u->devices, clean) != NULL)
+        return skip_device(u, path, e);
     struct tree_place at;
     char *slash = strrchr(clean, '/');
     const char *name = slash != NULL ? slash + 1 : clean;
@@ -316,9 +339,11 @@ static int do_entry(struct untar *u, struct archive_entry *ae, struct err *e)
     if (++u->entries > u->job->limits.layer_entries)
         return err_set(e, ERR_LIMIT, "the layer has more than %llu entries",
                        (unsigned long long)u->job->limits.layer_entries);
-    if (raw == NULL || raw[0] == '\0')
+    if (is_cut_before(u, archive_filter_bytes(u->a, 0)))
+        return err_set(e, ERR_CORRUPT, "the archive ends within a header");
+    if ((raw == NULL || raw[0] == '\0') && archive_entry_filetype(ae) != AE_IFDIR)
         return err_set(e, ERR_INVALID, "an entry without a name");
-    if (clean_path(u, raw, path, e) < 0)
+    if (clean_path(u, raw != NULL ? raw : "", path, e) < 0)
         return e->code;
     mode_t type = archive_entry_filetype(ae);
     int fitted = u->job->into != NULL ? fit_in(u, ae, path, e) : 0;
@@ -333,12 +358,11 @@ static int do_entry(struct untar *u, struct archive_entry *ae, struct err *e)
     const char *name = slash != NULL ? slash + 1 : path;
     if (u->job->whiteouts && strncmp(name, WHITEOUT, sizeof(WHITEOUT) - 1) == 0)
         return do_whiteout(u, path, name, e);
+    map_dels(&u->devices, path);
     if (hardlink != NULL)
         return make_hardlink(u, hardlink, path, e);
-    if (type == AE_IFCHR || type == AE_IFBLK || type == AE_IFSOCK) {
-        u->skipped++;
-        return 0;
-    }
+    if (type == AE_IFCHR || type == AE_IFBLK || type == AE_IFSOCK)
+        return skip_device(u, path, e);
     bool kept, was_whiteout;
     if (tree_place(&u->tree, path, &at, e) < 0 ||
         tree_clear(&at, type == AE_IFDIR, &kept, &was_whiteout, e) < 0)
@@ -380,6 +404,8 @@ static int finish_dirs(struct untar *u, struct err *e)
     return 0;
 }
 
+/* Some tools end a layer with its last file's last byte. Go reads that, libarchive wants the record
+ * filled. */
 static ssize_t read_stream(struct archive *a, void *arg, const void **ret)
 {
     struct untar *u = arg;
@@ -389,6 +415,12 @@ static ssize_t read_stream(struct archive *a, void *arg, const void **ret)
     } while (n < 0 && errno == EINTR);
     if (n < 0)
         archive_set_error(a, errno, "read");
+    u->stream_bytes += n > 0 ? n : 0;
+    if (n == 0 && u->job->into == NULL && !u->is_padded) {
+        u->is_padded = true;
+        n = (RECORD_BYTES - u->stream_bytes % RECORD_BYTES) % RECORD_BYTES;
+        memset(u->block, 0, (size_t)n);
+    }
     *ret = u->block;
     return n;
 }
@@ -397,6 +429,7 @@ static int unpack(struct untar *u, struct err *e)
 {
     struct archive_entry *ae;
     int rv;
+    map_init(&u->devices, 0);
     if (tree_open(&u->tree, e) < 0)
         return e->code;
     u->tree.is_in_use = u->job->into != NULL;
@@ -432,6 +465,7 @@ static void untar_done(struct untar *u)
     for (size_t i = 0; i < u->late_len; i++)
         free(u->late[i].path);
     free(u->late);
+    map_done(&u->devices, NULL);
     archive_read_free(u->a);
     tree_done(&u->tree);
 }

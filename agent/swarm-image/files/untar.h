@@ -7,8 +7,9 @@
  *     R bytes entries skipped    done; decimal; bytes of file content, entries left out
  *     F code message             failed; code is an enum err_code
  *
- * Follows OCI image-spec layer.md. Left out, and counted: device nodes, sockets, extended
- * attributes other than user.* and security.capability (a layer has no say in trusted.overlay.*).
+ * Follows OCI image-spec layer.md. Left out, and counted: device nodes, sockets, hard links to
+ * them, and extended attributes other than user.* and security.capability (a layer has no say in
+ * trusted.overlay.*).
  * The whole stream is read, also what stands behind the archive's end: its digest covers it. */
 #ifndef AGENT_SWARM_IMAGE_UNTAR_H
 #define AGENT_SWARM_IMAGE_UNTAR_H

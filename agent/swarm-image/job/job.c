@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/disk/disk_space.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -44,12 +45,38 @@ static int read_limits(struct limits *l, const json_t *j, struct err *e)
         return 0;
     if (json_get_uint64(o, "layer_bytes", &l->layer_bytes, e) < 0 ||
         json_get_uint64(o, "layer_entries", &l->layer_entries, e) < 0 ||
-        json_get_uint64(o, "ratio", &l->ratio, e) < 0 ||
-        json_get_uint64(o, "ratio_floor", &l->ratio_floor, e) < 0 ||
+        json_get_uint64(o, "reserve_percent", &l->reserve_percent, e) < 0 ||
+        json_get_uint64(o, "reserve_bytes", &l->reserve_bytes, e) < 0 ||
         json_get_uint64(o, "stall_ms", &l->stall_ms, e) < 0 ||
         json_get_uint64(o, "backoff_ms", &l->backoff_ms, e) < 0 ||
+        json_get_uint64(o, "outage_attempts", &l->outage_attempts, e) < 0 ||
+        json_get_uint64(o, "outage_ms", &l->outage_ms, e) < 0 ||
         json_get_uint64(o, "attempts", &l->attempts, e) < 0)
         return err_wrap(e, "limits");
+    return 0;
+}
+
+/* Half of what is free is always the job's, so a node that is nearly full still gets small images.
+ */
+static int fix_reserve(struct limits *l, const char *store, struct err *e)
+{
+    struct disk_space space;
+    if (disk_space_read(store, &space, e) < 0)
+        return e->code;
+    struct disk_threshold t = {.percent = l->reserve_percent, .bytes = l->reserve_bytes};
+    uint64_t reserve = disk_threshold_bytes(t, &space);
+    l->reserve_bytes = reserve < space.free_bytes / 2 ? reserve : space.free_bytes / 2;
+    return 0;
+}
+
+static int read_proxies(struct job *job, const json_t *j, struct err *e)
+{
+    struct proxies *p = &job->proxies;
+    job->proxy_settings = json_incref(json_get(j, "proxies"));
+    if (json_get_string(job->proxy_settings, "http", &p->http, e) < 0 ||
+        json_get_string(job->proxy_settings, "https", &p->https, e) < 0 ||
+        json_get_string(job->proxy_settings, "no_proxy", &p->no_proxy, e) < 0)
+        return err_wrap(e, "proxies");
     return 0;
 }
 
@@ -81,7 +108,8 @@ static int parse(struct job *job, const json_t *j, struct err *e)
         read_string(j, "reference", &reference, e) < 0 || read_string(j, "tag", &job->tag, e) < 0 ||
         read_string(j, "message", &job->message, e) < 0 ||
         read_string(j, "certs_dir", &job->certs_dir, e) < 0 ||
-        json_get_strings(j, "insecure", &job->insecure, e) < 0 ||
+        read_string(j, "docker_certs_dir", &job->docker_certs_dir, e) < 0 ||
+        read_proxies(job, j, e) < 0 || json_get_strings(j, "insecure", &job->insecure, e) < 0 ||
         json_get_strings(j, "mirrors", &job->mirrors, e) < 0 ||
         json_get_strings(j, "changes", &job->changes, e) < 0 ||
         json_get_array(j, "images", &images, e) < 0 ||
@@ -92,6 +120,8 @@ static int parse(struct job *job, const json_t *j, struct err *e)
     job->details = json_incref(json_get(j, "details"));
     if (job->store == NULL || job->tmp == NULL)
         return err_set(e, ERR_INVALID, "store and tmp must be given");
+    if (fix_reserve(&job->limits, job->store, e) < 0)
+        return e->code;
     if (reference != NULL) {
         if (reference_parse(&job->ref, reference, e) < 0)
             return e->code;
@@ -139,6 +169,8 @@ void job_done(struct job *j)
     free(j->store);
     free(j->tmp);
     free(j->certs_dir);
+    free(j->docker_certs_dir);
+    json_decref(j->proxy_settings);
     free(j->tag);
     free(j->message);
     strv_free(j->insecure);

@@ -6,7 +6,8 @@
  *      "platform": {"os","architecture","variant"}, "platform_asked": true,
  *      "auth": {"username","password","identitytoken","registrytoken"},
  *      "insecure": ["registry:5000","10.0.0.0/8"], "mirrors": ["https://mirror"],
- *      "certs_dir": "/etc/docker/certs.d",
+ *      "certs_dir": "/etc/swarm/certs.d", "docker_certs_dir": "/etc/docker/certs.d",
+ *      "proxies": {"http","https","no_proxy"},   each overrides its variable of the environment
  *      "limits": {...},                      the names of struct limits
  *      "tag": "docker.io/library/x:1", "changes": ["CMD x"], "message": "",     import
  *      "images": [{"id","manifest" ("" if none),"layers": [blobs],"tags": []}], save, push
@@ -21,6 +22,7 @@
 #include <stdbool.h>
 
 #include "agent/image/manifest.h"
+#include "agent/image/proxies.h"
 #include "agent/swarm-image/job/limits.h"
 #include "common/api/image_reference.h"
 
@@ -36,7 +38,9 @@ struct job {
     bool platform_asked;
     char *username, *password, *identity_token, *registry_token; /* NULL if absent */
     char **insecure, **mirrors;
-    char *certs_dir;
+    char *certs_dir, *docker_certs_dir;
+    json_t *proxy_settings;
+    struct proxies proxies; /* borrows from `proxy_settings` */
     struct limits limits;
     char *tag, *message;
     char **changes;

@@ -7,23 +7,27 @@
 struct limits {
     uint64_t layer_bytes;   /* of one layer, unpacked; also of any file in it, holes included */
     uint64_t layer_entries; /* files in one layer */
-    /* A layer may grow to `ratio` times its compressed size, and to `ratio_floor` in any case. */
-    uint64_t ratio;
-    uint64_t ratio_floor;
+    /* Unpacking stops when less of the disk is free than the lesser of these two. job_read() puts
+     * the result into `reserve_bytes`, but at most half of what is free then. */
+    uint64_t reserve_percent, reserve_bytes;
     uint64_t stall_ms;   /* a registry that sends nothing for so long is given up */
     uint64_t backoff_ms; /* before the first repetition; doubles up to 16 times that */
     uint64_t attempts;   /* in a row without a new byte */
+    /* In an outage (registry/retry.h) the attempts go on until one of these is reached. */
+    uint64_t outage_attempts, outage_ms;
 };
 
 #define LIMITS_DEFAULT                                                                             \
     ((struct limits){                                                                              \
         .layer_bytes = UINT64_C(64) << 30,                                                         \
         .layer_entries = 1000000,                                                                  \
-        .ratio = 200,                                                                              \
-        .ratio_floor = UINT64_C(64) << 20,                                                         \
+        .reserve_percent = 5,                                                                      \
+        .reserve_bytes = UINT64_C(1) << 30,                                                        \
         .stall_ms = 30000,                                                                         \
         .backoff_ms = 500,                                                                         \
         .attempts = 5,                                                                             \
+        .outage_attempts = 12,                                                                     \
+        .outage_ms = 60000,                                                                        \
     })
 
 #endif

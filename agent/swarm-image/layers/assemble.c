@@ -170,6 +170,8 @@ static int finish_fetch(struct assembly *a, struct layer *l, struct err *e)
         return err_set(e, ERR_CORRUPT,
                        "filesystem layer verification failed for digest sha256:%s: got sha256:%s",
                        l->blob.digest.hex, got.hex);
+    (void)sync_file_range(l->fd, 0, 0,
+                          SYNC_FILE_RANGE_WRITE); /* less for sync_store() to wait for */
     if (blob_keep(a->job, name, &l->blob.digest, e) < 0)
         return e->code;
     closep(&l->fd);

@@ -106,6 +106,10 @@ static int inflate(struct source *s, struct err *e)
             break;
         s->first += (size_t)n;
     }
+    /* zstd may begin with a skippable frame, 0x184D2A50 to 0x184D2A5F (RFC 8878, 3.1.2) */
+    if (s->first >= 8 && (s->block[0] & 0xf0) == 0x50 &&
+        memcmp(s->block + 1, "\x2a\x4d\x18", 3) == 0)
+        return decompress(s, ARCHIVE_FILTER_ZSTD, e);
     for (size_t i = 0; i < ARRAY_SIZE(magics); i++)
         if (s->first >= magics[i].len && memcmp(s->block, magics[i].bytes, magics[i].len) == 0)
             return decompress(s, magics[i].filter, e);

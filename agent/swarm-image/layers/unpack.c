@@ -7,17 +7,18 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "agent/swarm-image/layers/inflate.h"
 #include "agent/swarm-image/sandbox/sandbox.h"
+#include "common/disk/disk_space.h"
 #include "common/mem.h"
 
 #define BLOCK_BYTES     (256 * 1024)
 #define PIPE_BYTES      (1 << 20)
+#define CHECK_EVERY     (1u << 20) /* unpacked bytes */
 #define NOTES_BYTES_MAX (20u << 20)
 
 static int make_pipe(int fds[2], struct err *e)
@@ -88,7 +89,6 @@ static int start_untar(struct unpack *u, const char *dir, struct err *e)
 int unpack_start(struct unpack *u, int blob_fd, const char *dir, const char *empty,
                  const struct limits *limits, bool whiteouts, struct err *e)
 {
-    struct stat st;
     *u = (struct unpack){
         .inflate_pidfd = -1,
         .untar_pidfd = -1,
@@ -100,9 +100,7 @@ int unpack_start(struct unpack *u, int blob_fd, const char *dir, const char *emp
     };
     u->hasher = hasher_new();
     u->block = xmalloc(BLOCK_BYTES);
-    /* a stream (no regular file) has no size to compare with: then the ratio is not judged */
-    if (fstat(blob_fd, &st) == 0 && S_ISREG(st.st_mode))
-        u->compressed = (uint64_t)st.st_size;
+    u->dir = xstrdup(dir);
     if (start_inflate(u, blob_fd, empty, e) < 0 || start_untar(u, dir, e) < 0) {
         unpack_done(u);
         return e->code;
@@ -110,7 +108,7 @@ int unpack_start(struct unpack *u, int blob_fd, const char *dir, const char *emp
     return 0;
 }
 
-static int check_bomb(const struct unpack *u, struct err *e)
+static int check_bomb(struct unpack *u, struct err *e)
 {
     const struct limits *l = &u->job.limits;
     /* headers and padding come on top of the content that layer_bytes bounds */
@@ -118,10 +116,17 @@ static int check_bomb(const struct unpack *u, struct err *e)
     if (u->inflated > max)
         return err_set(e, ERR_LIMIT, "unpacks to more than the allowed %" PRIu64 " bytes",
                        l->layer_bytes);
-    if (u->compressed > 0 && u->inflated > l->ratio_floor && u->inflated / l->ratio > u->compressed)
-        return err_set(e, ERR_LIMIT,
-                       "unpacks to more than %" PRIu64 " times its %" PRIu64 " compressed bytes",
-                       l->ratio, u->compressed);
+    struct disk_space space;
+    if (u->inflated - u->checked < CHECK_EVERY)
+        return 0;
+    u->checked = u->inflated;
+    if (disk_space_read(u->dir, &space, e) < 0)
+        return e->code;
+    if (space.free_bytes < l->reserve_bytes) /* on ENOSPC's text, swarmd removes unused images */
+        return err_errno(e, ENOSPC,
+                         "stopped after unpacking %" PRIu64 " MiB, to keep %" PRIu64
+                         " MiB of the disk free",
+                         u->inflated >> 20, l->reserve_bytes >> 20);
     return 0;
 }
 
@@ -302,6 +307,7 @@ void unpack_done(struct unpack *u)
     closep(&u->untar_in_fd);
     closep(&u->untar_out_fd);
     free(u->block);
+    free(u->dir);
     hasher_free(u->hasher);
     buf_done(&u->notes);
     *u = (struct unpack){0};

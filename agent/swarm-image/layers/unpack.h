@@ -27,10 +27,11 @@ struct unpack {
     int inflated_fd, inflate_error_fd, untar_in_fd, untar_out_fd;
     int inflate_status, untar_status;
     struct untar_job job;
-    uint64_t compressed; /* size of the blob */
-    uint8_t *block;      /* inflated bytes on their way */
+    char *dir;
+    uint8_t *block; /* inflated bytes on their way */
     size_t block_at, block_len;
     uint64_t inflated; /* bytes so far */
+    uint64_t checked;  /* `inflated` when the free space was last read */
     struct hasher *hasher;
     struct buf notes; /* what the untar child reports, see untar.h */
     /* when it is done */

@@ -9,15 +9,17 @@ struct document {
     struct buf bytes;
     struct digest digest; /* computed, not believed */
     char media_type[128]; /* as the registry called it, "" if it did not */
+    bool is_stored;       /* it was read from the store */
 };
 
-/* `name` is a tag or a digest; with a digest, the bytes must have it. `size` >= 0: they must have
- * that length. Blocks. */
-int document_get(struct fetcher *f, const struct job *job, enum fetch_kind kind, const char *name,
-                 int64_t size, struct document *ret, struct err *e);
+/* Gets what a descriptor names, from the store if that has it. Blocks. A document to fill is zeroed
+ * or holds an earlier one, and is to be released after a failure too. */
+int document_get(struct fetcher *f, const struct job *job, enum fetch_kind kind,
+                 const struct descriptor *wanted, struct document *ret, struct err *e);
 void document_done(struct document *d);
 
-/* Gets and parses the manifest or index that job->ref names. */
+/* Gets and parses the manifest or index that job->ref names. The registry is always asked, but
+ * only with a HEAD request if the store has it. */
 int document_get_manifest(struct fetcher *f, const struct job *job, struct document *doc,
                           struct manifest *ret, struct err *e);
 /* The entry of `index` for the job's platform, or an error with Docker's words. */

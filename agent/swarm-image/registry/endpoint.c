@@ -1,21 +1,23 @@
 /* endpoint.c - see endpoint.h. */
 #include "agent/swarm-image/registry/endpoint.h"
 
-#include <arpa/inet.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <netdb.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/fs.h"
+#include "common/ip.h"
 #include "common/json.h"
+#include "common/log.h"
 #include "common/mem.h"
 #include "common/tls/ca_bundle.h"
 
 #define CERTS_BYTES_MAX (1u << 20)
 #define CURL_CA_PATH    "/etc/ssl/certs/"
 #define HUB             "docker.io"
-#define HUB_BASE        "https://registry-1.docker.io"
+#define HUB_HOST        "registry-1.docker.io"
 
 /* "host:5000" -> "host", "[::1]:5000" -> "::1"; the caller's to free. */
 static char *without_port(const char *host)
@@ -25,42 +27,25 @@ static char *without_port(const char *host)
     return xstrndup(host, strcspn(host, ":"));
 }
 
-static bool in_range(const unsigned char *addr, const char *range)
+static bool is_in_ranges(struct ip ip, char *const *list)
 {
-    CLEANUP(freep) char *net = xstrndup(range, strcspn(range, "/"));
-    const char *slash = strchr(range, '/');
-    unsigned char base[4];
-    char *end;
-    if (slash == NULL || inet_pton(AF_INET, net, base) != 1)
-        return false;
-    unsigned long bits = strtoul(slash + 1, &end, 10);
-    if (*end != '\0' || end == slash + 1 || bits > 32)
-        return false;
-    for (unsigned long i = 0; i < bits; i++)
-        if (((addr[i / 8] ^ base[i / 8]) >> (7 - i % 8) & 1) != 0)
-            return false;
-    return true;
+    struct cidr range;
+    for (; list != NULL && *list != NULL; list++)
+        if (cidr_parse(*list, &range) && cidr_contains(range, ip))
+            return true;
+    return false;
 }
 
-bool endpoint_is_loopback(const char *host)
+/* `host` is like "10.0.0.7:5000" or "localhost"; `list` has names and CIDR ranges. */
+static bool is_insecure(const char *host, char *const *list)
 {
     CLEANUP(freep) char *name = without_port(host);
-    unsigned char v4[4];
-    if (strcmp(name, "localhost") == 0 || strcmp(name, "::1") == 0)
-        return true;
-    return inet_pton(AF_INET, name, v4) == 1 && v4[0] == 127;
-}
-
-bool endpoint_is_insecure(const char *host, char *const *list)
-{
-    CLEANUP(freep) char *name = without_port(host);
-    unsigned char v4[4];
-    bool numeric = inet_pton(AF_INET, name, v4) == 1;
-    if (endpoint_is_loopback(host))
+    struct ip ip;
+    if (strcmp(name, "localhost") == 0 ||
+        (ip_parse(name, &ip) && (ip_is_loopback(ip) || is_in_ranges(ip, list))))
         return true;
     for (; list != NULL && *list != NULL; list++)
-        if (strcmp(*list, host) == 0 || strcmp(*list, name) == 0 ||
-            (numeric && in_range(v4, *list)))
+        if (strcmp(*list, host) == 0 || strcmp(*list, name) == 0)
             return true;
     return false;
 }
@@ -71,25 +56,57 @@ static bool ends_with(const char *s, const char *end)
     return n >= m && strcmp(s + n - m, end) == 0;
 }
 
-/* A file that can't be read is left out: the handshake will say what is missing. */
-static void read_certificates(struct endpoint *ep, const char *dir, const char *host)
+/* Appends a PEM file. One that is unreadable, or is no PEM, is left out. */
+static bool add_pem(struct buf *to, const char *path)
 {
+    struct buf text = {0};
+    const char *begin = fs_read_file(AT_FDCWD, path, CERTS_BYTES_MAX, &text, NULL) == 0
+                            ? strstr(buf_str(&text), "-----BEGIN ")
+                            : NULL;
+    if (begin != NULL)
+        buf_addf(to, "%s\n", begin);
+    buf_wipe(&text);
+    return begin != NULL;
+}
+
+/* The key is NAME.key beside NAME.cert, or in the same file. */
+static void add_client_certificate(struct endpoint *ep, const char *path)
+{
+    CLEANUP(freep) char *key = xasprintf("%.*s.key", (int)(strlen(path) - strlen(".cert")), path);
+    if (add_pem(&ep->certificate, path) &&
+        (add_pem(&ep->key, key) || strstr(buf_str(&ep->certificate), "PRIVATE KEY") != NULL))
+        return;
+    ep->certificate.len = 0;
+    log_warn("%s is not a PEM certificate with a key in %s -> ignored; a CA's must be named *.crt",
+             path, key);
+}
+
+static void read_directory(struct endpoint *ep, const char *dir, const char *host)
+{
+    struct dirent **files = NULL;
     if (dir == NULL)
         return;
-    CLEANUP(freep) char *path = xasprintf("%s/%s", dir, host);
-    DIR *d = opendir(path);
-    if (d == NULL)
-        return;
-    struct dirent *f;
-    while ((f = readdir(d)) != NULL) {
-        struct buf *to = ends_with(f->d_name, ".crt")            ? &ep->authorities
-                         : strcmp(f->d_name, "client.cert") == 0 ? &ep->certificate
-                         : strcmp(f->d_name, "client.key") == 0  ? &ep->key
-                                                                 : NULL;
-        if (to != NULL && fs_read_file(dirfd(d), f->d_name, CERTS_BYTES_MAX, to, NULL) == 0)
-            buf_adds(to, "\n");
+    CLEANUP(freep) char *own = xasprintf("%s/%s", dir, host);
+    int n = scandir(own, &files, NULL, alphasort);
+    for (int i = 0; i < n; i++) {
+        CLEANUP(freep) char *path = xasprintf("%s/%s", own, files[i]->d_name);
+        if (ends_with(path, ".crt") && !add_pem(&ep->authorities, path))
+            log_warn("%s is not a readable PEM certificate -> ignored", path);
+        if (ends_with(path, ".cert") && ep->certificate.len == 0)
+            add_client_certificate(ep, path);
+        free(files[i]);
     }
-    closedir(d);
+    free((void *)files);
+}
+
+static void read_certificates(struct endpoint *ep, const struct job *job, const char *host)
+{
+    const char *const dirs[] = {job->certs_dir, job->docker_certs_dir};
+    for (size_t i = 0; i < ARRAY_SIZE(dirs); i++) {
+        read_directory(ep, dirs[i], host);
+        if (strcmp(host, HUB) == 0)
+            read_directory(ep, dirs[i], HUB_HOST);
+    }
     /* These authorities replace the system's bundle. Where that is in libcurl's directory, libcurl
      * finds the same certificates there. */
     const char *bundle = ca_bundle_path();
@@ -97,10 +114,20 @@ static void read_certificates(struct endpoint *ep, const char *dir, const char *
         (void)fs_read_file(AT_FDCWD, bundle, CA_BUNDLE_BYTES_MAX, &ep->authorities, NULL);
 }
 
-static const char *host_of(const char *base)
+/* The caller's to free. */
+static char *host_of(const char *base)
 {
     const char *s = strstr(base, "://");
-    return s != NULL ? s + 3 : base;
+    s = s != NULL ? s + 3 : base;
+    return xstrndup(s, strcspn(s, "/"));
+}
+
+/* Makes the last endpoint, the registry's, insecure, and adds its plain twin. */
+static void allow_plain_http(const struct job *job, struct endpoint *v, size_t *n)
+{
+    v[*n - 1].insecure = true;
+    v[(*n)++] =
+        (struct endpoint){.base = xasprintf("http://%s", job->ref.domain), .insecure = true};
 }
 
 struct endpoint *endpoints_new(const struct job *job, size_t *ret_n)
@@ -115,23 +142,46 @@ struct endpoint *endpoints_new(const struct job *job, size_t *ret_n)
             len--;
         struct endpoint *ep = &v[n++];
         ep->base = xstrndup(m, len);
-        CLEANUP(freep) char *host = xstrndup(host_of(ep->base), strcspn(host_of(ep->base), "/"));
-        ep->insecure = strncmp(m, "http://", 7) == 0 || endpoint_is_insecure(host, job->insecure);
-        ep->verify = !ep->insecure;
-        read_certificates(ep, job->certs_dir, host);
+        ep->is_mirror = true;
+        CLEANUP(freep) char *host = host_of(ep->base);
+        ep->insecure = strncmp(m, "http://", 7) == 0 || is_insecure(host, job->insecure);
+        read_certificates(ep, job, host);
     }
-    const char *host = job->ref.domain;
-    bool insecure = !hub && endpoint_is_insecure(host, job->insecure);
-    for (int plain = 0; plain <= insecure; plain++) {
-        struct endpoint *ep = &v[n++];
-        ep->base = hub ? xstrdup(HUB_BASE) : xasprintf("http%s://%s", plain ? "" : "s", host);
-        ep->insecure = insecure;
-        ep->verify = !insecure;
-        ep->credentials = true;
-        read_certificates(ep, job->certs_dir, host);
-    }
+    v[n].base = xasprintf("https://%s", hub ? HUB_HOST : job->ref.domain);
+    read_certificates(&v[n++], job, job->ref.domain);
+    if (!hub && is_insecure(job->ref.domain, job->insecure))
+        allow_plain_http(job, v, &n);
     *ret_n = n;
     return v;
+}
+
+static bool resolves_into(const char *base, char *const *list)
+{
+    bool has_range = false, found = false;
+    for (char *const *entry = list; entry != NULL && *entry != NULL; entry++)
+        has_range = has_range || strchr(*entry, '/') != NULL;
+    CLEANUP(freep) char *host = host_of(base);
+    CLEANUP(freep) char *name = without_port(host);
+    struct addrinfo *all = NULL;
+    if (!has_range ||
+        getaddrinfo(name, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &all) != 0)
+        return false;
+    for (const struct addrinfo *a = all; a != NULL && !found; a = a->ai_next) {
+        struct ip ip;
+        found = ip_from_sockaddr(a->ai_addr, &ip, NULL) && is_in_ranges(ip, list);
+    }
+    freeaddrinfo(all);
+    return found;
+}
+
+void endpoints_resolve(const struct job *job, struct endpoint *v, size_t *n)
+{
+    for (size_t i = 0; v[i].is_mirror; i++)
+        v[i].insecure = v[i].insecure || resolves_into(v[i].base, job->insecure);
+    const struct endpoint *last = &v[*n - 1];
+    if (strcmp(job->ref.domain, HUB) != 0 && !last->insecure &&
+        resolves_into(last->base, job->insecure))
+        allow_plain_http(job, v, n);
 }
 
 void endpoints_free(struct endpoint *v, size_t n)

@@ -2,9 +2,9 @@
  *
  * Docker's rules. docker.io is https://registry-1.docker.io, and mirrors serve for it alone.
  * Everything is HTTPS with a verified certificate, save for *insecure* registries (those listed,
- * and loopback): there HTTPS unverified, then plain HTTP. Certificates of one's own lie in
- * <certs_dir>/<host[:port]>/: *.crt are authorities besides the system's, client.cert and
- * client.key are shown to the registry. */
+ * and loopback): there HTTPS unverified, then plain HTTP. A host's certificates are in
+ * <host[:port]>/ below each of the job's two directories: *.crt are authorities besides the
+ * system's; the first *.cert that has a key is the client certificate. */
 #ifndef AGENT_SWARM_IMAGE_ENDPOINT_H
 #define AGENT_SWARM_IMAGE_ENDPOINT_H
 
@@ -14,10 +14,9 @@
 #include "common/buf.h"
 
 struct endpoint {
-    char *base; /* "https://registry:5000", no '/' behind */
-    bool verify;
-    bool insecure;    /* plain HTTP and unverified hosts are allowed for it, redirects included */
-    bool credentials; /* ours are meant for it: a mirror gets none */
+    char *base;    /* "https://registry:5000", no '/' behind */
+    bool insecure; /* its certificate is not verified, and a login may go over plain HTTP */
+    bool is_mirror;
     struct buf authorities, certificate, key; /* PEM, perhaps empty */
 };
 
@@ -25,9 +24,8 @@ struct endpoint {
 struct endpoint *endpoints_new(const struct job *job, size_t *ret_n);
 void endpoints_free(struct endpoint *v, size_t n);
 
-/* Pure: does `host` ("10.0.0.7:5000", "localhost") match the list of names and CIDR ranges, or
- * loopback? */
-bool endpoint_is_insecure(const char *host, char *const *list);
-bool endpoint_is_loopback(const char *host);
+/* Makes a registry insecure if its name resolves to an address in one of the job's ranges. That may
+ * add an endpoint, for which `v` has room. Blocks on DNS, so it is called in the sandbox. */
+void endpoints_resolve(const struct job *job, struct endpoint *v, size_t *n);
 
 #endif

@@ -6,8 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/swarm-image/registry/http.h"
-#include "agent/swarm-image/registry/token.h"
 #include "common/mem.h"
 
 #define BODY_BYTES_MAX 65536
@@ -20,7 +18,7 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
     struct exchange *x = arg;
     char value[4096];
     n *= size;
-    if (n >= 5 && strncmp(line, "HTTP/", 5) == 0) { /* a new answer: after a redirect */
+    if (n >= 5 && strncmp(line, "HTTP/", 5) == 0) { /* a new answer */
         x->challenge = (struct challenge){0};
         x->location[0] = '\0';
         x->range_end = -1;
@@ -61,7 +59,7 @@ static size_t on_read(char *to, size_t size, size_t n, void *arg)
     return (size_t)got;
 }
 
-/* After a redirect the body is sent again. */
+/* libcurl sends the body again when a connection turns out to be dead. */
 static int on_seek(void *arg, curl_off_t offset, int origin)
 {
     struct exchange *x = arg;
@@ -96,17 +94,15 @@ static struct curl_slist *set_body(CURL *h, struct exchange *x)
     return headers;
 }
 
-static CURLcode ask(const struct counterpart *c, struct exchange *x, char why[CURL_ERROR_SIZE])
+/* One request. True: it was redirected. */
+static bool ask(const struct counterpart *c, struct exchange *x)
 {
-    const struct job *job = c->job;
+    const struct job *job = c->auth.job;
     struct curl_slist *headers = NULL;
-    CURL *h = http_new(c->endpoint, x->url, job->limits.stall_ms);
+    CURL *h = http_call_begin(&x->call);
     x->at = x->from;
-    x->status = 0;
     x->body.len = 0;
-    why[0] = '\0';
     curl_easy_setopt(h, CURLOPT_SHARE, c->connections);
-    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, why);
     curl_easy_setopt(h, CURLOPT_HEADERFUNCTION, on_header);
     curl_easy_setopt(h, CURLOPT_HEADERDATA, x);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_answer);
@@ -121,63 +117,34 @@ static CURLcode ask(const struct counterpart *c, struct exchange *x, char why[CU
         curl_easy_setopt(h, CURLOPT_LOW_SPEED_TIME,
                          (long)((job->limits.stall_ms * PATIENCE + 999) / 1000));
     }
-    struct http_auth auth = {.token = c->token};
-    if (c->basic)
-        auth = (struct http_auth){.username = job->username, .password = job->password};
-    if (http_is_at(c->endpoint, x->url))
-        http_set_auth(h, &auth);
+    (void)auth_apply(&c->auth, &x->call); /* one request at a time: c->auth knows what was sent */
     CURLcode code = curl_easy_perform(h);
     if (code == CURLE_WRITE_ERROR && x->body.len == BODY_BYTES_MAX)
         code = CURLE_OK; /* the beginning is enough */
-    curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &x->status);
-    if (!http_is_from(h, c->endpoint))
-        x->challenge = (struct challenge){0};
-    curl_easy_cleanup(h);
+    bool is_redirect = http_call_end(&x->call, code);
     curl_slist_free_all(headers);
-    return code;
-}
-
-static void forget_token(struct counterpart *c)
-{
-    if (c->token != NULL)
-        mem_wipe(c->token, strlen(c->token));
-    freep(&c->token);
-    c->token = NULL;
-}
-
-/* 1: there is something new to show. 0: not; the refusal stands. */
-static int answer_challenge(struct counterpart *c, const struct exchange *x, bool first,
-                            struct err *e)
-{
-    if (x->challenge.scheme == CHALLENGE_BASIC) {
-        bool can = c->job->username != NULL && !c->basic;
-        c->basic = can || c->basic;
-        return can;
-    }
-    forget_token(c);
-    if (c->job->registry_token != NULL && first) {
-        c->token = xstrdup(c->job->registry_token);
-        return 1;
-    }
-    return token_get(c->job, c->endpoint, &x->challenge, &c->token, e) < 0 ? e->code : 1;
+    return is_redirect;
 }
 
 int exchange(struct counterpart *c, struct exchange *x, struct err *e)
 {
-    char why[CURL_ERROR_SIZE];
     for (unsigned challenges = 0;; challenges++) {
-        CURLcode code = ask(c, x, why);
-        x->no_contact = http_no_contact(code) && x->status == 0;
-        if (code != CURLE_OK) {
-            int n = (int)strcspn(x->url, "?"); /* what follows may be a signature */
-            return err_set(e, http_may_pass(code) ? ERR_UNAVAILABLE : ERR_UNKNOWN,
-                           "%s \"%.*s\": %s", x->method, n < 200 ? n : 200, x->url,
-                           why[0] != '\0' ? why : curl_easy_strerror(code));
-        }
-        if (x->status != 401 || x->challenge.scheme == CHALLENGE_NONE ||
-            challenges == CHALLENGES_MAX || strcmp(x->challenge.error, "insufficient_scope") == 0)
+        bool had_credentials = c->auth.basic || c->auth.token != NULL;
+        http_call_aim(&x->call, c->auth.job, c->auth.endpoint, x->url);
+        while (ask(c, x))
+            ;
+        c->failure = x->call.failure;
+        if (x->call.code != CURLE_OK)
+            return err_set(e,
+                           c->failure.retry >= RETRY_BRIEFLY ||
+                                   x->call.code == CURLE_OPERATION_TIMEDOUT
+                               ? ERR_UNAVAILABLE
+                               : ERR_UNKNOWN,
+                           "%s \"%s\": %s", x->method, http_url_text(x->call.url).s, x->call.why);
+        if (x->call.status != 401 || challenges == CHALLENGES_MAX ||
+            strcmp(x->challenge.error, "insufficient_scope") == 0)
             return 0;
-        int rv = answer_challenge(c, x, challenges == 0, e);
+        int rv = auth_answer(&c->auth, &x->challenge, x->call.url, had_credentials, &c->failure, e);
         if (rv <= 0)
             return rv;
     }
@@ -186,6 +153,7 @@ int exchange(struct counterpart *c, struct exchange *x, struct err *e)
 void exchange_done(struct exchange *x)
 {
     free(x->url);
+    http_call_done(&x->call);
     buf_done(&x->body);
     *x = (struct exchange){0};
 }

@@ -6,22 +6,19 @@
 
 #include <curl/curl.h>
 
-#include "agent/swarm-image/registry/challenge.h"
-#include "agent/swarm-image/registry/endpoint.h"
+#include "agent/swarm-image/registry/auth.h"
 #include "common/buf.h"
 
 struct counterpart {
-    const struct job *job;
-    const struct endpoint *endpoint;
-    CURLSH *connections; /* kept from one question to the next */
-    char *token;         /* bearer, once asked for */
-    bool basic;          /* basic credentials were asked for */
+    struct auth auth;       /* with the job and the endpoint */
+    CURLSH *connections;    /* kept from one question to the next */
+    struct failure failure; /* of the last question, if its answer is not accepted */
 };
 
 struct exchange {
     /* the question */
     const char *method;
-    char *url; /* whole; the caller's */
+    char *url; /* whole; owned */
     int file;  /* its bytes [from, to) are the body; GET and HEAD have none */
     int64_t from, to;
     const char *content_type; /* NULL: none */
@@ -29,17 +26,16 @@ struct exchange {
     void (*on_sent)(void *arg, int64_t at);
     void *arg;
     /* the answer */
-    long status;
+    struct http_call call; /* its status, and where it came from */
     char location[4096];
     int64_t range_end; /* of "Range: 0-N"; -1 if it did not say */
     struct challenge challenge;
     struct buf body; /* its beginning */
     /* inside */
     int64_t at;
-    bool no_contact; /* nobody speaks this protocol there */
 };
 
-/* 0: there is an answer, whatever its status. ERR_UNAVAILABLE: may pass. */
+/* 0: there is an answer, whatever its status. */
 int exchange(struct counterpart *c, struct exchange *x, struct err *e);
 void exchange_done(struct exchange *x);
 

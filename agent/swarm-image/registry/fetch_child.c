@@ -1,4 +1,7 @@
-/* fetch_child.c - see fetch_child.h. */
+/* fetch_child.c - see fetch_child.h.
+ *
+ * An attempt goes through the endpoints in order: mirrors, then the registry, by HTTPS and perhaps
+ * by HTTP. If none has served it, retry.h decides about the next attempt. */
 #include "agent/swarm-image/registry/fetch_child.h"
 
 #include <errno.h>
@@ -6,11 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "agent/swarm-image/registry/fetcher.h"
-#include "agent/swarm-image/registry/token.h"
 #include "agent/swarm-image/registry/transfer.h"
 #include "common/mem.h"
 
@@ -20,28 +21,19 @@
 
 struct session {
     const struct job *job;
-    const struct endpoint *endpoints;
-    size_t endpoints_len;
-    size_t endpoint; /* the one in use; it stays once it has served a manifest */
-    bool settled;
+    struct auth *auths; /* one for each endpoint */
+    size_t first, end;  /* the endpoints that a new transfer tries */
+    bool was_served;
     CURLM *multi;
-    char *token; /* bearer, once asked for */
-    bool basic;  /* basic credentials were asked for */
     struct transfer transfers[TRANSFERS];
     int64_t reported[TRANSFERS];
 };
 
-static int64_t now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 static void tell(const struct transfer *t, enum fetch_event_kind kind, int64_t bytes,
                  const struct err *e)
 {
-    struct fetch_event ev = {.id = t->request.id, .kind = kind, .bytes = bytes};
+    struct fetch_event ev = {
+        .id = t->request.id, .kind = kind, .bytes = bytes, .is_head = t->is_head};
     memcpy(ev.media_type, t->media_type, sizeof(ev.media_type));
     memcpy(ev.digest, t->digest, sizeof(ev.digest));
     if (e != NULL) {
@@ -64,16 +56,30 @@ static void on_bytes(struct transfer *t, bool restarted)
     }
 }
 
-static void begin(struct session *s, struct transfer *t)
+static void send_request(struct session *s, struct transfer *t)
 {
-    const struct endpoint *ep = &s->endpoints[s->endpoint];
-    struct http_auth auth = {0};
-    if (s->token != NULL)
-        auth.token = s->token;
-    else if (s->basic && ep->credentials)
-        auth = (struct http_auth){.username = s->job->username, .password = s->job->password};
-    transfer_begin(t, s->job, ep, &auth);
-    curl_multi_add_handle(s->multi, t->curl);
+    transfer_begin(t, &s->auths[t->endpoint]);
+    curl_multi_add_handle(s->multi, t->call.curl);
+}
+
+static void ask_again(struct session *s, struct transfer *t)
+{
+    transfer_aim(t, &s->auths[t->endpoint]);
+    send_request(s, t);
+}
+
+static void ask_endpoint(struct session *s, struct transfer *t, size_t endpoint)
+{
+    t->endpoint = endpoint;
+    t->challenges = 0;
+    t->is_head = t->request.method != FETCH_GET;
+    ask_again(s, t);
+}
+
+static void begin_attempt(struct session *s, struct transfer *t)
+{
+    t->mirrors_retry = RETRY_NEVER;
+    ask_endpoint(s, t, s->first);
 }
 
 static void end(struct transfer *t, enum fetch_event_kind kind, const struct err *e)
@@ -82,69 +88,84 @@ static void end(struct transfer *t, enum fetch_event_kind kind, const struct err
     transfer_done(t);
 }
 
-/* Gets what the registry asked for; false if we have no such thing (`e` says it). */
-static bool answer_challenge(struct session *s, struct transfer *t, struct err *e)
+static bool may_turn_to_get(const struct transfer *t)
 {
-    const struct endpoint *ep = &s->endpoints[s->endpoint];
-    if (t->challenge.scheme == CHALLENGE_BASIC) {
-        bool can = ep->credentials && s->job->username != NULL && !s->basic;
-        s->basic = can || s->basic;
-        if (!can)
-            registry_refusal(&s->job->ref, true, 401, &t->challenge, t->refusal.data,
-                             t->refusal.len, e);
-        return can;
-    }
-    if (s->token != NULL)
-        mem_wipe(s->token, strlen(s->token));
-    freep(&s->token);
-    s->token = NULL;
-    if (ep->credentials && s->job->registry_token != NULL && t->challenges == 1) {
-        s->token = xstrdup(s->job->registry_token);
-        return true;
-    }
-    return token_get(s->job, ep, &t->challenge, &s->token, e) == 0;
+    return t->is_head && t->request.method == FETCH_HEAD_OR_GET;
 }
 
-/* Until one endpoint has served a manifest, the next one may be tried: after a mirror always,
- * between HTTPS and plain HTTP only if nobody spoke HTTPS. */
-static bool next_endpoint(struct session *s, bool no_contact)
+static void turn_to_get(struct session *s, struct transfer *t)
 {
-    bool mirror = !s->endpoints[s->endpoint].credentials;
-    if (s->settled || s->endpoint + 1 >= s->endpoints_len || !(mirror || no_contact))
+    t->is_head = false;
+    ask_again(s, t);
+}
+
+static void on_served(struct session *s, struct transfer *t)
+{
+    bool by_digest = strchr(t->request.name, ':') != NULL;
+    if (may_turn_to_get(t) && (t->call.status != 200 || (t->digest[0] == '\0' && !by_digest))) {
+        turn_to_get(s, t);
+        return;
+    }
+    if (!s->was_served) { /* who has the manifest is asked first for all the rest */
+        s->first = t->endpoint;
+        if (!t->call.endpoint->is_mirror)
+            s->end = t->endpoint + 1; /* no HTTP after HTTPS has worked */
+    }
+    s->was_served = true;
+    end(t, FETCH_DONE, NULL);
+}
+
+/* A mirror is passed over for any failure but that of a download which it can resume; HTTPS only if
+ * nobody speaks it. */
+static bool has_next_endpoint(const struct session *s, const struct transfer *t, struct failure f)
+{
+    if (t->endpoint + 1 >= s->end || t->io_errno != 0)
         return false;
-    s->endpoint++;
-    if (s->token != NULL)
-        mem_wipe(s->token, strlen(s->token));
-    freep(&s->token);
-    s->token = NULL;
-    s->basic = false;
-    return true;
+    if (!t->call.endpoint->is_mirror)
+        return t->call.no_contact;
+    return t->request.kind != FETCH_BLOB || !t->has_advanced || f.retry == RETRY_NEVER;
+}
+
+static void on_failed(struct session *s, struct transfer *t, struct failure f, struct err *e)
+{
+    if (has_next_endpoint(s, t, f)) {
+        if (t->call.endpoint->is_mirror && f.retry > t->mirrors_retry)
+            t->mirrors_retry = f.retry;
+        ask_endpoint(s, t, t->endpoint + 1);
+        return;
+    }
+    if (t->call.status == 0 && t->mirrors_retry > f.retry)
+        f.retry = t->mirrors_retry; /* the host may reach nothing but its mirrors */
+    int64_t now_ms = retry_now_ms();
+    if (!retry_again(&t->retry, &s->job->limits, f, s->was_served, now_ms, e)) {
+        end(t, FETCH_FAILED, e);
+        return;
+    }
+    t->not_before_ms = now_ms + t->retry.wait_ms;
+    tell(t, FETCH_RETRY, (t->retry.wait_ms + 999) / 1000, NULL);
 }
 
 static void on_finished(struct session *s, struct transfer *t, CURLcode code)
 {
     struct err e = {0};
-    bool no_contact;
-    curl_multi_remove_handle(s->multi, t->curl);
-    enum transfer_outcome o = transfer_end(t, code, s->job, now_ms(), &no_contact, &e);
-    if (o == TRANSFER_CHALLENGED) {
-        if (answer_challenge(s, t, &e)) {
-            begin(s, t);
-            return;
-        }
-        o = TRANSFER_FAILED;
-    }
-    if (o != TRANSFER_DONE && next_endpoint(s, no_contact)) {
-        transfer_restart(t); /* half of one and half of another is nobody's document */
-        begin(s, t);
-    } else if (o == TRANSFER_DONE) {
-        s->settled = true;
-        end(t, FETCH_DONE, NULL);
-    } else if (o == TRANSFER_AGAIN) {
-        tell(t, FETCH_RETRY, (t->not_before_ms - now_ms() + 999) / 1000, NULL);
-    } else {
-        end(t, FETCH_FAILED, &e);
-    }
+    curl_multi_remove_handle(s->multi, t->call.curl);
+    enum transfer_outcome o = transfer_end(t, code, &e);
+    struct failure f = t->call.failure;
+    int answered = o != TRANSFER_CHALLENGED ? 0
+                                            : auth_answer(&s->auths[t->endpoint], &t->challenge,
+                                                          t->call.url, t->had_credentials, &f, &e);
+    bool asks_to_wait =
+        f.retry_after_ms > 0 && f.retry_after_ms <= retry_after_ms_max(&s->job->limits);
+    if (o == TRANSFER_DONE)
+        on_served(s, t);
+    else if (o == TRANSFER_REDIRECTED)
+        send_request(s, t);
+    else if (answered > 0)
+        ask_again(s, t);
+    else if (answered == 0 && may_turn_to_get(t) && t->call.code == CURLE_OK && !asks_to_wait)
+        turn_to_get(s, t); /* a refusal of HEAD has no message, and may be of the method alone */
+    else
+        on_failed(s, t, f, &e);
 }
 
 void fetch_child_tell(const struct fetch_event *ev)
@@ -188,20 +209,20 @@ static bool accept_request(struct session *s)
     *t =
         (struct transfer){.used = true, .request = r, .file = file, .on_bytes = on_bytes, .arg = s};
     s->reported[t - s->transfers] = 0;
-    begin(s, t);
+    begin_attempt(s, t);
     return true;
 }
 
 /* Begins what has waited long enough; returns for how long the rest waits. */
 static int begin_due(struct session *s)
 {
-    int64_t now = now_ms(), wait = IDLE_MS;
+    int64_t now = retry_now_ms(), wait = IDLE_MS;
     for (size_t i = 0; i < TRANSFERS; i++) {
         struct transfer *t = &s->transfers[i];
-        if (!t->used || t->curl != NULL)
+        if (!t->used || t->call.curl != NULL)
             continue;
         if (t->not_before_ms <= now)
-            begin(s, t);
+            begin_attempt(s, t);
         else if (t->not_before_ms - now < wait)
             wait = t->not_before_ms - now;
     }
@@ -225,8 +246,11 @@ static void collect_finished(struct session *s)
 int fetch_child_run(void *arg)
 {
     struct fetch_child_args *args = arg;
-    struct session s = {
-        .job = args->job, .endpoints = args->endpoints, .endpoints_len = args->endpoints_len};
+    endpoints_resolve(args->job, args->endpoints, &args->endpoints_len);
+    CLEANUP(freep) struct auth *auths = xcalloc(args->endpoints_len, sizeof(*auths));
+    struct session s = {.job = args->job, .auths = auths, .end = args->endpoints_len};
+    for (size_t i = 0; i < s.end; i++)
+        auth_init(&auths[i], s.job, &args->endpoints[i]);
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK || (s.multi = curl_multi_init()) == NULL)
         return 1;
     for (;;) {

@@ -17,18 +17,25 @@
 /* A job that pushes has the last three only, one at a time. */
 enum fetch_kind { FETCH_MANIFEST, FETCH_BLOB, PUSH_BLOB, PUSH_MANIFEST, ASK_FOR_ENTRY };
 
+/* For manifests. Docker Hub counts a GET against its rate limit, and not a HEAD. */
+enum fetch_method {
+    FETCH_GET,
+    FETCH_HEAD,        /* only the digest is wanted */
+    FETCH_HEAD_OR_GET, /* GET where HEAD does not yield the digest */
+};
+
 struct fetch_request {
     uint32_t id;
     enum fetch_kind kind;
     char name[REFERENCE_TAG_CHARS_MAX + 1]; /* tag or digest */
     int64_t bytes_max;                      /* more than this is refused; a push: all of them */
     char media_type[128];                   /* of a manifest that is pushed */
-    bool is_head;                           /* of a manifest, only the digest is wanted */
+    enum fetch_method method;
 };
 
 enum fetch_event_kind {
     FETCH_BYTES,   /* `bytes` are in the file now */
-    FETCH_RESTART, /* the registry can't resume: the file is empty again */
+    FETCH_RESTART, /* the download starts over */
     FETCH_RETRY,   /* `bytes` seconds until the next attempt */
     FETCH_DONE,    /* complete: `bytes`, or how a blob got there: enum push_outcome */
     FETCH_FAILED,  /* code, text */
@@ -43,6 +50,7 @@ struct fetch_event {
     int code;                       /* enum err_code */
     char media_type[128];           /* of a manifest */
     char digest[DIGEST_TEXT_BYTES]; /* what the registry says the manifest's digest is; or "" */
+    bool is_head;                   /* the answer had no body */
     char text[768];
 };
 

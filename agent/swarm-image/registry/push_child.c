@@ -4,7 +4,7 @@
  *     is it there? --yes--> WAS_THERE
  *         | no
  *     begin an upload, with a mount --taken--> MOUNTED
- *         | not taken: here is a place
+ *         | not taken: here is a place; or refused: begin one without
  *     send the rest --failed--> wait, ask how far it got, send the rest
  *         |
  *     name it by its digest --> SENT */
@@ -15,11 +15,9 @@
 
 #include "agent/swarm-image/registry/exchange.h"
 #include "agent/swarm-image/registry/fetch_child.h"
-#include "agent/swarm-image/registry/http.h"
 #include "common/mem.h"
 
-#define REPORT_EVERY      (512 * 1024) /* bytes */
-#define BACKOFF_DOUBLINGS 4
+#define REPORT_EVERY (512 * 1024) /* bytes */
 
 struct upload {
     struct counterpart *to;
@@ -32,23 +30,23 @@ struct upload {
 
 static char *repository_url(const struct counterpart *c, const char *what, const char *name)
 {
-    return xasprintf("%s/v2/%s/%s/%s", c->endpoint->base, c->job->ref.path, what, name);
+    return xasprintf("%s/v2/%s/%s/%s", c->auth.endpoint->base, c->auth.job->ref.path, what, name);
 }
 
 static int refused(const struct exchange *x, struct err *e)
 {
-    return registry_denial(x->status, &x->challenge, x->body.data, x->body.len, e);
+    return registry_denial(x->call.status, &x->challenge, x->body.data, x->body.len, e);
 }
 
 /* Remembers where to go on: a place may be said from where we are, and may change each time. */
 static void keep_place(struct upload *u, const struct exchange *x)
 {
-    char *whole = NULL;
-    CURLU *url = curl_url();
     if (x->location[0] == '\0')
         return;
+    char *whole = NULL;
+    CURLU *url = curl_url();
     u->place[0] = '\0';
-    if (url != NULL && curl_url_set(url, CURLUPART_URL, x->url, 0) == CURLUE_OK &&
+    if (url != NULL && curl_url_set(url, CURLUPART_URL, x->call.url, 0) == CURLUE_OK &&
         curl_url_set(url, CURLUPART_URL, x->location, 0) == CURLUE_OK &&
         curl_url_get(url, CURLUPART_URL, &whole, 0) == CURLUE_OK &&
         strlen(whole) < sizeof(u->place))
@@ -57,29 +55,31 @@ static void keep_place(struct upload *u, const struct exchange *x)
     curl_url_cleanup(url);
 }
 
-/* 1: the registry has it. 0: no. */
+/* 1: the registry has it. 0: no, or it does not tell; the upload then gets a refusal with a body.
+ */
 static int is_there(const struct upload *u, struct err *e)
 {
     struct exchange x = {.method = "HEAD", .url = repository_url(u->to, "blobs", u->blob->name)};
     int rv = exchange(u->to, &x, e);
-    if (rv == 0 && x.status != 404)
-        rv = x.status == 200 ? 1 : refused(&x, e);
+    if (rv == 0 && x.call.status == 200)
+        rv = 1;
+    else if (rv == 0 && x.call.failure.retry != RETRY_NEVER)
+        rv = refused(&x, e);
     exchange_done(&x);
     return rv;
 }
 
 /* 1: it was mounted from another repository. 0: u->place is where to send it. */
-static int begin_upload(struct upload *u, struct err *e)
+static int begin_upload(struct upload *u, const char *from, struct err *e)
 {
-    const char *from = u->to->job->mount_from;
     CLEANUP(freep)
     char *query = from != NULL ? xasprintf("?mount=%s&from=%s", u->blob->name, from) : xstrdup("");
     struct exchange x = {.method = "POST", .url = repository_url(u->to, "blobs/uploads", query)};
     int rv = exchange(u->to, &x, e);
     u->have = 0;
-    if (rv == 0 && x.status == 201)
+    if (rv == 0 && x.call.status == 201)
         rv = 1;
-    else if (rv == 0 && x.status != 202)
+    else if (rv == 0 && x.call.status != 202)
         rv = refused(&x, e);
     else if (rv == 0)
         keep_place(u, &x);
@@ -100,13 +100,13 @@ static int ask_how_far(struct upload *u, struct err *e)
 {
     struct exchange x = {.method = "GET", .url = xstrdup(u->place), .range_end = -1};
     int rv = exchange(u->to, &x, e);
-    if (rv == 0 && is_away(x.status))
+    if (rv == 0 && is_away(x.call.status))
         rv = refused(&x, e);
     if (rv == ERR_UNAVAILABLE) {
         exchange_done(&x);
         return rv;
     }
-    if (rv < 0 || x.status != 204 || x.range_end >= u->blob->bytes_max) {
+    if (rv < 0 || x.call.status != 204 || x.range_end >= u->blob->bytes_max) {
         u->place[0] = '\0';
     } else {
         /* "0-0" is said of one byte and of none; none is what it means in practice */
@@ -137,7 +137,7 @@ static int send_rest(struct upload *u, struct err *e)
                          .on_sent = on_sent,
                          .arg = u};
     int rv = exchange(u->to, &x, e);
-    if (rv == 0 && x.status != 202 && x.status != 204 && x.status != 201)
+    if (rv == 0 && x.call.status != 202 && x.call.status != 204 && x.call.status != 201)
         rv = refused(&x, e);
     if (rv == 0)
         keep_place(u, &x);
@@ -154,7 +154,7 @@ static int name_it(const struct upload *u, struct err *e)
                              xasprintf("%s%cdigest=%s", u->place,
                                        strchr(u->place, '?') != NULL ? '&' : '?', u->blob->name)};
     int rv = exchange(u->to, &x, e);
-    if (rv == 0 && x.status != 201 && x.status != 204)
+    if (rv == 0 && x.call.status != 201 && x.call.status != 204)
         rv = refused(&x, e);
     exchange_done(&x);
     return rv;
@@ -171,7 +171,11 @@ static int advance(struct upload *u, int64_t *ret_how, struct err *e)
         if ((rv = is_there(u, e)) != 0)
             return rv;
         *ret_how = PUSH_MOUNTED;
-        if ((rv = begin_upload(u, e)) != 0)
+        const char *from = u->to->auth.mount_from;
+        rv = begin_upload(u, from, e);
+        if (rv < 0 && from != NULL && u->to->failure.retry != RETRY_OUTAGE)
+            rv = begin_upload(u, NULL, e);
+        if (rv != 0)
             return rv;
     }
     *ret_how = PUSH_SENT;
@@ -180,70 +184,74 @@ static int advance(struct upload *u, int64_t *ret_how, struct err *e)
     return rv == 0 ? name_it(u, e) : rv;
 }
 
-static void back_off(const struct limits *l, unsigned failures, uint32_t id)
+/* After a failure: waits and returns true if there is to be another attempt. */
+static bool back_off(const struct counterpart *c, struct retry *retry, uint32_t id, struct err *e)
 {
-    unsigned doublings = failures - 1 < BACKOFF_DOUBLINGS ? failures - 1 : BACKOFF_DOUBLINGS;
-    int64_t ms = (int64_t)(l->backoff_ms << doublings);
+    if (!retry_again(retry, &c->auth.job->limits, c->failure, true, retry_now_ms(), e))
+        return false;
+    int64_t ms = retry->wait_ms;
     struct timespec t = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
     fetch_child_tell(
         &(struct fetch_event){.id = id, .kind = FETCH_RETRY, .bytes = (ms + 999) / 1000});
     nanosleep(&t, NULL);
+    return true;
 }
 
 static int push_blob(struct counterpart *c, const struct fetch_request *r, int file,
                      int64_t *ret_how, struct err *e)
 {
-    const struct limits *l = &c->job->limits;
     struct upload u = {.to = c, .blob = r, .file = file};
+    struct retry retry = {0};
     int64_t most = 0;
-    for (unsigned failures = 0;;) {
+    for (;;) {
         int rv = advance(&u, ret_how, e);
         if (rv >= 0)
             return 0;
         if (u.have > most) { /* the registry had more than ever: that is progress */
             most = u.have;
-            failures = 0;
+            retry = (struct retry){0};
         }
-        if (rv != ERR_UNAVAILABLE || ++failures >= l->attempts)
+        if (!back_off(c, &retry, r->id, e))
             return rv;
-        back_off(l, failures, r->id);
     }
 }
 
 static int push_manifest(struct counterpart *c, const struct fetch_request *r, int file,
                          struct err *e)
 {
-    for (unsigned failures = 0;;) {
+    struct retry retry = {0};
+    for (;;) {
         struct exchange x = {.method = "PUT",
                              .url = repository_url(c, "manifests", r->name),
                              .file = file,
                              .to = r->bytes_max,
                              .content_type = r->media_type};
         int rv = exchange(c, &x, e);
-        if (rv == 0 && x.status != 201 && x.status != 200 && x.status != 202)
+        if (rv == 0 && x.call.status != 201 && x.call.status != 200 && x.call.status != 202)
             rv = refused(&x, e);
         exchange_done(&x);
-        if (rv != ERR_UNAVAILABLE || ++failures >= c->job->limits.attempts)
+        if (rv == 0 || !back_off(c, &retry, r->id, e))
             return rv;
-        back_off(&c->job->limits, failures, r->id);
     }
 }
 
 /* Finds the endpoint that answers (HTTPS, and where that is allowed, HTTP), and what it wants to
  * see of us: what `docker login` asks, and every push first. */
-static int enter(struct counterpart *c, const struct fetch_child_args *args, struct err *e)
+static int ping(struct counterpart *c, const struct fetch_child_args *args, struct err *e)
 {
     for (size_t i = 0; i < args->endpoints_len; i++) {
-        c->endpoint = &args->endpoints[i];
-        if (!c->endpoint->credentials)
-            continue; /* a mirror */
-        struct exchange x = {.method = "GET", .url = xasprintf("%s/v2/", c->endpoint->base)};
+        const struct endpoint *ep = &args->endpoints[i];
+        if (ep->is_mirror)
+            continue;
+        auth_done(&c->auth);
+        auth_init(&c->auth, args->job, ep);
+        struct exchange x = {.method = "GET", .url = xasprintf("%s/v2/", ep->base)};
         int rv = exchange(c, &x, e);
-        bool next = rv < 0 && x.no_contact && i + 1 < args->endpoints_len;
-        if (rv == 0 && x.status == 401 && c->basic && c->job->purpose == TO_LOG_IN)
+        bool next = rv < 0 && x.call.no_contact && i + 1 < args->endpoints_len;
+        if (rv == 0 && x.call.status == 401 && c->auth.basic && args->job->purpose == TO_LOG_IN)
             rv = err_set(e, ERR_UNAUTHENTICATED,
                          "login attempt to %s failed with status: 401 Unauthorized", x.url);
-        else if (rv == 0 && x.status != 200)
+        else if (rv == 0 && x.call.status != 200)
             rv = refused(&x, e);
         if (rv < 0 && !next && rv != ERR_UNAUTHENTICATED)
             err_wrap(e, "%s", x.url);
@@ -254,10 +262,24 @@ static int enter(struct counterpart *c, const struct fetch_child_args *args, str
     return err_set(e, ERR_INTERNAL, "no endpoint");
 }
 
+/* A push waits for the end of an outage; a login reports it at once. */
+static int enter(struct counterpart *c, const struct fetch_child_args *args, uint32_t id,
+                 struct err *e)
+{
+    struct retry retry = {0};
+    for (;;) {
+        int rv = ping(c, args, e);
+        if (rv == 0 || args->job->purpose != TO_PUSH || c->failure.retry != RETRY_OUTAGE ||
+            !back_off(c, &retry, id, e))
+            return rv;
+    }
+}
+
 int push_child_run(void *arg)
 {
-    const struct fetch_child_args *args = arg;
-    struct counterpart c = {.job = args->job, .connections = curl_share_init()};
+    struct fetch_child_args *args = arg;
+    endpoints_resolve(args->job, args->endpoints, &args->endpoints_len);
+    struct counterpart c = {.connections = curl_share_init()};
     struct fetch_request r;
     int file;
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
@@ -266,7 +288,7 @@ int push_child_run(void *arg)
     while (fetch_child_hear(&r, &file)) {
         struct err e = {0};
         struct fetch_event done = {.id = r.id, .kind = FETCH_DONE};
-        int rv = r.kind == ASK_FOR_ENTRY   ? enter(&c, args, &e)
+        int rv = r.kind == ASK_FOR_ENTRY   ? enter(&c, args, r.id, &e)
                  : r.kind == PUSH_MANIFEST ? push_manifest(&c, &r, file, &e)
                                            : push_blob(&c, &r, file, &done.bytes, &e);
         closep(&file);

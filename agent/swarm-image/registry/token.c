@@ -18,9 +18,9 @@ static size_t on_body(char *p, size_t size, size_t n, void *arg)
     return size * n;
 }
 
-static void add_parameter(struct buf *to, CURL *c, const char *name, const char *value)
+static void add_parameter(struct buf *to, const char *name, const char *value)
 {
-    char *escaped = curl_easy_escape(c, value, 0);
+    char *escaped = curl_easy_escape(NULL, value, 0);
     if (escaped != NULL)
         buf_addf(to, "%s%s=%s", to->len > 0 ? "&" : "", name, escaped);
     curl_free(escaped);
@@ -52,75 +52,77 @@ int token_read(const struct buf *answer, char **ret_token, struct err *e)
     return 0;
 }
 
-static void add_scopes(struct buf *to, CURL *c, const struct job *job)
+static void add_scopes(struct buf *to, const struct token_request *r)
 {
+    const struct job *job = r->job;
+    if (job->purpose == TO_LOG_IN)
+        return;
     CLEANUP(freep)
     char *ours = xasprintf("repository:%s:%s", job->ref.path,
                            job->purpose == TO_PUSH ? "pull,push" : "pull");
-    if (job->purpose == TO_LOG_IN)
-        return;
-    add_parameter(to, c, "scope", ours);
-    if (job->mount_from != NULL) {
-        CLEANUP(freep) char *other = xasprintf("repository:%s:pull", job->mount_from);
-        add_parameter(to, c, "scope", other);
+    add_parameter(to, "scope", ours);
+    if (r->mount_from != NULL) {
+        CLEANUP(freep) char *other = xasprintf("repository:%s:pull", r->mount_from);
+        add_parameter(to, "scope", other);
     }
 }
 
-static int ask(const struct job *job, const struct endpoint *ep, const struct challenge *c,
-               struct buf *answer, struct err *e)
+/* The login goes to the realm, and to no other origin that it redirects to. */
+static void ask(const struct token_request *r, struct http_call *call, struct buf *answer)
 {
-    struct buf query = {0};
-    CURL *curl = http_new(ep, c->realm, job->limits.stall_ms);
-    if (c->service[0] != '\0')
-        add_parameter(&query, curl, "service", c->service);
-    add_scopes(&query, curl, job);
-    bool ours = ep->credentials;
-    if (ours && job->identity_token != NULL) {
-        add_parameter(&query, curl, "grant_type", "refresh_token");
-        add_parameter(&query, curl, "client_id", "swarm");
-        add_parameter(&query, curl, "refresh_token", job->identity_token);
-        curl_easy_setopt(curl, CURLOPT_COPYPOSTFIELDS, buf_str(&query));
-    } else {
-        CLEANUP(freep)
-        char *url = xasprintf("%s%c%s", c->realm, strchr(c->realm, '?') != NULL ? '&' : '?',
-                              buf_str(&query));
-        curl_easy_setopt(curl, CURLOPT_URL, url);
-        if (ours && job->username != NULL) {
-            curl_easy_setopt(curl, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
-            curl_easy_setopt(curl, CURLOPT_USERNAME, job->username);
-            curl_easy_setopt(curl, CURLOPT_PASSWORD, job->password != NULL ? job->password : "");
-        }
+    const struct job *job = r->job;
+    const char *realm = r->challenge->realm;
+    bool is_oauth = r->with_login && job->identity_token != NULL;
+    CLEANUP(buf_wipe) struct buf query = {0};
+    if (r->challenge->service[0] != '\0')
+        add_parameter(&query, "service", r->challenge->service);
+    add_scopes(&query, r);
+    CLEANUP(freep)
+    char *url = xasprintf("%s%c%s", realm, strchr(realm, '?') != NULL ? '&' : '?', buf_str(&query));
+    if (is_oauth) {
+        add_parameter(&query, "grant_type", "refresh_token");
+        add_parameter(&query, "client_id", "swarm");
+        add_parameter(&query, "refresh_token", job->identity_token);
     }
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
-    curl_easy_setopt(curl, CURLOPT_WRITEDATA, answer);
-    CURLcode code = curl_easy_perform(curl);
-    long status = 0;
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
-    curl_easy_cleanup(curl);
-    if (query.data != NULL)
-        mem_wipe(query.data, query.len);
-    buf_done(&query);
-    if (code != CURLE_OK)
-        return err_set(e, ERR_UNAVAILABLE, "get a token from %s: %s", c->realm,
-                       curl_easy_strerror(code));
-    if (status == 404) /* said of the realm, not of the image */
+    http_call_aim(call, job, r->endpoint, is_oauth ? realm : url);
+    do {
+        CURL *curl = http_call_begin(call);
+        bool with_login = r->with_login && http_same_origin(realm, call->url);
+        if (with_login && is_oauth)
+            curl_easy_setopt(curl, CURLOPT_POSTFIELDS, buf_str(&query));
+        else if (with_login)
+            http_set_basic(curl, job->username, job->password);
+        answer->len = 0;
+        curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
+        curl_easy_setopt(curl, CURLOPT_WRITEDATA, answer);
+    } while (http_call_end(call, curl_easy_perform(call->curl)));
+}
+
+int token_get(const struct token_request *r, char **ret_token, struct failure *ret_failure,
+              struct err *e)
+{
+    const struct challenge *c = r->challenge;
+    CLEANUP(buf_wipe) struct buf answer = {0};
+    CLEANUP(http_call_done) struct http_call call = {0};
+    *ret_failure = (struct failure){.retry = RETRY_NEVER};
+    if (r->with_login && !http_is_safe_for_login(r->endpoint, c->realm))
+        return err_set(e, ERR_DENIED,
+                       "get a token from %s: the login would be sent unencrypted; give the token "
+                       "server an https:// address, or add the registry to \"insecure-registries\"",
+                       c->realm);
+    ask(r, &call, &answer);
+    *ret_failure = call.failure;
+    /* The registry itself has named this server, so it is not a typing mistake. */
+    if (call.failure.retry == RETRY_BRIEFLY && call.code != CURLE_COULDNT_RESOLVE_HOST)
+        ret_failure->retry = RETRY_OUTAGE;
+    if (call.code != CURLE_OK)
+        return err_set(e, ERR_UNAVAILABLE, "get a token from %s: %s", c->realm, call.why);
+    if (call.status == 404) /* said of the realm, not of the image */
         return err_set(e, ERR_UNKNOWN, "get a token from %s: HTTP status 404", c->realm);
-    if (status != 200 && job->purpose != TO_PULL)
-        return registry_denial(status, c, answer->data, answer->len, e);
-    if (status != 200)
-        return registry_refusal(&job->ref, false, status, c, answer->data, answer->len, e);
-    return 0;
-}
-
-int token_get(const struct job *job, const struct endpoint *ep, const struct challenge *c,
-              char **ret_token, struct err *e)
-{
-    struct buf answer = {0};
-    int rv = ask(job, ep, c, &answer, e);
-    if (rv == 0)
-        rv = token_read(&answer, ret_token, e);
-    if (answer.data != NULL)
-        mem_wipe(answer.data, answer.len);
-    buf_done(&answer);
-    return rv;
+    if (call.status == 200)
+        return token_read(&answer, ret_token, e);
+    int rv = r->job->purpose == TO_PULL
+                 ? registry_refusal(&r->job->ref, false, call.status, c, answer.data, answer.len, e)
+                 : registry_denial(call.status, c, answer.data, answer.len, e);
+    return call.status >= 500 ? err_wrap(e, "get a token from %s", c->realm) : rv;
 }

@@ -6,11 +6,21 @@
 
 #include "agent/swarm-image/registry/challenge.h"
 #include "agent/swarm-image/registry/endpoint.h"
+#include "agent/swarm-image/registry/retry.h"
 #include "common/buf.h"
 
-/* Blocks for at most a few stalls. *ret_token is the caller's, to wipe and free. */
-int token_get(const struct job *job, const struct endpoint *ep, const struct challenge *c,
-              char **ret_token, struct err *e);
+struct token_request {
+    const struct job *job;
+    const struct endpoint *endpoint;
+    const struct challenge *challenge;
+    bool with_login;        /* the job's, which has a user name or an identity token */
+    const char *mount_from; /* a second repository to read from, or NULL */
+};
+
+/* Blocks for at most a few stalls. *ret_token is the caller's, to wipe and free. On failure,
+ * *ret_failure says whether to try again. */
+int token_get(const struct token_request *r, char **ret_token, struct failure *ret_failure,
+              struct err *e);
 
 /* The token in a token server's answer, fit for a header line; the caller's as above. Pure. */
 int token_read(const struct buf *answer, char **ret_token, struct err *e);

@@ -5,12 +5,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "common/mem.h"
 
 #define REFUSAL_BYTES_MAX 65536
-#define BACKOFF_DOUBLINGS 4
 #define CHALLENGES_MAX    3
 
 static size_t on_header(char *line, size_t size, size_t n, void *arg)
@@ -18,7 +18,7 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
     struct transfer *t = arg;
     char value[1024];
     n *= size;
-    if (n >= 5 && strncmp(line, "HTTP/", 5) == 0) { /* a new answer: after a redirect */
+    if (n >= 5 && strncmp(line, "HTTP/", 5) == 0) { /* a new answer */
         t->challenge = (struct challenge){0};
         t->range_start = -1;
         t->media_type[0] = t->digest[0] = '\0';
@@ -37,23 +37,28 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
     return n;
 }
 
+/* A blob is overwritten and not truncated, because the keeper may still be hashing it. */
+static bool start_over(struct transfer *t)
+{
+    if (t->have == 0)
+        return true;
+    t->have = 0;
+    t->on_bytes(t, true);
+    if (t->request.kind == FETCH_MANIFEST && ftruncate(t->file, 0) < 0)
+        t->io_errno = errno;
+    return t->io_errno == 0;
+}
+
 /* The first piece of an answer: is it what was asked for, or all from the beginning? */
 static bool begin_body(struct transfer *t, long status)
 {
     t->body_begun = true;
-    if (status == 206 && t->range_start != t->have) {
+    if (status == 206 && t->range_start != t->offset) {
         t->bad_range = true;
         return false;
     }
-    if (status == 200 && t->have > 0) {
-        if (ftruncate(t->file, 0) < 0) {
-            t->io_failed = true;
-            return false;
-        }
-        t->have = 0;
-        t->on_bytes(t, true);
-    }
-    return true;
+    t->filled_by = t->call.endpoint;
+    return (status == 206 && t->offset > 0) || start_over(t);
 }
 
 static bool write_piece(struct transfer *t, const char *p, size_t n)
@@ -67,7 +72,7 @@ static bool write_piece(struct transfer *t, const char *p, size_t n)
         if (w < 0 && errno == EINTR)
             continue;
         if (w < 0) {
-            t->io_failed = true;
+            t->io_errno = errno;
             return false;
         }
         done += (size_t)w;
@@ -75,7 +80,8 @@ static bool write_piece(struct transfer *t, const char *p, size_t n)
     t->have += (int64_t)n;
     if (t->have > t->have_max) { /* the same half again and again is no progress */
         t->have_max = t->have;
-        t->attempts = 0;
+        t->retry = (struct retry){0};
+        t->has_advanced = true;
     }
     t->on_bytes(t, false);
     return true;
@@ -86,33 +92,35 @@ static size_t on_body(char *p, size_t size, size_t n, void *arg)
     struct transfer *t = arg;
     long status = 0;
     n *= size;
-    curl_easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(t->call.curl, CURLINFO_RESPONSE_CODE, &status);
     if (status != 200 && status != 206) {
-        if (t->refusal.len + n <= REFUSAL_BYTES_MAX)
-            buf_add(&t->refusal, p, n);
-        return n;
+        size_t room = REFUSAL_BYTES_MAX - t->refusal.len;
+        buf_add(&t->refusal, p, n < room ? n : room);
+        return n <= room ? n : 0; /* 0: curl reads no further */
     }
     if (!t->body_begun && !begin_body(t, status))
         return 0;
     return write_piece(t, p, n) ? n : 0;
 }
 
-void transfer_begin(struct transfer *t, const struct job *job, const struct endpoint *ep,
-                    const struct http_auth *auth)
+void transfer_aim(struct transfer *t, const struct auth *auth)
 {
     CLEANUP(freep)
     char *url =
-        xasprintf("%s/v2/%s/%s/%s", ep->base, job->ref.path,
+        xasprintf("%s/v2/%s/%s/%s", auth->endpoint->base, auth->job->ref.path,
                   t->request.kind == FETCH_MANIFEST ? "manifests" : "blobs", t->request.name);
-    CURL *c = t->curl = http_new(ep, url, job->limits.stall_ms);
-    t->endpoint = ep;
-    t->body_begun = t->too_large = t->bad_range = t->io_failed = false;
+    http_call_aim(&t->call, auth->job, auth->endpoint, url);
+}
+
+void transfer_begin(struct transfer *t, const struct auth *auth)
+{
+    CURL *c = http_call_begin(&t->call);
+    t->body_begun = t->too_large = t->bad_range = t->has_advanced = false;
     t->challenge = (struct challenge){0};
     t->range_start = -1;
     t->refusal.len = 0;
-    t->curl_error[0] = '\0';
-    t->have_at_begin = t->have;
-    curl_easy_setopt(c, CURLOPT_ERRORBUFFER, t->curl_error);
+    /* A tag may have moved, and another endpoint's bytes may be wrong. */
+    t->offset = t->request.kind == FETCH_BLOB && t->filled_by == auth->endpoint ? t->have : 0;
     curl_easy_setopt(c, CURLOPT_PRIVATE, t);
     curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
     curl_easy_setopt(c, CURLOPT_HEADERDATA, t);
@@ -123,131 +131,101 @@ void transfer_begin(struct transfer *t, const struct job *job, const struct endp
         t->headers = curl_slist_append(NULL, accept);
         curl_easy_setopt(c, CURLOPT_HTTPHEADER, t->headers);
     }
-    if (t->request.is_head)
+    if (t->is_head)
         curl_easy_setopt(c, CURLOPT_NOBODY, 1L);
-    if (t->have > 0) {
+    if (t->offset > 0) {
         char range[32];
-        snprintf(range, sizeof(range), "%" PRId64 "-", t->have);
+        snprintf(range, sizeof(range), "%" PRId64 "-", t->offset);
         curl_easy_setopt(c, CURLOPT_RANGE, range);
     }
-    http_set_auth(c, auth);
-}
-
-void transfer_restart(struct transfer *t)
-{
-    bool had = t->have > 0;
-    t->attempts = t->challenges = 0;
-    t->have = t->have_max = 0;
-    (void)!ftruncate(t->file, 0); /* if it fails, the digest does not fit in the end */
-    if (had)
-        t->on_bytes(t, true);
-}
-
-static enum transfer_outcome again(struct transfer *t, const struct job *job, int64_t now_ms,
-                                   struct err *e)
-{
-    if (++t->attempts >= job->limits.attempts)
-        return TRANSFER_FAILED;
-    unsigned doublings = t->attempts - 1;
-    if (doublings > BACKOFF_DOUBLINGS)
-        doublings = BACKOFF_DOUBLINGS;
-    t->not_before_ms = now_ms + (int64_t)(job->limits.backoff_ms << doublings);
-    if (e != NULL)
-        e->code = 0;
-    return TRANSFER_AGAIN;
+    t->had_credentials = auth_apply(auth, &t->call);
 }
 
 /* A failure below HTTP. */
-static enum transfer_outcome judge_failure(struct transfer *t, CURLcode code, const char *url,
-                                           const struct job *job, int64_t now_ms, struct err *e)
+static void judge_failure(struct transfer *t, const char *url, struct err *e)
 {
-    const char *why = t->curl_error[0] != '\0' ? t->curl_error : curl_easy_strerror(code);
+    const char *why = t->call.why;
     if (t->too_large) {
         err_set(e, ERR_CORRUPT, "Get \"%s\": more than the expected %" PRId64 " bytes", url,
                 t->request.bytes_max);
-        return TRANSFER_FAILED;
-    }
-    if (t->io_failed) {
-        err_set(e, ERR_IO, "write what was received: %s", strerror(errno));
-        return TRANSFER_FAILED;
-    }
-    if (t->bad_range) { /* a registry that can't count: once more from the beginning */
-        t->have = 0;
-        t->on_bytes(t, true);
-    }
-    if (code == CURLE_OPERATION_TIMEDOUT)
+    } else if (t->io_errno != 0) {
+        err_set(e, ERR_IO, "write what was received: %s", strerror(t->io_errno));
+    } else if (t->bad_range) {
+        t->filled_by = NULL;
+        t->call.failure.retry = RETRY_DAMAGED;
+        err_set(e, ERR_UNAVAILABLE, "Get \"%s\": the registry sent another range than requested",
+                url);
+    } else if (t->call.code == CURLE_OPERATION_TIMEDOUT) {
         err_set(e, ERR_TIMEOUT, "Get \"%s\": the registry has not answered for %" PRIu64 " s (%s)",
-                url, (job->limits.stall_ms + 999) / 1000, why);
-    else if (strstr(why, "wrong version number") != NULL)
+                url, (t->call.job->limits.stall_ms + 999) / 1000, why);
+    } else if (strstr(why, "wrong version number") != NULL) {
         err_set(
             e, ERR_UNAVAILABLE,
             "Get \"%s\": the registry uses plain HTTP, not HTTPS (%s): to allow that, add it to "
             "\"insecure-registries\" in /etc/swarm/daemon.json of each node and restart swarmd",
             url, why);
-    else
+    } else {
         err_set(e, ERR_UNAVAILABLE, "Get \"%s\": %s", url, why);
-    /* Somebody waits for a manifest: silence is reported at once, as Docker does. */
-    bool silent = code == CURLE_OPERATION_TIMEDOUT && t->request.kind == FETCH_MANIFEST;
-    if (!t->bad_range && (!http_may_pass(code) || silent))
-        return TRANSFER_FAILED;
-    return again(t, job, now_ms, e);
+    }
 }
 
-static enum transfer_outcome judge_answer(struct transfer *t, long status, const char *url,
-                                          const struct job *job, int64_t now_ms, struct err *e)
+static enum transfer_outcome judge_success(struct transfer *t, const char *url, struct err *e)
 {
-    if (t->request.is_head && (status == 405 || status == 501)) {
-        t->digest[0] = '\0'; /* the registry does not know HEAD */
-        return TRANSFER_DONE;
-    }
-    if (status == 200 || status == 206) {
-        if (t->request.kind == FETCH_MANIFEST || t->have == t->request.bytes_max)
+    if (t->request.kind == FETCH_MANIFEST) {
+        if (!t->call.endpoint->is_mirror || strncasecmp(t->media_type, "text/html", 9) != 0)
             return TRANSFER_DONE;
-        err_set(e, ERR_UNAVAILABLE,
-                "Get \"%s\": the body ended after %" PRId64 " of %" PRId64 " bytes", url, t->have,
-                t->request.bytes_max);
-        return again(t, job, now_ms, e);
+        err_set(e, ERR_CORRUPT, "Get \"%s\": the mirror sent a web page", url);
+        return TRANSFER_FAILED;
     }
-    if (status == 401 && t->challenge.scheme != CHALLENGE_NONE && t->challenge.error[0] == '\0' &&
-        t->challenges++ < CHALLENGES_MAX)
-        return TRANSFER_CHALLENGED;
-    if (status == 401 && strcmp(t->challenge.error, "invalid_token") == 0 &&
-        t->challenges++ < CHALLENGES_MAX)
-        return TRANSFER_CHALLENGED; /* it has expired during a long pull */
-    registry_refusal(&job->ref, t->request.kind == FETCH_MANIFEST, status, &t->challenge,
-                     t->refusal.data, t->refusal.len, e);
-    if (status == 416) {
-        t->have = 0;
-        t->on_bytes(t, true);
-    }
-    if (status >= 500 || status == 429 || status == 408 || status == 416)
-        return again(t, job, now_ms, e);
+    if (t->have == t->request.bytes_max)
+        return TRANSFER_DONE;
+    t->call.failure.retry = RETRY_DAMAGED;
+    err_set(e, ERR_UNAVAILABLE, "Get \"%s\": the body ended after %" PRId64 " of %" PRId64 " bytes",
+            url, t->have, t->request.bytes_max);
     return TRANSFER_FAILED;
 }
 
-enum transfer_outcome transfer_end(struct transfer *t, CURLcode code, const struct job *job,
-                                   int64_t now_ms, bool *ret_no_contact, struct err *e)
+static enum transfer_outcome judge_refusal(struct transfer *t, struct err *e)
+{
+    long status = t->call.status;
+    if (t->is_head && (status == 405 || status == 501)) {
+        t->digest[0] = '\0'; /* the registry does not know HEAD */
+        return TRANSFER_DONE;
+    }
+    registry_refusal(&t->call.job->ref, t->request.kind == FETCH_MANIFEST, status, &t->challenge,
+                     t->refusal.data, t->refusal.len, e);
+    if (status == 416)
+        t->filled_by = NULL;
+    /* "invalid_token": it has expired during a long pull */
+    bool may_answer =
+        t->challenge.error[0] == '\0' || strcmp(t->challenge.error, "invalid_token") == 0;
+    return status == 401 && may_answer && t->challenges++ < CHALLENGES_MAX ? TRANSFER_CHALLENGED
+                                                                           : TRANSFER_FAILED;
+}
+
+enum transfer_outcome transfer_end(struct transfer *t, CURLcode code, struct err *e)
 {
     long status = 0;
-    char *url = NULL;
-    curl_easy_getinfo(t->curl, CURLINFO_RESPONSE_CODE, &status);
-    curl_easy_getinfo(t->curl, CURLINFO_EFFECTIVE_URL, &url);
-    CLEANUP(freep) char *shown = xstrndup(url != NULL ? url : "", 200);
-    shown[strcspn(shown, "?")] = '\0'; /* what follows may be a signature */
-    if (!http_is_from(t->curl, t->endpoint))
-        t->challenge = (struct challenge){0};
-    *ret_no_contact = http_no_contact(code) && status == 0;
-    enum transfer_outcome o = code == CURLE_OK ? judge_answer(t, status, shown, job, now_ms, e)
-                                               : judge_failure(t, code, shown, job, now_ms, e);
-    curl_easy_cleanup(STEAL(t->curl));
+    curl_easy_getinfo(t->call.curl, CURLINFO_RESPONSE_CODE, &status);
+    if (status >=
+        400) /* a refusal counts even if its body is cut, as that of Distribution's 416 is */
+        code = CURLE_OK;
+    bool is_redirect = http_call_end(&t->call, code);
     curl_slist_free_all(STEAL(t->headers));
-    return o;
+    if (is_redirect)
+        return TRANSFER_REDIRECTED;
+    struct http_url_text url = http_url_text(t->call.url);
+    if (t->call.code != CURLE_OK) {
+        judge_failure(t, url.s, e);
+        return TRANSFER_FAILED;
+    }
+    bool is_success = t->call.status == 200 || t->call.status == 206;
+    return is_success ? judge_success(t, url.s, e) : judge_refusal(t, e);
 }
 
 void transfer_done(struct transfer *t)
 {
-    if (t->curl != NULL)
-        curl_easy_cleanup(t->curl);
+    http_call_done(&t->call);
     curl_slist_free_all(t->headers);
     closep(&t->file);
     buf_done(&t->refusal);

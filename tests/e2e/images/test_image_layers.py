@@ -1,7 +1,6 @@
 """A corpus of layers that want out, or want to hurt, unpacked by the real sandboxed swarm-image.
 
 Each case says what must come of it; around every one, files outside the layer are compared."""
-import gzip
 import json
 import os
 import stat
@@ -201,14 +200,61 @@ def test_too_many_bytes_are_refused(store):
     assert "more than 65536 bytes" in result.error
 
 
+@pytest.mark.parametrize("pack", [gz, zstd], ids=["gzip", "zstd"])
+def test_a_layer_of_zeros_is_refused_only_where_it_would_fill_the_disk(store, pack):
+    archive = Image(tar(("lastlog", bytes(70 << 20))), pack=pack).docker_archive("zeros:1")
+    assert store.load(archive).error is None
+    small_disk = ["unshare", "-m", "sh", "-ec", f'mount -t tmpfs -o size=40m small {store.path}; cd {store.path}; '
+                  'mkdir -p blobs/sha256 layers tmp/2; exec "$0" "$@"']
+    result = store.load(archive, wrapper=small_disk, limits={"reserve_percent": 25})
+    assert result.error.endswith("to keep 9 MiB of the disk free: No space left on device")
 
-@pytest.mark.parametrize("pack", [lambda d: gzip.compress(d, 9, mtime=0), zstd],
-                         ids=["gzip", "zstd"])
-def test_a_bomb_is_stopped_early(store, pack):
-    data = tar(("zeros", bytes(200 << 20)))
-    result = store.load(Image(data, pack=pack).docker_archive("bomb:1"))
-    assert "times its" in result.error
-    assert not list((store.path / "layers").iterdir())
+
+def gnu_sparse():
+    """A file of 3 MiB with "ok" at its end, in GNU's old format."""
+    header = bytearray(entry("f").tobuf(tarfile.GNU_FORMAT))
+    header[124:136], header[156:157] = b"%011o\0" % 2, b"S"
+    header[386:410], header[483:495] = b"%011o\0%011o\0" % ((3 << 20) - 2, 2), b"%011o\0" % (3 << 20)
+    header[148:156] = b" " * 8
+    header[148:156] = b"%06o\0 " % sum(header)
+    return bytes(header) + b"ok".ljust(1536, b"\0")
+
+
+OK = tar(("f", "ok"))
+ODD_LAYERS = {
+    "no padding": OK[:514],
+    "half the padding": OK[:700],
+    "no end marker": OK[:1024],
+    "half an end marker": OK[:1300],
+    "bytes behind the end": OK + b"signed by a tool",
+    "sparse": gnu_sparse(),
+    "dotdot that stays inside": tar(("a/b/../../f", "ok")),
+    "a directory without a name": tar(directory(""), ("f", "ok")),
+    "hard links to a device": tar(entry("ram1", tarfile.BLKTYPE, device=(1, 1)), hardlink("ram", "./ram1"),
+                                  hardlink("ramdisk", "ram"), ("f", "ok")),
+    "a device that became a file": tar(entry("d", tarfile.CHRTYPE), ("d", "ok"), hardlink("f", "d")),
+    "many attributes": tar((entry("f", pax={f"SCHILY.xattr.user.{n}": "1" for n in range(70)}), "ok")),
+}
+
+
+@pytest.mark.parametrize("name", ODD_LAYERS)
+def test_an_odd_layer_that_docker_takes_is_taken(store, name):
+    result, where = store.unpack(ODD_LAYERS[name])
+    assert result.error is None
+    assert os.listdir(where) in (["f"], ["f", "d"], ["d", "f"])
+    assert (where / "f").read_bytes() == b"ok".rjust(3 << 20 if name == "sparse" else 2, b"\0")
+
+
+@pytest.mark.parametrize("layer", [OK[:513], OK[:1024] + OK[:400]], ids=["in a file", "in a header"])
+def test_padding_does_not_hide_a_cut(store, layer):
+    assert "the archive ends within" in store.unpack(layer)[0].error
+
+
+@pytest.mark.parametrize(("layer", "pack"), [
+    (OK, lambda d: b"\x53\x2a\x4d\x18\2\0\0\0hi" + zstd(d)), (OK, lambda d: gz(d[:600]) + gz(d[600:])),
+    (b"", gz), (bytes(1024), gz)], ids=["skippable frame", "two members", "nothing", "no entry"])
+def test_an_odd_compressed_stream_is_taken(store, layer, pack):
+    assert store.load(Image(layer, pack=pack).docker_archive("odd:1")).error is None
 
 
 @pytest.mark.parametrize("pack", [gz, zstd], ids=["gzip", "zstd"])

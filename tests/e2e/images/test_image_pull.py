@@ -230,7 +230,7 @@ def test_errors_without_end_are_given_up(store, registry):
     registry.route(layer_path(image), hr.status(500))
     result = pull(store, registry)
     assert "received unexpected HTTP status: 500" in result.error
-    assert len(registry.asked(layer_path(image))) == 5
+    assert len(registry.asked(layer_path(image))) == 12
 
 
 def big_image():
@@ -275,7 +275,7 @@ def test_silence_ends_in_a_time_out(store, registry):
 def test_redirect_loops_end(store, registry):
     registry.route("/v2/app/manifests/1", hr.redirect("/v2/app/manifests/1"))
     assert "redirect" in pull(store, registry).error.lower()
-    assert len(registry.requests) == 6
+    assert len(registry.requests) == 11
 
 
 def test_credentials_do_not_follow_a_redirect_to_another_host(store, registry):
@@ -367,9 +367,9 @@ HOSTILE_MANIFESTS = [
     ("a fraction for a size", entry_change("layer", size=1.5), "size"),
     ("a path for a digest", entry_change("layer", digest="sha256:../../etc/passwd"), "digest"),
     ("another algorithm", entry_change("layer", digest="md5:" + "0" * 32), "digest"),
-    ("a foreign layer", entry_change(
-        "layer", mediaType="application/vnd.docker.image.rootfs.foreign.diff.tar.gzip",
-        urls=["http://127.0.0.1:1/x"]), "not supported"),
+    ("an encrypted layer", entry_change("layer", mediaType=OCI_TAR + "+gzip+encrypted"), "not supported"),
+    ("a chart", entry_change("layer", mediaType="application/vnd.cncf.helm.chart.content.v1.tar+gzip"),
+     "not supported"),
     ("a config that is no image", entry_change("config", mediaType="application/wasm"),
      "not a container image"),
     ("too many layers", lambda i: i.manifest.update(layers=i.manifest["layers"] * 100), "more than"),
@@ -428,32 +428,18 @@ def test_tls_is_verified_with_the_given_authority(store, tmp_path):
         in_hosts = ["unshare", "-m", "sh", "-c",
                     f'mount --bind {hosts} /etc/hosts && exec "$0" "$@"']
         job = {"reference": host + "/app:1", "limits": QUICK}
-        result = run_in(in_hosts, store, **job)
+        result = store.run("pull", wrapper=in_hosts, **job)
         assert "certificate" in result.error
         certs = tmp_path / "certs.d" / host
         certs.mkdir(parents=True)
         (certs / "ca.crt").write_bytes(cert.read_bytes())
-        result = run_in(in_hosts, store, certs_dir=str(tmp_path / "certs.d"), **job)
+        result = store.run("pull", wrapper=in_hosts, certs_dir=str(tmp_path / "certs.d"), **job)
         assert result.error is None
-        result = run_in(in_hosts, store, insecure=[host], **job)
-        assert result.error is None
+        for insecure in (host, "127.0.0.0/24"):
+            assert store.run("pull", wrapper=in_hosts, insecure=[insecure], **job).error is None
+        assert "certificate" in store.run("pull", wrapper=in_hosts, insecure=["10.0.0.0/8"], **job).error
     finally:
         registry.close()
-
-
-def run_in(wrapper, store, **job):
-    """As Store.run("pull"), by way of another program."""
-    import image_tools
-    program = image_tools.swarm_image
-    script = store.path / "wrapped"
-    script.write_text("#!/bin/sh\nexec " + " ".join(
-        "'" + w.replace("'", "'\\''") + "'" for w in wrapper) + f" {program()} \"$@\"\n")
-    script.chmod(0o755)
-    image_tools.swarm_image = lambda: str(script)
-    try:
-        return store.run("pull", **job)
-    finally:
-        image_tools.swarm_image = program
 
 
 def test_distribution_tells_descriptor_and_platforms(store, registry):
@@ -517,9 +503,9 @@ class Hub:
         net = f"/proc/{lab.init_pid('h1')}/ns/net"
         self.mirror = hr.Registry(server=hr.bind_in(net, ("127.0.0.1", MIRROR_PORT)))
         self.origin = hr.Registry((str(cert), str(key)), hr.bind_in(net, ("127.0.0.2", 443)))
-        lab.exec("h1", "sh", "-c", "mkdir -p /tmp/hub /etc/swarm/certs.d/docker.io && cat > /tmp/hub/hosts && "
+        lab.exec("h1", "sh", "-c", "mkdir -p /tmp/hub /etc/docker/certs.d/docker.io && cat > /tmp/hub/hosts && "
                  "mount --bind /tmp/hub/hosts /etc/hosts", stdin=f"127.0.0.1 localhost\n127.0.0.2 {HUB}\n")
-        lab.exec("h1", "tee", "/etc/swarm/certs.d/docker.io/ca.crt", stdin=cert.read_text())
+        lab.exec("h1", "tee", "/etc/docker/certs.d/docker.io/ca.crt", stdin=cert.read_text())
 
     def pull(self, reference):
         """The progress lines of a pull, through the daemon's API."""
@@ -539,7 +525,8 @@ class Hub:
 
 @pytest.fixture(scope="module")
 def hub(tmp_path_factory):
-    lab = Lab(LAB_SWARMD_ARGS=f"--registry-mirror http://127.0.0.1:{MIRROR_PORT}")
+    lab = Lab(LAB_SWARMD_ARGS=f"--registry-mirror http://127.0.0.1:{MIRROR_PORT} --no-proxy .docker.io "
+                              f"--https-proxy http://me:hush@127.0.0.1:{MIRROR_PORT}")
     try:
         lab.up(1)
         made = Hub(lab, tmp_path_factory.mktemp("hub"))
@@ -585,6 +572,16 @@ def test_half_a_manifest_of_a_mirror_is_not_finished_by_docker_hub(clean_hub):
     hub.mirror.route("/v2/library/app/manifests/4", hr.half(other.manifest_bytes() + b" " * 500))
     assert hub.error("app:4") is None
     assert "Range" not in hub.origin.asked("/v2/library/app/manifests/4")[0]
+
+
+def test_the_daemons_proxy_is_used_and_its_password_is_not_shown(clean_hub):
+    hub = clean_hub
+    error = hub.error("registry.test/app:1")  # the mirror plays a proxy that knows no CONNECT
+    assert "501" in error and f"through the proxy 127.0.0.1:{MIRROR_PORT}" in error
+    info = hub.lab.api("h1").get("/info")
+    assert (info.json["HttpsProxy"], info.json["NoProxy"]) == (
+        f"http://xxxxx:xxxxx@127.0.0.1:{MIRROR_PORT}", ".docker.io")
+    assert "hush" not in error + info.text + hub.lab.run("logs", "h1").stdout
 
 
 def test_a_mirror_is_believed_no_digest(clean_hub):

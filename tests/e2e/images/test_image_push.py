@@ -132,7 +132,7 @@ def test_a_registry_that_fails_for_good_is_given_up(store, registry):
     registry.faults += [("PATCH", "", hr.status(500))] * 20
     result = push(store, registry, record)
     assert result.error == "received unexpected HTTP status: 500"
-    assert len([asked for asked in registry.log if asked.startswith("PATCH")]) == 5
+    assert len([asked for asked in registry.log if asked.startswith("PATCH")]) == 12
     assert not registry.manifests and not result.all("pushed")
 
 
@@ -161,6 +161,26 @@ def test_a_token_is_got_for_pushing_and_for_the_repository_to_mount_from(store, 
     assert [p for p in registry.log if "/token" in p] == [
         "GET /token?service=reg&scope=repository%3Aapp%3Apull%2Cpush&scope=repository%3Aother%3Apull"]
     assert any("?mount=sha256:" in p and p.endswith("&from=other") for p in registry.log)
+
+
+@pytest.mark.parametrize("fault", [("POST", "?mount=", hr.status(403)), ("POST", "?mount=", hr.status(500)),
+                                   ("GET", "other%3Apull", hr.status(401))], ids=["403", "500", "scope"])
+def test_a_layer_whose_mount_is_refused_is_uploaded(store, registry, fault):
+    record = load(store, Image(tar(("x", "1"))))
+    registry.challenge = f'Bearer realm="http://{registry.host}/token",service="reg"'
+    registry.accepts = lambda a: a in ("Bearer t0ken", "Basic dXNlcjpwYXNz")
+    registry.faults += [fault] * 50
+    result = push(store, registry, record, auth={"username": "user", "password": "pass"}, mount_from="other")
+    assert result.error is None and "Pushed" in result.statuses and len(registry.faults) < 50
+    pushed(registry)
+
+
+def test_a_push_outlasts_an_outage_at_its_start_and_a_login_does_not_wait(store, registry):
+    record = load(store, Image(tar(("x", "1"))))
+    registry.faults += [("GET", "/v2/", hr.status(503))] * 7
+    assert "503" in store.run("login", reference=registry.host + "/app", limits=QUICK).error
+    assert len(registry.faults) == 6
+    assert push(store, registry, record).error is None
 
 
 def test_credentials_do_not_go_where_the_registry_sends_the_bytes(store, registry):

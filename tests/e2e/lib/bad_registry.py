@@ -22,8 +22,9 @@ class Bad(http.server.BaseHTTPRequestHandler):
         self.send_header("Content-Type", "application/vnd.oci.image.manifest.v1+json")
         self.send_header("Content-Length", str(len(BODY) * 2 if name == "half" else len(BODY)))
         self.end_headers()
-        self.wfile.write(BODY)
-        self.close_connection = True
+        if self.command != "HEAD":
+            self.wfile.write(BODY)
+            self.close_connection = True
 
     do_HEAD = do_GET
 

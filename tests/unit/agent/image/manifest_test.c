@@ -98,6 +98,9 @@ START_TEST(the_best_variant_of_a_platform_is_chosen)
     ck_assert_str_eq(chosen(arm64, "arm64", "linux/arm64/v9"), "0");
     ck_assert_str_eq(chosen(amd64, "amd64", "linux/x86_64"), "1");
     ck_assert_str_eq(chosen(amd64, "amd64", "linux/riscv64"), "-");
+    ck_assert_str_eq(chosen(amd64, "x86_64", "linux/amd64"), "1");
+    ck_assert_str_eq(chosen(amd64, "386", "linux/amd64"), "0");
+    ck_assert_str_eq(chosen(arm, "arm", "linux/arm64"), "1");
 }
 END_TEST
 

@@ -24,15 +24,19 @@ START_TEST(an_endpoint_is_its_scheme_host_and_port_however_they_are_written)
         {"https://a.example", "/v2/", false},
         {"https://a.example", "", false},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        char base[64];
-        snprintf(base, sizeof(base), "%s", cases[i].base);
-        struct endpoint ep = {.base = base};
-        ck_assert_msg(http_is_at(&ep, cases[i].url) == cases[i].same, "%s and %s", base,
-                      cases[i].url);
-    }
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        ck_assert_msg(http_same_origin(cases[i].base, cases[i].url) == cases[i].same, "%s and %s",
+                      cases[i].base, cases[i].url);
+}
+END_TEST
+
+START_TEST(a_url_in_a_message_has_no_secret_and_no_control_character)
+{
+    ck_assert_str_eq(http_url_text("https://me:hush@a.example/x@y\x1b?sig=1").s,
+                     "https://a.example/x@y_");
 }
 END_TEST
 
 UNIT_MAIN("agent/swarm-image/registry/http",
-          an_endpoint_is_its_scheme_host_and_port_however_they_are_written)
+          an_endpoint_is_its_scheme_host_and_port_however_they_are_written,
+          a_url_in_a_message_has_no_secret_and_no_control_character)
