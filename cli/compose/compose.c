@@ -10,6 +10,7 @@
 #include "cli/compose/reading.h"
 #include "cli/compose/variables.h"
 #include "cli/compose/yaml.h"
+#include "cli/flags/user_text.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "common/text/utf16.h"
@@ -52,24 +53,9 @@ void compose_done(struct compose *c)
 
 int compose_read_text(const struct compose *c, const char *path, struct buf *ret, struct err *e)
 {
-    static const char byte_order_mark[] = "\xef\xbb\xbf";
     CLEANUP(buf_wipe) struct buf bytes = {0};
     int rv = c->read_file(path, COMPOSE_FILE_BYTES_MAX, &bytes, e);
-    if (rv < 0)
-        return rv;
-    CLEANUP(buf_wipe) struct buf converted = {0};
-    struct buf *utf8 = utf16_to_utf8(buf_str(&bytes), bytes.len, &converted) ? &converted : &bytes;
-    const char *text = buf_str(utf8);
-    if (strlen(text) != utf8->len)
-        return err_set(e, ERR_INVALID, "%s contains a NUL byte: save it as UTF-8 text", path);
-    if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0)
-        text += strlen(byte_order_mark);
-    size_t from = ret->len;
-    buf_adds(ret, text);
-    bool has_line_feed = strchr(text, '\n') != NULL;
-    for (size_t i = from; !has_line_feed && i < ret->len; i++) /* its lines end in CR alone */
-        ret->data[i] = ret->data[i] == '\r' ? '\n' : ret->data[i];
-    return 0;
+    return rv < 0 ? rv : user_text_decode(&bytes, path, ret, e);
 }
 
 void compose_read_dotenv(struct compose *c)

@@ -1,15 +1,14 @@
 /* container_items.c - see container_items.h. */
 #include "cli/container/container_items.h"
 
-#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/flags/user_text.h"
 #include "cli/spec/mounts.h"
 #include "cli/spec/spec.h"
 #include "cli/spec/spec_items.h"
 #include "common/buf.h"
-#include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/utf8.h"
@@ -125,7 +124,7 @@ int container_add_host(json_t *body, const char *text, struct err *e)
 static int add_profile(json_t *body, const char *path, struct err *e)
 {
     CLEANUP(buf_done) struct buf b = {0};
-    int rv = fs_read_file(AT_FDCWD, path, PROFILE_BYTES_MAX, &b, e);
+    int rv = user_text_read(path, PROFILE_BYTES_MAX, &b, e);
     if (rv < 0)
         return rv;
     CLEANUP(json_decrefp) json_t *profile = json_parse(buf_str(&b), b.len, e);

@@ -4,12 +4,11 @@
 
 #include <arpa/inet.h>
 #include <ctype.h>
-#include <fcntl.h>
 #include <string.h>
 
+#include "cli/flags/user_text.h"
 #include "cli/spec/mounts.h"
 #include "cli/spec/ports.h"
-#include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
@@ -126,24 +125,31 @@ static bool is_comment(const char *line)
 
 int item_read_env_file(const char *path, char ***ret, struct err *e)
 {
-    struct buf b = {0};
-    int rv = fs_read_file(AT_FDCWD, path, ENV_FILE_BYTES_MAX, &b, e);
+    CLEANUP(buf_wipe) struct buf b = {0};
+    int rv = user_text_read(path, ENV_FILE_BYTES_MAX, &b, e);
     if (rv < 0)
         return rv;
     char **lines = xcalloc(1, sizeof(*lines));
-    size_t n = 0;
-    for (const char *p = buf_str(&b); *p != '\0';) {
+    size_t n = 0, number = 1;
+    for (const char *p = buf_str(&b); *p != '\0'; number++) {
         size_t len = strcspn(p, "\n");
         size_t text_len = len > 0 && p[len - 1] == '\r' ? len - 1 : len;
         CLEANUP(freep) char *line = xstrndup(p, text_len);
-        if (!is_comment(line)) {
-            lines = xreallocarray(lines, n + 2, sizeof(*lines));
-            lines[n++] = xstrdup(line + strspn(line, " \t"));
-            lines[n] = NULL;
-        }
+        const char *pair = line + strspn(line, " \t");
         p += len + (p[len] == '\n');
+        if (is_comment(line))
+            continue;
+        if (strcspn(pair, " \t") < strcspn(pair, "=")) {
+            strv_free(lines);
+            return err_set(e, ERR_INVALID,
+                           "line %zu has white space in its name: write NAME=VALUE, without "
+                           "`export` and without spaces before =",
+                           number);
+        }
+        lines = xreallocarray(lines, n + 2, sizeof(*lines));
+        lines[n++] = xstrdup(pair);
+        lines[n] = NULL;
     }
-    buf_done(&b);
     *ret = lines;
     return 0;
 }
