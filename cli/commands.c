@@ -8,6 +8,7 @@
 #include "cli/base/app.h"
 #include "cli/base/client.h"
 #include "cli/base/command.h"
+#include "cli/base/config_file.h"
 #include "cli/base/format.h"
 #include "cli/base/summary.h"
 #include "cli/base/tunnel.h"
@@ -24,7 +25,7 @@ extern const struct command container_commands[], image_commands[], network_comm
 extern const struct command audit_commands[], client_cert_commands[], stack_commands[];
 extern const struct command backup_commands[], restore_commands[], recover_commands[];
 extern const struct command rebalance_commands[], doctor_commands[];
-extern const struct command volume_commands[];
+extern const struct command volume_commands[], login_commands[];
 /* These end with docker's exit codes, not with ours. */
 extern const struct command standalone_commands[];
 
@@ -42,7 +43,8 @@ static const struct command *const tables[] = {
     network_commands,    secret_commands,    image_commands,       container_commands,
     standalone_commands, system_commands,    client_cert_commands, audit_commands,
     stack_commands,      rebalance_commands, doctor_commands,      backup_commands,
-    restore_commands,    recover_commands,   volume_commands,      help_commands};
+    restore_commands,    recover_commands,   volume_commands,      login_commands,
+    help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -184,7 +186,7 @@ static const char *word_help(const struct app *a, const char *word)
 
 const struct flag *const *grammar_global_flags(void)
 {
-    static const struct flag *const flags[] = {global_flags, tunnel_flags, NULL};
+    static const struct flag *const flags[] = {global_flags, config_file_flags, tunnel_flags, NULL};
     return flags;
 }
 
@@ -320,7 +322,8 @@ static int check_args(const struct command *c, const struct opts *o, struct err 
 static int run_connected(struct app *a, const struct command *c, const struct opts *o,
                          struct err *e)
 {
-    if (is_in(help_commands, c) || c == find_exact("backup", "verify"))
+    if (is_in(help_commands, c) || c == find_exact("backup", "verify") ||
+        c == find_exact("", "logout"))
         return c->run(a, o, e);
     int rv = client_new(&a->client, a->host, e);
     if (rv < 0 || (rv = client_use_tls(a->client, a->global, e)) < 0)

@@ -22,7 +22,9 @@ static const struct entry environment[] = {
     {"DOCKER_TLS_VERIFY", "If not empty, the same as --tlsverify."},
     {"DOCKER_TLS", "If not empty, the same as --tls."},
     {"DOCKER_CERT_PATH", "The directory of ca.pem, cert.pem and key.pem ($DOCKER_CONFIG)."},
-    {"DOCKER_CONFIG", "The directory of config.json, which has registry logins (~/.docker)."},
+    {"DOCKER_CONFIG", "The directory of config.json if --config is not given (~/.docker)."},
+    {"DOCKER_AUTH_CONFIG",
+     "Registry logins in the format of config.json, used where that has none."},
     {"SWARM_REQUEST_ID", "The default of --request-id."},
 };
 

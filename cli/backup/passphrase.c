@@ -1,13 +1,11 @@
 /* passphrase.c - see passphrase.h. */
 #include "cli/backup/passphrase.h"
 
-#include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <string.h>
-#include <termios.h>
 #include <unistd.h>
 
+#include "cli/base/prompt.h"
 #include "common/crypto/backup_file.h"
 #include "common/fs.h"
 #include "common/mem.h"
@@ -45,29 +43,12 @@ void passphrase_normalize(struct buf *text)
     text->len = to;
 }
 
-/* Ctrl-C must not leave the terminal without echo, so it is read as a character that ends the
- * line, and becomes a signal afterwards. */
 static int prompt(int tty, const char *question, struct buf *ret, struct err *e)
 {
-    struct termios old;
-    if (tcgetattr(tty, &old) < 0)
-        return err_errno(e, errno, "the terminal");
-    struct termios silent = old;
-    silent.c_lflag &= ~(tcflag_t)(ECHO | ISIG);
-    silent.c_cc[VEOL] = old.c_cc[VINTR];
-    (void)tcsetattr(tty, TCSAFLUSH, &silent);
-    (void)fs_write_all(STDERR_FILENO, question, strlen(question), NULL);
-    uint8_t *line = buf_reserve(ret, PASSPHRASE_BYTES_MAX);
-    ssize_t n = read(tty, line, PASSPHRASE_BYTES_MAX);
-    (void)tcsetattr(tty, TCSAFLUSH, &old);
-    (void)fs_write_all(STDERR_FILENO, "\n", 1, NULL);
-    if (n > 0 && line[n - 1] == old.c_cc[VINTR]) {
-        (void)raise(SIGINT);
-        return err_set(e, ERR_CANCELED, "interrupted");
-    }
-    ret->len = n > 0 ? (size_t)n : 0;
-    passphrase_normalize(ret);
-    return 0;
+    int rv = prompt_line(tty, question, PROMPT_NO_ECHO, ret, e);
+    if (rv == 0)
+        passphrase_normalize(ret);
+    return rv;
 }
 
 static int check(const struct buf *text, enum passphrase_use use, struct err *e)

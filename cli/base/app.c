@@ -15,11 +15,8 @@ int app_get(struct app *a, const char *path, json_t **ret, struct err *e)
     int rv = client_json(a->client, "GET", path, NULL, ret, e);
     if (rv == 0 && *ret == NULL)
         return err_set(e, ERR_CORRUPT, "GET %s: the response is empty", path);
-    if (rv == 0 && client_warning(a->client) != NULL) {
-        (void)fputs("warning: ", a->err);
-        app_print_escaped(a->err, client_warning(a->client));
-        (void)fputc('\n', a->err);
-    }
+    if (rv == 0 && client_warning(a->client) != NULL)
+        app_warn(a, "%s", client_warning(a->client));
     return rv;
 }
 
@@ -103,6 +100,17 @@ void app_report(const struct app *a, const struct err *e)
         (void)fputc('\n', a->err);
         return;
     }
+}
+
+void app_warn(const struct app *a, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    CLEANUP(freep) char *text = xvasprintf(fmt, ap);
+    va_end(ap);
+    (void)fputs("warning: ", a->err);
+    app_print_escaped(a->err, text);
+    (void)fputc('\n', a->err);
 }
 
 void app_print_line(struct app *a, const char *text)

@@ -48,6 +48,7 @@ struct app {
     int64_t deadline_ms;   /* when its --timeout is over; 0: it has none */
     json_t *summary;       /* summary.h; NULL: none is printed */
     bool is_rerun;         /* it has found its change made: rerun.h */
+    bool has_warned_of_config;
 };
 
 /* GET path -> JSON. */
@@ -67,6 +68,9 @@ int app_self_id(struct app *a, char **ret, struct err *e);
 
 /* Says what went wrong, and the next step where we know one. */
 void app_report(const struct app *a, const struct err *e);
+
+/* Prints "warning: ..." on stderr, escaped. */
+void app_warn(const struct app *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 /* Prints `s` with control characters as \xNN, so that a name cannot drive the terminal. */
 void app_print_escaped(FILE *f, const char *s);

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cli/base/config_file.h"
 #include "common/fs.h"
 #include "common/http/http_message.h"
 #include "common/mem.h"
@@ -52,20 +53,18 @@ bool tunnel_is_wanted(const struct opts *o)
     return opts_is_set(o, "tls") ? opts_switch(o, "tls") : variable("DOCKER_TLS") != NULL;
 }
 
-static char *default_path(const char *file)
+static char *default_path(const struct opts *o, const char *file)
 {
-    const char *dir = variable("DOCKER_CERT_PATH"), *home = variable("HOME");
-    if (dir == NULL)
-        dir = variable("DOCKER_CONFIG");
-    return dir != NULL ? xasprintf("%s/%s", dir, file)
-                       : xasprintf("%s/.docker/%s", home != NULL ? home : "", file);
+    const char *dir = variable("DOCKER_CERT_PATH");
+    CLEANUP(freep) char *config_dir = config_file_dir(o);
+    return xasprintf("%s/%s", dir != NULL ? dir : config_dir, file);
 }
 
 static int read_pem(const struct opts *o, const char *flag, const char *file, bool is_needed,
                     struct buf *ret, struct err *e)
 {
     bool is_named = opts_is_set(o, flag);
-    CLEANUP(freep) char *path = is_named ? xstrdup(opts_text(o, flag)) : default_path(file);
+    CLEANUP(freep) char *path = is_named ? xstrdup(opts_text(o, flag)) : default_path(o, file);
     int rv = fs_read_file(AT_FDCWD, path, PEM_BYTES_MAX, ret, e);
     if (rv == 0 || (rv == ERR_NOT_FOUND && !is_named && !is_needed))
         return 0;

@@ -19,8 +19,8 @@ extern const struct flag tunnel_flags[]; /* --tls, --tlsverify, --tlscacert, --t
 /* Do these flags or docker's variables ($DOCKER_TLS_VERIFY, $DOCKER_TLS) ask for TLS? */
 bool tunnel_is_wanted(const struct opts *o);
 
-/* Reads the files that the flags name, else ca.pem, cert.pem and key.pem in $DOCKER_CERT_PATH,
- * $DOCKER_CONFIG or ~/.docker; of these the last two may be missing. */
+/* Reads the files that the flags name, else ca.pem, cert.pem and key.pem in $DOCKER_CERT_PATH
+ * or beside config.json; of these the last two may be missing. */
 int tunnel_papers(const struct opts *o, struct tls_ctx **ret, struct err *e);
 
 /* Shakes hands on *fd, a connected socket, with a server that must be `host`, and puts the

@@ -55,7 +55,7 @@ static int add_options(struct query *q, const struct opts *o, struct err *e)
 
 static int ask(struct app *a, struct query *q, int context, struct err *e)
 {
-    CLEANUP(freep) char *logins = registry_config();
+    CLEANUP(freep) char *logins = registry_config(a);
     const struct request r = {.method = "POST",
                               .path = query_path(q),
                               .registry_config = logins,

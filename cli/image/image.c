@@ -24,20 +24,24 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 
-/* A reference as docker sends it: nginx -> docker.io/library/nginx and latest. With a digest, that
- * is `ret_tag`. Both are the caller's. */
-static void split_reference(const char *image, char **ret_repo, char **ret_tag)
+/* With :latest if it has neither a tag nor a digest. */
+static int parse_image(struct reference *ret, const char *image, struct err *e)
 {
-    CLEANUP(freep) char *tagged = spec_image_with_tag(image);
-    CLEANUP(reference_done) struct reference r = {0};
-    if (reference_parse(&r, tagged, NULL) < 0) { /* the daemon reports it */
-        size_t n = reference_name_chars(tagged);
-        *ret_repo = xstrndup(tagged, n);
-        *ret_tag = xstrdup(tagged + n + 1);
-        return;
+    if (reference_parse(ret, image, e) < 0) { /* not ERR_INVALID, which means a usage error */
+        e->code = ERR_PRECONDITION;
+        return e->code;
     }
-    *ret_repo = r.tag != NULL && r.digest != NULL ? reference_tagged(&r) : reference_name(&r);
-    *ret_tag = xstrdup(r.digest != NULL ? r.digest : r.tag);
+    reference_default_tag(ret);
+    return 0;
+}
+
+/* As docker sends it: nginx is docker.io/library/nginx and latest. A digest goes as the tag. */
+static void add_reference(struct query *q, const char *name_parameter, const struct reference *r)
+{
+    CLEANUP(freep)
+    char *name = r->tag != NULL && r->digest != NULL ? reference_tagged(r) : reference_name(r);
+    query_add(q, name_parameter, name);
+    query_add(q, "tag", r->digest != NULL ? r->digest : r->tag);
 }
 
 int image_run_stream(struct app *a, const struct request *r, bool quiet, struct err *e)
@@ -64,48 +68,52 @@ static int end_transfer(struct app *a, int rv, const char *name, struct err *e)
 
 int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e)
 {
-    struct query q;
-    CLEANUP(freep) char *repo = NULL, *tag = NULL;
-    CLEANUP(freep) char *auth = registry_auth(image);
-    split_reference(image, &repo, &tag);
+    CLEANUP(reference_done) struct reference reference = {0};
+    if (parse_image(&reference, image, e) < 0)
+        return e->code;
+    CLEANUP(freep) char *auth = registry_auth(a, image);
+    CLEANUP(query_done) struct query q;
     query_init(&q, "/images/create", NULL);
-    query_add(&q, "fromImage", repo);
-    query_add(&q, "tag", tag);
+    add_reference(&q, "fromImage", &reference);
     if (opts_text(o, "platform") != NULL)
         query_add(&q, "platform", opts_text(o, "platform"));
     struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
-    int rv = image_run_stream(a, &r, opts_switch(o, "quiet"), e);
-    query_done(&q);
-    return rv;
+    return image_run_stream(a, &r, opts_switch(o, "quiet"), e);
 }
 
 static int image_pull(struct app *a, const struct opts *o, struct err *e)
 {
-    CLEANUP(freep) char *repo = NULL, *tag = NULL;
-    int rv = image_fetch(a, o->args[0], o, e);
-    split_reference(o->args[0], &repo, &tag);
+    CLEANUP(reference_done) struct reference r = {0};
+    int rv = parse_image(&r, o->args[0], e);
+    if (rv < 0)
+        return end_transfer(a, rv, "", e);
+    CLEANUP(freep) char *named = r.tag != NULL ? reference_tagged(&r) : reference_name(&r);
     CLEANUP(freep)
-    char *name = xasprintf("%s%s%s", repo, strncmp(tag, "sha256:", 7) == 0 ? "@" : ":", tag);
-    return end_transfer(a, rv, name, e);
+    char *whole = r.digest != NULL ? xasprintf("%s@%s", named, r.digest) : xstrdup(named);
+    return end_transfer(a, image_fetch(a, o->args[0], o, e), whole, e);
 }
 
 static int image_push(struct app *a, const struct opts *o, struct err *e)
 {
-    struct query q;
-    CLEANUP(freep) char *repo = NULL, *tag = NULL;
-    CLEANUP(freep) char *auth = registry_auth(o->args[0]);
+    CLEANUP(reference_done) struct reference reference = {0};
     bool all = opts_switch(o, "all-tags");
-    split_reference(o->args[0], &repo, &tag);
-    if (all && o->args[0][reference_name_chars(o->args[0])] != '\0')
+    if (reference_parse(&reference, o->args[0], e) < 0)
+        return end_transfer(a, e->code, "", e);
+    if (all && (reference.tag != NULL || reference.digest != NULL))
         return err_set(e, ERR_INVALID, "tag can't be used with --all-tags/-a");
-    query_init(&q, "/images/%i/push", repo);
+    if (reference.digest != NULL)
+        return end_transfer(
+            a, err_set(e, ERR_PRECONDITION, "cannot push a digest reference: push a tag"), "", e);
+    reference_default_tag(&reference);
+    CLEANUP(freep) char *name = reference_name(&reference), *tagged = reference_tagged(&reference);
+    CLEANUP(freep) char *auth = registry_auth(a, o->args[0]);
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/images/%i/push", name);
     if (!all)
-        query_add(&q, "tag", tag);
+        query_add(&q, "tag", reference.tag);
     struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
     int rv = image_run_stream(a, &r, opts_switch(o, "quiet"), e);
-    query_done(&q);
-    CLEANUP(freep) char *name = all ? xstrdup(repo) : xasprintf("%s:%s", repo, tag);
-    return end_transfer(a, rv, name, e);
+    return end_transfer(a, rv, all ? name : tagged, e);
 }
 
 static int open_input(const char *path, int *ret_fd, struct err *e)
@@ -142,16 +150,15 @@ static int image_import(struct app *a, const struct opts *o, struct err *e)
     const char *change;
     CLEANUP(closep) int fd = -1;
     bool url = strstr(o->args[0], "://") != NULL;
+    CLEANUP(reference_done) struct reference name = {0};
+    if (o->n_args > 1 && parse_image(&name, o->args[1], e) < 0)
+        return e->code;
     if (!url && open_input(o->args[0], &fd, e) < 0)
         return ERR_IO;
     query_init(&q, "/images/create", NULL);
     query_add(&q, "fromSrc", url ? o->args[0] : "-");
-    if (o->n_args > 1) {
-        CLEANUP(freep) char *repo = NULL, *tag = NULL;
-        split_reference(o->args[1], &repo, &tag);
-        query_add(&q, "repo", repo);
-        query_add(&q, "tag", tag);
-    }
+    if (o->n_args > 1)
+        add_reference(&q, "repo", &name);
     if (opts_text(o, "message") != NULL)
         query_add(&q, "message", opts_text(o, "message"));
     while ((change = opts_next(o, "change", &it)) != NULL)
@@ -244,15 +251,13 @@ static int image_save(struct app *a, const struct opts *o, struct err *e)
 
 static int image_tag(struct app *a, const struct opts *o, struct err *e)
 {
-    struct query q;
-    CLEANUP(freep) char *repo = NULL, *tag = NULL;
-    split_reference(o->args[1], &repo, &tag);
+    CLEANUP(reference_done) struct reference target = {0};
+    if (parse_image(&target, o->args[1], e) < 0)
+        return e->code;
+    CLEANUP(query_done) struct query q;
     query_init(&q, "/images/%i/tag", o->args[0]);
-    query_add(&q, "repo", repo);
-    query_add(&q, "tag", tag);
-    int rv = client_json(a->client, "POST", query_path(&q), NULL, NULL, e);
-    query_done(&q);
-    return rv;
+    add_reference(&q, "repo", &target);
+    return client_json(a->client, "POST", query_path(&q), NULL, NULL, e);
 }
 
 static void print_removed(const struct app *a, const json_t *removed)

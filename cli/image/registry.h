@@ -1,6 +1,4 @@
-/* registry.h - registry logins, read from the config.json that `docker login` writes.
- *
- * Credential helpers are not run. The caller frees the strings that are returned. */
+/* registry.h - registry logins as request headers. The caller frees the returned strings. */
 #ifndef CLI_IMAGE_REGISTRY_H
 #define CLI_IMAGE_REGISTRY_H
 
@@ -8,10 +6,10 @@ struct app;
 struct opts;
 
 /* The value of X-Registry-Config: all logins. */
-char *registry_config(void);
+char *registry_config(struct app *a);
 
 /* The value of X-Registry-Auth for `image`; NULL if there is no login. */
-char *registry_auth(const char *image);
+char *registry_auth(struct app *a, const char *image);
 
 /* The same if --with-registry-auth is set, else NULL. Warns if there is no login. */
 char *registry_auth_for_nodes(struct app *a, const struct opts *o, const char *image);

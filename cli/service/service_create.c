@@ -76,7 +76,7 @@ struct spec_names service_names(struct app *a)
 static int pinned_image(struct app *a, const char *image, json_t **ret, struct err *e)
 {
     struct query q;
-    CLEANUP(freep) char *auth = registry_auth(image);
+    CLEANUP(freep) char *auth = registry_auth(a, image);
     struct response response = {0};
     query_init(&q, "/distribution/%i/json", image);
     struct request r = {.method = "GET", .path = query_path(&q), .registry_auth = auth};

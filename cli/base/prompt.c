@@ -1,0 +1,40 @@
+/* prompt.c - see prompt.h. */
+#include "cli/base/prompt.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "common/fs.h"
+
+#define LINE_BYTES_MAX 65536
+
+/* Ctrl-C must not leave the terminal without echo, so it is read as a character that ends the
+ * line, and becomes a signal afterwards. */
+int prompt_line(int tty, const char *question, enum prompt_echo echo, struct buf *ret,
+                struct err *e)
+{
+    struct termios old;
+    if (tcgetattr(tty, &old) < 0)
+        return err_errno(e, errno, "the terminal");
+    struct termios asking = old;
+    asking.c_lflag &= ~(tcflag_t)(echo == PROMPT_ECHO ? ISIG : ECHO | ISIG);
+    asking.c_cc[VEOL] = old.c_cc[VINTR];
+    (void)tcsetattr(tty, TCSAFLUSH, &asking);
+    (void)fs_write_all(STDERR_FILENO, question, strlen(question), NULL);
+    uint8_t *line = buf_reserve(ret, LINE_BYTES_MAX);
+    ssize_t n = read(tty, line, LINE_BYTES_MAX);
+    (void)tcsetattr(tty, TCSAFLUSH, &old);
+    bool has_line_end = n > 0 && line[n - 1] == '\n';
+    if (echo == PROMPT_NO_ECHO || !has_line_end)
+        (void)fs_write_all(STDERR_FILENO, "\n", 1, NULL);
+    if (n > 0 && line[n - 1] == old.c_cc[VINTR]) {
+        (void)raise(SIGINT);
+        return err_set(e, ERR_CANCELED, "interrupted");
+    }
+    ret->len = n > 0 ? (size_t)n - has_line_end : 0;
+    return 0;
+}

@@ -1,0 +1,142 @@
+/* credential_helper.c - see credential_helper.h. */
+#include "cli/login/credential_helper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/spec/spec.h"
+#include "common/fs.h"
+#include "common/mem.h"
+
+#define RESPONSE_BYTES_MAX ((size_t)1 << 20)
+#define NO_LOGIN           "credentials not found" /* how the protocol's error begins */
+#define TOKEN_USER         "<token>"               /* the secret is an identity token */
+
+/* Returns an errno value. Stack commands block signals, and a helper that asks for a PIN must
+ * still end at Ctrl-C. */
+static int spawn(char *const *argv, int in, int out, pid_t *ret_pid)
+{
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    sigemptyset(&none);
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, in, STDIN_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
+    int rv = posix_spawnp(ret_pid, argv[0], &actions, &attributes, argv, environ);
+    posix_spawn_file_actions_destroy(&actions);
+    posix_spawnattr_destroy(&attributes);
+    return rv;
+}
+
+/* ERR_NOT_FOUND means that the helper has no such login, and nothing else. */
+static int run(const char *name, const char *action, const char *request, struct buf *response,
+               struct err *e)
+{
+    CLEANUP(freep) char *program = xasprintf("docker-credential-%s", name);
+    CLEANUP(freep) char *argument = xstrdup(action);
+    if (strchr(name, '/') != NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "invalid credential helper \"%s\" in config.json: write only what follows "
+                       "docker-credential- in the program's name",
+                       name);
+    /* A file in memory: unlike a pipe, it cannot block, or break if the helper does not read. */
+    CLEANUP(closep) int in = memfd_create("request", MFD_CLOEXEC);
+    int out[2];
+    if (in < 0 || pwrite(in, request, strlen(request), 0) != (ssize_t)strlen(request) ||
+        pipe2(out, O_CLOEXEC) < 0)
+        return err_set(e, ERR_IO, "cannot run %s: %s", program, strerror(errno));
+    pid_t pid;
+    int failure = spawn((char *const[]){program, argument, NULL}, in, out[1], &pid);
+    close(out[1]);
+    int rv = failure == 0 ? fs_read_fd(out[0], RESPONSE_BYTES_MAX, response, e) : 0;
+    close(out[0]);
+    if (failure != 0)
+        return err_set(e, ERR_IO,
+                       "cannot run %s: %s; install it in $PATH, or remove it from credsStore and "
+                       "credHelpers in config.json",
+                       program, strerror(failure));
+    int status = -1;
+    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+        continue;
+    if (rv < 0)
+        return err_set(e, ERR_IO, "%s %s: its output is too long or unreadable", program, action);
+    if (status == 0)
+        return 0;
+    const char *message = buf_str(response) + strspn(buf_str(response), " \t\r\n");
+    if (message[0] == '\0' || message[0] == '{') /* a response may hold the secret */
+        message = "it gave no reason";
+    return err_set(e, strstr(message, NO_LOGIN) != NULL ? ERR_NOT_FOUND : ERR_UNKNOWN,
+                   "%s %s failed: %.*s", program, action, (int)strcspn(message, "\r\n"), message);
+}
+
+static int run_for_object(const char *name, const char *action, const char *request, json_t **ret,
+                          struct err *e)
+{
+    CLEANUP(buf_wipe) struct buf response = {0};
+    int rv = run(name, action, request, &response, e);
+    if (rv < 0)
+        return rv;
+    CLEANUP(json_decrefp) json_t *object = json_loads(buf_str(&response), 0, NULL);
+    if (!json_is_object(object))
+        return err_set(e, ERR_CORRUPT, "docker-credential-%s %s did not print a JSON object", name,
+                       action);
+    *ret = STEAL(object);
+    return 0;
+}
+
+int credential_helper_get(const char *name, const char *server, json_t **ret, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *found = NULL;
+    int rv = run_for_object(name, "get", server, &found, e);
+    if (rv < 0 && rv != ERR_NOT_FOUND)
+        return rv;
+    const char *user = spec_text(found, "Username"), *secret = spec_text(found, "Secret");
+    if (secret[0] == '\0')
+        *ret = NULL;
+    else if (strcmp(user, TOKEN_USER) == 0)
+        *ret = json_pack("{ss}", "identitytoken", secret);
+    else
+        *ret = json_pack("{ss ss}", "username", user, "password", secret);
+    return 0;
+}
+
+int credential_helper_list(const char *name, json_t **ret, struct err *e)
+{
+    return run_for_object(name, "list", "", ret, e);
+}
+
+int credential_helper_store(const char *name, const char *server, const json_t *login,
+                            struct err *e)
+{
+    bool is_token = spec_get(login, "identitytoken") != NULL;
+    CLEANUP(json_decrefp)
+    json_t *entry = json_pack("{ss ss ss}", "ServerURL", server, "Username",
+                              is_token ? TOKEN_USER : spec_text(login, "username"), "Secret",
+                              spec_text(login, is_token ? "identitytoken" : "password"));
+    CLEANUP(freep) char *request = json_dumps(entry, JSON_COMPACT);
+    CLEANUP(buf_wipe) struct buf response = {0};
+    int rv = run(name, "store", request, &response, e);
+    mem_wipe(request, strlen(request));
+    return rv;
+}
+
+int credential_helper_erase(const char *name, const char *server, struct err *e)
+{
+    /* Some helpers fail with a message of their own when there is nothing to erase. */
+    CLEANUP(json_decrefp) json_t *login = NULL;
+    if (credential_helper_get(name, server, &login, NULL) == 0 && login == NULL)
+        return 0;
+    CLEANUP(buf_wipe) struct buf response = {0};
+    int rv = run(name, "erase", server, &response, e);
+    return rv == ERR_NOT_FOUND ? 0 : rv;
+}
