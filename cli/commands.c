@@ -25,7 +25,7 @@ extern const struct command container_commands[], image_commands[], network_comm
 extern const struct command audit_commands[], client_cert_commands[], stack_commands[];
 extern const struct command backup_commands[], restore_commands[], recover_commands[];
 extern const struct command rebalance_commands[], doctor_commands[];
-extern const struct command volume_commands[], login_commands[];
+extern const struct command volume_commands[], login_commands[], prune_commands[];
 /* These end with docker's exit codes, not with ours. */
 extern const struct command standalone_commands[];
 
@@ -44,7 +44,7 @@ static const struct command *const tables[] = {
     standalone_commands, system_commands,    client_cert_commands, audit_commands,
     stack_commands,      rebalance_commands, doctor_commands,      backup_commands,
     restore_commands,    recover_commands,   volume_commands,      login_commands,
-    help_commands};
+    prune_commands,      help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -59,11 +59,12 @@ static const struct {
     {"secret", "Manage secrets: sensitive data that containers receive as files", NULL},
     {"config", "Manage configs: configuration that containers receive as files", NULL},
     {"image", "Manage images on this node", NULL},
+    {"builder", "Manage builds on this node", NULL},
     {"container", "Manage containers on this node", NULL},
     {"volume", "Manage volumes and the nodes that hold their data", NULL},
     {"client-cert", "Manage client certificates for remote API access over TLS", NULL},
     {"backup", "Manage backups of the swarm's state; `backup FILE` writes one", NULL},
-    {"system", "Inspect the daemon", NULL},
+    {"system", "Inspect the daemon, and free disk space", NULL},
 };
 
 /* Other names of a command. A top-level word has noun "". */
@@ -114,6 +115,8 @@ static const struct {
     {"", "history", "image", "history"},
     {"", "events", "system", "events"},
     {"", "info", "system", "info"},
+    {"builder", "build", "image", "build"},
+    {"image", "rmi", "image", "rm"},
     {"container", "ps", "container", "ls"},
     {"stack", "up", "stack", "deploy"},
     {"stack", "down", "stack", "rm"},

@@ -151,13 +151,19 @@ void app_print_escaped(FILE *f, const char *s)
     }
 }
 
-bool app_confirm(struct app *a, const char *what)
+bool app_ask_to_continue(struct app *a, const char *warning)
 {
     char answer[16] = "";
-    (void)fprintf(a->err,
-                  "WARNING! This will remove %s.\nAre you sure you want to continue? [y/N] ", what);
+    app_print_escaped(a->err, warning);
+    (void)fputs("\nAre you sure you want to continue? [y/N] ", a->err);
     (void)fflush(a->err);
     return fgets(answer, sizeof(answer), stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y');
+}
+
+bool app_confirm(struct app *a, const char *what)
+{
+    CLEANUP(freep) char *warning = xasprintf("WARNING! This will remove %s.", what);
+    return app_ask_to_continue(a, warning);
 }
 
 int64_t app_monotonic_ms(void)

@@ -80,7 +80,9 @@ char *app_escaped(const char *s); /* the caller's; line ends too, which the othe
 /* What the verbs of the noun `swarm` follow, in messages: "swarm", or "docker swarm". */
 const char *app_swarm(const struct app *a);
 
-/* Asks whether `what` may be removed; anything but yes is no. */
+/* Prints `warning` and asks whether to continue; anything but yes is no. */
+bool app_ask_to_continue(struct app *a, const char *warning);
+/* The same, with a warning that `what` will be removed. */
 bool app_confirm(struct app *a, const char *what);
 
 int64_t app_now_ns(void); /* since 1970, UTC */

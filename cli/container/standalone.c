@@ -13,6 +13,7 @@
 #include "cli/container/files.h"
 #include "cli/container/run.h"
 #include "cli/image/image.h"
+#include "cli/prune/prune.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -209,7 +210,7 @@ static int container_update(struct app *a, const struct opts *o, struct err *e)
     return rv < 0 ? rv : for_each(a, o, update_one);
 }
 
-/* ---- rm, prune ---- */
+/* ---- rm ---- */
 
 static int rm_one(struct app *a, const struct opts *o, const char *name, struct err *e)
 {
@@ -223,28 +224,6 @@ static int container_rm(struct app *a, const struct opts *o, struct err *e)
 {
     (void)e;
     return for_each(a, o, rm_one);
-}
-
-static int container_prune(struct app *a, const struct opts *o, struct err *e)
-{
-    CLEANUP(json_decrefp) json_t *answer = NULL;
-    CLEANUP(query_done) struct query q;
-    size_t i;
-    json_t *id;
-    query_init(&q, "/containers/prune", NULL);
-    int rv = query_filters(&q, o, "filter", e);
-    if (rv < 0 || (!opts_switch(o, "force") && !app_confirm(a, "all stopped containers")))
-        return rv;
-    if ((rv = client_json(a->client, "POST", query_path(&q), NULL, &answer, e)) < 0)
-        return rv;
-    json_array_foreach(json_get(answer, "ContainersDeleted"), i, id) {
-        (void)fputs(i == 0 ? "Deleted Containers:\n" : "", a->out);
-        print_line(a, json_string_value(id));
-    }
-    CLEANUP(freep)
-    char *space = units_size_text(json_integer_value(json_get(answer, "SpaceReclaimed")));
-    (void)fprintf(a->out, "%sTotal reclaimed space: %s\n", i > 0 ? "\n" : "", space);
-    return 0;
 }
 
 /* ---- port ---- */
@@ -345,11 +324,6 @@ static const struct flag rm_own[] = {
     {"volumes", 'v', FLAG_SWITCH, NULL, "Also remove anonymous volumes", NULL},
     {0},
 };
-static const struct flag prune_own[] = {
-    {"filter", 0, FLAG_LIST, "filter", "Filter by label=, label!= or until=24h", NULL},
-    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
-    {0},
-};
 static const struct flag disconnect_own[] = {
     {"force", 'f', FLAG_SWITCH, NULL, "Disconnect even if the container no longer exists", NULL},
     {0},
@@ -360,7 +334,7 @@ static const struct flag *const kill_flags[] = {signal_own, NULL};
 static const struct flag *const stop_flags[] = {signal_own, stop_own, NULL};
 static const struct flag *const update_flags[] = {container_limit_flags, NULL};
 static const struct flag *const rm_flags[] = {rm_own, NULL};
-static const struct flag *const prune_flags[] = {prune_own, NULL};
+static const struct flag *const pruning_flags[] = {prune_flags, NULL};
 static const struct flag *const connect_flags[] = {endpoints_connect_flags, NULL};
 static const struct flag *const disconnect_flags[] = {disconnect_own, NULL};
 
@@ -382,7 +356,7 @@ const struct command standalone_commands[] = {
     {"container", "attach", "CONTAINER", 1, 1, false, attach_flags, container_attach, "Attach to a running container; ctrl-p ctrl-q detaches from its terminal"},
     {"container", "rm", SOME, 1, ARGS_ANY, false, rm_flags, container_rm, "Remove containers"},
     {"container", "port", "CONTAINER [PORT[/PROTOCOL]]", 1, 2, false, NULL, container_port, "List a container's published ports"},
-    {"container", "prune", "", 0, 0, false, prune_flags, container_prune, "Remove all stopped containers"},
+    {"container", "prune", "", 0, 0, false, pruning_flags, prune_containers, "Remove all stopped containers"},
     {"container", "cp", "CONTAINER:PATH PATH|-  or  PATH|- CONTAINER:PATH", 2, 2, false, files_cp_flags, files_cp, "Copy files to or from a container; - is a tar archive on stdin or stdout"},
     {"container", "diff", "CONTAINER", 1, 1, false, NULL, files_diff, "Show which files a container has added, changed and deleted"},
     {"container", "export", "CONTAINER", 1, 1, false, files_export_flags, files_export, "Export a container's files, without its volumes, as a tar archive"},

@@ -17,12 +17,12 @@
 #include "cli/base/query.h"
 #include "cli/image/image_progress.h"
 #include "cli/image/registry.h"
+#include "cli/prune/prune.h"
 #include "cli/spec/spec.h"
 #include "common/api/image_reference.h"
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/text/units.h"
 
 /* With :latest if it has neither a tag nor a digest. */
 static int parse_image(struct reference *ret, const char *image, struct err *e)
@@ -293,31 +293,6 @@ static int image_rm(struct app *a, const struct opts *o, struct err *e)
     return app_for_each_arg(a, o, rm_one);
 }
 
-static int image_prune(struct app *a, const struct opts *o, struct err *e)
-{
-    CLEANUP(json_decrefp) json_t *answer = NULL, *filters = json_object();
-    struct query q;
-    bool all = opts_switch(o, "all");
-    int rv = filters_from_opts(filters, o, "filter", e);
-    if (rv < 0)
-        return rv;
-    if (!opts_switch(o, "force") &&
-        !app_confirm(a, all ? "all images without a container" : "all dangling images"))
-        return 0;
-    filters_add(filters, "dangling", all ? "false" : "true");
-    query_init(&q, "/images/prune", NULL);
-    query_filters_json(&q, filters);
-    rv = client_json(a->client, "POST", query_path(&q), NULL, &answer, e);
-    query_done(&q);
-    if (rv < 0)
-        return rv;
-    print_removed(a, json_get(answer, "ImagesDeleted"));
-    CLEANUP(freep)
-    char *space = units_size_text(json_integer_value(json_get(answer, "SpaceReclaimed")));
-    (void)fprintf(a->out, "Total reclaimed space: %s\n", space);
-    return 0;
-}
-
 static int image_inspect(struct app *a, const struct opts *o, struct err *e)
 {
     return format_inspect(a, o, "/images/%i/json", e);
@@ -355,8 +330,6 @@ static const struct flag rm_own[] = {
 };
 static const struct flag prune_own[] = {
     {"all", 'a', FLAG_SWITCH, NULL, "Remove all unused images, not only dangling ones", NULL},
-    {"filter", 0, FLAG_LIST, "filter", "Filter the output: KEY=VALUE", NULL},
-    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
     {0},
 };
 static const struct flag *const pull_flags[] = {pull_own, NULL};
@@ -365,7 +338,7 @@ static const struct flag *const load_flags[] = {load_own, NULL};
 static const struct flag *const import_flags[] = {import_own, NULL};
 static const struct flag *const save_flags[] = {save_own, NULL};
 static const struct flag *const rm_flags[] = {rm_own, NULL};
-static const struct flag *const prune_flags[] = {prune_own, NULL};
+static const struct flag *const pruning_flags[] = {prune_own, prune_flags, NULL};
 static const struct flag *const inspect_flags[] = {format_object_flags, NULL};
 static const struct flag *const ls_flags[] = {image_ls_flags, format_flags, NULL};
 static const struct flag *const history_flags[] = {image_history_flags, format_flags, NULL};
@@ -377,7 +350,7 @@ const struct command image_commands[] = {
     {"image", "inspect", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, inspect_flags, image_inspect, "Show the details of images"},
     {"image", "load", "", 0, 0, false, load_flags, image_load, "Load images from an archive"},
     {"image", "ls", "[REPOSITORY[:TAG]]", 0, 1, false, ls_flags, image_ls, "List images"},
-    {"image", "prune", "", 0, 0, false, prune_flags, image_prune, "Remove unused images"},
+    {"image", "prune", "", 0, 0, false, pruning_flags, prune_images, "Remove unused images"},
     {"image", "pull", "NAME[:TAG|@DIGEST]", 1, 1, false, pull_flags, image_pull, "Pull an image from a registry"},
     {"image", "push", "NAME[:TAG]", 1, 1, false, push_flags, image_push, "Push an image to a registry"},
     {"image", "rm", "IMAGE [IMAGE...]", 1, ARGS_ANY, false, rm_flags, image_rm, "Remove images"},

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "cli/base/app.h"
-#include "cli/base/client.h"
 #include "cli/base/command.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
+#include "cli/prune/prune.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -96,7 +96,7 @@ static int network_inspect(struct app *a, const struct opts *o, struct err *e)
         a, o, opts_switch(o, "verbose") ? "/networks/%s?verbose=true" : "/networks/%s", e);
 }
 
-/* ---- rm, prune ---- */
+/* ---- rm ---- */
 
 static int rm_one(struct app *a, const struct opts *o, const char *arg, struct err *e)
 {
@@ -108,26 +108,6 @@ static int network_rm(struct app *a, const struct opts *o, struct err *e)
 {
     (void)e;
     return app_for_each_arg(a, o, rm_one);
-}
-
-static int network_prune(struct app *a, const struct opts *o, struct err *e)
-{
-    CLEANUP(json_decrefp) json_t *answer = NULL;
-    struct query q;
-    query_init(&q, "/networks/prune", NULL);
-    int rv = query_filters(&q, o, "filter", e);
-    if (rv == 0 && (opts_switch(o, "force") ||
-                    app_confirm(a, "all networks that no service and no running container uses")))
-        rv = client_json(a->client, "POST", query_path(&q), NULL, &answer, e);
-    query_done(&q);
-    size_t i;
-    json_t *name;
-    json_array_foreach(json_get(answer, "NetworksDeleted"), i, name) {
-        (void)fputs(i == 0 ? "Deleted Networks:\n" : "", a->out);
-        app_print_escaped(a->out, json_is_string(name) ? json_string_value(name) : "?");
-        (void)fputc('\n', a->out);
-    }
-    return rv;
 }
 
 /* ---- the table ---- */
@@ -147,11 +127,6 @@ static const struct flag rm_own[] = {
     {"force", 'f', FLAG_SWITCH, NULL, "Do not fail if the network does not exist", NULL},
     {0},
 };
-static const struct flag prune_own[] = {
-    {"filter", 0, FLAG_LIST, "filter", "Filter by label=, label!= or until=24h", NULL},
-    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
-    {0},
-};
 static const struct flag probe_own[] = {
     {"all", 0, FLAG_SWITCH, NULL, "Probe from every node to all others, instead of to at most 16",
      NULL},
@@ -162,7 +137,7 @@ static const struct flag *const extend_flags[] = {network_subnet_flags, NULL};
 static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const rm_flags[] = {rm_own, NULL};
-static const struct flag *const prune_flags[] = {prune_own, NULL};
+static const struct flag *const pruning_flags[] = {prune_flags, NULL};
 static const struct flag *const probe_flags[] = {probe_own, format_flags, NULL};
 static const struct flag *const verify_flags[] = {format_flags, NULL};
 
@@ -173,7 +148,7 @@ const struct command network_commands[] = {
     {"network", "inspect", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, inspect_flags, network_inspect, "Show the details of networks"},
     {"network", "ls", "", 0, 0, false, ls_flags, network_ls, "List networks and their address usage"},
     {"network", "probe", "[NETWORK]", 0, 1, false, probe_flags, network_probe, "Test the data path between nodes and locate faults; ESP, for encrypted networks, is not tested (not in docker)"},
-    {"network", "prune", "", 0, 0, false, prune_flags, network_prune, "Remove unused networks"},
+    {"network", "prune", "", 0, 0, false, pruning_flags, prune_networks, "Remove unused networks"},
     {"network", "rm", "NETWORK [NETWORK...]", 1, ARGS_ANY, false, rm_flags, network_rm, "Remove networks"},
     {"network", "verify", "[NETWORK]", 0, 1, false, verify_flags, network_verify, "Compare each node's kernel state with the desired network state (not in docker)"},
     {0},

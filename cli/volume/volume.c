@@ -9,10 +9,10 @@
 #include "cli/base/command.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
+#include "cli/prune/prune.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
-#include "common/text/units.h"
 
 static bool is_candidate(const json_t *row, const char *node)
 {
@@ -141,12 +141,6 @@ static int volume_rm(struct app *a, const struct opts *o, struct err *e)
     return app_for_each_arg(a, o, rm_one);
 }
 
-static void print_reclaimed(struct app *a, size_t removed, json_int_t bytes)
-{
-    CLEANUP(freep) char *size = units_size_text(bytes);
-    (void)fprintf(a->out, "%sTotal reclaimed space: %s\n", removed > 0 ? "\n" : "", size);
-}
-
 static int prune_superseded(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *answer = NULL;
@@ -176,41 +170,15 @@ static int prune_superseded(struct app *a, const struct opts *o, struct err *e)
         json_int_t size = json_integer_value(json_get(row, "Size"));
         bytes += size > 0 && size < INT64_MAX - bytes ? size : 0;
     }
+    (void)fputs(removed > 0 ? "\n" : "", a->out);
     if (rv >= 0)
-        print_reclaimed(a, removed, bytes);
+        prune_print_reclaimed(a, bytes);
     return rv;
 }
 
 static int volume_prune(struct app *a, const struct opts *o, struct err *e)
 {
-    if (opts_switch(o, "superseded"))
-        return prune_superseded(a, o, e);
-    CLEANUP(json_decrefp) json_t *filters = json_object(), *answer = NULL;
-    if (filters_from_opts(filters, o, "filter", e) < 0)
-        return e->code;
-    if (opts_switch(o, "all"))
-        filters_add(filters, "all", "true");
-    if (!opts_switch(o, "force") &&
-        !app_confirm(a, json_object_get(filters, "all") != NULL
-                            ? "all volumes of this host that no container uses"
-                            : "all anonymous volumes of this host that no container uses"))
-        return 0;
-    struct query q;
-    query_init(&q, "/volumes/prune", NULL);
-    query_filters_json(&q, filters);
-    int rv = client_json(a->client, "POST", query_path(&q), NULL, &answer, e);
-    query_done(&q);
-    if (rv < 0)
-        return rv;
-    size_t i;
-    json_t *name, *deleted = json_get(answer, "VolumesDeleted");
-    json_array_foreach(deleted, i, name) {
-        (void)fputs(i == 0 ? "Deleted Volumes:\n" : "", a->out);
-        app_print_line(a, json_is_string(name) ? json_string_value(name) : "?");
-    }
-    print_reclaimed(a, json_array_size(deleted),
-                    json_integer_value(json_get(answer, "SpaceReclaimed")));
-    return 0;
+    return opts_switch(o, "superseded") ? prune_superseded(a, o, e) : prune_volumes(a, o, e);
 }
 
 /* ---- the table ---- */
@@ -234,8 +202,6 @@ static const struct flag rm_own[] = {
 };
 static const struct flag prune_own[] = {
     {"all", 'a', FLAG_SWITCH, NULL, "Include named volumes", NULL},
-    {"filter", 0, FLAG_LIST, "filter", "Filter by label= or label!=", NULL},
-    {"force", 'f', FLAG_SWITCH, NULL, "Do not ask for confirmation", NULL},
     {"superseded", 0, FLAG_SWITCH, NULL,
      "Remove only the superseded copies that moves left on all nodes (not in docker)", NULL},
     {0},
@@ -245,7 +211,7 @@ static const struct flag *const create_flags[] = {create_own, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const ls_flags[] = {volume_list_flags, format_flags, NULL};
 static const struct flag *const move_flags[] = {volume_move_flags, NULL};
-static const struct flag *const prune_flags[] = {prune_own, NULL};
+static const struct flag *const pruning_flags[] = {prune_own, prune_flags, NULL};
 static const struct flag *const release_flags[] = {volume_release_flags, NULL};
 static const struct flag *const restore_flags[] = {volume_restore_flags, NULL};
 static const struct flag *const rm_flags[] = {rm_own, NULL};
@@ -257,7 +223,7 @@ const struct command volume_commands[] = {
     {"volume", "inspect", "VOLUME [VOLUME...]", 1, ARGS_ANY, false, inspect_flags, volume_inspect, "Show the details of volumes"},
     {"volume", "ls", "", 0, 0, false, ls_flags, volume_list, "List volumes; on a manager, those of all nodes with their size and users"},
     {"volume", "move", "VOLUME NODE", 2, 2, false, move_flags, volume_move, "Move a volume, and the tasks that use it, to another node (not in docker)"},
-    {"volume", "prune", "", 0, 0, false, prune_flags, volume_prune, "Remove unused volumes"},
+    {"volume", "prune", "", 0, 0, false, pruning_flags, volume_prune, "Remove unused volumes"},
     {"volume", "release", "VOLUME", 1, 1, false, release_flags, volume_release, "Let the tasks that wait for a volume start without its data (not in docker)"},
     {"volume", "restore", "VOLUME FILE|-", 2, 2, false, restore_flags, volume_restore, "Create or replace a volume on any node from a tar archive (not in docker)"},
     {"volume", "rm", "VOLUME [VOLUME...]", 1, ARGS_ANY, false, rm_flags, volume_rm, "Remove volumes"},

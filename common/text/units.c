@@ -287,10 +287,20 @@ static char *scaled_text(int64_t bytes, double base, const char *const *names, s
     return xasprintf("%.*g%s", digits, v, names[i]);
 }
 
-char *units_size_text(int64_t bytes)
+static char *decimal_size_text(int64_t bytes, int digits)
 {
     static const char *const names[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
-    return scaled_text(bytes, 1000, names, ARRAY_SIZE(names), 3);
+    return scaled_text(bytes, 1000, names, ARRAY_SIZE(names), digits);
+}
+
+char *units_size_text(int64_t bytes)
+{
+    return decimal_size_text(bytes, 3);
+}
+
+char *units_total_text(int64_t bytes)
+{
+    return decimal_size_text(bytes, 4);
 }
 
 char *units_memory_text(int64_t b)

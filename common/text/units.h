@@ -28,6 +28,7 @@ int units_parse_moment(const char *s, int64_t now_ns, char **ret, struct err *e)
 char *units_duration_text(int64_t ns); /* "1m30s", as Go writes it */
 char *units_ago_text(int64_t seconds); /* "About a minute", "3 hours" */
 char *units_size_text(int64_t bytes);  /* powers of 1000, as image lists show: "187MB" */
+char *units_total_text(int64_t bytes); /* the same with four digits, as totals show: "187.4MB" */
 char *units_memory_text(int64_t b);    /* powers of 1024, as limits show: "512MiB" */
 /* "2026-11-24T00:11:26.8Z" as Go prints a moment: "2026-11-24 00:11:26.8 +0000 UTC". What is none
  * is left as it is. */

@@ -97,7 +97,7 @@ START_TEST(what_was_pruned_is_named)
 {
     struct said s =
         RUN("{\"NetworksDeleted\":[\"a\",\"b\"]}", "prune", "-f", "--filter", "until=1h");
-    ck_assert_str_eq(s.out, "Deleted Networks:\na\nb\n");
+    ck_assert_str_eq(s.out, "Deleted Networks:\na\nb\n\n");
     then_asked("POST /v1.47/networks/prune?filters=%7B%22until%22");
     said_done(&s);
     s = RUN("{\"NetworksDeleted\":null}", "prune", "--force");
