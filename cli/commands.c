@@ -26,6 +26,7 @@ extern const struct command audit_commands[], client_cert_commands[], stack_comm
 extern const struct command backup_commands[], restore_commands[], recover_commands[];
 extern const struct command rebalance_commands[], doctor_commands[];
 extern const struct command volume_commands[], login_commands[], prune_commands[];
+extern const struct command disk_usage_commands[], inspect_commands[];
 /* These end with docker's exit codes, not with ours. */
 extern const struct command standalone_commands[];
 
@@ -44,7 +45,7 @@ static const struct command *const tables[] = {
     standalone_commands, system_commands,    client_cert_commands, audit_commands,
     stack_commands,      rebalance_commands, doctor_commands,      backup_commands,
     restore_commands,    recover_commands,   volume_commands,      login_commands,
-    prune_commands,      help_commands};
+    disk_usage_commands, prune_commands,     inspect_commands,     help_commands};
 
 static const struct {
     const char *noun, *help;
@@ -102,6 +103,8 @@ static const struct {
     {"", "cp", "container", "cp"},
     {"", "diff", "container", "diff"},
     {"", "export", "container", "export"},
+    {"", "stats", "container", "stats"},
+    {"", "top", "container", "top"},
     {"", "commit", "container", "commit"},
     {"", "build", "image", "build"},
     {"", "pull", "image", "pull"},

@@ -76,9 +76,14 @@ static void measure(const char *text, size_t *widths)
 
 char *format_align(const char *text)
 {
+    return format_align_wide(text, CELL_MIN);
+}
+
+char *format_align_wide(const char *text, size_t cell_min)
+{
     size_t widths[COLUMNS_MAX];
     for (size_t i = 0; i < COLUMNS_MAX; i++)
-        widths[i] = CELL_MIN;
+        widths[i] = cell_min;
     measure(text, widths);
     struct buf out = {0};
     size_t col = 0;
@@ -138,7 +143,7 @@ static json_t *header_row(const struct column *columns)
 
 static int add_row(struct buf *out, const struct template *t, const json_t *row, struct err *e)
 {
-    static const struct template_use use = {.missing = TEMPLATE_MISSING_IS_ERROR};
+    const struct template_use use = {.missing = TEMPLATE_MISSING_IS_ERROR, .arg = (json_t *)row};
     int rv = template_run(t, row, &use, out, e);
     buf_adds(out, "\n");
     return rv;
@@ -159,16 +164,40 @@ static char *unescape(const char *s)
     return buf_steal_str(&b);
 }
 
+/* In the row of headers, which has no labels, it is the last part of the key. */
+static json_t *get_label(void *row, const char *key, struct err *e)
+{
+    const json_t *labels = json_object_get(row, FORMAT_LABELS);
+    const char *dot = strrchr(key, '.'), *value = json_string_value(json_object_get(labels, key));
+    (void)e;
+    if (labels == NULL)
+        value = dot != NULL ? dot + 1 : key;
+    CLEANUP(freep) char *clean = app_escaped(value != NULL ? value : "");
+    for (char *c = clean; labels == NULL && (c = strpbrk(c, "-_")) != NULL;)
+        *c = ' ';
+    return json_string(clean);
+}
+
+/* Templates have no methods, so docker's {{.Label "key"}} becomes a call of a function. */
+static int parse_row_template(struct template **ret, const char *text, struct err *e)
+{
+    static const struct template_lookup lookups[] = {{"Label", get_label}, {0}};
+    CLEANUP(freep) char *source = unescape(text);
+    for (char *at = source; (at = strstr(at, ".Label \"")) != NULL; at++)
+        if (at > source && strchr("{( ", at[-1]) != NULL)
+            *at = ' ';
+    return template_parse(ret, source, lookups, e);
+}
+
 static int print_template(struct app *a, const char *text, bool table, const struct column *columns,
                           const json_t *rows, struct err *e)
 {
-    CLEANUP(freep) char *unescaped = unescape(text);
     CLEANUP(template_freep) struct template *t = NULL;
     CLEANUP(json_decrefp) json_t *headers = header_row(columns);
     struct buf out = {0};
     size_t i;
     json_t *row;
-    int rv = template_parse(&t, unescaped, NULL, e);
+    int rv = parse_row_template(&t, text, e);
     if (rv == 0 && table)
         rv = add_row(&out, t, headers, e);
     json_array_foreach((json_t *)rows, i, row) {
@@ -205,9 +234,17 @@ int format_check(const struct opts *o, struct err *e)
     const char *format = opts_has_flag(o, "format") ? opts_text(o, "format") : NULL;
     if (format == NULL)
         return 0;
-    CLEANUP(freep) char *unescaped = unescape(format);
     CLEANUP(template_freep) struct template *t = NULL;
-    return template_parse(&t, unescaped, NULL, e);
+    return parse_row_template(&t, format, e);
+}
+
+json_t *format_cells(const json_t *rows)
+{
+    json_t *copy = json_deep_copy(rows), *row;
+    size_t i;
+    json_array_foreach(copy, i, row)
+        (void)json_object_del(row, FORMAT_LABELS); /* most rows have none */
+    return copy;
 }
 
 int format_rows(struct app *a, const struct opts *o, bool quiet, const struct column *columns,
@@ -215,7 +252,8 @@ int format_rows(struct app *a, const struct opts *o, bool quiet, const struct co
 {
     const char *format = opts_text(o, "format");
     if (opts_switch(o, "json") || (format != NULL && strcmp(format, "json") == 0)) {
-        print_json_lines(a, rows, JSON_SORT_KEYS);
+        CLEANUP(json_decrefp) json_t *cells = format_cells(rows);
+        print_json_lines(a, cells, JSON_SORT_KEYS);
         return 0;
     }
     bool plain_table = format == NULL || format[0] == '\0' || strcmp(format, "table") == 0;

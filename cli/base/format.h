@@ -18,6 +18,9 @@
 
 struct app;
 
+/* The one member of a row that is no cell: the object that {{.Label "key"}} reads. */
+#define FORMAT_LABELS "Label"
+
 struct column {
     const char *field;  /* {{.Field}}; NULL ends a list. Or a cell's whole template: "{{.A}} *" */
     const char *header; /* "MANAGER STATUS"; NULL beside a template */
@@ -36,6 +39,9 @@ int format_check(const struct opts *o, struct err *e);
 int format_rows(struct app *a, const struct opts *o, bool quiet, const struct column *columns,
                 const json_t *rows, struct err *e);
 
+/* A copy of the rows without FORMAT_LABELS. */
+json_t *format_cells(const json_t *rows);
+
 /* A new array of the same objects, in the order that `compare` gives two json_t *const *. */
 json_t *format_sorted(const json_t *objects, int (*compare)(const void *, const void *));
 /* A `compare`: by Spec.Name, with numbers in natural order. */
@@ -47,6 +53,7 @@ int format_objects(struct app *a, const struct opts *o, const json_t *objects, s
 /* Lines with tabs -> aligned columns, as Go's tabwriter does for docker: cells at least 10 wide,
  * 3 spaces between. Pure; the caller frees. */
 char *format_align(const char *text);
+char *format_align_wide(const char *text, size_t cell_min);
 
 /* {"a": "1", "b": "2"} as lists show labels: "a=1,b=2". The caller frees. */
 char *format_pairs(const json_t *object);

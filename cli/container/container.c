@@ -5,6 +5,7 @@
 #include "cli/base/command.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
+#include "cli/container/container_row.h"
 #include "cli/container/exec.h"
 #include "cli/logs/logs.h"
 #include "cli/spec/spec.h"
@@ -12,93 +13,16 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 
-#define ID_SHOWN      12
-#define COMMAND_SHOWN 20
-#define NS_PER_S      INT64_C(1000000000)
-
 static const struct column columns[] = {
-    {"ID", "CONTAINER ID", true},
-    {"Image", "IMAGE", true},
-    {"Command", "COMMAND", true},
-    {"CreatedSince", "CREATED", true},
-    {"Status", "STATUS", true},
-    {"Ports", "PORTS", true},
-    {"Names", "NAMES", true},
-    {"State", "STATE", false},
-    {"Labels", "LABELS", false},
-    {"Size", "SIZE", false},
-    {0},
+    {"ID", "CONTAINER ID", true},       {"Image", "IMAGE", true},
+    {"Command", "COMMAND", true},       {"CreatedSince", "CREATED", true},
+    {"Status", "STATUS", true},         {"Ports", "PORTS", true},
+    {"Names", "NAMES", true},           {"State", "STATE", false},
+    {"Labels", "LABELS", false},        {"Size", "SIZE", false},
+    {"CreatedAt", "CREATED AT", false}, {"RunningFor", "CREATED", false},
+    {"Mounts", "MOUNTS", false},        {"LocalVolumes", "LOCAL VOLUMES", false},
+    {"Networks", "NETWORKS", false},    {0},
 };
-
-static char *ports_text(const json_t *container)
-{
-    struct buf b = {0};
-    size_t i;
-    json_t *p;
-    json_array_foreach(json_get(container, "Ports"), i, p) {
-        long long published = json_integer_value(json_get(p, "PublicPort"));
-        long long target = json_integer_value(json_get(p, "PrivatePort"));
-        buf_adds(&b, i > 0 ? ", " : "");
-        if (published != 0)
-            buf_addf(&b, "%s:%lld->", spec_text(p, "IP"), published);
-        buf_addf(&b, "%lld/%s", target, spec_text(p, "Type"));
-    }
-    return buf_steal_str(&b);
-}
-
-static char *names_text(const json_t *container)
-{
-    struct buf b = {0};
-    size_t i;
-    json_t *name;
-    json_array_foreach(json_get(container, "Names"), i, name) {
-        const char *s = json_is_string(name) ? json_string_value(name) : "?";
-        buf_addf(&b, "%s%s", i > 0 ? "," : "", s + (s[0] == '/'));
-    }
-    return buf_steal_str(&b);
-}
-
-/* What it has written, and that with its image. */
-static char *size_text(const json_t *container)
-{
-    int64_t all = json_integer_value(json_get(container, "SizeRootFs"));
-    CLEANUP(freep) char *own = units_size_text(json_integer_value(json_get(container, "SizeRw")));
-    CLEANUP(freep) char *whole = units_size_text(all);
-    return all > 0 ? xasprintf("%s (virtual %s)", own, whole) : STEAL(own);
-}
-
-static json_t *container_row(const struct opts *o, const json_t *c)
-{
-    json_t *row = json_object();
-    bool cut = !opts_switch(o, "no-trunc");
-    const char *full_command = spec_text(c, "Command");
-    bool long_command = cut && strlen(full_command) > COMMAND_SHOWN;
-    int64_t age_s = app_now_ns() / NS_PER_S - json_integer_value(json_get(c, "Created"));
-    CLEANUP(freep) char *id = xasprintf("%.*s", cut ? ID_SHOWN : 64, spec_text(c, "Id"));
-    CLEANUP(freep)
-    char *command = long_command ? xasprintf("\"%.*s…\"", COMMAND_SHOWN - 1, full_command)
-                                 : xasprintf("\"%s\"", full_command);
-    CLEANUP(freep) char *ago = units_ago_text(age_s);
-    CLEANUP(freep) char *created = xasprintf("%s ago", ago);
-    CLEANUP(freep) char *ports = ports_text(c);
-    CLEANUP(freep) char *names = names_text(c);
-    CLEANUP(freep) char *labels = format_pairs(json_get(c, "Labels"));
-    CLEANUP(freep) char *image = xstrdup(spec_text(c, "Image"));
-    if (cut)
-        image[strcspn(image, "@")] = '\0'; /* the digest that `service create` wrote behind it */
-    row_set(row, "ID", id);
-    row_set(row, "Image", image);
-    row_set(row, "Command", command);
-    row_set(row, "CreatedSince", created);
-    row_set(row, "Status", spec_text(c, "Status"));
-    row_set(row, "State", spec_text(c, "State"));
-    row_set(row, "Ports", ports);
-    row_set(row, "Names", names);
-    row_set(row, "Labels", labels);
-    CLEANUP(freep) char *size = size_text(c);
-    row_set(row, "Size", size);
-    return row;
-}
 
 static int container_ls(struct app *a, const struct opts *o, struct err *e)
 {
@@ -122,7 +46,7 @@ static int container_ls(struct app *a, const struct opts *o, struct err *e)
     size_t i;
     json_t *c;
     json_array_foreach(containers, i, c)
-        json_array_append_new(rows, container_row(o, c));
+        json_array_append_new(rows, container_row(c, row_detail_of(o)));
     struct column shown[ARRAY_SIZE(columns)];
     memcpy(shown, columns, sizeof(shown));
     for (struct column *k = shown; k->field != NULL; k++)
@@ -132,7 +56,8 @@ static int container_ls(struct app *a, const struct opts *o, struct err *e)
 
 static int container_inspect(struct app *a, const struct opts *o, struct err *e)
 {
-    return format_inspect(a, o, "/containers/%s/json", e);
+    return format_inspect(
+        a, o, opts_switch(o, "size") ? "/containers/%s/json?size=1" : "/containers/%s/json", e);
 }
 
 static const struct flag ls_own[] = {
@@ -146,8 +71,12 @@ static const struct flag ls_own[] = {
      "Show the size of each writable layer, and the total with the image", NULL},
     {0},
 };
+static const struct flag inspect_own[] = {
+    {"size", 's', FLAG_SWITCH, NULL, "Include the size of the container's files", NULL},
+    {0},
+};
 static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
-static const struct flag *const inspect_flags[] = {format_object_flags, NULL};
+static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const logs_flags[] = {logs_shared_flags, logs_container_flags, NULL};
 
 static const struct flag *const exec_flags_all[] = {exec_flags, NULL};

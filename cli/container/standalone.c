@@ -12,6 +12,7 @@
 #include "cli/container/endpoints.h"
 #include "cli/container/files.h"
 #include "cli/container/run.h"
+#include "cli/container/stats.h"
 #include "cli/image/image.h"
 #include "cli/prune/prune.h"
 #include "cli/spec/spec.h"
@@ -275,6 +276,45 @@ static int container_port(struct app *a, const struct opts *o, struct err *e)
     return 0;
 }
 
+/* ---- top ---- */
+
+#define TOP_CELL_MIN 20
+
+static void add_cells(struct buf *table, const json_t *cells)
+{
+    size_t i;
+    json_t *cell;
+    json_array_foreach(cells, i, cell) {
+        CLEANUP(freep)
+        char *text = app_escaped(json_is_string(cell) ? json_string_value(cell) : "");
+        buf_addf(table, "%s%s", i > 0 ? "\t" : "", text);
+    }
+    buf_adds(table, "\n");
+}
+
+static int container_top(struct app *a, const struct opts *o, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *response = NULL;
+    CLEANUP(buf_done) struct buf ps_args = {0}, table = {0};
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/containers/%s/top", o->args[0]);
+    for (int i = 1; i < o->n_args; i++)
+        buf_addf(&ps_args, "%s%s", i > 1 ? " " : "", o->args[i]);
+    if (ps_args.len > 0)
+        query_add(&q, "ps_args", buf_str(&ps_args));
+    int rv = app_get(a, query_path(&q), &response, e);
+    if (rv < 0)
+        return rv;
+    size_t i;
+    json_t *process;
+    add_cells(&table, json_get(response, "Titles"));
+    json_array_foreach(json_get(response, "Processes"), i, process)
+        add_cells(&table, process);
+    CLEANUP(freep) char *aligned = format_align_wide(buf_str(&table), TOP_CELL_MIN);
+    (void)fputs(aligned, a->out);
+    return 0;
+}
+
 /* ---- network connect, disconnect ---- */
 
 static int network_connect(struct app *a, const struct opts *o, struct err *e)
@@ -356,6 +396,8 @@ const struct command standalone_commands[] = {
     {"container", "attach", "CONTAINER", 1, 1, false, attach_flags, container_attach, "Attach to a running container; ctrl-p ctrl-q detaches from its terminal"},
     {"container", "rm", SOME, 1, ARGS_ANY, false, rm_flags, container_rm, "Remove containers"},
     {"container", "port", "CONTAINER [PORT[/PROTOCOL]]", 1, 2, false, NULL, container_port, "List a container's published ports"},
+    {"container", "stats", "[CONTAINER...]", 0, ARGS_ANY, false, stats_flags, stats_show, "Show the resource usage of containers on this node, every second"},
+    {"container", "top", "CONTAINER [PS_OPTION...]", 1, ARGS_ANY, true, NULL, container_top, "List the processes of a container"},
     {"container", "prune", "", 0, 0, false, pruning_flags, prune_containers, "Remove all stopped containers"},
     {"container", "cp", "CONTAINER:PATH PATH|-  or  PATH|- CONTAINER:PATH", 2, 2, false, files_cp_flags, files_cp, "Copy files to or from a container; - is a tar archive on stdin or stdout"},
     {"container", "diff", "CONTAINER", 1, 1, false, NULL, files_diff, "Show which files a container has added, changed and deleted"},

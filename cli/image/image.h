@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "cli/base/row.h"
 #include "cli/flags/opt.h"
 #include "common/err.h"
 
@@ -13,6 +14,9 @@ struct request;
 extern const struct flag image_ls_flags[], image_history_flags[];
 int image_ls(struct app *a, const struct opts *o, struct err *e);
 int image_history(struct app *a, const struct opts *o, struct err *e);
+/* An item of GET /images/json as a row, under one of its tags. Without a tag, as for what services
+ * pull by digest, the digest gives the repository. */
+json_t *image_row(const json_t *image, const char *tag, enum row_detail detail);
 
 extern const struct flag *const build_flags[];
 int build_image(struct app *a, const struct opts *o, struct err *e); /* build.c */

@@ -11,8 +11,6 @@
 #include "common/mem.h"
 #include "common/text/units.h"
 
-#define NS_PER_S      INT64_C(1000000000)
-#define ID_SHOWN      12
 #define COMMAND_SHOWN 45
 
 const struct flag image_ls_flags[] = {
@@ -30,62 +28,46 @@ const struct flag image_history_flags[] = {
     {0},
 };
 
-static const char *without_algorithm(const char *id)
-{
-    return strncmp(id, "sha256:", 7) == 0 ? id + 7 : id;
-}
-
-static char *shown_id(const struct opts *o, const char *id)
-{
-    return opts_switch(o, "no-trunc") ? xstrdup(id)
-                                      : xasprintf("%.*s", ID_SHOWN, without_algorithm(id));
-}
-
-static char *since_text(int64_t unix_s)
-{
-    CLEANUP(freep) char *ago = units_ago_text(app_now_ns() / NS_PER_S - unix_s);
-    return xasprintf("%s ago", ago);
-}
-
 /* ---- ls ---- */
 
 static const struct column ls_columns[] = {
     {"ID", "IMAGE ID", false},
     {"Repository", "REPOSITORY", true},
     {"Tag", "TAG", true},
+    {"Digest", "DIGEST", false},
     {"ShortID", "IMAGE ID", true},
     {"CreatedSince", "CREATED", true},
     {"Size", "SIZE", true},
-    {"Digest", "DIGEST", false},
+    {"CreatedAt", "CREATED AT", false},
+    {"SharedSize", "SHARED SIZE", false},
+    {"UniqueSize", "UNIQUE SIZE", false},
+    {"Containers", "CONTAINERS", false},
     {0},
 };
-static const struct column ls_digest_columns[] = {
-    {"ID", "IMAGE ID", false},     {"Repository", "REPOSITORY", true},
-    {"Tag", "TAG", true},          {"Digest", "DIGEST", true},
-    {"ShortID", "IMAGE ID", true}, {"CreatedSince", "CREATED", true},
-    {"Size", "SIZE", true},        {0},
-};
 
-/* One row for `tag` ("registry/web:v1"). NULL: it has none, as what services pull by digest; then
- * the digest says where it is from. */
-static json_t *image_row(const struct opts *o, const json_t *image, const char *tag)
+json_t *image_row(const json_t *image, const char *tag, enum row_detail detail)
 {
     json_t *row = json_object();
     const char *digest = json_string_value(json_array_get(json_get(image, "RepoDigests"), 0));
     const char *at = digest != NULL ? strchr(digest, '@') : NULL;
     const char *name = tag != NULL ? tag : at != NULL ? digest : "<none>";
     const char *end = name + reference_name_chars(name);
-    CLEANUP(freep) char *repo = xstrndup(name, (size_t)(end - name));
-    CLEANUP(freep) char *id = shown_id(o, spec_text(image, "Id"));
-    CLEANUP(freep) char *size = units_size_text(json_integer_value(json_get(image, "Size")));
-    CLEANUP(freep) char *since = since_text(json_integer_value(json_get(image, "Created")));
-    row_set(row, "ID", id);
-    row_set(row, "ShortID", id);
-    row_set(row, "Repository", repo);
+    int64_t bytes = spec_number(image, "Size"), shared = spec_number(image, "SharedSize");
+    CLEANUP(freep) char *size = units_size_text(bytes);
+    row_set_id(row, "ID", spec_text(image, "Id"), detail);
+    row_set_id(row, "ShortID", spec_text(image, "Id"), detail);
+    row_setf(row, "Repository", "%.*s", (int)(end - name), name);
     row_set(row, "Tag", tag != NULL && *end == ':' ? end + 1 : "<none>");
     row_set(row, "Digest", at != NULL ? at + 1 : "<none>");
-    row_set(row, "CreatedSince", since);
+    row_set_age(row, "CreatedSince", spec_number(image, "Created"));
+    row_set_time(row, "CreatedAt", spec_number(image, "Created"));
     row_set(row, "Size", size);
+    row_set_total(row, "SharedSize", shared);
+    row_set_total(row, "UniqueSize", shared < 0 ? -1 : bytes - shared);
+    if (spec_number(image, "Containers") < 0)
+        row_set(row, "Containers", "N/A");
+    else
+        row_setf(row, "Containers", "%lld", spec_number(image, "Containers"));
     return row;
 }
 
@@ -110,12 +92,15 @@ int image_ls(struct app *a, const struct opts *o, struct err *e)
     json_t *image, *tag;
     json_array_foreach(images, i, image) {
         json_array_foreach(json_get(image, "RepoTags"), k, tag)
-            json_array_append_new(rows, image_row(o, image, json_string_value(tag)));
+            json_array_append_new(rows, image_row(image, json_string_value(tag), row_detail_of(o)));
         if (json_array_size(json_get(image, "RepoTags")) == 0)
-            json_array_append_new(rows, image_row(o, image, NULL));
+            json_array_append_new(rows, image_row(image, NULL, row_detail_of(o)));
     }
-    return format_rows(a, o, opts_switch(o, "quiet"),
-                       opts_switch(o, "digests") ? ls_digest_columns : ls_columns, rows, e);
+    struct column shown[ARRAY_SIZE(ls_columns)];
+    memcpy(shown, ls_columns, sizeof(shown));
+    for (struct column *c = shown; c->field != NULL; c++)
+        c->shown |= strcmp(c->field, "Digest") == 0 && opts_switch(o, "digests");
+    return format_rows(a, o, opts_switch(o, "quiet"), shown, rows, e);
 }
 
 /* ---- history ---- */
@@ -138,15 +123,15 @@ int image_history(struct app *a, const struct opts *o, struct err *e)
         json_t *row = json_object();
         int64_t bytes = json_integer_value(json_get(layer, "Size"));
         int64_t created = json_integer_value(json_get(layer, "Created"));
-        CLEANUP(freep) char *id = shown_id(o, spec_text(layer, "Id"));
         CLEANUP(freep)
         char *size = human ? units_size_text(bytes) : xasprintf("%lld", (long long)bytes);
         CLEANUP(freep)
-        char *since = human ? since_text(created) : xasprintf("%lld", (long long)created);
-        CLEANUP(freep)
         char *by = xasprintf("%.*s", cut ? COMMAND_SHOWN : 65536, spec_text(layer, "CreatedBy"));
-        row_set(row, "ID", id);
-        row_set(row, "CreatedSince", since);
+        row_set_id(row, "ID", spec_text(layer, "Id"), row_detail_of(o));
+        if (human)
+            row_set_age(row, "CreatedSince", created);
+        else
+            row_setf(row, "CreatedSince", "%lld", (long long)created);
         row_set(row, "CreatedBy", by);
         row_set(row, "Size", size);
         row_set(row, "Comment", spec_text(layer, "Comment"));

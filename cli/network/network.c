@@ -8,6 +8,7 @@
 #include "cli/base/command.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
+#include "cli/base/row.h"
 #include "cli/prune/prune.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
@@ -53,7 +54,6 @@ static json_t *network_row(const json_t *network, bool whole_ids)
     CLEANUP(freep)
     char *id = xasprintf("%.*s", whole_ids ? 64 : ID_SHOWN, spec_text(network, "Id"));
     CLEANUP(freep) char *addresses = addresses_text(network);
-    CLEANUP(freep) char *labels = format_pairs(json_get(network, "Labels"));
     CLEANUP(freep) char *created = units_moment_text(spec_text(network, "Created"), "UTC");
     row_set(row, "ID", id);
     row_set(row, "Name", spec_text(network, "Name"));
@@ -63,7 +63,7 @@ static json_t *network_row(const json_t *network, bool whole_ids)
     row_set_bool(row, "IPv4", json_get(network, "EnableIPv4"));
     row_set_bool(row, "IPv6", json_get(network, "EnableIPv6"));
     row_set_bool(row, "Internal", json_get(network, "Internal"));
-    row_set(row, "Labels", labels);
+    row_set_labels(row, json_get(network, "Labels"));
     row_set(row, "CreatedAt", created);
     return row;
 }

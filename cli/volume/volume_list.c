@@ -4,6 +4,7 @@
 #include "cli/base/app.h"
 #include "cli/base/format.h"
 #include "cli/base/query.h"
+#include "cli/base/row.h"
 #include "cli/spec/spec.h"
 #include "cli/volume/volume.h"
 #include "common/json.h"
@@ -44,8 +45,7 @@ static json_t *local_row(const json_t *volume)
     json_t *row = json_object();
     for (size_t i = 0; i < ARRAY_SIZE(fields); i++)
         row_set(row, fields[i], spec_text(volume, fields[i]));
-    CLEANUP(freep) char *labels = format_pairs(json_get(volume, "Labels"));
-    row_set(row, "Labels", labels);
+    row_set_labels(row, json_get(volume, "Labels"));
     return row;
 }
 
