@@ -87,25 +87,6 @@ int container_add_tmpfs(json_t *body, const char *text, struct err *e)
                                 json_string(text + n + (text[n] == ':')));
 }
 
-static bool is_access(const char *s)
-{
-    return s[0] != '\0' && strlen(s) <= 3 && s[strspn(s, "rwm")] == '\0';
-}
-
-int container_add_device(json_t *body, const char *text, struct err *e)
-{
-    CLEANUP(freep) char *copy = xstrdup(text);
-    char *rest = copy;
-    const char *source = strsep(&rest, ":");
-    const char *target = rest == NULL || is_access(rest) ? source : strsep(&rest, ":");
-    const char *access = rest != NULL ? rest : "rwm";
-    if (source[0] == '\0' || target[0] != '/' || !is_access(access))
-        return err_set(e, ERR_INVALID, "\"%s\" is not /PATH[:/TARGET][:rwm]", text);
-    return json_array_append_new(spec_array(body, "HostConfig.Devices"),
-                                 json_pack("{ss ss ss}", "PathOnHost", source, "PathInContainer",
-                                           target, "CgroupPermissions", access));
-}
-
 int container_add_host(json_t *body, const char *text, struct err *e)
 {
     CLEANUP(freep) char *address = NULL;

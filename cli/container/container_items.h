@@ -17,8 +17,6 @@ int container_add_volume(json_t *body, const char *text, struct err *e);
 int container_add_mount(json_t *body, const char *text, struct err *e);
 /* TARGET[:OPTIONS] */
 int container_add_tmpfs(json_t *body, const char *text, struct err *e);
-/* PATH[:TARGET][:rwm] */
-int container_add_device(json_t *body, const char *text, struct err *e);
 /* NAME:IP or NAME=IP; the address may be host-gateway */
 int container_add_host(json_t *body, const char *text, struct err *e);
 /* KEY=VALUE or no-new-privileges; the file of seccomp=FILE is read here */

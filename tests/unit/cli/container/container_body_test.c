@@ -88,6 +88,18 @@ START_TEST(files_and_devices_find_their_places)
 }
 END_TEST
 
+START_TEST(gpus_and_cdi_names_become_device_requests)
+{
+    then_sends("--device a.com/gpu=0 --gpus all --device a.com/nic=x:y img",
+               "'HostConfig.Devices':null,'HostConfig.DeviceRequests':["
+               "{'Count':-1,'Capabilities':[['gpu']],'Options':{}},"
+               "{'Driver':'cdi','DeviceIDs':['a.com/gpu=0','a.com/nic=x:y']}]");
+    then_sends("--gpus '\"device=0,2\",capabilities=compute' img",
+               "'HostConfig.DeviceRequests':[{'DeviceIDs':['0','2'],"
+               "'Capabilities':[['compute','gpu']],'Options':{}}]");
+}
+END_TEST
+
 START_TEST(ports_are_exposed_and_bound)
 {
     then_sends("-p 80 -p 8080:80 -p 127.0.0.1::53/udp -p [::1]:9000-9001:90-91 -p 7000-7005:70 img",
@@ -132,6 +144,12 @@ START_TEST(what_means_nothing_is_refused_with_its_reason)
         {"-v :/a img", "--volume"},
         {"-v '' img", "--volume"},
         {"--device /dev/a:/b:x img", "--device"},
+        {"--gpus some img", "neither all nor a number"},
+        {"--gpus colour=red img", "unknown field"},
+        {"--device-read-bps sda:1m img", "/dev/NAME:VALUE"},
+        {"--blkio-weight-device /dev/sda:5 img", "--blkio-weight-device"},
+        {"--cgroupns mine img", "private|host"},
+        {"--label-file /nonexistent img", "/nonexistent"},
         {"--add-host a img", "NAME:IP"},
         {"--security-opt seccomp=/nonexistent img", "/nonexistent"},
         {"--network a --network a img", "multiple times"},
@@ -149,6 +167,6 @@ START_TEST(what_means_nothing_is_refused_with_its_reason)
 END_TEST
 
 UNIT_MAIN("cli/container_body", streams_follow_i_a_and_d, the_process_is_described,
-          files_and_devices_find_their_places, ports_are_exposed_and_bound,
-          the_first_network_is_the_mode_and_gets_the_plain_flags,
+          files_and_devices_find_their_places, gpus_and_cdi_names_become_device_requests,
+          ports_are_exposed_and_bound, the_first_network_is_the_mode_and_gets_the_plain_flags,
           what_means_nothing_is_refused_with_its_reason)
