@@ -8,6 +8,7 @@
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/base/proxies.h"
 #include "cli/base/query.h"
 #include "cli/container/attached.h"
 #include "cli/container/container_body.h"
@@ -97,9 +98,24 @@ static int take_id(const struct app *a, const json_t *made, char **ret_id, struc
     return 0;
 }
 
+/* A variable that the command line names is left alone. */
+static void add_proxy_variables(struct app *a, json_t *body)
+{
+    CLEANUP(json_decrefp) json_t *variables = proxies_variables(a);
+    size_t i;
+    const char *name;
+    json_t *value;
+    json_array_foreach(json_get(body, "Env"), i, value) {
+        const char *given = json_string_value(value);
+        (void)json_object_deln(variables, given, strcspn(given, "="));
+    }
+    json_object_foreach(variables, name, value)
+        json_array_append_new(spec_array(body, "Env"),
+                              json_sprintf("%s=%s", name, json_string_value(value)));
+}
+
 /* The file for the id is made first: no container is made whose id has no place. */
-static int create(struct app *a, const struct opts *o, const json_t *body, char **ret_id,
-                  struct err *e)
+static int create(struct app *a, const struct opts *o, json_t *body, char **ret_id, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *made = NULL;
     const char *cidfile = opts_text(o, "cidfile");
@@ -112,6 +128,7 @@ static int create(struct app *a, const struct opts *o, const json_t *body, char 
             cidfile);
     if (cidfile != NULL && fd < 0)
         return err_errno(e, errno, "--cidfile %s", cidfile);
+    add_proxy_variables(a, body);
     int rv = pull_and_post(a, o, body, &made, e);
     if (rv == 0)
         rv = take_id(a, made, ret_id, e);

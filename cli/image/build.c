@@ -6,6 +6,7 @@
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/base/proxies.h"
 #include "cli/base/query.h"
 #include "cli/image/image.h"
 #include "cli/image/registry.h"
@@ -14,11 +15,11 @@
 
 #define DOCKERFILE_AS ".dockerfile.given" /* one from outside the context, in the archive */
 
-/* KEY=VALUE; a KEY alone has the value of our environment, or is left out, where `from_env`. */
+/* KEY=VALUE; a KEY alone has the value of our environment, or is left out, where `from_env`.
+ * `pairs` has the defaults. */
 static int add_pairs(struct query *q, const char *param, const struct opts *o, const char *flag,
-                     bool from_env, struct err *e)
+                     bool from_env, json_t *pairs, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *pairs = json_object();
     size_t it = 0;
     for (const char *pair; (pair = opts_next(o, flag, &it)) != NULL;) {
         size_t n = strcspn(pair, "=");
@@ -31,7 +32,7 @@ static int add_pairs(struct query *q, const char *param, const struct opts *o, c
     return 0;
 }
 
-static int add_options(struct query *q, const struct opts *o, struct err *e)
+static int add_options(struct app *a, struct query *q, const struct opts *o, struct err *e)
 {
     static const struct {
         const char *flag, *param;
@@ -49,8 +50,9 @@ static int add_options(struct query *q, const struct opts *o, struct err *e)
     for (size_t i = 0; i < ARRAY_SIZE(switches); i++)
         if (opts_switch(o, switches[i].flag))
             query_add(q, switches[i].param, "1");
-    int rv = add_pairs(q, "buildargs", o, "build-arg", true, e);
-    return rv < 0 ? rv : add_pairs(q, "labels", o, "label", false, e);
+    CLEANUP(json_decrefp) json_t *arguments = proxies_variables(a), *labels = json_object();
+    int rv = add_pairs(q, "buildargs", o, "build-arg", true, arguments, e);
+    return rv < 0 ? rv : add_pairs(q, "labels", o, "label", false, labels, e);
 }
 
 static int ask(struct app *a, struct query *q, int context, struct err *e)
@@ -71,7 +73,7 @@ int build_image(struct app *a, const struct opts *o, struct err *e)
     struct tar tar;
     struct stat st;
     query_init(&q, "/build", NULL);
-    if (add_options(&q, o, e) < 0)
+    if (add_options(a, &q, o, e) < 0)
         return e->code;
     if (strcmp(o->args[0], "-") == 0) {
         query_add(&q, "dockerfile", file != NULL ? file : "");
