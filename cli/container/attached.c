@@ -5,6 +5,7 @@
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/base/query.h"
 #include "cli/container/joined.h"
 #include "cli/container/relay.h"
 #include "cli/spec/spec.h"
@@ -13,11 +14,18 @@
 
 static int attach(struct app *a, const struct attached *at, int *ret_fd, struct err *e)
 {
-    CLEANUP(freep)
-    char *path =
-        xasprintf("/containers/%s/attach?%s%s%sstream=1", at->id, at->err ? "stderr=1&" : "",
-                  at->in ? "stdin=1&" : "", at->out ? "stdout=1&" : "");
-    return client_hijack(a->client, path, NULL, ret_fd, e);
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/containers/%s/attach", at->id);
+    if (at->detach_keys != NULL)
+        query_add(&q, "detachKeys", at->detach_keys);
+    if (at->err)
+        query_add(&q, "stderr", "1");
+    if (at->in)
+        query_add(&q, "stdin", "1");
+    if (at->out)
+        query_add(&q, "stdout", "1");
+    query_add(&q, "stream", "1");
+    return client_hijack(a->client, query_path(&q), NULL, ret_fd, e);
 }
 
 static int ask_for_end(struct app *a, const struct attached *at, struct question **ret,
@@ -79,7 +87,7 @@ int attached_run(struct app *a, const struct attached *at, bool *ret_start_faile
                              .with_stdin = at->in,
                              .sizes = sizes,
                              .tells_size = true,
-                             .may_leave = true,
+                             .detach_keys = at->detach_keys,
                              .relay = &relay};
     rv = joined_run(a, &j, e);
     if (rv == JOINED_LEFT)

@@ -15,10 +15,11 @@ struct app;
 
 struct attached {
     const char *id;
-    bool in, out, err;     /* the streams; with none, we only see to it that it starts */
-    bool tty, auto_remove; /* what the container has */
-    bool starts;           /* else it runs already */
-    bool relays;           /* our signals go to it */
+    const char *detach_keys; /* NULL: the default */
+    bool in, out, err;       /* the streams; with none, we only see to it that it starts */
+    bool tty, auto_remove;   /* what the container has */
+    bool starts;             /* else it runs already */
+    bool relays;             /* our signals go to it */
 };
 
 /* The container's exit code; 0 if we left it running. `ret_start_failed` tells the daemon's refusal

@@ -7,6 +7,7 @@
 #include "cli/base/query.h"
 #include "cli/container/container_row.h"
 #include "cli/container/exec.h"
+#include "cli/container/joined.h"
 #include "cli/logs/logs.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
@@ -79,7 +80,7 @@ static const struct flag *const ls_flags[] = {ls_own, format_flags, NULL};
 static const struct flag *const inspect_flags[] = {inspect_own, format_object_flags, NULL};
 static const struct flag *const logs_flags[] = {logs_shared_flags, logs_container_flags, NULL};
 
-static const struct flag *const exec_flags_all[] = {exec_flags, NULL};
+static const struct flag *const exec_flags_all[] = {exec_flags, joined_flags, NULL};
 
 const struct command container_commands[] = {
     /* clang-format off */

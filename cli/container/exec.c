@@ -135,7 +135,8 @@ static int read_exit_code(struct app *a, const char *exec, struct err *e)
                      "the connection closed before the command exited: it may still be running");
 }
 
-static int start(struct app *a, const struct opts *o, const char *exec, struct err *e)
+static int start(struct app *a, const struct opts *o, const char *exec, const char *detach_keys,
+                 struct err *e)
 {
     bool tty = opts_switch(o, "tty"), detach = opts_switch(o, "detach");
     CLEANUP(json_decrefp) json_t *body = json_pack("{s:b s:b}", "Detach", detach, "Tty", tty);
@@ -145,16 +146,21 @@ static int start(struct app *a, const struct opts *o, const char *exec, struct e
     if (detach)
         return client_json(a->client, "POST", path, body, NULL, e);
     int rv = client_hijack(a->client, path, body, &fd, e);
-    const struct joined j = {
-        .fd = fd, .tty = tty, .with_stdin = opts_switch(o, "interactive"), .sizes = sizes};
+    const struct joined j = {.fd = fd,
+                             .tty = tty,
+                             .with_stdin = opts_switch(o, "interactive"),
+                             .sizes = sizes,
+                             .detach_keys = detach_keys};
     if (rv == 0)
         rv = joined_run(a, &j, e);
+    if (rv == JOINED_LEFT)
+        return 0;
     return rv < 0 ? rv : read_exit_code(a, exec, e);
 }
 
 int exec_container(struct app *a, const struct opts *o, struct err *e)
 {
-    CLEANUP(freep) char *container = NULL;
+    CLEANUP(freep) char *container = NULL, *detach_keys = NULL;
     CLEANUP(json_decrefp) json_t *body = NULL, *made = NULL;
     struct query q;
     if (opts_switch(o, "tty") && opts_switch(o, "interactive") && !opts_switch(o, "detach") &&
@@ -162,11 +168,15 @@ int exec_container(struct app *a, const struct opts *o, struct err *e)
         return err_set(e, ERR_PRECONDITION, "the input device is not a TTY: omit -t");
     int rv = make_body(o, &body, e);
     if (rv == 0)
+        rv = joined_detach_keys(a, o, &detach_keys, e);
+    if (rv == 0)
         rv = find_container(a, o->args[0], &container, e);
     if (rv < 0)
         return rv;
+    if (detach_keys != NULL)
+        spec_set(body, "DetachKeys", json_string(detach_keys));
     query_init(&q, "/containers/%s/exec", container);
     rv = client_json(a->client, "POST", query_path(&q), body, &made, e);
     query_done(&q);
-    return rv < 0 ? rv : start(a, o, spec_text(made, "Id"), e);
+    return rv < 0 ? rv : start(a, o, spec_text(made, "Id"), detach_keys, e);
 }

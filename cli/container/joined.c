@@ -15,13 +15,14 @@
 
 #include "cli/base/app.h"
 #include "cli/base/client.h"
+#include "cli/base/config_file.h"
 #include "cli/base/frames.h"
 #include "cli/container/relay.h"
+#include "cli/spec/spec.h"
+#include "common/api/detach_keys.h"
 #include "common/mem.h"
 
 #define CHUNK_BYTES 65536
-#define CTRL_P      0x10
-#define CTRL_Q      0x11
 
 struct pump {
     struct app *app;
@@ -30,9 +31,31 @@ struct pump {
     char in[CHUNK_BYTES]; /* for the process: in[sent..len) */
     size_t len, sent;
     bool in_open; /* there may be more */
-    bool hears_keys, holds_ctrl_p, has_left;
+    bool hears_keys, has_left;
+    struct detach_keys keys;
+    size_t held; /* so many of the keys were typed last, and are not sent yet */
     int windows; /* a signalfd for changes of our window; -1 = none */
 };
+
+const struct flag joined_flags[] = {
+    {"detach-keys", 0, FLAG_TEXT, "string",
+     "Keys that detach from the terminal (default detachKeys of config.json, else ctrl-p,ctrl-q)",
+     NULL},
+    {0},
+};
+
+int joined_detach_keys(struct app *a, const struct opts *o, char **ret, struct err *e)
+{
+    struct detach_keys keys;
+    const char *text = opts_text_or_empty(o, "detach-keys");
+    CLEANUP(json_decrefp) json_t *config = text[0] == '\0' ? config_file_read(a) : NULL;
+    if (config != NULL)
+        text = spec_text(config, "detachKeys");
+    if (detach_keys_parse(text, &keys, e) < 0)
+        return err_wrap(e, config != NULL ? "detachKeys of config.json" : "--detach-keys");
+    *ret = text[0] != '\0' ? xstrdup(text) : NULL;
+    return 0;
+}
 
 bool joined_window(uint16_t *ret_rows, uint16_t *ret_cols)
 {
@@ -106,19 +129,21 @@ static int take_output(struct pump *p, struct err *e)
     return 1;
 }
 
-/* A ctrl-p at the end is kept back: the next key tells what it meant. */
+/* The beginning of the keys, at the end of the input, is kept back: what follows decides. */
 static void hear_keys(struct pump *p)
 {
-    const char *keys = memmem(p->in, p->len, (char[]){CTRL_P, CTRL_Q}, 2);
+    const char *keys = memmem(p->in, p->len, p->keys.bytes, p->keys.len);
     p->has_left = keys != NULL;
-    p->holds_ctrl_p = keys == NULL && p->in[p->len - 1] == CTRL_P;
-    p->len = keys != NULL ? (size_t)(keys - p->in) : p->len - p->holds_ctrl_p;
+    p->held = p->len < p->keys.len ? p->len : p->keys.len - 1;
+    while (p->held > 0 && memcmp(p->in + p->len - p->held, p->keys.bytes, p->held) != 0)
+        p->held--;
+    p->len = keys != NULL ? (size_t)(keys - p->in) : p->len - p->held;
 }
 
 static void take_input(struct pump *p)
 {
-    size_t held = p->holds_ctrl_p;
-    p->in[0] = CTRL_P;
+    size_t held = p->held;
+    memcpy(p->in, p->keys.bytes, held);
     ssize_t n = read(STDIN_FILENO, p->in + held, sizeof(p->in) - held);
     if (n < 0 && (errno == EINTR || errno == EAGAIN))
         return;
@@ -177,15 +202,18 @@ static int pump(struct pump *p, struct err *e)
 int joined_run(struct app *a, const struct joined *j, struct err *e)
 {
     struct termios was;
+    struct detach_keys keys;
+    if (detach_keys_parse(j->detach_keys, &keys, e) < 0)
+        return ERR_INVALID;
     struct pump *p = xcalloc(1, sizeof(*p));
-    *p = (struct pump){.app = a, .j = j, .in_open = j->with_stdin, .windows = -1};
+    *p = (struct pump){.app = a, .j = j, .in_open = j->with_stdin, .keys = keys, .windows = -1};
     frames_init(&p->frames, on_payload, p);
     if (j->tty)
         p->windows = watch_windows();
     if (j->tty && j->tells_size)
         tell_window(p);
     bool is_raw = j->tty && j->with_stdin && make_raw(&was);
-    p->hears_keys = is_raw && j->may_leave;
+    p->hears_keys = is_raw;
     int rv = pump(p, e);
     if (is_raw)
         (void)tcsetattr(STDIN_FILENO, TCSADRAIN, &was);

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cli/flags/opt.h"
 #include "common/err.h"
 
 struct app;
@@ -14,10 +15,10 @@ struct joined {
     int fd;          /* of client_hijack(); borrowed */
     bool tty;        /* raw bytes, no frames; and our own terminal, if stdin is one, becomes raw */
     bool with_stdin; /* what we are told goes there, and its end */
-    const char *sizes;   /* path that hears "?h=ROWS&w=COLS" when our window changes; with tty */
-    bool tells_size;     /* `sizes` hears it at the beginning, too */
-    bool may_leave;      /* ctrl-p ctrl-q, on a raw terminal, ends our side */
-    struct relay *relay; /* passes our signals on; borrowed. NULL: they are ours */
+    const char *sizes; /* path that hears "?h=ROWS&w=COLS" when our window changes; with tty */
+    bool tells_size;   /* `sizes` hears it at the beginning, too */
+    const char *detach_keys; /* of joined_detach_keys(); on a raw terminal they end our side */
+    struct relay *relay;     /* passes our signals on; borrowed. NULL: they are ours */
 };
 
 #define JOINED_LEFT 1
@@ -25,6 +26,12 @@ struct joined {
 /* Until the other side ends the connection (0), or we leave (JOINED_LEFT). The terminal is as
  * before then. */
 int joined_run(struct app *a, const struct joined *j, struct err *e);
+
+extern const struct flag joined_flags[]; /* --detach-keys */
+
+/* The value of --detach-keys, else detachKeys of config.json, checked; NULL for the default. The
+ * caller frees. */
+int joined_detach_keys(struct app *a, const struct opts *o, char **ret, struct err *e);
 
 /* The size of our terminal; false if stdout is none. */
 bool joined_window(uint16_t *ret_rows, uint16_t *ret_cols);

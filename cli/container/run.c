@@ -36,8 +36,13 @@ static const struct flag run_own[] = {
 };
 const struct flag *const run_create_flags[] = {create_own, container_body_flags,
                                                container_limit_flags, endpoints_create_flags, NULL};
-const struct flag *const run_flags[] = {
-    run_own, create_own, container_body_flags, container_limit_flags, endpoints_create_flags, NULL};
+const struct flag *const run_flags[] = {run_own,
+                                        joined_flags,
+                                        create_own,
+                                        container_body_flags,
+                                        container_limit_flags,
+                                        endpoints_create_flags,
+                                        NULL};
 
 /* ---- create ---- */
 
@@ -172,9 +177,11 @@ int run_container(struct app *a, const struct opts *o, struct err *e)
     uint16_t rows, cols;
     bool start_failed = false;
     int rv = container_body_of_create(o, &body, e);
-    if (rv < 0)
+    CLEANUP(freep) char *detach_keys = NULL;
+    if (rv < 0 || (rv = joined_detach_keys(a, o, &detach_keys, e)) < 0)
         return rv;
-    struct attached at = {.in = json_is_true(json_get(body, "AttachStdin")),
+    struct attached at = {.detach_keys = detach_keys,
+                          .in = json_is_true(json_get(body, "AttachStdin")),
                           .out = json_is_true(json_get(body, "AttachStdout")),
                           .err = json_is_true(json_get(body, "AttachStderr")),
                           .tty = opts_switch(o, "tty"),

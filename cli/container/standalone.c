@@ -11,6 +11,7 @@
 #include "cli/container/container_body.h"
 #include "cli/container/endpoints.h"
 #include "cli/container/files.h"
+#include "cli/container/joined.h"
 #include "cli/container/run.h"
 #include "cli/container/stats.h"
 #include "cli/image/image.h"
@@ -126,10 +127,12 @@ static int container_start(struct app *a, const struct opts *o, struct err *e)
     if (o->n_args > 1)
         return err_set(e, ERR_PRECONDITION,
                        "you cannot start and attach multiple containers at once");
-    int rv = app_getf(a, "/containers/%s/json", o->args[0], &container, e);
-    if (rv < 0)
+    CLEANUP(freep) char *detach_keys = NULL;
+    int rv = joined_detach_keys(a, o, &detach_keys, e);
+    if (rv < 0 || (rv = app_getf(a, "/containers/%s/json", o->args[0], &container, e)) < 0)
         return rv;
     struct attached at = attached_to(container, opts_switch(o, "interactive"));
+    at.detach_keys = detach_keys;
     at.starts = true;
     at.auto_remove = json_is_true(spec_get(container, "HostConfig.AutoRemove"));
     return attached_run(a, &at, NULL, e);
@@ -138,8 +141,9 @@ static int container_start(struct app *a, const struct opts *o, struct err *e)
 static int container_attach(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(json_decrefp) json_t *container = NULL;
-    int rv = app_getf(a, "/containers/%s/json", o->args[0], &container, e);
-    if (rv < 0)
+    CLEANUP(freep) char *detach_keys = NULL;
+    int rv = joined_detach_keys(a, o, &detach_keys, e);
+    if (rv < 0 || (rv = app_getf(a, "/containers/%s/json", o->args[0], &container, e)) < 0)
         return rv;
     if (!json_is_true(spec_get(container, "State.Running")))
         return err_set(e, ERR_PRECONDITION, "cannot attach to a stopped container, start it first");
@@ -150,6 +154,7 @@ static int container_attach(struct app *a, const struct opts *o, struct err *e)
         return err_set(e, ERR_PRECONDITION,
                        "cannot attach to a restarting container, wait until it is running");
     struct attached at = attached_to(container, !opts_switch(o, "no-stdin"));
+    at.detach_keys = detach_keys;
     at.relays = at.relays && opts_switch(o, "sig-proxy");
     rv = attached_check_terminal(&at, e);
     return rv < 0 ? rv : attached_run(a, &at, NULL, e);
@@ -368,8 +373,8 @@ static const struct flag disconnect_own[] = {
     {"force", 'f', FLAG_SWITCH, NULL, "Disconnect even if the container no longer exists", NULL},
     {0},
 };
-static const struct flag *const start_flags[] = {start_own, NULL};
-static const struct flag *const attach_flags[] = {attach_own, NULL};
+static const struct flag *const start_flags[] = {start_own, joined_flags, NULL};
+static const struct flag *const attach_flags[] = {attach_own, joined_flags, NULL};
 static const struct flag *const kill_flags[] = {signal_own, NULL};
 static const struct flag *const stop_flags[] = {signal_own, stop_own, NULL};
 static const struct flag *const update_flags[] = {container_limit_flags, NULL};

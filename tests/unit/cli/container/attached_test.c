@@ -41,7 +41,7 @@ static int then_asks(const char *what, const char *answer)
 }
 
 /* `terminal`: the child's own; -1 for none. The container has started when this returns. */
-static void given_a_client(int terminal)
+static void given_a_client(int terminal, const char *detach_keys)
 {
     struct sockaddr_un sun = {.sun_family = AF_UNIX};
     (void)snprintf(socket_path, sizeof(socket_path), "/tmp/swarm-attached-%d", getpid());
@@ -53,8 +53,13 @@ static void given_a_client(int terminal)
         struct err e = {0};
         struct app a = {.out = stdout, .err = stderr};
         bool tty = terminal >= 0;
-        const struct attached at = {
-            .id = "c1", .in = tty, .out = true, .tty = tty, .starts = true, .relays = true};
+        const struct attached at = {.id = "c1",
+                                    .detach_keys = detach_keys,
+                                    .in = tty,
+                                    .out = true,
+                                    .tty = tty,
+                                    .starts = true,
+                                    .relays = true};
         if (tty && (setsid() < 0 || ioctl(terminal, TIOCSCTTY, 0) < 0 || dup2(terminal, 0) < 0 ||
                     dup2(terminal, 1) < 0))
             _exit(99);
@@ -63,8 +68,8 @@ static void given_a_client(int terminal)
                   ? 99
                   : attached_run(&a, &at, NULL, &e));
     }
-    streams =
-        then_asks("/c1/attach?", "HTTP/1.1 101 X\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
+    streams = then_asks(detach_keys != NULL ? "/c1/attach?detachKeys=" : "/c1/attach?std",
+                        "HTTP/1.1 101 X\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
     end = then_asks("/c1/wait?condition=next-exit ",
                     "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n");
     close(then_asks("/c1/start ", DONE));
@@ -81,7 +86,7 @@ static void then_it_ends_with(int code)
 
 START_TEST(signals_are_the_containers_until_it_has_ended)
 {
-    given_a_client(-1);
+    given_a_client(-1, NULL);
     kill(child, SIGINT);
     close(then_asks("/c1/kill?signal=INT ", DONE));
     close(streams);
@@ -101,7 +106,7 @@ START_TEST(a_terminal_tells_its_size_and_can_be_left)
     ck_assert_int_eq(
         openpty(&keyboard, &terminal, NULL, NULL, &(struct winsize){.ws_row = 33, .ws_col = 99}),
         0);
-    given_a_client(terminal);
+    given_a_client(terminal, NULL);
     close(then_asks("/c1/resize?h=33&w=99 ", DONE));
     say(streams, "# ");
     then_hears(keyboard, "# ");
@@ -120,5 +125,20 @@ START_TEST(a_terminal_tells_its_size_and_can_be_left)
 }
 END_TEST
 
-UNIT_MAIN("cli/attached", signals_are_the_containers_until_it_has_ended,
-          a_terminal_tells_its_size_and_can_be_left)
+START_TEST(other_detach_keys_replace_the_default)
+{
+    int keyboard, terminal;
+    ck_assert_int_eq(openpty(&keyboard, &terminal, NULL, NULL, NULL), 0);
+    given_a_client(terminal, "ctrl-a,ctrl-a,x");
+    say(streams, "# ");
+    then_hears(keyboard, "# ");
+    say(keyboard, "\x10\x11\x01\x01\x01");
+    then_hears(streams, "\x10\x11\x01");
+    say(keyboard, "x");
+    then_it_ends_with(0);
+    ck_assert_int_eq(read(streams, (char[1]){0}, 1), 0);
+}
+END_TEST
+
+UNIT_MAIN("cli/attached", other_detach_keys_replace_the_default,
+          signals_are_the_containers_until_it_has_ended, a_terminal_tells_its_size_and_can_be_left)
