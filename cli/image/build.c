@@ -1,6 +1,8 @@
 /* build.c - `build`: a directory goes to the daemon as a tar, and what its builder says comes back.
  * The whole directory: .dockerignore is heeded over there. */
 #include <errno.h>
+#include <fcntl.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -10,7 +12,9 @@
 #include "cli/base/query.h"
 #include "cli/image/image.h"
 #include "cli/image/registry.h"
+#include "cli/image/stdin_dockerfile.h"
 #include "cli/image/tar.h"
+#include "common/fs.h"
 #include "common/mem.h"
 
 #define DOCKERFILE_AS ".dockerfile.given" /* one from outside the context, in the archive */
@@ -41,7 +45,8 @@ static int add_options(struct app *a, struct query *q, const struct opts *o, str
                  {"platform", "platform"},
                  {"network", "networkmode"},
                  {"add-host", "extrahosts"}},
-      switches[] = {{"quiet", "q"}, {"pull", "pull"}, {"no-cache", "nocache"}};
+      switches[] = {{"quiet", "q"},       {"pull", "pull"}, {"no-cache", "nocache"},
+                    {"squash", "squash"}, {"rm", "rm"},     {"force-rm", "forcerm"}};
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
         size_t it = 0;
         for (const char *value; (value = opts_next(o, texts[i].flag, &it)) != NULL;)
@@ -55,7 +60,7 @@ static int add_options(struct app *a, struct query *q, const struct opts *o, str
     return rv < 0 ? rv : add_pairs(q, "labels", o, "label", false, labels, e);
 }
 
-static int ask(struct app *a, struct query *q, int context, struct err *e)
+static int ask(struct app *a, const struct opts *o, struct query *q, int context, struct err *e)
 {
     CLEANUP(freep) char *logins = registry_config(a);
     const struct request r = {.method = "POST",
@@ -63,23 +68,40 @@ static int ask(struct app *a, struct query *q, int context, struct err *e)
                               .registry_config = logins,
                               .upload = true,
                               .upload_fd = context};
-    return image_run_stream(a, &r, false, e);
+    const char *id_file = opts_text(o, "iidfile");
+    CLEANUP(freep) char *id = NULL;
+    int rv = image_run_stream(a, &r, false, &id, e);
+    if (rv < 0 || id_file == NULL)
+        return rv;
+    if (id == NULL)
+        return err_set(e, ERR_CORRUPT, "cannot write %s: the daemon sent no image ID", id_file);
+    CLEANUP(closep) int fd = open(id_file, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    return fd < 0 ? err_errno(e, errno, "--iidfile %s", id_file)
+                  : fs_write_all(fd, id, strlen(id), e);
 }
 
 int build_image(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(query_done) struct query q;
-    const char *file = opts_text(o, "file");
+    CLEANUP(stdin_dockerfile_done) struct stdin_dockerfile piped = {0};
+    const char *context = o->args[0], *file = opts_text(o, "file");
+    bool is_context_piped = strcmp(context, "-") == 0;
+    bool is_file_piped = file != NULL && strcmp(file, "-") == 0;
     struct tar tar;
     struct stat st;
     query_init(&q, "/build", NULL);
     if (add_options(a, &q, o, e) < 0)
         return e->code;
-    if (strcmp(o->args[0], "-") == 0) {
+    if (is_context_piped && is_file_piped)
+        return err_set(e, ERR_INVALID, "the context and the Dockerfile cannot both be -");
+    if (is_context_piped && (file != NULL || !stdin_dockerfile_is_given())) {
         query_add(&q, "dockerfile", file != NULL ? file : "");
-        return ask(a, &q, STDIN_FILENO, e);
+        return ask(a, o, &q, STDIN_FILENO, e);
     }
-    CLEANUP(freep) char *dir = realpath(o->args[0], NULL);
+    if ((is_context_piped || is_file_piped) && stdin_dockerfile_save(&piped, e) < 0)
+        return e->code;
+    file = is_file_piped ? piped.path : file;
+    CLEANUP(freep) char *dir = realpath(is_context_piped ? piped.dir : context, NULL);
     if (dir == NULL || stat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
         return err_set(e, ERR_NOT_FOUND, "unable to prepare context: %s is not a directory",
                        o->args[0]);
@@ -91,14 +113,18 @@ int build_image(struct app *a, const struct opts *o, struct err *e)
     query_add(&q, "dockerfile", path == NULL ? "" : is_outside ? DOCKERFILE_AS : path + n + 1);
     const struct tar_plan plan = {
         .dir = dir, .name = ".", .more = is_outside ? path : NULL, .more_as = DOCKERFILE_AS};
-    return tar_start(&tar, &plan, e) < 0 ? e->code : tar_finish(&tar, ask(a, &q, tar.fd, e), e);
+    return tar_start(&tar, &plan, e) < 0 ? e->code : tar_finish(&tar, ask(a, o, &q, tar.fd, e), e);
 }
 
 static const struct flag build_own[] = {
     {"add-host", 0, FLAG_LIST, "list", "Add an /etc/hosts entry during the build: NAME:IP", NULL},
     {"build-arg", 0, FLAG_LIST, "list", "Set a build argument: NAME=VALUE (do not use for secrets)",
      NULL},
-    {"file", 'f', FLAG_TEXT, "file", "Path of the Dockerfile (default PATH/Dockerfile)", NULL},
+    {"file", 'f', FLAG_TEXT, "file",
+     "Path of the Dockerfile (default PATH/Dockerfile); - is standard input", NULL},
+    {"force-rm", 0, FLAG_SWITCH, NULL,
+     "Remove intermediate containers after a failure (swarmd always does)", NULL},
+    {"iidfile", 0, FLAG_TEXT, "file", "Write the image ID to this file", NULL},
     {"label", 0, FLAG_LIST, "list", "Set an image label: KEY=VALUE", NULL},
     {"network", 0, FLAG_TEXT, "string", "Network of RUN instructions: host or none (default host)",
      NULL},
@@ -106,6 +132,8 @@ static const struct flag build_own[] = {
     {"platform", 0, FLAG_TEXT, "string", "Target platform, such as linux/arm64", NULL},
     {"pull", 0, FLAG_SWITCH, NULL, "Pull base images even if they are present locally", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Print only the image ID", NULL},
+    {"rm", 0, FLAG_SWITCH, NULL, "Remove intermediate containers (swarmd always does)", "true"},
+    {"squash", 0, FLAG_SWITCH, NULL, "Merge the layers into one", NULL},
     {"tag", 't', FLAG_LIST, "list", "Name of the image: NAME[:TAG]", NULL},
     {"target", 0, FLAG_TEXT, "string", "Build stage to stop at", NULL},
     {0},

@@ -44,13 +44,16 @@ static void add_reference(struct query *q, const char *name_parameter, const str
     query_add(q, "tag", r->digest != NULL ? r->digest : r->tag);
 }
 
-int image_run_stream(struct app *a, const struct request *r, bool quiet, struct err *e)
+int image_run_stream(struct app *a, const struct request *r, bool quiet, char **ret_built_id,
+                     struct err *e)
 {
     struct image_progress progress;
     image_progress_init(&progress, a->out, a->out_is_tty, quiet);
     struct json_stream s = {.on_object = image_progress_object, .arg = &progress};
     int rv = client_stream(a->client, r, json_stream_feed, &s, NULL, e);
     int ended = json_stream_end(&s, rv == 0 ? e : NULL);
+    if (ret_built_id != NULL)
+        *ret_built_id = STEAL(progress.built_id);
     image_progress_done(&progress);
     return rv < 0 ? rv : ended;
 }
@@ -78,7 +81,7 @@ int image_fetch(struct app *a, const char *image, const struct opts *o, struct e
     if (opts_text(o, "platform") != NULL)
         query_add(&q, "platform", opts_text(o, "platform"));
     struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
-    return image_run_stream(a, &r, opts_switch(o, "quiet"), e);
+    return image_run_stream(a, &r, opts_switch(o, "quiet"), NULL, e);
 }
 
 static int image_pull(struct app *a, const struct opts *o, struct err *e)
@@ -112,7 +115,7 @@ static int image_push(struct app *a, const struct opts *o, struct err *e)
     if (!all)
         query_add(&q, "tag", reference.tag);
     struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
-    int rv = image_run_stream(a, &r, opts_switch(o, "quiet"), e);
+    int rv = image_run_stream(a, &r, opts_switch(o, "quiet"), NULL, e);
     return end_transfer(a, rv, all ? name : tagged, e);
 }
 
@@ -140,7 +143,7 @@ static int image_load(struct app *a, const struct opts *o, struct err *e)
                                                         : "/images/load?quiet=0",
                         .upload = true,
                         .upload_fd = fd};
-    return image_run_stream(a, &r, false, e);
+    return image_run_stream(a, &r, false, NULL, e);
 }
 
 static int image_import(struct app *a, const struct opts *o, struct err *e)
@@ -161,10 +164,12 @@ static int image_import(struct app *a, const struct opts *o, struct err *e)
         add_reference(&q, "repo", &name);
     if (opts_text(o, "message") != NULL)
         query_add(&q, "message", opts_text(o, "message"));
+    if (opts_text(o, "platform") != NULL)
+        query_add(&q, "platform", opts_text(o, "platform"));
     while ((change = opts_next(o, "change", &it)) != NULL)
         query_add(&q, "changes", change);
     struct request r = {.method = "POST", .path = query_path(&q), .upload = !url, .upload_fd = fd};
-    int rv = image_run_stream(a, &r, false, e);
+    int rv = image_run_stream(a, &r, false, NULL, e);
     query_done(&q);
     return rv;
 }
@@ -316,6 +321,7 @@ static const struct flag load_own[] = {
 static const struct flag import_own[] = {
     {"change", 'c', FLAG_LIST, "list", "Apply Dockerfile instructions to the image", NULL},
     {"message", 'm', FLAG_TEXT, "string", "Commit message of the image", NULL},
+    {"platform", 0, FLAG_TEXT, "string", "OS[/ARCH[/VARIANT]]", NULL},
     {0},
 };
 static const struct flag save_own[] = {

@@ -24,8 +24,10 @@ int build_image(struct app *a, const struct opts *o, struct err *e); /* build.c 
 /* Pulls `image`, as the command's --platform and --quiet say; progress goes to a->out. */
 int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e);
 
-/* A request whose answer is lines of progress, which go to a->out. */
-int image_run_stream(struct app *a, const struct request *r, bool quiet, struct err *e);
+/* A request whose answer is lines of progress, which go to a->out. `ret_built_id` may be NULL; it
+ * gets the ID of a build's image or NULL, which the caller frees. */
+int image_run_stream(struct app *a, const struct request *r, bool quiet, char **ret_built_id,
+                     struct err *e);
 /* GETs an archive into the file `output`, whole or not at all; NULL: to stdout. */
 int image_download(struct app *a, const char *path, const char *output, struct err *e);
 /* The same; `*ret_headers` is the answer's, as with client_stream(). */

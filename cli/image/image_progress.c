@@ -20,6 +20,7 @@ void image_progress_done(struct image_progress *p)
     for (size_t i = 0; i < p->n_ids; i++)
         free(p->ids[i]);
     free(p->ids);
+    free(p->built_id);
     *p = (struct image_progress){0};
 }
 
@@ -70,6 +71,10 @@ int image_progress_object(void *progress, const json_t *object, struct err *e)
     if (error[0] != '\0')
         return err_set(e, ERR_UNKNOWN, "%s", error);
     const char *id = spec_text(object, "id"), *stream = spec_text(object, "stream");
+    if (spec_text(object, "aux.ID")[0] != '\0') { /* one for each stage; the last is the result */
+        free(p->built_id);
+        p->built_id = xstrdup(spec_text(object, "aux.ID"));
+    }
     if (p->quiet)
         return 0;
     if (stream[0] != '\0') {

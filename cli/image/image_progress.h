@@ -14,6 +14,7 @@ struct image_progress {
     bool tty, quiet;
     char **ids; /* layers in the order of their lines */
     size_t n_ids;
+    char *built_id; /* the image that a build has made; NULL: none */
 };
 
 void image_progress_init(struct image_progress *p, FILE *out, bool tty, bool quiet);
