@@ -1,4 +1,5 @@
 """Containers that belong to no service, with our own command line: run, and the verbs around it."""
+import json
 import os
 import signal
 import subprocess
@@ -112,6 +113,52 @@ def test_a_shell_is_left_and_found_again(cli):
     shell.expect("is-yes")
     shell.type("exit 5\n")
     assert shell.exit_code() == 5
+
+
+def test_an_exec_is_left_with_its_own_detach_keys(cli):
+    cli("run", "-d", "--name", "kept", *cli.sh(UNTIL_TERM))
+    shell = Terminal([*cli.argv, "exec", "-it", "--detach-keys", "ctrl-a,d", "kept", "sh"])
+    shell.expect("# ")
+    shell.type("\x01d")
+    assert shell.exit_code() == 0
+    cli("rm", "-f", "kept")
+
+
+def test_a_host_is_examined_and_cleaned_up_without_docker(cli):
+    made = cli("run", "-d", "--name", "busy", "-v", "/data", *cli.sh("while :; do :; done")).strip()
+    usage, = map(json.loads, cli("stats", "--no-stream", "--json").splitlines())
+    assert usage["Name"] == "busy" and usage["CPUPerc"] != "0.00%" and not usage["MemUsage"].startswith("0B")
+    assert "while :; do :; done" in cli("top", "busy")
+    node = cli("info", "-f", "{{.Swarm.NodeID}}").strip()
+    found = json.loads(cli("inspect", "busy", cli.image, "bridge", node, "No/Such:thing", code=1))
+    assert [found[0]["Id"], found[1]["RepoTags"], found[2]["Name"], found[3]["ID"]] == [made, [cli.image], "bridge", node]
+    assert "No such object: No/Such:thing" in cli.stderr
+    assert "Local Volumes 1 1\n" in cli("system", "df", "--format", "{{.Type}} {{.TotalCount}} {{.Active}}")
+    cli("kill", "busy")
+    cli("wait", "busy")
+    assert cli("system", "prune", "--volumes", stdin="n\n") == "" and "all stopped containers" in cli.stderr
+    report = cli("system", "prune", "--volumes", stdin="y\n")
+    assert made in report and "Deleted Volumes:" in report
+
+
+def test_login_asks_for_the_password_without_echo(cli, tmp_path):
+    registry = cli.image.split("/")[0]
+    shell = Terminal([*cli.argv, "--config", str(tmp_path), "login", registry])
+    shell.expect("Username: ")
+    shell.type("me\n")
+    shell.expect("me\r\nPassword: ")
+    shell.type("hidden\n")
+    shell.expect("Login Succeeded")
+    assert shell.exit_code() == 0 and "hidden" not in shell.said
+    assert json.loads((tmp_path / "config.json").read_text()) == {"auths": {registry: {"auth": "bWU6aGlkZGVu"}}}
+
+
+def test_a_dockerfile_comes_from_standard_input(cli, tmp_path):
+    dockerfile = f"FROM {cli.image}\nLABEL from=stdin\n"
+    for context in (("-",), ("-f", "-", str(tmp_path))):
+        cli("build", "--iidfile", str(tmp_path / "id"), *context, stdin=dockerfile)
+        assert cli("inspect", "-f", "{{.Config.Labels.from}}", (tmp_path / "id").read_text()) == "stdin\n"
+        (tmp_path / "id").unlink()
 
 
 def test_a_network_is_joined_and_left(cli):
