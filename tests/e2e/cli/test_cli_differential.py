@@ -49,8 +49,9 @@ IMAGES = [{"Id": "sha256:" + letter * 64, "RepoTags": tags, "Created": LAST_MONT
            "SharedSize": 71_234_567, "Containers": users}
           for letter, tags, users in (("a", ["registry.lan:5000/web:1"], 2), ("b", [], 0))]
 CONTAINERS = [{"Id": letter * 64, "Names": ["/" + name], "Image": image, "ImageID": IMAGES[0]["Id"], "State": state,
-               "Status": state, "Command": "sh -c 'echo grüße; sleep 1000'", "Created": LAST_MONTH, "SizeRw": 1_234_567,
-               "Labels": {"shop.host-name": "a,b"}, "NetworkSettings": {"Networks": {"front": {}}},
+               "Status": state, "Command": "sh -c 'echo grüße; sleep 1000'", "Created": LAST_MONTH,
+               "SizeRw": 1_234_567, "Labels": {"shop.host-name": "a,b"},
+               "NetworkSettings": {"Networks": {"front": {}}},
                "Mounts": [{"Name": "a-volume-with-a-long-name", "Driver": "local"}, {"Source": "/srv"}]}
               for letter, name, image, state in (("c", "box", "web:1", "running"),
                                                  ("d", "old", IMAGES[0]["Id"], "exited"))]
@@ -304,7 +305,8 @@ def without_zeroes(value, key=""):
         return sorted(value) if key == "Env" else [without_zeroes(item) for item in value]
     if isinstance(value, dict):
         members = {k: without_zeroes(v, k) for k, v in value.items()}
-        return {k: v for k, v in members.items() if v and (k, v) not in (("MemorySwappiness", -1), ("ConsoleSize", [0, 0]))}
+        unset = (("MemorySwappiness", -1), ("ConsoleSize", [0, 0]))
+        return {k: v for k, v in members.items() if v and (k, v) not in unset}
     return value
 
 
@@ -329,7 +331,8 @@ def test_a_container_is_asked_for_as_docker_asks(daemon, tmp_path, line):
     assert expected and ours == expected
 
 
-@pytest.mark.parametrize("server, image", [("", "docker.io/me/app"), ("https://registry.lan:5000/v2/", "registry.lan:5000/a")])
+@pytest.mark.parametrize("server, image", [("", "docker.io/me/app"),
+                                           ("https://registry.lan:5000/v2/", "registry.lan:5000/a")])
 def test_each_uses_and_removes_the_login_that_the_other_stored(daemon, tmp_path, server, image):
     files = []
     for first, second in ((DOCKER, SWARM), (SWARM, DOCKER)):

@@ -131,7 +131,8 @@ def test_a_host_is_examined_and_cleaned_up_without_docker(cli):
     assert "while :; do :; done" in cli("top", "busy")
     node = cli("info", "-f", "{{.Swarm.NodeID}}").strip()
     found = json.loads(cli("inspect", "busy", cli.image, "bridge", node, "No/Such:thing", code=1))
-    assert [found[0]["Id"], found[1]["RepoTags"], found[2]["Name"], found[3]["ID"]] == [made, [cli.image], "bridge", node]
+    assert [item[key] for item, key in zip(found, ("Id", "RepoTags", "Name", "ID"))] == \
+        [made, [cli.image], "bridge", node]
     assert "No such object: No/Such:thing" in cli.stderr
     assert "Local Volumes 1 1\n" in cli("system", "df", "--format", "{{.Type}} {{.TotalCount}} {{.Active}}")
     cli("kill", "busy")
