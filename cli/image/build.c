@@ -55,6 +55,8 @@ static int add_options(struct app *a, struct query *q, const struct opts *o, str
     for (size_t i = 0; i < ARRAY_SIZE(switches); i++)
         if (opts_switch(o, switches[i].flag))
             query_add(q, switches[i].param, "1");
+    if (opts_is_set(o, "cache-from"))
+        app_warn(a, "--cache-from is ignored: the builder has no cache");
     CLEANUP(json_decrefp) json_t *arguments = proxies_variables(a), *labels = json_object();
     int rv = add_pairs(q, "buildargs", o, "build-arg", true, arguments, e);
     return rv < 0 ? rv : add_pairs(q, "labels", o, "label", false, labels, e);
@@ -119,6 +121,8 @@ int build_image(struct app *a, const struct opts *o, struct err *e)
 static const struct flag build_own[] = {
     {"add-host", 0, FLAG_LIST, "list", "Add an /etc/hosts entry during the build: NAME:IP", NULL},
     {"build-arg", 0, FLAG_LIST, "list", "Set a build argument: NAME=VALUE (do not use for secrets)",
+     NULL},
+    {"cache-from", 0, FLAG_LIST, "list", "Images to use as a cache (ignored, with a warning)",
      NULL},
     {"file", 'f', FLAG_TEXT, "file",
      "Path of the Dockerfile (default PATH/Dockerfile); - is standard input", NULL},
