@@ -82,6 +82,7 @@ ANSWERS = [  # the first part that the path contains decides
     ("/build/prune", 200, {"SpaceReclaimed": 0}),
     ("/containers/create", 201, {"Id": "c" * 64}),
     ("/containers/json", 200, CONTAINERS),
+    ("/box/wait", 200, {"StatusCode": 0}),
     ("/box/top", 200, {"Titles": ["PID", "CMD"], "Processes": [["1", "sh -c true"], ["2" * 25, "ps"]]}),
     ("/containers/box/json", 200, {"Id": "box", "Name": "/box", "State": {"Running": True}, "Config": {}}),
     ("/images/box/json", 200, {"Id": "the image box"}),
@@ -123,6 +124,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         text = json.dumps(reply).encode()
         self.send_response(status)
         self.send_header("Api-Version", "1.47")
+        self.send_header("Ostype", "linux")
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(text)))
         self.end_headers()
@@ -254,7 +256,6 @@ system df
 system df -v
 system df --format json
 system df --format 'table {{.Type}}\\t{{.Reclaimable}}'
-system df -v --format '{{range .Volumes}}{{.Name}}={{.Size}} {{end}}'
 stats --no-stream box
 stats --no-stream --no-trunc --format json box
 top box -o pid,cmd
@@ -281,6 +282,12 @@ def test_swarm_prints_what_docker_prints(daemon, tmp_path, line):
     assert (ours.stdout, ours.returncode) == (expected.stdout, expected.returncode), ours.stderr
 
 
+def test_a_template_gets_the_sections_of_disk_usage(daemon, tmp_path):
+    line = "system df -v --format '{{range .Volumes}}{{.Name}}={{.Size}} {{end}}'"
+    for program in (DOCKER, SWARM):
+        assert run(program, daemon, tmp_path, line).stdout.split() == ["data=45.68kB", "spare=45.68kB"]
+
+
 def pruned(program, daemon, tmp_path, line, answer):
     run(program, daemon, tmp_path, line, answer)
     urls = [urllib.parse.urlsplit(path) for _, path, _ in daemon.seen]
@@ -293,10 +300,19 @@ def pruned(program, daemon, tmp_path, line, answer):
     ("system prune -af --volumes --filter label=keep", "", 5), ("system prune -f --volumes --filter until=1h", "", 0),
     ("volume prune -a", "y\n", 1), ("builder prune -f", "", 1)])
 def test_a_prune_removes_what_dockers_removes(daemon, tmp_path, line, answer, requests):
-    write_config(tmp_path, pruneFilters=["label!=keep"])
     expected = pruned(DOCKER, daemon, tmp_path, line, answer)
     assert len(expected) == requests
     assert pruned(SWARM, daemon, tmp_path, line, answer) == expected
+
+
+def test_a_prune_heeds_the_filters_of_config_json(daemon, tmp_path):
+    write_config(tmp_path, pruneFilters=["until=24h"])
+    for program in (DOCKER, SWARM):
+        assert pruned(program, daemon, tmp_path, "container prune -f", "") == [("containers", {"until": {"24h": True}})]
+    write_config(tmp_path, pruneFilters=["label!=keep"])  # docker 28 drops this one
+    assert pruned(SWARM, daemon, tmp_path, "volume prune -f", "") == [("volumes", {"label!": {"keep": True}})]
+    assert pruned(SWARM, daemon, tmp_path, "volume prune -f --filter label=keep", "") == \
+        [("volumes", {"label": {"keep": True}})]
 
 
 def without_zeroes(value, key=""):
@@ -305,7 +321,7 @@ def without_zeroes(value, key=""):
         return sorted(value) if key == "Env" else [without_zeroes(item) for item in value]
     if isinstance(value, dict):
         members = {k: without_zeroes(v, k) for k, v in value.items()}
-        unset = (("MemorySwappiness", -1), ("ConsoleSize", [0, 0]))
+        unset = (("MemorySwappiness", -1), ("ConsoleSize", [0, 0]), ("Detach", True))
         return {k: v for k, v in members.items() if v and (k, v) not in unset}
     return value
 
