@@ -10,8 +10,8 @@
 #include "common/fs.h"
 #include "common/mem.h"
 
-#define DOCKERFILE_BYTES_MAX ((size_t)16 << 20)
-#define TAR_HEADER_BYTES     512
+#define STDIN_BYTES_MAX  ((size_t)16 << 20)
+#define TAR_HEADER_BYTES 512
 
 /* From a file, a socket (ssh) or a pipe. */
 static ssize_t peek(char *bytes, size_t max)
@@ -48,7 +48,7 @@ bool stdin_dockerfile_is_given(void)
 int stdin_dockerfile_save(struct stdin_dockerfile *ret, struct err *e)
 {
     CLEANUP(buf_done) struct buf text = {0};
-    if (fs_read_fd(STDIN_FILENO, DOCKERFILE_BYTES_MAX, &text, e) < 0)
+    if (fs_read_fd(STDIN_FILENO, STDIN_BYTES_MAX, &text, e) < 0)
         return err_wrap(e, "read the Dockerfile from standard input");
     const char *tmp = getenv("TMPDIR");
     CLEANUP(freep)
