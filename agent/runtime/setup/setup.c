@@ -184,8 +184,9 @@ static int put_confinement(struct making *k, struct err *e)
     if (!s->privileged)
         rv = caps_resolve(&proc->caps, s->cap_add, s->cap_drop, e);
     proc->no_new_privs = s->no_new_privs;
+    bool is_unconfined = s->privileged && s->seccomp != SECCOMP_CUSTOM;
     if (rv == 0)
-        rv = seccomp_filter(k->env->seccomp, s->privileged ? SECCOMP_UNCONFINED : s->seccomp,
+        rv = seccomp_filter(k->env->seccomp, is_unconfined ? SECCOMP_UNCONFINED : s->seccomp,
                             s->seccomp_json, proc->caps, &filter, e);
     if (rv == 0 && filter.len > 0)
         proc->seccomp = plan_put_array(&k->w, filter.data, filter.len / sizeof(struct sock_filter),

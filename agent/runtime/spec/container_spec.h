@@ -100,8 +100,8 @@ struct container_spec {
     uint64_t shm_bytes; /* 0 = 64 MiB */
 
     const char *const *cap_add, *const *cap_drop; /* "NET_ADMIN", "CAP_NET_ADMIN", "ALL" */
-    bool privileged; /* every capability and device, no filter, nothing masked, the host's user ids
-                      */
+    /* Every capability and device, the host's user ids, and no default filter or masks. */
+    bool privileged;
     bool no_new_privs;
     enum container_seccomp seccomp;
     const char *seccomp_json; /* SECCOMP_CUSTOM: a profile in Docker's format */
