@@ -181,6 +181,11 @@ int containers_find(struct runner *r, const char *ref, struct container_view *re
     return 0;
 }
 
+bool containers_support(const struct runner *r, enum cgroup_feature feature)
+{
+    return runtime_supports(r->runtime, feature);
+}
+
 int containers_stats(const struct runner *r, const char *id, struct cgroup_stats *ret,
                      struct err *e)
 {

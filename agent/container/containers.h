@@ -98,6 +98,9 @@ void containers_each(struct runner *r, void (*each)(void *arg, const struct cont
  * Docker's words. */
 int containers_find(struct runner *r, const char *ref, struct container_view *ret, struct err *e);
 
+/* Whether this host can give containers such a limit. */
+bool containers_support(const struct runner *r, enum cgroup_feature feature);
+
 /* What it uses now, by its whole id: the kernel's counters, read within the call. */
 int containers_stats(const struct runner *r, const char *id, struct cgroup_stats *ret,
                      struct err *e);

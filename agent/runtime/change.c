@@ -13,7 +13,7 @@ struct change {
     struct job job;
     struct request *request;
     enum change_kind kind;
-    struct cgroup_limits limits; /* owns cpuset_cpus */
+    struct cgroup_limits limits; /* owns cpuset_cpus and cpuset_mems */
     int rv;
     struct err e;
 };
@@ -59,6 +59,7 @@ static void on_run(struct job *j, const char *id)
         k->rv = 0; /* its groups may be gone: nothing of it is frozen */
     request_finish(k->request, k->rv, k->rv < 0 ? &k->e : NULL);
     free(k->limits.cpuset_cpus);
+    free(k->limits.cpuset_mems);
     free(k);
 }
 
@@ -71,6 +72,8 @@ static void begin(struct request *r, const char *id, enum change_kind kind,
         k->limits = *limits;
     if (k->limits.cpuset_cpus != NULL)
         k->limits.cpuset_cpus = xstrdup(k->limits.cpuset_cpus);
+    if (k->limits.cpuset_mems != NULL)
+        k->limits.cpuset_mems = xstrdup(k->limits.cpuset_mems);
     job_queue(r->rt, id, &k->job, run, on_run);
 }
 

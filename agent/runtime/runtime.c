@@ -437,6 +437,11 @@ bool runtime_can_limit_pids(const struct runtime *rt)
     return cgroup_can_limit_pids(rt->env.cgroups, rt->env.cgroup_parent);
 }
 
+bool runtime_supports(const struct runtime *rt, enum cgroup_feature feature)
+{
+    return cgroup_supports(rt->env.cgroups, rt->env.cgroup_parent, feature);
+}
+
 void runtime_unref(struct runtime *rt)
 {
     assert(rt->pending > 0);

@@ -75,6 +75,7 @@ int runtime_new(struct runtime **ret, struct loop *loop, const struct runtime_op
 
 /* False where no container can have container_spec.limits.pids, for want of a controller. */
 bool runtime_can_limit_pids(const struct runtime *rt);
+bool runtime_supports(const struct runtime *rt, enum cgroup_feature feature);
 /* Why no container can have user ids of its own here, though that is wanted; or NULL. */
 const char *runtime_host_ids_reason(const struct runtime *rt);
 

@@ -6,6 +6,7 @@
 
 #include "agent/container/health_check.h"
 #include "agent/container/spec/launch_log.h"
+#include "agent/container/spec/launch_standalone.h"
 #include "agent/standalone/supervisor.h"
 #include "common/mem.h"
 #include "proto/message.h"
@@ -484,6 +485,8 @@ static void take_settings(struct standalone *s, const Standalone *from)
     o->spec->container->cpu_shares = from->spec->container->cpu_shares;
     o->spec->container->memory_swap_bytes = from->spec->container->memory_swap_bytes;
     field_set(&o->spec->container->cpuset_cpus, from->spec->container->cpuset_cpus);
+    message_wipe_free(o->cgroup);
+    o->cgroup = from->cgroup != NULL ? message_copy(&from->cgroup->base) : NULL;
     attachment_place(s);
     standalone_save(s);
     container_event(s->container, "update");
@@ -518,7 +521,8 @@ int command_update(struct standalones *set, const char *ref, const Standalone *c
         take_settings(s, changed);
         return command_await(s->container, w, 0);
     }
-    const struct cgroup_limits limits = launch_limits(changed->spec, &set->runner->limits);
+    struct cgroup_limits limits = launch_limits(changed->spec, &set->runner->limits);
+    launch_standalone_limits(&limits, changed);
     struct update *p = xcalloc(1, sizeof(*p));
     *p = (struct update){relay_new(s->container, w, NULL), message_copy(&changed->base)};
     runtime_set_limits(set->runner->runtime, s->o->id, &limits, on_limits_set, p);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/container/health_check.h"
+#include "agent/container/spec/launch_standalone.h"
 #include "agent/standalone/restart_policy.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -31,10 +32,14 @@ static int prepare(struct container *c, struct err *e)
 
 static int configure(struct container *c, struct container_spec *spec, struct err *e)
 {
+    const struct standalone *s = c->owner;
     spec->note = STANDALONE_NOTE;
     spec->lasting = true;
-    sharing_launch(c->owner, spec);
-    return c->life.state == LIFE_CREATING ? sharing_check(c->owner, e) : 0;
+    sharing_launch(s, spec);
+    if (spec != &c->draft.launch.spec) /* a visit starts no process */
+        return 0;
+    launch_standalone(&c->draft.launch, s->o);
+    return sharing_check(s, e);
 }
 
 static void interrupt(struct container *c, const struct err *why)

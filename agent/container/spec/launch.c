@@ -264,6 +264,7 @@ void launch_done(struct launch *l)
     free(l->mounts);
     free(l->rlimits);
     free(l->devices);
+    free(l->disks);
     free(l->resolv_conf);
     free(l->log_file);
     free(l->log_attrs);

@@ -22,6 +22,7 @@ struct launch {
     struct container_mount *mounts;
     struct container_rlimit *rlimits;
     struct container_device *devices;
+    struct cgroup_disk_limit *disks;              /* launch_standalone.h */
     char *log_file, *log_attrs, *log_description; /* launch_log.h */
     char *resolv_conf, *host_ids_reason;
 };

@@ -18,6 +18,7 @@
 
 #define MOUNTINFO_MAX (4u << 20)
 #define FILE_MAX      65536
+#define CPU_PERIOD_US 100000
 #define GROUPS_MAX    1000        /* that are looked at for pids in one container */
 #define BELOW_MAX     (64u << 20) /* bytes: paths of groups to remove */
 #define PIDS_MAX      (1u << 20)  /* bytes: more than 100,000 of them */
@@ -41,6 +42,15 @@ const struct cgroup_tree *cgroup_v1_tree(const struct cgroups *cg, const char *c
         if (has_controller(&cg->v1[i], controller))
             return &cg->v1[i];
     return NULL;
+}
+
+const char *cgroup_mount_of(const struct cgroups *cg, const char *file)
+{
+    if (cg->v2_controls)
+        return cg->v2;
+    CLEANUP(freep) char *controller = xstrndup(file, strcspn(file, "."));
+    const struct cgroup_tree *t = cgroup_v1_tree(cg, controller);
+    return t != NULL ? t->mount : NULL;
 }
 
 /* What of a hierarchy's options is a controller: not "rw", "xattr", "release_agent=..." and such.
@@ -165,10 +175,18 @@ int cgroup_write_cpus(const char *mount, const char *path, const char *cpus, str
 }
 
 /* The kernel takes nothing below 1 ms. */
-int64_t cgroup_cpu_quota_us(int64_t nano_cpus)
+int64_t cgroup_cpu_quota_us(const struct cgroup_limits *l)
 {
-    int64_t quota_us = nano_cpus / 10000;
+    int64_t quota_us = l->nano_cpus / 10000;
+    if (l->cpu_quota_us > 0 || l->nano_cpus <= 0)
+        return l->cpu_quota_us;
     return quota_us < 1000 ? 1000 : quota_us;
+}
+
+int64_t cgroup_cpu_period_us(const struct cgroup_limits *l)
+{
+    bool is_by_cpus = l->cpu_quota_us == 0 && l->nano_cpus > 0;
+    return l->cpu_period_us > 0 && !is_by_cpus ? l->cpu_period_us : CPU_PERIOD_US;
 }
 
 int cgroup_read(const char *mount, const char *path, const char *file, char **ret, struct err *e)
@@ -267,6 +285,8 @@ static int create(const struct cgroups *cg, const char *path, const struct cgrou
         rv = make_dirs(cg->v2, path, e);
     if (rv == 0)
         rv = inherit_cpuset(cg, path, e);
+    if (rv == 0)
+        rv = cgroup_limit_optional(cg, path, limits, e);
     if (rv < 0)
         return rv;
     return cg->v2_controls ? cgroup_v2_limit(cg, path, limits, devices, device_count, e)

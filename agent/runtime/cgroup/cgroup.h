@@ -36,6 +36,31 @@ struct cgroups {
     bool v2_controls; /* v2 holds the controllers */
 };
 
+enum cgroup_disk_kind {
+    DISK_WEIGHT,
+    DISK_READ_BPS,
+    DISK_WRITE_BPS,
+    DISK_READ_IOPS,
+    DISK_WRITE_IOPS
+};
+
+struct cgroup_disk_limit {
+    enum cgroup_disk_kind kind;
+    const char *path; /* a block device of the host */
+    uint64_t value;
+};
+
+/* What only some kernels and cgroup versions have. */
+enum cgroup_feature {
+    CGROUP_CPUSET,
+    CGROUP_REALTIME,
+    CGROUP_SWAPPINESS,
+    CGROUP_OOM_KILL_DISABLE,
+    CGROUP_IO_WEIGHT,
+    CGROUP_IO_WEIGHT_DEVICE,
+    CGROUP_IO_THROTTLE,
+};
+
 /* 0 means "no limit" everywhere. */
 struct cgroup_limits {
     int64_t nano_cpus;          /* 1e9 = one CPU */
@@ -45,6 +70,17 @@ struct cgroup_limits {
     int64_t swap_bytes;         /* on top of a memory limit; here 0 means none, and -1 no limit */
     int64_t memory_reservation; /* soft */
     int64_t pids;
+
+    int64_t cpu_quota_us, cpu_period_us; /* a quota counts instead of nano_cpus */
+    /* cgroup_update() leaves these four as they are where they are 0. */
+    int64_t realtime_runtime_us, realtime_period_us;
+    char *cpuset_mems;  /* borrowed */
+    uint32_t io_weight; /* v1's unit: 10 to 1000 */
+    /* cgroup_update() does not read the rest. */
+    bool has_swappiness, oom_kill_disable;
+    uint32_t swappiness;
+    const struct cgroup_disk_limit *disks; /* borrowed */
+    size_t disk_count;
 };
 
 /* One line of a device allow-list. */
@@ -76,6 +112,9 @@ void cgroups_free(struct cgroups *cg);
 
 /* Whether cgroup_limits.pids can be had below `parent` ("/swarm"): a kernel may be without. */
 bool cgroup_can_limit_pids(const struct cgroups *cg, const char *parent);
+
+/* Whether groups below `parent` have the feature. May create `parent`. */
+bool cgroup_supports(const struct cgroups *cg, const char *parent, enum cgroup_feature feature);
 
 /* Makes `path` in every hierarchy and writes the limits. On failure nothing is left. */
 int cgroup_create(const struct cgroups *cg, const char *path, const struct cgroup_limits *limits,

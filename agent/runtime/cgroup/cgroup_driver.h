@@ -12,8 +12,23 @@ int cgroup_v1_limit(const struct cgroups *cg, const char *path, const struct cgr
 int cgroup_v1_stats(const struct cgroups *cg, const char *path, struct cgroup_stats *ret,
                     struct err *e);
 
-/* Microseconds of each 100 ms; cpu.weight. */
-int64_t cgroup_cpu_quota_us(int64_t nano_cpus);
+/* The hierarchy of either version that would have `file` ("cpu.max"); NULL if none. */
+const char *cgroup_mount_of(const struct cgroups *cg, const char *file);
+
+/* The limits that need a cgroup_feature, as files and values, on either version: cgroup_optional.c.
+ * A file's name is a constant; `write` returns 0 or an error, which ends the walk. */
+typedef int cgroup_setting_cb(void *arg, const char *file, const char *value, struct err *e);
+int cgroup_each_updatable(const struct cgroups *cg, const char *path, const struct cgroup_limits *l,
+                          cgroup_setting_cb *write, void *arg, struct err *e);
+/* Writes those, and the ones that cannot be updated, to a new group. */
+int cgroup_limit_optional(const struct cgroups *cg, const char *path, const struct cgroup_limits *l,
+                          struct err *e);
+
+/* So many microseconds of CPU time (0: no limit) in each period. */
+int64_t cgroup_cpu_quota_us(const struct cgroup_limits *l);
+int64_t cgroup_cpu_period_us(const struct cgroup_limits *l);
+/* The values of cpu.max, the caller's to free, and of cpu.weight. */
+char *cgroup_v2_cpu_max(const struct cgroup_limits *l);
 int64_t cgroup_v2_weight(uint64_t shares);
 
 /* Makes controllers available on the way down to `path`, before it is made. */

@@ -10,7 +10,7 @@
 #include "agent/runtime/cgroup/cgroup_driver.h"
 #include "common/mem.h"
 
-#define FILES_MAX 8
+#define FILES_MAX 16
 
 struct update {
     const struct cgroups *cg;
@@ -26,16 +26,9 @@ struct update {
 
 enum need { IF_THERE, NEEDED }; /* a file that the kernel has not sets no limit either */
 
-static const char *mount_of(const struct update *u, const char *file)
-{
-    CLEANUP(freep) char *controller = xstrndup(file, strcspn(file, "."));
-    const struct cgroup_tree *t = cgroup_v1_tree(u->cg, controller);
-    return u->cg->v2_controls ? u->cg->v2 : t != NULL ? t->mount : NULL;
-}
-
 static void put(struct update *u, const char *file, const char *value, enum need need)
 {
-    const char *mount = mount_of(u, file);
+    const char *mount = cgroup_mount_of(u->cg, file);
     CLEANUP(freep) char *was = NULL;
     struct err e;
     if (u->rv < 0)
@@ -75,8 +68,8 @@ static void put_cpus(struct update *u, const char *cpus)
         put(u, file, cpus, NEEDED);
     else if (u->cg->v2_controls)
         put(u, file, "\n", IF_THERE);
-    else if (u->rv == 0 && mount_of(u, file) != NULL)
-        u->rv = cgroup_read(mount_of(u, file), parent, file, &all, u->e);
+    else if (u->rv == 0 && cgroup_mount_of(u->cg, file) != NULL)
+        u->rv = cgroup_read(cgroup_mount_of(u->cg, file), parent, file, &all, u->e);
     if (all != NULL)
         put(u, file, all, NEEDED);
 }
@@ -89,8 +82,8 @@ static void put_memory_v1(struct update *u, int64_t bytes, int64_t swap_bytes)
     uint64_t now = 0;
     int64_t total = bytes > 0 && swap_bytes >= 0 ? bytes + swap_bytes : -1;
     snprintf(text, sizeof(text), "%" PRId64, total);
-    if (mount_of(u, alone) != NULL) /* put() tells if it cannot be read */
-        (void)cgroup_read_u64(mount_of(u, alone), u->path, alone, &now, NULL);
+    if (cgroup_mount_of(u->cg, alone) != NULL) /* put() tells if it cannot be read */
+        (void)cgroup_read_u64(cgroup_mount_of(u->cg, alone), u->path, alone, &now, NULL);
     bool grows = total < 0 || (now > 0 && (uint64_t)total > now);
     if (grows)
         put(u, both, text, IF_THERE);
@@ -99,14 +92,24 @@ static void put_memory_v1(struct update *u, int64_t bytes, int64_t swap_bytes)
         put(u, both, text, IF_THERE);
 }
 
+static int put_optional(void *arg, const char *file, const char *value, struct err *e)
+{
+    struct update *u = arg;
+    (void)e; /* it is u->e */
+    put(u, file, value, NEEDED);
+    return u->rv;
+}
+
 /* Memory comes last: what a lower limit has done cannot be taken back. */
 static void put_all(struct update *u, const struct cgroup_limits *l)
 {
-    int64_t quota_us = l->nano_cpus > 0 ? cgroup_cpu_quota_us(l->nano_cpus) : 0;
+    int64_t quota_us = cgroup_cpu_quota_us(l);
+    u->rv = cgroup_each_updatable(u->cg, u->path, l, put_optional, u, u->e);
     put_cpus(u, l->cpuset_cpus);
     put_number(u, "pids.max", l->pids, "max");
     if (u->cg->v2_controls) {
-        put_number(u, "cpu.max", quota_us, "max"); /* the period stays */
+        CLEANUP(freep) char *cpu_max = cgroup_v2_cpu_max(l);
+        put(u, "cpu.max", cpu_max, quota_us > 0 ? NEEDED : IF_THERE);
         put_number(u, "cpu.weight", l->cpu_shares > 0 ? cgroup_v2_weight(l->cpu_shares) : 0, "100");
         put_number(u, "memory.low", l->memory_reservation, "0");
         char swap[32];
@@ -115,6 +118,8 @@ static void put_all(struct update *u, const struct cgroup_limits *l)
             IF_THERE);
         put_number(u, "memory.max", l->memory_bytes, "max");
     } else {
+        CLEANUP(freep) char *period = xasprintf("%" PRId64, cgroup_cpu_period_us(l));
+        put(u, "cpu.cfs_period_us", period, IF_THERE);
         put_number(u, "cpu.cfs_quota_us", quota_us, "-1");
         put_number(u, "cpu.shares", (int64_t)l->cpu_shares, "1024");
         put_number(u, "memory.soft_limit_in_bytes", l->memory_reservation, "-1");

@@ -11,8 +11,6 @@
 #include "agent/runtime/cgroup/cgroup_driver.h"
 #include "common/mem.h"
 
-#define CFS_PERIOD_US 100000
-
 /* Writes a number for a controller; a limit that was asked for and cannot be set is an error. */
 static int set(const struct cgroups *cg, const char *controller, const char *path, const char *file,
                int64_t value, struct err *e)
@@ -30,11 +28,11 @@ static int limit_cpu(const struct cgroups *cg, const char *path, const struct cg
                      struct err *e)
 {
     int rv = 0;
-    if (l->nano_cpus > 0) {
-        rv = set(cg, "cpu", path, "cpu.cfs_period_us", CFS_PERIOD_US, e);
-        if (rv == 0)
-            rv = set(cg, "cpu", path, "cpu.cfs_quota_us", cgroup_cpu_quota_us(l->nano_cpus), e);
-    }
+    int64_t quota_us = cgroup_cpu_quota_us(l);
+    if (quota_us > 0 || l->cpu_period_us > 0)
+        rv = set(cg, "cpu", path, "cpu.cfs_period_us", cgroup_cpu_period_us(l), e);
+    if (rv == 0 && quota_us > 0)
+        rv = set(cg, "cpu", path, "cpu.cfs_quota_us", quota_us, e);
     if (rv == 0 && l->cpu_shares > 0)
         rv = set(cg, "cpu", path, "cpu.shares", (int64_t)l->cpu_shares, e);
     if (rv == 0 && l->cpuset_cpus != NULL) {

@@ -47,12 +47,21 @@ int64_t cgroup_v2_weight(uint64_t shares)
     return (int64_t)(1 + (s - 2) * 9999 / 262142);
 }
 
+char *cgroup_v2_cpu_max(const struct cgroup_limits *l)
+{
+    int64_t quota_us = cgroup_cpu_quota_us(l), period_us = cgroup_cpu_period_us(l);
+    return quota_us > 0 ? xasprintf("%" PRId64 " %" PRId64, quota_us, period_us)
+                        : xasprintf("max %" PRId64, period_us);
+}
+
 int cgroup_v2_limit(const struct cgroups *cg, const char *path, const struct cgroup_limits *l,
                     const struct cgroup_device *devices, size_t device_count, struct err *e)
 {
     int rv = 0;
-    if (l->nano_cpus > 0)
-        rv = set(cg, path, "cpu.max", "%" PRId64 " 100000", cgroup_cpu_quota_us(l->nano_cpus), e);
+    if (cgroup_cpu_quota_us(l) > 0 || l->cpu_period_us > 0) {
+        CLEANUP(freep) char *cpu_max = cgroup_v2_cpu_max(l);
+        rv = cgroup_write(cg->v2, path, "cpu.max", cpu_max, e);
+    }
     if (rv == 0 && l->cpu_shares > 0)
         rv = set(cg, path, "cpu.weight", "%" PRId64, cgroup_v2_weight(l->cpu_shares), e);
     if (rv == 0 && l->cpuset_cpus != NULL)

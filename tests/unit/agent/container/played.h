@@ -241,6 +241,12 @@ void runtime_list(const struct runtime *rt,
         each(arg, &info);
 }
 
+bool runtime_supports(const struct runtime *rt, enum cgroup_feature feature)
+{
+    (void)rt, (void)feature;
+    return true;
+}
+
 int runtime_stats(const struct runtime *rt, const char *id, struct cgroup_stats *ret, struct err *e)
 {
     (void)rt, (void)id, (void)ret;
