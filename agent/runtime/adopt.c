@@ -46,7 +46,7 @@ struct found {
     struct list link;
     struct container_state_record record;
     struct shim_status status;
-    char *failure;
+    char *failure, *cgroup_path;
     bool lost, paused;
     bool silent;           /* its shim has not answered yet */
     bool dying;            /* it has no shim, and survives SIGKILL: it waits for a disk, say */
@@ -164,8 +164,8 @@ static bool hear_shim(struct found *f, int wait_ms)
 /* No shim: nothing of it may live on. Does not wait for its death. */
 static void kill_rest(const struct setup_env *env, struct found *f)
 {
-    CLEANUP(freep) char *cgroup = setup_cgroup_path(env, f->record.id);
-    (void)cgroup_kill(env->cgroups, cgroup, NULL); /* read_rest() sees what it has come to */
+    (void)cgroup_kill(env->cgroups, f->cgroup_path,
+                      NULL); /* read_rest() sees what it has come to */
     if (f->pidfd >= 0)
         (void)sys_pidfd_send_signal(f->pidfd, SIGKILL);
     closep(&f->pidfd);
@@ -192,10 +192,9 @@ static int read_end(const struct setup_env *env, struct found *f, char **ret_fai
  * dead: the shim writes it when all of the container's processes are. */
 static void read_rest(const struct setup_env *env, struct found *f, uint32_t wait_ms)
 {
-    CLEANUP(freep) char *cgroup = setup_cgroup_path(env, f->record.id);
     CLEANUP(freep) char *failure = NULL;
     if (read_end(env, f, &failure) < 0) {
-        if (cgroup_clear(env->cgroups, cgroup, wait_ms, NULL) == ERR_TIMEOUT) {
+        if (cgroup_clear(env->cgroups, f->cgroup_path, wait_ms, NULL) == ERR_TIMEOUT) {
             f->dying = true;
             f->status = guess_status(f);
             return;
@@ -218,6 +217,7 @@ static void found_free(struct found *f)
     closep(&f->pidfd);
     state_record_done(&f->record);
     free(f->failure);
+    free(f->cgroup_path);
     free(f);
 }
 
@@ -240,9 +240,9 @@ static void remove_half_run(const struct setup_env *env, struct found *f)
                  e.msg);
 }
 
-static bool stays_frozen(const struct setup_env *env, const char *id, const char *run_dir)
+static bool stays_frozen(const struct setup_env *env, const char *id, const char *cgroup,
+                         const char *run_dir)
 {
-    CLEANUP(freep) char *cgroup = setup_cgroup_path(env, id);
     struct err e;
     if (!cgroup_is_frozen(env->cgroups, cgroup))
         return false;
@@ -267,6 +267,7 @@ static void look_at(struct adopt *a, const char *id)
         return;
     struct found *f = xcalloc(1, sizeof(*f));
     f->control_fd = f->pidfd = -1;
+    f->cgroup_path = setup_find_cgroup(env, id);
     talk_to_shim(env, id, f);
     int rv = state_read(data, &f->record, &e);
     if (rv == 0 && strcmp(f->record.id, id) != 0)
@@ -291,7 +292,7 @@ static void look_at(struct adopt *a, const char *id)
     } else if (!state_is_run(run, f->record.run)) {
         remove_half_run(env, f);
     } else if (f->control_fd >= 0) {
-        f->paused = stays_frozen(env, id, run);
+        f->paused = stays_frozen(env, id, f->cgroup_path, run);
     }
     log_place_link_old(env->data_root, &f->record);
     list_add_tail(&a->found, &f->link);
@@ -411,6 +412,8 @@ static void take_over(struct runtime *rt, struct found *f)
     c->phase = phase_of(&f->status);
     c->status = f->status;
     c->failure = STEAL(f->failure);
+    free(c->cgroup_path);
+    c->cgroup_path = STEAL(f->cgroup_path);
     c->lost = f->lost;
     c->paused = c->ever_paused = f->paused;
     if (f->lost)

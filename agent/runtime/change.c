@@ -37,7 +37,7 @@ static void run(struct job *j)
 {
     struct change *k = CONTAINER_OF(j, struct change, job);
     const struct cgroups *cg = j->rt->env.cgroups;
-    CLEANUP(freep) char *path = setup_cgroup_path(&j->rt->env, j->id);
+    CLEANUP(freep) char *path = setup_find_cgroup(&j->rt->env, j->id);
     if (freezes(k))
         k->rv = freeze(k, path);
     else if (k->kind == CHANGE_THAW)

@@ -170,7 +170,7 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
                                                   .run = spec->lasting ? 1 : 0};
     k->container = instance_new(rt, &record);
     k->container->phase = PHASE_MAKING;
-    k->container->domainname = spec->domainname != NULL ? xstrdup(spec->domainname) : NULL;
+    instance_take_spec(k->container, spec);
     k->record = k->container->record;
     uv_queue_work(loop_uv(rt->loop), &k->work, prepare, on_prepared);
 }

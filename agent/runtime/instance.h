@@ -79,6 +79,8 @@ void request_finish(struct request *r, int rv, const struct err *e);
 void request_finish_soon(struct request *r, int rv, const struct err *e);
 
 struct instance *instance_new(struct runtime *rt, const struct container_state_record *record);
+/* Copies what it needs of the spec of its next run. */
+void instance_take_spec(struct instance *c, const struct container_spec *spec);
 void instance_free(struct instance *c); /* out of the map first; no shim */
 struct instance *instance_find(const struct runtime *rt, const char *id, struct err *e);
 /* The container of a request, living; NULL after the request was answered ("cannot VERB ..."). */

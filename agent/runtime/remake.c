@@ -121,8 +121,7 @@ static void set_created(struct remake *k)
     k->record = (struct container_state_record){0};
     free(c->log_path);
     c->log_path = log_place_path(c->rt->env.data_root, &c->record);
-    free(c->domainname);
-    c->domainname = k->spec->domainname != NULL ? xstrdup(k->spec->domainname) : NULL;
+    instance_take_spec(c, k->spec);
     free(STEAL(c->failure));
     c->lost = c->paused = c->ever_paused = c->killed = false;
     c->status = k->status;

@@ -70,7 +70,7 @@ static void await_end(int pidfd)
 static int remove_processes(const struct setup_env *env, const char *id, int shim_pidfd,
                             struct err *e)
 {
-    CLEANUP(freep) char *cgroup = setup_cgroup_path(env, id);
+    CLEANUP(freep) char *cgroup = setup_find_cgroup(env, id);
     /* The shim first: what it would still write is wanted by nobody. What of its container does not
      * die with it dies with the groups. */
     if (shim_pidfd >= 0 && sys_pidfd_send_signal(shim_pidfd, SIGKILL) < 0 && errno != ESRCH)

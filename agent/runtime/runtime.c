@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "agent/runtime/cgroup/cgroup_parent.h"
 #include "agent/runtime/instance.h"
 #include "agent/runtime/setup/log_place.h"
 #include "common/fs.h"
@@ -73,13 +74,21 @@ struct instance *instance_new(struct runtime *rt, const struct container_state_r
         c->record.host_ids_reason = xstrdup(record->host_ids_reason);
     c->run_dir = setup_run_dir(&rt->env, record->id);
     c->data_dir = setup_data_dir(&rt->env, record->id);
-    c->cgroup_path = setup_cgroup_path(&rt->env, record->id);
+    c->cgroup_path = cgroup_parent_path(rt->env.cgroup_parent, NULL, record->id);
     c->record.log_file = record->log_file != NULL ? xstrdup(record->log_file) : NULL;
     c->log_path = log_place_path(rt->env.data_root, record);
     c->upper_path = xasprintf("%s/upper", c->data_dir);
     struct instance *before = map_sets(&rt->containers, record->id, c);
     assert(before == NULL);
     return c;
+}
+
+void instance_take_spec(struct instance *c, const struct container_spec *spec)
+{
+    free(c->domainname);
+    c->domainname = spec->domainname != NULL ? xstrdup(spec->domainname) : NULL;
+    free(c->cgroup_path);
+    c->cgroup_path = cgroup_parent_path(c->rt->env.cgroup_parent, spec->cgroup_parent, spec->id);
 }
 
 void instance_free(struct instance *c)

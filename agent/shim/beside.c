@@ -15,6 +15,7 @@ uint64_t beside_namespaces(const struct plan *p)
 {
     return ((p->flags & PLAN_JOIN_USER) != 0 ? CLONE_NEWUSER : 0u) |
            ((p->flags & PLAN_JOIN_NET) != 0 ? CLONE_NEWNET : 0u) |
+           ((p->flags & PLAN_JOIN_IPC) != 0 ? CLONE_NEWIPC : 0u) |
            ((p->flags & PLAN_JOIN_PIDS) != 0 ? CLONE_NEWPID : 0u);
 }
 

@@ -61,7 +61,11 @@ static int borrow_all(struct runner *r, ContainerSpec *c, size_t n_own, const ch
 
 static const char *beside_id(const Standalone *o)
 {
-    return o->network_of[0] != '\0' ? o->network_of : o->pids_of[0] != '\0' ? o->pids_of : NULL;
+    const char *const ids[] = {o->network_of, o->pids_of, o->ipc_of};
+    for (size_t i = 0; i < ARRAY_SIZE(ids); i++)
+        if (ids[i][0] != '\0')
+            return ids[i];
+    return NULL;
 }
 
 static int resolve_network(struct runner *r, Standalone *o, struct err *e)
@@ -85,17 +89,35 @@ static int resolve_network(struct runner *r, Standalone *o, struct err *e)
     return 0;
 }
 
-static int resolve_pids(struct runner *r, Standalone *o, struct err *e)
+/* `field` is one of o's, and those before it in beside_id() are resolved. */
+static int resolve_beside(struct runner *r, const Standalone *o, char **field, const char *flag,
+                          struct err *e)
 {
-    const struct container *other = find_other(r, o->pids_of, "--pid", e);
+    const struct container *other = find_other(r, *field, flag, e);
     if (other == NULL)
         return e->code;
-    field_set(&o->pids_of, other->id);
+    field_set(field, other->id);
     return strcmp(beside_id(o), other->id) == 0
                ? 0
-               : err_set(e, ERR_UNIMPLEMENTED,
-                         "--network and --pid must name the same container, whose user ids this "
-                         "one shares");
+               : err_set(
+                     e, ERR_UNIMPLEMENTED,
+                     "--network, --pid and --ipc must name the same container, whose user ids this "
+                     "one shares");
+}
+
+static int resolve_ipc(struct runner *r, Standalone *o, struct err *e)
+{
+    if (resolve_beside(r, o, &o->ipc_of, "--ipc", e) < 0)
+        return e->code;
+    const struct container *other = container_by_ref(r, o->ipc_of, NULL);
+    const Standalone *theirs = standalone_of(other) != NULL ? standalone_of(other)->o : NULL;
+    if (theirs != NULL &&
+        (theirs->has_shareable_ipc || theirs->has_host_ipc || theirs->ipc_of[0] != '\0'))
+        return 0;
+    return err_set(e, ERR_INVALID,
+                   "cannot join the IPC namespace of container %s: non-shareable IPC: create that "
+                   "container with --ipc shareable",
+                   other->record.name);
 }
 
 int sharing_resolve(struct runner *r, Standalone *o, struct err *e)
@@ -109,7 +131,9 @@ int sharing_resolve(struct runner *r, Standalone *o, struct err *e)
         field_set(&c->hostname, r->node.hostname);
     if (o->network_of[0] != '\0' && resolve_network(r, o, e) < 0)
         return e->code;
-    return o->pids_of[0] != '\0' ? resolve_pids(r, o, e) : 0;
+    if (o->pids_of[0] != '\0' && resolve_beside(r, o, &o->pids_of, "--pid", e) < 0)
+        return e->code;
+    return o->ipc_of[0] != '\0' ? resolve_ipc(r, o, e) : 0;
 }
 
 /* 0: it does not run. */
@@ -132,7 +156,8 @@ void sharing_launch(const struct standalone *s, struct container_spec *spec)
             (struct container_beside){.id = beside_id(o),
                                       .pid = pid_of(s, beside_id(o)),
                                       .net = o->network_of[0] != '\0' && spec->net != NET_HOST,
-                                      .pids = o->pids_of[0] != '\0'};
+                                      .pids = o->pids_of[0] != '\0',
+                                      .ipc = o->ipc_of[0] != '\0'};
 }
 
 int sharing_check(const struct standalone *s, struct err *e)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent/api/spec/container_request.h"
+#include "agent/api/spec/isolation_request.h"
 #include "common/json.h"
 #include "proto/message.h"
 #include "proto/spec/spec_json.h"
@@ -15,19 +16,37 @@ const char *container_request_other(const char *mode)
     return strncmp(mode, PREFIX, strlen(PREFIX)) == 0 ? mode + strlen(PREFIX) : NULL;
 }
 
+static int read_ipc(const json_t *host, Standalone *o, struct err *e)
+{
+    const char *mode = "";
+    if (json_get_string(host, "IpcMode", &mode, e) < 0)
+        return e->code;
+    const char *other = container_request_other(mode);
+    o->has_host_ipc = strcmp(mode, "host") == 0;
+    o->has_shareable_ipc = strcmp(mode, "shareable") == 0;
+    o->has_no_shm = strcmp(mode, "none") == 0;
+    if (other != NULL && other[0] != '\0')
+        field_set(&o->ipc_of, other);
+    else if (mode[0] != '\0' && strcmp(mode, "private") != 0 && !o->has_host_ipc &&
+             !o->has_shareable_ipc && !o->has_no_shm)
+        return err_set(e, ERR_INVALID,
+                       "invalid IPC mode: %.100s: use private, shareable, none, host or "
+                       "container:NAME",
+                       mode);
+    return 0;
+}
+
 static int read_modes(const json_t *body, Standalone *o, struct err *e)
 {
     const json_t *host = json_get(body, "HostConfig");
-    const char *pid = "", *ipc = "", *uts = "", *network = "";
-    if (json_get_string(host, "PidMode", &pid, e) < 0 ||
-        json_get_string(host, "IpcMode", &ipc, e) < 0 ||
+    const char *pid = "", *uts = "", *network = "";
+    if (json_get_string(host, "PidMode", &pid, e) < 0 || read_ipc(host, o, e) < 0 ||
         json_get_string(host, "UTSMode", &uts, e) < 0 ||
         json_get_string(host, "NetworkMode", &network, e) < 0)
         return e->code;
     const char *pids_of = container_request_other(pid),
                *network_of = container_request_other(network);
     o->has_host_pids = strcmp(pid, "host") == 0;
-    o->has_host_ipc = strcmp(ipc, "host") == 0;
     o->has_host_names = strcmp(uts, "host") == 0;
     if (pid[0] != '\0' && !o->has_host_pids && (pids_of == NULL || pids_of[0] == '\0'))
         return err_set(e, ERR_INVALID, "invalid PID mode: %.100s: use host or container:NAME", pid);
@@ -68,6 +87,8 @@ int container_request_read_sharing(const json_t *body, Standalone *o, struct err
 {
     if (read_modes(body, o, e) < 0 || spec_texts(json_get(body, "HostConfig"), "VolumesFrom",
                                                  &o->n_volumes_from, &o->volumes_from, e) < 0)
+        return e->code;
+    if (isolation_request_read(json_get(body, "HostConfig"), o, e) < 0)
         return e->code;
     if (o->n_volumes_from > VOLUMES_FROM_MAX)
         return err_set(e, ERR_INVALID, "--volumes-from: more than %d containers", VOLUMES_FROM_MAX);

@@ -265,6 +265,7 @@ void launch_done(struct launch *l)
     free(l->rlimits);
     free(l->devices);
     free(l->disks);
+    free(l->device_rules);
     free(l->resolv_conf);
     free(l->log_file);
     free(l->log_attrs);

@@ -22,7 +22,8 @@ struct launch {
     struct container_mount *mounts;
     struct container_rlimit *rlimits;
     struct container_device *devices;
-    struct cgroup_disk_limit *disks;              /* launch_standalone.h */
+    struct cgroup_disk_limit *disks; /* these two: launch_standalone.h */
+    struct cgroup_device *device_rules;
     char *log_file, *log_attrs, *log_description; /* launch_log.h */
     char *resolv_conf, *host_ids_reason;
 };

@@ -34,8 +34,32 @@ static void add_fixed_limits(struct launch *l, const CgroupSettings *s)
                 kinds[s->disks[i]->kind], s->disks[i]->path, s->disks[i]->value};
 }
 
+static void add_device_rules(struct launch *l, const Standalone *o)
+{
+    l->spec.device_rules = l->device_rules =
+        xcalloc(o->n_device_rules + 1, sizeof(*l->device_rules));
+    l->spec.device_rule_count = o->n_device_rules;
+    for (size_t i = 0; i < o->n_device_rules; i++) {
+        const DeviceRule *r = o->device_rules[i];
+        l->device_rules[i] =
+            (struct cgroup_device){r->type[0] == 'b' ? 'b' : 'c', r->major, r->minor, r->access};
+    }
+}
+
+static struct container_paths paths_of(const PathList *list)
+{
+    return list != NULL ? (struct container_paths){true, list->paths, list->n_paths}
+                        : (struct container_paths){0};
+}
+
 void launch_standalone(struct launch *l, const Standalone *o)
 {
+    l->spec.host_cgroups = o->has_host_cgroups;
+    l->spec.no_shm = o->has_no_shm;
+    l->spec.cgroup_parent = o->cgroup_parent[0] != '\0' ? o->cgroup_parent : NULL;
+    l->spec.masked = paths_of(o->masked_paths);
+    l->spec.readonly = paths_of(o->readonly_paths);
+    add_device_rules(l, o);
     launch_standalone_limits(&l->spec.limits, o);
     if (o->cgroup != NULL)
         add_fixed_limits(l, o->cgroup);

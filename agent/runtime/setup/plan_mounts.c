@@ -10,6 +10,7 @@
 
 #include "agent/runtime/setup/memory_files.h"
 #include "agent/runtime/setup/rootfs.h"
+#include "agent/runtime/setup/shared_shm.h"
 #include "agent/runtime/setup/userns.h"
 #include "agent/shim/libc/sys.h"
 #include "common/linux/tmpfs_option.h"
@@ -44,53 +45,81 @@ static bool is_target(const struct container_spec *spec, const char *target)
     return false;
 }
 
-static int put_host_shm(struct plan_writer *w, struct err *e)
+/* A directory of the host, not id-mapped. */
+static int put_host(struct plan_writer *w, const char *target, struct container_mount host,
+                    struct err *e)
 {
-    const struct container_mount host = {.type = MOUNT_BIND, .source = "/dev/shm"};
     bool is_dir;
     int fd;
     int rv = rootfs_clone_bind(&host, -1, &fd, &is_dir, e);
     if (rv == 0)
-        put_fd(w, "/dev/shm", SYSTEM, fd);
+        put_fd(w, target, SYSTEM, fd);
     return rv;
+}
+
+static int put_shm(struct plan_writer *w, const struct container_spec *spec, struct err *e)
+{
+    static const char at[] = "/dev/shm";
+    if (spec->no_shm || is_target(spec, at))
+        return 0;
+    if (spec->host_ipc)
+        return put_host(w, at, (struct container_mount){.source = at}, e);
+    if (spec->beside.ipc) {
+        int fd;
+        int rv = shared_shm_clone(w->fds[w->head.join_fd], &fd, e);
+        if (rv == 0)
+            put_fd(w, at, SYSTEM, fd);
+        return rv;
+    }
+    char size[32];
+    snprintf(size, sizeof(size), "size=%" PRIu64,
+             spec->shm_bytes != 0 ? spec->shm_bytes : SHM_DEFAULT);
+    put_fs(w, at, SYSTEM, "tmpfs", HARDENED, (const char *const[]){"mode=1777", size, NULL});
+    return 0;
 }
 
 static int put_dev(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
 {
     static const char *const pts[] = {"newinstance", "ptmxmode=0666", "mode=0620", "gid=5", NULL};
     const struct container_spec *spec = pm->spec;
-    char size[32];
     int dev;
     int rv = rootfs_make_dev(spec, pm->id_base, &dev, e);
     if (rv < 0)
         return rv;
-    snprintf(size, sizeof(size), "size=%" PRIu64,
-             spec->shm_bytes != 0 ? spec->shm_bytes : SHM_DEFAULT);
-    const char *const shm[] = {"mode=1777", size, NULL};
     put_fd(w, "/dev", SYSTEM | PLAN_MOUNT_DEV, dev);
     put_fs(w, "/dev/pts", SYSTEM, "devpts", MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC, pts);
-    if (!is_target(spec, "/dev/shm") && spec->host_ipc)
-        rv = put_host_shm(w, e);
-    else if (!is_target(spec, "/dev/shm"))
-        put_fs(w, "/dev/shm", SYSTEM, "tmpfs", HARDENED, shm);
+    rv = put_shm(w, spec, e);
     put_fs(w, "/dev/mqueue", SYSTEM, "mqueue", HARDENED, NULL);
     return rv;
 }
 
-/* The container's own groups, seen as roots by its cgroup namespace; to read limits from, as Java
- * and others do. */
-static void put_cgroups(struct plan_writer *w, const struct plan_mounts *pm)
+/* One hierarchy: `type` with the `controllers` of v1. A new mount has the cgroup namespace's root.
+ * Without that namespace, as in Docker, v1 shows the container's group and v2 the whole tree. */
+static int put_hierarchy(struct plan_writer *w, const struct plan_mounts *pm, const char *target,
+                         const char *mount, const char *const *controllers, struct err *e)
+{
+    bool is_v2 = controllers == NULL, read_only = !pm->spec->privileged;
+    if (!pm->spec->host_cgroups) {
+        put_fs(w, target, is_v2 ? PLAN_MOUNT_NO_SYMLINKS : SYSTEM, is_v2 ? "cgroup2" : "cgroup",
+               HARDENED | (read_only ? MOUNT_ATTR_RDONLY : 0), controllers);
+        return 0;
+    }
+    CLEANUP(freep) char *source = xasprintf("%s%s", mount, is_v2 ? "" : pm->cgroup_path);
+    return put_host(w, target, (struct container_mount){.source = source, .read_only = read_only},
+                    e);
+}
+
+/* The container's own groups; to read limits from, as Java and others do. */
+static int put_cgroups(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
 {
     static const char at[] = "/sys/fs/cgroup";
     static const char *const options[] = {"mode=0755", "size=64k", NULL};
     const struct cgroups *cg = pm->env->cgroups;
-    uint32_t attrs = HARDENED | (pm->spec->privileged ? 0 : MOUNT_ATTR_RDONLY);
-    if (cg->v2_controls) {
-        put_fs(w, at, PLAN_MOUNT_NO_SYMLINKS, "cgroup2", attrs, NULL);
-        return;
-    }
+    int rv = 0;
+    if (cg->v2_controls)
+        return put_hierarchy(w, pm, at, cg->v2, NULL, e);
     put_fs(w, at, PLAN_MOUNT_NO_SYMLINKS | PLAN_MOUNT_SEAL, "tmpfs", HARDENED, options);
-    for (size_t i = 0; i < cg->v1_count; i++) {
+    for (size_t i = 0; rv == 0 && i < cg->v1_count; i++) {
         CLEANUP(freep) char *names = xstrdup(cg->v1[i].controllers + 1);
         names[strlen(names) - 1] = '\0'; /* the comma at the end */
         CLEANUP(freep) char *target = xasprintf("%s/%s", at, names);
@@ -102,13 +131,14 @@ static void put_cgroups(struct plan_writer *w, const struct plan_mounts *pm)
              o = strtok_r(NULL, ",", &save))
             list[n++] = o;
         list[n] = NULL;
-        put_fs(w, target, SYSTEM, "cgroup", attrs, list);
+        rv = put_hierarchy(w, pm, target, cg->v1[i].mount, list, e);
         /* Programs look for "cpu,cpuacct" under each of its names too. */
-        for (size_t k = 0; n > 1 && k < n; k++) {
+        for (size_t k = 0; rv == 0 && n > 1 && k < n; k++) {
             CLEANUP(freep) char *alias = xasprintf("%s/%s", at, list[k]);
-            put_fs(w, alias, SYSTEM, "cgroup", attrs, list);
+            rv = put_hierarchy(w, pm, alias, cg->v1[i].mount, list, e);
         }
     }
+    return rv;
 }
 
 /* sysfs needs a network namespace of the same user namespace; without one it can only be shown as
@@ -117,20 +147,13 @@ static int put_sys(struct plan_writer *w, const struct plan_mounts *pm, struct e
 {
     const struct container_mount host = {
         .type = MOUNT_BIND, .source = "/sys", .read_only = true, .non_recursive = true};
-    bool is_dir;
-    int fd;
-    if (pm->spec->net != NET_HOST || pm->userns_fd < 0) {
+    int rv = 0;
+    if (pm->spec->net != NET_HOST || pm->userns_fd < 0)
         put_fs(w, "/sys", SYSTEM, "sysfs",
                HARDENED | (pm->spec->privileged ? 0 : MOUNT_ATTR_RDONLY), NULL);
-        put_cgroups(w, pm);
-        return 0;
-    }
-    int rv = rootfs_clone_bind(&host, -1, &fd, &is_dir, e);
-    if (rv < 0)
-        return rv;
-    put_fd(w, "/sys", SYSTEM, fd);
-    put_cgroups(w, pm);
-    return 0;
+    else
+        rv = put_host(w, "/sys", host, e);
+    return rv == 0 ? put_cgroups(w, pm, e) : rv;
 }
 
 /* Docker's three files: ours, but writable for the container's root. */
@@ -269,6 +292,14 @@ static struct plan_ref put_masked(struct plan_writer *w, const char *const *path
     return list;
 }
 
+static struct plan_ref put_paths(struct plan_writer *w, const struct container_paths *own)
+{
+    CLEANUP(freep) const char **all = xcalloc(own->count + 1, sizeof(*all));
+    for (size_t i = 0; i < own->count; i++)
+        all[i] = own->paths[i];
+    return plan_put_list(w, own->count > 0 ? all : NULL);
+}
+
 void plan_put_masks(struct plan_writer *w, const struct container_spec *spec)
 {
     /* What tells of other containers, or of the machine's secrets and heat (GHSA-jq35-85cj-fj4p,
@@ -280,8 +311,13 @@ void plan_put_masks(struct plan_writer *w, const struct container_spec *spec)
         "/proc/scsi",       "/sys/firmware",     "/sys/devices/virtual/powercap"};
     static const char *const readonly[] = {
         "/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger", NULL};
-    if (spec->privileged || spec->unmask_paths)
-        return;
-    w->head.masked = put_masked(w, masked, ARRAY_SIZE(masked));
-    w->head.readonly = plan_put_list(w, readonly);
+    bool has_defaults = !spec->privileged && !spec->unmask_paths;
+    if (spec->masked.is_set)
+        w->head.masked = put_paths(w, &spec->masked);
+    else if (has_defaults)
+        w->head.masked = put_masked(w, masked, ARRAY_SIZE(masked));
+    if (spec->readonly.is_set)
+        w->head.readonly = put_paths(w, &spec->readonly);
+    else if (has_defaults)
+        w->head.readonly = plan_put_list(w, readonly);
 }

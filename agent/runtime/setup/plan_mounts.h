@@ -10,7 +10,8 @@ struct plan_mounts {
     const struct container_spec *spec;
     const char *data_dir;    /* has hosts, hostname and resolv.conf */
     const char *private_dir; /* rootfs_overlay.private_dir */
-    int userns_fd;           /* -1 = the host's ids */
+    const char *cgroup_path;
+    int userns_fd; /* -1 = the host's ids */
     uint32_t id_base;
     bool is_restart; /* a later run of a lasting container */
 };

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#include "agent/runtime/cgroup/cgroup_parent.h"
 #include "agent/runtime/security/caps.h"
 #include "agent/runtime/setup/idmap.h"
 #include "agent/runtime/setup/log_place.h"
@@ -57,9 +58,11 @@ char *setup_data_dir(const struct setup_env *env, const char *id)
     return xasprintf("%s/containers/%s", env->data_root, id);
 }
 
-char *setup_cgroup_path(const struct setup_env *env, const char *id)
+char *setup_find_cgroup(const struct setup_env *env, const char *id)
 {
-    return xasprintf("%s/%s", env->cgroup_parent, id);
+    CLEANUP(freep) char *data_dir = setup_data_dir(env, id);
+    char *path = state_read_cgroup(data_dir, id);
+    return path != NULL ? path : cgroup_parent_path(env->cgroup_parent, NULL, id);
 }
 
 int setup_load_shim(const char *path, int *ret_fd, struct err *e)
@@ -85,14 +88,26 @@ int setup_load_shim(const char *path, int *ret_fd, struct err *e)
 /* ---- control groups ---------------------------------------------------------------------------
  */
 
+/* Before the groups exist, so that the next swarmd finds them whenever this one is killed. */
+static int prepare_cgroup_parent(const struct making *k, struct err *e)
+{
+    if (k->spec->cgroup_parent == NULL)
+        return 0;
+    int rv = cgroup_parent_start(k->spec->cgroup_parent, e);
+    return rv < 0 ? rv : state_write_cgroup(k->data_dir, k->cgroup_path, e);
+}
+
 static int make_cgroups(struct making *k, struct err *e)
 {
     static const struct cgroup_device all = {'a', -1, -1, "rwm"};
     size_t n;
     const struct cgroup_device *defaults = cgroup_default_devices(&n);
     CLEANUP(freep)
-    struct cgroup_device *devices = xcalloc(n + k->spec->device_count, sizeof(*devices));
+    struct cgroup_device *devices =
+        xcalloc(n + k->spec->device_count + k->spec->device_rule_count, sizeof(*devices));
     memcpy(devices, defaults, n * sizeof(*devices));
+    for (size_t i = 0; i < k->spec->device_rule_count; i++)
+        devices[n++] = k->spec->device_rules[i];
     for (size_t i = 0; i < k->spec->device_count; i++) {
         const struct container_device *d = &k->spec->devices[i];
         struct stat st;
@@ -277,7 +292,7 @@ static void put_flags(struct making *k)
 {
     const struct container_spec *s = k->spec;
     struct plan *p = &k->w.head;
-    p->flags = PLAN_CGROUP_NS;
+    p->flags = s->host_cgroups ? 0 : PLAN_CGROUP_NS;
     p->flags |= s->tty ? PLAN_TTY : 0;
     p->flags |= s->open_stdin ? PLAN_OPEN_STDIN : 0;
     p->flags |= s->init ? PLAN_INIT : 0;
@@ -314,8 +329,9 @@ static int put_beside(struct making *k, struct err *e)
     p->flags |= k->id_base != 0 ? PLAN_JOIN_USER : 0;
     p->flags |= b->net ? PLAN_JOIN_NET : 0;
     p->flags |= b->pids ? PLAN_JOIN_PIDS : 0;
-    p->clone_flags &=
-        ~(uint64_t)(CLONE_NEWUSER | (b->net ? CLONE_NEWNET : 0) | (b->pids ? CLONE_NEWPID : 0));
+    p->flags |= b->ipc ? PLAN_JOIN_IPC : 0;
+    p->clone_flags &= ~(uint64_t)(CLONE_NEWUSER | (b->net ? CLONE_NEWNET : 0) |
+                                  (b->pids ? CLONE_NEWPID : 0) | (b->ipc ? CLONE_NEWIPC : 0));
     return 0;
 }
 
@@ -354,6 +370,7 @@ static int make_plan(struct making *k, int *ret_memfd, struct err *e)
                                    .spec = k->spec,
                                    .data_dir = etc,
                                    .private_dir = layers,
+                                   .cgroup_path = k->cgroup_path,
                                    .userns_fd = k->userns_fd,
                                    .is_restart = k->files.record->run > 1,
                                    .id_base = k->id_base};
@@ -460,6 +477,8 @@ static int make(struct making *k, struct setup_result *ret, struct err *e)
     CLEANUP(closep) int memfd = -1;
     int rv = setup_files_make(&k->files, e);
     if (rv == 0)
+        rv = prepare_cgroup_parent(k, e);
+    if (rv == 0)
         rv = make_cgroups(k, e);
     if (rv == 0 && k->id_base != 0)
         rv = idmap_open(k->id_base, &k->userns_fd, e);
@@ -491,7 +510,7 @@ int setup_container(const struct setup_env *env, const struct container_spec *sp
     k->userns_fd = -1;
     k->run_dir = setup_run_dir(env, spec->id);
     k->data_dir = setup_data_dir(env, spec->id);
-    k->cgroup_path = setup_cgroup_path(env, spec->id);
+    k->cgroup_path = cgroup_parent_path(env->cgroup_parent, spec->cgroup_parent, spec->id);
     k->files = (struct setup_files){
         .spec = spec, .record = record, .run_dir = k->run_dir, .data_dir = k->data_dir};
     plan_writer_init(&k->w);

@@ -34,7 +34,8 @@ struct setup_result {
 /* Where things of container `id` lie; the caller's to free. */
 char *setup_run_dir(const struct setup_env *env, const char *id);
 char *setup_data_dir(const struct setup_env *env, const char *id);
-char *setup_cgroup_path(const struct setup_env *env, const char *id);
+/* Its groups, as the last setup_container() has placed them. Reads the disk. */
+char *setup_find_cgroup(const struct setup_env *env, const char *id);
 
 /* Reads the shim's program into a sealed memfd: what runs beside a container can't be written to
  * from inside it (CVE-2019-5736). */

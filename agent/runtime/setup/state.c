@@ -17,6 +17,7 @@
 
 #define STATE_FILE      "container.json"
 #define THAW_FILE       "thaw"
+#define CGROUP_FILE     "cgroup"
 #define LASTING_FILE    "lasting"
 #define STATE_BYTES_MAX (12u << 20) /* a spec and an image's config, each of 4 MiB, in base64 */
 #define RECORD_MAX      4096
@@ -160,6 +161,27 @@ bool state_owes_thaw(const char *run_dir)
 {
     CLEANUP(freep) char *path = xasprintf("%s/" THAW_FILE, run_dir);
     return access(path, F_OK) == 0;
+}
+
+/* No fsync: the groups do not survive a power cut either. */
+int state_write_cgroup(const char *data_dir, const char *path, struct err *e)
+{
+    CLEANUP(freep) char *name = xasprintf("%s/" CGROUP_FILE, data_dir);
+    CLEANUP(closep) int fd = open(name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return err_errno(e, errno, "create %s", name);
+    return fs_write_all(fd, path, strlen(path), e);
+}
+
+/* What the path names gets killed: so it must end in the id, which a partial one does not. */
+char *state_read_cgroup(const char *data_dir, const char *id)
+{
+    CLEANUP(freep) char *name = xasprintf("%s/" CGROUP_FILE, data_dir);
+    CLEANUP(buf_done) struct buf path = {0};
+    if (fs_read_file(AT_FDCWD, name, RECORD_MAX, &path, NULL) < 0)
+        return NULL;
+    const char *last = strrchr(buf_str(&path), '/');
+    return last != NULL && strcmp(last + 1, id) == 0 ? buf_steal_str(&path) : NULL;
 }
 
 int state_sync_list(const char *data_dir, struct err *e)

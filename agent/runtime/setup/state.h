@@ -43,6 +43,11 @@ bool state_is_run(const char *run_dir, uint64_t run);
 int state_mark_thaw(const char *run_dir, bool is_owed, struct err *e);
 bool state_owes_thaw(const char *run_dir);
 
+/* The path of a container's groups, if it has named their parent: kept beside the record, so that
+ * it is known without one. NULL if there is none; else the caller's to free. */
+int state_write_cgroup(const char *data_dir, const char *path, struct err *e);
+char *state_read_cgroup(const char *data_dir, const char *id);
+
 /* Makes it last which containers there are, after `data_dir` has come or gone. */
 int state_sync_list(const char *data_dir, struct err *e);
 

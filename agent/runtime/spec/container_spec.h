@@ -69,6 +69,14 @@ struct container_beside {
     pid_t pid;      /* its first process, as runtime_inspect() has told */
     bool net;       /* with its /etc/hosts, hostname and resolv.conf; `net` must be NET_NONE */
     bool pids;
+    bool ipc; /* with its /dev/shm */
+};
+
+/* Paths in /proc and /sys, instead of the default ones. */
+struct container_paths {
+    bool is_set;
+    char *const *paths;
+    size_t count;
 };
 
 struct container_spec {
@@ -97,7 +105,10 @@ struct container_spec {
     size_t mount_count;
     const struct container_device *devices;
     size_t device_count;
+    const struct cgroup_device *device_rules; /* what else it may open */
+    size_t device_rule_count;
     uint64_t shm_bytes; /* 0 = 64 MiB */
+    bool no_shm;
 
     const char *const *cap_add, *const *cap_drop; /* "NET_ADMIN", "CAP_NET_ADMIN", "ALL" */
     /* Every capability and device, the host's user ids, and no default filter or masks. */
@@ -106,6 +117,7 @@ struct container_spec {
     enum container_seccomp seccomp;
     const char *seccomp_json; /* SECCOMP_CUSTOM: a profile in Docker's format */
     bool unmask_paths;        /* security-opt systempaths=unconfined */
+    struct container_paths masked, readonly;
     enum container_userns userns;
     const char
         *host_ids_reason; /* why the rest of the spec needs the host's ids; NULL = it does not */
@@ -113,12 +125,14 @@ struct container_spec {
     enum container_net net;
     bool host_pids, host_ipc; /* these two bring the host's user ids with them */
     bool host_names;          /* host and domain name are the host's, and stay so */
+    bool host_cgroups;        /* no cgroup namespace */
     struct container_beside beside;
 
     const char *const *sysctls; /* name, value, name, value: "net.ipv4.ip_forward", "1" */
     const struct container_rlimit *rlimits;
     size_t rlimit_count;
     struct cgroup_limits limits;
+    const char *cgroup_parent; /* cgroup_parent.h; NULL = the runtime's */
     int32_t oom_score_adj;
 
     enum container_log log;

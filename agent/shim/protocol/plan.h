@@ -23,7 +23,7 @@
 #include <stdint.h>
 
 #define PLAN_MAGIC        0x6e6c7073u /* "spln" */
-#define PLAN_VERSION      3u
+#define PLAN_VERSION      4u
 #define PLAN_VERSION_EXEC 1u
 #define PLAN_BYTES_MAX    (4u << 20)
 #define PLAN_FDS_MAX      250 /* the kernel takes 253 descriptors in one message */
@@ -49,8 +49,9 @@ enum plan_flag {
     PLAN_JOIN_PIDS = 1 << 11,
     PLAN_MKNOD = 1 << 12,       /* the shim makes device nodes for it: intercept.h */
     PLAN_RAW_SOCKETS = 1 << 13, /* and raw sockets of the host's network */
+    PLAN_JOIN_IPC = 1 << 14,    /* as the other PLAN_JOIN_* */
     PLAN_INTERCEPT_ANY = PLAN_MKNOD | PLAN_RAW_SOCKETS,
-    PLAN_JOIN_ANY = PLAN_JOIN_USER | PLAN_JOIN_NET | PLAN_JOIN_PIDS,
+    PLAN_JOIN_ANY = PLAN_JOIN_USER | PLAN_JOIN_NET | PLAN_JOIN_PIDS | PLAN_JOIN_IPC,
 };
 
 /* Who the process is and what it may do. An exec takes only arguments from its own plan, directory
