@@ -1,2 +1,2 @@
 folder(common ${CMAKE_CURRENT_SOURCE_DIR}
-       LINK PkgConfig::UV PkgConfig::SSL PkgConfig::JANSSON ${HTTP_PARSER} m)
+       LINK PkgConfig::UV PkgConfig::SSL PkgConfig::JANSSON PkgConfig::YAML ${HTTP_PARSER} m)

@@ -9,11 +9,11 @@
 #include "cli/compose/merge.h"
 #include "cli/compose/reading.h"
 #include "cli/compose/variables.h"
-#include "cli/compose/yaml.h"
 #include "cli/flags/user_text.h"
 #include "common/fs.h"
 #include "common/mem.h"
 #include "common/text/utf16.h"
+#include "common/text/yaml.h"
 #include "common/utf8.h"
 
 #define NAME_BYTES_MAX 255

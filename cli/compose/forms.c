@@ -6,13 +6,13 @@
 
 #include "cli/compose/compose.h"
 #include "cli/compose/reading.h"
-#include "cli/compose/yaml.h"
 #include "cli/flags/fields.h"
 #include "cli/spec/ports.h"
 #include "cli/spec/spec.h"
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "common/text/yaml.h"
 #include "common/utf8.h"
 
 #define PORT_MAX    65535

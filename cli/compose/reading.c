@@ -10,9 +10,9 @@
 #include "cli/compose/compose.h"
 #include "cli/compose/schema.h"
 #include "cli/compose/variables.h"
-#include "cli/compose/yaml.h"
 #include "common/mem.h"
 #include "common/text/units.h"
+#include "common/text/yaml.h"
 
 #define NOTES_MAX     200
 #define PLACES_LEVELS 3 /* services.web.networks */

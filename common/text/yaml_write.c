@@ -3,8 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/compose/yaml.h"
 #include "common/mem.h"
+#include "common/text/yaml.h"
 #include "common/utf8.h"
 
 #define SIMPLE_KEY_BYTES_MAX                                                                       \

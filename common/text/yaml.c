@@ -1,5 +1,5 @@
 /* yaml.c - see yaml.h. */
-#include "cli/compose/yaml.h"
+#include "common/text/yaml.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -254,9 +254,7 @@ static int read_stream(struct parse *p, struct err *e)
             break;
         p->line = root->line, p->column = root->column;
         if (!first && root->kind != YAML_NULL)
-            return wrong(
-                p, "the file has a second YAML document: put each in its own file, with its own -c",
-                "", e);
+            return wrong(p, "the file has a second YAML document: put each in its own file", "", e);
     }
     return ERR_INVALID;
 }

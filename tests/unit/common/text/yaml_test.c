@@ -1,5 +1,5 @@
 /* yaml_test.c - YAML that is wrong, or that means harm. */
-#include "cli/compose/yaml.h"
+#include "common/text/yaml.h"
 
 #include <string.h>
 
@@ -147,7 +147,7 @@ START_TEST(every_string_that_is_written_is_read_back)
 }
 END_TEST
 
-UNIT_MAIN("cli/compose/yaml", mistakes_are_named_with_their_place, aliases_cannot_blow_a_file_up,
+UNIT_MAIN("common/text/yaml", mistakes_are_named_with_their_place, aliases_cannot_blow_a_file_up,
           depth_is_bounded_also_through_aliases, what_would_keep_libyaml_busy_is_refused,
           the_odd_corners_of_texts_are_read_right, the_longest_key_and_every_digit_are_read_back,
           every_string_that_is_written_is_read_back)
