@@ -210,6 +210,7 @@ static int open_runtime(struct agent *g, struct err *e)
                                   .exec_root = o->exec_root,
                                   .cgroup_parent = o->cgroup_parent,
                                   .shim_path = shim,
+                                  .cdi_dirs = o->cdi_spec_dirs,
                                   .userns = launch_userns_mode(o->userns_mode)};
     return runtime_new(&g->runtime, g->loop, &opt, e);
 }

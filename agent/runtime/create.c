@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "agent/runtime/cdi/cdi_inject.h"
 #include "agent/runtime/instance.h"
 #include "agent/runtime/setup/log_place.h"
 #include "agent/runtime/spec/spec_check.h"
@@ -27,9 +28,9 @@ struct create {
     struct err e;
 };
 
-static int check_ids(struct create *k)
+static int check_ids(struct create *k, const struct container_spec *spec)
 {
-    int rv = userns_check(k->userns, k->spec, k->record.id_base, &k->host_ids_reason, &k->e);
+    int rv = userns_check(k->userns, spec, k->record.id_base, &k->host_ids_reason, &k->e);
     if (k->host_ids_reason != NULL) {
         k->record.id_base = 0;
         k->record.host_ids_reason = k->host_ids_reason;
@@ -42,17 +43,22 @@ static int check_ids(struct create *k)
 static void prepare(uv_work_t *w)
 {
     struct create *k = CONTAINER_OF(w, struct create, work);
-    if (k->record.id_base != 0 && userns_must_check_first(k->userns, k->spec))
-        k->rv = check_ids(k);
+    CLEANUP(cdi_container_done) struct cdi_container with = {0};
+    const struct container_spec *spec = &with.spec;
+    k->rv = cdi_inject(&with, k->env->cdi_dirs, k->spec, &k->e);
+    if (k->rv < 0)
+        return;
+    if (k->record.id_base != 0 && userns_must_check_first(k->userns, spec))
+        k->rv = check_ids(k, spec);
     if (k->rv == 0)
-        k->rv = setup_container(k->env, k->spec, &k->record, &k->made, &k->e);
+        k->rv = setup_container(k->env, spec, &k->record, &k->made, &k->e);
     if (k->rv != ERR_UNIMPLEMENTED || k->record.id_base == 0)
         return;
-    int rv = check_ids(k);
+    int rv = check_ids(k, spec);
     if (rv < 0)
         k->rv = rv;
     else if (k->host_ids_reason != NULL)
-        k->rv = setup_container(k->env, k->spec, &k->record, &k->made, &k->e);
+        k->rv = setup_container(k->env, spec, &k->record, &k->made, &k->e);
 }
 
 static void forget(struct instance *c)

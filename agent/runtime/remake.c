@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "agent/runtime/cdi/cdi_inject.h"
 #include "agent/runtime/instance.h"
 #include "agent/runtime/job.h"
 #include "agent/runtime/setup/log_place.h"
@@ -41,10 +42,13 @@ static void advance(struct remake *k);
 static void prepare(struct job *j)
 {
     struct remake *k = CONTAINER_OF(j, struct remake, job);
+    CLEANUP(cdi_container_done) struct cdi_container with = {0};
     k->rv = remove_run(&j->rt->env, k->record.id, k->pidfd, &k->e);
     closep(&k->pidfd);
     if (k->rv == 0)
-        k->rv = setup_container(&j->rt->env, k->spec, &k->record, &k->made, &k->e);
+        k->rv = cdi_inject(&with, j->rt->env.cdi_dirs, k->spec, &k->e);
+    if (k->rv == 0)
+        k->rv = setup_container(&j->rt->env, &with.spec, &k->record, &k->made, &k->e);
     if (k->rv == 0)
         k->pidfd = k->made.shim_pidfd;
 }

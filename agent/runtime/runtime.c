@@ -420,6 +420,7 @@ int runtime_new(struct runtime **ret, struct loop *loop, const struct runtime_op
     rt->env.data_root = xstrdup(options->data_root);
     rt->env.exec_root = xstrdup(options->exec_root);
     rt->env.cgroup_parent = xstrdup(options->cgroup_parent);
+    rt->env.cdi_dirs = options->cdi_dirs;
     rt->env.layers_by_path = options->layers_by_path;
     rt->env.only_private_ids = options->userns == USERNS_PRIVATE;
     rt->env.seccomp = seccomp_cache_new();

@@ -39,6 +39,7 @@ struct runtime_options {
     const char *exec_root;     /* "/run/swarm" */
     const char *cgroup_parent; /* "/swarm" */
     const char *shim_path;     /* the swarm-shim program: read once, run from a sealed memfd */
+    char *const *cdi_dirs;     /* of CDI files; NULL or NULL-terminated, and borrowed for good */
     uint32_t idrange_base, idrange_count; /* 0 = idrange.h's own pool */
     /* The daemon's userns-mode. DEFAULT: auto (userns.h). PRIVATE: a container that needs the
      * host's ids is refused. HOST: only one that asks for private ids gets them. */

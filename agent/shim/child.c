@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <net/if.h>
+#include <stdbool.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -12,6 +13,7 @@
 #include "agent/shim/libc/sys.h"
 #include "agent/shim/protocol/report.h"
 #include "agent/shim/setup/confine.h"
+#include "agent/shim/setup/hooks.h"
 #include "agent/shim/setup/mounts.h"
 #include "agent/shim/setup/pid1.h"
 #include "agent/shim/setup/terminal.h"
@@ -108,6 +110,22 @@ static void make_docker_files(const struct mounts *m)
     close(etc);
 }
 
+static void build_tree(const struct child *c, struct mounts *m)
+{
+    bool has_hooks = plan_at(c->plan, c->plan->hooks) != NULL;
+    mounts_prepare(m);
+    if (has_hooks)
+        mounts_open_root(m);
+    else
+        mounts_enter(m);
+    make_docker_files(m);
+    mounts_attach(m);
+    if (has_hooks) {
+        hooks_run(c->plan, c->sync);
+        mounts_enter(m);
+    }
+}
+
 _Noreturn void child_run(const struct child *c)
 {
     struct mounts m;
@@ -125,10 +143,7 @@ _Noreturn void child_run(const struct child *c)
     mounts_place(&m, c->plan, c->fds, c->sync);
     if (plan_at(c->plan, c->plan->uid_map) != NULL)
         confine_become_root(c->sync);
-    mounts_prepare(&m);
-    mounts_enter(&m);
-    make_docker_files(&m);
-    mounts_attach(&m);
+    build_tree(c, &m);
     make_cwd(c, &m);
     if ((flags & PLAN_TTY) != 0)
         master = open_terminal(c, &m);

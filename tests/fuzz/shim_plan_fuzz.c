@@ -42,6 +42,10 @@ static void read_all(const struct plan *plan)
         sum += read_text(plan, mounts[i].target) + read_text(plan, mounts[i].fstype) +
                read_list(plan, mounts[i].options);
     }
+    const struct plan_hook *hooks = plan_at(plan, plan->hooks);
+    for (size_t i = 0; hooks != NULL && i < plan_count(plan->hooks, sizeof(*hooks)); i++)
+        sum += read_text(plan, hooks[i].path) + read_list(plan, hooks[i].args) +
+               read_list(plan, hooks[i].env) + read_text(plan, plan->hook_state);
     assert(sum < (size_t)PLAN_BYTES_MAX * plan->size + 1); /* and so everything was read */
     assert(plan->root_fd >= -1 && plan->root_fd < FDS);
 }

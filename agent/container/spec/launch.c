@@ -111,14 +111,24 @@ static void make_rlimits(struct launch *l, const ContainerSpec *c)
     l->spec.rlimit_count = c->n_ulimits;
 }
 
+/* One without a target is a CDI device. */
 static void make_devices(struct launch *l, const ContainerSpec *c)
 {
     l->devices = xcalloc(c->n_devices + 1, sizeof(*l->devices));
-    for (size_t i = 0; i < c->n_devices; i++)
-        l->devices[i] = (struct container_device){c->devices[i]->source, c->devices[i]->target,
-                                                  c->devices[i]->access};
+    size_t n_cdi = 0;
+    for (size_t i = 0; i < c->n_devices; i++) {
+        const Device *d = c->devices[i];
+        if (d->target[0] != '\0') {
+            l->devices[l->spec.device_count++] =
+                (struct container_device){d->source, d->target, d->access};
+            continue;
+        }
+        if (l->cdi_devices == NULL)
+            l->cdi_devices = xcalloc(c->n_devices + 1, sizeof(*l->cdi_devices));
+        l->cdi_devices[n_cdi++] = d->source;
+    }
     l->spec.devices = l->devices;
-    l->spec.device_count = c->n_devices;
+    l->spec.cdi_devices = (const char *const *)l->cdi_devices;
 }
 
 static void make_sysctls(struct launch *l, const ContainerSpec *c)
@@ -264,6 +274,7 @@ void launch_done(struct launch *l)
     free(l->mounts);
     free(l->rlimits);
     free(l->devices);
+    free(l->cdi_devices);
     free(l->disks);
     free(l->device_rules);
     free(l->resolv_conf);

@@ -18,7 +18,7 @@ struct launch_files {
 
 struct launch {
     struct container_spec spec; /* everything in it is ours or the record's */
-    char **args, **env, **groups, **cap_add, **cap_drop, **extra_hosts, **sysctls;
+    char **args, **env, **groups, **cap_add, **cap_drop, **extra_hosts, **sysctls, **cdi_devices;
     struct container_mount *mounts;
     struct container_rlimit *rlimits;
     struct container_device *devices;

@@ -88,7 +88,11 @@ static int put_dev(struct plan_writer *w, const struct plan_mounts *pm, struct e
         return rv;
     put_fd(w, "/dev", SYSTEM | PLAN_MOUNT_DEV, dev);
     put_fs(w, "/dev/pts", SYSTEM, "devpts", MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC, pts);
-    rv = put_shm(w, spec, e);
+    for (size_t i = 0; rv == 0 && i < spec->node_count; i++)
+        rv = rootfs_add_node(dev, &spec->nodes[i], pm->id_base, w->head.process.uid,
+                             w->head.process.gid, e);
+    if (rv == 0)
+        rv = put_shm(w, spec, e);
     put_fs(w, "/dev/mqueue", SYSTEM, "mqueue", HARDENED, NULL);
     return rv;
 }

@@ -310,27 +310,36 @@ static int make_parents(int dir, const char *name, uint32_t id, struct err *e)
     return 0;
 }
 
+int rootfs_add_node(int dev_fd, const struct container_node *node, uint32_t id_base, uint32_t uid,
+                    uint32_t gid, struct err *e)
+{
+    const char *name = strncmp(node->target, "/dev/", 5) == 0 ? node->target + 5 : "";
+    if (*name == '\0' || *name == '/' || strstr(name, "..") != NULL)
+        return err_set(e, ERR_INVALID, "device %s: must be below /dev, without ..", node->target);
+    int rv = make_parents(dev_fd, name, id_base, e);
+    if (rv < 0)
+        return rv;
+    (void)unlinkat(dev_fd, name, 0); /* it may take the place of a usual one */
+    rv = make_node(dev_fd, name, node->mode & S_IFMT, node->number, node->mode & 0777, id_base, e);
+    uid = node->uid >= 0 ? (uint32_t)node->uid : uid;
+    gid = node->gid >= 0 ? (uint32_t)node->gid : gid;
+    if (rv == 0 && uid < IDMAP_ID_LIMIT && gid < IDMAP_ID_LIMIT &&
+        fchownat(dev_fd, name, idmap_host_id(id_base, uid), idmap_host_id(id_base, gid),
+                 AT_SYMLINK_NOFOLLOW) < 0)
+        return err_errno(e, errno, "/dev/%s", name);
+    return rv;
+}
+
 static int add_host_device(int dir, const struct container_device *d, uint32_t id, struct err *e)
 {
     struct stat st;
-    const char *name = strncmp(d->target, "/dev/", 5) == 0 ? d->target + 5 : "";
-    if (*name == '\0' || *name == '/' || strstr(name, "..") != NULL)
-        return err_set(e, ERR_INVALID, "device %s: must be below /dev, without ..", d->target);
     if (stat(d->source, &st) < 0)
         return err_errno(e, errno, "device %s", d->source);
     if (!S_ISCHR(st.st_mode) && !S_ISBLK(st.st_mode))
         return err_set(e, ERR_INVALID, "%s is not a device", d->source);
-    int rv = make_parents(dir, name, id, e);
-    if (rv < 0)
-        return rv;
-    (void)unlinkat(dir, name, 0); /* it may take the place of a usual one */
-    rv = make_node(dir, name, st.st_mode & S_IFMT, st.st_rdev, st.st_mode & 0777, id, e);
     /* Its owners stay, so that --group-add dialout gives a user the device. */
-    if (rv == 0 && st.st_uid < IDMAP_ID_LIMIT && st.st_gid < IDMAP_ID_LIMIT &&
-        fchownat(dir, name, idmap_host_id(id, st.st_uid), idmap_host_id(id, st.st_gid),
-                 AT_SYMLINK_NOFOLLOW) < 0)
-        return err_errno(e, errno, "/dev/%s", name);
-    return rv;
+    const struct container_node node = {d->target, st.st_mode, st.st_rdev, st.st_uid, st.st_gid};
+    return rootfs_add_node(dir, &node, id, 0, 0, e);
 }
 
 static int make_link(int dir, const char *name, const char *to, uint32_t id, struct err *e)
@@ -493,6 +502,7 @@ int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_f
         change.set |= MOUNT_ATTR_RDONLY;
     if (m->no_exec)
         change.set |= MOUNT_ATTR_NOEXEC;
+    change.set |= (m->no_suid ? MOUNT_ATTR_NOSUID : 0U) | (m->no_dev ? MOUNT_ATTR_NODEV : 0U);
     if (mount_attr_set(fd, &change) < 0)
         return err_errno(e, errno, "set attributes of %s", m->source);
     if (fstat(fd, &st) < 0)

@@ -39,6 +39,11 @@ int rootfs_detach_left(const char *private_dir, struct err *e);
 int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, int *ret_fd,
                     struct err *e);
 
+/* Adds a node to that /dev, in place of one of its name. `uid` and `gid` are the container's
+ * user's. */
+int rootfs_add_node(int dev_fd, const struct container_node *node, uint32_t id_base, uint32_t uid,
+                    uint32_t gid, struct err *e);
+
 /* A bind mount or a volume, ready to be attached. `*ret_is_dir` tells which kind of target it
  * needs. ERR_UNIMPLEMENTED if it cannot be id-mapped. */
 int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_fd, bool *ret_is_dir,

@@ -17,6 +17,7 @@
 #include "agent/runtime/security/caps.h"
 #include "agent/runtime/setup/idmap.h"
 #include "agent/runtime/setup/log_place.h"
+#include "agent/runtime/setup/plan_hooks.h"
 #include "agent/runtime/setup/plan_mounts.h"
 #include "agent/runtime/setup/plan_writer.h"
 #include "agent/runtime/setup/rootfs.h"
@@ -387,6 +388,8 @@ static int make_plan(struct making *k, int *ret_memfd, struct err *e)
         rv = put_cgroup_fds(k, e);
     if (rv == 0)
         rv = plan_put_mounts(&k->w, &pm, e);
+    if (rv == 0)
+        rv = plan_put_hooks(&k->w, k->spec, k->run_dir, k->id_base, e);
     if (rv < 0)
         return rv;
     plan_put_masks(&k->w, k->spec);

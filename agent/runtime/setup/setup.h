@@ -19,6 +19,7 @@
 /* What one runtime's workers share; immutable, but for the cache, which locks itself. */
 struct setup_env {
     char *data_root, *exec_root, *cgroup_parent;
+    char *const *cdi_dirs; /* borrowed */
     struct cgroups *cgroups;
     struct seccomp_cache *seccomp;
     int shim_fd; /* the shim's program in a sealed memfd */

@@ -39,6 +39,7 @@ struct container_mount {
     const char *target;  /* absolute, inside */
     const char *subpath; /* a volume's: only this directory or file of it; NULL = all */
     bool read_only, non_recursive, no_exec;
+    bool no_suid, no_dev; /* a bind's */
     enum container_propagation propagation;
     uint64_t tmpfs_bytes;       /* 0 = half of the memory, as the kernel has it */
     uint32_t tmpfs_mode;        /* 0 = 01777 */
@@ -60,6 +61,22 @@ struct container_device {
     const char *source; /* a host device node */
     const char *target; /* below /dev */
     const char *access; /* of "rwm", NULL = all */
+};
+
+/* A device node by its numbers, which the host need not have. It gets no device rule by itself. */
+struct container_node {
+    const char *target; /* below /dev */
+    mode_t mode;        /* type and permissions */
+    dev_t number;
+    int64_t uid, gid; /* as the container sees them; -1 = its user's */
+};
+
+/* A program of the host that runs in the container's namespaces once its mounts are there, before
+ * the host's files are gone: the OCI runtime specification's createContainer hook. */
+struct container_hook {
+    const char *path;
+    char **args, **env;
+    uint32_t timeout_s;
 };
 
 /* Another container of this runtime, whose namespaces are joined. They belong to its user
@@ -105,6 +122,11 @@ struct container_spec {
     size_t mount_count;
     const struct container_device *devices;
     size_t device_count;
+    const char *const *cdi_devices; /* cdi/cdi_inject.h turns them into nodes, mounts and hooks */
+    const struct container_node *nodes;
+    size_t node_count;
+    const struct container_hook *hooks; /* only with the host's user ids */
+    size_t hook_count;
     const struct cgroup_device *device_rules; /* what else it may open */
     size_t device_rule_count;
     uint64_t shm_bytes; /* 0 = 64 MiB */

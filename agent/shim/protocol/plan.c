@@ -97,6 +97,21 @@ static const char *check_mounts(struct plan *p)
     return NULL;
 }
 
+static const char *check_hooks(struct plan *p)
+{
+    if (!array_ok(p, p->hooks, sizeof(struct plan_hook)) || !text_ok(p, p->hook_state) ||
+        is_absent(p->hooks) != is_absent(p->hook_state))
+        return "plan: bad hooks";
+    const struct plan_hook *hooks = plan_at(p, p->hooks);
+    for (size_t i = 0; i < plan_count(p->hooks, sizeof(*hooks)); i++) {
+        const struct plan_hook h = hooks[i];
+        if (!text_ok(p, h.path) || is_absent(h.path) || h.args.len < 2 * sizeof(uint64_t) ||
+            !relocate(p, h.args) || !relocate(p, h.env))
+            return "plan: bad hook";
+    }
+    return NULL;
+}
+
 static const char *check_rest(struct plan *p)
 {
     if (!text_ok(p, p->hostname) || !text_ok(p, p->domainname))
@@ -136,6 +151,8 @@ static const char *check(struct plan *p, size_t size, uint32_t fd_count)
     const char *wrong = check_process(p);
     if (wrong == NULL)
         wrong = check_mounts(p);
+    if (wrong == NULL)
+        wrong = check_hooks(p);
     return wrong != NULL ? wrong : check_rest(p);
 }
 

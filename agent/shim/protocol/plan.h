@@ -23,7 +23,7 @@
 #include <stdint.h>
 
 #define PLAN_MAGIC        0x6e6c7073u /* "spln" */
-#define PLAN_VERSION      4u
+#define PLAN_VERSION      5u
 #define PLAN_VERSION_EXEC 1u
 #define PLAN_BYTES_MAX    (4u << 20)
 #define PLAN_FDS_MAX      250 /* the kernel takes 253 descriptors in one message */
@@ -98,6 +98,13 @@ struct plan_rlimit {
     uint64_t soft, hard;
 };
 
+struct plan_hook {
+    struct plan_ref path; /* text */
+    struct plan_ref args; /* list, at least one */
+    struct plan_ref env;  /* list */
+    uint32_t timeout_s, pad;
+};
+
 struct plan {
     uint32_t magic, version, size, fd_count;
     uint32_t flags; /* enum plan_flag */
@@ -126,9 +133,11 @@ struct plan {
     struct plan_ref log_name;      /* text: the newest file in the log directory */
     struct plan_ref log_attrs;     /* text: a JSON object for each line; may be absent */
     uint32_t log_pad;
-    int32_t join_fd;       /* with PLAN_JOIN_*: a pidfd of another container's first process */
-    int32_t stop_signal;   /* these two: terminate.h. 0 = SIGTERM */
-    int32_t stop_grace_ms; /* below 0 = no limit */
+    int32_t join_fd;            /* with PLAN_JOIN_*: a pidfd of another container's first process */
+    int32_t stop_signal;        /* these two: terminate.h. 0 = SIGTERM */
+    int32_t stop_grace_ms;      /* below 0 = no limit */
+    struct plan_ref hooks;      /* array of struct plan_hook: setup/hooks.h */
+    struct plan_ref hook_state; /* text: a JSON object that lacks the pid and the closing brace */
 };
 
 _Static_assert(offsetof(struct plan, hostname) == 96 && offsetof(struct plan, log_numbered) == 260,

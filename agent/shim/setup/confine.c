@@ -115,8 +115,7 @@ static void load_filter(const struct plan *plan, int sync)
         report_fail(sync, "load the system call filter", NULL);
 }
 
-/* What the shim blocked or ignored is none of the container's business. */
-static void reset_signals(void)
+void confine_reset_signals(void)
 {
     sigset_t none;
     for (int signo = 1; signo < 65; signo++)
@@ -135,7 +134,7 @@ void confine_process(const struct plan *who, const struct plan *limits, uint64_t
         report_fail(sync, "close descriptors", NULL);
     if (sys_close_range((unsigned)sync + 1, ~0u, 0) < 0)
         report_fail(sync, "close descriptors", NULL);
-    reset_signals();
+    confine_reset_signals();
     umask(022);
     drop_bounding(caps, sync);
     /* Without no_new_privs a filter needs CAP_SYS_ADMIN, so it has to come before ids change; with

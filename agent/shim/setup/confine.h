@@ -16,6 +16,9 @@ void confine_become_root(int sync);
  * do to `caps` and what confine_process() still needs. */
 void confine_join(const struct plan *limits, uint64_t caps, int sync);
 
+/* What the shim blocked or ignored is none of the next program's business. */
+void confine_reset_signals(void);
+
 /* Capabilities, groups, ids, no_new_privs and the system call filter, in the only order that works;
  * nothing of ours but `sync` (close-on-exec) stays open above descriptor 2. Ids come from `who`,
  * what else limits it from `limits`: an exec can choose its user, never those. `caps` is the

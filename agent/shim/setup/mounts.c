@@ -93,8 +93,17 @@ void mounts_prepare(struct mounts *m)
 /* ---- the new root -----------------------------------------------------------------------------
  */
 
+void mounts_open_root(struct mounts *m)
+{
+    m->root = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (m->root < 0)
+        report_fail(m->sync, "open the root file system", NULL);
+}
+
 void mounts_enter(struct mounts *m)
 {
+    if (m->root >= 0 && (fchdir(m->root) < 0 || close(m->root) < 0)) /* see remount_readonly() */
+        report_fail(m->sync, "enter the root file system", NULL);
     /* "." over ".": the old root lands on top of the new one and is taken away from there, so that
      * no directory for it is needed in the image. */
     if (sys_pivot_root(".", ".") < 0)
@@ -103,9 +112,7 @@ void mounts_enter(struct mounts *m)
         report_fail(m->sync, "detach the host's file tree", NULL);
     if (chdir("/") < 0)
         report_fail(m->sync, "chdir /", NULL);
-    m->root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (m->root < 0)
-        report_fail(m->sync, "open /", NULL);
+    mounts_open_root(m);
 }
 
 /* ---- targets ----------------------------------------------------------------------------------

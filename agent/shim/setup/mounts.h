@@ -8,6 +8,9 @@
  *     mounts_attach    every mount of the plan is put on its target, in order
  *     mounts_protect   sysctls, masked paths, read-only paths, read-only root
  *
+ * Hooks need the host's files and the container's mounts at once: for them mounts_open_root() and
+ * mounts_attach() come before mounts_enter().
+ *
  * After mounts_enter() nothing of the host can be reached by any path, only by the descriptors that
  * came with the plan; and still every target is opened once, below the new root and without magic
  * links, and mounted on by descriptor. So an image or another container that shares a volume wins
@@ -29,6 +32,7 @@ struct mounts {
 
 void mounts_place(struct mounts *m, const struct plan *plan, const int *fds, int sync);
 void mounts_prepare(struct mounts *m);
+void mounts_open_root(struct mounts *m);
 void mounts_enter(struct mounts *m);
 void mounts_attach(struct mounts *m);
 void mounts_protect(struct mounts *m);
