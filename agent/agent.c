@@ -311,6 +311,7 @@ static int open_parts(struct agent *g, struct err *e)
                                                     .data_root = o->data_root,
                                                     .api_hosts = o->hosts,
                                                     .bridge = o->bridge,
+                                                    .resources = &o->generic,
                                                     .swarm_probe_path = swarm_probe,
                                                     .make_room = agent_make_room,
                                                     .make_room_arg = g,

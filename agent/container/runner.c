@@ -226,6 +226,7 @@ struct runner *runner_new(struct loop *loop, const struct runner_options *opt)
     host_dns_init(r, &opt->dns, connect_on_host_dns);
     r->bridge = xstrdup(opt->bridge != NULL ? opt->bridge : "swarm0");
     r->limits = opt->limits;
+    r->resources = opt->resources;
     r->make_room = opt->make_room;
     r->make_room_arg = opt->make_room_arg;
     r->forwarders = log_forwarders_new(loop, opt->data_root, r->node.hostname);

@@ -39,6 +39,7 @@ struct runner_options {
     const char *bridge;     /* its name, as network mode of containers; NULL: "swarm0" */
     const char *swarm_probe_path;
     struct limits limits;
+    const Resources *resources; /* borrowed: the node's generic ones; NULL: none */
     struct dns_defaults dns;
     const char
         *host_gateway; /* for host-gateway in extra_hosts; NULL or "": the bridge's address */

@@ -46,6 +46,7 @@ struct runner {
     char *data_root, *bridge;
     struct docker_paths docker_paths;
     struct limits limits;
+    const Resources *resources;
     struct resolve_node node; /* its texts are in the next two */
     struct utsname uts;
     char gateway[INET_ADDRSTRLEN];

@@ -5,11 +5,13 @@
 
 #include "agent/container/spec/launch_log.h"
 #include "agent/container/waiter.h"
+#include "agent/executor/named_resources.h"
 #include "agent/executor/resolve_task.h"
 #include "agent/image/reclaim.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/gate/probe_target.h"
+#include "proto/spec/generic.h"
 
 struct task_container *task_container_of(const struct container *c)
 {
@@ -31,6 +33,10 @@ void task_container_answer(struct task_container *t, struct executor_req **req, 
     const struct container *c = t->container;
     if (answered == NULL)
         return;
+    CLEANUP(freep)
+    char *names =
+        c->record.spec != NULL ? generic_names_text(c->record.spec->spec->reservations) : NULL;
+    answered->named_resources = names;
     if (c->life.state != LIFE_GONE) {
         const struct container_info info = container_runtime_info(c);
         snprintf(answered->container_id, sizeof(answered->container_id), "%s", c->id);
@@ -66,11 +72,12 @@ static bool replaces_a_task(const struct container *c)
     return false;
 }
 
-/* Host ports and named volumes may be its predecessor's until the task is released. */
+/* Host ports, named volumes and named resources may be its predecessor's until the task is
+ * released. */
 static bool waits_for_release(const struct task_container *t)
 {
     const TaskSpec *spec = t->container->record.spec->spec;
-    bool is_exclusive = spec->n_host_ports > 0;
+    bool is_exclusive = spec->n_host_ports > 0 || named_resources_are_needed(t->container);
     for (size_t i = 0; i < spec->container->n_mounts; i++) {
         const Mount *m = spec->container->mounts[i];
         is_exclusive = is_exclusive || (m->type == MOUNT__TYPE__VOLUME && m->source[0] != '\0');
@@ -107,8 +114,10 @@ static int prepare(struct container *c, struct err *e)
             return e->code;
         launch_log_defaults(c->record.spec->spec, c->runner->limits.log_driver);
     }
-    if (!waits_for_release(t))
-        return collect_files(t, e);
+    if (!waits_for_release(t)) {
+        int rv = named_resources_take(c, e);
+        return rv != 0 ? rv : collect_files(t, e);
+    }
     if (!t->has_checked_volumes && container_has_volumes(c)) {
         t->has_checked_volumes = true;
         container_hold(c);
@@ -239,6 +248,14 @@ static void on_gone(struct task_container *t)
         task_container_begin(t->executor, t->task, STEAL(t->step));
 }
 
+/* Its named resources are free. From the loop: this container is in the middle of a move. */
+static void wake_waiting(struct task_container *t)
+{
+    const AssignedSpec *spec = t->container->record.spec;
+    if (spec != NULL && spec->spec->reservations != NULL && spec->spec->reservations->n_generic > 0)
+        defer_call(&t->executor->on_freed);
+}
+
 static void on_moved(struct container *c, enum life_state from)
 {
     struct task_container *t = c->owner;
@@ -254,6 +271,7 @@ static void on_moved(struct container *c, enum life_state from)
             task_container_answer(t, &t->step, 0, NULL);
         return;
     case LIFE_DISCONNECTING:
+        wake_waiting(t);
         settle_waiters(c, UNTIL_EXIT);
         if (from == LIFE_RUNNING && c->stop.is_requested)
             container_event(c, c->stop.is_kill ? RUNNER_AT_REST : "stop");
@@ -266,6 +284,7 @@ static void on_moved(struct container *c, enum life_state from)
         }
         return;
     case LIFE_GONE:
+        wake_waiting(t);
         on_gone(t);
         return;
     default:

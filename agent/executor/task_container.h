@@ -13,6 +13,7 @@ struct task_executor {
     struct runner *runner;
     struct secrets *secrets;
     struct answers answers;
+    struct defer on_freed; /* asks those that wait for named resources again */
 };
 
 enum task_step { STEP_PREPARE, STEP_START, STEP_WAIT };

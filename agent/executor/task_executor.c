@@ -182,6 +182,11 @@ static void on_files_changed(void *arg)
             container_advance(c);
 }
 
+static void on_freed(struct defer *d)
+{
+    on_files_changed(CONTAINER_OF(d, struct task_executor, on_freed));
+}
+
 static void x_on_renewal(struct executor *verbs)
 {
     on_files_changed(executor_of(verbs));
@@ -210,6 +215,7 @@ static void on_free(struct runner_owner *o)
 {
     struct task_executor *x = CONTAINER_OF(o, struct task_executor, owner);
     answers_done(&x->answers);
+    defer_cancel(&x->on_freed);
     secrets_on_come(x->secrets, NULL, NULL);
     free(x);
 }
@@ -232,6 +238,7 @@ struct executor *task_executor_new(struct runner *r, struct secrets *secrets,
                                 .runner = r,
                                 .secrets = secrets};
     answers_init(&x->answers, r->loop);
+    defer_init(&x->on_freed, r->loop, on_freed);
     list_add_tail(&r->owners, &x->owner.link);
     secrets_on_come(secrets, on_files_changed, x);
     return &x->verbs;

@@ -387,12 +387,12 @@ static int read_generic(struct options *o, struct err *e)
 {
     generic_clear(&o->generic);
     for (char **text = o->generic_texts; text != NULL && *text != NULL; text++) {
-        int rv = generic_add_text(&o->generic, *text, e);
+        struct err why = {0};
+        int rv = generic_add_text(&o->generic, *text, &why);
         if (rv < 0)
-            return err_wrap(e, "--node-generic-resource");
+            return err_set(e, rv, "--node-generic-resource: %s", why.msg);
         if (rv == 1)
-            buf_addf(&o->warnings,
-                     "generic resource %.100s: only KIND=NUMBER is supported -> ignored\n", *text);
+            buf_addf(&o->warnings, "generic resource %.100s: %s -> ignored\n", *text, why.msg);
     }
     return 0;
 }

@@ -26,7 +26,7 @@ const struct option_line option_lines[] = {
     {"label", 0, "labels", LIST, AT(labels), NULL,
      "KEY=VALUE: an engine label, for constraints on engine.labels; repeatable"},
     {"node-generic-resource", 0, "node-generic-resources", LIST, AT(generic_texts), NULL,
-     "KIND=NUMBER: a countable resource that tasks can reserve; repeatable"},
+     "KIND=NUMBER or KIND=NAME: a resource that tasks can reserve; repeatable"},
     {"swarm-default-advertise-addr", 0, "swarm-default-advertise-addr", TEXT, AT(default_advertise_addr), "",
      "Address or interface to advertise when `swarm init` or `swarm join` names none"},
     {"metrics-addr", 0, "metrics-addr", TEXT, AT(metrics_addr), "",

@@ -28,13 +28,18 @@ struct create {
     struct err e;
 };
 
-static int check_ids(struct create *k, const struct container_spec *spec)
+static void follow_reason(struct create *k)
 {
-    int rv = userns_check(k->userns, spec, k->record.id_base, &k->host_ids_reason, &k->e);
     if (k->host_ids_reason != NULL) {
         k->record.id_base = 0;
         k->record.host_ids_reason = k->host_ids_reason;
     }
+}
+
+static int check_ids(struct create *k, const struct container_spec *spec)
+{
+    int rv = userns_check(k->userns, spec, k->record.id_base, &k->host_ids_reason, &k->e);
+    follow_reason(k);
     return rv;
 }
 
@@ -46,8 +51,12 @@ static void prepare(uv_work_t *w)
     CLEANUP(cdi_container_done) struct cdi_container with = {0};
     const struct container_spec *spec = &with.spec;
     k->rv = cdi_inject(&with, k->env->cdi_dirs, k->spec, &k->e);
+    if (k->rv == 0 && with.reserved != NULL)
+        k->rv = userns_choose_for_device(k->userns, spec, k->record.id_base, with.reserved,
+                                         &k->host_ids_reason, &k->e);
     if (k->rv < 0)
         return;
+    follow_reason(k);
     if (k->record.id_base != 0 && userns_must_check_first(k->userns, spec))
         k->rv = check_ids(k, spec);
     if (k->rv == 0)

@@ -12,13 +12,14 @@ struct answer {
     int rv;
     struct err e;
     TaskStatus copy; /* of the ports */
-    char *host_ids_reason;
+    char *host_ids_reason, *named_resources;
 };
 
 static void answer_free(struct answer *a)
 {
     status_done(&a->copy);
     free(a->host_ids_reason);
+    free(a->named_resources);
     free(a);
 }
 
@@ -57,6 +58,8 @@ void answers_send(struct answers *all, struct executor_req *req, int rv, const s
     req->ports = a->copy.ports;
     if (req->host_ids_reason != NULL)
         req->host_ids_reason = a->host_ids_reason = xstrdup(req->host_ids_reason);
+    if (req->named_resources != NULL)
+        req->named_resources = a->named_resources = xstrdup(req->named_resources);
     list_add_tail(&all->pending, &a->link);
     defer_init(&a->soon, all->loop, on_soon);
     defer_call(&a->soon);

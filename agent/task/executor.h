@@ -74,6 +74,7 @@ struct executor_req {
     PortConfig **ports; /* host-mode ports as bound; borrowed for the callback */
     size_t n_ports;
     const char *host_ids_reason; /* why it has the host's user ids, or NULL; borrowed likewise */
+    const char *named_resources; /* generic_names_text(), or NULL; borrowed likewise */
 };
 
 typedef void executor_step(struct executor *x, const struct executor_task *t,

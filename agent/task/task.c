@@ -6,6 +6,7 @@
 #include "agent/task/status.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/spec/generic.h"
 #include "proto/spec/userns.h"
 #include "proto/task_state.h"
 
@@ -47,11 +48,11 @@ struct task {
     struct executor_req end;
     bool end_running, is_stopped, is_removed;
 
-    struct timer timer;    /* not_before, or a removal to be repeated */
-    struct timer failing;  /* until it is overdue */
-    struct defer advance;  /* what others ask of us is done from the loop */
-    char *host_ids_reason; /* of its container; NULL: none */
-    TaskStatus status;     /* texts and ports are ours */
+    struct timer timer;                      /* not_before, or a removal to be repeated */
+    struct timer failing;                    /* until it is overdue */
+    struct defer advance;                    /* what others ask of us is done from the loop */
+    char *host_ids_reason, *named_resources; /* of its container; NULL: none */
+    TaskStatus status;                       /* texts and ports are ours */
 };
 
 char *task_exit_error(int exit_code, bool oom_killed)
@@ -126,6 +127,7 @@ void task_free(struct task *t)
     free((uint32_t *)t->identity.addresses);
     free(t->not_prepared);
     free(t->host_ids_reason);
+    free(t->named_resources);
     free(t);
 }
 
@@ -145,7 +147,8 @@ static void task_move(struct task *t, TaskState to, const char *message, const c
     t->status.state = to;
     t->status.at_ns = loop_wall_ns(t->loop);
     free(t->status.message);
-    t->status.message = userns_status_message(message, t->host_ids_reason);
+    CLEANUP(freep) char *with_names = generic_status_message(message, t->named_resources);
+    t->status.message = userns_status_message(with_names, t->host_ids_reason);
     status_set_text(&t->status.error, error);
     t->ops->on_status(t->arg, t);
 }
@@ -155,6 +158,8 @@ static void take_results(struct task *t, const struct executor_req *req)
     status_take_results(&t->status, req);
     if (req->host_ids_reason != NULL)
         status_set_text(&t->host_ids_reason, req->host_ids_reason);
+    if (req->named_resources != NULL)
+        status_set_text(&t->named_resources, req->named_resources);
 }
 
 static void task_fail(struct task *t, const char *why)

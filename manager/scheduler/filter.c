@@ -104,7 +104,7 @@ static void explain_resources(const struct node_view *v, const struct wish *w, s
     bool lacks_memory = r->memory_bytes > 0 && r->memory_bytes > v->free_memory_bytes;
     const GenericResource *g = lacking(v, r);
     if (g != NULL && g->name[0] != '\0')
-        buf_addf(out, "needs the %s named %s, and has no named resources", g->kind, g->name);
+        buf_addf(out, "needs the %s named %s, but only a number can be reserved", g->kind, g->name);
     else if (g != NULL)
         buf_addf(out, "needs %" PRId64 " of %s, %" PRId64 " are free", g->count, g->kind,
                  node_view_free_generic(v, g->kind));

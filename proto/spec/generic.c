@@ -5,9 +5,13 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/buf.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "proto/message.h"
 #include "proto/spec/spec_json.h"
+
+#define STATUS_SEPARATOR "; generic resources:"
 
 static GenericResource *add(Resources *to)
 {
@@ -20,17 +24,51 @@ static int refuse_so_many(struct err *e)
     return err_set(e, ERR_INVALID, "more than %d generic resources", GENERIC_KINDS_MAX);
 }
 
+/* Returns 1, for generic_add_text(). */
+static int leave_out(const char *why, struct err *e)
+{
+    (void)err_set(e, ERR_INVALID, "%s", why);
+    return 1;
+}
+
+/* `g`: the entry of that kind so far, or NULL. */
+static int add_name(Resources *to, GenericResource *g, const char *kind, const char *name,
+                    struct err *e)
+{
+    size_t bytes = strlen(kind) + strlen(name) + 2;
+    for (size_t i = 0; i < to->n_generic; i++)
+        bytes += strlen(to->generic[i]->kind) + strlen(to->generic[i]->name) + 2;
+    for (const char *c = name; *c != '\0'; c++)
+        if (*c <= ' ' || *c > '~' || *c == ',' || *c == ';')
+            return leave_out("a name must be ASCII, without spaces, commas or semicolons", e);
+    if (bytes > GENERIC_NAMES_BYTES_MAX)
+        return leave_out("the node's resources have too many names, or too long ones", e);
+    CLEANUP(freep) char *names = g != NULL ? xasprintf("%s,%s", g->name, name) : xstrdup(name);
+    g = g != NULL ? g : add(to);
+    field_set(&g->kind, kind);
+    field_set(&g->name, names);
+    g->count++;
+    return generic_check(to, e);
+}
+
 int generic_add_text(Resources *to, const char *text, struct err *e)
 {
     const char *equals = strchr(text, '=');
     char *end;
     if (equals == NULL || equals == text || equals[1] == '\0')
-        return err_set(e, ERR_INVALID, "\"%.100s\" is not KIND=NUMBER", text);
+        return err_set(e, ERR_INVALID, "\"%.100s\" is not KIND=NUMBER or KIND=NAME", text);
     long long count = strtoll(equals + 1, &end, 10); /* too large: the largest, which is refused */
+    CLEANUP(freep) char *kind = xstrndup(text, (size_t)(equals - text));
+    GenericResource *g = NULL;
+    for (size_t i = 0; i < to->n_generic; i++)
+        if (strcmp(to->generic[i]->kind, kind) == 0)
+            g = to->generic[i];
+    if (g != NULL && (g->name[0] != '\0') != (*end != '\0'))
+        return leave_out("a kind has either a number or names, not both", e);
     if (*end != '\0')
-        return 1;
-    GenericResource *g = add(to);
-    g->kind = xstrndup(text, (size_t)(equals - text));
+        return add_name(to, g, kind, equals + 1, e);
+    g = add(to);
+    g->kind = STEAL(kind);
     g->count = count;
     return generic_check(to, e);
 }
@@ -106,26 +144,73 @@ void generic_clear(Resources *r)
     free(STEAL(r->generic));
 }
 
+/* `len` bytes at `names`, with commas between them. */
+static void add_named_json(json_t *list, const char *kind, const char *names, size_t len)
+{
+    CLEANUP(freep) char *copy = xstrndup(names, len);
+    for (char *rest = copy, *name; (name = strsep(&rest, ",")) != NULL;)
+        json_array_append_new(
+            list, json_pack("{s{ssss}}", "NamedResourceSpec", "Kind", kind, "Value", name));
+}
+
+static void add_json(json_t *list, const GenericResource *g)
+{
+    if (g->name[0] == '\0')
+        json_array_append_new(list, json_pack("{s{sssI}}", "DiscreteResourceSpec", "Kind", g->kind,
+                                              "Value", (json_int_t)g->count));
+    else if (g->count == 1) /* a reservation's name may have a comma */
+        json_array_append_new(
+            list, json_pack("{s{ssss}}", "NamedResourceSpec", "Kind", g->kind, "Value", g->name));
+    else
+        add_named_json(list, g->kind, g->name, strlen(g->name));
+}
+
 json_t *generic_json(const Resources *r)
 {
-    if (r == NULL || r->n_generic == 0)
-        return NULL;
-    json_t *list = json_array();
-    for (size_t i = 0; i < r->n_generic; i++) {
-        const GenericResource *g = r->generic[i];
-        json_array_append_new(list, g->name[0] != '\0'
-                                        ? json_pack("{s{ssss}}", "NamedResourceSpec", "Kind",
-                                                    g->kind, "Value", g->name)
-                                        : json_pack("{s{sssI}}", "DiscreteResourceSpec", "Kind",
-                                                    g->kind, "Value", (json_int_t)g->count));
-    }
-    return list;
+    return generic_task_json(r, "");
 }
 
 char *generic_variable(const GenericResource *g)
 {
-    char *text = xasprintf("DOCKER_RESOURCE_%s=%" PRId64, g->kind, g->count);
-    for (char *c = text; *c != '\0'; c++)
+    char *text = g->name[0] != '\0' ? xasprintf("DOCKER_RESOURCE_%s=%s", g->kind, g->name)
+                                    : xasprintf("DOCKER_RESOURCE_%s=%" PRId64, g->kind, g->count);
+    for (char *c = text; *c != '='; c++)
         *c = (char)toupper((unsigned char)*c);
     return text;
+}
+
+char *generic_names_text(const Resources *r)
+{
+    struct buf text = {0};
+    for (size_t i = 0; r != NULL && i < r->n_generic; i++)
+        if (r->generic[i]->name[0] != '\0')
+            buf_addf(&text, "%s%s=%s", text.len > 0 ? " " : "", r->generic[i]->kind,
+                     r->generic[i]->name);
+    return text.len > 0 ? buf_steal_str(&text) : NULL;
+}
+
+char *generic_status_message(const char *message, const char *names)
+{
+    return names == NULL ? xstrdup(message)
+                         : xasprintf("%s" STATUS_SEPARATOR " %s", message, names);
+}
+
+json_t *generic_task_json(const Resources *reserved, const char *message)
+{
+    if (reserved == NULL || reserved->n_generic == 0)
+        return NULL;
+    const char *start = strstr(message, STATUS_SEPARATOR);
+    CLEANUP(freep)
+    char *reported = start != NULL ? xstrndup(start + 1, strcspn(start + 1, ";")) : NULL;
+    json_t *list = json_array();
+    for (size_t i = 0; i < reserved->n_generic; i++) {
+        const GenericResource *g = reserved->generic[i];
+        CLEANUP(freep) char *key = xasprintf(" %s=", g->kind);
+        const char *at = reported != NULL ? strstr(reported, key) : NULL;
+        if (at != NULL)
+            add_named_json(list, g->kind, at + strlen(key), strcspn(at + strlen(key), " "));
+        else
+            add_json(list, g);
+    }
+    return list;
 }

@@ -12,6 +12,7 @@
 /* Reasons that only a node finds, and that a spec of the role deploy could cause, begin so. */
 #define USERNS_REASON_VOLUME "volume "
 #define USERNS_REASON_SYSCTL "sysctl "
+#define USERNS_REASON_DEVICE "reserved device "
 
 /* Why the spec cannot have its full effect in a user namespace on any node, whatever its
  * userns_mode is. NULL if it can; the caller frees. */

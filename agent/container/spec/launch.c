@@ -8,6 +8,7 @@
 #include "agent/container/spec/resolv_conf.h"
 #include "agent/container/spec/resolve.h"
 #include "common/ip.h"
+#include "common/json.h"
 #include "common/linux/docker_paths.h"
 #include "common/mem.h"
 #include "proto/network/network_address.h"
@@ -129,6 +130,19 @@ static void make_devices(struct launch *l, const ContainerSpec *c)
     }
     l->spec.devices = l->devices;
     l->spec.cdi_devices = (const char *const *)l->cdi_devices;
+}
+
+static void make_resources(struct launch *l, const Resources *reserved)
+{
+    for (size_t i = 0, n = 0; reserved != NULL && i < reserved->n_generic; i++) {
+        const GenericResource *g = reserved->generic[i];
+        if (g->name[0] == '\0')
+            continue;
+        if (l->resources == NULL)
+            l->resources = xcalloc(reserved->n_generic + 1, sizeof(*l->resources));
+        l->resources[n++] = xasprintf("%s=%s", g->kind, g->name);
+    }
+    l->spec.resources = (const char *const *)l->resources;
 }
 
 static void make_sysctls(struct launch *l, const ContainerSpec *c)
@@ -253,6 +267,7 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
     make_security(&l->spec, c);
     l->spec.host_ids_reason = l->host_ids_reason = userns_spec_reason(r->spec->spec);
     make_devices(l, c);
+    make_resources(l, r->spec->spec->reservations);
     l->spec.limits = launch_limits(r->spec->spec, limits);
     rv = make_mounts(l, c, mount_sources, files, e);
     if (rv < 0)
@@ -275,6 +290,7 @@ void launch_done(struct launch *l)
     free(l->rlimits);
     free(l->devices);
     free(l->cdi_devices);
+    strv_free(l->resources);
     free(l->disks);
     free(l->device_rules);
     free(l->resolv_conf);

@@ -19,6 +19,7 @@ struct launch_files {
 struct launch {
     struct container_spec spec; /* everything in it is ours or the record's */
     char **args, **env, **groups, **cap_add, **cap_drop, **extra_hosts, **sysctls, **cdi_devices;
+    char **resources;
     struct container_mount *mounts;
     struct container_rlimit *rlimits;
     struct container_device *devices;

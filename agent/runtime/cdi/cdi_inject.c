@@ -2,6 +2,7 @@
 #include "agent/runtime/cdi/cdi_inject.h"
 
 #include "common/linux/cdi_name.h"
+#include "common/log.h"
 #include "common/mem.h"
 
 /* True the first time. */
@@ -67,17 +68,75 @@ static int inject_named(struct cdi_container *c, const char *name, struct err *e
     return inject_device(c, qualified, e) < 0 ? err_wrap(e, "CDI device injection failed") : 0;
 }
 
+/* 2: `device` is the resource. 1: it begins with that UUID. 0: neither. */
+static int match(const char *device, const char *kind, const char *name)
+{
+    const char *slash = strchr(device, '/'), *own = strchr(device, '=') + 1;
+    CLEANUP(freep) char *class = xstrndup(slash + 1, (size_t)(own - slash - 2));
+    bool is_uuid = strncmp(name, "GPU-", 4) == 0 || strncmp(name, "MIG-", 4) == 0;
+    if (strchr(kind, '/') != NULL
+            ? strncmp(device, kind, strlen(kind)) != 0 || device + strlen(kind) + 1 != own
+            : strcasestr(kind, class) == NULL)
+        return 0;
+    return strcmp(own, name) == 0 ? 2 : is_uuid && strncmp(own, name, strlen(name)) == 0;
+}
+
+static int inject_resource(struct cdi_container *c, const char *kind, const char *name,
+                           struct err *e)
+{
+    const char *key, *best = NULL, *rival = NULL;
+    json_t *device;
+    int best_match = 0;
+    json_object_foreach(c->files.devices, key, device) {
+        int how = match(key, kind, name);
+        if (how > 0 && how >= best_match) {
+            rival = how == best_match ? best : NULL;
+            best = key;
+            best_match = how;
+        }
+    }
+    if (rival != NULL)
+        return err_set(e, ERR_INVALID,
+                       "generic resource %s=%s is both %s and %s: use the whole name, and "
+                       "vendor/class as its kind",
+                       kind, name, rival, best);
+    if (best == NULL && c->files.skipped.code != 0) /* it may be in that file */
+        return err_set(e, ERR_INVALID, "generic resource %s=%s: a CDI file cannot be read: %s",
+                       kind, name, c->files.skipped.msg);
+    if (best == NULL) {
+        log_info("container %.12s: no CDI file describes %s=%s -> it gets only the variable",
+                 c->spec.id, kind, name);
+        return 0;
+    }
+    c->reserved = best;
+    return inject_named(c, best, e);
+}
+
+static int inject_resources(struct cdi_container *c, const char *text, struct err *e)
+{
+    CLEANUP(freep) char *copy = xstrdup(text);
+    char *rest = copy;
+    const char *kind = strsep(&rest, "=");
+    int rv = 0;
+    for (const char *name; rv == 0 && (name = strsep(&rest, ",")) != NULL;)
+        rv = inject_resource(c, kind, name, e);
+    return rv;
+}
+
 int cdi_inject(struct cdi_container *ret, char *const *dirs, const struct container_spec *spec,
                struct err *e)
 {
     *ret = (struct cdi_container){.spec = *spec};
-    if (spec->cdi_devices == NULL)
+    if (spec->cdi_devices == NULL && spec->resources == NULL)
         return 0;
     ret->injected = json_object();
     cdi_files_read(&ret->files, dirs);
     cdi_edits_init(&ret->edits, spec);
-    for (const char *const *name = spec->cdi_devices; *name != NULL; name++)
+    for (const char *const *name = spec->cdi_devices; name != NULL && *name != NULL; name++)
         if (inject_named(ret, *name, e) < 0)
+            return e->code;
+    for (const char *const *text = spec->resources; text != NULL && *text != NULL; text++)
+        if (inject_resources(ret, *text, e) < 0)
             return e->code;
     cdi_edits_finish(&ret->edits, &ret->spec);
     return 0;

@@ -103,6 +103,21 @@ int userns_choose(const struct userns_policy *p, const struct container_spec *sp
     return reason != NULL ? grant(p, spec, reason, ret_reason, e) : 0;
 }
 
+int userns_choose_for_device(const struct userns_policy *p, const struct container_spec *spec,
+                             uint32_t id_base, const char *device, char **ret_reason, struct err *e)
+{
+    *ret_reason = NULL;
+    if (spec->by_deploy_role)
+        return err_set(e, ERR_INVALID,
+                       "the task has reserved the device %s of the host, which the role deploy "
+                       "cannot grant: ask an admin to update the service",
+                       device);
+    if (id_base == 0 || spec->userns == USERNS_PRIVATE)
+        return 0;
+    CLEANUP(freep) char *reason = xasprintf(USERNS_REASON_DEVICE "%s belongs to the host", device);
+    return grant(p, spec, reason, ret_reason, e);
+}
+
 /* ---- sysctls ---- */
 
 /* Those of interfaces can be set in every network namespace, once the interface is there. */

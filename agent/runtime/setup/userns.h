@@ -26,6 +26,12 @@ char *userns_probe_node(const struct setup_env *env);
 int userns_choose(const struct userns_policy *p, const struct container_spec *spec,
                   bool joins_host_ids, char **ret_reason, struct err *e);
 
+/* For a task whose named resource has turned out to be `device`. ERR_INVALID as userns_choose(),
+ * and for a spec of the role deploy, whatever its ids. Pure. */
+int userns_choose_for_device(const struct userns_policy *p, const struct container_spec *spec,
+                             uint32_t id_base, const char *device, char **ret_reason,
+                             struct err *e);
+
 /* Whether userns_check() has to run before the container is set up. If not, it is enough to run it
  * after the setup has failed with ERR_UNIMPLEMENTED. */
 bool userns_must_check_first(const struct userns_policy *p, const struct container_spec *spec);

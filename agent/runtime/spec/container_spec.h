@@ -123,6 +123,7 @@ struct container_spec {
     const struct container_device *devices;
     size_t device_count;
     const char *const *cdi_devices; /* cdi/cdi_inject.h turns them into nodes, mounts and hooks */
+    const char *const *resources;   /* "gpu=A,B": it gets those CDI devices that match, if any */
     const struct container_node *nodes;
     size_t node_count;
     const struct container_hook *hooks; /* only with the host's user ids */

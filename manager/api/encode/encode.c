@@ -234,7 +234,7 @@ void encode_task_open(struct json_writer *w, const struct task *t, const char *s
     encode_task_status(w, t, trouble);
     jw_key_string(w, "DesiredState", task_state_name(task_desired(t)));
     if (task_state(t) >= TASK_STATE__ASSIGNED && !id_is_none(t->node_id))
-        encode_generic(w, t->spec->spec->reservations);
+        encode_task_generic(w, t->spec->spec->reservations, t->message);
     if (t->spec->spec->job != NULL)
         encode_iteration(w, t->spec->spec->job);
     jw_key_raw(w, "Volumes", "null");

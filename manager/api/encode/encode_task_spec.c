@@ -183,7 +183,12 @@ static void encode_container(struct json_writer *w, const ContainerSpec *c)
 
 void encode_generic(struct json_writer *w, const Resources *r)
 {
-    CLEANUP(json_decrefp) json_t *list = generic_json(r);
+    encode_task_generic(w, r, "");
+}
+
+void encode_task_generic(struct json_writer *w, const Resources *reserved, const char *message)
+{
+    CLEANUP(json_decrefp) json_t *list = generic_task_json(reserved, message);
     if (list == NULL)
         return;
     CLEANUP(freep) char *text = json_dumps(list, JSON_COMPACT);

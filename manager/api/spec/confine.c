@@ -79,6 +79,7 @@ static bool has_host_ids_by_spec(const struct task *t)
     const char *reason = userns_status_reason(t->message);
     return reason != NULL &&
            (strncmp(reason, USERNS_REASON_VOLUME, strlen(USERNS_REASON_VOLUME)) == 0 ||
+            strncmp(reason, USERNS_REASON_DEVICE, strlen(USERNS_REASON_DEVICE)) == 0 ||
             strncmp(reason, USERNS_REASON_SYSCTL, strlen(USERNS_REASON_SYSCTL)) == 0);
 }
 

@@ -62,13 +62,15 @@ void userns_spec_keep_mode(const ServiceSpec *old, json_t *j)
         json_object_set(container, "UsernsMode", mode);
 }
 
-/* Only the node knows what a volume of that name is, and which sysctls its kernel refuses. */
-static bool node_may_find_reason(const ContainerSpec *c)
+/* Only the node knows what a volume of that name is, which sysctls its kernel refuses, and which
+ * generic resources are devices. */
+static bool node_may_find_reason(const TaskSpec *t)
 {
+    const ContainerSpec *c = t->container;
     for (size_t i = 0; i < c->n_mounts; i++)
         if (c->mounts[i]->type == MOUNT__TYPE__VOLUME)
             return true;
-    return c->n_sysctls > 0;
+    return c->n_sysctls > 0 || (t->reservations != NULL && t->reservations->n_generic > 0);
 }
 
 /* Running tasks tell whether an admin's spec gets the host's ids (confine.h); without any, to scale
@@ -81,7 +83,7 @@ void userns_spec_mark_role(const struct store *s, const struct service *old, boo
     if (old != NULL && (is_admin || old->tasks_running > 0) &&
         renewal_keeps_tasks(old->o->spec->task, task))
         return;
-    task->container->by_deploy_role = !is_admin && node_may_find_reason(task->container);
+    task->container->by_deploy_role = !is_admin && node_may_find_reason(task);
 }
 
 char *userns_spec_warning(const ServiceSpec *spec)

@@ -36,7 +36,7 @@ def test_no_more_tasks_run_than_there_are_licences(lab):
     for bad in ("licence", "licence=-1", "a b=1"):
         refused = lab.exec("h1", "/run/lab-bin/swarmd", "--validate", "--node-generic-resource", bad, check=False)
         assert refused.returncode != 0 and "--node-generic-resource: " in refused.stderr
-    give("licence=5", "gpu=GPU-45cb")
+    give("licence=5", "licence=ignored")
     lab.daemon("h1", "restart")
     up, short = wait_for(2, 1)
     assert api.get("/nodes/h1").json["Description"]["Resources"]["GenericResources"] == counted(5)
@@ -51,4 +51,4 @@ def test_no_more_tasks_run_than_there_are_licences(lab):
     boxes.create("next", "exec sleep 1000", task={"Resources": {"Reservations": {"GenericResources": counted(5)}}})
     boxes.remove("app")
     boxes.wait_running("next", timeout_s=30)  # they were given back
-    assert "has no named resources" in lab.swarm("h1", "service", "explain", "named").stdout
+    assert "only a number can be reserved" in lab.swarm("h1", "service", "explain", "named").stdout
