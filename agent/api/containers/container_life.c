@@ -7,6 +7,7 @@
 #include "agent/api/json/shapes.h"
 #include "agent/api/request/call.h"
 #include "agent/api/request/reply.h"
+#include "agent/api/spec/cgroup_request.h"
 #include "agent/api/spec/container_request.h"
 #include "agent/container/spec/resolve.h"
 #include "agent/image/image.h"
@@ -73,6 +74,7 @@ static int read_new(struct api *a, const json_t *body, const char *platform, Sta
             "wanted %.60s, actual: %s/%s",
             reference, platform, image->config->os, image->config->architecture);
     *e = (struct err){0};
+    cgroup_request_discard(json_get(body, "HostConfig"), containers_support, a->runner, warnings);
     if (container_request_read(body, image->config->exposed_ports, ret, warnings, e) < 0)
         return e->code;
     if (json_get(body, "Entrypoint") != NULL && (*ret)->spec->container->n_command == 0)
@@ -265,6 +267,8 @@ void api_container_update(struct api *a, struct http_request *r, const char *nam
         json_object_del(body, "PidsLimit"); /* such clients send 0 for "unchanged" */
     struct call *c = call_new(a, r, 200);
     c->body = json_pack("{s:[]}", "Warnings");
+    cgroup_request_discard(body, containers_support, a->runner,
+                           json_object_get(c->body, "Warnings"));
     int rv = containers_find(a->runner, name, &v, &e);
     Standalone *changed =
         rv == 0 && v.standalone != NULL ? message_copy(&v.standalone->base) : NULL;

@@ -427,7 +427,7 @@ static void add_standalone(json_t *j, const Standalone *o)
     json_object_set_new(host, "ConsoleSize", json_pack("[ii]", (int)o->rows, (int)o->cols));
     add_mode(host, "NetworkMode", false, o->network_of);
     add_mode(host, "PidMode", o->has_host_pids, o->pids_of);
-    add_mode(host, "IpcMode", o->has_host_ipc, "");
+    add_mode(host, "IpcMode", o->has_host_ipc, o->ipc_of);
     add_mode(host, "UTSMode", o->has_host_names, "");
     json_object_set_new(host, "AutoRemove", json_boolean(o->auto_remove));
     json_object_set_new(host, "RestartPolicy",

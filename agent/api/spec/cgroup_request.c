@@ -41,6 +41,8 @@ static int read_quota(const json_t *j, CgroupSettings *s, Resources *limits, str
         return e->code;
     if (quota != 0 || nano_cpus > 0)
         s->cpu_quota_us = quota > 0 ? quota : 0;
+    if (quota <= 0 && nano_cpus > 0)
+        s->cpu_period_us = 0;
     if (s->cpu_quota_us > 0)
         limits->nano_cpus =
             s->cpu_quota_us * SECOND_NS / (s->cpu_period_us > 0 ? s->cpu_period_us : CPU_PERIOD_US);
@@ -117,40 +119,6 @@ static int read_fixed(const json_t *j, CgroupSettings *s, struct err *e)
     return 0;
 }
 
-static bool has_disk(const CgroupSettings *s, const DiskLimit *d)
-{
-    for (size_t i = 0; i < s->n_disks; i++)
-        if (s->disks[i]->kind == d->kind && s->disks[i]->value == d->value &&
-            strcmp(s->disks[i]->path, d->path) == 0)
-            return true;
-    return false;
-}
-
-static void warn_of_update(json_t *warnings, const char *key)
-{
-    json_array_append_new(warnings,
-                          json_sprintf("%s cannot be updated and is discarded: create the "
-                                       "container again to change it",
-                                       key));
-}
-
-/* Docker ignores these in an update, and some clients send back all that they have inspected. */
-static int check_unchanged(const json_t *j, const CgroupSettings *has, json_t *warnings,
-                           struct err *e)
-{
-    CgroupSettings *asked = SPEC_HEAP(CgroupSettings, cgroup_settings);
-    int rv = read_fixed(j, asked, e);
-    if (asked->has_swappiness && (!has->has_swappiness || asked->swappiness != has->swappiness))
-        warn_of_update(warnings, "MemorySwappiness");
-    if (asked->oom_kill_disable && !has->oom_kill_disable)
-        warn_of_update(warnings, "OomKillDisable");
-    for (size_t i = 0; i < asked->n_disks; i++)
-        if (!has_disk(has, asked->disks[i]))
-            warn_of_update(warnings, disk_keys[asked->disks[i]->kind]);
-    message_wipe_free(asked);
-    return rv;
-}
-
 int cgroup_request_read(const json_t *j, Standalone *o, json_t *warnings, struct err *e)
 {
     if (o->cgroup == NULL)
@@ -158,7 +126,7 @@ int cgroup_request_read(const json_t *j, Standalone *o, json_t *warnings, struct
     if (read_quota(j, o->cgroup, o->spec->limits, e) < 0 || read_updatable(j, o->cgroup, e) < 0)
         return e->code;
     if (o->id[0] != '\0')
-        return check_unchanged(j, o->cgroup, warnings, e);
+        return 0;
     if (read_fixed(j, o->cgroup, e) < 0)
         return e->code;
     if (o->cgroup->oom_kill_disable && o->spec->limits->memory_bytes == 0)

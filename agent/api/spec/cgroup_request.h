@@ -8,7 +8,7 @@
 #include "agent/container/containers.h"
 
 /* Reads them into `o`, after its spec's limits; what is absent or 0 stays as it is. If `o` has an
- * id, `j` is an update, which cannot change all of them. */
+ * id, `j` is an update, whose swappiness, OomKillDisable and lists of devices are not read. */
 int cgroup_request_read(const json_t *j, Standalone *o, json_t *warnings, struct err *e);
 
 /* Removes from `j` (which may be NULL) the limits that this host does not support, each with

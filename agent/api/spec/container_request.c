@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "agent/api/json/container_asked.h"
+#include "agent/api/spec/cgroup_request.h"
+#include "agent/api/spec/device_request.h"
 #include "common/api/field_effect.h"
 #include "common/api/fields.h"
 #include "common/ip.h"
@@ -115,7 +117,7 @@ static int container_request_limits(const json_t *j, Standalone *o, json_t *warn
         return e->code;
     if (pids != 0 || (json_get(j, "PidsLimit") != NULL && t->limits->pids > 0))
         t->limits->pids = pids > 0 ? pids : -1;
-    return 0;
+    return cgroup_request_read(j, o, warnings, e);
 }
 
 /* ---------------------------------------------------------------- the process */
@@ -281,7 +283,7 @@ static int read_all(const json_t *body, char *const *exposed, Standalone *o, jso
         read_flag(host, "AutoRemove", &o->auto_remove, e) < 0 || read_host(host, c, e) < 0 ||
         spec_check_container(c, e) < 0 || read_log(host, t, warnings, e) < 0 ||
         container_request_limits(host, o, warnings, e) < 0 ||
-        container_request_read_mounts(body, c, e) < 0 ||
+        container_request_read_mounts(body, c, e) < 0 || device_request_read(host, c, e) < 0 ||
         spec_text(host, "VolumeDriver", &o->volume_driver, e) < 0 ||
         container_request_read_networks(body, exposed, t, e) < 0 ||
         container_request_read_sharing(body, o, e) < 0)

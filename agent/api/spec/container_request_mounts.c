@@ -5,6 +5,7 @@
 
 #include "agent/api/spec/container_request.h"
 #include "common/json.h"
+#include "common/linux/cdi_name.h"
 #include "common/linux/tmpfs_option.h"
 #include "common/text/path.h"
 #include "proto/message.h"
@@ -130,6 +131,10 @@ static int read_devices(const json_t *host, ContainerSpec *c, struct err *e)
             spec_text(j, "PathInContainer", &d->target, e) < 0 ||
             spec_text(j, "CgroupPermissions", &d->access, e) < 0)
             return e->code;
+        if (cdi_name_is_valid(d->source)) { /* from a client that does not know CDI */
+            field_set(&d->target, "");
+            continue;
+        }
         if (d->target[0] == '\0')
             field_set(&d->target, d->source);
         if (d->access[0] == '\0')

@@ -99,19 +99,11 @@ static int read_request(const json_t *j, ContainerSpec *c, struct err *e)
     return rv == 0 ? add_counted(c, kind, count, e) : rv;
 }
 
-int device_request_read(const json_t *host, ContainerSpec *c, json_t *warnings, struct err *e)
+int device_request_read(const json_t *host, ContainerSpec *c, struct err *e)
 {
     json_t *requests = NULL;
-    bool has_options = false;
-    if (json_get_array(host, "DeviceRequests", &requests, e) < 0)
-        return e->code;
-    for (size_t i = 0; i < json_array_size(requests); i++) {
-        if (read_request(json_array_get(requests, i), c, e) < 0)
-            return e->code;
-        has_options |= json_object_size(json_get(json_array_get(requests, i), "Options")) > 0;
-    }
-    if (has_options)
-        json_array_append_new(warnings,
-                              json_string("DeviceRequests.Options is not supported: discarded"));
-    return 0;
+    int rv = json_get_array(host, "DeviceRequests", &requests, e);
+    for (size_t i = 0; rv == 0 && i < json_array_size(requests); i++)
+        rv = read_request(json_array_get(requests, i), c, e);
+    return rv;
 }

@@ -12,6 +12,6 @@
 
 /* Adds each to the devices of `c`, by its CDI name (common/linux/cdi_name.h) and without a target.
  */
-int device_request_read(const json_t *host, ContainerSpec *c, json_t *warnings, struct err *e);
+int device_request_read(const json_t *host, ContainerSpec *c, struct err *e);
 
 #endif

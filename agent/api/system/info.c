@@ -105,12 +105,13 @@ static void add_abilities(json_t *j, const struct info_input *in)
 {
     static const char *const yes[] = {"MemoryLimit", "CpuCfsPeriod", "CpuCfsQuota",
                                       "CPUShares",   "CPUSet",       "PidsLimit"};
-    static const char *const no[] = {"BridgeNfIptables", "BridgeNfIp6tables", "OomKillDisable",
-                                     "ExperimentalBuild", "KernelMemoryTCP"};
+    static const char *const no[] = {"BridgeNfIptables", "BridgeNfIp6tables", "ExperimentalBuild",
+                                     "KernelMemoryTCP"};
     for (size_t i = 0; i < ARRAY_SIZE(yes); i++)
         json_object_set_new(j, yes[i], json_true());
     for (size_t i = 0; i < ARRAY_SIZE(no); i++)
         json_object_set_new(j, no[i], json_false());
+    json_object_set_new(j, "OomKillDisable", json_boolean(in->host->facts.cgroup_version != 2));
     json_object_set_new(j, "SwapLimit", json_boolean(in->limits_swap));
     json_object_set_new(j, "IPv4Forwarding", json_boolean(in->ip_forward));
 }

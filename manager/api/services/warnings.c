@@ -89,7 +89,7 @@ static void add_pending(struct warnings *all, const struct store *s, const TaskS
     for (size_t i = 0; t->reservations != NULL && i < t->reservations->n_generic; i++) {
         const GenericResource *g = t->reservations->generic[i];
         if (g->name[0] != '\0')
-            add(all, xasprintf("generic resource %s: named resources are not supported, so the "
+            add(all, xasprintf("generic resource %s: it cannot be reserved by name, so the "
                                "tasks stay pending: request a number",
                                g->kind));
         else if (g->count > 0 && !some_node_has(s, g))

@@ -69,7 +69,7 @@ def test_what_cannot_run_says_why_with_docker_s_exit_code(docker):
     assert "unable to find user ghost" in docker.refusal("run", "--name", "bad", "-u", "ghost", docker.image, "true")
     assert docker.state("bad")["Status"] == "created" and "ghost" in docker.state("bad")["Error"]
     assert "network front not found" in docker.refusal("run", "--rm", "--network", "front", docker.image, "true")
-    assert "--cgroupns is not supported" in docker.refusal("run", "--cgroupns", "host", docker.image, "true")
+    assert "--storage-opt is not supported" in docker.refusal("run", "--storage-opt", "size=1g", docker.image, "true")
     assert docker("ps", "-a", "--format", "{{.Names}}") == "bad"
 
 

@@ -145,7 +145,7 @@ def test_namespaces_of_the_host_are_had_one_by_one(docker):
     for options, why in ((["--pid", "host", "--userns", "private"], "host's user ids"),
                          (["--uts", "host", "--hostname", "x"], "hostname and the UTS mode"),
                          (["--ipc", "host", "--sysctl", "kernel.shmmax=1"], "is not namespaced"),
-                         (["--ipc", "container:all"], "not supported")):
+                         (["--ipc", "container:"], "invalid IPC mode")):
         assert why in docker.lab.swarm("h1", "run", "--rm", *options, docker.image, "true", check=False).stderr
 
 
