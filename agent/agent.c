@@ -166,6 +166,7 @@ static int describe_host(struct agent *g, struct err *e)
         .log_driver = o->limits.log_driver->name,
         .labels = o->labels,
         .resources = &g->resources,
+        .cdi_spec_dirs = o->cdi_spec_dirs,
         .engine = &g->engine,
         .disk = &g->disk,
         .insecure_registries = o->insecure_registries,

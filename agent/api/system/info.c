@@ -193,7 +193,7 @@ static void add_host(json_t *j, const struct info_input *in)
     CLEANUP(freep) char *https_proxy = proxy_url_masked(proxies.https);
     json_t *more = json_pack(
         "{s:s s:s s:s s:s s:s s:s s:s s:s s:I s:I s:o? s:s s:s s:s s:s s:o s:s s:b s:b s:s s:I s:I "
-        "s:I s:o s:[] s:n s:o}",
+        "s:I s:o s:o s:n s:o}",
         "ID", host->id, "Name", host->name, "ServerVersion", INFO_ENGINE_VERSION, "KernelVersion",
         f->kernel, "OperatingSystem", f->os, "OSVersion", f->os_version, "OSType", "linux",
         "Architecture", f->arch, "NCPU", (json_int_t)f->cpus, "MemTotal",
@@ -203,7 +203,8 @@ static void add_host(json_t *j, const struct info_input *in)
         DOCKER_HUB, "LiveRestoreEnabled", true, "Debug", host->debug, "SystemTime",
         time_rfc3339(in->now_ns).s, "NFd", (json_int_t)in->open_files, "NGoroutines", (json_int_t)0,
         "NEventsListener", (json_int_t)in->event_readers, "RegistryConfig", registry_part(host),
-        "CDISpecDirs", "DefaultAddressPools", "Warnings", warnings(in));
+        "CDISpecDirs", json_strings(host->cdi_spec_dirs), "DefaultAddressPools", "Warnings",
+        warnings(in));
     json_object_update(j, more);
     json_decref(more);
 }
