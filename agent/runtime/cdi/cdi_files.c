@@ -1,6 +1,7 @@
 /* cdi_files.c - see cdi_files.h. */
 #include "agent/runtime/cdi/cdi_files.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -45,7 +46,7 @@ static json_t *parse_document(const char *path, const char *text, size_t len, st
         return yaml_parse(path, text + start, len - start, &root, e) == 0 ? from_yaml(root) : NULL;
     }
     size_t blank = start;
-    while (blank < len && memchr(" \t\r\n", text[blank], 4) != NULL)
+    while (blank < len && isspace((unsigned char)text[blank]))
         blank++;
     json_t *j = blank == len ? json_null() : json_parse(text + start, len - start, e);
     if (j == NULL)

@@ -100,7 +100,8 @@ def test_a_cgroup_parent_is_found_again_by_the_next_swarmd(docker):
     box = docker.start("box", FOR_EVER, "--cgroup-parent", parent, "--cgroupns", "host", "--pids-limit", 77)
     assert f":{parent}/{box}\n" in docker("exec", "box", "cat", "/proc/1/cgroup") + "\n"
     limit = f"/sys/fs/cgroup{parent}/{box}/pids.max" if IS_V2 else "/sys/fs/cgroup/pids/pids.max"
-    assert docker("exec", "box", "sh", "-c", f"cat {limit}; (echo 9 >{limit}) 2>/dev/null || echo shut").split() == ["77", "shut"]
+    look = f"cat {limit}; (echo 9 >{limit}) 2>/dev/null || echo shut"
+    assert docker("exec", "box", "sh", "-c", look).split() == ["77", "shut"]
     docker("pause", "box")
     docker.lab.daemon("h1", "kill9")
     docker.lab.daemon("h1", "start")
@@ -110,14 +111,16 @@ def test_a_cgroup_parent_is_found_again_by_the_next_swarmd(docker):
     assert "sleep" in docker("top", "box") and groups(box)
     docker("rm", "-f", "box")
     assert not groups(box)
-    assert f":/swarm-lab-{docker.lab.prefix}/h1/low/" in docker.once("cat /proc/1/cgroup", "--cgroup-parent", "low", "--cgroupns", "host")
+    relative = docker.once("cat /proc/1/cgroup", "--cgroup-parent", "low", "--cgroupns", "host")
+    assert f":/swarm-lab-{docker.lab.prefix}/h1/low/" in relative
 
 
 def test_limits_reach_the_kernel_or_are_discarded_with_a_warning(docker):
     disk = next(d for d in ("/dev/" + name for name in sorted(os.listdir("/sys/block"))) if os.path.exists(d))
     number = f"{os.major(os.stat(disk).st_rdev)}:{os.minor(os.stat(disk).st_rdev)}"
-    made = create(docker, FOR_EVER, Init=True, CpuQuota=2500, CpuPeriod=5000, CpusetMems="0", Memory=64 << 20, BlkioWeight=300,
-                  MemorySwappiness=7, OomKillDisable=True, BlkioDeviceReadBps=[{"Path": disk, "Rate": 1 << 30}]).json
+    made = create(docker, FOR_EVER, Init=True, CpuQuota=2500, CpuPeriod=5000, CpusetMems="0", Memory=64 << 20,
+                  BlkioWeight=300, MemorySwappiness=7, OomKillDisable=True,
+                  BlkioDeviceReadBps=[{"Path": disk, "Rate": 1 << 30}]).json
     box, warnings = made["Id"], " ".join(made["Warnings"])
     docker("start", box)
 
@@ -128,7 +131,8 @@ def test_limits_reach_the_kernel_or_are_discarded_with_a_warning(docker):
     assert read("io.max", "blkio/blkio.throttle.read_bps_device").replace("rbps=", "").startswith(f"{number} {1 << 30}")
     shown = docker.inspect(box)["HostConfig"]
     assert (shown["MemorySwappiness"], "swappiness discarded" in warnings) == ((None, True) if IS_V2 else (7, False))
-    assert read("memory/memory.swappiness", "memory/memory.oom_control").split()[:3] == ([] if IS_V2 else ["7", "oom_kill_disable", "1"])
+    memory = read("memory/memory.swappiness", "memory/memory.oom_control")
+    assert memory.split()[:3] == ([] if IS_V2 else ["7", "oom_kill_disable", "1"])
     has_weight = read("io.weight", "io.bfq.weight", "blkio/blkio.bfq.weight", "blkio/blkio.weight") != ""
     assert (shown["BlkioWeight"], "Weight discarded" in warnings) == ((300, False) if has_weight else (0, True))
     docker("update", "--cpu-period", 10000, box)
@@ -147,8 +151,10 @@ def test_a_device_rule_opens_a_device_and_masks_can_be_chosen(docker):
 
 def test_bad_settings_are_refused(docker):
     for why, host_config in (
-            ("invalid device cgroup rule", {"DeviceCgroupRules": ["c 1 rwm"]}), ("invalid cgroup parent", {"CgroupParent": "../x"}),
-            ("invalid cgroup namespace", {"CgroupnsMode": "x"}), ("only paths in /proc", {"MaskedPaths": ["/proc/../etc"]}),
+            ("invalid device cgroup rule", {"DeviceCgroupRules": ["c 1 rwm"]}),
+            ("invalid cgroup parent", {"CgroupParent": "../x"}),
+            ("invalid cgroup namespace", {"CgroupnsMode": "x"}),
+            ("only paths in /proc", {"MaskedPaths": ["/proc/../etc"]}),
             ("swappiness range", {"MemorySwappiness": 101}) if not IS_V2 else ("cpuset mems", {"CpusetMems": "x"}),
             ("vendor/class=name", {"DeviceRequests": [{"Driver": "cdi", "DeviceIDs": ["card"]}]}),
             ("could not select device driver", {"DeviceRequests": [{"Count": 1, "Capabilities": [["tpu"]]}]}),
@@ -158,21 +164,27 @@ def test_bad_settings_are_refused(docker):
 
 def test_a_cdi_file_brings_nodes_mounts_variables_groups_and_hooks(docker):
     assert "could not select device driver" in docker.refusal("run", "--rm", "--gpus", "all", docker.image, "true")
-    on_host(docker, "mkdir -p /etc/cdi /var/run/cdi; echo library >/etc/cdi/library; cat >/etc/cdi/hook; chmod +x /etc/cdi/hook", HOOK)
+    on_host(docker, "mkdir -p /etc/cdi /var/run/cdi; echo library >/etc/cdi/library")
+    on_host(docker, "cat >/etc/cdi/hook; chmod +x /etc/cdi/hook", HOOK)
     on_host(docker, "cat >/etc/cdi/cards.yaml", CARDS)
-    look = ("cat /usr/lib/libcard.so; echo $CARD_DRIVER; id -G | grep -ow 44; stat -c %a:%u /dev/dri/card0; true >/dev/dri/card0; "
-            "grep -o 'so.1 [^ ]* ro,nosuid,nodev' /proc/mounts | wc -l; ls /etc/cdi 2>/dev/null || echo confined")
-    assert docker.once(look, "--gpus", 1, "--read-only", "-u", 1000).split() == ["library", "1", "44", "600:1000", "1", "confined"]
+    look = ("cat /usr/lib/libcard.so; echo $CARD_DRIVER; id -G | grep -ow 44; stat -c %a:%u /dev/dri/card0; "
+            "true >/dev/dri/card0; grep -o 'so.1 [^ ]* ro,nosuid,nodev' /proc/mounts | wc -l; "
+            "ls /etc/cdi 2>/dev/null || echo confined")
+    seen = docker.once(look, "--gpus", 1, "--read-only", "-u", 1000)
+    assert seen.split() == ["library", "1", "44", "600:1000", "1", "confined"]
     docker("run", "--name", "twice", "--gpus", "all", docker.image, "sh", "-c", "ls /dev/card*")
     assert docker("start", "-a", "twice").split() == ["/dev/card0", "/dev/card1"]
     assert output(docker, "ls /dev/dri", Devices=[{"PathOnHost": "example.com/gpu=0"}]) == "card0"
 
     def hook(name, *args, **more):
         return {"hooks": [{"hookName": name, "path": "/bin/sh", "args": ["sh", "-c", *args], **more}]}
-    edits = {"fails": hook("createContainer", "echo no driver >&2; exit 3"), "hangs": hook("createContainer", "sleep 99", timeout=1),
-             "late": hook("poststart", "true")}
-    on_host(docker, "cat >/var/run/cdi/odd.json", json.dumps({"cdiVersion": "0.6.0", "kind": "example.com/odd", "devices": [
-        {"name": name, "containerEdits": edit} for name, edit in edits.items()]}))
-    for name, why in (("fails", "/bin/sh exited with status 3: no driver"), ("hangs", "timed out"), ("late", "poststart hook /bin/sh"),
+    edits = {"fails": hook("createContainer", "echo no driver >&2; exit 3"),
+             "hangs": hook("createContainer", "sleep 99", timeout=1), "late": hook("poststart", "true")}
+    odd = {"cdiVersion": "0.6.0", "kind": "example.com/odd",
+           "devices": [{"name": name, "containerEdits": edit} for name, edit in edits.items()]}
+    on_host(docker, "cat >/var/run/cdi/odd.json", json.dumps(odd))
+    for name, why in (("fails", "/bin/sh exited with status 3: no driver"), ("hangs", "timed out"),
+                      ("late", "poststart hook /bin/sh"),
                       ("absent", "unresolvable CDI devices example.com/odd=absent")):
-        assert why in output(docker, "true", DeviceRequests=[{"Driver": "cdi", "DeviceIDs": ["example.com/odd=" + name]}])
+        request = {"Driver": "cdi", "DeviceIDs": ["example.com/odd=" + name]}
+        assert why in output(docker, "true", DeviceRequests=[request])

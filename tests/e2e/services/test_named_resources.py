@@ -10,7 +10,8 @@ from lib.wait import wait_until
 
 MINORS = {"GPU-aaaa": "3", "GPU-bbbb": "5"}  # of /dev/null and /dev/zero
 CDI = {"cdiVersion": "0.6.0", "kind": "example.com/gpu", "devices": [
-    {"name": name + "-0123", "containerEdits": {"deviceNodes": [{"path": "/dev/card", "type": "c", "major": 1, "minor": int(minor)}]}}
+    {"name": name + "-0123",
+     "containerEdits": {"deviceNodes": [{"path": "/dev/card", "type": "c", "major": 1, "minor": int(minor)}]}}
     for name, minor in MINORS.items()]}
 
 
@@ -60,7 +61,8 @@ def test_each_task_gets_a_device_of_its_own(lab):
     held = holders(2)
     assert held[name]["ID"] == first["ID"]
     lab.swarm("h1", "kill", first["Status"]["ContainerStatus"]["ContainerID"])
-    wait_until(lambda: first["ID"] not in [t["ID"] for t in tasks_of(lab, "h1", "app") if t["Status"]["State"] == "running"], 30)
+    wait_until(lambda: first["ID"] not in [t["ID"] for t in tasks_of(lab, "h1", "app")
+                                           if t["Status"]["State"] == "running"], 30)
     assert set(holders(2)) == set(MINORS)
     lab.swarm("h1", "service", "rm", "app")
 
@@ -68,7 +70,8 @@ def test_each_task_gets_a_device_of_its_own(lab):
     lab.swarm("h1", "client-cert", "create", "ci", "--role", "deploy", "--out", certificate)
     as_deploy = ["env", "-uSWARM_HOST", f"DOCKER_HOST=tcp://{lab.ip('h1')}:2376", "DOCKER_TLS_VERIFY=1",
                  f"DOCKER_CERT_PATH={certificate}", "/run/lab-bin/swarm"]
-    wait_until(lambda: lab.exec("h1", *as_deploy, "service", "ls", check=False).returncode == 0, 30, "the certificate is accepted")
+    wait_until(lambda: lab.exec("h1", *as_deploy, "service", "ls", check=False).returncode == 0, 30,
+               "the certificate is accepted")
     for kind in ("gpu", "seat"):
         lab.exec("h1", *as_deploy, *create, "--name", kind, "--generic-resource", kind + "=1", image,
                  "sh", "-c", "echo seat=$DOCKER_RESOURCE_SEAT; echo done=; exec sleep 1000")
