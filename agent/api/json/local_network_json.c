@@ -91,6 +91,7 @@ static int read_all(const json_t *j, uint64_t chance, LocalNetwork *o, struct bu
         spec_text(j, "Name", &o->name, e) < 0 || check_name(o->name, e) < 0 ||
         spec_values(j, "Labels", &o->n_labels, &o->labels, e) < 0 ||
         spec_values(j, "Options", &o->n_options, &o->options, e) < 0 ||
+        spec_values(json_get(j, "IPAM"), "Options", &o->n_ipam_options, &o->ipam_options, e) < 0 ||
         json_get_bool(j, "EnableIPv4", &has_ipv4, e) < 0 ||
         json_get_bool(j, "EnableIPv6", &has_ipv6, e) < 0 ||
         json_get_bool(j, "Internal", &internal, e) < 0 ||
@@ -151,16 +152,16 @@ static json_t *subnets_json(const Network *n)
 json_t *local_network_json(const LocalNetwork *o)
 {
     const Network *n = o->network;
-    return json_pack("{s:s s:s s:s s:s s:s s:b s:b s:{s:s s:{} s:o} s:b s:b s:b s:{s:s} s:b s:{} "
+    return json_pack("{s:s s:s s:s s:s s:s s:b s:b s:{s:s s:o s:o} s:b s:b s:b s:{s:s} s:b s:{} "
                      "s:o s:o}",
                      "Name", o->name, "Id", local_id_shown(o->id).s, "Created",
                      time_rfc3339(o->created_ns).s, "Scope", "local", "Driver", "bridge",
                      "EnableIPv4", true, "EnableIPv6", n->ipv6_base.len > 0, "IPAM", "Driver",
-                     "default", "Options", "Config", subnets_json(n), "Internal", n->internal,
-                     "Attachable", n->attachable, "Ingress", false, "ConfigFrom", "Network", "",
-                     "ConfigOnly", false, "Containers", "Options",
-                     host_config_pairs(o->options, o->n_options), "Labels",
-                     host_config_pairs(o->labels, o->n_labels));
+                     "default", "Options", host_config_pairs(o->ipam_options, o->n_ipam_options),
+                     "Config", subnets_json(n), "Internal", n->internal, "Attachable",
+                     n->attachable, "Ingress", false, "ConfigFrom", "Network", "", "ConfigOnly",
+                     false, "Containers", "Options", host_config_pairs(o->options, o->n_options),
+                     "Labels", host_config_pairs(o->labels, o->n_labels));
 }
 
 struct candidate {

@@ -28,6 +28,7 @@ INTENDED = [
     ("EnableIPv4", "true", f'"{ABSENT}"', "likewise"),
     ("IPAM.Config.*.Gateway", "*", f'"{ABSENT}"', "likewise: the gateway that the daemon chose"),
     ("IPAM.Config.*.Gateway", '"10.*.0.1"', '"10.*.5.0"', "not asked for: 20.10 takes it from the IP range"),
+    ("IPAM.Options.com.docker.network.ipam.serial", f'"{ABSENT}"', '"true"', "internal to Docker's allocator"),
     ("Addresses", "*", f'"{ABSENT}"', "not in Docker"),
     ("HostConfig.CgroupnsMode", '"private"', '"host"', "Docker's default on cgroup v1 only"),
     ("HostConfig.Runtime", '"swarm-shim"', '"runc"', "the default runtime"),

@@ -121,7 +121,8 @@ def network(rng, number, driver):
     prefix = f"10.{100 + number}"
     subnet = Some({"Subnet": f"{prefix}.0.0/16"}, IPRange=f"{prefix}.5.0/24", Gateway=f"{prefix}.0.1")
     options = Some(**{"com.docker.network.driver.mtu": "1400", "unknown": "1"})
-    body = draw(Some({"Name": f"net{number}", "Driver": driver, "IPAM": Some({"Config": [subnet]}, Driver="default")},
+    ipam = Some({"Config": [subnet], "Options": Either({}, {"a": "b"})}, Driver="default")
+    body = draw(Some({"Name": f"net{number}", "Driver": driver, "IPAM": ipam},
                      Internal=FLAG, Attachable=FLAG, Labels=LABELS, Options=options, CheckDuplicate=True), rng)
     if driver == "bridge" and rng.random() < 0.3:
         body["EnableIPv6"] = True
