@@ -6,9 +6,9 @@ import pytest
 
 from conftest import KERNELS
 
-PROGRAMS = ("sockdiag", "listeners", "overlay_balancer", "overlay_flows", "overlay_device", "overlay_device_rows",
-            "overlay_esp", "overlay_guard", "overlay_held_port", "overlay_ingress", "overlay_member",
-            "overlay_way_back")
+PROGRAMS = ("netlink_sockdiag", "ports_listeners", "overlay_balancer_balancer", "overlay_balancer_flows",
+            "overlay_vxlan_device", "overlay_vxlan_device_rows", "overlay_vxlan_esp", "overlay_vxlan_guard",
+            "overlay_vxlan_member", "overlay_ingress_held_port", "overlay_ingress_ingress", "overlay_ingress_way_back")
 
 
 @pytest.fixture(scope="module", params=KERNELS)

@@ -6,7 +6,7 @@ import pytest
 
 from conftest import KERNELS
 
-PROGRAMS = ("adopt", "cgroup", "exec", "isolation", "memory_files", "runtime", "start")
+PROGRAMS = ("adopt", "cgroup_cgroup", "exec", "isolation", "setup_memory_files", "runtime", "start")
 
 
 @pytest.fixture(scope="module", params=KERNELS)
