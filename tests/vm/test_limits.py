@@ -3,7 +3,7 @@ import pytest
 
 from lib.wait import wait_until
 from image_tools import directory, tar
-from qemu.node import Node, archive
+from qemu.node import IMAGE, Node, archive
 
 
 @pytest.fixture(scope="module")
@@ -83,6 +83,25 @@ def test_a_device_that_is_not_on_the_list_cannot_be_opened(node):
     said = wait_until(lambda: "null" in node.logs("device") and node.logs("device"), 60)
     assert "cat: can't open '/tmp/disk'" in said or "made" not in said
     node.swarm("service rm device")
+
+
+def test_a_container_has_its_cgroup_parent_and_its_cpu_and_disk_limits(node):
+    box = node.swarm("run -d --cgroup-parent /batch/low --cgroupns host --cpu-quota 25000 --cpu-period 50000 "
+                     f"--cpuset-mems 0 --device-read-bps /dev/vda:1gb {IMAGE} sleep 1000")
+    where = f"/sys/fs/cgroup/batch/low/{box}"
+    assert node.swarm(f"exec {box} cat /proc/1/cgroup") == f"0::/batch/low/{box}"
+    assert node.machine.check(f"cat {where}/cpu.max {where}/cpuset.mems").split() == ["25000", "50000", "0"]
+    assert f" rbps={1 << 30} " in node.machine.check(f"cat {where}/io.max")
+    node.swarm(f"update --cpu-period 100000 {box}")
+    assert node.machine.check(f"cat {where}/cpu.max") == "25000 100000"
+    node.swarm(f"rm -f {box}")
+    assert node.machine.run(f"test -e {where}").code == 1
+
+
+def test_a_device_cgroup_rule_opens_a_device(node):
+    script = "mknod /dev/k c 1 11 && (true >/dev/k) 2>/dev/null && echo open || echo shut"
+    for option, result in (("", "shut"), ("--device-cgroup-rule 'c 1:* mw'", "open")):
+        assert node.swarm(f"run --rm --userns host {option} {IMAGE} sh -c '{script}'") == result
 
 
 def test_what_was_removed_leaves_no_group(node):
