@@ -15,6 +15,7 @@
 
 #define SPEC_MEMORY_BYTES_MIN (INT64_C(4) << 20)
 #define SPEC_NANO_CPUS_MIN    INT64_C(1000000)
+#define SPEC_SWAPPINESS_UNSET (-1)
 
 /* A new, empty message. */
 #define SPEC_HEAP(type, prefix)                                                                    \
@@ -37,11 +38,13 @@ int spec_word(const json_t *j, const char *key, const char *const *words, const 
 /* Docker's port lists, also of other objects. */
 extern const char *const spec_protocols[4]; /* by PortConfig.Protocol; NULL at the end */
 
-/* ---- members of `j` by their names: Healthcheck; Mounts; Ulimits; Privileged and UsernsMode */
+/* ---- members of `j` by their names: Healthcheck; Mounts; Ulimits; MemorySwappiness; Privileged
+ * and UsernsMode */
 
 int spec_read_health(const json_t *j, ContainerSpec *o, struct err *e);
 int spec_read_mounts(const json_t *j, ContainerSpec *o, struct err *e);
 int spec_read_ulimits(const json_t *j, ContainerSpec *o, struct err *e);
+int spec_read_swappiness(const json_t *j, ContainerSpec *o, struct err *e);
 int spec_read_user_namespace(const json_t *j, ContainerSpec *o, struct err *e);
 
 int spec_check_container(const ContainerSpec *o, struct err *e); /* environment, capabilities */

@@ -6,7 +6,8 @@
 #include "proto/spec/mount.h"
 #include "proto/spec/spec_json.h"
 
-#define HEALTH_NS_MIN INT64_C(1000000) /* 1 ms */
+#define HEALTH_NS_MIN  INT64_C(1000000) /* 1 ms */
+#define SWAPPINESS_MAX 100
 
 static int read_health_duration(const json_t *j, const char *key, int64_t *field, struct err *e)
 {
@@ -207,6 +208,20 @@ int spec_read_ulimits(const json_t *j, ContainerSpec *o, struct err *e)
             json_get_int64(v, "Hard", &u->hard, e) < 0)
             return e->code;
     }
+    return 0;
+}
+
+int spec_read_swappiness(const json_t *j, ContainerSpec *o, struct err *e)
+{
+    int64_t swappiness = SPEC_SWAPPINESS_UNSET;
+    if (json_get_int64(j, "MemorySwappiness", &swappiness, e) < 0)
+        return e->code;
+    if (swappiness < SPEC_SWAPPINESS_UNSET || swappiness > SWAPPINESS_MAX)
+        return err_set(e, ERR_INVALID,
+                       "Invalid value: %lld, valid memory swappiness range is 0-100",
+                       (long long)swappiness);
+    o->has_swappiness = swappiness != SPEC_SWAPPINESS_UNSET;
+    o->swappiness = o->has_swappiness ? (uint32_t)swappiness : 0;
     return 0;
 }
 

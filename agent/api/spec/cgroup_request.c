@@ -7,13 +7,11 @@
 #include "proto/message.h"
 #include "proto/spec/spec_json.h"
 
-#define SECOND_NS        INT64_C(1000000000)
-#define CPU_PERIOD_US    100000
-#define DISKS_MAX        64 /* in each list */
-#define IO_WEIGHT_MIN    10
-#define IO_WEIGHT_MAX    1000
-#define SWAPPINESS_MAX   100
-#define SWAPPINESS_UNSET (-1)
+#define SECOND_NS     INT64_C(1000000000)
+#define CPU_PERIOD_US 100000
+#define DISKS_MAX     64 /* in each list */
+#define IO_WEIGHT_MIN 10
+#define IO_WEIGHT_MAX 1000
 
 /* By DiskLimit.Kind. */
 static const char *const disk_keys[] = {"BlkioWeightDevice", "BlkioDeviceReadBps",
@@ -99,17 +97,9 @@ static int read_disks(const json_t *j, DiskLimit__Kind kind, CgroupSettings *s, 
 
 static int read_fixed(const json_t *j, CgroupSettings *s, struct err *e)
 {
-    int64_t swappiness = SWAPPINESS_UNSET;
     bool disables = false;
-    if (json_get_int64(j, "MemorySwappiness", &swappiness, e) < 0 ||
-        json_get_bool(j, "OomKillDisable", &disables, e) < 0)
+    if (json_get_bool(j, "OomKillDisable", &disables, e) < 0)
         return e->code;
-    if (swappiness < SWAPPINESS_UNSET || swappiness > SWAPPINESS_MAX)
-        return err_set(e, ERR_INVALID,
-                       "Invalid value: %lld, valid memory swappiness range is 0-100",
-                       (long long)swappiness);
-    s->has_swappiness = swappiness != SWAPPINESS_UNSET;
-    s->swappiness = s->has_swappiness ? (uint32_t)swappiness : 0;
     s->oom_kill_disable = disables;
     while (s->n_disks > 0)
         message_wipe_free(s->disks[--s->n_disks]);
@@ -127,7 +117,7 @@ int cgroup_request_read(const json_t *j, Standalone *o, json_t *warnings, struct
         return e->code;
     if (o->id[0] != '\0')
         return 0;
-    if (read_fixed(j, o->cgroup, e) < 0)
+    if (spec_read_swappiness(j, o->spec->container, e) < 0 || read_fixed(j, o->cgroup, e) < 0)
         return e->code;
     if (o->cgroup->oom_kill_disable && o->spec->limits->memory_bytes == 0)
         json_array_append_new(warnings,
@@ -143,7 +133,7 @@ int cgroup_request_read(const json_t *j, Standalone *o, json_t *warnings, struct
 static bool is_asked(const json_t *v, enum cgroup_feature feature)
 {
     if (feature == CGROUP_SWAPPINESS)
-        return json_is_number(v) && json_number_value(v) != SWAPPINESS_UNSET;
+        return json_is_number(v) && json_number_value(v) != SPEC_SWAPPINESS_UNSET;
     return json_is_true(v) || json_number_value(v) != 0 || json_string_length(v) > 0 ||
            json_array_size(v) > 0;
 }

@@ -182,6 +182,8 @@ struct cgroup_limits launch_limits(const TaskSpec *t, const struct limits *other
     const ContainerSpec *c = t->container;
     struct cgroup_limits l = {.pids = otherwise->pids,
                               .cpu_shares = c->cpu_shares,
+                              .has_swappiness = c->has_swappiness,
+                              .swappiness = c->swappiness,
                               .cpuset_cpus = c->cpuset_cpus[0] != '\0' ? c->cpuset_cpus : NULL};
     if (t->limits != NULL) {
         l.nano_cpus = t->limits->nano_cpus;

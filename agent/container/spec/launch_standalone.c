@@ -24,8 +24,6 @@ static void add_fixed_limits(struct launch *l, const CgroupSettings *s)
                                                   [DISK_LIMIT__KIND__READ_IOPS] = DISK_READ_IOPS,
                                                   [DISK_LIMIT__KIND__WRITE_IOPS] = DISK_WRITE_IOPS};
     struct cgroup_limits *to = &l->spec.limits;
-    to->has_swappiness = s->has_swappiness;
-    to->swappiness = s->swappiness;
     to->oom_kill_disable = s->oom_kill_disable;
     to->disks = l->disks = xcalloc(s->n_disks + 1, sizeof(*l->disks));
     for (size_t i = 0; i < s->n_disks; i++)
