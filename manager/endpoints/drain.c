@@ -8,9 +8,14 @@
  * A kernel leads on while its agent is restarted or looks for a new leader: so an agent without a
  * session is waited for, too, until the store says that it is down.
  *
- * Who does not say so within ENDPOINTS_DRAIN_MS is not waited for again for ENDPOINTS_LATE_MS, or
- * the first time until he has caught up. He is named, as is who was lost a moment ago: in the log,
- * and by endpoints_lagged(). */
+ * That wait ends after ENDPOINTS_DRAIN_MS. An agent with a session gets ENDPOINTS_DRAIN_BUSY_MS:
+ * its host is alive and takes requests, and an overloaded kernel can need seconds for one change.
+ *
+ * Who does not say so in time is not waited for again for ENDPOINTS_LATE_MS, or the first time
+ * until he has caught up. He is named, as is who was lost a moment ago: in the log, and by
+ * endpoints_lagged(). */
+#include <assert.h>
+
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/endpoints/readers.h"
@@ -20,7 +25,7 @@
 
 /* Stays until the task does not run any more: its agent may have to be told again. */
 struct drain {
-    struct list link;    /* in endpoints.waiting, until it is done ... */
+    struct list link;    /* in endpoints.waiting or .overdue, until it is done ... */
     struct list to_look; /* ... and in endpoints.to_look */
     struct id task;
     uint64_t look; /* the last one in which it was looked at */
@@ -43,6 +48,7 @@ void drains_init(struct endpoints *e)
 {
     map_init(&e->drains, 0);
     list_init(&e->waiting);
+    list_init(&e->overdue);
     list_init(&e->to_look);
     timer_init(&e->due_timer, e->loop, on_due_timer);
 }
@@ -71,8 +77,19 @@ void drains_on_task(struct endpoints *e, const struct store_event *ev)
 void drains_look_soon(struct endpoints *e)
 {
     e->look_at_drains = true;
-    if (!list_empty(&e->waiting))
+    if (!list_empty(&e->to_look))
         endpoints_turn_soon(e);
+}
+
+static void start_due_timer(struct endpoints *e)
+{
+    const struct drain *first = LIST_FIRST(&e->waiting, struct drain, link);
+    const struct drain *overdue = LIST_FIRST(&e->overdue, struct drain, link);
+    uint64_t now = loop_now_ms(e->loop);
+    if (first == NULL || (overdue != NULL && overdue->due_ms < first->due_ms))
+        first = overdue;
+    if (first != NULL)
+        timer_start(&e->due_timer, first->due_ms > now ? first->due_ms - now : 1);
 }
 
 static struct drain *begin(struct endpoints *e, struct id task)
@@ -83,8 +100,7 @@ static struct drain *begin(struct endpoints *e, struct id task)
     map_set(&e->drains, task.b, ID_BYTES, d);
     list_add_tail(&e->waiting, &d->link);
     list_add_tail(&e->to_look, &d->to_look);
-    if (!timer_running(&e->due_timer))
-        timer_start(&e->due_timer, ENDPOINTS_DRAIN_MS);
+    start_due_timer(e);
     drains_look_soon(e);
     return d;
 }
@@ -134,12 +150,16 @@ static uint64_t lowest(const struct endpoints *e, struct net_table *t)
     if (t->look == e->looks)
         return t->lowest;
     t->look = e->looks;
-    t->lowest = UINT64_MAX;
+    t->lowest = t->lowest_disconnected = UINT64_MAX;
     t->n_lowest = 0;
     t->passes_over = false;
     LIST_FOR_EACH(rd, &t->readers, struct reader, of_table) {
         t->passes_over = t->passes_over || is_passed_over(e, rd);
-        if (!is_waited_for(e, rd) || rd->set > t->lowest)
+        if (!is_waited_for(e, rd))
+            continue;
+        if (!rd->host->is_connected && rd->set < t->lowest_disconnected)
+            t->lowest_disconnected = rd->set;
+        if (rd->set > t->lowest)
             continue;
         t->n_lowest = rd->set < t->lowest ? 1 : t->n_lowest + 1;
         t->lowest = rd->set;
@@ -153,7 +173,7 @@ static void excuse_if_caught_up(struct endpoints *e, struct reader *rd)
     if (rd->late_until_ms <= now || rd->excused_until_ms > now || rd->set < rd->table->last)
         return;
     rd->late_until_ms = 0;
-    rd->excused_until_ms = now + ENDPOINTS_LATE_MS;
+    rd->excused_until_ms = now + ENDPOINTS_LATE_MS + ENDPOINTS_DRAIN_BUSY_MS; /* past a next wait */
     drains_look_soon(e); /* the lowest may be another */
 }
 
@@ -161,7 +181,7 @@ void drains_on_set(struct endpoints *e, struct reader *rd, uint64_t before)
 {
     struct net_table *t = rd->table;
     excuse_if_caught_up(e, rd);
-    if (list_empty(&e->waiting) || before > t->lowest)
+    if (list_empty(&e->to_look) || before > t->lowest)
         return;
     if (t->n_lowest > 1)
         t->n_lowest--; /* others are where it was */
@@ -245,36 +265,51 @@ static void mark_late(struct reader *rd, uint64_t now_ms)
         rd->excused_until_ms = rd->late_until_ms;
 }
 
+enum laggards { DISCONNECTED_AGENTS, ALL_AGENTS };
+
 /* Marks those who have not taken the task out as late. Nobody waits for them any more: for the next
- * task of the table there is nobody left to mark. */
-static void give_up(struct endpoints *e, struct drain *d)
+ * task of the table there is nobody left to mark. True if others are still waited for. */
+static bool give_up_on(struct endpoints *e, const struct drain *d, enum laggards which)
 {
+    bool waits = false;
     for (const struct row *r = row_index_find(&e->rows, d->task); r != NULL; r = r->next_of_id) {
         if (r->kind != ROW_TASK || lowest(e, r->table) >= net_table_place(r))
             continue;
-        r->table->look = 0; /* the lowest will be another */
-        r->table->passes_over = true;
-        LIST_FOR_EACH(rd, &r->table->readers, struct reader, of_table)
-            if (is_waited_for(e, rd) && rd->set < net_table_place(r))
-                mark_late(rd, loop_now_ms(e->loop));
+        if (which == ALL_AGENTS || r->table->lowest_disconnected < net_table_place(r)) {
+            r->table->look = 0; /* the lowest will be another */
+            LIST_FOR_EACH(rd, &r->table->readers, struct reader, of_table)
+                if (is_waited_for(e, rd) && rd->set < net_table_place(r) &&
+                    (which == ALL_AGENTS || !rd->host->is_connected))
+                    mark_late(rd, loop_now_ms(e->loop));
+        }
+        waits = lowest(e, r->table) < net_table_place(r) || waits;
     }
-    finish(e, d);
+    return waits;
+}
+
+static void expire(struct endpoints *e, struct list *drains, enum laggards which)
+{
+    for (int n = 0; n < TURN_DRAINS; n++) {
+        struct drain *d = LIST_FIRST(drains, struct drain, link);
+        if (d == NULL || d->due_ms > loop_now_ms(e->loop))
+            return;
+        if (!give_up_on(e, d, which)) {
+            finish(e, d);
+            continue;
+        }
+        assert(which == DISCONNECTED_AGENTS);
+        d->due_ms += ENDPOINTS_DRAIN_BUSY_MS - ENDPOINTS_DRAIN_MS;
+        list_remove(&d->link);
+        list_add_tail(&e->overdue, &d->link);
+    }
 }
 
 static void on_due_timer(struct timer *t)
 {
     struct endpoints *e = CONTAINER_OF(t, struct endpoints, due_timer);
-    uint64_t now = loop_now_ms(e->loop);
-    struct drain *d;
     e->looks++;
-    for (int n = 0; n < TURN_DRAINS; n++) {
-        d = LIST_FIRST(&e->waiting, struct drain, link);
-        if (d == NULL || d->due_ms > now)
-            break;
-        give_up(e, d);
-    }
-    d = LIST_FIRST(&e->waiting, struct drain, link);
-    if (d != NULL)
-        timer_start(&e->due_timer, d->due_ms > now ? d->due_ms - now : 1);
+    expire(e, &e->overdue, ALL_AGENTS);
+    expire(e, &e->waiting, DISCONNECTED_AGENTS);
+    start_due_timer(e);
     drains_look_soon(e); /* those who were late hold up no other */
 }

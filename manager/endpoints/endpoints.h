@@ -15,8 +15,8 @@
  * never a queue of them.
  *
  * Acknowledged drain: a running task that shall stop first stops serving, and is told to stop when
- * every agent of its networks that is not down has that in its kernel; after ENDPOINTS_DRAIN_MS all
- * the same, and who lagged is named.
+ * every agent of its networks that is not down has that in its kernel; after a timeout all the
+ * same, and who lagged is named.
  *
  * Lives on the leader only; reads the store and proposes nothing. */
 #ifndef MANAGER_ENDPOINTS_ENDPOINTS_H
@@ -29,7 +29,8 @@
 #include "common/id.h"
 #include "proto/node.pb-c.h"
 
-#define ENDPOINTS_DRAIN_MS 5000
+#define ENDPOINTS_DRAIN_MS      5000  /* the timeout for an agent without a session */
+#define ENDPOINTS_DRAIN_BUSY_MS 30000 /* and for a connected one */
 
 struct endpoints;
 struct loop;

@@ -41,11 +41,12 @@ struct net_table {
     size_t n_services; /* how many rows are services' */
     bool is_doomed;    /* the store has no such network any more */
     bool is_encrypted;
-    struct list readers; /* readers.c: who is told */
-    uint64_t lowest;     /* drain.c: the place that all of them have reached ... */
-    uint64_t n_lowest;   /* ... and how many are there */
-    bool passes_over;    /* ... but for some who are not waited for */
-    uint64_t look;       /* which look at the drains found this out */
+    struct list readers;          /* readers.c: who is told */
+    uint64_t lowest;              /* drain.c: the place that all of them have reached ... */
+    uint64_t n_lowest;            /* ... and how many are there */
+    bool passes_over;             /* ... but for some who are not waited for */
+    uint64_t lowest_disconnected; /* the same place, among those without a session */
+    uint64_t look;                /* which look at the drains found this out */
 
     /* the table's own */
     struct row_index *index;

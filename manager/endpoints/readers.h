@@ -108,7 +108,8 @@ struct endpoints {
     /* drain.c */
     struct map drains;      /* task id -> struct drain */
     struct list waiting;    /* struct drain, by due_ms */
-    struct list to_look;    /* the same, who was looked at longest ago first */
+    struct list overdue;    /* likewise: past ENDPOINTS_DRAIN_MS, waiting for connected agents */
+    struct list to_look;    /* both, who was looked at longest ago first */
     struct timer due_timer; /* the first of them */
     bool look_at_drains;
     uint64_t looks;

@@ -40,6 +40,11 @@ def serving(lab, host):
             if t["Status"]["State"] == "running"]
 
 
+def task_errors(lab):
+    """They name the nodes that were too slow to remove a task from their load balancers."""
+    return {t["Status"]["Err"] for t in tasks_of(lab, "h1", "web", None) if t["Status"].get("Err")}
+
+
 def others(host):
     return [h for h in HOSTS if h != host]
 
@@ -133,7 +138,7 @@ def test_no_request_fails_whatever_replaces_the_tasks(swarm):
         for nth, event in enumerate(itertools.cycle(events), 1):
             event(swarm)
             told = [outside.tell(), inside.tell()]
-            assert [t["failures"] for t in told] == [[], []], f"in {event.__name__}: {told}"
+            assert [t["failures"] for t in told] == [[], []], f"in {event.__name__}: {task_errors(swarm)}; {told}"
             if nth >= len(events) and sum(t["answered"] for t in told) >= REQUESTS:
                 break
         told = [outside.finish(), inside.finish()]

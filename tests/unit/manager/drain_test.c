@@ -129,13 +129,13 @@ START_TEST(a_task_is_told_to_stop_when_nobody_leads_to_it_any_more)
 }
 END_TEST
 
-START_TEST(a_host_that_hangs_holds_it_up_until_it_is_lost_or_five_seconds)
+START_TEST(a_host_that_hangs_holds_it_up_until_it_is_lost_or_the_timeout)
 {
     begin_joined();
     pass_and_answer(50);
     silent[1] = true;
     given_desired(g, task, TASK_STATE__SHUTDOWN);
-    pass_and_answer(ENDPOINTS_DRAIN_MS - 100);
+    pass_and_answer(ENDPOINTS_DRAIN_BUSY_MS - 100);
     ck_assert_int_eq(told(0), TASK_STATE__RUNNING);
     pass_and_answer(200);
     ck_assert_int_eq(told(0), TASK_STATE__SHUTDOWN);
@@ -163,5 +163,5 @@ START_TEST(a_host_that_is_lost_holds_up_nothing)
 END_TEST
 
 UNIT_MAIN("manager/drain", a_task_is_told_to_stop_when_nobody_leads_to_it_any_more,
-          a_host_that_hangs_holds_it_up_until_it_is_lost_or_five_seconds,
+          a_host_that_hangs_holds_it_up_until_it_is_lost_or_the_timeout,
           a_host_that_is_lost_holds_up_nothing)

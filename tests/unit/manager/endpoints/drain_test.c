@@ -80,7 +80,7 @@ START_TEST(who_says_nothing_is_waited_for_once_and_named)
     agents[1].silent = agents[2].silent = true;
     given_desired(g, task, TASK_STATE__SHUTDOWN);
     ck_assert(!endpoints_may_stop(ep, task));
-    pass_ms(ENDPOINTS_DRAIN_MS - 10);
+    pass_ms(ENDPOINTS_DRAIN_BUSY_MS - 10);
     ck_assert_uint_eq(n_drained, 0);
     log_count_begin();
     pass_ms(20);
@@ -107,12 +107,26 @@ static bool drains_within(size_t agent, uint64_t ms)
     return endpoints_may_stop(ep, id);
 }
 
+START_TEST(a_busy_agent_is_waited_for_longer_than_a_disconnected_one)
+{
+    begin_with_tasks(3);
+    agents[1].silent = true;
+    detach(&agents[2]);
+    ck_assert(!drains_within(0, 12000));
+    agents[1].silent = false;
+    pass_ms(5);
+    ck_assert_uint_eq(n_drained, 1);
+    ck_assert_pstr_eq(endpoints_lagged(ep, drained[0]), "n2");
+    end();
+}
+END_TEST
+
 START_TEST(who_was_late_once_is_waited_for_again_when_it_has_caught_up)
 {
     begin_with_tasks(4);
     struct agent *slow = &agents[3];
     slow->silent = true;
-    ck_assert(drains_within(0, ENDPOINTS_DRAIN_MS + 10));
+    ck_assert(drains_within(0, ENDPOINTS_DRAIN_BUSY_MS + 10));
     ck_assert(drains_within(1, 10));
     say_set(slow, known_by(slow, net));
 
@@ -125,13 +139,13 @@ START_TEST(who_was_late_once_is_waited_for_again_when_it_has_caught_up)
 }
 END_TEST
 
-START_TEST(who_is_always_behind_holds_up_two_tasks_in_half_a_minute)
+START_TEST(who_is_always_behind_holds_up_two_tasks_and_then_none_for_a_while)
 {
     begin_with_tasks(4);
     struct agent *slow = &agents[3];
     slow->silent = true;
     for (size_t i = 0; i < 2; i++) {
-        ck_assert(drains_within(i, ENDPOINTS_DRAIN_MS + 10));
+        ck_assert(drains_within(i, ENDPOINTS_DRAIN_BUSY_MS + 10));
         say_set(slow, known_by(slow, net)); /* what it was waited for, too late */
     }
     ck_assert(drains_within(2, 10));
@@ -292,7 +306,7 @@ START_TEST(many_that_stop_at_once_wait_no_longer_than_one)
         pass_ms(10);
     }
     ck_assert_uint_eq(n_drained, 0);
-    pass_ms(ENDPOINTS_DRAIN_MS - 300);
+    pass_ms(ENDPOINTS_DRAIN_BUSY_MS - 300);
     ck_assert_uint_eq(n_drained, ARRAY_SIZE(ids)); /* with the first, though not yet due */
     end();
 }
@@ -360,8 +374,9 @@ UNIT_MAIN("manager/endpoints/drain", a_failing_task_is_taken_out_though_nobody_w
           a_task_may_stop_when_every_agent_has_taken_it_out,
           a_withdrawn_address_moves_to_its_service_and_the_next_leader_knows_it,
           it_takes_milliseconds_where_agents_answer, who_says_nothing_is_waited_for_once_and_named,
+          a_busy_agent_is_waited_for_longer_than_a_disconnected_one,
           who_was_late_once_is_waited_for_again_when_it_has_caught_up,
-          who_is_always_behind_holds_up_two_tasks_in_half_a_minute,
+          who_is_always_behind_holds_up_two_tasks_and_then_none_for_a_while,
           an_agent_that_is_restarted_is_waited_for,
           one_that_is_down_is_not_and_is_named_while_that_is_news,
           a_new_leader_waits_for_those_who_have_yet_to_come, but_not_for_who_is_down,
