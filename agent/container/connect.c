@@ -37,8 +37,18 @@ static int places_of(const struct container *c, struct overlay_place ret[TASK_NE
                        "the task has %zu swarm networks and %zu addresses: the managers run an "
                        "older version than this node; upgrade them",
                        n, r->n_addresses);
-    for (size_t i = 0; i < n; i++)
-        ret[i] = (struct overlay_place){ids[i], r->addresses[i], c->net.slots[i]};
+    for (size_t i = 0; i < n; i++) {
+        const NetworkAttachment *a = task_attachment(r->spec->spec, ids[i]);
+        ret[i] = (struct overlay_place){.network = ids[i],
+                                        .address = r->addresses[i],
+                                        .slot = c->net.slots[i],
+                                        .links = a->links,
+                                        .n_links = a->n_links};
+        /* Version 0.1 stored a service's driver options unchecked, and ran it without them. */
+        if (endpoint_settings_read(a, &ret[i].settings, NULL) < 0)
+            log_warn("container %.12s: invalid driver options on network %s -> ignored", c->id,
+                     a->target);
+    }
     return (int)n;
 }
 

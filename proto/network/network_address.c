@@ -6,8 +6,9 @@
 
 #include <string.h>
 
-#define PREFIX_MIN 8u
-#define PREFIX_MAX 30u
+#define PREFIX_MIN  8u
+#define PREFIX_MAX  30u
+#define PREFIX_PAIR 31u /* it has no network and no broadcast address: RFC 3021 */
 
 static uint64_t subnet_size(const Subnet *s)
 {
@@ -36,14 +37,16 @@ static bool is_within(uint32_t address, uint32_t base, uint32_t prefix)
     return prefix <= 32 && (prefix == 0 || (address ^ base) >> (32 - prefix) == 0);
 }
 
-static bool is_subnet_valid(const Subnet *s)
+static bool is_subnet_valid(const Subnet *s, bool is_local)
 {
-    if (s->prefix < PREFIX_MIN || s->prefix > PREFIX_MAX)
+    if (s->prefix < (is_local ? 1 : PREFIX_MIN) ||
+        s->prefix > (is_local ? PREFIX_PAIR : PREFIX_MAX))
         return false;
     uint32_t hosts = UINT32_MAX >> s->prefix;
     uint32_t gateway = s->gateway & hosts;
-    bool gateway_fits = s->gateway == 0 || (is_within(s->gateway, s->address, s->prefix) &&
-                                            gateway != 0 && gateway != hosts);
+    bool gateway_fits =
+        s->gateway == 0 || (is_within(s->gateway, s->address, s->prefix) &&
+                            (s->prefix == PREFIX_PAIR || (gateway != 0 && gateway != hosts)));
     bool range_fits =
         s->range_prefix == 0 || (s->range_prefix >= s->prefix && s->range_prefix <= 32 &&
                                  is_within(s->range_base, s->address, s->prefix));
@@ -54,17 +57,21 @@ static bool is_ipv6_valid(const Network *n)
 {
     struct cidr c = network_subnet_ipv6(n);
     if (n->ipv6_base.len == 0)
-        return true;
-    return !ip_is_none(c.ip) && c.bits >= PREFIX_MIN && ip_equal(cidr_network(c).ip, c.ip);
+        return !n->ipv6_only;
+    struct cidr range = network_range_ipv6(n);
+    return !ip_is_none(c.ip) && c.bits >= PREFIX_MIN && ip_equal(cidr_network(c).ip, c.ip) &&
+           range.bits >= c.bits && cidr_contains(c, range.ip) &&
+           (n->ipv6_gateway.len == 0 || cidr_contains(c, network_gateway_ipv6(n)));
 }
 
 bool network_is_valid(const Network *n)
 {
-    if (n->vni == 0 || n->vni > NETWORK_VNI_MAX || n->n_subnets == 0 ||
+    if (n->vni == 0 || n->vni > NETWORK_VNI_MAX || (n->n_subnets == 0) != n->ipv6_only ||
+        (n->ipv6_only && !n->local) || n->n_aux_addresses > NETWORK_AUX_MAX ||
         n->n_subnets > NETWORK_SUBNETS_MAX || !is_ipv6_valid(n))
         return false;
     for (size_t i = 0; i < n->n_subnets; i++) {
-        if (!is_subnet_valid(n->subnets[i]))
+        if (!is_subnet_valid(n->subnets[i], n->local))
             return false;
         for (size_t k = 0; k < i; k++)
             if (cidr_overlaps(network_subnet(n, i), network_subnet(n, k)))
@@ -90,11 +97,54 @@ struct cidr network_subnet_ipv6(const Network *n)
     return c;
 }
 
+struct cidr network_range_ipv6(const Network *n)
+{
+    struct cidr subnet = network_subnet_ipv6(n);
+    if (ip_is_none(subnet.ip) || n->ipv6_range_base.len != sizeof(subnet.ip.b) ||
+        n->ipv6_range_prefix > 128)
+        return subnet;
+    return (struct cidr){network_ip_of(n->ipv6_range_base), (uint8_t)n->ipv6_range_prefix};
+}
+
+struct ip network_gateway_ipv6(const Network *n)
+{
+    struct ip ip = network_subnet_ipv6(n).ip;
+    if (ip_is_none(ip) || n->ipv6_gateway.len > 0)
+        return network_ip_of(n->ipv6_gateway);
+    bool has_gateway = n->n_subnets > 0 && n->subnets[0]->gateway != 0;
+    uint32_t offset = has_gateway ? n->subnets[0]->gateway - n->subnets[0]->address : 1;
+    return ip_add(ip, offset, &ip) && cidr_contains(network_subnet_ipv6(n), ip) ? ip
+                                                                                : (struct ip){0};
+}
+
+struct ip network_ip_of(ProtobufCBinaryData bytes)
+{
+    struct ip ip = {.family = bytes.len == 4 ? AF_INET : bytes.len == 16 ? AF_INET6 : 0};
+    if (ip.family != 0)
+        memcpy(ip.b, bytes.data, bytes.len);
+    return ip;
+}
+
+bool network_is_aux(const Network *n, struct ip ip)
+{
+    for (size_t i = 0; i < n->n_aux_addresses; i++)
+        if (ip_equal(network_ip_of(n->aux_addresses[i]->address), ip))
+            return true;
+    return false;
+}
+
+bool network_ipv6_can_be_owned(const Network *n, struct ip ip)
+{
+    struct cidr subnet = network_subnet_ipv6(n);
+    return ip.family == AF_INET6 && cidr_contains(subnet, ip) && !ip_equal(ip, subnet.ip) &&
+           !ip_equal(ip, network_gateway_ipv6(n)) && !network_is_aux(n, ip);
+}
+
 /* ---------------------------------------------------------------- addresses */
 
 uint32_t network_address_count(const Network *n)
 {
-    uint64_t count = 0;
+    uint64_t count = n->ipv6_only ? NETWORK_IPV6_ONLY_COUNT : 0;
     for (size_t i = 0; i < n->n_subnets && count < UINT32_MAX; i++)
         count += subnet_size(n->subnets[i]);
     return count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
@@ -103,7 +153,7 @@ uint32_t network_address_count(const Network *n)
 /* Whoever looks for a free number asks this of thousands. */
 static bool has_ipv6(const Network *n, uint32_t number)
 {
-    uint32_t prefix = n->ipv6_prefix;
+    uint32_t prefix = n->ipv6_range_base.len > 0 ? n->ipv6_range_prefix : n->ipv6_prefix;
     return n->ipv6_base.len == 16 && prefix <= 128 &&
            (prefix <= 96 || number >> (128 - prefix) == 0);
 }
@@ -111,8 +161,17 @@ static bool has_ipv6(const Network *n, uint32_t number)
 /* `number` is the address `at` of the subnet `s`, which may be NULL. */
 static bool is_reserved(const Network *n, uint32_t number, const Subnet *s, uint32_t at)
 {
-    return s == NULL || at == 0 || at == subnet_size(s) - 1 || s->address + at == s->gateway ||
-           (n->ipv6_base.len != 0 && !has_ipv6(n, number));
+    if (n->ipv6_only)
+        return number == 0 || number >= NETWORK_IPV6_ONLY_COUNT;
+    if (s == NULL || number == 0 || s->address + at == s->gateway ||
+        (s->prefix != PREFIX_PAIR && (at == 0 || at == subnet_size(s) - 1)) ||
+        (n->n_aux_addresses > 0 && network_is_aux(n, ip_from_v4(s->address + at))))
+        return true;
+    if (n->ipv6_base.len == 0 || n->local)
+        return false;
+    return !has_ipv6(n, number) ||
+           ((n->n_aux_addresses > 0 || n->ipv6_gateway.len > 0) &&
+            !network_ipv6_can_be_owned(n, network_address(n, number, AF_INET6).ip));
 }
 
 bool network_address_is_usable(const Network *n, uint32_t number)
@@ -120,7 +179,7 @@ bool network_address_is_usable(const Network *n, uint32_t number)
     uint32_t at = 0;
     const Subnet *s = subnet_of(n, number, &at);
     return !is_reserved(n, number, s, at) &&
-           is_within(s->address + at, s->range_base, s->range_prefix);
+           (n->ipv6_only || is_within(s->address + at, s->range_base, s->range_prefix));
 }
 
 bool network_address_can_be_owned(const Network *n, uint32_t number)
@@ -133,7 +192,7 @@ bool network_address_can_be_owned(const Network *n, uint32_t number)
 static struct cidr address_ipv6(const Network *n, uint32_t number)
 {
     struct cidr address = network_subnet_ipv6(n);
-    if (!has_ipv6(n, number) || !ip_add(address.ip, number, &address.ip))
+    if (!has_ipv6(n, number) || !ip_add(network_range_ipv6(n).ip, number, &address.ip))
         return (struct cidr){0};
     return address;
 }
@@ -142,10 +201,10 @@ struct cidr network_address(const Network *n, uint32_t number, int family)
 {
     uint32_t at = 0;
     const Subnet *s = number != 0 ? subnet_of(n, number, &at) : NULL;
-    if (s == NULL)
-        return (struct cidr){0};
-    if (family == AF_INET6)
+    if (family == AF_INET6 && number != 0 && number < network_address_count(n))
         return address_ipv6(n, number);
+    if (s == NULL || family == AF_INET6)
+        return (struct cidr){0};
     return (struct cidr){ip_from_v4(s->address + at), (uint8_t)s->prefix};
 }
 
@@ -172,16 +231,16 @@ uint32_t network_address_number(const Network *n, struct ip ip)
         return 0;
     uint32_t number = ip.family == AF_INET
                           ? number_ipv4(n, ip_to_v4(ip))
-                          : last_4_bytes(ip) - last_4_bytes(network_subnet_ipv6(n).ip);
+                          : last_4_bytes(ip) - last_4_bytes(network_range_ipv6(n).ip);
     return ip_equal(network_address(n, number, ip.family).ip, ip) ? number : 0;
 }
 
 void network_address_mac(const Network *n, uint32_t number, uint8_t ret[6])
 {
-    struct cidr address = network_address(n, number, AF_INET);
+    struct ip ip = n->ipv6_only ? ip_from_v4(number) : network_address(n, number, AF_INET).ip;
     ret[0] = 0x02; /* made by us, and of one station */
     ret[1] = 0x42;
-    memcpy(ret + 2, address.ip.b, 4);
+    memcpy(ret + 2, ip.b, 4);
 }
 
 /* ---------------------------------------------------------------- tasks */
@@ -203,4 +262,14 @@ size_t task_networks(const TaskSpec *t, struct id ret[TASK_NETWORKS_MAX])
             ret[n++] = id;
     }
     return n;
+}
+
+const NetworkAttachment *task_attachment(const TaskSpec *t, struct id network)
+{
+    for (size_t i = 0; i < t->n_networks; i++) {
+        struct id id;
+        if (id_parse(t->networks[i]->target, &id) && id_equal(id, network))
+            return t->networks[i];
+    }
+    return NULL;
 }

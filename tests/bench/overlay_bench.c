@@ -201,7 +201,7 @@ static void attach_all(struct bench *b, const int *netns)
 {
     char id[16];
     for (unsigned i = 0; i < b->n_containers; i++) {
-        const struct overlay_place place = {{{1}}, b->tasks[i].address, 0};
+        const struct overlay_place place = {.network = {{1}}, .address = b->tasks[i].address};
         snprintf(id, sizeof(id), "c%u", i);
         const struct overlay_container c = {.id = id,
                                             .netns_fd = netns[i],

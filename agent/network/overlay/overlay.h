@@ -21,6 +21,7 @@
 #include "common/err.h"
 #include "common/id.h"
 #include "common/ip.h"
+#include "proto/network/endpoint_settings.h"
 #include "proto/node.pb-c.h"
 
 struct loop;
@@ -84,6 +85,9 @@ struct overlay_place {
     struct id network;
     uint32_t address; /* number */
     unsigned slot;    /* it is eth<slot>; 0: the first place is eth1, and so on */
+    struct endpoint_settings settings;
+    char **links; /* NetworkAttachment.links */
+    size_t n_links;
 };
 
 struct overlay_container {

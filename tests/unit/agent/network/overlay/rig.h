@@ -140,7 +140,7 @@ static inline void on_attached(void *arg, int rv, const struct overlay_interface
 
 static inline void attach_one(struct overlay_container c, uint32_t address, struct attached *a)
 {
-    const struct overlay_place place = {id_of(1000), address, 0};
+    const struct overlay_place place = {.network = id_of(1000), .address = address};
     CLEANUP(closep) int fd = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
     c.netns_fd = fd;
     c.places = &place;
