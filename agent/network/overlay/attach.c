@@ -9,17 +9,28 @@
 #include <fcntl.h>
 
 #include "agent/network/overlay/overlay_internal.h"
+#include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/network/network_address.h"
 
 #define AGAIN_MS 10000 /* for one that was connected */
 
+static char **copy_links(const struct overlay_place *p)
+{
+    char **links = p->n_links > 0 ? xcalloc(p->n_links + 1, sizeof(*links)) : NULL;
+    for (size_t i = 0; i < p->n_links; i++)
+        links[i] = xstrdup(p->links[i]);
+    return links;
+}
+
 static void attachment_free(struct attachment *a)
 {
     timer_stop(&a->patience);
-    for (size_t i = 0; i < a->container.n; i++)
+    for (size_t i = 0; i < a->container.n; i++) {
         map_done(&a->told[i], NULL);
+        strv_free(a->container.places[i].links);
+    }
     closep(&a->container.netns_fd);
     closep(&a->container.dns_udp_fd);
     closep(&a->container.dns_tcp_fd);
@@ -69,6 +80,7 @@ static void drop_place(struct attachment *a, size_t i)
     if (a->uses_networks && !a->overlay->closing)
         overlay_network_leave(a->overlay, places[i].network);
     map_done(&a->told[i], NULL);
+    strv_free(places[i].links);
     memmove(&places[i], &places[i + 1], behind * sizeof(*places));
     memmove(&a->told[i], &a->told[i + 1], behind * sizeof(*a->told));
 }
@@ -114,6 +126,7 @@ static void joined(struct attachment *a, const struct overlay_interface *interfa
     struct overlay_place *places =
         xreallocarray((struct overlay_place *)to->container.places, n + 1, sizeof(*places));
     places[n] = a->container.places[0];
+    places[n].links = copy_links(&places[n]);
     to->container.places = places;
     to->told = xreallocarray(to->told, n + 1, sizeof(*to->told));
     to->told[n] = (struct map){0};
@@ -204,8 +217,8 @@ static bool is_ready(const struct attachment *a, const struct overlay_place *p)
 {
     const struct known_network *n = overlay_network(a->overlay, p->network);
     return n != NULL && table_is_whole(n->table) &&
-           (n->is_local || !ip_is_none(a->overlay->local)) &&
-           !ip_is_none(network_address(n->table->head.network, p->address, AF_INET).ip) &&
+           (n->is_local || !ip_is_none(a->overlay->local)) && p->address != 0 &&
+           p->address < network_address_count(n->table->head.network) &&
            (!n->table->head.network->encrypted || a->container.was_connected ||
             a->overlay->sealed.life == 0 || sealed_has_keys(a->overlay));
 }
@@ -278,6 +291,8 @@ static struct attachment *attachment_new(struct overlay *o, const struct overlay
     struct overlay_place *places = xmemdup(c->places, c->n * sizeof(*c->places));
     for (size_t i = 0; i < c->n; i++)
         places[i].slot = places[i].slot != 0 ? places[i].slot : (unsigned)i + 1;
+    for (size_t i = 0; i < c->n; i++)
+        places[i].links = copy_links(&c->places[i]);
     a->overlay = o;
     a->container = *c;
     a->container.id = xstrdup(c->id);

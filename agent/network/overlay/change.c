@@ -49,6 +49,8 @@ static void free_change(struct change_job *j)
         free(j->change.services[i].ports);
         free(j->change.services[i].here);
     }
+    for (size_t i = 0; i < j->change.n_tasks; i++)
+        free(j->change.tasks[i].addresses);
     forwards_done(&j->change.forwards);
     free(j->change.services);
     free(j->change.tasks);
@@ -152,6 +154,8 @@ static void add_address(struct change_job *j, const struct known_network *n, uin
         now->host = t->host;
     else if (now->is_node && !id_equal(node->id, n->overlay->node))
         now->host = node->host;
+    if (t != NULL && t->addresses != NULL)
+        now->addresses = xmemdup(t->addresses, sizeof(*t->addresses));
     now->is_lost = now->is_node && node->row->lost;
     now->node = t != NULL ? t->node_id : node != NULL ? node->id : (struct id){0};
 }

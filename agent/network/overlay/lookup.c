@@ -2,6 +2,7 @@
  *
  * A virtual address is told when it works in the container, and not before: who hears of it
  * connects at once. On a large network that is arranged when the first one asks. */
+#include <ctype.h>
 #include <limits.h>
 
 #include "agent/network/overlay/overlay_internal.h"
@@ -118,12 +119,40 @@ static size_t find(const struct attachment *a, const char *name, struct names_fo
     return best;
 }
 
+/* A link's alias goes before every other meaning, while its target is on the link's network. */
+static size_t find_linked(const struct attachment *a, const char *name, struct names_found *ret)
+{
+    for (size_t i = 0; i < a->container.n; i++) {
+        const struct overlay_place *p = &a->container.places[i];
+        const struct known_network *n = overlay_network(a->overlay, p->network);
+        for (size_t k = 0; k < p->n_links && has_names(n); k++) {
+            struct endpoint_link link;
+            if (endpoint_link_parse(p->links[k], &link, NULL) < 0 ||
+                !names_is_alias(n->table, name, link.alias))
+                continue;
+            for (char *c = link.name; *c != '\0'; c++)
+                *c = (char)tolower((unsigned char)*c);
+            if (names_find(n->table, p->address, link.name, ret))
+                return i;
+            names_found_done(ret);
+        }
+    }
+    return a->container.n;
+}
+
+static struct ip address_at(const struct table *t, uint32_t number, int family)
+{
+    const struct row_task *task = rows_task_at(&t->rows, number);
+    return family == AF_INET6 && task != NULL && task->addresses != NULL
+               ? endpoint_ipv6(task->addresses, t->head.network, number).ip
+               : network_address(t->head.network, number, family).ip;
+}
+
 /* Each time from another one on: clients take the first. */
 static void answer(const struct attachment *a, size_t place, const struct names_found *found,
                    const struct lookup *q)
 {
-    const Network *network =
-        overlay_network(a->overlay, a->container.places[place].network)->table->head.network;
+    const struct table *t = overlay_network(a->overlay, a->container.places[place].network)->table;
     size_t all = found->services.n + found->tasks.n, n = 0;
     size_t first = all > 1 ? (size_t)loop_random_below(a->overlay->loop, all) : 0;
     CLEANUP(freep) struct ip *ips = xcalloc(all + 1, sizeof(*ips));
@@ -131,7 +160,7 @@ static void answer(const struct attachment *a, size_t place, const struct names_
         size_t i = (first + k) % all;
         uint32_t number =
             i < found->services.n ? found->services.v[i] : found->tasks.v[i - found->services.n];
-        ips[n] = network_address(network, number, q->family).ip;
+        ips[n] = address_at(t, number, q->family);
         n += !ip_is_none(ips[n]);
     }
     q->cb(q->arg, (int)n, ips);
@@ -146,7 +175,9 @@ static uint64_t attempt(struct overlay *o, const struct lookup *q)
         q->cb(q->arg, 0, NULL); /* it is about to go */
         return 0;
     }
-    size_t place = find(a, q->name, &found);
+    size_t place = find_linked(a, q->name, &found);
+    if (place == a->container.n)
+        place = find(a, q->name, &found);
     uint64_t job = place < a->container.n ? job_for(a, place, &found.services) : 0;
     if (job > o->n_done && q->job == 0) {
         names_found_done(&found);
@@ -203,16 +234,37 @@ void lookup_cancel_all(struct overlay *o)
     }
 }
 
+/* Who has an address that is not that of its number; 0: nobody. */
+static uint32_t number_of_assigned(const struct table *t, struct ip ip)
+{
+    const struct row_task *task;
+    for (size_t it = 0; (task = map_next(&t->rows.tasks, &it, NULL, NULL)) != NULL;)
+        if (task->addresses != NULL && ip_equal(task->addresses->ipv6, ip))
+            return task->address;
+    return 0;
+}
+
+/* As overlay_reverse(), for one network. */
+static bool reverse_in(const struct table *t, struct ip ip, char ret[256])
+{
+    uint32_t number = network_address_number(t->head.network, ip);
+    bool is_ipv6 = cidr_contains(network_subnet_ipv6(t->head.network), ip);
+    if (number == 0 && !is_ipv6)
+        return false;
+    if (is_ipv6 && (rows_service_at(&t->rows, number) == NULL) &&
+        (rows_task_at(&t->rows, number) == NULL || !ip_equal(address_at(t, number, AF_INET6), ip)))
+        number = number_of_assigned(t, ip);
+    names_of(t, number, ret);
+    return true;
+}
+
 bool overlay_reverse(const struct overlay *o, const char *container_id, struct ip ip, char ret[256])
 {
     const struct attachment *a = map_gets(&o->containers, container_id);
     for (size_t i = 0; a != NULL && i < a->container.n; i++) {
         const struct known_network *n = overlay_network(o, a->container.places[i].network);
-        uint32_t number = has_names(n) ? network_address_number(n->table->head.network, ip) : 0;
-        if (number == 0)
-            continue;
-        names_of(n->table, number, ret);
-        return true;
+        if (has_names(n) && reverse_in(n->table, ip, ret))
+            return true;
     }
     return false;
 }

@@ -263,6 +263,9 @@ int fabric_change(struct fabric *f, const struct fabric_change *c, struct err *e
     wire_take(w, c, &news);
     if (c->network != NULL)
         note(&failure, raise_wire(f, w, &mended, &why), &why);
+    if (news.n_replaced > 0)
+        note(&failure, device_rows_del(f->rtnl, &w->device, news.replaced, news.n_replaced, &why),
+             &why);
     if (news.n_set > 0 && !is_new)
         note(&failure, device_rows_set(f->rtnl, &w->device, news.set, news.n_set, &why), &why);
     w->is_doubted |= failure.rv < 0;
@@ -332,6 +335,7 @@ static int guest_take_seat(struct fabric *f, struct guest *g, size_t i,
     s->wire = w;
     s->guest = g;
     s->member = wire_member(w, place->address, place->slot != 0 ? place->slot : i + 1);
+    wire_member_apply(w, &place->settings, &s->member);
     list_add_tail(&w->seats, &s->link);
     *ret = (struct overlay_interface){
         .network = w->id, .v4 = s->member.v4, .v6 = s->member.v6, .mtu = w->device.mtu};
@@ -512,8 +516,11 @@ static int sweep_members(struct fabric *f, const struct wire *w, struct err *e)
     int rv = member_list(f->rtnl, &w->device, &there, &n, e);
     for (size_t i = 0; rv == 0 && i < n; i++) {
         struct member m = wire_member(w, there[i], 1);
-        if (!is_taken(w, there[i]))
-            rv = disconnect(f, w, &m, e);
+        if (is_taken(w, there[i]))
+            continue;
+        rv = disconnect(f, w, &m, e);
+        if (rv == 0) /* it may have had other addresses than those of its number */
+            rv = guard_forget_port(f->nft, w->spec.vni, ifname_member(w->spec.vni, there[i]).s, e);
     }
     return rv;
 }
@@ -634,6 +641,8 @@ static bool keep_gone(const struct guest *g, struct ip ip)
         uint32_t number = network_address_number(w->network, ip);
         if (number == 0)
             continue;
+        if (wire_is_assigned_ipv6(w, ip))
+            return false;
         if (numbers_has(&w->gone[0], number) || numbers_has(&w->gone[1], number))
             return true;
         return !is_somebodys(w, number) && w->gone[1].n < FABRIC_GONE_MAX / 2 &&

@@ -42,6 +42,7 @@ struct fabric_task {
     bool is_lost;   /* a node of which no manager hears: its tasks may be there still */
     struct ip host; /* none: this one */
     struct id node;
+    struct endpoint_addresses *addresses; /* NULL: all follow from `address` */
 };
 
 /* A service's virtual address, and the tasks that it leads to. */

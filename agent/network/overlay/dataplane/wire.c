@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/network/bridge/host.h"
+#include "agent/network/interface_settings.h"
 #include "agent/network/overlay/ingress/way_back.h"
 #include "agent/network/overlay/vxlan/ifname.h"
 #include "common/log.h"
@@ -18,6 +19,7 @@ struct wire *wire_new(struct id id)
     struct wire *w = xcalloc(1, sizeof(*w));
     w->id = id;
     map_init(&w->hosts, 0);
+    map_init(&w->addresses, 0);
     map_init(&w->services, 0);
     list_init(&w->seats);
     return w;
@@ -37,6 +39,7 @@ static void free_service(void *p)
 void wire_free(struct wire *w)
 {
     map_done(&w->hosts, free);
+    map_done(&w->addresses, free);
     map_done(&w->services, free_service);
     forwards_done(&w->forwards);
     numbers_done(&w->nodes);
@@ -52,6 +55,10 @@ void wire_news_done(struct wire_news *n)
 {
     free(n->set);
     free(n->del);
+    free(n->replaced);
+    for (size_t i = 0; i < n->n_retired; i++)
+        free(n->retired[i]);
+    free(n->retired);
     free(n->gone);
     free(n->back);
     numbers_done(&n->forwards);
@@ -73,6 +80,13 @@ static struct device_row row_of(const struct wire *w, uint32_t number, struct ip
         way_back_mac(r.v4, r.mac);
     else
         network_address_mac(w->network, number, r.mac);
+    const struct endpoint_addresses *a = map_get(&w->addresses, &number, sizeof(number));
+    if (a != NULL) {
+        endpoint_mac(a, w->network, number, r.mac);
+        r.v6 = endpoint_ipv6(a, w->network, number).ip;
+        r.link_local = a->link_local;
+        r.n_link_local = a->n_link_local;
+    }
     return r;
 }
 
@@ -146,6 +160,24 @@ struct member wire_member(const struct wire *w, uint32_t address, size_t nth)
     return m;
 }
 
+void wire_member_apply(const struct wire *w, const struct endpoint_settings *s, struct member *m)
+{
+    m->settings = *s;
+    endpoint_mac(&s->addresses, w->network, m->number, m->mac);
+    m->v6 = wire_has_ipv6(w) && !interface_settings_disable_ipv6(s)
+                ? endpoint_ipv6(&s->addresses, w->network, m->number)
+                : (struct cidr){0};
+}
+
+bool wire_is_assigned_ipv6(const struct wire *w, struct ip ip)
+{
+    const struct endpoint_addresses *a;
+    for (size_t it = 0; (a = map_next(&w->addresses, &it, NULL, NULL)) != NULL;)
+        if (ip_equal(a->ipv6, ip))
+            return true;
+    return false;
+}
+
 /* ---------------------------------------------------------------- taking changes in */
 
 static void add_ip(struct ip **list, size_t *n, const struct wire *w, uint32_t number)
@@ -190,8 +222,42 @@ static void bury(struct wire *w, uint32_t number, struct wire_news *news)
     w->gone[0] = (struct numbers){0};
 }
 
+/* Where they are others than before, the number's row goes, and take_task() finds none. */
+static void take_addresses(struct wire *w, const struct fabric_task *t, struct wire_news *news)
+{
+    struct endpoint_addresses *old = map_get(&w->addresses, &t->address, sizeof(t->address));
+    const struct endpoint_addresses *now = t->addresses;
+    if (old == now || (old != NULL && now != NULL && memcmp(old, now, sizeof(*old)) == 0))
+        return;
+    CLEANUP(freep) struct place *at = map_del(&w->hosts, &t->address, sizeof(t->address));
+    if (at != NULL)
+        add_row(w, &news->replaced, &news->n_replaced, row_of(w, t->address, at->host));
+    if (old != NULL) {
+        news->retired = xreallocarray(news->retired, news->n_retired + 1, sizeof(*news->retired));
+        news->retired[news->n_retired++] = map_del(&w->addresses, &t->address, sizeof(t->address));
+    }
+    if (now == NULL)
+        return;
+    map_set(&w->addresses, &t->address, sizeof(t->address), xmemdup(now, sizeof(*now)));
+    if (network_address_number(w->network, now->ipv6) != 0) { /* that number may be buried */
+        news->back = xreallocarray(news->back, news->n_back + 1, sizeof(*news->back));
+        news->back[news->n_back++] = now->ipv6;
+    }
+}
+
+/* The IPv6 address of a number that is gone may be another endpoint's. */
+static void spare_assigned(const struct wire *w, struct wire_news *news)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < news->n_gone; i++)
+        if (news->gone[i].family == AF_INET || !wire_is_assigned_ipv6(w, news->gone[i]))
+            news->gone[n++] = news->gone[i];
+    news->n_gone = n;
+}
+
 static void take_task(struct wire *w, const struct fabric_task *t, struct wire_news *news)
 {
+    take_addresses(w, t, news);
     const struct place now = {.host = t->host, .node = t->node};
     const struct place *at = map_get(&w->hosts, &t->address, sizeof(t->address));
     bool was_node = numbers_has(&w->nodes, t->address);
@@ -316,6 +382,7 @@ void wire_take(struct wire *w, const struct fabric_change *c, struct wire_news *
     for (size_t i = 0; i < c->n_services; i++)
         take_service(w, &c->services[i]);
     take_forwards(w, c, ret);
+    spare_assigned(w, ret);
 }
 
 void wire_complete(const struct wire *w, struct fabric_change *all)

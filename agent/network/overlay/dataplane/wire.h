@@ -18,6 +18,7 @@ struct wire {
     struct device device;
     bool is_large;
     struct map hosts;     /* struct place, by address number: tasks on other hosts, and these */
+    struct map addresses; /* fabric_task.addresses, by address number: on any host */
     bool has_stranger;    /* among them is one that cannot be reached, which was told */
     struct numbers nodes; /* on the ingress network */
     bool is_published;    /* publish.h ... */
@@ -69,6 +70,11 @@ bool seat_recall(struct seat *s, struct ip vip);
 struct wire_news {
     struct device_row *set, *del;
     size_t n_set, n_del;
+    /* To be deleted before `set`, in which a MAC or address of theirs may be another row's. */
+    struct device_row *replaced;
+    size_t n_replaced;
+    struct endpoint_addresses **retired; /* what those rows point to */
+    size_t n_retired;
     struct ip *gone, *back; /* addresses that nobody has any more; that somebody has again */
     size_t n_gone, n_back;
     struct numbers forwards; /* whose forward is new, gone or different */
@@ -96,6 +102,10 @@ struct ip *wire_ips_at(const struct wire *w, struct id node, size_t *ret_n);
 const struct fabric_service *wire_service_of(const struct wire *w, uint32_t address);
 /* A container's interface on it. */
 struct member wire_member(const struct wire *w, uint32_t address, size_t nth);
+/* Gives it what its endpoint asked for. */
+void wire_member_apply(const struct wire *w, const struct endpoint_settings *s, struct member *m);
+/* An endpoint has this IPv6 address in place of that of its number. */
+bool wire_is_assigned_ipv6(const struct wire *w, struct ip ip);
 
 /* Services as the balancer of a container wants them. Zeroed: none. */
 struct leads {

@@ -272,6 +272,13 @@ bool names_find(const struct table *t, uint32_t caller, const char *name, struct
     return ret->rank != NAMES_NONE;
 }
 
+bool names_is_alias(const struct table *t, const char *name, const char *alias)
+{
+    char shorter[NAME_BYTES];
+    return strcasecmp(name, alias) == 0 ||
+           (cut_network(t, name, shorter) && strcasecmp(shorter, alias) == 0);
+}
+
 bool names_is_stack_network(const char *network, const char *stack)
 {
     size_t n = strlen(stack);

@@ -50,6 +50,9 @@ void names_found_done(struct names_found *f);
  * and empty: it has, and the caller sees none of its tasks. */
 bool names_find(const struct table *t, uint32_t caller, const char *name, struct names_found *ret);
 
+/* Is `name` this alias, with or without ".NETWORK" behind it? */
+bool names_is_alias(const struct table *t, const char *name, const char *alias);
+
 /* Is this network one of that stack's own ("shop_default" of "shop")? Members of a stack find each
  * other there rather than on a network that it shares with others. */
 bool names_is_stack_network(const char *network, const char *stack);

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "proto/message.h"
 #include "proto/network/endpoints.h"
+#include "proto/network/network_address.h"
 
 /* ---------------------------------------------------------------- names */
 
@@ -112,18 +113,11 @@ void rows_set_service(struct rows *r, const ServiceRow *m)
 
 /* ---------------------------------------------------------------- tasks and nodes */
 
-static struct ip host_of(const ProtobufCBinaryData *bytes)
-{
-    struct ip ip = {.family = bytes->len == 4 ? AF_INET : bytes->len == 16 ? AF_INET6 : 0};
-    if (ip.family != 0)
-        memcpy(ip.b, bytes->data, bytes->len);
-    return ip;
-}
-
 static void free_task(void *p)
 {
     struct row_task *t = p;
     free(t->hostnames);
+    free(t->addresses);
     free(t->packed);
     free(t);
 }
@@ -161,7 +155,10 @@ void rows_set_task(struct rows *r, const TaskRow *m)
     t->slot = m->slot;
     t->spec_version = m->spec_version;
     t->address = m->address;
-    t->host = host_of(&m->host);
+    struct endpoint_addresses addresses;
+    if (endpoint_addresses_read(m->addresses, &addresses))
+        t->addresses = xmemdup(&addresses, sizeof(addresses));
+    t->host = network_ip_of(m->host);
     t->serving = m->serving;
     t->withdrawn = m->withdrawn && !m->serving;
     t->starting = m->starting;
@@ -200,7 +197,7 @@ void rows_set_node(struct rows *r, const NodeRow *m)
     struct row_node *n = xcalloc(1, sizeof(*n));
     (void)id_from_bytes(m->id.data, m->id.len, &n->id);
     n->row = message_copy(&m->base);
-    n->host = host_of(&m->host);
+    n->host = network_ip_of(m->host);
     n->hash = endpoints_hash(&m->base);
     struct row_node *old = rows_node(r, n->id);
     if (old != NULL)

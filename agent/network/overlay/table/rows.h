@@ -15,6 +15,7 @@
 #include "common/ip.h"
 #include "common/list.h"
 #include "common/map.h"
+#include "proto/network/endpoint_settings.h"
 #include "proto/node.pb-c.h"
 
 struct row_service {
@@ -32,7 +33,8 @@ struct row_task {
     struct id id, node_id;
     uint64_t slot, spec_version, hash;
     uint32_t address;
-    struct ip host; /* none: not known */
+    struct endpoint_addresses *addresses; /* NULL: all follow from `address` */
+    struct ip host;                       /* none: not known */
     uint64_t esp;
     struct hostname_entry *hostnames;
     bool serving, starting, withdrawn;

@@ -118,11 +118,12 @@ static int check_task(const TaskRow *t, uint32_t count, struct err *e)
 
 static int check_network(const Network *n, struct err *e)
 {
-    bool sound = n->vni > 0 && n->vni < 1u << 24 && n->n_subnets > 0 &&
+    bool sound = n->vni > 0 && n->vni < 1u << 24 && (n->n_subnets > 0 || n->ipv6_only) &&
                  n->n_subnets <= SUBNETS_MAX && n->ipv6_prefix <= 128 &&
                  (n->ipv6_base.len == 0 || n->ipv6_base.len == 16);
     for (size_t i = 0; sound && i < n->n_subnets; i++)
-        sound = n->subnets[i]->prefix >= 8 && n->subnets[i]->prefix <= 30;
+        sound = n->subnets[i]->prefix >= (n->local ? 1u : 8u) &&
+                n->subnets[i]->prefix <= (n->local ? 31u : 30u);
     return sound ? 0 : err_set(e, ERR_CORRUPT, "a network without a VNI or a subnet");
 }
 

@@ -34,6 +34,7 @@
 #include "agent/network/netlink/rtnl.h"
 #include "common/err.h"
 #include "common/ip.h"
+#include "proto/network/endpoint_settings.h"
 
 #define DEVICE_PORTS_MAX 1022 /* containers of one network on one host: a Linux bridge has 1023 */
 #define VXLAN_BYTES      50   /* what VXLAN adds to each packet over IPv4; over IPv6 20 more */
@@ -85,6 +86,8 @@ struct device_row {
     uint8_t mac[6];
     struct ip v4, v6; /* v6 may be none */
     struct ip host;
+    const struct ip *link_local; /* borrowed; up to ENDPOINT_LINK_LOCAL_MAX */
+    size_t n_link_local;
 };
 /* Adds or replaces; deletes (missing ones are no error). Many rows travel in one message. One that
  * fails does not keep the others from being written: the first failure is returned. Deleting the
@@ -106,9 +109,10 @@ int device_sync(struct rtnl *r, const struct device *d, const struct device_row 
 struct member {
     char ifname[IFNAMSIZ]; /* within the container: eth1, eth2, ... */
     uint32_t number;       /* of its address */
-    struct cidr v4, v6;    /* v6.ip may be none */
+    struct cidr v4, v6;    /* either ip may be none */
     uint8_t mac[6];
-    const struct cidr *subnets; /* all of the network's, if it was extended */
+    struct endpoint_settings settings; /* for its link-local addresses and sysctls */
+    const struct cidr *subnets;        /* all of the network's, if it was extended */
     size_t n_subnets;
 };
 
@@ -119,6 +123,10 @@ struct member {
  * full. */
 int member_connect(struct rtnl *r, struct nft *n, const struct device *d, const struct member *m,
                    const char *container_id, int netns_fd, int home_fd, struct err *e);
+/* The part of that inside the container, for its interface `m->ifname` of any kind: MAC (all zero:
+ * unchanged), MTU (0: unchanged), sysctls, up, addresses. `in` is a socket of that namespace. */
+int member_configure(struct rtnl *in, const struct member *m, unsigned mtu, int netns_fd,
+                     int home_fd, struct err *e);
 /* Nothing passes any more when it returns; a missing one is no error. The interface itself goes
  * with the next device_settle(), for deleting one takes 20 ms, and a hundred as long. */
 int member_disconnect(struct rtnl *r, struct nft *n, const struct device *d, const struct member *m,

@@ -1,6 +1,6 @@
 /* device_rows.c - what the kernel knows of endpoints on other hosts; see device.h.
  *
- * A row is three entries of the VXLAN device, and one more with IPv6:
+ * A row is three entries of the VXLAN device, and one more for each further address:
  *
  *     bridge entry    frames for MAC go to the VXLAN device
  *     VXLAN entry     which sends them to HOST
@@ -16,7 +16,7 @@
 #include "agent/network/overlay/vxlan/owner.h"
 #include "common/mem.h"
 
-#define ENTRIES_PER_ROW 4
+#define ENTRIES_PER_ROW (4 + ENDPOINT_LINK_LOCAL_MAX)
 #define ROWS_AT_ONCE    50 /* one packet to the kernel */
 
 /* How many entries it is. The bridge entry is the first, neighbours are the last. */
@@ -27,6 +27,9 @@ static size_t entries_of(const struct device_row *row, struct rtnl_entry ret[ENT
     ret[1] = (struct rtnl_entry){.kind = RTNL_ENTRY_HOST, .ip = row->host};
     ret[2] = (struct rtnl_entry){.kind = RTNL_ENTRY_NEIGHBOUR, .owner = OWNER_ROW, .ip = row->v4};
     ret[3] = (struct rtnl_entry){.kind = RTNL_ENTRY_NEIGHBOUR, .owner = OWNER_ROW, .ip = row->v6};
+    for (size_t i = 0; i < row->n_link_local; i++)
+        ret[n++] = (struct rtnl_entry){
+            .kind = RTNL_ENTRY_NEIGHBOUR, .owner = OWNER_ROW, .ip = row->link_local[i]};
     for (size_t i = 0; i < n; i++)
         memcpy(ret[i].mac, row->mac, sizeof(row->mac));
     return n;
@@ -182,7 +185,10 @@ int device_sync(struct rtnl *r, const struct device *d, const struct device_row 
     int first = 0, rv = rtnl_entries(r, d->vxlan_index, &have.v, &have.n, e);
     if (rv < 0)
         return rv;
-    want.v = xcalloc(n + 1, ENTRIES_PER_ROW * sizeof(*want.v));
+    size_t room = ENTRIES_PER_ROW;
+    for (size_t i = 0; i < n; i++)
+        room += ENTRIES_PER_ROW - ENDPOINT_LINK_LOCAL_MAX + rows[i].n_link_local;
+    want.v = xcalloc(room, sizeof(*want.v));
     for (size_t i = 0; i < n; i++) {
         rv = check_host(d, &rows[i], e);
         if (rv == 0)

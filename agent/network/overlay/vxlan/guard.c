@@ -225,11 +225,13 @@ static void each_entry(struct nft_tx *tx, const char *port, const struct member 
     strncpy(k.port, port, sizeof(k.port) - 1);
     memcpy(k.mac, m->mac, sizeof(m->mac));
     put(tx, &ports, k.port);
-    memcpy(k.ip, m->v4.ip.b, 4);
-    put(tx, &ipv4, &k);
-    memcpy(k.ip, m->v6.ip.b, sizeof(k.ip));
-    if (!ip_is_none(m->v6.ip))
-        put(tx, &ipv6, &k);
+    struct ip ips[2 + ENDPOINT_LINK_LOCAL_MAX] = {m->v4.ip, m->v6.ip};
+    memcpy(ips + 2, m->settings.addresses.link_local, sizeof(m->settings.addresses.link_local));
+    for (size_t i = 0; i < ARRAY_SIZE(ips); i++) {
+        memcpy(k.ip, ips[i].b, sizeof(k.ip));
+        if (!ip_is_none(ips[i]))
+            put(tx, ips[i].family == AF_INET ? &ipv4 : &ipv6, &k);
+    }
 }
 
 int guard_admit(struct nft *n, const char *port, const struct member *m, struct err *e)
@@ -280,6 +282,7 @@ int guard_wire(struct nft *n, uint32_t vni, struct err *e)
 
 struct search {
     uint32_t vni;
+    const char *port; /* NULL: all of the network's */
     struct buf keys;
 };
 
@@ -292,13 +295,16 @@ static void on_entry(void *arg, const struct nft_entry *en)
     if (en->key_bytes < sizeof(name))
         return;
     memcpy(name, en->key, sizeof(name) - 1);
+    if (s->port != NULL && strcmp(name, s->port) != 0)
+        return;
     if ((ifname_is_member(name, &vni, &number) || ifname_is_device(name, &vni)) && vni == s->vni)
         buf_add(&s->keys, en->key, en->key_bytes);
 }
 
-static int forget_in(struct nft *n, const struct nft_set *set, uint32_t vni, struct err *e)
+static int forget_in(struct nft *n, const struct nft_set *set, uint32_t vni, const char *port,
+                     struct err *e)
 {
-    struct search s = {.vni = vni};
+    struct search s = {.vni = vni, .port = port};
     int rv = ERR_CONFLICT;
     for (int tries = 0; rv == ERR_CONFLICT && tries < READ_TRIES; tries++) {
         s.keys.len = 0;
@@ -314,15 +320,19 @@ static int forget_in(struct nft *n, const struct nft_set *set, uint32_t vni, str
     return rv == ERR_NOT_FOUND ? 0 : rv; /* no such table */
 }
 
+int guard_forget_port(struct nft *n, uint32_t vni, const char *port, struct err *e)
+{
+    int rv = forget_in(n, &ipv4, vni, port, e);
+    if (rv == 0)
+        rv = forget_in(n, &ipv6, vni, port, e);
+    return rv < 0 ? rv : forget_in(n, &ports, vni, port, e);
+}
+
 int guard_forget(struct nft *n, uint32_t vni, struct err *e)
 {
     struct ifname name = ifname_vxlan(vni);
     struct nft_tx *tx = nft_tx_begin_other(n, NFPROTO_NETDEV, name.s);
     nft_tx_delete_table(tx);
     int rv = nft_tx_commit(tx, e);
-    if (rv == 0)
-        rv = forget_in(n, &ipv4, vni, e);
-    if (rv == 0)
-        rv = forget_in(n, &ipv6, vni, e);
-    return rv < 0 ? rv : forget_in(n, &ports, vni, e);
+    return rv < 0 ? rv : guard_forget_port(n, vni, NULL, e);
 }

@@ -71,6 +71,8 @@ int guard_ensure(struct nft *n, uint32_t vni, uint16_t udp_port, struct err *e);
 int guard_wire(struct nft *n, uint32_t vni, struct err *e);
 /* All of the network's ports. Their interfaces are gone. */
 int guard_forget(struct nft *n, uint32_t vni, struct err *e);
+/* One of them (NULL: all) whose addresses are not known; it is down. Reads the sets. */
+int guard_forget_port(struct nft *n, uint32_t vni, const char *port, struct err *e);
 
 /* Who sits behind the port: before it is up. */
 int guard_admit(struct nft *n, const char *port, const struct member *m, struct err *e);

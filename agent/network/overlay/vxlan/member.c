@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <time.h>
 
-#include "agent/network/bridge/host.h"
+#include "agent/network/interface_settings.h"
 #include "agent/network/netlink/netns.h"
 #include "agent/network/netlink/rtnl_entry.h"
 #include "agent/network/overlay/vxlan/device.h"
@@ -22,16 +22,12 @@
 #include "common/log.h"
 #include "common/mem.h"
 
-#define ID_SHOWN      64
-#define READY_WAIT_NS 100000 /* 0.2 s in all */
-#define READY_TRIES   2000
+#define NEIGHBOURS_MAX (2 + ENDPOINT_LINK_LOCAL_MAX)
+#define ID_SHOWN       64
+#define READY_WAIT_NS  100000 /* 0.2 s in all */
+#define READY_TRIES    2000
 
 /* --- in the container ------------------------------------------------------------------------ */
-
-static int set_ipv6(const struct member *m, struct err *e)
-{
-    return ip_is_none(m->v6.ip) ? host_disable_ipv6(m->ifname, e) : host_enable_ipv6(m->ifname, e);
-}
 
 /* A socket that speaks of the container's network namespace. */
 static int open_inside(int netns_fd, int home_fd, struct rtnl **ret, struct err *e)
@@ -45,41 +41,44 @@ static int open_inside(int netns_fd, int home_fd, struct rtnl **ret, struct err 
 }
 
 /* These are files, which show the namespace of who opens them. */
-static int set_ipv6_inside(const struct member *m, int netns_fd, int home_fd, struct err *e)
+static int set_sysctls(const struct member *m, int netns_fd, int home_fd, struct err *e)
 {
     int rv = netns_enter(netns_fd, e);
     if (rv < 0)
         return rv;
-    rv = set_ipv6(m, e);
+    rv = interface_settings_write_sysctls(&m->settings, m->ifname, !ip_is_none(m->v6.ip), e);
     netns_return(home_fd);
     return rv;
 }
 
 static int add_addresses(struct rtnl *in, unsigned index, const struct member *m, struct err *e)
 {
-    int rv = rtnl_address_add(in, index, m->v4, e);
+    int rv = ip_is_none(m->v4.ip) ? 0 : rtnl_address_add(in, index, m->v4, e);
     if (rv == 0 && !ip_is_none(m->v6.ip))
         rv = rtnl_address_add(in, index, m->v6, e);
     for (size_t i = 0; rv == 0 && i < m->n_subnets; i++) /* the kernel has made that of its own */
         rv = rtnl_link_route_add(in, index, m->subnets[i], e);
-    return rv;
+    return rv < 0 ? rv : interface_settings_add_link_local(&m->settings, in, index, e);
 }
 
-static int configure_inside(struct rtnl *in, const struct device *d, const struct member *m,
-                            int netns_fd, int home_fd, struct err *e)
+int member_configure(struct rtnl *in, const struct member *m, unsigned mtu, int netns_fd,
+                     int home_fd, struct err *e)
 {
+    static const uint8_t no_mac[6];
     struct rtnl_link lo, link;
     int rv = rtnl_link_find(in, "lo", &lo, e);
     if (rv == 0 && !lo.up)
         rv = rtnl_link_up(in, lo.index, e);
     if (rv == 0)
         rv = rtnl_link_find(in, m->ifname, &link, e);
-    if (rv == 0 && link.mtu != d->mtu)
-        rv = rtnl_link_set_mtu(in, link.index, d->mtu, e);
-    if (rv == 0 && memcmp(link.mac, m->mac, sizeof(link.mac)) != 0)
+    if (rv == 0 && mtu != 0 && link.mtu != mtu)
+        rv = rtnl_link_set_mtu(in, link.index, mtu, e);
+    if (rv == 0 && memcmp(m->mac, no_mac, sizeof(no_mac)) != 0 &&
+        memcmp(link.mac, m->mac, sizeof(link.mac)) != 0)
         rv = rtnl_link_set_mac(in, link.index, m->mac, e);
-    if (rv == 0)
-        rv = set_ipv6_inside(m, netns_fd, home_fd, e);
+    /* The endpoint's sysctls may override ours: a check would switch them back and forth. */
+    if (rv == 0 && (!link.up || m->settings.n_sysctls == 0))
+        rv = set_sysctls(m, netns_fd, home_fd, e);
     if (rv == 0 && !link.up)
         rv = rtnl_link_up(in, link.index, e);
     if (rv == 0)
@@ -87,16 +86,35 @@ static int configure_inside(struct rtnl *in, const struct device *d, const struc
     return rv < 0 ? err_wrap(e, "configure %s in the container", m->ifname) : 0;
 }
 
+/* Its addresses may have had another MAC a moment ago, which neighbours would go on using. With
+ * these sysctls the kernel announces them whenever the MAC is set, even to the same value. */
+static int announce(struct rtnl *in, const struct member *m, int netns_fd, int home_fd,
+                    struct err *e)
+{
+    struct rtnl_link link;
+    int rv = netns_enter(netns_fd, e);
+    if (rv < 0)
+        return rv;
+    rv = interface_settings_enable_notify(&m->settings, m->ifname, !ip_is_none(m->v6.ip), e);
+    netns_return(home_fd);
+    if (rv == 0)
+        rv = rtnl_link_find(in, m->ifname, &link, e);
+    return rv < 0 ? rv : rtnl_link_set_mac(in, link.index, m->mac, e);
+}
+
 /* --- on the host ----------------------------------------------------------------------------- */
 
-static size_t neighbours_of(const struct member *m, struct rtnl_entry ret[2])
+static size_t neighbours_of(const struct member *m, struct rtnl_entry ret[NEIGHBOURS_MAX])
 {
-    const struct ip ips[] = {m->v4.ip, m->v6.ip};
-    size_t n = ip_is_none(m->v6.ip) ? 1 : 2;
-    for (size_t i = 0; i < n; i++) {
-        ret[i] =
+    struct ip ips[NEIGHBOURS_MAX] = {m->v4.ip, m->v6.ip};
+    size_t n = 0;
+    memcpy(ips + 2, m->settings.addresses.link_local, sizeof(m->settings.addresses.link_local));
+    for (size_t i = 0; i < ARRAY_SIZE(ips); i++) {
+        if (ip_is_none(ips[i]))
+            continue;
+        ret[n] =
             (struct rtnl_entry){.kind = RTNL_ENTRY_NEIGHBOUR, .owner = OWNER_MEMBER, .ip = ips[i]};
-        memcpy(ret[i].mac, m->mac, sizeof(m->mac));
+        memcpy(ret[n++].mac, m->mac, sizeof(m->mac));
     }
     return n;
 }
@@ -183,7 +201,7 @@ static int wait_until_ready(struct rtnl *r, struct rtnl *in, const struct member
 static int open_port(struct rtnl *r, struct nft *n, const struct device *d, const struct member *m,
                      const struct rtnl_link *port, struct err *e)
 {
-    struct rtnl_entry entry = bridge_entry_of(m), neighbours[2];
+    struct rtnl_entry entry = bridge_entry_of(m), neighbours[NEIGHBOURS_MAX];
     size_t n_neighbours = neighbours_of(m, neighbours);
     bool is_local = ifname_is_local(d->vni);
     int rv = guard_admit(n, port->name, m, e);
@@ -212,9 +230,11 @@ static int make_connection(struct rtnl *r, struct nft *n, const struct device *d
         return rv;
     rv = open_port(r, n, d, m, &port, e);
     if (rv == 0)
-        rv = configure_inside(in, d, m, netns_fd, home_fd, e);
+        rv = member_configure(in, m, d->mtu, netns_fd, home_fd, e);
     if (rv == 0 && !port.forwarding)
         rv = wait_until_ready(r, in, m, port.index, e);
+    if (rv == 0 && !port.forwarding && ifname_is_local(d->vni))
+        rv = announce(in, m, netns_fd, home_fd, e);
     if (rv < 0 && !port.forwarding) /* what worked stays; the first error is the one to tell */
         (void)member_disconnect(r, n, d, m, NULL);
     return rv;
@@ -243,7 +263,7 @@ int member_connect(struct rtnl *r, struct nft *n, const struct device *d, const 
 static int delete_neighbours(struct rtnl *r, const struct device *d, const struct member *m,
                              struct err *e)
 {
-    struct rtnl_entry all[2];
+    struct rtnl_entry all[NEIGHBOURS_MAX];
     size_t n = ifname_is_local(d->vni) ? 0 : neighbours_of(m, all);
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < n; i++) {
