@@ -2,6 +2,7 @@
 #include "agent/container/connect.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 #include "agent/container/host_dns.h"
 #include "agent/container/spec/local_id.h"
@@ -41,9 +42,10 @@ static int places_of(const struct container *c, struct overlay_place ret[TASK_NE
         const NetworkAttachment *a = task_attachment(r->spec->spec, ids[i]);
         ret[i] = (struct overlay_place){.network = ids[i],
                                         .address = r->addresses[i],
-                                        .slot = c->net.slots[i],
                                         .links = a->links,
                                         .n_links = a->n_links};
+        if (c->net.slots[i] != 0)
+            (void)snprintf(ret[i].ifname, sizeof(ret[i].ifname), "eth%u", c->net.slots[i]);
         /* Version 0.1 stored a service's driver options unchecked, and ran it without them. */
         if (endpoint_settings_read(a, &ret[i].settings, NULL) < 0)
             log_warn("container %.12s: invalid driver options on network %s -> ignored", c->id,

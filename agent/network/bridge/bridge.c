@@ -350,7 +350,7 @@ static int bridge_connect(struct bridge *b, const struct ledger_record *rec, str
     /* Whoever sent to this address a moment ago has left a question behind, asked again only after
      * a second. */
     if (rv == 0)
-        rv = rtnl_neighbour_set(b->rtnl, b->index, rec->addr, mac, e);
+        rv = rtnl_neighbour_set(b->rtnl, b->index, ip_from_v4(rec->addr), mac, e);
     if (rv == 0) {
         b->fresh = xreallocarray(b->fresh, b->fresh_len + 1, sizeof(*b->fresh));
         b->fresh[b->fresh_len++] = rec->addr;

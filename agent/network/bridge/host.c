@@ -293,9 +293,7 @@ int host_set_sysctls(const char *bridge, struct err *e)
     if (rv == 0)
         rv = host_disable_ipv6(bridge, e);
     if (rv == 0)
-        rv = set_link_sysctl("ipv4", bridge, "route_localnet", "1", e);
-    if (rv == 0)
-        rv = set_link_sysctl("ipv4", bridge, "rp_filter", "1", e);
+        rv = host_route_for_containers(bridge, e);
     return rv < 0 ? rv : host_leave_bridged_frames(e);
 }
 
@@ -348,6 +346,12 @@ int host_route_localnet(const char *ifname, struct err *e)
     return set_link_sysctl("ipv4", ifname, "route_localnet", "1", e);
 }
 
+int host_route_for_containers(const char *bridge, struct err *e)
+{
+    int rv = host_route_localnet(bridge, e);
+    return rv < 0 ? rv : set_link_sysctl("ipv4", bridge, "rp_filter", "1", e);
+}
+
 /* The first character of a file, 0 if there is none. */
 static char read_switch(const char *path)
 {
@@ -356,21 +360,29 @@ static char read_switch(const char *path)
     return fd >= 0 && read(fd, &c, 1) == 1 ? c : 0;
 }
 
-int host_note_ipv6_forwarding(const char *dir, bool *ret_for_us_only, struct err *e)
+bool host_forwards_ipv6_for_us_only(const char *dir)
 {
     char boot[BOOT_ID_CHARS + 1];
     CLEANUP(buf_done) struct buf noted = {0};
+    CLEANUP(freep) char *path = xasprintf("%s/" IPV6_NOTE, dir);
+    read_boot_id(boot);
+    return fs_read_file(AT_FDCWD, path, BOOT_ID_CHARS, &noted, NULL) == 0 &&
+           strcmp(buf_str(&noted), boot) == 0;
+}
+
+int host_note_ipv6_forwarding(const char *dir, bool *ret_for_us_only, struct err *e)
+{
+    char boot[BOOT_ID_CHARS + 1];
     CLEANUP(closep) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_errno(e, errno, "open %s", dir);
-    read_boot_id(boot);
     if (read_switch(IPV6_FORWARDING) != '0') {
-        *ret_for_us_only = fs_read_file(fd, IPV6_NOTE, BOOT_ID_CHARS, &noted, NULL) == 0 &&
-                           strcmp(buf_str(&noted), boot) == 0;
+        *ret_for_us_only = host_forwards_ipv6_for_us_only(dir);
         return 0;
     }
+    read_boot_id(boot);
     *ret_for_us_only = true;
-    log_warn("network: IPv6 forwarding is off -> on, for published ports only; if this host routes "
+    log_warn("network: IPv6 forwarding is off -> on, for containers only; if this host routes "
              "for other hosts, set net.ipv6.conf.all.forwarding=1 in /etc/sysctl.d and reboot");
     return fs_write_file(fd, IPV6_NOTE, boot, strlen(boot), 0600, e);
 }

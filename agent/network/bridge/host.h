@@ -8,6 +8,9 @@
 #include "agent/network/bridge/ledger.h"
 #include "agent/network/netlink/rtnl.h"
 
+/* The interface group of the bridges of user-defined networks, by which rules know them: "swrb". */
+#define HOST_BRIDGE_GROUP 0x73777262U
+
 /* The wanted subnet if one is named (ERR_EXISTS when the host has an address or a route in it);
  * else the recorded one, else the first default that is free. `bridge_index` is our bridge's
  * interface, whose own routes do not count (0: there is none yet). */
@@ -51,9 +54,14 @@ int host_answer_by_mark(const char *ifname, struct err *e);
  * rules drop what comes from there to 127.0.0.0/8. */
 int host_route_localnet(const char *ifname, struct err *e);
 
+/* The same, and strict reverse path filtering: for a bridge that is its containers' gateway. */
+int host_route_for_containers(const char *bridge, struct err *e);
+
 /* IPv6 is not forwarded, or for our sake only: rules have to keep the host from becoming a router
  * (rules_no_router()). `dir` remembers that until the next boot. */
 int host_note_ipv6_forwarding(const char *dir, bool *ret_for_us_only, struct err *e);
+/* What that has noted in this boot. */
+bool host_forwards_ipv6_for_us_only(const char *dir);
 /* Forwards it from now on. Interfaces that hear of their routes from routers go on doing so. */
 int host_forward_ipv6(struct err *e);
 

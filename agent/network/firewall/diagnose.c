@@ -82,11 +82,22 @@ static void add_deletion(struct buf *out, const struct ruleset *t, struct trace 
                  where.rule->number);
 }
 
+static void add_bridges(struct buf *out, const struct traffic *t, const char *before, bool is_nft)
+{
+    buf_addf(out, "%s%s%s%s", before, t->bridge, before,
+             is_nft ? "'sob*'" : TRAFFIC_OVERLAY_BRIDGES);
+    if (t->n_networks > 0)
+        buf_addf(out, "%s%s", before, is_nft ? "'slb*'" : TRAFFIC_LOCAL_BRIDGES);
+    for (size_t i = 0; i < t->n_networks; i++)
+        if (t->networks[i].is_named)
+            buf_addf(out, "%s%s", before, t->networks[i].bridge);
+}
+
 /* Accepting all that our bridges carry is safe: our own tables drop what is not published. */
 static void add_forward_remedy(struct buf *out, const struct diagnosis *d, struct trace where)
 {
     const struct ruleset *t = d->table;
-    const char *bridge = d->traffic->bridge, *chain = where.chain->name;
+    const char *chain = where.chain->name;
     bool is_default_deny =
         where.rule == NULL || (where.rule->n_matches == 0 && d->base->hook == HOOK_FORWARD);
     if (!is_default_deny && !is_firewalld(t)) {
@@ -95,20 +106,20 @@ static void add_forward_remedy(struct buf *out, const struct diagnosis *d, struc
     }
     buf_adds(out, "To allow it, run: ");
     if (is_firewalld(t)) {
-        buf_addf(out,
-                 "firewall-cmd --zone=trusted --change-interface=%s "
-                 "--change-interface=" TRAFFIC_OVERLAY_BRIDGES,
-                 bridge);
+        buf_adds(out, "firewall-cmd --zone=trusted");
+        add_bridges(out, d->traffic, " --change-interface=", false);
     } else if (t->iptables != NULL) {
-        buf_addf(out,
-                 "for i in %s " TRAFFIC_OVERLAY_BRIDGES "; do %s -I %s -i $i -j ACCEPT; "
-                 "%s -I %s -o $i -j ACCEPT; done",
-                 bridge, t->iptables, chain, t->iptables, chain);
+        buf_adds(out, "for i in");
+        add_bridges(out, d->traffic, " ", false);
+        buf_addf(out, "; do %s -I %s -i $i -j ACCEPT; %s -I %s -o $i -j ACCEPT; done", t->iptables,
+                 chain, t->iptables, chain);
     } else {
+        buf_adds(out, "for i in");
+        add_bridges(out, d->traffic, " ", true);
         buf_addf(out,
-                 "for i in %s 'sob*'; do for d in iifname oifname; do "
+                 "; do for d in iifname oifname; do "
                  "nft insert rule %s %s $d \"\\\"$i\\\"\" accept; done; done",
-                 bridge, t->name, chain);
+                 t->name, chain);
     }
 }
 
@@ -258,12 +269,26 @@ static void check_published(struct diagnosis *d, const struct published_port *po
     check_forward(d, p, subject);
 }
 
+/* The first that is blocked stands for all. */
+static void check_bridge_networks(struct diagnosis *d)
+{
+    const struct traffic *t = d->traffic;
+    for (const struct bridge_network *n = t->networks; n < t->networks + t->n_networks; n++) {
+        const struct packet p = {
+            .family = AF_INET, .protocol = IPPROTO_TCP, .in = n->bridge, .source = n->subnet};
+        if (!n->is_internal && !ip_is_none(n->subnet.ip) &&
+            check_forward(d, p, "outbound traffic of bridge networks"))
+            return;
+    }
+}
+
 static void diagnose_forward(struct diagnosis *d)
 {
     const struct traffic *t = d->traffic;
     struct packet p = {
         .family = AF_INET, .protocol = IPPROTO_TCP, .in = t->bridge, .source = t->subnet};
     check_forward(d, p, "outbound traffic of containers");
+    check_bridge_networks(d);
     for (size_t i = 0; i < t->n_ports; i++)
         check_published(d, &t->ports[i]);
     for (size_t i = 0; i < d->n_blockers; i++) {

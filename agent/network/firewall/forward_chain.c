@@ -17,16 +17,28 @@
 #define USER_CHAIN "DOCKER-USER"
 #define UNRELATED  "(other)" /* an interface that no rule names */
 
-/* Written as iptables-save prints them, so that they can be compared. The last two are for bridged
- * frames, which pass FORWARD while somebody has bridge-nf-call-iptables switched on. */
-static void add_rules(struct buf *out, const char *bridge)
+static void add_gateway_rules(struct buf *out, const char *bridge)
 {
     buf_addf(out, APPEND "-i %s -j ACCEPT\n", bridge);
     buf_addf(out, APPEND "-o %s" KNOWN ",DNAT -j ACCEPT\n", bridge);
+}
+
+/* Written as iptables-save prints them, so that they can be compared. That between overlay bridges
+ * is for bridged frames, which pass FORWARD while somebody has bridge-nf-call-iptables switched on.
+ * Our own tables isolate the networks from each other. */
+static void add_rules(struct buf *out, const struct traffic *t)
+{
+    add_gateway_rules(out, t->bridge);
     buf_adds(out, APPEND "-i " OVERLAY KNOWN " -j ACCEPT\n");
     buf_adds(out, APPEND "-o " OVERLAY " -m conntrack --ctstate DNAT -j ACCEPT\n");
     buf_adds(out, APPEND "-i " OVERLAY " -o " OVERLAY " -j ACCEPT\n");
-    buf_adds(out, APPEND "-i " LOCAL " -o " LOCAL " -j ACCEPT\n");
+    add_gateway_rules(out, LOCAL);
+    for (const struct bridge_network *n = t->networks; n < t->networks + t->n_networks; n++) {
+        if (n->is_named)
+            add_gateway_rules(out, n->bridge);
+        if (n->is_direct)
+            buf_addf(out, APPEND "-o %s -j ACCEPT\n", n->bridge);
+    }
 }
 
 static bool has_rules(const struct filter_chain *c, const char *rules)
@@ -109,7 +121,7 @@ static void plan_our_chain(struct buf *changes, const struct ruleset *t,
         return;
 
     CLEANUP(buf_done) struct buf rules = {0};
-    add_rules(&rules, traffic->bridge);
+    add_rules(&rules, traffic);
     if (!has_rules(ruleset_find(t, FORWARD_CHAIN), buf_str(&rules)))
         buf_addf(changes, ":" FORWARD_CHAIN " - [0:0]\n%s", buf_str(&rules));
     /* The jump only ever moves down: a rule that was inserted above it is meant to come first. */

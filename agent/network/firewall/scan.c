@@ -19,6 +19,7 @@
 #include "agent/network/firewall/traffic.h"
 #include "agent/network/nftables/nft.h"
 #include "agent/network/nftables/nft_read.h"
+#include "agent/network/overlay/gateway/gateway_table.h"
 #include "agent/network/overlay/ingress/ingress_table.h"
 #include "common/fs.h"
 #include "common/log.h"
@@ -34,7 +35,7 @@
 struct scanner {
     char *bridge;
     bool read_only, keeps_sysctls;
-    struct nft *bridge_table, *ingress_table;
+    struct nft *bridge_table, *ingress_table, *gateway_table;
     int cancel_fd;
 
     /* At the start of the last pass. */
@@ -73,6 +74,8 @@ int scanner_open(struct scanner **ret, const struct firewall_options *options, s
     int rv = s->cancel_fd < 0 ? err_errno(e, errno, "eventfd") : nft_open(&s->bridge_table, e);
     if (rv == 0)
         rv = nft_open_table(&s->ingress_table, INGRESS_TABLE, e);
+    if (rv == 0)
+        rv = nft_open_table(&s->gateway_table, GATEWAY_TABLE, e);
     if (rv < 0) {
         scanner_free(s);
         return rv;
@@ -85,6 +88,7 @@ void scanner_free(struct scanner *s)
 {
     nft_free(s->bridge_table);
     nft_free(s->ingress_table);
+    nft_free(s->gateway_table);
     closep(&s->cancel_fd);
     free(s->bridge);
     free(s);
@@ -203,11 +207,20 @@ static int read_nftables(const struct pass *p, const struct nft_table_name *tabl
  * administrator has put into a zone stays there. Returns 1 if it changed anything. */
 static int trust_bridges(const struct pass *p, const struct ruleset *t, struct err *e)
 {
-    const char *const bridges[] = {p->traffic.bridge, TRAFFIC_OVERLAY_BRIDGES,
-                                   TRAFFIC_LOCAL_BRIDGES};
-    const char *argv[2 * ARRAY_SIZE(bridges) + 3] = {"firewall-cmd", "--zone=trusted"};
-    size_t n = 2;
-    for (size_t i = 0; i < ARRAY_SIZE(bridges); i++)
+    const struct traffic *traffic = &p->traffic;
+    const size_t n_max = 3 + traffic->n_networks;
+    CLEANUP(freep) const char **bridges = xcalloc(n_max, sizeof(*bridges));
+    CLEANUP(freep) const char **argv = xcalloc(2 * n_max + 3, sizeof(*argv));
+    size_t n_bridges = 0, n = 0;
+    bridges[n_bridges++] = traffic->bridge;
+    bridges[n_bridges++] = TRAFFIC_OVERLAY_BRIDGES;
+    bridges[n_bridges++] = TRAFFIC_LOCAL_BRIDGES;
+    for (size_t i = 0; i < traffic->n_networks; i++)
+        if (traffic->networks[i].is_named)
+            bridges[n_bridges++] = traffic->networks[i].bridge;
+    argv[n++] = "firewall-cmd";
+    argv[n++] = "--zone=trusted";
+    for (size_t i = 0; i < n_bridges; i++)
         if (!ruleset_names_interface(t, bridges[i])) {
             argv[n++] = "--add-interface";
             argv[n++] = bridges[i];
@@ -256,7 +269,8 @@ static bool can_filter(const struct nft_table_name *t)
     if (t->is_dormant || t->name[0] == '-' || t->name[strspn(t->name, word)] != '\0')
         return false;
     if (t->family == NFPROTO_INET)
-        return !is_ours(t, NFT_TABLE) && !is_ours(t, INGRESS_TABLE) && !is_ours(t, ESP_TABLE);
+        return !is_ours(t, NFT_TABLE) && !is_ours(t, INGRESS_TABLE) && !is_ours(t, ESP_TABLE) &&
+               !is_ours(t, GATEWAY_TABLE);
     return (t->family == NFPROTO_IPV4 || t->family == NFPROTO_IPV6) && strcmp(t->name, "nat") != 0;
 }
 
@@ -309,6 +323,8 @@ int scanner_run(struct scanner *s, const struct cluster_ports *ports, struct fin
     p->traffic.bridge = s->bridge;
     p->traffic.cluster = *ports;
     p->traffic.has_encrypted_networks = has_esp;
-    rv = traffic_read(&p->traffic, s->bridge_table, s->ingress_table, e);
+    rv = traffic_read_networks(&p->traffic, s->gateway_table, e);
+    if (rv == 0)
+        rv = traffic_read(&p->traffic, s->bridge_table, s->ingress_table, e);
     return rv < 0 ? rv : scan_tables(p, tables, n, e);
 }

@@ -2,14 +2,62 @@
 #include "agent/network/firewall/traffic.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "agent/network/bridge/host.h"
 #include "agent/network/nftables/nft_read.h"
 #include "agent/network/nftables/nft_set.h"
+#include "agent/network/overlay/gateway/gateway_table.h"
 #include "agent/network/overlay/vxlan/ifname.h"
 #include "common/mem.h"
 
 #define FIELD_BYTES ((size_t)4) /* nftables pads each part of a concatenation to this */
+
+static int compare_names(const void *a, const void *b)
+{
+    return strncmp(a, b, IFNAMSIZ); /* a struct bridge_network begins with its name */
+}
+
+static struct bridge_network *find_network(struct traffic *t, const char *bridge)
+{
+    return bsearch(bridge, t->networks, t->n_networks, sizeof(*t->networks), compare_names);
+}
+
+static void on_network(void *arg, const struct nft_entry *en)
+{
+    struct traffic *t = arg;
+    uint32_t vni;
+    if (en->key_bytes != IFNAMSIZ || t->n_networks == TRAFFIC_NETWORKS_MAX)
+        return;
+    struct bridge_network *n = &t->networks[t->n_networks++];
+    memcpy(n->bridge, en->key, IFNAMSIZ - 1);
+    n->is_named = !ifname_is_device(n->bridge, &vni);
+}
+
+static void on_internal(void *arg, const struct nft_entry *en)
+{
+    struct bridge_network *n = en->key_bytes == IFNAMSIZ ? find_network(arg, en->key) : NULL;
+    if (n != NULL)
+        n->is_internal = true;
+}
+
+static void on_direct(void *arg, const struct nft_entry *en)
+{
+    struct bridge_network *n = en->key_bytes == IFNAMSIZ ? find_network(arg, en->key) : NULL;
+    if (n != NULL)
+        n->is_direct = true;
+}
+
+int traffic_read_networks(struct traffic *t, struct nft *table, struct err *e)
+{
+    int rv = nft_read_set(table, GATEWAY_SET_BRIDGES, on_network, t, e);
+    qsort(t->networks, t->n_networks, sizeof(*t->networks), compare_names);
+    if (rv == 0)
+        rv = nft_read_set(table, GATEWAY_SET_INTERNAL, on_internal, t, e);
+    if (rv == 0)
+        rv = nft_read_set(table, GATEWAY_SET_DIRECT, on_direct, t, e);
+    return rv == ERR_NOT_FOUND ? 0 : rv;
+}
 
 /* Bridges of other container and VM managers: their rules accept much, and no client is there. */
 static bool is_guest_bridge(const char *name)
@@ -32,13 +80,19 @@ static void add_uplink(struct traffic *t, const struct local_address *a)
 
 static void add_address(struct traffic *t, const struct local_address *a)
 {
+    struct bridge_network *network = find_network(t, a->name);
     uint32_t vni;
     if (!a->up || a->loopback || ip_is_link_local(a->cidr.ip))
         return;
     if (strcmp(a->name, t->bridge) == 0) {
         if (a->cidr.ip.family == AF_INET)
             t->subnet = cidr_network(a->cidr);
-    } else if (ifname_is_device(a->name, &vni)) { /* the host has an address on no other */
+    } else if (network != NULL) {
+        if (a->cidr.ip.family == AF_INET)
+            network->subnet = cidr_network(a->cidr);
+    } else if (ifname_is_device(a->name, &vni)) { /* the host has an address on no other overlay */
+        if (ifname_is_local(vni))
+            return;
         (void)snprintf(t->ingress_bridge, sizeof(t->ingress_bridge), "%s", a->name);
         t->ingress_has_ipv6 = t->ingress_has_ipv6 || a->cidr.ip.family == AF_INET6;
     } else if (!is_guest_bridge(a->name)) {

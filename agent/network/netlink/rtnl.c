@@ -186,8 +186,7 @@ static int on_link(const struct nlmsghdr *nlh, void *arg)
     (void)attrs_u32(&t, IFLA_MASTER, &l->master); /* 0 if it is no port */
     (void)attrs_u32(&t, IFLA_MTU, &l->mtu);
     (void)attrs_u32(&t, IFLA_LINK, &l->peer);
-    uint32_t group = 0;
-    l->doomed = attrs_u32(&t, IFLA_GROUP, &group) && group == DOOMED_GROUP;
+    l->doomed = attrs_u32(&t, IFLA_GROUP, &l->group) && l->group == DOOMED_GROUP;
     struct attrs info = attrs_of_nest(t.by_type[IFLA_LINKINFO]);
     const struct nlattr *kind = attrs_get(&info, IFLA_INFO_KIND, MNL_TYPE_NUL_STRING);
     if (kind != NULL)
@@ -366,6 +365,14 @@ int rtnl_link_del(struct rtnl *r, const char *name, struct err *e)
     return error == 0 || error == ENODEV ? 0 : err_errno(e, error, "delete interface %s", name);
 }
 
+int rtnl_link_set_group(struct rtnl *r, unsigned index, uint32_t group, struct err *e)
+{
+    struct nlmsghdr *nlh = rtnl_begin_link(r, RTM_SETLINK, 0, index);
+    mnl_attr_put_u32(nlh, IFLA_GROUP, group);
+    int error = rtnl_talk_acked(r, nlh);
+    return error == 0 ? 0 : err_errno(e, error, "set the group of interface %u", index);
+}
+
 int rtnl_link_doom(struct rtnl *r, const char *name, struct err *e)
 {
     struct nlmsghdr *nlh = rtnl_begin_link(r, RTM_SETLINK, 0, 0);
@@ -452,19 +459,18 @@ int rtnl_addr_add(struct rtnl *r, unsigned index, uint32_t addr, unsigned prefix
                : err_errno(e, error, "add address %s", subnet_text(subnet_of(addr, 32)).s);
 }
 
-int rtnl_neighbour_set(struct rtnl *r, unsigned index, uint32_t addr, const uint8_t mac[6],
+int rtnl_neighbour_set(struct rtnl *r, unsigned index, struct ip ip, const uint8_t mac[6],
                        struct err *e)
 {
     struct nlmsghdr *nlh = rtnl_begin(r, RTM_NEWNEIGH, NLM_F_CREATE | NLM_F_REPLACE);
     struct ndmsg *ndm = mnl_nlmsg_put_extra_header(nlh, sizeof(*ndm));
-    ndm->ndm_family = AF_INET;
+    ndm->ndm_family = ip.family;
     ndm->ndm_ifindex = (int)index;
     ndm->ndm_state = NUD_REACHABLE;
-    mnl_attr_put_u32(nlh, NDA_DST, htonl(addr));
+    rtnl_put_ip(nlh, NDA_DST, ip);
     mnl_attr_put(nlh, NDA_LLADDR, 6, mac);
     int error = rtnl_talk_acked(r, nlh);
-    return error == 0 ? 0
-                      : err_errno(e, error, "set neighbour %s", subnet_text(subnet_of(addr, 32)).s);
+    return error == 0 ? 0 : err_errno(e, error, "set neighbour %s", ip_text(ip).s);
 }
 
 int rtnl_default_route_add(struct rtnl *r, uint32_t gateway, struct err *e)
@@ -478,7 +484,24 @@ int rtnl_default_route_add(struct rtnl *r, uint32_t gateway, struct err *e)
     rtm->rtm_type = RTN_UNICAST;
     mnl_attr_put_u32(nlh, RTA_GATEWAY, htonl(gateway));
     int error = rtnl_talk_acked(r, nlh);
-    return error == 0 ? 0
-                      : err_errno(e, error, "add default route via %s",
-                                  subnet_text(subnet_of(gateway, 32)).s);
+    return error == 0 || error == EEXIST ? 0
+                                         : err_errno(e, error, "add default route via %s",
+                                                     subnet_text(subnet_of(gateway, 32)).s);
+}
+
+int rtnl_default_route_replace(struct rtnl *r, int family, unsigned index, struct ip via,
+                               struct err *e)
+{
+    struct nlmsghdr *nlh = rtnl_begin(r, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE);
+    struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
+    rtm->rtm_family = (uint8_t)family;
+    rtm->rtm_table = RT_TABLE_MAIN;
+    rtm->rtm_protocol = RTPROT_BOOT; /* which `ip route` does not print: scripts parse its lines */
+    rtm->rtm_scope = ip_is_none(via) ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE;
+    rtm->rtm_type = RTN_UNICAST;
+    mnl_attr_put_u32(nlh, RTA_OIF, index);
+    if (!ip_is_none(via))
+        rtnl_put_ip(nlh, RTA_GATEWAY, via);
+    int error = rtnl_talk_acked(r, nlh);
+    return error == 0 ? 0 : err_errno(e, error, "set the default route via %s", ip_text(via).s);
 }

@@ -31,6 +31,7 @@ struct rtnl_link {
     unsigned master; /* the bridge it is a port of, 0 if none */
     unsigned peer;   /* of a veth: its other end, as that one's namespace counts */
     unsigned mtu;
+    uint32_t group;
     bool up;
     bool running;    /* up, and its carrier is known to be there: packets leave */
     bool forwarding; /* as a port of a bridge */
@@ -109,6 +110,7 @@ int rtnl_link_up(struct rtnl *r, unsigned index, struct err *e);
 /* Costs it its neighbours. A missing one is no error. */
 int rtnl_link_down(struct rtnl *r, unsigned index, struct err *e);
 int rtnl_link_set_mtu(struct rtnl *r, unsigned index, unsigned mtu, struct err *e);
+int rtnl_link_set_group(struct rtnl *r, unsigned index, uint32_t group, struct err *e);
 /* Costs it its neighbours, too. */
 int rtnl_link_set_mac(struct rtnl *r, unsigned index, const uint8_t mac[6], struct err *e);
 
@@ -126,9 +128,13 @@ int rtnl_address_find(struct rtnl *r, struct ip address, unsigned *ret_index, st
 int rtnl_link_route_add(struct rtnl *r, unsigned index, struct cidr network, struct err *e);
 /* Says what MAC the neighbour has, instead of asking it; the kernel checks as it does with all it
  * has learned. */
-int rtnl_neighbour_set(struct rtnl *r, unsigned index, uint32_t addr, const uint8_t mac[6],
+int rtnl_neighbour_set(struct rtnl *r, unsigned index, struct ip ip, const uint8_t mac[6],
                        struct err *e);
+/* If there is a default route already, it stays. */
 int rtnl_default_route_add(struct rtnl *r, uint32_t gateway, struct err *e);
+/* Takes the place of the one that there is. `via` none: the link itself routes. */
+int rtnl_default_route_replace(struct rtnl *r, int family, unsigned index, struct ip via,
+                               struct err *e);
 
 /* rtnl_rule.c: packets that bear the mark (0: any), or are of the IP protocol (0: any), go by a
  * routing table of their own, if it has a route for them. One that is there already is no error. */

@@ -109,3 +109,13 @@ void expr_dnat(struct nftnl_rule *r, uint32_t nfproto, uint32_t port_reg)
     if (port_reg != EXPR_NO_PORT)
         nftnl_expr_set_u32(x, NFTNL_EXPR_NAT_REG_PROTO_MIN, port_reg);
 }
+
+void expr_snat(struct nftnl_rule *r, uint32_t nfproto, uint32_t flags)
+{
+    struct nftnl_expr *x = expr_new(r, "nat");
+    nftnl_expr_set_u32(x, NFTNL_EXPR_NAT_TYPE, NFT_NAT_SNAT);
+    nftnl_expr_set_u32(x, NFTNL_EXPR_NAT_FAMILY, nfproto);
+    nftnl_expr_set_u32(x, NFTNL_EXPR_NAT_REG_ADDR_MIN, EXPR_REG);
+    if (flags != 0)
+        nftnl_expr_set_u32(x, NFTNL_EXPR_NAT_FLAGS, flags);
+}

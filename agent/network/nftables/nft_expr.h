@@ -44,5 +44,7 @@ void expr_look_up(struct nftnl_rule *r, const char *map, uint32_t into);
 void expr_if_in(struct nftnl_rule *r, const char *set, uint32_t flags);
 /* The flow goes to this address, and to the port in `port_reg`. */
 void expr_dnat(struct nftnl_rule *r, uint32_t nfproto, uint32_t port_reg);
+/* The flow comes from this address. `flags` are NF_NAT_RANGE_... */
+void expr_snat(struct nftnl_rule *r, uint32_t nfproto, uint32_t flags);
 
 #endif

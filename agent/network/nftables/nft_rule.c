@@ -90,6 +90,18 @@ void rule_if_out_kind(struct nftnl_rule *r, const char *kind)
     compare_ifname(r, NFT_META_OIFKIND, RULE_IS, kind);
 }
 
+void rule_if_in_group(struct nftnl_rule *r, enum rule_match m, uint32_t group)
+{
+    expr_meta(r, NFT_META_IIFGROUP, EXPR_REG);
+    expr_compare(r, m == RULE_IS ? NFT_CMP_EQ : NFT_CMP_NEQ, &group, sizeof(group));
+}
+
+void rule_if_out_group(struct nftnl_rule *r, enum rule_match m, uint32_t group)
+{
+    expr_meta(r, NFT_META_OIFGROUP, EXPR_REG);
+    expr_compare(r, m == RULE_IS ? NFT_CMP_EQ : NFT_CMP_NEQ, &group, sizeof(group));
+}
+
 void rule_if_out(struct nftnl_rule *r, enum rule_match m, const char *ifname)
 {
     compare_ifname(r, NFT_META_OIFNAME, m, ifname);

@@ -21,6 +21,8 @@ void rule_if_in(struct nftnl_rule *r, const char *ifname);     /* iifname X */
 void rule_if_not_in(struct nftnl_rule *r, const char *ifname); /* iifname != X */
 void rule_if_in_kind(struct nftnl_rule *r, const char *kind);  /* meta iifkind X */
 void rule_if_out_kind(struct nftnl_rule *r, const char *kind);
+void rule_if_in_group(struct nftnl_rule *r, enum rule_match m, uint32_t group); /* iifgroup X */
+void rule_if_out_group(struct nftnl_rule *r, enum rule_match m, uint32_t group);
 void rule_if_out(struct nftnl_rule *r, enum rule_match m, const char *ifname); /* oifname [!=] X */
 /* ip saddr, ip daddr: after rule_if_ipv4() */
 void rule_if_source(struct nftnl_rule *r, struct subnet s);

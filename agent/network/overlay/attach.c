@@ -7,12 +7,14 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 
 #include "agent/network/overlay/overlay_internal.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/network/network_address.h"
+#include "proto/network/network_driver.h"
 
 #define AGAIN_MS 10000 /* for one that was connected */
 
@@ -22,6 +24,11 @@ static char **copy_links(const struct overlay_place *p)
     for (size_t i = 0; i < p->n_links; i++)
         links[i] = xstrdup(p->links[i]);
     return links;
+}
+
+static bool is_internal(const Network *n)
+{
+    return n->internal || (n->underlay != NULL && n->underlay->has_dummy_parent);
 }
 
 static void attachment_free(struct attachment *a)
@@ -35,6 +42,7 @@ static void attachment_free(struct attachment *a)
     closep(&a->container.dns_udp_fd);
     closep(&a->container.dns_tcp_fd);
     free((struct overlay_place *)a->container.places);
+    free((struct overlay_port *)a->container.ports);
     free((char *)a->container.id);
     free(a->told);
     free(a->joins);
@@ -118,6 +126,19 @@ static struct ip gateway_of(const Network *n, struct ip ip)
     return (struct ip){0};
 }
 
+static void offer_routes(const Network *n, struct overlay_interface *to)
+{
+    const bool is_routed = n->underlay != NULL && underlay_is_routed(n->underlay);
+    const struct ip addresses[OVERLAY_ROUTES] = {to->v4.ip, to->v6.ip};
+    const struct ip gateways[OVERLAY_ROUTES] = {to->gateway, network_gateway_ipv6(n)};
+    for (size_t i = 0; i < OVERLAY_ROUTES && n->local && !is_internal(n); i++) {
+        if (ip_is_none(addresses[i]))
+            continue;
+        memcpy(to->routes[i].ifname, to->ifname, sizeof(to->ifname));
+        to->routes[i].via = is_routed ? (struct ip){0} : gateways[i];
+    }
+}
+
 /* The container takes the place over, and with it the use of the network. */
 static void joined(struct attachment *a, const struct overlay_interface *interface)
 {
@@ -144,6 +165,8 @@ static void connected(struct attachment *a, struct overlay_interface *interfaces
         interfaces[i].network_name = t->head.name;
         interfaces[i].is_local = t->head.network->local;
         interfaces[i].gateway = gateway_of(t->head.network, interfaces[i].v4.ip);
+        interfaces[i].settings = t->head.network;
+        offer_routes(t->head.network, &interfaces[i]);
     }
     if (a->joins != NULL) {
         joined(a, interfaces);
@@ -290,13 +313,15 @@ static struct attachment *attachment_new(struct overlay *o, const struct overlay
     struct attachment *a = xcalloc(1, sizeof(*a));
     struct overlay_place *places = xmemdup(c->places, c->n * sizeof(*c->places));
     for (size_t i = 0; i < c->n; i++)
-        places[i].slot = places[i].slot != 0 ? places[i].slot : (unsigned)i + 1;
+        if (places[i].ifname[0] == '\0')
+            (void)snprintf(places[i].ifname, sizeof(places[i].ifname), "eth%u", (unsigned)i + 1);
     for (size_t i = 0; i < c->n; i++)
         places[i].links = copy_links(&c->places[i]);
     a->overlay = o;
     a->container = *c;
     a->container.id = xstrdup(c->id);
     a->container.places = places;
+    a->container.ports = xmemdup(c->ports, c->n_ports * sizeof(*c->ports));
     a->told = xcalloc(c->n + 1, sizeof(*a->told));
     a->cb = cb;
     a->arg = arg;
@@ -330,7 +355,7 @@ void overlay_join(struct overlay *o, const char *container_id, const struct over
     const struct overlay_container c = {
         .id = id, .netns_fd = -1, .places = place, .n = 1, .dns_udp_fd = -1, .dns_tcp_fd = -1};
     struct err e;
-    assert(place->slot != 0);
+    assert(place->ifname[0] != '\0');
     struct attachment *a = attachment_new(o, &c, cb, arg);
     a->joins = xstrdup(container_id);
     if (to == NULL || to->state != ATTACHMENT_CONNECTED) {
@@ -538,17 +563,55 @@ void overlay_look_again(struct overlay *o, const char *container_id)
     overlay_submit(o, &j->job, "checking a container's interface");
 }
 
+struct routes_job {
+    struct overlay_job job;
+    char *id;
+    struct overlay_route routes[OVERLAY_ROUTES];
+    enum overlay_routing how;
+    overlay_done_cb cb;
+    void *arg;
+};
+
+static int run_routes(struct fabric *f, struct overlay_job *job, struct err *e)
+{
+    const struct routes_job *j = CONTAINER_OF(job, struct routes_job, job);
+    return fabric_set_routes(f, j->id, j->routes, j->how, e);
+}
+
+static void on_routes(struct overlay *o, struct overlay_job *job)
+{
+    struct routes_job *j = CONTAINER_OF(job, struct routes_job, job);
+    (void)o;
+    j->cb(j->arg, job->rv, job->rv < 0 ? &job->e : NULL);
+    free(j->id);
+    free(j);
+}
+
+void overlay_set_routes(struct overlay *o, const char *container_id,
+                        const struct overlay_route routes[OVERLAY_ROUTES], enum overlay_routing how,
+                        overlay_done_cb cb, void *arg)
+{
+    struct routes_job *j = xcalloc(1, sizeof(*j));
+    *j = (struct routes_job){.job = {.run = run_routes, .done = on_routes},
+                             .id = xstrdup(container_id),
+                             .how = how,
+                             .cb = cb,
+                             .arg = arg};
+    memcpy(j->routes, routes, sizeof(j->routes));
+    overlay_submit(o, &j->job, "setting a container's default routes");
+}
+
 /* Clients come in by the ingress network, and nobody gets out. */
 bool overlay_is_internal(const struct overlay *o, const char *container_id)
 {
     const struct attachment *a = map_gets(&o->containers, container_id);
-    bool is_internal = false;
+    bool has_internal = false;
     for (size_t i = 0; a != NULL && i < a->container.n; i++) {
         const struct known_network *n = overlay_network(o, a->container.places[i].network);
         const Network *network = n != NULL ? n->table->head.network : NULL;
-        if (network == NULL || (!network->internal && !network->ingress))
+        if (network == NULL || (!is_internal(network) && !network->ingress))
             return false;
-        is_internal = is_internal || network->internal;
+        has_internal = has_internal || is_internal(network);
     }
-    return is_internal;
+    return has_internal;
 }

@@ -98,6 +98,27 @@ void overlay_look_at_ports(struct overlay *o)
     overlay_submit(o, j, "opening published ports");
 }
 
+static int run_apply_bridges(struct fabric *f, struct overlay_job *j, struct err *e)
+{
+    (void)j;
+    return fabric_apply_bridges(f, e);
+}
+
+static int run_check_bridges(struct fabric *f, struct overlay_job *j, struct err *e)
+{
+    (void)j;
+    return fabric_check_bridges(f, e);
+}
+
+/* Behind the jobs that wait: at the start of swarmd, those of all other bridge networks. */
+static void submit_bridges(struct overlay *o,
+                           int (*run)(struct fabric *f, struct overlay_job *j, struct err *e))
+{
+    struct overlay_job *j = xcalloc(1, sizeof(*j));
+    *j = (struct overlay_job){.run = run, .done = on_ports};
+    overlay_submit(o, j, "routing bridge networks");
+}
+
 static void on_changed(struct overlay *o, struct overlay_job *job)
 {
     struct change_job *j = CONTAINER_OF(job, struct change_job, job);
@@ -108,6 +129,8 @@ static void on_changed(struct overlay *o, struct overlay_job *job)
         free_change(j);
         return;
     }
+    if (j->change.network != NULL && n->keeps_bridge)
+        submit_bridges(o, run_apply_bridges);
     if (j->change.n_tasks > 0 && n->table->head.network->ingress)
         attach_settle_soon(o); /* clients of those that are gone */
     /* What was refused for a network that ends here has gone with the last container. */
@@ -320,6 +343,7 @@ void change_on_check(struct timer *t)
         has_vxlan |= !n->is_local;
         overlay_submit(o, &j->job, "checking a network");
     }
+    submit_bridges(o, run_check_bridges);
     if (!has_vxlan) /* containers are kept from the others' VXLAN port all the same */
         overlay_set_port(o, o->port);
 }

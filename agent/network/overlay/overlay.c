@@ -18,6 +18,7 @@
 #include "agent/network/overlay/vxlan/ifname.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/network/bridge_options.h"
 
 #define SAVE_MS 1000 /* between writes of a table, and a ms more for each KiB of it */
 #define SLOW_MS 1000 /* for one job, where milliseconds are usual: five such outlast a drain */
@@ -232,13 +233,27 @@ static bool set_home(struct known_network *n)
     return was == 0 && alone;
 }
 
+/* The gateway address is the host's from a network's creation on. True as of set_home(). */
+static bool keep_bridge(struct known_network *n)
+{
+    if (n->keeps_bridge || !network_is_bridge(n->table->head.network))
+        return false;
+    n->keeps_bridge = true;
+    overlay_network_use(n);
+    return n->n_containers == 1;
+}
+
 /* The leader needs it no more; containers that are left keep it. */
 static void stop_using(struct known_network *n)
 {
-    if (n->home != 0)
+    if (n->keeps_bridge && n->is_unwanted) {
+        n->keeps_bridge = false;
+        overlay_network_leave(n->overlay, n->table->network_id);
+    } else if (n->home != 0) {
         (void)set_home(n); /* forgets it with the last one */
-    else
+    } else {
         forget_if_unwanted(n);
+    }
 }
 
 /* ---------------------------------------------------------------- from the leader, and back */
@@ -268,7 +283,7 @@ int overlay_take(struct overlay *o, const Endpoints *m, struct err *e)
         sealed_look(n, &c);
         n->is_from_disk = n->is_from_disk && m->more;
         sealed_submit(o);
-        if (!set_home(n))
+        if (!keep_bridge(n) && !set_home(n))
             change_submit(n, &c);
         overlay_network_save(n);
         attach_advance_all(o);
@@ -371,6 +386,15 @@ void overlay_probe(struct overlay *o, const NetworkProbe *q)
 uint32_t overlay_esp_life(const struct overlay *o)
 {
     return o->sealed.life;
+}
+
+const char *overlay_interface_prefix(const struct overlay *o, struct id network)
+{
+    const struct known_network *n = overlay_network(o, network);
+    const char *prefix = n != NULL && n->table->head.network != NULL
+                             ? bridge_options_of(n->table->head.network)->interface_prefix
+                             : "";
+    return prefix[0] != '\0' ? prefix : "eth";
 }
 
 unsigned overlay_mtu(const struct overlay *o, struct id network)

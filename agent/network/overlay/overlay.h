@@ -5,8 +5,9 @@
  *                               │      └── on disk: an agent that restarts knows it again
  *                               └──► names, for the resolver
  *
- * A network is in this kernel from its first container here to its last. Nothing depends on a
- * manager, or on swarmd: what is programmed keeps working, and the next agent compares and mends.
+ * A network is in this kernel from its first container here to its last; a bridge network as long
+ * as it exists. Nothing depends on a manager, or on swarmd: what is programmed keeps working, and
+ * the next agent compares and mends.
  *
  * Threads: calls and callbacks belong to the loop's. The kernel's side is done by one thread of its
  * own, in the order of the calls. */
@@ -84,11 +85,26 @@ void overlay_clear(struct overlay *o);
 struct overlay_place {
     struct id network;
     uint32_t address; /* number */
-    unsigned slot;    /* it is eth<slot>; 0: the first place is eth1, and so on */
+    /* In the container; "": eth1 for the first place, and so on. One that was_connected keeps the
+     * name that its interface has. */
+    char ifname[IFNAMSIZ];
     struct endpoint_settings settings;
     char **links; /* NetworkAttachment.links */
     size_t n_links;
 };
+
+/* A container's port that is published on this host. */
+struct overlay_port {
+    uint8_t proto;
+    uint16_t port;
+};
+
+/* A default route in a container. */
+struct overlay_route {
+    char ifname[IFNAMSIZ]; /* "": there is none */
+    struct ip via;         /* none: the interface itself routes */
+};
+enum { OVERLAY_ROUTE_IPV4, OVERLAY_ROUTE_IPV6, OVERLAY_ROUTES };
 
 struct overlay_container {
     const char *id;
@@ -101,6 +117,9 @@ struct overlay_container {
     int dns_udp_fd, dns_tcp_fd; /* its resolver's sockets, if they were kept: taken; else -1 */
     /* It can learn virtual IPs without DNS, so they all work in it, also on a large network. */
     bool needs_all_vips;
+    /* A bridge network in routed mode opens them at the container's own address. */
+    const struct overlay_port *ports;
+    size_t n_ports;
 };
 
 /* An interface that it got. */
@@ -110,7 +129,9 @@ struct overlay_interface {
     bool is_local; /* the network is of this host alone */
     char ifname[IFNAMSIZ];
     struct cidr v4, v6; /* v6.ip may be none */
-    struct ip gateway;  /* an address that is kept free; no way leads there */
+    struct ip gateway;  /* on an overlay network only an address that is kept free */
+    const Network *settings;
+    struct overlay_route routes[OVERLAY_ROUTES]; /* that the network offers */
     uint8_t mac[6];
     unsigned mtu;
 };
@@ -133,6 +154,16 @@ void overlay_join(struct overlay *o, const char *container_id, const struct over
  * container or network is no error. */
 void overlay_part(struct overlay *o, const char *container_id, struct id network,
                   overlay_done_cb cb, void *arg);
+/* The default routes of a container that is attached; they may go through an interface that is not
+ * ours. They are restored with an interface that is repaired. OVERLAY_ROUTES_ADOPT: an earlier
+ * swarmd has set them, and they are written only if an interface had to be repaired since. */
+enum overlay_routing { OVERLAY_ROUTES_REPLACE, OVERLAY_ROUTES_ADOPT };
+void overlay_set_routes(struct overlay *o, const char *container_id,
+                        const struct overlay_route routes[OVERLAY_ROUTES], enum overlay_routing how,
+                        overlay_done_cb cb, void *arg);
+/* What containers' interfaces on this network are called before their number; borrowed until the
+ * loop turns. */
+const char *overlay_interface_prefix(const struct overlay *o, struct id network);
 /* The container has got another interface, on a network that is not ours: from there it answers the
  * UDP clients of ports that it publishes. */
 void overlay_look_again(struct overlay *o, const char *container_id);

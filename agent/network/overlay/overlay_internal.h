@@ -84,6 +84,7 @@ struct known_network {
     size_t n_containers;  /* that are on it here, or are being connected: it is in the kernel */
     uint32_t home;        /* this host's own number on it, which counts as a container; 0: none */
     bool is_local;        /* of this host alone: nothing of it is for the leader, or for the disk */
+    bool keeps_bridge;    /* a bridge network that exists: that counts as a container, too */
     bool is_large;        /* more services than each container is told of */
     struct table_change next; /* for the kernel, while a change before it is on its way */
     bool has_next;

@@ -1,6 +1,7 @@
 /* addresses.c - see addresses.h. */
 #include "agent/node/addresses/addresses.h"
 
+#include "agent/network/overlay/vxlan/device.h"
 #include "common/buf.h"
 #include "common/mem.h"
 #include "proto/port.h"
@@ -17,7 +18,7 @@ static bool is_made_by_us(const char *name)
     for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
             return true;
-    return false;
+    return device_is_local_bridge(name);
 }
 
 /* An interface that was named: its one address, v4 before v6. */

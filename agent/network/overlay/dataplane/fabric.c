@@ -8,16 +8,20 @@
 
 #include "agent/network/netlink/netns.h"
 #include "agent/network/nftables/nft.h"
+#include "agent/network/overlay/dataplane/bridges.h"
 #include "agent/network/overlay/dataplane/dns_sockets.h"
 #include "agent/network/overlay/dataplane/publish.h"
+#include "agent/network/overlay/dataplane/sandbox.h"
 #include "agent/network/overlay/dataplane/survey.h"
 #include "agent/network/overlay/dataplane/wire.h"
+#include "agent/network/overlay/gateway/gateway.h"
 #include "agent/network/overlay/ingress/way_back.h"
 #include "agent/network/overlay/vxlan/esp.h"
 #include "agent/network/overlay/vxlan/guard.h"
 #include "agent/network/overlay/vxlan/ifname.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/network/bridge_options.h"
 #include "proto/network/network_address.h"
 
 #define SYNC_REST 100 /* times as long as it took */
@@ -28,10 +32,13 @@ struct fabric {
     struct nft *nft;
     struct ingress *ingress;
     struct esp *esp;
-    struct map wires;  /* by network id */
-    struct map guests; /* by container id */
-    bool is_swept;     /* what is here and unknown to us is nobody's any more ... */
-    bool has_strays;   /* ... but for containers that could not be taken in */
+    struct bridges bridges;
+    char *default_bridge;
+    bool knows_bridges; /* before that, the rules of an earlier swarmd stay */
+    struct map wires;   /* by network id */
+    struct map guests;  /* by container id */
+    bool is_swept;      /* what is here and unknown to us is nobody's any more ... */
+    bool has_strays;    /* ... but for containers that could not be taken in */
 };
 
 static int guest_check_room(const struct guest *g, const struct wire *w, struct err *e);
@@ -54,6 +61,11 @@ int fabric_open(struct fabric **ret, const struct overlay_options *opt, struct e
         rv = ingress_open(&f->ingress, &ingress, e);
     if (rv == 0)
         rv = esp_open(&f->esp, e);
+    if (rv == 0)
+        rv = gateways_open(&f->bridges.gateways, opt->state_dir, e);
+    f->bridges.rtnl = f->rtnl;
+    f->bridges.wires = &f->wires;
+    f->default_bridge = xstrdup(opt->bridge);
     if (rv < 0) {
         fabric_free(f);
         return rv;
@@ -79,6 +91,7 @@ static void guest_free(void *p)
     balancer_free(g->balancer);
     closep(&g->netns_fd);
     free(g->seats);
+    free(g->ports);
     free(g->id);
     free(g);
 }
@@ -96,6 +109,8 @@ void fabric_free(struct fabric *f)
     map_done(&f->wires, free_wire);
     ingress_free(f->ingress);
     esp_free(f->esp);
+    gateways_free(f->bridges.gateways);
+    free(f->default_bridge);
     nft_free(f->nft);
     rtnl_free(f->rtnl);
     closep(&f->home_fd);
@@ -137,8 +152,11 @@ static int tell(const struct failure *f, struct err *e)
 static int connect_seat(struct fabric *f, struct seat *s, struct err *e)
 {
     const struct member *m = &s->member;
+    bool has_lost_route = sandbox_has_lost_route(s, f->home_fd);
     int rv = member_connect(f->rtnl, f->nft, &s->wire->device, m, s->guest->id, s->guest->netns_fd,
                             f->home_fd, e);
+    if (rv == 0 && has_lost_route)
+        rv = sandbox_set_routes(s->guest, f->home_fd, e);
     return rv < 0 || !s->wire->network->ingress ? rv : publish_seat(s, f->home_fd, e);
 }
 
@@ -165,13 +183,17 @@ static int raise_wire(struct fabric *f, struct wire *w, size_t *ret_mended, stru
 {
     struct failure failure = {0};
     struct err why = {0};
+    const unsigned bridge_index = w->device.bridge_index;
     int rv = 0;
+    w->spec.default_bridge = f->default_bridge;
     if (w->spec.is_encrypted) /* before there is a device that could send in clear */
         rv = esp_guard(f->esp, w->spec.local.family, w->spec.port, e);
     if (rv == 0)
         rv = device_ensure(f->rtnl, f->nft, &w->spec, &w->device, e);
     if (rv < 0)
         return rv;
+    if (network_is_bridge(w->network) && w->device.bridge_index != bridge_index)
+        f->bridges.is_stale = f->knows_bridges = true;
     LIST_FOR_EACH(s, &w->seats, struct seat, link)
         note(&failure, connect_seat(f, s, &why), &why);
     note(&failure, sync_rows(f, w, ret_mended, &why), &why);
@@ -293,8 +315,10 @@ int fabric_remove(struct fabric *f, struct id network_id, struct err *e)
     struct err why = {0};
     note(&failure, device_remove(f->rtnl, f->nft, w->spec.vni, &why), &why);
     note(&failure, publish_end(f->ingress, w, &why), &why); /* last: it keeps others out */
+    f->bridges.is_stale |= network_is_bridge(w->network);
     map_del(&f->wires, w->id.b, ID_BYTES);
     wire_free(w);
+    note(&failure, bridges_apply(&f->bridges, &why), &why);
     return tell(&failure, e);
 }
 
@@ -334,14 +358,17 @@ static int guest_take_seat(struct fabric *f, struct guest *g, size_t i,
         return e->code;
     s->wire = w;
     s->guest = g;
-    s->member = wire_member(w, place->address, place->slot != 0 ? place->slot : i + 1);
+    s->member = wire_member(w, place->address, place->ifname);
     wire_member_apply(w, &place->settings, &s->member);
     list_add_tail(&w->seats, &s->link);
+    if (g->is_adopting && sandbox_adopt_name(f->rtnl, s, f->home_fd, e) < 0)
+        return e->code;
     *ret = (struct overlay_interface){
         .network = w->id, .v4 = s->member.v4, .v6 = s->member.v6, .mtu = w->device.mtu};
     memcpy(ret->ifname, s->member.ifname, sizeof(ret->ifname));
     memcpy(ret->mac, s->member.mac, sizeof(ret->mac));
-    return connect_seat(f, s, e);
+    int rv = connect_seat(f, s, e);
+    return rv < 0 ? rv : bridges_admit(&f->bridges, s, e);
 }
 
 static int open_balancer(struct fabric *f, struct guest *g, struct overlay_container *c,
@@ -394,7 +421,9 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_
     g->netns_fd = fcntl(c->netns_fd, F_DUPFD_CLOEXEC, 0);
     g->seats = xcalloc(c->n + 1, sizeof(*g->seats));
     g->n = c->n;
-    g->was_connected = c->was_connected;
+    g->was_connected = g->is_adopting = c->was_connected;
+    g->ports = xmemdup(c->ports, c->n_ports * sizeof(*c->ports));
+    g->n_ports = c->n_ports;
     g->needs_all_vips = c->needs_all_vips;
     map_sets(&f->guests, g->id, g);
     if (rv == 0 && g->netns_fd < 0)
@@ -403,6 +432,7 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_
         rv = open_balancer(f, g, c, e);
     for (size_t i = 0; rv == 0 && i < c->n; i++)
         rv = guest_take_seat(f, g, i, &c->places[i], &ret[i], e);
+    g->is_adopting = false;
     if (rv == 0)
         rv = guest_recall_gone(g, e);
     if (rv == 0)
@@ -429,11 +459,28 @@ int fabric_detach(struct fabric *f, const char *container_id, struct err *e)
     struct guest *g = map_dels(&f->guests, container_id);
     if (g == NULL)
         return 0;
-    for (size_t i = 0; i < g->n; i++)
-        if (g->seats[i].wire != NULL)
-            note(&failure, disconnect(f, g->seats[i].wire, &g->seats[i].member, &why), &why);
+    for (size_t i = 0; i < g->n; i++) {
+        if (g->seats[i].wire == NULL)
+            continue;
+        bridges_dismiss(&f->bridges, &g->seats[i]);
+        note(&failure, disconnect(f, g->seats[i].wire, &g->seats[i].member, &why), &why);
+    }
     guest_free(g);
+    note(&failure, bridges_apply(&f->bridges, &why), &why);
     return tell(&failure, e);
+}
+
+int fabric_set_routes(struct fabric *f, const char *container_id,
+                      const struct overlay_route routes[OVERLAY_ROUTES], enum overlay_routing how,
+                      struct err *e)
+{
+    struct guest *g = map_gets(&f->guests, container_id);
+    if (g == NULL)
+        return 0;
+    memcpy(g->routes, routes, sizeof(g->routes));
+    return how == OVERLAY_ROUTES_REPLACE || g->has_lost_routes
+               ? sandbox_set_routes(g, f->home_fd, e)
+               : 0;
 }
 
 int fabric_look_again(struct fabric *f, const char *container_id, struct err *e)
@@ -490,6 +537,16 @@ int fabric_check(struct fabric *f, struct id network_id, struct err *e)
     return tell(&failure, e);
 }
 
+int fabric_apply_bridges(struct fabric *f, struct err *e)
+{
+    return bridges_apply(&f->bridges, e);
+}
+
+int fabric_check_bridges(struct fabric *f, struct err *e)
+{
+    return f->knows_bridges ? bridges_check(&f->bridges, e) : 0;
+}
+
 /* ---------------------------------------------------------------- what nobody asked for */
 
 static const struct wire *wire_of_vni(const struct fabric *f, uint32_t vni)
@@ -515,7 +572,7 @@ static int sweep_members(struct fabric *f, const struct wire *w, struct err *e)
     size_t n = 0;
     int rv = member_list(f->rtnl, &w->device, &there, &n, e);
     for (size_t i = 0; rv == 0 && i < n; i++) {
-        struct member m = wire_member(w, there[i], 1);
+        struct member m = wire_member(w, there[i], "");
         if (is_taken(w, there[i]))
             continue;
         rv = disconnect(f, w, &m, e);
@@ -553,7 +610,8 @@ int fabric_sweep(struct fabric *f, struct err *e)
     if (!is_published(f))
         note(&failure, ingress_close(f->ingress, &why), &why);
     note(&failure, fabric_settle(f, NULL, &why), &why);
-    f->is_swept = true;
+    f->is_swept = f->knows_bridges = true;
+    note(&failure, bridges_check(&f->bridges, &why), &why);
     return rv < 0 ? rv : tell(&failure, e);
 }
 
@@ -713,11 +771,16 @@ static int leave_seat(struct fabric *f, struct guest *g, size_t i, struct err *e
     struct seat *s = &g->seats[i];
     const struct wire *w = s->wire;
     int rv = w != NULL ? member_disconnect(f->rtnl, f->nft, &w->device, &s->member, e) : 0;
+    if (w != NULL)
+        bridges_dismiss(&f->bridges, s);
+    sandbox_forget_routes(s);
     numbers_done(&s->told);
     numbers_done(&s->kept);
     move_seats(g, i);
     if (rv == 0)
         rv = device_settle(f->rtnl, e);
+    if (rv == 0)
+        rv = bridges_apply(&f->bridges, e);
     if (rv < 0 || w == NULL)
         return rv;
     rv = unset_services(g, w, e);

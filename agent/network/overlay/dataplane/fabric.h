@@ -90,6 +90,10 @@ int fabric_detach(struct fabric *f, const char *container_id, struct err *e); /*
 int fabric_join(struct fabric *f, const char *container_id, const struct overlay_place *place,
                 struct overlay_interface *ret, struct err *e);
 int fabric_part(struct fabric *f, const char *container_id, struct id network_id, struct err *e);
+/* See overlay_set_routes(); an unknown container is no error. */
+int fabric_set_routes(struct fabric *f, const char *container_id,
+                      const struct overlay_route routes[OVERLAY_ROUTES], enum overlay_routing how,
+                      struct err *e);
 /* It has got another interface: see overlay_look_again(). */
 int fabric_look_again(struct fabric *f, const char *container_id, struct err *e);
 /* After some were detached, here or elsewhere: their interfaces go together, for that takes 20 ms,
@@ -102,6 +106,9 @@ int fabric_tell(struct fabric *f, const char *container_id, struct id network_id
 
 /* Makes the kernel's side of a network what it should be; logs what was not. */
 int fabric_check(struct fabric *f, struct id network_id, struct err *e);
+/* The gateways of bridge networks (bridges.h): once after a run of changes, or of checks. */
+int fabric_apply_bridges(struct fabric *f, struct err *e);
+int fabric_check_bridges(struct fabric *f, struct err *e);
 /* Published ports that programs of this host had: are they free? */
 int fabric_look_at_ports(struct fabric *f, struct err *e);
 /* Takes away what an earlier swarmd has left and nobody asked for. */

@@ -10,6 +10,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
+#include "proto/network/bridge_options.h"
 #include "proto/network/network_address.h"
 
 /* ---------------------------------------------------------------- making and ending */
@@ -146,7 +147,7 @@ bool wire_has_ipv6(const struct wire *w)
             (host_has_ipv6() && (w->device.mtu == 0 || w->device.mtu >= DEVICE_MTU_IPV6)));
 }
 
-struct member wire_member(const struct wire *w, uint32_t address, size_t nth)
+struct member wire_member(const struct wire *w, uint32_t address, const char *ifname)
 {
     struct member m = {.number = address,
                        .subnets = w->subnets,
@@ -155,7 +156,7 @@ struct member wire_member(const struct wire *w, uint32_t address, size_t nth)
                        .v6 = network_address(w->network, address, AF_INET6)};
     if (!wire_has_ipv6(w))
         m.v6 = (struct cidr){0};
-    snprintf(m.ifname, sizeof(m.ifname), "eth%zu", nth);
+    snprintf(m.ifname, sizeof(m.ifname), "%s", ifname);
     network_address_mac(w->network, address, m.mac);
     return m;
 }
@@ -358,7 +359,10 @@ static void take_head(struct wire *w, const struct fabric_change *c)
                                    .port = (uint16_t)(c->port + (n->encrypted ? 1 : 0)), /* esp.h */
                                    .local = c->local,
                                    .mtu = n->mtu,
-                                   .is_encrypted = n->encrypted};
+                                   .is_encrypted = n->encrypted,
+                                   .bridge = bridge_options_of(w->network)->name,
+                                   .has_ipv6 = n->ipv6_base.len > 0,
+                                   .isolates_ports = bridge_options_of(n)->no_icc};
     take_home(w, c->home);
     w->subnets = xreallocarray(w->subnets, n->n_subnets, sizeof(*w->subnets));
     for (size_t i = 0; i < n->n_subnets; i++)

@@ -16,6 +16,7 @@ struct wire {
     struct device_spec spec;
     struct device_home home; /* if it has one: see `spec` */
     struct device device;
+    unsigned gateway_index; /* of a bridge network: the interface that has got its addresses */
     bool is_large;
     struct map hosts;     /* struct place, by address number: tasks on other hosts, and these */
     struct map addresses; /* fabric_task.addresses, by address number: on any host */
@@ -45,8 +46,13 @@ struct guest {
     struct balancer *balancer;
     struct seat *seats;
     size_t n;
-    bool was_connected; /* by an earlier swarmd */
+    bool was_connected; /* by an earlier swarmd ... */
+    bool is_adopting;   /* ... and fabric_attach() is under way */
     bool needs_all_vips;
+    struct overlay_port *ports;
+    size_t n_ports;
+    struct overlay_route routes[OVERLAY_ROUTES];
+    bool has_lost_routes; /* the kernel may lack them */
 };
 
 /* Its place on one network. */
@@ -101,7 +107,7 @@ struct ip *wire_ips_at(const struct wire *w, struct id node, size_t *ret_n);
  * published. */
 const struct fabric_service *wire_service_of(const struct wire *w, uint32_t address);
 /* A container's interface on it. */
-struct member wire_member(const struct wire *w, uint32_t address, size_t nth);
+struct member wire_member(const struct wire *w, uint32_t address, const char *ifname);
 /* Gives it what its endpoint asked for. */
 void wire_member_apply(const struct wire *w, const struct endpoint_settings *s, struct member *m);
 /* An endpoint has this IPv6 address in place of that of its number. */

@@ -17,6 +17,7 @@
 #include "agent/network/overlay/ingress/held_port.h"
 #include "agent/network/overlay/ingress/ingress_flows.h"
 #include "agent/network/overlay/ingress/ingress_table.h"
+#include "agent/network/overlay/vxlan/device.h"
 #include "common/list.h"
 #include "common/log.h"
 #include "common/map.h"
@@ -349,7 +350,8 @@ static bool is_reached_by_ipv6(const char *bridge)
         return false;
     for (size_t i = 0; i < n; i++)
         if (all[i].cidr.ip.family == AF_INET6 && !all[i].loopback &&
-            !ip_is_link_local(all[i].cidr.ip) && strcmp(all[i].name, bridge) != 0)
+            !ip_is_link_local(all[i].cidr.ip) && strcmp(all[i].name, bridge) != 0 &&
+            !device_is_local_bridge(all[i].name))
             return true;
     return false;
 }

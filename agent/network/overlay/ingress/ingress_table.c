@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/network/bridge/host.h"
 #include "agent/network/bridge/rules.h"
 #include "agent/network/nftables/nft.h"
 #include "agent/network/nftables/nft_expr.h"
@@ -174,6 +175,13 @@ static void put_ways_in(struct writer *w, const struct ingress_base *b)
     to_entrance(w);
 }
 
+static void snat_to_called_address(struct writer *w, uint32_t ct_key, uint32_t nfproto)
+{
+    expr_ct(w->rule, ct_key, IP_CT_DIR_ORIGINAL, EXPR_REG);
+    expr_snat(w->rule, nfproto, NF_NAT_RANGE_PROTO_RANDOM_FULLY);
+    then(w, NULL);
+}
+
 static void put_sources(struct writer *w, const struct ingress_base *b)
 {
     static const struct subnet loopback = {.base = 127U << 24, .prefix = 8};
@@ -198,13 +206,13 @@ static void put_sources(struct writer *w, const struct ingress_base *b)
 
     rule_if_in(next(w), b->containers);
     rule_if_ipv4(w->rule);
-    expr_ct(w->rule, NFT_CT_DST_IP, IP_CT_DIR_ORIGINAL, EXPR_REG);
-    struct nftnl_expr *x = expr_new(w->rule, "nat");
-    nftnl_expr_set_u32(x, NFTNL_EXPR_NAT_TYPE, NFT_NAT_SNAT);
-    nftnl_expr_set_u32(x, NFTNL_EXPR_NAT_FAMILY, NFPROTO_IPV4);
-    nftnl_expr_set_u32(x, NFTNL_EXPR_NAT_REG_ADDR_MIN, EXPR_REG);
-    nftnl_expr_set_u32(x, NFTNL_EXPR_NAT_FLAGS, NF_NAT_RANGE_PROTO_RANDOM_FULLY);
-    then(w, NULL);
+    snat_to_called_address(w, NFT_CT_DST_IP, NFPROTO_IPV4);
+    rule_if_in_group(next(w), RULE_IS, HOST_BRIDGE_GROUP);
+    rule_if_ipv4(w->rule);
+    snat_to_called_address(w, NFT_CT_DST_IP, NFPROTO_IPV4);
+    rule_if_in_group(next(w), RULE_IS, HOST_BRIDGE_GROUP);
+    rule_if_ipv6(w->rule);
+    snat_to_called_address(w, NFT_CT_DST_IP6, NFPROTO_IPV6);
 }
 
 static void put_filters(struct writer *w, const struct ingress_base *b)

@@ -39,6 +39,7 @@
  *         ip saddr 127.0.0.0/8 masquerade                          no task could answer these
  *         ip6 saddr ::1 masquerade
  *         iifname CONTAINERS snat ip to ct original ip daddr       a container is known as its host
+ *         iifgroup GROUP snat to ct original daddr                 ... also on a bridge network
  *     }
  *     chain forward { type filter hook forward priority filter
  *         iifname BRIDGE ct state established,related accept

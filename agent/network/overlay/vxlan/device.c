@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "agent/network/bridge/host.h"
@@ -14,7 +15,8 @@
 #include "common/mem.h"
 
 #define MTU_LOOPBACK 1500 /* of a host that has but itself: others will join it by a wire */
-#define MTU_MIN      576  /* less no IPv4 host has to accept */
+#define NAMED_BRIDGE 'n'
+#define MTU_MIN      576 /* less no IPv4 host has to accept */
 
 /* MACs of our own interfaces, in a range where no endpoint's is (02:42 and its address). A host
  * sends nothing under them: each may have the same. */
@@ -22,6 +24,32 @@ static void mac_of_device(uint8_t which, uint32_t vni, uint8_t ret[6])
 {
     const uint8_t mac[] = {2, 0x73, which, (uint8_t)(vni >> 16), (uint8_t)(vni >> 8), (uint8_t)vni};
     memcpy(ret, mac, sizeof(mac));
+}
+
+/* Of a bridge whose name says nothing. */
+static bool vni_of_mac(const uint8_t mac[6], uint32_t *ret)
+{
+    uint8_t ours[6];
+    *ret = IFNAME_LOCAL | (uint32_t)mac[3] << 16 | (uint32_t)mac[4] << 8 | mac[5];
+    mac_of_device(NAMED_BRIDGE, *ret, ours);
+    return memcmp(mac, ours, sizeof(ours)) == 0;
+}
+
+static bool vni_of_link(const struct rtnl_link *link, uint32_t *ret)
+{
+    return ifname_is_device(link->name, ret) || vni_of_mac(link->mac, ret);
+}
+
+bool device_is_local_bridge(const char *ifname)
+{
+    struct ifreq q = {0};
+    uint32_t vni;
+    if (ifname_is_device(ifname, &vni))
+        return ifname_is_local(vni);
+    memcpy(q.ifr_name, ifname, strnlen(ifname, IFNAMSIZ - 1));
+    CLEANUP(closep) int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    return fd >= 0 && ioctl(fd, SIOCGIFHWADDR, &q) == 0 &&
+           vni_of_mac((const uint8_t *)q.ifr_hwaddr.sa_data, &vni);
 }
 
 int device_way_out(struct rtnl *r, struct ip local, unsigned *ret_mtu, struct ip *ret_from,
@@ -81,32 +109,46 @@ static int ensure_mtu(struct rtnl *r, const struct rtnl_link *link, unsigned mtu
     return link->mtu == mtu ? 0 : rtnl_link_set_mtu(r, link->index, mtu, e);
 }
 
+/* An interface that has the name which the user chose may be somebody else's. */
+static int find_named_bridge(struct rtnl *r, const char *name, struct rtnl_link *ret, struct err *e)
+{
+    uint32_t vni;
+    int rv = rtnl_link_find(r, name, ret, e);
+    if (rv == 0 && (strcmp(ret->kind, "bridge") != 0 || !vni_of_mac(ret->mac, &vni)))
+        return err_set(e, ERR_EXISTS,
+                       "this host has an interface of that name that swarmd did not create: delete "
+                       "it, or create the network with another com.docker.network.bridge.name");
+    return rv;
+}
+
 static int ensure_bridge(struct rtnl *r, const struct device_home *home, struct device *d,
                          struct err *e)
 {
-    struct ifname name = ifname_bridge(d->vni);
     struct rtnl_link link;
     uint8_t mac[6];
-    bool has_ipv6 = home != NULL && !ip_is_none(home->v6.ip) && d->mtu >= DEVICE_MTU_IPV6;
-    mac_of_device('b', d->vni, mac);
+    bool is_named = strcmp(d->bridge, ifname_bridge(d->vni).s) != 0;
+    mac_of_device(is_named ? NAMED_BRIDGE : 'b', d->vni, mac);
     if (home != NULL)
         memcpy(mac, home->mac, sizeof(mac));
-    int rv = find_ours(r, name.s, "bridge", &link, e);
+    int rv = is_named ? find_named_bridge(r, d->bridge, &link, e)
+                      : find_ours(r, d->bridge, "bridge", &link, e);
     if (rv == ERR_NOT_FOUND) {
-        rv = rtnl_bridge_new(r, name.s, mac, d->mtu, e);
+        rv = rtnl_bridge_new(r, d->bridge, mac, d->mtu, e);
         if (rv == 0)
-            rv = rtnl_link_find(r, name.s, &link, e);
+            rv = rtnl_link_find(r, d->bridge, &link, e);
     }
+    if (rv == 0 && ifname_is_local(d->vni) && link.group != HOST_BRIDGE_GROUP)
+        rv = rtnl_link_set_group(r, link.index, HOST_BRIDGE_GROUP, e);
     if (rv == 0)
         rv = ensure_mtu(r, &link, d->mtu, e);
     if (rv == 0 && memcmp(link.mac, mac, sizeof(mac)) != 0)
         rv = rtnl_link_set_mac(r, link.index, mac, e);
     if (rv == 0)
-        rv = has_ipv6 ? host_enable_ipv6(name.s, e) : host_disable_ipv6(name.s, e);
+        rv = d->has_ipv6 ? host_enable_ipv6(d->bridge, e) : host_disable_ipv6(d->bridge, e);
     if (rv == 0 && !link.up)
         rv = rtnl_link_up(r, link.index, e);
     if (rv == 0 && home != NULL)
-        rv = home_ensure(r, &link, home, has_ipv6, e);
+        rv = home_ensure(r, &link, home, d->has_ipv6, e);
     if (rv == 0)
         d->bridge_index = link.index;
     return rv;
@@ -192,17 +234,35 @@ static int ensure_vxlan(struct rtnl *r, struct nft *n, const struct rtnl_vxlan *
     return rv;
 }
 
+/* The default bridge has the MTU of the host's uplink, or the one that was configured. */
+static unsigned local_mtu(struct rtnl *r, const struct device_spec *spec)
+{
+    struct rtnl_link link;
+    if (spec->mtu > 0)
+        return spec->mtu;
+    if (spec->default_bridge == NULL || rtnl_link_find(r, spec->default_bridge, &link, NULL) < 0 ||
+        link.mtu > MTU_LOOPBACK)
+        return MTU_LOOPBACK;
+    return spec->has_ipv6 && link.mtu < DEVICE_MTU_IPV6 ? DEVICE_MTU_IPV6 : link.mtu;
+}
+
 static int ensure_local(struct rtnl *r, struct nft *n, const struct device_spec *spec,
                         struct device *ret, struct err *e)
 {
-    struct device d = {.vni = spec->vni, .mtu = spec->mtu > 0 ? spec->mtu : MTU_LOOPBACK};
+    struct device d = {.vni = spec->vni,
+                       .mtu = local_mtu(r, spec),
+                       .has_ipv6 = spec->has_ipv6 && host_has_ipv6(),
+                       .isolates_ports = spec->isolates_ports};
+    bool is_named = spec->bridge != NULL && spec->bridge[0] != '\0';
+    (void)snprintf(d.bridge, sizeof(d.bridge), "%s",
+                   is_named ? spec->bridge : ifname_bridge(spec->vni).s);
     int rv = host_leave_bridged_frames(e);
     if (rv == 0)
         rv = guard_ensure(n, 0, GUARD_PORT, e);
     if (rv == 0)
         rv = ensure_bridge(r, NULL, &d, e);
     if (rv < 0)
-        return err_wrap(e, "bridge %s", ifname_bridge(spec->vni).s);
+        return err_wrap(e, "bridge %s", d.bridge);
     *ret = d;
     return 0;
 }
@@ -215,7 +275,9 @@ int device_ensure(struct rtnl *r, struct nft *n, const struct device_spec *spec,
     assert(spec->vni <= IFNAME_NUMBER_MAX && !ip_is_none(spec->local));
     struct device d = {.vni = spec->vni, .family = spec->local.family};
     struct rtnl_vxlan v = {.vni = spec->vni, .port = spec->port, .answers = true};
+    memcpy(d.bridge, ifname_bridge(d.vni).s, sizeof(d.bridge));
     int rv = find_way_out(r, spec, &d.mtu, &v.local, e);
+    d.has_ipv6 = spec->home != NULL && !ip_is_none(spec->home->v6.ip) && d.mtu >= DEVICE_MTU_IPV6;
     if (rv == 0)
         rv = host_leave_bridged_frames(e);
     if (rv == 0) /* before the first port */
@@ -244,6 +306,19 @@ static int doom_members(struct rtnl *r, uint32_t vni, struct err *e)
     return rv;
 }
 
+static int doom_named_bridge(struct rtnl *r, uint32_t vni, struct err *e)
+{
+    CLEANUP(freep) struct rtnl_link *links = NULL;
+    size_t n = 0;
+    int rv = rtnl_links_of_kind(r, "bridge", &links, &n, e);
+    for (size_t i = 0; rv == 0 && i < n; i++) {
+        uint32_t whose;
+        if (vni_of_mac(links[i].mac, &whose) && whose == vni)
+            rv = rtnl_link_doom(r, links[i].name, e);
+    }
+    return rv;
+}
+
 int device_remove(struct rtnl *r, struct nft *n, uint32_t vni, struct err *e)
 {
     int rv = doom_members(r, vni, e);
@@ -251,6 +326,8 @@ int device_remove(struct rtnl *r, struct nft *n, uint32_t vni, struct err *e)
         rv = rtnl_link_doom(r, ifname_vxlan(vni).s, e);
     if (rv == 0)
         rv = rtnl_link_doom(r, ifname_bridge(vni).s, e);
+    if (rv == 0 && ifname_is_local(vni))
+        rv = doom_named_bridge(r, vni, e);
     if (rv == 0)
         rv = rtnl_sweep(r, e);
     if (rv == 0)
@@ -267,7 +344,7 @@ static void add_vnis(const struct rtnl_link *links, size_t n, uint32_t *vnis, si
 {
     for (size_t i = 0; i < n; i++) {
         uint32_t vni;
-        bool known = !ifname_is_device(links[i].name, &vni);
+        bool known = !vni_of_link(&links[i], &vni);
         for (size_t k = 0; !known && k < *n_vnis; k++)
             known = vnis[k] == vni;
         if (!known)

@@ -1,7 +1,7 @@
 /* device.h - one overlay network in the kernel of this host: a bridge, and the VXLAN device that is
  * its way to the other hosts.
  *
- *     container eth1          container eth1
+ *     container eth0          container eth0
  *        so001001-000005         so001001-000006     veths, named after VNI and address number
  *     ----+----------- sob001001 -------+------      the bridge, without an address of the host
  *                          |
@@ -16,7 +16,9 @@
  * port, and so are router advertisements and DHCP answers (guard.h).
  *
  * A network of this host alone (IFNAME_LOCAL in its VNI) is the bridge and its guarded ports: no
- * VXLAN, no rows. There containers hear broadcasts and multicasts, and answer ARP themselves.
+ * VXLAN, no rows. There containers hear broadcasts and multicasts, and answer ARP themselves; the
+ * host is their gateway (../gateway/gateway.h). A bridge whose name the user chose is recognised by
+ * its MAC.
  *
  * Blocks for round trips to the kernel; overlay thread only. `r` and `n`, which is from
  * nft_open_bridge(), speak of the host's own network namespace, in which the thread is. Nothing is
@@ -57,11 +59,20 @@ struct device_spec {
                         less VXLAN */
     bool is_encrypted; /* esp.h: packets grow a little more, and `local` must be this host's own */
     const struct device_home *home; /* NULL: none */
+
+    /* Of a bridge network. */
+    const char *bridge;         /* NULL or "": ifname_bridge() */
+    const char *default_bridge; /* without `mtu` its MTU is the limit; may be NULL */
+    bool has_ipv6;
+    bool isolates_ports; /* containers reach the host, but not each other */
 };
 
 struct device {
     uint32_t vni;
+    char bridge[IFNAMSIZ];
     unsigned bridge_index, vxlan_index, mtu;
+    bool has_ipv6; /* it is enabled on the bridge */
+    bool isolates_ports;
     uint8_t family; /* of the hosts' addresses: all are of one */
     bool emptied;   /* it was not there, or down, and has lost what it knew: device_sync(), and
                        member_connect() for each container */
@@ -78,6 +89,8 @@ int device_remove(struct rtnl *r, struct nft *n, uint32_t vni, struct err *e);
  * interface has is that of a router which leads here, and then the route chooses (unspecified). */
 int device_way_out(struct rtnl *r, struct ip local, unsigned *ret_mtu, struct ip *ret_from,
                    struct err *e);
+/* Is this interface the bridge of a bridge network, whatever its name? Any thread may ask. */
+bool device_is_local_bridge(const char *ifname);
 /* The VNIs of ours that the kernel has; the array is the caller's to free. */
 int device_list(struct rtnl *r, uint32_t **ret, size_t *ret_n, struct err *e);
 
@@ -107,7 +120,7 @@ int device_sync(struct rtnl *r, const struct device *d, const struct device_row 
 
 /* A container's interface on the network. */
 struct member {
-    char ifname[IFNAMSIZ]; /* within the container: eth1, eth2, ... */
+    char ifname[IFNAMSIZ]; /* within the container: eth0, eth1, ... */
     uint32_t number;       /* of its address */
     struct cidr v4, v6;    /* either ip may be none */
     uint8_t mac[6];

@@ -24,10 +24,11 @@
 #include "common/buf.h"
 #include "common/mem.h"
 
-#define GUARD "overlay_guard"
-#define ND    "overlay_nd"
-#define HOST  "overlay_host"
-#define WIRE  "wire"
+#define GUARD   "overlay_guard"
+#define ND      "overlay_nd"
+#define HOST    "overlay_host"
+#define GATEWAY "overlay_gateway"
+#define WIRE    "wire"
 
 #define READ_TRIES 20 /* the table may change while it is read */
 
@@ -143,6 +144,22 @@ static void put_nd(struct writer *w)
     then(w, rule_drop);
 }
 
+/* The host is the gateway of a bridge network. Frames to 01:80:c2:00:00:0X have not been checked.
+ */
+static void put_gateway(struct writer *w)
+{
+    static const enum rule_field port[] = {RULE_PORT_DESTINATION};
+    static const uint8_t unchecked[] = {0x01, 0x80, 0xc2, 0, 0};
+
+    w->chain = GATEWAY;
+    expr_payload(next(w), NFT_PAYLOAD_LL_HEADER, 0, sizeof(unchecked), EXPR_REG);
+    expr_compare(w->rule, NFT_CMP_EQ, unchecked, sizeof(unchecked));
+    then(w, rule_drop);
+    rule_if_proto(next(w), IPPROTO_UDP);
+    rule_if_in_set(w->rule, RULE_IS, vxlan.name, port, ARRAY_SIZE(port));
+    then(w, rule_drop);
+}
+
 static void put_host(struct writer *w)
 {
     static const enum rule_field name[] = {RULE_IN_NAME};
@@ -150,6 +167,10 @@ static void put_host(struct writer *w)
     const uint16_t node = htons(WAY_BACK_NODE);
     w->chain = HOST;
     put_no_vxlan(w); /* frames to 01:80:c2:00:00:0X come here directly */
+    rule_if_in_prefix(next(w), ifname_prefix(IFNAME_LOCAL));
+    rule_if_in_set(w->rule, RULE_IS, ports.name, name, ARRAY_SIZE(name));
+    rule_goto(w->rule, GATEWAY);
+    nft_tx_rule(w->tx, w->rule);
     expr_payload(next(w), NFT_PAYLOAD_LL_HEADER, 0, sizeof(node), EXPR_REG);
     expr_compare(w->rule, NFT_CMP_EQ, &node, sizeof(node));
     then(w, rule_accept);
@@ -161,11 +182,13 @@ static void put_rules(struct nft_tx *tx)
 {
     struct writer w = {.tx = tx, .table = NFT_TABLE};
     nft_tx_chain(tx, ND, NULL);
+    nft_tx_chain(tx, GATEWAY, NULL);
     nft_tx_chain(tx, GUARD,
                  &(struct nft_hook){"filter", NF_BR_PRE_ROUTING, NF_BR_PRI_FILTER_BRIDGED});
     nft_tx_chain(tx, HOST, &(struct nft_hook){"filter", NF_BR_LOCAL_IN, NF_BR_PRI_FILTER_BRIDGED});
     put_nd(&w);
     put_guard(&w);
+    put_gateway(&w);
     put_host(&w);
 }
 

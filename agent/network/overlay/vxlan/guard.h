@@ -1,5 +1,5 @@
-/* guard.h - what a container may send: nothing in another's name, and nothing to this host. And
- * what another host may: no word about who is where.
+/* guard.h - what a container may send: nothing in another's name, and nothing to this host
+ * unless that is its gateway. And what another host may: no word about who is where.
  *
  * `table bridge swarm` sees the frames on bridges, and knows the ports of overlay networks by name;
  * those of other bridges it lets pass. As nft would print it:
@@ -30,8 +30,13 @@
  *     }
  *     chain overlay_host { type filter hook input priority filter
  *         iifname "swv-*" ... drop                                 the three of above
+ *         iifname "sl*" iifname @overlay_ports goto overlay_gateway     a bridge network
  *         ether daddr & ff:ff:00:00:00:00 == 06:42:00:00:00:00 accept   a node: way_back.h
  *         iifname @overlay_ports drop
+ *     }
+ *     chain overlay_gateway {
+ *         ether daddr 01:80:c2:00:00:00/40 drop                    these bypass overlay_guard
+ *         udp dport @overlay_vxlan drop
  *     }
  *
  * What comes from other hosts is checked where it leaves the VXLAN device. That answers ARP and

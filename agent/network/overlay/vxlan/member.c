@@ -207,7 +207,10 @@ static int open_port(struct rtnl *r, struct nft *n, const struct device *d, cons
     int rv = guard_admit(n, port->name, m, e);
     if (rv == 0)
         rv = rtnl_port_set(r, port->index, d->bridge_index,
-                           is_local ? RTNL_PORT_ANSWERS : RTNL_PORT_QUIET, e);
+                           !is_local           ? RTNL_PORT_QUIET
+                           : d->isolates_ports ? RTNL_PORT_ALONE
+                                               : RTNL_PORT_ANSWERS,
+                           e);
     if (rv == 0)
         rv = rtnl_entries_put(r, port->index, &entry, 1, e);
     if (rv == 0 && !is_local)

@@ -79,7 +79,7 @@ START_TEST(containers_meet_by_published_ports_alone)
     ck_assert(!hears(&p, p.server, VICTIM, 80, LIAR));
     /* nor by way of the host */
     mac_of_addr(ip(GATEWAY), gateway);
-    ck_assert_int_eq(rtnl_neighbour_set(p.r, p.eth0, ip(VICTIM), gateway, NULL), 0);
+    ck_assert_int_eq(rtnl_neighbour_set(p.r, p.eth0, ip_from_v4(ip(VICTIM)), gateway, NULL), 0);
     ck_assert(!hears(&p, p.server, VICTIM, 80, LIAR));
     ck_assert(reaches(&p, p.lab.host_ns, VICTIM, 80, p.server)); /* who may */
     end_pair(&p);

@@ -12,7 +12,8 @@
     "-A SWARM-FORWARD -i sob+ -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\n"              \
     "-A SWARM-FORWARD -o sob+ -m conntrack --ctstate DNAT -j ACCEPT\n"                             \
     "-A SWARM-FORWARD -i sob+ -o sob+ -j ACCEPT\n"                                                 \
-    "-A SWARM-FORWARD -i slb+ -o slb+ -j ACCEPT\n"
+    "-A SWARM-FORWARD -i slb+ -j ACCEPT\n"                                                         \
+    "-A SWARM-FORWARD -o slb+ -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -j ACCEPT\n"
 #define INSERT(at) "-I FORWARD " #at " -j SWARM-FORWARD\n"
 
 /* `changes` NULL: none. */

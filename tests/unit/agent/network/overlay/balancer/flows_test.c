@@ -141,7 +141,7 @@ START_TEST(who_is_still_connecting_to_a_dead_host_gets_another_task)
     enter(s.client);
     ck_assert_int_eq(rtnl_open(&r, NULL), 0);
     ck_assert_int_eq(rtnl_link_find(r, "eth1", &eth, NULL), 0);
-    ck_assert_int_eq(rtnl_neighbour_set(r, eth.index, ip("10.0.1.99"),
+    ck_assert_int_eq(rtnl_neighbour_set(r, eth.index, ip_from_v4(ip("10.0.1.99")),
                                         (const uint8_t[6]){2, 0, 0, 0, 1, 99}, NULL),
                      0);
     rtnl_free(r);

@@ -17,7 +17,7 @@ static void join(struct attached *a)
 {
     *a = (struct attached){0};
     overlay_join(overlay, "c1",
-                 &(struct overlay_place){.network = id_of(1000), .address = 5, .slot = 3},
+                 &(struct overlay_place){.network = id_of(1000), .address = 5, .ifname = "eth3"},
                  on_attached, a);
 }
 
@@ -103,9 +103,16 @@ START_TEST(a_network_may_go_while_the_container_is_being_taken_in)
     for (int has_table = 0; has_table < 2; has_table++) {
         CLEANUP(closep) int fd = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
         const struct overlay_container c = {
-            "c1", fd,   &(struct overlay_place){.network = id_of(1000), .address = 5, .slot = 1},
-            1,    true, -1,
-            -1,   false};
+            "c1",
+            fd,
+            &(struct overlay_place){.network = id_of(1000), .address = 5, .ifname = "eth1"},
+            1,
+            true,
+            -1,
+            -1,
+            false,
+            NULL,
+            0};
         bool is_attached = false, has_parted = false;
         if (has_table)
             take(FULL);
