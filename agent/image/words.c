@@ -2,20 +2,21 @@
 #include "agent/image/words.h"
 
 #include <ctype.h>
-#include <fnmatch.h>
 #include <stdbool.h>
 #include <string.h>
 
+#include "agent/image/pattern.h"
 #include "common/buf.h"
 #include "common/mem.h"
 
-#define NESTING_MAX       16
-#define TRIMMED_BYTES_MAX 4096 /* each of a value's prefixes is matched in turn */
+#define NESTING_MAX     16
+#define MATCH_STEPS_MAX ((size_t)4 << 20)
 
 struct expansion {
     const char *at;
     const json_t *env;
     unsigned depth;
+    bool keeps_escapes; /* in a pattern and, as with Docker, in its replacement */
     struct err *e;
 };
 
@@ -69,38 +70,47 @@ static const char *value_of(const json_t *env, const char *name)
     return NULL;
 }
 
-/* Adds `value` without its shortest or longest prefix ('#') or suffix ('%') that fits `pattern`. */
-static void add_trimmed(struct buf *out, const char *value, char side, bool is_longest,
-                        const char *pattern)
+/* What follows "${NAME" if that is #, % or /. */
+static int expand_pattern(struct expansion *x, const char *name, struct buf *out)
 {
-    size_t len = strlen(value);
-    for (size_t i = 0; i <= len; i++) {
-        size_t n = is_longest ? len - i : i, cut = side == '#' ? n : len - n;
-        if (((unsigned char)value[cut] & 0xc0) == 0x80) /* within a character */
-            continue;
-        CLEANUP(freep) char *head = xstrndup(value, cut);
-        if (fnmatch(pattern, side == '#' ? head : value + cut, 0) == 0) {
-            buf_adds(out, side == '#' ? value + cut : head);
-            return;
-        }
-    }
-    buf_adds(out, value);
+    char modifier = *x->at++;
+    bool is_doubled = *x->at == modifier, kept_escapes = x->keeps_escapes;
+    x->at += is_doubled;
+    enum pattern_edit edit = is_doubled ? PATTERN_REPLACE_ALL : PATTERN_REPLACE_FIRST;
+    if (modifier == '#')
+        edit = is_doubled ? PATTERN_CUT_LONGEST_PREFIX : PATTERN_CUT_SHORTEST_PREFIX;
+    else if (modifier == '%')
+        edit = is_doubled ? PATTERN_CUT_LONGEST_SUFFIX : PATTERN_CUT_SHORTEST_SUFFIX;
+    CLEANUP(buf_done) struct buf pattern = {0}, replacement = {0};
+    x->keeps_escapes = true;
+    int rv = expand_until(x, modifier == '/' ? '/' : '}', &pattern);
+    if (rv == 0 && modifier == '/')
+        rv = expand_until(x, '}', &replacement);
+    x->keeps_escapes = kept_escapes;
+    const char *value = value_of(x->env, name);
+    value = value != NULL ? value : "";
+    if (rv < 0)
+        return rv;
+    if ((strlen(value) + 1) * pattern.len > MATCH_STEPS_MAX)
+        return err_set(x->e, ERR_LIMIT, "%.60s and its pattern are too long to be matched", name);
+    pattern_apply(out, value, edit, buf_str(&pattern), buf_str(&replacement), WORDS_BYTES_MAX);
+    return 0;
 }
 
 /* What follows "${NAME", unless that is the closing brace. */
 static int expand_modified(struct expansion *x, const char *name, struct buf *out)
 {
+    if (*x->at != '\0' && strchr("#%/", *x->at) != NULL)
+        return expand_pattern(x, name, out);
     const char *value = value_of(x->env, name);
     bool has_colon = *x->at == ':';
     x->at += has_colon;
     char modifier = *x->at;
-    if (modifier == '\0' || strchr(has_colon ? "-+?" : "-+?#%", modifier) == NULL)
-        return err_set(x->e, ERR_INVALID,
-                       "${%.60s must be followed by } or by one of :- - :+ + :? ? # ## %% %%%%",
-                       name);
-    bool trims = modifier == '#' || modifier == '%';
-    bool is_longest = trims && x->at[1] == modifier;
-    x->at += is_longest ? 2 : 1;
+    if (modifier == '\0' || strchr("-+?", modifier) == NULL)
+        return err_set(
+            x->e, ERR_INVALID,
+            "${%.60s must be followed by } or by one of :- - :+ + :? ? # ## %% %%%% / //", name);
+    x->at++;
     CLEANUP(buf_done) struct buf word = {0};
     int rv = expand_until(x, '}', &word);
     if (rv < 0)
@@ -109,12 +119,7 @@ static int expand_modified(struct expansion *x, const char *name, struct buf *ou
     if (modifier == '?' && !is_set)
         return err_set(x->e, ERR_INVALID, "%.60s: %.200s", name,
                        word.len > 0 ? buf_str(&word) : "is not allowed to be unset or empty");
-    if (trims && is_set && strlen(value) + word.len > TRIMMED_BYTES_MAX)
-        return err_set(x->e, ERR_LIMIT, "%.60s and its pattern have more than %d bytes", name,
-                       TRIMMED_BYTES_MAX);
-    if (trims)
-        add_trimmed(out, is_set ? value : "", modifier, is_longest, buf_str(&word));
-    else if (modifier == '+')
+    if (modifier == '+')
         buf_adds(out, is_set ? buf_str(&word) : "");
     else
         buf_adds(out, is_set ? value : buf_str(&word));
@@ -137,7 +142,15 @@ static int expand_variable(struct expansion *x, struct buf *out)
     return 0;
 }
 
-/* Up to and including `end`, which is a quote, a brace, or the end of the text. */
+/* What follows a backslash. */
+static void take_escaped(struct expansion *x, struct buf *out)
+{
+    if (x->keeps_escapes)
+        buf_adds(out, "\\");
+    buf_add(out, x->at++, 1);
+}
+
+/* Up to and including `end`, which is a quote, a brace, a slash, or the end of the text. */
 static int expand_until(struct expansion *x, char end, struct buf *out)
 {
     int rv = 0;
@@ -150,7 +163,7 @@ static int expand_until(struct expansion *x, char end, struct buf *out)
             rv = expand_variable(x, out);
         else if (is_special && c == '\\' && *x->at != '\0' &&
                  (end != '"' || strchr("\"$\\", *x->at) != NULL))
-            buf_add(out, x->at++, 1);
+            take_escaped(x, out);
         else if (is_special && end != '"' && (c == '"' || c == '\''))
             rv = expand_until(x, c, out);
         else

@@ -1,8 +1,9 @@
 /* words.h - the arguments of a Dockerfile instruction: quotes, escapes and variables. Pure.
  *
  * Follows the Dockerfile reference, "Environment replacement": $NAME, ${NAME}, ${NAME:-default},
- * ${NAME:+other} and ${NAME:?message}, each also without the colon, and the removal of a prefix or
- * suffix with #, ##, % and %%. Nothing is expanded in single quotes or behind a backslash. */
+ * ${NAME:+other} and ${NAME:?message}, each also without the colon; the removal of a prefix or
+ * suffix with #, ##, % and %%; and ${NAME/pattern/new}, or with // for all matches (pattern.h).
+ * Nothing is expanded in single quotes or behind a backslash. */
 #ifndef AGENT_IMAGE_WORDS_H
 #define AGENT_IMAGE_WORDS_H
 

@@ -9,8 +9,8 @@
 
 static json_t *given_config(void)
 {
-    return json_pack("{s:[s s s s] s:s s:n}", "Env", "A=old", "EMPTY=", "PORTS=80 53/UDP",
-                     "F=a/b.tar.gz", "WorkingDir", "/srv", "Labels");
+    return json_pack("{s:[s s s s s] s:s s:n}", "Env", "A=old", "EMPTY=", "PORTS=80 53/UDP",
+                     "F=a/b.tar.gz", "ODD=*\u00e9[1]", "WorkingDir", "/srv", "Labels");
 }
 
 static void then_member(const char *instruction, const char *key, const char *expected)
@@ -34,6 +34,10 @@ START_TEST(variables_quotes_and_escapes_are_those_of_a_dockerfile)
         {"${EMPTY:-a}${EMPTY-b}", "a"},
         {"${A:+a}${EMPTY:+b}${EMPTY+c}${NONE+d}", "ac"},
         {"${F#*.},${F##*.},${F%.*},${F%%.*}", "tar.gz,gz,a/b.tar,a/b"},
+        {"${F/./-},${F//./-},${F/b*./x},${F//?./},${F/z?/x}",
+         "a/b-tar.gz,a/b-tar-gz,a/xgz,a/tagz,a/b.tar.gz"},
+        {"${F//\\//$A},${A//*/x},${A///-},${NONE/a/b}", "aoldb.tar.gz,x,-o-l-d-,"},
+        {"${ODD#\\*},${ODD%[1]},${ODD#??},${ODD//?/.}", "\u00e9[1],*\u00e9,[1],....."},
         {"${A:?no}", "old"},
         {"5$", "5$"}};
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -47,7 +51,7 @@ END_TEST
 START_TEST(one_instruction_sees_the_values_before_it)
 {
     then_member("ENV A=new F=$A EMPTY=\"a b\" PORTS=", "Env",
-                "[\"A=new\",\"EMPTY=a b\",\"PORTS=\",\"F=old\"]");
+                "[\"A=new\",\"EMPTY=a b\",\"PORTS=\",\"F=old\",\"ODD=*\u00e9[1]\"]");
     then_member("LABEL l the \"$A\" form", "Labels", "{\"l\":\"the old form\"}");
 }
 END_TEST
@@ -69,9 +73,9 @@ END_TEST
 START_TEST(what_cannot_be_read_is_refused)
 {
     static const char *const bad[] = {
-        "ENV B=${A",      "ENV B=${}",    "ENV B=\"a",       "ENV B=${NONE:?}",
-        "ENV B=${A/o/x}", "ENV $NONE=1",  "ENV B",           "ENV B=1 C",
-        "EXPOSE $A",      "VOLUME $NONE", "HEALTHCHECK CMD", "HEALTHCHECK --interval=1 CMD a"};
+        "ENV B=${A",    "ENV B=${}",    "ENV B=\"a",       "ENV B=${NONE:?}",
+        "ENV B=${A/o}", "ENV $NONE=1",  "ENV B",           "ENV B=1 C",
+        "EXPOSE $A",    "VOLUME $NONE", "HEALTHCHECK CMD", "HEALTHCHECK --interval=1 CMD a"};
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
         CLEANUP(json_decrefp) json_t *run = given_config();
         struct err e = {0};
@@ -88,6 +92,8 @@ START_TEST(a_value_cannot_double_for_ever)
     for (int i = 0; i < 20 && rv == 0; i++)
         rv = image_change_apply(run, "ENV A=$A$A", &e);
     ck_assert_int_eq(rv, ERR_LIMIT);
+    ck_assert_int_eq(image_change_apply(run, "ENV B=${A//?/$A}", &e), ERR_LIMIT);
+    ck_assert_int_eq(image_change_apply(run, "ENV B=${A#$A}", &e), ERR_LIMIT);
 }
 END_TEST
 
