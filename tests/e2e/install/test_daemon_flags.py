@@ -121,3 +121,14 @@ def test_passed_sockets_are_served_and_tcp_only_when_it_is_meant(host):
         assert sh(host, "curl -sS --noproxy '*' http://127.0.0.1:2375/_ping") == "OK"
         assert any("http://127.0.0.1:2375" in warning for warning in api.get("/info").json["Warnings"])
     sh(host, "test -S /run/swarm/swarm.sock")  # it is the service manager's
+
+
+def test_a_passed_tcp_socket_is_served_with_tls_to_clients_with_a_certificate(host):
+    sh(host, "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test "
+             "-addext subjectAltName=IP:127.0.0.1 -keyout key.pem -out cert.pem")
+    cert, key = (f"{host.dir}/h1/{name}.pem" for name in ("cert", "key"))
+    curl = ["curl", "-fsS", "--noproxy", "*", "--cacert", cert]
+    with running(host, *SYSTEMD, host="fd://", tlsverify="true", tlscacert=cert, tlscert=cert, tlskey=key):
+        assert host.exec("h1", *curl, "--cert", cert, "--key", key, "https://127.0.0.1:2375/_ping").stdout == "OK"
+        for scheme in ("https", "http"):
+            assert host.exec("h1", *curl, scheme + "://127.0.0.1:2375/_ping", check=False).returncode != 0
