@@ -67,6 +67,12 @@ static char *volume_text(const char *key, const json_t *value)
     return key[0] != '\0' ? path_clean(key) : NULL;
 }
 
+static char *key_text(const char *key, const json_t *value)
+{
+    (void)value;
+    return xstrdup(key);
+}
+
 static char *label_text(const char *key, const json_t *value)
 {
     return xasprintf("%s=%s", key, json_is_string(value) ? json_string_value(value) : "");
@@ -133,6 +139,7 @@ static int read_run(struct image_config *c, const json_t *j, struct err *e)
         read_keys(run, "ExposedPorts", (size_t)IMAGE_PORTS_MAX, port_text, &c->exposed_ports, e) <
             0 ||
         read_keys(run, "Volumes", IMAGE_LIST_MAX, volume_text, &c->volumes, e) < 0 ||
+        read_keys(run, "Volumes", IMAGE_LIST_MAX, key_text, &c->volume_keys, e) < 0 ||
         read_keys(run, "Labels", IMAGE_LIST_MAX, label_text, &c->labels, e) < 0 ||
         read_text(run, "User", &c->user, e) < 0 ||
         read_text(run, "StopSignal", &c->stop_signal, e) < 0 ||
@@ -268,8 +275,8 @@ void image_config_free(struct image_config *c)
         return;
     char *texts[] = {c->os,      c->architecture, c->variant, c->author,     c->comment,
                      c->created, c->working_dir,  c->user,    c->stop_signal};
-    char **lists[] = {c->env,           c->cmd,     c->entrypoint, c->shell,           c->on_build,
-                      c->exposed_ports, c->volumes, c->labels,     c->healthcheck.test};
+    char **lists[] = {c->env,           c->cmd,     c->entrypoint,  c->shell,  c->on_build,
+                      c->exposed_ports, c->volumes, c->volume_keys, c->labels, c->healthcheck.test};
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         free(texts[i]);
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)

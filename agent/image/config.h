@@ -33,6 +33,7 @@ struct image_config {
     char **env, **cmd, **entrypoint, **shell, **on_build;
     char **exposed_ports; /* "80/tcp" */
     char **volumes;       /* clean absolute paths */
+    char **volume_keys;   /* the same as the image spells them */
     char **labels;        /* "key=value" */
     char *working_dir;    /* clean and absolute, or "" */
     char *user, *stop_signal;

@@ -16,11 +16,9 @@ void api_add_image_volumes(struct api *a, json_t *container, const struct contai
     const struct image *image = is_known ? image_resolve(a->images, v->image_id, &gone) : NULL;
     if (image == NULL || strv_len(image->config->volumes) == 0)
         return;
-    CLEANUP(json_decrefp) json_t *shown = image_inspect_json(a->images, v->image_id, &gone);
-    json_t *config = json_object_get(container, "Config"), *unused;
-    const char *path;
-    json_object_foreach(json_get(json_get(shown, "Config"), "Volumes"), path, unused)
-        json_fill(json_inside(config, "Volumes"), path, json_object());
+    json_t *volumes = json_inside(json_object_get(container, "Config"), "Volumes");
+    for (char **path = image->config->volume_keys; *path != NULL; path++)
+        json_fill(volumes, *path, json_object());
 }
 
 /* A container that does not run knows its networks as the client named them, perhaps by id. */
