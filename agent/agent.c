@@ -242,9 +242,10 @@ static int open_images(struct agent *g, struct err *e)
     const char *offline = getenv("DOCKER_SERVICE_PREFER_OFFLINE_IMAGE"); /* as dockerd reads it */
     struct disk_threshold full = o->disk_limits.full;
     CLEANUP(json_decrefp)
-    json_t *limits =
-        json_pack("{s:I, s:I}", "reserve_percent", (json_int_t)full.percent, "reserve_bytes",
-                  (json_int_t)(full.bytes < INT64_MAX ? full.bytes : INT64_MAX));
+    json_t *limits = json_pack(
+        "{s:I, s:I, s:I, s:I}", "reserve_percent", (json_int_t)full.percent, "reserve_bytes",
+        (json_int_t)(full.bytes < INT64_MAX ? full.bytes : INT64_MAX), "parallel_downloads",
+        (json_int_t)o->parallel_downloads, "download_attempts", (json_int_t)o->download_attempts);
     struct image_store_options opt = {
         .data_root = o->data_root,
         .swarm_image_path = swarm_image,

@@ -126,8 +126,9 @@ typedef void (*image_result_cb)(void *arg, int rv, const struct err *e, const js
 
 struct image_pull_args {
     const char *reference;
-    const char *platform; /* "linux/arm64", NULL or "": this host's */
-    const char *auth;     /* JSON text {"username","password"|"identitytoken"}, NULL or "" */
+    const char *platform;    /* "linux/arm64", NULL or "": this host's */
+    const char *auth;        /* JSON text {"username","password"|"identitytoken"}, NULL or "" */
+    bool untagged_means_all; /* a bare name is every tag, not `latest`; the result is {} then */
 };
 
 /* Starts or joins a pull. Progress may be NULL. NULL if the arguments are wrong: then no callback

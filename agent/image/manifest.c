@@ -199,6 +199,7 @@ static int parse_image(struct manifest *m, const json_t *j, struct err *e)
     if (json_get_array(j, "layers", &layers, e) < 0 ||
         parse_entries(m, layers, MANIFEST_LAYERS_MAX, e) < 0)
         return err_wrap(e, "layers");
+    m->layers = json_incref(layers);
     for (size_t i = 0; i < m->len; i++)
         if (!is_layer_type(m->entries[i].media_type))
             return err_set(e, ERR_INVALID, "layer of type %s is not supported",
@@ -246,7 +247,21 @@ int manifest_parse(struct manifest *ret, const char *content_type, const void *p
 void manifest_done(struct manifest *m)
 {
     free(m->entries);
+    json_decref(m->layers);
     *m = (struct manifest){0};
+}
+
+const char *manifest_layer_url(const struct manifest *m, size_t layer, size_t nth)
+{
+    const json_t *urls = json_get(json_array_get(m->layers, layer), "urls");
+    for (size_t i = 0; i < json_array_size(urls) && i < MANIFEST_URLS_MAX; i++) {
+        const char *url = json_string_value(json_array_get(urls, i));
+        bool is_usable = url != NULL && strlen(url) < MANIFEST_URL_BYTES_MAX &&
+                         (strncmp(url, "https://", 8) == 0 || strncmp(url, "http://", 7) == 0);
+        if (is_usable && nth-- == 0)
+            return url;
+    }
+    return NULL;
 }
 
 /* uname's and people's names for an architecture, and Go's, which images use. */

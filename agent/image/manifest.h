@@ -5,11 +5,12 @@
  * (OCI image-spec manifest.md, image-index.md; Docker image manifest v2 schema 2).
  *
  * A document that could be read as both kinds, or whose own mediaType is of another kind than it
- * was served as, is refused (CVE-2021-41190). A layer's `urls` are never followed (CVE-2020-15157):
- * a "foreign" layer has to be in the registry too. */
+ * was served as, is refused (CVE-2021-41190). Whoever follows a "foreign" layer's `urls` must send
+ * no credentials there (CVE-2020-15157). */
 #ifndef AGENT_IMAGE_MANIFEST_H
 #define AGENT_IMAGE_MANIFEST_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -17,10 +18,12 @@
 #include "agent/image/digest.h"
 #include "common/err.h"
 
-#define MANIFEST_BYTES_MAX   (4u << 20)
-#define MANIFEST_LAYERS_MAX  128
-#define MANIFEST_ENTRIES_MAX 1024
-#define LAYER_BYTES_MAX      (INT64_C(64) << 30) /* compressed */
+#define MANIFEST_BYTES_MAX     (4u << 20)
+#define MANIFEST_LAYERS_MAX    128
+#define MANIFEST_ENTRIES_MAX   1024
+#define MANIFEST_URLS_MAX      8 /* of a layer; more are ignored */
+#define MANIFEST_URL_BYTES_MAX 2048
+#define LAYER_BYTES_MAX        (INT64_C(64) << 30) /* compressed */
 
 struct platform {
     char os[32];
@@ -44,6 +47,7 @@ struct manifest {
     struct descriptor config;   /* of an image */
     struct descriptor *entries; /* layers, lowest first; or an index's manifests */
     size_t len;
+    json_t *layers; /* as they are written, for manifest_layer_url() */
 };
 
 /* Parses and checks `n` bytes. `content_type` is what the sender called it; NULL if it said
@@ -51,6 +55,9 @@ struct manifest {
 int manifest_parse(struct manifest *ret, const char *content_type, const void *p, size_t n,
                    struct err *e);
 void manifest_done(struct manifest *m);
+
+/* The `nth` HTTP or HTTPS URL of a layer, from 0; NULL if there are no more. Borrowed. */
+const char *manifest_layer_url(const struct manifest *m, size_t layer, size_t nth);
 
 /* The media types that we accept, for an Accept header. */
 const char *manifest_accept(void);

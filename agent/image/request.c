@@ -120,6 +120,45 @@ static void note_repacked(struct image_store *s, const json_t *layer)
     image_store_save(s, NULL, NULL);
 }
 
+/* Gives a pulled image its digest and `tag`, which may be NULL. `pulled` is {"id","digest"}. */
+static int name_pulled(struct errand *errand, const json_t *pulled, const char *tag, struct err *e)
+{
+    struct records *records = &errand->store->records;
+    const char *id = NULL, *digest = NULL;
+    if (json_get_string(pulled, "id", &id, e) < 0 ||
+        json_get_string(pulled, "digest", &digest, e) < 0)
+        return e->code;
+    struct image *image = id != NULL && digest != NULL ? records_by_id(records, id) : NULL;
+    if (image == NULL)
+        return err_set(e, ERR_INTERNAL, "swarm-image announced no image");
+    CLEANUP(freep) char *name = reference_name(&errand->ref);
+    CLEANUP(freep) char *at = xasprintf("%s@%s", name, digest);
+    struct image *had = records_by_digest(records, at);
+    if (had != NULL && had != image)
+        records_untag(had, at); /* the same index, pulled for another platform */
+    errand->is_new |= records_add_digest(image, at);
+    if (tag != NULL) {
+        CLEANUP(freep) char *tagged = xasprintf("%s:%s", name, tag);
+        errand->is_new |= records_tag(records, image, tagged, loop_wall_ns(errand->store->loop));
+    }
+    return 0;
+}
+
+static bool is_for_all_tags(const struct reference *ref)
+{
+    return ref->tag == NULL && ref->digest == NULL;
+}
+
+/* It is recorded at once, and so stays if a later tag fails. */
+static void name_one_of_all_tags(struct errand *errand, const json_t *pulled)
+{
+    const char *tag = json_string_value(json_object_get(pulled, "tag"));
+    if (errand->failed.code < 0 || name_pulled(errand, pulled, tag, &errand->failed) < 0)
+        return;
+    tell_status(errand, "Digest: ", json_string_value(json_object_get(pulled, "digest")), "");
+    image_store_save(errand->store, NULL, NULL);
+}
+
 static void on_line(struct job *job, const char *key, json_t *value)
 {
     struct errand *errand = job->owner;
@@ -132,6 +171,8 @@ static void on_line(struct job *job, const char *key, json_t *value)
         json_t *tags = json_object_get(value, "tags");
         if (image != NULL && tags != NULL)
             name_loaded(errand, image, tags);
+    } else if (strcmp(key, "pulled") == 0) {
+        name_one_of_all_tags(errand, value);
     } else if (strcmp(key, "pushed") == 0) {
         name_pushed(errand, value);
     } else if (strcmp(key, "repacked") == 0) {
@@ -174,8 +215,9 @@ static void on_recorded(void *arg, int rv, const struct err *e)
     struct errand *errand = arg;
     if (rv == 0 && errand->kind == PULL) {
         CLEANUP(freep) char *familiar = reference_familiar(&errand->ref);
-        tell_status(errand,
-                    "Digest: ", json_string_value(json_object_get(errand->result, "digest")), "");
+        const char *digest = json_string_value(json_object_get(errand->result, "digest"));
+        if (digest != NULL)
+            tell_status(errand, "Digest: ", digest, "");
         tell_status(errand,
                     errand->is_new ? "Status: Downloaded newer image for "
                                    : "Status: Image is up to date for ",
@@ -184,32 +226,6 @@ static void on_recorded(void *arg, int rv, const struct err *e)
         tell_status(errand, "", json_string_value(json_object_get(errand->result, "id")), "");
     }
     errand_finish(errand, rv, e);
-}
-
-/* Gives a pulled image the names it was pulled by. */
-static int name_pulled(struct errand *errand, struct err *e)
-{
-    struct records *records = &errand->store->records;
-    const char *id = NULL, *digest = NULL;
-    if (json_get_string(errand->result, "id", &id, e) < 0 ||
-        json_get_string(errand->result, "digest", &digest, e) < 0)
-        return e->code;
-    struct image *image = id != NULL && digest != NULL ? records_by_id(records, id) : NULL;
-    if (image == NULL)
-        return err_set(e, ERR_INTERNAL, "swarm-image announced no image");
-    CLEANUP(freep) char *name = reference_name(&errand->ref);
-    CLEANUP(freep) char *at = xasprintf("%s@%s", name, digest);
-    errand->is_new = false;
-    struct image *had = records_by_digest(records, at);
-    if (had != NULL && had != image)
-        records_untag(had, at); /* the same index, pulled for another platform */
-    errand->is_new = records_add_digest(image, at);
-    if (errand->ref.tag != NULL && errand->ref.digest == NULL) {
-        CLEANUP(freep) char *tagged = reference_tagged(&errand->ref);
-        errand->is_new = records_tag(records, image, tagged, loop_wall_ns(errand->store->loop)) ||
-                         errand->is_new;
-    }
-    return 0;
 }
 
 static void on_end(struct job *job, int rv, const struct err *e)
@@ -222,7 +238,9 @@ static void on_end(struct job *job, int rv, const struct err *e)
         rv = errand->failed.code;
         e = &errand->failed;
     }
-    if (rv == 0 && errand->kind == PULL && name_pulled(errand, &why) < 0) {
+    const char *tag = errand->ref.digest == NULL ? errand->ref.tag : NULL;
+    if (rv == 0 && errand->kind == PULL && !is_for_all_tags(&errand->ref) &&
+        name_pulled(errand, errand->result, tag, &why) < 0) {
         rv = why.code;
         e = &why;
     }
@@ -356,6 +374,15 @@ static void on_replay(struct defer *d)
     replay(r);
 }
 
+/* A digest overrides a tag. */
+static char *reference_to_pull(const struct reference *ref)
+{
+    CLEANUP(freep) char *name = reference_name(ref);
+    if (ref->digest != NULL)
+        return xasprintf("%s@%s", name, ref->digest);
+    return ref->tag != NULL ? reference_tagged(ref) : STEAL(name);
+}
+
 struct image_request *image_pull(struct image_store *s, const struct image_pull_args *args,
                                  image_progress_cb progress, image_result_cb done, void *arg,
                                  struct err *e)
@@ -365,11 +392,10 @@ struct image_request *image_pull(struct image_store *s, const struct image_pull_
     const char *auth = args->auth != NULL ? args->auth : "";
     if (reference_parse(&ref, args->reference, e) < 0)
         return NULL;
-    reference_default_tag(&ref);
-    CLEANUP(freep) char *name = reference_name(&ref);
-    CLEANUP(freep)
-    char *full = ref.digest != NULL ? xasprintf("%s@%s", name, ref.digest) : reference_tagged(&ref);
-    json_t *spec = json_pack("{s:s}", "reference", full);
+    if (!args->untagged_means_all)
+        reference_default_tag(&ref);
+    CLEANUP(freep) char *full = reference_to_pull(&ref);
+    json_t *spec = json_pack("{s:s, s:b}", "reference", full, "all_tags", is_for_all_tags(&ref));
     if (errand_add_auth(spec, auth, e) < 0 ||
         add_platform(spec, args->platform, &platform, e) < 0) {
         json_decref(spec);
@@ -406,9 +432,7 @@ struct image_request *image_distribution(struct image_store *s, const char *refe
     if (reference_parse(&ref, reference, e) < 0)
         return NULL;
     reference_default_tag(&ref);
-    CLEANUP(freep) char *name = reference_name(&ref);
-    CLEANUP(freep)
-    char *full = ref.digest != NULL ? xasprintf("%s@%s", name, ref.digest) : reference_tagged(&ref);
+    CLEANUP(freep) char *full = reference_to_pull(&ref);
     reference_done(&ref);
     json_t *spec = json_pack("{s:s}", "reference", full);
     if (errand_add_auth(spec, auth, e) < 0) {

@@ -449,6 +449,15 @@ static void fill_defaults(struct options *o)
     }
 }
 
+static int read_download_limits(struct options *o, struct err *e)
+{
+    if (units_parse_uint(o->parallel_downloads_text, INT32_MAX, &o->parallel_downloads, e) < 0)
+        return err_wrap(e, "--max-concurrent-downloads");
+    if (units_parse_uint(o->download_attempts_text, INT32_MAX, &o->download_attempts, e) < 0)
+        return err_wrap(e, "--max-download-attempts");
+    return 0;
+}
+
 int options_check(struct options *o, struct err *e)
 {
     fill_defaults(o);
@@ -468,6 +477,8 @@ int options_check(struct options *o, struct err *e)
     o->volume_port = (uint16_t)port;
     if (rv == 0)
         rv = check_registries(o, e);
+    if (rv == 0)
+        rv = read_download_limits(o, e);
     if (rv == 0)
         rv = options_read_container_defaults(o, e);
     return rv < 0 ? rv : options_check_hosts(o, e);

@@ -37,6 +37,8 @@ struct options {
     char *cgroup_parent, *bridge, *bip;
     char **labels, **insecure_registries, **registry_mirrors;
     char *http_proxy, *https_proxy, *no_proxy; /* "": not set */
+    char *parallel_downloads_text, *download_attempts_text;
+    uint64_t parallel_downloads, download_attempts; /* what these two say */
     char **cdi_spec_dirs;
     char **address_pools; /* "base=10.0.0.0/8,size=24" */
     char **generic_texts; /* "licence=2" */

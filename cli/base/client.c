@@ -308,7 +308,8 @@ static int send_request(int fd, const struct request *r, struct err *e)
 {
     struct buf b = {0};
     CLEANUP(freep) char *body = r->body != NULL ? json_dumps(r->body, JSON_COMPACT) : NULL;
-    buf_addf(&b, "%s /v" API_VERSION_DEFAULT "%s HTTP/1.1\r\n", r->method, r->path);
+    const char *version = strncmp(r->path, "/v1.", 4) == 0 ? "" : "/v" API_VERSION_DEFAULT;
+    buf_addf(&b, "%s %s%s HTTP/1.1\r\n", r->method, version, r->path);
     buf_adds(&b, "Host: docker\r\nUser-Agent: Swarm-Client/" SWARM_VERSION "\r\n");
     if (r->registry_auth != NULL)
         buf_addf(&b, "X-Registry-Auth: %s\r\n", r->registry_auth);

@@ -26,7 +26,7 @@ typedef int (*client_body_cb)(void *arg, const char *p, size_t n, struct err *e)
 
 struct request {
     const char *method;
-    const char *path;            /* from "/", without version */
+    const char *path;            /* from "/"; with a version only if it needs a newer one */
     const json_t *body;          /* NULL: none */
     const char *registry_auth;   /* X-Registry-Auth; NULL: none */
     const char *registry_config; /* X-Registry-Config; NULL: none */

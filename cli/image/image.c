@@ -69,31 +69,63 @@ static int end_transfer(struct app *a, int rv, const char *name, struct err *e)
     return EXIT_IMAGE;
 }
 
-int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e)
+/* Each value of --platform, which may be a list with commas, as the API's JSON. */
+static int add_platforms(struct query *q, const struct opts *o, struct err *e)
 {
-    CLEANUP(reference_done) struct reference reference = {0};
-    if (parse_image(&reference, image, e) < 0)
-        return e->code;
-    CLEANUP(freep) char *auth = registry_auth(a, image);
+    const char *list;
+    for (size_t it = 0; (list = opts_next(o, "platform", &it)) != NULL;) {
+        CLEANUP(freep) char *copy = xstrdup(list);
+        for (char *rest = copy; rest != NULL && list[0] != '\0';) {
+            char *parts = strsep(&rest, ","), *first = strsep(&parts, "/");
+            char *architecture = parts != NULL ? strsep(&parts, "/") : first;
+            if (first[0] == '\0' || architecture[0] == '\0')
+                return err_set(e, ERR_INVALID, "--platform \"%s\": write OS/ARCH[/VARIANT]", list);
+            CLEANUP(json_decrefp)
+            json_t *j = json_pack("{ss ss ss*}", "os", first, "architecture", architecture,
+                                  "variant", parts);
+            CLEANUP(freep) char *text = json_dumps(j, JSON_COMPACT);
+            query_add(q, "platform", architecture != first ? text : first);
+        }
+    }
+    return 0;
+}
+
+/* Without a tag and a digest: all tags. */
+static int request_pull(struct app *a, const struct reference *reference, const struct opts *o,
+                        struct err *e)
+{
+    CLEANUP(freep) char *name = reference_name(reference), *auth = registry_auth(a, name);
     CLEANUP(query_done) struct query q;
     query_init(&q, "/images/create", NULL);
-    add_reference(&q, "fromImage", &reference);
+    if (reference->tag != NULL || reference->digest != NULL)
+        add_reference(&q, "fromImage", reference);
+    else
+        query_add(&q, "fromImage", name);
     if (opts_text(o, "platform") != NULL)
         query_add(&q, "platform", opts_text(o, "platform"));
     struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
     return image_run_stream(a, &r, opts_switch(o, "quiet"), NULL, e);
 }
 
+int image_fetch(struct app *a, const char *image, const struct opts *o, struct err *e)
+{
+    CLEANUP(reference_done) struct reference reference = {0};
+    return parse_image(&reference, image, e) < 0 ? e->code : request_pull(a, &reference, o, e);
+}
+
 static int image_pull(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(reference_done) struct reference r = {0};
-    int rv = parse_image(&r, o->args[0], e);
-    if (rv < 0)
-        return end_transfer(a, rv, "", e);
+    if (reference_parse(&r, o->args[0], e) < 0)
+        return end_transfer(a, e->code, "", e);
+    if (!opts_switch(o, "all-tags"))
+        reference_default_tag(&r);
+    else if (r.tag != NULL || r.digest != NULL)
+        return err_set(e, ERR_INVALID, "tag can't be used with --all-tags/-a");
     CLEANUP(freep) char *named = r.tag != NULL ? reference_tagged(&r) : reference_name(&r);
     CLEANUP(freep)
     char *whole = r.digest != NULL ? xasprintf("%s@%s", named, r.digest) : xstrdup(named);
-    return end_transfer(a, image_fetch(a, o->args[0], o, e), whole, e);
+    return end_transfer(a, request_pull(a, &r, o, e), whole, e);
 }
 
 static int image_push(struct app *a, const struct opts *o, struct err *e)
@@ -114,6 +146,8 @@ static int image_push(struct app *a, const struct opts *o, struct err *e)
     query_init(&q, "/images/%i/push", name);
     if (!all)
         query_add(&q, "tag", reference.tag);
+    if (add_platforms(&q, o, e) < 0)
+        return e->code;
     struct request r = {.method = "POST", .path = query_path(&q), .registry_auth = auth};
     int rv = image_run_stream(a, &r, opts_switch(o, "quiet"), NULL, e);
     return end_transfer(a, rv, all ? name : tagged, e);
@@ -137,12 +171,12 @@ static int image_load(struct app *a, const struct opts *o, struct err *e)
     int rv = open_input(input, &fd, e);
     if (rv < 0)
         return rv;
-    bool quiet = opts_switch(o, "quiet");
-    struct request r = {.method = "POST",
-                        .path = quiet || !a->out_is_tty ? "/images/load?quiet=1"
-                                                        : "/images/load?quiet=0",
-                        .upload = true,
-                        .upload_fd = fd};
+    CLEANUP(query_done) struct query q;
+    query_init(&q, "/images/load", NULL);
+    query_add(&q, "quiet", opts_switch(o, "quiet") || !a->out_is_tty ? "1" : "0");
+    if (add_platforms(&q, o, e) < 0)
+        return e->code;
+    struct request r = {.method = "POST", .path = query_path(&q), .upload = true, .upload_fd = fd};
     return image_run_stream(a, &r, false, NULL, e);
 }
 
@@ -246,7 +280,9 @@ int image_download_with_headers(struct app *a, const char *path, const char *out
 static int image_save(struct app *a, const struct opts *o, struct err *e)
 {
     CLEANUP(query_done) struct query q;
-    query_init(&q, "/images/get", NULL);
+    query_init(&q, opts_is_set(o, "platform") ? "/v1.48/images/get" : "/images/get", NULL);
+    if (add_platforms(&q, o, e) < 0)
+        return e->code;
     for (int i = 0; i < o->n_args; i++)
         query_add(&q, "names", o->args[i]);
     return image_download(a, query_path(&q), opts_text(o, "output"), e);
@@ -304,17 +340,20 @@ static int image_inspect(struct app *a, const struct opts *o, struct err *e)
 }
 
 static const struct flag pull_own[] = {
+    {"all-tags", 'a', FLAG_SWITCH, NULL, "Pull all tags of the repository", NULL},
     {"platform", 0, FLAG_TEXT, "string", "OS[/ARCH[/VARIANT]]", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     {0},
 };
 static const struct flag push_own[] = {
     {"all-tags", 'a', FLAG_SWITCH, NULL, "Include all local tags of the repository", NULL},
+    {"platform", 0, FLAG_TEXT, "string", "Push only if the image is for OS/ARCH[/VARIANT]", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     {0},
 };
 static const struct flag load_own[] = {
     {"input", 'i', FLAG_TEXT, "string", "Read from this archive instead of stdin", NULL},
+    {"platform", 0, FLAG_LIST, "list", "Load only images for OS/ARCH[/VARIANT]", NULL},
     {"quiet", 'q', FLAG_SWITCH, NULL, "Do not print progress", NULL},
     {0},
 };
@@ -326,6 +365,7 @@ static const struct flag import_own[] = {
 };
 static const struct flag save_own[] = {
     {"output", 'o', FLAG_TEXT, "string", "Write to this archive instead of stdout", NULL},
+    {"platform", 0, FLAG_LIST, "list", "Save only if the images are for OS/ARCH[/VARIANT]", NULL},
     {0},
 };
 static const struct flag rm_own[] = {

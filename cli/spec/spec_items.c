@@ -317,8 +317,11 @@ static int parse_resource(const char *text, json_t *items, const struct spec_nam
     const char *equals = strchr(text, '=');
     if (equals == NULL || equals == text)
         return err_set(e, ERR_INVALID, "\"%s\" is not KIND=NUMBER", text);
-    if (units_parse_uint(equals + 1, INT64_MAX, &n, e) < 0)
-        return ERR_INVALID;
+    if (units_parse_uint(equals + 1, INT64_MAX, &n, NULL) < 0)
+        return err_set(e, ERR_INVALID,
+                       "\"%s\" is not KIND=NUMBER: as with Docker, a service reserves a number of "
+                       "named resources, and the node chooses which",
+                       text);
     CLEANUP(freep) char *kind = xstrndup(text, (size_t)(equals - text));
     json_array_append_new(items, json_pack("{s{ss sI}}", "DiscreteResourceSpec", "Kind", kind,
                                            "Value", (json_int_t)n));

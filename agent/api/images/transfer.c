@@ -277,8 +277,10 @@ static void pull(struct api *a, struct http_request *r, const char *image)
     struct transfer *t = transfer_new(a, r, "pull");
     t->reference = join_reference(image, http_param_get(&r->query, "tag"));
     CLEANUP(freep) char *auth = api_registry_auth(r);
-    struct image_pull_args args = {
-        .reference = t->reference, .platform = http_param_get(&r->query, "platform"), .auth = auth};
+    struct image_pull_args args = {.reference = t->reference,
+                                   .platform = http_param_get(&r->query, "platform"),
+                                   .auth = auth,
+                                   .untagged_means_all = true};
     if (begin(t, image_pull(a->images, &args, on_progress, on_done, t, &e), &e))
         http_body_stream(r, &no_body, t);
     if (auth != NULL)
@@ -301,8 +303,11 @@ void api_image_create(struct api *a, struct http_request *r, const char *name)
 void api_image_push(struct api *a, struct http_request *r, const char *name)
 {
     struct err e;
+    CLEANUP(freep) char *reference = join_reference(name, http_param_get(&r->query, "tag"));
+    if (!api_image_has_platform(a, r, reference, "platform", 46))
+        return;
     struct transfer *t = transfer_new(a, r, "push");
-    t->reference = join_reference(name, http_param_get(&r->query, "tag"));
+    t->reference = STEAL(reference);
     CLEANUP(freep) char *auth = api_registry_auth(r);
     if (begin(t, image_push(a->images, t->reference, auth, on_progress, on_done, t, &e), &e))
         http_body_stream(r, &no_body, t);

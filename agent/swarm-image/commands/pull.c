@@ -24,9 +24,8 @@ struct pull {
     struct digest named;
 };
 
-static void pull_done(struct pull *p)
+static void release_image(struct pull *p)
 {
-    fetcher_stop(&p->fetcher);
     assembly_done(&p->assembly);
     document_done(&p->top);
     document_done(&p->image);
@@ -106,6 +105,7 @@ static int get_image(struct pull *p, struct err *e)
         assembly_init(&p->assembly, p->job, &p->config.bytes, m->entries, m->len, e) < 0)
         return e->code;
     p->assembly.fetcher = &p->fetcher;
+    p->assembly.manifest = m;
     if (assemble(&p->assembly, e) < 0)
         return e->code;
     const struct document *image = m == &p->top_manifest ? &p->top : &p->image;
@@ -132,7 +132,8 @@ static int with_fetcher(struct pull *p, int (*what)(struct pull *p, struct err *
     job_wipe_secrets(job);
     if (rv == 0)
         rv = what(p, e);
-    pull_done(p);
+    fetcher_stop(&p->fetcher);
+    release_image(p);
     return rv;
 }
 
@@ -147,17 +148,52 @@ int pull_image(struct job *job, json_t **ret_image, struct digest *ret_digest, s
     return 0;
 }
 
+/* Takes p->pulled. The tag is left out of a pull's result. */
+static void announce(struct pull *p, const char *key, const char *tag)
+{
+    json_t *names = json_pack("{s:O, s:s, s:s*}", "id", json_object_get(p->pulled, "id"), "digest",
+                              digest_text(&p->named).s, "tag", tag);
+    out_line("image", STEAL(p->pulled));
+    out_line(key, names);
+}
+
+static int pull_one_tag(struct pull *p, struct err *e)
+{
+    if (get_image(p, e) < 0)
+        return e->code;
+    announce(p, "result", NULL);
+    return 0;
+}
+
+static int pull_all_tags(struct pull *p, struct err *e)
+{
+    CLEANUP(json_decrefp) json_t *tags = json_object();
+    int rv = document_get_tags(&p->fetcher, p->job, tags, e);
+    bool has_no_list = rv == ERR_NOT_FOUND && json_object_size(tags) == 0;
+    if (has_no_list) /* clients of version 0.1 mean this one, and need no list for it */
+        json_object_set_new(tags, "latest", json_null());
+    else if (rv < 0)
+        return rv;
+    const char *tag;
+    json_t *unused;
+    json_object_foreach(tags, tag, unused) {
+        free(p->job->ref.tag);
+        p->job->ref.tag = xstrdup(tag);
+        if (get_image(p, e) < 0)
+            return e->code;
+        announce(p, "pulled", tag);
+        release_image(p);
+    }
+    if (has_no_list)
+        out_status(NULL, "The registry does not list its tags, so only latest was pulled");
+    out_line("result", json_object());
+    return 0;
+}
+
 int verb_pull(struct job *job, struct err *e)
 {
-    CLEANUP(json_decrefp) json_t *image = NULL;
-    struct digest digest;
-    int rv = pull_image(job, &image, &digest, e);
-    if (rv < 0)
-        return rv;
-    out_line("image", json_incref(image));
-    out_line("result", json_pack("{s:O, s:s}", "id", json_object_get(image, "id"), "digest",
-                                 digest_text(&digest).s));
-    return 0;
+    return with_fetcher(&(struct pull){.job = job}, job->all_tags ? pull_all_tags : pull_one_tag,
+                        e);
 }
 
 static json_t *platform_json(const struct platform *p)

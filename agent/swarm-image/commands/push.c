@@ -1,13 +1,17 @@
 /* push.c - `swarm-image push` and `swarm-image login`. */
-#include <fcntl.h>
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "agent/swarm-image/commands/verbs.h"
 #include "agent/swarm-image/job/out.h"
 #include "agent/swarm-image/layers/blobs.h"
 #include "agent/swarm-image/layers/outgoing.h"
 #include "agent/swarm-image/registry/fetcher.h"
+#include "agent/swarm-image/registry/token.h"
+#include "common/fs.h"
 #include "common/mem.h"
 
 struct push {
@@ -115,25 +119,32 @@ static int send_image(struct push *p, const json_t *image, struct err *e)
 }
 
 /* Starts the child, which alone keeps the credentials, and has it knock at the registry. */
-static int enter(struct push *p, struct job *job, enum purpose purpose, struct err *e)
+static int enter(struct push *p, struct job *job, enum purpose purpose,
+                 struct buf *ret_identity_token, struct err *e)
 {
     struct fetch_request r = {.kind = ASK_FOR_ENTRY};
     job->purpose = purpose;
     if (job->ref.path == NULL)
         return err_set(e, ERR_INVALID, "the job has no reference");
+    CLEANUP(closep) int answer = memfd_create("answer", MFD_CLOEXEC);
+    if (answer < 0)
+        return err_errno(e, errno, "memfd");
     int rv = fetcher_start(&p->fetcher, job, e);
     job_wipe_secrets(job);
-    CLEANUP(closep) int none = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    if (rv == 0)
-        rv = fetcher_get(&p->fetcher, &r, none, e);
-    return rv == 0 ? wait_for_it(p, NULL, e) : rv;
+    if (rv < 0 || fetcher_get(&p->fetcher, &r, answer, e) < 0 || wait_for_it(p, NULL, e) < 0)
+        return e->code;
+    if (ret_identity_token == NULL)
+        return 0;
+    if (lseek(answer, 0, SEEK_SET) < 0)
+        return err_errno(e, errno, "seek");
+    return fs_read_fd(answer, TOKEN_ANSWER_BYTES_MAX, ret_identity_token, e);
 }
 
 int verb_push(struct job *job, struct err *e)
 {
     struct push p = {.job = job, .sent = json_object()};
     out_status(NULL, "The push refers to repository [%s/%s]", job->ref.domain, job->ref.path);
-    int rv = enter(&p, job, TO_PUSH, e);
+    int rv = enter(&p, job, TO_PUSH, NULL, e);
     for (size_t i = 0; rv == 0 && i < json_array_size(job->images); i++)
         rv = send_image(&p, json_array_get(job->images, i), e);
     fetcher_stop(&p.fetcher);
@@ -146,10 +157,11 @@ int verb_push(struct job *job, struct err *e)
 int verb_login(struct job *job, struct err *e)
 {
     struct push p = {.job = job};
-    int rv = enter(&p, job, TO_LOG_IN, e);
+    CLEANUP(buf_wipe) struct buf token = {0};
+    int rv = enter(&p, job, TO_LOG_IN, &token, e);
     fetcher_stop(&p.fetcher);
     if (rv == 0)
-        out_line("result",
-                 json_pack("{s:s, s:s}", "IdentityToken", "", "Status", "Login Succeeded"));
+        out_line("result", json_pack("{s:s, s:s}", "IdentityToken", buf_str(&token), "Status",
+                                     "Login Succeeded"));
     return rv;
 }

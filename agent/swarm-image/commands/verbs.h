@@ -5,8 +5,9 @@
 
 #include "agent/swarm-image/job/job.h"
 
-/* Pulls job->ref. {"image":...} and {"result":{"id","digest","name"}}: digest is that of what the
- * tag named (an index or a manifest). */
+/* Pulls job->ref. {"image":...} and {"result":{"id","digest"}}: digest is that of what the
+ * tag named (an index or a manifest). With job->all_tags, {"image":...} and
+ * {"pulled":{"id","digest","tag"}} for each tag, then {"result":{}}. */
 int verb_pull(struct job *job, struct err *e);
 
 /* Loads an archive, docker's or OCI's, from stdin: one {"image":...,"tags":[...]} for each image.

@@ -51,6 +51,8 @@ static int read_limits(struct limits *l, const json_t *j, struct err *e)
         json_get_uint64(o, "backoff_ms", &l->backoff_ms, e) < 0 ||
         json_get_uint64(o, "outage_attempts", &l->outage_attempts, e) < 0 ||
         json_get_uint64(o, "outage_ms", &l->outage_ms, e) < 0 ||
+        json_get_uint64(o, "download_attempts", &l->download_attempts, e) < 0 ||
+        json_get_uint64(o, "parallel_downloads", &l->parallel_downloads, e) < 0 ||
         json_get_uint64(o, "attempts", &l->attempts, e) < 0)
         return err_wrap(e, "limits");
     return 0;
@@ -113,6 +115,7 @@ static int parse(struct job *job, const json_t *j, struct err *e)
         json_get_strings(j, "mirrors", &job->mirrors, e) < 0 ||
         json_get_strings(j, "changes", &job->changes, e) < 0 ||
         json_get_array(j, "images", &images, e) < 0 ||
+        json_get_bool(j, "all_tags", &job->all_tags, e) < 0 ||
         read_string(j, "mount_from", &job->mount_from, e) < 0 || read_platform(job, j, e) < 0 ||
         read_auth(job, j, e) < 0 || read_limits(&job->limits, j, e) < 0)
         return e->code;

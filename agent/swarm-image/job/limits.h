@@ -15,6 +15,8 @@ struct limits {
     uint64_t attempts;   /* in a row without a new byte */
     /* In an outage (registry/retry.h) the attempts go on until one of these is reached. */
     uint64_t outage_attempts, outage_ms;
+    uint64_t download_attempts;  /* unless 0: those of a blob, instead of the three above */
+    uint64_t parallel_downloads; /* layers of one pull; 0: as many as possible */
 };
 
 #define LIMITS_DEFAULT                                                                             \
@@ -27,6 +29,7 @@ struct limits {
         .backoff_ms = 500,                                                                         \
         .attempts = 5,                                                                             \
         .outage_attempts = 12,                                                                     \
+        .parallel_downloads = 3,                                                                   \
         .outage_ms = 60000,                                                                        \
     })
 

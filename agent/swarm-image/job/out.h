@@ -3,6 +3,7 @@
  *     {"progress":{...}}                   a line for the API's client, in Docker's shape
  *     {"image":{...}}                      one image is complete in the store (see assemble.h)
  *     {"repacked":{...}}                   a layer is another blob now (see outgoing.h)
+ *     {"pulled":{...}}                     one of several tags is pulled (see verbs.h)
  *     {"pushed":{...}}                     a registry has taken an image (see verbs.h)
  *     {"result":{...}}                     the verb's answer; then exit 0
  *     {"error":{"code":-4,"message":""}}   enum err_code and a sentence; then exit 1 */

@@ -12,6 +12,7 @@
 #include "agent/image/config.h"
 #include "agent/swarm-image/job/out.h"
 #include "agent/swarm-image/layers/blobs.h"
+#include "agent/swarm-image/layers/download.h"
 #include "agent/swarm-image/layers/layer.h"
 #include "common/fs.h"
 #include "common/json.h"
@@ -53,7 +54,7 @@ void assembly_done(struct assembly *a)
     for (size_t i = 0; i < a->len; i++) {
         struct layer *l = &a->layers[i];
         closep(&l->fd);
-        hasher_free(l->hasher);
+        download_free(l->download);
         unpack_done(&l->unpack);
         json_decref(l->meta);
     }
@@ -101,25 +102,6 @@ static void find_existing(struct assembly *a)
     }
 }
 
-static char *tmp_name(const struct layer *l)
-{
-    return xasprintf("blob-%s", l->blob.digest.hex);
-}
-
-static int begin_fetch(struct assembly *a, size_t i, struct err *e)
-{
-    struct layer *l = &a->layers[i];
-    CLEANUP(freep) char *name = tmp_name(l);
-    struct fetch_request r = {.id = (uint32_t)i, .kind = FETCH_BLOB, .bytes_max = l->blob.size};
-    snprintf(r.name, sizeof(r.name), "%s", digest_text(&l->blob.digest).s);
-    l->fd = blob_tmp(a->job, name, e);
-    if (l->fd < 0)
-        return l->fd;
-    l->hasher = hasher_new();
-    l->state = LAYER_FETCH;
-    return fetcher_get(a->fetcher, &r, l->fd, e);
-}
-
 static bool is_being_fetched(const struct assembly *a, const struct digest *d)
 {
     for (size_t i = 0; i < a->len; i++)
@@ -136,50 +118,36 @@ static size_t count(const struct assembly *a, enum layer_state state)
     return n;
 }
 
-/* Starts what there is room for. */
-static int begin_fetches(struct assembly *a, struct err *e)
+/* The blob's own size counts from here on: its manifest may be wrong. */
+static int open_blob(const struct assembly *a, struct layer *l, struct err *e)
 {
-    for (size_t i = 0; i < a->len && count(a, LAYER_FETCH) < FETCH_PARALLEL; i++) {
-        struct layer *l = &a->layers[i];
-        if (l->state != LAYER_WAIT || is_being_fetched(a, &l->blob.digest))
-            continue;
-        l->fd = blob_open(a->job, &l->blob.digest, e);
-        if (l->fd >= 0) { /* another layer, image or attempt has brought it */
-            l->state = LAYER_READY;
-            continue;
-        }
-        if (a->fetcher == NULL)
-            return err_wrap(e, "layer %zu", i);
-        if (begin_fetch(a, i, e) < 0)
-            return err_wrap(e, "layer %zu", i);
-    }
+    struct stat st;
+    l->fd = blob_open(a->job, &l->blob.digest, e);
+    if (l->fd < 0)
+        return l->fd;
+    if (fstat(l->fd, &st) < 0)
+        return err_errno(e, errno, "stat layer sha256:%s", l->blob.digest.hex);
+    l->blob.size = st.st_size;
+    l->state = LAYER_READY;
     return 0;
 }
 
-static int finish_fetch(struct assembly *a, struct layer *l, struct err *e)
+/* Starts what there is room for. */
+static int begin_fetches(struct assembly *a, struct err *e)
 {
-    CLEANUP(freep) char *name = tmp_name(l);
-    if (!a->loading)
-        out_progress(l->label, "Verifying Checksum", 0, 0);
-    struct digest got = hasher_finish(l->hasher);
-    hasher_free(STEAL(l->hasher));
-    if (l->received != l->blob.size)
-        return err_set(e, ERR_CORRUPT, "layer sha256:%s has %lld bytes instead of %lld",
-                       l->blob.digest.hex, (long long)l->received, (long long)l->blob.size);
-    if (!digest_equal(&got, &l->blob.digest))
-        return err_set(e, ERR_CORRUPT,
-                       "filesystem layer verification failed for digest sha256:%s: got sha256:%s",
-                       l->blob.digest.hex, got.hex);
-    (void)sync_file_range(l->fd, 0, 0,
-                          SYNC_FILE_RANGE_WRITE); /* less for sync_store() to wait for */
-    if (blob_keep(a->job, name, &l->blob.digest, e) < 0)
-        return e->code;
-    closep(&l->fd);
-    l->fd = blob_open(a->job, &l->blob.digest, e); /* anew: read-only, and from its beginning */
-    if (l->fd < 0)
-        return l->fd;
-    out_progress(l->label, "Download complete", 0, 0);
-    l->state = LAYER_READY;
+    uint64_t wanted = a->job->limits.parallel_downloads;
+    uint64_t room = wanted > 0 && wanted < FETCH_PARALLEL_MAX ? wanted : FETCH_PARALLEL_MAX;
+    for (size_t i = 0; i < a->len && count(a, LAYER_FETCH) < room; i++) {
+        struct layer *l = &a->layers[i];
+        if (l->state != LAYER_WAIT || is_being_fetched(a, &l->blob.digest))
+            continue;
+        if (open_blob(a, l, e) == 0)
+            continue; /* another layer, image or attempt has brought it */
+        if (a->fetcher == NULL ||
+            download_start(&l->download, a->job, a->fetcher, a->manifest, i, e) < 0)
+            return err_wrap(e, "layer %zu", i);
+        l->state = LAYER_FETCH;
+    }
     return 0;
 }
 
@@ -192,29 +160,19 @@ static int on_fetch_event(struct assembly *a, struct err *e)
         return err_set(e, ERR_INTERNAL,
                        "the download process sent a message about an unknown layer");
     struct layer *l = &a->layers[ev.id];
-    switch (ev.kind) {
-    case FETCH_RESTART:
-        hasher_reset(l->hasher);
-        l->received = l->hashed = 0;
-        return 0;
-    case FETCH_RETRY:
+    if (ev.kind == FETCH_RETRY)
         out_status(l->label, "Retrying in %lld second%s", (long long)ev.bytes,
                    ev.bytes == 1 ? "" : "s");
-        return 0;
-    case FETCH_FAILED:
-        return err_set(e, ev.code < 0 ? ev.code : ERR_IO, "%s", ev.text);
-    case FETCH_BYTES:
-    case FETCH_DONE:
-        if (ev.bytes < l->hashed || ev.bytes > l->blob.size)
-            return err_set(e, ERR_CORRUPT, "layer sha256:%s: more bytes than its manifest says",
-                           l->blob.digest.hex);
-        if (hash_range(l->hasher, l->fd, l->hashed, ev.bytes, e) < 0)
-            return e->code;
-        l->received = l->hashed = ev.bytes;
-        show(l, "Downloading", l->received, false);
-        return ev.kind == FETCH_DONE ? finish_fetch(a, l, e) : 0;
-    }
-    return err_set(e, ERR_INTERNAL, "the download process sent an unknown message");
+    if (ev.kind == FETCH_BYTES || ev.kind == FETCH_DONE)
+        show(l, "Downloading", ev.bytes, false);
+    if (ev.kind == FETCH_DONE)
+        out_progress(l->label, "Verifying Checksum", 0, 0);
+    int rv = download_advance(l->download, &ev, e);
+    if (rv <= 0)
+        return rv;
+    download_free(STEAL(l->download));
+    out_progress(l->label, "Download complete", 0, 0);
+    return open_blob(a, l, e);
 }
 
 static char *layer_tmp(const struct assembly *a, const struct layer *l)

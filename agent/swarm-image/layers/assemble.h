@@ -3,8 +3,8 @@
  *     WAIT -> FETCH -> READY -> UNPACK -> UNPACKED -> KEPT
  *       \--------------------------------------------/^   the store has it already
  *
- * Three blobs are fetched at a time, as many layers unpacked as there are processors (at most
- * three); a layer gets its place only after those below it have. */
+ * As many blobs are fetched at a time as the job allows, and as many layers unpacked as there are
+ * processors (at most three); a layer gets its place only after those below it have. */
 #ifndef AGENT_SWARM_IMAGE_ASSEMBLE_H
 #define AGENT_SWARM_IMAGE_ASSEMBLE_H
 
@@ -22,8 +22,8 @@ struct layer {
     struct digest chain;
     char label[13]; /* "id" of its progress lines */
     int fd;         /* the blob, to read */
-    int64_t received, hashed, shown;
-    struct hasher *hasher;
+    int64_t shown;
+    struct download *download; /* in FETCH */
     struct unpack unpack;
     int64_t shown_ms;
     json_t *meta; /* when KEPT: layer.json and "chain" */
@@ -31,9 +31,10 @@ struct layer {
 
 struct assembly {
     const struct job *job;
-    struct fetcher *fetcher; /* NULL: all blobs are in the store already */
-    bool loading;            /* the words of `docker load` instead of `docker pull` */
-    bool silent;             /* and not even those */
+    struct fetcher *fetcher;         /* NULL: all blobs are in the store already */
+    const struct manifest *manifest; /* of the layers, if there is a fetcher */
+    bool loading;                    /* the words of `docker load` instead of `docker pull` */
+    bool silent;                     /* and not even those */
     struct layer *layers;
     size_t len;
 };

@@ -15,6 +15,7 @@ struct auth {
     char *token;            /* bearer, once asked for */
     bool basic;             /* basic credentials were asked for */
     char *moved_to;         /* where /v2/ leads; NULL until that matters */
+    char *identity_token;   /* what the token server gave a login in place of its password */
     const char *mount_from; /* the job's, unless the token server refuses that scope */
 };
 
@@ -29,5 +30,12 @@ bool auth_apply(const struct auth *a, const struct http_call *call);
  * untouched. Negative: there is no token, and *ret_failure says whether to try again. */
 int auth_answer(struct auth *a, const struct challenge *c, const char *url, bool had_credentials,
                 struct failure *ret_failure, struct err *e);
+
+/* Reacts to a 403 or 404 for a request without credentials: a registry that hides its repositories
+ * sends its challenge at /v2/ only. Asks there once, if the job has a login. As auth_answer(). */
+int auth_discover(struct auth *a, struct failure *ret_failure, struct err *e);
+
+/* True if the header line is WWW-Authenticate. Of several, `c` keeps the first for a token. */
+bool auth_read_challenge(const char *line, size_t n, struct challenge *c);
 
 #endif

@@ -49,7 +49,7 @@ bool challenge_parse(struct challenge *ret, const char *value)
             break;
         size_t n = strcspn(s, "=, ");
         if (s[n] != '=' || n == 0 || n >= sizeof(name))
-            return false;
+            break; /* the next challenge: a proxy may have joined two header lines */
         memcpy(name, s, n);
         name[n] = '\0';
         s += n + 1;

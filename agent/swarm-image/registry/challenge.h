@@ -16,7 +16,8 @@ struct challenge {
     char error[64]; /* "insufficient_scope", ... or "" */
 };
 
-/* Parses one header value; false if it is of an unknown scheme or malformed. */
+/* Parses the first challenge of a header value; false if it is of an unknown scheme or malformed.
+ */
 bool challenge_parse(struct challenge *ret, const char *value);
 
 /* Docker's sentence for an HTTP status that ends a pull of `ref`, and the code. `body` is what came

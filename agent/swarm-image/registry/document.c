@@ -9,7 +9,11 @@
 #include <unistd.h>
 
 #include "common/fs.h"
+#include "common/json.h"
 #include "common/mem.h"
+
+#define TAGS_MAX      100000
+#define TAG_PAGES_MAX 2000
 
 /* Asks once, and waits. `ret` is the event that ended it. */
 static int fetch(struct fetcher *f, const struct fetch_request *r, int file,
@@ -43,13 +47,9 @@ static bool read_stored(const struct job *job, const char *name, struct document
     return d->is_stored;
 }
 
-static int check(const struct document *d, const char *name, const char *claimed, int64_t size,
-                 struct err *e)
+static int check(const struct document *d, const char *name, const char *claimed, struct err *e)
 {
     struct digest want;
-    if (size >= 0 && (int64_t)d->bytes.len != size)
-        return err_set(e, ERR_CORRUPT, "%s has %zu bytes instead of %lld", name, d->bytes.len,
-                       (long long)size);
     if (digest_parse(name, &want) && !digest_equal(&want, &d->digest))
         return err_set(e, ERR_CORRUPT, "manifest verification failed for digest %s: got sha256:%s",
                        name, d->digest.hex);
@@ -61,45 +61,71 @@ static int check(const struct document *d, const char *name, const char *claimed
     return 0;
 }
 
-/* From the registry; after a HEAD, from the store if that has it. */
-static int download(struct fetcher *f, const struct job *job, struct fetch_request *r, int64_t size,
-                    struct document *d, struct err *e)
+/* From the registry; after a HEAD, from the store if that has it. `ret_done` is the last event. */
+static int download_once(struct fetcher *f, const struct job *job, struct fetch_request r,
+                         struct document *d, struct fetch_event *ret_done, struct err *e)
 {
-    struct fetch_event ev = {0};
     CLEANUP(closep) int file = memfd_create("document", MFD_CLOEXEC);
     if (file < 0)
         return err_errno(e, errno, "memfd");
-    if (fetch(f, r, file, &ev, e) < 0)
+    if (fetch(f, &r, file, ret_done, e) < 0)
         return e->code;
-    if (ev.is_head && !read_stored(job, strchr(r->name, ':') != NULL ? r->name : ev.digest, d)) {
-        r->method = FETCH_GET;
-        if (ftruncate(file, 0) < 0)
-            return err_errno(e, errno, "truncate");
-        if (fetch(f, r, file, &ev, e) < 0)
+    const char *digest = strchr(r.name, ':') != NULL ? r.name : ret_done->digest;
+    if (ret_done->is_head && !read_stored(job, digest, d)) {
+        r.method = FETCH_GET;
+        if (fetch(f, &r, file, ret_done, e) < 0)
             return e->code;
     }
-    memcpy(d->media_type, ev.media_type, sizeof(d->media_type));
+    memcpy(d->media_type, ret_done->media_type, sizeof(d->media_type));
     if (d->is_stored)
         return 0;
-    if (lseek(file, 0, SEEK_SET) < 0)
-        return err_errno(e, errno, "seek");
-    if (fs_read_fd(file, MANIFEST_BYTES_MAX, &d->bytes, e) < 0)
+    /* An earlier attempt may have left more. */
+    if (ftruncate(file, ret_done->bytes) < 0 || lseek(file, 0, SEEK_SET) < 0)
+        return err_errno(e, errno, "rewind %s", r.name);
+    if (fs_read_fd(file, (size_t)r.bytes_max, &d->bytes, e) < 0)
         return e->code;
     d->digest = digest_of(d->bytes.data, d->bytes.len);
-    return check(d, r->name, ev.digest, size, e);
+    return 0;
+}
+
+static int parse_manifest(const struct job *job, const struct document *d, struct manifest *ret,
+                          struct err *e)
+{
+    const char *type = d->media_type[0] != '\0' ? d->media_type : NULL;
+    if (manifest_parse(ret, type, d->bytes.data, d->bytes.len, e) < 0)
+        return err_wrap(e, "manifest of %s", job->ref.path);
+    return 0;
+}
+
+/* Asks on until the bytes are right, and a manifest if `ret_manifest` is not NULL. */
+static int download(struct fetcher *f, const struct job *job, struct fetch_request *r,
+                    struct document *d, struct manifest *ret_manifest, struct err *e)
+{
+    struct fetch_event done = {0};
+    struct err damage = {0};
+    do {
+        document_done(d);
+        if (download_once(f, job, *r, d, &done, e) < 0)
+            return damage.code < 0 ? err_wrap(e, "%s; then", damage.msg) : e->code;
+        if ((d->is_stored || check(d, r->name, done.digest, &damage) == 0) &&
+            (ret_manifest == NULL || parse_manifest(job, d, ret_manifest, &damage) == 0))
+            return 0;
+    } while (fetch_request_renew(r, &done));
+    *e = damage;
+    return e->code;
 }
 
 int document_get(struct fetcher *f, const struct job *job, enum fetch_kind kind,
                  const struct descriptor *wanted, struct document *ret, struct err *e)
 {
-    struct fetch_request r = {.id = UINT32_MAX, .kind = kind, .bytes_max = wanted->size};
+    struct fetch_request r = {
+        .id = UINT32_MAX, .kind = kind, .size = wanted->size, .bytes_max = MANIFEST_BYTES_MAX};
     snprintf(r.name, sizeof(r.name), "%s", digest_text(&wanted->digest).s);
     if (wanted->size > MANIFEST_BYTES_MAX)
         return err_set(e, ERR_LIMIT, "%s: %lld bytes are more than %u", r.name,
                        (long long)wanted->size, MANIFEST_BYTES_MAX);
     document_done(ret);
-    return read_stored(job, r.name, ret) ? check(ret, r.name, "", wanted->size, e)
-                                         : download(f, job, &r, wanted->size, ret, e);
+    return read_stored(job, r.name, ret) ? 0 : download(f, job, &r, ret, NULL, e);
 }
 
 void document_done(struct document *d)
@@ -117,12 +143,41 @@ int document_get_manifest(struct fetcher *f, const struct job *job, struct docum
                               .bytes_max = MANIFEST_BYTES_MAX};
     snprintf(r.name, sizeof(r.name), "%s",
              job->ref.digest != NULL ? job->ref.digest : job->ref.tag);
-    if (download(f, job, &r, -1, doc, e) < 0)
-        return e->code;
-    if (manifest_parse(ret, doc->media_type[0] != '\0' ? doc->media_type : NULL, doc->bytes.data,
-                       doc->bytes.len, e) < 0) {
-        document_done(doc);
-        return err_wrap(e, "manifest of %s", job->ref.path);
+    return download(f, job, &r, doc, ret, e);
+}
+
+static int add_tags(const struct document *page, json_t *tags, struct err *e)
+{
+    CLEANUP(json_decrefp)
+    json_t *j = json_parse((const char *)page->bytes.data, page->bytes.len, NULL);
+    json_t *listed = NULL, *tag;
+    size_t i;
+    if (!json_is_object(j) || json_get_array(j, "tags", &listed, NULL) < 0)
+        return err_set(e, ERR_CORRUPT, "the registry's list of tags is malformed");
+    json_array_foreach(listed, i, tag) {
+        CLEANUP(reference_done) struct reference ref = {0};
+        CLEANUP(freep)
+        char *name = xasprintf("a:%s", json_is_string(tag) ? json_string_value(tag) : "");
+        if (reference_parse(&ref, name, NULL) < 0 || ref.tag == NULL || ref.digest != NULL)
+            return err_set(e, ERR_CORRUPT, "the registry's list of tags has an invalid tag");
+        if (json_object_size(tags) == TAGS_MAX)
+            return err_set(e, ERR_LIMIT, "the repository has more than %d tags", TAGS_MAX);
+        json_object_set_new(tags, ref.tag, json_null());
+    }
+    return 0;
+}
+
+int document_get_tags(struct fetcher *f, const struct job *job, json_t *tags, struct err *e)
+{
+    const struct fetch_request r = {
+        .id = UINT32_MAX, .kind = FETCH_TAGS, .bytes_max = MANIFEST_BYTES_MAX};
+    struct fetch_event done = {.has_next_page = true};
+    for (size_t pages = 0; done.has_next_page; pages++) {
+        CLEANUP(document_done) struct document page = {0};
+        if (pages == TAG_PAGES_MAX)
+            return err_set(e, ERR_LIMIT, "the list of tags has more than %d pages", TAG_PAGES_MAX);
+        if (download_once(f, job, r, &page, &done, e) < 0 || add_tags(&page, tags, e) < 0)
+            return e->code;
     }
     return 0;
 }

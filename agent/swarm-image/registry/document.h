@@ -1,4 +1,5 @@
-/* document.h - gets a manifest or a config from the registry, whole, bounded and checked. */
+/* document.h - gets a manifest, a config or a list of tags from the registry, whole, bounded and
+ * checked. A mirror that sends wrong bytes is passed over. */
 #ifndef AGENT_SWARM_IMAGE_DOCUMENT_H
 #define AGENT_SWARM_IMAGE_DOCUMENT_H
 
@@ -22,6 +23,8 @@ void document_done(struct document *d);
  * only with a HEAD request if the store has it. */
 int document_get_manifest(struct fetcher *f, const struct job *job, struct document *doc,
                           struct manifest *ret, struct err *e);
+/* Adds the tags of job->ref's repository as keys to the object `tags`, in the registry's order. */
+int document_get_tags(struct fetcher *f, const struct job *job, json_t *tags, struct err *e);
 /* The entry of `index` for the job's platform, or an error with Docker's words. */
 const struct descriptor *document_choose(const struct job *job, const struct manifest *index,
                                          struct err *e);

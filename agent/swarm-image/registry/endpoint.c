@@ -73,10 +73,15 @@ static bool add_pem(struct buf *to, const char *path)
 static void add_client_certificate(struct endpoint *ep, const char *path)
 {
     CLEANUP(freep) char *key = xasprintf("%.*s.key", (int)(strlen(path) - strlen(".cert")), path);
-    if (add_pem(&ep->certificate, path) &&
-        (add_pem(&ep->key, key) || strstr(buf_str(&ep->certificate), "PRIVATE KEY") != NULL))
+    struct key_pair pair = {0};
+    if (add_pem(&pair.certificate, path) &&
+        (add_pem(&pair.key, key) ||
+         (strstr(buf_str(&pair.certificate), "PRIVATE KEY") != NULL && add_pem(&pair.key, path)))) {
+        ep->key_pairs = xreallocarray(ep->key_pairs, ep->n_key_pairs + 1, sizeof(pair));
+        ep->key_pairs[ep->n_key_pairs++] = pair;
         return;
-    ep->certificate.len = 0;
+    }
+    buf_wipe(&pair.certificate);
     log_warn("%s is not a PEM certificate with a key in %s -> ignored; a CA's must be named *.crt",
              path, key);
 }
@@ -92,7 +97,7 @@ static void read_directory(struct endpoint *ep, const char *dir, const char *hos
         CLEANUP(freep) char *path = xasprintf("%s/%s", own, files[i]->d_name);
         if (ends_with(path, ".crt") && !add_pem(&ep->authorities, path))
             log_warn("%s is not a readable PEM certificate -> ignored", path);
-        if (ends_with(path, ".cert") && ep->certificate.len == 0)
+        if (ends_with(path, ".cert"))
             add_client_certificate(ep, path);
         free(files[i]);
     }
@@ -189,10 +194,11 @@ void endpoints_free(struct endpoint *v, size_t n)
     for (size_t i = 0; i < n; i++) {
         free(v[i].base);
         buf_done(&v[i].authorities);
-        buf_done(&v[i].certificate);
-        if (v[i].key.data != NULL)
-            mem_wipe(v[i].key.data, v[i].key.len);
-        buf_done(&v[i].key);
+        for (size_t k = 0; k < v[i].n_key_pairs; k++) {
+            buf_wipe(&v[i].key_pairs[k].certificate);
+            buf_wipe(&v[i].key_pairs[k].key);
+        }
+        free(v[i].key_pairs);
     }
     free(v);
 }

@@ -4,7 +4,7 @@
  * Everything is HTTPS with a verified certificate, save for *insecure* registries (those listed,
  * and loopback): there HTTPS unverified, then plain HTTP. A host's certificates are in
  * <host[:port]>/ below each of the job's two directories: *.crt are authorities besides the
- * system's; the first *.cert that has a key is the client certificate. */
+ * system's; each *.cert that has a key is a client certificate. */
 #ifndef AGENT_SWARM_IMAGE_ENDPOINT_H
 #define AGENT_SWARM_IMAGE_ENDPOINT_H
 
@@ -13,11 +13,17 @@
 #include "agent/swarm-image/job/job.h"
 #include "common/buf.h"
 
+struct key_pair {
+    struct buf certificate, key; /* PEM */
+};
+
 struct endpoint {
     char *base;    /* "https://registry:5000", no '/' behind */
     bool insecure; /* its certificate is not verified, and a login may go over plain HTTP */
     bool is_mirror;
-    struct buf authorities, certificate, key; /* PEM, perhaps empty */
+    struct buf authorities; /* PEM, perhaps empty */
+    struct key_pair *key_pairs;
+    size_t n_key_pairs;
 };
 
 /* The endpoints to try, in order. Reads the certificates, thus as root. */

@@ -22,10 +22,8 @@ static size_t on_header(char *line, size_t size, size_t n, void *arg)
         x->challenge = (struct challenge){0};
         x->location[0] = '\0';
         x->range_end = -1;
-    } else if (http_header_is(line, n, "www-authenticate", value, sizeof(value))) {
-        struct challenge c;
-        if (x->challenge.scheme != CHALLENGE_BEARER && challenge_parse(&c, value))
-            x->challenge = c;
+    } else if (auth_read_challenge(line, n, &x->challenge)) {
+        return n;
     } else if (http_header_is(line, n, "location", value, sizeof(value))) {
         memcpy(x->location, value, sizeof(value));
     } else if (http_header_is(line, n, "range", value, sizeof(value))) {

@@ -15,15 +15,17 @@
 #include "agent/swarm-image/registry/transfer.h"
 #include "common/mem.h"
 
-#define TRANSFERS    (FETCH_PARALLEL + 1)
+#define TRANSFERS    (FETCH_PARALLEL_MAX + 1)
 #define REPORT_EVERY (512 * 1024) /* bytes */
 #define IDLE_MS      60000
 
 struct session {
     const struct job *job;
-    struct auth *auths; /* one for each endpoint */
+    struct auth *auths; /* one for each endpoint, and the last for foreign layers */
+    size_t foreign;     /* the index of that one */
     size_t first, end;  /* the endpoints that a new transfer tries */
     bool was_served;
+    char next_page[TRANSFER_QUERY_BYTES];
     CURLM *multi;
     struct transfer transfers[TRANSFERS];
     int64_t reported[TRANSFERS];
@@ -32,8 +34,14 @@ struct session {
 static void tell(const struct transfer *t, enum fetch_event_kind kind, int64_t bytes,
                  const struct err *e)
 {
-    struct fetch_event ev = {
-        .id = t->request.id, .kind = kind, .bytes = bytes, .is_head = t->is_head};
+    struct fetch_event ev = {.id = t->request.id,
+                             .kind = kind,
+                             .bytes = bytes,
+                             .is_head = t->is_head,
+                             .endpoint = (uint32_t)t->endpoint,
+                             .is_from_mirror = t->call.endpoint->is_mirror,
+                             .was_resumed = t->was_resumed,
+                             .has_next_page = t->next_page[0] != '\0'};
     memcpy(ev.media_type, t->media_type, sizeof(ev.media_type));
     memcpy(ev.digest, t->digest, sizeof(ev.digest));
     if (e != NULL) {
@@ -64,7 +72,7 @@ static void send_request(struct session *s, struct transfer *t)
 
 static void ask_again(struct session *s, struct transfer *t)
 {
-    transfer_aim(t, &s->auths[t->endpoint]);
+    transfer_aim(t, &s->auths[t->endpoint], s->next_page);
     send_request(s, t);
 }
 
@@ -79,7 +87,11 @@ static void ask_endpoint(struct session *s, struct transfer *t, size_t endpoint)
 static void begin_attempt(struct session *s, struct transfer *t)
 {
     t->mirrors_retry = RETRY_NEVER;
-    ask_endpoint(s, t, s->first);
+    size_t first = t->request.first_endpoint > s->first ? t->request.first_endpoint : s->first;
+    if (t->request.url[0] != '\0')
+        ask_endpoint(s, t, s->foreign);
+    else
+        ask_endpoint(s, t, first < s->end ? first : s->end - 1);
 }
 
 static void end(struct transfer *t, enum fetch_event_kind kind, const struct err *e)
@@ -106,7 +118,10 @@ static void on_served(struct session *s, struct transfer *t)
         turn_to_get(s, t);
         return;
     }
-    if (!s->was_served) { /* who has the manifest is asked first for all the rest */
+    if (t->request.kind == FETCH_TAGS)
+        memcpy(s->next_page, t->next_page, sizeof(s->next_page));
+    /* Who has the manifest is asked first for all the rest. */
+    if (!s->was_served || (t->request.kind == FETCH_MANIFEST && t->request.first_endpoint > 0)) {
         s->first = t->endpoint;
         if (!t->call.endpoint->is_mirror)
             s->end = t->endpoint + 1; /* no HTTP after HTTPS has worked */
@@ -136,6 +151,7 @@ static void on_failed(struct session *s, struct transfer *t, struct failure f, s
     }
     if (t->call.status == 0 && t->mirrors_retry > f.retry)
         f.retry = t->mirrors_retry; /* the host may reach nothing but its mirrors */
+    f.is_of_download = t->request.kind == FETCH_BLOB;
     int64_t now_ms = retry_now_ms();
     if (!retry_again(&t->retry, &s->job->limits, f, s->was_served, now_ms, e)) {
         end(t, FETCH_FAILED, e);
@@ -145,15 +161,26 @@ static void on_failed(struct session *s, struct transfer *t, struct failure f, s
     tell(t, FETCH_RETRY, (t->retry.wait_ms + 999) / 1000, NULL);
 }
 
+/* As auth_answer(). */
+static int get_credentials(struct session *s, struct transfer *t, enum transfer_outcome o,
+                           struct failure *ret_failure, struct err *e)
+{
+    struct auth *auth = &s->auths[t->endpoint];
+    if (o == TRANSFER_CHALLENGED)
+        return auth_answer(auth, &t->challenge, t->call.url, t->had_credentials, ret_failure, e);
+    bool may_be_hidden = o == TRANSFER_FAILED && (t->call.status == 403 || t->call.status == 404);
+    if (may_be_hidden && !t->had_credentials && t->request.kind != FETCH_BLOB)
+        return auth_discover(auth, ret_failure, e);
+    return 0;
+}
+
 static void on_finished(struct session *s, struct transfer *t, CURLcode code)
 {
     struct err e = {0};
     curl_multi_remove_handle(s->multi, t->call.curl);
     enum transfer_outcome o = transfer_end(t, code, &e);
     struct failure f = t->call.failure;
-    int answered = o != TRANSFER_CHALLENGED ? 0
-                                            : auth_answer(&s->auths[t->endpoint], &t->challenge,
-                                                          t->call.url, t->had_credentials, &f, &e);
+    int answered = get_credentials(s, t, o, &f, &e);
     bool asks_to_wait =
         f.retry_after_ms > 0 && f.retry_after_ms <= retry_after_ms_max(&s->job->limits);
     if (o == TRANSFER_DONE)
@@ -205,7 +232,7 @@ static bool accept_request(struct session *s)
         if (!s->transfers[i].used)
             t = &s->transfers[i];
     if (t == NULL)
-        return false; /* the keeper asks for FETCH_PARALLEL at a time */
+        return false; /* the keeper asks for at most FETCH_PARALLEL_MAX at a time */
     *t =
         (struct transfer){.used = true, .request = r, .file = file, .on_bytes = on_bytes, .arg = s};
     s->reported[t - s->transfers] = 0;
@@ -247,8 +274,13 @@ int fetch_child_run(void *arg)
 {
     struct fetch_child_args *args = arg;
     endpoints_resolve(args->job, args->endpoints, &args->endpoints_len);
-    CLEANUP(freep) struct auth *auths = xcalloc(args->endpoints_len, sizeof(*auths));
-    struct session s = {.job = args->job, .auths = auths, .end = args->endpoints_len};
+    CLEANUP(freep) struct auth *auths = xcalloc(args->endpoints_len + 1, sizeof(*auths));
+    const struct endpoint foreign = {.base = (char[]){""}}; /* no login, and no certificates */
+    struct session s = {.job = args->job,
+                        .auths = auths,
+                        .foreign = args->endpoints_len,
+                        .end = args->endpoints_len};
+    auth_init(&auths[s.foreign], s.job, &foreign);
     for (size_t i = 0; i < s.end; i++)
         auth_init(&auths[i], s.job, &args->endpoints[i]);
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK || (s.multi = curl_multi_init()) == NULL)

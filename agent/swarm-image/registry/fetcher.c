@@ -83,3 +83,12 @@ void fetcher_stop(struct fetcher *f)
     closep(&f->fd);
     *f = (struct fetcher){.fd = -1};
 }
+
+bool fetch_request_renew(struct fetch_request *r, const struct fetch_event *done)
+{
+    if (r->is_last_try)
+        return false;
+    r->first_endpoint = done->endpoint + done->is_from_mirror;
+    r->is_last_try = !done->is_from_mirror;
+    return done->is_from_mirror || done->was_resumed || done->bytes < r->size;
+}

@@ -12,10 +12,17 @@
 
 #include "agent/swarm-image/job/job.h"
 
-#define FETCH_PARALLEL 3
+#define FETCH_PARALLEL_MAX 16
 
 /* A job that pushes has the last three only, one at a time. */
-enum fetch_kind { FETCH_MANIFEST, FETCH_BLOB, PUSH_BLOB, PUSH_MANIFEST, ASK_FOR_ENTRY };
+enum fetch_kind {
+    FETCH_MANIFEST,
+    FETCH_BLOB,
+    FETCH_TAGS, /* the next page of the repository's tags */
+    PUSH_BLOB,
+    PUSH_MANIFEST,
+    ASK_FOR_ENTRY, /* a login writes its identity token, if it gets one, into the file */
+};
 
 /* For manifests. Docker Hub counts a GET against its rate limit, and not a HEAD. */
 enum fetch_method {
@@ -31,6 +38,10 @@ struct fetch_request {
     int64_t bytes_max;                      /* more than this is refused; a push: all of them */
     char media_type[128];                   /* of a manifest that is pushed */
     enum fetch_method method;
+    int64_t size; /* of a blob by its manifest; it counts only if the server announces no length */
+    char url[MANIFEST_URL_BYTES_MAX]; /* of a foreign layer; "": the registry is asked */
+    uint32_t first_endpoint;          /* those before it have sent wrong bytes */
+    bool is_last_try;
 };
 
 enum fetch_event_kind {
@@ -51,6 +62,9 @@ struct fetch_event {
     char media_type[128];           /* of a manifest */
     char digest[DIGEST_TEXT_BYTES]; /* what the registry says the manifest's digest is; or "" */
     bool is_head;                   /* the answer had no body */
+    uint32_t endpoint;              /* that answered */
+    bool is_from_mirror, was_resumed;
+    bool has_next_page;
     char text[768];
 };
 
@@ -67,5 +81,9 @@ int fetcher_get(struct fetcher *f, const struct fetch_request *r, int file, stru
 /* Waits for the next event. ERR_EOF if the fetcher has died. */
 int fetcher_next(struct fetcher *f, struct fetch_event *ret, struct err *e);
 void fetcher_stop(struct fetcher *f);
+
+/* After `r` has ended with `done` and wrong bytes. True: send `r` again, as it is now. That passes
+ * over a mirror, and repeats once a download that was resumed or is too short. */
+bool fetch_request_renew(struct fetch_request *r, const struct fetch_event *done);
 
 #endif

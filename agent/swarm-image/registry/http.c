@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "agent/swarm-image/registry/client_certificate.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/tls/ca_bundle.h"
@@ -67,23 +68,14 @@ static void set_proxy(CURL *c, const char *proxy)
 
 static void set_certificates(CURL *c, const struct endpoint *ep)
 {
-    const struct {
-        CURLoption option;
-        const struct buf *pem;
-    } blobs[] = {
-        {CURLOPT_CAINFO_BLOB, &ep->authorities}, /* CURLOPT_CAPATH, the system's, stays in force */
-        {CURLOPT_PROXY_CAINFO_BLOB, &ep->authorities},
-        {CURLOPT_SSLCERT_BLOB, &ep->certificate},
-        {CURLOPT_SSLKEY_BLOB, &ep->key},
-    };
-    curl_easy_setopt(c, CURLOPT_CAINFO, ca_bundle_path()); /* a blob replaces it */
+    struct curl_blob authorities = {ep->authorities.data, ep->authorities.len, CURL_BLOB_NOCOPY};
+    curl_easy_setopt(c, CURLOPT_CAINFO, ca_bundle_path());
     curl_easy_setopt(c, CURLOPT_PROXY_CAINFO, ca_bundle_path());
-    for (size_t i = 0; i < ARRAY_SIZE(blobs); i++) {
-        struct curl_blob b = {
-            .data = blobs[i].pem->data, .len = blobs[i].pem->len, .flags = CURL_BLOB_NOCOPY};
-        if (b.len > 0)
-            curl_easy_setopt(c, blobs[i].option, &b);
+    if (authorities.len > 0) { /* replaces the bundle; CURLOPT_CAPATH, the system's, stays */
+        curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &authorities);
+        curl_easy_setopt(c, CURLOPT_PROXY_CAINFO_BLOB, &authorities);
     }
+    client_certificate_offer(c, ep);
 }
 
 void http_call_aim(struct http_call *call, const struct job *job, const struct endpoint *ep,

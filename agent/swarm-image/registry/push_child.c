@@ -15,6 +15,7 @@
 
 #include "agent/swarm-image/registry/exchange.h"
 #include "agent/swarm-image/registry/fetch_child.h"
+#include "common/fs.h"
 #include "common/mem.h"
 
 #define REPORT_EVERY (512 * 1024) /* bytes */
@@ -275,6 +276,13 @@ static int enter(struct counterpart *c, const struct fetch_child_args *args, uin
     }
 }
 
+/* As with Docker, a login by identity token gets that one back unless there is a new one. */
+static int write_identity_token(const struct auth *a, int file, struct err *e)
+{
+    const char *token = a->identity_token != NULL ? a->identity_token : a->job->identity_token;
+    return token != NULL ? fs_write_all(file, token, strlen(token), e) : 0;
+}
+
 int push_child_run(void *arg)
 {
     struct fetch_child_args *args = arg;
@@ -291,6 +299,8 @@ int push_child_run(void *arg)
         int rv = r.kind == ASK_FOR_ENTRY   ? enter(&c, args, r.id, &e)
                  : r.kind == PUSH_MANIFEST ? push_manifest(&c, &r, file, &e)
                                            : push_blob(&c, &r, file, &done.bytes, &e);
+        if (rv == 0 && args->job->purpose == TO_LOG_IN)
+            rv = write_identity_token(&c.auth, file, &e);
         closep(&file);
         if (rv < 0) {
             done.kind = FETCH_FAILED;

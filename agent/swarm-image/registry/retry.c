@@ -3,7 +3,29 @@
 
 #include <time.h>
 
-#define BACKOFF_DOUBLINGS 4
+#define BACKOFF_DOUBLINGS  4
+#define DOWNLOAD_STEP      10 /* times backoff_ms */
+#define DOWNLOAD_STEPS_MAX 12
+
+static bool is_in_outage(const struct retry *r, const struct limits *l, struct failure f,
+                         bool was_served, int64_t elapsed_ms)
+{
+    return (f.retry == RETRY_OUTAGE || (was_served && f.retry != RETRY_DAMAGED)) &&
+           r->failures < l->outage_attempts && elapsed_ms < (int64_t)l->outage_ms;
+}
+
+static int64_t doubled_wait_ms(const struct retry *r, const struct limits *l)
+{
+    unsigned doublings = r->failures - 1 < BACKOFF_DOUBLINGS ? r->failures - 1 : BACKOFF_DOUBLINGS;
+    return (int64_t)(l->backoff_ms << doublings);
+}
+
+/* dockerd's pace, 5 s more each time: a number of attempts that was chosen for it lasts as long. */
+static int64_t download_wait_ms(const struct retry *r, const struct limits *l)
+{
+    unsigned steps = r->failures < DOWNLOAD_STEPS_MAX ? r->failures : DOWNLOAD_STEPS_MAX;
+    return (int64_t)(l->backoff_ms * DOWNLOAD_STEP * steps);
+}
 
 bool retry_again(struct retry *r, const struct limits *l, struct failure f, bool was_served,
                  int64_t now_ms, struct err *e)
@@ -19,12 +41,15 @@ bool retry_again(struct retry *r, const struct limits *l, struct failure f, bool
                 (long long)(f.retry_after_ms / 1000));
         return false;
     }
-    bool is_outage = (f.retry == RETRY_OUTAGE || (was_served && f.retry != RETRY_DAMAGED)) &&
-                     r->failures < l->outage_attempts && elapsed_ms < (int64_t)l->outage_ms;
-    if (r->failures >= l->attempts && !is_outage)
-        return false;
-    unsigned doublings = r->failures - 1 < BACKOFF_DOUBLINGS ? r->failures - 1 : BACKOFF_DOUBLINGS;
-    r->wait_ms = (int64_t)(l->backoff_ms << doublings);
+    if (f.is_of_download && l->download_attempts > 0) {
+        if (r->failures >= l->download_attempts)
+            return false;
+        r->wait_ms = download_wait_ms(r, l);
+    } else {
+        if (r->failures >= l->attempts && !is_in_outage(r, l, f, was_served, elapsed_ms))
+            return false;
+        r->wait_ms = doubled_wait_ms(r, l);
+    }
     if (r->wait_ms < f.retry_after_ms)
         r->wait_ms = f.retry_after_ms;
     return true;

@@ -24,6 +24,7 @@ enum retry_class {
 struct failure {
     enum retry_class retry;
     int64_t retry_after_ms; /* 0: the server did not say */
+    bool is_of_download;    /* of a blob: limits.download_attempts applies */
 };
 
 /* The failures in a row. Zeroed at the start, and again after progress. */

@@ -7,12 +7,12 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define ANSWER_BYTES_MAX (256u * 1024)
+#define CLIENT_ID "swarm"
 
 static size_t on_body(char *p, size_t size, size_t n, void *arg)
 {
     struct buf *b = arg;
-    if (b->len + size * n > ANSWER_BYTES_MAX)
+    if (b->len + size * n > TOKEN_ANSWER_BYTES_MAX)
         return 0;
     buf_add(b, p, size * n);
     return size * n;
@@ -52,19 +52,30 @@ int token_read(const struct buf *answer, char **ret_token, struct err *e)
     return 0;
 }
 
-static void add_scopes(struct buf *to, const struct token_request *r)
+/* A query repeats the parameter; OAuth's form has one, with spaces between the scopes. */
+static void add_scopes(struct buf *to, const struct token_request *r, bool is_oauth)
 {
     const struct job *job = r->job;
+    CLEANUP(buf_done) struct buf scope = {0};
     if (job->purpose == TO_LOG_IN)
         return;
-    CLEANUP(freep)
-    char *ours = xasprintf("repository:%s:%s", job->ref.path,
-                           job->purpose == TO_PUSH ? "pull,push" : "pull");
-    add_parameter(to, "scope", ours);
-    if (r->mount_from != NULL) {
-        CLEANUP(freep) char *other = xasprintf("repository:%s:pull", r->mount_from);
-        add_parameter(to, "scope", other);
+    buf_addf(&scope, "repository:%s:%s", job->ref.path,
+             job->purpose == TO_PUSH ? "pull,push" : "pull");
+    if (r->mount_from != NULL && !is_oauth) {
+        add_parameter(to, "scope", buf_str(&scope));
+        scope.len = 0;
     }
+    if (r->mount_from != NULL)
+        buf_addf(&scope, "%srepository:%s:pull", is_oauth ? " " : "", r->mount_from);
+    add_parameter(to, "scope", buf_str(&scope));
+}
+
+static void read_refresh_token(const struct buf *answer, char **ret)
+{
+    CLEANUP(json_decrefp) json_t *j = json_parse((const char *)answer->data, answer->len, NULL);
+    const char *token = json_string_value(json_get(j, "refresh_token"));
+    if (token != NULL && token_ok(token))
+        *ret = xstrdup(token);
 }
 
 /* The login goes to the realm, and to no other origin that it redirects to. */
@@ -76,12 +87,17 @@ static void ask(const struct token_request *r, struct http_call *call, struct bu
     CLEANUP(buf_wipe) struct buf query = {0};
     if (r->challenge->service[0] != '\0')
         add_parameter(&query, "service", r->challenge->service);
-    add_scopes(&query, r);
+    add_scopes(&query, r, is_oauth);
+    if (job->purpose == TO_LOG_IN && r->with_login && !is_oauth) {
+        add_parameter(&query, "account", job->username);
+        add_parameter(&query, "client_id", CLIENT_ID);
+        add_parameter(&query, "offline_token", "true");
+    }
     CLEANUP(freep)
     char *url = xasprintf("%s%c%s", realm, strchr(realm, '?') != NULL ? '&' : '?', buf_str(&query));
     if (is_oauth) {
         add_parameter(&query, "grant_type", "refresh_token");
-        add_parameter(&query, "client_id", "swarm");
+        add_parameter(&query, "client_id", CLIENT_ID);
         add_parameter(&query, "refresh_token", job->identity_token);
     }
     http_call_aim(call, job, r->endpoint, is_oauth ? realm : url);
@@ -119,6 +135,8 @@ int token_get(const struct token_request *r, char **ret_token, struct failure *r
         return err_set(e, ERR_UNAVAILABLE, "get a token from %s: %s", c->realm, call.why);
     if (call.status == 404) /* said of the realm, not of the image */
         return err_set(e, ERR_UNKNOWN, "get a token from %s: HTTP status 404", c->realm);
+    if (call.status == 200 && r->job->purpose == TO_LOG_IN)
+        read_refresh_token(&answer, r->ret_identity_token);
     if (call.status == 200)
         return token_read(&answer, ret_token, e);
     int rv = r->job->purpose == TO_PULL

@@ -9,12 +9,15 @@
 #include "agent/swarm-image/registry/retry.h"
 #include "common/buf.h"
 
+#define TOKEN_ANSWER_BYTES_MAX ((size_t)256 << 10)
+
 struct token_request {
     const struct job *job;
     const struct endpoint *endpoint;
     const struct challenge *challenge;
-    bool with_login;        /* the job's, which has a user name or an identity token */
-    const char *mount_from; /* a second repository to read from, or NULL */
+    bool with_login;           /* the job's, which has a user name or an identity token */
+    const char *mount_from;    /* a second repository to read from, or NULL */
+    char **ret_identity_token; /* set if a login gets a refresh token; the caller's as the token */
 };
 
 /* Blocks for at most a few stalls. *ret_token is the caller's, to wipe and free. On failure,

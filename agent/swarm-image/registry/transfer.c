@@ -13,21 +13,32 @@
 #define REFUSAL_BYTES_MAX 65536
 #define CHALLENGES_MAX    3
 
+/* <URL>; rel="next". Only the query is taken, so that the list stays at this repository. */
+static void read_link(struct transfer *t, const char *value)
+{
+    const char *next = strstr(value, "rel=\"next\"");
+    const char *url = next != NULL ? memrchr(value, '<', (size_t)(next - value)) : NULL;
+    const char *query = url != NULL ? url + strcspn(url, "?>") : "";
+    if (query[0] == '?')
+        snprintf(t->next_page, sizeof(t->next_page), "%.*s", (int)strcspn(query, ">"), query);
+}
+
 static size_t on_header(char *line, size_t size, size_t n, void *arg)
 {
     struct transfer *t = arg;
-    char value[1024];
+    char value[TRANSFER_QUERY_BYTES];
     n *= size;
     if (n >= 5 && strncmp(line, "HTTP/", 5) == 0) { /* a new answer */
         t->challenge = (struct challenge){0};
-        t->range_start = -1;
-        t->media_type[0] = t->digest[0] = '\0';
-    } else if (http_header_is(line, n, "www-authenticate", value, sizeof(value))) {
-        struct challenge c;
-        if (t->challenge.scheme != CHALLENGE_BEARER && challenge_parse(&c, value))
-            t->challenge = c;
+        t->range_start = t->range_total = -1;
+        t->media_type[0] = t->digest[0] = t->next_page[0] = '\0';
+    } else if (auth_read_challenge(line, n, &t->challenge)) {
+        return n;
+    } else if (http_header_is(line, n, "link", value, sizeof(value))) {
+        read_link(t, value);
     } else if (http_header_is(line, n, "content-range", value, sizeof(value))) {
-        if (sscanf(value, "bytes %" SCNd64 "-", &t->range_start) != 1)
+        if (sscanf(value, "bytes %" SCNd64 "-%*[0-9]/%" SCNd64, &t->range_start, &t->range_total) <
+            1)
             t->range_start = -1;
     } else if (http_header_is(line, n, "content-type", value, sizeof(value))) {
         snprintf(t->media_type, sizeof(t->media_type), "%.127s", value);
@@ -44,9 +55,19 @@ static bool start_over(struct transfer *t)
         return true;
     t->have = 0;
     t->on_bytes(t, true);
-    if (t->request.kind == FETCH_MANIFEST && ftruncate(t->file, 0) < 0)
+    if (t->request.kind != FETCH_BLOB && ftruncate(t->file, 0) < 0)
         t->io_errno = errno;
     return t->io_errno == 0;
+}
+
+/* As with Docker, a wrong size in a manifest does no harm: the digest decides. */
+static void adopt_announced_size(struct transfer *t, long status)
+{
+    curl_off_t announced = t->range_total;
+    if (status == 200)
+        curl_easy_getinfo(t->call.curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &announced);
+    if (t->request.kind == FETCH_BLOB && announced >= 0 && announced <= t->request.bytes_max)
+        t->size = announced;
 }
 
 /* The first piece of an answer: is it what was asked for, or all from the beginning? */
@@ -58,12 +79,14 @@ static bool begin_body(struct transfer *t, long status)
         return false;
     }
     t->filled_by = t->call.endpoint;
-    return (status == 206 && t->offset > 0) || start_over(t);
+    t->was_resumed = status == 206 && t->offset > 0;
+    adopt_announced_size(t, status);
+    return t->was_resumed || start_over(t);
 }
 
 static bool write_piece(struct transfer *t, const char *p, size_t n)
 {
-    if ((int64_t)n > t->request.bytes_max - t->have) {
+    if ((int64_t)n > t->size - t->have) {
         t->too_large = true;
         return false;
     }
@@ -103,13 +126,15 @@ static size_t on_body(char *p, size_t size, size_t n, void *arg)
     return write_piece(t, p, n) ? n : 0;
 }
 
-void transfer_aim(struct transfer *t, const struct auth *auth)
+void transfer_aim(struct transfer *t, const struct auth *auth, const char *page)
 {
+    static const char *const routes[] = {
+        [FETCH_MANIFEST] = "manifests/", [FETCH_BLOB] = "blobs/", [FETCH_TAGS] = "tags/list"};
+    const struct fetch_request *r = &t->request;
     CLEANUP(freep)
-    char *url =
-        xasprintf("%s/v2/%s/%s/%s", auth->endpoint->base, auth->job->ref.path,
-                  t->request.kind == FETCH_MANIFEST ? "manifests" : "blobs", t->request.name);
-    http_call_aim(&t->call, auth->job, auth->endpoint, url);
+    char *url = xasprintf("%s/v2/%s/%s%s", auth->endpoint->base, auth->job->ref.path,
+                          routes[r->kind], r->kind == FETCH_TAGS ? page : r->name);
+    http_call_aim(&t->call, auth->job, auth->endpoint, r->url[0] != '\0' ? r->url : url);
 }
 
 void transfer_begin(struct transfer *t, const struct auth *auth)
@@ -121,6 +146,8 @@ void transfer_begin(struct transfer *t, const struct auth *auth)
     t->refusal.len = 0;
     /* A tag may have moved, and another endpoint's bytes may be wrong. */
     t->offset = t->request.kind == FETCH_BLOB && t->filled_by == auth->endpoint ? t->have : 0;
+    if (t->offset == 0)
+        t->size = t->request.kind == FETCH_BLOB ? t->request.size : t->request.bytes_max;
     curl_easy_setopt(c, CURLOPT_PRIVATE, t);
     curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
     curl_easy_setopt(c, CURLOPT_HEADERDATA, t);
@@ -147,7 +174,7 @@ static void judge_failure(struct transfer *t, const char *url, struct err *e)
     const char *why = t->call.why;
     if (t->too_large) {
         err_set(e, ERR_CORRUPT, "Get \"%s\": more than the expected %" PRId64 " bytes", url,
-                t->request.bytes_max);
+                t->size);
     } else if (t->io_errno != 0) {
         err_set(e, ERR_IO, "write what was received: %s", strerror(t->io_errno));
     } else if (t->bad_range) {
@@ -171,17 +198,17 @@ static void judge_failure(struct transfer *t, const char *url, struct err *e)
 
 static enum transfer_outcome judge_success(struct transfer *t, const char *url, struct err *e)
 {
-    if (t->request.kind == FETCH_MANIFEST) {
+    if (t->request.kind != FETCH_BLOB) {
         if (!t->call.endpoint->is_mirror || strncasecmp(t->media_type, "text/html", 9) != 0)
             return TRANSFER_DONE;
         err_set(e, ERR_CORRUPT, "Get \"%s\": the mirror sent a web page", url);
         return TRANSFER_FAILED;
     }
-    if (t->have == t->request.bytes_max)
+    if (t->have == t->size)
         return TRANSFER_DONE;
     t->call.failure.retry = RETRY_DAMAGED;
     err_set(e, ERR_UNAVAILABLE, "Get \"%s\": the body ended after %" PRId64 " of %" PRId64 " bytes",
-            url, t->have, t->request.bytes_max);
+            url, t->have, t->size);
     return TRANSFER_FAILED;
 }
 
@@ -192,10 +219,18 @@ static enum transfer_outcome judge_refusal(struct transfer *t, struct err *e)
         t->digest[0] = '\0'; /* the registry does not know HEAD */
         return TRANSFER_DONE;
     }
-    registry_refusal(&t->call.job->ref, t->request.kind == FETCH_MANIFEST, status, &t->challenge,
-                     t->refusal.data, t->refusal.len, e);
     if (status == 416)
         t->filled_by = NULL;
+    if (t->request.url[0] != '\0') { /* no registry: neither its challenge nor its body counts */
+        err_set(e, ERR_UNAVAILABLE, "Get \"%s\": HTTP status %ld", http_url_text(t->call.url).s,
+                status);
+        return TRANSFER_FAILED;
+    }
+    struct reference ref = t->call.job->ref;
+    if (t->request.kind == FETCH_MANIFEST && strchr(t->request.name, ':') == NULL)
+        ref.tag = t->request.name; /* a pull of all tags goes through several */
+    registry_refusal(&ref, t->request.kind == FETCH_MANIFEST, status, &t->challenge,
+                     t->refusal.data, t->refusal.len, e);
     /* "invalid_token": it has expired during a long pull */
     bool may_answer =
         t->challenge.error[0] == '\0' || strcmp(t->challenge.error, "invalid_token") == 0;

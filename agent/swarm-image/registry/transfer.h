@@ -12,13 +12,17 @@
 #include "agent/swarm-image/registry/auth.h"
 #include "agent/swarm-image/registry/fetcher.h"
 
+#define TRANSFER_QUERY_BYTES 4096
+
 struct transfer {
     bool used;
     struct fetch_request request;
     int file;
+    int64_t size;     /* bytes that are expected of a blob, and the most of a document */
     int64_t have;     /* bytes in the file */
     int64_t have_max; /* the most there ever were, for registries that begin anew each time */
     const struct endpoint *filled_by; /* where they came from, and can be resumed; or NULL */
+    bool was_resumed;
     struct retry retry;
     int64_t not_before_ms;
     /* of the attempt */
@@ -34,7 +38,8 @@ struct transfer {
     bool body_begun, has_advanced, too_large, bad_range;
     int io_errno;
     struct challenge challenge;
-    int64_t range_start;
+    int64_t range_start, range_total;
+    char next_page[TRANSFER_QUERY_BYTES]; /* the query of a Link header; "": it is the last */
     char media_type[128];
     char digest[DIGEST_TEXT_BYTES];
     struct buf refusal;
@@ -45,8 +50,8 @@ struct transfer {
 
 enum transfer_outcome { TRANSFER_DONE, TRANSFER_REDIRECTED, TRANSFER_CHALLENGED, TRANSFER_FAILED };
 
-/* The next request goes to the endpoint of `auth`. */
-void transfer_aim(struct transfer *t, const struct auth *auth);
+/* The next request goes to the endpoint of `auth`. `page` is the query for a list of tags. */
+void transfer_aim(struct transfer *t, const struct auth *auth, const char *page);
 /* Makes t->call.curl, ready to be run. */
 void transfer_begin(struct transfer *t, const struct auth *auth);
 /* Judges a finished request. If it is CHALLENGED or FAILED, `e` and t->call.failure say why. */

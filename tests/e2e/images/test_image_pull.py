@@ -396,7 +396,7 @@ def test_a_document_that_is_no_manifest_is_refused(store, registry, body):
     assert pull(store, registry).error
 
 
-def test_layer_urls_are_never_followed(store, registry):
+def test_layer_urls_are_not_followed_if_the_registry_has_the_layer(store, registry):
     image = image_of()
     image.manifest["layers"][0]["urls"] = [f"http://{registry.host}/elsewhere"]
     registry.serve("app", "1", image)
@@ -526,6 +526,7 @@ class Hub:
 @pytest.fixture(scope="module")
 def hub(tmp_path_factory):
     lab = Lab(LAB_SWARMD_ARGS=f"--registry-mirror http://127.0.0.1:{MIRROR_PORT} --no-proxy .docker.io "
+                              "--max-download-attempts 1 --max-concurrent-downloads 1 "
                               f"--https-proxy http://me:hush@127.0.0.1:{MIRROR_PORT}")
     try:
         lab.up(1)
@@ -595,3 +596,51 @@ def test_a_mirror_is_believed_no_digest(clean_hub):
     wrong = "sha256:" + "2" * 64
     hub.mirror.route(f"/v2/library/app/manifests/{wrong}", hr.ok(image.manifest_bytes(), OCI_MANIFEST))
     assert "manifest verification failed for digest " + wrong in hub.error("app@" + wrong)
+
+
+def test_the_daemons_limits_on_downloads_apply(clean_hub):
+    hub, image = clean_hub, image_of("one at a time, once")
+    hub.mirror.serve("app", "1", image)
+    hub.mirror.route(layer_path(image), hr.status(503))
+    assert "503" in hub.error(f"127.0.0.1:{MIRROR_PORT}/app:1")
+    assert [len(hub.mirror.asked(layer_path(image, n))) for n in (0, 1)] == [1, 0]
+
+
+def test_a_name_without_a_tag_means_all_tags(clean_hub):
+    hub, name = clean_hub, f"127.0.0.1:{MIRROR_PORT}/all"
+    images = {tag: image_of("tagged " + tag) for tag in ("a", "b", "latest")}
+    for tag, image in images.items():
+        hub.mirror.serve("all", tag, image)
+
+    def tagged():
+        return {tag.split(":")[-1]: image["Id"] for image in hub.lab.api("h1").get("/images/json").json
+                for tag in image["RepoTags"] if tag.startswith(name)}
+
+    def list_tags(*last):
+        def page(h):
+            if h.path.endswith("?n=1&last=a"):
+                return hr.ok(json.dumps({"tags": last}).encode())(h)
+            return hr.ok(b'{"tags":["a"]}', Link='</v2/all/tags/list?n=1&last=a>; rel="next"')(h)
+        hub.mirror.route("/v2/all/tags/list", page)
+
+    assert "only latest was pulled" in hub.lab.swarm("h1", "pull", "-a", name).stdout and list(tagged()) == ["latest"]
+    list_tags("../x")
+    assert "invalid tag" in hub.error(name + ":")
+    list_tags("gone")
+    assert f"manifest for {name}:gone not found" in hub.error(name + ":") and sorted(tagged()) == ["a", "latest"]
+    list_tags("b", "latest")
+    said = hub.lab.docker("h1", "pull", "-a", name).stdout
+    assert said.count("Digest: ") == 3 and f"Status: Downloaded newer image for {name}\n" in said
+    assert tagged() == {tag: image.id for tag, image in images.items()}
+    assert f"Status: Image is up to date for {name}\n" in hub.lab.swarm("h1", "pull", "-a", name).stdout
+
+
+def test_save_load_and_push_heed_the_platform(clean_hub):
+    hub, name = clean_hub, f"127.0.0.1:{MIRROR_PORT}/arm:1"
+    hub.mirror.serve("arm", "1", image_of("for arm", architecture="arm64"))
+    assert hub.error(name) is None
+    for verb in ["save", "-o", "/tmp/hub/arm.tar", name], ["load", "-i", "/tmp/hub/arm.tar"], ["push", name]:
+        refused = hub.lab.swarm("h1", *verb, "--platform", "linux/s390x", check=False)
+        assert refused.returncode != 0 and "linux/s390x" in refused.stderr
+        if verb[0] != "push":
+            hub.lab.swarm("h1", *verb, "--platform", "linux/s390x,linux/arm64" if verb[0] == "save" else "arm64")

@@ -112,7 +112,8 @@ class World:
 
     def pull(self, host, verb="pull", tag=":1", variables=None, **job):
         return self.store.run(verb, reference=f"{host}/library/app{tag}", docker_certs_dir=str(self.certs),
-                              limits={"backoff_ms": 1}, env={"PATH": os.environ["PATH"], **(variables or {})}, **job)
+                              limits={"backoff_ms": 1, **job.pop("limits", {})},
+                              env={"PATH": os.environ["PATH"], **(variables or {})}, **job)
 
     def pull_from_hub(self, **job):
         """`secure` is Docker Hub, and `plain` its mirror."""
@@ -212,6 +213,85 @@ def test_a_blob_that_the_mirror_lacks_comes_from_docker_hub(w, answer):
     assert w.secure.log == ["GET " + LAYER]
 
 
+@pytest.mark.parametrize("path", [LAYER, "/v2/library/app/blobs/" + IMAGE.id, MANIFEST],
+                         ids=["layer", "config", "manifest"])
+def test_what_a_mirror_has_corrupted_comes_from_docker_hub(w, path):
+    w.plain.publish()
+    w.secure.publish()
+    w.plain.route(path, hr.ok(bytes(len(IMAGE.blobs.get(path.split("/")[-1], b"{}")))))
+    assert w.pull_from_hub().image["id"] == IMAGE.id
+    assert "GET " + path in w.secure.log
+    assert not w.plain.asked(LAYER) if path == MANIFEST else len(w.secure.log) == 1
+
+
+def test_a_resumed_download_that_is_corrupt_starts_over_once(w):
+    w.plain.publish()
+    data = IMAGE.blobs[LAYER.split("/")[-1]]
+    w.plain.route(LAYER, *[hr.half(bytes(len(data))), hr.ok(data)] * 2)
+    assert "verification failed" in w.pull(w.plain.host).error
+    w.plain.fail_first(LAYER, hr.half(bytes(len(data))), hr.ok(data))
+    assert w.pull(w.plain.host).error is None
+
+
+def test_wrong_sizes_in_a_manifest_do_no_harm(w):
+    image = Image(tar(("a", "1")), tar(("b", "2")), tar(("c", "3")))
+    sizes = [layer["size"] for layer in image.manifest["layers"]]
+    for descriptor, size in zip([image.manifest["config"], *image.manifest["layers"]], (1, 0, 7, 9999)):
+        descriptor["size"] = size
+    w.plain.publish(image)
+    last = image.manifest["layers"][2]["digest"]
+    w.plain.fail_first("/v2/library/app/blobs/" + last, hr.half(bytes(5000)), hr.status(416))
+    for _ in range(2):
+        assert [layer["blob_size"] for layer in w.pull(w.plain.host).image["layers"]] == sizes
+    assert (w.store.path / "blobs/sha256" / last[7:]).read_bytes() == image.blobs[last]
+
+
+def test_a_foreign_layer_comes_from_its_urls_which_get_no_login(w):
+    image = Image(tar(("a", "1")), tar(("b", "2")))
+    urls = ["ftp://" + w.other.host, *(f"http://{w.other.host}/{path}" for path in ("asks", "wrong", "right"))]
+    image.manifest["layers"][1]["urls"] = urls
+    w.plain.publish(image)
+    del w.plain.routes[LAYER]
+    w.plain.protect('Basic realm="x"', BASIC)
+    w.other.route("/asks", hr.status(401, WWW_Authenticate='Basic realm="x"'))
+    w.other.route("/wrong", hr.ok(bytes(999)))
+    assert "/right\": HTTP status 404" in w.pull(w.plain.host, auth=LOGIN).error
+    w.other.route("/right", hr.ok(image.blobs[LAYER.split("/")[-1]]))
+    assert w.pull(w.plain.host, auth=LOGIN).error is None
+    assert w.other.log == ["GET /asks", "GET /wrong", "GET /right"] * 2
+    assert not any("Authorization" in headers for _, headers in w.other.requests)
+
+
+def test_a_registry_that_hides_its_repositories_gets_the_login(w):
+    w.plain.publish()
+    for path, (answer,) in w.plain.routes.items():
+        w.plain.route(path, lambda h, a=answer: (a if h.headers["Authorization"] == BASIC else hr.status(404))(h))
+    w.plain.route("/v2/", hr.status(401, WWW_Authenticate='Basic realm="x", Negotiate'))
+    assert "not found" in w.pull(w.plain.host).error and not w.plain.asked("/v2/")
+    assert w.pull(w.plain.host, auth=LOGIN).error is None
+
+
+def test_a_login_gets_an_identity_token_that_replaces_the_password(w):
+    refresh = "r" * 3000
+
+    def issue(h):
+        asked = urllib.parse.parse_qs(h.form if h.command == "POST" else urllib.parse.urlsplit(h.path).query)
+        if h.command == "POST" and asked["refresh_token"] == [refresh]:
+            return TOKEN(h)
+        is_valid = h.headers["Authorization"] == BASIC and asked["offline_token"] == ["true"] and asked["client_id"]
+        return (hr.ok(json.dumps({"token": "t0ken", "refresh_token": refresh}).encode()) if is_valid
+                else hr.status(401))(h)
+
+    w.plain.publish()
+    w.plain.route("/v2/", hr.ok(b"{}"))
+    w.plain.want_token(issue)
+    for auth in LOGIN, {"username": "user", "identitytoken": refresh}:
+        assert w.pull(w.plain.host, "login", auth=auth).all("result") == [
+            {"IdentityToken": refresh, "Status": "Login Succeeded"}]
+    assert w.pull(w.plain.host, auth=auth).error is None
+    assert "unauthorized" in w.pull(w.plain.host, "login", auth={"identitytoken": "revoked"}).error
+
+
 def test_a_mirror_that_has_become_a_web_page_is_passed_over(w):
     w.secure.publish()
     w.plain.route(MANIFEST, hr.ok(b"<html>", "text/html"))
@@ -299,3 +379,21 @@ def test_a_client_certificate_of_any_name_is_presented(w, keys):
     assert refused.error and "node.key" in refused.stderr
     (own / "node.key").write_bytes((keys / "key").read_bytes())
     assert w.pull(w.secure.name).error is None
+
+
+def test_of_several_client_certificates_the_one_that_the_server_accepts_is_presented(w, keys):
+    """Python's TLS does not name the authorities that it accepts; OpenSSL's own server does."""
+    with subprocess.Popen(["openssl", "s_server", "-accept", "127.0.0.1:0", "-www", "-cert", keys / "cert", "-key",
+                           keys / "key", "-CAfile", keys / "cert", "-Verify", "1", "-verify_return_error"],
+                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as server:
+        try:
+            host = next(line.split()[1] for line in server.stdout if line.startswith("ACCEPT"))
+            own = w.certs / host
+            own.mkdir()
+            subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=other", "-keyout",
+                            own / "a.key", "-out", own / "a.cert"], check=True, capture_output=True)
+            assert w.pull(host, "login").error
+            (own / "b.cert").write_bytes((keys / "key").read_bytes() + (keys / "cert").read_bytes())
+            assert w.pull(host, "login").error is None
+        finally:
+            server.kill()

@@ -54,6 +54,24 @@ START_TEST(retry_after_is_heeded_for_two_minutes_in_all)
 }
 END_TEST
 
+START_TEST(a_configured_number_of_attempts_is_for_blobs_and_lasts_as_long_as_with_docker)
+{
+    struct limits l = LIMITS_DEFAULT;
+    l.download_attempts = 5;
+    for (int is_blob = 0; is_blob < 2; is_blob++) {
+        struct failure f = {.retry = RETRY_OUTAGE, .is_of_download = is_blob};
+        struct retry r = {0};
+        struct err e = {0};
+        int64_t now_ms = 0;
+        while (retry_again(&r, &l, f, true, now_ms, &e))
+            now_ms += r.wait_ms;
+        ck_assert_uint_eq(r.failures, is_blob ? 5 : 12);
+        ck_assert_int_eq(now_ms, is_blob ? 50000 : 63500);
+    }
+}
+END_TEST
+
 UNIT_MAIN("agent/swarm-image/registry/retry",
+          a_configured_number_of_attempts_is_for_blobs_and_lasts_as_long_as_with_docker,
           an_outage_is_waited_for_about_a_minute_and_a_wrong_name_is_not,
           slow_failures_get_five_attempts_and_no_more, retry_after_is_heeded_for_two_minutes_in_all)
