@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "agent/container/host_dns.h"
+#include "agent/container/publish.h"
 #include "agent/container/spec/local_id.h"
 #include "agent/container/spec/resolv_conf.h"
 #include "agent/network/overlay/overlay.h"
@@ -211,27 +212,22 @@ static void on_bridge(void *arg, int rv, const struct network_attachment *a, con
 
 static bool join_bridge(struct container *c)
 {
-    struct network_port *ports = NULL;
     struct err e = {0};
-    size_t n = 0;
-    int rv = launch_ports(c->record.spec, &ports, &n, &e);
+    int rv = 0;
     bool is_internal = !has_way_out(c);
-    if (rv == 0 && n > 0 && is_internal)
+    if (c->record.spec->spec->n_host_ports > 0 && is_internal)
         rv = err_set(&e, ERR_INVALID,
                      !c->ops->is_task ? "a container that is only on internal networks cannot "
                                         "publish ports: connect it to another network too"
                                       : "a port published with mode=host would open an internal "
                                         "network to the outside: publish it with mode=ingress");
-    if (rv == 0 && is_internal) {
-        free(ports);
+    if (rv == 0 && is_internal)
         return true;
-    }
     CLEANUP(closep) int fd = rv < 0 ? rv : runtime_open_netns(c->runner->runtime, c->id, &e);
     if (fd < 0)
         fail(c, fd, &e);
     else
-        network_attach(c->runner->network, c->id, fd, ports, n, on_bridge, container_ref(c));
-    free(ports);
+        network_attach(c->runner->network, c->id, "eth0", fd, on_bridge, container_ref(c));
     return false;
 }
 
@@ -247,6 +243,18 @@ static void on_named(void *arg, int rv, const struct err *e)
             advance(c);
     }
     container_unref(c);
+}
+
+/* True if there is nothing to do. */
+static bool publish(struct container *c)
+{
+    if (c->net.ip_text[0] == '\0')
+        return true;
+    const struct port_target to = publish_default_target(c);
+    if (publish_ports(c, &to, on_named, c))
+        return true;
+    container_ref(c);
+    return false;
 }
 
 static void write_resolv_conf(struct container *c)
@@ -280,6 +288,11 @@ static void advance(struct container *c)
             return;
         /* fall through */
     case CONNECT_BRIDGE:
+        c->net.step = CONNECT_PORTS;
+        if (!publish(c))
+            return;
+        /* fall through */
+    case CONNECT_PORTS:
         c->net.step = CONNECT_NAME;
         runtime_name_address(c->runner->runtime, c->id, own_address(c), on_named, container_ref(c));
         return;
@@ -447,6 +460,8 @@ void disconnect(struct container *c, void (*done)(struct container *c))
     p->left = 1;
     if (c->net.on_overlay)
         leave_overlay(p);
+    if (!publish_withdraw(c, on_off, p))
+        p->left++;
     network_detach(c->runner->network, c->id, on_off, p);
 }
 

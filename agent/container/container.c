@@ -200,24 +200,29 @@ void container_forget_network(struct container *c, const char *network_id)
 void container_set_attachment(struct container *c, const struct network_attachment *a)
 {
     c->net.bridge = *a;
-    c->net.bridge.ports = NULL;
-    c->net.bridge.ports_len = 0;
     inet_ntop(AF_INET, &a->ip, c->net.ip_text, sizeof(c->net.ip_text));
     inet_ntop(AF_INET, &a->gateway, c->net.gateway_text, sizeof(c->net.gateway_text));
     write_mac(c->net.mac_text, a->mac);
+}
+
+void container_set_ports(struct container *c, const struct port_list *ports)
+{
     free_ports(c);
-    c->net.ports = xcalloc(a->ports_len + 1, sizeof(*c->net.ports));
-    for (size_t i = 0; i < a->ports_len; i++) {
+    if (ports == NULL)
+        return;
+    c->net.ports = xcalloc(ports->n + 1, sizeof(*c->net.ports));
+    for (const struct network_port *from = ports->v; from < ports->v + ports->n; from++) {
         PortConfig *p = xmalloc(sizeof(*p));
         port_config__init(p);
-        p->protocol = a->ports[i].proto == IPPROTO_UDP ? PORT_CONFIG__PROTOCOL__UDP
-                                                       : PORT_CONFIG__PROTOCOL__TCP;
-        p->target_port = a->ports[i].container_port;
-        p->published_port = a->ports[i].host_port;
+        p->protocol = from->proto == IPPROTO_UDP    ? PORT_CONFIG__PROTOCOL__UDP
+                      : from->proto == IPPROTO_SCTP ? PORT_CONFIG__PROTOCOL__SCTP
+                                                    : PORT_CONFIG__PROTOCOL__TCP;
+        p->target_port = from->container_port;
+        p->published_port = from->host_port;
         p->mode = PORT_CONFIG__MODE__HOST;
-        if (!c->ops->is_task && a->ports[i].host_ip.s_addr != INADDR_ANY)
-            p->listen =
-                xasprintf("%s/32", ip_text(ip_from_v4(ntohl(a->ports[i].host_ip.s_addr))).s);
+        if (!ip_is_none(from->host_ip))
+            p->listen = xasprintf("%s/%d", ip_text(from->host_ip).s,
+                                  from->host_ip.family == AF_INET ? 32 : 128);
         c->net.ports[c->net.n_ports++] = p;
     }
 }
@@ -225,12 +230,12 @@ void container_set_attachment(struct container *c, const struct network_attachme
 void container_forget_addresses(struct container *c)
 {
     free_networks(c);
+    free_ports(c);
     container_forget_bridge(c);
 }
 
 void container_forget_bridge(struct container *c)
 {
-    free_ports(c);
     c->net.bridge = (struct network_attachment){0};
     c->net.ip_text[0] = c->net.gateway_text[0] = c->net.mac_text[0] = '\0';
 }

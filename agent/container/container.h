@@ -109,7 +109,14 @@ struct draft {
     struct launch launch;
 };
 
-enum connecting { CONNECT_NOT, CONNECT_OVERLAY, CONNECT_BRIDGE, CONNECT_FIRST, CONNECT_NAME };
+enum connecting {
+    CONNECT_NOT,
+    CONNECT_OVERLAY,
+    CONNECT_BRIDGE,
+    CONNECT_PORTS,
+    CONNECT_FIRST,
+    CONNECT_NAME
+};
 
 /* Its endpoints, as connect.c has made them. */
 struct container_endpoints {
@@ -123,8 +130,8 @@ struct container_endpoints {
     uint8_t slots[TASK_NETWORKS_MAX]; /* overlay_place.slot, for each of record.addresses */
     struct container_network *networks;
     size_t n_networks;
-    struct network_attachment bridge; /* its `ports` are NULL */
-    PortConfig **ports;
+    struct network_attachment bridge;
+    PortConfig **ports; /* as published; a `listen` of "" is IPv4 and IPv6 */
     size_t n_ports;
     char ip_text[46], gateway_text[46], mac_text[MAC_CHARS + 1];
 };
@@ -203,6 +210,7 @@ void container_set_attachment(struct container *c, const struct network_attachme
 void container_set_networks(struct container *c, const struct overlay_interface *list, size_t n);
 void container_add_network(struct container *c, const struct overlay_interface *from);
 void container_forget_network(struct container *c, const char *network_id); /* unknown: no error */
+void container_set_ports(struct container *c, const struct port_list *ports); /* NULL: none */
 void container_forget_bridge(struct container *c);
 void container_forget_addresses(struct container *c); /* it is off its networks */
 

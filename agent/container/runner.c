@@ -69,7 +69,7 @@ static void reconnect_overlays(struct runner *r)
 }
 
 static void on_reconciled(void *arg, const char *container_id, const struct network_attachment *a,
-                          int rv, const struct err *e)
+                          const struct port_list *ports, int rv, const struct err *e)
 {
     struct runner *r = arg;
     if (container_id == NULL) {
@@ -79,8 +79,11 @@ static void on_reconciled(void *arg, const char *container_id, const struct netw
         return;
     }
     LIST_FOR_EACH(c, &r->containers, struct container, link)
-        if (strcmp(c->id, container_id) == 0)
-            container_set_attachment(c, a);
+        if (strcmp(c->id, container_id) == 0) {
+            if (a != NULL)
+                container_set_attachment(c, a);
+            container_set_ports(c, ports);
+        }
 }
 
 static void reconcile_network(struct runner *r)

@@ -137,7 +137,9 @@ static void on_readable(uv_poll_t *poll, int status, int events)
         struct nlmsghdr align;
         uint8_t b[32768];
     } in;
-    (void)status, (void)events;
+    (void)events;
+    if (status < 0) /* libuv stops polling a socket that has overflowed */
+        uv_poll_start(poll, UV_READABLE, on_readable);
     for (int i = 0; i < TURN_PACKETS; i++) {
         ssize_t n = recv(mnl_socket_get_fd(s->socket), in.b, sizeof(in.b), MSG_DONTWAIT);
         if (n < 0 && errno == ENOBUFS)

@@ -1,5 +1,5 @@
 /* network.c - requests on their way to the network thread and back. See network.h; what the thread
- * does is in bridge.c.
+ * does is in bridge/bridge.c and ports/publisher.c.
  *
  *     loop:    network_attach() -> [thread: bridge_attach()] -> on_done() -> cb
  *
@@ -7,6 +7,7 @@
  * containers that start at the same time share one fsync. */
 #include "agent/network/network.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -14,6 +15,7 @@
 #include "agent/network/bridge/bridge.h"
 #include "agent/network/host_watch.h"
 #include "agent/network/nftables/nft.h"
+#include "agent/network/ports/publisher.h"
 #include "agent/network/serial.h"
 #include "common/log.h"
 #include "common/loop.h"
@@ -21,22 +23,25 @@
 
 #define CHECK_MS 30000 /* for what nobody tells, switches of the kernel say */
 
-enum request_kind { ATTACH, DETACH, RECONCILE, CHECK };
+enum request_kind { ATTACH, DETACH, PUBLISH, UNPUBLISH, RECONCILE, CHECK };
 
-/* An attachment as a value of its own: what the thread hands to the loop. */
+/* What a container has, as a value of its own: what the thread hands to the loop. */
 struct answer {
     char *id;
+    bool is_attached;
     struct network_attachment a;
-    struct network_port *ports;
+    struct port_list ports;
 };
 
 struct request {
     struct serial_job job;
     enum request_kind kind;
     char *id;
+    char *ifname;
     int netns_fd;
-    struct network_port *ports;
-    size_t ports_len;
+    struct port_target target;
+    struct port_list ports;
+    bool checks_ports;
     struct network_live *live; /* with ids and descriptors of its own */
     size_t live_len;
 
@@ -47,6 +52,7 @@ struct request {
 
     union {
         network_attach_cb attach;
+        network_publish_cb publish;
         network_done_cb done;
         network_reconcile_cb reconcile;
     } cb;
@@ -54,11 +60,15 @@ struct request {
 };
 
 struct network {
+    struct loop *loop;
     struct serial *thread;
-    struct bridge *bridge; /* the thread's alone, once it runs */
+    struct bridge *bridge; /* these two are the thread's alone, once it runs */
+    struct publisher *publisher;
     struct host_watch *watch;
     struct timer check;
-    bool is_checking, checks_again; /* one is on its way; something has changed meanwhile */
+    bool is_checking, checks_again;     /* one is on its way; something has changed meanwhile */
+    bool links_changed, tables_changed; /* since the last check */
+    uint64_t ports_checked_ms;
     void (*closed)(void *arg);
     void *closed_arg;
 };
@@ -78,14 +88,20 @@ int network_open(struct network **ret, struct loop *loop, const struct network_o
                  struct err *e)
 {
     struct network *n = xcalloc(1, sizeof(*n));
-    int rv = bridge_open(&n->bridge, options, e);
+    const char *bridge = options->bridge != NULL ? options->bridge : BRIDGE_DEFAULT;
+    /* First, for it takes the ports out of a network.json of version 1. */
+    int rv = publisher_open(&n->publisher, options->state_dir, bridge, e);
+    if (rv == 0)
+        rv = bridge_open(&n->bridge, options, e);
     if (rv == 0)
         rv = host_watch_new(&n->watch, loop, &watch_ops, n, e);
     if (rv < 0) {
         bridge_free(n->bridge);
+        publisher_free(n->publisher);
         free(n);
         return rv;
     }
+    n->loop = loop;
     n->thread = serial_new(loop, &thread_ops, n);
     timer_init(&n->check, loop, on_check);
     timer_start_beat(&n->check, CHECK_MS);
@@ -119,29 +135,42 @@ unsigned network_prefix(const struct network *n)
     return bridge_prefix(n->bridge);
 }
 
-void network_attach(struct network *n, const char *container_id, int netns_fd,
-                    const struct network_port *ports, size_t ports_len, network_attach_cb cb,
-                    void *arg)
+void network_attach(struct network *n, const char *container_id, const char *ifname, int netns_fd,
+                    network_attach_cb cb, void *arg)
 {
     struct request *r = request_new(ATTACH, container_id, arg);
     r->cb.attach = cb;
-    if (strlen(container_id) > NETWORK_ID_CHARS_MAX || ports_len > NETWORK_PORTS_MAX) {
-        r->rv =
-            err_set(&r->err, ERR_LIMIT, "container %.12s: more than %d ports, or too long an id",
-                    container_id, NETWORK_PORTS_MAX);
-        ports_len = 0;
+    if (strlen(container_id) > NETWORK_ID_CHARS_MAX || strlen(ifname) >= IFNAMSIZ) {
+        r->rv = err_set(&r->err, ERR_LIMIT, "container %.12s: its id or interface name is too long",
+                        container_id);
     } else if ((r->netns_fd = dup_fd(netns_fd)) < 0) {
         r->rv = err_errno(&r->err, netns_fd < 0 ? EBADF : errno,
                           "container %.12s: its network namespace", container_id);
     }
-    r->ports = xmemdup(ports, ports_len * sizeof(*ports));
-    r->ports_len = ports_len;
+    r->ifname = xstrdup(ifname);
     serial_submit(n->thread, &r->job);
 }
 
 void network_detach(struct network *n, const char *container_id, network_done_cb cb, void *arg)
 {
     struct request *r = request_new(DETACH, container_id, arg);
+    r->cb.done = cb;
+    serial_submit(n->thread, &r->job);
+}
+
+void network_publish(struct network *n, const char *container_id, const struct port_target *target,
+                     const struct port_list *ports, network_publish_cb cb, void *arg)
+{
+    struct request *r = request_new(PUBLISH, container_id, arg);
+    r->cb.publish = cb;
+    r->target = *target;
+    r->ports = port_list_copy(ports->v, ports->n);
+    serial_submit(n->thread, &r->job);
+}
+
+void network_unpublish(struct network *n, const char *container_id, network_done_cb cb, void *arg)
+{
+    struct request *r = request_new(UNPUBLISH, container_id, arg);
     r->cb.done = cb;
     serial_submit(n->thread, &r->job);
 }
@@ -164,14 +193,20 @@ void network_reconcile(struct network *n, const struct network_live *live, size_
 
 static bool concerns(void *arg, enum host_part part, const char *name)
 {
-    const struct network *n = arg;
+    struct network *n = arg;
     switch (part) {
     case HOST_LINK_UP:
         return false;
     case HOST_LINK_DOWN: /* also a container's that comes or goes: a look costs little */
-        return bridge_has_link(n->bridge, name);
+        if (!bridge_has_link(n->bridge, name))
+            return false;
+        n->links_changed = true;
+        return true;
     case HOST_TABLE:
-        return strncmp(name, NFT_TABLE, strlen(NFT_TABLE)) == 0;
+        if (strncmp(name, NFT_TABLE, strlen(NFT_TABLE)) != 0)
+            return false;
+        n->tables_changed = true;
+        return true;
     case HOST_UPLINK:
         return true;
     }
@@ -186,7 +221,15 @@ static void look(void *arg)
     if (n->is_checking)
         return;
     n->is_checking = true;
-    serial_submit(n->thread, &request_new(CHECK, NULL, n)->job);
+    /* Comparing thousands of ports takes a while: not for every container that comes or goes. */
+    struct request *r = request_new(CHECK, NULL, n);
+    const uint64_t now = loop_now_ms(n->loop);
+    r->checks_ports =
+        n->tables_changed || !n->links_changed || now - n->ports_checked_ms >= CHECK_MS;
+    if (r->checks_ports)
+        n->ports_checked_ms = now;
+    n->links_changed = n->tables_changed = false;
+    serial_submit(n->thread, &r->job);
 }
 
 static void on_checked(struct network *n, const struct err *e)
@@ -211,6 +254,7 @@ static void on_thread_closed(void *arg)
     void (*closed)(void *arg) = n->closed;
     void *closed_arg = n->closed_arg;
     bridge_free(n->bridge);
+    publisher_free(n->publisher);
     free(n);
     closed(closed_arg);
 }
@@ -227,38 +271,96 @@ void network_close(struct network *n, void (*closed)(void *arg), void *arg)
 
 /* --- the network thread ---------------------------------------------------------------------- */
 
-static void answer_add(struct request *r, const struct bridge *b, const struct ledger_record *rec)
+static void answer_add(const struct network *n, struct request *r, const char *id)
 {
+    const struct ledger_record *rec = ledger_get(bridge_records(n->bridge), id);
+    const struct publication *pub = map_gets(publisher_publications(n->publisher), id);
     r->answers = xreallocarray(r->answers, r->answers_len + 1, sizeof(*r->answers));
     struct answer *a = &r->answers[r->answers_len++];
-    bridge_describe(b, rec, &a->a);
-    a->id = xstrdup(rec->id);
-    a->ports = xmemdup(rec->ports, rec->ports_len * sizeof(*rec->ports));
-    a->a.ports = a->ports;
+    *a = (struct answer){.id = xstrdup(id), .is_attached = rec != NULL};
+    if (rec != NULL)
+        bridge_describe(n->bridge, rec, &a->a);
+    if (pub != NULL)
+        a->ports = port_list_copy(pub->ports.v, pub->ports.n);
 }
 
-static void carry_out(struct bridge *b, struct request *r)
+static bool is_attached_at(const struct network *n, const char *id, struct ip ip)
 {
-    const struct ledger_record *rec = NULL;
+    const struct ledger_record *rec = ledger_get(bridge_records(n->bridge), id);
+    return rec != NULL && ip_equal(ip, ip_from_v4(rec->addr));
+}
+
+static int publish(struct network *n, struct request *r)
+{
+    if (r->ports.n > NETWORK_PORTS_MAX) {
+        (void)publisher_withdraw(n->publisher, r->id, NULL); /* the limit is the error to report */
+        return err_set(&r->err, ERR_LIMIT, "a container can publish at most %d ports",
+                       NETWORK_PORTS_MAX);
+    }
+    return publisher_publish(n->publisher, r->id, &r->target,
+                             is_attached_at(n, r->id, r->target.ip), &r->ports, &r->err);
+}
+
+/* Its container runs, and has not lost its address to a change of the bridge's subnet. */
+static bool is_current(const struct network *n, const struct request *r,
+                       const struct publication *pub)
+{
+    for (size_t i = 0; i < r->live_len; i++)
+        if (strcmp(r->live[i].container_id, pub->id) == 0)
+            return !pub->is_on_default_bridge || is_attached_at(n, pub->id, pub->target.ip);
+    return false;
+}
+
+static int reconcile(struct network *n, struct request *r)
+{
+    const struct map *published = publisher_publications(n->publisher);
+    const struct publication *pub;
+    int rv = publisher_check(n->publisher, &r->err);
+    for (size_t it = 0; rv == 0 && (pub = map_next(published, &it, NULL, NULL)) != NULL;)
+        if (!is_current(n, r, pub))
+            rv = publisher_withdraw(n->publisher, pub->id, &r->err);
+    if (rv == 0)
+        rv = bridge_reconcile(n->bridge, r->live, r->live_len, &r->err);
+    for (size_t i = 0; rv == 0 && i < r->live_len; i++) {
+        const char *id = r->live[i].container_id;
+        if (ledger_get(bridge_records(n->bridge), id) != NULL || map_gets(published, id) != NULL)
+            answer_add(n, r, id);
+    }
+    return rv;
+}
+
+static int check(struct network *n, struct request *r)
+{
+    struct err why = {0};
+    int ports_rv = r->checks_ports ? publisher_check(n->publisher, &why) : 0;
+    int rv = bridge_check(n->bridge, &r->err);
+    return rv == 0 && ports_rv < 0 ? err_set(&r->err, why.code, "%s", why.msg) : rv;
+}
+
+static void carry_out(struct network *n, struct request *r)
+{
     switch (r->kind) {
     case ATTACH:
-        r->rv = bridge_attach(b, r->id, r->netns_fd, r->ports, r->ports_len, &rec, &r->err);
-        if (r->rv == 0)
-            answer_add(r, b, rec);
-        return;
+        r->rv = bridge_attach(n->bridge, r->id, r->ifname, r->netns_fd, &r->err);
+        break;
     case DETACH:
-        r->rv = bridge_detach(b, r->id, &r->err);
-        return;
+        r->rv = bridge_detach(n->bridge, r->id, &r->err);
+        break;
+    case PUBLISH:
+        r->rv = publish(n, r);
+        break;
+    case UNPUBLISH:
+        r->rv = publisher_withdraw(n->publisher, r->id, &r->err);
+        break;
     case RECONCILE:
-        r->rv = bridge_reconcile(b, r->live, r->live_len, &r->err);
-        for (size_t it = 0;
-             r->rv == 0 && (rec = map_next(&bridge_records(b)->by_id, &it, NULL, NULL)) != NULL;)
-            answer_add(r, b, rec);
-        return;
+        r->rv = reconcile(n, r);
+        break;
     case CHECK:
-        r->rv = bridge_check(b, &r->err);
-        return;
+        r->rv = check(n, r);
+        break;
     }
+    if (r->rv == 0 && (r->kind == ATTACH || r->kind == PUBLISH))
+        answer_add(n, r, r->id);
 }
 
 /* One turn: all that waited, then one end for all. A container whose address is not on disk could
@@ -266,19 +368,21 @@ static void carry_out(struct bridge *b, struct request *r)
 static void run(void *arg, struct list *jobs)
 {
     struct network *n = arg;
-    struct bridge *b = n->bridge;
     LIST_FOR_EACH(r, jobs, struct request, job.link)
         if (r->rv == 0)
-            carry_out(b, r);
+            carry_out(n, r);
     struct err e = {0};
-    int rv = bridge_settle(b, &e);
+    int rv = bridge_settle(n->bridge, &e);
+    if (rv == 0)
+        rv = publisher_save(n->publisher, &e);
     if (rv == 0)
         return;
     LIST_FOR_EACH(r, jobs, struct request, job.link)
-        if (r->rv == 0) {
+        if (r->rv == 0) { /* why it could not settle is the error to tell */
             if (r->kind == ATTACH)
-                (void)bridge_detach(b, r->id,
-                                    NULL); /* why it could not settle is the error to tell */
+                (void)bridge_detach(n->bridge, r->id, NULL);
+            if (r->kind == PUBLISH)
+                (void)publisher_withdraw(n->publisher, r->id, NULL);
             r->rv = rv;
             r->err = e;
         }
@@ -290,7 +394,7 @@ static void request_free(struct request *r)
 {
     for (size_t i = 0; i < r->answers_len; i++) {
         free(r->answers[i].id);
-        free(r->answers[i].ports);
+        port_list_done(&r->answers[i].ports);
     }
     for (size_t i = 0; i < r->live_len; i++) {
         free((char *)r->live[i].container_id);
@@ -299,7 +403,8 @@ static void request_free(struct request *r)
     closep(&r->netns_fd);
     free(r->answers);
     free(r->live);
-    free(r->ports);
+    port_list_done(&r->ports);
+    free(r->ifname);
     free(r->id);
     free(r);
 }
@@ -311,13 +416,20 @@ static void tell(const struct request *r)
     case ATTACH:
         r->cb.attach(r->arg, r->rv, r->rv < 0 ? NULL : &r->answers[0].a, e);
         return;
+    case PUBLISH:
+        r->cb.publish(r->arg, r->rv, r->rv < 0 ? NULL : &r->answers[0].ports, e);
+        return;
     case DETACH:
+    case UNPUBLISH:
         r->cb.done(r->arg, r->rv, e);
         return;
     case RECONCILE:
-        for (size_t i = 0; r->rv == 0 && i < r->answers_len; i++)
-            r->cb.reconcile(r->arg, r->answers[i].id, &r->answers[i].a, 0, NULL);
-        r->cb.reconcile(r->arg, NULL, NULL, r->rv, e);
+        for (size_t i = 0; r->rv == 0 && i < r->answers_len; i++) {
+            const struct answer *a = &r->answers[i];
+            r->cb.reconcile(r->arg, a->id, a->is_attached ? &a->a : NULL,
+                            a->ports.n > 0 ? &a->ports : NULL, 0, NULL);
+        }
+        r->cb.reconcile(r->arg, NULL, NULL, NULL, r->rv, e);
         return;
     case CHECK:
         on_checked(r->arg, e);

@@ -12,14 +12,15 @@
  * by published ports.
  *
  * A container has a network namespace that somebody else made and that is handed in by descriptor.
- * Addresses and published ports are kept in <state_dir>/network.json, so that a restarted agent
- * finds containers as it left them. `host` and `none` networks need nothing from here.
+ * Addresses are kept in <state_dir>/network.json and published ports in ports.json, so that a
+ * restarted agent finds containers as it left them. `host` and `none` networks need nothing here.
  *
- * A published port leads to the container from outside, from the node itself (also by 127.0.0.1)
- * and from containers; the client's address is kept except where replies would not come back by
- * themselves (127.0.0.1, and container to container). The port is also held by a socket that never
- * answers: programs on the host get EADDRINUSE, and a port that one of them has is refused with
- * its name. IPv4 only: containers have no IPv6 address here.
+ * Publishing is separate from attaching: ports may route to a container's address on any bridge of
+ * ours (ports/publisher.h). They do so from outside, from the node itself (also by 127.0.0.1 and
+ * ::1) and from containers. The client's address is kept, except where replies would not come back
+ * by themselves (loopback, container to container) and where an IPv6 client meets a container
+ * without IPv6. Programs on the host get EADDRINUSE for a published port, and a port that one of
+ * them has is refused with its name.
  *
  * Threads: calls and callbacks belong to the loop's thread. The work is done by one thread of its
  * own with sockets that stay open, in the order of the calls; results come back through the loop.
@@ -32,32 +33,22 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "agent/network/ports/clients.h"
+#include "agent/network/ports/port_list.h"
 #include "common/buf.h"
 #include "common/err.h"
 
 struct loop;
 struct network;
 
-#define NETWORK_ID_CHARS_MAX    128
-#define NETWORK_PORTS_MAX       1024 /* per container */
-#define NETWORK_CONTAINERS_MAX  1020 /* a Linux bridge has 1023 ports */
-#define NETWORK_AUTO_PORT_FIRST 32768
-#define NETWORK_AUTO_PORT_LAST  60999
+#define NETWORK_ID_CHARS_MAX   128
+#define NETWORK_CONTAINERS_MAX 1020 /* a Linux bridge has 1023 ports */
 
 struct network_options {
     const char *state_dir; /* must exist */
     const char *bridge;    /* NULL: swarm0 */
     const char *subnet; /* NULL: the one used last, else the first of our defaults that is free */
     unsigned mtu;       /* 0: that of the interface of the default route */
-};
-
-struct network_port {
-    uint8_t proto;          /* IPPROTO_TCP or IPPROTO_UDP */
-    struct in_addr host_ip; /* INADDR_ANY: every address of the node */
-    uint16_t host_port;     /* 0: picked from NETWORK_AUTO_PORT_FIRST.._LAST */
-    uint16_t container_port;
-    struct clients clients; /* who may call it */
+    struct ip host_ip;  /* port_target.host_ip of this bridge */
 };
 
 /* What a container got. Lives as long as the callback that hands it out. */
@@ -67,8 +58,7 @@ struct network_attachment {
     unsigned prefix;
     uint8_t mac[6];
     unsigned mtu;
-    const struct network_port *ports; /* every host_port filled in */
-    size_t ports_len;
+    struct ip host_ip; /* as in the options */
 };
 
 /* A container that is running, for network_reconcile(). */
@@ -81,10 +71,14 @@ struct network_live {
 typedef void (*network_attach_cb)(void *arg, int rv, const struct network_attachment *a,
                                   const struct err *e);
 typedef void (*network_done_cb)(void *arg, int rv, const struct err *e);
-/* Called for each attachment that is left, then once with container_id NULL and the outcome. */
+/* `ports` has every host port and address filled in; NULL when rv < 0. */
+typedef void (*network_publish_cb)(void *arg, int rv, const struct port_list *ports,
+                                   const struct err *e);
+/* Called for each container that has an attachment or ports (what it lacks is NULL), then once with
+ * container_id NULL and the outcome. */
 typedef void (*network_reconcile_cb)(void *arg, const char *container_id,
-                                     const struct network_attachment *a, int rv,
-                                     const struct err *e);
+                                     const struct network_attachment *a,
+                                     const struct port_list *ports, int rv, const struct err *e);
 
 /* Makes bridge, sysctls and nftables table if they are missing, reads the state and starts the
  * thread. Blocks for some milliseconds. Acts on the network namespace of the calling thread. */
@@ -95,21 +89,29 @@ int network_open(struct network **ret, struct loop *loop, const struct network_o
 struct in_addr network_gateway(const struct network *n);
 unsigned network_prefix(const struct network *n); /* the bits of the bridge's subnet */
 
-/* Gives the container an address, an interface and its ports. A container that has an attachment
- * already gets a new interface with the address it had. `netns_fd` and the rest are copied.
- *
- * ERR_EXISTS: "port 8080/tcp is in use on this host by nginx (pid 812)". */
-void network_attach(struct network *n, const char *container_id, int netns_fd,
-                    const struct network_port *ports, size_t ports_len, network_attach_cb cb,
-                    void *arg);
+/* Gives the container an address, an interface called `ifname` and, unless it has one, a default
+ * route. A container that has an attachment already gets a new interface with the address it had.
+ * `netns_fd` and the rest are copied. */
+void network_attach(struct network *n, const char *container_id, const char *ifname, int netns_fd,
+                    network_attach_cb cb, void *arg);
 
-/* Takes all of it back. An unknown container is no error. */
+/* Takes that back, but not its ports. An unknown container is no error. */
 void network_detach(struct network *n, const char *container_id, network_done_cb cb, void *arg);
 
+/* Publishes `ports` to `target`, in place of what the container had published; ports whose number
+ * was picked keep it. After a failure it has none. The arguments are copied.
+ *
+ * ERR_EXISTS: "port 8080/tcp is in use on this host by nginx (pid 812)". */
+void network_publish(struct network *n, const char *container_id, const struct port_target *target,
+                     const struct port_list *ports, network_publish_cb cb, void *arg);
+
+/* An unknown container is no error. */
+void network_unpublish(struct network *n, const char *container_id, network_done_cb cb, void *arg);
+
 /* Compares what is with what should be: forgets containers that are not in `live`, removes their
- * interfaces, makes missing interfaces, bridge, sysctls and tables again. To be called once at
- * start, with all that run; from then on what somebody's `ip` or `nft` breaks is mended by itself,
- * within a second or two. */
+ * interfaces and ports, makes missing interfaces, bridge, sysctls and tables again. To be called
+ * once at start, with all that run; from then on what somebody's `ip` or `nft` breaks is mended by
+ * itself, within a second or two. */
 void network_reconcile(struct network *n, const struct network_live *live, size_t live_len,
                        network_reconcile_cb cb, void *arg);
 

@@ -303,56 +303,57 @@ void launch_done(struct launch *l)
     *l = (struct launch){0};
 }
 
-/* The addresses of this host at which it is to be published; `n` of them are taken already. */
-static int add_places(const PortConfig *p, const struct network_port *port,
-                      struct network_port **ports, size_t *n, struct err *e)
+/* Adds the port once for each address of this host at which it is to be published. */
+static int add_places(const PortConfig *p, struct network_port port, struct port_list *ports,
+                      struct err *e)
 {
     CLEANUP(freep) struct local_address *own = NULL;
     struct cidr where;
-    size_t n_own = 0, before = *n;
+    size_t n_own = 0, before = ports->n;
     if (!cidr_parse(p->listen, &where))
         return err_set(e, ERR_INVALID, "port %u cannot listen in \"%s\"", p->published_port,
                        p->listen);
+    if (where.bits == (where.ip.family == AF_INET ? 32 : 128)) { /* bind() checks it */
+        port.host_ip = where.ip;
+        port_list_add(ports, &port);
+        return 0;
+    }
     int rv = ip_local_addresses(&own, &n_own, e);
     for (size_t i = 0; rv == 0 && i < n_own; i++) {
-        if (own[i].cidr.ip.family != AF_INET || !cidr_contains(where, own[i].cidr.ip))
-            continue;
-        *ports = xreallocarray(*ports, *n + 1, sizeof(**ports));
-        (*ports)[*n] = *port;
-        (*ports)[(*n)++].host_ip.s_addr = htonl(ip_to_v4(own[i].cidr.ip));
+        port.host_ip = own[i].cidr.ip;
+        bool needs_interface = port.host_ip.family == AF_INET6 && ip_is_link_local(port.host_ip);
+        if (cidr_contains(where, port.host_ip) && !needs_interface)
+            port_list_add(ports, &port);
     }
-    return rv < 0 || *n > before
+    return rv < 0 || ports->n > before
                ? rv
                : err_set(e, ERR_INVALID,
                          "port %u is restricted to %s: this host has no address there",
                          p->published_port, p->listen);
 }
 
-int launch_ports(const AssignedSpec *spec, struct network_port **ret, size_t *ret_n, struct err *e)
+int launch_ports(const AssignedSpec *spec, struct port_list *ports, struct err *e)
 {
     const TaskSpec *t = spec->spec;
-    CLEANUP(freep) struct network_port *ports = NULL;
-    size_t n = 0;
     for (size_t i = 0; i < t->n_host_ports; i++) {
         const PortConfig *p = t->host_ports[i];
-        if (p->protocol == PORT_CONFIG__PROTOCOL__SCTP || p->target_port == 0 ||
-            p->target_port > UINT16_MAX || p->published_port > UINT16_MAX)
+        if (p->target_port == 0 || p->target_port > UINT16_MAX || p->published_port > UINT16_MAX ||
+            p->published_port_last > UINT16_MAX)
             return err_set(e, ERR_INVALID, "port %u -> %u cannot be published", p->published_port,
                            p->target_port);
+        const struct clients clients = clients_read(p->allow_from, p->n_allow_from);
         const struct network_port port = {
-            .proto = p->protocol == PORT_CONFIG__PROTOCOL__UDP ? IPPROTO_UDP : IPPROTO_TCP,
+            .proto = p->protocol == PORT_CONFIG__PROTOCOL__UDP    ? IPPROTO_UDP
+                     : p->protocol == PORT_CONFIG__PROTOCOL__SCTP ? IPPROTO_SCTP
+                                                                  : IPPROTO_TCP,
             .host_port = (uint16_t)p->published_port,
+            .host_port_last = (uint16_t)p->published_port_last,
             .container_port = (uint16_t)p->target_port,
-            .clients = clients_read(p->allow_from, p->n_allow_from)};
-        if (p->listen[0] != '\0') {
-            if (add_places(p, &port, &ports, &n, e) < 0)
-                return e->code;
-            continue;
-        }
-        ports = xreallocarray(ports, n + 1, sizeof(*ports));
-        ports[n++] = port;
+            .clients = &clients};
+        if (p->listen[0] == '\0')
+            port_list_add(ports, &port);
+        else if (add_places(p, port, ports, e) < 0)
+            return e->code;
     }
-    *ret = STEAL(ports);
-    *ret_n = n;
     return 0;
 }

@@ -47,9 +47,8 @@ int launch_check(const TaskSpec *t, struct err *e);
 /* Borrows from `t`. A limit of processes below 0 means none, whatever the node's default is. */
 struct cgroup_limits launch_limits(const TaskSpec *t, const struct limits *otherwise);
 
-/* The host-mode ports, for network_attach(), with the addresses that this host has now; the array
- * is the caller's to free. ERR_INVALID for SCTP, for ports out of range, and where the host has no
- * address at which one is to listen. */
-int launch_ports(const AssignedSpec *spec, struct network_port **ret, size_t *ret_n, struct err *e);
+/* Adds the host-mode ports to `ports`, for network_publish(), with the addresses that this host has
+ * now. ERR_INVALID: one cannot be published here. */
+int launch_ports(const AssignedSpec *spec, struct port_list *ports, struct err *e);
 
 #endif

@@ -6,7 +6,6 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
-#include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -17,14 +16,10 @@
 #include "agent/network/netlink/netns.h"
 #include "agent/network/netlink/rtnl.h"
 #include "agent/network/nftables/nft.h"
-#include "agent/network/ports/port.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include <linux/netfilter/nf_conntrack_tcp.h>
 
-#define BRIDGE_DEFAULT  "swarm0"
-#define CONTAINER_IF    "eth0"
-#define AUTO_PORT_TRIES 2000
 #define PORT_WAIT_NS    200000 /* 0.2 s in all: a container that just ended never opens its port */
 #define PORT_WAIT_TRIES 1000
 
@@ -32,6 +27,7 @@ struct bridge {
     char name[IFNAMSIZ];
     char *state_dir;
     unsigned mtu;
+    struct ip host_ip;
     unsigned index; /* of the bridge interface */
     int netns_fd;   /* our own network namespace: the way back */
     struct rtnl *rtnl;
@@ -68,22 +64,6 @@ static void claim_recorded(struct bridge *b)
                      subnet_text(b->records.subnet).s);
             ledger_remove(&b->records, r->id);
             b->dirty = true;
-        }
-}
-
-/* Holds the ports of recorded containers again. What a program on the host took meanwhile stays
- * published: the container had it first, and its clients still come. */
-static void bridge_hold_recorded(struct bridge *b)
-{
-    size_t it = 0;
-    struct ledger_record *r;
-    while ((r = map_next(&b->records.by_id, &it, NULL, NULL)) != NULL)
-        for (size_t i = 0; i < r->ports_len; i++) {
-            const struct network_port *p = &r->ports[i];
-            struct err e = {0};
-            if (r->held[i] < 0 &&
-                port_hold(p->proto, p->host_ip, p->host_port, &r->held[i], &e) < 0)
-                log_warn("network: container %.12s: %s -> published anyway", r->id, e.msg);
         }
 }
 
@@ -130,14 +110,14 @@ static int open_all(struct bridge *b, const struct network_options *o, struct er
     rv = host_choose_subnet(b->rtnl, o->subnet, &b->records, existing.index, &subnet, e);
     if (rv < 0)
         return rv;
-    b->dirty = !b->records.has_subnet || b->records.subnet.base != subnet.base ||
-               b->records.subnet.prefix != subnet.prefix;
+    b->dirty = b->records.is_version_1 || !b->records.has_subnet ||
+               b->records.subnet.base != subnet.base || b->records.subnet.prefix != subnet.prefix;
     b->records.has_subnet = true;
     b->records.subnet = subnet;
     b->pool = addr_pool_new(subnet);
     claim_recorded(b);
-    bridge_hold_recorded(b);
     rv = bridge_ensure_host_side(b, e);
+    b->records.is_version_1 = false;
     if (rv == 0 && existing.index == b->index && existing.mtu != b->mtu)
         rv = rtnl_link_set_mtu(b->rtnl, b->index, b->mtu, e);
     return rv < 0 ? rv : bridge_settle(b, e);
@@ -151,6 +131,7 @@ int bridge_open(struct bridge **ret, const struct network_options *o, struct err
     struct bridge *b = xcalloc(1, sizeof(*b));
     memcpy(b->name, name, strlen(name));
     b->state_dir = xstrdup(o->state_dir);
+    b->host_ip = o->host_ip;
     b->netns_fd = -1;
     ledger_init(&b->records);
     int rv = open_all(b, o, e);
@@ -263,50 +244,50 @@ void bridge_describe(const struct bridge *b, const struct ledger_record *r,
                      struct network_attachment *ret)
 {
     *ret = (struct network_attachment){
-        .ifname = CONTAINER_IF,
         .ip = {htonl(r->addr)},
         .gateway = bridge_gateway(b),
         .prefix = b->records.subnet.prefix,
         .mtu = b->mtu,
-        .ports = r->ports,
-        .ports_len = r->ports_len,
+        .host_ip = b->host_ip,
     };
+    memcpy(ret->ifname, r->ifname, sizeof(ret->ifname));
     mac_of_addr(r->addr, ret->mac);
 }
 
 /* --- one container --------------------------------------------------------------------------- */
 
 /* What must be done from within the container's namespace. `ret` speaks of it ever after. */
-static int enter_container(struct bridge *b, int netns_fd, struct rtnl **ret, struct err *e)
+static int enter_container(struct bridge *b, const struct ledger_record *rec, struct rtnl **ret,
+                           struct err *e)
 {
-    int rv = netns_enter(netns_fd, e);
+    int rv = netns_enter(rec->netns_fd, e);
     if (rv < 0)
         return rv;
-    rv = host_disable_ipv6(CONTAINER_IF, e);
+    rv = host_disable_ipv6(rec->ifname, e);
     if (rv == 0)
         rv = rtnl_open(ret, e);
     netns_return(b->netns_fd);
     return rv;
 }
 
-static int configure_inside(struct bridge *b, int netns_fd, uint32_t addr, struct err *e)
+static int configure_inside(struct bridge *b, const struct ledger_record *rec, struct err *e)
 {
     CLEANUP(rtnl_freep) struct rtnl *r = NULL;
     struct rtnl_link lo, eth;
-    int rv = enter_container(b, netns_fd, &r, e);
+    int rv = enter_container(b, rec, &r, e);
     if (rv == 0)
         rv = rtnl_link_find(r, "lo", &lo, e);
     if (rv == 0)
         rv = rtnl_link_up(r, lo.index, e);
     if (rv == 0)
-        rv = rtnl_link_find(r, CONTAINER_IF, &eth, e);
+        rv = rtnl_link_find(r, rec->ifname, &eth, e);
     if (rv == 0)
-        rv = rtnl_addr_add(r, eth.index, addr, b->records.subnet.prefix, e);
+        rv = rtnl_addr_add(r, eth.index, rec->addr, b->records.subnet.prefix, e);
     if (rv == 0)
         rv = rtnl_link_up(r, eth.index, e);
     if (rv == 0)
         rv = rtnl_default_route_add(r, addr_pool_gateway(b->pool), e);
-    return rv < 0 ? err_wrap(e, "configure %s in the container", CONTAINER_IF) : 0;
+    return rv < 0 ? err_wrap(e, "configure %s in the container", rec->ifname) : 0;
 }
 
 static void undo_veth(struct bridge *b, const struct ledger_record *rec)
@@ -329,7 +310,7 @@ static int bridge_connect(struct bridge *b, const struct ledger_record *rec, str
         .name = name,
         .alias = alias,
         .bridge_index = b->index,
-        .peer_name = CONTAINER_IF,
+        .peer_name = rec->ifname,
         .netns_fd = rec->netns_fd,
         .peer_mac = mac,
         .mtu = b->mtu,
@@ -346,7 +327,7 @@ static int bridge_connect(struct bridge *b, const struct ledger_record *rec, str
     if (rv == 0)
         rv = rtnl_link_up(b->rtnl, link.index, e);
     if (rv == 0)
-        rv = configure_inside(b, rec->netns_fd, rec->addr, e);
+        rv = configure_inside(b, rec, e);
     /* Whoever sent to this address a moment ago has left a question behind, asked again only after
      * a second. */
     if (rv == 0)
@@ -360,81 +341,9 @@ static int bridge_connect(struct bridge *b, const struct ledger_record *rec, str
     return rv;
 }
 
-/* Finds a free port for p and holds it. Begins anywhere, so that agents that start at the same time
- * and programs that search upwards do not meet. */
-static int hold_any(struct bridge *b, struct network_port *p, int *ret_fd, struct err *e)
+int bridge_attach(struct bridge *b, const char *id, const char *ifname, int netns_fd, struct err *e)
 {
-    uint32_t span = NETWORK_AUTO_PORT_LAST - NETWORK_AUTO_PORT_FIRST + 1, at = 0;
-    (void)!getrandom(&at, sizeof(at), 0);
-    at %= span;
-    for (int tries = 0; tries < AUTO_PORT_TRIES; tries++, at = (at + 1) % span) {
-        p->host_port = (uint16_t)(NETWORK_AUTO_PORT_FIRST + at);
-        if (ledger_port_owner(&b->records, p) != NULL)
-            continue;
-        struct err why = {0};
-        int rv = port_hold(p->proto, p->host_ip, p->host_port, ret_fd, NULL);
-        if (rv == 0)
-            return 0;
-        if (rv != ERR_EXISTS) /* not the port's fault: say it */
-            return port_hold(p->proto, p->host_ip, p->host_port, ret_fd, &why) < 0
-                       ? err_set(e, why.code, "%s", why.msg)
-                       : 0;
-    }
-    return err_set(e, ERR_LIMIT, "no free port found among %d-%d", NETWORK_AUTO_PORT_FIRST,
-                   NETWORK_AUTO_PORT_LAST);
-}
-
-static int hold_port(struct bridge *b, struct network_port *p, int *ret_fd, struct err *e)
-{
-    if (p->proto != IPPROTO_TCP && p->proto != IPPROTO_UDP)
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "IP protocol %u cannot be published: only tcp and udp can", p->proto);
-    if (p->container_port == 0)
-        return err_set(e, ERR_INVALID, "a published port without a container port");
-    if (p->host_port == 0)
-        return hold_any(b, p, ret_fd, e);
-    const struct ledger_record *owner = ledger_port_owner(&b->records, p);
-    if (owner != NULL)
-        return err_set(e, ERR_EXISTS, "port %u/%s is already published by container %.12s",
-                       p->host_port, port_proto_name(p->proto), owner->id);
-    return port_hold(p->proto, p->host_ip, p->host_port, ret_fd, e);
-}
-
-static void forget_udp_flows(struct bridge *b, const struct ledger_record *r)
-{
-    uint16_t ports[NETWORK_PORTS_MAX];
-    size_t n = 0;
-    for (size_t i = 0; i < r->ports_len; i++)
-        if (r->ports[i].proto == IPPROTO_UDP)
-            ports[n++] = r->ports[i].host_port;
-    struct err e = {0};
-    if (n > 0 && conntrack_forget_udp(b->conntrack, ports, n, &e) < 0)
-        log_warn("network: container %.12s: %s -> open UDP flows keep their old destination", r->id,
-                 e.msg);
-}
-
-static int attach_new(struct bridge *b, struct ledger_record *rec, int netns_fd, struct err *e)
-{
-    int rv = ledger_record_enter(rec, netns_fd, e);
-    for (size_t i = 0; rv == 0 && i < rec->ports_len; i++)
-        rv = hold_port(b, &rec->ports[i], &rec->held[i], e);
-    if (rv == 0)
-        rv = bridge_connect(b, rec, e);
-    if (rv < 0)
-        return rv;
-    rv = rules_publish(b->nft, rec, e);
-    if (rv < 0) {
-        undo_veth(b, rec);
-        return rv;
-    }
-    forget_udp_flows(b, rec);
-    return 0;
-}
-
-int bridge_attach(struct bridge *b, const char *id, int netns_fd, const struct network_port *ports,
-                  size_t ports_len, const struct ledger_record **ret, struct err *e)
-{
-    assert(ports_len <= NETWORK_PORTS_MAX);
+    assert(strlen(ifname) < IFNAMSIZ);
     assert(strlen(id) <= NETWORK_ID_CHARS_MAX);
     const struct ledger_record *old = ledger_get(&b->records, id);
     uint32_t addr = 0;
@@ -453,10 +362,11 @@ int bridge_attach(struct bridge *b, const char *id, int netns_fd, const struct n
     }
     if (rv == 0) {
         CLEANUP(ledger_record_freep)
-        struct ledger_record *rec = ledger_record_new(id, addr, ports, ports_len);
-        rv = attach_new(b, rec, netns_fd, e);
+        struct ledger_record *rec = ledger_record_new(id, addr, ifname);
+        rv = ledger_record_enter(rec, netns_fd, e);
+        if (rv == 0)
+            rv = bridge_connect(b, rec, e);
         if (rv == 0) {
-            *ret = rec;
             ledger_add(&b->records, STEAL(rec));
             b->dirty = true;
             return 0;
@@ -473,23 +383,12 @@ int bridge_detach(struct bridge *b, const char *id, struct err *e)
         return 0;
     char name[IFNAMSIZ];
     bridge_port_name(rec->addr, name);
-    struct err why = {0};
-    if (rules_withdraw(b->nft, rec, &why) < 0) {
-        /* An element is missing: somebody has changed the table. Make it whole, then try again. */
-        log_warn("network: container %.12s: %s -> all rules recreated", rec->id, why.msg);
-        int rv = rules_apply(b->nft, b->name, b->records.subnet, &b->records, e);
-        if (rv == 0)
-            rv = rules_withdraw(b->nft, rec, e);
-        if (rv < 0)
-            return err_wrap(e, "detach container %.12s", id);
-    }
     int rv = rtnl_link_doom(b->rtnl, name, e);
     if (rv == 0)
         rv = bridge_port_unset(b->nft, rec, e);
     if (rv < 0)
         return err_wrap(e, "detach container %.12s", id);
     b->doomed = true;
-    forget_udp_flows(b, rec);
     addr_pool_release(b->pool, rec->addr);
     ledger_remove(&b->records, id);
     b->dirty = true;
@@ -580,46 +479,23 @@ static int mend_interfaces(struct bridge *b, struct err *e)
 
 /* --- flows ----------------------------------------------------------------------------------- */
 
-struct astray {
-    const struct ledger *records;
-    struct local_address *own;
-    size_t n_own;
-};
-
-static bool is_own(const struct astray *a, struct ip ip)
-{
-    for (size_t i = 0; i < a->n_own; i++)
-        if (ip_equal(a->own[i].cidr.ip, ip))
-            return true;
-    return false;
-}
-
-/* It has begun while no rule led it: from a container under its own address, or to a port that is
- * published. Established connections have not. */
+/* It has begun while no rule masqueraded it, under a container's own address. Established
+ * connections have not. */
 static bool is_astray(void *arg, const struct conntrack_flow *f)
 {
-    const struct astray *a = arg;
+    const struct subnet *subnet = arg;
     if (!ip_equal(f->there.to, f->back.from) || !ip_equal(f->there.from, f->back.to) ||
         (f->proto == IPPROTO_TCP && f->tcp_state != TCP_CONNTRACK_SYN_SENT))
         return false;
-    const struct network_port port = {.proto = f->proto,
-                                      .host_ip = {htonl(ip_to_v4(f->there.to))},
-                                      .host_port = f->there.to_port};
-    if (subnet_contains(a->records->subnet, ip_to_v4(f->there.from)))
-        return !subnet_contains(a->records->subnet, ip_to_v4(f->there.to));
-    return is_own(a, f->there.to) && ledger_port_owner(a->records, &port) != NULL;
+    return subnet_contains(*subnet, ip_to_v4(f->there.from)) &&
+           !subnet_contains(*subnet, ip_to_v4(f->there.to));
 }
 
 /* A flow keeps the way that it had at its first packet, and who sends again and again keeps the
  * flow. */
 static int lead_back(struct bridge *b, struct err *e)
 {
-    struct astray a = {.records = &b->records};
-    int rv = ip_local_addresses(&a.own, &a.n_own, e);
-    if (rv == 0)
-        rv = conntrack_forget(b->conntrack, AF_INET, is_astray, &a, e);
-    free(a.own);
-    return rv;
+    return conntrack_forget(b->conntrack, AF_INET, is_astray, &b->records.subnet, e);
 }
 
 /* --- all of it ------------------------------------------------------------------------------- */
@@ -672,7 +548,5 @@ int bridge_reconcile(struct bridge *b, const struct network_live *live, size_t n
         rv = take_live(b, live, n, e);
     if (rv == 0)
         rv = mend_interfaces(b, e);
-    if (rv == 0)
-        bridge_hold_recorded(b);
     return rv < 0 ? err_wrap(e, "reconcile bridge %s", b->name) : 0;
 }

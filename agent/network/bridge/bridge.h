@@ -12,6 +12,7 @@
 #include "agent/network/bridge/ledger.h"
 #include "agent/network/network.h"
 
+#define BRIDGE_DEFAULT     "swarm0"
 #define BRIDGE_VETH_PREFIX "swv-" /* its ports are called so, and the address in hex */
 
 struct bridge;
@@ -19,10 +20,9 @@ struct bridge;
 int bridge_open(struct bridge **ret, const struct network_options *options, struct err *e);
 void bridge_free(struct bridge *b); /* leaves the kernel's side as it is */
 
-/* As network_attach(); the record is borrowed until the next call. Undoes all it did when it
- * fails. */
-int bridge_attach(struct bridge *b, const char *id, int netns_fd, const struct network_port *ports,
-                  size_t ports_len, const struct ledger_record **ret, struct err *e);
+/* As network_attach(). Undoes all it did when it fails. */
+int bridge_attach(struct bridge *b, const char *id, const char *ifname, int netns_fd,
+                  struct err *e);
 int bridge_detach(struct bridge *b, const char *id, struct err *e);
 int bridge_reconcile(struct bridge *b, const struct network_live *live, size_t n, struct err *e);
 /* Has somebody changed what is ours, or got the host another way out? Writes what differs alone. */
@@ -37,6 +37,6 @@ struct in_addr bridge_gateway(const struct bridge *b); /* the bridge's own; neve
 unsigned bridge_prefix(const struct bridge *b);        /* of its subnet; likewise */
 const struct ledger *bridge_records(const struct bridge *b);
 void bridge_describe(const struct bridge *b, const struct ledger_record *r,
-                     struct network_attachment *ret); /* ports stay the record's */
+                     struct network_attachment *ret);
 
 #endif

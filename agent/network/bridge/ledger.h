@@ -1,4 +1,4 @@
-/* ledger.h - which container has which address and ports: the part of the network that outlives
+/* ledger.h - which container has which address: the part of the network that outlives
  * the agent.
  *
  * Kept as <state_dir>/network.json, written whole and atomically. Blocks; network thread only. */
@@ -14,10 +14,8 @@
 struct ledger_record {
     char *id;
     uint32_t addr;
-    size_t ports_len;
-    struct network_port *ports;
-    int *held;    /* per port: the socket that holds it, -1 while another program has it */
-    int netns_fd; /* the container's network namespace; -1: not known */
+    char ifname[IFNAMSIZ]; /* within the container */
+    int netns_fd;          /* the container's network namespace; -1: not known */
 };
 
 #define BOOT_ID_CHARS 36
@@ -26,14 +24,14 @@ struct ledger {
     bool has_subnet;
     struct subnet subnet;
     char forwards_since[BOOT_ID_CHARS + 1]; /* the boot in which we switched ip_forward on, or "" */
+    bool is_version_1; /* the file that was loaded also held the published ports */
     struct map by_id;
 };
 
-struct ledger_record *ledger_record_new(const char *id, uint32_t addr,
-                                        const struct network_port *ports, size_t n);
+struct ledger_record *ledger_record_new(const char *id, uint32_t addr, const char *ifname);
 /* Keeps a descriptor of its own; -1: the network namespace is not known. */
 int ledger_record_enter(struct ledger_record *r, int netns_fd, struct err *e);
-void ledger_record_free(struct ledger_record *r); /* closes the held sockets */
+void ledger_record_free(struct ledger_record *r);
 void ledger_record_freep(struct ledger_record **r);
 
 void ledger_init(struct ledger *rs);
@@ -43,11 +41,6 @@ struct ledger_record *ledger_get(const struct ledger *rs,
                                  const char *id);            /* NULL if there is none */
 void ledger_add(struct ledger *rs, struct ledger_record *r); /* takes it; the id is new */
 void ledger_remove(struct ledger *rs, const char *id);       /* frees it */
-
-/* The container of ours that has the port already: the same protocol and number, and one of the
- * two on every address or both on the same. NULL if none. */
-const struct ledger_record *ledger_port_owner(const struct ledger *rs,
-                                              const struct network_port *p);
 
 /* A missing file is an empty set; a broken one is ERR_CORRUPT. */
 int ledger_load(struct ledger *rs, const char *dir, struct err *e);

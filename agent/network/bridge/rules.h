@@ -1,21 +1,5 @@
 /* rules.h - the bridge's part of `table inet swarm`, as nft would print it:
  *
- *     map bridge_ports {
- *         type inet_proto . inet_service : ipv4_addr . inet_service
- *     }
- *     map bridge_addr_ports {
- *         type ipv4_addr . inet_proto . inet_service : ipv4_addr . inet_service
- *     }
- *     chain bridge_publish {
- *         dnat ip to ip daddr . meta l4proto . th dport map @bridge_addr_ports
- *         dnat ip to meta l4proto . th dport map @bridge_ports
- *     }
- *     chain bridge_prerouting { type nat hook prerouting priority dstnat
- *         meta nfproto ipv4 fib daddr type local jump bridge_publish
- *     }
- *     chain bridge_output { type nat hook output priority dstnat
- *         meta nfproto ipv4 fib daddr type local jump bridge_publish
- *     }
  *     chain bridge_postrouting { type nat hook postrouting priority srcnat
  *         ip saddr SUBNET oifname != BRIDGE masquerade                to the outside
  *         oifname BRIDGE ct status dnat ip saddr SUBNET masquerade    container to container
@@ -38,30 +22,26 @@
  *         meta nfproto ipv4 drop
  *     }
  *
- * and the sets and chains of clients.h. A port more is an element more, never a rule more. `oifname
- * BRIDGE drop` keeps neighbours of the node, who can route to SUBNET, and other containers from
- * ports that were not published. UPLINK is the interface of a default route: where that is a
- * bridge, neighbours sit on it. bridge_raw closes what route_localnet on the bridge would open, the
- * node's own loopback services, and what DNAT would: ports that are published on 127.0.0.1 alone,
- * for neighbours who send there by the node's MAC. Nor does it let a container say how large
- * packets between hosts may be, which would slow the way for all: but of TCP, where the kernel asks
- * for proof. ESP has no ports: sent by a container to another host, under this one's address, it
- * would make all ESP from there the answer, and encrypted networks would lead to that container. */
+ * Published ports are translated by ports/dnat.h. `oifname BRIDGE drop` keeps neighbours of the
+ * node, who can route to SUBNET, and other containers from ports that were not published. UPLINK is
+ * the interface of a default route: where that is a bridge, neighbours sit on it. bridge_raw closes
+ * what route_localnet on the bridge would open, the node's own loopback services, and what DNAT
+ * would: ports that are published on 127.0.0.1 alone, for neighbours who send there by the node's
+ * MAC. Nor does it let a container say how large packets between hosts may be, which would slow the
+ * way for all: but of TCP, where the kernel asks for proof. ESP has no ports: sent by a container
+ * to another host, under this one's address, it would make all ESP from there the answer, and
+ * encrypted networks would lead to that container. */
 #ifndef AGENT_NETWORK_RULES_H
 #define AGENT_NETWORK_RULES_H
 
 #include "agent/network/bridge/ledger.h"
 #include "agent/network/nftables/nft.h"
 
-/* Puts the whole of it into force, with the ports of all records; what was there under these names
+/* Puts the whole of it into force; what was there under these names
  * is replaced in the same instant, and left alone if it is the same. Flows that are known already
  * go on. */
 int rules_apply(struct nft *n, const char *bridge, struct subnet subnet, const struct ledger *rs,
                 struct err *e);
-
-/* Adds or takes away the ports of one record: one transaction, none if there are no ports. */
-int rules_publish(struct nft *n, const struct ledger_record *r, struct err *e);
-int rules_withdraw(struct nft *n, const struct ledger_record *r, struct err *e);
 
 /* Where the host was no router before us it does not become one for its neighbours: the last of the
  * rules above, at the end of a chain in the hook `forward`; `if_family` is rule_if_ipv4 or

@@ -21,6 +21,7 @@
 #include "agent/network/nftables/nft_read.h"
 #include "agent/network/overlay/gateway/gateway_table.h"
 #include "agent/network/overlay/ingress/ingress_table.h"
+#include "agent/network/ports/dnat.h"
 #include "common/fs.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -35,7 +36,7 @@
 struct scanner {
     char *bridge;
     bool read_only, keeps_sysctls;
-    struct nft *bridge_table, *ingress_table, *gateway_table;
+    struct nft *dnat_table, *ingress_table, *gateway_table;
     int cancel_fd;
 
     /* At the start of the last pass. */
@@ -71,7 +72,8 @@ int scanner_open(struct scanner **ret, const struct firewall_options *options, s
     s->read_only = options->read_only;
     s->keeps_sysctls = options->keeps_sysctls;
     s->cancel_fd = eventfd(0, EFD_CLOEXEC);
-    int rv = s->cancel_fd < 0 ? err_errno(e, errno, "eventfd") : nft_open(&s->bridge_table, e);
+    int rv = s->cancel_fd < 0 ? err_errno(e, errno, "eventfd")
+                              : nft_open_table(&s->dnat_table, DNAT_TABLE, e);
     if (rv == 0)
         rv = nft_open_table(&s->ingress_table, INGRESS_TABLE, e);
     if (rv == 0)
@@ -86,7 +88,7 @@ int scanner_open(struct scanner **ret, const struct firewall_options *options, s
 
 void scanner_free(struct scanner *s)
 {
-    nft_free(s->bridge_table);
+    nft_free(s->dnat_table);
     nft_free(s->ingress_table);
     nft_free(s->gateway_table);
     closep(&s->cancel_fd);
@@ -114,7 +116,7 @@ bool scanner_is_stale(struct scanner *s, const struct cluster_ports *ports)
         if (s->polls % LEGACY_POLLS == 0 && has_legacy_table(&backends[i]))
             return true; /* the kernel does not report changes of these */
     uint32_t generation = 0;
-    return nft_read_generation(s->bridge_table, &generation, NULL) < 0 ||
+    return nft_read_generation(s->dnat_table, &generation, NULL) < 0 ||
            generation != s->generation || ports->family != s->ports.family ||
            ports->control != s->ports.control || ports->data != s->ports.data;
 }
@@ -269,8 +271,8 @@ static bool can_filter(const struct nft_table_name *t)
     if (t->is_dormant || t->name[0] == '-' || t->name[strspn(t->name, word)] != '\0')
         return false;
     if (t->family == NFPROTO_INET)
-        return !is_ours(t, NFT_TABLE) && !is_ours(t, INGRESS_TABLE) && !is_ours(t, ESP_TABLE) &&
-               !is_ours(t, GATEWAY_TABLE);
+        return !is_ours(t, NFT_TABLE) && !is_ours(t, DNAT_TABLE) && !is_ours(t, INGRESS_TABLE) &&
+               !is_ours(t, ESP_TABLE) && !is_ours(t, GATEWAY_TABLE);
     return (t->family == NFPROTO_IPV4 || t->family == NFPROTO_IPV6) && strcmp(t->name, "nat") != 0;
 }
 
@@ -298,9 +300,9 @@ int scanner_run(struct scanner *s, const struct cluster_ports *ports, struct fin
     size_t n = 0;
     s->ports = *ports;
     s->polls = 0;
-    int rv = nft_read_generation(s->bridge_table, &s->generation, e);
+    int rv = nft_read_generation(s->dnat_table, &s->generation, e);
     if (rv == 0)
-        rv = nft_read_tables(s->bridge_table, &tables, &n, e);
+        rv = nft_read_tables(s->dnat_table, &tables, &n, e);
     if (rv < 0)
         return rv;
     bool has_firewall = false, has_esp = false;
@@ -325,6 +327,6 @@ int scanner_run(struct scanner *s, const struct cluster_ports *ports, struct fin
     p->traffic.has_encrypted_networks = has_esp;
     rv = traffic_read_networks(&p->traffic, s->gateway_table, e);
     if (rv == 0)
-        rv = traffic_read(&p->traffic, s->bridge_table, s->ingress_table, e);
+        rv = traffic_read(&p->traffic, s->dnat_table, s->ingress_table, e);
     return rv < 0 ? rv : scan_tables(p, tables, n, e);
 }

@@ -9,6 +9,7 @@
 #include "agent/network/nftables/nft_set.h"
 #include "agent/network/overlay/gateway/gateway_table.h"
 #include "agent/network/overlay/vxlan/ifname.h"
+#include "agent/network/ports/dnat.h"
 #include "common/mem.h"
 
 #define FIELD_BYTES ((size_t)4) /* nftables pads each part of a concatenation to this */
@@ -139,7 +140,7 @@ static int read_ports(struct traffic *t, struct nft *table, const char *map, str
     return rv == ERR_NOT_FOUND ? 0 : rv;
 }
 
-int traffic_read(struct traffic *t, struct nft *bridge_table, struct nft *ingress_table,
+int traffic_read(struct traffic *t, struct nft *dnat_table, struct nft *ingress_table,
                  struct err *e)
 {
     CLEANUP(freep) struct local_address *addresses = NULL;
@@ -152,8 +153,8 @@ int traffic_read(struct traffic *t, struct nft *bridge_table, struct nft *ingres
     host_each_uplink(on_default_route, t);
     rv = read_ports(t, ingress_table, "targets", e);
     if (rv == 0)
-        rv = read_ports(t, bridge_table, "bridge_ports", e);
+        rv = read_ports(t, dnat_table, DNAT_PORTS4, e);
     if (rv == 0)
-        rv = read_ports(t, bridge_table, "bridge_addr_ports", e);
+        rv = read_ports(t, dnat_table, DNAT_ADDR_PORTS4, e);
     return rv;
 }

@@ -59,8 +59,8 @@ struct nft;
 int traffic_read_networks(struct traffic *t, struct nft *table, struct err *e);
 
 /* Reads the interfaces and the published ports from the kernel into `t`, whose `bridge` is set.
- * `bridge_table` and `ingress_table` are open on our own two tables. Blocks. */
-int traffic_read(struct traffic *t, struct nft *bridge_table, struct nft *ingress_table,
+ * `dnat_table` and `ingress_table` are open on our own two tables. Blocks. */
+int traffic_read(struct traffic *t, struct nft *dnat_table, struct nft *ingress_table,
                  struct err *e);
 
 #endif

@@ -144,22 +144,3 @@ int conntrack_forget(struct conntrack *c, int family,
     buf_done(&s.found);
     return error == 0 ? 0 : err_errno(e, error, "delete conntrack entries");
 }
-
-struct udp_ports {
-    const uint16_t *ports;
-    size_t n;
-};
-
-static bool is_to_port(void *arg, const struct conntrack_flow *f)
-{
-    const struct udp_ports *u = arg;
-    for (size_t i = 0; f->proto == IPPROTO_UDP && i < u->n; i++)
-        if (f->there.to_port == u->ports[i])
-            return true;
-    return false;
-}
-
-int conntrack_forget_udp(struct conntrack *c, const uint16_t *ports, size_t n, struct err *e)
-{
-    return conntrack_forget(c, AF_INET, is_to_port, &(struct udp_ports){ports, n}, e);
-}

@@ -43,8 +43,4 @@ int conntrack_forget(struct conntrack *c, int family,
                      bool (*forget)(void *arg, const struct conntrack_flow *f), void *arg,
                      struct err *e);
 
-/* The IPv4 UDP flows whose first packet went to one of `ports` (host byte order): the ports'
- * meaning has changed. TCP needs none of this: its connections end. */
-int conntrack_forget_udp(struct conntrack *c, const uint16_t *ports, size_t n, struct err *e);
-
 #endif

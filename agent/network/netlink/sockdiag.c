@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "agent/network/netlink/attrs.h"
 #include "agent/network/netlink/netlink.h"
 #include "common/mem.h"
 
@@ -104,6 +105,10 @@ static int on_listener(const struct nlmsghdr *nlh, void *arg)
                                       .backlog = m.idiag_wqueue,
                                       .uid = m.idiag_uid};
     memcpy(found.ip.b, m.id.idiag_src, m.idiag_family == AF_INET ? 4 : sizeof(found.ip.b));
+    const struct nlattr *options = attrs_of(nlh, sizeof(m)).by_type[INET_DIAG_SOCKOPT];
+    if (options != NULL && mnl_attr_get_payload_len(options) >= sizeof(struct inet_diag_sockopt))
+        found.has_bind_address_no_port =
+            ((const struct inet_diag_sockopt *)mnl_attr_get_payload(options))->bind_address_no_port;
     l->each(l->arg, &found);
     return MNL_CB_OK;
 }

@@ -28,9 +28,10 @@ bool sockdiag_end(struct sockdiag *s, struct ip local, uint16_t local_port, stru
 struct sockdiag_listener {
     struct ip ip; /* that it is bound to: 0.0.0.0 and :: are all */
     uint16_t port;
-    uint32_t inode;   /* 0: the kernel's own */
-    uint32_t backlog; /* of TCP: connections that may wait to be accepted */
-    uint32_t uid;     /* whose it is */
+    uint32_t inode;                /* 0: the kernel's own */
+    uint32_t backlog;              /* of TCP: connections that may wait to be accepted */
+    uint32_t uid;                  /* whose it is */
+    bool has_bind_address_no_port; /* that socket option */
 };
 /* Shows those of IPPROTO_TCP that listen, or those of IPPROTO_UDP that have called nobody. */
 int sockdiag_listeners(struct sockdiag *s, uint8_t proto,

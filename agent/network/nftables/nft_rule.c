@@ -276,19 +276,6 @@ void rule_masquerade(struct nftnl_rule *r)
     nftnl_expr_set_u32(x, NFTNL_EXPR_MASQ_FLAGS, NF_NAT_RANGE_PROTO_RANDOM_FULLY);
 }
 
-void rule_dnat_by_map(struct nftnl_rule *r, enum rule_key key, const char *map)
-{
-    uint32_t reg = NFT_REG32_00;
-    if (key == RULE_KEY_ADDR_PORT)
-        expr_payload(r, NFT_PAYLOAD_NETWORK_HEADER, offsetof(struct iphdr, daddr), 4, reg++);
-    expr_meta(r, NFT_META_L4PROTO, reg++);
-    /* source and destination port lie at the same place in TCP and UDP */
-    expr_payload(r, NFT_PAYLOAD_TRANSPORT_HEADER, 2, 2, reg);
-
-    expr_look_up(r, map, EXPR_REG);
-    expr_dnat(r, NFPROTO_IPV4, NFT_REG32_01);
-}
-
 void rule_number_in_turn(struct nftnl_rule *r, uint32_t n)
 {
     struct nftnl_expr *x = expr_new(r, "numgen");

@@ -71,11 +71,6 @@ void rule_jump(struct nftnl_rule *r, const char *chain);
 void rule_goto(struct nftnl_rule *r, const char *chain);
 void rule_masquerade(struct nftnl_rule *r);
 
-/* dnat ip to [ip daddr .] meta l4proto . th dport map @map; goes on to the next rule if the map has
- * no such element */
-enum rule_key { RULE_KEY_PORT, RULE_KEY_ADDR_PORT };
-void rule_dnat_by_map(struct nftnl_rule *r, enum rule_key key, const char *map);
-
 /* meta priority set numgen inc mod N: 0, 1, ... N - 1, 0, ... by turns. What one rule computes the
  * next has forgotten, but for what the packet itself carries; its priority is read by hardly
  * anybody, and is that of a flow's first packet alone. */

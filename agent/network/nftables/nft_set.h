@@ -70,21 +70,4 @@ void nft_entries_delete(struct nft_entries *w, struct nft_tx *tx, const char *se
 void nft_entries_put(struct nft_entries *w, const struct nft_entry *en);
 void nft_entries_end(struct nft_entries *w);
 
-/* A map from published ports to where they lead, emptied if it was there. */
-enum nft_map_key { NFT_MAP_PORT, NFT_MAP_ADDR_PORT };
-void nft_tx_map(struct nft_tx *tx, const char *name, enum nft_map_key key);
-
-struct nft_element {
-    uint8_t proto;       /* IPPROTO_TCP, IPPROTO_UDP */
-    struct in_addr addr; /* only in NFT_MAP_ADDR_PORT */
-    uint16_t port;       /* host byte order, as to_port */
-    struct in_addr to_addr;
-    uint16_t to_port;
-};
-void nft_tx_element_add(struct nft_tx *tx, const char *map, enum nft_map_key key,
-                        const struct nft_element *el);
-/* The element must be there, or the whole transaction fails. */
-void nft_tx_element_del(struct nft_tx *tx, const char *map, enum nft_map_key key,
-                        const struct nft_element *el);
-
 #endif

@@ -52,7 +52,7 @@ static void on_socket(void *arg, const struct sockdiag_listener *l)
     struct ip ip = l->ip;
     (void)ip_to_sockaddr(l->ip, 0, &sa);
     (void)ip_from_sockaddr((struct sockaddr *)&sa, &ip, NULL); /* ::ffff:10.0.0.1 is 10.0.0.1 */
-    if (ip_is_loopback(ip))
+    if (ip_is_loopback(ip) || l->has_bind_address_no_port)     /* our proxy's: see port.c */
         return;
     if ((s->n & (s->n - 1)) == 0)
         s->v = xreallocarray(s->v, s->n == 0 ? 1 : 2 * s->n, sizeof(*s->v));

@@ -6,6 +6,8 @@
 #include <linux/filter.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -13,10 +15,32 @@
 #include "common/mem.h"
 
 #define TCP_LISTEN_STATE 0x0a
+#define SPARE_FILES_MAX  8192
+
+enum use {
+    HOLD,  /* never answers */
+    PROXY, /* receives IPv6 */
+};
 
 const char *port_proto_name(uint8_t proto)
 {
-    return proto == IPPROTO_TCP ? "tcp" : "udp";
+    return proto == IPPROTO_TCP ? "tcp" : proto == IPPROTO_SCTP ? "sctp" : "udp";
+}
+
+bool port_proto_parse(const char *name, uint8_t *ret)
+{
+    static const uint8_t protos[] = {IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP};
+    for (size_t i = 0; i < ARRAY_SIZE(protos); i++)
+        if (strcmp(name, port_proto_name(protos[i])) == 0) {
+            *ret = protos[i];
+            return true;
+        }
+    return false;
+}
+
+static int set(int fd, int level, int option, int value)
+{
+    return setsockopt(fd, level, option, &value, sizeof(value));
 }
 
 /* What reaches the socket all the same (our table was deleted, say) gets no answer and fills no
@@ -28,25 +52,44 @@ static int drop_all(int fd)
     return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program));
 }
 
+/* A filter takes a page or two of kernel memory, too much for ranges of thousands of ports. UDP
+ * needs none, for it answers nothing by itself. */
+static int prepare_to_hold(int fd, uint8_t proto)
+{
+    return proto == IPPROTO_UDP ? set(fd, SOL_SOCKET, SO_RCVBUF, 0) : drop_all(fd);
+}
+
+/* The minimum TTL applies to IPv4 alone: while our table is missing, IPv4 clients get no answer and
+ * try again. IP_BIND_ADDRESS_NO_PORT does nothing where a port is given: listeners.h recognises
+ * these sockets by it. */
+static int prepare_to_proxy(int fd, uint8_t proto)
+{
+    if (set(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1) < 0)
+        return -1;
+    return proto == IPPROTO_UDP ? set(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1)
+                                : set(fd, IPPROTO_IP, IP_MINTTL, UINT8_MAX);
+}
+
 /* The TCP socket has SO_REUSEADDR and listens; the UDP one has neither.
  *
  * TCP without SO_REUSEADDR would be refused for a minute after a server on the host stopped, for
  * its connections in TIME_WAIT. TCP with it, but not listening, would not hold the port: another
  * socket with SO_REUSEADDR could bind it too, and listen. UDP knows no TIME_WAIT, and two sockets
  * with SO_REUSEADDR may share a port there. */
-static int bind_silently(int fd, uint8_t proto, const struct sockaddr_storage *sa, socklen_t len)
+static int bind_for(enum use use, int fd, uint8_t proto, struct ip ip, uint16_t port)
 {
-    int on = 1, off = 0;
-    if (drop_all(fd) < 0)
+    struct sockaddr_storage sa;
+    const bool is_dual = ip_is_none(ip);
+    socklen_t len = ip_to_sockaddr(is_dual ? (struct ip){.family = AF_INET6} : ip, port, &sa);
+    if ((use == PROXY ? prepare_to_proxy(fd, proto) : prepare_to_hold(fd, proto)) < 0)
         return -1;
-    if (proto == IPPROTO_TCP && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) < 0)
+    if (proto != IPPROTO_UDP && set(fd, SOL_SOCKET, SO_REUSEADDR, 1) < 0)
         return -1;
-    if (sa->ss_family == AF_INET6 &&
-        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) < 0)
+    if (sa.ss_family == AF_INET6 && set(fd, IPPROTO_IPV6, IPV6_V6ONLY, !is_dual) < 0)
         return -1;
-    if (bind(fd, (const struct sockaddr *)sa, len) < 0)
+    if (bind(fd, (const struct sockaddr *)&sa, len) < 0)
         return -1;
-    return proto == IPPROTO_TCP ? listen(fd, 0) : 0;
+    return proto != IPPROTO_UDP ? listen(fd, use == PROXY ? SOMAXCONN : 0) : 0;
 }
 
 /* The inode of the socket that has `port` in a table of /proc/net, 0 if none. */
@@ -79,7 +122,7 @@ static void find_holder(uint8_t proto, uint16_t port, char *out, size_t size)
         {"/proc/thread-self/net/udp", "/proc/thread-self/net/udp6"},
     };
     unsigned long inode = 0;
-    for (int i = 0; i < 2 && inode == 0; i++)
+    for (int i = 0; i < 2 && inode == 0 && proto != IPPROTO_SCTP; i++)
         inode = socket_in_table(tables[proto == IPPROTO_UDP][i], proto, port);
     struct holder h = {.inode = (uint32_t)inode};
     if (inode != 0)
@@ -89,17 +132,20 @@ static void find_holder(uint8_t proto, uint16_t port, char *out, size_t size)
                  h.pid == getpid() ? ", which has published it" : "");
 }
 
-int port_hold_at(uint8_t proto, struct ip ip, uint16_t port, int *ret_fd, struct err *e)
+/* An `ip` of none is every address of both families. */
+static int open_bound(enum use use, uint8_t proto, struct ip ip, uint16_t port, int *ret_fd,
+                      struct err *e)
 {
+    const int type = (proto == IPPROTO_UDP ? SOCK_DGRAM : SOCK_STREAM) | SOCK_NONBLOCK;
     CLEANUP(closep)
-    int fd = socket(ip.family, (proto == IPPROTO_TCP ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
+    int fd = socket(ip_is_none(ip) ? AF_INET6 : ip.family, type | SOCK_CLOEXEC, proto);
+    if (fd < 0 && (errno == EAFNOSUPPORT || errno == EPROTONOSUPPORT))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "cannot publish port %u/%s: this host's kernel has no %s", port,
+                       port_proto_name(proto), errno == EAFNOSUPPORT ? "IPv6" : "SCTP");
     if (fd < 0)
-        return errno == EAFNOSUPPORT
-                   ? ERR_UNIMPLEMENTED
-                   : err_errno(e, errno, "open a socket to reserve port %u", port);
-    struct sockaddr_storage sa;
-    socklen_t len = ip_to_sockaddr(ip, port, &sa);
-    if (bind_silently(fd, proto, &sa, len) == 0) {
+        return err_errno(e, errno, "open a socket to reserve port %u", port);
+    if (bind_for(use, fd, proto, ip, port) == 0) {
         *ret_fd = fd;
         fd = -1;
         return 0;
@@ -117,14 +163,52 @@ int port_hold_at(uint8_t proto, struct ip ip, uint16_t port, int *ret_fd, struct
                    port_proto_name(proto), holder);
 }
 
-int port_hold(uint8_t proto, struct in_addr addr, uint16_t port, int *ret_fd, struct err *e)
+int port_hold_at(uint8_t proto, struct ip ip, uint16_t port, int *ret_fd, struct err *e)
 {
-    return port_hold_at(proto, ip_from_v4(ntohl(addr.s_addr)), port, ret_fd, e);
+    return open_bound(HOLD, proto, ip, port, ret_fd, e);
 }
 
 int port_hold_everywhere(uint8_t proto, uint16_t port, int *ret_fd, struct err *e)
 {
-    int rv = port_hold_at(proto, (struct ip){.family = AF_INET6}, port, ret_fd, e);
-    /* a kernel without IPv6 */
-    return rv == ERR_UNIMPLEMENTED ? port_hold_at(proto, ip_from_v4(0), port, ret_fd, e) : rv;
+    struct err why = {0};
+    int rv = open_bound(HOLD, proto, (struct ip){0}, port, ret_fd, e != NULL ? &why : NULL);
+    if (rv == ERR_UNIMPLEMENTED) /* a kernel without IPv6 */
+        return open_bound(HOLD, proto, ip_from_v4(0), port, ret_fd, e);
+    return rv < 0 && e != NULL ? err_set(e, why.code, "%s", why.msg) : rv;
+}
+
+int port_reserve(uint8_t proto, struct ip ip, uint16_t port, int *ret_fd, struct err *e)
+{
+    int rv = open_bound(port_is_proxied(proto, ip) ? PROXY : HOLD, proto, ip, port, ret_fd, e);
+    if (rv < 0 || port_can_spare(*ret_fd))
+        return rv;
+    closep(ret_fd);
+    return err_set(e, ERR_LIMIT,
+                   "cannot reserve port %u/%s: each published port needs an open file, and swarmd "
+                   "is at its limit; raise LimitNOFILE in its systemd unit, or ulimit -Hn",
+                   port, port_proto_name(proto));
+}
+
+bool port_is_proxied(uint8_t proto, struct ip ip)
+{
+    return proto != IPPROTO_SCTP && ip.family != AF_INET;
+}
+
+bool port_host_has_ipv6(void)
+{
+    const struct sockaddr_in6 sa = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+    CLEANUP(closep) int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    return fd >= 0 &&
+           (bind(fd, (const struct sockaddr *)&sa, sizeof(sa)) == 0 || errno != EADDRNOTAVAIL);
+}
+
+/* The kernel gives out the lowest free number, so all below `fd` are in use. */
+bool port_can_spare(int fd)
+{
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) < 0)
+        return true;
+    const rlim_t spare =
+        files.rlim_cur / 4 < SPARE_FILES_MAX ? files.rlim_cur / 4 : SPARE_FILES_MAX;
+    return (rlim_t)fd < files.rlim_cur - spare;
 }

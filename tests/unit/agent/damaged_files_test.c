@@ -203,10 +203,9 @@ static void check_ledger(const char *name, size_t offset)
 START_TEST(damaged_ipam_state_is_refused)
 {
     struct ledger l;
-    struct network_port port = {.proto = IPPROTO_TCP, .host_port = 8080, .container_port = 80};
     given_dir();
     ledger_init(&l);
-    ledger_add(&l, ledger_record_new("web", 0xac1e0002, &port, 1));
+    ledger_add(&l, ledger_record_new("web", 0xac1e0002, "eth0"));
     ck_assert_int_eq(ledger_save(&l, dir, NULL), 0);
     ledger_done(&l);
     flip_each_byte(dir, "network.json", check_ledger);

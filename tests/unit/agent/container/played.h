@@ -70,13 +70,25 @@ void network_detach(struct network *n, const char *container_id, network_done_cb
     ask("detach", cb, arg);
 }
 
-void network_attach(struct network *n, const char *container_id, int netns_fd,
-                    const struct network_port *ports, size_t ports_len, network_attach_cb cb,
-                    void *arg)
+void network_attach(struct network *n, const char *container_id, const char *ifname, int netns_fd,
+                    network_attach_cb cb, void *arg)
 {
-    (void)n, (void)container_id, (void)netns_fd, (void)ports, (void)ports_len;
+    (void)n, (void)container_id, (void)ifname, (void)netns_fd;
     on_bridge = cb;
     on_bridge_arg = arg;
+}
+
+void network_publish(struct network *n, const char *container_id, const struct port_target *target,
+                     const struct port_list *ports, network_publish_cb cb, void *arg)
+{
+    (void)n, (void)target, (void)ports, (void)cb, (void)arg;
+    ck_abort_msg("container %s publishes ports, which no test here expects", container_id);
+}
+
+void network_unpublish(struct network *n, const char *container_id, network_done_cb cb, void *arg)
+{
+    (void)n, (void)container_id;
+    ask("unpublish", cb, arg);
 }
 
 void network_reconcile(struct network *n, const struct network_live *live, size_t live_len,
@@ -86,7 +98,7 @@ void network_reconcile(struct network *n, const struct network_live *live, size_
     reconciled = cb;
     reconciled_arg = arg;
     if (!network_is_slow)
-        cb(arg, NULL, NULL, 0, NULL);
+        cb(arg, NULL, NULL, NULL, 0, NULL);
 }
 
 void runtime_remove(struct runtime *rt, const char *id, runtime_cb cb, void *arg)

@@ -417,7 +417,7 @@ START_TEST(who_closes_it_while_it_opens_waits_for_the_network)
     runner_close(runner, on_flag, &closed);
     settle();
     ck_assert(!closed);
-    reconciled(reconciled_arg, NULL, NULL, 0, NULL);
+    reconciled(reconciled_arg, NULL, NULL, NULL, 0, NULL);
     run_until(&closed);
     ck_assert(!opened);
     after_the_runner();

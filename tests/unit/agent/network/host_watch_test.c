@@ -3,7 +3,6 @@
 
 #include "agent/network/host_watch.h"
 #include "agent/network/nftables/nft.h"
-#include "agent/network/nftables/nft_set.h"
 #include "common/buf.h"
 #include "tests/lib/shell.h"
 #include "tests/lib/unit.h"
@@ -98,7 +97,7 @@ START_TEST(what_we_do_to_nftables_is_not)
     given(&s);
     ck_assert_int_eq(nft_open(&ours, NULL), 0);
     struct nft_tx *tx = nft_tx_begin(ours);
-    nft_tx_map(tx, "m", NFT_MAP_PORT);
+    nft_tx_chain(tx, "c", NULL);
     ck_assert_int_eq(nft_tx_commit(tx, NULL), 0);
     then_heard(&s, "");
     shell("nft delete table inet swarm");

@@ -48,7 +48,7 @@ struct outcome {
     int rv;
     struct err err;
     struct network_attachment a;
-    struct network_port ports[8];
+    struct network_port ports[8]; /* the first ones, without their `clients` */
 };
 
 static inline int open_own_netns(void)
@@ -213,11 +213,18 @@ static inline void lab_on_attached(void *arg, int rv, const struct network_attac
     o->rv = rv;
     if (e != NULL)
         o->err = *e;
-    if (a != NULL) {
+    if (a != NULL)
         o->a = *a;
-        for (size_t i = 0; i < a->ports_len && i < ARRAY_SIZE(o->ports); i++)
-            o->ports[i] = a->ports[i];
-        o->a.ports = NULL;
+}
+
+static inline void lab_on_published(void *arg, int rv, const struct port_list *ports,
+                                    const struct err *e)
+{
+    struct outcome *o = arg;
+    lab_on_attached(o, rv, NULL, e);
+    for (size_t i = 0; ports != NULL && i < ports->n && i < ARRAY_SIZE(o->ports); i++) {
+        o->ports[i] = ports->v[i];
+        o->ports[i].clients = NULL;
     }
 }
 
@@ -226,14 +233,47 @@ static inline void lab_on_done(void *arg, int rv, const struct err *e)
     lab_on_attached(arg, rv, NULL, e);
 }
 
+static inline struct outcome lab_publish(struct lab *lab, const char *id, struct port_target to,
+                                         const struct network_port *ports, size_t n)
+{
+    CLEANUP(port_list_done) struct port_list list = port_list_copy(ports, n);
+    struct outcome o = {0};
+    network_publish(lab->net, id, &to, &list, lab_on_published, &o);
+    ck_assert(!o.fired);
+    lab_wait(lab, &o.fired);
+    return o;
+}
+
+static inline struct port_target lab_target(const struct network_attachment *a)
+{
+    return (struct port_target){.ip = ip_from_v4(ntohl(a->ip.s_addr))};
+}
+
+static inline void lab_detach(struct lab *lab, const char *id)
+{
+    struct outcome unpublished = {0}, detached = {0};
+    network_unpublish(lab->net, id, lab_on_done, &unpublished);
+    network_detach(lab->net, id, lab_on_done, &detached);
+    lab_wait(lab, &detached.fired);
+    ck_assert_msg(unpublished.fired && unpublished.rv == 0, "%s", unpublished.err.msg);
+    ck_assert_msg(detached.rv == 0, "%s", detached.err.msg);
+}
+
+/* Attaches and publishes, or neither, as a container's start does. */
 static inline struct outcome lab_attach(struct lab *lab, const char *id, int ns,
                                         const struct network_port *ports, size_t n)
 {
     struct outcome o = {0};
-    network_attach(lab->net, id, ns, ports, n, lab_on_attached, &o);
+    network_attach(lab->net, id, "eth0", ns, lab_on_attached, &o);
     ck_assert(!o.fired);
     lab_wait(lab, &o.fired);
-    return o;
+    if (o.rv < 0 || n == 0)
+        return o;
+    struct outcome published = lab_publish(lab, id, lab_target(&o.a), ports, n);
+    published.a = o.a;
+    if (published.rv < 0)
+        lab_detach(lab, id);
+    return published;
 }
 
 static inline struct outcome lab_attach_ok(struct lab *lab, const char *id, int ns,
@@ -242,14 +282,6 @@ static inline struct outcome lab_attach_ok(struct lab *lab, const char *id, int 
     struct outcome o = lab_attach(lab, id, ns, ports, n);
     ck_assert_msg(o.rv == 0, "%s", o.err.msg);
     return o;
-}
-
-static inline void lab_detach(struct lab *lab, const char *id)
-{
-    struct outcome o = {0};
-    network_detach(lab->net, id, lab_on_done, &o);
-    lab_wait(lab, &o.fired);
-    ck_assert_msg(o.rv == 0, "%s", o.err.msg);
 }
 
 /* --- traffic --------------------------------------------------------------------------------- */

@@ -2,10 +2,12 @@
  * port.c, by traffic. Needs root. */
 #include "tests/unit/agent/network/lab.h"
 
+#include <linux/netfilter.h>
 #include <time.h>
 
 #include "agent/network/nftables/nft.h"
 #include "agent/network/nftables/nft_set.h"
+#include "agent/network/ports/dnat.h"
 #include "tests/lib/unit.h"
 
 static struct network_port tcp(uint16_t host_port, uint16_t container_port)
@@ -130,7 +132,7 @@ START_TEST(a_port_published_on_one_address_is_not_on_others)
     lab_start(&lab);
     int c = netns_new(&lab);
     struct network_port p = tcp(8080, 80);
-    p.host_ip.s_addr = htonl(INADDR_LOOPBACK);
+    p.host_ip = ip_from_v4(INADDR_LOOPBACK);
     lab_attach_ok(&lab, "web", c, &p, 1);
     int server = serve(&lab, c, SOCK_STREAM, "0.0.0.0", 80);
     ck_assert(talks(&lab, lab.host_ns, SOCK_STREAM, "127.0.0.1", 8080, server, NULL));
@@ -138,8 +140,9 @@ START_TEST(a_port_published_on_one_address_is_not_on_others)
     ck_assert(!talks(&lab, lab.outside_ns, SOCK_STREAM, HOST_IP, 8080, server, NULL));
 
     p = tcp(8081, 80);
-    p.host_ip.s_addr = htonl(ip("10.99.0.77"));
-    struct outcome o = lab_attach(&lab, "b", c, &p, 1);
+    p.host_ip = ip_from_v4(ip("10.99.0.77"));
+    struct outcome o =
+        lab_publish(&lab, "web", (struct port_target){.ip = ip_from_v4(ip("172.17.0.2"))}, &p, 1);
     ck_assert_int_eq(o.rv, ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(o.err.msg, "10.99.0.77 is not an address of this host"));
     close(server);
@@ -319,11 +322,11 @@ struct found {
     char ids[256];
 };
 
-static void on_reconciled(void *arg, const char *id, const struct network_attachment *a, int rv,
-                          const struct err *e)
+static void on_reconciled(void *arg, const char *id, const struct network_attachment *a,
+                          const struct port_list *ports, int rv, const struct err *e)
 {
     struct found *f = arg;
-    (void)e;
+    (void)ports, (void)e;
     if (id == NULL) {
         f->fired = true;
         f->rv = rv;
@@ -387,9 +390,10 @@ START_TEST(reconciling_heals_what_others_broke)
     ck_assert(talks(&lab, lab.outside_ns, SOCK_STREAM, HOST_IP, 8080, server, NULL));
     ck_assert(talks(&lab, lab.host_ns, SOCK_STREAM, "127.0.0.1", 8080, server, NULL));
 
-    tx = nft_tx_begin(n); /* one map in another shape */
+    tx = nft_tx_begin_other(n, NFPROTO_INET, DNAT_TABLE); /* one map in another shape */
     nft_tx_drop_table(tx);
-    nft_tx_map(tx, "bridge_ports", NFT_MAP_ADDR_PORT);
+    nft_tx_set(tx,
+               &(struct nft_set){.name = DNAT_PORTS4, .key_type = NFT_TYPE_IPV4, .key_bytes = 4});
     ck_assert_int_eq(nft_tx_commit(tx, NULL), 0);
     reconcile(&lab, &live, 1);
     ck_assert(talks(&lab, lab.outside_ns, SOCK_STREAM, HOST_IP, 8080, server, NULL));
@@ -407,7 +411,9 @@ START_TEST(only_those_who_may_call_a_port_are_let_in)
     lab_start(&lab);
     int c = netns_new(&lab), other = netns_new(&lab);
     struct network_port p = tcp(8080, 80);
-    p.clients = clients_read((char *[]){(char *)OUTSIDE_IP "/32", (char *)"fd00::/8"}, 2);
+    struct clients clients =
+        clients_read((char *[]){(char *)OUTSIDE_IP "/32", (char *)"fd00::/8"}, 2);
+    p.clients = &clients;
     lab_attach_ok(&lab, "web", c, &p, 1);
     lab_attach_ok(&lab, "other", other, NULL, 0);
     int server = serve(&lab, c, SOCK_STREAM, "0.0.0.0", 80);
@@ -419,7 +425,7 @@ START_TEST(only_those_who_may_call_a_port_are_let_in)
         ck_assert(!talks(&lab, other, SOCK_STREAM, HOST_IP, 8080, server, NULL));
         (void)reconcile(&lab, live, 2);
     }
-    p.clients = clients_read((char *[]){(char *)HOST_IP "/32"}, 1);
+    clients = clients_read((char *[]){(char *)HOST_IP "/32"}, 1);
     lab_attach_ok(&lab, "web", c, &p, 1); /* another container with the port */
     ck_assert(!talks(&lab, lab.outside_ns, SOCK_STREAM, HOST_IP, 8080, server, NULL));
     ck_assert(talks(&lab, other, SOCK_STREAM, HOST_IP, 8080, server, NULL)); /* as its host may */
@@ -490,7 +496,7 @@ START_TEST(requests_that_wait_at_close_are_canceled)
         network_detach(lab.net, id, lab_on_done, &o[i]);
     }
     struct outcome last = {0};
-    network_attach(lab.net, "x", c, NULL, 0, lab_on_attached, &last);
+    network_attach(lab.net, "x", "eth0", c, lab_on_attached, &last);
     lab_close_network(&lab);
     for (int i = 0; i < N; i++)
         ck_assert(o[i].fired && (o[i].rv == 0 || o[i].rv == ERR_CANCELED));
@@ -510,7 +516,7 @@ static double now_ms(void)
 START_TEST(two_hundred_containers_attach_and_leave_nothing)
 {
     enum { N = 200 };
-    static struct outcome o[N], gone[N];
+    static struct outcome o[N], published[N], withdrawn[N], gone[N];
     static int ns[N];
     struct lab lab;
     char id[16];
@@ -520,12 +526,20 @@ START_TEST(two_hundred_containers_attach_and_leave_nothing)
     double t0 = now_ms();
     for (int i = 0; i < N; i++) {
         snprintf(id, sizeof(id), "c%d", i);
-        struct network_port p = tcp((uint16_t)(10000 + i), 80);
-        network_attach(lab.net, id, ns[i], &p, 1, lab_on_attached, &o[i]);
+        network_attach(lab.net, id, "eth0", ns[i], lab_on_attached, &o[i]);
     }
     for (int i = 0; i < N; i++) {
         lab_wait(&lab, &o[i].fired);
         ck_assert_msg(o[i].rv == 0, "%s", o[i].err.msg);
+        snprintf(id, sizeof(id), "c%d", i);
+        struct network_port p = tcp((uint16_t)(10000 + i), 80);
+        const struct port_target to = lab_target(&o[i].a);
+        network_publish(lab.net, id, &to, &(struct port_list){&p, 1}, lab_on_published,
+                        &published[i]);
+    }
+    for (int i = 0; i < N; i++) {
+        lab_wait(&lab, &published[i].fired);
+        ck_assert_msg(published[i].rv == 0, "%s", published[i].err.msg);
     }
     double t1 = now_ms();
     ck_assert_uint_eq(count_our_links(), N);
@@ -535,11 +549,13 @@ START_TEST(two_hundred_containers_attach_and_leave_nothing)
     double t2 = now_ms();
     for (int i = 0; i < N; i++) {
         snprintf(id, sizeof(id), "c%d", i);
+        network_unpublish(lab.net, id, lab_on_done, &withdrawn[i]);
         network_detach(lab.net, id, lab_on_done, &gone[i]);
     }
     for (int i = 0; i < N; i++) {
         lab_wait(&lab, &gone[i].fired);
         ck_assert_msg(gone[i].rv == 0, "%s", gone[i].err.msg);
+        ck_assert_msg(withdrawn[i].rv == 0, "%s", withdrawn[i].err.msg);
     }
     printf("attach %.2f ms, detach %.2f ms each\n", (t1 - t0) / N, (now_ms() - t2) / N);
     ck_assert_uint_eq(count_our_links(), 0);

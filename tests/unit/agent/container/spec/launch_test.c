@@ -47,8 +47,7 @@ END_TEST
 START_TEST(a_port_is_published_at_the_addresses_that_the_host_has_there)
 {
     PortConfig p = PORT_CONFIG__INIT, *ports[] = {&p};
-    struct network_port *got = NULL;
-    size_t n = 0;
+    struct port_list got = {0};
     struct err e = {0};
     given();
     p.published_port = 8080;
@@ -58,19 +57,19 @@ START_TEST(a_port_is_published_at_the_addresses_that_the_host_has_there)
     p.n_allow_from = 1;
     task.host_ports = ports;
     task.n_host_ports = 1;
-    ck_assert_int_eq(launch_ports(&assigned, &got, &n, &e), 0);
-    ck_assert_uint_eq(n, 1);
-    ck_assert_uint_eq(ntohl(got->host_ip.s_addr), INADDR_LOOPBACK);
-    ck_assert(got->clients.are_limited && got->clients.n == 1);
-    free(got);
+    ck_assert_int_eq(launch_ports(&assigned, &got, &e), 0);
+    ck_assert_uint_eq(got.n, 1);
+    ck_assert_uint_eq(ip_to_v4(got.v->host_ip), INADDR_LOOPBACK);
+    ck_assert(got.v->clients->are_limited && got.v->clients->n == 1);
+    port_list_done(&got);
     p.listen = (char *)"203.0.113.0/24";
-    ck_assert_int_eq(launch_ports(&assigned, &got, &n, &e), ERR_INVALID);
+    ck_assert_int_eq(launch_ports(&assigned, &got, &e), ERR_INVALID);
     ck_assert_str_eq(e.msg,
                      "port 8080 is restricted to 203.0.113.0/24: this host has no address there");
     p.listen = (char *)"";
-    ck_assert_int_eq(launch_ports(&assigned, &got, &n, &e), 0);
-    ck_assert_uint_eq(got->host_ip.s_addr, INADDR_ANY);
-    free(got);
+    ck_assert_int_eq(launch_ports(&assigned, &got, &e), 0);
+    ck_assert(ip_is_none(got.v->host_ip));
+    port_list_done(&got);
 }
 END_TEST
 

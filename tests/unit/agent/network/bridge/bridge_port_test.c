@@ -117,10 +117,10 @@ START_TEST(a_container_takes_nobodys_mac)
 }
 END_TEST
 
-static void on_reconciled(void *arg, const char *id, const struct network_attachment *a, int rv,
-                          const struct err *e)
+static void on_reconciled(void *arg, const char *id, const struct network_attachment *a,
+                          const struct port_list *ports, int rv, const struct err *e)
 {
-    (void)a, (void)e;
+    (void)a, (void)ports, (void)e;
     ck_assert_int_eq(rv, 0);
     *(bool *)arg = id == NULL;
 }

@@ -14,7 +14,7 @@ START_TEST(a_neighbour_does_not_reach_what_is_published_on_loopback)
     lab_start(&lab);
     int c = netns_new(&lab);
     struct network_port p = {.proto = IPPROTO_UDP,
-                             .host_ip = {htonl(INADDR_LOOPBACK)},
+                             .host_ip = ip_from_v4(INADDR_LOOPBACK),
                              .host_port = 5000,
                              .container_port = 5000};
     lab_attach_ok(&lab, "web", c, &p, 1);
