@@ -220,8 +220,11 @@ static int open_network(struct agent *g, struct err *e)
 {
     CLEANUP(freep) char *dir = below(g->options->data_root, "network");
     CLEANUP(freep) char *subnet = options_subnet(g->options);
-    struct network_options opt = {
-        .state_dir = dir, .bridge = g->options->bridge, .subnet = subnet, .mtu = g->options->mtu};
+    struct network_options opt = {.state_dir = dir,
+                                  .bridge = g->options->bridge,
+                                  .subnet = subnet,
+                                  .no_icc = g->options->no_icc,
+                                  .mtu = g->options->mtu};
     struct err why = {0};
     if (neighbour_limits_raise("/proc/sys", &why) < 0)
         log_warn("network: %s -> with many tasks the neighbour table may overflow", why.msg);
@@ -335,6 +338,7 @@ static int open_parts(struct agent *g, struct err *e)
     g->session = session_new(g->loop, agent, &agent_session_ops, g);
     g->host_check = host_check_new(g);
     g->host.bridge_gateway = network_gateway(g->network);
+    g->host.bridge_has_icc = !g->options->no_icc;
     g->host.bridge_prefix = network_prefix(g->network);
     g->api = api_new(&(struct api_options){.loop = g->loop,
                                            .ops = &agent_api_ops,

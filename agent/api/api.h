@@ -98,6 +98,7 @@ struct api_host {
     bool no_new_privileges;        /* the default of its containers */
     struct in_addr bridge_gateway; /* the host's address on the network "bridge" */
     unsigned bridge_prefix;        /* 0 in tests without one */
+    bool bridge_has_icc;
     struct host_facts facts;
 };
 

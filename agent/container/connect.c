@@ -2,10 +2,10 @@
 #include "agent/container/connect.h"
 
 #include <assert.h>
-#include <stdio.h>
 
 #include "agent/container/host_dns.h"
 #include "agent/container/publish.h"
+#include "agent/container/spec/endpoint_plan.h"
 #include "agent/container/spec/local_id.h"
 #include "agent/container/spec/resolv_conf.h"
 #include "agent/network/overlay/overlay.h"
@@ -18,6 +18,12 @@
 #include "proto/spec/stack_label.h"
 
 static void advance(struct container *c);
+
+static void finish(struct container *c)
+{
+    c->net.step = CONNECT_NOT;
+    c->net.done(c, 0, NULL);
+}
 
 static void fail(struct container *c, int rv, const struct err *e)
 {
@@ -45,8 +51,6 @@ static int places_of(const struct container *c, struct overlay_place ret[TASK_NE
                                         .address = r->addresses[i],
                                         .links = a->links,
                                         .n_links = a->n_links};
-        if (c->net.slots[i] != 0)
-            (void)snprintf(ret[i].ifname, sizeof(ret[i].ifname), "eth%u", c->net.slots[i]);
         /* Version 0.1 stored a service's driver options unchecked, and ran it without them. */
         if (endpoint_settings_read(a, &ret[i].settings, NULL) < 0)
             log_warn("container %.12s: invalid driver options on network %s -> ignored", c->id,
@@ -55,14 +59,90 @@ static int places_of(const struct container *c, struct overlay_place ret[TASK_NE
     return (int)n;
 }
 
-static bool has_way_out(const struct container *c)
+/* Its endpoint on the network `bridge`; NULL if it has not asked for one by name. */
+static const NetworkAttachment *bridge_attachment(const struct container *c)
 {
     const TaskSpec *t = c->record.spec->spec;
-    if (launch_net_of(t) != NET_PRIVATE)
-        return false;
     for (size_t i = 0; i < t->n_networks; i++)
         if (strcmp(t->networks[i]->target, "bridge") == 0)
-            return true;
+            return t->networks[i];
+    return NULL;
+}
+
+static bool has_default_bridge(const struct container *c)
+{
+    return c->net.ip_text[0] != '\0';
+}
+
+static struct endpoint_name name_of(const char ifname[IFNAMSIZ], const char *prefix)
+{
+    struct endpoint_name name = {.prefix = prefix};
+    memcpy(name.ifname, ifname, sizeof(name.ifname));
+    return name;
+}
+
+static struct endpoint_name default_bridge_name(const struct container *c)
+{
+    struct endpoint_settings asked = {0};
+    if (bridge_attachment(c) != NULL) /* it was checked when it was given */
+        (void)endpoint_settings_read(bridge_attachment(c), &asked, NULL);
+    return name_of(has_default_bridge(c) ? c->net.bridge.ifname : asked.ifname, "eth");
+}
+
+static size_t names_in_use(const struct container *c, struct endpoint_name *ret)
+{
+    for (size_t i = 0; i < c->net.n_networks; i++)
+        ret[i] = name_of(c->net.networks[i].ifname, "");
+    return c->net.n_networks;
+}
+
+/* Names the interfaces of new endpoints. The network `bridge`, which is connected after them, is
+ * left the name that its position among the container's networks gives it. */
+static int name_places(const struct container *c, struct overlay_place *places, size_t n,
+                       struct err *e)
+{
+    const TaskSpec *t = c->record.spec->spec;
+    struct endpoint_name all[2 * TASK_NETWORKS_MAX + 1];
+    size_t index[TASK_NETWORKS_MAX] = {0}, n_all = names_in_use(c, all);
+    if (has_default_bridge(c))
+        all[n_all++] = default_bridge_name(c);
+    for (size_t i = 0; i < t->n_networks; i++) {
+        if (!has_default_bridge(c) && t->networks[i] == bridge_attachment(c))
+            all[n_all++] = default_bridge_name(c);
+        for (size_t k = 0; k < n; k++) {
+            if (task_attachment(t, places[k].network) != t->networks[i])
+                continue;
+            index[k] = n_all++;
+            all[index[k]] =
+                name_of(places[k].settings.ifname,
+                        overlay_interface_prefix(c->runner->overlay, places[k].network));
+            all[index[k]].is_ingress = t->networks[i]->implied;
+        }
+    }
+    int rv = endpoint_plan_names(all, n_all, e);
+    for (size_t k = 0; rv == 0 && k < n; k++)
+        memcpy(places[k].ifname, all[index[k]].ifname, sizeof(places[k].ifname));
+    return rv;
+}
+
+/* The container's side of its published ports; the array is the caller's to free. */
+static struct overlay_port *target_ports(const struct container *c)
+{
+    const TaskSpec *t = c->record.spec->spec;
+    struct overlay_port *ports = xcalloc(t->n_host_ports + 1, sizeof(*ports));
+    for (size_t i = 0; i < t->n_host_ports; i++)
+        ports[i] = (struct overlay_port){
+            t->host_ports[i]->protocol == PORT_CONFIG__PROTOCOL__UDP ? IPPROTO_UDP : IPPROTO_TCP,
+            (uint16_t)t->host_ports[i]->target_port};
+    return ports;
+}
+
+static bool has_way_out(const struct container *c)
+{
+    if (launch_net(c->record.spec) != NET_PRIVATE)
+        return false;
+    if (bridge_attachment(c) != NULL)
+        return true;
     return !c->net.on_overlay || c->record.has_resolver || c->net.keeps_way_out ||
            (c->net.n_networks > 0 && !overlay_is_internal(c->runner->overlay, c->id));
 }
@@ -175,6 +255,9 @@ static bool join_overlay(struct container *c)
         c->net.keeps_resolver = true;
         c->ops->changed(c);
     }
+    if (n > 0 && name_places(c, places, (size_t)n, &e) < 0)
+        n = e.code;
+    CLEANUP(freep) struct overlay_port *ports = target_ports(c);
     CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(c->runner->runtime, c->id, &e);
     if (fd < 0) {
         fail(c, fd, &e);
@@ -186,13 +269,15 @@ static bool join_overlay(struct container *c)
                                               .n = (size_t)n,
                                               .dns_udp_fd = -1,
                                               .dns_tcp_fd = -1,
+                                              .ports = ports,
+                                              .n_ports = c->record.spec->spec->n_host_ports,
                                               .needs_all_vips = mounts_api_socket(c)};
     c->net.on_overlay = true;
     overlay_attach(c->runner->overlay, &request, on_overlay, container_ref(c));
     return false;
 }
 
-/* ---------------------------------------------------------------- the bridge */
+/* ---------------------------------------------------------------- its gateway */
 
 static void on_bridge(void *arg, int rv, const struct network_attachment *a, const struct err *e)
 {
@@ -210,28 +295,106 @@ static void on_bridge(void *arg, int rv, const struct network_attachment *a, con
     container_unref(c);
 }
 
-static bool join_bridge(struct container *c)
+static bool offers(const struct container *c, const struct container_network *n, size_t route)
 {
-    struct err e = {0};
-    int rv = 0;
-    bool is_internal = !has_way_out(c);
-    if (c->record.spec->spec->n_host_ports > 0 && is_internal)
-        rv = err_set(&e, ERR_INVALID,
-                     !c->ops->is_task ? "a container that is only on internal networks cannot "
-                                        "publish ports: connect it to another network too"
-                                      : "a port published with mode=host would open an internal "
-                                        "network to the outside: publish it with mode=ingress");
-    if (rv == 0 && is_internal)
-        return true;
-    CLEANUP(closep) int fd = rv < 0 ? rv : runtime_open_netns(c->runner->runtime, c->id, &e);
-    if (fd < 0)
-        fail(c, fd, &e);
-    else
-        network_attach(c->runner->network, c->id, "eth0", fd, on_bridge, container_ref(c));
-    return false;
+    return n->routes[route].ifname[0] != '\0' && !(n->is_bridge && c->net.keeps_default_gateway);
 }
 
-/* ---------------------------------------------------------------- the story */
+static bool offers_any(const struct container *c, const struct container_network *n)
+{
+    return offers(c, n, OVERLAY_ROUTE_IPV4) || offers(c, n, OVERLAY_ROUTE_IPV6);
+}
+
+/* An overlay network has no gateway of its own. A bridge network stands in for the default bridge
+ * there; a macvlan or ipvlan network, which does not reach this host, does not. */
+static bool needs_default_bridge(const struct container *c)
+{
+    bool has_bridge = false, has_other = false, has_overlay = false;
+    for (const struct container_network *n = c->net.networks;
+         n < c->net.networks + c->net.n_networks; n++) {
+        has_bridge |= n->is_bridge && offers_any(c, n);
+        has_other |= offers_any(c, n);
+        has_overlay |= !n->is_local && !n->is_internal;
+    }
+    return has_way_out(c) &&
+           (bridge_attachment(c) != NULL || (!has_bridge && (!has_other || has_overlay)));
+}
+
+/* For each family the index of a network; n_networks: the default bridge; -1: none. */
+struct gateways_chosen {
+    int of[OVERLAY_ROUTES];
+};
+
+enum gateway_kind { ANY_NETWORK, BRIDGES_ONLY };
+
+static struct gateways_chosen choose_gateways(const struct container *c, enum gateway_kind kind)
+{
+    struct gateway_offer all[TASK_NETWORKS_MAX + 1];
+    const NetworkAttachment *bridge = bridge_attachment(c);
+    size_t n = 0;
+    assert(c->net.n_networks <= TASK_NETWORKS_MAX);
+    for (; n < c->net.n_networks; n++) {
+        const struct container_network *on = &c->net.networks[n];
+        bool counts = kind == ANY_NETWORK || on->is_bridge;
+        all[n] = (struct gateway_offer){.network = on->name,
+                                        .priority = on->gw_priority,
+                                        .has_ipv4 = counts && offers(c, on, OVERLAY_ROUTE_IPV4),
+                                        .has_ipv6 = counts && offers(c, on, OVERLAY_ROUTE_IPV6)};
+    }
+    all[n++] = (struct gateway_offer){.network = "bridge",
+                                      .priority = bridge != NULL ? bridge->gw_priority : 0,
+                                      .is_implied = bridge == NULL,
+                                      .has_ipv4 = has_default_bridge(c) && needs_default_bridge(c)};
+    return (struct gateways_chosen){
+        {[OVERLAY_ROUTE_IPV4] = endpoint_plan_gateway(all, n, AF_INET),
+         [OVERLAY_ROUTE_IPV6] = endpoint_plan_gateway(all, n, AF_INET6)}};
+}
+
+/* Updates c->net.routes; true if they have changed. Where no network offers a route they stay
+ * empty: the default bridge sets its own. */
+static bool choose_routes(struct container *c)
+{
+    const struct gateways_chosen chosen = choose_gateways(c, ANY_NETWORK);
+    bool has_choice = c->net.has_stale_routes, has_changed = c->net.has_stale_routes;
+    for (size_t i = 0; i < c->net.n_networks; i++)
+        has_choice |= offers_any(c, &c->net.networks[i]);
+    for (size_t i = 0; has_choice && i < OVERLAY_ROUTES; i++) {
+        struct overlay_route route = {0}, *was = &c->net.routes[i];
+        if (chosen.of[i] == (int)c->net.n_networks) {
+            memcpy(route.ifname, c->net.bridge.ifname, sizeof(route.ifname));
+            route.via = ip_from_v4(ntohl(c->net.bridge.gateway.s_addr));
+        } else if (chosen.of[i] >= 0) {
+            route = c->net.networks[chosen.of[i]].routes[i];
+        }
+        has_changed |= strcmp(route.ifname, was->ifname) != 0 || !ip_equal(route.via, was->via);
+        *was = route;
+    }
+    return has_changed;
+}
+
+static bool is_gateway(const struct container *c, struct id network)
+{
+    const struct gateways_chosen chosen = choose_gateways(c, ANY_NETWORK);
+    bool found = false;
+    for (size_t i = 0; i < OVERLAY_ROUTES; i++)
+        found |= chosen.of[i] >= 0 && chosen.of[i] < (int)c->net.n_networks &&
+                 strcmp(c->net.networks[chosen.of[i]].id.s, id_text(network).s) == 0;
+    return found;
+}
+
+static void on_routes_adopted(void *arg, int rv, const struct err *e)
+{
+    (void)arg;
+    if (rv < 0 && rv != ERR_CANCELED)
+        log_warn("%s -> restart it", e->msg);
+}
+
+static void adopt_routes(struct container *c)
+{
+    if (choose_routes(c))
+        overlay_set_routes(c->runner->overlay, c->id, c->net.routes, OVERLAY_ROUTES_ADOPT,
+                           on_routes_adopted, NULL);
+}
 
 static void on_named(void *arg, int rv, const struct err *e)
 {
@@ -245,17 +408,108 @@ static void on_named(void *arg, int rv, const struct err *e)
     container_unref(c);
 }
 
-/* True if there is nothing to do. */
+/* This step and the next four return true if there is nothing to do. */
+static bool join_bridge(struct container *c)
+{
+    struct endpoint_name all[TASK_NETWORKS_MAX + 1];
+    struct err e = {0};
+    if (c->ops->is_task && c->record.spec->spec->n_host_ports > 0 && !has_way_out(c)) {
+        fail(c,
+             err_set(&e, ERR_INVALID,
+                     "a port published with mode=host would open an internal network to the "
+                     "outside: publish it with mode=ingress"),
+             &e);
+        return false;
+    }
+    if (has_default_bridge(c) || !needs_default_bridge(c))
+        return true;
+    size_t last = names_in_use(c, all);
+    all[last] = default_bridge_name(c);
+    int rv = endpoint_plan_names(all, last + 1, &e);
+    CLEANUP(closep) int fd = rv < 0 ? rv : runtime_open_netns(c->runner->runtime, c->id, &e);
+    if (fd < 0)
+        fail(c, fd, &e);
+    else
+        network_attach(c->runner->network, c->id, all[last].ifname, fd, on_bridge,
+                       container_ref(c));
+    return false;
+}
+
+/* Containers on the network `bridge` reach each other; those that only route through it do not. */
+static bool set_peers(struct container *c)
+{
+    CLEANUP(freep) struct network_link *links = NULL;
+    struct network_peers peers = {.is_member =
+                                      bridge_attachment(c) != NULL ||
+                                      (!c->ops->is_task && c->record.spec->spec->n_networks == 0)};
+    if (!has_default_bridge(c) || peers.is_member == c->net.bridge.is_member)
+        return true;
+    if (peers.is_member && c->ops->links != NULL)
+        peers.n_links = c->ops->links(c, &links);
+    peers.links = links;
+    c->net.bridge.is_member = peers.is_member;
+    network_set_peers(c->runner->network, c->id, &peers, on_named, container_ref(c));
+    return false;
+}
+
+static bool set_routes(struct container *c)
+{
+    bool has_changed = choose_routes(c);
+    c->net.has_stale_routes = false;
+    if (!has_changed || !c->net.on_overlay)
+        return true;
+    overlay_set_routes(c->runner->overlay, c->id, c->net.routes, OVERLAY_ROUTES_REPLACE, on_named,
+                       container_ref(c));
+    return false;
+}
+
+/* To its gateway among the bridges. Without one they are not published, as in Docker. */
 static bool publish(struct container *c)
 {
-    if (c->net.ip_text[0] == '\0')
-        return true;
-    const struct port_target to = publish_default_target(c);
-    if (publish_ports(c, &to, on_named, c))
+    const struct gateways_chosen chosen = choose_gateways(c, BRIDGES_ONLY);
+    const int v4 = chosen.of[OVERLAY_ROUTE_IPV4], v6 = chosen.of[OVERLAY_ROUTE_IPV6];
+    struct port_target to = {0};
+    if (v6 >= 0 && ip_parse(c->net.networks[v6].ip6.s, &to.ip6))
+        to.host_ip = c->net.networks[v6].host_binding;
+    if (v4 == (int)c->net.n_networks) {
+        const struct port_target on_default = publish_default_target(c);
+        to.ip = on_default.ip;
+        to.host_ip = on_default.host_ip;
+    } else if (v4 >= 0 && ip_parse(c->net.networks[v4].ip.s, &to.ip)) {
+        to.host_ip = c->net.networks[v4].host_binding;
+    }
+    if (v4 < 0 && v6 < 0 ? publish_withdraw(c, on_named, c) : publish_ports(c, &to, on_named, c))
         return true;
     container_ref(c);
     return false;
 }
+
+static bool leave_bridge(struct container *c)
+{
+    if (!has_default_bridge(c) || needs_default_bridge(c))
+        return true;
+    container_forget_bridge(c);
+    network_detach(c->runner->network, c->id, on_named, container_ref(c));
+    return false;
+}
+
+/* Takes the steps after c->net.step, up to CONNECT_LEAVE. False: one is under way, or has failed.
+ */
+static bool advance_gateway(struct container *c)
+{
+    static bool (*const steps[])(struct container * c) = {[CONNECT_BRIDGE] = join_bridge,
+                                                          [CONNECT_PEERS] = set_peers,
+                                                          [CONNECT_ROUTES] = set_routes,
+                                                          [CONNECT_PORTS] = publish,
+                                                          [CONNECT_LEAVE] = leave_bridge};
+    assert(c->net.step >= CONNECT_OVERLAY);
+    while (c->net.step < CONNECT_LEAVE)
+        if (!steps[++c->net.step](c))
+            return false;
+    return true;
+}
+
+/* ---------------------------------------------------------------- the story */
 
 static void write_resolv_conf(struct container *c)
 {
@@ -283,16 +537,17 @@ static void advance(struct container *c)
             return;
         /* fall through */
     case CONNECT_OVERLAY:
-        c->net.step = CONNECT_BRIDGE;
-        if (!join_bridge(c))
-            return;
-        /* fall through */
     case CONNECT_BRIDGE:
-        c->net.step = CONNECT_PORTS;
-        if (!publish(c))
-            return;
-        /* fall through */
+    case CONNECT_PEERS:
+    case CONNECT_ROUTES:
     case CONNECT_PORTS:
+    case CONNECT_LEAVE:
+        if (!advance_gateway(c))
+            return;
+        if (c->life.state != LIFE_CONNECTING) { /* connect_way_out() */
+            finish(c);
+            return;
+        }
         c->net.step = CONNECT_NAME;
         runtime_name_address(c->runner->runtime, c->id, own_address(c), on_named, container_ref(c));
         return;
@@ -301,8 +556,7 @@ static void advance(struct container *c)
         write_resolv_conf(c);
         return;
     case CONNECT_NAME:
-        c->net.step = CONNECT_NOT;
-        c->net.done(c, 0, NULL);
+        finish(c);
         return;
     }
 }
@@ -358,6 +612,7 @@ static void on_overlay_again(void *arg, int rv, const struct overlay_interface *
         close_both(dns_udp_fd, dns_tcp_fd);
     } else {
         container_set_networks(c, interfaces, n);
+        adopt_routes(c);
         if (give_names(c, dns_udp_fd, dns_tcp_fd, &why) < 0)
             log_error("container %.12s: %s -> it cannot resolve names", c->id, why.msg);
     }
@@ -371,6 +626,9 @@ static void attach_again(struct again *a, int dns_udp_fd, int dns_tcp_fd)
     struct overlay_place places[TASK_NETWORKS_MAX];
     struct err e = {0};
     int n = places_of(c, places, &e);
+    if (n > 0) /* only for interfaces that are missing, and those fall back to any free name */
+        (void)name_places(c, places, (size_t)n, NULL);
+    CLEANUP(freep) struct overlay_port *ports = target_ports(c);
     CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(c->runner->runtime, c->id, &e);
     if (fd < 0) {
         log_error("container %.12s: its network endpoints were not adopted: %s", c->id, e.msg);
@@ -385,6 +643,8 @@ static void attach_again(struct again *a, int dns_udp_fd, int dns_tcp_fd)
                                               .was_connected = true,
                                               .dns_udp_fd = dns_udp_fd,
                                               .dns_tcp_fd = dns_tcp_fd,
+                                              .ports = ports,
+                                              .n_ports = c->record.spec->spec->n_host_ports,
                                               .needs_all_vips = mounts_api_socket(c)};
     c->net.on_overlay = true;
     overlay_attach(c->runner->overlay, &request, on_overlay_again, a);
@@ -490,16 +750,19 @@ static void on_joined(void *arg, int rv, const struct overlay_interface *interfa
 void connect_network(struct container *c, struct id network, container_cb *done)
 {
     struct overlay_place places[TASK_NETWORKS_MAX];
+    struct err e = {0};
     int n = places_of(c, places, NULL), i = 0;
     while (i < n && !id_equal(places[i].network, network))
         i++;
     assert(i < n && c->net.step == CONNECT_NOT);
     c->net.done = done;
     c->net.step = c->net.on_overlay ? CONNECT_NAME : CONNECT_FIRST;
-    if (c->net.on_overlay)
-        overlay_join(c->runner->overlay, c->id, &places[i], on_joined, container_ref(c));
-    else
+    if (!c->net.on_overlay)
         (void)join_overlay(c); /* it has a place */
+    else if (name_places(c, &places[i], 1, &e) < 0)
+        fail(c, e.code, &e);
+    else
+        overlay_join(c->runner->overlay, c->id, &places[i], on_joined, container_ref(c));
 }
 
 void disconnect_network(struct container *c, struct id network, void (*done)(struct container *c))
@@ -507,6 +770,7 @@ void disconnect_network(struct container *c, struct id network, void (*done)(str
     struct parting *p = parting_new(c, done);
     p->left = 1;
     tell(c, "disconnect", 0, id_text(network).s);
+    c->net.has_stale_routes |= is_gateway(c, network);
     container_forget_network(c, id_text(network).s);
     overlay_part(c->runner->overlay, c->id, network, on_off, p);
 }
@@ -541,16 +805,12 @@ void connect_resolver(struct container *c, container_cb *done)
 bool connect_way_out(struct container *c, container_cb *done)
 {
     struct ip servers[RESOLVER_SERVERS_MAX];
-    bool has_bridge = c->net.ip_text[0] != '\0';
     if (c->net.on_overlay)
         resolver_set_servers(c->runner->resolver, c->id, servers, servers_of(c, servers));
-    if (has_bridge == has_way_out(c))
-        return true;
     c->net.done = done;
-    c->net.step = CONNECT_NAME; /* the last step */
-    if (!has_bridge)
-        return join_bridge(c);
-    container_forget_bridge(c);
-    network_detach(c->runner->network, c->id, on_named, container_ref(c));
-    return false;
+    c->net.step = CONNECT_OVERLAY;
+    if (!advance_gateway(c))
+        return false;
+    c->net.step = CONNECT_NOT;
+    return true;
 }

@@ -1,9 +1,11 @@
 /* connect.h - a container onto its networks, and off them again.
  *
- *     the swarm's networks (eth1, eth2, ..) ─► its name server ─► the bridge (eth0) ─► /etc/hosts
+ *     its networks ─► its name server ─► the default bridge ─► routes ─► ports ─► /etc/hosts
  *
- * The bridge is the way out, and where ports of this host lead: who is on internal networks alone
- * has none, and can publish no port there, unless it names the bridge as one of its networks. */
+ * Interfaces are numbered in the order of its networks, the ingress network first. It is on the
+ * default bridge if it names `bridge`, or needs a gateway that none of its networks provides. Its
+ * default routes and published ports follow its gateway (spec/endpoint_plan.h); on internal
+ * networks alone it has neither. */
 #ifndef AGENT_CONTAINER_CONNECT_H
 #define AGENT_CONTAINER_CONNECT_H
 
@@ -35,7 +37,7 @@ void disconnect_network(struct container *c, struct id network, void (*done)(str
 host_dns_cb connect_on_host_dns;
 /* Its resolv.conf names its name server. */
 void connect_resolver(struct container *c, container_cb *done);
-/* On the bridge or off it, as its networks say now. True: it is so, and `done` does not come. */
+/* Moves its gateway to where its networks say now. True: it is so, and `done` does not come. */
 bool connect_way_out(struct container *c, container_cb *done);
 
 #endif

@@ -9,6 +9,7 @@
 #include "agent/volume/volume.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "proto/network/bridge_options.h"
 
 struct container *container_ref(struct container *c)
 {
@@ -171,8 +172,15 @@ void container_add_network(struct container *c, const struct overlay_interface *
                                      .ip6_prefix = from->v6.bits};
     to->is_local = from->is_local;
     write_mac(to->mac, from->mac);
+    memcpy(to->ifname, from->ifname, sizeof(to->ifname));
+    memcpy(to->routes, from->routes, sizeof(to->routes));
+    to->is_bridge = network_is_bridge(from->settings);
+    to->is_internal = from->settings->internal;
+    if (!ip_parse(bridge_options_of(from->settings)->host_binding, &to->host_binding))
+        to->host_binding = (struct ip){0};
     const NetworkAttachment *asked = attachment_to(c, to->id.s);
     if (asked != NULL) {
+        to->gw_priority = asked->gw_priority;
         to->aliases = asked->aliases;
         to->n_aliases = asked->n_aliases;
     }
@@ -230,6 +238,7 @@ void container_set_ports(struct container *c, const struct port_list *ports)
 void container_forget_addresses(struct container *c)
 {
     free_networks(c);
+    memset(c->net.routes, 0, sizeof(c->net.routes));
     free_ports(c);
     container_forget_bridge(c);
 }

@@ -73,6 +73,9 @@ struct container_ops {
 
     /* Optional. May a visit begin? 0, CONTAINER_WAIT, or an error. */
     int (*admit_visit)(const struct container *c, struct err *e);
+    /* Optional. The exposed ports of the containers that it has legacy links to; the array is the
+     * caller's to free. */
+    size_t (*links)(const struct container *c, struct network_link **ret);
     /* Optional. Adds to a view what only the owner knows. */
     void (*describe)(const struct container *c, struct container_view *v);
     /* The last reference has gone; the runner may have, too. */
@@ -109,13 +112,17 @@ struct draft {
     struct launch launch;
 };
 
+/* In the order of connect.c's advance(). */
 enum connecting {
     CONNECT_NOT,
     CONNECT_OVERLAY,
     CONNECT_BRIDGE,
+    CONNECT_PEERS,
+    CONNECT_ROUTES,
     CONNECT_PORTS,
+    CONNECT_LEAVE,
     CONNECT_FIRST,
-    CONNECT_NAME
+    CONNECT_NAME,
 };
 
 /* Its endpoints, as connect.c has made them. */
@@ -127,7 +134,9 @@ struct container_endpoints {
     bool was_nameless;   /* it found no sockets of a name server kept */
     bool keeps_resolver; /* these two: as in proto/standalone.proto */
     bool keeps_way_out;
-    uint8_t slots[TASK_NETWORKS_MAX]; /* overlay_place.slot, for each of record.addresses */
+    bool keeps_default_gateway; /* version 0.1 started this run: bridge networks are no gateways */
+    struct overlay_route routes[OVERLAY_ROUTES]; /* as overlay_set_routes() was last told */
+    bool has_stale_routes;                       /* swarmd was stopped while they changed */
     struct container_network *networks;
     size_t n_networks;
     struct network_attachment bridge;

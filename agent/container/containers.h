@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "agent/container/health.h"
+#include "agent/network/overlay/overlay.h"
 #include "agent/runtime/runtime.h"
 #include "common/err.h"
 #include "common/id.h"
@@ -35,6 +36,11 @@ struct container_network {
     struct ip_text ip, ip6, gateway; /* ip6 may be "" */
     unsigned ip_prefix, ip6_prefix;
     char mac[MAC_CHARS + 1];
+    char ifname[IFNAMSIZ];
+    bool is_bridge, is_internal;
+    struct overlay_route routes[OVERLAY_ROUTES]; /* that it offers */
+    int64_t gw_priority;
+    struct ip host_binding; /* for published ports without an address; may be none */
     char *const *aliases;
     size_t n_aliases;
 };

@@ -23,7 +23,7 @@
 
 #define CHECK_MS 30000 /* for what nobody tells, switches of the kernel say */
 
-enum request_kind { ATTACH, DETACH, PUBLISH, UNPUBLISH, RECONCILE, CHECK };
+enum request_kind { ATTACH, PEERS, DETACH, PUBLISH, UNPUBLISH, RECONCILE, CHECK };
 
 /* What a container has, as a value of its own: what the thread hands to the loop. */
 struct answer {
@@ -39,6 +39,7 @@ struct request {
     char *id;
     char *ifname;
     int netns_fd;
+    struct network_peers peers; /* with links of its own */
     struct port_target target;
     struct port_list ports;
     bool checks_ports;
@@ -148,6 +149,16 @@ void network_attach(struct network *n, const char *container_id, const char *ifn
                           "container %.12s: its network namespace", container_id);
     }
     r->ifname = xstrdup(ifname);
+    serial_submit(n->thread, &r->job);
+}
+
+void network_set_peers(struct network *n, const char *container_id,
+                       const struct network_peers *peers, network_done_cb cb, void *arg)
+{
+    struct request *r = request_new(PEERS, container_id, arg);
+    r->cb.done = cb;
+    r->peers = *peers;
+    r->peers.links = xmemdup(peers->links, peers->n_links * sizeof(*peers->links));
     serial_submit(n->thread, &r->job);
 }
 
@@ -343,6 +354,9 @@ static void carry_out(struct network *n, struct request *r)
     case ATTACH:
         r->rv = bridge_attach(n->bridge, r->id, r->ifname, r->netns_fd, &r->err);
         break;
+    case PEERS:
+        r->rv = bridge_set_peers(n->bridge, r->id, &r->peers, &r->err);
+        break;
     case DETACH:
         r->rv = bridge_detach(n->bridge, r->id, &r->err);
         break;
@@ -404,6 +418,7 @@ static void request_free(struct request *r)
     free(r->answers);
     free(r->live);
     port_list_done(&r->ports);
+    free((struct network_link *)r->peers.links);
     free(r->ifname);
     free(r->id);
     free(r);
@@ -419,6 +434,7 @@ static void tell(const struct request *r)
     case PUBLISH:
         r->cb.publish(r->arg, r->rv, r->rv < 0 ? NULL : &r->answers[0].ports, e);
         return;
+    case PEERS:
     case DETACH:
     case UNPUBLISH:
         r->cb.done(r->arg, r->rv, e);

@@ -8,8 +8,8 @@
  *                   |
  *              the host's other interfaces
  *
- * It is their way out, and no way to each other: they meet on networks of the swarm (overlay/), or
- * by published ports.
+ * Containers that are members of the network `bridge` reach each other there. For all others it is
+ * only the gateway: they meet on their own networks (overlay/), or by published ports.
  *
  * A container has a network namespace that somebody else made and that is handed in by descriptor.
  * Addresses are kept in <state_dir>/network.json and published ports in ports.json, so that a
@@ -48,7 +48,21 @@ struct network_options {
     const char *bridge;    /* NULL: swarm0 */
     const char *subnet; /* NULL: the one used last, else the first of our defaults that is free */
     unsigned mtu;       /* 0: that of the interface of the default route */
+    bool no_icc;        /* members of the network `bridge` reach each other only through links */
     struct ip host_ip;  /* port_target.host_ip of this bridge */
+};
+
+/* One exposed port of a container that another has a legacy link to. */
+struct network_link {
+    char container_id[65];
+    uint8_t proto;
+    uint16_t port;
+};
+
+struct network_peers {
+    bool is_member; /* of the network `bridge`; otherwise the bridge is only its gateway */
+    const struct network_link *links;
+    size_t n_links;
 };
 
 /* What a container got. Lives as long as the callback that hands it out. */
@@ -56,6 +70,7 @@ struct network_attachment {
     char ifname[IFNAMSIZ]; /* within the container */
     struct in_addr ip, gateway;
     unsigned prefix;
+    bool is_member; /* network_peers.is_member */
     uint8_t mac[6];
     unsigned mtu;
     struct ip host_ip; /* as in the options */
@@ -94,6 +109,10 @@ unsigned network_prefix(const struct network *n); /* the bits of the bridge's su
  * `netns_fd` and the rest are copied. */
 void network_attach(struct network *n, const char *container_id, const char *ifname, int netns_fd,
                     network_attach_cb cb, void *arg);
+
+/* Whom an attached container reaches on the bridge; at first nobody. `peers` is copied. */
+void network_set_peers(struct network *n, const char *container_id,
+                       const struct network_peers *peers, network_done_cb cb, void *arg);
 
 /* Takes that back, but not its ports. An unknown container is no error. */
 void network_detach(struct network *n, const char *container_id, network_done_cb cb, void *arg);

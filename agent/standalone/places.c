@@ -90,7 +90,6 @@ void attachment_place(struct standalone *s)
             continue;
         if (p != NULL) {
             on.target = p->network_id;
-            s->container->net.slots[record->n_addresses] = (uint8_t)p->slot;
             record->addresses[record->n_addresses++] = p->address;
         }
         s->places[n] = on;

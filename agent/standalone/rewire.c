@@ -133,6 +133,7 @@ void rewire_take_in(struct standalone *s)
     log_info("container %.12s: swarmd stopped while network %s was being connected or disconnected "
              "-> disconnected",
              o->id, o->rewiring);
+    s->container->net.has_stale_routes = s->container->life.state == LIFE_RUNNING;
     Place *p = place_on(o, o->rewiring);
     if (p != NULL) {
         s->container->net.keeps_resolver |=

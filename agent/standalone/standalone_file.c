@@ -206,6 +206,7 @@ void standalone_save(struct standalone *s)
     s->o->is_halting = s->container->stop.is_requested;
     s->o->is_restarting = s->container->stop.is_requested && s->by_command;
     s->o->keeps_resolver = s->container->net.keeps_resolver;
+    s->o->chooses_gateway = !s->container->net.keeps_default_gateway;
     s->o->keeps_way_out = s->container->net.keeps_way_out;
     w->bytes.len =
         standalone__pack(s->o, buf_reserve(&w->bytes, standalone__get_packed_size(s->o)));

@@ -183,6 +183,7 @@ static void on_moved(struct container *c, enum life_state from)
         return;
     case LIFE_UNMOUNTING:
         container_forget_addresses(c);
+        c->net.keeps_default_gateway = false;
         c->net.keeps_resolver = c->net.keeps_way_out = false;
         begin_releasing(s);
         return;
@@ -410,6 +411,7 @@ void supervisor_adopt(struct standalone *s, const struct container_info *info)
     struct err why;
     container_adopt(s->container, info);
     if (info->state == CONTAINER_RUNNING) {
+        s->container->net.keeps_default_gateway = !s->o->chooses_gateway;
         if (!info->paused)
             health_check_begin(s->container);
     } else if (info->state == CONTAINER_CREATED) { /* nobody was told that it runs */

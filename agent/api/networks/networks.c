@@ -57,7 +57,8 @@ static void describe_bridge(const struct api_host *host, json_t *j)
                                   ip_text(ip_from_v4(gateway)).s));
     json_object_set_new(j, "Options",
                         json_pack("{s:s s:s s:s}", "com.docker.network.bridge.default_bridge",
-                                  "true", "com.docker.network.bridge.enable_icc", "false",
+                                  "true", "com.docker.network.bridge.enable_icc",
+                                  host->bridge_has_icc ? "true" : "false",
                                   "com.docker.network.bridge.enable_ip_masquerade", "true"));
 }
 

@@ -28,6 +28,7 @@ struct bridge {
     char *state_dir;
     unsigned mtu;
     struct ip host_ip;
+    bool no_icc;
     unsigned index; /* of the bridge interface */
     int netns_fd;   /* our own network namespace: the way back */
     struct rtnl *rtnl;
@@ -76,7 +77,7 @@ static int bridge_ensure_host_side(struct bridge *b, struct err *e)
     if (rv == 0)
         rv = rules_apply(b->nft, b->name, b->records.subnet, &b->records, e);
     if (rv == 0)
-        rv = bridge_port_rules(b->nft, &b->records, e);
+        rv = bridge_port_rules(b->nft, &b->records, b->no_icc, e);
     if (rv == 0)
         rv = host_set_sysctls(b->name, e);
     return rv;
@@ -95,6 +96,7 @@ static int open_all(struct bridge *b, const struct network_options *o, struct er
     if (rv == 0)
         rv = ledger_load(&b->records, b->state_dir, e);
     b->mtu = o->mtu;
+    b->no_icc = o->no_icc;
     if (rv == 0 && b->mtu == 0)
         rv = host_mtu(b->rtnl, &b->mtu, e);
     if (rv < 0)
@@ -248,6 +250,7 @@ void bridge_describe(const struct bridge *b, const struct ledger_record *r,
         .gateway = bridge_gateway(b),
         .prefix = b->records.subnet.prefix,
         .mtu = b->mtu,
+        .is_member = r->is_member,
         .host_ip = b->host_ip,
     };
     memcpy(ret->ifname, r->ifname, sizeof(ret->ifname));
@@ -376,6 +379,29 @@ int bridge_attach(struct bridge *b, const char *id, const char *ifname, int netn
     return err_wrap(e, "attach container %.12s to %s", id, b->name);
 }
 
+int bridge_set_peers(struct bridge *b, const char *id, const struct network_peers *peers,
+                     struct err *e)
+{
+    struct ledger_record *rec = ledger_get(&b->records, id);
+    struct rtnl_link link;
+    char name[IFNAMSIZ];
+    if (rec == NULL)
+        return 0; /* it has ended meanwhile */
+    rec->is_member = peers->is_member;
+    free(rec->links);
+    rec->links = xmemdup(peers->links, peers->n_links * sizeof(*peers->links));
+    rec->n_links = peers->n_links;
+    b->dirty = true;
+    bridge_port_name(rec->addr, name);
+    int rv =
+        b->no_icc || !rec->is_member ? bridge_port_rules(b->nft, &b->records, b->no_icc, e) : 0;
+    if (rv == 0)
+        rv = rtnl_link_find(b->rtnl, name, &link, e);
+    if (rv == 0)
+        rv = bridge_port_set(b->rtnl, b->nft, b->index, link.index, rec, e);
+    return rv < 0 ? err_wrap(e, "connect container %.12s to the network bridge", id) : 0;
+}
+
 int bridge_detach(struct bridge *b, const char *id, struct err *e)
 {
     const struct ledger_record *rec = ledger_get(&b->records, id);
@@ -388,11 +414,12 @@ int bridge_detach(struct bridge *b, const char *id, struct err *e)
         rv = bridge_port_unset(b->nft, rec, e);
     if (rv < 0)
         return err_wrap(e, "detach container %.12s", id);
+    const bool may_be_linked = b->no_icc && rec->is_member;
     b->doomed = true;
     addr_pool_release(b->pool, rec->addr);
     ledger_remove(&b->records, id);
     b->dirty = true;
-    return 0;
+    return may_be_linked ? bridge_port_rules(b->nft, &b->records, b->no_icc, e) : 0;
 }
 
 /* --- all containers at once: interfaces ------------------------------------------------------- */
@@ -469,7 +496,7 @@ static int mend_interfaces(struct bridge *b, struct err *e)
         bridge_port_name(r->addr, name);
         const struct rtnl_link *link = find_link(name, links, n);
         bool is_there = link != NULL && link->up && link->master == b->index;
-        if (is_there && !link->alone)
+        if (is_there && link->alone == r->is_member)
             close_port(b, r, link->index);
         else if (!is_there && r->netns_fd >= 0)
             connect_again(b, r);

@@ -23,6 +23,8 @@ void bridge_free(struct bridge *b); /* leaves the kernel's side as it is */
 /* As network_attach(). Undoes all it did when it fails. */
 int bridge_attach(struct bridge *b, const char *id, const char *ifname, int netns_fd,
                   struct err *e);
+int bridge_set_peers(struct bridge *b, const char *id, const struct network_peers *peers,
+                     struct err *e);
 int bridge_detach(struct bridge *b, const char *id, struct err *e);
 int bridge_reconcile(struct bridge *b, const struct network_live *live, size_t n, struct err *e);
 /* Has somebody changed what is ours, or got the host another way out? Writes what differs alone. */

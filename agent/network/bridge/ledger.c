@@ -42,6 +42,7 @@ void ledger_record_free(struct ledger_record *r)
     if (r == NULL)
         return;
     closep(&r->netns_fd);
+    free(r->links);
     free(r->id);
     free(r);
 }
@@ -96,6 +97,12 @@ static json_t *record_to_json(const struct ledger_record *r)
     json_object_set_new(o, "id", json_string(r->id));
     json_object_set_new(o, "addr", json_addr((struct in_addr){htonl(r->addr)}));
     json_object_set_new(o, "ifname", json_string(r->ifname));
+    if (!r->is_member)
+        return o;
+    json_t *links = json_array();
+    for (const struct network_link *l = r->links; l < r->links + r->n_links; l++)
+        json_array_append_new(links, json_pack("[s i i]", l->container_id, l->proto, l->port));
+    json_object_set_new(o, "member", json_pack("{s:o}", "links", links));
     return o;
 }
 
@@ -132,6 +139,24 @@ static int addr_from_json(const json_t *o, const char *key, struct in_addr *ret,
     return 0;
 }
 
+static int member_from_json(struct ledger_record *r, const json_t *member, struct err *e)
+{
+    const json_t *links = json_object_get(member, "links");
+    r->is_member = member != NULL;
+    r->links = xcalloc(json_array_size(links) + 1, sizeof(*r->links));
+    for (; r->n_links < json_array_size(links); r->n_links++) {
+        struct network_link *l = &r->links[r->n_links];
+        const char *id = NULL;
+        int proto = 0, port = 0;
+        if (json_unpack(json_array_get(links, r->n_links), "[s i i]", &id, &proto, &port) < 0 ||
+            strlen(id) >= sizeof(l->container_id))
+            return err_set(e, ERR_CORRUPT, "a link is not a container, a protocol and a port");
+        *l = (struct network_link){.proto = (uint8_t)proto, .port = (uint16_t)port};
+        memcpy(l->container_id, id, strlen(id));
+    }
+    return 0;
+}
+
 static int record_from_json(struct ledger *rs, const json_t *o, struct err *e)
 {
     const char *id = NULL, *ifname = "eth0";
@@ -144,7 +169,7 @@ static int record_from_json(struct ledger *rs, const json_t *o, struct err *e)
     if (ifname[0] == '\0' || strlen(ifname) >= IFNAMSIZ)
         return err_set(e, ERR_CORRUPT, "ifname is not an interface name");
     ledger_add(rs, ledger_record_new(id, ntohl(addr.s_addr), ifname));
-    return 0;
+    return member_from_json(ledger_get(rs, id), json_object_get(o, "member"), e);
 }
 
 static int parse(struct ledger *rs, const struct buf *text, struct err *e)

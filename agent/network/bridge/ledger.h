@@ -15,7 +15,10 @@ struct ledger_record {
     char *id;
     uint32_t addr;
     char ifname[IFNAMSIZ]; /* within the container */
-    int netns_fd;          /* the container's network namespace; -1: not known */
+    bool is_member;        /* these three: struct network_peers */
+    struct network_link *links;
+    size_t n_links;
+    int netns_fd; /* the container's network namespace; -1: not known */
 };
 
 #define BOOT_ID_CHARS 36

@@ -7,6 +7,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
+#include "agent/network/bridge/host.h"
 #include "agent/network/nftables/nft.h"
 #include "agent/network/nftables/nft_expr.h"
 #include "agent/network/nftables/nft_read.h"
@@ -109,6 +110,12 @@ size_t clients_put_base(struct nft_tx *tx, const char *table, const char *contai
     rule_if_in(r, containers);
     rule_accept(r);
     nft_tx_rule(tx, r);
+    for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
+        r = if_in(table, JUDGE, &families[i], families[i].destination, sets[CLIENTS4 + i].name);
+        rule_if_in_group(r, RULE_IS, HOST_BRIDGE_GROUP);
+        rule_accept(r);
+        nft_tx_rule(tx, r);
+    }
     r = rule_new(table, JUDGE);
     rule_if_proto(r, IPPROTO_TCP);
     rule_reject(r, RULE_TCP_RESET);
@@ -116,7 +123,7 @@ size_t clients_put_base(struct nft_tx *tx, const char *table, const char *contai
     r = rule_new(table, JUDGE);
     rule_reject(r, RULE_PORT_UNREACHABLE);
     nft_tx_rule(tx, r);
-    return 9;
+    return 11;
 }
 
 /* --- ports ----------------------------------------------------------------------------------- */

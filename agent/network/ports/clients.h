@@ -20,6 +20,7 @@
  *         ip  meta l4proto . th dport . ip saddr @clients4 accept
  *         ip6 meta l4proto . th dport . ip6 saddr @clients6 accept
  *         iifname CONTAINERS ip meta l4proto . th dport . ip daddr @clients4 accept
+ *         iifgroup GROUP ...                     the same for bridge networks, in both families
  *         meta l4proto tcp reject with tcp reset
  *         reject
  *     }

@@ -60,6 +60,20 @@ int overlay_take(struct overlay *o, const Endpoints *m, struct err *e)
     return err_set(e, ERR_INVALID, "this host has no networks of its own");
 }
 
+void overlay_set_routes(struct overlay *o, const char *container_id,
+                        const struct overlay_route routes[OVERLAY_ROUTES], enum overlay_routing how,
+                        overlay_done_cb cb, void *arg)
+{
+    (void)o, (void)container_id, (void)routes, (void)how, (void)cb, (void)arg;
+    ck_abort_msg("an overlay network offers no route");
+}
+
+const char *overlay_interface_prefix(const struct overlay *o, struct id network)
+{
+    (void)o, (void)network;
+    return "eth";
+}
+
 void overlay_look_again(struct overlay *o, const char *container_id)
 {
     (void)o, (void)container_id;
@@ -169,18 +183,20 @@ static void given(void)
 
 static void overlay_says(int rv)
 {
-    struct overlay_interface eth1 = {.network = {{7}}, .network_name = "net", .ifname = "eth1"};
+    const Network overlay = NETWORK__INIT;
+    struct overlay_interface eth0 = {
+        .network = {{7}}, .network_name = "net", .ifname = "eth0", .settings = &overlay};
     struct err e = {0};
     overlay_attach_cb cb = STEAL(on_overlay);
-    ck_assert(ip_parse("10.0.1.5", &eth1.v4.ip));
+    ck_assert(ip_parse("10.0.1.5", &eth0.v4.ip));
     if (rv < 0)
         err_set(&e, rv, "network net: no manager has told this node");
-    cb(on_overlay_arg, rv, &eth1, rv == 0, -1, -1, rv < 0 ? &e : NULL);
+    cb(on_overlay_arg, rv, &eth0, rv == 0, -1, -1, rv < 0 ? &e : NULL);
 }
 
 static void bridge_says_yes(void)
 {
-    struct network_attachment a = {.ifname = "eth0"};
+    struct network_attachment a = {.ifname = "eth1"};
     network_attach_cb cb = STEAL(on_bridge);
     a.ip.s_addr = inet_addr("172.30.0.2");
     cb(on_bridge_arg, 0, &a, NULL);
@@ -227,6 +243,7 @@ START_TEST(it_is_on_the_swarm_s_networks_first_and_known_by_its_address_there)
 {
     given();
     ck_assert_uint_eq(place.address, 5);
+    ck_assert_str_eq(place.ifname, "eth0");
     ck_assert(id_equal(place.network, (struct id){{7}}));
     ck_assert_ptr_null(on_bridge);
     overlay_says(0);
@@ -235,7 +252,7 @@ START_TEST(it_is_on_the_swarm_s_networks_first_and_known_by_its_address_there)
     let_be_done("keep", 0);
     ck_assert(!looked_again);
     bridge_says_yes();
-    ck_assert(looked_again); /* it has an eth0 now */
+    ck_assert(looked_again); /* it has an eth1 now */
     let_be_done("name", 0);
     ck_assert_str_eq(address_named, "10.0.1.5");
     run_until(&prepared.done);

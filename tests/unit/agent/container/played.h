@@ -64,6 +64,13 @@ struct in_addr network_gateway(const struct network *n)
     return (struct in_addr){0};
 }
 
+void network_set_peers(struct network *n, const char *container_id,
+                       const struct network_peers *peers, network_done_cb cb, void *arg)
+{
+    (void)n, (void)container_id, (void)peers;
+    ask("peers", cb, arg);
+}
+
 void network_detach(struct network *n, const char *container_id, network_done_cb cb, void *arg)
 {
     (void)n, (void)container_id;
