@@ -16,6 +16,7 @@
 #include "agent/agent_internal.h"
 #include "agent/container/runner.h"
 #include "agent/container/spec/launch.h"
+#include "agent/container/spec/nvidia.h"
 #include "agent/disk_collector.h"
 #include "agent/docker_socket.h"
 #include "agent/executor/log_server.h"
@@ -152,6 +153,11 @@ void agent_describe_labels(struct agent *g)
     g->engine.n_labels = n;
 }
 
+static bool defaults_to_nvidia(const struct options *o)
+{
+    return strcmp(o->default_runtime, NVIDIA_RUNTIME) == 0;
+}
+
 static int describe_host(struct agent *g, struct err *e)
 {
     const struct options *o = g->options;
@@ -167,6 +173,7 @@ static int describe_host(struct agent *g, struct err *e)
         .labels = o->labels,
         .resources = &g->resources,
         .cdi_spec_dirs = o->cdi_spec_dirs,
+        .defaults_to_nvidia = defaults_to_nvidia(o),
         .engine = &g->engine,
         .disk = &g->disk,
         .insecure_registries = o->insecure_registries,
@@ -195,6 +202,10 @@ static int describe_host(struct agent *g, struct err *e)
     g->description.resources = &g->resources;
     g->description.engine = &g->engine;
     g->description.defers_host_ports = true;
+    g->description.mounts_images = true;
+    if (!defaults_to_nvidia(o) && strcmp(o->default_runtime, "runc") != 0)
+        log_warn("default-runtime %s is not supported -> containers use the built-in runtime",
+                 o->default_runtime);
     struct err too_much; /* for a swarm; alone it may say what it likes */
     if (description_check(&g->description, &too_much) < 0)
         log_warn("%s -> this host cannot join a swarm", too_much.msg);
@@ -268,6 +279,7 @@ static int open_images(struct agent *g, struct err *e)
 static struct limits possible_limits(const struct agent *g)
 {
     struct limits l = g->options->limits;
+    l.init = g->options->init;
     if (l.pids > 0 && !runtime_can_limit_pids(g->runtime)) {
         log_warn("this host has no pids controller -> --default-pids-limit has no effect");
         l.pids = 0;
@@ -280,7 +292,7 @@ static struct container_defaults container_defaults_of(const struct options *o)
     return (struct container_defaults){.ulimits = o->ulimits,
                                        .n_ulimits = o->n_ulimits,
                                        .shm_bytes = o->shm_bytes,
-                                       .init = o->init,
+                                       .nvidia = defaults_to_nvidia(o),
                                        .userns_fallback_host = o->userns_fallback_host,
                                        .no_new_privileges = o->no_new_privileges};
 }

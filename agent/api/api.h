@@ -89,6 +89,7 @@ struct api_host {
     char *const *labels;   /* "k=v"; this and the next two NULL or NULL-terminated */
     char *const *insecure_registries, *const *registry_mirrors;
     struct proxies proxies;          /* as configured */
+    bool defaults_to_nvidia;         /* default-runtime */
     char *const *cdi_spec_dirs;      /* NULL or NULL-terminated */
     const Resources *resources;      /* for its generic ones; may be NULL */
     const EngineDescription *engine; /* for its volume plugins, which change; may be NULL */

@@ -75,8 +75,12 @@ static void on_run_check(void *arg, uint32_t timeout_ms)
     struct check *p = xcalloc(1, sizeof(*p));
     size_t n = 0;
     p->container = container_ref(c);
-    p->argv = (const char **)xcalloc(config->n_test + 3, sizeof(*p->argv));
-    if (strcmp(config->test[0], "CMD-SHELL") == 0) {
+    const ContainerSpec *spec = c->record.spec->spec->container;
+    bool needs_shell = strcmp(config->test[0], "CMD-SHELL") == 0;
+    p->argv = (const char **)xcalloc(config->n_test + spec->n_shell + 3, sizeof(*p->argv));
+    for (size_t i = 0; needs_shell && i < spec->n_shell; i++)
+        p->argv[n++] = spec->shell[i];
+    if (needs_shell && spec->n_shell == 0) {
         p->argv[n++] = SHELL;
         p->argv[n++] = "-c";
     }

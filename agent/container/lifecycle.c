@@ -9,6 +9,7 @@
 #include "agent/container/connect.h"
 #include "agent/container/container_log.h"
 #include "agent/container/health_check.h"
+#include "agent/container/image_mounts.h"
 #include "agent/container/teardown.h"
 #include "agent/container/waiter.h"
 #include "common/log.h"
@@ -339,6 +340,8 @@ static void enter_creating(struct container *c)
     struct err e = {0};
     if (launch_make(&d->launch, c->id, "", &c->record, &c->runner->limits, d->layers,
                     container_volumes_sources(c), &d->files, d->host_resolv, &e) < 0 ||
+        image_mounts_launch(c->runner->images, c->record.spec->spec->container, &d->launch, &e) <
+            0 ||
         container_log_launch(c, &e) < 0 || c->ops->configure(c, &d->launch.spec, &e) < 0) {
         note_failure(c, e.code, &e);
         return;

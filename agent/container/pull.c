@@ -6,20 +6,35 @@
 #include "agent/container/container.h"
 #include "agent/image/image.h"
 #include "common/api/base64_header.h"
+#include "common/api/image_reference.h"
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
 
 static const char *reference_of(const struct container *c)
 {
-    return c->pull.source.reference;
+    return c->pull.mount != NULL ? c->pull.mount->source : c->pull.source.reference;
+}
+
+static void pull_next(struct container *c);
+
+/* The login is for the registry of the container's own image, and no other may see it. */
+static bool is_at_own_registry(const struct container *c)
+{
+    CLEANUP(reference_done) struct reference own = {0};
+    CLEANUP(reference_done) struct reference other = {0};
+    struct err ignored = {0};
+    return c->pull.mount == NULL ||
+           (reference_parse(&own, c->pull.source.reference, &ignored) == 0 &&
+            reference_parse(&other, reference_of(c), &ignored) == 0 &&
+            strcmp(own.domain, other.domain) == 0);
 }
 
 /* A service keeps X-Registry-Auth as it came. Like Docker we pull without one that cannot be read;
  * why not is not said, for the parser's words would quote it. */
 static char *login_of(const struct container *c)
 {
-    const char *header = c->pull.source.registry_auth;
+    const char *header = is_at_own_registry(c) ? c->pull.source.registry_auth : "";
     CLEANUP(freep) char *text = base64_header_text(header);
     CLEANUP(json_decrefp) json_t *j = text != NULL ? json_parse(text, strlen(text), NULL) : NULL;
     if (json_is_object(j))
@@ -44,7 +59,7 @@ static void pull_failed(struct container *c, int rv, const struct err *why)
     if (is_here && !(c->pull.tag_has_moved && c->pull.source.must_be_current(c))) {
         log_warn("container %.12s: cannot pull %s: %s -> using the local image", c->id,
                  reference_of(c), why->msg);
-        c->pull.done(c, 0, NULL);
+        pull_next(c);
         return;
     }
     struct err e = *why;
@@ -109,7 +124,7 @@ static void on_pulled(void *arg, int rv, const struct err *e, const json_t *resu
     } else if (is_wanted) {
         runner_tell(c->runner, &(struct runner_event){
                                    .type = "image", .action = "pull", .name = reference_of(c)});
-        c->pull.done(c, 0, NULL);
+        pull_next(c);
     }
     container_unref(c);
 }
@@ -134,7 +149,7 @@ static void use_lookup(struct container *c, int rv, const struct err *e, const c
         log_warn("container %.12s: cannot look up %s: %s -> using the local image", c->id,
                  reference_of(c), e->msg);
     if (rv < 0 || image_has_digest(c->runner->images, reference_of(c), digest)) {
-        c->pull.done(c, 0, NULL);
+        pull_next(c);
         return;
     }
     c->pull.tag_has_moved = digest[0] != '\0';
@@ -150,17 +165,17 @@ static void on_looked_up(void *arg, int rv, const struct err *e, const json_t *r
     container_unref(c);
 }
 
-void container_pull(struct container *c, container_cb *done)
+static void pull_if_needed(struct container *c)
 {
     struct image_store *images = c->runner->images;
     struct err e = {0};
-    c->pull.done = done;
+    c->pull.tag_has_moved = false;
     if (image_resolve(images, reference_of(c), &e) == NULL && e.code == ERR_NOT_FOUND) {
         pull(c);
         return;
     }
     if (!image_needs_lookup(images, reference_of(c))) {
-        done(c, 0, NULL);
+        pull_next(c);
         return;
     }
     CLEANUP(wipe_login) char *login = login_of(c);
@@ -170,6 +185,27 @@ void container_pull(struct container *c, container_cb *done)
         use_lookup(c, e.code, &e, "");
         container_unref(c);
     }
+}
+
+static void pull_next(struct container *c)
+{
+    const ContainerSpec *spec = c->pull.source.mounts_of;
+    while (spec != NULL && c->pull.next_mount < spec->n_mounts) {
+        c->pull.mount = spec->mounts[c->pull.next_mount++];
+        if (c->pull.mount->type == MOUNT__TYPE__IMAGE) {
+            pull_if_needed(c);
+            return;
+        }
+    }
+    c->pull.done(c, 0, NULL);
+}
+
+void container_pull(struct container *c, container_cb *done)
+{
+    c->pull.done = done;
+    c->pull.mount = NULL;
+    c->pull.next_mount = 0;
+    pull_if_needed(c);
 }
 
 void container_pull_cancel(struct container *c)

@@ -1,4 +1,5 @@
-/* pull.h - brings a container's image to this node, and keeps a tag up to date.
+/* pull.h - brings a container's image, and those that it mounts, to this node, and keeps their tags
+ * up to date.
  *
  *     not here ──────────────────────────────────────────► pull
  *     here by a tag ─► lookup ─► another or no digest ───► pull
@@ -14,7 +15,8 @@ struct image_request;
 
 struct image_source {
     const char *reference;
-    const char *registry_auth; /* as in the header X-Registry-Auth; "": none */
+    const ContainerSpec *mounts_of; /* may be NULL */
+    const char *registry_auth;      /* as in the header X-Registry-Auth; "": none */
     /* The tag names a newer image, which cannot be pulled. True: fail rather than run the old. */
     bool (*must_be_current)(const struct container *c);
 };
@@ -23,6 +25,8 @@ struct image_source {
 struct pull {
     struct image_source source;
     container_cb *done;
+    const Mount *mount; /* whose image is being pulled; NULL: the container's own */
+    size_t next_mount;
     struct image_request *request;
     bool tag_has_moved;  /* the registry has another image under the tag than this node */
     struct err *no_room; /* why the last attempt failed, while disk space is being freed */

@@ -9,6 +9,7 @@
 #include "agent/container/connect.h"
 #include "agent/container/container_log.h"
 #include "agent/container/fill.h"
+#include "agent/container/image_mounts.h"
 #include "agent/container/lifecycle.h"
 #include "agent/logs/log_forwarder.h"
 #include "agent/network/overlay/overlay.h"
@@ -256,12 +257,18 @@ void runner_set_node(struct runner *r, struct id node_id)
     r->node.id = node_id;
 }
 
+static bool uses_image(const struct record *r, const char *image_id)
+{
+    return (r->image_id != NULL && strcmp(r->image_id, image_id) == 0) ||
+           (r->spec != NULL && image_mounts_use(r->spec->spec->container, image_id));
+}
+
 enum image_use runner_image_in_use(void *arg, const char *image_id, char container_id[65])
 {
     struct runner *r = arg;
     enum image_use use = IMAGE_UNUSED;
     LIST_FOR_EACH(c, &r->containers, struct container, link) {
-        if (c->record.image_id == NULL || strcmp(c->record.image_id, image_id) != 0)
+        if (!uses_image(&c->record, image_id))
             continue;
         enum image_use this =
             c->life.state > LIFE_KILLING ? IMAGE_USED_BY_STOPPED : IMAGE_USED_BY_RUNNING;

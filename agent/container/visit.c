@@ -1,6 +1,7 @@
 /* visit.c - see visit.h. advance() tells the whole story; callbacks only bring it news. */
 #include "agent/container/visit.h"
 
+#include "agent/container/image_mounts.h"
 #include "agent/container/lifecycle.h"
 #include "agent/image/image.h"
 #include "common/json.h"
@@ -173,7 +174,8 @@ static int open_files(struct visit *v, struct err *e)
     if (launch_make(&v->launch, c->id, "", &c->record, &r->limits, v->layers,
                     container_volumes_sources(c), NULL, r->dns.text, e) < 0)
         return e->code;
-    if (c->ops->configure(c, &v->launch.spec, e) < 0)
+    if (image_mounts_launch(r->images, c->record.spec->spec->container, &v->launch, e) < 0 ||
+        c->ops->configure(c, &v->launch.spec, e) < 0)
         return e->code;
     v->busy = true;
     runtime_access(r->runtime, &v->launch.spec, v->wants, &v->access, on_opened, v);

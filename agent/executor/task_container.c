@@ -3,7 +3,9 @@
 
 #include <stdio.h>
 
+#include "agent/container/image_mounts.h"
 #include "agent/container/spec/launch_log.h"
+#include "agent/container/spec/nvidia.h"
 #include "agent/container/waiter.h"
 #include "agent/executor/named_resources.h"
 #include "agent/executor/resolve_task.h"
@@ -106,16 +108,30 @@ static int collect_files(struct task_container *t, struct err *e)
     return CONTAINER_WAIT;
 }
 
+/* They are all that it gets, although CUDA's images ask for every GPU. */
+static bool has_named_gpus(const TaskSpec *spec)
+{
+    const Resources *r = spec->reservations;
+    for (size_t i = 0; r != NULL && i < r->n_generic; i++)
+        if (r->generic[i]->name[0] != '\0' && strcasestr(r->generic[i]->kind, "gpu") != NULL)
+            return true;
+    return false;
+}
+
 static int prepare(struct container *c, struct err *e)
 {
     struct task_container *t = c->owner;
     if (c->record.spec == NULL) {
-        if (resolve_spec(t->task, &c->runner->node, c->draft.image->config, &c->record.spec, e) < 0)
+        if (resolve_spec(t->task, &c->runner->node, c->draft.image->config, &c->record.spec, e) <
+                0 ||
+            image_mounts_resolve(c->runner->images, c->record.spec->spec->container, e) < 0)
             return e->code;
         launch_log_defaults(c->record.spec->spec, c->runner->limits.log_driver);
     }
     if (!waits_for_release(t)) {
         int rv = named_resources_take(c, e);
+        if (rv == 0 && c->runner->node.defaults.nvidia && !has_named_gpus(c->record.spec->spec))
+            rv = nvidia_add_devices(c->record.spec->spec->container, NULL, e);
         return rv != 0 ? rv : collect_files(t, e);
     }
     if (!t->has_checked_volumes && container_has_volumes(c)) {
@@ -345,6 +361,7 @@ void task_container_begin(struct task_executor *x, const struct executor_task *t
     t->step = req;
     t->step_kind = STEP_PREPARE;
     const struct image_source source = {.reference = task->spec->spec->container->image,
+                                        .mounts_of = task->spec->spec->container,
                                         .registry_auth = task->spec->registry_auth,
                                         .must_be_current = replaces_a_task};
     container_create(t->container, &source);

@@ -40,6 +40,7 @@ struct options {
     char *parallel_downloads_text, *download_attempts_text;
     uint64_t parallel_downloads, download_attempts; /* what these two say */
     char **cdi_spec_dirs;
+    char *default_runtime;
     char **address_pools; /* "base=10.0.0.0/8,size=24" */
     char **generic_texts; /* "licence=2" */
     char *pids_limit;

@@ -6,6 +6,7 @@
 
 #include "agent/runtime/instance.h"
 #include "agent/runtime/setup/idmap.h"
+#include "agent/runtime/setup/image_mount.h"
 #include "agent/runtime/setup/plan_mounts.h"
 #include "agent/runtime/setup/rootfs.h"
 #include "agent/runtime/setup/setup_files.h"
@@ -45,7 +46,7 @@ void access_done(struct access *a)
 
 static bool is_on_disk(const struct container_mount *m)
 {
-    return m->type == MOUNT_BIND || m->type == MOUNT_VOLUME;
+    return m->type == MOUNT_BIND || m->type == MOUNT_VOLUME || m->type == MOUNT_IMAGE;
 }
 
 static int make_files(struct opening *k, struct err *e)
@@ -92,12 +93,26 @@ static int open_living(struct opening *k, int *ret_root, struct err *e)
     return err_set(e, ERR_UNAVAILABLE, "the container's main process is exiting: try again");
 }
 
+static int mount_image(const struct opening *k, const struct container_mount *m, int *ret_fd,
+                       struct err *e)
+{
+    CLEANUP(freep) char *private_dir = xasprintf("%s/" SETUP_LAYERS_DIR, k->container->run_dir);
+    const struct rootfs_overlay how = {.private_dir = private_dir,
+                                       .userns_fd = k->a->userns,
+                                       .by_path = k->container->rt->env.layers_by_path};
+    bool is_dir;
+    int rv = fs_mkdirs(private_dir, 0700, e); /* a reboot has taken it */
+    return rv < 0 ? rv : image_mount_make(m, &how, ret_fd, &is_dir, e);
+}
+
 static int add_mount(struct opening *k, const struct container_mount *m, struct err *e)
 {
     struct access *a = k->a;
     bool is_dir;
-    int rv = userns_clone_bind(k->spec, m, a->userns, !k->is_new, &a->mounts[a->n_mounts].fd,
-                               &is_dir, e);
+    int *fd = &a->mounts[a->n_mounts].fd;
+    int rv = m->type == MOUNT_IMAGE
+                 ? mount_image(k, m, fd, e)
+                 : userns_clone_bind(k->spec, m, a->userns, !k->is_new, fd, &is_dir, e);
     if (rv < 0)
         return err_wrap(e, "mount %s", m->target);
     a->mounts[a->n_mounts++].target = xstrdup(m->target);
@@ -133,8 +148,9 @@ static int open_mounts(struct opening *k, struct err *e)
 static int mount_layers(const struct opening *k, const char *upper, int *ret_fd, struct err *e)
 {
     const struct instance *c = k->container;
-    if (upper == NULL && k->spec->layers[1] == NULL) /* overlayfs wants two */
-        return idmap_clone(k->spec->layers[0], k->a->userns, IDMAP_READ_ONLY, ret_fd, e);
+    const struct container_mount image = {.type = MOUNT_IMAGE, .layers = (char **)k->spec->layers};
+    if (upper == NULL)
+        return mount_image(k, &image, ret_fd, e);
     CLEANUP(freep) char *work = xasprintf("%s/work", c->data_dir);
     CLEANUP(freep) char *private_dir = xasprintf("%s/" SETUP_LAYERS_DIR, c->run_dir);
     const struct rootfs_overlay overlay = {.layers = k->spec->layers,

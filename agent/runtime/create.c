@@ -121,25 +121,47 @@ static void on_prepared(uv_work_t *w, int status)
     }
 }
 
+/* Returns the id of a joined container that has no user ids yet; NULL: all have. `*ret_base` is the
+ * range of the first. */
+static const char *find_peer_ids(const struct runtime *rt, const struct container_spec *spec,
+                                 enum userns_peers *ret_peers, uint32_t *ret_base)
+{
+    const char *missing = NULL;
+    *ret_peers = PEERS_NONE;
+    for (size_t i = 0; i < JOIN_COUNT; i++) {
+        const char *id = spec->joins[i].id;
+        const struct instance *other = id != NULL ? map_gets(&rt->containers, id) : NULL;
+        if (other == NULL || other->phase == PHASE_MAKING) {
+            missing = id != NULL ? id : missing;
+        } else if (*ret_peers == PEERS_NONE) {
+            *ret_base = other->record.id_base;
+            *ret_peers = *ret_base != 0 ? PEERS_PRIVATE_IDS : PEERS_HOST_IDS;
+        } else if (other->record.id_base != *ret_base) {
+            *ret_peers = PEERS_DIFFERENT_IDS;
+        }
+    }
+    return missing;
+}
+
 int create_take_ids(struct runtime *rt, const struct container_spec *spec, uint32_t *ret_base,
                     char **ret_reason, struct err *e)
 {
-    const struct instance *other =
-        spec->beside.id != NULL ? map_gets(&rt->containers, spec->beside.id) : NULL;
-    bool has_ids = other != NULL && other->phase != PHASE_MAKING;
+    enum userns_peers peers;
+    uint32_t base = 0;
+    const char *missing = find_peer_ids(rt, spec, &peers, &base);
     *ret_base = 0;
-    int rv = userns_choose(&rt->userns, spec, has_ids && other->record.id_base == 0, ret_reason, e);
+    int rv = userns_choose(&rt->userns, spec, peers, ret_reason, e);
     if (rv < 0 || *ret_reason != NULL)
         return rv;
-    if (spec->beside.id == NULL)
-        return idranges_take(rt->ids, ret_base, e);
-    if (!has_ids)
+    if (missing != NULL)
         return err_set(e, ERR_PRECONDITION,
                        "it shares the user ids of container %.12s, which has none yet: start that "
                        "container first",
-                       spec->beside.id);
-    *ret_base = other->record.id_base;
-    (void)idranges_claim(rt->ids, *ret_base); /* an earlier pool's are not counted */
+                       missing);
+    if (peers == PEERS_NONE)
+        return idranges_take(rt->ids, ret_base, e);
+    *ret_base = base;
+    (void)idranges_claim(rt->ids, base); /* an earlier pool's are not counted */
     return 0;
 }
 

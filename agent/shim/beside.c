@@ -19,15 +19,26 @@ uint64_t beside_namespaces(const struct plan *p)
            ((p->flags & PLAN_JOIN_PIDS) != 0 ? CLONE_NEWPID : 0u);
 }
 
+static bool join(const struct shim *s, int32_t fd, uint64_t kind)
+{
+    return (beside_namespaces(s->plan) & kind) == 0 || syscall(SYS_setns, s->fds[fd], kind) == 0;
+}
+
+/* The user namespace comes last: in it we have no rights over other containers. */
+static bool join_all(const struct shim *s)
+{
+    const struct plan *p = s->plan;
+    return join(s, p->join_net_fd, CLONE_NEWNET) && join(s, p->join_ipc_fd, CLONE_NEWIPC) &&
+           join(s, p->join_pids_fd, CLONE_NEWPID) && join(s, p->join_user_fd, CLONE_NEWUSER);
+}
+
 /* Returns in the child alone; tells its pid, or minus errno. The other container may see the child
  * while that has the host's files yet, but cannot trace it: the shim is not dumpable, and its
  * memory is of the host's user namespace. */
 static void run_helper(const struct shim *s, int tell)
 {
     struct clone_args args = {.flags = s->plan->clone_flags | CLONE_PARENT};
-    long pid = syscall(SYS_setns, s->fds[s->plan->join_fd], beside_namespaces(s->plan));
-    if (pid == 0)
-        pid = sys_clone3(&args);
+    long pid = join_all(s) ? sys_clone3(&args) : -1;
     if (pid == 0)
         return;
     int told = pid > 0 ? (int)pid : -errno;

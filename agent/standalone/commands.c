@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "agent/container/health_check.h"
+#include "agent/container/image_mounts.h"
 #include "agent/container/spec/launch_log.h"
 #include "agent/container/spec/launch_standalone.h"
 #include "agent/standalone/supervisor.h"
@@ -111,7 +112,8 @@ static int complete(struct standalones *set, Standalone *o, struct err *e)
     launch_log_defaults(o->spec, set->runner->limits.log_driver);
     const struct image *image = image_resolve(set->runner->images, o->image_id, e);
     set_volume_driver(o, 0);
-    if (image == NULL || sharing_resolve(set->runner, o, e) < 0)
+    if (image == NULL || sharing_resolve(set->runner, o, e) < 0 ||
+        image_mounts_resolve(set->runner->images, o->spec->container, e) < 0)
         return e->code;
     size_t first_of_image = o->spec->container->n_mounts;
     if (resolve_with_image(o->spec, &set->runner->node, image->config, e) < 0 ||

@@ -1,9 +1,10 @@
 /* sharing.c - what a standalone container has of others: their mounts (--volumes-from), and
- * namespaces of one of them or of the host. */
+ * their namespaces or those of the host. */
 #include "agent/standalone/standalone.h"
 #include "common/mem.h"
 #include "proto/message.h"
 
+#define CHAIN_MAX      64 /* containers that join one another in a row */
 #define HOSTNAME_CHARS 12 /* of its id, where a container has no other */
 
 /* The other's error is not this container's 404: clients would pull the image for it. */
@@ -59,25 +60,11 @@ static int borrow_all(struct runner *r, ContainerSpec *c, size_t n_own, const ch
 
 /* ---------------------------------------------------------------- namespaces */
 
-static const char *beside_id(const Standalone *o)
-{
-    const char *const ids[] = {o->network_of, o->pids_of, o->ipc_of};
-    for (size_t i = 0; i < ARRAY_SIZE(ids); i++)
-        if (ids[i][0] != '\0')
-            return ids[i];
-    return NULL;
-}
-
 static int resolve_network(struct runner *r, Standalone *o, struct err *e)
 {
     const struct container *other = find_other(r, o->network_of, "--network", e);
     if (other == NULL)
         return e->code;
-    if (standalone_of(other) != NULL && standalone_of(other)->o->network_of[0] != '\0')
-        return err_set(
-            e, ERR_INVALID,
-            "container %s shares the network of container %.12s: specify that container instead",
-            other->record.name, standalone_of(other)->o->network_of);
     const char *name = other->record.spec->spec->container->hostname;
     CLEANUP(freep)
     char *hostname = name[0] != '\0' ? xstrdup(name) : xstrndup(other->id, HOSTNAME_CHARS);
@@ -89,25 +76,18 @@ static int resolve_network(struct runner *r, Standalone *o, struct err *e)
     return 0;
 }
 
-/* `field` is one of o's, and those before it in beside_id() are resolved. */
-static int resolve_beside(struct runner *r, const Standalone *o, char **field, const char *flag,
-                          struct err *e)
+static int resolve_id(struct runner *r, char **field, const char *flag, struct err *e)
 {
     const struct container *other = find_other(r, *field, flag, e);
     if (other == NULL)
         return e->code;
     field_set(field, other->id);
-    return strcmp(beside_id(o), other->id) == 0
-               ? 0
-               : err_set(
-                     e, ERR_UNIMPLEMENTED,
-                     "--network, --pid and --ipc must name the same container, whose user ids this "
-                     "one shares");
+    return 0;
 }
 
 static int resolve_ipc(struct runner *r, Standalone *o, struct err *e)
 {
-    if (resolve_beside(r, o, &o->ipc_of, "--ipc", e) < 0)
+    if (resolve_id(r, &o->ipc_of, "--ipc", e) < 0)
         return e->code;
     const struct container *other = container_by_ref(r, o->ipc_of, NULL);
     const Standalone *theirs = standalone_of(other) != NULL ? standalone_of(other)->o : NULL;
@@ -131,7 +111,7 @@ int sharing_resolve(struct runner *r, Standalone *o, struct err *e)
         field_set(&c->hostname, r->node.hostname);
     if (o->network_of[0] != '\0' && resolve_network(r, o, e) < 0)
         return e->code;
-    if (o->pids_of[0] != '\0' && resolve_beside(r, o, &o->pids_of, "--pid", e) < 0)
+    if (o->pids_of[0] != '\0' && resolve_id(r, &o->pids_of, "--pid", e) < 0)
         return e->code;
     return o->ipc_of[0] != '\0' ? resolve_ipc(r, o, e) : 0;
 }
@@ -145,25 +125,88 @@ static pid_t pid_of(const struct standalone *s, const char *id)
     return runs ? info.pid : 0;
 }
 
+/* NULL: it is gone, or a task's. */
+static const Standalone *standalone_by_id(struct runner *r, const char *id)
+{
+    const struct container *c = container_by_ref(r, id, NULL);
+    return c != NULL && standalone_of(c) != NULL ? standalone_of(c)->o : NULL;
+}
+
+static const char *network_donor(const Standalone *o)
+{
+    return o->network_of;
+}
+
+static const char *user_id_donor(const Standalone *o)
+{
+    return o->pids_of[0] != '\0' ? o->pids_of : o->ipc_of[0] != '\0' ? o->ipc_of : o->network_of;
+}
+
+/* Follows `donor` from container `id` to one that has none. */
+static const char *origin_of(struct runner *r, const char *id,
+                             const char *donor(const Standalone *o))
+{
+    for (size_t i = 0; id[0] != '\0' && i < CHAIN_MAX; i++) {
+        const Standalone *o = standalone_by_id(r, id);
+        if (o == NULL || donor(o)[0] == '\0')
+            break;
+        id = donor(o);
+    }
+    return id;
+}
+
+static bool differ(const char *id, const char *other)
+{
+    return id[0] != '\0' && other[0] != '\0' && strcmp(id, other) != 0;
+}
+
+static bool any_differ(const char *a, const char *b, const char *c)
+{
+    return differ(a, b) || differ(a, c) || differ(b, c);
+}
+
+/* Processes and shared memory are open only to the same user ids. A sidecar of containers with
+ * different ids has the host's, so those that give it their PID or IPC namespace take them too. */
+static bool is_joined_with_others(const struct standalone *s)
+{
+    struct runner *r = s->container->runner;
+    LIST_FOR_EACH(c, &r->containers, struct container, link) {
+        const Standalone *o = standalone_of(c) != NULL ? standalone_of(c)->o : NULL;
+        if (o == NULL || !any_differ(o->network_of, o->pids_of, o->ipc_of))
+            continue;
+        const char *net = origin_of(r, o->network_of, user_id_donor);
+        const char *pids = origin_of(r, o->pids_of, user_id_donor);
+        const char *ipc = origin_of(r, o->ipc_of, user_id_donor);
+        if (any_differ(net, pids, ipc) &&
+            (strcmp(pids, s->o->id) == 0 || strcmp(ipc, s->o->id) == 0))
+            return true;
+    }
+    return false;
+}
+
+static struct container_peer peer_of(const struct standalone *s, const char *id)
+{
+    return id[0] != '\0' ? (struct container_peer){id, pid_of(s, id)} : (struct container_peer){0};
+}
+
 void sharing_launch(const struct standalone *s, struct container_spec *spec)
 {
     const Standalone *o = s->o;
     spec->host_pids = o->has_host_pids;
     spec->host_ipc = o->has_host_ipc;
     spec->host_names = o->has_host_names;
-    if (beside_id(o) != NULL)
-        spec->beside =
-            (struct container_beside){.id = beside_id(o),
-                                      .pid = pid_of(s, beside_id(o)),
-                                      .net = o->network_of[0] != '\0' && spec->net != NET_HOST,
-                                      .pids = o->pids_of[0] != '\0',
-                                      .ipc = o->ipc_of[0] != '\0'};
+    spec->prefers_host_ids = is_joined_with_others(s);
+    spec->joins[JOIN_PIDS] = peer_of(s, o->pids_of);
+    spec->joins[JOIN_IPC] = peer_of(s, o->ipc_of);
+    if (o->network_of[0] != '\0' && spec->net != NET_HOST) {
+        spec->joins[JOIN_NET] = peer_of(s, o->network_of);
+        spec->etc_of = origin_of(s->container->runner, o->network_of, network_donor);
+    }
 }
 
-int sharing_check(const struct standalone *s, struct err *e)
+static int check_running(const struct standalone *s, const char *id, struct err *e)
 {
-    const char *id = beside_id(s->o);
-    if (id == NULL || pid_of(s, id) != 0)
+    if (id[0] == '\0' || pid_of(s, id) != 0)
         return 0;
     const struct container *other = container_by_ref(s->container->runner, id, NULL);
     return other != NULL ? err_set(e, ERR_EXISTS,
@@ -173,4 +216,13 @@ int sharing_check(const struct standalone *s, struct err *e)
                                    "cannot join the namespaces of container %.12s: it was removed; "
                                    "create this container again",
                                    id);
+}
+
+int sharing_check(const struct standalone *s, struct err *e)
+{
+    const char *const ids[] = {s->o->network_of, s->o->pids_of, s->o->ipc_of};
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < ARRAY_SIZE(ids); i++)
+        rv = check_running(s, ids[i], e);
+    return rv;
 }

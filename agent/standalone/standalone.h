@@ -124,7 +124,7 @@ char *standalone_make_name(struct runner *r); /* "brisk_heron"; the caller's to 
 int sharing_resolve(struct runner *r, Standalone *o, struct err *e);
 /* Adds its namespaces to what launch_make() has made; borrows from `s`. */
 void sharing_launch(const struct standalone *s, struct container_spec *spec);
-/* ERR_EXISTS unless the container that it joins runs, if there is one. */
+/* ERR_EXISTS unless the containers that it joins run. */
 int sharing_check(const struct standalone *s, struct err *e);
 
 /* places.c: o->places, and what its container sees of them */

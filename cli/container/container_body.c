@@ -121,7 +121,7 @@ static const struct spec_value limits[] = {
     {"cpuset-mems",        "CpusetMems",        K_TEXT,  NULL},
     {"memory",             "Memory",            K_SIZE,  NULL},
     {"memory-reservation", "MemoryReservation", K_SIZE,  NULL},
-    {"memory-swap",        "MemorySwap",        K_SIZE,  NULL},
+    {"memory-swap",        "MemorySwap",        K_SIZE_LIMIT, NULL},
     {"pids-limit",         "PidsLimit",         K_LIMIT, NULL},
 };
 

@@ -39,6 +39,7 @@ static const struct mount_field {
     {"volume-subpath",         "VolumeOptions.Subpath",             V_TEXT,  "volume"},
     {"volume-driver",          "VolumeOptions.DriverConfig.Name",   V_TEXT,  "volume"},
     {"volume-opt",             "VolumeOptions.DriverConfig.Options", V_PAIR, "volume"},
+    {"image-subpath",          "ImageOptions.Subpath",              V_TEXT,  "image"},
     {"tmpfs-size",             "TmpfsOptions.SizeBytes",            V_SIZE,  "tmpfs"},
     {"tmpfs-mode",             "TmpfsOptions.Mode",                 V_OCTAL, "tmpfs"},
     /* clang-format on */
@@ -148,7 +149,8 @@ static int check(const struct mount *m, struct err *e)
     const char *target = json_string_value(json_object_get(m->json, "Target"));
     if (strcmp(type, "bind") != 0 && strcmp(type, "volume") != 0 && strcmp(type, "tmpfs") != 0 &&
         strcmp(type, "npipe") != 0 && strcmp(type, "cluster") != 0 && strcmp(type, "image") != 0)
-        return err_set(e, ERR_INVALID, "unknown type \"%s\": expected bind, volume or tmpfs", type);
+        return err_set(e, ERR_INVALID, "unknown type \"%s\": expected bind, volume, image or tmpfs",
+                       type);
     if (target == NULL || target[0] == '\0')
         return err_set(e, ERR_INVALID, "target= is missing");
     if (target[0] != '/')

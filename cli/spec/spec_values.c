@@ -36,6 +36,8 @@ const struct flag spec_flags[] = {
     {"log-driver", 0, FLAG_TEXT, "string", "Logging driver", NULL},
     {"log-opt", 0, FLAG_LIST, "list", "Logging driver options", NULL},
     {"max-concurrent", 0, FLAG_TEXT, "uint", "Number of job tasks that run at the same time (default: --replicas)", NULL},
+    {"memory-swap", 0, FLAG_TEXT, "bytes", "Swap on top of the memory limit (-1 = unlimited)", NULL},
+    {"memory-swappiness", 0, FLAG_TEXT, "int", "Tendency to swap (0 to 100; -1 = the node's)", NULL},
     {"no-healthcheck", 0, FLAG_SWITCH, NULL, "Disable the image's HEALTHCHECK", NULL},
     {"no-resolve-image", 0, FLAG_SWITCH, NULL, "Do not ask the registry for the image's digest", NULL},
     {"oom-score-adj", 0, FLAG_TEXT, "int", "OOM score adjustment (-1000 to 1000)", NULL},
@@ -95,6 +97,8 @@ static const struct spec_value values[] = {
     {"limit-cpu",                  T "Resources.Limits.NanoCPUs",      K_CPUS,     NULL},
     {"limit-memory",               T "Resources.Limits.MemoryBytes",   K_SIZE,     NULL},
     {"limit-pids",                 T "Resources.Limits.Pids",          K_LIMIT,    NULL},
+    {"memory-swap",                T "Resources.SwapBytes",            K_SIZE_LIMIT, NULL},
+    {"memory-swappiness",          T "Resources.MemorySwappiness",     K_LIMIT,    NULL},
     {"reserve-cpu",                T "Resources.Reservations.NanoCPUs", K_CPUS,    NULL},
     {"reserve-memory",             T "Resources.Reservations.MemoryBytes", K_SIZE, NULL},
     {"restart-condition",          T "RestartPolicy.Condition",        K_CHOICE,   "none|on-failure|any"},
@@ -205,7 +209,10 @@ static int make_value(const struct spec_value *v, const char *text, json_t **ret
             return err_set(e, ERR_INVALID, "a duration cannot be negative: \"%s\"", text);
         break;
     case K_SIZE:
-        rv = units_parse_size(text, &i, e);
+    case K_SIZE_LIMIT:
+        i = -1;
+        if (v->kind == K_SIZE || strcmp(text, "-1") != 0)
+            rv = units_parse_size(text, &i, e);
         break;
     case K_CPUS:
         rv = units_parse_cpus(text, &i, e);

@@ -12,6 +12,7 @@ enum spec_value_kind {
     K_CHOICE,
     K_DURATION,
     K_SIZE,
+    K_SIZE_LIMIT, /* or -1 */
     K_CPUS,
     K_UINT,
     K_INT,   /* -1000 to 1000 */

@@ -18,6 +18,7 @@
 #define IF_KERNEL   "discarded with a warning where the kernel lacks it"
 #define IF_V1       "discarded with a warning on cgroups v2, as in Docker"
 #define NOT_UPDATED "an update cannot change it; create the container again"
+#define OF_ITS_TYPE "on another type of mount: refused for a container, a warning for a service"
 #define OWN_RAFT    "the managers choose their Raft settings themselves"
 #define FOR_BUILDS  "only image builds read it"
 #define FOR_CLIENTS "only clients read it"
@@ -45,8 +46,8 @@ static const struct shape bind_options[] = {
     TEXT("Propagation"),
     BOOL("NonRecursive"),
     BOOL("CreateMountpoint"),
-    BOOL("ReadOnlyNonRecursive", IGNORED("the submounts of a read-only bind mount are read-only too")),
-    BOOL("ReadOnlyForceRecursive"),
+    BOOL("ReadOnlyNonRecursive"),
+    BOOL("ReadOnlyForceRecursive", WORKS("the default, on every supported kernel")),
     {0}};
 static const struct shape volume_options[] = {
     BOOL("NoCopy"),
@@ -60,18 +61,18 @@ static const struct shape tmpfs_options[] = {
     WORD_LISTS("Options", WORKS("`exec` and `noexec`, as in Docker")),
     {0}};
 static const struct shape image_options[] = {
-    TEXT("Subpath", IGNORED("images cannot be mounted")),
+    TEXT("Subpath"),
     {0}};
 static const struct shape mount[] = {
-    TEXT("Type", WORKS("`bind`, `volume` and `tmpfs`; another type is refused for a container, and keeps a service's tasks pending with a warning")),
+    TEXT("Type", WORKS("`bind`, `volume`, `tmpfs` and `image`; another type is refused for a container, and keeps a service's tasks pending with a warning")),
     TEXT("Source"),
     TEXT("Target"),
     BOOL("ReadOnly"),
     TEXT("Consistency", STORED("it is a setting for macOS")),
-    OBJECT("BindOptions", bind_options),
-    OBJECT("VolumeOptions", volume_options),
-    OBJECT("TmpfsOptions", tmpfs_options),
-    OBJECT("ImageOptions", image_options),
+    OBJECT("BindOptions", bind_options, WORKS(OF_ITS_TYPE)),
+    OBJECT("VolumeOptions", volume_options, WORKS(OF_ITS_TYPE)),
+    OBJECT("TmpfsOptions", tmpfs_options, WORKS(OF_ITS_TYPE)),
+    OBJECT("ImageOptions", image_options, WORKS(OF_ITS_TYPE)),
     OBJECT("ClusterOptions", NULL, STORED("it has no fields")),
     {0}};
 
@@ -123,7 +124,7 @@ const struct shape host_config_shape[] = {
     BOOL("AutoRemove", ALWAYS),
     BOOL("Init", EVEN_ZERO),
     UINTS("ConsoleSize", ALWAYS),
-    TEXT("Runtime", REFUSED("--runtime is not supported: swarmd has only its built-in runtime"), EXCEPT("runc swarm-shim")),
+    TEXT("Runtime", REFUSED("this --runtime is not supported: swarmd has only its built-in runtime, which takes the place of runc, crun and nvidia"), EXCEPT("runc io.containerd.runc.v2 crun nvidia swarm-shim")),
     TEXT("NetworkMode", ALWAYS),
     LISTS_BY_NAME("PortBindings", port_binding, ALWAYS, WORKS("SCTP is refused, and an empty list causes a warning")),
     BOOL("PublishAllPorts", ALWAYS),
@@ -138,8 +139,8 @@ const struct shape host_config_shape[] = {
     TEXTS("GroupAdd", ALWAYS),
     TEXTS("SecurityOpt", ALWAYS, WORKS("AppArmor profiles and SELinux labels are refused")),
     LABELS("Sysctls"),
-    TEXTS("MaskedPaths", ALWAYS, WORKS("a path outside `/proc` and `/sys` is refused")),
-    TEXTS("ReadonlyPaths", ALWAYS, WORKS("a path outside `/proc` and `/sys` is refused")),
+    TEXTS("MaskedPaths", ALWAYS),
+    TEXTS("ReadonlyPaths", ALWAYS),
     TEXT("IpcMode", ALWAYS),
     TEXT("CgroupnsMode", ALWAYS),
     TEXT("PidMode", ALWAYS),
@@ -233,7 +234,7 @@ const struct shape container_shape[] = {
     TEXT("MacAddress", REFUSED(NO_MAC)),
     BOOL("ArgsEscaped", STORED(WINDOWS_ONLY)),
     TEXTS("OnBuild", STORED(FOR_BUILDS)),
-    WORDS("Shell", IGNORED("a health check in shell form runs with /bin/sh -c")),
+    WORDS("Shell"),
     OBJECT("HostConfig", host_config_shape),
     OBJECT("NetworkingConfig", networking),
     {0}};
@@ -429,8 +430,8 @@ static const struct shape reservations[] = {
 static const struct shape resources[] = {
     OBJECT("Limits", limits),
     OBJECT("Reservations", reservations),
-    INT("SwapBytes", EVEN_ZERO, IGNORED("a task may use as much swap as its memory limit")),
-    INT("MemorySwappiness", EVEN_ZERO, IGNORED("the node's swappiness applies"), EXCEPT("-1")),
+    INT("SwapBytes", EVEN_ZERO),
+    INT("MemorySwappiness", EVEN_ZERO, WORKS("only on nodes with cgroups v1, as in Docker")),
     {0}};
 static const struct shape restart[] = {
     TEXT("Condition"),

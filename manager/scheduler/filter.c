@@ -25,7 +25,8 @@ void wish_init(struct wish *w, const struct store *store, const struct service *
 {
     *w = (struct wish){.spec = spec,
                        .needs_esp = is_on_encrypted(store, spec),
-                       .foreign_mount = mount_first_foreign(spec->spec->container)};
+                       .foreign_mount = mount_first_foreign(spec->spec->container),
+                       .image_mount = mount_first_image(spec->spec->container)};
     const Placement *p = spec->spec->placement;
     if (p == NULL)
         return;
@@ -176,15 +177,18 @@ static void explain_encryption(const struct node_view *v, const struct wish *w, 
 
 static bool can_mount(const struct node_view *v, const struct wish *w)
 {
-    (void)v;
-    return w->foreign_mount == NULL;
+    const NodeDescription *d = v->o->description;
+    return w->foreign_mount == NULL && (w->image_mount == NULL || (d != NULL && d->mounts_images));
 }
 
 static void explain_mounts(const struct node_view *v, const struct wish *w, struct buf *out)
 {
     (void)v;
-    buf_addf(out, "cannot mount %s: mounts of type \"%s\" are not supported",
-             w->foreign_mount->target, mount_type_name(w->foreign_mount));
+    if (w->foreign_mount == NULL)
+        buf_addf(out, "cannot mount an image at %s: upgrade its swarmd", w->image_mount->target);
+    else
+        buf_addf(out, "cannot mount %s: mounts of type \"%s\" are not supported",
+                 w->foreign_mount->target, mount_type_name(w->foreign_mount));
 }
 
 static bool has_log_driver(const struct node_view *v, const struct wish *w)

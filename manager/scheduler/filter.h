@@ -28,6 +28,7 @@ struct wish {
     bool is_unreadable;         /* a constraint cannot be parsed: no node meets it */
     bool needs_esp;             /* it is on an encrypted network */
     const Mount *foreign_mount; /* one that no node makes; NULL: it has none */
+    const Mount *image_mount;   /* likewise, one that version 0.1 does not make */
     struct volume_nodes volume_nodes;
 };
 

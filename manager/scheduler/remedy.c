@@ -126,8 +126,12 @@ static void mend_generic(struct way *w, const Resources *r)
 
 static void mend_mounts(struct way *w)
 {
-    if (w->wish->foreign_mount != NULL && needs(w, MOUNT))
-        say(w, xstrdup("remove the mounts of the types image, npipe and cluster"));
+    if (!filter_refuses(FILTER_MOUNTS, w->v, w->wish) || !needs(w, MOUNT))
+        return;
+    say(w, w->wish->foreign_mount != NULL
+               ? xstrdup("remove the mounts of the types npipe and cluster")
+               : xasprintf("upgrade swarmd on node %s, so that it can mount images",
+                           node_view_name(w->v)));
 }
 
 /* Only a label that the node lacks: one that it has says something, and others may go by it. Nor

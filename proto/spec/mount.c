@@ -13,9 +13,22 @@ const char *mount_type_name(const Mount *m)
 const Mount *mount_first_foreign(const ContainerSpec *c)
 {
     for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
-        if ((unsigned)c->mounts[i]->type > MOUNT__TYPE__TMPFS)
+        if ((unsigned)c->mounts[i]->type > MOUNT__TYPE__IMAGE)
             return c->mounts[i];
     return NULL;
+}
+
+const Mount *mount_first_image(const ContainerSpec *c)
+{
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
+        if (c->mounts[i]->type == MOUNT__TYPE__IMAGE)
+            return c->mounts[i];
+    return NULL;
+}
+
+bool mount_is_read_only(const Mount *m)
+{
+    return m->read_only || m->type == MOUNT__TYPE__IMAGE;
 }
 
 char *mount_plugin_name(const char *driver)

@@ -14,8 +14,13 @@ extern const char *const mount_types[7]; /* Docker's words by Mount.Type; NULL a
 /* "?" of a number that is no type. */
 const char *mount_type_name(const Mount *m);
 
-/* Its first mount of an image, a named pipe or a cluster volume; NULL: it has none, or is NULL. */
+/* Its first mount of a named pipe or a cluster volume; NULL: it has none, or is NULL. */
 const Mount *mount_first_foreign(const ContainerSpec *c);
+/* Likewise, of an image. */
+const Mount *mount_first_image(const ContainerSpec *c);
+
+/* An image is always mounted read-only. */
+bool mount_is_read_only(const Mount *m);
 
 /* The plugin that serves a volume driver: "vieux/sshfs:latest" is the plugin "sshfs". NULL for the
  * local driver (NULL, "" or "local"). The caller frees it. */

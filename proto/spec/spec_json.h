@@ -47,6 +47,10 @@ int spec_read_ulimits(const json_t *j, ContainerSpec *o, struct err *e);
 int spec_read_swappiness(const json_t *j, ContainerSpec *o, struct err *e);
 int spec_read_user_namespace(const json_t *j, ContainerSpec *o, struct err *e);
 
+/* The key of options that a mount's JSON sets for another type than `type`; NULL: there are none.
+ */
+const char *spec_misplaced_mount_options(const json_t *mount, Mount__Type type);
+
 int spec_check_container(const ContainerSpec *o, struct err *e); /* environment, capabilities */
 int spec_check_resources(const Resources *o, struct err *e);
 

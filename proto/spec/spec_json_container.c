@@ -1,6 +1,7 @@
 /* spec_json_container.c - see spec_json.h: the parts of a container. */
 #include <string.h>
 
+#include "common/api/json_shape.h"
 #include "common/json.h"
 #include "proto/message.h"
 #include "proto/spec/mount.h"
@@ -49,14 +50,22 @@ static int read_bind_options(const json_t *j, Mount *o, struct err *e)
                                         "rslave",   "slave",   NULL};
     json_t *opt = NULL;
     int propagation = 0;
-    bool non_recursive = false, create = false;
+    bool non_recursive = false, create = false, only_top = false, whole_tree = false;
     if (json_get_object(j, "BindOptions", &opt, e) < 0 || opt == NULL)
         return e->code;
     if (spec_word(opt, "Propagation", known, "invalid MountPropagation", &propagation, e) < 0 ||
         spec_text(opt, "Propagation", &o->propagation, e) < 0 ||
         json_get_bool(opt, "NonRecursive", &non_recursive, e) < 0 ||
-        json_get_bool(opt, "CreateMountpoint", &create, e) < 0)
+        json_get_bool(opt, "CreateMountpoint", &create, e) < 0 ||
+        json_get_bool(opt, "ReadOnlyNonRecursive", &only_top, e) < 0 ||
+        json_get_bool(opt, "ReadOnlyForceRecursive", &whole_tree, e) < 0)
         return e->code;
+    if (only_top && whole_tree)
+        return err_set(e, ERR_INVALID,
+                       "mount options conflict at %.200s: set only one of ReadOnlyNonRecursive and "
+                       "ReadOnlyForceRecursive",
+                       o->target);
+    o->read_only_non_recursive = only_top;
     o->non_recursive = non_recursive;
     o->create_source = create;
     return 0;
@@ -141,6 +150,21 @@ static int check_subpath(const Mount *o, struct err *e)
                : err_set(e, ERR_INVALID, "invalid mount config for %.200s: %s", o->target, wrong);
 }
 
+static int read_image_options(const json_t *j, Mount *o, struct err *e)
+{
+    json_t *opt = NULL;
+    if (json_get_object(j, "ImageOptions", &opt, e) < 0 ||
+        spec_text(opt, "Subpath", &o->subpath, e) < 0)
+        return e->code;
+    const char *wrong = o->source[0] == '\0' ? "field Source must not be empty"
+                        : !stays_inside(o->subpath)
+                            ? "subpath must be a relative path within the image"
+                            : NULL;
+    return wrong == NULL
+               ? 0
+               : err_set(e, ERR_INVALID, "invalid mount config for %.200s: %s", o->target, wrong);
+}
+
 static int check_mount(const Mount *o, struct err *e)
 {
     if (o->target[0] == '\0')
@@ -172,7 +196,25 @@ static int read_mount(const json_t *j, Mount *o, struct err *e)
         read_volume_options(j, o, e) < 0 || read_tmpfs_options(j, o, e) < 0)
         return e->code;
     o->read_only = read_only;
-    return check_mount(o, e);
+    if (check_mount(o, e) < 0)
+        return e->code;
+    return o->type == MOUNT__TYPE__IMAGE ? read_image_options(j, o, e) : 0;
+}
+
+const char *spec_misplaced_mount_options(const json_t *mount, Mount__Type type)
+{
+    static const char *const keys[] = {[MOUNT__TYPE__BIND] = "BindOptions",
+                                       [MOUNT__TYPE__VOLUME] = "VolumeOptions",
+                                       [MOUNT__TYPE__TMPFS] = "TmpfsOptions",
+                                       [MOUNT__TYPE__IMAGE] = "ImageOptions"};
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        const char *name;
+        json_t *value;
+        json_object_foreach(json_get(mount, keys[i]), name, value)
+            if (i != (size_t)type && !shape_is_zero(value))
+                return keys[i];
+    }
+    return NULL;
 }
 
 int spec_read_mounts(const json_t *j, ContainerSpec *o, struct err *e)

@@ -107,6 +107,8 @@ char *userns_spec_reason(const TaskSpec *t)
         return xasprintf("the added capability %s does not reach the host's network from a user "
                          "namespace",
                          name);
+    if (c->writable_cgroups)
+        return xstrdup("its writable cgroups belong to the host's root");
     if (c->n_devices > 0)
         return xasprintf("the device %s belongs to the host", c->devices[0]->source);
     char *reason = NULL;

@@ -9,6 +9,7 @@
 #include "agent/api/request/reply.h"
 #include "agent/api/spec/cgroup_request.h"
 #include "agent/api/spec/container_request.h"
+#include "agent/container/spec/nvidia.h"
 #include "agent/container/spec/resolve.h"
 #include "agent/image/image.h"
 #include "common/api/field_effect.h"
@@ -56,6 +57,13 @@ static void drop_entrypoint(ContainerSpec *c, const struct image_config *image)
         c->args[i] = xstrdup(image->cmd[i]);
 }
 
+static bool uses_nvidia_runtime(const struct api *a, const json_t *body)
+{
+    const json_t *name = json_get(json_get(body, "HostConfig"), "Runtime");
+    return json_string_length(name) > 0 ? strcmp(json_string_value(name), NVIDIA_RUNTIME) == 0
+                                        : a->host.defaults_to_nvidia;
+}
+
 static int read_new(struct api *a, const json_t *body, const char *platform, Standalone **ret,
                     json_t *warnings, struct err *e)
 {
@@ -80,6 +88,11 @@ static int read_new(struct api *a, const json_t *body, const char *platform, Sta
     if (json_get(body, "Entrypoint") != NULL && (*ret)->spec->container->n_command == 0)
         drop_entrypoint((*ret)->spec->container, image->config);
     field_set(&(*ret)->image_id, image->id);
+    if (uses_nvidia_runtime(a, body) &&
+        nvidia_add_devices((*ret)->spec->container, image->config->env, e) < 0) {
+        message_wipe_free(STEAL(*ret));
+        return e->code;
+    }
     return 0;
 }
 

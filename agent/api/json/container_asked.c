@@ -72,6 +72,9 @@ static json_t *host_config_of(const json_t *given, const ContainerSpec *c)
     drop_defaults(host);
     for (size_t i = 0; i < ARRAY_SIZE(in_spec); i++)
         json_object_del(host, in_spec[i]);
+    const json_t *ulimits = json_object_get(given, "Ulimits");
+    if (json_is_array(ulimits) && c->n_ulimits == 0) /* [] and null differ in inspect */
+        json_object_set_new(host, "Ulimits", json_array());
     if (json_integer_value(json_object_get(host, "MemorySwappiness")) < 0)
         json_object_del(host, "MemorySwappiness");
     json_t *mounts = json_object_get(host, "Mounts"); /* the spec's mounts begin with these */

@@ -14,6 +14,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "common/utf8.h"
+#include "proto/spec/mount.h"
 
 #define SECOND        INT64_C(1000000000)
 #define NO_TIME       "0001-01-01T00:00:00Z"
@@ -114,16 +115,17 @@ static json_t *mounts_json(const struct container_view *v, const json_t *asked)
         if (asked != NULL && m->type == MOUNT__TYPE__TMPFS && i >= n_of_mounts)
             continue; /* Docker shows it in HostConfig.Tmpfs alone */
         const char *mode = mount_mode(m, json_object_get(modes, m->target), i < n_of_mounts);
-        json_t *j =
-            json_pack("{s:s s:s s:s s:s s:b s:s}", "Type", host_config_mount_type(m), "Source",
-                      m->type == MOUNT__TYPE__BIND ? m->source
-                      : v->mount_sources != NULL   ? v->mount_sources[i]
-                                                   : "",
-                      "Destination", m->target, "Mode", mode, "RW", !m->read_only, "Propagation",
-                      m->type == MOUNT__TYPE__BIND && m->propagation[0] == '\0' ? "rprivate"
-                                                                                : m->propagation);
-        if (m->type == MOUNT__TYPE__VOLUME) {
+        json_t *j = json_pack(
+            "{s:s s:s s:s s:s s:b s:s}", "Type", host_config_mount_type(m), "Source",
+            m->type == MOUNT__TYPE__BIND ? m->source
+            : v->mount_sources != NULL   ? v->mount_sources[i]
+                                         : "",
+            "Destination", m->target, "Mode", mode, "RW", !mount_is_read_only(m), "Propagation",
+            m->type == MOUNT__TYPE__BIND && m->propagation[0] == '\0' ? "rprivate"
+                                                                      : m->propagation);
+        if (m->type == MOUNT__TYPE__VOLUME || m->type == MOUNT__TYPE__IMAGE)
             json_object_set_new(j, "Name", json_string(m->source));
+        if (m->type == MOUNT__TYPE__VOLUME) {
             json_object_set_new(j, "Driver",
                                 json_string(m->driver[0] != '\0' ? m->driver : "local"));
         }
@@ -362,6 +364,8 @@ static json_t *config_json(const struct container_view *v)
                           json_strings(v->args != NULL ? v->args + n_entrypoint : NULL), "Image",
                           v->image, "Volumes", "WorkingDir", v->cwd, "Entrypoint", entrypoint,
                           "OnBuild", "Labels", host_config_pairs(v->labels, v->n_labels));
+    if (n == n_entrypoint)
+        json_object_set_new(j, "Cmd", json_null());
     if (v->stop_signal[0] != '\0')
         json_object_set_new(j, "StopSignal", json_string(v->stop_signal));
     const ContainerSpec *c = v->task->container;
@@ -413,8 +417,10 @@ static void add_request(json_t *j, const struct container_view *v, const json_t 
     json_object_update(config, asked_config);
     if (json_object_get(asked_config, "Env") != NULL)
         json_object_set_new(config, "Env", env_json(json_object_get(asked_config, "Env"), v->env));
-    json_object_set_new(host, "Mounts", json_array());
-    json_object_set_new(host, "PortBindings", json_object());
+    json_object_del(host, "Mounts");
+    json_object_del(host, "PortBindings");
+    if (json_object_get(host, "Ulimits") != NULL) /* with the daemon's defaults */
+        json_object_del(asked_host, "Ulimits");
     if (json_object_get(asked_host, "CpuQuota") != NULL)
         json_object_set_new(host, "NanoCpus", json_integer(0));
     json_object_update(host, asked_host);

@@ -6,6 +6,7 @@
 
 #include "agent/api/json/network_json.h"
 #include "agent/container/spec/defaults.h"
+#include "common/api/json_shape.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -71,7 +72,8 @@ const char *host_config_mount_type(const Mount *m)
 {
     static const char *const types[] = {[MOUNT__TYPE__BIND] = "bind",
                                         [MOUNT__TYPE__VOLUME] = "volume",
-                                        [MOUNT__TYPE__TMPFS] = "tmpfs"};
+                                        [MOUNT__TYPE__TMPFS] = "tmpfs",
+                                        [MOUNT__TYPE__IMAGE] = "image"};
     return (unsigned)m->type < ARRAY_SIZE(types) ? types[m->type] : "unknown";
 }
 
@@ -101,7 +103,11 @@ static json_t *mount_json(const Mount *m)
                             json_pack("{s:b s:o}", "NoCopy", (int)m->no_copy, "Labels",
                                       host_config_pairs(m->labels, m->n_labels)));
     if (m->subpath[0] != '\0')
-        json_object_set_new(json_inside(j, "VolumeOptions"), "Subpath", json_string(m->subpath));
+        json_object_set_new(
+            json_inside(j, m->type == MOUNT__TYPE__IMAGE ? "ImageOptions" : "VolumeOptions"),
+            "Subpath", json_string(m->subpath));
+    if (m->read_only_non_recursive)
+        json_object_set_new(json_inside(j, "BindOptions"), "ReadOnlyNonRecursive", json_true());
     if (m->type == MOUNT__TYPE__TMPFS && (m->tmpfs_size_bytes != 0 || m->tmpfs_mode != 0))
         json_object_set_new(j, "TmpfsOptions",
                             json_pack("{s:I s:I}", "SizeBytes", (json_int_t)m->tmpfs_size_bytes,
@@ -147,6 +153,8 @@ static void add_limits(json_t *j, const TaskSpec *t)
         (int)t->container->oom_score_adj, "Ulimits", ulimits_json(t->container));
     json_object_update(j, more);
     json_decref(more);
+    if (t->container->has_swappiness)
+        json_object_set_new(j, "MemorySwappiness", json_integer(t->container->swappiness));
     json_object_set_new(j, "PidsLimit",
                         l->pids > 0 ? json_integer((json_int_t)l->pids) : json_null());
 }
@@ -210,6 +218,19 @@ static json_t *log_json(const struct container_view *v)
                      d != NULL ? host_config_pairs(d->options, d->n_options) : json_object());
 }
 
+/* Docker has null, or no key, for a list or a map that was not set. */
+static void drop_empty(json_t *j)
+{
+    const char *key;
+    json_t *v;
+    void *next;
+    json_object_foreach_safe(j, next, key, v)
+    {
+        if ((json_is_array(v) || json_is_object(v)) && shape_is_zero(v))
+            json_object_del(j, key);
+    }
+}
+
 json_t *host_config_json(const struct container_view *v)
 {
     const ContainerSpec *c = v->task->container;
@@ -229,5 +250,8 @@ json_t *host_config_json(const struct container_view *v)
     json_object_set_new(j, "ConsoleSize", json_pack("[ii]", 0, 0));
     add_limits(j, v->task);
     add_walls(j, v);
+    drop_empty(j);
+    if (v->standalone == NULL && json_object_get(j, "PortBindings") == NULL)
+        json_object_set_new(j, "PortBindings", json_object()); /* Docker's executor sets it */
     return j;
 }

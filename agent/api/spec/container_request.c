@@ -136,6 +136,7 @@ static int read_process(const json_t *j, ContainerSpec *c, struct err *e)
     if (spec_text(j, "Image", &c->image, e) < 0 ||
         spec_texts(j, "Entrypoint", &c->n_command, &c->command, e) < 0 ||
         spec_texts(j, "Cmd", &c->n_args, &c->args, e) < 0 ||
+        spec_texts(j, "Shell", &c->n_shell, &c->shell, e) < 0 ||
         spec_texts(j, "Env", &c->n_env, &c->env, e) < 0 ||
         spec_text(j, "WorkingDir", &c->dir, e) < 0 || spec_text(j, "User", &c->user, e) < 0 ||
         spec_text(j, "Hostname", &c->hostname, e) < 0 ||
@@ -175,10 +176,15 @@ static int read_hosts(const json_t *host, ContainerSpec *c, struct err *e)
 }
 
 /* False as Go spells it; anything else, and no value, is true. */
+static bool is_false(const char *value)
+{
+    return strcasecmp(value, "false") == 0 || strcasecmp(value, "f") == 0 ||
+           strcmp(value, "0") == 0;
+}
+
 static void read_new_privileges(const char *value, ContainerSpec *c)
 {
-    c->allow_new_privileges =
-        strcasecmp(value, "false") == 0 || strcasecmp(value, "f") == 0 || strcmp(value, "0") == 0;
+    c->allow_new_privileges = is_false(value);
     c->no_new_privileges = !c->allow_new_privileges;
 }
 
@@ -187,9 +193,13 @@ static int read_security_option(const char *option, ContainerSpec *c, struct err
     size_t n = strcspn(option, "=:");
     CLEANUP(freep) char *key = xstrndup(option, n);
     const char *value = option + n + (option[n] != '\0');
+    if (strcmp(option, "disable") == 0) /* Docker's short form of label=disable */
+        return 0;
     bool is_off = strcmp(value, "unconfined") == 0 || strcmp(value, "disable") == 0;
     if (strcmp(key, "no-new-privileges") == 0)
         read_new_privileges(value, c);
+    else if (strcmp(key, "writable-cgroups") == 0)
+        c->writable_cgroups = !is_false(value);
     else if (strcmp(key, "seccomp") == 0)
         field_set(&c->seccomp, strcmp(value, "builtin") == 0 ? "" : value);
     else if (strcmp(key, "systempaths") == 0 && is_off)
@@ -297,6 +307,10 @@ static int read_all(const json_t *body, char *const *exposed, Standalone *o, jso
                                                      "network mode",
                                                      t->networks[0]->target));
     warn_of_empty_bindings(host, warnings);
+    if (o->network_of[0] != '\0' && c->n_dns_search + c->n_dns_options > 0)
+        json_array_append_new(warnings,
+                              json_string("DnsSearch and DnsOptions have no effect on another "
+                                          "container's network: set them on that container"));
     container_asked_keep(o, body);
     return 0;
 }

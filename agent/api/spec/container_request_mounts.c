@@ -146,6 +146,24 @@ static int read_devices(const json_t *host, ContainerSpec *c, struct err *e)
     return 0;
 }
 
+/* Those of HostConfig.Mounts, which are all that `c` has so far. */
+static int check_types(const json_t *mounts, const ContainerSpec *c, struct err *e)
+{
+    const Mount *foreign = mount_first_foreign(c);
+    if (foreign != NULL)
+        return err_set(e, ERR_UNIMPLEMENTED, "mounts of type \"%s\" are not supported",
+                       mount_type_name(foreign));
+    for (size_t i = 0; i < c->n_mounts; i++) {
+        const char *key =
+            spec_misplaced_mount_options(json_array_get(mounts, i), c->mounts[i]->type);
+        if (key != NULL)
+            return err_set(e, ERR_INVALID,
+                           "invalid mount config for type \"%s\": field %s must not be specified",
+                           mount_type_name(c->mounts[i]), key);
+    }
+    return 0;
+}
+
 int container_request_read_mounts(const json_t *body, ContainerSpec *c, struct err *e)
 {
     const json_t *host = json_get(body, "HostConfig");
@@ -154,14 +172,11 @@ int container_request_read_mounts(const json_t *body, ContainerSpec *c, struct e
     char **binds = NULL;
     if (json_array_size(json_get(host, "Mounts")) > MOUNTS_MAX)
         return err_set(e, ERR_INVALID, "more than %d mounts", MOUNTS_MAX);
-    if (spec_read_mounts(host, c, e) < 0 || json_get_object(host, "Tmpfs", &tmpfs, e) < 0 ||
+    if (spec_read_mounts(host, c, e) < 0 || check_types(json_get(host, "Mounts"), c, e) < 0 ||
+        json_get_object(host, "Tmpfs", &tmpfs, e) < 0 ||
         json_get_object(body, "Volumes", &volumes, e) < 0 ||
         json_get_strings(host, "Binds", &binds, e) < 0)
         return e->code;
-    const Mount *foreign = mount_first_foreign(c);
-    if (foreign != NULL)
-        err_set(e, ERR_UNIMPLEMENTED, "mounts of type \"%s\" are not supported",
-                mount_type_name(foreign));
     for (char **bind = binds; bind != NULL && *bind != NULL && e->code == 0; bind++)
         (void)read_bind(*bind, c, e); /* `e` tells */
     strv_free(binds);

@@ -73,7 +73,7 @@ static const char *conflict_of(const Standalone *o)
         return "hostname and the UTS mode";
     if (joins && c->hostname[0] != '\0')
         return "hostname and the network mode";
-    if (joins && c->n_dns_nameservers + c->n_dns_search + c->n_dns_options > 0)
+    if (joins && c->n_dns_nameservers > 0)
         return "dns and the network mode";
     if (joins && c->n_hosts > 0)
         return "custom host-to-IP mapping and the network mode";

@@ -82,7 +82,6 @@ static int read_device_rules(const json_t *host, Standalone *o, struct err *e)
     return rv;
 }
 
-/* swarm-shim covers only what is on procfs or sysfs. */
 static int read_paths(const json_t *host, const char *key, PathList **field, struct err *e)
 {
     if (json_get(host, key) == NULL)
@@ -94,12 +93,11 @@ static int read_paths(const json_t *host, const char *key, PathList **field, str
         return err_set(e, ERR_INVALID, "%s: more than %d paths", key, KERNEL_PATHS_MAX);
     for (size_t i = 0; i < list->n_paths; i++) {
         CLEANUP(freep) char *path = path_clean(list->paths[i]);
-        CLEANUP(freep) char *dir = xasprintf("%s/", path);
-        if (strncmp(dir, "/proc/", 6) != 0 && strncmp(dir, "/sys/", 5) != 0)
-            return err_set(e, ERR_UNIMPLEMENTED,
-                           "%s: %.200s is not supported: only paths in /proc and /sys are; cover "
-                           "others with a mount",
-                           key, path);
+        if (strcmp(path, "/") == 0)
+            return err_set(
+                e, ERR_INVALID,
+                "%s: \"%.200s\" is the root directory: name a path below it, or set ReadonlyRootfs",
+                key, list->paths[i]);
         field_set(&list->paths[i], path);
     }
     return 0;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "agent/container/spec/nvidia.h"
 #include "agent/network/firewall/firewall.h"
 #include "common/api/api_version.h"
 #include "common/clock.h"
@@ -209,6 +210,28 @@ static void add_host(json_t *j, const struct info_input *in)
     json_decref(more);
 }
 
+/* Clients look for the runtime nvidia to learn whether a host has GPUs. */
+static void add_devices(json_t *j, const struct info_input *in)
+{
+    const char *name;
+    json_t *device;
+    bool has_nvidia = in->host->defaults_to_nvidia;
+    CLEANUP(json_decrefp) json_t *list = json_array();
+    json_object_foreach(in->cdi_devices, name, device) {
+        if (json_object_get(device, "conflict") != NULL)
+            continue;
+        json_array_append_new(list, json_pack("{s:s s:s}", "Source", "cdi", "ID", name));
+        has_nvidia |= strncmp(name, NVIDIA_KIND "=", strlen(NVIDIA_KIND "=")) == 0;
+    }
+    if (json_array_size(list) > 0 && in->api_minor >= 50)
+        json_object_set(j, "DiscoveredDevices", list);
+    if (has_nvidia)
+        json_object_set_new(json_object_get(j, "Runtimes"), NVIDIA_RUNTIME,
+                            json_pack("{s:s}", "path", "swarm-shim"));
+    if (in->host->defaults_to_nvidia)
+        json_object_set_new(j, "DefaultRuntime", json_string(NVIDIA_RUNTIME));
+}
+
 static void fit_to_version(json_t *j, unsigned minor)
 {
     static const struct {
@@ -239,6 +262,7 @@ json_t *info_json(const struct info_input *in)
     add_host(j, in);
     add_abilities(j, in);
     add_runtime(j, in);
+    add_devices(j, in);
     json_object_set_new(j, "SwarmVersion", json_string(SWARM_VERSION));
     json_object_set_new(j, "Swarm", swarm_part(in));
     fit_to_version(j, in->api_minor);

@@ -17,6 +17,7 @@ struct info_input {
     const struct session_manager *managers; /* known */
     size_t n_managers;
     const json_t *swarm; /* the manager's word on the swarm: info.Swarm; NULL: none */
+    json_t *cdi_devices; /* an object with their names as keys; may be NULL */
     size_t containers, running, paused, images, event_readers;
     size_t open_files;
     const char *backing_fs; /* of the data directory: "extfs" */

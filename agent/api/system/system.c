@@ -13,6 +13,7 @@
 #include "agent/api/system/info.h"
 #include "agent/container/runner.h"
 #include "agent/image/image.h"
+#include "agent/runtime/cdi/cdi_files.h"
 #include "common/fs.h"
 #include "common/mem.h"
 
@@ -41,6 +42,7 @@ void api_version(struct api *a, struct http_request *r, const char *name)
 struct info_call {
     struct api *api;
     struct http_request *r;
+    struct cdi_files cdi;
 };
 
 struct counts {
@@ -138,8 +140,22 @@ static void on_swarm_info(void *arg, const json_t *answer)
         in.firewall = a->ops->firewall_findings(a->ops_arg);
     CLEANUP(freep) char *log_warning = a->runner != NULL ? runner_log_warning(a->runner) : NULL;
     in.log_warning = log_warning;
+    in.cdi_devices = c->cdi.devices;
     api_reply_json(c->r, 200, info_json(&in));
+    cdi_files_done(&c->cdi);
     json_decref(images);
+}
+
+static void read_devices(void *arg)
+{
+    struct info_call *c = arg;
+    cdi_files_read(&c->cdi, c->api->host.cdi_spec_dirs);
+}
+
+static void on_devices(void *arg)
+{
+    struct info_call *c = arg;
+    manager_ask(c->api, "/swarm.v1/info-swarm", on_swarm_info, c);
 }
 
 void api_info(struct api *a, struct http_request *r, const char *name)
@@ -148,7 +164,7 @@ void api_info(struct api *a, struct http_request *r, const char *name)
     struct info_call *c = xcalloc(1, sizeof(*c));
     c->api = a;
     c->r = r;
-    manager_ask(a, "/swarm.v1/info-swarm", on_swarm_info, c);
+    api_work(a, read_devices, on_devices, c);
 }
 
 /* ---- what there is not ---- */

@@ -33,8 +33,6 @@ void defaults_apply(const struct container_defaults *d, ContainerSpec *c)
     }
     if (c->shm_bytes == 0)
         c->shm_bytes = d->shm_bytes;
-    if (c->init == CONTAINER_SPEC__TRISTATE__UNSET && d->init)
-        c->init = CONTAINER_SPEC__TRISTATE__YES;
     if (d->no_new_privileges && !c->allow_new_privileges)
         c->no_new_privileges = true;
     if (!d->userns_fallback_host && may_be_by_deploy_role(c))

@@ -12,7 +12,8 @@ struct container_defaults {
     const Ulimit *ulimits; /* borrowed */
     size_t n_ulimits;
     int64_t shm_bytes; /* 0 = 64 MiB */
-    bool init, no_new_privileges;
+    bool no_new_privileges;
+    bool nvidia;               /* default-runtime: nvidia.h */
     bool userns_fallback_host; /* version 0.1 gave the host's ids to the specs of every role */
 };
 

@@ -12,6 +12,7 @@
 #include "common/linux/docker_paths.h"
 #include "common/mem.h"
 #include "proto/network/network_address.h"
+#include "proto/spec/mount.h"
 #include "proto/spec/userns.h"
 
 static int check_networks(const AssignedSpec *s, struct err *e)
@@ -46,20 +47,23 @@ static int make_mount(struct container_mount *to, const Mount *m, const char *so
 {
     static const enum container_mount_type types[] = {[MOUNT__TYPE__BIND] = MOUNT_BIND,
                                                       [MOUNT__TYPE__VOLUME] = MOUNT_VOLUME,
-                                                      [MOUNT__TYPE__TMPFS] = MOUNT_TMPFS};
+                                                      [MOUNT__TYPE__TMPFS] = MOUNT_TMPFS,
+                                                      [MOUNT__TYPE__IMAGE] = MOUNT_IMAGE};
     if ((unsigned)m->type >= ARRAY_SIZE(types))
         return err_set(e, ERR_INVALID, "mount %s: unknown type", m->target);
     *to = (struct container_mount){.type = types[m->type],
                                    .source = source,
                                    .target = m->target,
-                                   .read_only = m->read_only,
+                                   .read_only = mount_is_read_only(m),
+                                   .writable_submounts =
+                                       m->type == MOUNT__TYPE__BIND && m->read_only_non_recursive,
                                    .non_recursive = m->non_recursive,
                                    .no_exec = m->no_exec,
                                    .tmpfs_bytes = (uint64_t)m->tmpfs_size_bytes,
                                    .tmpfs_mode = m->tmpfs_mode,
                                    .tmpfs_options = m->tmpfs_options,
                                    .tmpfs_option_count = m->n_tmpfs_options};
-    if (m->type == MOUNT__TYPE__VOLUME && m->subpath[0] != '\0')
+    if (m->subpath[0] != '\0')
         to->subpath = m->subpath;
     if (strstr(m->propagation, "shared") != NULL)
         to->propagation = PROPAGATION_SHARED;
@@ -166,6 +170,7 @@ static void make_security(struct container_spec *s, const ContainerSpec *c)
 {
     s->privileged = c->privileged;
     s->unmask_paths = c->unmask_paths;
+    s->writable_cgroups = c->writable_cgroups;
     s->no_new_privs = defaults_no_new_privileges(c);
     s->userns = launch_userns_mode(c->userns_mode);
     s->by_deploy_role = c->by_deploy_role;
@@ -253,7 +258,9 @@ int launch_make(struct launch *l, const char *id, const char *note, const struct
                                       .stop_signal = resolve_signal(c->stop_signal),
                                       .stop_grace_ms = grace_ms(c),
                                       .open_stdin = c->open_stdin,
-                                      .init = c->init == CONTAINER_SPEC__TRISTATE__YES,
+                                      .init = c->init == CONTAINER_SPEC__TRISTATE__UNSET
+                                                  ? limits->init
+                                                  : c->init == CONTAINER_SPEC__TRISTATE__YES,
                                       .hostname = or_null(c->hostname),
                                       .domainname = or_null(c->domainname),
                                       .shm_bytes = (uint64_t)c->shm_bytes,
@@ -288,6 +295,8 @@ void launch_done(struct launch *l)
     for (size_t i = 0; l->extra_hosts != NULL && l->extra_hosts[i] != NULL; i++)
         free(l->extra_hosts[i]);
     free(l->extra_hosts);
+    for (size_t i = 0; i < l->spec.mount_count; i++)
+        strv_free(l->mounts[i].layers);
     free(l->mounts);
     free(l->rlimits);
     free(l->devices);

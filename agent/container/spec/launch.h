@@ -20,7 +20,7 @@ struct launch {
     struct container_spec spec; /* everything in it is ours or the record's */
     char **args, **env, **groups, **cap_add, **cap_drop, **extra_hosts, **sysctls, **cdi_devices;
     char **resources;
-    struct container_mount *mounts;
+    struct container_mount *mounts; /* with their layers: image_mounts.h */
     struct container_rlimit *rlimits;
     struct container_device *devices;
     struct cgroup_disk_limit *disks; /* these two: launch_standalone.h */

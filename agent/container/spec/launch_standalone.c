@@ -53,6 +53,7 @@ static struct container_paths paths_of(const PathList *list)
 void launch_standalone(struct launch *l, const Standalone *o)
 {
     l->spec.host_cgroups = o->has_host_cgroups;
+    l->spec.shareable_ipc = o->has_shareable_ipc;
     l->spec.no_shm = o->has_no_shm;
     l->spec.cgroup_parent = o->cgroup_parent[0] != '\0' ? o->cgroup_parent : NULL;
     l->spec.masked = paths_of(o->masked_paths);

@@ -2,6 +2,7 @@
 #ifndef AGENT_CONTAINER_SPEC_LIMITS_H
 #define AGENT_CONTAINER_SPEC_LIMITS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/objects.pb-c.h"
@@ -13,6 +14,7 @@ struct limits {
     uint64_t log_bytes;    /* of one file of its log; 0 = it grows for ever */
     uint32_t log_files;    /* the newest included */
     LogDriver *log_driver; /* the default one, with its options; borrowed; NULL = json-file */
+    bool init; /* not written into a spec: inspect shows Init only as it was asked for */
 };
 
 #endif

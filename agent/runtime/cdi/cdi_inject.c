@@ -5,6 +5,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 
+#define GENERATE_NVIDIA "`nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml`"
+
 /* True the first time. */
 static bool is_new(struct cdi_container *c, const char *key)
 {
@@ -21,7 +23,10 @@ static int inject_device(struct cdi_container *c, const char *name, struct err *
     const char *conflict = json_string_value(json_object_get(device, "conflict"));
     if (device == NULL)
         return err_set(e, ERR_INVALID, "unresolvable CDI devices %s: %s", name,
-                       skipped->code != 0 ? skipped->msg : "no CDI file of this host describes it");
+                       skipped->code != 0 ? skipped->msg
+                       : strncmp(name, "nvidia.com/", 11) == 0
+                           ? "no CDI file of this host describes it: run " GENERATE_NVIDIA
+                           : "no CDI file of this host describes it");
     if (conflict != NULL)
         return err_set(e, ERR_INVALID, "%s is described by both %s and %s: remove one", name, file,
                        conflict);
@@ -60,8 +65,7 @@ static int inject_named(struct cdi_container *c, const char *name, struct err *e
             e, ERR_INVALID, "could not select device driver \"\" with capabilities: [[gpu]]: %s",
             c->files.skipped.code != 0
                 ? c->files.skipped.msg
-                : "no CDI file of this host describes a GPU; for NVIDIA, run `nvidia-ctk "
-                  "cdi generate --output=/etc/cdi/nvidia.yaml`");
+                : "no CDI file of this host describes a GPU; for NVIDIA, run " GENERATE_NVIDIA);
     CLEANUP(freep)
     char *qualified =
         is_any ? xasprintf("%.*s=%s", len, kind, name + strlen(any_gpu)) : xstrdup(name);

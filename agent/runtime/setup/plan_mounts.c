@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/runtime/setup/host_devices.h"
+#include "agent/runtime/setup/image_mount.h"
 #include "agent/runtime/setup/memory_files.h"
 #include "agent/runtime/setup/rootfs.h"
 #include "agent/runtime/setup/shared_shm.h"
@@ -57,23 +59,25 @@ static int put_host(struct plan_writer *w, const char *target, struct container_
     return rv;
 }
 
-static int put_shm(struct plan_writer *w, const struct container_spec *spec, struct err *e)
+static int put_shm(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
 {
+    const struct container_spec *spec = pm->spec;
     static const char at[] = "/dev/shm";
     if (spec->no_shm || is_target(spec, at))
         return 0;
     if (spec->host_ipc)
         return put_host(w, at, (struct container_mount){.source = at}, e);
-    if (spec->beside.ipc) {
+    uint64_t bytes = spec->shm_bytes != 0 ? spec->shm_bytes : SHM_DEFAULT;
+    if (spec->joins[JOIN_IPC].id != NULL || spec->shareable_ipc) {
         int fd;
-        int rv = shared_shm_clone(w->fds[w->head.join_fd], &fd, e);
+        int rv = spec->shareable_ipc ? shared_shm_make(bytes, pm->id_base, &fd, e)
+                                     : shared_shm_clone(w->fds[w->head.join_ipc_fd], &fd, e);
         if (rv == 0)
             put_fd(w, at, SYSTEM, fd);
         return rv;
     }
     char size[32];
-    snprintf(size, sizeof(size), "size=%" PRIu64,
-             spec->shm_bytes != 0 ? spec->shm_bytes : SHM_DEFAULT);
+    snprintf(size, sizeof(size), "size=%" PRIu64, bytes);
     put_fs(w, at, SYSTEM, "tmpfs", HARDENED, (const char *const[]){"mode=1777", size, NULL});
     return 0;
 }
@@ -92,7 +96,7 @@ static int put_dev(struct plan_writer *w, const struct plan_mounts *pm, struct e
         rv = rootfs_add_node(dev, &spec->nodes[i], pm->id_base, w->head.process.uid,
                              w->head.process.gid, e);
     if (rv == 0)
-        rv = put_shm(w, spec, e);
+        rv = put_shm(w, pm, e);
     put_fs(w, "/dev/mqueue", SYSTEM, "mqueue", HARDENED, NULL);
     return rv;
 }
@@ -102,7 +106,8 @@ static int put_dev(struct plan_writer *w, const struct plan_mounts *pm, struct e
 static int put_hierarchy(struct plan_writer *w, const struct plan_mounts *pm, const char *target,
                          const char *mount, const char *const *controllers, struct err *e)
 {
-    bool is_v2 = controllers == NULL, read_only = !pm->spec->privileged;
+    bool is_v2 = controllers == NULL,
+         read_only = !pm->spec->privileged && !pm->spec->writable_cgroups;
     if (!pm->spec->host_cgroups) {
         put_fs(w, target, is_v2 ? PLAN_MOUNT_NO_SYMLINKS : SYSTEM, is_v2 ? "cgroup2" : "cgroup",
                HARDENED | (read_only ? MOUNT_ATTR_RDONLY : 0), controllers);
@@ -244,6 +249,9 @@ static int put_memory_files(struct plan_writer *w, const struct plan_mounts *pm,
 static int put_asked(struct plan_writer *w, const struct plan_mounts *pm, struct err *e)
 {
     const struct container_mount *order[CONTAINER_MOUNTS_MAX];
+    const struct rootfs_overlay images = {.private_dir = pm->private_dir,
+                                          .userns_fd = pm->userns_fd,
+                                          .by_path = pm->env->layers_by_path};
     int files[CONTAINER_MOUNTS_MAX];
     int made = put_memory_files(w, pm, files, e);
     if (made < 0)
@@ -263,10 +271,30 @@ static int put_asked(struct plan_writer *w, const struct plan_mounts *pm, struct
             file->fd = files[m - pm->spec->mounts];
             continue;
         }
-        int rv = userns_clone_bind(pm->spec, m, pm->userns_fd, pm->is_restart, &fd, &is_dir, e);
+        int rv = m->type == MOUNT_IMAGE ? image_mount_make(m, &images, &fd, &is_dir, e)
+                                        : userns_clone_bind(pm->spec, m, pm->userns_fd,
+                                                            pm->is_restart, &fd, &is_dir, e);
         if (rv < 0)
             return err_wrap(e, "mount %s", m->target);
         put_fd(w, m->target, is_dir ? PLAN_MOUNT_MAKE_DIR : PLAN_MOUNT_MAKE_FILE, fd);
+    }
+    return 0;
+}
+
+static int put_devices_elsewhere(struct plan_writer *w, const struct container_spec *spec,
+                                 struct err *e)
+{
+    for (size_t i = 0; i < spec->device_count; i++) {
+        const struct container_device *d = &spec->devices[i];
+        bool is_dir;
+        int fd;
+        if (host_device_is_in_dev(d))
+            continue;
+        int rv =
+            rootfs_clone_bind(&(struct container_mount){.source = d->source}, -1, &fd, &is_dir, e);
+        if (rv < 0)
+            return err_wrap(e, "device %s", d->target);
+        put_fd(w, d->target, PLAN_MOUNT_MAKE_FILE, fd);
     }
     return 0;
 }
@@ -279,7 +307,9 @@ int plan_put_mounts(struct plan_writer *w, const struct plan_mounts *pm, struct 
         rv = put_sys(w, pm, e);
     if (rv == 0)
         rv = put_etc(w, pm, e);
-    return rv == 0 ? put_asked(w, pm, e) : rv;
+    if (rv == 0)
+        rv = put_asked(w, pm, e);
+    return rv == 0 ? put_devices_elsewhere(w, pm->spec, e) : rv;
 }
 
 /* `paths`, and where each CPU says how hot it has been: a virtual one does not. */

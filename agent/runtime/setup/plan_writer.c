@@ -17,7 +17,8 @@ void plan_writer_init(struct plan_writer *w)
     struct plan *p = &w->head;
     p->magic = PLAN_MAGIC;
     p->version = PLAN_VERSION;
-    p->root_fd = p->run_dir_fd = p->log_dir_fd = p->cgroup_fd = p->oom_fd = p->join_fd = -1;
+    p->root_fd = p->run_dir_fd = p->log_dir_fd = p->cgroup_fd = p->oom_fd = -1;
+    p->join_user_fd = p->join_net_fd = p->join_pids_fd = p->join_ipc_fd = -1;
     for (size_t i = 0; i < PLAN_TASKS_MAX; i++)
         p->task_fds[i] = -1;
 }

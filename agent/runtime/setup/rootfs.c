@@ -10,6 +10,7 @@
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 
+#include "agent/runtime/setup/host_devices.h"
 #include "agent/runtime/setup/idmap.h"
 #include "agent/shim/libc/sys.h"
 #include "common/buf.h"
@@ -443,7 +444,8 @@ int rootfs_make_dev(const struct container_spec *spec, uint32_t id_base, int *re
     if (rv == 0 && spec->privileged)
         rv = copy_host_devices(fd, "", 0, e);
     for (size_t i = 0; rv == 0 && i < spec->device_count; i++)
-        rv = add_host_device(fd, &spec->devices[i], id_base, e);
+        if (host_device_is_in_dev(&spec->devices[i]))
+            rv = add_host_device(fd, &spec->devices[i], id_base, e);
     if (rv < 0)
         return rv;
     *ret_fd = fd;
@@ -498,12 +500,14 @@ int rootfs_clone_bind(const struct container_mount *m, int userns_fd, int *ret_f
      * show up outside. */
     struct mount_change change = {.propagation = propagation[m->propagation],
                                   .at_flags = recursive ? AT_RECURSIVE : 0};
-    if (m->read_only)
+    bool only_top = m->read_only && m->writable_submounts;
+    if (m->read_only && !only_top)
         change.set |= MOUNT_ATTR_RDONLY;
     if (m->no_exec)
         change.set |= MOUNT_ATTR_NOEXEC;
     change.set |= (m->no_suid ? MOUNT_ATTR_NOSUID : 0U) | (m->no_dev ? MOUNT_ATTR_NODEV : 0U);
-    if (mount_attr_set(fd, &change) < 0)
+    if (mount_attr_set(fd, &change) < 0 ||
+        (only_top && mount_attr_set(fd, &(struct mount_change){.set = MOUNT_ATTR_RDONLY}) < 0))
         return err_errno(e, errno, "set attributes of %s", m->source);
     if (fstat(fd, &st) < 0)
         return err_errno(e, errno, "stat %s", m->source);

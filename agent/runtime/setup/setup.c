@@ -15,9 +15,11 @@
 
 #include "agent/runtime/cgroup/cgroup_parent.h"
 #include "agent/runtime/security/caps.h"
+#include "agent/runtime/setup/host_devices.h"
 #include "agent/runtime/setup/idmap.h"
 #include "agent/runtime/setup/log_place.h"
 #include "agent/runtime/setup/plan_hooks.h"
+#include "agent/runtime/setup/plan_joins.h"
 #include "agent/runtime/setup/plan_mounts.h"
 #include "agent/runtime/setup/plan_writer.h"
 #include "agent/runtime/setup/rootfs.h"
@@ -33,9 +35,8 @@
 #include "common/log.h"
 #include "common/mem.h"
 
-#define CGROUPS_BYTES_MAX 65536
-#define SHIM_BYTES_MAX    (16u << 20)
-#define PATH_DEFAULT      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#define SHIM_BYTES_MAX (16u << 20)
+#define PATH_DEFAULT   "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 /* One container in the making; what is set is undone on failure. */
 struct making {
@@ -238,13 +239,19 @@ static int put_process(struct making *k, int root_fd, struct err *e)
     return put_confinement(k, e);
 }
 
-/* "net.ipv4.ip_forward" is the file net/ipv4/ip_forward. The container's interfaces are made after
- * this is written, so one of them gets its IPv4 setting as the default for new interfaces. */
-static char *sysctl_path(const char *name)
+static bool has_own_network(const struct container_spec *s)
+{
+    return s->net != NET_HOST && s->joins[JOIN_NET].id == NULL;
+}
+
+/* "net.ipv4.ip_forward" is the file net/ipv4/ip_forward. The interfaces of its own network are made
+ * after this is written, so one of them gets its IPv4 setting as the default for new interfaces. */
+static char *sysctl_path(const struct container_spec *s, const char *name)
 {
     static const char eth[] = "net.ipv4.conf.eth";
-    const char *setting =
-        strncmp(name, eth, strlen(eth)) == 0 ? strchr(name + strlen(eth), '.') : NULL;
+    const char *setting = has_own_network(s) && strncmp(name, eth, strlen(eth)) == 0
+                              ? strchr(name + strlen(eth), '.')
+                              : NULL;
     char *path = setting != NULL ? xasprintf("net.ipv4.conf.default%s", setting) : xstrdup(name);
     for (char *dot = strchr(path, '.'); dot != NULL; dot = strchr(dot, '.'))
         *dot = '/';
@@ -257,7 +264,7 @@ static struct plan_ref put_sysctls(struct making *k)
 {
     static const char *const defaults[] = {"net.ipv4.ip_unprivileged_port_start", "0",
                                            "net.ipv4.ping_group_range", "0 2147483647"};
-    size_t first = k->spec->net != NET_HOST && !k->spec->beside.net ? ARRAY_SIZE(defaults) : 0;
+    size_t first = has_own_network(k->spec) ? ARRAY_SIZE(defaults) : 0;
     size_t n = first;
     while (k->spec->sysctls != NULL && k->spec->sysctls[n - first] != NULL)
         n++;
@@ -266,7 +273,7 @@ static struct plan_ref put_sysctls(struct making *k)
     CLEANUP(freep) char **list = xcalloc(n + 1, sizeof(*list));
     for (size_t i = 0; i < n; i++) {
         const char *word = i < first ? defaults[i] : k->spec->sysctls[i - first];
-        list[i] = i % 2 == 0 ? sysctl_path(word) : xstrdup(word);
+        list[i] = i % 2 == 0 ? sysctl_path(k->spec, word) : xstrdup(word);
     }
     struct plan_ref r = plan_put_list(&k->w, (const char *const *)list);
     for (size_t i = 0; i < n; i++)
@@ -298,7 +305,7 @@ static void put_flags(struct making *k)
     p->flags |= s->open_stdin ? PLAN_OPEN_STDIN : 0;
     p->flags |= s->init ? PLAN_INIT : 0;
     p->flags |= s->read_only_root ? PLAN_READONLY_ROOT : 0;
-    p->flags |= s->net != NET_HOST && !s->beside.net ? PLAN_LOOPBACK_UP : 0;
+    p->flags |= has_own_network(s) ? PLAN_LOOPBACK_UP : 0;
     p->flags |= s->oom_score_adj != 0 ? PLAN_OOM_SCORE : 0;
     p->oom_score_adj = s->oom_score_adj;
     p->stop_signal = s->stop_signal;
@@ -313,27 +320,6 @@ static void put_flags(struct making *k)
         p->clone_flags |= CLONE_NEWUSER;
         p->uid_map = p->gid_map = plan_put_text(&k->w, map.s);
     }
-}
-
-/* After put_flags(). The pid may be another process's by now: only that of the container is in its
- * control group, and a pidfd that was opened before that was seen is of no other. */
-static int put_beside(struct making *k, struct err *e)
-{
-    const struct container_beside *b = &k->spec->beside;
-    struct plan *p = &k->w.head;
-    CLEANUP(buf_done) struct buf groups = {0};
-    CLEANUP(freep) char *path = xasprintf("/proc/%d/cgroup", (int)b->pid);
-    p->join_fd = plan_put_fd(&k->w, (int)syscall(SYS_pidfd_open, b->pid, 0));
-    if (p->join_fd < 0 || fs_read_file(AT_FDCWD, path, CGROUPS_BYTES_MAX, &groups, NULL) < 0 ||
-        strstr(buf_str(&groups), b->id) == NULL)
-        return err_set(e, ERR_PRECONDITION, "cannot join container %.12s: it has ended", b->id);
-    p->flags |= k->id_base != 0 ? PLAN_JOIN_USER : 0;
-    p->flags |= b->net ? PLAN_JOIN_NET : 0;
-    p->flags |= b->pids ? PLAN_JOIN_PIDS : 0;
-    p->flags |= b->ipc ? PLAN_JOIN_IPC : 0;
-    p->clone_flags &= ~(uint64_t)(CLONE_NEWUSER | (b->net ? CLONE_NEWNET : 0) |
-                                  (b->pids ? CLONE_NEWPID : 0) | (b->ipc ? CLONE_NEWIPC : 0));
-    return 0;
 }
 
 static int open_dir(const char *path, struct err *e)
@@ -366,7 +352,7 @@ static int make_plan(struct making *k, int *ret_memfd, struct err *e)
     struct plan *p = &k->w.head;
     CLEANUP(freep) char *layers = xasprintf("%s/" SETUP_LAYERS_DIR, k->run_dir);
     CLEANUP(freep)
-    char *etc = setup_data_dir(k->env, k->spec->beside.net ? k->spec->beside.id : k->spec->id);
+    char *etc = setup_data_dir(k->env, k->spec->etc_of != NULL ? k->spec->etc_of : k->spec->id);
     const struct plan_mounts pm = {.env = k->env,
                                    .spec = k->spec,
                                    .data_dir = etc,
@@ -382,8 +368,8 @@ static int make_plan(struct making *k, int *ret_memfd, struct err *e)
     p->root_fd = plan_put_fd(&k->w, root);
     put_flags(k);
     rv = put_process(k, root, e);
-    if (rv == 0 && k->spec->beside.id != NULL)
-        rv = put_beside(k, e);
+    if (rv == 0)
+        rv = plan_put_joins(&k->w, k->spec, k->id_base, e);
     if (rv == 0)
         rv = put_cgroup_fds(k, e);
     if (rv == 0)
@@ -503,12 +489,18 @@ int setup_container(const struct setup_env *env, const struct container_spec *sp
                     const struct container_state_record *record, struct setup_result *ret,
                     struct err *e)
 {
+    CLEANUP(host_devices_done) struct host_devices devices = {0};
     int rv = spec_check(spec, e);
+    if (rv == 0)
+        rv = host_devices_list(&devices, spec->devices, spec->device_count, e);
     if (rv < 0)
         return rv;
+    struct container_spec with_nodes = *spec;
+    with_nodes.devices = devices.nodes;
+    with_nodes.device_count = devices.count;
     struct making *k = xcalloc(1, sizeof(*k)); /* too large for a worker's stack to be sure */
     k->env = env;
-    k->spec = spec;
+    k->spec = &with_nodes;
     k->id_base = record->id_base;
     k->userns_fd = -1;
     k->run_dir = setup_run_dir(env, spec->id);

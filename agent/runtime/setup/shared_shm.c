@@ -2,6 +2,7 @@
  * namespace. A thread enters it, and ends there: the copy's descriptor is the whole process's. */
 #include "agent/runtime/setup/shared_shm.h"
 
+#include <inttypes.h>
 #include <uv.h>
 
 #include "agent/shim/libc/sys.h"
@@ -12,6 +13,22 @@ struct cloning {
     int pidfd;
     int result; /* the descriptor, or minus errno */
 };
+
+int shared_shm_make(uint64_t bytes, uint32_t owner, int *ret_fd, struct err *e)
+{
+    CLEANUP(freep) char *size = xasprintf("%" PRIu64, bytes);
+    CLEANUP(freep) char *id = xasprintf("%" PRIu32, owner);
+    CLEANUP(closep) int fs = sys_fsopen("tmpfs", FSOPEN_CLOEXEC);
+    if (fs < 0 || sys_fsconfig(fs, FSCONFIG_SET_STRING, "size", size, 0) < 0 ||
+        sys_fsconfig(fs, FSCONFIG_SET_STRING, "mode", "1777", 0) < 0 ||
+        sys_fsconfig(fs, FSCONFIG_SET_STRING, "uid", id, 0) < 0 ||
+        sys_fsconfig(fs, FSCONFIG_SET_STRING, "gid", id, 0) < 0 ||
+        sys_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
+        return err_errno(e, errno, "create a tmpfs for /dev/shm");
+    *ret_fd =
+        sys_fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC);
+    return *ret_fd < 0 ? err_errno(e, errno, "mount a tmpfs for /dev/shm") : 0;
+}
 
 static int clone_inside(int pidfd)
 {

@@ -78,7 +78,7 @@ static int grant(const struct userns_policy *p, const struct container_spec *spe
 }
 
 static const char *first_reason(const struct userns_policy *p, const struct container_spec *spec,
-                                bool joins_host_ids)
+                                enum userns_peers peers)
 {
     if (spec->privileged)
         return "the container is privileged";
@@ -92,13 +92,17 @@ static const char *first_reason(const struct userns_policy *p, const struct cont
         return "this node has userns-mode host";
     if (p->node_reason != NULL)
         return p->node_reason;
-    return joins_host_ids ? "the container that it joins has the host's user ids" : NULL;
+    if (spec->prefers_host_ids && spec->userns == USERNS_DEFAULT && p->mode != USERNS_PRIVATE)
+        return "a sidecar joins its namespaces and those of another container";
+    if (peers == PEERS_DIFFERENT_IDS)
+        return "the containers that it joins have different user ids";
+    return peers == PEERS_HOST_IDS ? "the container that it joins has the host's user ids" : NULL;
 }
 
 int userns_choose(const struct userns_policy *p, const struct container_spec *spec,
-                  bool joins_host_ids, char **ret_reason, struct err *e)
+                  enum userns_peers peers, char **ret_reason, struct err *e)
 {
-    const char *reason = first_reason(p, spec, joins_host_ids);
+    const char *reason = first_reason(p, spec, peers);
     *ret_reason = NULL;
     return reason != NULL ? grant(p, spec, reason, ret_reason, e) : 0;
 }

@@ -21,10 +21,12 @@ struct userns_policy {
  * about a millisecond. */
 char *userns_probe_node(const struct setup_env *env);
 
-/* `joins_host_ids`: the container whose namespaces it joins has the host's ids. ERR_INVALID if it
- * needs the host's ids and must not have them. Pure. */
+/* What the containers have whose namespaces it joins. */
+enum userns_peers { PEERS_NONE, PEERS_PRIVATE_IDS, PEERS_HOST_IDS, PEERS_DIFFERENT_IDS };
+
+/* ERR_INVALID if it needs the host's ids and must not have them. Pure. */
 int userns_choose(const struct userns_policy *p, const struct container_spec *spec,
-                  bool joins_host_ids, char **ret_reason, struct err *e);
+                  enum userns_peers peers, char **ret_reason, struct err *e);
 
 /* For a task whose named resource has turned out to be `device`. ERR_INVALID as userns_choose(),
  * and for a spec of the role deploy, whatever its ids. Pure. */

@@ -24,7 +24,8 @@ enum container_mount_type {
     MOUNT_BIND,   /* a host file or directory; its ids are mapped as a volume's */
     MOUNT_VOLUME, /* a directory on the host that belongs to containers */
     MOUNT_TMPFS,
-    MOUNT_FILE, /* `data`, in memory alone and read-only, for as long as the container lives */
+    MOUNT_FILE,  /* `data`, in memory alone and read-only, for as long as the container lives */
+    MOUNT_IMAGE, /* `layers`, read-only */
 };
 enum container_propagation {
     PROPAGATION_PRIVATE,
@@ -37,9 +38,10 @@ struct container_mount {
     enum container_mount_type type;
     const char *source;  /* absolute host path; for binds and volumes */
     const char *target;  /* absolute, inside */
-    const char *subpath; /* a volume's: only this directory or file of it; NULL = all */
+    const char *subpath; /* of a volume or image: only this directory or file; NULL = all */
+    char **layers;       /* MOUNT_IMAGE: directories, uppermost first */
     bool read_only, non_recursive, no_exec;
-    bool no_suid, no_dev; /* a bind's */
+    bool no_suid, no_dev, writable_submounts; /* a bind's */
     enum container_propagation propagation;
     uint64_t tmpfs_bytes;       /* 0 = half of the memory, as the kernel has it */
     uint32_t tmpfs_mode;        /* 0 = 01777 */
@@ -58,8 +60,8 @@ struct container_rlimit {
 };
 
 struct container_device {
-    const char *source; /* a host device node */
-    const char *target; /* below /dev */
+    const char *source; /* a host device node, or a directory: all nodes below it */
+    const char *target; /* absolute */
     const char *access; /* of "rwm", NULL = all */
 };
 
@@ -79,17 +81,22 @@ struct container_hook {
     uint32_t timeout_s;
 };
 
-/* Another container of this runtime, whose namespaces are joined. They belong to its user
- * namespace: so who does not ask for the host's user ids gets that container's, for good. */
-struct container_beside {
-    const char *id; /* NULL = none; the same for all runs */
-    pid_t pid;      /* its first process, as runtime_inspect() has told */
-    bool net;       /* with its /etc/hosts, hostname and resolv.conf; `net` must be NET_NONE */
-    bool pids;
-    bool ipc; /* with its /dev/shm */
+enum container_join {
+    JOIN_PIDS,
+    JOIN_IPC, /* with its /dev/shm */
+    JOIN_NET, /* container_spec.net must be NET_NONE */
+    JOIN_COUNT,
 };
 
-/* Paths in /proc and /sys, instead of the default ones. */
+/* Another container of this runtime, one of whose namespaces is joined. That belongs to its user
+ * namespace: so who does not ask for the host's user ids gets that container's, for good, and who
+ * joins containers with different ids gets the host's. */
+struct container_peer {
+    const char *id; /* NULL = none; the same for all runs */
+    pid_t pid;      /* its first process, as runtime_inspect() has told */
+};
+
+/* Paths in the container, instead of the default ones. */
 struct container_paths {
     bool is_set;
     char *const *paths;
@@ -140,6 +147,7 @@ struct container_spec {
     enum container_seccomp seccomp;
     const char *seccomp_json; /* SECCOMP_CUSTOM: a profile in Docker's format */
     bool unmask_paths;        /* security-opt systempaths=unconfined */
+    bool writable_cgroups;
     struct container_paths masked, readonly;
     enum container_userns userns;
     const char
@@ -149,7 +157,11 @@ struct container_spec {
     bool host_pids, host_ipc; /* these two bring the host's user ids with them */
     bool host_names;          /* host and domain name are the host's, and stay so */
     bool host_cgroups;        /* no cgroup namespace */
-    struct container_beside beside;
+    bool shareable_ipc;       /* containers with other user ids may write to its /dev/shm */
+    bool prefers_host_ids;    /* where neither `userns` nor the node insists on private ones */
+    struct container_peer joins[JOIN_COUNT];
+    const char
+        *etc_of; /* the container whose hosts, hostname and resolv.conf it has; NULL = its own */
 
     const char *const *sysctls; /* name, value, name, value: "net.ipv4.ip_forward", "1" */
     const struct container_rlimit *rlimits;

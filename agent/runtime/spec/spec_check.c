@@ -55,7 +55,7 @@ static int check_sysctls(const struct container_spec *spec, struct err *e)
             return err_set(e, ERR_INVALID, "sysctl %s has no value", *s);
         enum sysctl_namespace where = linux_sysctl_namespace(*s);
         bool ok = (where == SYSCTL_OF_IPC && !spec->host_ipc) ||
-                  (where == SYSCTL_OF_NET && spec->net != NET_HOST && !spec->beside.net);
+                  (where == SYSCTL_OF_NET && spec->net != NET_HOST);
         if (!ok)
             return err_set(e, ERR_INVALID,
                            "sysctl %s is not namespaced, so it cannot be set for a container", *s);

@@ -41,6 +41,11 @@ static bool fd_ok(const struct plan *p, int32_t fd)
     return fd >= -1 && fd < (int32_t)p->fd_count;
 }
 
+static bool join_ok(const struct plan *p, uint32_t flag, int32_t fd)
+{
+    return (p->flags & flag) == 0 || (fd >= 0 && fd_ok(p, fd));
+}
+
 /* Checks a list and turns its offsets into pointers. */
 static bool relocate(struct plan *p, struct plan_ref r)
 {
@@ -130,7 +135,9 @@ static const char *check_rest(struct plan *p)
         return "plan: bad descriptor";
     if (!text_ok(p, p->log_name) || !text_ok(p, p->log_attrs))
         return "plan: bad log";
-    if ((p->flags & PLAN_JOIN_ANY) != 0 && (p->join_fd < 0 || !fd_ok(p, p->join_fd)))
+    if (!join_ok(p, PLAN_JOIN_USER, p->join_user_fd) ||
+        !join_ok(p, PLAN_JOIN_NET, p->join_net_fd) ||
+        !join_ok(p, PLAN_JOIN_PIDS, p->join_pids_fd) || !join_ok(p, PLAN_JOIN_IPC, p->join_ipc_fd))
         return "plan: bad container to join";
     for (size_t i = 0; i < PLAN_TASKS_MAX; i++)
         if (!fd_ok(p, p->task_fds[i]))

@@ -43,15 +43,13 @@ enum plan_flag {
     PLAN_OOM_SCORE = 1 << 6,     /* oom_score_adj is meant */
     PLAN_SAME_USER = 1 << 7,     /* an exec: the container's own ids */
     PLAN_ALL_CAPS = 1 << 8,      /* an exec: every capability, whatever the container has */
-    PLAN_JOIN_USER =
-        1 << 9, /* these three: that namespace is `join_fd`'s, and not in clone_flags */
+    PLAN_JOIN_USER = 1 << 9,     /* these three: it is `join_*_fd`'s, and not in clone_flags */
     PLAN_JOIN_NET = 1 << 10,
     PLAN_JOIN_PIDS = 1 << 11,
     PLAN_MKNOD = 1 << 12,       /* the shim makes device nodes for it: intercept.h */
     PLAN_RAW_SOCKETS = 1 << 13, /* and raw sockets of the host's network */
     PLAN_JOIN_IPC = 1 << 14,    /* as the other PLAN_JOIN_* */
     PLAN_INTERCEPT_ANY = PLAN_MKNOD | PLAN_RAW_SOCKETS,
-    PLAN_JOIN_ANY = PLAN_JOIN_USER | PLAN_JOIN_NET | PLAN_JOIN_PIDS | PLAN_JOIN_IPC,
 };
 
 /* Who the process is and what it may do. An exec takes only arguments from its own plan, directory
@@ -117,7 +115,7 @@ struct plan {
     struct plan_ref rlimits;          /* array of struct plan_rlimit */
     struct plan_ref sysctls;          /* list: path below /proc/sys, value, path, value ... */
     struct plan_ref mounts;           /* array of struct plan_mount, in order */
-    struct plan_ref masked, readonly; /* lists of absolute paths in /proc and /sys */
+    struct plan_ref masked, readonly; /* lists of absolute paths */
 
     int32_t root_fd;                  /* the root file system, a detached mount */
     int32_t run_dir_fd;               /* the shim lives here: socket, exit record, mount point */
@@ -133,11 +131,12 @@ struct plan {
     struct plan_ref log_name;      /* text: the newest file in the log directory */
     struct plan_ref log_attrs;     /* text: a JSON object for each line; may be absent */
     uint32_t log_pad;
-    int32_t join_fd;            /* with PLAN_JOIN_*: a pidfd of another container's first process */
-    int32_t stop_signal;        /* these two: terminate.h. 0 = SIGTERM */
-    int32_t stop_grace_ms;      /* below 0 = no limit */
-    struct plan_ref hooks;      /* array of struct plan_hook: setup/hooks.h */
+    int32_t join_user_fd;  /* with PLAN_JOIN_USER: a pidfd of another container's first process */
+    int32_t stop_signal;   /* these two: terminate.h. 0 = SIGTERM */
+    int32_t stop_grace_ms; /* below 0 = no limit */
+    struct plan_ref hooks; /* array of struct plan_hook: setup/hooks.h */
     struct plan_ref hook_state; /* text: a JSON object that lacks the pid and the closing brace */
+    int32_t join_net_fd, join_pids_fd, join_ipc_fd, join_pad; /* as join_user_fd */
 };
 
 _Static_assert(offsetof(struct plan, hostname) == 96 && offsetof(struct plan, log_numbered) == 260,

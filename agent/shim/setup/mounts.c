@@ -294,11 +294,13 @@ static void write_sysctl(const struct mounts *m, const char *path, const char *v
     close(dir);
 }
 
-/* Opens a path that must lie in procfs or sysfs, whatever the image or a volume put in its way; -1
- * if there is no such path. */
-static int open_kernel_path(const struct mounts *m, const char *path)
+/* Opens a path to be masked or made read-only; -1 if there is none. One below /proc or /sys must
+ * lie in procfs or sysfs, whatever the image or a volume put in its way. */
+static int open_to_protect(const struct mounts *m, const char *path)
 {
-    int fd = sys_open_in_root(m->root, path, O_PATH | O_NOFOLLOW, RESOLVE_NO_SYMLINKS);
+    bool is_kernel = strncmp(path, "/proc/", 6) == 0 || strncmp(path, "/sys/", 5) == 0;
+    int fd = is_kernel ? sys_open_in_root(m->root, path, O_PATH | O_NOFOLLOW, RESOLVE_NO_SYMLINKS)
+                       : sys_open_in_root(m->root, path, O_PATH, 0);
     if (fd < 0) {
         if (errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == EACCES)
             return -1;
@@ -307,7 +309,7 @@ static int open_kernel_path(const struct mounts *m, const char *path)
     struct statfs fs;
     if (fstatfs(fd, &fs) < 0)
         report_fail(m->sync, "statfs", path);
-    if (fs.f_type != PROC_SUPER_MAGIC && fs.f_type != SYSFS_MAGIC) {
+    if (is_kernel && fs.f_type != PROC_SUPER_MAGIC && fs.f_type != SYSFS_MAGIC) {
         close(fd); /* something mounted over it on purpose: nothing of the kernel's shows there */
         return -1;
     }
@@ -363,7 +365,7 @@ static void mask_all(const struct mounts *m, char **paths)
 {
     int null = open_null(m), empty = -1;
     for (; *paths != NULL; paths++) {
-        int fd = open_kernel_path(m, *paths);
+        int fd = open_to_protect(m, *paths);
         if (fd < 0)
             continue;
         int cover = make_cover(m, fd, null, &empty, *paths);
@@ -381,7 +383,7 @@ static void mask_all(const struct mounts *m, char **paths)
 static void make_readonly_all(const struct mounts *m, char **paths)
 {
     for (; *paths != NULL; paths++) {
-        int fd = open_kernel_path(m, *paths);
+        int fd = open_to_protect(m, *paths);
         if (fd < 0)
             continue;
         int self = sys_open_tree(

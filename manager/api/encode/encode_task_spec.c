@@ -19,15 +19,21 @@ static void encode_driver(struct json_writer *w, const char *key, const char *na
 
 static void encode_mount_options(struct json_writer *w, const Mount *m)
 {
-    if (m->propagation[0] != '\0' || m->non_recursive || m->create_source) {
+    if (m->propagation[0] != '\0' || m->non_recursive || m->create_source ||
+        m->read_only_non_recursive) {
         jw_key_object(w, "BindOptions");
         jw_opt_string(w, "Propagation", m->propagation);
         jw_opt_true(w, "NonRecursive", m->non_recursive);
         jw_opt_true(w, "CreateMountpoint", m->create_source);
+        jw_opt_true(w, "ReadOnlyNonRecursive", m->read_only_non_recursive);
         jw_end(w, '}');
     }
     bool has_driver = m->driver[0] != '\0' || m->n_driver_options > 0;
-    if (m->no_copy || m->subpath[0] != '\0' || m->n_labels > 0 || has_driver) {
+    if (m->type == MOUNT__TYPE__IMAGE && m->subpath[0] != '\0') {
+        jw_key_object(w, "ImageOptions");
+        jw_key_string(w, "Subpath", m->subpath);
+        jw_end(w, '}');
+    } else if (m->no_copy || m->subpath[0] != '\0' || m->n_labels > 0 || has_driver) {
         jw_key_object(w, "VolumeOptions");
         jw_opt_true(w, "NoCopy", m->no_copy);
         jw_opt_values(w, "Labels", m->labels, m->n_labels);
@@ -36,10 +42,13 @@ static void encode_mount_options(struct json_writer *w, const Mount *m)
             encode_driver(w, "DriverConfig", m->driver, m->driver_options, m->n_driver_options);
         jw_end(w, '}');
     }
-    if (m->tmpfs_size_bytes != 0 || m->tmpfs_mode != 0) {
+    bool has_flag = m->no_exec || m->n_tmpfs_options > 0; /* a service's only option is exec */
+    if (m->tmpfs_size_bytes != 0 || m->tmpfs_mode != 0 || has_flag) {
         jw_key_object(w, "TmpfsOptions");
         jw_opt_int(w, "SizeBytes", m->tmpfs_size_bytes);
         jw_opt_int(w, "Mode", m->tmpfs_mode);
+        if (has_flag)
+            jw_key_raw(w, "Options", m->no_exec ? "[[\"noexec\"]]" : "[[\"exec\"]]");
         jw_end(w, '}');
     }
 }
@@ -207,6 +216,20 @@ static void encode_amounts(struct json_writer *w, const char *key, const Resourc
     jw_end(w, '}');
 }
 
+static void encode_resources(struct json_writer *w, const TaskSpec *t)
+{
+    const ContainerSpec *c = t->container;
+    jw_key_object(w, "Resources");
+    encode_amounts(w, "Limits", t->limits);
+    encode_amounts(w, "Reservations", t->reservations);
+    if (c != NULL && c->memory_swap_bytes != 0 && t->limits != NULL)
+        jw_key_int(w, "SwapBytes",
+                   c->memory_swap_bytes < 0 ? -1 : c->memory_swap_bytes - t->limits->memory_bytes);
+    if (c != NULL && c->has_swappiness)
+        jw_key_int(w, "MemorySwappiness", c->swappiness);
+    jw_end(w, '}');
+}
+
 static void encode_restart(struct json_writer *w, const RestartPolicy *r)
 {
     static const char *const conditions[] = {"any", "on-failure", "none"};
@@ -277,12 +300,7 @@ void encode_task_spec(struct json_writer *w, const TaskSpec *t)
     jw_begin(w, '{');
     if (t->container != NULL)
         encode_container(w, t->container);
-    if (t->limits != NULL || t->reservations != NULL) {
-        jw_key_object(w, "Resources");
-        encode_amounts(w, "Limits", t->limits);
-        encode_amounts(w, "Reservations", t->reservations);
-        jw_end(w, '}');
-    }
+    encode_resources(w, t);
     encode_restart(w, t->restart);
     encode_placement(w, t->placement);
     encode_networks(w, t);

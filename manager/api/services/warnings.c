@@ -18,6 +18,7 @@
 #include "proto/dns_name.h"
 #include "proto/port.h"
 #include "proto/spec/mount.h"
+#include "proto/spec/spec_json.h"
 
 struct warnings {
     char **lines;
@@ -84,7 +85,7 @@ static void add_pending(struct warnings *all, const struct store *s, const TaskS
     const Mount *m = mount_first_foreign(t->container);
     if (m != NULL)
         add(all, xasprintf("mount %s: mounts of type \"%s\" are not supported, so the tasks stay "
-                           "pending: use a volume, a bind mount or a tmpfs",
+                           "pending: use a volume, a bind mount, an image or a tmpfs",
                            m->target, mount_type_name(m)));
     for (size_t i = 0; t->reservations != NULL && i < t->reservations->n_generic; i++) {
         const GenericResource *g = t->reservations->generic[i];
@@ -112,11 +113,26 @@ static bool has_mode(const json_t *profile, const char *word)
     return mode != NULL && strcmp(mode, word) == 0;
 }
 
+/* Not an error: version 0.1 has stored and run such services, and they must remain updatable. */
+static void add_misplaced_options(struct warnings *all, const json_t *mounts,
+                                  const ContainerSpec *c)
+{
+    for (size_t i = 0; c != NULL && i < c->n_mounts; i++) {
+        const Mount *m = c->mounts[i];
+        const char *key = spec_misplaced_mount_options(json_array_get(mounts, i), m->type);
+        if (key != NULL)
+            add(all, xasprintf("mount %s: %s has no effect on a mount of type \"%s\": remove it",
+                               m->target, key, mount_type_name(m)));
+    }
+}
+
 /* These are in the spec's text alone. */
 static void add_without_effect(struct warnings *all, const ServiceSpec *spec)
 {
     CLEANUP(json_decrefp) json_t *j = json_parse(spec->json, strlen(spec->json), NULL);
-    json_t *p = json_get(json_get(json_get(j, "TaskTemplate"), "ContainerSpec"), "Privileges");
+    const json_t *container = json_get(json_get(j, "TaskTemplate"), "ContainerSpec");
+    const json_t *p = json_get(container, "Privileges");
+    add_misplaced_options(all, json_get(container, "Mounts"), spec->task->container);
     add_aliases(all, json_get(json_get(j, "TaskTemplate"), "Networks"));
     add_aliases(all, json_get(j, "Networks"));
     const json_t *seccomp = json_get(p, "Seccomp");

@@ -41,7 +41,8 @@ static const char *way_to_host(const TaskSpec *t)
         if (c->mounts[i]->driver[0] != '\0' && strcmp(c->mounts[i]->driver, "local") != 0)
             return "a plugin's volume, whose name can be a path or a server";
     }
-    if (mount_first_foreign(c) != NULL) /* none runs, but it would once a version can mount it */
+    /* An image would be pulled with the service's login, which an admin may have given. */
+    if (mount_first_image(c) != NULL || mount_first_foreign(c) != NULL)
         return "a mount of an image, a named pipe or a cluster volume";
     for (size_t i = 0; i < c->n_cap_add; i++)
         if (!is_ordinary(c->cap_add[i]))

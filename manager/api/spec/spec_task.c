@@ -40,6 +40,25 @@ static int read_both_resources(const json_t *j, TaskSpec *o, struct err *e)
                : generic_read(reservations, o->reservations, e);
 }
 
+/* After the limits and the container. SwapBytes is on top of the memory limit. */
+static int read_swap(const json_t *j, TaskSpec *o, struct err *e)
+{
+    const json_t *resources = json_get(j, "Resources");
+    int64_t swap = 0, memory = o->limits != NULL ? o->limits->memory_bytes : 0;
+    if (spec_read_swappiness(resources, o->container, e) < 0 ||
+        json_get_int64(resources, "SwapBytes", &swap, e) < 0 ||
+        json_get(resources, "SwapBytes") == NULL)
+        return e->code;
+    if (memory == 0)
+        return err_set(e, ERR_INVALID, "memory swap provided, but no memory-limit was set");
+    if (swap < -1 || swap > INT64_MAX - memory)
+        return err_set(e, ERR_INVALID,
+                       "invalid SwapBytes %lld: use a number of bytes, or -1 for no limit",
+                       (long long)swap);
+    o->container->memory_swap_bytes = swap < 0 ? -1 : memory + swap;
+    return 0;
+}
+
 static int read_restart(const json_t *j, TaskSpec *o, struct err *e)
 {
     static const char *const conditions[] = {"any", "on-failure", "none", NULL};
@@ -200,7 +219,7 @@ int spec_read_task(const json_t *j, TaskSpec *o, struct err *e)
         read_placement(j, o, e) < 0 || spec_read_log_driver(j, o, e) < 0 ||
         spec_read_networks(j, o, e) < 0 ||
         json_get_uint64(j, "ForceUpdate", &o->force_update, e) < 0 ||
-        spec_read_container(container, o->container, e) < 0)
+        spec_read_container(container, o->container, e) < 0 || read_swap(j, o, e) < 0)
         return e->code;
     return 0;
 }

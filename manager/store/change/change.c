@@ -116,8 +116,9 @@ static bool is_about_roots(const Operation *op)
 bool change_needs_generic(const ServiceSpec *spec)
 {
     const TaskSpec *t = spec != NULL ? spec->task : NULL;
-    return t != NULL && ((t->reservations != NULL && t->reservations->n_generic > 0) ||
-                         mount_first_foreign(t->container) != NULL);
+    return t != NULL &&
+           ((t->reservations != NULL && t->reservations->n_generic > 0) ||
+            mount_first_foreign(t->container) != NULL || mount_first_image(t->container) != NULL);
 }
 
 /* An older manager would make a new spec version of what is a renewal to us. */

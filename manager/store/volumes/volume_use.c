@@ -145,7 +145,7 @@ bool task_writes_to_mount(const struct task *t)
 {
     const ContainerSpec *c = t->spec->spec->container;
     for (size_t i = 0; c != NULL && i < c->n_mounts; i++)
-        if (c->mounts[i]->type != MOUNT__TYPE__TMPFS && !c->mounts[i]->read_only)
+        if (c->mounts[i]->type != MOUNT__TYPE__TMPFS && !mount_is_read_only(c->mounts[i]))
             return true;
     return false;
 }

@@ -210,7 +210,7 @@ def test_what_has_no_effect_is_named(lab, daemons):
     refused = api.post("/networks/app/connect", {"Container": "any", "EndpointConfig": {"GwPriority": 1}})
     assert refused.status == 501 and refused.json["message"].startswith("EndpointConfig.GwPriority: ")
     made = api.post("/services/create", {"Name": "swap", "Mode": {"Replicated": {"Replicas": 0}}, "TaskTemplate": {
-        "ContainerSpec": {"Image": IMAGE}, "Resources": {"SwapBytes": 0}}})
-    assert [line.split(":")[0] for line in made.json["Warnings"]] == ["TaskTemplate.Resources.SwapBytes has no effect"]
+        "ContainerSpec": {"Image": IMAGE, "Mounts": [{"Type": "tmpfs", "Target": "/a", "VolumeOptions": {"NoCopy": True}}]}}})
+    assert [line.split(" on a ")[0] for line in made.json["Warnings"]] == ["mount /a: VolumeOptions has no effect"]
     warnings = lab.swarm("h1", "update", "--snapshot-interval", 7, "--max-snapshots", 0).stderr
     assert "Raft.SnapshotInterval has no effect" in warnings and "KeepOldSnapshots" not in warnings

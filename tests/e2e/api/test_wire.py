@@ -130,7 +130,6 @@ def test_what_has_no_effect_is_echoed_with_a_warning(lab, swarm):  # pylint: dis
 
 
 @pytest.mark.parametrize("mount, mode", [
-    ({"Type": "image", "Source": "a:v1", "Target": "/a", "ImageOptions": {"Subpath": "b"}}, {"Replicated": {}}),
     ({"Type": "npipe", "Source": r"\\.\pipe\a", "Target": r"\\.\pipe\a"}, {"Global": {}}),
     ({"Type": "cluster", "Source": "group:a", "Target": "/a", "ClusterOptions": {}}, {"GlobalJob": {}})])
 def test_a_mount_that_no_node_makes_is_echoed_and_its_task_waits(lab, swarm, mount, mode):

@@ -149,12 +149,44 @@ def test_a_device_rule_opens_a_device_and_masks_can_be_chosen(docker):
                   ReadonlyPaths=["/proc/sys"]).split() == ["/proc/version", "/proc/sys"]
 
 
+def test_any_path_can_be_protected_and_any_device_given(docker):
+    assert output(docker, "cat /etc/passwd; touch /etc/a 2>/dev/null || echo shut", MaskedPaths=["/etc/passwd"],
+                  ReadonlyPaths=["/etc"]) == "shut"
+    devices = ["--device", "/dev/net:/dev/own", "--device", "/dev/zero:/opt/zero"]
+    assert docker.once("stat -c %t:%T /dev/own/tun /opt/zero", *devices).split() == ["a:c8", "1:5"]
+    look = "grep ' /sys/fs/cgroup[^ ]* cgroup' /proc/mounts | cut -d' ' -f4 | cut -c1-2 | sort -u"
+    assert output(docker, look, SecurityOpt=["writable-cgroups=true"]) == "rw"
+
+
+def test_submounts_of_a_read_only_bind_stay_writable_on_request(docker):
+    look = "grep -E ' /host(/pts)? ' /proc/mounts | cut -d' ' -f4 | cut -c1-2 | uniq"
+    for only_top, flags in ((False, ["ro"]), (True, ["ro", "rw"])):
+        mount = {"Type": "bind", "Source": "/dev", "Target": "/host", "ReadOnly": True,
+                 "BindOptions": {"ReadOnlyNonRecursive": only_top}}
+        assert output(docker, look, Mounts=[mount]).split() == flags
+
+
+def test_the_nvidia_runtime_selects_cdi_devices_by_a_variable(docker):
+    gpus = {"cdiVersion": "0.6.0", "kind": "nvidia.com/gpu", "devices": [
+        {"name": n, "containerEdits": {"deviceNodes": [{"path": "/dev/nvidia" + n, "hostPath": "/dev/null"}]}}
+        for n in "012"]}
+    on_host(docker, "mkdir -p /etc/cdi; cat >/etc/cdi/nvidia.json", json.dumps(gpus))
+    try:
+        for value, nodes in (("0,2", "nvidia0 nvidia2"), ("none", "nvidia*")):
+            assert docker.once("cd /dev; echo nvidia*", "--runtime", "nvidia", "-e", "NVIDIA_VISIBLE_DEVICES=" + value) == nodes
+        info = docker.lab.api("h1").get("/v1.50/info").json
+        assert {"Source": "cdi", "ID": "nvidia.com/gpu=1"} in info["DiscoveredDevices"] and "nvidia" in info["Runtimes"]
+    finally:
+        on_host(docker, "rm /etc/cdi/nvidia.json")
+
+
 def test_bad_settings_are_refused(docker):
     for why, host_config in (
             ("invalid device cgroup rule", {"DeviceCgroupRules": ["c 1 rwm"]}),
             ("invalid cgroup parent", {"CgroupParent": "../x"}),
             ("invalid cgroup namespace", {"CgroupnsMode": "x"}),
-            ("only paths in /proc", {"MaskedPaths": ["/proc/../etc"]}),
+            ("is the root directory", {"MaskedPaths": ["/proc/.."]}),
+            ("field BindOptions must not be", {"Mounts": [{"Target": "/a", "BindOptions": {"NonRecursive": True}}]}),
             ("swappiness range", {"MemorySwappiness": 101}) if not IS_V2 else ("cpuset mems", {"CpusetMems": "x"}),
             ("vendor/class=name", {"DeviceRequests": [{"Driver": "cdi", "DeviceIDs": ["card"]}]}),
             ("could not select device driver", {"DeviceRequests": [{"Count": 1, "Capabilities": [["tpu"]]}]}),

@@ -185,12 +185,15 @@ def test_a_sidecar_sees_the_network_and_the_processes_of_another(docker):
     shown = docker.inspect("side")
     assert shown["HostConfig"]["NetworkMode"] == shown["HostConfig"]["PidMode"] == "container:" + web
     assert shown["NetworkSettings"]["Networks"] == {} and shown["HostConfig"]["UsernsMode"] == "private"
-    for options, why in ((["-p", 80], "port publishing"), (["-h", "x"], "hostname"), (["--pid", "container:peer"], "the same container"),
-                         (["--sysctl", "net.ipv4.ip_forward=1"], "is not namespaced")):
+    for options, why in ((["-p", 80], "port publishing"), (["-h", "x"], "hostname"), (["--dns", "10.0.0.1"], "dns and")):
         assert why in docker.refusal("run", "--rm", *net, *options, docker.image, "true")
     listed = json.loads(docker.lab.exec("h1", "curl", "-s", "--unix-socket", "/run/swarm/swarm.sock", "http://h/containers/json").stdout)
     assert [c["HostConfig"]["NetworkMode"] for c in listed if c["Names"] == ["/side"]] == ["container:" + web]
-    assert "specify that container instead" in docker.refusal("create", "--network", "container:side", docker.image, "true")
+    chained = ["--network", "container:side", "--sysctl", "net.ipv4.ip_default_ttl=77"]
+    assert docker.once("cat /etc/hostname", *chained) == "www"
+    assert docker("exec", "web", "cat", "/proc/sys/net/ipv4/ip_default_ttl") == "77"
+    assert shared(theirs, docker.once(NAMESPACES, *net, "--pid", "container:peer")) == {"net"}
+    assert shared(theirs, docker.once(NAMESPACES, *net, "--pid", "container:side")) == {"user", "net", "pid"}
     assert "cannot be connected" in docker.refusal("network", "connect", "app", "side")
 
     docker.lab.daemon("h1", "kill9")
@@ -204,6 +207,42 @@ def test_a_sidecar_sees_the_network_and_the_processes_of_another(docker):
     docker("wait", "side")
     assert "it was removed" in docker.refusal("start", "side")
     assert docker.attempt("cp", "side:/mine", "-").returncode == 0
+
+
+def test_a_sidecar_joins_three_containers_that_were_created_with_it_as_by_compose(docker):
+    joins = ["--network", "container:net", "--pid", "container:pid", "--ipc", "container:ipc"]
+    for name, options in (("net", []), ("pid", []), ("ipc", ["--ipc", "shareable"]), ("side", joins)):
+        docker("create", "--init", "--name", name, *options, docker.image, "sh", "-c", FOR_EVER)
+    for name in ("net", "pid", "ipc", "side"):
+        docker("start", name)
+    own = docker("exec", "side", "sh", "-c", NAMESPACES)
+    assert [shared(own, docker("exec", name, "sh", "-c", NAMESPACES)) for name in ("net", "pid", "ipc")] == [
+        {"net"}, {"user", "pid"}, {"user", "ipc"}]
+    docker("exec", "side", "sh", "-c", "umask 077; echo hello >/dev/shm/a")
+    assert docker("exec", "ipc", "cat", "/dev/shm/a") == "hello"
+
+
+def test_an_image_is_mounted_read_only_and_stays_while_it_is(docker):
+    data = docker.lab.image("data:v1", "/srv/page=hello")
+    mounts = [{"Type": "image", "Source": data, "Target": "/all"},
+              {"Type": "image", "Source": data, "Target": "/part", "ImageOptions": {"Subpath": "srv"}}]
+    look = "cat /all/srv/page; echo; cat /part/page; echo; stat -c %u /part/page; touch /all/a /part/a 2>&1 | wc -l"
+    body = {"Image": docker.image, "Cmd": ["sh", "-c", look], "HostConfig": {"Mounts": mounts}}
+    api = docker.lab.api("h1")
+    assert "No such image" in api.post("/containers/create", body).json["message"]
+    api.post("/services/create", {"Name": "site", "TaskTemplate": {
+        "ContainerSpec": {"Image": docker.image, "Init": True, "Command": ["sleep", "100000"], "Mounts": mounts},
+        "Resources": {"Limits": {"MemoryBytes": 64 << 20}, "SwapBytes": 1 << 20}}})
+    task = wait_until(lambda: docker("ps", "-q", "-f", "name=site"), 30, "its container")
+    assert docker("exec", task, "sh", "-c", look).split() == ["hello", "hello", "0", "2"]
+    assert docker.inspect(task)["HostConfig"]["MemorySwap"] == 65 << 20
+    assert api.get("/tasks?filters=%7B%22service%22:[%22site%22]%7D").json[0]["Spec"]["Resources"]["SwapBytes"] == 1 << 20
+    docker("service", "rm", "site")
+    box = api.post("/containers/create", body).json["Id"]
+    assert b"hello" in docker.attempt("cp", box + ":/part/page", "-").stdout
+    assert docker("start", "-a", box).split() == ["hello", "hello", "0", "2"]
+    assert [(m["Type"], m["Name"], m["RW"]) for m in docker.inspect(box)["Mounts"]] == [("image", data, False)] * 2
+    assert "conflict" in docker.refusal("rmi", data)
 
 
 def test_a_sidecar_goes_beside_a_task_and_beside_one_of_the_host_s_network(docker):
