@@ -586,10 +586,11 @@ static int judge(struct tls_session *t, X509_STORE_CTX *sc, struct err *e)
     if (c->pinned) {
         X509 *root = find_pinned_root(c, X509_STORE_CTX_get0_untrusted(sc));
         if (root == NULL)
-            return err_set(e, ERR_DENIED,
-                           "the peer's chain does not contain the root that the token names: the "
-                           "token is for another cluster or predates a root rotation, or the "
-                           "connection is being intercepted");
+            return err_set(
+                e, ERR_DENIED,
+                "remote CA does not match fingerprint: the peer's chain does not contain the root "
+                "that the token names: the token is for another cluster or predates a root "
+                "rotation, or the connection is being intercepted");
         only_root = sk_X509_new_null();
         if (only_root == NULL || sk_X509_push(only_root, root) == 0)
             abort(); /* out of memory, like mem.c */

@@ -101,8 +101,8 @@ int ca_check_token(const Cluster *cluster, const char *token, NodeSpec__Role *re
     bool is_manager = join_token_secret_equal(&given, &manager);
     if (!is_worker && !is_manager)
         return err_set(e, ERR_DENIED,
-                       "invalid join token: it may have been rotated; ask a manager for a new one "
-                       "with `swarm join-token worker`");
+                       "invalid join token: a valid join token is necessary, and this one may have "
+                       "been rotated; ask a manager for a new one with `swarm join-token worker`");
     mem_wipe(&given, sizeof(given));
     mem_wipe(&worker, sizeof(worker));
     mem_wipe(&manager, sizeof(manager));

@@ -35,6 +35,7 @@ def test_a_token_of_another_cluster_gets_nowhere_and_hears_it(hosts):
     said = join(hosts, "h2", foreign)
     assert "joined a swarm" not in said
     assert "is not trusted" in said and "does not contain the root that the token names" in said, said
+    assert "remote CA does not match fingerprint" in said
     assert "port 2377" not in said, "a hint that leads astray"
 
 
@@ -79,7 +80,7 @@ def test_a_rotated_token_is_worth_nothing(hosts):
     hosts.swarm("h1", "join-token", "--rotate", "-q", "worker")
     assert token(hosts, "worker") != old
     hosts.swarm("h2", "leave")
-    assert "invalid join token" in join(hosts, "h2", old)
+    assert "invalid join token: a valid join token is necessary" in join(hosts, "h2", old)
     assert "joined a swarm as a worker" in join(hosts, "h2", token(hosts, "worker"))
 
 
