@@ -282,7 +282,7 @@ START_TEST(the_host_s_user_ids_and_privileges_are_told)
     json_t *host = json_object_get(j, "HostConfig");
     then_member(host, "Privileged", "true");
     then_member(host, "UsernsMode", "\"host\"");
-    then_member(host, "SecurityOpt", "[]");
+    then_member(host, "SecurityOpt", "null");
     then_member(host, "PidsLimit", "null");
     then_member(host, "LogConfig", "{\"Type\":\"none\",\"Config\":{}}");
     json_decref(j);
