@@ -341,6 +341,7 @@ static int open_parts(struct agent *g, struct err *e)
         return err_wrap(e, "images");
     runner_set_images(g->runner, g->images);
     g->standalones = standalones_new(g->runner, agent_call_for_container, g);
+    standalones_set_address_pools(g->standalones, o->address_pools);
     struct executor *executor =
         task_executor_new(g->runner, g->secrets, standalones_attachments(g->standalones));
     g->reporter = reporter_new(g->loop);

@@ -16,6 +16,7 @@
 #include "common/text/units.h"
 #include "common/text/utf16.h"
 #include "proto/message.h"
+#include "proto/network/address_pool.h"
 #include "proto/spec/generic.h"
 
 #define CONFIG_BYTES_MAX (1024 * 1024)
@@ -357,21 +358,6 @@ static int check_registries(struct options *o, struct err *e)
     return 0;
 }
 
-/* The subnet of "base=10.0.0.0/8,size=24": the first one in it. */
-static int pool_subnet(const char *text, struct cidr *ret, struct err *e)
-{
-    char base[64];
-    unsigned size;
-    int n = 0;
-    if (sscanf(text, "base=%63[^,],size=%u%n", base, &size, &n) != 2 || text[n] != '\0' ||
-        !cidr_parse(base, ret) || ret->ip.family != AF_INET || size < ret->bits || size > 29)
-        return err_set(e, ERR_INVALID,
-                       "--default-address-pool %.100s: must be like base=10.0.0.0/8,size=24", text);
-    ret->bits = (uint8_t)size;
-    *ret = cidr_network(*ret);
-    return 0;
-}
-
 static int read_limits(struct options *o, struct err *e)
 {
     char *end;
@@ -428,7 +414,7 @@ static int check_values(struct options *o, struct err *e)
             return err_set(e, ERR_INVALID, "bad format for labels (expected name=value): %.100s",
                            *l);
     for (char **p = o->address_pools; p != NULL && *p != NULL; p++)
-        if (pool_subnet(*p, &c, e) < 0)
+        if (address_pool_parse(*p, &(struct address_pool){0}, e) < 0)
             return e->code;
     return read_generic(o, e) < 0 ? e->code : read_limits(o, e);
 }
@@ -489,8 +475,11 @@ char *options_subnet(const struct options *o)
     struct cidr c;
     if (o->bip[0] != '\0' && cidr_parse(o->bip, &c))
         return xstrdup(cidr_text(cidr_network(c)).s);
-    if (strv_len(o->address_pools) > 0 && pool_subnet(o->address_pools[0], &c, NULL) == 0)
-        return xstrdup(cidr_text(c).s);
+    for (char **p = o->address_pools; p != NULL && *p != NULL; p++) {
+        struct address_pool pool;
+        if (address_pool_parse(*p, &pool, NULL) == 0 && pool.base.ip.family == AF_INET)
+            return xstrdup(cidr_text((struct cidr){pool.base.ip, pool.size}).s);
+    }
     return NULL;
 }
 

@@ -56,7 +56,7 @@ const struct option_line option_lines[] = {
     {"no-proxy", 0, "no-proxy", TEXT, AT(no_proxy), "",
      "Comma-separated hosts to reach without a proxy, instead of NO_PROXY; in daemon.json also inside `proxies`"},
     {"default-address-pool", 0, "default-address-pools", LIST, AT(address_pools), NULL,
-     "base=CIDR,size=BITS: where the subnet of the default bridge comes from; repeatable"},
+     "base=CIDR,size=BITS: where the subnets of the default bridge and of local networks come from; repeatable"},
     {"bridge", 'b', "bridge", TEXT, AT(bridge), "swarm0",
      "Name of the default bridge"},
     {"bip", 0, "bip", TEXT, AT(bip), "",

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <fcntl.h>
 
+#include "agent/network/host_destinations.h"
 #include "agent/standalone/local_subnet.h"
 #include "agent/standalone/standalone.h"
 #include "common/disk/checksum.h"
@@ -216,7 +217,16 @@ static int complete(struct standalones *set, LocalNetwork *n, struct err *e)
                        n->name);
     if (ip_local_addresses(&own, &n_own, e) < 0)
         return e->code;
-    const struct local_ground ground = {l->all, l->n, own, n_own};
+    CLEANUP(freep) struct cidr *avoided = NULL;
+    struct local_ground ground = {.networks = l->all,
+                                  .n_networks = l->n,
+                                  .addresses = own,
+                                  .n_addresses = n_own,
+                                  .pools = set->address_pools,
+                                  .random = loop_random_below(set->runner->loop, UINT64_MAX)};
+    if (host_destinations(set->runner->dns.text, &avoided, &ground.n_avoided, e) < 0)
+        return e->code;
+    ground.avoided = avoided;
     field_set(&n->id, id_text(id_new(set->runner->loop)).s);
     n->created_ns = loop_wall_ns(set->runner->loop);
     return local_subnet_complete(n->network, &ground, e);

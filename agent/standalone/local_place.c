@@ -5,6 +5,7 @@
 #include "agent/standalone/standalone.h"
 #include "common/mem.h"
 #include "proto/dns_name.h"
+#include "proto/message.h"
 
 void local_place_renamed(struct standalone *s)
 {
@@ -32,24 +33,38 @@ static int check_aliases(const NetworkAttachment *to, const char *name, struct e
     return 0;
 }
 
+/* The caller frees the array. */
+static struct local_endpoint *list_endpoints(struct runner *r, const LocalNetwork *n, size_t *ret_n)
+{
+    struct local_endpoint *list = NULL;
+    size_t count = 0;
+    LIST_FOR_EACH(c, &r->containers, struct container, link) {
+        const Place *p = local_table_place(c, n);
+        if (p == NULL)
+            continue;
+        list = xreallocarray(list, count + 1, sizeof(*list));
+        list[count++] =
+            (struct local_endpoint){p->address, place_addresses(standalone_of(c)->o, p)};
+    }
+    *ret_n = count;
+    return list;
+}
+
 int local_place_take(struct standalone *s, Place *p, const LocalNetwork *n,
                      const NetworkAttachment *to, struct err *e)
 {
     struct runner *r = s->container->runner;
-    CLEANUP(numbers_done) struct numbers taken = {0};
+    size_t n_others = 0;
+    CLEANUP(freep) struct local_endpoint *others = list_endpoints(r, n, &n_others);
+    struct local_endpoint own = {.addresses = place_addresses(s->o, p)};
     struct id id = {0};
-    uint32_t address = 0;
-    LIST_FOR_EACH(c, &r->containers, struct container, link) {
-        const Place *other = local_table_place(c, n);
-        if (other != NULL)
-            numbers_push(&taken, other->address);
-    }
-    numbers_sort(&taken);
     (void)id_parse(n->id, &id);
     if (check_aliases(to, s->o->name, e) < 0 ||
-        local_subnet_pick(n->network, &taken, to->ipv4_address, &address, e) < 0)
+        local_subnet_assign(n->network, others, n_others, to->ipv4_address, &own, e) < 0)
         return err_wrap(e, "network %s", n->name);
-    if (place_set(s, p, id, address, e) < 0)
+    if (!ip_equal(own.addresses.ipv6, network_address(n->network, own.number, AF_INET6).ip))
+        field_set(&p->ipv6_address, ip_text(own.addresses.ipv6).s);
+    if (place_set(s, p, id, own.number, e) < 0)
         return e->code;
     local_table_publish(r, n);
     return 0;

@@ -32,6 +32,9 @@ const char *local_network_user(const struct standalones *set, const LocalNetwork
 struct rows_of {
     ServiceRow service;
     TaskRow task;
+    struct endpoint_addresses addresses;
+    TaskAddresses row_addresses;
+    ProtobufCBinaryData link_local[ENDPOINT_LINK_LOCAL_MAX];
     struct id service_id, task_id;
     char short_id[PLACE_SHORT_ID_CHARS + 1];
     char *aliases[LOCAL_ALIASES_MAX + 1];
@@ -76,6 +79,9 @@ static void make_rows(struct rows_of *x, const Standalone *o, const Place *p)
     x->task.service_id = x->task.node_id = x->service.id; /* a node without a host is this one */
     x->task.address = p->address;
     x->task.serving = true;
+    x->addresses = place_addresses(o, p);
+    endpoint_addresses_write(&x->addresses, &x->row_addresses, x->link_local);
+    x->task.addresses = endpoint_addresses_are_default(&x->addresses) ? NULL : &x->row_addresses;
     add_hostnames(x, o->spec->container);
 }
 

@@ -19,6 +19,17 @@ Place *place_on(const Standalone *o, const char *target)
     return NULL;
 }
 
+struct endpoint_addresses place_addresses(const Standalone *o, const Place *p)
+{
+    struct endpoint_settings settings = {0};
+    for (size_t i = 0; i < o->spec->n_networks; i++)
+        if (strcmp(o->spec->networks[i]->target, p->target) == 0) /* checked when asked for */
+            (void)endpoint_settings_read(o->spec->networks[i], &settings, NULL);
+    if (p->ipv6_address[0] != '\0')
+        (void)ip_parse(p->ipv6_address, &settings.addresses.ipv6); /* we wrote it */
+    return settings.addresses;
+}
+
 const NetworkAttachment *places_missing(const struct standalone *s)
 {
     for (size_t i = 0; i < s->o->spec->n_networks; i++) {
@@ -90,6 +101,7 @@ void attachment_place(struct standalone *s)
             continue;
         if (p != NULL) {
             on.target = p->network_id;
+            on.ipv6_address = p->ipv6_address[0] != '\0' ? p->ipv6_address : on.ipv6_address;
             record->addresses[record->n_addresses++] = p->address;
         }
         s->places[n] = on;

@@ -9,6 +9,7 @@
 #include "agent/container/waiter.h"
 #include "agent/standalone/leader_calls.h"
 #include "agent/task/answers.h"
+#include "proto/network/endpoint_settings.h"
 #include "proto/network/network_address.h"
 #include "proto/standalone.pb-c.h"
 
@@ -35,6 +36,7 @@ struct standalones {
     struct answers answers;
     struct leader_calls leader_calls;
     struct locals locals;
+    char *const *address_pools; /* borrowed; may be NULL */
 };
 
 /* The task of a Place's attachment. */
@@ -130,6 +132,8 @@ int sharing_check(const struct standalone *s, struct err *e);
 /* places.c: o->places, and what its container sees of them */
 bool places_are_for(const char *target);                  /* it is not bridge, host or none */
 Place *place_on(const Standalone *o, const char *target); /* or NULL */
+/* Those that it asked for there, and the IPv6 address that a local network has given it. */
+struct endpoint_addresses place_addresses(const Standalone *o, const Place *p);
 /* The first of its networks on which it has no address yet; NULL: none. */
 const NetworkAttachment *places_missing(const struct standalone *s);
 /* In a free slot, and nothing known of it; NULL: there is none. */

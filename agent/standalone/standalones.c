@@ -86,6 +86,11 @@ struct standalones *standalones_new(struct runner *r, leader_call *call_leader, 
     return set;
 }
 
+void standalones_set_address_pools(struct standalones *set, char *const *pools)
+{
+    set->address_pools = pools;
+}
+
 struct executor *standalones_attachments(struct standalones *set)
 {
     return &set->attachments;

@@ -14,6 +14,9 @@ struct standalones;
 /* `call_leader` is for containers on networks of the swarm. */
 struct standalones *standalones_new(struct runner *r, leader_call *call_leader, void *arg);
 
+/* default-address-pools, for the subnets of its networks: NULL-terminated, or NULL. Borrowed. */
+void standalones_set_address_pools(struct standalones *set, char *const *pools);
+
 /* The verbs for the tasks that stand for its containers on networks of the swarm. */
 struct executor *standalones_attachments(struct standalones *set);
 

@@ -146,6 +146,14 @@ bool endpoint_mac_parse(const char *text, uint8_t ret[6])
     return false;
 }
 
+struct endpoint_mac_text endpoint_mac_text(const uint8_t mac[6])
+{
+    struct endpoint_mac_text t;
+    (void)snprintf(t.s, sizeof(t.s), "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2],
+                   mac[3], mac[4], mac[5]);
+    return t;
+}
+
 int endpoint_link_parse(const char *text, struct endpoint_link *ret, struct err *e)
 {
     const char *name = text + (text[0] == '/'), *colon = strchr(name, ':');

@@ -51,6 +51,11 @@ int endpoint_settings_read(const NetworkAttachment *a, struct endpoint_settings 
 /* Six bytes in hex, separated by colons or hyphens, or in three groups separated by dots. */
 bool endpoint_mac_parse(const char *text, uint8_t ret[6]);
 
+struct endpoint_mac_text {
+    char s[18];
+};
+struct endpoint_mac_text endpoint_mac_text(const uint8_t mac[6]);
+
 /* A link: "NAME", "NAME:ALIAS", or "/NAME:/PARENT/ALIAS" as inspect shows it. */
 struct endpoint_link {
     char name[256], alias[256];

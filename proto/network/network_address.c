@@ -97,6 +97,14 @@ struct cidr network_subnet_ipv6(const Network *n)
     return c;
 }
 
+struct cidr network_range(const Network *n, size_t i)
+{
+    if (i >= n->n_subnets || n->subnets[i]->range_prefix == 0 || n->subnets[i]->range_prefix > 32)
+        return network_subnet(n, i);
+    return (struct cidr){ip_from_v4(n->subnets[i]->range_base),
+                         (uint8_t)n->subnets[i]->range_prefix};
+}
+
 struct cidr network_range_ipv6(const Network *n)
 {
     struct cidr subnet = network_subnet_ipv6(n);
@@ -241,6 +249,14 @@ void network_address_mac(const Network *n, uint32_t number, uint8_t ret[6])
     ret[0] = 0x02; /* made by us, and of one station */
     ret[1] = 0x42;
     memcpy(ret + 2, ip.b, 4);
+}
+
+uint32_t network_address_of_mac(const Network *n, const uint8_t mac[6])
+{
+    struct ip ip = {.family = AF_INET};
+    memcpy(ip.b, mac + 2, 4);
+    uint32_t number = n->ipv6_only ? ip_to_v4(ip) : network_address_number(n, ip);
+    return mac[0] == 0x02 && mac[1] == 0x42 && number < network_address_count(n) ? number : 0;
 }
 
 /* ---------------------------------------------------------------- tasks */

@@ -38,7 +38,8 @@ bool network_is_valid(const Network *n);
 /* Its i-th subnet, and that of its IPv6 addresses (ip.family is 0 if it has none). */
 struct cidr network_subnet(const Network *n, size_t i);
 struct cidr network_subnet_ipv6(const Network *n);
-/* The part of that subnet from which addresses are chosen, and its gateway; likewise. */
+/* The part of each from which addresses are chosen, and the IPv6 gateway; likewise. */
+struct cidr network_range(const Network *n, size_t i);
 struct cidr network_range_ipv6(const Network *n);
 struct ip network_gateway_ipv6(const Network *n);
 
@@ -65,6 +66,8 @@ uint32_t network_address_number(const Network *n, struct ip ip);
 /* 02:42 and the IPv4 address: who knows the address need not ask for the MAC. Of a number that the
  * network does not have 02:42:0:0:0:0. Without IPv4, 02:42 and the number. */
 void network_address_mac(const Network *n, uint32_t number, uint8_t ret[6]);
+/* The number whose MAC that is; 0: none. */
+uint32_t network_address_of_mac(const Network *n, const uint8_t mac[6]);
 
 /* The networks of the swarm that a task is on, in the order in which Task.addresses and
  * Service.vips speak of them. Of its attachments these are the ones whose target is an id; the
