@@ -53,6 +53,9 @@ struct container_view {
     const char *task_id, *service_id, *service_name; /* texts; "" = none */
 
     const Standalone *standalone; /* NULL: it is a task's */
+    /* Legacy links: its own ("/db:/web/alias"), and its names in others' ("/web/alias").
+     * NULL-terminated, or NULL. */
+    char *const *links, *const *link_names;
 
     enum container_state state;
     bool paused;     /* RUNNING */

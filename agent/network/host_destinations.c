@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "agent/network/netlink/rtnl.h"
-#include "agent/network/overlay/vxlan/ifname.h"
+#include "agent/network/overlay/vxlan/device.h"
 #include "common/mem.h"
 
 /* Shorter routes stand in for the default route (0.0.0.0/1 of a VPN), and would leave nothing. */
@@ -15,9 +15,7 @@
 static bool is_local_bridge(struct rtnl *r, unsigned index)
 {
     struct rtnl_link link;
-    uint32_t vni = 0;
-    return rtnl_link_get(r, index, &link, NULL) == 0 && ifname_is_device(link.name, &vni) &&
-           ifname_is_local(vni);
+    return rtnl_link_get(r, index, &link, NULL) == 0 && device_is_local_bridge(link.name);
 }
 
 static void add_name_servers(const char *text, struct cidr **list, size_t *n)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #include "agent/runtime/instance.h"
@@ -13,6 +14,7 @@
 #include "common/mem.h"
 
 #define HOSTNAME_FILE_MAX 4096
+#define HOSTS_FILE_MAX    (1u << 20)
 
 struct naming {
     uv_work_t work;
@@ -20,6 +22,7 @@ struct naming {
     struct request *request;
     char *data_dir, *ip, *domain;
     char *resolv_conf; /* in place of the last two */
+    char *names;       /* in place of `domain`: runtime_move_host() */
     int rv;
     struct err e;
 };
@@ -67,10 +70,49 @@ static int overwrite(const char *data_dir, const char *text, struct err *e)
     return ftruncate(fd, (off_t)strlen(text)) < 0 ? err_errno(e, errno, "cut %s", path) : 0;
 }
 
+/* `line` has `n` bytes: an address, a tab, and names. */
+static bool has_names(const char *line, size_t n, const char *names)
+{
+    const char *tab = memchr(line, '\t', n);
+    size_t len = strlen(names);
+    return tab != NULL && strncmp(tab + 1, names, len) == 0 && strchr(" \n", tab[1 + len]) != NULL;
+}
+
+/* In place too. The lock keeps two workers apart; it is on the folder, which the container cannot
+ * reach. */
+static int move_host(const char *data_dir, const char *names, const char *ip, struct err *e)
+{
+    CLEANUP(freep) char *path = xasprintf("%s/hosts", data_dir);
+    CLEANUP(buf_done) struct buf old = {0};
+    CLEANUP(buf_done) struct buf now = {0};
+    CLEANUP(closep) int lock = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (lock < 0 || flock(lock, LOCK_EX) < 0)
+        return err_errno(e, errno, "lock %s", data_dir);
+    CLEANUP(closep) int fd = open(path, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    ssize_t size = fd < 0 ? -1 : pread(fd, buf_reserve(&old, HOSTS_FILE_MAX), HOSTS_FILE_MAX, 0);
+    if (size < 0 || size == HOSTS_FILE_MAX)
+        return err_errno(e, size < 0 ? errno : EFBIG, "read %s", path);
+    old.len = (size_t)size;
+    for (const char *line = buf_str(&old); *line != '\0';) {
+        size_t n = strcspn(line, "\n"), skip = 0;
+        n += line[n] == '\n';
+        if (has_names(line, n, names)) {
+            buf_adds(&now, ip);
+            skip = strcspn(line, "\t");
+        }
+        buf_add(&now, line + skip, n - skip);
+        line += n;
+    }
+    if (fs_write_all(fd, now.data, now.len, e) < 0)
+        return err_wrap(e, "%s", path);
+    return ftruncate(fd, (off_t)now.len) < 0 ? err_errno(e, errno, "cut %s", path) : 0;
+}
+
 static void run(uv_work_t *w)
 {
     struct naming *n = CONTAINER_OF(w, struct naming, work);
     n->rv = n->resolv_conf != NULL ? overwrite(n->data_dir, n->resolv_conf, &n->e)
+            : n->names != NULL     ? move_host(n->data_dir, n->names, n->ip, &n->e)
                                    : append(n->data_dir, n->ip, n->domain, &n->e);
 }
 
@@ -84,6 +126,7 @@ static void on_run(uv_work_t *w, int status)
     free(n->ip);
     free(n->domain);
     free(n->resolv_conf);
+    free(n->names);
     free(n);
     runtime_unref(rt);
 }
@@ -108,6 +151,26 @@ void runtime_name_address(struct runtime *rt, const char *id, const char *ip, ru
                          .data_dir = xstrdup(c->data_dir),
                          .ip = xstrdup(ip),
                          .domain = xstrdup(c->domainname != NULL ? c->domainname : "")};
+    rt->pending++;
+    uv_queue_work(loop_uv(rt->loop), &n->work, run, on_run);
+}
+
+void runtime_move_host(struct runtime *rt, const char *id, const char *names, const char *ip,
+                       runtime_cb cb, void *arg)
+{
+    struct err e;
+    struct request *r = request_new(rt, cb, arg);
+    const struct instance *c = instance_find(rt, id, &e);
+    if (c == NULL) {
+        request_finish_soon(r, e.code, &e);
+        return;
+    }
+    struct naming *n = xcalloc(1, sizeof(*n));
+    *n = (struct naming){.rt = rt,
+                         .request = r,
+                         .data_dir = xstrdup(c->data_dir),
+                         .ip = xstrdup(ip),
+                         .names = xstrdup(names)};
     rt->pending++;
     uv_queue_work(loop_uv(rt->loop), &n->work, run, on_run);
 }

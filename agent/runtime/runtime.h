@@ -108,6 +108,11 @@ void runtime_create(struct runtime *rt, const struct container_spec *spec, runti
 void runtime_name_address(struct runtime *rt, const char *id, const char *ip, runtime_cb cb,
                           void *arg);
 
+/* The lines of its /etc/hosts whose names begin with `names` get the address `ip`, also while it
+ * runs. */
+void runtime_move_host(struct runtime *rt, const char *id, const char *names, const char *ip,
+                       runtime_cb cb, void *arg);
+
 /* Its /etc/resolv.conf says `text` (copied) from now on, also while it runs. */
 void runtime_set_resolv_conf(struct runtime *rt, const char *id, const char *text, runtime_cb cb,
                              void *arg);

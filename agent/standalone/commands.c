@@ -8,6 +8,7 @@
 #include "agent/container/image_mounts.h"
 #include "agent/container/spec/launch_log.h"
 #include "agent/container/spec/launch_standalone.h"
+#include "agent/standalone/links.h"
 #include "agent/standalone/supervisor.h"
 #include "common/mem.h"
 #include "proto/message.h"
@@ -109,6 +110,8 @@ static int complete(struct standalones *set, Standalone *o, struct err *e)
                        "this host has reached the limit of %d standalone containers: remove some "
                        "(container prune)",
                        STANDALONES_MAX);
+    if (links_resolve(set->runner, o, e) < 0)
+        return e->code;
     launch_log_defaults(o->spec, set->runner->limits.log_driver);
     const struct image *image = image_resolve(set->runner->images, o->image_id, e);
     set_volume_driver(o, 0);
@@ -538,6 +541,15 @@ int command_connect(struct standalones *set, const char *ref, const NetworkAttac
 {
     struct standalone *s = command_find(set, ref, "connect", e);
     return s == NULL ? e->code : rewire_add(s, REWIRE_CONNECT, message_copy(&to->base), w, e);
+}
+
+int command_unlink(struct standalones *set, const char *name, struct waiter *w, struct err *e)
+{
+    struct standalone *s = links_remove(set->runner, name, e);
+    if (s == NULL)
+        return e->code;
+    standalone_save(s);
+    return command_await(s->container, w, 0);
 }
 
 int command_disconnect(struct standalones *set, const char *ref, const char *network,

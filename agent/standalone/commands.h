@@ -79,6 +79,9 @@ int command_connect(struct standalones *set, const char *ref, const NetworkAttac
 int command_disconnect(struct standalones *set, const char *ref, const char *network,
                        struct waiter *w, struct err *e);
 
+/* Removes the legacy link "/LINKING/ALIAS". */
+int command_unlink(struct standalones *set, const char *name, struct waiter *w, struct err *e);
+
 /* As runtime_attach(); a standalone container that does not run is joined when it next does, before
  * its first word. The pipes are closed when that run ends, fails to begin, or will never come.
  * `after_log`: the waiter has `logged_until_ns` in place of `stdio`. */

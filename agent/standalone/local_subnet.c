@@ -2,6 +2,7 @@
 #include "agent/standalone/local_subnet.h"
 
 #include "agent/network/overlay/table/numbers.h"
+#include "agent/network/overlay/vxlan/device.h"
 #include "agent/network/overlay/vxlan/ifname.h"
 #include "common/mem.h"
 #include "proto/network/address_pool.h"
@@ -22,13 +23,6 @@ static bool overlaps(const Network *n, struct cidr c)
     return n->ipv6_base.len > 0 && cidr_overlaps(network_subnet_ipv6(n), c);
 }
 
-/* The bridge of a network that was just removed may still have its gateway's address. */
-static bool is_local_bridge(const char *ifname)
-{
-    uint32_t vni = 0;
-    return ifname_is_device(ifname, &vni) && ifname_is_local(vni);
-}
-
 /* A macvlan or ipvlan network is on the subnet of one of the host's interfaces by design. */
 static int check_free(const Network *n, struct cidr c, const struct local_ground *g, struct err *e)
 {
@@ -40,7 +34,7 @@ static int check_free(const Network *n, struct cidr c, const struct local_ground
                            g->networks[i]->name);
     for (size_t i = 0; i < g->n_addresses && n->underlay == NULL; i++)
         if (cidr_overlaps(cidr_network(g->addresses[i].cidr), c) &&
-            !is_local_bridge(g->addresses[i].name))
+            !device_is_local_bridge(g->addresses[i].name))
             return err_set(e, ERR_DENIED, "%s: %s with interface %s of this host", refusal,
                            cidr_text(c).s, g->addresses[i].name);
     return 0;
@@ -75,7 +69,7 @@ static struct cidrs list_taken(const Network *n, const struct local_ground *g)
         if (!g->networks[i]->config_only)
             add_subnets(&l, g->networks[i]->network);
     for (size_t i = 0; i < g->n_addresses; i++)
-        if (!is_local_bridge(g->addresses[i].name))
+        if (!device_is_local_bridge(g->addresses[i].name))
             add_cidr(&l, g->addresses[i].cidr);
     for (size_t i = 0; i < g->n_avoided; i++)
         add_cidr(&l, g->avoided[i]);

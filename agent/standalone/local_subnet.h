@@ -1,5 +1,5 @@
 /* local_subnet.h - the addresses of a network of this host: which it gets, and which a container
- * gets of them. Pure. */
+ * gets of them. The host's addresses on our own bridges do not count: their networks do. */
 #ifndef AGENT_STANDALONE_LOCAL_SUBNET_H
 #define AGENT_STANDALONE_LOCAL_SUBNET_H
 

@@ -153,6 +153,10 @@ static int add_to_spec(struct standalone *s, const NetworkAttachment *to, struct
     if (index_of(s, to->target) < t->n_networks)
         return err_set(e, ERR_DENIED, "endpoint with name %s already exists in network %s",
                        s->o->name, to->target);
+    if (to->n_links > 0 && !places_are_for(to->target))
+        return err_set(e, ERR_INVALID,
+                       "links are only supported for user-defined networks: on the default bridge, "
+                       "create the container with --link");
     if (t->n_networks == 1 && strcmp(t->networks[0]->target, "none") == 0)
         message_wipe_free(t->networks[--t->n_networks]);
     t->networks = xreallocarray(t->networks, t->n_networks + 1, sizeof(*t->networks));

@@ -31,6 +31,7 @@ struct standalones {
     struct runner_owner owner;
     size_t count;
     bool is_resumed;     /* all that was there is adopted: they may move */
+    bool has_links;      /* some container has had a legacy link: links.h */
     bool holds_restarts; /* the host is shutting down: shutdown.h */
     struct executor attachments;
     struct answers answers;
@@ -78,6 +79,11 @@ struct standalone {
     unsigned n_releasing;
     struct timer ask_again;
     uint64_t asked_at_ms;
+
+    /* links.c: NULL-terminated, or NULL */
+    struct {
+        char **env, **shown, **names;
+    } links;
 
     /* rewire.c */
     struct list rewirings; /* in their order; the first may have begun */

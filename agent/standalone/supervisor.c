@@ -6,6 +6,7 @@
 
 #include "agent/container/health_check.h"
 #include "agent/container/spec/launch_standalone.h"
+#include "agent/standalone/links.h"
 #include "agent/standalone/restart_policy.h"
 #include "common/log.h"
 #include "common/mem.h"
@@ -32,14 +33,14 @@ static int prepare(struct container *c, struct err *e)
 
 static int configure(struct container *c, struct container_spec *spec, struct err *e)
 {
-    const struct standalone *s = c->owner;
+    struct standalone *s = c->owner;
     spec->note = STANDALONE_NOTE;
     spec->lasting = true;
     sharing_launch(s, spec);
     if (spec != &c->draft.launch.spec) /* a visit starts no process */
         return 0;
     launch_standalone(&c->draft.launch, s->o);
-    return sharing_check(s, e);
+    return links_launch(s, &c->draft.launch, e) < 0 ? e->code : sharing_check(s, e);
 }
 
 static void interrupt(struct container *c, const struct err *why)
@@ -62,6 +63,7 @@ static void describe(const struct container *c, struct container_view *v)
 {
     const Standalone *o = v->standalone = standalone_of(c)->o;
     const LogDriver *log = o->spec->log_driver;
+    links_describe(standalone_of(c), v);
     v->created_ns = o->created_ns;
     v->finished_ns = v->finished_ns != 0 ? v->finished_ns : o->finished_ns;
     if (v->log_path == NULL && (log == NULL || strcmp(log->name, "none") != 0))
@@ -94,6 +96,7 @@ static void on_started(struct standalone *s)
         container_event(c, "restart");
     }
     attachment_on_running(s);
+    links_on_started(s);
 }
 
 static void take_end(struct standalone *s, const struct container_info *info)
@@ -346,6 +349,7 @@ static void on_free(struct container *c)
     standalone_stop_timers(s);
     standalone_drop_joiners(s);
     rewire_free_all(s);
+    links_free(s);
     c->record.spec = NULL;   /* it was ours */
     message_wipe_free(s->o); /* people put passwords into the environment */
     free(s);
@@ -380,6 +384,7 @@ static struct standalone *standalone_new(struct standalones *set, Standalone *o)
     c->net.keeps_resolver = o->keeps_resolver;
     c->net.keeps_way_out = o->keeps_way_out;
     attachment_place(s);
+    set->has_links |= o->n_links > 0;
     set->count++;
     return s;
 }

@@ -9,10 +9,6 @@
 #define WINDOWS_ONLY "it is a setting for Windows"
 #define NO_SELINUX   "the containers run without SELinux labels"
 #define NO_KMEM      "kernel memory counts towards Memory"
-#define NO_MAC                                                                                     \
-    "a MAC address cannot be chosen: it is derived from the IPv4 address, which --ip sets"
-#define NO_LINKS                                                                                   \
-    "--link is not supported: containers find each other by name on a user-defined network"
 #define NO_TEMPLATES                                                                               \
     "configuration-only networks are not supported: set the options on each network"
 #define IF_KERNEL   "discarded with a warning where the kernel lacks it"
@@ -132,7 +128,7 @@ const struct shape host_config_shape[] = {
     TEXTS("DnsOptions", ALWAYS),
     TEXTS("DnsSearch", ALWAYS),
     TEXTS("ExtraHosts", ALWAYS),
-    TEXTS("Links", ALWAYS, REFUSED(NO_LINKS)),
+    TEXTS("Links", ALWAYS),
     BOOL("Privileged", ALWAYS),
     WORDS("CapAdd", ALWAYS),
     WORDS("CapDrop", ALWAYS),
@@ -184,16 +180,16 @@ const struct shape host_config_shape[] = {
 
 static const struct shape endpoint_ipam[] = {
     TEXT("IPv4Address"),
-    TEXT("IPv6Address", REFUSED("an IPv6 address cannot be chosen: it is derived from the IPv4 address, which --ip sets")),
-    TEXTS("LinkLocalIPs", REFUSED("link-local addresses are not supported")),
+    TEXT("IPv6Address"),
+    TEXTS("LinkLocalIPs"),
     {0}};
 static const struct shape endpoint[] = {
     TEXTS("Aliases"),
     OBJECT("IPAMConfig", endpoint_ipam),
-    TEXT("MacAddress", REFUSED(NO_MAC)),
-    TEXTS("Links", REFUSED(NO_LINKS)),
-    LABELS("DriverOpts", REFUSED("driver options of a container's interface are not supported")),
-    INT("GwPriority", REFUSED("gateway priorities are not supported")),
+    TEXT("MacAddress"),
+    TEXTS("Links"),
+    LABELS("DriverOpts", WORKS("`com.docker.network.endpoint.sysctls` and `.ifname`; as in Docker, other options are only stored")),
+    INT("GwPriority"),
     TEXT("NetworkID", STORED(REPORTED)),
     TEXT("EndpointID", STORED(REPORTED)),
     TEXT("Gateway", STORED(REPORTED)),
@@ -231,7 +227,7 @@ const struct shape container_shape[] = {
     TEXT("StopSignal"),
     INT("StopTimeout", EVEN_ZERO),
     BOOL("NetworkDisabled"),
-    TEXT("MacAddress", REFUSED(NO_MAC)),
+    TEXT("MacAddress"),
     BOOL("ArgsEscaped", STORED(WINDOWS_ONLY)),
     TEXTS("OnBuild", STORED(FOR_BUILDS)),
     WORDS("Shell"),
@@ -277,9 +273,9 @@ const struct shape container_update_shape[] = {
 
 const struct shape subnet_shape[] = {
     TEXT("Subnet"),
-    TEXT("IPRange", WORKS("refused for an IPv6 subnet")),
-    TEXT("Gateway", WORKS("an IPv6 gateway must have the same offset in its subnet as the IPv4 gateway")),
-    LABELS("AuxiliaryAddresses", REFUSED("auxiliary addresses are not supported: reserve addresses with an IP range that excludes them")),
+    TEXT("IPRange"),
+    TEXT("Gateway"),
+    LABELS("AuxiliaryAddresses"),
     {0}};
 static const struct shape ipam[] = {
     TEXT("Driver", WORKS("a driver other than `default` is refused")),
@@ -296,7 +292,7 @@ const struct shape network_shape[] = {
     LABELS("Labels"),
     TEXT("Driver", WORKS("a driver other than `bridge` and `overlay` is refused")),
     TEXT("Scope", WORKS("a scope other than `local` for `bridge` and `swarm` for `overlay` is refused")),
-    BOOL("EnableIPv4", EVEN_ZERO, WORKS("`false` is refused")),
+    BOOL("EnableIPv4", EVEN_ZERO, WORKS("as in Docker, `false` is refused for an overlay network")),
     BOOL("EnableIPv6"),
     OBJECT("IPAM", ipam),
     BOOL("Internal"),
@@ -458,7 +454,7 @@ static const struct shape placement[] = {
 static const struct shape attachment[] = {
     TEXT("Target"),
     TEXTS("Aliases", WORKS("an alias that is not a DNS name causes a warning")),
-    LABELS("DriverOpts", IGNORED("a task's interface has no driver options")),
+    LABELS("DriverOpts", WORKS("`com.docker.network.endpoint.sysctls` and `.ifname`; as in Docker, other options are only stored")),
     {0}};
 static const struct shape task[] = {
     OBJECT("ContainerSpec", container_spec),

@@ -243,7 +243,7 @@ void api_container_remove(struct api *a, struct http_request *r, const char *nam
     struct call *c = call_new(a, r, 204);
     call_begun(c,
                http_param_bool(&r->query, "link", false)
-                   ? err_set(&e, ERR_UNIMPLEMENTED, "links between containers are not supported")
+                   ? command_unlink(a->standalones, name, &c->waiter, &e)
                    : command_remove(a->standalones, name, flags, &c->waiter, &e),
                &e);
 }

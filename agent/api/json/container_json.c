@@ -143,9 +143,37 @@ struct endpoint {
 
 static json_t *ipam_config_json(const NetworkAttachment *asked)
 {
-    return asked != NULL && asked->ipv4_address[0] != '\0'
-               ? json_pack("{s:s}", "IPv4Address", asked->ipv4_address)
-               : json_null();
+    CLEANUP(json_decrefp) json_t *j = json_object();
+    if (asked->ipv4_address[0] != '\0')
+        json_object_set_new(j, "IPv4Address", json_string(asked->ipv4_address));
+    if (asked->ipv6_address[0] != '\0')
+        json_object_set_new(j, "IPv6Address", json_string(asked->ipv6_address));
+    if (asked->n_link_local_ips > 0)
+        json_object_set_new(j, "LinkLocalIPs",
+                            host_config_texts(asked->link_local_ips, asked->n_link_local_ips));
+    return json_object_size(j) > 0 ? STEAL(j) : json_null();
+}
+
+static void add_endpoint_settings(json_t *j, const NetworkAttachment *asked)
+{
+    json_object_set_new(j, "IPAMConfig", ipam_config_json(asked));
+    json_object_set_new(j, "GwPriority", json_integer(asked->gw_priority));
+    if (asked->n_links > 0)
+        json_object_set_new(j, "Links", host_config_texts(asked->links, asked->n_links));
+    if (asked->n_driver_options > 0)
+        json_object_set_new(j, "DriverOpts",
+                            host_config_pairs(asked->driver_options, asked->n_driver_options));
+    if (json_string_length(json_object_get(j, "MacAddress")) == 0)
+        json_object_set_new(j, "MacAddress", json_string(asked->mac_address));
+}
+
+static void add_name(json_t *names, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (strcmp(json_string_value(json_array_get(names, i)), name) == 0)
+            return;
+    if (name[0] != '\0')
+        json_array_append_new(names, json_string(name));
 }
 
 /* Only user-defined networks have DNS. */
@@ -156,9 +184,10 @@ static json_t *dns_names_json(const struct container_view *v, const NetworkAttac
         return json_null();
     json_t *names = json_pack("[s]", v->name);
     for (size_t k = 0; k < asked->n_aliases; k++)
-        if (strcmp(asked->aliases[k], v->name) != 0)
-            json_array_append_new(names, json_string(asked->aliases[k]));
-    json_array_append_new(names, json_sprintf("%.12s", v->id));
+        add_name(names, asked->aliases[k]);
+    CLEANUP(freep) char *short_id = xasprintf("%.12s", v->id);
+    add_name(names, short_id);
+    add_name(names, v->hostname);
     return names;
 }
 
@@ -176,13 +205,25 @@ static const NetworkAttachment *attachment_of(const Standalone *o, const char *n
 
 static json_t *endpoint_json(const struct container_view *v, const struct endpoint *p)
 {
-    return json_pack("{s:o s:n s:o s:s s:n s:i s:s s:s s:s s:s s:i s:s s:s s:i s:o}", "IPAMConfig",
-                     ipam_config_json(p->asked), "Links", "Aliases", p->aliases, "MacAddress",
-                     p->mac, "DriverOpts", "GwPriority", 0, "NetworkID", p->network_id,
-                     "EndpointID", v->state == CONTAINER_RUNNING ? v->id : "", "Gateway",
-                     p->gateway, "IPAddress", p->ip, "IPPrefixLen", (int)p->ip_prefix,
-                     "IPv6Gateway", "", "GlobalIPv6Address", p->ip6, "GlobalIPv6PrefixLen",
-                     (int)p->ip6_prefix, "DNSNames", dns_names_json(v, p->asked));
+    json_t *j = json_pack("{s:n s:n s:o s:s s:n s:i s:s s:s s:s s:s s:i s:s s:s s:i s:o}",
+                          "IPAMConfig", "Links", "Aliases", p->aliases, "MacAddress", p->mac,
+                          "DriverOpts", "GwPriority", 0, "NetworkID", p->network_id, "EndpointID",
+                          v->state == CONTAINER_RUNNING ? v->id : "", "Gateway", p->gateway,
+                          "IPAddress", p->ip, "IPPrefixLen", (int)p->ip_prefix, "IPv6Gateway", "",
+                          "GlobalIPv6Address", p->ip6, "GlobalIPv6PrefixLen", (int)p->ip6_prefix,
+                          "DNSNames", dns_names_json(v, p->asked));
+    if (p->asked != NULL)
+        add_endpoint_settings(j, p->asked);
+    return j;
+}
+
+/* By the name that the request gave the network; NULL: none, or it is a task's. */
+static const NetworkAttachment *attachment_named(const Standalone *o, const char *target)
+{
+    for (size_t i = 0; o != NULL && i < o->spec->n_networks; i++)
+        if (strcmp(o->spec->networks[i]->target, target) == 0)
+            return o->spec->networks[i];
+    return NULL;
 }
 
 /* The networks that a standalone container will be on when it runs. */
@@ -234,6 +275,7 @@ static json_t *endpoints_json(const struct container_view *v)
                                .gateway = v->gateway,
                                .mac = v->mac,
                                .ip_prefix = v->ip_prefix,
+                               .asked = attachment_named(v->standalone, name),
                                .aliases = json_null()};
     json_object_set_new(j, name, endpoint_json(v, &p));
     return j;
@@ -293,6 +335,8 @@ json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
                                   "FailingStreak", v->failing_streak));
     if (v->standalone != NULL)
         add_mode(json_object_get(j, "HostConfig"), "NetworkMode", false, v->standalone->network_of);
+    for (char *const *name = v->link_names; name != NULL && *name != NULL; name++)
+        json_array_append_new(json_object_get(j, "Names"), json_string(*name));
     buf_done(&status);
     return j;
 }
@@ -432,6 +476,9 @@ static void add_standalone(json_t *j, const Standalone *o)
     json_t *host = json_object_get(j, "HostConfig");
     json_object_set_new(host, "ConsoleSize", json_pack("[ii]", (int)o->rows, (int)o->cols));
     add_mode(host, "NetworkMode", false, o->network_of);
+    if (o->spec->n_networks > 0 && o->spec->networks[0]->mac_address[0] != '\0')
+        json_object_set_new(json_object_get(j, "Config"), "MacAddress",
+                            json_string(o->spec->networks[0]->mac_address));
     add_mode(host, "PidMode", o->has_host_pids, o->pids_of);
     add_mode(host, "IpcMode", o->has_host_ipc, o->ipc_of);
     add_mode(host, "UTSMode", o->has_host_names, "");
@@ -480,6 +527,8 @@ json_t *container_inspect_json(const struct container_view *v)
     if (v->standalone != NULL) {
         add_request(j, v, asked);
         add_standalone(j, v->standalone);
+        json_object_set_new(json_object_get(j, "HostConfig"), "Links",
+                            v->links != NULL ? json_strings(v->links) : json_null());
     }
     shape_fill_zeros(json_object_get(j, "HostConfig"), host_config_shape);
     return j;

@@ -298,6 +298,8 @@ static int read_all(const json_t *body, char *const *exposed, Standalone *o, jso
         container_request_read_networks(body, exposed, t, e) < 0 ||
         container_request_read_sharing(body, o, e) < 0)
         return e->code;
+    if (container_request_read_links(body, o, e) < 0)
+        return e->code;
     const json_t *size = json_get(host, "ConsoleSize");
     o->rows = (uint16_t)json_integer_value(json_array_get(size, 0));
     o->cols = (uint16_t)json_integer_value(json_array_get(size, 1));

@@ -42,4 +42,7 @@ int container_request_read_sharing(const json_t *body, Standalone *o, struct err
 /* NAME of a mode "container:NAME", else NULL. */
 const char *container_request_other(const char *mode);
 
+/* HostConfig.Links, once the networks and shared namespaces are read. */
+int container_request_read_links(const json_t *body, Standalone *o, struct err *e);
+
 #endif

@@ -1,5 +1,6 @@
 /* container_request_network.c - see container_request.h: networks and published ports. */
 #include <string.h>
+#include <strings.h>
 
 #include "agent/api/json/network_json.h"
 #include "agent/api/spec/container_request.h"
@@ -8,6 +9,7 @@
 #include "common/json.h"
 #include "common/utf8.h"
 #include "proto/message.h"
+#include "proto/network/endpoint_settings.h"
 #include "proto/network/network_address.h"
 #include "proto/port.h"
 #include "proto/spec/spec_json.h"
@@ -28,14 +30,22 @@ static int read_endpoint(const json_t *endpoint, NetworkAttachment *n, struct er
     bool is_ours = i < NETWORK_JSON_COUNT && network_json_is_named(i, n->target);
     json_t *ipam = NULL;
     struct ip ip;
+    struct endpoint_settings settings;
     if (spec_texts(endpoint, "Aliases", &n->n_aliases, &n->aliases, e) < 0 ||
         json_get_object(endpoint, "IPAMConfig", &ipam, e) < 0 ||
-        spec_text(ipam, "IPv4Address", &n->ipv4_address, e) < 0)
+        spec_text(ipam, "IPv4Address", &n->ipv4_address, e) < 0 ||
+        spec_text(ipam, "IPv6Address", &n->ipv6_address, e) < 0 ||
+        spec_texts(ipam, "LinkLocalIPs", &n->n_link_local_ips, &n->link_local_ips, e) < 0 ||
+        spec_text(endpoint, "MacAddress", &n->mac_address, e) < 0 ||
+        spec_texts(endpoint, "Links", &n->n_links, &n->links, e) < 0 ||
+        spec_values(endpoint, "DriverOpts", &n->n_driver_options, &n->driver_options, e) < 0 ||
+        json_get_int64(endpoint, "GwPriority", &n->gw_priority, e) < 0 ||
+        endpoint_settings_read(n, &settings, e) < 0)
         return e->code;
     if (is_ours && n->n_aliases > 0)
         return err_set(e, ERR_INVALID,
                        "network-scoped aliases are only supported for user-defined networks");
-    if (is_ours && n->ipv4_address[0] != '\0')
+    if (is_ours && (n->ipv4_address[0] != '\0' || n->ipv6_address[0] != '\0'))
         return err_set(e, ERR_INVALID,
                        "user specified IP address is supported on user defined networks only");
     if (n->ipv4_address[0] != '\0' && (!ip_parse(n->ipv4_address, &ip) || ip.family != AF_INET))
@@ -102,6 +112,71 @@ static int read_networks(const json_t *body, TaskSpec *t, struct err *e)
     json_object_foreach(endpoints, name, endpoint)
         if (!is_same_network(name, mode) && add_network(t, name, endpoint, e) < 0)
             return e->code;
+    return 0;
+}
+
+/* Config.MacAddress, of API 1.43 and before, is that of the first network. */
+static int read_old_mac(const json_t *body, NetworkAttachment *first, struct err *e)
+{
+    const char *mac = "",
+               *mode = json_string_value(json_get(json_get(body, "HostConfig"), "NetworkMode"));
+    struct endpoint_settings settings;
+    int rv = json_get_string(body, "MacAddress", &mac, e);
+    if (rv < 0 || mac[0] == '\0')
+        return rv;
+    if (strcmp(first->target, "host") == 0 ||
+        (mode != NULL && container_request_other(mode) != NULL))
+        return err_set(e, ERR_INVALID, "conflicting options: mac-address and the network mode");
+    if (first->mac_address[0] != '\0' && strcasecmp(first->mac_address, mac) != 0)
+        return err_set(e, ERR_INVALID,
+                       "the container-wide MAC address must match the endpoint-specific MAC "
+                       "address for the main network, or be left empty");
+    field_set(&first->mac_address, mac);
+    return endpoint_settings_read(first, &settings, e);
+}
+
+static int add_legacy_link(Standalone *o, const char *text, struct err *e)
+{
+    struct endpoint_link link;
+    if (endpoint_link_parse(text, &link, e) < 0)
+        return e->code;
+    for (size_t i = 0; i < o->n_links; i++)
+        if (strcmp(o->links[i]->alias, link.alias) == 0)
+            return 0; /* as in Docker, the first has it */
+    if (o->n_links == ENDPOINT_LINKS_MAX)
+        return err_set(e, ERR_LIMIT, "a container can have at most %d links", ENDPOINT_LINKS_MAX);
+    o->links = xreallocarray(o->links, o->n_links + 1, sizeof(*o->links));
+    ContainerLink *added = o->links[o->n_links++] = SPEC_HEAP(ContainerLink, container_link);
+    field_set(&added->container_id, link.name);
+    field_set(&added->alias, link.alias);
+    return 0;
+}
+
+int container_request_read_links(const json_t *body, Standalone *o, struct err *e)
+{
+    const json_t *host = json_get(body, "HostConfig"), *list = json_get(host, "Links");
+    NetworkAttachment *first = o->spec->networks[0];
+    struct endpoint_settings settings;
+    if (json_array_size(list) > 0 &&
+        (strcmp(first->target, "host") == 0 || o->network_of[0] != '\0'))
+        return err_set(e, ERR_INVALID,
+                       "conflicting options: %s type networking can't be used with links",
+                       o->network_of[0] != '\0' ? "container" : "host");
+    if (strcmp(first->target, "bridge") != 0 && first->n_links == 0 &&
+        (spec_texts(host, "Links", &first->n_links, &first->links, e) < 0 ||
+         endpoint_settings_read(first, &settings, e) < 0))
+        return e->code;
+    for (size_t i = 0; strcmp(first->target, "bridge") == 0 && i < json_array_size(list); i++) {
+        const char *text = json_string_value(json_array_get(list, i));
+        if (add_legacy_link(o, text != NULL ? text : "", e) < 0)
+            return e->code;
+    }
+    for (size_t i = 0; i < o->spec->n_networks; i++) {
+        const NetworkAttachment *n = o->spec->networks[i];
+        for (size_t k = 0; strcmp(n->target, "bridge") == 0 && k < n->n_links; k++)
+            if (add_legacy_link(o, n->links[k], e) < 0)
+                return e->code;
+    }
     return 0;
 }
 
@@ -207,8 +282,8 @@ int container_request_read_networks(const json_t *body, char *const *exposed, Ta
     json_t *asked = NULL, *v;
     const char *inside;
     bool all = false;
-    if (read_networks(body, t, e) < 0 || read_bindings(host, t, e) < 0 ||
-        json_get_object(body, "ExposedPorts", &asked, e) < 0 ||
+    if (read_networks(body, t, e) < 0 || read_old_mac(body, t->networks[0], e) < 0 ||
+        read_bindings(host, t, e) < 0 || json_get_object(body, "ExposedPorts", &asked, e) < 0 ||
         json_get_bool(host, "PublishAllPorts", &all, e) < 0 || !all)
         return e->code;
     json_object_foreach(asked, inside, v)

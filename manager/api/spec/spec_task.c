@@ -146,7 +146,8 @@ static int read_network(const json_t *j, NetworkAttachment *n, struct err *e)
 {
     if (spec_text(j, "Target", &n->target, e) < 0 ||
         spec_texts(j, "Aliases", &n->n_aliases, &n->aliases, e) < 0 ||
-        spec_values(j, "DriverOpts", &n->n_driver_options, &n->driver_options, e) < 0)
+        spec_values(j, "DriverOpts", &n->n_driver_options, &n->driver_options, e) < 0 ||
+        endpoint_settings_read(n, &(struct endpoint_settings){0}, e) < 0)
         return e->code;
     size_t kept = 0; /* of the others warnings.c warns */
     for (size_t i = 0; i < n->n_aliases; i++) {
