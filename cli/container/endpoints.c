@@ -13,8 +13,10 @@
 const struct flag endpoints_create_flags[] = {
     /* clang-format off */
     {"ip", 0, FLAG_TEXT, "string", "IPv4 address on the first network", NULL},
-    {"ip6", 0, FLAG_TEXT, "string", "IPv6 address (swarmd derives it from --ip)", NULL},
-    {"mac-address", 0, FLAG_TEXT, "string", "MAC address (swarmd derives it from --ip)", NULL},
+    {"ip6", 0, FLAG_TEXT, "string", "IPv6 address on the first network", NULL},
+    {"link", 0, FLAG_LIST, "list", "Link to another container: NAME or NAME:ALIAS", NULL},
+    {"link-local-ip", 0, FLAG_LIST, "list", "Link-local IPv4 or IPv6 addresses on the first network", NULL},
+    {"mac-address", 0, FLAG_TEXT, "string", "MAC address on the first network", NULL},
     {"net", 0, FLAG_LIST, "network", "Alias of --network", NULL},
     {"network", 0, FLAG_LIST, "network", "Networks: NAME, host, none, container:NAME, or name=,alias=,ip=", NULL},
     {"network-alias", 0, FLAG_LIST, "list", "Aliases of the container on the first network", NULL},
@@ -29,6 +31,8 @@ const struct flag endpoints_connect_flags[] = {
      NULL},
     {"ip", 0, FLAG_TEXT, "string", "IPv4 address of the container", NULL},
     {"ip6", 0, FLAG_TEXT, "string", "IPv6 address of the container", NULL},
+    {"link", 0, FLAG_LIST, "list", "Link to another container: NAME or NAME:ALIAS", NULL},
+    {"link-local-ip", 0, FLAG_LIST, "list", "Link-local addresses of the container", NULL},
     {0},
 };
 
@@ -45,6 +49,7 @@ static const struct field {
     {"alias",       "network-alias", "Aliases",                WORDS},
     {"ip",          "ip",            "IPAMConfig.IPv4Address", ADDRESS},
     {"ip6",         "ip6",           "IPAMConfig.IPv6Address", ADDRESS},
+    {"link-local-ip", "link-local-ip", "IPAMConfig.LinkLocalIPs", WORDS},
     {"mac-address", "mac-address",   "MacAddress",             TEXT},
     {"driver-opt",  "driver-opt",    "DriverOpts",             PAIRS},
     {"gw-priority", "gw-priority",   "GwPriority",             NUMBER},
@@ -87,10 +92,11 @@ static int take_field(void *endpoint, const char *key, const char *value, struct
     for (size_t i = 0; i < ARRAY_SIZE(fields); i++)
         if (strcmp(fields[i].key, key) == 0)
             return set_field(endpoint, &fields[i], value, e);
-    return err_set(e, ERR_INVALID,
-                   "unknown field \"%s\": name, alias, ip, ip6, mac-address, driver-opt and "
-                   "gw-priority are allowed",
-                   key);
+    return err_set(
+        e, ERR_INVALID,
+        "unknown field \"%s\": name, alias, ip, ip6, link-local-ip, mac-address, driver-opt and "
+        "gw-priority are allowed",
+        key);
 }
 
 static int take_flags(json_t *endpoint, const struct opts *o, struct err *e)
@@ -108,6 +114,13 @@ static int take_flags(json_t *endpoint, const struct opts *o, struct err *e)
                 return err_wrap(e, "--%s", f->flag);
     }
     return 0;
+}
+
+static void take_links(json_t *to, const char *path, const struct opts *o)
+{
+    const char *text;
+    for (size_t it = 0; (text = opts_next(o, "link", &it)) != NULL;)
+        json_array_append_new(spec_array(to, path), json_string(text));
 }
 
 static bool is_users_own(const char *network)
@@ -132,6 +145,8 @@ static int add_network(json_t *all, const char *text, const struct opts *o, stru
     const char *first = json_object_iter_key(json_object_iter(all));
     if (first == NULL && take_flags(endpoint, o, e) < 0)
         return ERR_INVALID;
+    if (first == NULL && is_users_own(name))
+        take_links(endpoint, "Links", o);
     if (first != NULL && is_users_own(first) != is_users_own(name))
         return err_set(e, ERR_INVALID,
                        "conflicting options: --network %s cannot be combined with --network %s",
@@ -158,6 +173,7 @@ int endpoints_of_create(json_t *body, const struct opts *o, struct err *e)
         rv = add_network(all, "default", o, e);
     if (rv < 0)
         return rv;
+    take_links(body, "HostConfig.Links", o);
     void *first = json_object_iter(all); /* members keep their order */
     spec_set(body, "HostConfig.NetworkMode", json_string(json_object_iter_key(first)));
     if (is_named && json_object_size(all) == 1 &&
@@ -168,5 +184,6 @@ int endpoints_of_create(json_t *body, const struct opts *o, struct err *e)
 
 int endpoints_of_connect(json_t *endpoint, const struct opts *o, struct err *e)
 {
+    take_links(endpoint, "Links", o);
     return take_flags(endpoint, o, e);
 }

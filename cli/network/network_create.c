@@ -13,7 +13,7 @@
 const struct flag network_create_flags[] = {
     /* clang-format off */
     {"attachable", 0, FLAG_SWITCH, NULL, "Allow standalone containers to attach", NULL},
-    {"aux-address", 0, FLAG_LIST, "map", "Auxiliary addresses: NAME=IP (not supported)", NULL},
+    {"aux-address", 0, FLAG_LIST, "map", "Auxiliary addresses: NAME=IP; no container gets them", NULL},
     {"config-from", 0, FLAG_TEXT, "string", "Network to copy the configuration from (not supported)", NULL},
     {"config-only", 0, FLAG_SWITCH, NULL, "Create a configuration-only network (not supported)", NULL},
     {"driver", 'd', FLAG_TEXT, "string", "Driver: overlay (spans the swarm) or bridge (this host only, for standalone containers)", "overlay"},

@@ -27,7 +27,25 @@ static struct span span_of(const Subnet *s, uint32_t number)
     return (struct span){first, first + size_of(s->range_prefix) - 1};
 }
 
-/* What may not be given out is the subnet's lowest and highest address, and its gateway's. */
+/* How many numbers strictly inside the span are a gateway's or auxiliary, in either family. */
+static uint32_t count_reserved(const Network *n, struct span span, uint32_t gateway)
+{
+    uint32_t numbers[NETWORK_AUX_MAX + 2] = {gateway}, count = 0;
+    size_t all = 1;
+    if (n->ipv6_gateway.len > 0)
+        numbers[all++] = network_address_number(n, network_gateway_ipv6(n));
+    for (size_t i = 0; i < n->n_aux_addresses && i < NETWORK_AUX_MAX; i++)
+        numbers[all++] = network_address_number(n, network_ip_of(n->aux_addresses[i]->address));
+    for (size_t i = 0; i < all; i++) {
+        size_t first = 0;
+        while (numbers[first] != numbers[i])
+            first++;
+        count += first == i && numbers[i] > span.first && numbers[i] < span.last;
+    }
+    return count;
+}
+
+/* What may not be given out is the subnet's lowest and highest address, and those reserved. */
 static uint32_t count_usable(const Network *n)
 {
     uint32_t count = 0, number = 0;
@@ -39,8 +57,7 @@ static uint32_t count_usable(const Network *n)
         count -= network_address_is_usable(n, span.first) ? 0 : 1;
         if (span.last > span.first)
             count -= network_address_is_usable(n, span.last) ? 0 : 1;
-        if (gateway > span.first && gateway < span.last)
-            count--;
+        count -= count_reserved(n, span, gateway);
         number += size_of(s->prefix);
     }
     return count;

@@ -10,6 +10,7 @@
 #include "proto/dns_name.h"
 #include "proto/message.h"
 #include "proto/network/network_address.h"
+#include "proto/network/network_ipam.h"
 #include "proto/task_state.h"
 
 #define CONTAINER_ID_CHARS 64
@@ -99,6 +100,7 @@ AttachRequest *attach_read(uint16_t method, const uint8_t *p, size_t n, struct e
 struct place {
     const struct resource *network;
     uint32_t asked; /* the number of its ipv4_address; 0: any */
+    struct endpoint_addresses chosen;
 };
 
 static size_t count_attachments(const struct store *s, const struct node *node)
@@ -146,25 +148,23 @@ static int check_network(const Resource *o, const struct node *node, struct err 
     return 0;
 }
 
-static int read_address(const Network *n, const char *text, uint32_t *ret, struct err *e)
+static int read_addresses(const struct store *s, const NetworkAttachment *a, struct place *p,
+                          struct err *e)
 {
-    struct ip ip = {0};
-    bool is_inside = false;
-    if (!ip_parse(text, &ip) || ip.family != AF_INET)
-        return err_set(e, ERR_INVALID, "invalid IPv4 address: %.100s", text);
-    for (size_t i = 0; i < n->n_subnets; i++)
-        is_inside = is_inside || cidr_contains(network_subnet(n, i), ip);
-    if (!is_inside)
-        return err_set(e, ERR_INVALID,
-                       "invalid address %s: It does not belong to any of this network's subnets",
-                       text);
-    *ret = network_address_number(n, ip);
-    if (!network_address_can_be_owned(n, *ret))
-        return err_set(e, ERR_INVALID,
-                       "invalid address %s: the gateway and the first and last address of a subnet "
-                       "are reserved; choose another",
-                       text);
-    return 0;
+    const Network *n = p->network->o->network;
+    struct endpoint_settings settings;
+    if (endpoint_settings_read(a, &settings, e) < 0)
+        return e->code;
+    p->chosen = settings.addresses;
+    if (!endpoint_addresses_are_default(&p->chosen) && !store_has_level(s, STORE_LEVEL_ENDPOINTS))
+        return err_set(
+            e, ERR_UNIMPLEMENTED,
+            "not every manager of this swarm supports MAC, IPv6 and link-local addresses "
+            "yet: upgrade all nodes");
+    if (!ip_is_none(p->chosen.ipv6) && network_ipam_check_ipv6(n, p->chosen.ipv6, e) < 0)
+        return e->code;
+    return a->ipv4_address[0] != '\0' ? network_ipam_read_address(n, a->ipv4_address, &p->asked, e)
+                                      : 0;
 }
 
 static int refuse(const struct resource *network, struct err *e)
@@ -187,8 +187,8 @@ static int find_place(const struct store *s, const struct node *node, const Netw
             return err_set(e, ERR_INVALID, "network %s is specified twice", r->o->name);
     places[at] = (struct place){.network = r};
     rv = check_network(r->o, node, e);
-    if (rv == 0 && a->ipv4_address[0] != '\0')
-        rv = read_address(r->o->network, a->ipv4_address, &places[at].asked, e);
+    if (rv == 0)
+        rv = read_addresses(s, a, &places[at], e);
     return rv < 0 ? refuse(r, e) : 0;
 }
 
@@ -228,6 +228,16 @@ static int take_address(struct networks *networks, const struct place *p, struct
                        ip_text(network_address(p->network->o->network, p->asked, AF_INET).ip).s);
     CLEANUP(freep) char *why = networks_why_none(networks, network);
     return err_set(e, ERR_LIMIT, "%s", why);
+}
+
+static int take_chosen(struct networks *networks, const struct place *p, uint32_t number,
+                       const struct task *former, struct err *e)
+{
+    struct id network = p->network->id;
+    return endpoint_addresses_are_default(&p->chosen)
+               ? 0
+               : networks_choose(networks, network, number, address_of(former, network), &p->chosen,
+                                 e);
 }
 
 /* `a` has all but its spec. */
@@ -283,7 +293,8 @@ int attach_decide(struct networks *networks, struct loop *loop, Change *c, struc
     const struct task *former = earlier != NULL ? store_service_tasks(s, earlier) : NULL;
     size_t mark = networks->n_grants;
     for (size_t i = 0; i < q->n_networks; i++)
-        if (take_address(networks, &places[i], a.task, former, &numbers[i], e) < 0) {
+        if (take_address(networks, &places[i], a.task, former, &numbers[i], e) < 0 ||
+            take_chosen(networks, &places[i], numbers[i], former, e) < 0) {
             networks_undo(networks, mark);
             return refuse(places[i].network, e);
         }

@@ -8,6 +8,7 @@
 #include "manager/store/change/change.h"
 #include "manager/store/store.h"
 #include "manager/store/withdrawn.h"
+#include "proto/network/network_address.h"
 #include "proto/task_state.h"
 
 #define TASKS_A_TURN 10000 /* 1 to 2 ms */
@@ -16,6 +17,7 @@ static void free_view(void *view)
 {
     struct network_view *v = view;
     address_set_done(&v->addresses);
+    free(v->chosen);
     free(v->held);
     free(v);
 }
@@ -47,11 +49,109 @@ static void hold(struct networks *n, struct id network, uint32_t number)
         address_set_hold(&v->addresses, number);
 }
 
+static void hold_chosen(struct network_view *v)
+{
+    for (size_t i = 0; i < v->n_chosen; i++)
+        for (size_t k = 0; k < ARRAY_SIZE(v->chosen[i].held); k++)
+            address_set_hold(&v->addresses, v->chosen[i].held[k]);
+}
+
 static void release(struct networks *n, struct id network, uint32_t number)
 {
     struct network_view *v = networks_get(n, network);
-    if (v != NULL)
-        address_set_release(&v->addresses, number);
+    if (v == NULL)
+        return;
+    address_set_release(&v->addresses, number);
+    for (size_t i = v->n_chosen; i-- > 0;) {
+        if (v->chosen[i].number != number)
+            continue;
+        for (size_t k = 0; k < ARRAY_SIZE(v->chosen[i].held); k++)
+            address_set_release(&v->addresses, v->chosen[i].held[k]);
+        v->chosen[i] = v->chosen[--v->n_chosen];
+    }
+    hold_chosen(v); /* an attachment and the one that replaces it may share some */
+}
+
+/* ---------------------------------------------------------------- chosen addresses */
+
+static struct chosen_addresses chosen_of(const struct network_view *v, uint32_t number,
+                                         const struct endpoint_addresses *a)
+{
+    const Network *network = v->addresses.network;
+    struct chosen_addresses c = {number,
+                                 {network_address_number(network, a->ipv6),
+                                  a->has_mac ? network_address_of_mac(network, a->mac) : 0},
+                                 *a};
+    for (size_t k = 0; k < ARRAY_SIZE(c.held); k++)
+        c.held[k] = c.held[k] != number ? c.held[k] : 0;
+    return c;
+}
+
+static void add_chosen(struct network_view *v, const struct chosen_addresses *c)
+{
+    size_t i = 0;
+    while (i < v->n_chosen &&
+           (v->chosen[i].number != c->number ||
+            memcmp(&v->chosen[i].addresses, &c->addresses, sizeof(c->addresses)) != 0))
+        i++;
+    if (i == v->n_chosen) {
+        v->chosen = xreallocarray(v->chosen, i + 1, sizeof(*v->chosen));
+        v->chosen[v->n_chosen++] = *c;
+    }
+    hold_chosen(v);
+}
+
+static void read_chosen(struct network_view *v, const struct task *t, uint32_t number)
+{
+    struct endpoint_settings s;
+    if (v == NULL || t == NULL || t->spec->spec->attachment == NULL ||
+        task_state_is_over(task_state(t)))
+        return;
+    const NetworkAttachment *a = task_attachment(t->spec->spec, v->id);
+    if (a == NULL || endpoint_settings_read(a, &s, NULL) < 0 ||
+        endpoint_addresses_are_default(&s.addresses))
+        return;
+    const struct chosen_addresses c = chosen_of(v, number, &s.addresses);
+    add_chosen(v, &c);
+}
+
+static int refuse_in_use(const char *address, struct err *e)
+{
+    return err_set(e, ERR_EXISTS, "Address already in use: %s; choose another", address);
+}
+
+static int check_apart(const struct endpoint_addresses *a, const struct endpoint_addresses *b,
+                       struct err *e)
+{
+    if (a->has_mac && b->has_mac && memcmp(a->mac, b->mac, sizeof(a->mac)) == 0)
+        return refuse_in_use(endpoint_mac_text(a->mac).s, e);
+    if (!ip_is_none(a->ipv6) && ip_equal(a->ipv6, b->ipv6))
+        return refuse_in_use(ip_text(a->ipv6).s, e);
+    for (size_t i = 0; i < a->n_link_local; i++)
+        for (size_t k = 0; k < b->n_link_local; k++)
+            if (ip_equal(a->link_local[i], b->link_local[k]))
+                return refuse_in_use(ip_text(a->link_local[i]).s, e);
+    return 0;
+}
+
+int networks_choose(struct networks *n, struct id network, uint32_t number, uint32_t former,
+                    const struct endpoint_addresses *a, struct err *e)
+{
+    struct network_view *v = networks_get(n, network);
+    assert(v != NULL); /* the number is of it */
+    const struct chosen_addresses c = chosen_of(v, number, a);
+    bool is_taken[] = {address_set_is_held(&v->addresses, c.held[0]),
+                       address_set_is_held(&v->addresses, c.held[1])};
+    for (const struct chosen_addresses *o = v->chosen; o < v->chosen + v->n_chosen; o++) {
+        if (o->number != former && check_apart(a, &o->addresses, e) < 0)
+            return ERR_EXISTS;
+        for (size_t k = 0; k < ARRAY_SIZE(is_taken); k++) /* held, but nobody's own */
+            is_taken[k] &= c.held[k] != o->held[0] && c.held[k] != o->held[1];
+    }
+    if (is_taken[0] || is_taken[1])
+        return refuse_in_use(is_taken[0] ? ip_text(a->ipv6).s : endpoint_mac_text(a->mac).s, e);
+    add_chosen(v, &c);
+    return 0;
 }
 
 /* ---------------------------------------------------------------- what the store says */
@@ -128,6 +228,7 @@ static void read_task(struct networks *n, const struct task *t)
             continue;
         if (!task_state_is_over(task_state(t)))
             address_set_hold(&v->addresses, numbers[i]);
+        read_chosen(v, t, numbers[i]);
         if (t->created_at_ns >= v->newest_ns) {
             v->newest_ns = t->created_at_ns;
             v->addresses.last = numbers[i];
@@ -344,6 +445,7 @@ void networks_settle(struct networks *n)
             hold(n, g->network, g->number);
         else
             release(n, g->network, g->number);
+        read_chosen(networks_get(n, g->network), store_task(n->store, g->owner), g->number);
     }
     n->n_grants = 0;
     forget_holds(n);

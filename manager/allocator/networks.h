@@ -19,13 +19,23 @@
 #include "common/map.h"
 #include "manager/allocator/address_set.h"
 #include "manager/allocator/holds.h"
+#include "proto/network/endpoint_settings.h"
 
 struct store;
 struct store_event;
 
+/* A standalone container's MAC, IPv6 and link-local addresses of its own choice. The first two may
+ * be those that follow from other numbers, which then count as in use until its own is released. */
+struct chosen_addresses {
+    uint32_t number, held[2]; /* 0: none */
+    struct endpoint_addresses addresses;
+};
+
 struct network_view {
     struct id id;
     struct address_set addresses;
+    struct chosen_addresses *chosen;
+    size_t n_chosen;
     int64_t newest_ns; /* while reading: when the task was made whose address came last */
     bool is_told;      /* the log knows that it is full; until half of it is free again */
 
@@ -70,6 +80,11 @@ void networks_on_withdrawn(struct networks *n, struct id service);
 struct network_view *networks_get(const struct networks *n, struct id id); /* NULL: none */
 /* How many addresses networks_take() can still give. */
 size_t networks_room(struct networks *n, struct network_view *v);
+
+/* The container that has just been given `number` gets these addresses too. `former` is the number
+ * of the attachment that it replaces, or 0. ERR_EXISTS: another has one of them. */
+int networks_choose(struct networks *n, struct id network, uint32_t number, uint32_t former,
+                    const struct endpoint_addresses *a, struct err *e);
 
 /* An address for the task, service or node `owner`, which the change under way gives it; 0: the
  * network is full, or gone. If none is free, it is the one that a service has held longest. */

@@ -7,6 +7,7 @@
 #include "common/ip.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "manager/store/rules/attachment.h"
 #include "manager/store/store.h"
 #include "proto/network/network_address.h"
 #include "proto/port.h"
@@ -344,7 +345,7 @@ static int allocate_ipv6(const struct ground *g, Network *n, bool is_new, bool w
         return err_set(e, ERR_INVALID,
                        "subnet %s has fewer addresses than the network's IPv4 subnets: give it a "
                        "shorter prefix, such as 64",
-                       cidr_text(network_subnet_ipv6(n)).s);
+                       cidr_text(network_range_ipv6(n)).s);
     return 0;
 }
 
@@ -384,6 +385,11 @@ int subnets_allocate(const struct store *s, Network *n, bool wants_ipv6, struct 
     const Cluster *cluster = store_cluster(s);
     struct ground g = {.cluster = cluster != NULL ? cluster : &none, .at = store_index(s)};
     size_t had = 0;
+    if ((n->n_aux_addresses > 0 || n->ipv6_range_base.len > 0) &&
+        !store_has_level(s, STORE_LEVEL_ENDPOINTS))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "not every manager of this swarm supports auxiliary addresses and IPv6 "
+                       "ranges yet: upgrade all nodes");
     for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
          r = store_next_resource(s, r)) {
         size_t common = r->o->network != NULL ? count_had(n, r->o->network) : 0;

@@ -16,6 +16,8 @@
 #include "manager/store/rules/node_status.h"
 #include "manager/store/rules/rollout.h"
 #include "manager/store/withdrawn.h"
+#include "proto/network/endpoint_settings.h"
+#include "proto/network/network_address.h"
 #include "proto/task_state.h"
 
 /* A new leader tells agents that ended tasks are gone if that was so short a while ago: they may
@@ -245,6 +247,16 @@ static void put_task(struct endpoints *e, struct net_table *t, const struct task
     r.hostnames = hostnames->list;
     r.n_hostnames = hostnames->n;
     r.esp = t->is_encrypted ? h->esp : 0;
+    struct endpoint_settings settings;
+    TaskAddresses chosen;
+    ProtobufCBinaryData link_local[ENDPOINT_LINK_LOCAL_MAX];
+    const NetworkAttachment *a =
+        task_is_attachment(task) ? task_attachment(task->spec->spec, t->network) : NULL;
+    if (a != NULL && endpoint_settings_read(a, &settings, NULL) == 0 &&
+        !endpoint_addresses_are_default(&settings.addresses)) {
+        endpoint_addresses_write(&settings.addresses, &chosen, link_local);
+        r.addresses = &chosen;
+    }
     bool is_new = net_table_find(t, task->id) == NULL;
     struct row *row = net_table_set(t, ROW_TASK, &r.base, index_of(e, changed_at));
     row->is_serving = r.serving;

@@ -6,6 +6,7 @@
 #include "manager/api/spec/spec.h"
 #include "manager/store/change/change.h"
 #include "proto/dns_name.h"
+#include "proto/network/endpoint_settings.h"
 #include "proto/spec/generic.h"
 
 static int read_resources(const json_t *j, Resources *o, struct err *e)

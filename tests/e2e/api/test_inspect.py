@@ -207,8 +207,6 @@ def test_what_has_no_effect_is_named(lab, daemons):
     refused = api.post("/volumes/create", {"Name": "csi", "ClusterVolumeSpec": {"Group": "a"}})
     assert refused.status == 501 and refused.json["message"].startswith("ClusterVolumeSpec: ")
     assert api.get("/volumes/csi").status == 404
-    refused = api.post("/networks/app/connect", {"Container": "any", "EndpointConfig": {"GwPriority": 1}})
-    assert refused.status == 501 and refused.json["message"].startswith("EndpointConfig.GwPriority: ")
     made = api.post("/services/create", {"Name": "swap", "Mode": {"Replicated": {"Replicas": 0}}, "TaskTemplate": {
         "ContainerSpec": {"Image": IMAGE, "Mounts": [{"Type": "tmpfs", "Target": "/a", "VolumeOptions": {"NoCopy": True}}]}}})
     assert [line.split(" on a ")[0] for line in made.json["Warnings"]] == ["mount /a: VolumeOptions has no effect"]

@@ -31,8 +31,24 @@ static const Network *make(const char *config)
     return o->network;
 }
 
+static struct local_endpoint endpoints[16];
+static size_t n_endpoints;
+
+static int assign(const Network *n, const char *ipv4, const char *ipv6, const char *mac)
+{
+    struct local_endpoint next = {0};
+    ck_assert(ipv6[0] == '\0' || ip_parse(ipv6, &next.addresses.ipv6));
+    next.addresses.has_mac = endpoint_mac_parse(mac, next.addresses.mac);
+    int rv = local_subnet_assign(n, endpoints, n_endpoints, ipv4, &next, &e);
+    if (rv == 0)
+        endpoints[n_endpoints++] = next;
+    return rv;
+}
+
 static void done(void)
 {
+    n_endpoints = ground.n_avoided = 0;
+    ground.pools = NULL;
     while (ground.n_networks > 0)
         message_wipe_free(made[--ground.n_networks]);
 }
@@ -72,25 +88,58 @@ START_TEST(addresses_come_from_the_range_around_the_gateway_and_others_are_for_w
 {
     const Network *n = make(
         "{\"Subnet\":\"10.5.0.0/24\",\"IPRange\":\"10.5.0.248/29\",\"Gateway\":\"10.5.0.252\"}");
-    CLEANUP(numbers_done) struct numbers taken = {0};
     static const uint32_t given[] = {248, 249, 250, 251, 253, 254};
-    uint32_t number = 0;
     for (size_t i = 0; i < ARRAY_SIZE(given); i++) {
-        ck_assert_int_eq(local_subnet_pick(n, &taken, "", &number, &e), 0);
-        ck_assert_uint_eq(number, given[i]);
-        numbers_add(&taken, number);
+        ck_assert_int_eq(assign(n, "", "", ""), 0);
+        ck_assert_uint_eq(endpoints[i].number, given[i]);
     }
-    ck_assert_int_eq(local_subnet_pick(n, &taken, "", &number, &e), ERR_LIMIT);
-    ck_assert_int_eq(local_subnet_pick(n, &taken, "10.5.0.249", &number, &e), ERR_EXISTS);
-    ck_assert_int_eq(local_subnet_pick(n, &taken, "10.5.0.252", &number, &e), ERR_INVALID);
-    ck_assert_int_eq(local_subnet_pick(n, &taken, "10.6.0.9", &number, &e), ERR_INVALID);
-    ck_assert_int_eq(local_subnet_pick(n, &taken, "10.5.0.9", &number, &e), 0);
-    ck_assert_uint_eq(number, 9);
+    ck_assert_int_eq(assign(n, "", "", ""), ERR_LIMIT);
+    ck_assert_int_eq(assign(n, "10.5.0.249", "", ""), ERR_EXISTS);
+    ck_assert_int_eq(assign(n, "10.5.0.252", "", ""), ERR_INVALID);
+    ck_assert_int_eq(assign(n, "10.6.0.9", "", ""), ERR_INVALID);
+    ck_assert_int_eq(assign(n, "10.5.0.9", "", ""), 0);
+    ck_assert_uint_eq(endpoints[n_endpoints - 1].number, 9);
     done();
 }
 END_TEST
 
-UNIT_MAIN("agent/standalone/local_subnet",
+START_TEST(auxiliary_and_chosen_addresses_go_to_nobody_else)
+{
+    const Network *n =
+        make("{\"Subnet\":\"10.5.0.0/24\",\"AuxiliaryAddresses\":{\"a\":\"10.5.0.2\"}},"
+             "{\"Subnet\":\"fd00::/112\",\"AuxiliaryAddresses\":{\"a\":\"fd00::3\"}}");
+    ck_assert_int_eq(assign(n, "10.5.0.2", "", ""), ERR_INVALID);
+    ck_assert_int_eq(assign(n, "", "fd00::1", ""), ERR_INVALID);
+    ck_assert_int_eq(assign(n, "", "fd00::2", "02:42:0a:05:00:04"), 0);
+    ck_assert_int_eq(assign(n, "", "fd00::2", ""), ERR_EXISTS);
+    ck_assert_int_eq(assign(n, "10.5.0.4", "", ""), ERR_EXISTS);
+    ck_assert_int_eq(assign(n, "", "", ""), 0);
+    ck_assert_uint_eq(endpoints[0].number, 3);
+    ck_assert_uint_eq(endpoints[1].number, 5);
+    struct ip_text ipv6 = ip_text(endpoints[1].addresses.ipv6);
+    ck_assert_str_eq(ipv6.s, "fd00::4");
+    done();
+}
+END_TEST
+
+START_TEST(subnets_come_from_the_configured_pools_and_keep_off_the_hosts_routes)
+{
+    static char *const pools[] = {"base=fd11::/48,size=64", "base=10.8.0.0/22,size=24", NULL};
+    struct cidr vpn;
+    ck_assert(cidr_parse("10.8.0.0/23", &vpn));
+    ground.pools = pools;
+    ground.avoided = &vpn;
+    ground.n_avoided = 1;
+    then_subnet(make(""), "10.8.2.0/24");
+    then_subnet(make("{\"Subnet\":\"0.0.0.0/26\"}"), "10.8.3.0/26");
+    ck_assert_ptr_null(make(""));
+    then_subnet(make("{\"Subnet\":\"10.8.1.0/31\"}"), "10.8.1.0/31");
+    done();
+}
+END_TEST
+
+UNIT_MAIN("agent/standalone/local_subnet", auxiliary_and_chosen_addresses_go_to_nobody_else,
+          subnets_come_from_the_configured_pools_and_keep_off_the_hosts_routes,
           a_subnet_is_chosen_beside_those_of_the_host_and_of_others_until_none_is_left,
           a_subnet_that_is_somebodys_is_refused_with_his_name,
           addresses_come_from_the_range_around_the_gateway_and_others_are_for_who_asks)
