@@ -426,11 +426,14 @@ static bool join_bridge(struct container *c)
     size_t last = names_in_use(c, all);
     all[last] = default_bridge_name(c);
     int rv = endpoint_plan_names(all, last + 1, &e);
+    struct endpoint_settings settings = {0};
+    if (bridge_attachment(c) != NULL) /* checked when they were asked for, but by version 0.1 */
+        (void)endpoint_settings_read(bridge_attachment(c), &settings, NULL);
     CLEANUP(closep) int fd = rv < 0 ? rv : runtime_open_netns(c->runner->runtime, c->id, &e);
     if (fd < 0)
         fail(c, fd, &e);
     else
-        network_attach(c->runner->network, c->id, all[last].ifname, fd, on_bridge,
+        network_attach(c->runner->network, c->id, all[last].ifname, &settings, fd, on_bridge,
                        container_ref(c));
     return false;
 }

@@ -38,6 +38,7 @@ struct request {
     enum request_kind kind;
     char *id;
     char *ifname;
+    struct endpoint_settings settings;
     int netns_fd;
     struct network_peers peers; /* with links of its own */
     struct port_target target;
@@ -136,8 +137,9 @@ unsigned network_prefix(const struct network *n)
     return bridge_prefix(n->bridge);
 }
 
-void network_attach(struct network *n, const char *container_id, const char *ifname, int netns_fd,
-                    network_attach_cb cb, void *arg)
+void network_attach(struct network *n, const char *container_id, const char *ifname,
+                    const struct endpoint_settings *settings, int netns_fd, network_attach_cb cb,
+                    void *arg)
 {
     struct request *r = request_new(ATTACH, container_id, arg);
     r->cb.attach = cb;
@@ -149,6 +151,8 @@ void network_attach(struct network *n, const char *container_id, const char *ifn
                           "container %.12s: its network namespace", container_id);
     }
     r->ifname = xstrdup(ifname);
+    if (settings != NULL)
+        r->settings = *settings;
     serial_submit(n->thread, &r->job);
 }
 
@@ -352,7 +356,7 @@ static void carry_out(struct network *n, struct request *r)
 {
     switch (r->kind) {
     case ATTACH:
-        r->rv = bridge_attach(n->bridge, r->id, r->ifname, r->netns_fd, &r->err);
+        r->rv = bridge_attach(n->bridge, r->id, r->ifname, &r->settings, r->netns_fd, &r->err);
         break;
     case PEERS:
         r->rv = bridge_set_peers(n->bridge, r->id, &r->peers, &r->err);

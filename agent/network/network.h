@@ -36,6 +36,7 @@
 #include "agent/network/ports/port_list.h"
 #include "common/buf.h"
 #include "common/err.h"
+#include "proto/network/endpoint_settings.h"
 
 struct loop;
 struct network;
@@ -106,9 +107,11 @@ unsigned network_prefix(const struct network *n); /* the bits of the bridge's su
 
 /* Gives the container an address, an interface called `ifname` and, unless it has one, a default
  * route. A container that has an attachment already gets a new interface with the address it had.
- * `netns_fd` and the rest are copied. */
-void network_attach(struct network *n, const char *container_id, const char *ifname, int netns_fd,
-                    network_attach_cb cb, void *arg);
+ * `netns_fd` and the rest are copied.
+ * `settings` (NULL: none) has its MAC, link-local addresses and sysctls. */
+void network_attach(struct network *n, const char *container_id, const char *ifname,
+                    const struct endpoint_settings *settings, int netns_fd, network_attach_cb cb,
+                    void *arg);
 
 /* Whom an attached container reaches on the bridge; at first nobody. `peers` is copied. */
 void network_set_peers(struct network *n, const char *container_id,

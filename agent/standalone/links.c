@@ -187,6 +187,28 @@ int links_launch(struct standalone *s, struct launch *l, struct err *e)
     return 0;
 }
 
+size_t links_list_ports(const struct container *c, struct network_link **ret)
+{
+    const Standalone *o = standalone_of(c)->o;
+    struct network_link *all = NULL;
+    size_t n_all = 0;
+    for (size_t i = 0; i < o->n_links; i++) {
+        const struct container *target = target_of(c->runner, o->links[i]);
+        size_t n = 0;
+        CLEANUP(freep) struct exposed *ports = target != NULL ? list_exposed(target, &n) : NULL;
+        all = xreallocarray(all, n_all + n, sizeof(*all));
+        for (size_t k = 0; k < n; k++) {
+            uint8_t proto = strcmp(ports[k].protocol, "udp") == 0    ? IPPROTO_UDP
+                            : strcmp(ports[k].protocol, "sctp") == 0 ? IPPROTO_SCTP
+                                                                     : IPPROTO_TCP;
+            all[n_all] = (struct network_link){.proto = proto, .port = (uint16_t)ports[k].number};
+            memcpy(all[n_all++].container_id, target->id, sizeof(target->id));
+        }
+    }
+    *ret = all;
+    return n_all;
+}
+
 static void on_moved_host(void *arg, int rv, const struct err *e)
 {
     struct container *c = arg;

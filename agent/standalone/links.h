@@ -12,6 +12,8 @@
 int links_resolve(struct runner *r, Standalone *o, struct err *e);
 /* Adds the hosts and variables to what launch_make() has made. Fails unless each target runs. */
 int links_launch(struct standalone *s, struct launch *l, struct err *e);
+/* container_ops.links */
+size_t links_list_ports(const struct container *c, struct network_link **ret);
 /* It runs, perhaps at another address: those that link to it get that in their /etc/hosts. */
 void links_on_started(const struct standalone *s);
 /* Sets `links` and `link_names`. */

@@ -364,6 +364,7 @@ static struct standalone *standalone_new(struct standalones *set, Standalone *o)
                                              .moved = on_moved,
                                              .changed = on_changed,
                                              .admit_visit = admit_visit,
+                                             .links = links_list_ports,
                                              .describe = describe,
                                              .free = on_free};
     struct loop *loop = set->runner->loop;

@@ -43,6 +43,10 @@ static int read_ips(const NetworkAttachment *from, struct endpoint_addresses *a,
                            "invalid link-local IP address: %.100s: it must be in 169.254.0.0/16 or "
                            "fe80::/10",
                            from->link_local_ips[i]);
+        for (size_t k = 0; k < i; k++)
+            if (ip_equal(a->link_local[k], *ip))
+                return err_set(e, ERR_INVALID, "link-local IP address %s is specified twice",
+                               ip_text(*ip).s);
     }
     return 0;
 }

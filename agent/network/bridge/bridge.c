@@ -12,6 +12,7 @@
 #include "agent/network/bridge/bridge_port.h"
 #include "agent/network/bridge/host.h"
 #include "agent/network/bridge/rules.h"
+#include "agent/network/interface_settings.h"
 #include "agent/network/netlink/conntrack.h"
 #include "agent/network/netlink/netns.h"
 #include "agent/network/netlink/rtnl.h"
@@ -254,7 +255,7 @@ void bridge_describe(const struct bridge *b, const struct ledger_record *r,
         .host_ip = b->host_ip,
     };
     memcpy(ret->ifname, r->ifname, sizeof(ret->ifname));
-    mac_of_addr(r->addr, ret->mac);
+    ledger_record_mac(r, ret->mac);
 }
 
 /* --- one container --------------------------------------------------------------------------- */
@@ -266,7 +267,7 @@ static int enter_container(struct bridge *b, const struct ledger_record *rec, st
     int rv = netns_enter(rec->netns_fd, e);
     if (rv < 0)
         return rv;
-    rv = host_disable_ipv6(rec->ifname, e);
+    rv = interface_settings_write_sysctls(&rec->settings, rec->ifname, /* has_ipv6 */ false, e);
     if (rv == 0)
         rv = rtnl_open(ret, e);
     netns_return(b->netns_fd);
@@ -289,6 +290,8 @@ static int configure_inside(struct bridge *b, const struct ledger_record *rec, s
     if (rv == 0)
         rv = rtnl_link_up(r, eth.index, e);
     if (rv == 0)
+        rv = interface_settings_add_link_local(&rec->settings, r, eth.index, e);
+    if (rv == 0)
         rv = rtnl_default_route_add(r, addr_pool_gateway(b->pool), e);
     return rv < 0 ? err_wrap(e, "configure %s in the container", rec->ifname) : 0;
 }
@@ -307,7 +310,7 @@ static int bridge_connect(struct bridge *b, const struct ledger_record *rec, str
     char name[IFNAMSIZ], alias[NETWORK_ID_CHARS_MAX + 16];
     uint8_t mac[6];
     bridge_port_name(rec->addr, name);
-    mac_of_addr(rec->addr, mac);
+    ledger_record_mac(rec, mac);
     snprintf(alias, sizeof(alias), "container %s", rec->id);
     struct rtnl_veth v = {
         .name = name,
@@ -344,7 +347,53 @@ static int bridge_connect(struct bridge *b, const struct ledger_record *rec, str
     return rv;
 }
 
-int bridge_attach(struct bridge *b, const char *id, const char *ifname, int netns_fd, struct err *e)
+static bool is_mac_taken(const struct bridge *b, const uint8_t mac[6])
+{
+    const struct ledger_record *r;
+    uint8_t theirs[6];
+    mac_of_addr(addr_pool_gateway(b->pool), theirs);
+    for (size_t it = 0; memcmp(mac, theirs, sizeof(theirs)) != 0; ledger_record_mac(r, theirs))
+        if ((r = map_next(&b->records.by_id, &it, NULL, NULL)) == NULL)
+            return false;
+    return true;
+}
+
+/* Skips those whose MAC another container has chosen. */
+static int take_address(struct bridge *b, uint32_t *ret, struct err *e)
+{
+    uint32_t skipped[NETWORK_CONTAINERS_MAX];
+    uint8_t mac[6];
+    size_t n = 0;
+    int rv;
+    while ((rv = addr_pool_take(b->pool, ret, e)) == 0) {
+        mac_of_addr(*ret, mac);
+        if (!is_mac_taken(b, mac))
+            break;
+        assert(n < ARRAY_SIZE(skipped)); /* each is another record's */
+        skipped[n++] = *ret;
+    }
+    while (n > 0)
+        addr_pool_release(b->pool, skipped[--n]);
+    return rv;
+}
+
+static int check_settings(const struct bridge *b, const struct ledger_record *rec, struct err *e)
+{
+    const struct endpoint_addresses *a = &rec->settings.addresses;
+    for (size_t i = 0; i < a->n_link_local; i++)
+        if (a->link_local[i].family != AF_INET)
+            return err_set(
+                e, ERR_INVALID,
+                "cannot add %s: the default bridge carries no IPv6; use a user-defined network",
+                ip_text(a->link_local[i]).s);
+    return a->has_mac && is_mac_taken(b, a->mac)
+               ? err_set(e, ERR_EXISTS, "Address already in use: %s; choose another",
+                         endpoint_mac_text(a->mac).s)
+               : 0;
+}
+
+int bridge_attach(struct bridge *b, const char *id, const char *ifname,
+                  const struct endpoint_settings *settings, int netns_fd, struct err *e)
 {
     assert(strlen(ifname) < IFNAMSIZ);
     assert(strlen(id) <= NETWORK_ID_CHARS_MAX);
@@ -361,12 +410,15 @@ int bridge_attach(struct bridge *b, const char *id, const char *ifname, int netn
                      "bridge %s is full: it has %d containers; remove some, or use another network",
                      b->name, NETWORK_CONTAINERS_MAX);
     } else {
-        rv = addr_pool_take(b->pool, &addr, e);
+        rv = take_address(b, &addr, e);
     }
     if (rv == 0) {
         CLEANUP(ledger_record_freep)
         struct ledger_record *rec = ledger_record_new(id, addr, ifname);
-        rv = ledger_record_enter(rec, netns_fd, e);
+        rec->settings = *settings;
+        rv = check_settings(b, rec, e);
+        if (rv == 0)
+            rv = ledger_record_enter(rec, netns_fd, e);
         if (rv == 0)
             rv = bridge_connect(b, rec, e);
         if (rv == 0) {

@@ -21,8 +21,8 @@ int bridge_open(struct bridge **ret, const struct network_options *options, stru
 void bridge_free(struct bridge *b); /* leaves the kernel's side as it is */
 
 /* As network_attach(). Undoes all it did when it fails. */
-int bridge_attach(struct bridge *b, const char *id, const char *ifname, int netns_fd,
-                  struct err *e);
+int bridge_attach(struct bridge *b, const char *id, const char *ifname,
+                  const struct endpoint_settings *settings, int netns_fd, struct err *e);
 int bridge_set_peers(struct bridge *b, const char *id, const struct network_peers *peers,
                      struct err *e);
 int bridge_detach(struct bridge *b, const char *id, struct err *e);

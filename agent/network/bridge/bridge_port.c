@@ -59,8 +59,12 @@ static void put_entry(struct nft_entries *w, const struct ledger_record *r)
 {
     struct key k = {.addr = htonl(r->addr)};
     bridge_port_name(r->addr, k.port);
-    mac_of_addr(r->addr, k.mac);
+    ledger_record_mac(r, k.mac);
     nft_entries_put(w, &(struct nft_entry){.key = &k, .key_bytes = sizeof(k)});
+    for (size_t i = 0; i < r->settings.addresses.n_link_local; i++) { /* all IPv4 */
+        memcpy(&k.addr, r->settings.addresses.link_local[i].b, sizeof(k.addr));
+        nft_entries_put(w, &(struct nft_entry){.key = &k, .key_bytes = sizeof(k)});
+    }
 }
 
 static void put_rule(struct nft_tx *tx, struct nftnl_rule *r, void (*verdict)(struct nftnl_rule *r))
@@ -216,7 +220,7 @@ int bridge_port_set(struct rtnl *r, struct nft *n, unsigned bridge_index, unsign
 {
     struct nft_tx *tx = nft_tx_begin_other(n, NFPROTO_BRIDGE, TABLE);
     struct rtnl_entry entry = {.kind = RTNL_ENTRY_PORT};
-    mac_of_addr(rec->addr, entry.mac);
+    ledger_record_mac(rec, entry.mac);
     add_source(tx, rec);
     int rv = nft_tx_commit(tx, e);
     if (rv == 0)

@@ -13,6 +13,8 @@
 #include "common/fs.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "proto/message.h"
+#include "proto/spec/spec_json.h"
 
 #define FILE_NAME      "network.json"
 #define FILE_BYTES_MAX (64 << 20)
@@ -35,6 +37,14 @@ int ledger_record_enter(struct ledger_record *r, int netns_fd, struct err *e)
     return netns_fd >= 0 && r->netns_fd < 0
                ? err_errno(e, errno, "container %.12s: its network namespace", r->id)
                : 0;
+}
+
+void ledger_record_mac(const struct ledger_record *r, uint8_t ret[6])
+{
+    if (r->settings.addresses.has_mac)
+        memcpy(ret, r->settings.addresses.mac, sizeof(r->settings.addresses.mac));
+    else
+        mac_of_addr(r->addr, ret);
 }
 
 void ledger_record_free(struct ledger_record *r)
@@ -91,12 +101,47 @@ static json_t *json_addr(struct in_addr a)
     return json_string(text);
 }
 
+/* As a client writes them, so that one parser checks both. */
+static void settings_to_json(json_t *o, const struct endpoint_settings *s)
+{
+    CLEANUP(buf_done) struct buf sysctls = {0};
+    if (s->addresses.has_mac)
+        json_object_set_new(o, "mac", json_string(endpoint_mac_text(s->addresses.mac).s));
+    if (s->addresses.n_link_local > 0)
+        json_object_set_new(o, "link_local", json_array());
+    for (size_t i = 0; i < s->addresses.n_link_local; i++)
+        json_array_append_new(json_object_get(o, "link_local"),
+                              json_string(ip_text(s->addresses.link_local[i]).s));
+    for (const struct endpoint_sysctl *x = s->sysctls; x < s->sysctls + s->n_sysctls; x++) {
+        int family = (int)strcspn(x->group, "/");
+        buf_addf(&sysctls, "net.%.*s.%s.IFNAME.%s=%s,", family, x->group, x->group + family + 1,
+                 x->name, x->value);
+    }
+    if (sysctls.len > 0)
+        json_object_set_new(o, "sysctls", json_string(buf_str(&sysctls)));
+}
+
+static int settings_from_json(const json_t *o, struct endpoint_settings *ret, struct err *e)
+{
+    NetworkAttachment *a = SPEC_HEAP(NetworkAttachment, network_attachment);
+    a->driver_options = xcalloc(1, sizeof(*a->driver_options));
+    KeyValue *sysctls = a->driver_options[a->n_driver_options++] = SPEC_HEAP(KeyValue, key_value);
+    field_set(&sysctls->key, ENDPOINT_OPTION_SYSCTLS);
+    bool is_read = spec_text(o, "mac", &a->mac_address, e) == 0 &&
+                   spec_texts(o, "link_local", &a->n_link_local_ips, &a->link_local_ips, e) == 0 &&
+                   spec_text(o, "sysctls", &sysctls->value, e) == 0 &&
+                   endpoint_settings_read(a, ret, e) == 0;
+    message_wipe_free(a);
+    return is_read ? 0 : ERR_CORRUPT;
+}
+
 static json_t *record_to_json(const struct ledger_record *r)
 {
     json_t *o = json_object();
     json_object_set_new(o, "id", json_string(r->id));
     json_object_set_new(o, "addr", json_addr((struct in_addr){htonl(r->addr)}));
     json_object_set_new(o, "ifname", json_string(r->ifname));
+    settings_to_json(o, &r->settings);
     if (!r->is_member)
         return o;
     json_t *links = json_array();
@@ -169,6 +214,8 @@ static int record_from_json(struct ledger *rs, const json_t *o, struct err *e)
     if (ifname[0] == '\0' || strlen(ifname) >= IFNAMSIZ)
         return err_set(e, ERR_CORRUPT, "ifname is not an interface name");
     ledger_add(rs, ledger_record_new(id, ntohl(addr.s_addr), ifname));
+    if (settings_from_json(o, &ledger_get(rs, id)->settings, e) < 0)
+        return ERR_CORRUPT;
     return member_from_json(ledger_get(rs, id), json_object_get(o, "member"), e);
 }
 

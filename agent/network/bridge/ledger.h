@@ -14,8 +14,9 @@
 struct ledger_record {
     char *id;
     uint32_t addr;
-    char ifname[IFNAMSIZ]; /* within the container */
-    bool is_member;        /* these three: struct network_peers */
+    char ifname[IFNAMSIZ];             /* within the container */
+    struct endpoint_settings settings; /* of these: MAC, link-local addresses, sysctls */
+    bool is_member;                    /* these three: struct network_peers */
     struct network_link *links;
     size_t n_links;
     int netns_fd; /* the container's network namespace; -1: not known */
@@ -34,6 +35,7 @@ struct ledger {
 struct ledger_record *ledger_record_new(const char *id, uint32_t addr, const char *ifname);
 /* Keeps a descriptor of its own; -1: the network namespace is not known. */
 int ledger_record_enter(struct ledger_record *r, int netns_fd, struct err *e);
+void ledger_record_mac(const struct ledger_record *r, uint8_t ret[6]);
 void ledger_record_free(struct ledger_record *r);
 void ledger_record_freep(struct ledger_record **r);
 

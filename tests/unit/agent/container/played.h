@@ -77,9 +77,11 @@ void network_detach(struct network *n, const char *container_id, network_done_cb
     ask("detach", cb, arg);
 }
 
-void network_attach(struct network *n, const char *container_id, const char *ifname, int netns_fd,
-                    network_attach_cb cb, void *arg)
+void network_attach(struct network *n, const char *container_id, const char *ifname,
+                    const struct endpoint_settings *settings, int netns_fd, network_attach_cb cb,
+                    void *arg)
 {
+    (void)settings;
     (void)n, (void)container_id, (void)ifname, (void)netns_fd;
     on_bridge = cb;
     on_bridge_arg = arg;

@@ -264,7 +264,7 @@ static inline struct outcome lab_attach(struct lab *lab, const char *id, int ns,
                                         const struct network_port *ports, size_t n)
 {
     struct outcome o = {0};
-    network_attach(lab->net, id, "eth0", ns, lab_on_attached, &o);
+    network_attach(lab->net, id, "eth0", NULL, ns, lab_on_attached, &o);
     ck_assert(!o.fired);
     lab_wait(lab, &o.fired);
     if (o.rv < 0 || n == 0)

@@ -29,7 +29,7 @@ START_TEST(a_check_that_ends_at_the_close_is_followed_by_none)
     lab_start(&lab);
     CLEANUP(closep) int container = netns_new(&lab);
     pthread_mutex_lock(&disk);
-    network_attach(lab.net, "a", "eth0", container, lab_on_attached, &attached);
+    network_attach(lab.net, "a", "eth0", NULL, container, lab_on_attached, &attached);
     lab_turn(&lab, 100);
     when_somebody_changes_our_table(&lab); /* a check waits */
     when_somebody_changes_our_table(&lab); /* and another is wanted after it */

@@ -496,7 +496,7 @@ START_TEST(requests_that_wait_at_close_are_canceled)
         network_detach(lab.net, id, lab_on_done, &o[i]);
     }
     struct outcome last = {0};
-    network_attach(lab.net, "x", "eth0", c, lab_on_attached, &last);
+    network_attach(lab.net, "x", "eth0", NULL, c, lab_on_attached, &last);
     lab_close_network(&lab);
     for (int i = 0; i < N; i++)
         ck_assert(o[i].fired && (o[i].rv == 0 || o[i].rv == ERR_CANCELED));
@@ -526,7 +526,7 @@ START_TEST(two_hundred_containers_attach_and_leave_nothing)
     double t0 = now_ms();
     for (int i = 0; i < N; i++) {
         snprintf(id, sizeof(id), "c%d", i);
-        network_attach(lab.net, id, "eth0", ns[i], lab_on_attached, &o[i]);
+        network_attach(lab.net, id, "eth0", NULL, ns[i], lab_on_attached, &o[i]);
     }
     for (int i = 0; i < N; i++) {
         lab_wait(&lab, &o[i].fired);
