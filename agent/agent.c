@@ -172,6 +172,7 @@ static int describe_host(struct agent *g, struct err *e)
         .log_driver = o->limits.log_driver->name,
         .labels = o->labels,
         .resources = &g->resources,
+        .address_pools = o->address_pools,
         .cdi_spec_dirs = o->cdi_spec_dirs,
         .defaults_to_nvidia = defaults_to_nvidia(o),
         .engine = &g->engine,

@@ -90,6 +90,7 @@ struct api_host {
     char *const *insecure_registries, *const *registry_mirrors;
     struct proxies proxies;          /* as configured */
     bool defaults_to_nvidia;         /* default-runtime */
+    char *const *address_pools;      /* NULL or NULL-terminated */
     char *const *cdi_spec_dirs;      /* NULL or NULL-terminated */
     const Resources *resources;      /* for its generic ones; may be NULL */
     const EngineDescription *engine; /* for its volume plugins, which change; may be NULL */

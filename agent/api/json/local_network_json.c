@@ -125,30 +125,6 @@ int local_network_json_read(const json_t *body, uint64_t chance, LocalNetwork **
 
 /* ---------------------------------------------------------------- what is shown */
 
-static json_t *subnets_json(const Network *n)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; i < n->n_subnets; i++) {
-        const Subnet *s = n->subnets[i];
-        const struct cidr range = {ip_from_v4(s->range_base), (uint8_t)s->range_prefix};
-        json_t *j = json_pack("{s:s s:s}", "Subnet", cidr_text(network_subnet(n, i)).s, "Gateway",
-                              ip_text(ip_from_v4(s->gateway)).s);
-        if (s->range_prefix != 0)
-            json_object_set_new(j, "IPRange", json_string(cidr_text(range).s));
-        json_array_append_new(list, j);
-    }
-    if (n->ipv6_base.len == 0)
-        return list;
-    json_t *j = json_pack("{s:s}", "Subnet", cidr_text(network_subnet_ipv6(n)).s);
-    if (n->n_subnets > 0 && n->subnets[0]->gateway != 0) {
-        uint32_t number = n->subnets[0]->gateway - n->subnets[0]->address;
-        json_object_set_new(j, "Gateway",
-                            json_string(ip_text(network_address(n, number, AF_INET6).ip).s));
-    }
-    json_array_append_new(list, j);
-    return list;
-}
-
 json_t *local_network_json(const LocalNetwork *o)
 {
     const Network *n = o->network;
@@ -156,9 +132,10 @@ json_t *local_network_json(const LocalNetwork *o)
                      "s:o s:o}",
                      "Name", o->name, "Id", local_id_shown(o->id).s, "Created",
                      time_rfc3339(o->created_ns).s, "Scope", "local", "Driver", "bridge",
-                     "EnableIPv4", true, "EnableIPv6", n->ipv6_base.len > 0, "IPAM", "Driver",
-                     "default", "Options", host_config_pairs(o->ipam_options, o->n_ipam_options),
-                     "Config", subnets_json(n), "Internal", n->internal, "Attachable",
+                     "EnableIPv4", !n->ipv6_only, "EnableIPv6", n->ipv6_base.len > 0, "IPAM",
+                     "Driver", "default", "Options",
+                     host_config_pairs(o->ipam_options, o->n_ipam_options), "Config",
+                     network_ipam_config_json(n, "IPRange"), "Internal", n->internal, "Attachable",
                      n->attachable, "Ingress", false, "ConfigFrom", "Network", "", "ConfigOnly",
                      false, "Containers", "Options", host_config_pairs(o->options, o->n_options),
                      "Labels", host_config_pairs(o->labels, o->n_labels));

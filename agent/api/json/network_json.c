@@ -7,6 +7,10 @@
 #include "agent/container/spec/local_id.h"
 #include "common/json.h"
 #include "common/mem.h"
+#include "proto/message.h"
+#include "proto/network/ipam_status.h"
+#include "proto/network/network_ipam.h"
+#include "proto/spec/spec_json.h"
 
 /* SHA-256 of "swarm network <name>". */
 static const struct predefined {
@@ -103,6 +107,26 @@ void network_json_add_member(json_t *network, const struct container_view *v)
         return; /* there for its way out alone */
     CLEANUP(freep) char *ip = with_prefix(v->ip, v->ip_prefix);
     add_member(network, v, v->mac, ip, "");
+}
+
+void network_json_add_status(json_t *network)
+{
+    static const char *const keys[] = {"IPv4Address", "IPv6Address"};
+    Network *n = SPEC_HEAP(Network, network);
+    struct ipam_status status;
+    struct err e;
+    const char *id;
+    json_t *member;
+    (void)network_ipam_read(network, n, &e); /* we wrote it */
+    ipam_status_init(&status, n);
+    message_wipe_free(n);
+    json_object_foreach(json_object_get(network, "Containers"), id, member)
+        for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+            struct cidr address;
+            if (cidr_parse(json_string_value(json_object_get(member, keys[i])), &address))
+                ipam_status_add(&status, address.ip);
+        }
+    json_object_set_new(network, "Status", ipam_status_json(&status));
 }
 
 static bool fits(const void *network, const char *key, const char *wanted)

@@ -30,4 +30,7 @@ bool network_json_matches(const json_t *network, const struct filters *filters);
 const char *network_json_of_mode(const char *network_mode);
 const char *network_json_id(const char *name); /* of one of the three */
 
+/* Adds Status to a local network, from its IPAM and Containers. */
+void network_json_add_status(json_t *network);
+
 #endif

@@ -20,6 +20,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/message.h"
+#include "proto/network/ipam_status.h"
 
 #define CREATE_BYTES_MAX (64u << 10) /* all networks are one file */
 
@@ -146,6 +147,14 @@ static void proxy_or_not_found(struct api *a, struct http_request *r, const char
     api_reply_err(r, &e);
 }
 
+/* Takes `network`. */
+static void reply_local(struct http_request *r, json_t *network)
+{
+    if (api_minor(r) >= IPAM_STATUS_API_MINOR)
+        network_json_add_status(network);
+    api_reply_json(r, 200, network);
+}
+
 struct inspect_call {
     struct api *api;
     struct http_request *r;
@@ -174,7 +183,7 @@ static void on_swarm_network(void *arg, const json_t *answer)
         add_mtu(c->api, theirs);
         api_reply_json(c->r, 200, theirs);
     } else if (c->ours < NETWORK_JSON_COUNT) {
-        api_reply_json(c->r, 200, local_network(c->api, c->ours, true));
+        reply_local(c->r, local_network(c->api, c->ours, true));
     } else {
         proxy_or_not_found(c->api, c->r, name);
     }
@@ -186,19 +195,25 @@ void api_network_inspect(struct api *a, struct http_request *r, const char *name
 {
     size_t i = wants_swarm(r) ? NETWORK_JSON_COUNT : network_json_find(name);
     if (i < NETWORK_JSON_COUNT && network_json_is_named(i, name)) {
-        api_reply_json(r, 200, local_network(a, i, true));
+        reply_local(r, local_network(a, i, true));
         return;
     }
     const LocalNetwork *made = wants_swarm(r) ? NULL : find_made(a, name);
     if (made != NULL) {
         json_t *j = local_network_json(made);
         a->ops->each_container(a->ops_arg, each_member, j);
-        api_reply_json(r, 200, j);
+        reply_local(r, j);
         return;
     }
     struct inspect_call *c = xcalloc(1, sizeof(*c));
     *c = (struct inspect_call){.api = a, .r = r, .name = xstrdup(name), .ours = i};
-    manager_ask(a, r->target, on_swarm_network, c);
+    /* Managers do not see API versions as new as that. */
+    CLEANUP(freep)
+    char *target =
+        api_minor(r) < IPAM_STATUS_API_MINOR
+            ? xstrdup(r->target)
+            : xasprintf("%s%cstatus=1", r->target, strchr(r->target, '?') != NULL ? '&' : '?');
+    manager_ask(a, target, on_swarm_network, c);
 }
 
 void api_network_remove(struct api *a, struct http_request *r, const char *name)

@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/logs/log_config.h"
+#include "proto/network/address_pool.h"
 #include "proto/spec/generic.h"
 
 #define DOCKER_HUB "https://index.docker.io/v1/"
@@ -185,6 +186,20 @@ static void add_runtime(json_t *j, const struct info_input *in)
                               json_string("name=no-new-privileges"));
 }
 
+static void add_address_pools(json_t *j, char *const *texts)
+{
+    json_t *list = json_array();
+    for (; texts != NULL && *texts != NULL; texts++) {
+        struct address_pool pool;
+        if (address_pool_parse(*texts, &pool, NULL) == 0)
+            json_array_append_new(
+                list, json_pack("{s:s s:i}", "Base", cidr_text(pool.base).s, "Size", pool.size));
+    }
+    if (json_array_size(list) > 0)
+        json_object_set(j, "DefaultAddressPools", list);
+    json_decref(list);
+}
+
 static void add_host(json_t *j, const struct info_input *in)
 {
     const struct api_host *host = in->host;
@@ -208,6 +223,7 @@ static void add_host(json_t *j, const struct info_input *in)
         warnings(in));
     json_object_update(j, more);
     json_decref(more);
+    add_address_pools(j, host->address_pools);
 }
 
 /* Clients look for the runtime nvidia to learn whether a host has GPUs. */

@@ -5,41 +5,17 @@
 
 #include "common/ip.h"
 #include "common/json.h"
+#include "common/mem.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/spec/network_spec.h"
-#include "proto/network/network_address.h"
+#include "proto/network/network_ipam.h"
 
-static void encode_subnet(struct json_writer *w, const Network *n, size_t i, const char *range_key)
-{
-    const Subnet *s = n->subnets[i];
-    jw_begin(w, '{');
-    jw_key_string(w, "Subnet", cidr_text(network_subnet(n, i)).s);
-    if (s->range_prefix != 0)
-        jw_key_string(
-            w, range_key,
-            cidr_text((struct cidr){ip_from_v4(s->range_base), (uint8_t)s->range_prefix}).s);
-    if (s->gateway != 0)
-        jw_key_string(w, "Gateway", ip_text(ip_from_v4(s->gateway)).s);
-    jw_end(w, '}');
-}
-
-/* IPv4's subnets, then IPv6's. */
 static void encode_subnets(struct json_writer *w, const char *key, const Network *n,
                            const char *range_key)
 {
-    struct cidr ipv6 = network_subnet_ipv6(n);
-    jw_key_array(w, key);
-    for (size_t i = 0; i < n->n_subnets; i++)
-        encode_subnet(w, n, i, range_key);
-    if (!ip_is_none(ipv6.ip)) {
-        bool has_gateway = n->n_subnets > 0 && n->subnets[0]->gateway != 0;
-        uint32_t number = has_gateway ? n->subnets[0]->gateway - n->subnets[0]->address : 0;
-        jw_begin(w, '{');
-        jw_key_string(w, "Subnet", cidr_text(ipv6).s);
-        jw_opt_string(w, "Gateway", ip_text(network_address(n, number, AF_INET6).ip).s);
-        jw_end(w, '}');
-    }
-    jw_end(w, ']');
+    CLEANUP(json_decrefp) json_t *subnets = network_ipam_config_json(n, range_key);
+    CLEANUP(freep) char *text = json_dumps(subnets, JSON_COMPACT);
+    jw_key_raw(w, key, text);
 }
 
 static void encode_texts(struct json_writer *w, const json_t *texts, const char *but)

@@ -2,12 +2,16 @@
 #include "manager/api/networks/network_members.h"
 
 #include "common/ip.h"
+#include "common/json.h"
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/spec/attachments.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/attachment.h"
+#include "proto/network/endpoint_settings.h"
+#include "proto/network/ipam_status.h"
 #include "proto/network/network_address.h"
+#include "proto/task_state.h"
 
 /* Its number there while it runs; else 0. */
 static uint32_t address_on(const struct task *t, struct id network)
@@ -115,4 +119,39 @@ void network_members_services(struct json_writer *w, const struct store *s,
     }
     if (count > 0)
         jw_end(w, '}');
+}
+
+/* `t`: the task that has the number, or NULL. */
+static void count_address(struct ipam_status *status, const struct resource *r, uint32_t number,
+                          const struct task *t)
+{
+    struct endpoint_settings settings = {0};
+    if (t != NULL && task_is_attachment(t)) /* the leader has checked them */
+        (void)endpoint_settings_read(task_attachment(t->spec->spec, r->id), &settings, NULL);
+    ipam_status_add(status, network_address(r->o->network, number, AF_INET).ip);
+    ipam_status_add(status, endpoint_ipv6(&settings.addresses, r->o->network, number).ip);
+}
+
+void network_members_status(struct json_writer *w, const struct store *s, const struct resource *r)
+{
+    struct ipam_status status;
+    ipam_status_init(&status, r->o->network);
+    for (const struct task *t = store_next_task(s, NULL); t != NULL; t = store_next_task(s, t)) {
+        size_t n;
+        const uint32_t *numbers = task_addresses(t, &n);
+        for (size_t i = 0; i < n && !task_state_is_over(task_state(t)); i++)
+            if (id_equal(t->spec->networks[i], r->id))
+                count_address(&status, r, numbers[i], t);
+    }
+    for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
+         svc = store_next_service(s, svc))
+        for (size_t i = 0; i < svc->o->n_vips; i++)
+            if (id_equal(field_id(svc->o->vips[i]->network_id), r->id))
+                count_address(&status, r, svc->o->vips[i]->address, NULL);
+    for (const struct node *node = store_next_node(s, NULL); node != NULL && r->o->network->ingress;
+         node = store_next_node(s, node))
+        count_address(&status, r, node->o->ingress_address, NULL);
+    CLEANUP(json_decrefp) json_t *j = ipam_status_json(&status);
+    CLEANUP(freep) char *text = json_dumps(j, JSON_COMPACT);
+    jw_key_raw(w, "Status", text);
 }

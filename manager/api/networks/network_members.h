@@ -5,10 +5,12 @@
 #include "manager/api/json/json_write.h"
 #include "manager/store/store.h"
 
-/* Both write a member into the open object of the network `r`, or nothing if it would be empty. */
+/* They write a member into the open object of the network `r`, or nothing if it would be empty. */
 
 /* Peers: the nodes on which a container runs on it; of the ingress network, all that are up. */
 void network_members_peers(struct json_writer *w, const struct store *s, const struct resource *r);
+/* Status: how many addresses of each subnet are in use. Always written. */
+void network_members_status(struct json_writer *w, const struct store *s, const struct resource *r);
 /* Services, of `?verbose=true`: each with its address, its ports and its tasks that run. */
 void network_members_services(struct json_writer *w, const struct store *s,
                               const struct resource *r);

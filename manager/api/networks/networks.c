@@ -191,6 +191,8 @@ void networks_inspect(struct request *q)
     show_open(q, r, &w);
     if (request_param(q, "scope") == NULL) /* who says it wants the id, for a service */
         network_members_peers(&w, q->api->store, r);
+    if (r->o->network != NULL && request_flag(q, "status")) /* swarmd asks, from API 1.52 on */
+        network_members_status(&w, q->api->store, r);
     if (request_flag(q, "verbose"))
         network_members_services(&w, q->api->store, r);
     jw_end(&w, '}');

@@ -3,6 +3,7 @@ import json
 
 import pytest
 
+from lib.api import Api
 from lib.standalone import SERVE, Docker
 from lib.wait import wait_until
 
@@ -32,6 +33,10 @@ def check_settings(docker, name, network, ipv6):
     assert shown["IPAMConfig"] == {"IPv6Address": ipv6, "LinkLocalIPs": ["169.254.7.7"]}
     inside = docker("exec", name, "ip", "address")
     assert MAC in inside and f"{ipv6}/64" in inside and "169.254.7.7/16" in inside
+
+
+def status(docker, network):
+    return Api(docker.lab.socket(docker.host)).get(f"/v1.52/networks/{network}").json["Status"]["IPAM"]["Subnets"]
 
 
 def test_links_and_addresses_on_a_bridge_network(docker):
@@ -94,4 +99,5 @@ def test_links_and_addresses_on_an_overlay_network(docker, hosts):
     assert [docker.networks("db")["wide"]["IPAddress"], far.networks("web")["wide"]["IPAddress"]] == ["10.9.0.3", "10.9.0.5"]
     for name in ("database", "10.9.0.3", "[fd00:9::4]", "169.254.7.7"):
         wait_until(lambda: far.fetch("web", name) == "first", 30, name)
+    assert status(docker, "wide")["10.9.0.0/24"] == {"IPsInUse": 6, "DynamicIPsAvailable": 250}
     docker.lab.swarm("h1", "network", "verify")

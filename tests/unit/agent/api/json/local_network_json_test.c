@@ -45,7 +45,7 @@ START_TEST(what_cannot_be_is_refused)
         {"{'Name':'n','Driver':7}", ERR_INVALID},
         {"{'Name':'n','Labels':{'a':1}}", ERR_INVALID},
         {"{'Name':'n','IPAM':{'Config':[7]}}", ERR_INVALID},
-        {"{'Name':'n','IPAM':{'Config':[{'Subnet':'10.0.0.0/31'}]}}", ERR_INVALID},
+        {"{'Name':'n','IPAM':{'Config':[{'Subnet':'10.0.0.0/32'}]}}", ERR_INVALID},
         {"{'Name':'n','ConfigFrom':{'Network':'m'}}", ERR_UNIMPLEMENTED},
         {"{'Name':'n','Options':{'com.docker.network.driver.mtu':'9'}}", ERR_INVALID},
         {"{'Name':'n','Options':{'com.docker.network.bridge.enable_icc':'false'}}",

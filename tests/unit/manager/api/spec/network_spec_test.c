@@ -116,7 +116,7 @@ END_TEST
 START_TEST(addresses_that_cannot_be_are_refused_in_dockers_words)
 {
     then_ipam_refused("{}", "ipam configuration: invalid subnet ");
-    then_ipam_refused("{\"Subnet\":\"10.5.0.0/31\"}", "is not between /8 and /30");
+    then_ipam_refused("{\"Subnet\":\"10.5.0.0/32\"}", "is not between /1 and /31");
     then_ipam_refused("{\"Subnet\":\"10.5.0.0/24\",\"IPRange\":\"10.5.1.0/25\"}",
                       "ipam configuration: subnet 10.5.0.0/24 does not contain range 10.5.1.0/25");
     then_ipam_refused("{\"Subnet\":\"10.5.0.0/24\",\"Gateway\":\"10.5.1.1\"}",
@@ -125,8 +125,8 @@ START_TEST(addresses_that_cannot_be_are_refused_in_dockers_words)
                       "first or last address");
     then_ipam_refused("{\"Subnet\":\"10.5.0.0/16\"},{\"Subnet\":\"10.5.1.0/24\"}",
                       "subnets 10.5.0.0/16 and 10.5.1.0/24 overlap");
-    then_ipam_refused("{\"Subnet\":\"fd00::/64\",\"Gateway\":\"fd00::2\"}",
-                      "it is fd00::1, not fd00::2");
+    then_ipam_refused("{\"Subnet\":\"fd00::/64\",\"Gateway\":\"fd01::2\"}",
+                      "does not contain gateway fd01::2");
 }
 END_TEST
 
