@@ -114,7 +114,7 @@ def wire():
         _server(stack, *_in(hosts[1]))
         _server(stack, *_in(containers[1]))
         host_way = f"{hosts[0]},{swarm.hosts.ip('h2')}"
-        ways = [f"{containers[0]},{_address(containers[1], 'eth1')}", _by_hand(swarm, bare, 77)]
+        ways = [f"{containers[0]},{_address(containers[1], 'eth0')}", _by_hand(swarm, bare, 77)]
         with_same = [ways[0], _by_hand(swarm, containers, 78), ways[1]]
         return [*_rate_rows(1, with_same), *_rate_rows(4, with_same),
                 _round_trip_row("same", "both ends on one CPU", host_way, ways),

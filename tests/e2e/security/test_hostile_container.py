@@ -114,9 +114,9 @@ class Ears:
 def test_a_hostile_container_harms_nobody(story, name):
     lab = story.lab
     victims = ("near", "far")
-    vni = int(story.port(name, "eth1")[2:8], 16)
-    on_front = [story.seat(v, "eth1") for v in victims]
-    on_bridge = [story.seat(v, "eth0") for v in ("near", "apart")]
+    vni = int(story.port(name, "eth0")[2:8], 16)
+    on_front = [story.seat(v, "eth0") for v in victims]
+    on_bridge = [story.seat(v, "eth1") for v in ("near", "apart")]
     hosts = [lab.ip(h) for h in HOSTS]
     subnet = on_front[0]["ip"].rsplit(".", 1)[0]
     nobody = {"mac": "02:42:09:09:09:09", "ip": subnet + ".1", "ip6": on_front[0]["ip6"].rsplit(":", 1)[0] + ":1"}
@@ -129,14 +129,14 @@ def test_a_hostile_container_harms_nobody(story, name):
     before = {place: story.state(place) for place in (*HOSTS, *PLACES)}
     talks = [story.ask(a, b) for a, b in TALKS]
     with Ears(story) as ears:
-        own = {"me": story.seat(name, "eth1"), "victims": on_front, "gateway": nobody, "hosts": [], "vni": vni,
+        own = {"me": story.seat(name, "eth0"), "victims": on_front, "gateway": nobody, "hosts": [], "vni": vni,
                "flood_s": 0}
-        rights, on_wire, _ = story.attack(name, "eth1", **own)
-        way_out = {"me": story.seat(name, "eth0"), "victims": on_bridge, "gateway": gateway, "hosts": hosts,
+        rights, on_wire, _ = story.attack(name, "eth0", **own)
+        way_out = {"me": story.seat(name, "eth1"), "victims": on_bridge, "gateway": gateway, "hosts": hosts,
                    "vni": vni, "inside": on_front, "flood_s": 0}
-        _, on_way_out, _ = story.attack(name, "eth0", **way_out)
+        _, on_way_out, _ = story.attack(name, "eth1", **way_out)
     floods = [story.attack(name, ifname, **{**facts, "flood_s": 3})[2]
-              for ifname, facts in (("eth1", own), ("eth0", way_out))]
+              for ifname, facts in (("eth0", own), ("eth1", way_out))]
     for asker, _ in TALKS:
         story.stop_asking(asker)
     said = [talk.communicate(timeout=30)[0].split() for talk in talks]
@@ -145,7 +145,7 @@ def test_a_hostile_container_harms_nobody(story, name):
     assert rights == NET_RIGHTS
     assert {"mac", "address", "both", "arp-neighbour", "arp-gateway", "dhcp", "router", "neighbour6",
             "redirect6"} <= on_wire and "vxlan" in on_way_out
-    ports = story.port(name, "eth1"), story.port(name, "eth0")
+    ports = story.port(name, "eth0"), story.port(name, "eth1")
     for port, names in zip(ports, (on_wire, on_way_out)):
         assert {n for ifname, way, n in ears.heard["h1"] if (ifname, way) == (port, "in")} == names
     assert min(floods) > 1000
@@ -154,7 +154,7 @@ def test_a_hostile_container_harms_nobody(story, name):
     assert {n for _, way, n in ears.heard["h1"] if way == "out"} == {"honest"}
     assert {n for _, _, n in ears.heard["h2"]} == {"honest"}
     for victim in victims:
-        assert {(ifname, n) for ifname, _, n in ears.heard[victim]} == {("eth1", "honest")}
+        assert {(ifname, n) for ifname, _, n in ears.heard[victim]} == {("eth0", "honest")}
     assert ears.heard["apart"] == ears.heard["away"] == set()
     # Everybody was answered all the time, by whom he has asked.
     assert all("failed" not in s and int(s[-1]) > 20 for s in said), said
