@@ -4,8 +4,8 @@
  *     <data_root>/network/local ──┐
  *     the containers' places ─────┴─► a table, as the leader would send it ─► network/overlay
  *
- * So guards, names and healing are those of the swarm's networks, and the way out and published
- * ports go by the host's bridge, as there. Commands return and answer as in commands.h. */
+ * So guards, names and healing are those of the swarm's networks,; the host is their
+ * gateway (network/overlay/gateway). Commands return and answer as in commands.h. */
 #ifndef AGENT_STANDALONE_LOCAL_NETWORKS_H
 #define AGENT_STANDALONE_LOCAL_NETWORKS_H
 

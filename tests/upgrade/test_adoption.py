@@ -124,6 +124,26 @@ def test_what_runs_keeps_its_process_and_its_networks(host):
     assert host.docker.state("paused")["ExitCode"] == 0
 
 
+def test_it_keeps_its_interfaces_and_its_gateway_until_it_is_restarted(host):
+    docker = host.docker
+
+    def links():
+        lines = docker("exec", "running", "ip", "-o", "-4", "addr").splitlines()
+        return {words[3].split("/")[0]: words[1] for words in map(str.split, lines) if words[1] != "lo"}
+
+    def expect(overlay, local, gateway, count):
+        networks, found = docker.networks("running"), links()
+        assert [found[networks[name]["IPAddress"]] for name in ("overlay", "local")] == [overlay, local]
+        assert len(found) == count and docker("exec", "running", "ip", "route").split()[3:5] == ["dev", gateway]
+    docker("network", "create", "--internal", "later")
+    docker("network", "connect", "later", "running")
+    docker("network", "disconnect", "later", "running")
+    docker("network", "rm", "later")
+    expect("eth1", "eth2", gateway="eth0", count=3)
+    docker("restart", "running")
+    expect("eth0", "eth1", gateway="eth1", count=2)
+
+
 def test_what_was_created_is_started_when_it_is_due(host):
     assert host.docker.state(host.tasks["created"])["Status"] == "created"
     assert host.docker("start", "--attach", "created") == "first words"

@@ -179,7 +179,9 @@ def test_on_the_default_bridge_only_its_members_reach_each_other(docker):
     assert has_icc() == "true"
 
     start(docker, "linked", "bridge", "--link", "db")
+    config = json.loads(docker.lab.exec("h1", "cat", "/etc/swarm/daemon.json").stdout)
+    docker.lab.exec("h1", "tee", "/etc/swarm/daemon.json", stdin=json.dumps({**config, "icc": False}))
     docker.lab.daemon("h1", "stop")
-    docker.lab.daemon("h1", "start", "--", "--icc=false")
+    docker.lab.daemon("h1", "start")
     reach((docker, "linked", db, "db"), (docker, "client", db, ""), (docker, "db", interfaces(docker, "linked")["eth0"], ""))
     assert has_icc() == "false"

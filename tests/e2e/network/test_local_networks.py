@@ -75,6 +75,7 @@ def test_it_is_made_shown_and_removed(docker):
     assert names(docker, "type=custom") == ["kept"]
     assert docker("events", "--since", began, "--until", time.time(), "--filter", "network=app", "--format",
                   "{{.Action}}").split() == ["create", *["connect", "disconnect"] * 2, "destroy"]
+    docker("network", "rm", "kept")
     wait_until(lambda: "slb" not in docker.lab.exec("h1", "ip", "link").stdout, 5, "nothing is left in the kernel")
 
 
@@ -172,7 +173,7 @@ def test_a_connect_that_swarmd_was_killed_in_is_done_to_its_end(docker):
     lab.daemon("h1", "start")
     wait_until(lambda: (docker.fetch("plain", "web"), docker.fetch("inmate", "10.77.0.2:8081")) == ("web", "outside"), 15,
                "one has its names, the other its way out")
-    assert "# mine" in docker("exec", "edited", "cat", "/etc/resolv.conf") and "eth0" not in docker("exec", "edited", "ip", "link")
+    assert "# mine" in docker("exec", "edited", "cat", "/etc/resolv.conf") and "default" not in docker("exec", "edited", "ip", "route")
 
 
 def on_disk(shown):
