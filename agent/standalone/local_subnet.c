@@ -1,11 +1,13 @@
 /* local_subnet.c - see local_subnet.h. Errors begin with Docker's words. */
 #include "agent/standalone/local_subnet.h"
 
+#include "agent/network/bridge/bridge.h"
 #include "agent/network/overlay/table/numbers.h"
 #include "agent/network/overlay/vxlan/device.h"
 #include "agent/network/overlay/vxlan/ifname.h"
 #include "common/mem.h"
 #include "proto/network/address_pool.h"
+#include "proto/network/bridge_options.h"
 #include "proto/network/network_address.h"
 #include "proto/network/network_ipam.h"
 #include "proto/spec/spec_json.h"
@@ -162,9 +164,34 @@ static uint32_t free_number(const struct local_ground *g)
     return number;
 }
 
+/* The bridge of a network that was just removed may still be there. */
+static int check_bridge_name(const char *name, const struct local_ground *g, struct err *e)
+{
+    uint32_t vni, number;
+    if (name[0] == '\0')
+        return 0;
+    for (size_t i = 0; i < g->n_networks; i++)
+        if (!g->networks[i]->config_only &&
+            strcmp(bridge_options_of(g->networks[i]->network)->name, name) == 0)
+            return err_set(e, ERR_DENIED,
+                           "networks have same bridge name: network %s uses %s; choose another",
+                           g->networks[i]->name, name);
+    if (ifname_is_device(name, &vni) || ifname_is_member(name, &vni, &number) ||
+        strncmp(name, BRIDGE_VETH_PREFIX, strlen(BRIDGE_VETH_PREFIX)) == 0)
+        return err_set(e, ERR_INVALID,
+                       "bridge name %s is reserved for swarmd's own interfaces: choose another",
+                       name);
+    if (!device_is_local_bridge(name) && if_nametoindex(name) != 0)
+        return err_set(e, ERR_DENIED,
+                       "com.docker.network.bridge.name: this host already has an interface %s; "
+                       "choose another name, or use the macvlan driver with parent=%s",
+                       name, name);
+    return 0;
+}
+
 int local_subnet_complete(Network *n, const struct local_ground *g, struct err *e)
 {
-    int rv = 0;
+    int rv = check_bridge_name(bridge_options_of(n)->name, g, e);
     if (n->n_subnets == 0 && !n->ipv6_only) {
         n->subnets = xreallocarray(n->subnets, 1, sizeof(*n->subnets));
         n->subnets[n->n_subnets++] = SPEC_HEAP(Subnet, subnet);
