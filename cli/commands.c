@@ -13,6 +13,7 @@
 #include "cli/base/summary.h"
 #include "cli/base/tunnel.h"
 #include "cli/completion.h"
+#include "cli/context/context.h"
 #include "cli/grammar.h"
 #include "cli/manual.h"
 #include "common/mem.h"
@@ -127,7 +128,8 @@ static const struct {
 };
 
 static const struct flag global_flags[] = {
-    {"host", 'H', FLAG_TEXT, "address", "API address: unix://PATH or tcp://HOST:PORT", NULL},
+    {"host", 'H', FLAG_TEXT, "address",
+     "API address: unix://PATH, tcp://HOST:PORT or ssh://USER@HOST", NULL},
     {"version", 'v', FLAG_SWITCH, NULL, "Print the version and exit", NULL},
     {"help", 0, FLAG_SWITCH, NULL, "Print usage", NULL},
     {0},
@@ -192,7 +194,8 @@ static const char *word_help(const struct app *a, const char *word)
 
 const struct flag *const *grammar_global_flags(void)
 {
-    static const struct flag *const flags[] = {global_flags, config_file_flags, tunnel_flags, NULL};
+    static const struct flag *const flags[] = {global_flags, context_flags, config_file_flags,
+                                               tunnel_flags, NULL};
     return flags;
 }
 
@@ -331,8 +334,8 @@ static int run_connected(struct app *a, const struct command *c, const struct op
     if (is_in(help_commands, c) || c == find_exact("backup", "verify") ||
         c == find_exact("", "logout"))
         return c->run(a, o, e);
-    int rv = client_new(&a->client, a->host, e);
-    if (rv < 0 || (rv = client_use_tls(a->client, a->global, e)) < 0)
+    int rv = context_open_client(a, &a->client, e);
+    if (rv < 0)
         return rv;
     const char *timeout = opts_has_flag(o, "timeout") ? opts_text(o, "timeout") : NULL;
     int64_t ns;

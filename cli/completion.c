@@ -40,7 +40,10 @@ static void offer_files(const struct completion *c)
 
 static void offer_objects(const struct completion *c, const char *kind, size_t kind_len)
 {
-    json_t *names = object_names(c->host, c->global, kind, kind_len), *unused;
+    struct app addressed = *c->app;
+    addressed.host = c->host;
+    addressed.global = c->global;
+    json_t *names = object_names(&addressed, kind, kind_len), *unused;
     const char *name;
     json_object_foreach(names, name, unused)
         offer(c, name, "");

@@ -19,6 +19,7 @@ struct entry {
 static const struct entry environment[] = {
     {"SWARM_HOST, DOCKER_HOST",
      "The address of the API if -H is not given; the default is " ADDRESS_DEFAULT "."},
+    {"DOCKER_CONTEXT", "Under the name docker, the default of --context if no address is given."},
     {"DOCKER_TLS_VERIFY", "If not empty, the same as --tlsverify."},
     {"DOCKER_TLS", "If not empty, the same as --tls."},
     {"DOCKER_CERT_PATH", "The directory of ca.pem, cert.pem and key.pem ($DOCKER_CONFIG)."},

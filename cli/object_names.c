@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "cli/base/client.h"
+#include "cli/context/context.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -70,7 +71,7 @@ static void ask(struct client *c, const struct source *s, json_t *names)
     response_done(&response);
 }
 
-json_t *object_names(const char *host, const struct opts *global, const char *kind, size_t kind_len)
+json_t *object_names(struct app *a, const char *kind, size_t kind_len)
 {
     json_t *names = json_object();
     for (const struct source *s = sources; s < sources + ARRAY_SIZE(sources); s++) {
@@ -78,7 +79,7 @@ json_t *object_names(const char *host, const struct opts *global, const char *ki
             continue;
         struct client *c = NULL;
         struct err e = {0};
-        if (client_new(&c, host, &e) == 0 && client_use_tls(c, global, &e) == 0)
+        if (context_open_client(a, &c, &e) == 0)
             ask(c, s, names);
         client_free(c);
     }

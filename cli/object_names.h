@@ -5,12 +5,11 @@
 #include <jansson.h>
 #include <stddef.h>
 
-struct opts;
+struct app;
 
 /* Returns an object whose keys are the names of all objects of `kind` ("service" or "SERVICE", of
- * `kind_len` bytes). It is empty if there is no such kind, or if the daemon at `host` does not
- * answer quickly. `global` has the TLS flags. */
-json_t *object_names(const char *host, const struct opts *global, const char *kind,
-                     size_t kind_len);
+ * `kind_len` bytes). It is empty if there is no such kind, or if the daemon of `a` does not
+ * answer quickly. */
+json_t *object_names(struct app *a, const char *kind, size_t kind_len);
 
 #endif

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "cli/base/ssh.h"
 #include "common/mem.h"
 #include "common/text/units.h"
 
@@ -61,6 +62,28 @@ static int parse_tcp(const char *s, struct address *ret, struct err *e)
     return 0;
 }
 
+/* The path becomes part of a command for the other host's shell. */
+static int parse_ssh(const char *s, struct address *ret, struct err *e)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
+    const char *path = s + strcspn(s, "/"), *at = memrchr(s, '@', (size_t)(path - s));
+    const char *start = at != NULL ? at + 1 : s;
+    CLEANUP(freep) char *host = xstrndup(start, (size_t)(path - start));
+    ret->is_ssh = true;
+    if (at != NULL)
+        memcpy(ret->user, s, (size_t)(at - s));
+    if (strchr(ret->user, ':') != NULL)
+        return err_set(e, ERR_INVALID, "an ssh:// host cannot have a password: use a key");
+    if (path[strspn(path, plain)] != '\0')
+        return err_set(e, ERR_INVALID,
+                       "host \"%s\": the socket path may have only letters, digits and / . _ -",
+                       ret->text);
+    if (strlen(path) > 1 && parse_unix(path, ret, e) < 0)
+        return ERR_INVALID;
+    return parse_tcp(host, ret, e);
+}
+
 int address_parse(const char *s, struct address *ret, struct err *e)
 {
     *ret = (struct address){0};
@@ -72,11 +95,14 @@ int address_parse(const char *s, struct address *ret, struct err *e)
         return parse_unix(s + 7, ret, e);
     if (strncmp(s, "tcp://", 6) == 0)
         return parse_tcp(s + 6, ret, e);
+    if (strncmp(s, "ssh://", 6) == 0)
+        return parse_ssh(s + 6, ret, e);
     if (s[0] == '/')
         return parse_unix(s, ret, e);
     if (strstr(s, "://") == NULL)
         return parse_tcp(s, ret, e);
-    return err_set(e, ERR_INVALID, "host \"%s\": expected unix://PATH or tcp://HOST:PORT", s);
+    return err_set(e, ERR_INVALID,
+                   "host \"%s\": expected unix://PATH or tcp://HOST:PORT, or ssh://USER@HOST", s);
 }
 
 static int connect_failed(const struct address *a, int errno_value, struct err *e)
@@ -130,5 +156,7 @@ static int connect_tcp(const struct address *a, int *ret_fd, struct err *e)
 
 int address_connect(const struct address *a, int *ret_fd, struct err *e)
 {
+    if (a->is_ssh)
+        return ssh_connect(a, ret_fd, e);
     return a->path[0] != '\0' ? connect_unix(a, ret_fd, e) : connect_tcp(a, ret_fd, e);
 }

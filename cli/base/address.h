@@ -1,4 +1,5 @@
-/* address.h - where the API is: unix:///run/swarm/swarm.sock or tcp://host:port. */
+/* address.h - where the API is: unix:///run/swarm/swarm.sock, tcp://host:port or
+ * ssh://[user@]host[:port][/socket]. */
 #ifndef CLI_ADDRESS_H
 #define CLI_ADDRESS_H
 
@@ -15,6 +16,8 @@ struct address {
     char host[ADDRESS_TEXT_MAX];
     char port[8];
     bool port_is_given;
+    bool is_ssh; /* `path`, if any, is on that host */
+    char user[ADDRESS_TEXT_MAX];
 };
 
 int address_parse(const char *s, struct address *ret, struct err *e);

@@ -64,13 +64,31 @@ int client_new(struct client **ret, const char *host, struct err *e)
     return 0;
 }
 
+static bool is_tcp(const struct client *c)
+{
+    return c->address.path[0] == '\0' && !c->address.is_ssh;
+}
+
 int client_use_tls(struct client *c, const struct opts *global, struct err *e)
 {
-    if (c->address.path[0] != '\0' || !tunnel_is_wanted(global))
+    struct tls_ctx *tls = NULL;
+    if (!is_tcp(c) || !tunnel_is_wanted(global))
         return 0;
+    int rv = tunnel_papers(global, &tls, e);
+    if (rv == 0)
+        client_take_tls(c, tls);
+    return rv;
+}
+
+void client_take_tls(struct client *c, struct tls_ctx *tls)
+{
+    if (!is_tcp(c)) {
+        tls_ctx_unref(tls);
+        return;
+    }
     if (!c->address.port_is_given)
         (void)snprintf(c->address.port, sizeof(c->address.port), "2376");
-    return tunnel_papers(global, &c->tls, e);
+    c->tls = tls;
 }
 
 struct client *client_twin(const struct client *c)

@@ -20,6 +20,7 @@
 struct app;
 struct client;
 struct opts;
+struct tls_ctx;
 
 /* Called with pieces of a streamed body. A negative answer ends the request with that code. */
 typedef int (*client_body_cb)(void *arg, const char *p, size_t n, struct err *e);
@@ -49,6 +50,8 @@ int client_new(struct client **ret, const char *host, struct err *e);
 /* Speaks TLS from now on if the address is TCP and `global`, which has tunnel_flags, or the
  * environment asks for it; the port is 2376 then, unless one was given. */
 int client_use_tls(struct client *c, const struct opts *global, struct err *e);
+/* The same with these certificates, whatever the flags say. */
+void client_take_tls(struct client *c, struct tls_ctx *tls);
 /* Another one to the same server, with the same certificate. */
 struct client *client_twin(const struct client *c);
 void client_free(struct client *c);

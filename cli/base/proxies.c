@@ -2,6 +2,7 @@
 #include "cli/base/proxies.h"
 
 #include "cli/base/app.h"
+#include "cli/base/client.h"
 #include "cli/base/config_file.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -17,7 +18,8 @@ json_t *proxies_variables(struct app *a)
     };
     CLEANUP(json_decrefp) json_t *config = config_file_read(a);
     const json_t *proxies = json_get(config, "proxies");
-    const json_t *settings = json_object_get(proxies, a->host);
+    const json_t *settings =
+        json_object_get(proxies, a->client != NULL ? client_host(a->client) : a->host);
     if (settings == NULL)
         settings = json_object_get(proxies, "default");
     json_t *variables = json_object();

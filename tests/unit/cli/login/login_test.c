@@ -60,7 +60,7 @@ START_TEST(a_login_is_added_and_removed_and_the_rest_of_the_file_is_kept)
     ck_assert_uint_eq(st.st_mode & 0777, 0600);
 
     given_config("{'x':1,'auths':{'a.example':{},'b':{},'http://a.example/v1/':{'auth':'Yjpj'}}}");
-    then_ends_with(0, "ssh://unused", WORDS("logout", "a.example"), "for a.example\n");
+    then_ends_with(0, "ftp://unused", WORDS("logout", "a.example"), "for a.example\n");
     then_file_is("config.json", "{'x':1,'auths':{'b':{}}}");
     remove_config_dir();
 }

@@ -1,0 +1,108 @@
+/* ssh.c - see ssh.h. */
+#include "cli/base/ssh.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "common/mem.h"
+
+#define PING           "HEAD /_ping HTTP/1.1\r\nHost: docker\r\n\r\n"
+#define HEAD_BYTES_MAX 65536
+#define EXIT_NOT_FOUND 127
+
+/* Ctrl-C is ours to handle: `run` passes it on through this connection. */
+_Noreturn static void become_ssh(const char *const *argv, int fd)
+{
+    static const char failure[] = "cannot run ssh: install an OpenSSH client\n";
+    sigset_t none;
+    sigemptyset(&none);
+    (void)signal(SIGINT, SIG_IGN);
+    if (sigprocmask(SIG_SETMASK, &none, NULL) == 0 && prctl(PR_SET_PDEATHSIG, SIGTERM) == 0 &&
+        dup2(fd, STDIN_FILENO) >= 0 && dup2(fd, STDOUT_FILENO) >= 0)
+        execvp(argv[0], (char *const *)argv);
+    (void)!write(STDERR_FILENO, failure, sizeof(failure) - 1);
+    _exit(EXIT_NOT_FOUND);
+}
+
+static void *reap(void *arg)
+{
+    CLEANUP(freep) pid_t *pid = arg;
+    (void)waitpid(*pid, NULL, 0);
+    return NULL;
+}
+
+/* Signals are the command's. Without a thread, the process stays a zombie until we exit. */
+static void reap_later(pid_t pid)
+{
+    pthread_t thread;
+    sigset_t all, before;
+    pid_t *copy = xmalloc(sizeof(pid));
+    *copy = pid;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    if (pthread_create(&thread, NULL, reap, copy) == 0)
+        pthread_detach(thread);
+    else
+        free(copy);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+}
+
+/* So that a refused login is a failure to connect, and not a lost response that is retried. */
+static bool answers_ping(int fd)
+{
+    CLEANUP(buf_done) struct buf head = {0};
+    char c;
+    if (send(fd, PING, strlen(PING), MSG_NOSIGNAL) < 0)
+        return false;
+    while (head.len < HEAD_BYTES_MAX && TEMP_FAILURE_RETRY(recv(fd, &c, 1, 0)) == 1) {
+        buf_add(&head, &c, 1);
+        if (head.len >= 4 && memcmp(head.data + head.len - 4, "\r\n\r\n", 4) == 0)
+            return strncmp(buf_str(&head), "HTTP/", 5) == 0;
+    }
+    return false;
+}
+
+int ssh_connect(const struct address *a, int *ret_fd, struct err *e)
+{
+    CLEANUP(freep)
+    char *command = a->path[0] != '\0'
+                        ? xasprintf("docker --host unix://%s system dial-stdio", a->path)
+                        : xstrdup("docker system dial-stdio");
+    const char *argv[12] = {"ssh", "-T", "-o", "ConnectTimeout=30"};
+    size_t n = 4;
+    if (a->user[0] != '\0') {
+        argv[n++] = "-l";
+        argv[n++] = a->user;
+    }
+    if (a->port_is_given) {
+        argv[n++] = "-p";
+        argv[n++] = a->port;
+    }
+    argv[n++] = "--";
+    argv[n++] = a->host;
+    argv[n] = command;
+    int pair[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
+        return err_errno(e, errno, "socketpair");
+    pid_t pid = fork();
+    if (pid == 0)
+        become_ssh(argv, pair[1]);
+    closep(&pair[1]);
+    if (pid > 0)
+        reap_later(pid);
+    if (pid > 0 && answers_ping(pair[0])) {
+        *ret_fd = pair[0];
+        return 0;
+    }
+    closep(&pair[0]);
+    return err_set(e, ERR_UNAVAILABLE,
+                   "cannot connect to %s: check that ssh logs in there, and that `%s` runs",
+                   a->text, command);
+}
