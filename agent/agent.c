@@ -238,6 +238,7 @@ static int open_network(struct agent *g, struct err *e)
                                   .no_icc = g->options->no_icc,
                                   .mtu = g->options->mtu};
     struct err why = {0};
+    (void)ip_parse(g->options->ip, &opt.host_ip); /* checked with the options; "" is none */
     if (neighbour_limits_raise("/proc/sys", &why) < 0)
         log_warn("network: %s -> with many tasks the neighbour table may overflow", why.msg);
     return network_open(&g->network, g->loop, &opt, e);

@@ -13,7 +13,7 @@ static void add_container(void *arg, const struct container_view *v)
         return;
     for (size_t i = 0; i < v->n_ports && all->n_ports < HOST_PORTS_MAX; i++) {
         struct cidr at;
-        bool is_at_one = cidr_parse(v->ports[i]->listen, &at);
+        bool is_at_one = cidr_parse(v->ports[i]->listen, &at) && !ip_is_unspecified(at.ip);
         if (is_at_one && ip_is_loopback(at.ip))
             continue;
         HostPort *p = all->ports[all->n_ports++] = xmalloc(sizeof(*p));
@@ -21,8 +21,10 @@ static void add_container(void *arg, const struct container_view *v)
         p->protocol = v->ports[i]->protocol;
         p->port = v->ports[i]->published_port;
         p->program = xasprintf("container %.48s", v->name);
-        if (is_at_one)
-            p->address = (ProtobufCBinaryData){4, xmemdup(at.ip.b, 4)};
+        if (is_at_one) {
+            p->address.len = at.ip.family == AF_INET ? 4 : sizeof(at.ip.b);
+            p->address.data = xmemdup(at.ip.b, p->address.len);
+        }
     }
 }
 

@@ -397,6 +397,8 @@ static int check_values(struct options *o, struct err *e)
         return err_set(e, ERR_INVALID, "--data-root and --exec-root must be absolute paths");
     if (o->bip[0] != '\0' && (!cidr_parse(o->bip, &c) || c.ip.family != AF_INET || c.bits > 29))
         return err_set(e, ERR_INVALID, "--bip %.60s: must be like 172.30.0.1/24", o->bip);
+    if (o->ip[0] != '\0' && !ip_parse(o->ip, &c.ip))
+        return err_set(e, ERR_INVALID, "--ip %.60s: must be an IP address, like 127.0.0.1", o->ip);
     if (o->bridge[0] == '\0' || strlen(o->bridge) > 15 || strpbrk(o->bridge, "/: ") != NULL)
         return err_set(e, ERR_INVALID,
                        "--bridge \"%.40s\": must be a device's name of 1 to 15 characters",

@@ -34,7 +34,7 @@ struct options {
     char *log_level, *log_format;
     char *metrics_addr;           /* "": none */
     char *default_advertise_addr; /* "": none */
-    char *cgroup_parent, *bridge, *bip;
+    char *cgroup_parent, *bridge, *ip, *bip;
     char **labels, **insecure_registries, **registry_mirrors;
     char *http_proxy, *https_proxy, *no_proxy; /* "": not set */
     char *parallel_downloads_text, *download_attempts_text;

@@ -12,10 +12,6 @@ const struct refused_option refused_options[] = {
     {"seccomp-profile",
      {"builtin", "unconfined", NULL},
      "containers would run under the built-in profile, not under this one"},
-    {"ip",
-     {"0.0.0.0", NULL},
-     "ports would be published on every address of this host. Name the address with each port "
-     "instead (-p 127.0.0.1:8080:80)"},
     {0},
 };
 

@@ -77,8 +77,8 @@ static const struct shape log_config[] = {
     LABELS("Config", WORKS("an option without effect causes a warning")),
     {0}};
 static const struct shape port_binding[] = {
-    TEXT("HostIp", ALWAYS, WORKS("an IPv6 address is refused")),
-    TEXT("HostPort", ALWAYS, WORKS("a range of ports is refused")),
+    TEXT("HostIp", ALWAYS, WORKS("without one the port answers on IPv4 and IPv6")),
+    TEXT("HostPort", ALWAYS, WORKS("of a range, the first free port is taken")),
     {0}};
 static const struct shape restart_policy[] = {
     TEXT("Name"),
@@ -122,7 +122,7 @@ const struct shape host_config_shape[] = {
     UINTS("ConsoleSize", ALWAYS),
     TEXT("Runtime", REFUSED("this --runtime is not supported: swarmd has only its built-in runtime, which takes the place of runc, crun and nvidia"), EXCEPT("runc io.containerd.runc.v2 crun nvidia swarm-shim")),
     TEXT("NetworkMode", ALWAYS),
-    LISTS_BY_NAME("PortBindings", port_binding, ALWAYS, WORKS("SCTP is refused, and an empty list causes a warning")),
+    LISTS_BY_NAME("PortBindings", port_binding, ALWAYS, WORKS("an empty list causes a warning")),
     BOOL("PublishAllPorts", ALWAYS),
     TEXTS("Dns", ALWAYS),
     TEXTS("DnsOptions", ALWAYS),
@@ -491,7 +491,7 @@ static const struct shape update[] = {
     {0}};
 static const struct shape port[] = {
     TEXT("Name", STORED(FOR_CLIENTS)),
-    TEXT("Protocol", WORKS("`sctp` in the mode `host` causes a warning, and the tasks are rejected")),
+    TEXT("Protocol"),
     UINT32("TargetPort"),
     UINT32("PublishedPort"),
     TEXT("PublishMode"),

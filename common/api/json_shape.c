@@ -120,9 +120,13 @@ static size_t count_values(const char *text, size_t len)
 
 json_t *json_parse_request(const char *text, size_t len, struct err *e)
 {
-    if (count_values(text, len) <= JSON_REQUEST_VALUES_MAX)
+    return json_parse_request_up_to(text, len, JSON_REQUEST_VALUES_MAX, e);
+}
+
+json_t *json_parse_request_up_to(const char *text, size_t len, size_t values_max, struct err *e)
+{
+    if (count_values(text, len) <= values_max)
         return json_parse(text, len, e);
-    err_set(e, ERR_INVALID, "invalid JSON: more than %d values in one request",
-            JSON_REQUEST_VALUES_MAX);
+    err_set(e, ERR_INVALID, "invalid JSON: more than %zu values in one request", values_max);
     return NULL;
 }

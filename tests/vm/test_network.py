@@ -6,7 +6,8 @@ import pytest
 
 from conftest import KERNELS
 
-PROGRAMS = ("netlink_sockdiag", "ports_listeners", "overlay_balancer_balancer", "overlay_balancer_flows",
+PROGRAMS = ("netlink_sockdiag", "ports_listeners", "ports_publisher",
+            "overlay_balancer_balancer", "overlay_balancer_flows",
             "overlay_vxlan_device", "overlay_vxlan_device_rows", "overlay_vxlan_esp", "overlay_vxlan_guard",
             "overlay_vxlan_member", "overlay_ingress_held_port", "overlay_ingress_ingress", "overlay_ingress_way_back")
 

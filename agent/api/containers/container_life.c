@@ -19,6 +19,9 @@
 #include "proto/message.h"
 
 #define CREATE_BYTES_MAX (1u << 20) /* it is kept in memory, for thousands of containers */
+/* Clients spell out a range of ports: each takes six values, and about this many bytes. */
+#define PORT_BYTES           64
+#define CONTAINER_VALUES_MAX 400000
 
 static const char *param(const struct http_request *r, const char *name)
 {
@@ -96,19 +99,26 @@ static int read_new(struct api *a, const json_t *body, const char *platform, Sta
     return 0;
 }
 
+static size_t count_ports(const json_t *body)
+{
+    return json_object_size(json_get(body, "ExposedPorts")) +
+           json_object_size(json_get(json_get(body, "HostConfig"), "PortBindings"));
+}
+
 void api_container_create(struct api *a, struct http_request *r, const char *name)
 {
     (void)name;
     struct err e = {0};
     Standalone *o = NULL;
     char id[65] = "";
-    if (r->body.len > CREATE_BYTES_MAX) {
+    CLEANUP(json_decrefp)
+    json_t *body = api_large_body_as(r, container_shape, CONTAINER_VALUES_MAX);
+    if (body == NULL)
+        return;
+    if (r->body.len > CREATE_BYTES_MAX + PORT_BYTES * count_ports(body)) {
         http_reply_error(r, 413, "a container's configuration is larger than 1 MiB");
         return;
     }
-    CLEANUP(json_decrefp) json_t *body = api_body_as(r, container_shape);
-    if (body == NULL)
-        return;
     struct call *c = call_new(a, r, 201);
     c->body = json_pack("{s:s s:[]}", "Id", "", "Warnings");
     int rv = read_new(a, body, param(r, "platform"), &o, json_object_get(c->body, "Warnings"), &e);

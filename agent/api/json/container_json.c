@@ -306,6 +306,16 @@ static void add_mode(json_t *host, const char *key, bool is_hosts, const char *c
         json_object_set_new(host, key, json_sprintf("container:%s", container));
 }
 
+static void add_port_summaries(json_t *list, const PortConfig *p)
+{
+    CLEANUP(json_decrefp) json_t *addresses = host_config_addresses(p);
+    for (size_t i = 0; i < json_array_size(addresses); i++)
+        json_array_append_new(
+            list, json_pack("{s:O s:I s:I s:s}", "IP", json_array_get(addresses, i), "PrivatePort",
+                            (json_int_t)p->target_port, "PublicPort", (json_int_t)p->published_port,
+                            "Type", host_config_protocol(p)));
+}
+
 json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
 {
     CLEANUP(freep) char *command = command_text(v);
@@ -317,11 +327,7 @@ json_t *container_summary_json(const struct container_view *v, int64_t now_ns)
         v->standalone != NULL && v->n_mounts > 0 ? container_asked_read(v->standalone) : NULL;
     json_t *ports = json_array();
     for (size_t i = 0; i < v->n_ports && v->state == CONTAINER_RUNNING; i++)
-        json_array_append_new(
-            ports, json_pack("{s:o s:I s:I s:s}", "IP", host_config_address(v->ports[i], "0.0.0.0"),
-                             "PrivatePort", (json_int_t)v->ports[i]->target_port, "PublicPort",
-                             (json_int_t)v->ports[i]->published_port, "Type",
-                             host_config_protocol(v->ports[i])));
+        add_port_summaries(ports, v->ports[i]);
     json_t *j = json_pack(
         "{s:s s:[s] s:s s:s s:s s:I s:o s:o s:s s:s s:{s:s} s:{s:o} s:o}", "Id", v->id, "Names",
         slashed, "Image", v->image, "ImageID", v->image_id, "Command", command, "Created",
@@ -425,7 +431,7 @@ static json_t *config_json(const struct container_view *v)
 
 static json_t *network_settings_json(const struct container_view *v)
 {
-    json_t *ports = host_config_ports(v->ports, v->n_ports, "0.0.0.0");
+    json_t *ports = host_config_ports(v->ports, v->n_ports, true);
     return json_pack("{s:s s:s s:o s:s s:s s:s s:i s:s s:s s:o}", "Bridge", "", "SandboxID",
                      v->state == CONTAINER_RUNNING ? v->id : "", "Ports", ports, "Gateway",
                      v->gateway, "IPAddress", v->ip, "MacAddress", v->mac, "IPPrefixLen",

@@ -7,6 +7,7 @@
 #include "agent/api/json/network_json.h"
 #include "agent/container/spec/defaults.h"
 #include "common/api/json_shape.h"
+#include "common/ip.h"
 #include "common/json.h"
 #include "common/mem.h"
 
@@ -40,28 +41,42 @@ char *host_config_port(const PortConfig *p)
     return xasprintf("%u/%s", p->target_port, host_config_protocol(p));
 }
 
-json_t *host_config_address(const PortConfig *p, const char *otherwise)
+/* The one address that `listen` names; none if it is empty or a network. */
+static struct ip address_of(const PortConfig *p)
 {
-    const char *slash = strchr(p->listen, '/');
-    return slash != NULL && strcmp(slash, "/32") == 0
-               ? json_stringn(p->listen, (size_t)(slash - p->listen))
-               : json_string(otherwise);
+    struct cidr at;
+    bool is_one = cidr_parse(p->listen, &at) && at.bits == (at.ip.family == AF_INET ? 32 : 128);
+    return is_one ? at.ip : (struct ip){0};
 }
 
-json_t *host_config_ports(PortConfig *const *ports, size_t n, const char *host_ip)
+json_t *host_config_addresses(const PortConfig *p)
+{
+    const struct ip ip = address_of(p);
+    return ip_is_none(ip) ? json_pack("[s s]", "0.0.0.0", "::") : json_pack("[s]", ip_text(ip).s);
+}
+
+static json_t *host_port_json(const PortConfig *p)
+{
+    if (p->published_port_last != 0)
+        return json_sprintf("%u-%u", p->published_port, p->published_port_last);
+    return p->published_port != 0 ? json_sprintf("%u", p->published_port) : json_string("");
+}
+
+json_t *host_config_ports(PortConfig *const *ports, size_t n, bool are_published)
 {
     json_t *j = json_object();
     for (size_t i = 0; i < n; i++) {
         CLEANUP(freep) char *inside = host_config_port(ports[i]);
-        CLEANUP(freep)
-        char *outside =
-            ports[i]->published_port != 0 ? xasprintf("%u", ports[i]->published_port) : xstrdup("");
+        CLEANUP(json_decrefp)
+        json_t *addresses = are_published ? host_config_addresses(ports[i])
+                                          : json_pack("[s]", ip_text(address_of(ports[i])).s);
         json_t *bound = json_object_get(j, inside);
         if (bound == NULL)
             json_object_set_new(j, inside, bound = json_array());
-        json_array_append_new(bound, json_pack("{s:o s:s}", "HostIp",
-                                               host_config_address(ports[i], host_ip), "HostPort",
-                                               outside));
+        for (size_t k = 0; k < json_array_size(addresses); k++)
+            json_array_append_new(bound,
+                                  json_pack("{s:O s:o}", "HostIp", json_array_get(addresses, k),
+                                            "HostPort", host_port_json(ports[i])));
     }
     return j;
 }
@@ -239,7 +254,7 @@ json_t *host_config_json(const struct container_view *v)
         "{s:s s:o s:{s:s s:i} s:b s:n s:o s:o s:b s:o s:o s:o s:o s:s s:I s:n s:[]}", "NetworkMode",
         network_json_of_mode(v->network_mode), "LogConfig", log_json(v), "RestartPolicy", "Name",
         "no", "MaximumRetryCount", 0, "AutoRemove", 0, "Binds", "Mounts", mounts_json(c),
-        "PortBindings", host_config_ports(v->task->host_ports, v->task->n_host_ports, ""),
+        "PortBindings", host_config_ports(v->task->host_ports, v->task->n_host_ports, false),
         "PublishAllPorts", 0, "Dns", host_config_texts(c->dns_nameservers, c->n_dns_nameservers),
         "DnsSearch", host_config_texts(c->dns_search, c->n_dns_search), "DnsOptions",
         host_config_texts(c->dns_options, c->n_dns_options), "ExtraHosts", extra_hosts_json(c),

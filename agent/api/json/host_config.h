@@ -19,11 +19,11 @@ const char *host_config_mount_type(const Mount *m);
 /* Adds CreateMountpoint and DriverConfig to `j`, its element of Mounts. */
 void host_config_mount_source(json_t *j, const Mount *m);
 
-/* The one address at which it is published, if it is one. */
-json_t *host_config_address(const PortConfig *p, const char *otherwise);
+/* ["0.0.0.0", "::"]: the addresses at which a running container's port is published. */
+json_t *host_config_addresses(const PortConfig *p);
 
-/* {"80/tcp": [{"HostIp": .., "HostPort": "8080"}]} */
-json_t *host_config_ports(PortConfig *const *ports, size_t n, const char *host_ip);
+/* {"80/tcp": [{"HostIp": .., "HostPort": "8080"}]}: as asked for, or as they are published. */
+json_t *host_config_ports(PortConfig *const *ports, size_t n, bool are_published);
 
 /* {"a": "1"} and ["a", "b"] of what a spec has. */
 json_t *host_config_pairs(KeyValue *const *pairs, size_t n);

@@ -54,6 +54,11 @@ json_t *api_body(struct http_request *r)
 
 json_t *api_body_as(struct http_request *r, const struct shape *shape)
 {
+    return api_large_body_as(r, shape, JSON_REQUEST_VALUES_MAX);
+}
+
+json_t *api_large_body_as(struct http_request *r, const struct shape *shape, size_t values_max)
+{
     const char *type = http_header_get(&r->headers, "Content-Type");
     struct err e;
     if ((r->body.len > 0 && type == NULL) || (type != NULL && !is_json_type(type))) {
@@ -66,7 +71,7 @@ json_t *api_body_as(struct http_request *r, const struct shape *shape)
     if (r->body.len == 0)
         return json_object();
     CLEANUP(json_decrefp)
-    json_t *j = json_parse_request((const char *)r->body.data, r->body.len, &e);
+    json_t *j = json_parse_request_up_to((const char *)r->body.data, r->body.len, values_max, &e);
     if (json_is_object(j) && shape_check(j, shape, &e) == 0)
         return STEAL(j);
     if (j != NULL && !json_is_object(j))

@@ -18,6 +18,8 @@ json_t *api_body(struct http_request *r);
 /* The same, and its members must be of the types of a table of shapes.h. */
 struct shape;
 json_t *api_body_as(struct http_request *r, const struct shape *shape);
+/* The same for a body that may have more than JSON_REQUEST_VALUES_MAX values. */
+json_t *api_large_body_as(struct http_request *r, const struct shape *shape, size_t values_max);
 
 /* A moment of the query (time_parse_query()), left alone if it is not there; false: answered. */
 bool api_time(struct http_request *r, const char *name, int64_t *ret);

@@ -196,6 +196,8 @@ static int read_port(const char *text, PortConfig *ret, struct err *e)
     const char *rest = read_number(text, &ret->target_port);
     if (rest != NULL && strcmp(rest, "/udp") == 0)
         ret->protocol = PORT_CONFIG__PROTOCOL__UDP;
+    else if (rest != NULL && strcmp(rest, "/sctp") == 0)
+        ret->protocol = PORT_CONFIG__PROTOCOL__SCTP;
     else if (rest == NULL || (rest[0] != '\0' && strcmp(rest, "/tcp") != 0))
         return err_set(e, ERR_INVALID,
                        "invalid port \"%.100s\": use a form such as 80/tcp or 53/udp", text);
@@ -213,31 +215,50 @@ static int add_port(TaskSpec *t, const PortConfig *p, struct err *e)
     return 0;
 }
 
+/* "8080", "9010-9020", or "" for any. */
+static int read_host_port(const char *text, PortConfig *ret, struct err *e)
+{
+    const char *rest = text[0] != '\0' ? read_number(text, &ret->published_port) : text;
+    uint32_t last = ret->published_port;
+    if (rest != NULL && *rest == '-')
+        rest = read_number(rest + 1, &last);
+    if (rest == NULL || *rest != '\0' || last < ret->published_port)
+        return err_set(e, ERR_INVALID,
+                       "invalid host port \"%.100s\": specify a port, a range such as 9010-9020, "
+                       "or none to have one chosen",
+                       text);
+    if (last > ret->published_port) {
+        ret->published_port_last = last;
+        ret->published_port = ret->published_port > 0 ? ret->published_port : 1;
+    }
+    return 0;
+}
+
 static int read_binding(const json_t *j, PortConfig p, TaskSpec *t, struct err *e)
 {
-    const char *address = "", *port = "", *rest = "";
-    struct ip ip;
+    const char *address = "", *port = "";
+    struct ip ip = {0};
     if (!json_is_object(j))
         return err_set(e, ERR_INVALID, "invalid JSON: a port's binding must be an object");
     if (json_get_string(j, "HostIp", &address, e) < 0 ||
         json_get_string(j, "HostPort", &port, e) < 0)
         return e->code;
-    if (port[0] != '\0' && ((rest = read_number(port, &p.published_port)) == NULL || *rest != '\0'))
-        return err_set(e, ERR_INVALID,
-                       "invalid host port \"%.100s\": specify one port, or none to have one chosen",
-                       port);
-    if (p.published_port == SWARM_PORT && p.protocol == PORT_CONFIG__PROTOCOL__TCP)
+    if (read_host_port(port, &p, e) < 0)
+        return e->code;
+    if (p.published_port == SWARM_PORT && p.published_port_last == 0 &&
+        p.protocol == PORT_CONFIG__PROTOCOL__TCP)
         return err_set(e, ERR_INVALID,
                        "port %d/tcp is reserved for managers, and any host may become one: choose "
                        "another port",
                        SWARM_PORT);
-    bool is_any = address[0] == '\0' || strcmp(address, "0.0.0.0") == 0;
-    if (!is_any && (!ip_parse(address, &ip) || ip.family != AF_INET))
+    if (address[0] != '\0' && !ip_parse(address, &ip))
         return err_set(e, ERR_INVALID,
-                       "invalid address to publish on \"%.100s\": standalone containers publish "
-                       "only on IPv4 addresses; services also support IPv6",
+                       "invalid address to publish on \"%.100s\": specify an IPv4 or IPv6 address "
+                       "of this host",
                        address);
-    CLEANUP(freep) char *listen = is_any ? xstrdup("") : xasprintf("%s/32", address);
+    const int bits = ip.family == AF_INET ? 32 : 128;
+    CLEANUP(freep)
+    char *listen = ip_is_none(ip) ? xstrdup("") : xasprintf("%s/%d", ip_text(ip).s, bits);
     p.listen = listen;
     return add_port(t, &p, e);
 }

@@ -63,33 +63,33 @@ static void *run(void *arg)
 
 static int start_thread(struct proxy *p, struct err *e)
 {
-    p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    p->stop_fd = p->epoll_fd < 0 ? -1 : eventfd(0, EFD_CLOEXEC);
-    struct epoll_event stop = {.events = EPOLLIN, .data.fd = p->stop_fd};
-    int error = p->stop_fd < 0 || epoll_ctl(p->epoll_fd, EPOLL_CTL_ADD, p->stop_fd, &stop) < 0
-                    ? errno
-                    : pthread_create(&p->thread, NULL, run, p);
-    if (error == 0)
-        return 0;
-    closep(&p->stop_fd);
-    closep(&p->epoll_fd);
-    return err_errno(e, error, "start the proxy for IPv6 clients");
+    int error = pthread_create(&p->thread, NULL, run, p);
+    p->is_running = error == 0;
+    return error == 0 ? 0 : err_errno(e, error, "start the proxy for IPv6 clients");
 }
 
 /* --- listeners ------------------------------------------------------------------------------- */
 
-struct proxy *proxy_new(void)
+int proxy_new(struct proxy **ret, struct err *e)
 {
     struct proxy *p = xcalloc(1, sizeof(*p));
     uint64_t seed = 0; /* clients choose the keys */
     (void)!getrandom(&seed, sizeof(seed), GRND_NONBLOCK);
     pthread_mutex_init(&p->lock, NULL);
     pthread_mutex_init(&p->queue, NULL);
-    p->epoll_fd = p->stop_fd = -1;
     list_init(&p->connections);
     list_init(&p->udp_flows_by_age);
     map_init(&p->udp_flows, seed);
-    return p;
+    p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    p->stop_fd = p->epoll_fd < 0 ? -1 : eventfd(0, EFD_CLOEXEC);
+    struct epoll_event stop = {.events = EPOLLIN, .data.fd = p->stop_fd};
+    if (p->stop_fd < 0 || epoll_ctl(p->epoll_fd, EPOLL_CTL_ADD, p->stop_fd, &stop) < 0) {
+        int rv = err_errno(e, errno, "set up the proxy for IPv6 clients");
+        proxy_free(p);
+        return rv;
+    }
+    *ret = p;
+    return 0;
 }
 
 static void unwatch(struct proxy *p, const struct proxy_socket *s)
@@ -117,7 +117,7 @@ void proxy_free(struct proxy *p)
 {
     if (p == NULL)
         return;
-    if (p->epoll_fd >= 0) {
+    if (p->is_running) {
         (void)eventfd_write(p->stop_fd, 1); /* cannot fail: the counter is 0 */
         pthread_join(p->thread, NULL);
     }
@@ -139,7 +139,7 @@ int proxy_serve(struct proxy *p, int fd, const struct network_port *port,
                 const struct port_target *target, struct err *e)
 {
     assert(port_is_proxied(port->proto, port->host_ip));
-    int rv = p->epoll_fd < 0 ? start_thread(p, e) : 0;
+    int rv = p->is_running ? 0 : start_thread(p, e);
     if (rv < 0)
         return rv;
     struct proxy_listener *l = xcalloc(1, sizeof(*l));

@@ -21,7 +21,7 @@
 
 struct proxy;
 
-struct proxy *proxy_new(void);
+int proxy_new(struct proxy **ret, struct err *e);
 void proxy_free(struct proxy *p); /* closes all connections */
 
 /* Relays what arrives at `fd`, a socket of port_reserve(). Borrows `fd` until proxy_remove() and

@@ -36,7 +36,8 @@ struct proxy {
     pthread_mutex_t lock;
     pthread_mutex_t queue; /* held while waiting for `lock`, so that neither thread starves */
     pthread_t thread;
-    int epoll_fd, stop_fd; /* -1 until the thread runs */
+    bool is_running;
+    int epoll_fd, stop_fd;
     uint64_t now_s, next_warning_s;
 
     /* Events name a socket by its descriptor, which cannot dangle. */

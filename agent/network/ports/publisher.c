@@ -153,6 +153,18 @@ static bool can_move(const struct publication *old, const struct port_list *port
     return can;
 }
 
+static bool is_unchanged(const struct publication *old, const struct publication *pub)
+{
+    bool is_same =
+        ip_equal(old->target.ip, pub->target.ip) && ip_equal(old->target.ip6, pub->target.ip6) &&
+        old->is_on_default_bridge == pub->is_on_default_bridge && can_move(old, &pub->ports);
+    for (size_t i = 0; is_same && i < old->ports.n; i++) {
+        const struct clients *a = old->ports.v[i].clients, *b = pub->ports.v[i].clients;
+        is_same = a == NULL || b == NULL ? a == b : clients_equal(a, b);
+    }
+    return is_same;
+}
+
 static void take_sockets(struct publication *to, struct publication *from)
 {
     for (size_t i = 0; i < to->ports.n; i++) {
@@ -167,10 +179,10 @@ static void take_sockets(struct publication *to, struct publication *from)
 static int bind_ports(struct publisher *p, struct publication *pub, struct publication *old,
                       struct err *e)
 {
-    int rv = choose_addresses(&pub->ports, &pub->target, e);
-    if (rv == 0 && old != NULL && can_move(old, &pub->ports)) {
+    int rv = 0;
+    if (old != NULL && can_move(old, &pub->ports)) {
         take_sockets(pub, old);
-    } else if (rv == 0) {
+    } else {
         if (old != NULL)
             release(p, old);
         rv = reserve_ports(pub, old != NULL ? &old->ports : NULL, &p->all, e);
@@ -196,7 +208,14 @@ int publisher_publish(struct publisher *p, const char *id, const struct port_tar
     struct publication *pub = publication_new(id, port_list_copy(ports->v, ports->n));
     pub->target = *target;
     pub->is_on_default_bridge = is_on_default_bridge;
-    int rv = bind_ports(p, pub, old, e);
+    int rv = choose_addresses(&pub->ports, target, e);
+    if (rv == 0 && old != NULL && is_unchanged(old, pub)) {
+        map_sets(&p->all, old->id, old);
+        publication_free(pub);
+        return 0;
+    }
+    if (rv == 0)
+        rv = bind_ports(p, pub, old, e);
     if (rv == 0) {
         map_sets(&p->all, pub->id, pub);
         rv = update_table(p, old, pub, e);
@@ -246,11 +265,12 @@ int publisher_open(struct publisher **ret, const char *state_dir, const char *br
     struct publisher *p = xcalloc(1, sizeof(*p));
     p->state_dir = xstrdup(state_dir);
     p->bridge = xstrdup(bridge);
-    p->proxy = proxy_new();
     map_init(&p->all, 0);
     int rv = nft_open_table(&p->nft, DNAT_TABLE, e);
     if (rv == 0)
         rv = conntrack_open(&p->conntrack, e);
+    if (rv == 0)
+        rv = proxy_new(&p->proxy, e);
     if (rv == 0)
         rv = publications_load(&p->all, state_dir, e);
     if (rv == 0)

@@ -118,14 +118,6 @@ static void check_files(const struct sink *s, const char *kind, const char *dire
     }
 }
 
-static void check_ports(const struct sink *s, const TaskSpec *t)
-{
-    for (size_t i = 0; i < t->n_host_ports; i++)
-        if (t->host_ports[i]->protocol == PORT_CONFIG__PROTOCOL__SCTP)
-            reject(s, "port %u/sctp cannot be published with mode=host; use mode=ingress",
-                   t->host_ports[i]->target_port);
-}
-
 void rejections_each(const TaskSpec *t, void (*each)(void *arg, char *take), void *arg)
 {
     const struct sink s = {.each = each, .arg = arg};
@@ -137,7 +129,6 @@ void rejections_each(const TaskSpec *t, void (*each)(void *arg, char *take), voi
     check_mounts(&s, c);
     check_files(&s, "secret", SECRETS_DIRECTORY, c->secrets, c->n_secrets);
     check_files(&s, "config", "/", c->configs, c->n_configs);
-    check_ports(&s, t);
 }
 
 static void keep_first(void *arg, char *take)

@@ -77,7 +77,8 @@ def test_a_container_shows_what_it_exposes_and_what_runs_in_it(lab, swarm, alone
     told = alone.get("/containers/box/json").json
     assert told["ExecIDs"] == [made] and sorted(told["Config"]["ExposedPorts"]) == ["53/tcp", "80/tcp", "81/tcp"]
     assert told["NetworkSettings"]["Ports"] == {"53/tcp": None, "80/tcp": None,
-                                                "81/tcp": [{"HostIp": "0.0.0.0", "HostPort": "8081"}]}
+                                                "81/tcp": [{"HostIp": "0.0.0.0", "HostPort": "8081"},
+                                                           {"HostIp": "::", "HostPort": "8081"}]}
     listed, = alone.get(filtered("/containers/json", publish="8080-8090")).json
     assert all({"PrivatePort": port, "Type": "tcp"} in listed["Ports"] for port in (53, 80))
     disks = alone.get("/containers/box/stats?stream=0&one-shot=1").json["blkio_stats"]["io_service_bytes_recursive"]

@@ -165,7 +165,7 @@ if platform.machine() == "x86_64":
 
 def test_the_defaults_of_daemon_json_hold_where_a_container_has_no_setting(docker):
     config = {"default-ulimits": {"nofile": {"Name": "nofile", "Soft": 500, "Hard": 600}}, "default-shm-size": "5m",
-              "init": True, "no-new-privileges": True}
+              "init": True, "no-new-privileges": True, "ip": "127.0.0.1"}
     assert "no-new-privileges" not in docker("info")
     config |= json.loads(docker.lab.exec("h1", "cat", "/etc/swarm/daemon.json").stdout)
     docker.lab.exec("h1", "tee", "/etc/swarm/daemon.json", stdin=json.dumps(config))
@@ -177,6 +177,8 @@ def test_the_defaults_of_daemon_json_hold_where_a_container_has_no_setting(docke
 
     assert "no-new-privileges" in docker("info")
     assert docker.once(script) == defaults
+    docker.start("local", "exec sleep 1000", "-p", "8090:80")
+    assert docker("port", "local", 80) == "127.0.0.1:8090"
     # Not by `service create`, which always sends Init.
     spec = {"Image": docker.image, "Command": ["sh", "-c", script + "; exec sleep 1000"]}
     docker.lab.docker_py("h1").create_service({"ContainerSpec": spec}, name="defaults")

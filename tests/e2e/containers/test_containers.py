@@ -246,7 +246,7 @@ def test_inspect_and_info_tell_what_holds(boxes):
     assert host["PortBindings"] == {"80/tcp": [{"HostIp": "", "HostPort": "8077"}]}
     assert told["State"]["Health"]["Status"] == "healthy" and told["State"]["Health"]["Log"][0]["ExitCode"] == 0
     assert told["Config"]["Healthcheck"]["Test"] == ["CMD", "/bin/true"] and told["Config"]["StopTimeout"] == 3
-    assert told["NetworkSettings"]["Ports"] == {"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": "8077"}]}
+    assert told["NetworkSettings"]["Ports"] == {"80/tcp": [{"HostIp": ip, "HostPort": "8077"} for ip in ("0.0.0.0", "::")]}
     boxes.remove("told")
     info = boxes.lab.api("h1").get("/v1.47/info").json
     assert dict(info["DriverStatus"])["Backing Filesystem"] not in ("unknown", "native")

@@ -278,6 +278,22 @@ def test_ports_are_published_while_it_runs(docker):
     wait_until(lambda: get(f"{outside}:8080") == "from the image", 5, "the second has the port")
 
 
+def test_ports_answer_on_ipv6_and_come_from_ranges(docker):
+    def get(address):
+        return docker.lab.exec("h1", "curl", "-gs", "-m", 5, f"http://{address}/", check=False).stdout.strip()
+
+    for name in ("one", "two"):
+        docker.start(name, SERVE, "-p", "9010-9011:80")
+    assert docker("port", "one", 80).split() == ["0.0.0.0:9010", "[::]:9010"]
+    assert docker("port", "two", 80).split() == ["0.0.0.0:9011", "[::]:9011"]
+    assert "9010-9011/tcp" in docker.refusal("run", "-d", "-p", "9010-9011:80", docker.image, "true")
+    docker.start("six", SERVE, "-p", "[::1]:9030:80", "-p", "0.0.0.0:9031:80", "-p", "10000-20000:10000-20000/udp")
+    for address in ("127.0.0.1:9010", "[::1]:9010", "localhost:9011", "[::1]:9030", "127.0.0.1:9031"):
+        wait_until(lambda a=address: get(a) == "from the image", 20, address)
+    assert get("127.0.0.1:9030") == "" and get("[::1]:9031") == ""
+    assert docker("port", "six", "20000/udp").split() == ["0.0.0.0:20000", "[::]:20000"]
+
+
 def test_volumes_binds_and_tmpfs(docker):
     assert docker.once("cat /www/index.html; echo new >/www/more", "-v", "site:/www") == "from the image"
     assert docker.once("cat /in/more; touch /in/x 2>/dev/null || echo ro", "-v", "site:/in:ro").split() == ["new", "ro"]
@@ -345,7 +361,8 @@ def test_it_outlives_swarmd(docker):
     docker.lab.exec("h1", "kill", pids["ends"], pids["vanishes"], pids["returns"])
     docker.lab.daemon("h1", "start")
     wait_until(lambda: docker.state("returns")["Pid"] not in (0, pids["returns"]), 10, "its policy starts it again")
-    assert docker.state("stays")["Pid"] == pids["stays"] and docker("port", "stays", 80) == "0.0.0.0:8080"
+    assert docker.state("stays")["Pid"] == pids["stays"]
+    assert docker("port", "stays", 80).split() == ["0.0.0.0:8080", "[::]:8080"]
     assert docker.state("frozen")["Paused"] and docker.state("ends")["ExitCode"] == 143
     assert docker("start", "-a", "unused") == "late"
     assert "vanishes" not in docker("ps", "-a", "--format", "{{.Names}}")

@@ -330,11 +330,9 @@ END_TEST
 
 START_TEST(a_wall_that_would_be_missing_is_not_passed_over)
 {
-    static char *const flags[] = {"--authorization-plugin=opa", "--seccomp-profile=/p.json",
-                                  "--ip=127.0.0.1"};
+    static char *const flags[] = {"--authorization-plugin=opa", "--seccomp-profile=/p.json"};
     static const char *const files[] = {"{\"authorization-plugins\":[\"opa\"]}",
-                                        "{\"seccomp-profile\":\"/p.json\"}",
-                                        "{\"ip\":\"127.0.0.1\"}"};
+                                        "{\"seccomp-profile\":\"/p.json\"}"};
     for (size_t i = 0; i < ARRAY_SIZE(flags); i++) {
         ck_assert_int_eq(parse(flags[i]), ERR_INVALID);
         options_done(&o);

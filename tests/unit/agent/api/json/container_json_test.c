@@ -157,8 +157,8 @@ START_TEST(inspect_parts_entrypoint_and_command)
     char *text = json_dumps(j, JSON_COMPACT);
     ck_assert_ptr_nonnull(strstr(text, "\"Entrypoint\":[\"/bin/sh\"]"));
     ck_assert_ptr_nonnull(strstr(text, "\"Cmd\":[\"-c\",\"sleep 1\"]"));
-    ck_assert_ptr_nonnull(
-        strstr(text, "\"80/tcp\":[{\"HostIp\":\"0.0.0.0\",\"HostPort\":\"8080\"}]"));
+    ck_assert_ptr_nonnull(strstr(text, "\"80/tcp\":[{\"HostIp\":\"0.0.0.0\",\"HostPort\":\"8080\"},"
+                                       "{\"HostIp\":\"::\",\"HostPort\":\"8080\"}]"));
     ck_assert_ptr_nonnull(strstr(text, "\"FinishedAt\":\"0001-01-01T00:00:00Z\""));
     free(text);
     json_decref(j);

@@ -60,10 +60,6 @@ START_TEST(what_no_node_can_run_is_named)
         then_warned(cases[i][0], "", cases[i][1]);
     then_warned("\"Sysctls\":{\"net.core.somaxconn\":\"1\"}",
                 "\"Networks\":[{\"Target\":\"host\"}],", "on the host network");
-    then_warned("\"Dir\":\"/\"",
-                "\"EndpointSpec\":{\"Ports\":[{\"TargetPort\":9,\"Protocol\":\"sctp\","
-                "\"PublishMode\":\"host\"}]},",
-                "9/sctp");
 }
 END_TEST
 
