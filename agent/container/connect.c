@@ -177,7 +177,7 @@ static void tell(struct container *c, const char *action, size_t first, const ch
         const struct shown_id shown = local_id_of(&c->net.networks[i]);
         event.id = shown.s;
         event.name = c->net.networks[i].name;
-        event.driver = c->net.networks[i].is_local ? "bridge" : "overlay";
+        event.driver = c->net.networks[i].driver;
         if (id == NULL || strcmp(id, c->net.networks[i].id.s) == 0)
             runner_tell(c->runner, &event);
     }

@@ -10,6 +10,7 @@
 #include "common/json.h"
 #include "common/mem.h"
 #include "proto/network/bridge_options.h"
+#include "proto/network/network_driver.h"
 
 struct container *container_ref(struct container *c)
 {
@@ -171,11 +172,13 @@ void container_add_network(struct container *c, const struct overlay_interface *
                                      .ip_prefix = from->v4.bits,
                                      .ip6_prefix = from->v6.bits};
     to->is_local = from->is_local;
+    to->is_swarm_scoped = from->settings->swarm_scoped;
+    to->driver = network_driver_name(from->settings);
     write_mac(to->mac, from->mac);
     memcpy(to->ifname, from->ifname, sizeof(to->ifname));
     memcpy(to->routes, from->routes, sizeof(to->routes));
     to->is_bridge = network_is_bridge(from->settings);
-    to->is_internal = from->settings->internal;
+    to->is_internal = from->settings->internal || (from->settings->underlay != NULL && from->settings->underlay->has_dummy_parent);
     if (!ip_parse(bridge_options_of(from->settings)->host_binding, &to->host_binding))
         to->host_binding = (struct ip){0};
     const NetworkAttachment *asked = attachment_to(c, to->id.s);

@@ -31,8 +31,10 @@ typedef void container_cb(struct container *c, int rv, const struct err *e);
 /* A network that a container is on, other than the three that every host has. */
 struct container_network {
     char *name;
-    struct id_text id;               /* local_id_of() is what clients see */
-    bool is_local;                   /* of this host alone */
+    struct id_text id;    /* local_id_of() is what clients see */
+    bool is_local;        /* of this host alone */
+    bool is_swarm_scoped; /* a local one, with the id of a network of the swarm */
+    const char *driver;
     struct ip_text ip, ip6, gateway; /* ip6 may be "" */
     unsigned ip_prefix, ip6_prefix;
     char mac[MAC_CHARS + 1];

@@ -127,6 +127,16 @@ void attachment_ask(struct standalone *s, const NetworkAttachment *to)
     s->busy = true;
     p = place_new(s, to->target, &e);
     const LocalNetwork *local = local_network_find(s->set, to->target);
+    if (local != NULL && local->network->swarm_scoped)
+        local = NULL; /* the leader decides who may be on it */
+    if (p != NULL && local != NULL && local->config_only) {
+        err_set(&e, ERR_DENIED,
+                "cannot create endpoint on configuration-only network %s: create a network from it "
+                "(--config-from), and use that",
+                local->name);
+        standalone_step_done(s, &e);
+        return;
+    }
     if (p == NULL || local != NULL) {
         bool has_it = p != NULL && local_place_take(s, p, local, to, &e) == 0;
         standalone_step_done(s, has_it ? NULL : &e);

@@ -6,12 +6,15 @@
 #include <fcntl.h>
 
 #include "agent/network/host_destinations.h"
+#include "agent/network/overlay/parents.h"
+#include "agent/standalone/local_config.h"
 #include "agent/standalone/local_subnet.h"
 #include "agent/standalone/standalone.h"
 #include "common/disk/checksum.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/message.h"
+#include "proto/network/network_driver.h"
 
 #define FILE_BYTES_MAX (128u << 20)
 
@@ -29,11 +32,11 @@ const LocalNetwork *local_network_find(const struct standalones *set, const char
 {
     const LocalNetwork *n, *by_name = NULL, *by_id = NULL;
     for (size_t i = 0; (n = local_network_at(set, i)) != NULL; i++) {
-        const struct shown_id shown = local_id_shown(n->id);
+        const struct shown_id shown = local_config_id(n);
         /* Places say the one, clients the other: no name may stand in their way. */
         if (strcmp(n->id, ref) == 0 || strcmp(shown.s, ref) == 0)
             return n;
-        if (strcmp(n->name, ref) == 0)
+        if (strcmp(n->name, ref) == 0 && (by_name == NULL || !n->network->swarm_scoped))
             by_name = n;
         if (strlen(ref) >= PLACE_SHORT_ID_CHARS && strncmp(shown.s, ref, strlen(ref)) == 0)
             by_id = n;
@@ -56,11 +59,12 @@ static void drop(struct locals *l, size_t i)
 static void tell(struct standalones *set, const LocalNetwork *n, const char *action)
 {
     log_info("network %s of this host: %s", n->name, action);
-    const struct shown_id id = local_id_shown(n->id);
-    runner_tell(
-        set->runner,
-        &(struct runner_event){
-            .type = "network", .action = action, .id = id.s, .name = n->name, .driver = "bridge"});
+    const struct shown_id id = local_config_id(n);
+    runner_tell(set->runner, &(struct runner_event){.type = "network",
+                                                    .action = action,
+                                                    .id = id.s,
+                                                    .name = n->name,
+                                                    .driver = local_config_driver(n)});
 }
 
 /* ---------------------------------------------------------------- the disk */
@@ -69,7 +73,8 @@ static bool makes_sense(const LocalNetwork *n)
 {
     struct id id;
     return id_parse(n->id, &id) && !id_is_none(id) && n->name[0] != '\0' && n->network != NULL &&
-           n->network->local && network_is_valid(n->network);
+           n->network->local && (n->config_only || network_is_valid(n->network)) &&
+           (n->network->underlay == NULL || underlay_is_valid(n->network->underlay));
 }
 
 int locals_load(struct standalones *set, struct err *e)
@@ -155,8 +160,8 @@ static void on_written(uv_work_t *work, int status)
 static void save(struct standalones *set)
 {
     struct locals *l = &set->locals;
-    l->is_dirty = l->is_saving;
-    if (l->is_saving)
+    l->is_dirty = l->is_saving || l->n_parent_jobs > 0;
+    if (l->is_dirty)
         return;
     LocalNetworks file = LOCAL_NETWORKS__INIT;
     file.networks = l->all;
@@ -180,6 +185,91 @@ int local_networks_await(struct standalones *set, struct waiter *w)
     return 0;
 }
 
+/* ---------------------------------------------------------------- parent interfaces */
+
+#define AWAITS_PARENT (UINT64_C(1) << 63) /* in a waiter's number, which no write reaches */
+
+struct parent_job {
+    struct standalones *set;
+    LocalNetwork *created; /* it fails if the job does; NULL: nobody waits for the result */
+    uint64_t number;       /* of its waiter */
+};
+
+static struct parent_job *parent_job_new(struct standalones *set)
+{
+    struct parent_job *j = xcalloc(1, sizeof(*j));
+    j->set = set;
+    set->locals.n_parent_jobs++;
+    set->runner->n_working++;
+    return j;
+}
+
+static void end_parent_check(const struct parent_job *j, const struct err *failure)
+{
+    struct locals *l = &j->set->locals;
+    LIST_FOR_EACH(w, &l->waiters, struct waiter, link) {
+        if (w->number == j->number && failure != NULL)
+            waiter_settle(w, 0, failure);
+        else if (w->number == j->number)
+            w->number = l->n_writes + 1;
+    }
+    waiters_release(&l->waiters);
+    for (size_t i = l->n_made; failure != NULL && i < l->n; i++)
+        if (l->all[i] == j->created) {
+            drop(l, i);
+            break;
+        }
+    l->is_dirty |= failure == NULL;
+}
+
+static void on_parent_job(void *arg, int rv, const struct err *e)
+{
+    CLEANUP(freep) struct parent_job *j = arg;
+    struct standalones *set = j->set;
+    set->locals.n_parent_jobs--;
+    if (j->created != NULL)
+        end_parent_check(j, rv < 0 ? e : NULL);
+    else if (rv < 0 && rv != ERR_CANCELED)
+        log_warn("macvlan and ipvlan networks: %s -> retried when next needed", e->msg);
+    if (j->created != NULL && rv < 0)
+        local_networks_sweep_parents(set);
+    if (set->locals.is_dirty)
+        save(set);
+    runner_work_done(set->runner);
+}
+
+void local_networks_sweep_parents(struct standalones *set)
+{
+    const struct locals *l = &set->locals;
+    if (set->runner->overlay == NULL || set->runner->closing)
+        return;
+    char **wanted = xcalloc(l->n + 1, sizeof(*wanted));
+    for (size_t i = 0, n = 0; i < l->n; i++)
+        if (l->all[i]->network->underlay != NULL)
+            wanted[n++] = xstrdup(l->all[i]->network->underlay->parent);
+    parents_sweep(set->runner->overlay, wanted, on_parent_job, parent_job_new(set));
+}
+
+void local_networks_restore_parents(struct standalones *set)
+{
+    const LocalNetwork *n;
+    local_networks_sweep_parents(set);
+    for (size_t i = 0; (n = local_network_at(set, i)) != NULL; i++)
+        if (n->network->underlay != NULL)
+            parents_ensure(set->runner->overlay, n->network->underlay, on_parent_job,
+                           parent_job_new(set));
+}
+
+/* `n` is not on disk yet, and gets there only if its parent can be had. */
+static void await_parent(struct standalones *set, LocalNetwork *n, struct waiter *w)
+{
+    struct parent_job *j = parent_job_new(set);
+    j->created = n;
+    waiter_add(&set->locals.waiters, w, set->runner->loop, UNTIL_ANSWERED);
+    w->number = j->number = AWAITS_PARENT | ++set->locals.n_parent_checks;
+    parents_ensure(set->runner->overlay, n->network->underlay, on_parent_job, j);
+}
+
 /* ---------------------------------------------------------------- commands */
 
 /* A worker has nobody to ask for the swarm's names. Who is on one by this name would find itself on
@@ -197,6 +287,20 @@ static bool is_name_in_use(struct standalones *set, const char *name)
     return false;
 }
 
+static int check_name(struct standalones *set, const LocalNetwork *n, struct err *e)
+{
+    const struct locals *l = &set->locals;
+    for (size_t i = 0; i < l->n; i++)
+        if (strcmp(l->all[i]->name, n->name) == 0)
+            return err_set(e, ERR_EXISTS, "network with name %s already exists", n->name);
+    if (is_name_in_use(set, n->name))
+        return err_set(e, ERR_EXISTS,
+                       "network with name %s already exists: it is a swarm network that containers "
+                       "on this host use; choose another name",
+                       n->name);
+    return 0;
+}
+
 static int complete(struct standalones *set, LocalNetwork *n, struct err *e)
 {
     const struct locals *l = &set->locals;
@@ -207,15 +311,14 @@ static int complete(struct standalones *set, LocalNetwork *n, struct err *e)
             e, ERR_LIMIT,
             "this host has reached the limit of %d networks: remove some (network prune)",
             LOCAL_NETWORKS_MAX);
-    for (size_t i = 0; i < l->n; i++)
-        if (strcmp(l->all[i]->name, n->name) == 0)
-            return err_set(e, ERR_EXISTS, "network with name %s already exists", n->name);
-    if (is_name_in_use(set, n->name))
-        return err_set(e, ERR_EXISTS,
-                       "network with name %s already exists: it is a swarm network that containers "
-                       "on this host use; choose another name",
-                       n->name);
-    if (ip_local_addresses(&own, &n_own, e) < 0)
+    if (n->config_from[0] != '\0' &&
+        local_config_apply(n, local_network_find(set, n->config_from), e) < 0)
+        return e->code;
+    n->created_ns = loop_wall_ns(set->runner->loop);
+    if (n->config_only)
+        return 0;
+    if (local_config_complete_parent(n, l->all, l->n, e) < 0 ||
+        ip_local_addresses(&own, &n_own, e) < 0)
         return e->code;
     CLEANUP(freep) struct cidr *avoided = NULL;
     struct local_ground ground = {.networks = l->all,
@@ -227,21 +330,43 @@ static int complete(struct standalones *set, LocalNetwork *n, struct err *e)
     if (host_destinations(set->runner->dns.text, &avoided, &ground.n_avoided, e) < 0)
         return e->code;
     ground.avoided = avoided;
-    field_set(&n->id, id_text(id_new(set->runner->loop)).s);
-    n->created_ns = loop_wall_ns(set->runner->loop);
     return local_subnet_complete(n->network, &ground, e);
 }
 
 int local_network_create(struct standalones *set, LocalNetwork *asked, struct shown_id *ret_id,
                          struct waiter *w, struct err *e)
 {
-    if (complete(set, asked, e) < 0) {
+    field_set(&asked->id, id_text(id_new(set->runner->loop)).s);
+    if (check_name(set, asked, e) < 0 || complete(set, asked, e) < 0) {
         message_wipe_free(asked);
         return e->code;
     }
     *ret_id = local_id_shown(asked->id);
     append(&set->locals, asked);
-    return local_networks_await(set, w);
+    if (asked->network->underlay == NULL)
+        return local_networks_await(set, w);
+    await_parent(set, asked, w);
+    return 0;
+}
+
+int local_network_add(struct standalones *set, LocalNetwork *n, struct err *e)
+{
+    struct locals *l = &set->locals;
+    if (complete(set, n, e) < 0) {
+        message_wipe_free(n);
+        return e->code;
+    }
+    append(l, n);
+    memmove(&l->all[l->n_made + 1], &l->all[l->n_made], (l->n - 1 - l->n_made) * sizeof(*l->all));
+    l->all[l->n_made++] = n;
+    tell(set, n, "create");
+    save(set);
+    return 0;
+}
+
+void local_networks_save(struct standalones *set)
+{
+    save(set);
 }
 
 int local_network_remove(struct standalones *set, const LocalNetwork *n, struct err *e)
@@ -254,11 +379,19 @@ int local_network_remove(struct standalones *set, const LocalNetwork *n, struct 
                        "error while removing network: network %s id %s has active endpoints: stop "
                        "or disconnect container %s",
                        n->name, local_id_shown(n->id).s, user);
+    for (size_t k = 0; n->config_only && k < l->n; k++)
+        if (strcmp(l->all[k]->config_from, n->name) == 0)
+            return err_set(e, ERR_DENIED,
+                           "configuration network \"%s\" is in use: remove network %s first",
+                           n->name, l->all[k]->name);
+    bool had_parent = n->network->underlay != NULL;
     while (l->all[i] != n)
         i++;
     local_table_withdraw(set->runner, n);
     tell(set, n, "destroy");
     drop(l, i);
     l->n_made--;
+    if (had_parent)
+        local_networks_sweep_parents(set);
     return 0;
 }

@@ -91,7 +91,7 @@ static void send_table(struct runner *r, const LocalNetwork *n, Endpoints m)
     struct err e;
     (void)id_parse(n->id, &id); /* it was looked at when it was made, or read */
     m.network_id = (ProtobufCBinaryData){ID_BYTES, id.b};
-    if (!r->closing && overlay_take(r->overlay, &m, &e) < 0)
+    if (!r->closing && !n->config_only && overlay_take(r->overlay, &m, &e) < 0)
         log_error("%s -> its containers cannot resolve each other's names", e.msg);
 }
 

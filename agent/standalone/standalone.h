@@ -23,7 +23,10 @@ struct locals {
     size_t n, n_made;   /* those behind `n_made` are not on disk yet: nobody sees them */
     struct list waiters;
     uint64_t n_writes;
+    size_t n_parent_jobs; /* no write begins while a parent interface is created or deleted */
+    uint64_t n_parent_checks;
     bool is_saving, is_dirty;
+    struct timer collect; /* swarm_networks.c */
 };
 
 struct standalones {
@@ -152,6 +155,12 @@ void attachment_place(struct standalone *s); /* container->record, after `o` has
 /* local_networks.c */
 int locals_load(struct standalones *set, struct err *e); /* blocks: at the start */
 void locals_done(struct standalones *set);
+/* Takes `n`, a swarm-scoped network with its id. It can be used at once, and is saved soon. */
+int local_network_add(struct standalones *set, LocalNetwork *n, struct err *e);
+void local_networks_save(struct standalones *set);
+/* Deletes the parent interfaces that no network uses; at the start, also creates the others. */
+void local_networks_sweep_parents(struct standalones *set);
+void local_networks_restore_parents(struct standalones *set);
 
 /* local_place.c: its places on networks of this host (local_networks.h), which have no `number` */
 int local_place_take(struct standalone *s, Place *p, const LocalNetwork *n,

@@ -44,6 +44,7 @@ static bool adopt(struct runner_owner *o, const struct container_info *info, str
 static void adopted(struct runner_owner *o)
 {
     for_each(set_of(o), rewire_take_in);
+    local_networks_restore_parents(set_of(o));
     local_place_take_in(set_of(o));
 }
 

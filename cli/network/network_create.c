@@ -14,9 +14,9 @@ const struct flag network_create_flags[] = {
     /* clang-format off */
     {"attachable", 0, FLAG_SWITCH, NULL, "Allow standalone containers to attach", NULL},
     {"aux-address", 0, FLAG_LIST, "map", "Auxiliary addresses: NAME=IP; no container gets them", NULL},
-    {"config-from", 0, FLAG_TEXT, "string", "Network to copy the configuration from (not supported)", NULL},
-    {"config-only", 0, FLAG_SWITCH, NULL, "Create a configuration-only network (not supported)", NULL},
-    {"driver", 'd', FLAG_TEXT, "string", "Driver: overlay (spans the swarm) or bridge (this host only, for standalone containers)", "overlay"},
+    {"config-from", 0, FLAG_TEXT, "string", "Configuration-only network that has the subnets and options", NULL},
+    {"config-only", 0, FLAG_SWITCH, NULL, "Create a configuration-only network on this host, for --config-from", NULL},
+    {"driver", 'd', FLAG_TEXT, "string", "Driver: overlay (spans the swarm) or bridge, macvlan, ipvlan (this host only, unless --scope swarm)", "overlay"},
     {"ingress", 0, FLAG_SWITCH, NULL, "Create the ingress network of the routing mesh", NULL},
     {"internal", 0, FLAG_SWITCH, NULL, "Block traffic to and from outside the network", NULL},
     {"ipam-driver", 0, FLAG_TEXT, "string", "IPAM driver; only default is supported", "default"},
@@ -24,8 +24,8 @@ const struct flag network_create_flags[] = {
     {"ipv4", 0, FLAG_SWITCH, NULL, "Enable IPv4 (always enabled)", NULL},
     {"ipv6", 0, FLAG_SWITCH, NULL, "Enable IPv6 in addition to IPv4", NULL},
     {"label", 0, FLAG_LIST, "list", "Network labels", NULL},
-    {"opt", 'o', FLAG_LIST, "map", "Driver options: encrypted, com.docker.network.driver.mtu=1400, com.docker.network.driver.overlay.vxlanid_list=4200", NULL},
-    {"scope", 0, FLAG_TEXT, "string", "Scope: swarm or local (determined by the driver)", ""},
+    {"opt", 'o', FLAG_LIST, "map", "Driver options: encrypted, parent=eth0, macvlan_mode=bridge, ipvlan_mode=l2, com.docker.network.driver.mtu=1400, com.docker.network.driver.overlay.vxlanid_list=4200", NULL},
+    {"scope", 0, FLAG_TEXT, "string", "Scope: swarm or local (default: swarm for overlay, else local)", ""},
     {0},
     /* clang-format on */
 };

@@ -9,8 +9,6 @@
 #define WINDOWS_ONLY "it is a setting for Windows"
 #define NO_SELINUX   "the containers run without SELinux labels"
 #define NO_KMEM      "kernel memory counts towards Memory"
-#define NO_TEMPLATES                                                                               \
-    "configuration-only networks are not supported: set the options on each network"
 #define IF_KERNEL   "discarded with a warning where the kernel lacks it"
 #define IF_V1       "discarded with a warning on cgroups v2, as in Docker"
 #define NOT_UPDATED "an update cannot change it; create the container again"
@@ -290,16 +288,16 @@ static const struct shape config_from[] = {
 const struct shape network_shape[] = {
     TEXT("Name"),
     LABELS("Labels"),
-    TEXT("Driver", WORKS("a driver other than `bridge` and `overlay` is refused")),
-    TEXT("Scope", WORKS("a scope other than `local` for `bridge` and `swarm` for `overlay` is refused")),
+    TEXT("Driver", WORKS("a driver other than `bridge`, `macvlan`, `ipvlan` and `overlay` is refused")),
+    TEXT("Scope", WORKS("`local` is refused for `overlay`")),
     BOOL("EnableIPv4", EVEN_ZERO, WORKS("as in Docker, `false` is refused for an overlay network")),
     BOOL("EnableIPv6"),
     OBJECT("IPAM", ipam),
     BOOL("Internal"),
     BOOL("Attachable"),
     BOOL("Ingress"),
-    BOOL("ConfigOnly", REFUSED(NO_TEMPLATES)),
-    OBJECT("ConfigFrom", config_from, REFUSED(NO_TEMPLATES)),
+    BOOL("ConfigOnly"),
+    OBJECT("ConfigFrom", config_from, WORKS("refused for `overlay`")),
     LABELS("Options", WORKS("an option without effect causes a warning, or is refused if it would restrict traffic")),
     BOOL("CheckDuplicate", STORED("names are always unique")),
     {0}};

@@ -131,17 +131,22 @@ static int check_node(const struct store *s, const struct node *node, bool repla
 static int check_network(const Resource *o, const struct node *node, struct err *e)
 {
     const NodeDescription *d = node->o->description;
-    if (o->network->ingress)
+    const Network *n = o->node_local != NULL ? o->node_local->network : o->network;
+    if (n->ingress)
         return err_set(e, ERR_DENIED,
                        "network %s not manually attachable: it is the ingress network; use another "
                        "one, created with --attachable",
                        o->name);
-    if (!o->network->attachable)
+    if (!n->attachable)
         return err_set(e, ERR_DENIED,
                        "network %s not manually attachable: it is only for services; create it "
                        "with --attachable, or run this as a service",
                        o->name);
-    if (o->network->encrypted && (d == NULL || d->esp_life == 0))
+    if (o->node_local != NULL && (d == NULL || !d->node_local_networks))
+        return err_set(e, ERR_PRECONDITION,
+                       "this node does not support swarm-scoped %s networks: upgrade its swarmd",
+                       o->node_local->driver);
+    if (n->encrypted && (d == NULL || d->esp_life == 0))
         return err_set(e, ERR_PRECONDITION,
                        "it is encrypted, and this node's kernel has no ESP; load the module esp4 "
                        "and restart swarmd, or use another node");
@@ -180,14 +185,14 @@ static int find_place(const struct store *s, const struct node *node, const Netw
     int rv = store_find_resource(s, RESOURCE__KIND__NETWORK, a->target, &r, e);
     if (rv < 0)
         return rv;
-    if (r->o->network == NULL)
+    if (r->o->network == NULL && r->o->node_local == NULL)
         return err_set(e, ERR_NOT_FOUND, "network %s not found", a->target);
     for (size_t i = 0; i < at; i++)
         if (places[i].network == r)
             return err_set(e, ERR_INVALID, "network %s is specified twice", r->o->name);
     places[at] = (struct place){.network = r};
     rv = check_network(r->o, node, e);
-    if (rv == 0)
+    if (rv == 0 && r->o->network != NULL)
         rv = read_addresses(s, a, &places[at], e);
     return rv < 0 ? refuse(r, e) : 0;
 }
@@ -251,6 +256,7 @@ static void create(Change *c, struct new_attachment a, const AttachRequest *q,
         on[i] = *q->networks[i];
         on[i].target = targets[i].s;
         on[i].implied = false;
+        on[i].node_local = places[i].network->o->node_local;
         list[i] = &on[i];
     }
     ContainerSpec names = CONTAINER_SPEC__INIT;
@@ -292,9 +298,10 @@ int attach_decide(struct networks *networks, struct loop *loop, Change *c, struc
     a.task = id_new(loop);
     const struct task *former = earlier != NULL ? store_service_tasks(s, earlier) : NULL;
     size_t mark = networks->n_grants;
-    for (size_t i = 0; i < q->n_networks; i++)
-        if (take_address(networks, &places[i], a.task, former, &numbers[i], e) < 0 ||
-            take_chosen(networks, &places[i], numbers[i], former, e) < 0) {
+    for (size_t i = 0, n = 0; i < q->n_networks; i++)
+        if (places[i].network->o->network != NULL && /* else the node allocates the address */
+            (take_address(networks, &places[i], a.task, former, &numbers[n], e) < 0 ||
+             take_chosen(networks, &places[i], numbers[n++], former, e) < 0)) {
             networks_undo(networks, mark);
             return refuse(places[i].network, e);
         }

@@ -63,7 +63,7 @@ static int check_proven(const struct deciding *d, const struct service *svc, str
 {
     const ServiceSpec *spec = rollout_proven_spec(svc->o);
     struct id networks[TASK_NETWORKS_MAX];
-    size_t n = task_networks(spec->task, networks);
+    size_t n = task_all_networks(spec->task, networks);
     for (size_t i = 0; i < n; i++)
         if (store_resource(d->store, networks[i]) == NULL)
             return err_set(e, ERR_NOT_FOUND, "its network %s is gone", id_text(networks[i]).s);

@@ -213,14 +213,31 @@ static const Mount *mount_without_plugin(const struct node_view *v, const struct
     return NULL;
 }
 
+static const NodeLocalNetwork *network_without_driver(const struct node_view *v,
+                                                      const struct wish *w)
+{
+    const TaskSpec *t = w->spec->spec;
+    if (v->o->description != NULL && v->o->description->node_local_networks)
+        return NULL;
+    for (size_t i = 0; i < t->n_networks; i++)
+        if (t->networks[i]->node_local != NULL)
+            return t->networks[i]->node_local;
+    return NULL;
+}
+
 static bool has_plugins(const struct node_view *v, const struct wish *w)
 {
-    return mount_without_plugin(v, w) == NULL;
+    return mount_without_plugin(v, w) == NULL && network_without_driver(v, w) == NULL;
 }
 
 static void explain_plugins(const struct node_view *v, const struct wish *w, struct buf *out)
 {
-    buf_addf(out, "does not have the volume plugin %s", mount_without_plugin(v, w)->driver);
+    const NodeLocalNetwork *n = network_without_driver(v, w);
+    if (n != NULL)
+        buf_addf(out, "does not support the swarm-scoped %s network %s: upgrade its swarmd",
+                 n->driver, n->name);
+    else
+        buf_addf(out, "does not have the volume plugin %s", mount_without_plugin(v, w)->driver);
 }
 
 /* `ret_user`: a program of the node that has it, in words; NULL: a task has. */

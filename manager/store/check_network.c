@@ -43,8 +43,9 @@ int check_network_free(const struct store *s, const Network *wanted, struct id i
 
 static bool is_on(const struct spec_version *spec, struct id network)
 {
-    for (uint32_t i = 0; i < spec->n_networks; i++)
-        if (id_equal(spec->networks[i], network))
+    struct id ids[TASK_NETWORKS_MAX];
+    for (size_t i = task_all_networks(spec->spec, ids); i-- > 0;)
+        if (id_equal(ids[i], network))
             return true;
     return false;
 }

@@ -34,6 +34,7 @@
 #define STORE_LEVEL_WITHDRAWN   8 /* services keep the addresses of ended tasks: withdrawn.h */
 #define STORE_LEVEL_REWIND      9 /* times in the future are moved back: future_times.h */
 #define STORE_LEVEL_VOLUMES     9 /* which node holds a local volume: volume_record.h */
+#define STORE_LEVEL_NODE_LOCAL  9 /* swarm-scoped networks of local drivers: Resource.node_local */
 /* An entry larger than this is refused by store_apply() and must not be proposed. */
 #define STORE_ENTRY_BYTES_MAX (4u << 20)
 /* A longer message, error or container id of a task is cut here. */

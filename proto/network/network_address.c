@@ -269,14 +269,29 @@ static bool is_among(struct id id, const struct id *ids, size_t n)
     return false;
 }
 
+static size_t add_network(const NetworkAttachment *a, struct id ids[TASK_NETWORKS_MAX], size_t n)
+{
+    struct id id;
+    if (n < TASK_NETWORKS_MAX && id_parse(a->target, &id) && !id_is_none(id) &&
+        !is_among(id, ids, n))
+        ids[n++] = id;
+    return n;
+}
+
 size_t task_networks(const TaskSpec *t, struct id ret[TASK_NETWORKS_MAX])
 {
     size_t n = 0;
-    for (size_t i = 0; i < t->n_networks && n < TASK_NETWORKS_MAX; i++) {
-        struct id id;
-        if (id_parse(t->networks[i]->target, &id) && !id_is_none(id) && !is_among(id, ret, n))
-            ret[n++] = id;
-    }
+    for (size_t i = 0; i < t->n_networks; i++)
+        if (t->networks[i]->node_local == NULL)
+            n = add_network(t->networks[i], ret, n);
+    return n;
+}
+
+size_t task_all_networks(const TaskSpec *t, struct id ret[TASK_NETWORKS_MAX])
+{
+    size_t n = 0;
+    for (size_t i = 0; i < t->n_networks; i++)
+        n = add_network(t->networks[i], ret, n);
     return n;
 }
 

@@ -75,6 +75,8 @@ uint32_t network_address_of_mac(const Network *n, const uint8_t mac[6]);
  * has room for TASK_NETWORKS_MAX, which every spec that was accepted keeps to. */
 #define TASK_NETWORKS_MAX 32
 size_t task_networks(const TaskSpec *t, struct id ret[TASK_NETWORKS_MAX]);
+/* Also the node-local ones, which task_networks() skips: the swarm allocates no address there. */
+size_t task_all_networks(const TaskSpec *t, struct id ret[TASK_NETWORKS_MAX]);
 /* Its first attachment to that network; NULL: none. */
 const NetworkAttachment *task_attachment(const TaskSpec *t, struct id network);
 

@@ -5,8 +5,8 @@
 #include <net/if.h>
 #include <string.h>
 
-#include "common/json.h"
 #include "proto/message.h"
+#include "proto/network/bridge_options.h"
 #include "proto/network/network_ipam.h"
 #include "proto/spec/spec_json.h"
 
@@ -119,6 +119,22 @@ static int read_underlay(const char *driver, KeyValue *const *options, size_t n_
     return rv;
 }
 
+static int read_bridge(KeyValue *const *options, size_t n_options, Network *n, struct buf *warning,
+                       struct err *e)
+{
+    for (size_t i = 0; i < n_options; i++) {
+        const KeyValue *o = options[i];
+        bool is_mtu = strcmp(o->key, NETWORK_OPTION_MTU) == 0;
+        int rv = is_mtu ? network_ipam_read_mtu(o->value, n->ipv6_base.len > 0, n, e)
+                        : bridge_options_read(o, n, e);
+        if (rv < 0)
+            return rv;
+        if (rv == 0 && !is_mtu)
+            warn_of(o, warning);
+    }
+    return 0;
+}
+
 int network_driver_read(const char *driver, KeyValue *const *options, size_t n_options, Network *n,
                         struct buf *warning, struct err *e)
 {
@@ -127,53 +143,5 @@ int network_driver_read(const char *driver, KeyValue *const *options, size_t n_o
     n->local = true;
     if (strcmp(driver, "bridge") != 0)
         return read_underlay(driver, options, n_options, n, warning, e);
-    return 0; /*BRIDGE*/
-}
-
-/* ---------------------------------------------------------------- configuration-only networks */
-
-static bool is_set(const json_t *j, const char *key)
-{
-    const json_t *v = json_get(j, key);
-    return json_is_true(v) || json_object_size(v) > 0 || json_array_size(v) > 0;
-}
-
-static int check_config_only(const json_t *j, const char *config_from, struct err *e)
-{
-    const char *scope = json_string_value(json_get(j, "Scope"));
-    if (config_from[0] != '\0')
-        return err_set(e, ERR_DENIED,
-                       "a configuration network cannot depend on another configuration network");
-    if (is_set(j, "Ingress") || is_set(j, "Internal") || is_set(j, "Attachable") ||
-        (scope != NULL && scope[0] != '\0' && strcmp(scope, "local") != 0))
-        return err_set(e, ERR_DENIED,
-                       "configuration network can only contain network specific fields: set "
-                       "ingress, internal, attachable and scope on the network that is created "
-                       "from it (--config-from)");
-    return 0;
-}
-
-static int check_config_from(const json_t *j, const char *config_from, struct err *e)
-{
-    const json_t *ipam = json_get(j, "IPAM");
-    if (is_set(j, "EnableIPv6") || is_set(ipam, "Config") || is_set(ipam, "Options"))
-        return err_set(e, ERR_DENIED,
-                       "user specified configurations are not supported if the network depends on "
-                       "a configuration network: set subnets and IPv6 on %.100s",
-                       config_from);
-    if (is_set(j, "Options"))
-        return err_set(e, ERR_DENIED,
-                       "network driver options are not supported if the network depends on a "
-                       "configuration network: set them on %.100s",
-                       config_from);
-    return 0;
-}
-
-int network_driver_read_config_from(const json_t *j, char **ret, struct err *e)
-{
-    if (spec_text(json_get(j, "ConfigFrom"), "Network", ret, e) < 0)
-        return e->code;
-    if (is_set(j, "ConfigOnly"))
-        return check_config_only(j, *ret, e);
-    return (*ret)[0] != '\0' ? check_config_from(j, *ret, e) : 0;
+    return read_bridge(options, n_options, n, warning, e);
 }

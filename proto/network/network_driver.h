@@ -1,10 +1,8 @@
-/* network_driver.h - the drivers that work on one host (bridge, macvlan, ipvlan), and
- * configuration-only networks. Managers and agents read a request alike. Pure; errors and ownership
- * as spec_json.h. */
+/* network_driver.h - the drivers that work on one host (bridge, macvlan, ipvlan), and their
+ * options. Pure; errors and ownership as spec_json.h. */
 #ifndef PROTO_NETWORK_DRIVER_H
 #define PROTO_NETWORK_DRIVER_H
 
-#include <jansson.h>
 #include <stdbool.h>
 
 #include "common/buf.h"
@@ -15,14 +13,10 @@ bool network_driver_is_local(const char *driver);
 /* "overlay", "bridge", "macvlan" or "ipvlan". */
 const char *network_driver_name(const Network *n);
 
-/* Sets what the options say in `n`, which has its subnets. `driver` is a local one. Options without
- * effect are named in `warning`. */
+/* Sets what the options say in `n`, which has its subnets and `internal`. `driver` is a local one.
+ * Options without effect are named in `warning`. */
 int network_driver_read(const char *driver, KeyValue *const *options, size_t n_options, Network *n,
                         struct buf *warning, struct err *e);
-
-/* ConfigFrom.Network of a create request. ERR_DENIED: the request has it or ConfigOnly, and a
- * setting that does not go with that. */
-int network_driver_read_config_from(const json_t *j, char **ret, struct err *e);
 
 bool underlay_is_ipvlan(const Underlay *u);
 /* ipvlan in mode l3 or l3s: the parent routes, so there is no ARP and no gateway. */

@@ -4,6 +4,7 @@
 
 #include "agent/api/containers/containers.h"
 #include "agent/image/image.h"
+#include "agent/standalone/local_config.h"
 #include "agent/standalone/local_networks.h"
 #include "common/json.h"
 #include "common/mem.h"
@@ -34,7 +35,7 @@ void api_name_networks(struct api *a, json_t *container, const struct container_
         const LocalNetwork *n = local_network_find(a->standalones, target);
         if (n == NULL || endpoint == NULL)
             continue;
-        json_object_set_new(endpoint, "NetworkID", json_string(local_id_shown(n->id).s));
+        json_object_set_new(endpoint, "NetworkID", json_string(local_config_id(n).s));
         if (strcmp(n->name, target) == 0)
             continue;
         json_object_set(networks, n->name, endpoint);

@@ -45,7 +45,7 @@ static void tell_networks(struct api *a, const struct container_view *v, const c
         const struct shown_id id = local_id_of(&v->networks[i]);
         event.id = id.s;
         event.name = v->networks[i].name;
-        event.driver = v->networks[i].is_local ? "bridge" : "overlay";
+        event.driver = v->networks[i].driver;
         tell_network(a, &event);
     }
 }

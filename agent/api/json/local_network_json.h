@@ -17,7 +17,7 @@ bool local_network_json_is_asked(const json_t *body);
 /* For local_network_create(); the caller's. `chance` makes an IPv6 subnet where one is wanted and
  * none named. `warning` gets words for options that mean nothing here; those that would restrict
  * something are refused. */
-int local_network_json_read(const json_t *body, uint64_t chance, LocalNetwork **ret,
+int local_network_json_read(const json_t *body, LocalNetwork **ret,
                             struct buf *warning, struct err *e);
 
 json_t *local_network_json(const LocalNetwork *n); /* without members */

@@ -21,6 +21,7 @@
 #include "common/mem.h"
 #include "proto/message.h"
 #include "proto/network/ipam_status.h"
+#include "proto/network/network_driver.h"
 
 #define CREATE_BYTES_MAX (64u << 10) /* all networks are one file */
 
@@ -86,6 +87,8 @@ static void on_swarm_networks(void *arg, const json_t *answer)
     for (size_t i = 0; (made = made_at(c->api, i)) != NULL; i++) {
         bool is_used = filters_has(&c->filters, "dangling") &&
                        local_network_user(c->api->standalones, made) != NULL;
+        if (made->network->swarm_scoped && answer != NULL)
+            continue; /* the manager lists it */
         if (local_network_json_matches(made, is_used, &c->filters))
             json_array_append_new(list, local_network_json(made));
     }
@@ -221,7 +224,7 @@ void api_network_remove(struct api *a, struct http_request *r, const char *name)
     size_t i = network_json_find(name);
     bool has_manager = a->ops->manager_socket(a->ops_arg) != NULL;
     const LocalNetwork *made = find_made(a, name);
-    if (made != NULL) {
+    if (made != NULL && !made->network->swarm_scoped) {
         struct err e;
         struct call *c = call_new(a, r, 204);
         int rv = local_network_remove(a->standalones, made, &e);
@@ -286,7 +289,7 @@ static void create_here(struct api *a, struct http_request *r, const json_t *bod
         http_reply_error(r, 413, "a network's configuration is larger than 64 KiB");
         return;
     }
-    if (local_network_json_read(body, loop_random_below(a->loop, UINT64_MAX), &q.asked, &q.warning,
+    if (local_network_json_read(body, &q.asked, &q.warning,
                                 &e) < 0) {
         buf_done(&q.warning);
         api_reply_err(r, &e);
@@ -310,16 +313,16 @@ void api_network_create(struct api *a, struct http_request *r, const char *name)
     const LocalNetwork *made = name != NULL ? find_made(a, name) : NULL;
     if (local_network_json_is_asked(body)) {
         create_here(a, r, body);
-    } else if (made != NULL && strcmp(made->name, name) == 0) {
+    } else if (made != NULL && !made->network->swarm_scoped && strcmp(made->name, name) == 0) {
         err_set(&e, ERR_EXISTS, "network with name %s already exists", name);
         api_reply_err(r, &e);
     } else if (a->ops->manager_socket(a->ops_arg) != NULL) {
         api_proxy(a, r);
-    } else if (driver != NULL && driver[0] != '\0' && strcmp(driver, "overlay") != 0) {
+    } else if (driver != NULL && driver[0] != '\0' && strcmp(driver, "overlay") != 0 &&
+               !network_driver_is_local(driver)) {
         err_set(&e, ERR_UNIMPLEMENTED,
-                "driver \"%.100s\" is not supported: a local network must have the driver bridge "
-                "and the scope local. Create swarm networks on a manager, with the driver overlay "
-                "(network create --driver overlay)",
+                "driver \"%.100s\" is not supported: use bridge, macvlan or ipvlan, or on a "
+                "manager overlay",
                 driver);
         api_reply_err(r, &e);
     } else {
@@ -380,7 +383,8 @@ static json_t *prune_here(struct api *a, const struct filters *f, int64_t until_
     const LocalNetwork *n;
     for (size_t i = 0; (n = made_at(a, i)) != NULL;) {
         CLEANUP(json_decrefp) json_t *name = json_string(n->name);
-        if (is_to_prune(n, f, until_ns) && local_network_remove(a->standalones, n, NULL) == 0)
+        if (!n->network->swarm_scoped && !n->config_only && is_to_prune(n, f, until_ns) &&
+            local_network_remove(a->standalones, n, NULL) == 0)
             json_array_append(deleted, name);
         else
             i++;

@@ -164,17 +164,18 @@ static void add_runtime(json_t *j, const struct info_input *in)
 {
     const struct host_facts *f = &in->host->facts;
     json_t *more = json_pack(
-        "{s:s s:[[s s][s s]] s:{s:[s] s:[s s s s] s:n s:o} s:s s:s s:s s:{s:{s:s}} s:s s:s "
+        "{s:s s:[[s s][s s]] s:{s:[s] s:[s s s s s s] s:n s:o} s:s s:s s:s s:{s:{s:s}} s:s s:s "
         "s:{s:s s:s} s:{s:s s:s} s:{s:s s:s} s:[s s s] s:s}",
         "Driver", "overlay2", "DriverStatus", "Backing Filesystem", in->backing_fs,
         "Supports d_type", "true", "Plugins", "Volume", "local", "Network", "bridge", "host",
-        "null", "overlay", "Authorization", "Log", json_strings((char *const *)log_driver_names),
-        "LoggingDriver", in->host->log_driver != NULL ? in->host->log_driver : "json-file",
-        "CgroupDriver", "cgroupfs", "CgroupVersion", f->cgroup_version == 2 ? "2" : "1", "Runtimes",
-        "swarm-shim", "path", "swarm-shim", "DefaultRuntime", "swarm-shim", "InitBinary",
-        "swarm-shim", "ContainerdCommit", "ID", "", "Expected", "", "RuncCommit", "ID", "",
-        "Expected", "", "InitCommit", "ID", "", "Expected", "", "SecurityOptions",
-        "name=seccomp,profile=builtin", "name=userns", "name=cgroupns", "Isolation", "");
+        "ipvlan", "macvlan", "null", "overlay", "Authorization", "Log",
+        json_strings((char *const *)log_driver_names), "LoggingDriver",
+        in->host->log_driver != NULL ? in->host->log_driver : "json-file", "CgroupDriver",
+        "cgroupfs", "CgroupVersion", f->cgroup_version == 2 ? "2" : "1", "Runtimes", "swarm-shim",
+        "path", "swarm-shim", "DefaultRuntime", "swarm-shim", "InitBinary", "swarm-shim",
+        "ContainerdCommit", "ID", "", "Expected", "", "RuncCommit", "ID", "", "Expected", "",
+        "InitCommit", "ID", "", "Expected", "", "SecurityOptions", "name=seccomp,profile=builtin",
+        "name=userns", "name=cgroupns", "Isolation", "");
     const EngineDescription *engine = in->host->engine;
     for (size_t i = 0; engine != NULL && i < engine->n_volume_plugins; i++)
         json_array_append_new(json_object_get(json_object_get(more, "Plugins"), "Volume"),

@@ -20,7 +20,7 @@ struct shown_id local_id_shown(const char *id)
 struct shown_id local_id_of(const struct container_network *n)
 {
     struct shown_id shown = {""};
-    if (n->is_local)
+    if (n->is_local && !n->is_swarm_scoped)
         return local_id_shown(n->id.s);
     memcpy(shown.s, n->id.s, sizeof(n->id.s));
     return shown;

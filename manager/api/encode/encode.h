@@ -29,7 +29,7 @@ void encode_task_open(struct json_writer *w, const struct task *t, const char *s
                       const char *trouble);
 
 /* A network of the swarm from '{' up to its last '}', and the same as a task that is on it has it,
- * whole. It must have its `network`. */
+ * whole. It must have its `network` or `node_local`. */
 void encode_network_open(struct json_writer *w, const struct resource *r);
 void encode_attached_network(struct json_writer *w, const struct resource *r);
 

@@ -33,22 +33,30 @@ static void encode_options(struct json_writer *w, const json_t *spec, const Netw
     char vni[16];
     (void)snprintf(vni, sizeof(vni), "%u", n->vni);
     jw_key_object(w, "Options");
-    jw_key_string(w, NETWORK_OPTION_VXLAN_IDS, vni);
+    if (n->vni != 0)
+        jw_key_string(w, NETWORK_OPTION_VXLAN_IDS, vni);
     encode_texts(w, json_get(spec, "Options"), NETWORK_OPTION_VXLAN_IDS);
+    jw_end(w, '}');
+}
+
+static void encode_config_from(struct json_writer *w, const Resource *o)
+{
+    jw_key_object(w, "ConfigFrom");
+    jw_key_string(w, "Network", o->node_local != NULL ? o->node_local->config_from : "");
     jw_end(w, '}');
 }
 
 void encode_network_open(struct json_writer *w, const struct resource *r)
 {
     const Resource *o = r->o;
-    const Network *n = o->network;
+    const Network *n = network_spec_settings(o);
     CLEANUP(json_decrefp) json_t *spec = json_parse(o->json, strlen(o->json), NULL);
     jw_begin(w, '{');
     jw_key_string(w, "Name", o->name);
     jw_key_string(w, "Id", id_text(r->id).s);
     jw_key_time(w, "Created", o->created_at_ns);
     jw_key_string(w, "Scope", "swarm");
-    jw_key_string(w, "Driver", "overlay");
+    jw_key_string(w, "Driver", network_spec_driver(o));
     jw_key_bool(w, "EnableIPv4", true);
     jw_key_bool(w, "EnableIPv6", n->ipv6_base.len > 0);
     jw_key_object(w, "IPAM");
@@ -61,7 +69,7 @@ void encode_network_open(struct json_writer *w, const struct resource *r)
     jw_key_bool(w, "Internal", n->internal);
     jw_key_bool(w, "Attachable", n->attachable);
     jw_key_bool(w, "Ingress", n->ingress);
-    jw_key_raw(w, "ConfigFrom", "{\"Network\":\"\"}");
+    encode_config_from(w, o);
     jw_key_bool(w, "ConfigOnly", false);
     jw_key_raw(w, "Containers", "null");
     encode_options(w, spec, n);
@@ -72,14 +80,18 @@ void encode_network_open(struct json_writer *w, const struct resource *r)
 void encode_attached_network(struct json_writer *w, const struct resource *r)
 {
     const Resource *o = r->o;
-    const Network *n = o->network;
+    const Network *n = network_spec_settings(o);
     CLEANUP(json_decrefp) json_t *spec = json_parse(o->json, strlen(o->json), NULL);
     jw_begin(w, '{');
     jw_meta(w, o->id, o->version, o->created_at_ns, o->updated_at_ns);
     jw_key_object(w, "Spec");
     jw_key_string(w, "Name", o->name);
     jw_key_values(w, "Labels", o->labels, o->n_labels);
-    jw_key_raw(w, "DriverConfiguration", "{\"Name\":\"overlay\"}");
+    jw_key_object(w, "DriverConfiguration");
+    jw_key_string(w, "Name", network_spec_driver(o));
+    jw_end(w, '}');
+    if (o->node_local != NULL && o->node_local->config_from[0] != '\0')
+        encode_config_from(w, o);
     jw_opt_true(w, "IPv6Enabled", n->ipv6_base.len > 0);
     jw_opt_true(w, "Internal", n->internal);
     jw_opt_true(w, "Attachable", n->attachable);
@@ -88,7 +100,7 @@ void encode_attached_network(struct json_writer *w, const struct resource *r)
     jw_key_string(w, "Scope", "swarm");
     jw_end(w, '}');
     jw_key_object(w, "DriverState");
-    jw_key_string(w, "Name", "overlay");
+    jw_key_string(w, "Name", network_spec_driver(o));
     encode_options(w, spec, n);
     jw_end(w, '}');
     jw_key_object(w, "IPAMOptions");

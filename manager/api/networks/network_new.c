@@ -31,9 +31,27 @@ static int allocate(struct request *q, Network *n, bool wants_ipv6, struct err *
     return ops->allocate_network(q->api->arg, n, wants_ipv6, e);
 }
 
+/* Such a network reaches the hosts' LAN, or changes their interfaces. */
+static int check_role(const struct request *q, const Resource *o, struct err *e)
+{
+    if (o->node_local == NULL || q->role == ROLE_ADMIN)
+        return 0;
+    return err_set(
+        e, ERR_DENIED,
+        "the role deploy may create only overlay networks: ask an admin to create the %s "
+        "network %s",
+        o->node_local->driver, o->name);
+}
+
 static int check_new(const struct store *s, const Resource *o, struct err *e)
 {
-    const struct resource *ingress = o->network->ingress ? attachments_ingress(s) : NULL;
+    const struct resource *ingress =
+        o->network != NULL && o->network->ingress ? attachments_ingress(s) : NULL;
+    if (o->node_local != NULL && !store_has_level(s, STORE_LEVEL_NODE_LOCAL))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "not every manager of this swarm supports swarm-scoped %s networks yet: "
+                       "upgrade all managers (the leader's log lists the outdated ones)",
+                       o->node_local->driver);
     if (attachments_is_predefined(o->name))
         return err_set(e, ERR_DENIED, "operation is not permitted on predefined %s network",
                        o->name);
@@ -57,8 +75,9 @@ static Resource *take_network(struct request *q)
     Resource *o = NULL;
     bool wants_ipv6 = false;
     struct err e = {0};
-    if (network_spec_read(j, &o, &wants_ipv6, &e) < 0 || check_new(q->api->store, o, &e) < 0 ||
-        allocate(q, o->network, wants_ipv6, &e) < 0) {
+    if (network_spec_read(j, &o, &wants_ipv6, &e) < 0 || check_role(q, o, &e) < 0 ||
+        check_new(q->api->store, o, &e) < 0 ||
+        (o->network != NULL && allocate(q, o->network, wants_ipv6, &e) < 0)) {
         object_free(o);
         refuse(q, &e);
         return NULL;
@@ -92,7 +111,8 @@ void networks_create(struct request *q)
     field_set_id(&o->id, q->id);
     Change *c = change_new(loop_wall_ns(q->api->loop));
     change_require_resource_name_free(c, RESOURCE__KIND__NETWORK, q->id, o->name);
-    change_require_network_free(c, q->id, o->network);
+    if (o->network != NULL)
+        change_require_network_free(c, q->id, o->network);
     change_put_resource(c, o);
     propose_choice(q, c, on_created);
 }
@@ -111,7 +131,7 @@ static void reply_subnet(struct request *q, const Network *n, size_t i)
 
 static void on_extended(struct request *q)
 {
-    const struct resource *r = networks_asked_for(q);
+    const struct resource *r = networks_asked_for_overlay(q);
     if (r != NULL)
         reply_subnet(q, r->o->network, r->o->network->n_subnets - 1);
 }
@@ -151,7 +171,7 @@ void networks_extend(struct request *q)
 {
     if (repeat_is_answered(q, on_extended))
         return;
-    const struct resource *r = networks_asked_for(q);
+    const struct resource *r = networks_asked_for_overlay(q);
     CLEANUP(json_decrefp) json_t *body = r != NULL ? request_json_as(q, subnet_shape) : NULL;
     if (body == NULL)
         return;

@@ -13,7 +13,9 @@
 #include "manager/api/networks/network_members.h"
 #include "manager/api/request/request.h"
 #include "manager/api/spec/attachments.h"
+#include "manager/api/spec/network_spec.h"
 #include "proto/filters.h"
+#include "proto/network/network_address.h"
 
 /* ---------------------------------------------------------------- which ones */
 
@@ -45,7 +47,7 @@ static bool fits(const void *what, const char *key, const char *value)
     if (strcmp(key, "id") == 0)
         return strncmp(id_text(c->r->id).s, value, strlen(value)) == 0;
     if (strcmp(key, "driver") == 0)
-        return strcmp(value, "overlay") == 0;
+        return strcmp(value, network_spec_driver(o)) == 0;
     if (strcmp(key, "scope") == 0)
         return strcmp(value, "swarm") == 0;
     if (strcmp(key, "type") == 0)
@@ -60,7 +62,8 @@ static bool fits(const void *what, const char *key, const char *value)
 static bool is_wanted(const struct wanted *w, const struct resource *r)
 {
     const struct candidate c = {w, r};
-    return r->o->network != NULL && (w->until_ns == 0 || r->o->created_at_ns < w->until_ns) &&
+    return network_spec_settings(r->o) != NULL &&
+           (w->until_ns == 0 || r->o->created_at_ns < w->until_ns) &&
            filters_match_all(&w->f, fits, &c);
 }
 
@@ -89,9 +92,11 @@ static struct wanted *read_wanted(struct request *q, const char *const *known)
     }
     const struct store *s = q->api->store;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
-         svc = store_next_service(s, svc))
-        for (size_t i = 0; i < svc->spec->n_networks; i++)
-            (void)map_set(&w->in_use, svc->spec->networks[i].b, ID_BYTES, w);
+         svc = store_next_service(s, svc)) {
+        struct id ids[TASK_NETWORKS_MAX];
+        for (size_t i = task_all_networks(svc->spec->spec, ids); i-- > 0;)
+            (void)map_set(&w->in_use, ids[i].b, ID_BYTES, w);
+    }
     return w;
 }
 
@@ -163,17 +168,29 @@ static void show_predefined(struct request *q, const char *name)
     reply_json(q, 200, &w);
 }
 
-const struct resource *networks_asked_for(struct request *q)
+static const struct resource *networks_asked_for(struct request *q)
 {
     const struct resource *r = NULL;
     const char *scope = request_param(q, "scope");
     struct err e = {0};
     int rv = store_find_resource(q->api->store, RESOURCE__KIND__NETWORK, q->word, &r, &e);
     bool is_elsewhere = scope != NULL && scope[0] != '\0' && strcmp(scope, "swarm") != 0;
-    if (rv == 0 && r->o->network != NULL && !is_elsewhere)
+    if (rv == 0 && network_spec_settings(r->o) != NULL && !is_elsewhere)
         return r;
     if (rv == 0)
         err_set(&e, ERR_NOT_FOUND, "network %s not found", q->word);
+    reply_error(q, &e);
+    return NULL;
+}
+
+const struct resource *networks_asked_for_overlay(struct request *q)
+{
+    const struct resource *r = networks_asked_for(q);
+    struct err e;
+    if (r == NULL || r->o->network != NULL)
+        return r;
+    err_set(&e, ERR_INVALID, "network %s has the driver %s: this works only with overlay networks",
+            r->o->name, network_spec_driver(r->o));
     reply_error(q, &e);
     return NULL;
 }
@@ -189,11 +206,12 @@ void networks_inspect(struct request *q)
     if (r == NULL)
         return;
     show_open(q, r, &w);
-    if (request_param(q, "scope") == NULL) /* who says it wants the id, for a service */
+    bool is_overlay = r->o->network != NULL;
+    if (is_overlay && request_param(q, "scope") == NULL) /* who says it wants only the id */
         network_members_peers(&w, q->api->store, r);
-    if (r->o->network != NULL && request_flag(q, "status")) /* swarmd asks, from API 1.52 on */
+    if (is_overlay && request_flag(q, "status")) /* swarmd asks, from API 1.52 on */
         network_members_status(&w, q->api->store, r);
-    if (request_flag(q, "verbose"))
+    if (is_overlay && request_flag(q, "verbose"))
         network_members_services(&w, q->api->store, r);
     jw_end(&w, '}');
     reply_json(q, 200, &w);
@@ -317,7 +335,7 @@ void networks_prune(struct request *q)
     jw_key_array(&p->w, "NetworksDeleted");
     for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
          r = store_next_resource(s, r)) {
-        if (!is_wanted(w, r) || r->o->network->ingress || is_in_use(w, r))
+        if (!is_wanted(w, r) || network_spec_settings(r->o)->ingress || is_in_use(w, r))
             continue;
         struct pruned *one = xcalloc(1, sizeof(*one));
         one->prune = p;

@@ -6,8 +6,8 @@
 
 struct resource;
 
-/* The network of the swarm that the path names; it has its `network`. NULL after answering. */
-const struct resource *networks_asked_for(struct request *q);
+/* The overlay network that the path names; it has its `network`. NULL after answering. */
+const struct resource *networks_asked_for_overlay(struct request *q);
 
 /* networks.c */
 request_handler networks_list, networks_prune, networks_inspect, networks_delete;

@@ -126,7 +126,7 @@ void networks_probe(struct request *q)
         reply_error(q, &e);
         return;
     }
-    if (q->word[0] != '\0' && (network = networks_asked_for(q)) == NULL)
+    if (q->word[0] != '\0' && (network = networks_asked_for_overlay(q)) == NULL)
         return;
     struct probing *p = xcalloc(1, sizeof(*p));
     p->api = a;

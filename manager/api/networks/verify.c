@@ -109,7 +109,7 @@ void networks_verify(struct request *q)
         reply_error(q, &e);
         return;
     }
-    if (q->word[0] != '\0' && (network = networks_asked_for(q)) == NULL)
+    if (q->word[0] != '\0' && (network = networks_asked_for_overlay(q)) == NULL)
         return;
     struct verifying *v = xcalloc(1, sizeof(*v));
     v->api = a;

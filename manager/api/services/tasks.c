@@ -105,6 +105,22 @@ static void add_address(struct json_writer *w, const Network *n, uint32_t number
         jw_string(w, cidr_text(address).s);
 }
 
+/* Without addresses, as in Docker: only the node knows them. */
+static void add_node_local_networks(struct request *q, const TaskSpec *spec, struct json_writer *w)
+{
+    for (size_t i = 0; i < spec->n_networks; i++) {
+        struct id id;
+        if (spec->networks[i]->node_local == NULL || !id_parse(spec->networks[i]->target, &id))
+            continue;
+        const struct resource *r = store_resource(q->api->store, id);
+        if (r == NULL)
+            continue;
+        jw_begin(w, '{');
+        jw_key_raw(w, "Network", json_cache_attached_network(q->api->cache, r));
+        jw_end(w, '}');
+    }
+}
+
 /* Where the task is found: proxies and monitoring go there. A network may have been removed since
  * the task was over. */
 static void add_networks(struct request *q, const struct task *t, struct json_writer *w)
@@ -125,6 +141,7 @@ static void add_networks(struct request *q, const struct task *t, struct json_wr
         jw_end(w, ']');
         jw_end(w, '}');
     }
+    add_node_local_networks(q, spec->spec, w);
     jw_end(w, ']');
 }
 

@@ -5,8 +5,10 @@
 
 #include "common/json.h"
 #include "common/mem.h"
+#include "manager/api/spec/network_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/store/change/change.h"
+#include "proto/message.h"
 #include "proto/network/network_address.h"
 
 bool attachments_is_predefined(const char *network)
@@ -117,7 +119,8 @@ static bool is_internal(const struct store *s, const TaskSpec *t)
     for (size_t i = 0; i < t->n_networks; i++) {
         const struct resource *r =
             id_parse(t->networks[i]->target, &id) ? store_resource(s, id) : NULL;
-        if (r == NULL || r->o->network == NULL || !r->o->network->internal)
+        const Network *n = r != NULL ? network_spec_settings(r->o) : NULL;
+        if (n == NULL || !n->internal)
             return false;
     }
     return t->n_networks > 0;
@@ -128,11 +131,13 @@ int attachments_complete(const struct store *s, ServiceSpec *spec, struct err *e
     TaskSpec *t = spec->task;
     remove_implied(t);
     for (size_t i = 0; i < t->n_networks; i++) {
-        const char *target = t->networks[i]->target;
+        NetworkAttachment *a = t->networks[i];
         struct id id;
-        if (!attachments_is_predefined(target) &&
-            (!id_parse(target, &id) || store_resource(s, id) == NULL))
-            return not_found(target, e);
+        const struct resource *r = id_parse(a->target, &id) ? store_resource(s, id) : NULL;
+        if (r == NULL && !attachments_is_predefined(a->target))
+            return not_found(a->target, e);
+        if (r != NULL && r->o->node_local != NULL && a->node_local == NULL)
+            a->node_local = message_copy(&r->o->node_local->base);
     }
     while (t->n_host_ports > 0 && is_internal(s, t)) /* they would be a way out */
         object_free(t->host_ports[--t->n_host_ports]);

@@ -13,7 +13,10 @@
 #include "common/mem.h"
 #include "manager/api/spec/spec.h"
 #include "manager/store/change/change.h"
+#include "proto/message.h"
 #include "proto/network/network_address.h"
+#include "proto/network/network_definition.h"
+#include "proto/network/network_driver.h"
 
 /* ---------------------------------------------------------------- options */
 
@@ -49,7 +52,16 @@ static int read_options(const json_t *j, bool wants_ipv6, Network *n, struct err
     return 0;
 }
 
-char *network_spec_warning(const Resource *o)
+/* The definition keeps the options as text: each node reads them for itself. */
+static int check_node_local_options(const NodeLocalNetwork *o, struct buf *warning, struct err *e)
+{
+    Network *trial = message_copy(&o->network->base);
+    int rv = network_driver_read(o->driver, o->options, o->n_options, trial, warning, e);
+    object_free(trial);
+    return rv;
+}
+
+static char *overlay_warning(const Resource *o)
 {
     static const char *const known[] = {NETWORK_OPTION_ENCRYPTED, NETWORK_OPTION_MTU,
                                         NETWORK_OPTION_VXLAN_IDS};
@@ -70,22 +82,29 @@ char *network_spec_warning(const Resource *o)
     return ret;
 }
 
+char *network_spec_warning(const Resource *o)
+{
+    struct buf warning = {0};
+    struct err e;
+    if (o->node_local == NULL)
+        return overlay_warning(o);
+    (void)check_node_local_options(o->node_local, &warning, &e); /* it passed when it was read */
+    return buf_steal_str(&warning);
+}
+
 /* ---------------------------------------------------------------- the whole */
 
-/* What Docker has and we do not. */
-static int check_kind(const json_t *j, struct err *e)
+static int check_overlay(const json_t *j, const char *driver, struct err *e)
 {
-    const char *driver = "", *scope = "";
+    const char *scope = "", *config_from = "";
     bool has_ipv4 = true;
-    if (json_get_string(j, "Driver", &driver, e) < 0 ||
-        json_get_string(j, "Scope", &scope, e) < 0 ||
+    if (json_get_string(j, "Scope", &scope, e) < 0 ||
+        json_get_string(json_get(j, "ConfigFrom"), "Network", &config_from, e) < 0 ||
         json_get_bool(j, "EnableIPv4", &has_ipv4, e) < 0)
         return e->code;
     if (driver[0] != '\0' && strcmp(driver, "overlay") != 0)
         return err_set(e, ERR_UNIMPLEMENTED,
-                       "driver \"%s\" is not supported: create a swarm network with the driver "
-                       "overlay (network create --driver overlay), or a local one with the driver "
-                       "bridge and the scope local",
+                       "driver \"%s\" is not supported: use overlay, bridge, macvlan or ipvlan",
                        driver);
     if (scope[0] != '\0' && strcmp(scope, "swarm") != 0)
         return err_set(e, ERR_UNIMPLEMENTED,
@@ -93,7 +112,11 @@ static int check_kind(const json_t *j, struct err *e)
                        scope);
     if (!has_ipv4)
         return err_set(e, ERR_UNIMPLEMENTED, "a network without IPv4 is not supported");
-    return field_effect_check(j, network_shape, e);
+    if (config_from[0] != '\0')
+        return err_set(e, ERR_INVALID,
+                       "an overlay network has one configuration on all nodes: use --config-from "
+                       "with the driver bridge, macvlan or ipvlan");
+    return 0;
 }
 
 static int read_flags(const json_t *j, Network *n, struct err *e)
@@ -112,13 +135,10 @@ static int read_flags(const json_t *j, Network *n, struct err *e)
     return 0;
 }
 
-static int read_network(const json_t *j, Resource *o, bool *ret_wants_ipv6, struct err *e)
+static int read_overlay(const json_t *j, Network *n, bool *ret_wants_ipv6, struct err *e)
 {
-    Network *n = o->network;
     bool wants_ipv6 = false;
-    if (spec_text(j, "Name", &o->name, e) < 0 || spec_check_name(o->name, e) < 0 ||
-        spec_values(j, "Labels", &o->n_labels, &o->labels, e) < 0 || check_kind(j, e) < 0 ||
-        json_get_bool(j, "EnableIPv6", &wants_ipv6, e) < 0 || read_flags(j, n, e) < 0 ||
+    if (json_get_bool(j, "EnableIPv6", &wants_ipv6, e) < 0 || read_flags(j, n, e) < 0 ||
         network_ipam_read(j, n, e) < 0)
         return e->code;
     wants_ipv6 = wants_ipv6 || n->ipv6_base.len > 0;
@@ -126,12 +146,45 @@ static int read_network(const json_t *j, Resource *o, bool *ret_wants_ipv6, stru
     return read_options(j, wants_ipv6, n, e);
 }
 
+static int read_node_local(const json_t *j, NodeLocalNetwork *o,
+                           struct err *e)
+{
+    CLEANUP(buf_done) struct buf warning = {0};
+    const char *scope = "";
+    if (json_get_string(j, "Scope", &scope, e) < 0 ||
+        network_definition_read(j, o, e) < 0)
+        return e->code;
+    if (json_is_true(json_get(j, "Ingress")))
+        return err_set(e, ERR_INVALID, "the ingress network must have the driver overlay");
+    if (strcmp(scope, "swarm") != 0)
+        return err_set(e, ERR_INVALID, "invalid scope \"%.60s\": use local or swarm", scope);
+    return check_node_local_options(o, &warning, e);
+}
+
+static int read_network(const json_t *j, Resource *o, bool *ret_wants_ipv6, struct err *e)
+{
+    const char *driver = "";
+    if (spec_text(j, "Name", &o->name, e) < 0 || spec_check_name(o->name, e) < 0 ||
+        spec_values(j, "Labels", &o->n_labels, &o->labels, e) < 0 ||
+        json_get_string(j, "Driver", &driver, e) < 0 || field_effect_check(j, network_shape, e) < 0)
+        return e->code;
+    if (json_is_true(json_get(j, "ConfigOnly")))
+        return err_set(e, ERR_INVALID,
+                       "a configuration-only network is local: create it on each node");
+    if (network_driver_is_local(driver)) {
+        o->node_local = SPEC_HEAP(NodeLocalNetwork, node_local_network);
+        return read_node_local(j, o->node_local, e);
+    }
+    o->network = SPEC_HEAP(Network, network);
+    return check_overlay(j, driver, e) < 0 ? e->code
+                                           : read_overlay(j, o->network, ret_wants_ipv6, e);
+}
+
 int network_spec_read(const json_t *j, Resource **ret, bool *ret_wants_ipv6, struct err *e)
 {
     struct err local = {0};
     Resource *o = SPEC_HEAP(Resource, resource);
     o->kind = RESOURCE__KIND__NETWORK;
-    o->network = SPEC_HEAP(Network, network);
     int rv = read_network(j, o, ret_wants_ipv6, &local);
     if (rv < 0) {
         object_free(o);
@@ -142,4 +195,14 @@ int network_spec_read(const json_t *j, Resource **ret, bool *ret_wants_ipv6, str
     field_set(&o->json, text);
     *ret = o;
     return 0;
+}
+
+const Network *network_spec_settings(const Resource *o)
+{
+    return o->node_local != NULL ? o->node_local->network : o->network;
+}
+
+const char *network_spec_driver(const Resource *o)
+{
+    return o->node_local != NULL ? o->node_local->driver : "overlay";
 }

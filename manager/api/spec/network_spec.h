@@ -19,8 +19,12 @@
 #define NETWORK_OPTION_VXLAN_IDS "com.docker.network.driver.overlay.vxlanid_list"
 
 /* Reads a body whose keys are normalised (network_shape); the text is kept whole in `json`. The
- * result is the caller's: object_free(). */
+ * result has `network` (an overlay) or `node_local`, and is the caller's: object_free(). */
 int network_spec_read(const json_t *j, Resource **ret, bool *ret_wants_ipv6, struct err *e);
+
+/* Of an overlay or a node-local network; the settings are NULL if `o` is neither. Borrowed. */
+const Network *network_spec_settings(const Resource *o);
+const char *network_spec_driver(const Resource *o);
 
 /* What is kept and shown, but means nothing here; "" if all does. The caller's. */
 char *network_spec_warning(const Resource *o);

@@ -20,6 +20,7 @@
 #include "manager/api/secrets/resources.h"
 #include "manager/api/spec/attachments.h"
 #include "manager/api/spec/confine.h"
+#include "manager/api/spec/network_spec.h"
 #include "manager/api/spec/spec.h"
 #include "manager/api/spec/task_defaults.h"
 #include "manager/api/stacks/stack.h"
@@ -126,7 +127,7 @@ static int plan_network(struct plan *p, const char *name, const json_t *body, st
                        "declare it as external, or give it another `name`",
                        name, p->q->word);
     set_text(change, "ID", id_text(r->id).s);
-    const Network *n = r->o->network;
+    const Network *n = network_spec_settings(r->o);
     const char *encrypted = json_string_value(json_get(json_get(body, "Options"), "encrypted"));
     if (n != NULL && (!n->internal != !json_is_true(json_get(body, "Internal")) ||
                       !n->attachable != !json_is_true(json_get(body, "Attachable")) ||

@@ -214,7 +214,8 @@ static int check_role(const struct request *q, const json_t *wanted, struct err 
     }
     json_object_foreach(json_get(wanted, "Networks"), name, v) {
         CLEANUP(json_decrefp) json_t *j = shape_normalise(v, network_shape);
-        if (strcmp(stack_text(j, "Driver"), "overlay") != 0 || json_is_true(json_get(j, "Ingress")))
+        if (strcmp(stack_text(j, "Driver"), "overlay") != 0 ||
+            json_is_true(json_get(j, "Ingress")) || json_is_true(json_get(j, "ConfigOnly")))
             return err_set(e, ERR_DENIED,
                            "network %s: the role deploy may create only plain overlay networks",
                            name);

@@ -135,6 +135,10 @@ uint32_t change_level(const Change *c)
             c->operations[i]->put_resource->kind == RESOURCE__KIND__VOLUME)
             return STORE_LEVEL_VOLUMES;
     for (size_t i = 0; i < c->n_operations; i++)
+        if (c->operations[i]->op_case == OPERATION__OP_PUT_RESOURCE &&
+            c->operations[i]->put_resource->node_local != NULL)
+            return STORE_LEVEL_NODE_LOCAL;
+    for (size_t i = 0; i < c->n_operations; i++)
         if (c->operations[i]->op_case == OPERATION__OP_REWIND_TIMES)
             return STORE_LEVEL_REWIND;
     for (size_t i = 0; i < c->n_operations; i++)
@@ -231,7 +235,7 @@ void change_require_ingress_port_free(Change *c, struct id service, PortConfig__
 void change_require_spec(Change *c, struct id service, const ServiceSpec *spec)
 {
     struct id networks[TASK_NETWORKS_MAX];
-    size_t n = task_networks(spec->task, networks);
+    size_t n = task_all_networks(spec->task, networks);
     for (size_t i = 0; i < spec->n_ports; i++)
         if (spec->ports[i]->mode == PORT_CONFIG__MODE__INGRESS &&
             spec->ports[i]->published_port > 0)

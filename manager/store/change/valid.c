@@ -96,6 +96,9 @@ bool resource_is_valid(const Resource *r)
 {
     bool network_fits =
         r->network == NULL || (r->kind == RESOURCE__KIND__NETWORK && network_is_valid(r->network));
+    if (r->node_local != NULL)
+        network_fits = r->kind == RESOURCE__KIND__NETWORK && r->network == NULL &&
+                       r->node_local->network != NULL;
     bool is_known =
         protobuf_c_enum_descriptor_get_value(&resource__kind__descriptor, (int)r->kind) != NULL;
     bool volume_fits = (r->volume != NULL) == (r->kind == RESOURCE__KIND__VOLUME);

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "manager/store/change/change.h"
 #include "proto/message.h"
+#include "proto/network/network_address.h"
 
 #define PREFIX "container:"
 
@@ -51,7 +52,12 @@ void attachment_create(Change *c, const struct new_attachment *a)
     change_require_spec(c, a->service, &spec);
     change_put_service(c, message_copy(&o.base));
     change_create_task(c, &task);
-    change_allocate_task(c, a->task, a->addresses, a->spec->n_networks, NULL);
+    struct id overlays[TASK_NETWORKS_MAX];
+    size_t n_addresses = task_networks(a->spec, overlays);
+    if (n_addresses > 0)
+        change_allocate_task(c, a->task, a->addresses, n_addresses, NULL);
+    else
+        change_advance_task(c, a->task, TASK_STATE__PENDING, NULL, NULL);
     change_advance_task(c, a->task, TASK_STATE__ASSIGNED, "attached", NULL);
 }
 

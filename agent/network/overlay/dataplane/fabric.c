@@ -13,12 +13,14 @@
 #include "agent/network/overlay/dataplane/publish.h"
 #include "agent/network/overlay/dataplane/sandbox.h"
 #include "agent/network/overlay/dataplane/survey.h"
+#include "agent/network/overlay/dataplane/underlay_seat.h"
 #include "agent/network/overlay/dataplane/wire.h"
 #include "agent/network/overlay/gateway/gateway.h"
 #include "agent/network/overlay/ingress/way_back.h"
 #include "agent/network/overlay/vxlan/esp.h"
 #include "agent/network/overlay/vxlan/guard.h"
 #include "agent/network/overlay/vxlan/ifname.h"
+#include "agent/network/underlay/underlay.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "proto/network/bridge_options.h"
@@ -152,6 +154,8 @@ static int tell(const struct failure *f, struct err *e)
 static int connect_seat(struct fabric *f, struct seat *s, struct err *e)
 {
     const struct member *m = &s->member;
+    if (s->wire->network->underlay != NULL)
+        return underlay_seat_connect(f->rtnl, s, f->home_fd, e);
     bool has_lost_route = sandbox_has_lost_route(s, f->home_fd);
     int rv = member_connect(f->rtnl, f->nft, &s->wire->device, m, s->guest->id, s->guest->netns_fd,
                             f->home_fd, e);
@@ -188,7 +192,7 @@ static int raise_wire(struct fabric *f, struct wire *w, size_t *ret_mended, stru
     w->spec.default_bridge = f->default_bridge;
     if (w->spec.is_encrypted) /* before there is a device that could send in clear */
         rv = esp_guard(f->esp, w->spec.local.family, w->spec.port, e);
-    if (rv == 0)
+    if (rv == 0 && w->network->underlay == NULL)
         rv = device_ensure(f->rtnl, f->nft, &w->spec, &w->device, e);
     if (rv < 0)
         return rv;
@@ -313,7 +317,8 @@ int fabric_remove(struct fabric *f, struct id network_id, struct err *e)
     assert(list_empty(&w->seats));
     struct failure failure = {0};
     struct err why = {0};
-    note(&failure, device_remove(f->rtnl, f->nft, w->spec.vni, &why), &why);
+    if (w->network->underlay == NULL)
+        note(&failure, device_remove(f->rtnl, f->nft, w->spec.vni, &why), &why);
     note(&failure, publish_end(f->ingress, w, &why), &why); /* last: it keeps others out */
     f->bridges.is_stale |= network_is_bridge(w->network);
     map_del(&f->wires, w->id.b, ID_BYTES);
@@ -352,7 +357,8 @@ static int guest_take_seat(struct fabric *f, struct guest *g, size_t i,
     struct wire *w = find_wire(f, place->network);
     size_t mended = 0;
     assert(w != NULL); /* it came with a change before this */
-    if (w->device.bridge_index == 0 && raise_wire(f, w, &mended, e) < 0)
+    if (w->network->underlay == NULL && w->device.bridge_index == 0 &&
+        raise_wire(f, w, &mended, e) < 0)
         return e->code; /* it failed before: this container hears why */
     if (guest_check_room(g, w, e) < 0)
         return e->code;
@@ -363,11 +369,11 @@ static int guest_take_seat(struct fabric *f, struct guest *g, size_t i,
     list_add_tail(&w->seats, &s->link);
     if (g->is_adopting && sandbox_adopt_name(f->rtnl, s, f->home_fd, e) < 0)
         return e->code;
+    int rv = connect_seat(f, s, e);
     *ret = (struct overlay_interface){
         .network = w->id, .v4 = s->member.v4, .v6 = s->member.v6, .mtu = w->device.mtu};
     memcpy(ret->ifname, s->member.ifname, sizeof(ret->ifname));
     memcpy(ret->mac, s->member.mac, sizeof(ret->mac));
-    int rv = connect_seat(f, s, e);
     return rv < 0 ? rv : bridges_admit(&f->bridges, s, e);
 }
 
@@ -433,6 +439,8 @@ int fabric_attach(struct fabric *f, struct overlay_container *c, struct overlay_
     for (size_t i = 0; rv == 0 && i < c->n; i++)
         rv = guest_take_seat(f, g, i, &c->places[i], &ret[i], e);
     g->is_adopting = false;
+    if (rv == 0 && c->was_connected)
+        rv = underlay_seat_sweep(g, f->home_fd, e);
     if (rv == 0)
         rv = guest_recall_gone(g, e);
     if (rv == 0)
@@ -452,6 +460,13 @@ static int disconnect(struct fabric *f, const struct wire *w, const struct membe
     return member_disconnect(f->rtnl, f->nft, &w->device, m, e);
 }
 
+static int disconnect_seat(struct fabric *f, const struct seat *s, struct err *e)
+{
+    const Network *n = s->wire->network;
+    return n->underlay != NULL ? underlay_disconnect(n, s->guest->netns_fd, f->home_fd, e)
+                               : disconnect(f, s->wire, &s->member, e);
+}
+
 int fabric_detach(struct fabric *f, const char *container_id, struct err *e)
 {
     struct failure failure = {0};
@@ -463,7 +478,7 @@ int fabric_detach(struct fabric *f, const char *container_id, struct err *e)
         if (g->seats[i].wire == NULL)
             continue;
         bridges_dismiss(&f->bridges, &g->seats[i]);
-        note(&failure, disconnect(f, g->seats[i].wire, &g->seats[i].member, &why), &why);
+        note(&failure, disconnect_seat(f, &g->seats[i], &why), &why);
     }
     guest_free(g);
     note(&failure, bridges_apply(&f->bridges, &why), &why);
@@ -553,7 +568,7 @@ static const struct wire *wire_of_vni(const struct fabric *f, uint32_t vni)
 {
     const struct wire *w;
     for (size_t it = 0; (w = map_next(&f->wires, &it, NULL, NULL)) != NULL;)
-        if (w->spec.vni == vni)
+        if (w->spec.vni == vni && w->network->underlay == NULL)
             return w;
     return NULL;
 }
@@ -770,7 +785,7 @@ static int leave_seat(struct fabric *f, struct guest *g, size_t i, struct err *e
 {
     struct seat *s = &g->seats[i];
     const struct wire *w = s->wire;
-    int rv = w != NULL ? member_disconnect(f->rtnl, f->nft, &w->device, &s->member, e) : 0;
+    int rv = w != NULL ? disconnect_seat(f, s, e) : 0;
     if (w != NULL)
         bridges_dismiss(&f->bridges, s);
     sandbox_forget_routes(s);

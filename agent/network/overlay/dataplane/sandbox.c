@@ -6,6 +6,7 @@
 
 #include "agent/network/netlink/netns.h"
 #include "agent/network/overlay/vxlan/ifname.h"
+#include "agent/network/underlay/underlay.h"
 #include "common/mem.h"
 
 #define NAME_TRIES 1000
@@ -50,6 +51,9 @@ int sandbox_adopt_name(struct rtnl *host, struct seat *s, int home_fd, struct er
     int rv = open_inside(s->guest, home_fd, &in, e);
     if (rv < 0)
         return rv;
+    if (s->wire->network->underlay != NULL &&
+        underlay_find(s->wire->network, s->guest->netns_fd, home_fd, &link, NULL) == 0)
+        return 0; /* underlay_seat_connect() takes its name, and leaves it as it is */
     if (find_by_peer(host, in, s, &link) || find_by_address(in, m, &link)) {
         memcpy(m->ifname, link.name, sizeof(m->ifname));
         s->guest->has_lost_routes |= !is_intact(in, m);

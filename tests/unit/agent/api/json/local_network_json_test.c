@@ -56,7 +56,7 @@ START_TEST(what_cannot_be_is_refused)
         CLEANUP(buf_done) struct buf warning = {0};
         LocalNetwork *n = NULL;
         struct err e;
-        ck_assert_msg(local_network_json_read(j, 1, &n, &warning, &e) == cases[i].rv, "%s",
+        ck_assert_msg(local_network_json_read(j, &n, &warning, &e) == cases[i].rv, "%s",
                       cases[i].body);
     }
 }
@@ -71,7 +71,7 @@ START_TEST(it_is_shown_as_it_was_asked_for)
     CLEANUP(buf_done) struct buf warning = {0};
     LocalNetwork *n = NULL;
     struct err e;
-    ck_assert_int_eq(local_network_json_read(j, 1, &n, &warning, &e), 0);
+    ck_assert_int_eq(local_network_json_read(j, &n, &warning, &e), 0);
     ck_assert_str_eq(buf_str(&warning), "these options have no effect: x");
     CLEANUP(json_decrefp) json_t *shown = local_network_json(n);
     static const char *const same[] = {"Name", "Internal", "Labels", "Options"};
