@@ -34,6 +34,17 @@ struct runner_owner {
     void (*free)(struct runner_owner *o);
 };
 
+struct container;
+
+/* Tasks' addresses on swarm-scoped bridge, macvlan and ipvlan networks, which this node allocates.
+ */
+struct runner_ipam {
+    /* In PREPARING: adds them to the container's record. May be repeated. */
+    int (*take)(struct runner_ipam *ipam, struct container *c, struct err *e);
+    /* Its run is over, which has freed them. */
+    void (*release)(struct runner_ipam *ipam, struct container *c);
+};
+
 struct runner {
     struct loop *loop;
     struct runtime *runtime;
@@ -56,6 +67,7 @@ struct runner {
     runner_make_room *make_room;
     void *make_room_arg;
 
+    struct runner_ipam *ipam; /* NULL only in tests without standalone containers */
     struct list owners;
     struct list containers; /* oldest first */
 

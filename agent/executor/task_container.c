@@ -84,6 +84,8 @@ static bool waits_for_release(const struct task_container *t)
         const Mount *m = spec->container->mounts[i];
         is_exclusive = is_exclusive || (m->type == MOUNT__TYPE__VOLUME && m->source[0] != '\0');
     }
+    for (size_t i = 0; i < spec->n_networks; i++) /* the node's range may have one address */
+        is_exclusive = is_exclusive || spec->networks[i]->node_local != NULL;
     return is_exclusive && t->task->is_held;
 }
 
@@ -130,6 +132,8 @@ static int prepare(struct container *c, struct err *e)
     }
     if (!waits_for_release(t)) {
         int rv = named_resources_take(c, e);
+        if (rv == 0 && c->runner->ipam != NULL)
+            rv = c->runner->ipam->take(c->runner->ipam, c, e);
         if (rv == 0 && c->runner->node.defaults.nvidia && !has_named_gpus(c->record.spec->spec))
             rv = nvidia_add_devices(c->record.spec->spec->container, NULL, e);
         return rv != 0 ? rv : collect_files(t, e);
@@ -276,6 +280,9 @@ static void on_moved(struct container *c, enum life_state from)
 {
     struct task_container *t = c->owner;
     const struct err *failure = &c->life.failure;
+    if (from < LIFE_DISCONNECTING && c->life.state >= LIFE_DISCONNECTING &&
+        c->record.spec != NULL && c->runner->ipam != NULL)
+        c->runner->ipam->release(c->runner->ipam, c);
     switch (c->life.state) {
     case LIFE_CREATED:
         free_inputs(t);

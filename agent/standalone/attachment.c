@@ -34,7 +34,7 @@ static void forget(struct standalone *s, Place *p)
 {
     answer_task(s, claim_of(s, p));
     *claim_of(s, p) = (struct claim){0};
-    place_free(s, p);
+    local_place_release(s, p);
 }
 
 /* ---------------------------------------------------------------- calls to the leader */
@@ -181,10 +181,7 @@ static void on_released(void *arg, int rv, const struct err *e)
 void attachment_release(struct standalone *s, Place *p)
 {
     claim_of(s, p)->released = p->number;
-    if (p->number == 0)
-        local_place_release(s, p);
-    else
-        place_free(s, p);
+    local_place_release(s, p);
     standalone_save(s);
 }
 
@@ -274,7 +271,14 @@ static Place *claim(struct executor *x, const struct executor_task *t, struct st
 static int take_address(struct standalone *s, const struct executor_task *t, struct err *e)
 {
     struct id ids[TASK_NETWORKS_MAX];
-    size_t n = task_networks(t->spec->spec, ids);
+    const TaskSpec *spec = t->spec->spec;
+    if (spec->n_networks == 1 && spec->networks[0]->node_local != NULL) {
+        const LocalNetwork *local =
+            swarm_network_ensure(s->set, s->container, spec->networks[0], e);
+        return local == NULL ? e->code
+                             : local_place_take(s, s->asking, local, spec->networks[0], e);
+    }
+    size_t n = task_networks(spec, ids);
     if (n != 1 || t->n_addresses != 1 || t->addresses[0] == 0)
         return err_set(e, ERR_CORRUPT, "the leader assigned %zu addresses on %zu networks",
                        t->n_addresses, n);

@@ -291,7 +291,8 @@ static int check_name(struct standalones *set, const LocalNetwork *n, struct err
 {
     const struct locals *l = &set->locals;
     for (size_t i = 0; i < l->n; i++)
-        if (strcmp(l->all[i]->name, n->name) == 0)
+        if (strcmp(l->all[i]->name, n->name) == 0 &&
+            (!l->all[i]->network->swarm_scoped || local_network_user(set, l->all[i]) != NULL))
             return err_set(e, ERR_EXISTS, "network with name %s already exists", n->name);
     if (is_name_in_use(set, n->name))
         return err_set(e, ERR_EXISTS,
@@ -379,6 +380,8 @@ int local_network_remove(struct standalones *set, const LocalNetwork *n, struct 
                        "error while removing network: network %s id %s has active endpoints: stop "
                        "or disconnect container %s",
                        n->name, local_id_shown(n->id).s, user);
+    if (n->config_only)
+        swarm_networks_collect(set);
     for (size_t k = 0; n->config_only && k < l->n; k++)
         if (strcmp(l->all[k]->config_from, n->name) == 0)
             return err_set(e, ERR_DENIED,

@@ -39,12 +39,12 @@ static struct local_endpoint *list_endpoints(struct runner *r, const LocalNetwor
     struct local_endpoint *list = NULL;
     size_t count = 0;
     LIST_FOR_EACH(c, &r->containers, struct container, link) {
-        const Place *p = local_table_place(c, n);
-        if (p == NULL)
+        struct local_user user;
+        if (!local_table_user(c, n, &user))
             continue;
         list = xreallocarray(list, count + 1, sizeof(*list));
         list[count++] =
-            (struct local_endpoint){p->address, place_addresses(standalone_of(c)->o, p)};
+            (struct local_endpoint){user.place.address, place_addresses(&user.o, &user.place)};
     }
     *ret_n = count;
     return list;
@@ -70,12 +70,28 @@ int local_place_take(struct standalone *s, Place *p, const LocalNetwork *n,
     return 0;
 }
 
+int local_place_pick(struct runner *r, const LocalNetwork *n, NetworkAttachment *to, uint32_t *ret,
+                     struct err *e)
+{
+    size_t n_others = 0;
+    CLEANUP(freep) struct local_endpoint *others = list_endpoints(r, n, &n_others);
+    struct local_endpoint own = {0};
+    if (local_subnet_assign(n->network, others, n_others, "", &own, e) < 0)
+        return err_wrap(e, "network %s", n->name);
+    if (!ip_equal(own.addresses.ipv6, network_address(n->network, own.number, AF_INET6).ip))
+        field_set(&to->ipv6_address, ip_text(own.addresses.ipv6).s);
+    *ret = own.number;
+    return 0;
+}
+
 void local_place_release(struct standalone *s, Place *p)
 {
     const LocalNetwork *n = local_network_find(s->set, p->network_id);
     place_free(s, p);
     if (n != NULL)
         local_table_publish(s->container->runner, n);
+    if (n != NULL && n->network->swarm_scoped)
+        swarm_networks_collect_soon(s->set);
 }
 
 /* What the file of one that does not run says may be another's address since. */

@@ -10,19 +10,30 @@
 #include "proto/dns_name.h"
 #include "proto/network/endpoints.h"
 
-const Place *local_table_place(const struct container *c, const LocalNetwork *n)
+bool local_table_user(const struct container *c, const LocalNetwork *n, struct local_user *ret)
 {
-    for (size_t i = 0; standalone_of(c) != NULL && i < standalone_of(c)->o->n_places; i++)
-        if (strcmp(standalone_of(c)->o->places[i]->network_id, n->id) == 0)
-            return standalone_of(c)->o->places[i];
-    return NULL;
+    const struct standalone *s = standalone_of(c);
+    if (swarm_network_task_place(c, n, &ret->place)) {
+        standalone__init(&ret->o);
+        ret->o.id = (char *)c->id;
+        ret->o.name = c->record.name;
+        ret->o.spec = c->record.spec->spec;
+        return true;
+    }
+    for (size_t i = 0; s != NULL && i < s->o->n_places; i++)
+        if (strcmp(s->o->places[i]->network_id, n->id) == 0) {
+            *ret = (struct local_user){*s->o, *s->o->places[i]};
+            return true;
+        }
+    return false;
 }
 
 const char *local_network_user(const struct standalones *set, const LocalNetwork *n)
 {
+    struct local_user user;
     LIST_FOR_EACH(c, &set->runner->containers, struct container, link)
-        if (local_table_place(c, n) != NULL)
-            return standalone_of(c)->o->name;
+        if (local_table_user(c, n, &user))
+            return user.o.name;
     return NULL;
 }
 
@@ -98,8 +109,9 @@ static void send_table(struct runner *r, const LocalNetwork *n, Endpoints m)
 void local_table_publish(struct runner *r, const LocalNetwork *n)
 {
     size_t count = 0;
+    struct local_user user;
     LIST_FOR_EACH(c, &r->containers, struct container, link)
-        count += local_table_place(c, n) != NULL;
+        count += local_table_user(c, n, &user);
     CLEANUP(freep) struct rows_of *rows = xcalloc(count + 1, sizeof(*rows));
     CLEANUP(freep) ServiceRow **services = xcalloc(count + 1, sizeof(*services));
     CLEANUP(freep) TaskRow **tasks = xcalloc(count + 1, sizeof(*tasks));
@@ -112,11 +124,10 @@ void local_table_publish(struct runner *r, const LocalNetwork *n)
     m.services = services;
     m.tasks = tasks;
     LIST_FOR_EACH(c, &r->containers, struct container, link) {
-        const Place *p = local_table_place(c, n);
         struct rows_of *x = &rows[m.n_tasks];
-        if (p == NULL)
+        if (!local_table_user(c, n, &user))
             continue;
-        make_rows(x, standalone_of(c)->o, p);
+        make_rows(x, &user.o, &user.place);
         services[m.n_services++] = &x->service;
         tasks[m.n_tasks++] = &x->task;
         m.checksum += endpoints_hash(&x->service.base) + endpoints_hash(&x->task.base);

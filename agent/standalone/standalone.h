@@ -41,6 +41,7 @@ struct standalones {
     struct leader_calls leader_calls;
     struct locals locals;
     char *const *address_pools; /* borrowed; may be NULL */
+    struct runner_ipam ipam;
 };
 
 /* The task of a Place's attachment. */
@@ -165,16 +166,37 @@ void local_networks_restore_parents(struct standalones *set);
 /* local_place.c: its places on networks of this host (local_networks.h), which have no `number` */
 int local_place_take(struct standalone *s, Place *p, const LocalNetwork *n,
                      const NetworkAttachment *to, struct err *e);
+/* A free address for a task, whose attachment is `to`. */
+int local_place_pick(struct runner *r, const LocalNetwork *n, NetworkAttachment *to, uint32_t *ret,
+                     struct err *e);
 void local_place_release(struct standalone *s, Place *p);
 void local_place_renamed(struct standalone *s);
 void local_place_take_in(struct standalones *set); /* at the start, once it is known who runs */
 
 /* local_table.c: the endpoint table of a network of this host */
-/* The container's place on that network; NULL: none. */
-const Place *local_table_place(const struct container *c, const LocalNetwork *n);
+/* A container on a network; a task's looks like a standalone one. Borrows from the container. */
+struct local_user {
+    Standalone o;
+    Place place;
+};
+/* False: it has no address there. */
+bool local_table_user(const struct container *c, const LocalNetwork *n, struct local_user *ret);
 /* The overlay receives the network and who is on it; that it is gone. */
 void local_table_publish(struct runner *r, const LocalNetwork *n);
 void local_table_withdraw(struct runner *r, const LocalNetwork *n);
+
+/* swarm_networks.c: swarm-scoped networks of the local drivers, and tasks on them */
+/* The network that `to->node_local` defines, created if need be; `c` is held until that is on disk.
+ * NULL: it cannot be. */
+const LocalNetwork *swarm_network_ensure(struct standalones *set, struct container *c,
+                                         const NetworkAttachment *to, struct err *e);
+/* False: `c` is no task's container with an address there. `ret` borrows from `n`. */
+bool swarm_network_task_place(const struct container *c, const LocalNetwork *n, Place *ret);
+/* Removes those that no container is on. */
+void swarm_networks_collect(struct standalones *set);
+void swarm_networks_collect_soon(struct standalones *set);
+void swarm_networks_on_collect(struct timer *t);
+extern const struct runner_ipam swarm_networks_ipam;
 
 /* rewire.c: `network connect` and `disconnect`, one after the other, between runs or within one */
 /* Takes `which`. The waiter is answered. ERR_LIMIT: too many wait. */

@@ -52,11 +52,13 @@ static void resume(struct runner_owner *o)
 {
     set_of(o)->is_resumed = true;
     for_each(set_of(o), supervisor_resume);
+    swarm_networks_collect_soon(set_of(o));
 }
 
 static void on_close(struct runner_owner *o)
 {
     for_each(set_of(o), standalone_stop_timers);
+    timer_stop(&set_of(o)->locals.collect);
 }
 
 static void on_free(struct runner_owner *o)
@@ -66,6 +68,7 @@ static void on_free(struct runner_owner *o)
     on_close(o); /* the last writes may have started timers */
     answers_done(&set->answers);
     locals_done(set);
+    set->runner->ipam = NULL;
     free(set);
 }
 
@@ -83,6 +86,9 @@ struct standalones *standalones_new(struct runner *r, leader_call *call_leader, 
     answers_init(&set->answers, r->loop);
     leader_calls_init(&set->leader_calls, r->loop, call_leader, arg);
     list_init(&set->locals.waiters);
+    timer_init(&set->locals.collect, r->loop, swarm_networks_on_collect);
+    set->ipam = swarm_networks_ipam;
+    r->ipam = &set->ipam;
     list_add_tail(&r->owners, &set->owner.link);
     return set;
 }

@@ -207,7 +207,7 @@ def test_networks_are_made_used_and_kept_while_they_are(docker):
     assert front["IPAM"]["Config"] == [{"Subnet": "10.0.1.0/24", "Gateway": "10.0.1.1"}]
     assert front["Attachable"] and front["Labels"] == {"a": "b"} and "encrypted" in front["Options"]
     assert back["IPAM"]["Config"][0]["IPRange"] == "10.5.1.0/24"
-    assert "driver \"bridge\" is not supported" in docker("network", "create", "here", fails=True)
+    assert "needs --scope swarm" in docker("network", "create", "here", fails=True)
 
     docker("service", "create", "-d", "--name", "web", "--network", "name=front,alias=www", "nginx")
     target = "{{range .Spec.TaskTemplate.Networks}}{{.Target}} {{end}}"

@@ -157,7 +157,9 @@ static int read_node_local(const json_t *j, NodeLocalNetwork *o,
     if (json_is_true(json_get(j, "Ingress")))
         return err_set(e, ERR_INVALID, "the ingress network must have the driver overlay");
     if (strcmp(scope, "swarm") != 0)
-        return err_set(e, ERR_INVALID, "invalid scope \"%.60s\": use local or swarm", scope);
+        return err_set(e, ERR_INVALID,
+                       "invalid scope \"%.60s\": a %s network of the swarm needs --scope swarm",
+                       scope, o->driver);
     return check_node_local_options(o, &warning, e);
 }
 

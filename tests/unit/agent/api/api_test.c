@@ -376,8 +376,8 @@ END_TEST
 START_TEST(who_wants_a_network_of_another_kind_hears_what_there_is)
 {
     given_api();
-    say(POST_NETWORK "30\r\n\r\n{\"Name\":\"n\",\"Driver\":\"ipvlan\"}");
-    run_until(heard("network create --driver overlay"));
+    say(POST_NETWORK "30\r\n\r\n{\"Name\":\"n\",\"Driver\":\"calico\"}");
+    run_until(heard("use bridge, macvlan or ipvlan"));
     ck_assert(heard("HTTP/1.1 501 ") && !heard("swarm init"));
     say(POST_NETWORK "31\r\n\r\n{\"Name\":\"n\",\"Driver\":\"overlay\"}");
     run_until(heard("connect this node to swarm and try again."));

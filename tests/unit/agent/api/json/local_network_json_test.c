@@ -46,10 +46,12 @@ START_TEST(what_cannot_be_is_refused)
         {"{'Name':'n','Labels':{'a':1}}", ERR_INVALID},
         {"{'Name':'n','IPAM':{'Config':[7]}}", ERR_INVALID},
         {"{'Name':'n','IPAM':{'Config':[{'Subnet':'10.0.0.0/32'}]}}", ERR_INVALID},
-        {"{'Name':'n','ConfigFrom':{'Network':'m'}}", ERR_UNIMPLEMENTED},
+        {"{'Name':'n','ConfigFrom':{'Network':'m'},'Options':{'a':'b'}}", ERR_DENIED},
+        {"{'Name':'n','ConfigOnly':true,'Internal':true}", ERR_DENIED},
+        {"{'Name':'n','Driver':'macvlan','Options':{'parent':'lo'}}", ERR_INVALID},
+        {"{'Name':'n','Driver':'macvlan','Options':{'macvlan_mode':'l2'}}", ERR_INVALID},
         {"{'Name':'n','Options':{'com.docker.network.driver.mtu':'9'}}", ERR_INVALID},
-        {"{'Name':'n','Options':{'com.docker.network.bridge.enable_icc':'false'}}",
-         ERR_UNIMPLEMENTED},
+        {"{'Name':'n','Options':{'com.docker.network.bridge.enable_icc':'maybe'}}", ERR_INVALID},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         CLEANUP(json_decrefp) json_t *j = parse(cases[i].body);

@@ -103,9 +103,13 @@ END_TEST
 
 START_TEST(what_there_is_not_is_refused_with_what_there_is)
 {
-    then_refused("\"Driver\":\"bridge\"", ERR_UNIMPLEMENTED, "(network create --driver overlay)");
+    then_refused("\"Driver\":\"weave\"", ERR_UNIMPLEMENTED, "overlay, bridge, macvlan or ipvlan");
+    then_refused("\"Driver\":\"bridge\"", ERR_INVALID, "needs --scope swarm");
+    then_refused("\"Driver\":\"ipvlan\",\"Scope\":\"swarm\",\"Options\":{\"ipvlan_mode\":\"l4\"}",
+                 ERR_INVALID, "use one of l2, l3, l3s");
+    then_refused("\"ConfigFrom\":{\"Network\":\"m\"}", ERR_INVALID, "use --config-from with");
     then_refused("\"Scope\":\"local\"", ERR_UNIMPLEMENTED, "scope \"local\"");
-    then_refused("\"ConfigOnly\":true", ERR_UNIMPLEMENTED, "configuration-only networks");
+    then_refused("\"ConfigOnly\":true", ERR_INVALID, "create it on each node");
     then_refused("\"IPAM\":{\"Driver\":\"dhcp\"}", ERR_UNIMPLEMENTED, "IPAM driver \"dhcp\"");
     then_refused("\"Ingress\":true,\"Attachable\":true", ERR_INVALID,
                  "ingress network cannot be attachable");
