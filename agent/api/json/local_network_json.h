@@ -14,8 +14,7 @@
 /* The body of POST /networks/create asks for one: by the driver bridge, or by none. */
 bool local_network_json_is_asked(const json_t *body);
 
-/* For local_network_create(); the caller's. `warning` gets words for options that mean nothing here; those that would restrict
- * something are refused. */
+/* For local_network_create(); the caller's. `warning` names the options that have no effect. */
 int local_network_json_read(const json_t *body, LocalNetwork **ret,
                             struct buf *warning, struct err *e);
 
