@@ -178,7 +178,8 @@ void container_add_network(struct container *c, const struct overlay_interface *
     memcpy(to->ifname, from->ifname, sizeof(to->ifname));
     memcpy(to->routes, from->routes, sizeof(to->routes));
     to->is_bridge = network_is_bridge(from->settings);
-    to->is_internal = from->settings->internal || (from->settings->underlay != NULL && from->settings->underlay->has_dummy_parent);
+    to->is_internal = from->settings->internal || (from->settings->underlay != NULL &&
+                                                   from->settings->underlay->has_dummy_parent);
     if (!ip_parse(bridge_options_of(from->settings)->host_binding, &to->host_binding))
         to->host_binding = (struct ip){0};
     const NetworkAttachment *asked = attachment_to(c, to->id.s);

@@ -9,14 +9,14 @@
 #define WINDOWS_ONLY "it is a setting for Windows"
 #define NO_SELINUX   "the containers run without SELinux labels"
 #define NO_KMEM      "kernel memory counts towards Memory"
-#define IF_KERNEL   "discarded with a warning where the kernel lacks it"
-#define IF_V1       "discarded with a warning on cgroups v2, as in Docker"
-#define NOT_UPDATED "an update cannot change it; create the container again"
-#define OF_ITS_TYPE "on another type of mount: refused for a container, a warning for a service"
-#define OWN_RAFT    "the managers choose their Raft settings themselves"
-#define FOR_BUILDS  "only image builds read it"
-#define FOR_CLIENTS "only clients read it"
-#define REPORTED    "the daemon reports it; a request cannot set it"
+#define IF_KERNEL    "discarded with a warning where the kernel lacks it"
+#define IF_V1        "discarded with a warning on cgroups v2, as in Docker"
+#define NOT_UPDATED  "an update cannot change it; create the container again"
+#define OF_ITS_TYPE  "on another type of mount: refused for a container, a warning for a service"
+#define OWN_RAFT     "the managers choose their Raft settings themselves"
+#define FOR_BUILDS   "only image builds read it"
+#define FOR_CLIENTS  "only clients read it"
+#define REPORTED     "the daemon reports it; a request cannot set it"
 
 // clang-format off
 const struct shape driver_shape[] = {

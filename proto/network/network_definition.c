@@ -56,8 +56,7 @@ static int read_settings(const json_t *j, Network *n, struct err *e)
     return network_ipam_read_families(j, n, e);
 }
 
-int network_definition_read(const json_t *j, NodeLocalNetwork *o,
-                            struct err *e)
+int network_definition_read(const json_t *j, NodeLocalNetwork *o, struct err *e)
 {
     o->network = SPEC_HEAP(Network, network);
     o->network->local = true;

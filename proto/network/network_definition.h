@@ -11,7 +11,6 @@
 
 /* Fills the empty `o`. Its name and options are not checked: see network_driver_read(). ERR_DENIED:
  * the request has ConfigOnly or ConfigFrom, and a setting that does not go with that. */
-int network_definition_read(const json_t *j, NodeLocalNetwork *o,
-                            struct err *e);
+int network_definition_read(const json_t *j, NodeLocalNetwork *o, struct err *e);
 
 #endif

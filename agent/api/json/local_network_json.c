@@ -59,8 +59,8 @@ static int read_definition(const json_t *j, NodeLocalNetwork *d, struct err *e)
     return 0;
 }
 
-int local_network_json_read(const json_t *body, LocalNetwork **ret,
-                            struct buf *warning, struct err *e)
+int local_network_json_read(const json_t *body, LocalNetwork **ret, struct buf *warning,
+                            struct err *e)
 {
     NodeLocalNetwork *d = SPEC_HEAP(NodeLocalNetwork, node_local_network);
     *e = (struct err){0};
@@ -87,13 +87,13 @@ json_t *local_network_json(const LocalNetwork *o)
         "{s:s s:s s:s s:s s:s s:b s:b s:{s:s s:o s:o} s:b s:b s:b s:{s:s} s:b s:{} "
         "s:o s:o}",
         "Name", o->name, "Id", local_config_id(o).s, "Created", time_rfc3339(o->created_ns).s,
-        "Scope", scope_of(o), "Driver", local_config_driver(o), "EnableIPv4", !n->ipv6_only, "EnableIPv6",
-        n->ipv6_base.len > 0, "IPAM", "Driver", "default", "Options",
-        host_config_pairs(o->ipam_options, o->n_ipam_options), "Config", network_ipam_config_json(n, "IPRange"),
-        "Internal", n->internal, "Attachable", n->attachable, "Ingress", false, "ConfigFrom",
-        "Network", o->config_from, "ConfigOnly", o->config_only, "Containers", "Options",
-        host_config_pairs(o->options, o->n_options), "Labels",
-        host_config_pairs(o->labels, o->n_labels));
+        "Scope", scope_of(o), "Driver", local_config_driver(o), "EnableIPv4", !n->ipv6_only,
+        "EnableIPv6", n->ipv6_base.len > 0, "IPAM", "Driver", "default", "Options",
+        host_config_pairs(o->ipam_options, o->n_ipam_options), "Config",
+        network_ipam_config_json(n, "IPRange"), "Internal", n->internal, "Attachable",
+        n->attachable, "Ingress", false, "ConfigFrom", "Network", o->config_from, "ConfigOnly",
+        o->config_only, "Containers", "Options", host_config_pairs(o->options, o->n_options),
+        "Labels", host_config_pairs(o->labels, o->n_labels));
 }
 
 struct candidate {

@@ -15,8 +15,8 @@
 bool local_network_json_is_asked(const json_t *body);
 
 /* For local_network_create(); the caller's. `warning` names the options that have no effect. */
-int local_network_json_read(const json_t *body, LocalNetwork **ret,
-                            struct buf *warning, struct err *e);
+int local_network_json_read(const json_t *body, LocalNetwork **ret, struct buf *warning,
+                            struct err *e);
 
 json_t *local_network_json(const LocalNetwork *n); /* without members */
 /* Docker's filters, as network_json_matches(). */

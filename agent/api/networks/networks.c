@@ -289,8 +289,7 @@ static void create_here(struct api *a, struct http_request *r, const json_t *bod
         http_reply_error(r, 413, "a network's configuration is larger than 64 KiB");
         return;
     }
-    if (local_network_json_read(body, &q.asked, &q.warning,
-                                &e) < 0) {
+    if (local_network_json_read(body, &q.asked, &q.warning, &e) < 0) {
         buf_done(&q.warning);
         api_reply_err(r, &e);
         return;

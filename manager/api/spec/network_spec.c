@@ -146,13 +146,11 @@ static int read_overlay(const json_t *j, Network *n, bool *ret_wants_ipv6, struc
     return read_options(j, wants_ipv6, n, e);
 }
 
-static int read_node_local(const json_t *j, NodeLocalNetwork *o,
-                           struct err *e)
+static int read_node_local(const json_t *j, NodeLocalNetwork *o, struct err *e)
 {
     CLEANUP(buf_done) struct buf warning = {0};
     const char *scope = "";
-    if (json_get_string(j, "Scope", &scope, e) < 0 ||
-        network_definition_read(j, o, e) < 0)
+    if (json_get_string(j, "Scope", &scope, e) < 0 || network_definition_read(j, o, e) < 0)
         return e->code;
     if (json_is_true(json_get(j, "Ingress")))
         return err_set(e, ERR_INVALID, "the ingress network must have the driver overlay");
