@@ -255,7 +255,7 @@ static bool reverse_in(const struct table *t, struct ip ip, char ret[256])
         (rows_task_at(&t->rows, number) == NULL || !ip_equal(address_at(t, number, AF_INET6), ip)))
         number = number_of_assigned(t, ip);
     names_of(t, number, ret);
-    return true;
+    return ret[0] != '\0' || t->head.network->underlay == NULL; /* a LAN has other hosts too */
 }
 
 bool overlay_reverse(const struct overlay *o, const char *container_id, struct ip ip, char ret[256])

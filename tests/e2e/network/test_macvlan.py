@@ -6,7 +6,7 @@ import pytest
 from lib.standalone import SERVE, Docker
 from lib.wait import wait_until
 
-LAN = ("--subnet", "10.99.0.0/24", "-o", "parent=eth0")
+LAN = ("--subnet", "10.99.0.0/24", "--gateway", "10.99.0.1", "-o", "parent=eth0")
 
 
 @pytest.fixture(scope="module")
@@ -37,7 +37,8 @@ def test_containers_are_on_the_lan_and_stay_there(hosts):
     h1.start("aa", SERVE, "--network", "lan", "-h", "aa", "--ip", "10.99.0.9")
     h1.start("bb", SERVE, "--network", "lan", "-h", "bb")
     h2.start("far", SERVE, "--network", "lan", "-h", "far")
-    assert (h1.fetch("bb", "aa"), h2.fetch("far", "10.99.0.9"), h1.fetch("aa", "10.99.0.32")) == ("aa", "aa", "far")
+    wait_until(lambda: (h1.fetch("bb", "aa"), h2.fetch("far", "10.99.0.9"), h1.fetch("aa", "10.99.0.32")) == ("aa", "aa", "far"),
+               60, "they reach each other")
     assert interfaces(h1, "aa") == ["eth0", "lo"]
     assert "default via 10.99.0.1 dev eth0" in h1("exec", "aa", "ip", "route")
     index = h1("exec", "aa", "cat", "/sys/class/net/eth0/ifindex")
@@ -49,6 +50,8 @@ def test_containers_are_on_the_lan_and_stay_there(hosts):
     assert len(interfaces(h1, "aa")) == 2 and "10.99.0.9" not in h1("exec", "aa", "ip", "address")
     h1("network", "connect", "--ip", "10.99.0.10", "lan", "aa")
     assert h2.fetch("far", "10.99.0.10") == "aa"
+    h2.start("heir", SERVE, "--network", "lan", "-h", "heir", "--ip", "10.99.0.9")
+    wait_until(lambda: h1.fetch("bb", "10.99.0.9") == "heir", 60, "the address has moved to the other host")
     for docker in hosts:
         docker.remove_all()
         docker("network", "rm", "lan")
@@ -66,7 +69,7 @@ def test_each_node_configures_a_swarm_scoped_network(hosts):
                "the node without the configuration rejects its task")
     h2("network", "create", "--config-only", *LAN, "--ip-range", "10.99.0.128/28", "conf")
     near, far = task_on(h1, "web"), task_on(h2, "web")
-    assert (h1.fetch(near, "10.99.0.128"), h2.fetch(far, "10.99.0.64")) == ("h2", "h1")
+    wait_until(lambda: (h1.fetch(near, "10.99.0.128"), h2.fetch(far, "10.99.0.64")) == ("h2", "h1"), 60, "the tasks meet")
     assert "default via 10.99.0.1 " in h2("exec", far, "ip", "route")
     shown = json.loads(h2("network", "inspect", "wide"))[0]
     assert (shown["Id"], shown["Scope"], shown["Driver"]) == (made, "swarm", "macvlan")

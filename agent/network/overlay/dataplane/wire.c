@@ -211,6 +211,8 @@ static void add_row(struct wire *w, struct device_row **list, size_t *n, struct 
 /* Its flows are reset. For how long, nobody can say; so the older half gives way to new ones. */
 static void bury(struct wire *w, uint32_t number, struct wire_news *news)
 {
+    if (w->network->underlay != NULL) /* another host of the LAN may take the address over */
+        return;
     if (numbers_has(&w->gone[1], number) || !numbers_add(&w->gone[0], number))
         return;
     add_ip(&news->gone, &news->n_gone, w, number);
