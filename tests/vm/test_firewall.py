@@ -7,7 +7,7 @@ import pytest
 
 from conftest import KERNELS, OLD_KERNEL
 from lib.wait import wait_until
-from qemu.node import Node, archive
+from qemu.node import IMAGE, Node, archive
 
 WAIT_S = 180
 SERVE = "mkdir /tmp/w; hostname >/tmp/w/index.html; exec httpd -f -p 80 -h /tmp/w"
@@ -74,6 +74,28 @@ def test_traffic_passes_ufw(nodes):
     for *path, answer in paths:
         wait_until(lambda p=path, a=answer: fetch(*p) == a, WAIT_S, f"{path[1]} answers")
     assert "No differences found" in nodes[0].swarm("net verify")
+
+
+def test_bridge_networks_pass_ufw(nodes):
+    """After the test above, which enables ufw."""
+    node, host, client = nodes[0], nodes[0].machine, nodes[1].machine
+    assert "-P FORWARD DROP" in host.check("iptables -S FORWARD")
+    networks = {"plain": ("--ipv6", 8091), "named": ("-o com.docker.network.bridge.name=named0", 8092)}
+    for name, (options, port) in networks.items():
+        node.swarm(f"network create -d bridge {options} {name}")
+        node.swarm(f"run -d --name {name} -h {name} --network {name} -p {port}:80 {IMAGE} sh -c '{SERVE}'")
+    for name, (_, port) in networks.items():
+        inside = f"swarm exec {name}"
+        paths = [
+            (client, f"{host.address}:{port}", "", name),
+            (host, f"{host.address}:{port}", inside, name),  # hairpin
+            (host, f"{client.address}:8000", inside, "outside"),
+            (host, f"{host.address}:8081", inside, "far"),  # routing mesh
+        ]
+        for *path, answer in paths:
+            wait_until(lambda p=path, a=answer: fetch(*p) == a, WAIT_S, f"{path[1]} answers")
+    assert not blocked(node)
+    node.swarm("rm -f plain named")
 
 
 def test_the_neighbour_limits_are_raised_and_never_lowered(nodes):

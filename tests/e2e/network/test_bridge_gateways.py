@@ -10,6 +10,29 @@ from lib.wait import wait_until
 BRIDGE = "com.docker.network.bridge."
 # Answers with the client's address.
 WHO = r"""mkdir /www/cgi-bin; printf '#!/bin/sh\necho; echo $REMOTE_ADDR\n' >/www/cgi-bin/who; chmod +x /www/cgi-bin/who; """ + SERVE
+LISTEN = """
+import select, socket
+sockets = [socket.socket(type=socket.SOCK_RAW, proto=50), *(socket.socket(type=socket.SOCK_DGRAM) for _ in range(2))]
+sockets[1].bind(("10.77.0.2", 4789))
+sockets[2].bind(("10.77.0.2", 4788))
+print("ready", flush=True)
+word = ""
+while word != "last":
+    word = select.select(sockets, [], [], 50)[0][0].recv(99).decode(errors="replace")
+    print(word)
+"""
+SEND = """
+import socket
+def send(word, port, source="10.5.1.2"):
+    with socket.socket(type=socket.SOCK_DGRAM) as s:
+        s.bind((source, 0))
+        s.sendto(word, ("10.77.0.2", port))
+send(b"first", 4788)
+send(b"vxlan", 4789)
+send(b"spoofed", 4788, "10.5.1.99")
+socket.socket(type=socket.SOCK_RAW, proto=50).sendto(b"12345678 esp", ("10.77.0.2", 0))
+send(b"last", 4788)
+"""
 
 
 @pytest.fixture(scope="module")
@@ -128,7 +151,25 @@ def test_the_gateway_and_the_ports_follow_connect_and_disconnect(docker, hosts):
     docker("network", "connect", "zz", "box")
     assert interfaces(docker, "box") == {**before, "eth2": "10.5.3.2"}
     expect([("10.5.1.1", "eth0")])
+    docker("network", "disconnect", "zz", "box")
+    preferred = {"Container": "box", "EndpointConfig": {"GwPriority": 1, "DriverOpts": {"com.docker.network.endpoint.ifname": "wan"}}}
+    assert docker.lab.api("h1").post("/v1.48/networks/zz/connect", preferred).status == 200
+    expect([("10.5.3.1", "wan")])
     line.check()
+
+
+def test_spoofed_packets_esp_and_vxlan_do_not_pass_the_gateway(docker):
+    """The last datagram is an ordinary one: whatever was sent before it and passed has arrived by then."""
+    create(docker, "app", 1)
+    start(docker, "box", "app")
+    listener = docker.lab.popen("exec", "h2", "/usr/bin/python3", "-c", LISTEN, stdout=-1)
+    try:
+        assert listener.stdout.readline() == "ready\n"
+        docker.lab.exec("h1", "nsenter", "-t", docker.state("box")["Pid"], "-n", "sh", "-ec",
+                        'ip addr add 10.5.1.99/24 dev eth0; /usr/bin/python3 -c "$0"', SEND)
+        assert listener.communicate(timeout=60)[0].split() == ["first", "last"]
+    finally:
+        listener.kill()
 
 
 def test_the_options_of_the_bridge_driver(docker, hosts):

@@ -73,8 +73,8 @@ END_TEST
 
 START_TEST(a_flag_of_dockerd_without_meaning_is_one_warning)
 {
-    ck_assert_int_eq(parse("--icc=false", "--exec-opt", "a=1", "--exec-opt", "b=2"), 0);
-    ck_assert_str_eq(buf_str(&o.warnings), "flag --icc has no effect in swarmd -> ignored\n"
+    ck_assert_int_eq(parse("--ip-masq=false", "--exec-opt", "a=1", "--exec-opt", "b=2"), 0);
+    ck_assert_str_eq(buf_str(&o.warnings), "flag --ip-masq has no effect in swarmd -> ignored\n"
                                            "flag --exec-opt has no effect in swarmd -> ignored\n");
     options_done(&o);
 }
@@ -102,13 +102,13 @@ END_TEST
 START_TEST(the_file_fills_in_what_no_flag_said)
 {
     ck_assert_int_eq(parse("-D"), 0);
-    ck_assert_int_eq(merge("{\"hosts\":[\"unix:///f\"],\"labels\":[\"a=b\"],\"icc\":false,"
+    ck_assert_int_eq(merge("{\"hosts\":[\"unix:///f\"],\"labels\":[\"a=b\"],\"ip-masq\":false,"
                            "\"default-address-pools\":[{\"base\":\"10.9.0.0/16\",\"size\":24}]}"),
                      0);
     ck_assert_int_eq(options_check(&o, &e), 0);
     ck_assert_str_eq(o.hosts[0], "unix:///f");
     ck_assert_str_eq(o.labels[0], "a=b");
-    ck_assert_str_eq(buf_str(&o.warnings), "key \"icc\" has no effect in swarmd -> ignored\n");
+    ck_assert_str_eq(buf_str(&o.warnings), "key \"ip-masq\" has no effect in swarmd -> ignored\n");
     CLEANUP(freep) char *subnet = options_subnet(&o);
     ck_assert_str_eq(subnet, "10.9.0.0/24");
     options_done(&o);
