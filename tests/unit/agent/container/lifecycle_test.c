@@ -114,7 +114,9 @@ static void answer(int rv)
     note_down("(", awaited(), ")");
     if (n_asked == 0) {
         network_attach_cb cb = STEAL(on_bridge);
-        cb(on_bridge_arg, rv, &(struct network_attachment){0}, &e);
+        const struct network_attachment a = {.ip = {0x020011ac}, /* any but 0.0.0.0 */
+                                             .is_member = !container->ops->is_task};
+        cb(on_bridge_arg, rv, &a, &e);
         return;
     }
     const struct asked first = asked[0];

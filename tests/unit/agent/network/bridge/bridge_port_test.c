@@ -142,9 +142,13 @@ START_TEST(ports_that_were_open_are_closed)
         ck_assert_int_eq(rtnl_port_set(r, links[i].index, bridge.index, RTNL_PORT_ANSWERS, NULL),
                          0);
     }
-    ck_assert(reaches(&p, p.liar, VICTIM, 80, p.server));
+    ck_assert(!reaches(&p, p.liar, VICTIM, 80, p.server)); /* neither is a member */
     network_reconcile(p.lab.net, live, ARRAY_SIZE(live), on_reconciled, &fired);
     lab_wait(&p.lab, &fired);
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        ck_assert_int_eq(rtnl_link_get(r, links[i].index, &links[i], NULL), 0);
+        ck_assert(links[i].alone);
+    }
     ck_assert(!reaches(&p, p.liar, VICTIM, 80, p.server));
     ck_assert(reaches(&p, p.lab.outside_ns, HOST_IP, 8080, p.server));
     rtnl_free(r);

@@ -11,8 +11,12 @@
 
 #include "agent/network/host_watch.h"
 #include "agent/network/overlay/balancer/balancer.h"
+#include "agent/network/overlay/dataplane/bridges.h"
 #include "agent/network/overlay/dataplane/dns_sockets.h"
+#include "agent/network/overlay/dataplane/sandbox.h"
 #include "agent/network/overlay/dataplane/survey.h"
+#include "agent/network/overlay/dataplane/underlay_seat.h"
+#include "agent/network/overlay/gateway/gateway.h"
 #include "agent/network/overlay/ingress/ingress.h"
 #include "agent/network/overlay/ingress/way_back.h"
 #include "agent/network/overlay/vxlan/device.h"
@@ -121,6 +125,77 @@ __attribute__((unused)) static void others_change(enum host_part part, const cha
         hears->look(hears_arg);
 }
 
+/* ---- bridge networks and default routes: tests/e2e/network/test_bridge_gateways.py ---- */
+
+int gateways_open(struct gateways **ret, const char *state_dir, struct err *e)
+{
+    (void)state_dir, (void)e;
+    *ret = NULL;
+    return 0;
+}
+
+void gateways_free(struct gateways *g)
+{
+    (void)g;
+}
+
+int bridges_apply(struct bridges *b, struct err *e)
+{
+    (void)b, (void)e;
+    return 0;
+}
+
+int bridges_check(struct bridges *b, struct err *e)
+{
+    return bridges_apply(b, e);
+}
+
+int bridges_admit(struct bridges *b, const struct seat *s, struct err *e)
+{
+    (void)s;
+    return bridges_apply(b, e);
+}
+
+void bridges_dismiss(struct bridges *b, const struct seat *s)
+{
+    (void)b, (void)s;
+}
+
+int sandbox_adopt_name(struct rtnl *host, struct seat *s, int home_fd, struct err *e)
+{
+    (void)host, (void)s, (void)home_fd, (void)e;
+    return 0;
+}
+
+bool sandbox_has_lost_route(const struct seat *s, int home_fd)
+{
+    (void)s, (void)home_fd;
+    return false;
+}
+
+void sandbox_forget_routes(const struct seat *s)
+{
+    (void)s;
+}
+
+int sandbox_set_routes(struct guest *g, int home_fd, struct err *e)
+{
+    (void)g, (void)home_fd;
+    return err_set(e, ERR_INVALID, "an overlay network offers no route");
+}
+
+int underlay_seat_connect(struct rtnl *host, struct seat *s, int home_fd, struct err *e)
+{
+    (void)host, (void)s, (void)home_fd;
+    return err_set(e, ERR_INVALID, "these tests have no macvlan network");
+}
+
+int underlay_seat_sweep(const struct guest *g, int home_fd, struct err *e)
+{
+    (void)g, (void)home_fd, (void)e;
+    return 0;
+}
+
 /* ---- the device ---- */
 
 int guard_ensure(struct nft *n, uint32_t vni, uint16_t udp_port, struct err *e)
@@ -128,6 +203,12 @@ int guard_ensure(struct nft *n, uint32_t vni, uint16_t udp_port, struct err *e)
     (void)n, (void)vni, (void)e;
     if (udp_port != GUARD_PORT) /* that one is from the beginning */
         buf_addf(&story, "no VXLAN to %u; ", udp_port);
+    return 0;
+}
+
+int guard_forget_port(struct nft *n, uint32_t vni, const char *port, struct err *e)
+{
+    (void)n, (void)vni, (void)port, (void)e;
     return 0;
 }
 

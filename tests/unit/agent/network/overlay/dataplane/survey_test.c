@@ -74,8 +74,9 @@ static void change_done(struct fabric_change *c)
 
 static void begin(struct world *t)
 {
-    const struct overlay_place places[] = {{.network = network_id(0), .address = 5},
-                                           {.network = network_id(1), .address = 5}};
+    const struct overlay_place places[] = {
+        {.network = network_id(0), .address = 5, .ifname = "eth1"},
+        {.network = network_id(1), .address = 5, .ifname = "eth2"}};
     struct overlay_interface interfaces[2];
     *t = (struct world){.dir = "/tmp/swarm-survey-test-XXXXXX"};
     ck_assert_ptr_nonnull(mkdtemp(t->dir));
