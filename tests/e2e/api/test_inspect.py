@@ -145,7 +145,8 @@ def test_containers(daemons):
             yield daemon.container(name)
 
     rng = random.Random(SEED)
-    assert_same(daemons, [bodies.container(rng, IMAGE, "app", f"10.90.1.{i + 1}") for i in range(40 * SCALE)], act)
+    assert_same(daemons, [bodies.container(rng, IMAGE, "app", f"10.90.1.{i + 1}") for i in range(40 * SCALE)], act,
+                exact=True)
 
 
 def test_a_container_that_is_connected_started_and_stopped(daemons):
