@@ -40,9 +40,12 @@ static json_t *config_of(const json_t *body)
         if (!shape_is_zero(v))
             json_object_set(config, kept[i], v);
     }
-    json_t *entrypoint = json_object_get(body, "Entrypoint");
-    if (json_is_array(entrypoint) && json_array_size(entrypoint) == 0)
-        json_object_set(config, "Entrypoint", entrypoint);
+    static const char *const kept_if_empty[] = {"Entrypoint", "Cmd", "OnBuild"};
+    for (size_t i = 0; i < ARRAY_SIZE(kept_if_empty); i++) {
+        json_t *v = json_object_get(body, kept_if_empty[i]);
+        if (json_is_array(v) && json_array_size(v) == 0)
+            json_object_set(config, kept_if_empty[i], v);
+    }
     keep_set(config, body, "ExposedPorts");
     keep_set(config, body, "Volumes");
     return config;

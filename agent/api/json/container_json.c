@@ -464,6 +464,8 @@ static void add_request(json_t *j, const struct container_view *v, const json_t 
     json_t *config = json_object_get(j, "Config"), *asked_config = json_object_get(asked, "Config");
     json_t *host = json_object_get(j, "HostConfig"),
            *asked_host = json_object_get(asked, "HostConfig");
+    if (json_is_array(json_object_get(config, "Cmd"))) /* the image's has replaced an empty one */
+        json_object_del(asked_config, "Cmd");
     json_object_update(config, asked_config);
     if (json_object_get(asked_config, "Env") != NULL)
         json_object_set_new(config, "Env", env_json(json_object_get(asked_config, "Env"), v->env));

@@ -69,8 +69,9 @@ START_TEST(newer_fields_are_returned)
         "{'Type':'bind','Source':'/a','Target':'/a','Consistency':'cached','BindOptions':"
         "{'CreateMountpoint':true,'ReadOnlyForceRecursive':true}},"
         "{'Type':'tmpfs','Target':'/t','TmpfsOptions':{'Options':[['exec']]}}]}";
-    CLEANUP(freep) char *body = xasprintf("{'HostConfig':%s}", host);
+    CLEANUP(freep) char *body = xasprintf("{'Volumes':{'/v':{}},'HostConfig':%s}", host);
     Standalone *o = create(body, "[]");
+    then_shown(o, "Config", "{'Volumes':{'/v':{}}}");
     then_shown(o, "HostConfig", host);
     message_wipe_free(o);
 }
