@@ -130,10 +130,12 @@ static struct overlay_port *target_ports(const struct container *c)
 {
     const TaskSpec *t = c->record.spec->spec;
     struct overlay_port *ports = xcalloc(t->n_host_ports + 1, sizeof(*ports));
-    for (size_t i = 0; i < t->n_host_ports; i++)
-        ports[i] = (struct overlay_port){
-            t->host_ports[i]->protocol == PORT_CONFIG__PROTOCOL__UDP ? IPPROTO_UDP : IPPROTO_TCP,
-            (uint16_t)t->host_ports[i]->target_port};
+    for (size_t i = 0; i < t->n_host_ports; i++) {
+        const PortConfig *p = t->host_ports[i];
+        ports[i] = (struct overlay_port){IPPROTO_TCP, (uint16_t)p->target_port};
+        if (p->protocol != PORT_CONFIG__PROTOCOL__TCP)
+            ports[i].proto = p->protocol == PORT_CONFIG__PROTOCOL__UDP ? IPPROTO_UDP : IPPROTO_SCTP;
+    }
     return ports;
 }
 

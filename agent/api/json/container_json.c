@@ -136,6 +136,7 @@ static json_t *mounts_json(const struct container_view *v, const json_t *asked)
 
 struct endpoint {
     const char *network_id, *ip, *ip6, *gateway, *mac;
+    struct ip gateway6;
     unsigned ip_prefix, ip6_prefix;
     json_t *aliases;                /* taken */
     const NetworkAttachment *asked; /* of a standalone container; or NULL */
@@ -205,13 +206,13 @@ static const NetworkAttachment *attachment_of(const Standalone *o, const char *n
 
 static json_t *endpoint_json(const struct container_view *v, const struct endpoint *p)
 {
-    json_t *j = json_pack("{s:n s:n s:o s:s s:n s:i s:s s:s s:s s:s s:i s:s s:s s:i s:o}",
-                          "IPAMConfig", "Links", "Aliases", p->aliases, "MacAddress", p->mac,
-                          "DriverOpts", "GwPriority", 0, "NetworkID", p->network_id, "EndpointID",
-                          v->state == CONTAINER_RUNNING ? v->id : "", "Gateway", p->gateway,
-                          "IPAddress", p->ip, "IPPrefixLen", (int)p->ip_prefix, "IPv6Gateway", "",
-                          "GlobalIPv6Address", p->ip6, "GlobalIPv6PrefixLen", (int)p->ip6_prefix,
-                          "DNSNames", dns_names_json(v, p->asked));
+    json_t *j = json_pack(
+        "{s:n s:n s:o s:s s:n s:i s:s s:s s:s s:s s:i s:s s:s s:i s:o}", "IPAMConfig", "Links",
+        "Aliases", p->aliases, "MacAddress", p->mac, "DriverOpts", "GwPriority", 0, "NetworkID",
+        p->network_id, "EndpointID", v->state == CONTAINER_RUNNING ? v->id : "", "Gateway",
+        p->gateway, "IPAddress", p->ip, "IPPrefixLen", (int)p->ip_prefix, "IPv6Gateway",
+        ip_text(p->gateway6).s, "GlobalIPv6Address", p->ip6, "GlobalIPv6PrefixLen",
+        (int)p->ip6_prefix, "DNSNames", dns_names_json(v, p->asked));
     if (p->asked != NULL)
         add_endpoint_settings(j, p->asked);
     return j;
@@ -257,6 +258,7 @@ static json_t *endpoints_json(const struct container_view *v)
                                    .ip = n->ip.s,
                                    .ip6 = n->ip6.s,
                                    .gateway = n->gateway.s,
+                                   .gateway6 = n->routes[OVERLAY_ROUTE_IPV6].via,
                                    .mac = n->mac,
                                    .ip_prefix = n->ip_prefix,
                                    .ip6_prefix = n->ip6_prefix,

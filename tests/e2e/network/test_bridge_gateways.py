@@ -23,11 +23,11 @@ while word != "last":
 """
 SEND = """
 import socket
-def send(word, port, source="10.5.1.2"):
+def send(word, port, source="10.5.1.2", source_port=0):
     with socket.socket(type=socket.SOCK_DGRAM) as s:
-        s.bind((source, 0))
+        s.bind((source, source_port))
         s.sendto(word, ("10.77.0.2", port))
-send(b"first", 4788)
+send(b"first", 4788, source_port=67)  # a DHCP server answers through the gateway
 send(b"vxlan", 4789)
 send(b"spoofed", 4788, "10.5.1.99")
 socket.socket(type=socket.SOCK_RAW, proto=50).sendto(b"12345678 esp", ("10.77.0.2", 0))
@@ -106,6 +106,7 @@ def test_a_bridge_network_is_routed_and_isolated(docker, hosts):
     start(docker, "plain", "bridge")
     assert interfaces(docker, "web") == {"eth0": "10.5.1.2"} and gateway(docker, "inmate") == []
     assert gateway(docker, "web") + gateway(docker, "web", "-6") == [("10.5.1.1", "eth0"), ("fd05:1::1", "eth0")]
+    assert docker.networks("web")["app"]["IPv6Gateway"] == "fd05:1::1"
     outside = (hosts[1], "outside")
     reach(*((docker, "host", address, "web") for address in ("10.5.1.2", "[fd05:1::2]", "127.0.0.1:8080")),
           *((docker, name, "10.77.0.1:8080", "web") for name in ("web", "peer", "stranger", "plain")),

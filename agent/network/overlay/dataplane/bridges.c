@@ -98,10 +98,35 @@ int bridges_apply(struct bridges *b, struct err *e)
     return rv;
 }
 
+static bool overlap(const struct wire *a, const struct wire *b)
+{
+    for (size_t i = 0; i < a->network->n_subnets; i++)
+        for (size_t k = 0; k < b->network->n_subnets; k++)
+            if (cidr_overlaps(a->subnets[i], b->subnets[k]))
+                return true;
+    return false;
+}
+
+/* A network that is older than this host's membership of the swarm could not be refused for it. */
+static void warn_of_overlaps(const struct bridges *b, const struct gateway_list *l)
+{
+    const struct wire *ingress;
+    for (size_t it = 0; (ingress = map_next(b->wires, &it, NULL, NULL)) != NULL;)
+        for (size_t i = 0; ingress->spec.home != NULL && i < l->n; i++) {
+            if (l->wires[i]->overlaps_ingress || !overlap(l->wires[i], ingress))
+                continue;
+            l->wires[i]->overlaps_ingress = true;
+            log_warn("network: the subnet of bridge %s overlaps with the ingress network (%s) -> "
+                     "published ports may not work; recreate one of them with another --subnet",
+                     l->v[i].bridge, cidr_text(ingress->subnets[0]).s);
+        }
+}
+
 int bridges_check(struct bridges *b, struct err *e)
 {
     CLEANUP(list_done) struct gateway_list l = list_gateways(b);
     const uint32_t commits = gateways_commits(b->gateways);
+    warn_of_overlaps(b, &l);
     int rv = ensure_rules(b, &l, e);
     if (rv < 0)
         return rv;

@@ -16,6 +16,7 @@ struct wire {
     struct device_spec spec;
     struct device_home home; /* if it has one: see `spec` */
     struct device device;
+    bool overlaps_ingress;  /* a bridge network, of which that was logged */
     unsigned gateway_index; /* of a bridge network: the interface that has got its addresses */
     bool is_large;
     struct map hosts;     /* struct place, by address number: tasks on other hosts, and these */

@@ -107,6 +107,18 @@ static void put_no_vxlan(struct writer *w)
     }
 }
 
+/* Not those that go through the gateway: a DHCP server may publish its port. */
+static void drop_dhcp_answers(struct writer *w, uint16_t port)
+{
+    static const uint8_t to_host = PACKET_HOST;
+
+    rule_if_proto(next(w), IPPROTO_UDP);
+    rule_if_field(w->rule, RULE_PORT_SOURCE, port);
+    expr_meta(w->rule, NFT_META_PKTTYPE, EXPR_REG);
+    expr_compare(w->rule, NFT_CMP_NEQ, &to_host, sizeof(to_host));
+    then(w, rule_drop);
+}
+
 static void put_guard(struct writer *w)
 {
     static const enum rule_field name[] = {RULE_IN_NAME};
@@ -121,12 +133,8 @@ static void put_guard(struct writer *w)
     rule_if_proto(next(w), IPPROTO_ICMPV6);
     rule_jump(w->rule, ND);
     nft_tx_rule(w->tx, w->rule);
-    rule_if_proto(next(w), IPPROTO_UDP);
-    rule_if_field(w->rule, RULE_PORT_SOURCE, DHCP_SERVER);
-    then(w, rule_drop);
-    rule_if_proto(next(w), IPPROTO_UDP);
-    rule_if_field(w->rule, RULE_PORT_SOURCE, DHCPV6_SERVER);
-    then(w, rule_drop);
+    drop_dhcp_answers(w, DHCP_SERVER);
+    drop_dhcp_answers(w, DHCPV6_SERVER);
     put_from_container(w);
 }
 

@@ -15,8 +15,8 @@
  *         iifname "swv-*" meta protocol 8021ad drop
  *         iifname != @overlay_ports accept
  *         meta l4proto ipv6-icmp jump overlay_nd
- *         udp sport 67 drop                                        DHCP answers
- *         udp sport 547 drop
+ *         udp sport 67 meta pkttype != host drop                   DHCP answers
+ *         udp sport 547 meta pkttype != host drop
  *         meta protocol ip iifname . ether saddr . ip saddr @overlay_ipv4 accept
  *         meta protocol ip6 iifname . ether saddr . ip6 saddr @overlay_ipv6 accept
  *         meta protocol arp iifname . ether saddr . arp saddr ip @overlay_ipv4
