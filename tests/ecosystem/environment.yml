@@ -2,4 +2,6 @@
 channels:
   - conda-forge
 dependencies:
+  - docker-cli=29.5
+  - docker-compose=5.5
   - traefik=3

@@ -1,0 +1,4 @@
+services:
+  base:
+    image: ${IMAGE}
+    environment: {INHERITED: "yes", COLOUR: red}

@@ -1,0 +1,4 @@
+# The keys that Compose 2 does not know.
+services:
+  limited:
+    pre_start: [{command: [sh, -c, "echo ran >/www/pre_start"]}]

@@ -1,0 +1,4 @@
+ARG BASE
+FROM $BASE
+ARG WORD
+RUN echo $WORD >/www/index.html
