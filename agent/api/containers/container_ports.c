@@ -6,8 +6,10 @@
 #include "agent/api/containers/containers.h"
 #include "agent/image/image.h"
 #include "common/json.h"
+#include "common/mem.h"
 
-#define LISTED_MAX 256 /* in `docker ps`: each is compared with all before it */
+#define LISTED_MAX   256  /* in `docker ps`: each is compared with all before it */
+#define EXPANDED_MAX 4096 /* ports that the ranges of one container are expanded to */
 
 /* "80/tcp" each; NULL: none. */
 static char *const *of_image(struct api *a, const struct container_view *v)
@@ -32,6 +34,25 @@ static void list_once(json_t *ports, const char *port)
     json_array_append_new(ports, json_pack("{s:I s:s}", "PrivatePort", number, "Type", type));
 }
 
+/* The ports that the keys of ExposedPorts stand for, as keys of the form "80/tcp". Compose 2 sends
+ * them as they are written: "80", "7000-7010/udp". */
+static json_t *normalised(json_t *exposed)
+{
+    json_t *ports = json_object(), *unused;
+    const char *key;
+    int budget = EXPANDED_MAX;
+    json_object_foreach(exposed, key, unused) {
+        char *end;
+        unsigned long port = strtoul(key, &end, 10);
+        unsigned long last = *end == '-' ? strtoul(end + 1, &end, 10) : port;
+        do {
+            CLEANUP(freep) char *name = xasprintf("%lu/%s", port, *end == '/' ? end + 1 : "tcp");
+            json_object_set_new(ports, name, json_null());
+        } while (port++ < last && budget-- > 0);
+    }
+    return ports;
+}
+
 /* What `--expose` has said, among the rest; NULL: nothing. Most need no parsing to tell. */
 static json_t *asked_of(const struct container_view *v)
 {
@@ -49,8 +70,9 @@ void api_exposed_list(struct api *a, json_t *summary, const struct container_vie
     for (char *const *port = of_image(a, v); port != NULL && *port != NULL; port++)
         if (json_array_size(ports) < LISTED_MAX)
             list_once(ports, *port);
-    json_object_foreach(json_object_get(json_object_get(asked, "Config"), "ExposedPorts"), key,
-                        unused)
+    CLEANUP(json_decrefp)
+    json_t *exposed = normalised(json_object_get(json_object_get(asked, "Config"), "ExposedPorts"));
+    json_object_foreach(exposed, key, unused)
         if (json_array_size(ports) < LISTED_MAX)
             list_once(ports, key);
 }
@@ -64,6 +86,7 @@ void api_exposed_inspect(struct api *a, json_t *container, const struct containe
         json_fill(json_inside(config, "ExposedPorts"), *port, json_object());
     if (v->state != CONTAINER_RUNNING)
         return;
-    json_object_foreach(json_object_get(config, "ExposedPorts"), key, unused)
+    CLEANUP(json_decrefp) json_t *exposed = normalised(json_object_get(config, "ExposedPorts"));
+    json_object_foreach(exposed, key, unused)
         json_fill(bound, key, json_null());
 }
