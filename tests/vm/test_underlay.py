@@ -36,7 +36,8 @@ def answers(machine, address):
 
 
 def links(node):
-    return node.machine.check("ls /sys/class/net").split()
+    """The module dummy brings dummy0 along."""
+    return [name for name in node.machine.check("ls /sys/class/net").split() if name != "dummy0"]
 
 
 def test_macvlan_on_a_vlan_is_announced_and_back_after_a_reboot(node, router):

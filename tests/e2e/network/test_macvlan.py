@@ -87,3 +87,17 @@ def test_each_node_configures_a_swarm_scoped_network(hosts):
     h1("service", "rm", "web")
     h1("network", "rm", "wide")
     wait_until(lambda: h2.attempt("network", "rm", "conf").returncode == 0, 60, "the configuration is free")
+
+
+def test_a_stack_uses_a_swarm_scoped_bridge_network(hosts, tmp_path):
+    h1 = hosts[0]
+    h1("network", "create", "-d", "bridge", "--scope", "swarm", "--subnet", "10.98.0.0/24", "each")
+    service = {"image": h1.image, "command": ["sh", "-c", SERVE], "init": True, "hostname": "app", "networks": ["each"],
+               "deploy": {"placement": {"constraints": ["node.hostname==h1"]}}}
+    file = tmp_path / "stack.yml"
+    file.write_text(json.dumps({"version": "3.8", "services": {"app": service}, "networks": {"each": {"external": True}}}))
+    h1("stack", "deploy", "-c", file, "shop")
+    task = task_on(h1, "shop_app")
+    assert h1.networks(task)["each"]["IPAddress"] == "10.98.0.2" and interfaces(h1, task) == ["eth0", "lo"]
+    wait_until(lambda: h1.fetch(task, "app") == "app", 60, "its alias resolves")
+    assert "not manually attachable" in h1.refusal("run", "--rm", "--network", "each", h1.image, "true")

@@ -101,7 +101,24 @@ START_TEST(a_node_that_is_not_upgraded_takes_no_task_with_a_new_log_driver)
 }
 END_TEST
 
+START_TEST(a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network)
+{
+    NodeDescription description = NODE_DESCRIPTION__INIT;
+    Node node = {.description = &description};
+    NodeLocalNetwork lan = {.name = "lan", .driver = "macvlan"};
+    NetworkAttachment attachment = {.node_local = &lan}, *list[] = {&attachment};
+    TaskSpec task = {.networks = list, .n_networks = 1};
+    const struct spec_version spec = {.spec = &task};
+    const struct node_view view = {.o = &node};
+    const struct wish w = {.spec = &spec};
+    ck_assert(filter_refuses(FILTER_PLUGINS, &view, &w));
+    description.node_local_networks = true;
+    ck_assert(!filter_refuses(FILTER_PLUGINS, &view, &w));
+}
+END_TEST
+
 UNIT_MAIN("manager/scheduler/filter",
+          a_node_that_is_not_upgraded_takes_no_task_on_a_node_local_network,
           a_node_that_is_not_upgraded_takes_no_task_with_a_new_log_driver,
           refusals_are_told_in_dockers_words_most_frequent_first,
           a_refusal_can_be_explained_in_figures,
