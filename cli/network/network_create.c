@@ -21,7 +21,7 @@ const struct flag network_create_flags[] = {
     {"internal", 0, FLAG_SWITCH, NULL, "Block traffic to and from outside the network", NULL},
     {"ipam-driver", 0, FLAG_TEXT, "string", "IPAM driver; only default is supported", "default"},
     {"ipam-opt", 0, FLAG_LIST, "map", "IPAM driver options (stored, without effect)", NULL},
-    {"ipv4", 0, FLAG_SWITCH, NULL, "Enable IPv4 (always enabled)", NULL},
+    {"ipv4", 0, FLAG_SWITCH, NULL, "Enable IPv4 (default; an overlay network needs it)", NULL},
     {"ipv6", 0, FLAG_SWITCH, NULL, "Enable IPv6 in addition to IPv4", NULL},
     {"label", 0, FLAG_LIST, "list", "Network labels", NULL},
     {"opt", 'o', FLAG_LIST, "map", "Driver options: encrypted, parent=eth0, macvlan_mode=bridge, ipvlan_mode=l2, com.docker.network.driver.mtu=1400, com.docker.network.driver.overlay.vxlanid_list=4200", NULL},

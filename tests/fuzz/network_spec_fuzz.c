@@ -35,10 +35,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         assert(e.code < 0 && e.msg[0] != '\0');
         return 0;
     }
-    check_subnets(o->network);
+    check_subnets(network_spec_settings(o));
     CLEANUP(json_decrefp) json_t *echo = json_parse(o->json, strlen(o->json), &e);
     int rv = network_spec_read(echo, &again, &wants_ipv6, &e);
-    assert(rv == 0 && again->network->n_subnets == o->network->n_subnets);
+    assert(rv == 0 &&
+           network_spec_settings(again)->n_subnets == network_spec_settings(o)->n_subnets);
     object_free(o);
     object_free(again);
     return 0;

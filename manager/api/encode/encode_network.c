@@ -57,7 +57,7 @@ void encode_network_open(struct json_writer *w, const struct resource *r)
     jw_key_time(w, "Created", o->created_at_ns);
     jw_key_string(w, "Scope", "swarm");
     jw_key_string(w, "Driver", network_spec_driver(o));
-    jw_key_bool(w, "EnableIPv4", true);
+    jw_key_bool(w, "EnableIPv4", !n->ipv6_only);
     jw_key_bool(w, "EnableIPv6", n->ipv6_base.len > 0);
     jw_key_object(w, "IPAM");
     jw_key_string(w, "Driver", "default");

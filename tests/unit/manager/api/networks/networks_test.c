@@ -128,7 +128,7 @@ START_TEST(names_are_unique_and_some_are_taken_for_ever)
     ask(w, 0, "POST", "/networks/create", "{\"Name\":\"host\"}");
     then_said(w, 403, "operation is not permitted on predefined host network");
     ask(w, 0, "POST", "/networks/create", "{\"Name\":\"x\",\"Driver\":\"bridge\"}");
-    then_said(w, 501, "network create --driver overlay");
+    then_said(w, 400, "needs --scope swarm");
     ask(w, 0, "DELETE", "/networks/bridge", NULL);
     then_said(w, 403, "bridge is a pre-defined network and cannot be removed");
     given_network(w, "mesh", ",\"Ingress\":true");
