@@ -56,7 +56,7 @@ def test_links_and_addresses_on_a_bridge_network(docker):
     assert docker.networks("web")["app"]["Links"] == ["db:database"]
     for option, value in (("--mac-address", MAC), ("--ip6", "fd00:28::2"), ("--ip", "198.18.0.2")):
         assert "already in use" in docker.refusal("run", "--rm", "--network", "app", option, value, docker.image, "true")
-    docker.lab.restart("h1")
+    docker.lab.daemon("h1", "restart")
     docker("restart", "db")
     check_settings(docker, "db", "app", "fd00:28::2")
     for name in ("database", "[fd00:28::2]", "169.254.7.7"):
@@ -64,14 +64,28 @@ def test_links_and_addresses_on_a_bridge_network(docker):
     assert docker.fetch("other", "db") == "first" and docker.fetch("other", "database") != "first"
 
 
+def test_a_network_without_ipv4(docker):
+    docker.lab.swarm("h1", "network", "create", "--driver", "bridge", "--ipv4=false", "--ipv6", "--subnet", "fd00:7::/120", "six")
+    assert "overlaps" in docker.refusal("network", "create", "--ipv6", "--subnet", "fd00:7::/64", "twin")
+    docker.start("a", SERVE, "--network", "six")
+    docker.lab.swarm("h1", "run", "-d", "--name", "b", "-h", "b", "--network", "name=six,link-local-ip=fe80::77",
+                     docker.image, "sh", "-c", SERVE)
+    inside = docker("exec", "b", "ip", "address", "show", "eth0")
+    assert " inet " not in inside and "fe80::77/64" in inside
+    wait_until(lambda: docker.fetch("a", "b") == "b", 30, "they meet")
+    assert status(docker, "six") == {"fd00:7::/120": {"IPsInUse": 4, "DynamicIPsAvailable": 252}}
+
+
 def test_legacy_links_on_the_default_bridge(docker):
     docker.start("db", SERVE, "-h", "first", "--expose", "80", "-e", "USER=ann", "--mac-address", MAC)
-    docker.start("web", SERVE, "--link", "db:my-db", "-e", "MY_DB_NAME=own")
+    docker.start("web", "env; echo end; " + SERVE, "--link", "db:my-db", "-e", "MY_DB_NAME=own")
     address = docker.networks("db")["bridge"]["IPAddress"]
-    variables = docker("exec", "web", "sh", "-c", "tr '\\0' '\\n' </proc/1/environ").split()
-    assert {f"MY_DB_PORT=tcp://{address}:80", "MY_DB_PORT_80_TCP_PORT=80", "MY_DB_ENV_USER=ann", "MY_DB_NAME=own"} <= set(variables)
+    wait_until(lambda: docker("logs", "web").endswith("end"), 30, "it prints its variables")
+    variables = docker("logs", "web").split()
+    assert {f"MY_DB_PORT=tcp://{address}:80", "MY_DB_PORT_80_TCP_PORT=80", "MY_DB_ENV_USER=ann",
+            "MY_DB_NAME=own"} <= set(variables)
     assert f"{address}\tmy-db first db" in docker("exec", "web", "cat", "/etc/hosts")
-    docker.lab.restart("h1")
+    docker.lab.daemon("h1", "restart")
     assert MAC in docker("exec", "db", "ip", "link") and docker.networks("db")["bridge"]["MacAddress"] == MAC
     wait_until(lambda: docker.fetch("web", "my-db") == "first", 30, "the link works")
     assert docker("inspect", "-f", "{{.HostConfig.Links}}", "web") == "[/db:/web/my-db]"
@@ -99,5 +113,11 @@ def test_links_and_addresses_on_an_overlay_network(docker, hosts):
     assert [docker.networks("db")["wide"]["IPAddress"], far.networks("web")["wide"]["IPAddress"]] == ["10.9.0.3", "10.9.0.5"]
     for name in ("database", "10.9.0.3", "[fd00:9::4]", "169.254.7.7"):
         wait_until(lambda: far.fetch("web", name) == "first", 30, name)
-    assert status(docker, "wide")["10.9.0.0/24"] == {"IPsInUse": 6, "DynamicIPsAvailable": 250}
+    docker.lab.swarm("h1", "service", "create", "-d", "--name", "named", "--endpoint-mode", "dnsrr", "--stop-grace-period", "0s",
+                     "--constraint", "node.role==manager", "--network",
+                     "name=wide,driver-opt=com.docker.network.endpoint.ifname=wide0,driver-opt=" + SYSCTL,
+                     docker.image, "sh", "-c", SERVE)
+    task = wait_until(lambda: docker("ps", "-q", "-f", "name=named", "-f", "status=running"), 30, "its task runs")
+    assert docker("exec", task, "cat", "/proc/sys/net/ipv4/conf/wide0/log_martians") == "1"
+    assert status(docker, "wide")["10.9.0.0/24"] == {"IPsInUse": 7, "DynamicIPsAvailable": 249}
     docker.lab.swarm("h1", "network", "verify")
