@@ -522,6 +522,11 @@ static void write_resolv_conf(struct container *c)
     runtime_set_resolv_conf(c->runner->runtime, c->id, text, on_named, container_ref(c));
 }
 
+static const char *address_on(const struct container_network *n)
+{
+    return n->ip.s[0] != '\0' ? n->ip.s : n->ip6.s;
+}
+
 /* For its hostname in /etc/hosts: where its peers find it (agent/network/overlay/lookup.c). */
 static const char *own_address(const struct container *c)
 {
@@ -529,8 +534,8 @@ static const char *own_address(const struct container *c)
     const char *stack = stack_of_labels(s->service_labels, s->n_service_labels);
     for (size_t i = 0; i < c->net.n_networks; i++)
         if (names_is_stack_network(c->net.networks[i].name, stack))
-            return c->net.networks[i].ip.s;
-    return c->net.n_networks > 0 ? c->net.networks[0].ip.s : c->net.ip_text;
+            return address_on(&c->net.networks[i]);
+    return c->net.n_networks > 0 ? address_on(&c->net.networks[0]) : c->net.ip_text;
 }
 
 static void advance(struct container *c)

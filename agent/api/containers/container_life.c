@@ -105,6 +105,17 @@ static size_t count_ports(const json_t *body)
            json_object_size(json_get(json_get(body, "HostConfig"), "PortBindings"));
 }
 
+/* Before API 1.44 a create's endpoints had no MAC address of their own. Tools that recreate a
+ * container send back the one that it happened to have. */
+static void drop_endpoint_macs(const json_t *body)
+{
+    const char *name;
+    json_t *endpoint;
+    json_object_foreach(json_get(json_get(body, "NetworkingConfig"), "EndpointsConfig"), name,
+                        endpoint)
+        json_object_del(endpoint, "MacAddress");
+}
+
 void api_container_create(struct api *a, struct http_request *r, const char *name)
 {
     (void)name;
@@ -119,6 +130,8 @@ void api_container_create(struct api *a, struct http_request *r, const char *nam
         http_reply_error(r, 413, "a container's configuration is larger than 1 MiB");
         return;
     }
+    if (api_minor(r) < 44)
+        drop_endpoint_macs(body);
     struct call *c = call_new(a, r, 201);
     c->body = json_pack("{s:s s:[]}", "Id", "", "Warnings");
     int rv = read_new(a, body, param(r, "platform"), &o, json_object_get(c->body, "Warnings"), &e);

@@ -269,6 +269,17 @@ static int read_log(const json_t *host, TaskSpec *t, json_t *warnings, struct er
 
 /* ---------------------------------------------------------------- all of it */
 
+static void warn_of_endpoint_settings(const NetworkAttachment *n, json_t *warnings)
+{
+    bool has_interface = strcmp(n->target, "host") != 0 && strcmp(n->target, "none") != 0;
+    if (!has_interface &&
+        (n->mac_address[0] != '\0' || n->n_link_local_ips + n->n_driver_options + n->n_links > 0))
+        json_array_append_new(warnings,
+                              json_sprintf("MacAddress, LinkLocalIPs, DriverOpts and Links have no "
+                                           "effect when using %s network mode",
+                                           n->target));
+}
+
 static void warn_of_empty_bindings(const json_t *host, json_t *warnings)
 {
     const char *port;
@@ -308,6 +319,7 @@ static int read_all(const json_t *body, char *const *exposed, Standalone *o, jso
         json_array_append_new(warnings, json_sprintf("Published ports are discarded when using %s "
                                                      "network mode",
                                                      t->networks[0]->target));
+    warn_of_endpoint_settings(t->networks[0], warnings);
     warn_of_empty_bindings(host, warnings);
     if (o->network_of[0] != '\0' && c->n_dns_search + c->n_dns_options > 0)
         json_array_append_new(warnings,

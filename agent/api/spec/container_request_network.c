@@ -24,6 +24,16 @@ const char *container_request_network_name(const char *name)
     return i < NETWORK_JSON_COUNT && network_json_is_named(i, name) ? network_json_name(i) : name;
 }
 
+/* An endpoint that was copied from inspect has the MAC that followed from its address then. Kept,
+ * it would collide with the next container that gets that address. */
+static bool is_reported_mac(const json_t *endpoint, const struct endpoint_addresses *a)
+{
+    const char *text = json_string_value(json_get(endpoint, "IPAddress"));
+    struct ip ip;
+    return a->has_mac && text != NULL && ip_parse(text, &ip) && ip.family == AF_INET &&
+           a->mac[0] == 0x02 && a->mac[1] == 0x42 && memcmp(a->mac + 2, ip.b, 4) == 0;
+}
+
 static int read_endpoint(const json_t *endpoint, NetworkAttachment *n, struct err *e)
 {
     size_t i = network_json_find(n->target);
@@ -42,6 +52,8 @@ static int read_endpoint(const json_t *endpoint, NetworkAttachment *n, struct er
         json_get_int64(endpoint, "GwPriority", &n->gw_priority, e) < 0 ||
         endpoint_settings_read(n, &settings, e) < 0)
         return e->code;
+    if (is_reported_mac(endpoint, &settings.addresses))
+        field_set(&n->mac_address, "");
     if (is_ours && n->n_aliases > 0)
         return err_set(e, ERR_INVALID,
                        "network-scoped aliases are only supported for user-defined networks");

@@ -13,6 +13,7 @@
 #include "common/json.h"
 #include "common/log.h"
 #include "common/mem.h"
+#include "proto/network/bridge_options.h"
 #include "proto/network/network_address.h"
 #include "proto/network/network_driver.h"
 
@@ -116,12 +117,25 @@ static int run_attach(struct fabric *f, struct overlay_job *j, struct err *e)
                : fabric_attach(f, c, a->interfaces, e);
 }
 
+/* To Docker's bridge driver, auxiliary addresses with these names are the containers' gateway, in
+ * place of the bridge's own address. */
+static struct ip router_or(const Network *n, struct ip gateway)
+{
+    const char *name = gateway.family == AF_INET ? "DefaultGatewayIPv4" : "DefaultGatewayIPv6";
+    for (size_t i = 0; i < n->n_aux_addresses && network_is_bridge(n); i++) {
+        struct ip ip = network_ip_of(n->aux_addresses[i]->address);
+        if (ip.family == gateway.family && strcmp(n->aux_addresses[i]->name, name) == 0)
+            return ip;
+    }
+    return gateway;
+}
+
 static struct ip gateway_of(const Network *n, struct ip ip)
 {
     for (size_t i = 0; i < n->n_subnets; i++) {
         const Subnet *s = n->subnets[i];
         if (cidr_contains((struct cidr){ip_from_v4(s->address), (uint8_t)s->prefix}, ip))
-            return ip_from_v4(s->gateway);
+            return router_or(n, ip_from_v4(s->gateway));
     }
     return (struct ip){0};
 }
@@ -130,7 +144,7 @@ static void offer_routes(const Network *n, struct overlay_interface *to)
 {
     const bool is_routed = n->underlay != NULL && underlay_is_routed(n->underlay);
     const struct ip addresses[OVERLAY_ROUTES] = {to->v4.ip, to->v6.ip};
-    const struct ip gateways[OVERLAY_ROUTES] = {to->gateway, network_gateway_ipv6(n)};
+    const struct ip gateways[OVERLAY_ROUTES] = {to->gateway, router_or(n, network_gateway_ipv6(n))};
     for (size_t i = 0; i < OVERLAY_ROUTES && n->local && !is_internal(n); i++) {
         if (ip_is_none(addresses[i]))
             continue;

@@ -67,13 +67,25 @@ def test_links_and_addresses_on_a_bridge_network(docker):
 def test_a_network_without_ipv4(docker):
     docker.lab.swarm("h1", "network", "create", "--driver", "bridge", "--ipv4=false", "--ipv6", "--subnet", "fd00:7::/120", "six")
     assert "overlaps" in docker.refusal("network", "create", "--ipv6", "--subnet", "fd00:7::/64", "twin")
-    docker.start("a", SERVE, "--network", "six")
-    docker.lab.swarm("h1", "run", "-d", "--name", "b", "-h", "b", "--network", "name=six,link-local-ip=fe80::77",
+    docker.start("near", SERVE, "--network", "six")
+    docker.lab.swarm("h1", "run", "-d", "--name", "far", "-h", "far", "--network", "name=six,link-local-ip=fe80::77",
                      docker.image, "sh", "-c", SERVE)
-    inside = docker("exec", "b", "ip", "address", "show", "eth0")
+    inside = docker("exec", "far", "ip", "address", "show", "eth0")
     assert " inet " not in inside and "fe80::77/64" in inside
-    wait_until(lambda: docker.fetch("a", "b") == "b", 30, "they meet")
+    wait_until(lambda: docker.fetch("near", "far") == "far", 30, "they meet")
+    assert "fd00:7::3\tfar" in docker("exec", "far", "cat", "/etc/hosts")
     assert status(docker, "six") == {"fd00:7::/120": {"IPsInUse": 4, "DynamicIPsAvailable": 252}}
+
+
+def test_a_router_as_gateway_and_a_container_recreated_from_inspect(docker):
+    docker("network", "create", "--subnet", "10.6.0.0/24", "--aux-address", "DefaultGatewayIPv4=10.6.0.99", "routed")
+    docker.start("old", SERVE, "--network", "routed")
+    assert "default via 10.6.0.99 " in docker("exec", "old", "ip", "route")
+    api = Api(docker.lab.socket(docker.host))
+    for version, endpoint in (("1.47", docker.networks("old")["routed"]), ("1.43", {"MacAddress": MAC})):
+        made = api.post(f"/v{version}/containers/create", {
+            "Image": docker.image, "Cmd": ["true"], "NetworkingConfig": {"EndpointsConfig": {"routed": endpoint}}}).json
+        assert docker.networks(made["Id"])["routed"]["MacAddress"] == ""
 
 
 def test_legacy_links_on_the_default_bridge(docker):

@@ -40,9 +40,10 @@ static void add_ports(struct gateway *g, const struct seat *s)
         xreallocarray((struct gateway_port *)g->ports,
                       g->n_ports + ARRAY_SIZE(ips) * s->guest->n_ports, sizeof(*ports));
     for (size_t i = 0; i < s->guest->n_ports; i++)
-        for (size_t k = 0; k < ARRAY_SIZE(ips) && !ip_is_none(ips[k]); k++)
-            ports[g->n_ports++] =
-                (struct gateway_port){ips[k], s->guest->ports[i].proto, s->guest->ports[i].port};
+        for (size_t k = 0; k < ARRAY_SIZE(ips); k++)
+            if (!ip_is_none(ips[k]))
+                ports[g->n_ports++] = (struct gateway_port){ips[k], s->guest->ports[i].proto,
+                                                            s->guest->ports[i].port};
     g->ports = ports;
 }
 
