@@ -14,7 +14,7 @@ PROGRAMS = ("netlink_sockdiag", "ports_listeners", "ports_publisher",
 
 @pytest.fixture(scope="module", params=KERNELS)
 def machine(machines, request):
-    booted = machines(request.param)
+    booted = machines(request.param, packages=("iproute2", "nftables"))
     booted.boot()
     yield booted
     booted.power_cut()

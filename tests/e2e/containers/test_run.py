@@ -409,3 +409,21 @@ def test_after_a_power_cut_those_run_again_that_shall(docker):
     wait_until(lambda: sorted(docker("ps", "--format", "{{.Names}}").split()) == ["always", "unless"], 15)
     wait_until(lambda: docker("exec", "always", "cat", "/runs").split() == ["x", "x"], 5, "it has its files")
     assert docker.state("no")["Status"] == docker.state("stopped")["Status"] == "exited"
+
+
+def test_ports_follow_the_gateway_network_and_its_default_address(docker):
+    def get(address):
+        return docker.lab.exec("h1", "curl", "-gs", "-m", 5, f"http://{address}/", check=False).stdout.strip()
+
+    docker("network", "create", "--ipv6", "--subnet", "fd00:31::/64", "dual")
+    docker("network", "create", "-o", "com.docker.network.bridge.host_binding_ipv4=127.0.0.1", "private")
+    docker.start("web", SERVE, "--network", "dual", "-p", "80")
+    port = docker("port", "web", 80).split(":")[-1]
+    for address in ("127.0.0.1", "[::1]", docker.lab.ip("h1")):
+        wait_until(lambda a=address: get(f"{a}:{port}") == "from the image", 20, address)
+    docker("network", "connect", "private", "web")
+    docker("network", "disconnect", "dual", "web")
+    assert docker("port", "web", 80) == f"127.0.0.1:{port}"
+    wait_until(lambda: get(f"127.0.0.1:{port}") == "from the image", 20, "the port has moved")
+    docker("rm", "-f", "web")
+    docker("network", "rm", "dual", "private")

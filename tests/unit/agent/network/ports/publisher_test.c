@@ -47,8 +47,8 @@ static void shell_in(int ns, const char *command, const char *new_address)
 static void given_container(void)
 {
     lab_start(&lab);
-    shell_in(lab.host_ns, "ip address add " HOST_IP6 "/64 dev lan nodad", HOST_IP6);
-    shell_in(lab.outside_ns, "ip address add " OUTSIDE_IP6 "/64 dev eth0 nodad", OUTSIDE_IP6);
+    shell_in(lab.host_ns, "/sbin/ip address add " HOST_IP6 "/64 dev lan nodad", HOST_IP6);
+    shell_in(lab.outside_ns, "/sbin/ip address add " OUTSIDE_IP6 "/64 dev eth0 nodad", OUTSIDE_IP6);
     web = netns_new(&lab);
     const struct outcome o = lab_attach_ok(&lab, "web", web, NULL, 0);
     on_web = lab_target(&o.a);
@@ -58,18 +58,20 @@ static void given_container(void)
 static struct port_target given_routed_endpoint(void)
 {
     CLEANUP(freep)
-    char *host_side = xasprintf(
-        "echo 1 >/proc/sys/net/ipv6/conf/all/forwarding && "
-        "echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad && "
-        "ip link add routed type veth peer eth1 netns /proc/%d/fd/%d && ip link set routed up && "
-        "ip address add 10.77.0.1/24 dev routed && ip address add fd00:77::1/64 dev routed nodad",
-        getpid(), web);
+    char *host_side = xasprintf("echo 1 >/proc/sys/net/ipv6/conf/all/forwarding && "
+                                "echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad && "
+                                "/sbin/ip link add routed type veth peer eth1 netns /proc/%d/fd/%d "
+                                "&& /sbin/ip link set routed up && "
+                                "/sbin/ip address add 10.77.0.1/24 dev routed && /sbin/ip address "
+                                "add fd00:77::1/64 dev routed nodad",
+                                getpid(), web);
     shell_in(lab.host_ns, host_side, "fd00:77::1");
-    shell_in(web,
-             "ip link set eth1 up && ip address add " ROUTED_IP "/24 dev eth1 && "
-             "ip address add " ROUTED_IP6 "/64 dev eth1 nodad && "
-             "ip route replace default via 10.77.0.1 && ip route add default via fd00:77::1",
-             ROUTED_IP6);
+    shell_in(
+        web,
+        "/sbin/ip link set eth1 up && /sbin/ip address add " ROUTED_IP "/24 dev eth1 && "
+        "/sbin/ip address add " ROUTED_IP6 "/64 dev eth1 nodad && "
+        "/sbin/ip route replace default via 10.77.0.1 && /sbin/ip route add default via fd00:77::1",
+        ROUTED_IP6);
     return (struct port_target){.ip = address(ROUTED_IP), .ip6 = address(ROUTED_IP6)};
 }
 
