@@ -89,7 +89,8 @@ static int bind_for(enum use use, int fd, uint8_t proto, struct ip ip, uint16_t 
         return -1;
     if (bind(fd, (const struct sockaddr *)&sa, len) < 0)
         return -1;
-    return proto != IPPROTO_UDP ? listen(fd, use == PROXY ? SOMAXCONN : 0) : 0;
+    const int held_backlog = proto == IPPROTO_SCTP ? 1 : 0; /* to SCTP, 0 means: stop listening */
+    return proto != IPPROTO_UDP ? listen(fd, use == PROXY ? SOMAXCONN : held_backlog) : 0;
 }
 
 /* The inode of the socket that has `port` in a table of /proc/net, 0 if none. */
