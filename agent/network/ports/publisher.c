@@ -142,6 +142,18 @@ static int choose_addresses(struct port_list *ports, const struct port_target *t
     return 0;
 }
 
+/* A running container's port does not open on IPv6 later, as one of version 0.1 would when it is
+ * adopted: a host program may have the port there. */
+static void keep_ipv4_only(struct port_list *ports, const struct port_list *old)
+{
+    for (size_t i = 0; i < ports->n && i < old->n; i++) {
+        struct network_port *p = &ports->v[i];
+        if (ip_is_none(p->host_ip) && ip_equal(old->v[i].host_ip, ip_from_v4(0)) &&
+            reserve_would_accept(p, &old->v[i]))
+            p->host_ip = old->v[i].host_ip;
+    }
+}
+
 /* Whether the sockets of `old` are the ones that `ports` ask for. */
 static bool can_move(const struct publication *old, const struct port_list *ports)
 {
@@ -209,6 +221,8 @@ int publisher_publish(struct publisher *p, const char *id, const struct port_tar
     pub->target = *target;
     pub->is_on_default_bridge = is_on_default_bridge;
     int rv = choose_addresses(&pub->ports, target, e);
+    if (old != NULL)
+        keep_ipv4_only(&pub->ports, &old->ports);
     if (rv == 0 && old != NULL && is_unchanged(old, pub)) {
         map_sets(&p->all, old->id, old);
         publication_free(pub);
@@ -273,15 +287,20 @@ int publisher_open(struct publisher **ret, const char *state_dir, const char *br
         rv = proxy_new(&p->proxy, e);
     if (rv == 0)
         rv = publications_load(&p->all, state_dir, e);
-    if (rv == 0)
-        rv = dnat_ensure(p->nft, bridge, &p->all, e);
     if (rv < 0) {
         publisher_free(p);
         return rv;
     }
-    reserve_missing(p, true);
     *ret = p;
     return 0;
+}
+
+int publisher_start(struct publisher *p, struct err *e)
+{
+    int rv = dnat_ensure(p->nft, p->bridge, &p->all, e);
+    if (rv == 0)
+        reserve_missing(p, true);
+    return rv;
 }
 
 static void free_value(void *pub)

@@ -356,6 +356,8 @@ START_TEST(the_ports_of_version_0_1_are_adopted)
         then_seen_as(lab.host_ns, SOCK_STREAM, "127.0.0.1", 8080, server, NULL);
     }
     shell("! nft list table inet swarm | grep -q bridge_publish");
+    const struct network_port asked = port(IPPROTO_TCP, "", 8080); /* as its adoption does */
+    ck_assert_str_eq(ip_text(publish("web", on_web, &asked, 1).ports[0].host_ip).s, "0.0.0.0");
     end();
 }
 END_TEST
