@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/container/container.h"
+#include "agent/runtime/cdi/cdi_files.h"
 #include "common/mem.h"
 
 static const char *network_mode(const struct container *c)
@@ -179,6 +180,13 @@ int containers_find(struct runner *r, const char *ref, struct container_view *re
         return err_set(e, why.code, "%s", why.msg);
     *ret = container_view(c);
     return 0;
+}
+
+json_t *containers_read_cdi_devices(char *const *dirs)
+{
+    struct cdi_files files;
+    cdi_files_read(&files, dirs);
+    return files.devices;
 }
 
 bool containers_support(const struct runner *r, enum cgroup_feature feature)

@@ -112,6 +112,10 @@ int containers_find(struct runner *r, const char *ref, struct container_view *re
 /* Whether this host can give containers such a limit. */
 bool containers_support(const struct runner *r, enum cgroup_feature feature);
 
+/* The devices of the CDI files in `dirs`, as cdi_files.h has them; the caller's to release. Blocks.
+ */
+struct json_t *containers_read_cdi_devices(char *const *dirs);
+
 /* What it uses now, by its whole id: the kernel's counters, read within the call. */
 int containers_stats(const struct runner *r, const char *id, struct cgroup_stats *ret,
                      struct err *e);

@@ -14,8 +14,6 @@
 #include "common/fs.h"
 #include "common/mem.h"
 
-#define CGROUPS_BYTES_MAX 65536
-
 struct opening {
     uv_work_t work;
     struct request *request;
@@ -71,22 +69,9 @@ static int make_files(struct opening *k, struct err *e)
     return rv;
 }
 
-/* The pid may be another process's by now: only that of the container is in its control group. */
-int access_open_process(pid_t pid, const char *id)
-{
-    struct buf groups = {0};
-    CLEANUP(freep) char *path = xasprintf("/proc/%d", (int)pid);
-    int proc = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (proc >= 0 && (fs_read_file(proc, "cgroup", CGROUPS_BYTES_MAX, &groups, NULL) < 0 ||
-                      strstr(buf_str(&groups), id) == NULL))
-        closep(&proc);
-    buf_done(&groups);
-    return proc;
-}
-
 static int open_living(struct opening *k, int *ret_root, struct err *e)
 {
-    CLEANUP(closep) int proc = access_open_process(k->pid, k->spec->id);
+    CLEANUP(closep) int proc = setup_open_process(k->pid, k->spec->id);
     if (proc >= 0 && (k->a->mntns = openat(proc, "ns/mnt", O_RDONLY | O_CLOEXEC)) >= 0 &&
         (*ret_root = openat(proc, "root", O_PATH | O_CLOEXEC)) >= 0)
         return 0;

@@ -42,7 +42,7 @@ static int run_in_child(const struct enter *enter, int mntns)
  */
 int enter_run(const struct enter *enter, int *ret_errno, struct err *e)
 {
-    CLEANUP(closep) int proc = access_open_process(enter->pid, enter->id);
+    CLEANUP(closep) int proc = setup_open_process(enter->pid, enter->id);
     CLEANUP(closep) int mntns = proc < 0 ? -1 : openat(proc, "ns/mnt", O_RDONLY | O_CLOEXEC);
     if (mntns < 0)
         return err_set(e, ERR_UNAVAILABLE, "the container's main process is exiting");

@@ -103,9 +103,6 @@ void create_use_host_ids(struct instance *c, char *reason);
 /* runtime_create() for a lasting container that is EXITED. */
 void remake_begin(struct instance *c, const struct container_spec *spec, struct request *r);
 
-/* In a worker: /proc/<pid> as O_PATH, if that is still a process of the container; else -1. */
-int access_open_process(pid_t pid, const char *id);
-
 /* After a SIGKILL: lets what is frozen die of it, then finishes `r`. */
 void change_thaw(struct request *r, const char *id);
 

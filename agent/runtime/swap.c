@@ -176,7 +176,7 @@ static void run(struct job *j)
     const struct container_spec spec = {.mounts = k->files, .mount_count = k->n};
     CLEANUP(freep) char *run_dir = setup_run_dir(&j->rt->env, j->id);
     CLEANUP(freep) char *private_dir = xasprintf("%s/" SETUP_LAYERS_DIR, run_dir);
-    CLEANUP(closep) int proc = access_open_process(k->pid, j->id);
+    CLEANUP(closep) int proc = setup_open_process(k->pid, j->id);
     if (proc < 0) { /* its run directory may be gone */
         k->rv = err_set(&k->e, ERR_UNAVAILABLE, "the container's main process is exiting");
         return;

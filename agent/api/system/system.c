@@ -13,7 +13,6 @@
 #include "agent/api/system/info.h"
 #include "agent/container/runner.h"
 #include "agent/image/image.h"
-#include "agent/runtime/cdi/cdi_files.h"
 #include "common/fs.h"
 #include "common/mem.h"
 
@@ -42,7 +41,7 @@ void api_version(struct api *a, struct http_request *r, const char *name)
 struct info_call {
     struct api *api;
     struct http_request *r;
-    struct cdi_files cdi;
+    json_t *cdi_devices;
 };
 
 struct counts {
@@ -140,16 +139,16 @@ static void on_swarm_info(void *arg, const json_t *answer)
         in.firewall = a->ops->firewall_findings(a->ops_arg);
     CLEANUP(freep) char *log_warning = a->runner != NULL ? runner_log_warning(a->runner) : NULL;
     in.log_warning = log_warning;
-    in.cdi_devices = c->cdi.devices;
+    in.cdi_devices = c->cdi_devices;
     api_reply_json(c->r, 200, info_json(&in));
-    cdi_files_done(&c->cdi);
+    json_decref(c->cdi_devices);
     json_decref(images);
 }
 
 static void read_devices(void *arg)
 {
     struct info_call *c = arg;
-    cdi_files_read(&c->cdi, c->api->host.cdi_spec_dirs);
+    c->cdi_devices = containers_read_cdi_devices(c->api->host.cdi_spec_dirs);
 }
 
 static void on_devices(void *arg)

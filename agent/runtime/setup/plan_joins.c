@@ -3,7 +3,7 @@
 
 #include <sys/stat.h>
 
-#include "agent/runtime/instance.h"
+#include "agent/runtime/setup/setup.h"
 #include "agent/shim/libc/sys.h"
 #include "common/mem.h"
 
@@ -13,7 +13,7 @@ static int32_t put_peer(struct plan_writer *w, const struct container_peer *peer
 {
     struct stat st;
     int32_t index = plan_put_fd(w, (int)syscall(SYS_pidfd_open, peer->pid, 0));
-    CLEANUP(closep) int proc = access_open_process(peer->pid, peer->id);
+    CLEANUP(closep) int proc = setup_open_process(peer->pid, peer->id);
     if (proc < 0 || fstatat(proc, "ns/user", &st, 0) < 0)
         return -1;
     *ret_userns = st.st_ino;

@@ -35,8 +35,9 @@
 #include "common/log.h"
 #include "common/mem.h"
 
-#define SHIM_BYTES_MAX (16u << 20)
-#define PATH_DEFAULT   "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#define CGROUPS_BYTES_MAX 65536
+#define SHIM_BYTES_MAX    (16u << 20)
+#define PATH_DEFAULT      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 /* One container in the making; what is set is undone on failure. */
 struct making {
@@ -65,6 +66,19 @@ char *setup_find_cgroup(const struct setup_env *env, const char *id)
     CLEANUP(freep) char *data_dir = setup_data_dir(env, id);
     char *path = state_read_cgroup(data_dir, id);
     return path != NULL ? path : cgroup_parent_path(env->cgroup_parent, NULL, id);
+}
+
+/* The pid may be another process's by now: only that of the container is in its control group. */
+int setup_open_process(pid_t pid, const char *id)
+{
+    struct buf groups = {0};
+    CLEANUP(freep) char *path = xasprintf("/proc/%d", (int)pid);
+    int proc = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (proc >= 0 && (fs_read_file(proc, "cgroup", CGROUPS_BYTES_MAX, &groups, NULL) < 0 ||
+                      strstr(buf_str(&groups), id) == NULL))
+        closep(&proc);
+    buf_done(&groups);
+    return proc;
 }
 
 int setup_load_shim(const char *path, int *ret_fd, struct err *e)

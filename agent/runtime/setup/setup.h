@@ -38,6 +38,9 @@ char *setup_data_dir(const struct setup_env *env, const char *id);
 /* Its groups, as the last setup_container() has placed them. Reads the disk. */
 char *setup_find_cgroup(const struct setup_env *env, const char *id);
 
+/* In a worker: /proc/<pid> as O_PATH, if that is still a process of the container; else -1. */
+int setup_open_process(pid_t pid, const char *id);
+
 /* Reads the shim's program into a sealed memfd: what runs beside a container can't be written to
  * from inside it (CVE-2019-5736). */
 int setup_load_shim(const char *path, int *ret_fd, struct err *e);

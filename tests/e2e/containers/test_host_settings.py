@@ -173,7 +173,8 @@ def test_the_nvidia_runtime_selects_cdi_devices_by_a_variable(docker):
     on_host(docker, "mkdir -p /etc/cdi; cat >/etc/cdi/nvidia.json", json.dumps(gpus))
     try:
         for value, nodes in (("0,2", "nvidia0 nvidia2"), ("none", "nvidia*")):
-            assert docker.once("cd /dev; echo nvidia*", "--runtime", "nvidia", "-e", "NVIDIA_VISIBLE_DEVICES=" + value) == nodes
+            variable = "NVIDIA_VISIBLE_DEVICES=" + value
+            assert docker.once("cd /dev; echo nvidia*", "--runtime", "nvidia", "-e", variable) == nodes
         info = docker.lab.api("h1").get("/v1.50/info").json
         assert {"Source": "cdi", "ID": "nvidia.com/gpu=1"} in info["DiscoveredDevices"] and "nvidia" in info["Runtimes"]
     finally:

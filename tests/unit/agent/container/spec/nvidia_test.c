@@ -19,7 +19,10 @@ static void then_gets(const char *variable, bool by_deploy_role, const char *exp
     c->by_deploy_role = by_deploy_role;
     c->env = xcalloc(1, sizeof(*c->env));
     c->env[c->n_env++] = xstrdup(variable);
-    if (nvidia_add_devices(c, image_env, &e) < 0 || nvidia_add_devices(c, image_env, &e) < 0)
+    int rv = 0;
+    for (int round = 0; rv == 0 && round < 2; round++) /* the second adds nothing */
+        rv = nvidia_add_devices(c, image_env, &e);
+    if (rv < 0)
         buf_addf(&got, "%.*s", (int)strlen(expected) + (expected[0] == '\0'), e.msg);
     for (size_t i = 0; i < c->n_devices; i++)
         buf_addf(&got, "%s ", c->devices[i]->source);
