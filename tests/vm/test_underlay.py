@@ -64,7 +64,8 @@ def test_ipvlan_l2_has_the_mac_of_its_parent(node, router):
     assert "already using parent" in node.machine.run("swarm network create -d macvlan -o parent=eth0.20 clash").out
     start(node, "web", "--network two --ip 10.20.0.50")
     wait_until(lambda: answers(router, "10.20.0.50") == "web", 60, "it answers")
-    assert node.swarm("exec web cat /sys/class/net/eth0/address") == node.machine.check("cat /sys/class/net/eth0/address")
+    show_mac = "cat /sys/class/net/eth0/address"
+    assert node.swarm(f"exec web {show_mac}") == node.machine.check(show_mac)
     node.swarm("rm -f web")
     node.swarm("network rm two")
 
@@ -86,7 +87,8 @@ def test_without_a_parent_containers_reach_only_each_other(node, driver):
     made = node.swarm(f"network create -d {driver} alone")
     assert set(links(node)) - set(before) == {f"d{driver[0]}-{made[:12]}"}
     start(node, "web", "--network alone")
-    seen = node.swarm(f"run --rm --network alone {IMAGE} sh -c 'until wget -qO- http://web/; do sleep 1; done; ip route'")
+    script = "until wget -qO- http://web/; do sleep 1; done; ip route"
+    seen = node.swarm(f"run --rm --network alone {IMAGE} sh -c '{script}'")
     assert "web" in seen.splitlines() and "default" not in seen
     node.swarm("rm -f web")
     node.swarm("network rm alone")

@@ -37,8 +37,8 @@ def test_containers_are_on_the_lan_and_stay_there(hosts):
     h1.start("aa", SERVE, "--network", "lan", "-h", "aa", "--ip", "10.99.0.9")
     h1.start("bb", SERVE, "--network", "lan", "-h", "bb")
     h2.start("far", SERVE, "--network", "lan", "-h", "far")
-    wait_until(lambda: (h1.fetch("bb", "aa"), h2.fetch("far", "10.99.0.9"), h1.fetch("aa", "10.99.0.32")) == ("aa", "aa", "far"),
-               60, "they reach each other")
+    wait_until(lambda: (h1.fetch("bb", "aa"), h2.fetch("far", "10.99.0.9"), h1.fetch("aa", "10.99.0.32"))
+               == ("aa", "aa", "far"), 60, "they reach each other")
     assert interfaces(h1, "aa") == ["eth0", "lo"]
     assert "default via 10.99.0.1 dev eth0" in h1("exec", "aa", "ip", "route")
     index = h1("exec", "aa", "cat", "/sys/class/net/eth0/ifindex")
@@ -69,11 +69,13 @@ def test_each_node_configures_a_swarm_scoped_network(hosts):
                "the node without the configuration rejects its task")
     h2("network", "create", "--config-only", *LAN, "--ip-range", "10.99.0.128/28", "conf")
     near, far = task_on(h1, "web"), task_on(h2, "web")
-    wait_until(lambda: (h1.fetch(near, "10.99.0.128"), h2.fetch(far, "10.99.0.64")) == ("h2", "h1"), 60, "the tasks meet")
+    wait_until(lambda: (h1.fetch(near, "10.99.0.128"), h2.fetch(far, "10.99.0.64")) == ("h2", "h1"), 60,
+               "the tasks meet")
     assert "default via 10.99.0.1 " in h2("exec", far, "ip", "route")
     shown = json.loads(h2("network", "inspect", "wide"))[0]
     assert (shown["Id"], shown["Scope"], shown["Driver"]) == (made, "swarm", "macvlan")
-    assert h2.networks(far)["wide"]["NetworkID"] == made and h1("network", "ls", "-q", "-f", "driver=macvlan") == made[:12]
+    assert h2.networks(far)["wide"]["NetworkID"] == made
+    assert h1("network", "ls", "-q", "-f", "driver=macvlan") == made[:12]
     h2.start("guest", SERVE, "--network", "wide", "--ip", "10.99.0.200", "-h", "guest")
     h2.lab.daemon("h2", "restart")
     wait_until(lambda: h2.fetch(far, "guest") == "guest" and h2.fetch("guest", "web") == "h2", 60, "names resolve")
@@ -95,7 +97,8 @@ def test_a_stack_uses_a_swarm_scoped_bridge_network(hosts, tmp_path):
     service = {"image": h1.image, "command": ["sh", "-c", SERVE], "init": True, "hostname": "app", "networks": ["each"],
                "deploy": {"placement": {"constraints": ["node.hostname==h1"]}}}
     file = tmp_path / "stack.yml"
-    file.write_text(json.dumps({"version": "3.8", "services": {"app": service}, "networks": {"each": {"external": True}}}))
+    file.write_text(json.dumps({"version": "3.8", "services": {"app": service},
+                                "networks": {"each": {"external": True}}}))
     h1("stack", "deploy", "-c", file, "shop")
     task = task_on(h1, "shop_app")
     assert h1.networks(task)["each"]["IPAddress"] == "10.98.0.2" and interfaces(h1, task) == ["eth0", "lo"]
