@@ -242,7 +242,7 @@ void links_on_started(const struct standalone *s)
 static char *const *keep(char ***kept, char **now)
 {
     bool is_same = strv_len(*kept) == strv_len(now);
-    for (size_t i = 0; is_same && i < strv_len(now); i++)
+    for (size_t i = 0; is_same && now != NULL && *kept != NULL && now[i] != NULL; i++)
         is_same = strcmp((*kept)[i], now[i]) == 0;
     strv_free(is_same ? now : *kept);
     if (!is_same)

@@ -5,7 +5,7 @@
 #include <assert.h>
 #include <fcntl.h>
 
-#include "agent/network/host_destinations.h"
+#include "agent/network/overlay/gateway/host_destinations.h"
 #include "agent/network/overlay/parents.h"
 #include "agent/standalone/local_config.h"
 #include "agent/standalone/local_subnet.h"

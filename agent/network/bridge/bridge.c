@@ -11,8 +11,8 @@
 
 #include "agent/network/bridge/bridge_port.h"
 #include "agent/network/bridge/host.h"
+#include "agent/network/bridge/interface_settings.h"
 #include "agent/network/bridge/rules.h"
-#include "agent/network/interface_settings.h"
 #include "agent/network/netlink/conntrack.h"
 #include "agent/network/netlink/netns.h"
 #include "agent/network/netlink/rtnl.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "agent/network/interface_settings.h"
+#include "agent/network/bridge/interface_settings.h"
 #include "agent/network/netlink/netns.h"
 #include "agent/network/netlink/rtnl_underlay.h"
 #include "agent/network/underlay/announce.h"

@@ -55,7 +55,8 @@ def test_links_and_addresses_on_a_bridge_network(docker):
     assert docker.networks("db")["app"]["IPAddress"] == "198.18.0.3"
     assert docker.networks("web")["app"]["Links"] == ["db:database"]
     for option, value in (("--mac-address", MAC), ("--ip6", "fd00:28::2"), ("--ip", "198.18.0.2")):
-        assert "already in use" in docker.refusal("run", "--rm", "--network", "app", option, value, docker.image, "true")
+        refusal = docker.refusal("run", "--rm", "--network", "app", option, value, docker.image, "true")
+        assert "already in use" in refusal
     docker.lab.daemon("h1", "restart")
     docker("restart", "db")
     check_settings(docker, "db", "app", "fd00:28::2")
@@ -65,7 +66,8 @@ def test_links_and_addresses_on_a_bridge_network(docker):
 
 
 def test_a_network_without_ipv4(docker):
-    docker.lab.swarm("h1", "network", "create", "--driver", "bridge", "--ipv4=false", "--ipv6", "--subnet", "fd00:7::/120", "six")
+    docker.lab.swarm("h1", "network", "create", "--driver", "bridge", "--ipv4=false", "--ipv6",
+                     "--subnet", "fd00:7::/120", "six")
     assert "overlaps" in docker.refusal("network", "create", "--ipv6", "--subnet", "fd00:7::/64", "twin")
     docker.start("near", SERVE, "--network", "six")
     docker.lab.swarm("h1", "run", "-d", "--name", "far", "-h", "far", "--network", "name=six,link-local-ip=fe80::77",
@@ -122,11 +124,12 @@ def test_links_and_addresses_on_an_overlay_network(docker, hosts):
     far = hosts[1]
     far.start("web", SERVE, "--network", "wide", "--link", "db:database", "--link-local-ip", "169.254.7.8")
     check_settings(docker, "db", "wide", "fd00:9::4")
-    assert [docker.networks("db")["wide"]["IPAddress"], far.networks("web")["wide"]["IPAddress"]] == ["10.9.0.3", "10.9.0.5"]
+    assert docker.networks("db")["wide"]["IPAddress"] == "10.9.0.3"
+    assert far.networks("web")["wide"]["IPAddress"] == "10.9.0.5"
     for name in ("database", "10.9.0.3", "[fd00:9::4]", "169.254.7.7"):
         wait_until(lambda: far.fetch("web", name) == "first", 30, name)
-    docker.lab.swarm("h1", "service", "create", "-d", "--name", "named", "--endpoint-mode", "dnsrr", "--stop-grace-period", "0s",
-                     "--constraint", "node.role==manager", "--network",
+    docker.lab.swarm("h1", "service", "create", "-d", "--name", "named", "--endpoint-mode", "dnsrr",
+                     "--stop-grace-period", "0s", "--constraint", "node.role==manager", "--network",
                      "name=wide,driver-opt=com.docker.network.endpoint.ifname=wide0,driver-opt=" + SYSCTL,
                      docker.image, "sh", "-c", SERVE)
     task = wait_until(lambda: docker("ps", "-q", "-f", "name=named", "-f", "status=running"), 30, "its task runs")

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "agent/network/bridge/host.h"
-#include "agent/network/interface_settings.h"
+#include "agent/network/bridge/interface_settings.h"
 #include "agent/network/overlay/ingress/way_back.h"
 #include "agent/network/overlay/vxlan/ifname.h"
 #include "common/log.h"

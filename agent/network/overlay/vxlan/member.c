@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <time.h>
 
-#include "agent/network/interface_settings.h"
+#include "agent/network/bridge/interface_settings.h"
 #include "agent/network/netlink/netns.h"
 #include "agent/network/netlink/rtnl_entry.h"
 #include "agent/network/overlay/vxlan/device.h"

@@ -1,7 +1,7 @@
 /* host_destinations.h - what the host reaches by a route of its own or as a name server. A new
  * network on one of these addresses would cut the host off from it. */
-#ifndef AGENT_NETWORK_HOST_DESTINATIONS_H
-#define AGENT_NETWORK_HOST_DESTINATIONS_H
+#ifndef AGENT_NETWORK_OVERLAY_GATEWAY_HOST_DESTINATIONS_H
+#define AGENT_NETWORK_OVERLAY_GATEWAY_HOST_DESTINATIONS_H
 
 #include "common/err.h"
 #include "common/ip.h"

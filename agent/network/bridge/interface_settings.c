@@ -1,5 +1,5 @@
 /* interface_settings.c - see interface_settings.h. */
-#include "agent/network/interface_settings.h"
+#include "agent/network/bridge/interface_settings.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* interface_settings.h - applies an endpoint's sysctls and link-local addresses to a container's
  * interface, whatever kind of network it is on. Blocks; for the threads that talk to the kernel. */
-#ifndef AGENT_NETWORK_INTERFACE_SETTINGS_H
-#define AGENT_NETWORK_INTERFACE_SETTINGS_H
+#ifndef AGENT_NETWORK_BRIDGE_INTERFACE_SETTINGS_H
+#define AGENT_NETWORK_BRIDGE_INTERFACE_SETTINGS_H
 
 #include "proto/network/endpoint_settings.h"
 

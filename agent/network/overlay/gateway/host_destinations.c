@@ -1,5 +1,5 @@
 /* host_destinations.c - see host_destinations.h. */
-#include "agent/network/host_destinations.h"
+#include "agent/network/overlay/gateway/host_destinations.h"
 
 #include <stdio.h>
 #include <string.h>
