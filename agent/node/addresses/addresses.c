@@ -1,8 +1,8 @@
 /* addresses.c - see addresses.h. */
 #include "agent/node/addresses/addresses.h"
 
-#include "agent/network/overlay/vxlan/device.h"
 #include "common/buf.h"
+#include "common/linux/named_bridge.h"
 #include "common/mem.h"
 #include "proto/port.h"
 
@@ -14,11 +14,11 @@ static bool usable(const struct local_address *a)
 /* Bridges and the like that container runtimes make: not how other hosts reach this one. */
 static bool is_made_by_us(const char *name)
 {
-    static const char *const prefixes[] = {"docker", "swarm", "br-", "veth", "swv-", "vx-"};
+    static const char *const prefixes[] = {"docker", "swarm", "br-", "veth", "swv-", "slb", "vx-"};
     for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
             return true;
-    return device_is_local_bridge(name);
+    return named_bridge_exists(name);
 }
 
 /* An interface that was named: its one address, v4 before v6. */

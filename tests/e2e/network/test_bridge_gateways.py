@@ -9,7 +9,8 @@ from lib.wait import wait_until
 
 BRIDGE = "com.docker.network.bridge."
 # Answers with the client's address.
-WHO = r"""mkdir /www/cgi-bin; printf '#!/bin/sh\necho; echo $REMOTE_ADDR\n' >/www/cgi-bin/who; chmod +x /www/cgi-bin/who; """ + SERVE
+WHO = r"""mkdir /www/cgi-bin; printf '#!/bin/sh\necho; echo $REMOTE_ADDR\n' >/www/cgi-bin/who
+chmod +x /www/cgi-bin/who; """ + SERVE
 LISTEN = """
 import select, socket
 sockets = [socket.socket(type=socket.SOCK_RAW, proto=50), *(socket.socket(type=socket.SOCK_DGRAM) for _ in range(2))]
@@ -98,7 +99,7 @@ def test_a_bridge_network_is_routed_and_isolated(docker, hosts):
     create(docker, "app", 1, "--ipv6", "--subnet", "fd05:1::/64")
     create(docker, "other", 2)
     create(docker, "shut", 3, "--internal")
-    wait_until(lambda: "10.5.1.1/24" in docker.lab.exec("h1", "ip", "addr").stdout, 20, "the gateway precedes its containers")
+    wait_until(lambda: "10.5.1.1/24" in docker.lab.exec("h1", "ip", "addr").stdout, 20, "the host has the gateway")
     start(docker, "web", "app", "-p", "8080:80", "--add-host", "up:host-gateway")
     start(docker, "peer", "app")
     start(docker, "stranger", "other")
@@ -111,17 +112,19 @@ def test_a_bridge_network_is_routed_and_isolated(docker, hosts):
     reach(*((docker, "host", address, "web") for address in ("10.5.1.2", "[fd05:1::2]", "127.0.0.1:8080")),
           *((docker, name, "10.77.0.1:8080", "web") for name in ("web", "peer", "stranger", "plain")),
           *((docker, "web", address, "host") for address in ("10.5.1.1:81", "[fd05:1::1]:81", "up:81")),
-          (docker, "peer", "[fd77::1]:8080", "web"), (*outside, "10.77.0.1:8080", "web"), (*outside, "[fd77::1]:8080", "web"),
+          (docker, "peer", "[fd77::1]:8080", "web"),
+          (*outside, "10.77.0.1:8080", "web"), (*outside, "[fd77::1]:8080", "web"),
           (docker, "host", "10.5.3.2", "inmate"), (docker, "inmate", "10.5.3.1:81", "host"),
-          (*outside, "10.5.1.2", ""), (*outside, "[fd05:1::2]", ""), (*outside, "10.5.3.2", ""), (*outside, "10.77.0.1:8083", ""),
-          (docker, "stranger", "10.5.1.2", ""), (docker, "plain", "10.5.1.2", ""), (docker, "inmate", "10.5.3.1:8080", ""),
+          (*outside, "10.5.1.2", ""), (*outside, "[fd05:1::2]", ""), (*outside, "10.5.3.2", ""),
+          (*outside, "10.77.0.1:8083", ""), (docker, "inmate", "10.5.3.1:8080", ""),
+          (docker, "stranger", "10.5.1.2", ""), (docker, "plain", "10.5.1.2", ""),
           (docker, "web", interfaces(docker, "plain")["eth0"], ""))
     assert (seen_as(docker, "web"), seen_as(docker, "web", "[fd77::2]")) == ("10.77.0.1", "fd77::1")
 
     docker.lab.exec("h1", "ip", "link", "del", "slb000001")
     docker("exec", "--privileged", "peer", "ip", "link", "del", "eth0")
     docker.lab.exec("h1", "nft", "flush", "ruleset")
-    wait_until(lambda: seen_as(docker, "peer") == seen_as(docker, "web") == "10.77.0.1", 40, "routes and NAT are repaired")
+    wait_until(lambda: seen_as(docker, "peer") == seen_as(docker, "web") == "10.77.0.1", 40, "it is repaired")
     assert "chain no_router" in docker.lab.exec("h1", "nft", "list", "table", "inet", "swarm_bridges").stdout
 
 
@@ -153,7 +156,8 @@ def test_the_gateway_and_the_ports_follow_connect_and_disconnect(docker, hosts):
     assert interfaces(docker, "box") == {**before, "eth2": "10.5.3.2"}
     expect([("10.5.1.1", "eth0")])
     docker("network", "disconnect", "zz", "box")
-    preferred = {"Container": "box", "EndpointConfig": {"GwPriority": 1, "DriverOpts": {"com.docker.network.endpoint.ifname": "wan"}}}
+    endpoint = {"GwPriority": 1, "DriverOpts": {"com.docker.network.endpoint.ifname": "wan"}}
+    preferred = {"Container": "box", "EndpointConfig": endpoint}
     assert docker.lab.api("h1").post("/v1.48/networks/zz/connect", preferred).status == 200
     expect([("10.5.3.1", "wan")])
     line.check()
@@ -176,7 +180,8 @@ def test_spoofed_packets_esp_and_vxlan_do_not_pass_the_gateway(docker):
 def test_the_options_of_the_bridge_driver(docker, hosts):
     lab, outside = docker.lab, (hosts[1], "outside")
     lab.exec("h1", "ip", "addr", "add", "10.77.0.101/24", "dev", "eth0")
-    create(docker, "apart", 1, "-o", "com.docker.network.container_iface_prefix=lan", "-o", "com.docker.network.host_ipv4=10.77.0.101",
+    create(docker, "apart", 1, "-o", "com.docker.network.container_iface_prefix=lan",
+           "-o", "com.docker.network.host_ipv4=10.77.0.101",
            name="apart0", enable_icc="false", host_binding_ipv4="127.0.0.1")
     create(docker, "bare", 2, enable_ip_masquerade="false", gateway_mode_ipv4="nat-unprotected")
     create(docker, "routed", 3, gateway_mode_ipv4="routed")
@@ -196,8 +201,9 @@ def test_the_options_of_the_bridge_driver(docker, hosts):
     reach((docker, "host", "127.0.0.1:8080", "one"), (*outside, "10.5.2.2", "bare"), (*outside, "10.5.3.2", "open"),
           (*outside, "10.5.4.2", "trusting"), (*outside, "10.77.0.1:8080", ""), (*outside, "10.5.3.3", ""),
           (docker, "two", "10.5.1.2", ""), (docker, "host", "10.5.5.2", ""))
-    for option, why in (("name=eth0", "already has an interface"), ("name=apart0", "network apart"), ("enable_icc=maybe", "true or false"),
-                        ("gateway_mode_ipv4=isolated", "--internal"), ("name=a/b", "interface name")):
+    for option, why in (("name=eth0", "already has an interface"), ("name=apart0", "network apart"),
+                        ("enable_icc=maybe", "true or false"), ("gateway_mode_ipv4=isolated", "--internal"),
+                        ("name=a/b", "interface name")):
         assert why in docker.refusal("network", "create", "-o", BRIDGE + option, "bad")
     docker("rm", "-f", "one", "two")
     docker("network", "rm", "apart")
@@ -208,7 +214,11 @@ def test_the_options_of_the_bridge_driver(docker, hosts):
 def test_on_the_default_bridge_only_its_members_reach_each_other(docker):
     def has_icc():
         return json.loads(docker("network", "inspect", "bridge"))[0]["Options"][BRIDGE + "enable_icc"]
-    docker("swarm", "init", "--advertise-addr", "10.77.0.1")
+    create(docker, "plain", 1)
+    create(docker, "named", 2, name="named0")
+    wait_until(lambda: "10.5.2.1/24" in docker.lab.exec("h1", "ip", "addr").stdout, 20, "the host has the gateways")
+    docker.lab.exec("h1", "ip", "addr", "del", "fd77::1/64", "dev", "eth0")
+    docker("swarm", "init")  # gateways are no candidates for the advertised address
     docker("network", "create", "-d", "overlay", "--attachable", "--subnet", "10.6.0.0/24", "front")
     start(docker, "db", "bridge", "--expose", "80")
     start(docker, "client", "bridge")
@@ -225,5 +235,6 @@ def test_on_the_default_bridge_only_its_members_reach_each_other(docker):
     docker.lab.exec("h1", "tee", "/etc/swarm/daemon.json", stdin=json.dumps({**config, "icc": False}))
     docker.lab.daemon("h1", "stop")
     docker.lab.daemon("h1", "start")
-    reach((docker, "linked", db, "db"), (docker, "client", db, ""), (docker, "db", interfaces(docker, "linked")["eth0"], ""))
+    reach((docker, "linked", db, "db"), (docker, "client", db, ""),
+          (docker, "db", interfaces(docker, "linked")["eth0"], ""))
     assert has_icc() == "false"

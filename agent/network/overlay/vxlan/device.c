@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "agent/network/bridge/host.h"
@@ -11,12 +10,12 @@
 #include "agent/network/overlay/vxlan/guard.h"
 #include "agent/network/overlay/vxlan/home.h"
 #include "agent/network/overlay/vxlan/ifname.h"
+#include "common/linux/named_bridge.h"
 #include "common/log.h"
 #include "common/mem.h"
 
 #define MTU_LOOPBACK 1500 /* of a host that has but itself: others will join it by a wire */
-#define NAMED_BRIDGE 'n'
-#define MTU_MIN      576 /* less no IPv4 host has to accept */
+#define MTU_MIN      576  /* less no IPv4 host has to accept */
 
 /* MACs of our own interfaces, in a range where no endpoint's is (02:42 and its address). A host
  * sends nothing under them: each may have the same. */
@@ -29,10 +28,8 @@ static void mac_of_device(uint8_t which, uint32_t vni, uint8_t ret[6])
 /* Of a bridge whose name says nothing. */
 static bool vni_of_mac(const uint8_t mac[6], uint32_t *ret)
 {
-    uint8_t ours[6];
     *ret = IFNAME_LOCAL | (uint32_t)mac[3] << 16 | (uint32_t)mac[4] << 8 | mac[5];
-    mac_of_device(NAMED_BRIDGE, *ret, ours);
-    return memcmp(mac, ours, sizeof(ours)) == 0;
+    return named_bridge_has_mac(mac);
 }
 
 static bool vni_of_link(const struct rtnl_link *link, uint32_t *ret)
@@ -42,14 +39,8 @@ static bool vni_of_link(const struct rtnl_link *link, uint32_t *ret)
 
 bool device_is_local_bridge(const char *ifname)
 {
-    struct ifreq q = {0};
     uint32_t vni;
-    if (ifname_is_device(ifname, &vni))
-        return ifname_is_local(vni);
-    memcpy(q.ifr_name, ifname, strnlen(ifname, IFNAMSIZ - 1));
-    CLEANUP(closep) int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    return fd >= 0 && ioctl(fd, SIOCGIFHWADDR, &q) == 0 &&
-           vni_of_mac((const uint8_t *)q.ifr_hwaddr.sa_data, &vni);
+    return ifname_is_device(ifname, &vni) ? ifname_is_local(vni) : named_bridge_exists(ifname);
 }
 
 int device_way_out(struct rtnl *r, struct ip local, unsigned *ret_mtu, struct ip *ret_from,
@@ -127,7 +118,7 @@ static int ensure_bridge(struct rtnl *r, const struct device_home *home, struct 
     struct rtnl_link link;
     uint8_t mac[6];
     bool is_named = strcmp(d->bridge, ifname_bridge(d->vni).s) != 0;
-    mac_of_device(is_named ? NAMED_BRIDGE : 'b', d->vni, mac);
+    mac_of_device(is_named ? NAMED_BRIDGE_MAC_KIND : 'b', d->vni, mac);
     if (home != NULL)
         memcpy(mac, home->mac, sizeof(mac));
     int rv = is_named ? find_named_bridge(r, d->bridge, &link, e)
