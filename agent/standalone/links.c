@@ -156,6 +156,16 @@ static char *host_names(const ContainerLink *link, const struct container *targe
                : xasprintf("%s %.*s", link->alias, PLACE_SHORT_ID_CHARS, target->id);
 }
 
+/* A container that has the default bridge only as its gateway is isolated there. */
+static bool is_on_default_bridge(const struct container *c)
+{
+    const TaskSpec *t = c->record.spec->spec;
+    for (size_t i = 0; i < t->n_networks; i++)
+        if (strcmp(t->networks[i]->target, "bridge") == 0)
+            return c->net.ip_text[0] != '\0';
+    return false;
+}
+
 int links_launch(struct standalone *s, struct launch *l, struct err *e)
 {
     if (s->o->n_links == 0)
@@ -171,7 +181,7 @@ int links_launch(struct standalone *s, struct launch *l, struct err *e)
             return err_set(e, ERR_EXISTS,
                            "cannot link to a non running container: /%s AS /%s/%s: start it first",
                            name, s->o->name, link->alias);
-        if (target->net.ip_text[0] == '\0')
+        if (!is_on_default_bridge(target))
             return err_set(e, ERR_INVALID,
                            "cannot link to /%s, as it does not belong to the default network: put "
                            "both containers on the same network",

@@ -98,6 +98,7 @@ def test_legacy_links_on_the_default_bridge(docker):
     variables = docker("logs", "web").split()
     assert {f"MY_DB_PORT=tcp://{address}:80", "MY_DB_PORT_80_TCP_PORT=80", "MY_DB_ENV_USER=ann",
             "MY_DB_NAME=own"} <= set(variables)
+    assert docker("exec", "web", "sh", "-c", "echo $MY_DB_PORT_80_TCP_ADDR") == address
     assert f"{address}\tmy-db first db" in docker("exec", "web", "cat", "/etc/hosts")
     docker.lab.daemon("h1", "restart")
     assert MAC in docker("exec", "db", "ip", "link") and docker.networks("db")["bridge"]["MacAddress"] == MAC
@@ -124,6 +125,7 @@ def test_links_and_addresses_on_an_overlay_network(docker, hosts):
     far = hosts[1]
     far.start("web", SERVE, "--network", "wide", "--link", "db:database", "--link-local-ip", "169.254.7.8")
     check_settings(docker, "db", "wide", "fd00:9::4")
+    assert "belong to the default network" in docker.refusal("run", "--rm", "--link", "db", docker.image, "true")
     assert docker.networks("db")["wide"]["IPAddress"] == "10.9.0.3"
     assert far.networks("web")["wide"]["IPAddress"] == "10.9.0.5"
     for name in ("database", "10.9.0.3", "[fd00:9::4]", "169.254.7.7"):
