@@ -69,6 +69,8 @@ int local_network_json_read(const json_t *body, LocalNetwork **ret, struct buf *
         *ret = local_config_new(d);
     else if (rv == 0)
         rv = local_config_network(d, ret, warning, e);
+    if (rv == 0)
+        (*ret)->omits_ipam_options = json_get(json_get(body, "IPAM"), "Options") == NULL;
     message_wipe_free(d);
     return rv;
 }
@@ -80,20 +82,26 @@ static const char *scope_of(const LocalNetwork *o)
     return o->network->swarm_scoped ? "swarm" : "local";
 }
 
+static json_t *ipam_options_json(const LocalNetwork *o)
+{
+    return o->omits_ipam_options ? json_null()
+                                 : host_config_pairs(o->ipam_options, o->n_ipam_options);
+}
+
 json_t *local_network_json(const LocalNetwork *o)
 {
     const Network *n = o->network;
-    return json_pack(
-        "{s:s s:s s:s s:s s:s s:b s:b s:{s:s s:o s:o} s:b s:b s:b s:{s:s} s:b s:{} "
-        "s:o s:o}",
-        "Name", o->name, "Id", local_config_id(o).s, "Created", time_rfc3339(o->created_ns).s,
-        "Scope", scope_of(o), "Driver", local_config_driver(o), "EnableIPv4", !n->ipv6_only,
-        "EnableIPv6", n->ipv6_base.len > 0, "IPAM", "Driver", "default", "Options",
-        host_config_pairs(o->ipam_options, o->n_ipam_options), "Config",
-        network_ipam_config_json(n, "IPRange"), "Internal", n->internal, "Attachable",
-        n->attachable, "Ingress", false, "ConfigFrom", "Network", o->config_from, "ConfigOnly",
-        o->config_only, "Containers", "Options", host_config_pairs(o->options, o->n_options),
-        "Labels", host_config_pairs(o->labels, o->n_labels));
+    return json_pack("{s:s s:s s:s s:s s:s s:b s:b s:{s:s s:o s:o} s:b s:b s:b s:{s:s} s:b s:{} "
+                     "s:o s:o}",
+                     "Name", o->name, "Id", local_config_id(o).s, "Created",
+                     time_rfc3339(o->created_ns).s, "Scope", scope_of(o), "Driver",
+                     local_config_driver(o), "EnableIPv4", !n->ipv6_only, "EnableIPv6",
+                     n->ipv6_base.len > 0, "IPAM", "Driver", "default", "Options",
+                     ipam_options_json(o), "Config", network_ipam_config_json(n, "IPRange"),
+                     "Internal", n->internal, "Attachable", n->attachable, "Ingress", false,
+                     "ConfigFrom", "Network", o->config_from, "ConfigOnly", o->config_only,
+                     "Containers", "Options", host_config_pairs(o->options, o->n_options), "Labels",
+                     host_config_pairs(o->labels, o->n_labels));
 }
 
 struct candidate {

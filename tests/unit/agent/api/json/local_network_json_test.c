@@ -81,6 +81,7 @@ START_TEST(it_is_shown_as_it_was_asked_for)
         ck_assert_msg(json_equal(json_get(j, same[i]), json_get(shown, same[i])), "%s", same[i]);
     ck_assert(json_equal(json_get(json_get(j, "IPAM"), "Config"),
                          json_get(json_get(shown, "IPAM"), "Config")));
+    ck_assert(json_is_null(json_object_get(json_get(shown, "IPAM"), "Options")));
     message_wipe_free(n);
 }
 END_TEST
