@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "agent/container/gateway.h"
 #include "agent/container/host_dns.h"
 #include "agent/container/publish.h"
 #include "agent/container/spec/endpoint_plan.h"
@@ -59,21 +60,6 @@ static int places_of(const struct container *c, struct overlay_place ret[TASK_NE
     return (int)n;
 }
 
-/* Its endpoint on the network `bridge`; NULL if it has not asked for one by name. */
-static const NetworkAttachment *bridge_attachment(const struct container *c)
-{
-    const TaskSpec *t = c->record.spec->spec;
-    for (size_t i = 0; i < t->n_networks; i++)
-        if (strcmp(t->networks[i]->target, "bridge") == 0)
-            return t->networks[i];
-    return NULL;
-}
-
-static bool has_default_bridge(const struct container *c)
-{
-    return c->net.ip_text[0] != '\0';
-}
-
 static struct endpoint_name name_of(const char ifname[IFNAMSIZ], const char *prefix)
 {
     struct endpoint_name name = {.prefix = prefix};
@@ -84,9 +70,9 @@ static struct endpoint_name name_of(const char ifname[IFNAMSIZ], const char *pre
 static struct endpoint_name default_bridge_name(const struct container *c)
 {
     struct endpoint_settings asked = {0};
-    if (bridge_attachment(c) != NULL) /* it was checked when it was given */
-        (void)endpoint_settings_read(bridge_attachment(c), &asked, NULL);
-    return name_of(has_default_bridge(c) ? c->net.bridge.ifname : asked.ifname, "eth");
+    if (gateway_bridge_attachment(c) != NULL) /* it was checked when it was given */
+        (void)endpoint_settings_read(gateway_bridge_attachment(c), &asked, NULL);
+    return name_of(gateway_has_default_bridge(c) ? c->net.bridge.ifname : asked.ifname, "eth");
 }
 
 static size_t names_in_use(const struct container *c, struct endpoint_name *ret)
@@ -104,10 +90,10 @@ static int name_places(const struct container *c, struct overlay_place *places, 
     const TaskSpec *t = c->record.spec->spec;
     struct endpoint_name all[2 * TASK_NETWORKS_MAX + 1];
     size_t index[TASK_NETWORKS_MAX] = {0}, n_all = names_in_use(c, all);
-    if (has_default_bridge(c))
+    if (gateway_has_default_bridge(c))
         all[n_all++] = default_bridge_name(c);
     for (size_t i = 0; i < t->n_networks; i++) {
-        if (!has_default_bridge(c) && t->networks[i] == bridge_attachment(c))
+        if (!gateway_has_default_bridge(c) && t->networks[i] == gateway_bridge_attachment(c))
             all[n_all++] = default_bridge_name(c);
         for (size_t k = 0; k < n; k++) {
             if (task_attachment(t, places[k].network) != t->networks[i])
@@ -139,16 +125,6 @@ static struct overlay_port *target_ports(const struct container *c)
     return ports;
 }
 
-static bool has_way_out(const struct container *c)
-{
-    if (launch_net(c->record.spec) != NET_PRIVATE)
-        return false;
-    if (bridge_attachment(c) != NULL)
-        return true;
-    return !c->net.on_overlay || c->record.has_resolver || c->net.keeps_way_out ||
-           (c->net.n_networks > 0 && !overlay_is_internal(c->runner->overlay, c->id));
-}
-
 /* A proxy that reads the API connects to virtual IPs that it has never looked up. */
 static bool mounts_api_socket(const struct container *c)
 {
@@ -167,7 +143,7 @@ static const char *host_resolv(const struct container *c)
 
 static size_t servers_of(const struct container *c, struct ip ret[RESOLVER_SERVERS_MAX])
 {
-    return has_way_out(c) ? resolv_conf_servers(c->record.spec, host_resolv(c), ret) : 0;
+    return gateway_has_outbound(c) ? resolv_conf_servers(c->record.spec, host_resolv(c), ret) : 0;
 }
 
 /* Of its networks from the `first` on; with `id`, of that one alone. Those that it starts or ends
@@ -297,93 +273,6 @@ static void on_bridge(void *arg, int rv, const struct network_attachment *a, con
     container_unref(c);
 }
 
-static bool offers(const struct container *c, const struct container_network *n, size_t route)
-{
-    return n->routes[route].ifname[0] != '\0' && !(n->is_bridge && c->net.keeps_default_gateway);
-}
-
-static bool offers_any(const struct container *c, const struct container_network *n)
-{
-    return offers(c, n, OVERLAY_ROUTE_IPV4) || offers(c, n, OVERLAY_ROUTE_IPV6);
-}
-
-/* An overlay network has no gateway of its own. A bridge network stands in for the default bridge
- * there; a macvlan or ipvlan network, which does not reach this host, does not. */
-static bool needs_default_bridge(const struct container *c)
-{
-    bool has_bridge = false, has_other = false, has_overlay = false;
-    for (const struct container_network *n = c->net.networks;
-         n < c->net.networks + c->net.n_networks; n++) {
-        has_bridge |= n->is_bridge && offers_any(c, n);
-        has_other |= offers_any(c, n);
-        has_overlay |= !n->is_local && !n->is_internal;
-    }
-    return has_way_out(c) &&
-           (bridge_attachment(c) != NULL || (!has_bridge && (!has_other || has_overlay)));
-}
-
-/* For each family the index of a network; n_networks: the default bridge; -1: none. */
-struct gateways_chosen {
-    int of[OVERLAY_ROUTES];
-};
-
-enum gateway_kind { ANY_NETWORK, BRIDGES_ONLY };
-
-static struct gateways_chosen choose_gateways(const struct container *c, enum gateway_kind kind)
-{
-    struct gateway_offer all[TASK_NETWORKS_MAX + 1];
-    const NetworkAttachment *bridge = bridge_attachment(c);
-    size_t n = 0;
-    assert(c->net.n_networks <= TASK_NETWORKS_MAX);
-    for (; n < c->net.n_networks; n++) {
-        const struct container_network *on = &c->net.networks[n];
-        bool counts = kind == ANY_NETWORK || on->is_bridge;
-        all[n] = (struct gateway_offer){.network = on->name,
-                                        .priority = on->gw_priority,
-                                        .has_ipv4 = counts && offers(c, on, OVERLAY_ROUTE_IPV4),
-                                        .has_ipv6 = counts && offers(c, on, OVERLAY_ROUTE_IPV6)};
-    }
-    all[n++] = (struct gateway_offer){.network = "bridge",
-                                      .priority = bridge != NULL ? bridge->gw_priority : 0,
-                                      .is_implied = bridge == NULL,
-                                      .has_ipv4 = has_default_bridge(c) && needs_default_bridge(c)};
-    return (struct gateways_chosen){
-        {[OVERLAY_ROUTE_IPV4] = endpoint_plan_gateway(all, n, AF_INET),
-         [OVERLAY_ROUTE_IPV6] = endpoint_plan_gateway(all, n, AF_INET6)}};
-}
-
-/* Updates c->net.routes; true if they have changed. Where no network offers a route they stay
- * empty: the default bridge sets its own. */
-static bool choose_routes(struct container *c)
-{
-    const struct gateways_chosen chosen = choose_gateways(c, ANY_NETWORK);
-    bool has_choice = c->net.has_stale_routes, has_changed = c->net.has_stale_routes;
-    for (size_t i = 0; i < c->net.n_networks; i++)
-        has_choice |= offers_any(c, &c->net.networks[i]);
-    for (size_t i = 0; has_choice && i < OVERLAY_ROUTES; i++) {
-        struct overlay_route route = {0}, *was = &c->net.routes[i];
-        if (chosen.of[i] == (int)c->net.n_networks) {
-            memcpy(route.ifname, c->net.bridge.ifname, sizeof(route.ifname));
-            route.via = ip_from_v4(ntohl(c->net.bridge.gateway.s_addr));
-        } else if (chosen.of[i] >= 0) {
-            route = c->net.networks[chosen.of[i]].routes[i];
-        }
-        has_changed |= strcmp(route.ifname, was->ifname) != 0 || !ip_equal(route.via, was->via);
-        *was = route;
-    }
-    return has_changed;
-}
-
-static bool is_gateway(const struct container *c, struct id network)
-{
-    const struct gateways_chosen chosen = choose_gateways(c, ANY_NETWORK);
-    bool found = false;
-    for (size_t i = 0; i < OVERLAY_ROUTES; i++)
-        found |= chosen.of[i] >= 0 && chosen.of[i] < (int)c->net.n_networks &&
-                 strcmp(c->net.networks[chosen.of[i]].id.s, id_text(network).s) == 0;
-    return found;
-}
-
 static void on_routes_adopted(void *arg, int rv, const struct err *e)
 {
     (void)arg;
@@ -393,7 +282,7 @@ static void on_routes_adopted(void *arg, int rv, const struct err *e)
 
 static void adopt_routes(struct container *c)
 {
-    if (choose_routes(c))
+    if (gateway_choose_routes(c))
         overlay_set_routes(c->runner->overlay, c->id, c->net.routes, OVERLAY_ROUTES_ADOPT,
                            on_routes_adopted, NULL);
 }
@@ -415,7 +304,7 @@ static bool join_bridge(struct container *c)
 {
     struct endpoint_name all[TASK_NETWORKS_MAX + 1];
     struct err e = {0};
-    if (c->ops->is_task && c->record.spec->spec->n_host_ports > 0 && !has_way_out(c)) {
+    if (c->ops->is_task && c->record.spec->spec->n_host_ports > 0 && !gateway_has_outbound(c)) {
         fail(c,
              err_set(&e, ERR_INVALID,
                      "a port published with mode=host would open an internal network to the "
@@ -423,14 +312,15 @@ static bool join_bridge(struct container *c)
              &e);
         return false;
     }
-    if (has_default_bridge(c) || !needs_default_bridge(c))
+    if (gateway_has_default_bridge(c) || !gateway_needs_default_bridge(c))
         return true;
     size_t last = names_in_use(c, all);
     all[last] = default_bridge_name(c);
     int rv = endpoint_plan_names(all, last + 1, &e);
     struct endpoint_settings settings = {0};
-    if (bridge_attachment(c) != NULL) /* checked when they were asked for, but by version 0.1 */
-        (void)endpoint_settings_read(bridge_attachment(c), &settings, NULL);
+    if (gateway_bridge_attachment(c) !=
+        NULL) /* checked when they were asked for, but by version 0.1 */
+        (void)endpoint_settings_read(gateway_bridge_attachment(c), &settings, NULL);
     CLEANUP(closep) int fd = rv < 0 ? rv : runtime_open_netns(c->runner->runtime, c->id, &e);
     if (fd < 0)
         fail(c, fd, &e);
@@ -445,9 +335,9 @@ static bool set_peers(struct container *c)
 {
     CLEANUP(freep) struct network_link *links = NULL;
     struct network_peers peers = {.is_member =
-                                      bridge_attachment(c) != NULL ||
+                                      gateway_bridge_attachment(c) != NULL ||
                                       (!c->ops->is_task && c->record.spec->spec->n_networks == 0)};
-    if (!has_default_bridge(c) || peers.is_member == c->net.bridge.is_member)
+    if (!gateway_has_default_bridge(c) || peers.is_member == c->net.bridge.is_member)
         return true;
     if (peers.is_member && c->ops->links != NULL)
         peers.n_links = c->ops->links(c, &links);
@@ -459,7 +349,7 @@ static bool set_peers(struct container *c)
 
 static bool set_routes(struct container *c)
 {
-    bool has_changed = choose_routes(c);
+    bool has_changed = gateway_choose_routes(c);
     c->net.has_stale_routes = false;
     if (!has_changed || !c->net.on_overlay)
         return true;
@@ -471,19 +361,9 @@ static bool set_routes(struct container *c)
 /* To its gateway among the bridges. Without one they are not published, as in Docker. */
 static bool publish(struct container *c)
 {
-    const struct gateways_chosen chosen = choose_gateways(c, BRIDGES_ONLY);
-    const int v4 = chosen.of[OVERLAY_ROUTE_IPV4], v6 = chosen.of[OVERLAY_ROUTE_IPV6];
-    struct port_target to = {0};
-    if (v6 >= 0 && ip_parse(c->net.networks[v6].ip6.s, &to.ip6))
-        to.host_ip = c->net.networks[v6].host_binding;
-    if (v4 == (int)c->net.n_networks) {
-        const struct port_target on_default = publish_default_target(c);
-        to.ip = on_default.ip;
-        to.host_ip = on_default.host_ip;
-    } else if (v4 >= 0 && ip_parse(c->net.networks[v4].ip.s, &to.ip)) {
-        to.host_ip = c->net.networks[v4].host_binding;
-    }
-    if (v4 < 0 && v6 < 0 ? publish_withdraw(c, on_named, c) : publish_ports(c, &to, on_named, c))
+    struct port_target to;
+    if (gateway_port_target(c, &to) ? publish_ports(c, &to, on_named, c)
+                                    : publish_withdraw(c, on_named, c))
         return true;
     container_ref(c);
     return false;
@@ -491,7 +371,7 @@ static bool publish(struct container *c)
 
 static bool leave_bridge(struct container *c)
 {
-    if (!has_default_bridge(c) || needs_default_bridge(c))
+    if (!gateway_has_default_bridge(c) || gateway_needs_default_bridge(c))
         return true;
     container_forget_bridge(c);
     network_detach(c->runner->network, c->id, on_named, container_ref(c));
@@ -780,7 +660,7 @@ void disconnect_network(struct container *c, struct id network, void (*done)(str
     struct parting *p = parting_new(c, done);
     p->left = 1;
     tell(c, "disconnect", 0, id_text(network).s);
-    c->net.has_stale_routes |= is_gateway(c, network);
+    c->net.has_stale_routes |= gateway_is_network(c, network);
     container_forget_network(c, id_text(network).s);
     overlay_part(c->runner->overlay, c->id, network, on_off, p);
 }
@@ -789,7 +669,7 @@ static void update_servers(struct container *c)
 {
     struct runner *r = c->runner;
     struct ip servers[RESOLVER_SERVERS_MAX];
-    if (c->net.step == CONNECT_NOT && !c->net.is_taking_in && has_way_out(c))
+    if (c->net.step == CONNECT_NOT && !c->net.is_taking_in && gateway_has_outbound(c))
         resolver_set_servers(r->resolver, c->id, servers,
                              resolv_conf_servers(c->record.spec, r->dns.text, servers));
 }
