@@ -57,7 +57,7 @@ def hold_tasks(boxes, docker, shared):
 def hold_standalones(docker, shared):
     """Returns the clients that wait for a stop."""
     docker("create", "--name", "created", docker.image, "echo", "first words")
-    docker.start("running", SERVE, "--network", "overlay")
+    docker.start("running", SERVE, "--network", "overlay", "--publish", "8080:80")
     docker("network", "connect", "local", "running")
     docker.start("paused", SLEEP)
     eventually(lambda: has_file(docker, "paused", "/tmp/up"), "it handles its stop signal")
@@ -111,7 +111,7 @@ def host(module_lab):
     lab.use_programs(BUILT)
     lab.daemon("h1", "start")
     eventually(lambda: "Ready" in lab.swarm("h1", "node", "ls", check=False).stdout, "the node is ready")
-    return types.SimpleNamespace(docker=docker, boxes=boxes, tasks=tasks, pids=pids)
+    return types.SimpleNamespace(lab=lab, docker=docker, boxes=boxes, tasks=tasks, pids=pids)
 
 
 def test_what_runs_keeps_its_process_and_its_networks(host):
@@ -124,7 +124,7 @@ def test_what_runs_keeps_its_process_and_its_networks(host):
     assert host.docker.state("paused")["ExitCode"] == 0
 
 
-def test_it_keeps_its_interfaces_and_its_gateway_until_it_is_restarted(host):
+def test_it_keeps_its_ports_and_until_it_is_restarted_its_interfaces_and_gateway(host):
     docker = host.docker
 
     def links():
@@ -135,6 +135,8 @@ def test_it_keeps_its_interfaces_and_its_gateway_until_it_is_restarted(host):
         networks, found = docker.networks("running"), links()
         assert [found[networks[name]["IPAddress"]] for name in ("overlay", "local")] == [overlay, local]
         assert len(found) == count and docker("exec", "running", "ip", "route").split()[3:5] == ["dev", gateway]
+        eventually(lambda: host.lab.exec("h1", "curl", "-sm", "5", "http://127.0.0.1:8080", check=False).stdout
+                   == "served\n", "its published port answers")
     docker("network", "create", "--internal", "later")
     docker("network", "connect", "later", "running")
     docker("network", "disconnect", "later", "running")
