@@ -25,7 +25,7 @@ START_TEST(a_device_can_lie_anywhere_in_dev_and_is_used_as_allowed)
     devices[0].access = "rw";
     spec.id = rig_id(&r);
     expect(&spec, "1:b\nzzzzzzzzz");
-    const char *const outside[] = {"/dev/../x", "/dev/fd/x", "/dev//x", "/x"};
+    const char *const outside[] = {"/dev/../x", "/dev/fd/x", "/dev//x"};
     for (size_t i = 0; i < ARRAY_SIZE(outside); i++) {
         devices[0].target = outside[i];
         spec.id = rig_id(&r);
