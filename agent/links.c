@@ -578,11 +578,12 @@ void agent_on_container_event(void *arg, const struct container_view *v, const c
         log_server_writer_gone(g->log_server, v->id);
     if (v->standalone != NULL && v->task->n_host_ports > 0)
         tell_ports(g); /* it may have taken them, or let them go */
-    bool is_at_rest = strcmp(action, RUNNER_AT_REST) == 0;
+    bool is_internal =
+        strcmp(action, RUNNER_AT_REST) == 0 || strcmp(action, RUNNER_PORTS_CHANGED) == 0;
     if (v->task->n_host_ports > 0 &&
-        (is_at_rest || strcmp(action, "stop") == 0 || strcmp(action, "destroy") == 0))
+        (is_internal || strcmp(action, "stop") == 0 || strcmp(action, "destroy") == 0))
         overlay_look_at_ports(g->overlay);
-    if (!is_at_rest)
+    if (!is_internal)
         tell_container(g->api, v, action, more);
 }
 

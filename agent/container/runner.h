@@ -79,6 +79,8 @@ typedef void runner_container_cb(void *arg, const struct container_view *v, cons
                                  const char *const *more);
 /* No word of Docker's, and no event for clients: a run is over, and no "stop" says so. */
 #define RUNNER_AT_REST "at rest"
+/* Likewise: a change of its networks may have published or withdrawn its ports. */
+#define RUNNER_PORTS_CHANGED "ports changed"
 void runner_on_event(struct runner *r, runner_container_cb *cb, void *arg);
 
 /* A "network" of this host was made or removed (create, destroy), or a container that runs has come

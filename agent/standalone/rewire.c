@@ -215,9 +215,16 @@ static void tell_bridge(struct standalone *s, const struct rewiring *r)
         runner_tell(s->container->runner, &event);
 }
 
+static void tell_ports(struct standalone *s)
+{
+    if (runs(s) && s->o->spec->n_host_ports > 0)
+        container_event(s->container, RUNNER_PORTS_CHANGED);
+}
+
 static void finish(struct standalone *s, struct rewiring *r)
 {
     tell_bridge(s, r);
+    tell_ports(s);
     LIST_FOR_EACH(w, &s->container->waiters, struct waiter, link)
         if (w->number == r->number)
             waiter_settle(w, 0, r->failure.code != 0 ? &r->failure : NULL);
@@ -355,6 +362,7 @@ static void take_step(struct standalone *s, struct rewiring *r)
     case MENDING:
         if (r->failure.code != 0)
             log_warn("container %.12s: %s -> restart it", s->o->id, r->failure.msg);
+        tell_ports(s);
         rewiring_free(r);
         container_release(s->container);
         return;

@@ -183,6 +183,15 @@ def test_so_is_that_of_a_standalone_container_and_of_the_data_path(story):
     assert "in use on node h2 by container mine" in wait_until(lambda: refused(8086), 10, "a refusal")
     story.lab.docker("h2", "rm", "-f", "mine")
     wait_until(lambda: refused(8086) is None, 10, "the port is free again")
+    story.lab.docker("h2", "network", "create", "--internal", "closed")
+    story.lab.docker("h2", "run", "-d", "--name", "mine", "--network", "closed", "-p", "8087:80",
+                     story.image, "sleep", 1000)
+    story.lab.docker("h2", "network", "connect", "bridge", "mine")
+    assert "in use on node h2 by container mine" in wait_until(lambda: refused(8087), 10, "a refusal after the connect")
+    story.lab.docker("h2", "network", "disconnect", "bridge", "mine")
+    wait_until(lambda: refused(8087) is None, 10, "the port is free after the disconnect")
+    story.lab.docker("h2", "rm", "-f", "mine")
+    story.lab.docker("h2", "network", "rm", "closed")
     assert "is the swarm's data path port" in refused(4789, "udp") and refused(4790, "udp")
 
 
