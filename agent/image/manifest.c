@@ -342,6 +342,33 @@ const struct descriptor *manifest_choose(const struct manifest *index, const str
     return best;
 }
 
+/* A single word names an operating system or an architecture; the other is this host's. */
+static int platform_of_word(const char *word, struct platform *ret, struct err *e)
+{
+    static const char *const systems[] = {"linux",  "windows", "darwin",  "freebsd",
+                                          "netbsd", "openbsd", "solaris", "illumos"};
+    static const char *const architectures[] = {
+        "386", "amd64", "arm",     "arm64",   "loong64", "mips",  "mipsle",  "mips64", "mips64le",
+        "ppc", "ppc64", "ppc64le", "riscv64", "s390",    "s390x", "sparc64", "wasm"};
+    const struct platform host = platform_host();
+    struct platform p = {.os = "linux"};
+    snprintf(p.architecture, sizeof(p.architecture), "%.31s", word);
+    normalise(&p);
+    if (is_one_of(word, systems, ARRAY_SIZE(systems))) {
+        p = host;
+        p.variant[0] = '\0';
+        snprintf(p.os, sizeof(p.os), "%.31s", word);
+    } else if (!is_one_of(p.architecture, architectures, ARRAY_SIZE(architectures)) &&
+               strcmp(p.architecture, host.architecture) != 0) {
+        return err_set(e, ERR_INVALID,
+                       "\"%s\": unknown operating system or architecture: name a platform like "
+                       "linux/amd64",
+                       word);
+    }
+    *ret = p;
+    return 0;
+}
+
 int platform_parse(const char *text, struct platform *ret, struct err *e)
 {
     char parts[3][32] = {"", "", ""};
@@ -363,13 +390,11 @@ int platform_parse(const char *text, struct platform *ret, struct err *e)
             break;
         s++;
     }
-    struct platform p = {.os = "linux"};
-    if (n == 0 && strcmp(parts[0], "linux") == 0)
-        p = platform_host();
-    else
-        snprintf(p.architecture, sizeof(p.architecture), "%.31s", parts[n == 0 ? 0 : 1]);
-    if (n > 0)
-        snprintf(p.os, sizeof(p.os), "%s", parts[0]);
+    if (n == 0)
+        return platform_of_word(parts[0], ret, e);
+    struct platform p = {0};
+    snprintf(p.os, sizeof(p.os), "%s", parts[0]);
+    snprintf(p.architecture, sizeof(p.architecture), "%.31s", parts[1]);
     snprintf(p.variant, sizeof(p.variant), "%.15s", parts[2]);
     normalise(&p);
     *ret = p;

@@ -67,7 +67,8 @@ const char *manifest_accept(void);
  * a platform. Entries that are no images (attestations) never fit. The entry may be an index. */
 const struct descriptor *manifest_choose(const struct manifest *index, const struct platform *want);
 
-/* "linux/arm64/v8", "linux/amd64"; "arm64" alone is linux. ERR_INVALID with Docker's words. */
+/* "linux/arm64/v8", "linux/amd64"; "arm64" alone is linux. A single word must be a known operating
+ * system or architecture. ERR_INVALID with Docker's words. */
 int platform_parse(const char *text, struct platform *ret, struct err *e);
 struct platform platform_host(void);
 /* "linux/arm64/v8" */

@@ -176,6 +176,11 @@ def test_a_platform_must_be_that_of_the_image(api, method, path):
         assert api.request(method, target, archive if method == "POST" else None).status == status
 
 
+def test_a_pull_for_an_unknown_platform_is_refused_before_the_stream(api):
+    answer = api.post("/images/create?fromImage=127.0.0.1:1/small&tag=1&platform=foobar")
+    assert answer.status == 400 and "unknown operating system or architecture" in answer.text
+
+
 def test_events_come_in_the_type_that_is_accepted_also_from_the_manager(docker, api):
     docker("swarm", "init", "--advertise-addr", docker.lab.ip("h1"))
     assert api.post("/v1.54/secrets/create", {"Name": "s", "Data": "eA=="}).status == 201

@@ -101,12 +101,15 @@ START_TEST(the_best_variant_of_a_platform_is_chosen)
     ck_assert_str_eq(chosen(amd64, "x86_64", "linux/amd64"), "1");
     ck_assert_str_eq(chosen(amd64, "386", "linux/amd64"), "0");
     ck_assert_str_eq(chosen(arm, "arm", "linux/arm64"), "1");
+    ck_assert_str_eq(chosen(arm, "arm", "armel"), "2");
+    ck_assert_str_eq(chosen(amd64, "amd64", "windows"), "-");
 }
 END_TEST
 
 START_TEST(odd_platforms_are_refused)
 {
-    static const char *const bad[] = {"", "/", "linux/", "linux/amd64/v1/x", "linux//v7", "a b"};
+    static const char *const bad[] = {"",          "/",   "linux/", "linux/amd64/v1/x",
+                                      "linux//v7", "a b", "foobar"};
     struct platform p;
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
         ck_assert_int_eq(platform_parse(bad[i], &p, NULL), ERR_INVALID);
