@@ -283,7 +283,7 @@ static const struct {
     {"ONBUILD", "OnBuild", add_trigger},
 };
 
-int image_change_apply(json_t *run, const char *instruction, struct err *e)
+static int apply_instruction(json_t *run, const char *instruction, struct err *e)
 {
     const char *s = instruction + strspn(instruction, " \t");
     size_t n = strcspn(s, " \t");
@@ -302,4 +302,27 @@ int image_change_apply(json_t *run, const char *instruction, struct err *e)
         return instructions[i].apply(run, instructions[i].key, args, e);
     }
     return err_set(e, ERR_INVALID, "%.*s is not a valid change command", (int)(n < 40 ? n : 40), s);
+}
+
+int image_change_apply(json_t *run, const char *text, struct err *e)
+{
+    CLEANUP(buf_done) struct buf instruction = {0};
+    while (*text != '\0') {
+        const char *line = text, *first = line + strspn(line, " \t\r");
+        size_t n = strcspn(line, "\n");
+        text += n + (line[n] == '\n');
+        while (n > 0 && isspace((unsigned char)line[n - 1]))
+            n--;
+        if (n == 0 || *first == '#')
+            continue;
+        bool continues = line[n - 1] == '\\';
+        buf_add(&instruction, line, continues ? n - 1 : n);
+        if (continues)
+            continue;
+        int rv = apply_instruction(run, buf_str(&instruction), e);
+        if (rv < 0)
+            return rv;
+        buf_consume(&instruction, instruction.len);
+    }
+    return instruction.len > 0 ? apply_instruction(run, buf_str(&instruction), e) : 0;
 }

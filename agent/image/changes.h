@@ -8,8 +8,9 @@
 
 #include "common/err.h"
 
-/* Applies one instruction to `run`, the "config" member of an image config. Variables have the
- * values that its Env has before the instruction (words.h). */
-int image_change_apply(json_t *run, const char *instruction, struct err *e);
+/* Applies `text` to `run`, the "config" member of an image config. It has lines as a Dockerfile
+ * has: instructions, which a final backslash continues, comments and blank lines. Variables have
+ * the values that Env has before their instruction (words.h). */
+int image_change_apply(json_t *run, const char *text, struct err *e);
 
 #endif

@@ -55,17 +55,14 @@ void api_container_export(struct api *a, struct http_request *r, const char *nam
         (struct visitor_plan){.verb = IMAGE_EXPORT, .details = json_object(), .action = "export"});
 }
 
-/* One instruction a line, in any number of parameters. NULL: not UTF-8. */
+/* NULL: not UTF-8. */
 static json_t *changes_of(const struct http_request *r)
 {
     CLEANUP(json_decrefp) json_t *changes = json_array();
     for (size_t i = 0; i < r->query.n; i++) {
-        const char *at = strcmp(r->query.v[i].name, "changes") == 0 ? r->query.v[i].value : "";
-        for (size_t n; *(at += strspn(at, " \t\r\n")) != '\0'; at += n) {
-            n = strcspn(at, "\r\n");
-            if (json_array_append_new(changes, json_stringn(at, n)) < 0)
-                return NULL;
-        }
+        if (strcmp(r->query.v[i].name, "changes") == 0 &&
+            json_array_append_new(changes, json_string(r->query.v[i].value)) < 0)
+            return NULL;
     }
     return STEAL(changes);
 }

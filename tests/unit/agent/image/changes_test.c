@@ -70,6 +70,15 @@ START_TEST(all_but_commands_are_expanded)
 }
 END_TEST
 
+START_TEST(a_change_has_lines_as_a_dockerfile_has)
+{
+    const char *text = "CMD [\"a\"]\r\n\n# no\nUSER u \nLABEL a=1 \\\n  # nor this\n  b=2\n";
+    then_member(text, "Cmd", "[\"a\"]");
+    then_member(text, "User", "\"u\"");
+    then_member(text, "Labels", "{\"a\":\"1\",\"b\":\"2\"}");
+}
+END_TEST
+
 START_TEST(what_cannot_be_read_is_refused)
 {
     static const char *const bad[] = {
@@ -99,4 +108,5 @@ END_TEST
 
 UNIT_MAIN("agent/image/changes", variables_quotes_and_escapes_are_those_of_a_dockerfile,
           one_instruction_sees_the_values_before_it, all_but_commands_are_expanded,
-          what_cannot_be_read_is_refused, a_value_cannot_double_for_ever)
+          a_change_has_lines_as_a_dockerfile_has, what_cannot_be_read_is_refused,
+          a_value_cannot_double_for_ever)
