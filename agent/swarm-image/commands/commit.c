@@ -98,9 +98,16 @@ static int change_run(const struct job *job, json_t *config, struct err *e)
     json_object_del(run, "Entrypoint"); /* a container without one has taken it away */
     merge_run(run, json_get(job->details, "config"));
     merge_run(run, json_get(job->details, "asked"));
+    CLEANUP(json_decrefp) json_t *old_cmd = json_incref(json_object_get(run, "Cmd"));
+    CLEANUP(json_decrefp) json_t *old_entrypoint = json_incref(json_object_get(run, "Entrypoint"));
     for (size_t i = 0; i < json_array_size(changes); i++)
         if (image_change_apply(run, json_string_value(json_array_get(changes, i)), e) < 0)
             return e->code;
+    /* As in a Dockerfile, a new ENTRYPOINT drops an inherited CMD. A change replaces the object. */
+    const json_t *entrypoint = json_object_get(run, "Entrypoint");
+    if (entrypoint != old_entrypoint && json_array_size(entrypoint) > 0 &&
+        json_object_get(run, "Cmd") == old_cmd)
+        json_object_del(run, "Cmd");
     return 0;
 }
 

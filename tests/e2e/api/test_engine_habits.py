@@ -121,6 +121,14 @@ def test_a_change_of_a_commit_sees_the_variables_of_the_container(docker, api):
     assert "OLD=new:old" in config["Env"] and config["WorkingDir"] == "/new:old"
 
 
+def test_a_new_entrypoint_of_a_commit_drops_the_inherited_command(docker, api):
+    assert api.get("/containers/box/json").json["Config"]["Cmd"]
+    for more, command in (((), None), (("-c", 'CMD ["kept"]'), ["kept"])):
+        made = docker("commit", *more, "-c", 'ENTRYPOINT ["echo"]', "box")
+        config = api.get(f"/images/{made}/json").json["Config"]
+        assert (config["Entrypoint"], config.get("Cmd") or None) == (["echo"], command)
+
+
 def test_the_engine_has_a_version_of_docker_s_and_ours_beside_it(docker, api):
     version, info = api.get("/version").json, api.get("/info").json
     ours = docker.lab.swarm("h1", "--version").stdout.split()[-1]
