@@ -378,11 +378,11 @@ int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
     struct agent *g = *ret = xcalloc(1, sizeof(*g));
     g->loop = loop;
     g->options = o;
-    g->lock_fd = g->netns_lock_fd = -1;
+    g->lock_fd = -1;
     g->failed = failed;
     g->failed_arg = arg;
     if (roots_check(o->data_root, o->exec_root, e) < 0 || make_dirs(o, e) < 0 ||
-        take_lock(g, e) < 0 || netns_lock_take(&g->netns_lock_fd, e) < 0 ||
+        take_lock(g, e) < 0 || netns_lock_take(&g->netns_lock, loop, e) < 0 ||
         describe_host(g, e) < 0 || open_parts(g, e) < 0)
         return e->code;
     g->shutdown = shutdown_new(g);
@@ -567,7 +567,7 @@ static void close_last(struct agent *g)
     volumes_free(g->volumes);
     secrets_free(g->secrets);
     reporter_free(g->reporter);
-    closep(&g->netns_lock_fd); /* first: a successor waits for the other lock */
+    netns_lock_release(g->netns_lock); /* first: a successor waits for the other lock */
     if (g->lock_fd >= 0)
         close(g->lock_fd);
     free(g->engine_id);

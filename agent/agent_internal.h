@@ -18,6 +18,7 @@ struct host_check;
 struct image_store;
 struct listeners;
 struct log_server;
+struct netns_lock;
 struct network;
 struct options;
 struct overlay;
@@ -37,7 +38,8 @@ struct volumes;
 struct agent {
     struct loop *loop;
     const struct options *options;
-    int lock_fd, netns_lock_fd;
+    int lock_fd;
+    struct netns_lock *netns_lock;
 
     /* In the order in which they are opened; NULL: not open (yet, or any more). */
     struct runtime *runtime;

@@ -8,14 +8,21 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "common/fs.h"
 #include "common/log.h"
+#include "common/loop.h"
 #include "common/mem.h"
 
 #define NAME     "swarmd.lock"
 #define ATTEMPTS 10 /* the holder may be exiting, or between its bind() and listen() */
 #define PAUSE_US 20000
+
+struct netns_lock {
+    uv_poll_t poll;
+    int fd;
+};
 
 static const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "\0" NAME};
 static const socklen_t address_len = offsetof(struct sockaddr_un, sun_path) + sizeof(NAME);
@@ -46,14 +53,28 @@ static int bind_name(int fd)
     return failure;
 }
 
-int netns_lock_take(int *ret_fd, struct err *e)
+/* Each refused swarmd leaves a connection. With a full backlog the next could not identify us. */
+static void on_connection(uv_poll_t *poll, int status, int events)
 {
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const struct netns_lock *l = CONTAINER_OF(poll, struct netns_lock, poll);
+    (void)status, (void)events;
+    int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC);
+    closep(&fd);
+}
+
+int netns_lock_take(struct netns_lock **ret, struct loop *loop, struct err *e)
+{
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return err_errno(e, errno, "create a socket");
     int failure = bind_name(fd);
     if (failure == 0) {
-        *ret_fd = fd;
+        struct netns_lock *l = xcalloc(1, sizeof(*l));
+        l->fd = fd;
+        if (uv_poll_init(loop_uv(loop), &l->poll, fd) != 0 ||
+            uv_poll_start(&l->poll, UV_READABLE, on_connection) != 0)
+            fail_stop("cannot watch the lock of the network namespace");
+        *ret = l;
         return 0;
     }
     closep(&fd);
@@ -68,6 +89,19 @@ int netns_lock_take(int *ret_fd, struct err *e)
                        (int)pid);
     log_warn("another program has bound the socket @" NAME
              " -> a second swarmd in this network namespace will not be refused");
-    *ret_fd = -1;
+    *ret = NULL;
     return 0;
+}
+
+static void on_closed(uv_handle_t *h)
+{
+    free(CONTAINER_OF((uv_poll_t *)h, struct netns_lock, poll));
+}
+
+void netns_lock_release(struct netns_lock *l)
+{
+    if (l == NULL)
+        return;
+    uv_close((uv_handle_t *)&l->poll, on_closed);
+    closep(&l->fd);
 }

@@ -7,9 +7,15 @@
 
 #include "common/err.h"
 
-/* Locks the network namespace until *ret_fd is closed or the process ends. ERR_EXISTS if another
- * swarmd has it. *ret_fd is -1 if a process that is no swarmd has taken the lock's name. May sleep
+struct loop;
+struct netns_lock;
+
+/* Locks the network namespace until it is released or the process ends. ERR_EXISTS if another
+ * swarmd has it. *ret is NULL if a process that is no swarmd has taken the lock's name. May sleep
  * for a moment: call it before the loop runs. */
-int netns_lock_take(int *ret_fd, struct err *e);
+int netns_lock_take(struct netns_lock **ret, struct loop *loop, struct err *e);
+
+/* Unlocks at once; the memory is freed in the loop's next turn. `l` may be NULL. */
+void netns_lock_release(struct netns_lock *l);
 
 #endif

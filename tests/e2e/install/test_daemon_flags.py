@@ -89,8 +89,18 @@ def test_the_default_address_is_advertised_unless_init_names_one(host):
             assert api.post("/swarm/leave?force=1").status == 200
 
 
+# What a swarmd in a restart loop does to the lock, more often than a backlog holds.
+PROBE_LOCK = """
+import socket
+for _ in range(5000):
+    with socket.socket(socket.AF_UNIX) as s:
+        s.connect("\\0swarmd.lock")
+"""
+
+
 def test_a_second_swarmd_in_the_network_namespace_is_refused(host):
     with running(host):
+        host.exec("h1", "timeout", "60", "python3", "-c", PROBE_LOCK)
         before = sh(host, "ip -o link show mine; nft list tables")
         said = refusal(host, data_root=f"{host.dir}/h1/other", exec_root="/run/other", bridge="other",
                        host="unix:///run/other/api.sock")
