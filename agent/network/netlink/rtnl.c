@@ -12,6 +12,7 @@
 #include <linux/veth.h>
 
 #include "agent/network/netlink/attrs.h"
+#include "agent/network/netlink/netns.h"
 #include "agent/network/netlink/rtnl_message.h"
 #include "common/mem.h"
 
@@ -38,6 +39,16 @@ int rtnl_open(struct rtnl **ret, struct err *e)
     r->port = mnl_socket_get_portid(s);
     *ret = r;
     return 0;
+}
+
+int rtnl_open_in(int netns_fd, int home_fd, struct rtnl **ret, struct err *e)
+{
+    int rv = netns_enter(netns_fd, e);
+    if (rv < 0)
+        return rv;
+    rv = rtnl_open(ret, e);
+    netns_return(home_fd);
+    return rv;
 }
 
 void rtnl_free(struct rtnl *r)

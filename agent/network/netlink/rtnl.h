@@ -51,6 +51,8 @@ struct rtnl_prefix {
 };
 
 int rtnl_open(struct rtnl **ret, struct err *e);
+/* For the network namespace `netns_fd`; the thread returns to `home_fd` (netns.h). */
+int rtnl_open_in(int netns_fd, int home_fd, struct rtnl **ret, struct err *e);
 void rtnl_free(struct rtnl *r);
 void rtnl_freep(struct rtnl **r);
 

@@ -20,16 +20,6 @@
 #define READY_WAIT_NS 100000 /* 0.2 s in all */
 #define READY_TRIES   2000
 
-static int open_inside(int netns_fd, int home_fd, struct rtnl **ret, struct err *e)
-{
-    int rv = netns_enter(netns_fd, e);
-    if (rv < 0)
-        return rv;
-    rv = rtnl_open(ret, e);
-    netns_return(home_fd);
-    return rv;
-}
-
 /* The number of its network; 0: it is not one of ours. */
 static uint32_t network_of(const struct rtnl_link *link)
 {
@@ -150,7 +140,7 @@ int underlay_connect(struct rtnl *host, const struct underlay_endpoint *p, int n
                      int home_fd, struct rtnl_link *ret, struct err *e)
 {
     CLEANUP(rtnl_freep) struct rtnl *in = NULL;
-    int rv = open_inside(netns_fd, home_fd, &in, e);
+    int rv = rtnl_open_in(netns_fd, home_fd, &in, e);
     if (rv < 0)
         return rv;
     rv = find(in, p->network, ret, e);
@@ -166,7 +156,7 @@ int underlay_connect(struct rtnl *host, const struct underlay_endpoint *p, int n
 int underlay_find(const Network *n, int netns_fd, int home_fd, struct rtnl_link *ret, struct err *e)
 {
     CLEANUP(rtnl_freep) struct rtnl *in = NULL;
-    int rv = open_inside(netns_fd, home_fd, &in, e);
+    int rv = rtnl_open_in(netns_fd, home_fd, &in, e);
     return rv < 0 ? rv : find(in, n, ret, e);
 }
 
@@ -174,7 +164,7 @@ int underlay_disconnect(const Network *n, int netns_fd, int home_fd, struct err 
 {
     CLEANUP(rtnl_freep) struct rtnl *in = NULL;
     struct rtnl_link link = {0};
-    int rv = open_inside(netns_fd, home_fd, &in, e);
+    int rv = rtnl_open_in(netns_fd, home_fd, &in, e);
     if (rv < 0)
         return rv;
     rv = find(in, n, &link, e);
@@ -188,7 +178,7 @@ int underlay_sweep(const uint32_t *kept, size_t n_kept, int netns_fd, int home_f
     CLEANUP(rtnl_freep) struct rtnl *in = NULL;
     CLEANUP(freep) struct rtnl_link *links = NULL;
     size_t count = 0;
-    int rv = open_inside(netns_fd, home_fd, &in, e);
+    int rv = rtnl_open_in(netns_fd, home_fd, &in, e);
     if (rv == 0)
         rv = rtnl_links(in, &links, &count, e);
     for (size_t i = 0; rv == 0 && i < count; i++) {

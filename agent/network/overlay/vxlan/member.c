@@ -29,17 +29,6 @@
 
 /* --- in the container ------------------------------------------------------------------------ */
 
-/* A socket that speaks of the container's network namespace. */
-static int open_inside(int netns_fd, int home_fd, struct rtnl **ret, struct err *e)
-{
-    int rv = netns_enter(netns_fd, e);
-    if (rv < 0)
-        return rv;
-    rv = rtnl_open(ret, e);
-    netns_return(home_fd);
-    return rv;
-}
-
 /* These are files, which show the namespace of who opens them. */
 static int set_sysctls(const struct member *m, int netns_fd, int home_fd, struct err *e)
 {
@@ -226,7 +215,7 @@ static int make_connection(struct rtnl *r, struct nft *n, const struct device *d
 {
     CLEANUP(rtnl_freep) struct rtnl *in = NULL;
     struct rtnl_link port;
-    int rv = open_inside(netns_fd, home_fd, &in, e);
+    int rv = rtnl_open_in(netns_fd, home_fd, &in, e);
     if (rv == 0)
         rv = ensure_veth(r, in, d, m, container_id, netns_fd, &port, e);
     if (rv < 0)
