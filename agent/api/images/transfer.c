@@ -17,8 +17,6 @@
 #include "common/json.h"
 #include "common/mem.h"
 
-#define CHANGES_MAX 256
-
 struct transfer {
     struct api_stream stream; /* among the api's: stopped when it closes */
     struct api *api;
@@ -237,8 +235,8 @@ static void import(struct api *a, struct http_request *r)
     if (repo != NULL && repo[0] != '\0')
         t->reference =
             tag != NULL && tag[0] != '\0' ? xasprintf("%s:%s", repo, tag) : xstrdup(repo);
-    t->changes = xcalloc(CHANGES_MAX + 1, sizeof(*t->changes));
-    for (size_t i = 0, n = 0; i < r->query.n && n < CHANGES_MAX; i++)
+    t->changes = xcalloc(r->query.n + 1, sizeof(*t->changes));
+    for (size_t i = 0, n = 0; i < r->query.n; i++)
         if (strcmp(r->query.v[i].name, "changes") == 0)
             t->changes[n++] = xstrdup(r->query.v[i].value);
     struct image_import_args args = {.reference = t->reference,
