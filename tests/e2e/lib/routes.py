@@ -216,7 +216,7 @@ GOOD = {
     "POST /containers/*/attach": Good(query="stream=1&stdout=1&stdin=&logs=&detachKeys=", endless=True),
     "POST /containers/*/wait": Good(query="condition=", name="still", endless=True),
     "POST /containers/*/resize": Good(query="h=24&w=80"),
-    "DELETE /containers/*": Good(204, "v=&force=&link=", name="still"),
+    "DELETE /containers/**": Good(204, "v=&force=&link=", name="still"),
     "POST /containers/*/exec": Good(201, body={**PROCESS, "Privileged": False, "DetachKeys": "ctrl-a", "ConsoleSize": [24, 80]}),
     "POST /exec/*/start": Good(body={"Detach": True, "Tty": False, "ConsoleSize": [24, 80]}),
     "POST /exec/*/resize": Good(query="h=24&w=80"),
