@@ -21,6 +21,7 @@
 #define CREATE_BYTES_MAX (1u << 20) /* it is kept in memory, for thousands of containers */
 /* Clients spell out a range of ports: each takes six values, and about this many bytes. */
 #define PORT_BYTES           64
+#define PORT_KEY_VALUES      8 /* allowed for each key that names a port */
 #define CONTAINER_VALUES_MAX 400000
 
 static const char *param(const struct http_request *r, const char *name)
@@ -116,6 +117,21 @@ static void drop_endpoint_macs(const json_t *body)
         json_object_del(endpoint, "MacAddress");
 }
 
+/* Parsed JSON takes a hundred times its text, so only ports raise a request's usual limit. */
+static size_t values_allowed(const struct buf *body)
+{
+    static const char *const key_ends[] = {"/tcp\"", "/udp\"", "/sctp\""};
+    size_t allowed = JSON_REQUEST_VALUES_MAX;
+    for (size_t at = 0; at < body->len && allowed < CONTAINER_VALUES_MAX; at++) {
+        for (size_t i = 0; body->data[at] == '/' && i < ARRAY_SIZE(key_ends); i++) {
+            size_t n = strlen(key_ends[i]);
+            if (body->len - at >= n && memcmp(body->data + at, key_ends[i], n) == 0)
+                allowed += PORT_KEY_VALUES;
+        }
+    }
+    return allowed;
+}
+
 void api_container_create(struct api *a, struct http_request *r, const char *name)
 {
     (void)name;
@@ -123,7 +139,7 @@ void api_container_create(struct api *a, struct http_request *r, const char *nam
     Standalone *o = NULL;
     char id[65] = "";
     CLEANUP(json_decrefp)
-    json_t *body = api_large_body_as(r, container_shape, CONTAINER_VALUES_MAX);
+    json_t *body = api_large_body_as(r, container_shape, values_allowed(&r->body));
     if (body == NULL)
         return;
     if (r->body.len > CREATE_BYTES_MAX + PORT_BYTES * count_ports(body)) {
