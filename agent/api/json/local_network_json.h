@@ -18,7 +18,7 @@ bool local_network_json_is_asked(const json_t *body);
 int local_network_json_read(const json_t *body, LocalNetwork **ret, struct buf *warning,
                             struct err *e);
 
-json_t *local_network_json(const LocalNetwork *n); /* without members */
+json_t *local_network_json(const LocalNetwork *o); /* without members */
 /* Docker's filters, as network_json_matches(). */
 bool local_network_json_matches(const LocalNetwork *n, bool is_used, const struct filters *filters);
 

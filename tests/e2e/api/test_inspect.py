@@ -209,7 +209,8 @@ def test_what_has_no_effect_is_named(lab, daemons):
     assert refused.status == 501 and refused.json["message"].startswith("ClusterVolumeSpec: ")
     assert api.get("/volumes/csi").status == 404
     made = api.post("/services/create", {"Name": "swap", "Mode": {"Replicated": {"Replicas": 0}}, "TaskTemplate": {
-        "ContainerSpec": {"Image": IMAGE, "Mounts": [{"Type": "tmpfs", "Target": "/a", "VolumeOptions": {"NoCopy": True}}]}}})
+        "ContainerSpec": {"Image": IMAGE,
+                          "Mounts": [{"Type": "tmpfs", "Target": "/a", "VolumeOptions": {"NoCopy": True}}]}}})
     assert [line.split(" on a ")[0] for line in made.json["Warnings"]] == ["mount /a: VolumeOptions has no effect"]
     warnings = lab.swarm("h1", "update", "--snapshot-interval", 7, "--max-snapshots", 0).stderr
     assert "Raft.SnapshotInterval has no effect" in warnings and "KeepOldSnapshots" not in warnings
