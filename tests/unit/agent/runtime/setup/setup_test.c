@@ -25,12 +25,16 @@ START_TEST(a_device_can_lie_anywhere_in_dev_and_is_used_as_allowed)
     devices[0].access = "rw";
     spec.id = rig_id(&r);
     expect(&spec, "1:b\nzzzzzzzzz");
-    const char *const outside[] = {"/dev/../x", "/dev/fd/x", "/dev//x"};
-    for (size_t i = 0; i < ARRAY_SIZE(outside); i++) {
-        devices[0].target = outside[i];
-        spec.id = rig_id(&r);
-        ck_assert_int_eq(rig_create(&r, &spec).rv, ERR_INVALID);
-    }
+    devices[0].target = "/dev/fd/x"; /* through a symbolic link */
+    spec.id = rig_id(&r);
+    ck_assert_int_eq(rig_create(&r, &spec).rv, ERR_INVALID);
+
+    struct container_device unclean[] = {{"/dev/zero", "/dev/../x", NULL},
+                                         {"/dev/null", "/dev//x", NULL}};
+    spec = rig_script(&r, "stat -c %t:%T /x /dev/x");
+    spec.devices = unclean;
+    spec.device_count = 2;
+    expect(&spec, "1:5\n1:3\n");
     rig_down(&r);
 }
 END_TEST
