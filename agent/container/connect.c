@@ -5,8 +5,8 @@
 
 #include "agent/container/gateway.h"
 #include "agent/container/host_dns.h"
+#include "agent/container/interface_names.h"
 #include "agent/container/publish.h"
-#include "agent/container/spec/endpoint_plan.h"
 #include "agent/container/spec/local_id.h"
 #include "agent/container/spec/resolv_conf.h"
 #include "agent/network/overlay/overlay.h"
@@ -58,57 +58,6 @@ static int places_of(const struct container *c, struct overlay_place ret[TASK_NE
                      a->target);
     }
     return (int)n;
-}
-
-static struct endpoint_name name_of(const char ifname[IFNAMSIZ], const char *prefix)
-{
-    struct endpoint_name name = {.prefix = prefix};
-    memcpy(name.ifname, ifname, sizeof(name.ifname));
-    return name;
-}
-
-static struct endpoint_name default_bridge_name(const struct container *c)
-{
-    struct endpoint_settings asked = {0};
-    if (gateway_bridge_attachment(c) != NULL) /* it was checked when it was given */
-        (void)endpoint_settings_read(gateway_bridge_attachment(c), &asked, NULL);
-    return name_of(gateway_has_default_bridge(c) ? c->net.bridge.ifname : asked.ifname, "eth");
-}
-
-static size_t names_in_use(const struct container *c, struct endpoint_name *ret)
-{
-    for (size_t i = 0; i < c->net.n_networks; i++)
-        ret[i] = name_of(c->net.networks[i].ifname, "");
-    return c->net.n_networks;
-}
-
-/* Names the interfaces of new endpoints. The network `bridge`, which is connected after them, is
- * left the name that its position among the container's networks gives it. */
-static int name_places(const struct container *c, struct overlay_place *places, size_t n,
-                       struct err *e)
-{
-    const TaskSpec *t = c->record.spec->spec;
-    struct endpoint_name all[2 * TASK_NETWORKS_MAX + 1];
-    size_t index[TASK_NETWORKS_MAX] = {0}, n_all = names_in_use(c, all);
-    if (gateway_has_default_bridge(c))
-        all[n_all++] = default_bridge_name(c);
-    for (size_t i = 0; i < t->n_networks; i++) {
-        if (!gateway_has_default_bridge(c) && t->networks[i] == gateway_bridge_attachment(c))
-            all[n_all++] = default_bridge_name(c);
-        for (size_t k = 0; k < n; k++) {
-            if (task_attachment(t, places[k].network) != t->networks[i])
-                continue;
-            index[k] = n_all++;
-            all[index[k]] =
-                name_of(places[k].settings.ifname,
-                        overlay_interface_prefix(c->runner->overlay, places[k].network));
-            all[index[k]].is_ingress = t->networks[i]->implied;
-        }
-    }
-    int rv = endpoint_plan_names(all, n_all, e);
-    for (size_t k = 0; rv == 0 && k < n; k++)
-        memcpy(places[k].ifname, all[index[k]].ifname, sizeof(places[k].ifname));
-    return rv;
 }
 
 /* The container's side of its published ports; the array is the caller's to free. */
@@ -233,7 +182,7 @@ static bool join_overlay(struct container *c)
         c->net.keeps_resolver = true;
         c->ops->changed(c);
     }
-    if (n > 0 && name_places(c, places, (size_t)n, &e) < 0)
+    if (n > 0 && interface_names_assign(c, places, (size_t)n, &e) < 0)
         n = e.code;
     CLEANUP(freep) struct overlay_port *ports = target_ports(c);
     CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(c->runner->runtime, c->id, &e);
@@ -302,7 +251,6 @@ static void on_named(void *arg, int rv, const struct err *e)
 /* This step and the next four return true if there is nothing to do. */
 static bool join_bridge(struct container *c)
 {
-    struct endpoint_name all[TASK_NETWORKS_MAX + 1];
     struct err e = {0};
     if (c->ops->is_task && c->record.spec->spec->n_host_ports > 0 && !gateway_has_outbound(c)) {
         fail(c,
@@ -314,9 +262,8 @@ static bool join_bridge(struct container *c)
     }
     if (gateway_has_default_bridge(c) || !gateway_needs_default_bridge(c))
         return true;
-    size_t last = names_in_use(c, all);
-    all[last] = default_bridge_name(c);
-    int rv = endpoint_plan_names(all, last + 1, &e);
+    char ifname[IFNAMSIZ];
+    int rv = interface_names_default_bridge(c, ifname, &e);
     struct endpoint_settings settings = {0};
     if (gateway_bridge_attachment(c) !=
         NULL) /* checked when they were asked for, but by version 0.1 */
@@ -325,7 +272,7 @@ static bool join_bridge(struct container *c)
     if (fd < 0)
         fail(c, fd, &e);
     else
-        network_attach(c->runner->network, c->id, all[last].ifname, &settings, fd, on_bridge,
+        network_attach(c->runner->network, c->id, ifname, &settings, fd, on_bridge,
                        container_ref(c));
     return false;
 }
@@ -517,7 +464,7 @@ static void attach_again(struct again *a, int dns_udp_fd, int dns_tcp_fd)
     struct err e = {0};
     int n = places_of(c, places, &e);
     if (n > 0) /* only for interfaces that are missing, and those fall back to any free name */
-        (void)name_places(c, places, (size_t)n, NULL);
+        (void)interface_names_assign(c, places, (size_t)n, NULL);
     CLEANUP(freep) struct overlay_port *ports = target_ports(c);
     CLEANUP(closep) int fd = n < 0 ? n : runtime_open_netns(c->runner->runtime, c->id, &e);
     if (fd < 0) {
@@ -649,7 +596,7 @@ void connect_network(struct container *c, struct id network, container_cb *done)
     c->net.step = c->net.on_overlay ? CONNECT_NAME : CONNECT_FIRST;
     if (!c->net.on_overlay)
         (void)join_overlay(c); /* it has a place */
-    else if (name_places(c, &places[i], 1, &e) < 0)
+    else if (interface_names_assign(c, &places[i], 1, &e) < 0)
         fail(c, e.code, &e);
     else
         overlay_join(c->runner->overlay, c->id, &places[i], on_joined, container_ref(c));
