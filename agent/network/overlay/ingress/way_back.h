@@ -10,10 +10,10 @@
  * would print it:
  *
  * table inet swarm_ingress {
- *     map sources { type ifname : ipv4_addr; elements = { "eth0" : 172.30.0.9 } }
+ *     map sources { type ifname : ipv4_addr; elements = { "eth1" : 172.30.0.9 } }
  *     set open { type inet_proto . inet_service; elements = { tcp . 80 } }
  *     chain from_node { type filter hook prerouting priority raw
- *         iifname != "eth1" accept
+ *         iifname != "eth0" accept
  *         ether saddr & ff:ff:00:00:00:00 != 06:42:00:00:00:00 drop     tasks are nothing to each
  *                                                                       other here
  *         meta l4proto != { icmp, ipv6-icmp } meta l4proto . th dport != @open drop
@@ -22,15 +22,15 @@
  *         meta mark set 0x7377726d
  *     }
  *     chain remember { type filter hook prerouting priority mangle
- *         iifname "eth1" ct state new ct mark set ether saddr & ff:ff:ff:ff
+ *         iifname "eth0" ct state new ct mark set ether saddr & ff:ff:ff:ff
  *     }
  *     chain udp { type nat hook prerouting priority dstnat              see below
- *         iifname "eth1" meta nfproto ipv4 meta l4proto udp socket wildcard != 0 ...
+ *         iifname "eth0" meta nfproto ipv4 meta l4proto udp socket wildcard != 0 ...
  *     }
  *     chain to_node { type route hook output priority mangle
  *         ct direction reply ct mark != 0 meta priority set ct mark meta mark set 0x7377726d accept
- *         oifname "eth1" meta l4proto tcp reject with tcp reset         no way out here
- *         oifname "eth1" meta l4proto udp reject
+ *         oifname "eth0" meta l4proto tcp reject with tcp reset         no way out here
+ *         oifname "eth0" meta l4proto udp reject
  *     }
  * }
  *
