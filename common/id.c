@@ -15,22 +15,6 @@ struct id id_new(struct loop *l)
     return id;
 }
 
-bool id_is_none(struct id id)
-{
-    static const struct id none;
-    return id_equal(id, none);
-}
-
-bool id_equal(struct id a, struct id b)
-{
-    return memcmp(a.b, b.b, ID_BYTES) == 0;
-}
-
-int id_compare(struct id a, struct id b)
-{
-    return memcmp(a.b, b.b, ID_BYTES);
-}
-
 void base36_encode(const uint8_t *p, size_t n, char *out, size_t digits)
 {
     static const char alphabet[] = "0123456789abcdefghijklmnopqrstuvwxyz";

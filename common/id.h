@@ -5,9 +5,11 @@
 #ifndef COMMON_ID_H
 #define COMMON_ID_H
 
+#include <endian.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #define ID_BYTES 16
 #define ID_CHARS 25
@@ -23,9 +25,30 @@ struct id_text {
 struct loop;
 
 struct id id_new(struct loop *l); /* random, from the loop */
-bool id_is_none(struct id id);
-bool id_equal(struct id a, struct id b);
-int id_compare(struct id a, struct id b);
+
+static inline bool id_equal(struct id a, struct id b)
+{
+    return memcmp(a.b, b.b, ID_BYTES) == 0;
+}
+
+static inline bool id_is_none(struct id id)
+{
+    return id_equal(id, (struct id){0});
+}
+
+/* The first 8 bytes as a number: ids whose prefixes differ are ordered as those. */
+static inline uint64_t id_prefix(struct id id)
+{
+    uint64_t prefix;
+    memcpy(&prefix, id.b, sizeof(prefix));
+    return be64toh(prefix);
+}
+
+static inline int id_compare(struct id a, struct id b)
+{
+    uint64_t x = id_prefix(a), y = id_prefix(b);
+    return x < y ? -1 : x > y ? 1 : memcmp(a.b, b.b, ID_BYTES);
+}
 
 struct id_text id_text(struct id id);                        /* for logs: id_text(x).s */
 bool id_parse(const char *s, struct id *ret);                /* exactly 25 characters */

@@ -381,6 +381,19 @@ bool loop_manual_step(struct loop *l)
     return true;
 }
 
+bool loop_manual_turn(struct loop *l, uint64_t until_ms)
+{
+    if (list_empty(&l->deferred)) {
+        if (l->len == 0 || l->heap[0]->due_ms > until_ms)
+            return false;
+        if (l->heap[0]->due_ms > l->manual_now_ms)
+            manual_jump(l, l->heap[0]->due_ms);
+    }
+    run_due(l);
+    run_deferred(l);
+    return true;
+}
+
 void loop_manual_advance(struct loop *l, uint64_t ms)
 {
     uint64_t end = l->manual_now_ms + ms;

@@ -82,6 +82,9 @@ void loop_manual_advance(struct loop *l,
 bool loop_manual_step(
     struct loop *l); /* jumps to the next timer and runs it; false if none waits */
 void loop_manual_run_deferred(struct loop *l);
+/* One turn, as libuv would make it: what is deferred now, or else the next timers if they are due
+ * by `until_ms`. False if there was nothing to run. */
+bool loop_manual_turn(struct loop *l, uint64_t until_ms);
 /* When the next timer is due, UINT64_MAX if none. */
 uint64_t loop_next_due_ms(const struct loop *l);
 

@@ -57,6 +57,9 @@ static void write_store(const struct store *s, struct buf *out)
     metric_add(out, &objects, LABELS("kind", "service"), store_service_count(s));
     metric_add(out, &objects, LABELS("kind", "task"), store_task_count(s));
     metric_add(out, &objects, LABELS("kind", "resource"), store_resource_count(s));
+    metric_single(out, "swarm_store_visits_total", METRIC_COUNTER,
+                  "Objects that this manager has looked at: its work, independent of its speed.",
+                  store_visits(s));
 }
 
 static void write_voters(const struct raft_node *raft, struct buf *out)

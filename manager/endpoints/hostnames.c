@@ -92,11 +92,13 @@ void hostnames_of_task(const struct store *s, const struct task *t, struct hostn
     else
         add_with_domain(ret, c->hostname, c->domainname);
 
+    char buf[CONTAINER_ID_TEXT_BYTES];
+    const char *container_id = task_container_id(t, buf);
     /* The row changes when the task starts anyway. The node reports the ID: only hex is a name. */
     if (task_state(t) < TASK_STATE__STARTING ||
-        strspn(t->container_id, "0123456789abcdef") < ATTACHMENT_SHORT_ID_CHARS)
+        strspn(container_id, "0123456789abcdef") < ATTACHMENT_SHORT_ID_CHARS)
         return;
-    CLEANUP(freep) char *short_id = xstrndup(t->container_id, ATTACHMENT_SHORT_ID_CHARS);
+    CLEANUP(freep) char *short_id = xstrndup(container_id, ATTACHMENT_SHORT_ID_CHARS);
     if (ret->n == 0)
         add_with_domain(ret, short_id, c->domainname);
     else

@@ -35,7 +35,7 @@ static bool has_log(const struct task *t)
 {
     if (id_is_none(t->node_id))
         return false;
-    return task_state_is_over(task_state(t)) ? t->container_id[0] != '\0'
+    return task_state_is_over(task_state(t)) ? task_has_container(t)
                                              : task_state(t) >= TASK_STATE__STARTING;
 }
 

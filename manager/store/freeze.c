@@ -220,7 +220,8 @@ static void put_tasks(struct writer *w, const struct frozen *f)
             put_columns(w, STEAL(c));
         if (c == NULL)
             c = columns_new(service_id);
-        struct task_row row = task_row_of(sorted[i]);
+        char container_id[CONTAINER_ID_TEXT_BYTES];
+        struct task_row row = task_row_of(sorted[i], container_id);
         columns_add(c, &row);
     }
     if (c != NULL)

@@ -409,7 +409,7 @@ static void remove_service(struct store *s, struct moment now, struct id id)
     o->updated_at_ns = now.at_ns;
     svc->generation = now.index;
     note(s, STORE_UPDATED, OBJECT_KIND__OBJECT_SERVICE, id, CHANGED_DELETED, o->spec->name);
-    desire_service_tasks(s, now, svc, TASK_STATE__REMOVE);
+    desire_service_removal(s, now, svc);
 }
 
 static void update_service_status(struct store *s, struct moment now, UpdateServiceStatus *u)
@@ -516,6 +516,9 @@ void operation_do(struct store *s, struct moment now, Operation *op)
     case OPERATION__OP_ALLOCATE_TASKS:
         allocate_tasks(s, now, op->allocate_tasks);
         return;
+    case OPERATION__OP_REPORT_TASKS:
+        report_tasks(s, now, op->report_tasks);
+        break;
     case OPERATION__OP_REMOVE_TASKS:
         remove_tasks(s, now, op->remove_tasks);
         return;

@@ -21,6 +21,7 @@ void desire_tasks(struct store *s, struct moment now, const DesireTasks *d);
 void advance_tasks(struct store *s, struct moment now, const AdvanceTasks *a);
 void allocate_tasks(struct store *s, struct moment now, const AllocateTasks *a);
 void report_task(struct store *s, struct moment now, const TaskReport *r);
+void report_tasks(struct store *s, struct moment now, const TaskColumns *tc);
 void remove_tasks(struct store *s, struct moment now, ProtobufCBinaryData ids);
 
 struct task_times {
@@ -35,9 +36,8 @@ void rewind_times(struct store *s, struct moment now);
 /* All tasks of `old`, ended ones too, are of `new` from now on: renewal.h. */
 void renew_tasks(struct store *s, struct moment now, struct service *svc,
                  const struct spec_version *old, struct spec_version *new);
-/* Sets the desired state of every task of the service that is below it. */
-void desire_service_tasks(struct store *s, struct moment now, struct service *svc,
-                          TaskState desired);
+/* Desires REMOVE of the tasks of a deleted service: see change_remove_service(). */
+void desire_service_removal(struct store *s, struct moment now, struct service *svc);
 /* Adds a task as it stands, to its service's list, and counts it; the service must exist and know
  * the spec version. For create_tasks and for a snapshot; state_link_node() follows. */
 const struct task *state_add_task(struct store *s, struct service *svc, struct spec_version *spec,

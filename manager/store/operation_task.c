@@ -8,10 +8,13 @@
 #include "common/mem.h"
 #include "manager/store/change/change.h"
 #include "manager/store/future_times.h"
+#include "manager/store/objects/container_id.h"
 #include "manager/store/objects/order.h"
 #include "manager/store/operation.h"
 #include "manager/store/withdrawn.h"
 #include "proto/task_state.h"
+
+#define PREFETCH_ROWS 8
 
 static void count(struct service *svc, const struct task *t, int by)
 {
@@ -65,7 +68,6 @@ const struct task *state_add_task(struct store *s, struct service *svc, struct s
                      .not_before_ns = row->not_before_ns,
                      .message = text_get(s->texts, row->message),
                      .error = text_get(s->texts, row->error),
-                     .container_id = text_get(s->texts, row->container_id),
                      .ports = bound_ports_new(row->ports, row->n_ports),
                      .attempt = row->attempt,
                      .pid = row->pid,
@@ -74,6 +76,7 @@ const struct task *state_add_task(struct store *s, struct service *svc, struct s
                      .renewed = row->renewed,
                      .state = (uint8_t)row->state,
                      .desired = (uint8_t)row->desired};
+    container_id_set(&t, s->texts, row->container_id);
     addresses_set(&t, row->addresses, row->n_addresses);
     state_use_spec(spec);
     uint32_t handle = tasks_add(&s->tasks, &t);
@@ -173,6 +176,16 @@ static void set_text(struct store *s, const char **field, const char *value)
     text_unref(s->texts, old);
 }
 
+/* While the i-th of packed ids is worked on. */
+static void prefetch_ahead(const struct store *s, ProtobufCBinaryData ids, size_t i)
+{
+    struct id id;
+    if (i + PREFETCH_ROWS >= ids.len / ID_BYTES)
+        return;
+    memcpy(id.b, ids.data + (i + PREFETCH_ROWS) * ID_BYTES, ID_BYTES);
+    tasks_prefetch(&s->tasks, id);
+}
+
 void create_tasks(struct store *s, struct moment now, const TaskColumns *tc)
 {
     struct service *svc = table_get(&s->services, field_id(tc->service_id));
@@ -182,6 +195,8 @@ void create_tasks(struct store *s, struct moment now, const TaskColumns *tc)
     struct task_row row;
     columns_reader_init(&reader, tc);
     while (columns_next(&reader, &row)) {
+        prefetch_ahead(s, tc->ids, reader.row);
+        store_add_visits(s, 1);
         struct spec_version *spec =
             state_find_spec(svc, row.spec_version != 0 ? row.spec_version : svc->spec->version);
         bool node_is_gone = !id_is_none(row.node_id) && store_node(s, row.node_id) == NULL;
@@ -204,6 +219,7 @@ void create_tasks(struct store *s, struct moment now, const TaskColumns *tc)
 static const struct task *task_at(const struct store *s, ProtobufCBinaryData ids, size_t i)
 {
     struct id id;
+    prefetch_ahead(s, ids, i);
     memcpy(id.b, ids.data + i * ID_BYTES, ID_BYTES);
     return store_task(s, id);
 }
@@ -249,11 +265,13 @@ void desire_tasks(struct store *s, struct moment now, const DesireTasks *d)
     }
 }
 
-void desire_service_tasks(struct store *s, struct moment now, struct service *svc,
-                          TaskState desired)
+void desire_service_removal(struct store *s, struct moment now, struct service *svc)
 {
-    for (uint32_t h = svc->tasks.first; h != 0; h = order_next(&s->tasks, BY_SERVICE, h))
-        desire(s, now, tasks_row(&s->tasks, h), desired, "");
+    uint32_t left = store_has_level(s, STORE_LEVEL_SCALE) ? STORE_REMOVE_TASKS_MAX : UINT32_MAX;
+    for (uint32_t h = svc->tasks.first; h != 0 && left > 0; left--) {
+        desire(s, now, tasks_row(&s->tasks, h), TASK_STATE__REMOVE, "");
+        h = order_next(&s->tasks, BY_SERVICE, h);
+    }
 }
 
 /* May a status with this state, and as news only `is_newer`, take the place of what is there? */
@@ -346,15 +364,16 @@ const struct task *set_task_times(struct store *s, struct moment now, const stru
     return x.t;
 }
 
-void report_task(struct store *s, struct moment now, const TaskReport *r)
+static void take_status(struct store *s, struct moment now, struct id task, struct id node,
+                        const TaskStatus *status)
 {
-    const struct task *t = store_task(s, field_id(r->task_id));
-    const TaskStatus *status = r->status;
-    if (t == NULL || !id_equal(t->node_id, field_id(r->node_id)))
+    const struct task *t = store_task(s, task);
+    if (t == NULL || !id_equal(t->node_id, node))
         return;
+    uint32_t handle = t->handle;
     if (!task_state_is_over(task_state(t)))
         report_renewal(s, now, t, status);
-    t = store_task(s, field_id(r->task_id)); /* its slab may be a copy now */
+    t = tasks_row(&s->tasks, handle); /* its slab may be a copy now */
     if (!status_fits(t, status->state, status->at_ns > t->status_at_ns))
         return;
     bool was_failing = task_is_failing(t);
@@ -368,13 +387,40 @@ void report_task(struct store *s, struct moment now, const TaskReport *r)
     set_text(s, &x.t->message, status->message);
     set_text(s, &x.t->error, status->error);
     if (status->container_id[0] != '\0') /* a last word may come without it */
-        set_text(s, &x.t->container_id, status->container_id);
+        container_id_set(x.t, s->texts, status->container_id);
     if (status->n_ports > 0) {
         bound_ports_unref(x.t->ports);
         x.t->ports = bound_ports_new(status->ports, status->n_ports);
     }
     bool has_turned = status->state == TASK_STATE__RUNNING && task_is_failing(x.t) != was_failing;
     done(s, now, &x, CHANGED_STATUS | (has_turned ? CHANGED_FAILING : 0));
+}
+
+void report_task(struct store *s, struct moment now, const TaskReport *r)
+{
+    take_status(s, now, field_id(r->task_id), field_id(r->node_id), r->status);
+}
+
+void report_tasks(struct store *s, struct moment now, const TaskColumns *tc)
+{
+    struct columns_reader reader;
+    struct task_row row;
+    columns_reader_init(&reader, tc);
+    while (columns_next(&reader, &row)) {
+        prefetch_ahead(s, tc->ids, reader.row);
+        TaskStatus status = TASK_STATUS__INIT;
+        status.state = row.state;
+        status.at_ns = row.status_at_ns;
+        status.message = (char *)row.message;
+        status.error = (char *)row.error;
+        status.container_id = (char *)row.container_id;
+        status.pid = row.pid;
+        status.exit_code = row.exit_code;
+        status.ports = row.ports;
+        status.n_ports = row.n_ports;
+        status.renewed = row.renewed;
+        take_status(s, now, row.id, row.node_id, &status);
+    }
 }
 
 /* The task goes, and what waited for it: a node that is no more, a service that is being deleted.

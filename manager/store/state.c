@@ -15,7 +15,7 @@ const char *node_name(const Node *o)
     return o->description != NULL ? o->description->hostname : "";
 }
 
-struct task_row task_row_of(const struct task *t)
+struct task_row task_row_of(const struct task *t, char container_id[CONTAINER_ID_TEXT_BYTES])
 {
     size_t n_addresses;
     const uint32_t *addresses = task_addresses(t, &n_addresses);
@@ -30,7 +30,7 @@ struct task_row task_row_of(const struct task *t)
                              .not_before_ns = t->not_before_ns,
                              .message = t->message,
                              .error = t->error,
-                             .container_id = t->container_id,
+                             .container_id = task_container_id(t, container_id),
                              .ports = t->ports != NULL ? t->ports->o->ports : NULL,
                              .n_ports = t->ports != NULL ? t->ports->o->n_ports : 0,
                              .addresses = addresses,

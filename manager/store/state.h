@@ -32,11 +32,12 @@ struct store {
 
     /* not part of it: stays when the state is replaced */
     struct watching *watching;
+    uint64_t *visits; /* a pointer, because readers count too */
     struct proposer *proposer;
 };
 
 const char *node_name(const Node *o); /* its spec's name, else its hostname, else "" */
-struct task_row task_row_of(const struct task *t);
+struct task_row task_row_of(const struct task *t, char container_id[CONTAINER_ID_TEXT_BYTES]);
 
 /* The key of a resource's name in resource_names. */
 struct resource_key {

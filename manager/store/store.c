@@ -18,6 +18,7 @@ struct store *store_new(void)
     map_init(&s->service_names, 0x5e12);
     map_init(&s->resource_names, 0x4e50);
     s->watching = watching_new();
+    s->visits = xcalloc(1, sizeof(*s->visits));
     return s;
 }
 
@@ -61,6 +62,7 @@ void store_free(struct store *s)
         return;
     watching_free(s->watching);
     free_state(s);
+    free(s->visits);
     free(s);
 }
 
@@ -70,7 +72,9 @@ void store_take_state(struct store *s, struct store *from)
     *s = *from;
     *from = old;
     from->watching = s->watching; /* the fresh one's */
+    from->visits = s->visits;
     from->proposer = NULL;
+    s->visits = old.visits;
     s->watching = old.watching;
     s->proposer = old.proposer;
 }
@@ -100,22 +104,26 @@ uint64_t store_index(const struct store *s)
 
 const struct task *store_task(const struct store *s, struct id id)
 {
+    store_add_visits(s, 1);
     return tasks_row(&s->tasks, tasks_find(&s->tasks, id));
 }
 
 const struct node *store_node(const struct store *s, struct id id)
 {
+    store_add_visits(s, 1);
     const struct node *n = table_get(&s->nodes, id);
     return n != NULL && n->o != NULL ? n : NULL;
 }
 
 const struct service *store_service(const struct store *s, struct id id)
 {
+    store_add_visits(s, 1);
     return table_get(&s->services, id);
 }
 
 const struct resource *store_resource(const struct store *s, struct id id)
 {
+    store_add_visits(s, 1);
     return table_get(&s->resources, id);
 }
 
@@ -130,11 +138,13 @@ const struct service *store_task_service(const struct store *s, const struct tas
 
 const struct service *store_next_service(const struct store *s, const struct service *after)
 {
+    store_add_visits(s, 1);
     return table_next(&s->services, after);
 }
 
 const struct node *store_next_node(const struct store *s, const struct node *after)
 {
+    store_add_visits(s, 1);
     const struct node *n = after;
     do {
         n = table_next(&s->nodes, n);
@@ -144,7 +154,21 @@ const struct node *store_next_node(const struct store *s, const struct node *aft
 
 const struct resource *store_next_resource(const struct store *s, const struct resource *after)
 {
+    store_add_visits(s, 1);
     return table_next(&s->resources, after);
+}
+
+const struct service *store_service_after(const struct store *s, struct id id)
+{
+    store_add_visits(s, 1);
+    return table_after(&s->services, id);
+}
+
+const struct node *store_node_after(const struct store *s, struct id id)
+{
+    store_add_visits(s, 1);
+    const struct node *n = table_after(&s->nodes, id);
+    return n == NULL || n->o != NULL ? n : store_next_node(s, n);
 }
 
 const struct task *store_next_task(const struct store *s, const struct task *after)
@@ -164,17 +188,27 @@ const struct task *store_next_task(const struct store *s, const struct task *aft
 
 const struct task *store_service_tasks(const struct store *s, const struct service *svc)
 {
+    store_add_visits(s, 1);
     return tasks_row(&s->tasks, svc->tasks.first);
 }
 
 const struct task *store_next_of_service(const struct store *s, const struct task *t)
 {
+    store_add_visits(s, 1);
     return tasks_row(&s->tasks, order_next(&s->tasks, BY_SERVICE, t->handle));
 }
 
 const struct task *store_slot_tasks(const struct store *s, const struct service *svc, uint64_t slot)
 {
-    return tasks_row(&s->tasks, order_first_of_slot(&s->tasks, &svc->tasks, slot));
+    const struct task *t = store_service_tasks_from(s, svc, slot);
+    return t != NULL && t->slot == slot ? t : NULL;
+}
+
+const struct task *store_service_tasks_from(const struct store *s, const struct service *svc,
+                                            uint64_t slot)
+{
+    store_add_visits(s, 1);
+    return tasks_row(&s->tasks, order_from_slot(&s->tasks, &svc->tasks, slot));
 }
 
 const struct task *store_next_of_slot(const struct store *s, const struct task *t)
@@ -185,11 +219,13 @@ const struct task *store_next_of_slot(const struct store *s, const struct task *
 
 const struct task *store_node_tasks(const struct store *s, const struct node *n)
 {
+    store_add_visits(s, 1);
     return tasks_row(&s->tasks, n->tasks.first);
 }
 
 const struct task *store_next_of_node(const struct store *s, const struct task *t)
 {
+    store_add_visits(s, 1);
     return tasks_row(&s->tasks, order_next(&s->tasks, BY_NODE, t->handle));
 }
 
@@ -223,6 +259,16 @@ const struct spec_version *store_spec(const struct store *s, struct id service_i
 {
     const struct service *svc = store_service(s, service_id);
     return svc != NULL ? state_find_spec(svc, version) : NULL;
+}
+
+uint64_t store_visits(const struct store *s)
+{
+    return *s->visits;
+}
+
+void store_add_visits(const struct store *s, uint64_t n)
+{
+    *s->visits += n;
 }
 
 /* ---- changing and watching */

@@ -35,6 +35,10 @@
 #define STORE_LEVEL_REWIND      9 /* times in the future are moved back: future_times.h */
 #define STORE_LEVEL_VOLUMES     9 /* which node holds a local volume: volume_record.h */
 #define STORE_LEVEL_NODE_LOCAL  9 /* swarm-scoped networks of local drivers: Resource.node_local */
+#define STORE_LEVEL_SCALE       9 /* statuses as columns; a large service is deleted in pieces */
+
+/* See change_remove_service(). */
+#define STORE_REMOVE_TASKS_MAX 4096u
 /* An entry larger than this is refused by store_apply() and must not be proposed. */
 #define STORE_ENTRY_BYTES_MAX (4u << 20)
 /* A longer message, error or container id of a task is cut here. */
@@ -110,11 +114,17 @@ const struct service *store_next_service(const struct store *s, const struct ser
 const struct node *store_next_node(const struct store *s, const struct node *after);
 const struct resource *store_next_resource(const struct store *s, const struct resource *after);
 
+/* The first one whose id is above `id`, which need not exist: to resume a walk. */
+const struct service *store_service_after(const struct store *s, struct id id);
+const struct node *store_node_after(const struct store *s, struct id id);
 /* All tasks: by service, slot, age. */
 const struct task *store_next_task(const struct store *s, const struct task *after);
 /* Tasks of a service: by slot, then age (created_at, then id). */
 const struct task *store_service_tasks(const struct store *s, const struct service *svc);
 const struct task *store_next_of_service(const struct store *s, const struct task *t);
+/* The first of them whose slot is not below `slot`, to resume a walk: O(log n). */
+const struct task *store_service_tasks_from(const struct store *s, const struct service *svc,
+                                            uint64_t slot);
 /* Tasks of one slot, oldest first: O(log n) to the first. */
 const struct task *store_slot_tasks(const struct store *s, const struct service *svc,
                                     uint64_t slot);
@@ -133,6 +143,14 @@ size_t store_resource_count(const struct store *s);
 /* An older TaskSpec that tasks of the service still have, or the current one; else NULL. */
 const struct spec_version *store_spec(const struct store *s, struct id service_id,
                                       uint64_t version);
+
+/* ---- counted work
+ *
+ * Each object that a function above is asked for counts as one visit. That measures work without a
+ * clock: passes are bounded by it (rules/pass.h), and tests compare it at different sizes. */
+uint64_t store_visits(const struct store *s);
+/* For work of the same order on a module's own copies, such as the scheduler's views of nodes. */
+void store_add_visits(const struct store *s, uint64_t n);
 
 /* ---- changing */
 

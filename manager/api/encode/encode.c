@@ -195,9 +195,10 @@ static void encode_task_status(struct json_writer *w, const struct task *t, cons
         jw_key_string(w, "UsernsReason", userns_status_reason(t->message));
     if (renewal_is_pending(t))
         jw_key_bool(w, "Renewing", true);
-    if (t->container_id[0] != '\0') {
+    if (task_has_container(t)) {
+        char container_id[CONTAINER_ID_TEXT_BYTES];
         jw_key_object(w, "ContainerStatus");
-        jw_key_string(w, "ContainerID", t->container_id);
+        jw_key_string(w, "ContainerID", task_container_id(t, container_id));
         jw_key_int(w, "PID", t->pid);
         jw_key_int(w, "ExitCode", t->exit_code);
         jw_end(w, '}');

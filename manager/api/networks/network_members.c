@@ -65,9 +65,10 @@ static void add_task(struct json_writer *w, const struct store *s, const struct 
 {
     const struct node *n = store_node(s, t->node_id);
     CLEANUP(freep) char *name = encode_task_name(s, t);
+    char container_id[CONTAINER_ID_TEXT_BYTES];
     jw_begin(w, '{');
     jw_key_string(w, "Name", name);
-    jw_key_string(w, "EndpointID", t->container_id);
+    jw_key_string(w, "EndpointID", task_container_id(t, container_id));
     jw_key_string(w, "EndpointIP", address_text(r, address_on(t, r->id)).s);
     jw_key_object(w, "Info");
     jw_key_string(w, "Host IP", n != NULL ? n->o->addr : "");

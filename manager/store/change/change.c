@@ -21,7 +21,7 @@
 struct draft {
     Change c; /* first: a Change * of ours is its draft */
     uint32_t cap_preconditions, cap_operations, cap_ids;
-    struct columns *open; /* of the last operation, while it is create_tasks */
+    struct columns *open; /* of the last operation, while it is create_tasks or report_tasks */
     struct id open_service;
     size_t bytes; /* estimate of all that was added */
 };
@@ -46,8 +46,9 @@ void change_seal(Change *c)
     if (d->open == NULL)
         return;
     Operation *op = c->operations[c->n_operations - 1];
-    assert(op->op_case == OPERATION__OP_CREATE_TASKS && op->create_tasks == NULL);
-    op->create_tasks = columns_finish(STEAL(d->open));
+    bool creates = op->op_case == OPERATION__OP_CREATE_TASKS;
+    assert(creates || op->op_case == OPERATION__OP_REPORT_TASKS);
+    *(creates ? &op->create_tasks : &op->report_tasks) = columns_finish(STEAL(d->open));
 }
 
 void change_free(Change *c)
@@ -130,6 +131,9 @@ static bool asks_for_renewal(const Operation *op)
 
 uint32_t change_level(const Change *c)
 {
+    for (size_t i = 0; i < c->n_operations; i++)
+        if (c->operations[i]->op_case == OPERATION__OP_REPORT_TASKS)
+            return STORE_LEVEL_SCALE;
     for (size_t i = 0; i < c->n_operations; i++)
         if (c->operations[i]->op_case == OPERATION__OP_PUT_RESOURCE &&
             c->operations[i]->put_resource->kind == RESOURCE__KIND__VOLUME)
@@ -398,7 +402,8 @@ void change_remove_resource(Change *c, struct id id)
 void change_create_task(Change *c, const struct new_task *t)
 {
     struct draft *d = draft_of(c);
-    if (d->open == NULL || !id_equal(d->open_service, t->service_id)) {
+    if (d->open == NULL || last(c, OPERATION__OP_CREATE_TASKS) == NULL ||
+        !id_equal(d->open_service, t->service_id)) {
         Operation *op = add(c, OPERATION__OP_CREATE_TASKS);
         op->create_tasks = NULL; /* until sealed */
         d->open = columns_new(t->service_id);
@@ -437,14 +442,15 @@ static void add_id(Change *c, ProtobufCBinaryData *ids, struct id id)
     d->bytes += ID_BYTES;
 }
 
-/* The scheduler assigns runs of tasks to few nodes: looking back over the last few is enough to
- * write most nodes once; one that comes again later is written again. */
+/* Looking back over the last few nodes is enough for a small swarm, and nodes of a large one
+ * seldom repeat; one that comes again later is written again. */
 static uint32_t assign_node_index(Change *c, AssignTasks *a, struct id node)
 {
-    size_t back = a->n_nodes < 64 ? a->n_nodes : 64;
+    size_t back = a->n_nodes <= 64 ? a->n_nodes : 1;
     for (size_t i = a->n_nodes; i > a->n_nodes - back; i--)
-        if (id_equal(field_id(a->nodes[i - 1]), node))
+        if (memcmp(a->nodes[i - 1].data, node.b, ID_BYTES) == 0)
             return (uint32_t)(i - 1);
+
     if ((a->n_nodes & (a->n_nodes - 1)) == 0) /* full at every power of two */
         a->nodes = xreallocarray(a->nodes, a->n_nodes == 0 ? 1 : a->n_nodes * 2, sizeof(*a->nodes));
     a->nodes[a->n_nodes] = (ProtobufCBinaryData){0};
@@ -528,6 +534,42 @@ void change_report_task(Change *c, struct id task, struct id node, const TaskSta
     cut(r->status->container_id);
     add(c, OPERATION__OP_REPORT_TASK)->report_task = r;
     count_object(c, &r->base);
+}
+
+/* `text`, or what apply would keep of it in `*ret_copy`. */
+static const char *kept_part(const char *text, char **ret_copy)
+{
+    size_t n = text_kept_bytes(text);
+    return text[n] == '\0' ? text : (*ret_copy = xstrndup(text, n));
+}
+
+void change_report_task_row(Change *c, struct id task, struct id node, const TaskStatus *status)
+{
+    struct draft *d = draft_of(c);
+    if (d->open == NULL || last(c, OPERATION__OP_REPORT_TASKS) == NULL) {
+        add(c, OPERATION__OP_REPORT_TASKS)->report_tasks = NULL; /* until sealed */
+        d->open = columns_new((struct id){0});
+    }
+    CLEANUP(freep) char *message = NULL;
+    CLEANUP(freep) char *error = NULL;
+    CLEANUP(freep) char *container_id = NULL;
+    struct task_row row = {.id = task,
+                           .node_id = node,
+                           .state = status->state,
+                           .created_at_ns = status->at_ns, /* which is written as a difference */
+                           .updated_at_ns = status->at_ns,
+                           .status_at_ns = status->at_ns,
+                           .message = kept_part(status->message, &message),
+                           .error = kept_part(status->error, &error),
+                           .container_id = kept_part(status->container_id, &container_id),
+                           .pid = status->pid,
+                           .exit_code = status->exit_code,
+                           .ports = status->ports,
+                           .n_ports = status->n_ports,
+                           .renewed = status->renewed};
+    size_t before = columns_bytes(d->open);
+    columns_add(d->open, &row);
+    d->bytes += columns_bytes(d->open) - before + ID_BYTES + CONTAINER_ID_BYTES + 20;
 }
 
 void change_advance_task(Change *c, struct id task, TaskState state, const char *message,

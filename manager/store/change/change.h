@@ -107,8 +107,9 @@ void change_release_address(Change *c, struct id service, struct id network, uin
 /* Moves the times that lie after the change's own back to it: future_times.h. */
 void change_rewind_times(Change *c);
 void change_update_status(Change *c, struct id service, const UpdateStatus *status);
-/* DELETE /services: hides it at once, frees its name and ports, and desires REMOVE of all its
- * tasks. The object goes with its last task (at once if it has none). */
+/* DELETE /services: hides it at once, frees its name and ports, and desires REMOVE of its
+ * tasks: from STORE_LEVEL_SCALE on of the first STORE_REMOVE_TASKS_MAX, and the orchestrator goes
+ * on with the rest. The object goes with its last task (at once if it has none). */
 void change_remove_service(Change *c, struct id id);
 /* ERR_INVALID, whatever was required, where a network that there is would lose or renumber
  * addresses: its subnets stay, others may follow them. */
@@ -149,6 +150,8 @@ void change_allocate_task(Change *c, struct id task, const uint32_t *addresses, 
 /* What the task's agent says. Skipped unless `node` owns the task and the state grows, or is equal
  * with a newer time. Borrows `status`; texts are cut to STORE_TEXT_BYTES_MAX. */
 void change_report_task(Change *c, struct id task, struct id node, const TaskStatus *status);
+/* The same in half the bytes and a fraction of the time. It takes STORE_LEVEL_SCALE. */
+void change_report_task_row(Change *c, struct id task, struct id node, const TaskStatus *status);
 /* The same said by a manager of tasks wherever they are (allocator: PENDING; a dead node's:
  * ORPHANED; the scheduler's reason why they wait). Skipped unless the state grows, or is equal and
  * message or error differ. The time is the change's. */

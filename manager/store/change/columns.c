@@ -6,9 +6,8 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/store/change/change.h"
+#include "manager/store/objects/container_id.h"
 #include "proto/message.h"
-
-#define CONTAINER_BYTES 32 /* 64 hex digits */
 
 struct columns {
     TaskColumns *tc; /* every column in full until columns_finish() */
@@ -50,7 +49,7 @@ static void reserve_row(struct columns *c)
         return;
     c->cap = c->cap == 0 ? 4 : c->cap * 2;
     tc->ids.data = xrealloc(tc->ids.data, (size_t)c->cap * ID_BYTES);
-    tc->container_ids.data = xrealloc(tc->container_ids.data, (size_t)c->cap * CONTAINER_BYTES);
+    tc->container_ids.data = xrealloc(tc->container_ids.data, (size_t)c->cap * CONTAINER_ID_BYTES);
     GROW(tc->slots, c->cap);
     GROW(tc->node_index, c->cap);
     GROW(tc->desired, c->cap);
@@ -109,38 +108,15 @@ static uint32_t node_index(struct columns *c, struct id node)
     return (uint32_t)tc->n_nodes;
 }
 
-static int hex_value(char ch)
-{
-    if (ch >= '0' && ch <= '9')
-        return ch - '0';
-    return ch >= 'a' && ch <= 'f' ? ch - 'a' + 10 : -1;
-}
-
-/* 64 lower-case hex digits into 32 bytes; false if it is anything else, or all zero. */
-static bool pack_container_id(const char *s, uint8_t out[CONTAINER_BYTES])
-{
-    if (strnlen(s, 2 * CONTAINER_BYTES + 1) != 2 * CONTAINER_BYTES)
-        return false;
-    unsigned any = 0;
-    for (size_t i = 0; i < CONTAINER_BYTES; i++) {
-        int high = hex_value(s[2 * i]), low = hex_value(s[2 * i + 1]);
-        if (high < 0 || low < 0)
-            return false;
-        out[i] = (uint8_t)(high << 4 | low);
-        any |= out[i];
-    }
-    return any != 0;
-}
-
 static void add_container_id(struct columns *c, uint32_t row, const char *s)
 {
-    uint8_t *packed = c->tc->container_ids.data + (size_t)row * CONTAINER_BYTES;
+    uint8_t *packed = c->tc->container_ids.data + (size_t)row * CONTAINER_ID_BYTES;
     c->tc->container_index[row] = 0;
-    if (pack_container_id(s, packed)) {
+    if (container_id_pack(s, packed)) {
         c->has_container_ids = true;
         return;
     }
-    memset(packed, 0, CONTAINER_BYTES);
+    memset(packed, 0, CONTAINER_ID_BYTES);
     c->tc->container_index[row] = text_index(c, s);
 }
 
@@ -226,7 +202,7 @@ TaskColumns *columns_finish(struct columns *c)
     TaskColumns *tc = c->tc;
     if (tc->rows > 0) {
         tc->ids.len = (size_t)tc->rows * ID_BYTES;
-        tc->container_ids.len = c->has_container_ids ? (size_t)tc->rows * CONTAINER_BYTES : 0;
+        tc->container_ids.len = c->has_container_ids ? (size_t)tc->rows * CONTAINER_ID_BYTES : 0;
         tc->n_created_at_ns = needed_created(tc);
         CLOSE(tc, slots);
         CLOSE(tc, node_index);
@@ -279,7 +255,7 @@ bool columns_valid(const TaskColumns *tc)
     uint32_t rows = tc->rows;
     if (tc->service_id.len != ID_BYTES || tc->ids.len != (size_t)rows * ID_BYTES)
         return false;
-    if (tc->container_ids.len != 0 && tc->container_ids.len != (size_t)rows * CONTAINER_BYTES)
+    if (tc->container_ids.len != 0 && tc->container_ids.len != (size_t)rows * CONTAINER_ID_BYTES)
         return false;
     if (!fits(tc->n_slots, rows) || !fits(tc->n_node_index, rows) || !fits(tc->n_desired, rows) ||
         !fits(tc->n_state, rows) || !fits(tc->n_spec_version, rows) ||
@@ -324,19 +300,16 @@ static const char *text_at(const TaskColumns *tc, uint32_t index)
 
 static const char *container_id_at(struct columns_reader *r, uint32_t i)
 {
-    static const char hex[] = "0123456789abcdef";
     const TaskColumns *tc = r->tc;
     const char *text = text_at(tc, AT(tc, container_index, i));
     if (tc->container_ids.len == 0 || text[0] != '\0')
         return text;
-    const uint8_t *packed = tc->container_ids.data + (size_t)i * CONTAINER_BYTES;
-    unsigned any = 0;
-    for (size_t b = 0; b < CONTAINER_BYTES; b++) {
-        r->container_id[2 * b] = hex[packed[b] >> 4];
-        r->container_id[2 * b + 1] = hex[packed[b] & 15];
-        any |= packed[b];
-    }
-    return any != 0 ? r->container_id : "";
+    const uint8_t *packed = tc->container_ids.data + (size_t)i * CONTAINER_ID_BYTES;
+    static const uint8_t none[CONTAINER_ID_BYTES];
+    if (memcmp(packed, none, sizeof(none)) == 0)
+        return "";
+    container_id_unpack(packed, r->container_id);
+    return r->container_id;
 }
 
 bool columns_next(struct columns_reader *r, struct task_row *ret_row)

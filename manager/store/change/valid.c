@@ -34,13 +34,26 @@ static bool is_assign_valid(const AssignTasks *a)
     return true;
 }
 
+static bool are_ports(PortConfig *const *ports, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if ((unsigned)ports[i]->protocol > PORT_CONFIG__PROTOCOL__SCTP ||
+            (unsigned)ports[i]->mode > PORT_CONFIG__MODE__HOST)
+            return false;
+    return true;
+}
+
 bool task_status_is_valid(const TaskStatus *s)
 {
-    for (size_t i = 0; i < s->n_ports; i++)
-        if ((unsigned)s->ports[i]->protocol > PORT_CONFIG__PROTOCOL__SCTP ||
-            (unsigned)s->ports[i]->mode > PORT_CONFIG__MODE__HOST)
+    return are_ports(s->ports, s->n_ports) && is_task_state(s->state);
+}
+
+static bool are_reports_valid(const TaskColumns *tc)
+{
+    for (size_t i = 0; i < tc->n_ports; i++)
+        if (!are_ports(tc->ports[i]->ports, tc->ports[i]->n_ports))
             return false;
-    return is_task_state(s->state);
+    return columns_valid(tc);
 }
 
 static bool is_report_valid(const TaskReport *r)
@@ -129,6 +142,8 @@ bool operation_is_valid(const Operation *op)
         return are_ids(op->desire_tasks->task_ids) && is_task_state(op->desire_tasks->desired);
     case OPERATION__OP_REPORT_TASK:
         return is_report_valid(op->report_task);
+    case OPERATION__OP_REPORT_TASKS:
+        return are_reports_valid(op->report_tasks);
     case OPERATION__OP_REMOVE_TASKS:
         return are_ids(op->remove_tasks);
     case OPERATION__OP_PUT_RESOURCE:

@@ -55,6 +55,10 @@ struct more_addresses {
 
 #define TASK_ADDRESSES_OWN 2u
 
+#define CONTAINER_ID_BYTES      32
+#define CONTAINER_ID_TEXT_BYTES 65
+enum container_id_form { CONTAINER_ID_NONE, CONTAINER_ID_PACKED, CONTAINER_ID_TEXT };
+
 struct task {
     struct id id;
     struct id node_id;               /* none until assigned; then it never changes */
@@ -65,9 +69,8 @@ struct task {
     int64_t updated_at_ns;
     int64_t status_at_ns;
     int64_t not_before_ns;           /* restart delay: the agent must not start it earlier */
-    const char *message;             /* never NULL, as the two below */
+    const char *message;             /* never NULL, as the one below */
     const char *error;               /* why it failed */
-    const char *container_id;        /* 64 hex digits once it has a container */
     const struct bound_ports *ports; /* host-mode ports as bound; NULL if none */
     uint32_t attempt;                /* how often this slot was restarted inside the window */
     uint32_t renewals, renewed;      /* renewal.h */
@@ -76,7 +79,12 @@ struct task {
     uint32_t handle; /* the store's own */
     uint8_t state;   /* TaskState; use task_state()/task_desired() for the enum */
     uint8_t desired;
-    uint8_t n_addresses; /* use task_addresses() for both */
+    uint8_t n_addresses;    /* use task_addresses() for both */
+    uint8_t container_form; /* use task_container_id() and task_has_container() */
+    union {
+        uint8_t bytes[CONTAINER_ID_BYTES];
+        const char *text;
+    } container;
     union {
         uint32_t own[TASK_ADDRESSES_OWN];
         struct more_addresses *more; /* if they are more */
@@ -111,6 +119,14 @@ static inline bool task_is_leaving(const struct task *t)
     return t->state == TASK_STATE__RUNNING &&
            (t->desired >= TASK_STATE__SHUTDOWN || task_is_failing(t));
 }
+
+static inline bool task_has_container(const struct task *t)
+{
+    return t->container_form != CONTAINER_ID_NONE;
+}
+
+/* 64 hex digits, or "" until it has a container. The result may point into `buf`. */
+const char *task_container_id(const struct task *t, char buf[CONTAINER_ID_TEXT_BYTES]);
 
 /* Its address's number on each network of the swarm, in the order of spec->networks, and as many;
  * none before it was allocated. They are its own until it is over (task_state_is_over()). */

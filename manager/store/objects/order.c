@@ -151,13 +151,13 @@ uint32_t order_next(const struct tasks *t, enum order_kind kind, uint32_t handle
     return l->up;
 }
 
-uint32_t order_first_of_slot(const struct tasks *t, const struct order *o, uint64_t slot)
+uint32_t order_from_slot(const struct tasks *t, const struct order *o, uint64_t slot)
 {
     uint32_t found = 0;
     uint32_t at = o->root;
     while (at != 0) {
         uint64_t at_slot = tasks_row(t, at)->slot;
-        if (at_slot == slot)
+        if (at_slot >= slot)
             found = at;
         at = at_slot >= slot ? tasks_links(t, BY_SERVICE, at)->left
                              : tasks_links(t, BY_SERVICE, at)->right;

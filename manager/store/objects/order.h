@@ -11,8 +11,8 @@
 void order_insert(struct tasks *t, enum order_kind kind, struct order *o, uint32_t handle);
 void order_remove(struct tasks *t, enum order_kind kind, struct order *o, uint32_t handle);
 uint32_t order_next(const struct tasks *t, enum order_kind kind, uint32_t handle); /* 0: the end */
-/* The first task of `o` (BY_SERVICE) whose slot is `slot`; 0: none. */
-uint32_t order_first_of_slot(const struct tasks *t, const struct order *o, uint64_t slot);
+/* The first task of `o` (BY_SERVICE) whose slot is not below `slot`; 0: none. */
+uint32_t order_from_slot(const struct tasks *t, const struct order *o, uint64_t slot);
 
 /* By slot, age, id: the order of BY_SERVICE within a service. */
 int task_compare_by_slot(const struct task *a, const struct task *b);

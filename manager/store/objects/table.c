@@ -13,13 +13,22 @@ static const struct id *id_at(const struct table *t, size_t i)
 void table_done(struct table *t)
 {
     free(t->v);
+    free(t->prefixes);
     *t = (struct table){0};
 }
 
 size_t table_from(const struct table *t, struct id id)
 {
-    size_t low = 0, high = t->n;
-    while (low < high) {
+    uint64_t prefix = id_prefix(id);
+    size_t low = 0, n = t->n;
+    for (; n > 1; n -= n / 2) /* without a branch, which random ids would mispredict */
+        low += t->prefixes[low + n / 2 - 1] < prefix ? n / 2 : 0;
+    low += n == 1 && t->prefixes[low] < prefix;
+
+    size_t high = t->n;
+    if (low == high || id_compare(*id_at(t, low), id) >= 0)
+        return low;
+    while (low < high) { /* among ids with the same prefix */
         size_t mid = low + (high - low) / 2;
         if (id_compare(*id_at(t, mid), id) < 0)
             low = mid + 1;
@@ -42,9 +51,12 @@ void table_add(struct table *t, void *object)
     if (t->n == t->cap) {
         t->cap = t->cap == 0 ? 16 : t->cap * 2;
         t->v = xreallocarray(t->v, t->cap, sizeof(*t->v));
+        t->prefixes = xreallocarray(t->prefixes, t->cap, sizeof(*t->prefixes));
     }
     memmove(t->v + at + 1, t->v + at, (t->n - at) * sizeof(*t->v));
+    memmove(t->prefixes + at + 1, t->prefixes + at, (t->n - at) * sizeof(*t->prefixes));
     t->v[at] = object;
+    t->prefixes[at] = id_prefix(*id_at(t, at));
     t->n++;
 }
 
@@ -56,7 +68,15 @@ void *table_remove(struct table *t, struct id id)
     void *object = t->v[at];
     t->n--;
     memmove(t->v + at, t->v + at + 1, (t->n - at) * sizeof(*t->v));
+    memmove(t->prefixes + at, t->prefixes + at + 1, (t->n - at) * sizeof(*t->prefixes));
     return object;
+}
+
+void *table_after(const struct table *t, struct id id)
+{
+    size_t at = table_from(t, id);
+    at += at < t->n && id_equal(*id_at(t, at), id);
+    return at < t->n ? t->v[at] : NULL;
 }
 
 void *table_next(const struct table *t, const void *after)

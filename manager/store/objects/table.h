@@ -12,6 +12,7 @@
 
 struct table {
     void **v;
+    uint64_t *prefixes; /* id_prefix() of each: a search touches no object but the one it finds */
     size_t n, cap;
 };
 
@@ -21,6 +22,8 @@ void table_add(struct table *t, void *object);     /* the id must be new */
 void *table_remove(struct table *t, struct id id); /* NULL if absent */
 /* The position of the first object whose id is not below `id`; t->n if none. */
 size_t table_from(const struct table *t, struct id id);
+/* The first object whose id is above `id`; NULL if none. */
+void *table_after(const struct table *t, struct id id);
 /* The object behind `after` (NULL: the first); NULL at the end. */
 void *table_next(const struct table *t, const void *after);
 

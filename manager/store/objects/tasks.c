@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "manager/store/objects/addresses.h"
+#include "manager/store/objects/container_id.h"
 #include "manager/store/objects/shared.h"
 
 void tasks_init(struct tasks *t, struct text_pool *texts)
@@ -17,7 +18,7 @@ static void row_ref(const struct task *row)
     spec_version_ref(row->spec);
     text_ref(row->message);
     text_ref(row->error);
-    text_ref(row->container_id);
+    container_id_ref(row);
     bound_ports_ref(row->ports);
     addresses_ref(row);
 }
@@ -27,7 +28,7 @@ static void row_unref(const struct task *row, struct text_pool *texts)
     spec_version_unref(row->spec);
     text_unref(texts, row->message);
     text_unref(texts, row->error);
-    text_unref(texts, row->container_id);
+    container_id_unref(row, texts);
     bound_ports_unref(row->ports);
     addresses_unref(row);
 }
@@ -59,60 +60,73 @@ void tasks_done(struct tasks *t)
     free(t->hash);
 }
 
-static uint32_t hash_home(const struct tasks *t, struct id id)
+static uint32_t hash_of(struct id id)
 {
-    uint64_t w;
-    memcpy(&w, id.b, sizeof(w)); /* ids are random already */
-    return (uint32_t)((w * UINT64_C(0x9e3779b97f4a7c15)) >> 32) & (t->hash_cap - 1);
+    uint64_t words[2];
+    memcpy(words, id.b, sizeof(words)); /* ids are random already */
+    return (uint32_t)(((words[0] ^ words[1]) * UINT64_C(0x9e3779b97f4a7c15)) >> 32);
 }
 
-static void hash_place(struct tasks *t, uint32_t handle)
+/* By the high bits, so that growing the table reads and writes it from front to back. */
+static uint32_t hash_home(const struct tasks *t, uint32_t hash)
 {
-    uint32_t at = hash_home(t, tasks_row(t, handle)->id);
-    while (t->hash[at] != 0)
+    return (uint32_t)(((uint64_t)hash * t->hash_cap) >> 32);
+}
+
+static void hash_place(struct tasks *t, struct hash_slot slot)
+{
+    uint32_t at = hash_home(t, slot.hash);
+    while (t->hash[at].handle != 0)
         at = (at + 1) & (t->hash_cap - 1);
-    t->hash[at] = handle;
+    t->hash[at] = slot;
 }
 
 static void hash_grow(struct tasks *t)
 {
-    uint32_t *old = t->hash;
+    struct hash_slot *old = t->hash;
     uint32_t old_cap = t->hash_cap;
     t->hash_cap = old_cap == 0 ? 64 : old_cap * 2;
     t->hash = xcalloc(t->hash_cap, sizeof(*t->hash));
     for (uint32_t i = 0; i < old_cap; i++)
-        if (old[i] != 0)
+        if (old[i].handle != 0)
             hash_place(t, old[i]);
     free(old);
 }
 
-/* Where the id stands, or where it would: hash[at] == 0 then. */
+/* Where the id stands, or where it would: that slot's handle is 0 then. */
 static uint32_t hash_at(const struct tasks *t, struct id id)
 {
-    uint32_t at = hash_home(t, id);
-    while (t->hash[at] != 0 && !id_equal(tasks_row(t, t->hash[at])->id, id))
-        at = (at + 1) & (t->hash_cap - 1);
+    uint32_t hash = hash_of(id), at = hash_home(t, hash);
+    for (; t->hash[at].handle != 0; at = (at + 1) & (t->hash_cap - 1))
+        if (t->hash[at].hash == hash && id_equal(tasks_row(t, t->hash[at].handle)->id, id))
+            break;
     return at;
 }
 
 uint32_t tasks_find(const struct tasks *t, struct id id)
 {
-    return t->hash_cap == 0 ? 0 : t->hash[hash_at(t, id)];
+    return t->hash_cap == 0 ? 0 : t->hash[hash_at(t, id)].handle;
+}
+
+void tasks_prefetch(const struct tasks *t, struct id id)
+{
+    if (t->hash_cap > 0)
+        __builtin_prefetch(&t->hash[hash_home(t, hash_of(id))]);
 }
 
 static void hash_remove(struct tasks *t, struct id id)
 {
     uint32_t mask = t->hash_cap - 1;
     uint32_t at = hash_at(t, id);
-    assert(t->hash[at] != 0);
-    for (uint32_t next = (at + 1) & mask; t->hash[next] != 0; next = (next + 1) & mask) {
-        uint32_t home = hash_home(t, tasks_row(t, t->hash[next])->id);
+    assert(t->hash[at].handle != 0);
+    for (uint32_t next = (at + 1) & mask; t->hash[next].handle != 0; next = (next + 1) & mask) {
+        uint32_t home = hash_home(t, t->hash[next].hash);
         if (((next - home) & mask) < ((next - at) & mask))
             continue;
         t->hash[at] = t->hash[next];
         at = next;
     }
-    t->hash[at] = 0;
+    t->hash[at] = (struct hash_slot){0};
 }
 
 const struct task *tasks_row(const struct tasks *t, uint32_t handle)
@@ -189,7 +203,7 @@ uint32_t tasks_add(struct tasks *t, const struct task *row)
     own->handle = handle;
     s->live++;
     t->count++;
-    hash_place(t, handle);
+    hash_place(t, (struct hash_slot){.handle = handle, .hash = hash_of(row->id)});
     return handle;
 }
 

@@ -27,6 +27,11 @@ struct links {
 
 enum order_kind { BY_SERVICE, BY_NODE, ORDER_KINDS };
 
+struct hash_slot {
+    uint32_t handle; /* 0: free */
+    uint32_t hash;   /* of the id: probing and growing read no rows */
+};
+
 struct tasks {
     struct slab **slabs;
     struct links (**links)[ORDER_KINDS]; /* links[slab][row][kind] */
@@ -34,7 +39,7 @@ struct tasks {
     uint32_t unused; /* first handle never used */
     uint32_t free;   /* first of those given back, linked through `up` of BY_SERVICE */
 
-    uint32_t *hash; /* handles by id, linear probing, at most 2/3 full */
+    struct hash_slot *hash; /* handles by id, linear probing, at most 2/3 full */
     uint32_t hash_cap;
     uint32_t count;
     struct text_pool *texts; /* of the rows; borrowed */
@@ -49,6 +54,8 @@ uint32_t tasks_add(struct tasks *t, const struct task *row);
 /* The row goes, and its references; it must be in no list any more. */
 void tasks_remove(struct tasks *t, uint32_t handle);
 
+/* Begins to load what tasks_find() will need: the hash of a million tasks fits no cache. */
+void tasks_prefetch(const struct tasks *t, struct id id);
 uint32_t tasks_find(const struct tasks *t, struct id id);             /* 0: none */
 const struct task *tasks_row(const struct tasks *t, uint32_t handle); /* NULL for 0 */
 struct task *tasks_edit(struct tasks *t, uint32_t handle); /* copies a slab that others hold */

@@ -1,6 +1,8 @@
 /* pass.c - see pass.h. */
 #include "manager/store/rules/pass.h"
 
+#include <assert.h>
+
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/store/rules/recovery.h"
@@ -8,11 +10,24 @@
 
 #define GRACE_LOOK_MS 100 /* whether the grace period after a restore has ended */
 
+/* Applying a change takes one turn of every manager's loop, and its bytes bound its rows. */
+#define PASS_BYTES_MAX (96u << 10)
+#define QUICK_VISITS   1000u
+
 /* Outlives its module if it must: the one thing a verdict finds. */
 struct flight {
     struct pass *pass; /* NULL: the module is gone */
     bool more;
 };
+
+static void start_soon(struct pass *p)
+{
+    uint64_t now_ms = loop_now_ms(p->timer.loop);
+    if (now_ms < p->rests_until_ms)
+        timer_start(&p->timer, p->rests_until_ms - now_ms);
+    else
+        defer_call(&p->turn);
+}
 
 static void on_verdict(void *arg, int rv, const struct err *e)
 {
@@ -29,33 +44,54 @@ static void on_verdict(void *arg, int rv, const struct err *e)
         throttle_log(&p->failures, loop_now_ms(p->timer.loop), LOG_WARN,
                      "%s: change failed: %s -> retrying", p->name, e->msg);
         p->failed(p);
+        defer_cancel(&p->turn);
         timer_start(&p->timer, PASS_RETRY_MS);
     } else if (more) {
-        timer_start(&p->timer, 0);
+        defer_call(&p->turn);
     } else if (p->marked) {
-        timer_start(&p->timer, PASS_GATHER_MS);
+        start_soon(p);
     }
+}
+
+static void run(struct pass *p)
+{
+    struct loop *loop = p->timer.loop;
+    assert(p->flight == NULL);
+    if (store_is_in_grace(p->store)) {
+        timer_start(&p->timer, GRACE_LOOK_MS);
+        return;
+    }
+
+    p->marked = false;
+    p->visits_before = store_visits(p->store);
+    Change *c = change_new(loop_wall_ns(loop));
+    bool more = p->decide(p, c);
+    if (store_visits(p->store) - p->visits_before > QUICK_VISITS)
+        p->rests_until_ms = loop_now_ms(loop) + PASS_GATHER_MS;
+    timer_stop(&p->timer); /* decide() may have marked */
+    defer_cancel(&p->turn);
+    if (change_is_empty(c)) {
+        change_free(c);
+        if (more)
+            defer_call(&p->turn);
+        else if (p->marked)
+            timer_start(&p->timer, PASS_GATHER_MS);
+        return;
+    }
+
+    p->flight = xcalloc(1, sizeof(*p->flight));
+    *p->flight = (struct flight){.pass = p, .more = more};
+    store_update(p->store, c, on_verdict, p->flight);
 }
 
 static void on_timer(struct timer *t)
 {
-    struct pass *p = CONTAINER_OF(t, struct pass, timer);
-    if (store_is_in_grace(p->store)) {
-        timer_start(t, GRACE_LOOK_MS);
-        return;
-    }
-    p->marked = false;
-    Change *c = change_new(loop_wall_ns(t->loop));
-    bool more = p->decide(p, c);
-    if (change_is_empty(c)) {
-        change_free(c);
-        if (more)
-            timer_start(&p->timer, 0);
-        return;
-    }
-    p->flight = xcalloc(1, sizeof(*p->flight));
-    *p->flight = (struct flight){.pass = p, .more = more};
-    store_update(p->store, c, on_verdict, p->flight);
+    run(CONTAINER_OF(t, struct pass, timer));
+}
+
+static void on_turn(struct defer *d)
+{
+    run(CONTAINER_OF(d, struct pass, turn));
 }
 
 void pass_init(struct pass *p, struct loop *loop, struct store *store, const char *name,
@@ -63,11 +99,13 @@ void pass_init(struct pass *p, struct loop *loop, struct store *store, const cha
 {
     *p = (struct pass){.store = store, .name = name, .decide = decide, .failed = failed};
     timer_init(&p->timer, loop, on_timer);
+    defer_init(&p->turn, loop, on_turn);
 }
 
 void pass_done(struct pass *p)
 {
     timer_stop(&p->timer);
+    defer_cancel(&p->turn);
     if (p->flight != NULL)
         p->flight->pass = NULL;
 }
@@ -75,6 +113,12 @@ void pass_done(struct pass *p)
 void pass_mark(struct pass *p)
 {
     p->marked = true;
-    if (p->flight == NULL && !timer_running(&p->timer))
-        timer_start(&p->timer, PASS_GATHER_MS);
+    if (p->flight == NULL && !timer_running(&p->timer) && list_empty(&p->turn.link))
+        start_soon(p);
+}
+
+bool pass_is_full(const struct pass *p, const Change *c)
+{
+    return change_bytes(c) >= PASS_BYTES_MAX ||
+           store_visits(p->store) - p->visits_before >= PASS_VISITS_MAX;
 }

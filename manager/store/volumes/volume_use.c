@@ -179,7 +179,7 @@ static int evidence_of(const struct task *t)
         return 0;
     if (t->state == TASK_STATE__RUNNING && t->desired <= TASK_STATE__COMPLETE)
         return 3;
-    bool has_run = t->container_id[0] != '\0' || t->state == TASK_STATE__RUNNING ||
+    bool has_run = task_has_container(t) || t->state == TASK_STATE__RUNNING ||
                    t->state == TASK_STATE__COMPLETE || t->state == TASK_STATE__FAILED;
     return has_run ? 2 : 1;
 }

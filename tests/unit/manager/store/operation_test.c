@@ -111,7 +111,8 @@ START_TEST(a_status_is_kept_whole)
     const struct task *t = store_task(g->store, id);
     ck_assert_str_eq(t->message, "started");
     ck_assert_str_eq(t->error, "task: non-zero exit (3)");
-    ck_assert_str_eq(t->container_id, "0123456789abcdef");
+    char container_id[CONTAINER_ID_TEXT_BYTES];
+    ck_assert_str_eq(task_container_id(t, container_id), "0123456789abcdef");
     ck_assert_int_eq(t->pid, 42);
     ck_assert_int_eq(t->exit_code, 3);
     ck_assert_int_eq(t->status_at_ns, GIVEN_WALL_NS + 7);

@@ -90,7 +90,8 @@ START_TEST(a_restored_store_is_the_one_it_came_from)
     ck_assert_uint_eq(web->tasks_running, 1);
     ck_assert_uint_eq(web->tasks_wanted, 3);
     const struct task *t = store_service_tasks(other->store, web);
-    ck_assert_str_eq(t->container_id,
+    char container_id[CONTAINER_ID_TEXT_BYTES];
+    ck_assert_str_eq(task_container_id(t, container_id),
                      "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff");
     ck_assert_int_eq(t->exit_code, -1);
     ck_assert_int_eq(t->status_at_ns, GIVEN_WALL_NS - 5);

@@ -33,8 +33,7 @@ START_TEST(a_task_with_ports_of_no_protocol_is_shown)
     struct bound_ports bound = {.refs = 1, .o = &all};
     TaskSpec made_from = TASK_SPEC__INIT;
     struct spec_version spec = {.spec = &made_from};
-    struct task t = {
-        .spec = &spec, .ports = &bound, .message = "", .error = "", .container_id = ""};
+    struct task t = {.spec = &spec, .ports = &bound, .message = "", .error = ""};
     all.ports = ports;
     all.n_ports = 1;
     int wrong[] = {3 /* where the table of protocols has its NULL */, NO_VALUE, -1};
