@@ -13,6 +13,11 @@ ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 BUILD = os.path.abspath(os.environ.get("BENCH_BUILD", os.path.join(ROOT, "build")))
 
 
+def rounds(default):
+    """A benchmark's number of rounds, which $BENCH_ROUNDS may lower."""
+    return min(default, int(os.environ.get("BENCH_ROUNDS", default)))
+
+
 def program(name):
     """A program of the build: tests/NAME or bin/NAME."""
     for folder in ("tests", "bin"):

@@ -30,9 +30,9 @@ class Row:
     is what the ratio is of, the median unless a percentile was asked for. Where samples are `paired`,
     the nth of both taken in the same moment, the ratio is the median of the pairs' ratios."""
 
-    def __init__(self, what, unit, ours, peer, peer_name, asked, percent=None, paired=False):
+    def __init__(self, what, unit, ours, peer, peer_name, target, percent=None, paired=False):
         self.what, self.unit, self.ours, self.peer = what, unit, ours, peer
-        self.peer_name, self.asked, self.percent, self.paired = peer_name, asked, percent, paired
+        self.peer_name, self.target, self.percent, self.paired = peer_name, target, percent, paired
         self.load = os.getloadavg()[0]
 
     def _value(self, series):
@@ -50,10 +50,18 @@ class Row:
             return statistics.median(a / b for a, b in zip(self.ours.samples, self.peer.samples))
         return self._value(self.ours) / self._value(self.peer)
 
+    def record(self):
+        """The row for JSON, with every sample."""
+        def side(series):
+            return series and {"value": self._value(series), "samples": series.samples}
+        return {"what": self.what, "unit": self.unit, "percentile": self.percent, "ours": side(self.ours),
+                "peer_name": self.peer_name, "peer": side(self.peer), "ratio": self.peer and self._ratio(),
+                "target": self.target, "load": self.load}
+
     def cells(self):
         ratio = "-" if self.peer is None else f"{_figure(self._ratio())} ×"
         peer = "-" if self.peer is None else f"{self.peer_name} {self._side(self.peer)}"
-        return [f"{self.what}, {self.unit}", self._side(self.ours), peer, ratio, self.asked, f"{self.load:.1f}"]
+        return [f"{self.what}, {self.unit}", self._side(self.ours), peer, ratio, self.target, f"{self.load:.1f}"]
 
 
 def _figure(x):
@@ -68,7 +76,7 @@ def _figure(x):
 
 def render(rows):
     """A Markdown table, its columns aligned."""
-    lines = [["what", "ours", "peer", "ratio", "asked", "load"]] + [row.cells() for row in rows]
+    lines = [["what", "ours", "peer", "ratio", "target", "load"]] + [row.cells() for row in rows]
     widths = [max(len(line[i]) for line in lines) for i in range(len(lines[0]))]
     lines.insert(1, ["-" * w for w in widths])
     return "\n".join("| " + " | ".join(c.ljust(w) for c, w in zip(line, widths)) + " |" for line in lines)
