@@ -150,6 +150,12 @@ static int on_assignments(void *arg, const Assignments *a, struct err *e)
     return shutdown_ignores_assignments(g->shutdown) ? 0 : tasks_assign(g->tasks, a, e);
 }
 
+static void sum_assignments(void *arg, struct assignment_sums *sums)
+{
+    struct agent *g = arg;
+    tasks_sum(g->tasks, sums);
+}
+
 static void on_statuses_answered(void *arg, int rv, const uint8_t *p, size_t n, const struct err *e)
 {
     struct agent *g = arg;
@@ -327,6 +333,7 @@ const struct session_ops agent_session_ops = {
     .describe = describe,
     .is_shutting_down = agent_is_shutting_down,
     .on_assignments = on_assignments,
+    .sum_assignments = sum_assignments,
     .tasks = agent_report_tasks,
     .on_attached = on_attached,
     .on_detached = on_detached,

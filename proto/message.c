@@ -114,16 +114,88 @@ static int check_cost(const ProtobufCMessageDescriptor *d, struct scan s, size_t
     return rv;
 }
 
+static void *unreadable(struct err *e)
+{
+    (void)err_set(e, ERR_CORRUPT, "the message cannot be read");
+    return NULL;
+}
+
+static bool is_within(const ProtobufCMessageDescriptor *d, size_t fields_max, struct scan s,
+                      struct err *e)
+{
+    size_t left = fields_max;
+    int rv = check_cost(d, s, &left);
+    if (rv == ERR_LIMIT)
+        (void)err_set(e, ERR_LIMIT, "the message has more than %zu fields", fields_max);
+    else if (rv < 0)
+        (void)unreadable(e);
+    return rv >= 0;
+}
+
 void *message_unpack_within(const ProtobufCMessageDescriptor *d, size_t fields_max, size_t n,
                             const uint8_t *p, struct err *e)
 {
-    size_t left = fields_max;
-    void *m = NULL;
-    int rv = check_cost(d, (struct scan){p, n}, &left);
-    if (rv == ERR_LIMIT)
-        (void)err_set(e, ERR_LIMIT, "the message has more than %zu fields", fields_max);
-    else if (rv < 0 || (m = message_unpack(d, n, p)) == NULL)
-        (void)err_set(e, ERR_CORRUPT, "the message cannot be read");
+    if (!is_within(d, fields_max, (struct scan){p, n}, e))
+        return NULL;
+    void *m = message_unpack(d, n, p);
+    return m != NULL ? m : unreadable(e);
+}
+
+/* ---------------------------------------------------------------- arenas */
+
+#define ARENA_BLOCK_BYTES (32u * 1024)
+
+struct arena_block {
+    struct arena_block *next;
+    size_t used, size;
+    _Alignas(uint64_t) uint8_t bytes[];
+};
+
+static void *arena_alloc(void *arg, size_t n)
+{
+    struct message_arena *arena = arg;
+    struct arena_block *b = arena->blocks;
+    n = (n + sizeof(uint64_t) - 1) / sizeof(uint64_t) * sizeof(uint64_t);
+    if (b == NULL || n > b->size - b->used) {
+        size_t size = n > ARENA_BLOCK_BYTES ? n : ARENA_BLOCK_BYTES;
+        b = xmalloc(sizeof(*b) + size);
+        *b = (struct arena_block){.next = arena->blocks, .size = size};
+        arena->blocks = b;
+    }
+    b->used += n;
+    return b->bytes + b->used - n;
+}
+
+static void arena_keep(void *arg, void *p)
+{
+    (void)arg, (void)p;
+}
+
+static void hide_unknown(ProtobufCMessage *m)
+{
+    m->unknown_fields = NULL;
+    m->n_unknown_fields = 0;
+}
+
+void message_arena_done(struct message_arena *arena)
+{
+    while (arena->blocks != NULL) {
+        struct arena_block *b = arena->blocks;
+        arena->blocks = b->next;
+        free(b);
+    }
+}
+
+void *message_unpack_into(struct message_arena *arena, const ProtobufCMessageDescriptor *d,
+                          size_t fields_max, size_t n, const uint8_t *p, struct err *e)
+{
+    ProtobufCAllocator allocator = {arena_alloc, arena_keep, arena};
+    if (!is_within(d, fields_max, (struct scan){p, n}, e))
+        return NULL;
+    ProtobufCMessage *m = protobuf_c_message_unpack(d, &allocator, n, p);
+    if (m == NULL)
+        return unreadable(e);
+    visit_all(m, hide_unknown);
     return m;
 }
 

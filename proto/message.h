@@ -13,6 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct arena_block;
 struct err;
 
 /* The message in the `n` bytes at `p`, without unknown fields, or NULL if they are none. On the
@@ -30,6 +31,18 @@ void message_clean(ProtobufCMessage *m);
  * time that grows with their square). */
 void *message_unpack_within(const ProtobufCMessageDescriptor *d, size_t fields_max, size_t n,
                             const uint8_t *p, struct err *e);
+
+/* Memory for messages that are read and soon dropped together: no allocation per field. Zeroed is
+ * empty. It is not wiped, so it is not for secrets. */
+struct message_arena {
+    struct arena_block *blocks;
+};
+void message_arena_done(struct message_arena *arena); /* frees its messages; it can be used again */
+
+/* message_unpack_within(), into `arena`. Do not free the message, nor a field (field_set() does).
+ */
+void *message_unpack_into(struct message_arena *arena, const ProtobufCMessageDescriptor *d,
+                          size_t fields_max, size_t n, const uint8_t *p, struct err *e);
 
 /* A deep copy, on the heap, that leaves nothing of a secret behind. NULL for NULL. */
 void *message_copy(const ProtobufCMessage *m);

@@ -45,6 +45,7 @@ int parts_take(struct parts *p, Assignments *m, Assignments **ret, struct err *e
         p->whole->full = true;
         p->whole->base_sequence = m->base_sequence;
         p->whole->sequence = m->sequence;
+        p->whole->kept_buckets = m->kept_buckets;
     }
     move_pointers(&p->whole->specs, &p->whole->n_specs, &m->specs, &m->n_specs);
     move_pointers(&p->whole->tasks, &p->whole->n_tasks, &m->tasks, &m->n_tasks);

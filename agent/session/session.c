@@ -18,6 +18,7 @@
 #include "common/mem.h"
 #include "common/net/stream.h"
 #include "proto/message.h"
+#include "proto/node/assignment_sums.h"
 #include "proto/port.h"
 
 #define CONNECT_TIMEOUT_MS 1000
@@ -402,6 +403,12 @@ static void attach(struct session *s)
         q.endpoints = (EndpointsSet **)s->ops->endpoints(s->arg, &q.n_endpoints);
     if (s->ops->files != NULL)
         q.files.data = (uint8_t *)s->ops->files(s->arg, &q.files.len);
+    struct assignment_sums sums = {0};
+    if (s->ops->sum_assignments != NULL) {
+        s->ops->sum_assignments(s->arg, &sums);
+        q.assignment_sums = sums.of_bucket;
+        q.n_assignment_sums = ASSIGNMENT_BUCKETS;
+    }
     CLEANUP(buf_done) struct buf tasks = {0};
     q.reports_tasks = s->wants_tasks && s->ops->tasks != NULL && s->ops->tasks(s->arg, &tasks);
     if (q.reports_tasks)

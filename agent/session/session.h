@@ -38,6 +38,7 @@
 #include "proto/health.pb-c.h"
 #include "proto/node.pb-c.h"
 
+struct assignment_sums;
 struct loop;
 struct session;
 
@@ -58,6 +59,9 @@ struct session_ops {
     /* A full set is whole, in however many messages it came. Below 0: a new session is made, with a
      * full set. */
     int (*on_assignments)(void *arg, const Assignments *a, struct err *e);
+    /* Adds the tasks that this node has to `sums`, for SESSION. The full set then leaves out those
+     * in Assignments.kept_buckets. */
+    void (*sum_assignments)(void *arg, struct assignment_sums *sums);
     /* Attached: statuses may be sent, by session_call(STATUSES). `reply` is borrowed. */
     void (*on_attached)(void *arg, const SessionReply *reply);
     /* The line is lost, or given up by session_stop(). Calls on their way get ERR_UNAVAILABLE in

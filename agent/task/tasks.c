@@ -13,6 +13,7 @@
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "proto/node/assignment_sums.h"
 #include "proto/task_state.h"
 
 struct tasks {
@@ -239,7 +240,7 @@ static void suspect_others(struct tasks *ts, const Assignments *a)
     map_done(&ts->unnamed, NULL);
     for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
         struct task *t = task_of_link(l);
-        if (!task_is_forgotten(t))
+        if (!task_is_forgotten(t) && !assignment_is_in(a->kept_buckets, task_identity(t)->id))
             map_set(&ts->unnamed, task_identity(t)->id.b, ID_BYTES, t);
     }
     for (size_t i = 0; i < a->n_tasks; i++)
@@ -302,6 +303,16 @@ int tasks_assign(struct tasks *ts, const Assignments *a, struct err *e)
         take(ts, a, &specs);
     map_done(&specs, unref_spec);
     return rv;
+}
+
+void tasks_sum(struct tasks *ts, struct assignment_sums *sums)
+{
+    for (struct list *l = ts->all.next; l != &ts->all; l = l->next) {
+        const struct task *t = task_of_link(l);
+        AssignedTask a = task_assigned(t);
+        if (!task_is_forgotten(t))
+            assignment_sums_add(sums, &a);
+    }
 }
 
 void tasks_on_detached(struct tasks *ts)

@@ -22,6 +22,7 @@
 #include "common/err.h"
 #include "proto/node.pb-c.h"
 
+struct assignment_sums;
 struct loop;
 struct reporter;
 struct tasks;
@@ -42,6 +43,10 @@ int tasks_load(struct tasks *ts, struct err *e);
  * in several messages. ERR_CONFLICT: a difference that does not fit what we hold, or that names a
  * spec that never came: ask for a full set. */
 int tasks_assign(struct tasks *ts, const Assignments *a, struct err *e);
+
+/* Adds the tasks that are still assigned. A full set need not name those whose sums were right
+ * (Assignments.kept_buckets). */
+void tasks_sum(struct tasks *ts, struct assignment_sums *sums);
 
 /* The line to the leader is lost: what a full set has not named yet stays, for the rest of the set
  * may have been on its way. */
