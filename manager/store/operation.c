@@ -132,6 +132,7 @@ static void put_node(struct store *s, struct moment now, Node *take)
     o->version = now.index;
     o->updated_at_ns = now.at_ns;
     n->generation = now.index;
+    state_index_manager(s, n);
     note_node(s, STORE_UPDATED, n, changed, o->state);
     object_free(take);
 }
@@ -236,6 +237,7 @@ static void report_node(struct store *s, struct moment now, NodeReport *r)
         return;
     o->updated_at_ns = now.at_ns;
     n->generation = now.index;
+    state_index_manager(s, n);
     note_node(s, STORE_UPDATED, n, changed, old_state);
 }
 

@@ -113,7 +113,16 @@ struct node *state_add_node(struct store *s, struct shared *sh)
     n->shared = shared_ref(sh);
     n->o = o;
     s->nodes_known++;
+    state_index_manager(s, n);
     return n;
+}
+
+void state_index_manager(struct store *s, struct node *n)
+{
+    if (n->o == NULL || (!node_manages(n) && n->o->raft_id == 0))
+        (void)table_remove(&s->managers, n->id); /* most nodes were never in it */
+    else if (table_get(&s->managers, n->id) == NULL)
+        table_add(&s->managers, n);
 }
 
 void state_remove_node(struct store *s, struct node *n)
@@ -122,6 +131,7 @@ void state_remove_node(struct store *s, struct node *n)
         s->nodes_known--;
         shared_unref(STEAL(n->shared));
         n->o = NULL;
+        state_index_manager(s, n);
     }
     if (n->tasks.count > 0)
         return; /* stays for its list until the last task is gone */

@@ -28,6 +28,7 @@ struct store {
     struct text_pool *texts;
     struct map service_names;  /* -> struct service, those not pending_delete */
     struct map resource_names; /* kind byte and name -> struct resource */
+    struct table managers;     /* struct node: see store_next_manager() */
     size_t nodes_known;        /* those with o != NULL */
 
     /* not part of it: stays when the state is replaced */
@@ -50,6 +51,7 @@ struct resource_key resource_key(Resource__Kind kind, const char *name);
 /* Adds an object to its table and its name to the map; takes a reference of `sh`. */
 struct service *state_add_service(struct store *s, struct shared *sh);
 struct node *state_add_node(struct store *s, struct shared *sh);
+void state_index_manager(struct store *s, struct node *n); /* after any change of the node */
 struct resource *state_add_resource(struct store *s, struct shared *sh);
 void state_remove_service(struct store *s, struct service *svc); /* it has no tasks */
 /* Notes the addresses of `old` that are the service's no more; `now` NULL: it is gone. */

@@ -50,6 +50,7 @@ static void free_state(struct store *s)
     }
     table_done(&s->services);
     table_done(&s->nodes);
+    table_done(&s->managers);
     table_done(&s->resources);
     shared_unref(s->cluster);
     remembered_done(&s->remembered, s->texts);
@@ -150,6 +151,12 @@ const struct node *store_next_node(const struct store *s, const struct node *aft
         n = table_next(&s->nodes, n);
     } while (n != NULL && n->o == NULL);
     return n;
+}
+
+const struct node *store_next_manager(const struct store *s, const struct node *after)
+{
+    store_add_visits(s, 1);
+    return table_next(&s->managers, after);
 }
 
 const struct resource *store_next_resource(const struct store *s, const struct resource *after)

@@ -112,6 +112,8 @@ int store_find_resource(const struct store *s, Resource__Kind kind, const char *
  * are pending_delete are among them. */
 const struct service *store_next_service(const struct store *s, const struct service *after);
 const struct node *store_next_node(const struct store *s, const struct node *after);
+/* Only the nodes that node_manages(), or that have a raft id. */
+const struct node *store_next_manager(const struct store *s, const struct node *after);
 const struct resource *store_next_resource(const struct store *s, const struct resource *after);
 
 /* The first one whose id is above `id`, which need not exist: to resume a walk. */
