@@ -9,11 +9,13 @@
 #ifndef COMMON_WORK_H
 #define COMMON_WORK_H
 
+#include <stdbool.h>
 #include <uv.h>
 
 #include "common/list.h"
 
-#define WORKS_MAX 2
+#define WORKS_MAX      2
+#define WORK_BATCH_MAX 16
 
 struct loop;
 
@@ -24,6 +26,8 @@ struct work {
     void (*done)(struct work *w);
     struct list link;
     uv_work_t req;
+    bool is_short;
+    struct list batch; /* short ones that run after this one, in the same request */
 };
 
 /* Of a loop; nobody else's. */
@@ -36,5 +40,9 @@ struct work_queue {
  * loop must be a libuv one, and must turn until then. */
 void work_start(struct work *w, struct loop *l, void (*run)(struct work *w),
                 void (*done)(struct work *w));
+/* The same for work of about a millisecond or less. Only a turn of the loop starts what waits, so
+ * up to WORK_BATCH_MAX of these go to a thread together: a busy loop does not starve them. */
+void work_start_short(struct work *w, struct loop *l, void (*run)(struct work *w),
+                      void (*done)(struct work *w));
 
 #endif

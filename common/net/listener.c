@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -21,8 +22,8 @@
 #include "common/net/turnstile.h"
 #include "common/tls/tls.h"
 
-#define BACKLOG     1024
-#define MAX_CLOSING 64 /* at once, of those whom the line had no room for */
+#define BACKLOG     4096 /* the kernel's default limit; a dropped SYN costs its peer a second */
+#define MAX_CLOSING 64   /* at once, of those whom the line had no room for */
 
 struct listener {
     struct loop *loop;
@@ -49,6 +50,8 @@ struct listener {
     struct throttle failed, impatient, refused; /* lines that strangers cause */
     size_t n_streams;                           /* alive, greeting included */
     bool waiting; /* libuv holds a connection that we had no room for */
+    unsigned turn_accepts;
+    struct defer next_turn;
 
     bool closing, handle_closed;
     size_t refs; /* streams whose end must be counted */
@@ -161,14 +164,25 @@ static void refuse(struct arrival *a)
 static void queue_up(struct arrival *a)
 {
     struct listener *ln = a->ln;
-    if (turnstile_enter(&ln->turnstile, &a->place, stream_peer_ip(a->stream))) {
+    struct ip peer = stream_peer_ip(a->stream);
+    if (turnstile_enter(&ln->turnstile, &a->place, peer)) {
         stream_greet(a->stream);
         return;
     }
+    if (ln->opt.is_urgent != NULL && ln->opt.is_urgent(ln->arg, peer))
+        turnstile_prefer(&ln->turnstile, &a->place);
     timer_start(&a->patience, ln->patience_ms);
     struct turnstile_place *excess = turnstile_excess(&ln->turnstile);
     if (excess != NULL)
         refuse(CONTAINER_OF(excess, struct arrival, place));
+}
+
+/* Its ClientHello would still be read, and answered at the full cost, for nobody. */
+static bool has_given_up(const struct arrival *a)
+{
+    struct pollfd p = {.fd = -1, .events = POLLRDHUP};
+    return a->stream->state == STREAM_CONNECTING && uv_fileno(&a->stream->uv.handle, &p.fd) == 0 &&
+           poll(&p, 1, 0) > 0;
 }
 
 static void admit(struct listener *ln)
@@ -177,7 +191,10 @@ static void admit(struct listener *ln)
     while ((p = turnstile_next(&ln->turnstile)) != NULL) {
         struct arrival *a = CONTAINER_OF(p, struct arrival, place);
         timer_stop(&a->patience);
-        stream_greet(a->stream);
+        if (has_given_up(a))
+            stream_close(a->stream);
+        else
+            stream_greet(a->stream);
     }
 }
 
@@ -185,7 +202,7 @@ static void admit(struct listener *ln)
 static bool has_room(const struct listener *ln)
 {
     bool is_line = ln->opt.stream.tls != NULL;
-    return ln->n_streams < ln->opt.max_streams &&
+    return ln->turn_accepts < LISTENER_TURN_ACCEPTS && ln->n_streams < ln->opt.max_streams &&
            ln->n_greeting <
                ln->opt.max_handshakes + (is_line ? ln->opt.max_waiting + MAX_CLOSING : 0);
 }
@@ -194,6 +211,8 @@ static void accept_some(struct listener *ln)
 {
     while (ln->waiting && !uv_is_closing(&ln->uv.handle) && has_room(ln)) {
         ln->waiting = false; /* uv_accept() may make on_connection() set it again, later */
+        ln->turn_accepts++;
+        defer_call(&ln->next_turn);
         struct arrival *a = xcalloc(1, sizeof(*a));
         struct err e = {0};
         a->ln = ln;
@@ -213,6 +232,13 @@ static void accept_some(struct listener *ln)
             stream_greet(a->stream);
         }
     }
+}
+
+static void on_next_turn(struct defer *d)
+{
+    struct listener *ln = CONTAINER_OF(d, struct listener, next_turn);
+    ln->turn_accepts = 0;
+    accept_some(ln);
 }
 
 static void on_connection(uv_stream_t *server, int status)
@@ -245,6 +271,7 @@ static int listener_adopt(struct listener **ret, struct loop *l, int fd, bool is
     ln->is_tcp = is_tcp;
     ln->address = address;
     list_init(&ln->greeting);
+    defer_init(&ln->next_turn, l, on_next_turn);
     if (opt != NULL)
         ln->opt = *opt;
     if (ln->opt.max_streams == 0)
@@ -461,6 +488,7 @@ void listener_close(struct listener *ln, void (*closed)(void *arg), void *arg)
     ln->closing = true;
     ln->closed = closed;
     ln->closed_arg = arg;
+    defer_cancel(&ln->next_turn);
     if (ln->path != NULL && lstat(ln->path, &st) == 0 && st.st_dev == ln->path_dev &&
         st.st_ino == ln->path_ino)
         (void)unlink(ln->path); /* if it stays, the next one replaces it */

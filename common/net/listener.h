@@ -4,7 +4,7 @@
  * are logged and gone. Only so many shake hands at a time, half of them from one address; the
  * others wait in a line, and when that is full the address with the most in it loses one for each
  * newcomer (turnstile.h). Beyond max_streams it stops accepting: further peers wait in the kernel's
- * backlog, and cost us nothing. */
+ * backlog, and cost us nothing. One turn of the loop accepts LISTENER_TURN_ACCEPTS at most. */
 #ifndef COMMON_LISTENER_H
 #define COMMON_LISTENER_H
 
@@ -19,6 +19,7 @@
 #define LISTENER_MAX_STREAMS_DEFAULT    8192
 #define LISTENER_MAX_HANDSHAKES_DEFAULT 64
 #define LISTENER_MAX_WAITING_DEFAULT    1024
+#define LISTENER_TURN_ACCEPTS           128
 
 struct listener;
 
@@ -31,8 +32,11 @@ struct listener_options {
     size_t max_streams;           /* handed out and still alive, shaking hands, waiting to */
     size_t max_handshakes;        /* of them shaking hands */
     size_t max_waiting;           /* of them waiting to, for twice as long as one may take */
-    mode_t unix_mode;             /* of the socket file; 0: 0600 */
-    bool unix_set_group;          /* give the file to unix_group */
+    /* Asked of a peer that must wait to shake hands; true: it is next. May be NULL. Gets the
+     * listener's `arg`. */
+    bool (*is_urgent)(void *arg, struct ip peer);
+    mode_t unix_mode;    /* of the socket file; 0: 0600 */
+    bool unix_set_group; /* give the file to unix_group */
     gid_t unix_group;
 };
 

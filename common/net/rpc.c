@@ -107,6 +107,10 @@ static void send_frame(struct rpc *c, enum rpc_type type, uint16_t method, uint6
         memcpy(out + RPC_HEADER_BYTES, head, head_len);
     if (n > 0)
         memcpy(out + RPC_HEADER_BYTES + head_len, p, n);
+    if (c->opt.traffic != NULL) {
+        c->opt.traffic->messages_out++;
+        c->opt.traffic->bytes_out += RPC_HEADER_BYTES + len;
+    }
     if (!stream_write_take(c->stream, out, RPC_HEADER_BYTES + len))
         c->want_drain = true;
 }
@@ -338,6 +342,10 @@ static size_t take_frames(struct rpc *c, const uint8_t *p, size_t n)
             end(c, e.code, e.msg);
         if (size <= 0 || !has_turn(c))
             break;
+        if (c->opt.traffic != NULL) {
+            c->opt.traffic->messages_in++;
+            c->opt.traffic->bytes_in += (uint64_t)size;
+        }
         on_frame(c, &f);
         done += (size_t)size;
     }

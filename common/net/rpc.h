@@ -75,6 +75,12 @@ struct rpc_ops {
     void (*on_closed)(struct rpc *c, void *arg, int rv, const struct err *e);
 };
 
+/* Frames and their bytes, headers included, before TLS. */
+struct rpc_traffic {
+    uint64_t messages_in, messages_out;
+    uint64_t bytes_in, bytes_out;
+};
+
 /* Zero means the default. */
 struct rpc_options {
     uint32_t max_frame_bytes; /* of a payload; a longer one closes the connection */
@@ -89,6 +95,7 @@ struct rpc_options {
     /* An ERROR that we answer is our last word: the connection ends as by rpc_close(c, true), also
      * for errors of this header. For peers who are owed a reason and nothing else. */
     bool ends_on_error;
+    struct rpc_traffic *traffic; /* borrowed: the connection adds its own to it; may be NULL */
 };
 
 /* Answer to a call. On success rv is 0 and p, n (borrowed) the reply; otherwise `e` says why:

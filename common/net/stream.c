@@ -86,6 +86,16 @@ void stream_resume_read(struct stream *s)
     defer_call(&s->kick); /* something may wait inside TLS, or in `in` */
 }
 
+static void on_unparked(struct budget_reader *r)
+{
+    stream_update_reading(CONTAINER_OF(r, struct stream, reader));
+}
+
+void stream_set_read_budget(struct stream *s, struct read_budget *b)
+{
+    read_budget_join(b, &s->reader, on_unparked);
+}
+
 void stream_unread(struct stream *s, const void *p, size_t n)
 {
     if (n == 0)
@@ -260,7 +270,7 @@ static void handshake(struct stream *s)
     s->shaking = xcalloc(1, sizeof(*s->shaking));
     s->shaking->stream = s;
     s->shaking->tls = s->tls;
-    work_start(&s->shaking->work, s->loop, on_shake, on_shaken);
+    work_start_short(&s->shaking->work, s->loop, on_shake, on_shaken);
 }
 
 void stream_advance(struct stream *s)
@@ -393,6 +403,7 @@ static void bury(struct stream *s)
 {
     struct err e = {0};
     (void)err_set(&e, s->rv, "%s", s->why);
+    read_budget_leave(&s->reader);
     if (s->ops->on_closed != NULL)
         s->ops->on_closed(s, s->arg, s->rv, &e);
     if (s->tag_gone != NULL)
@@ -679,7 +690,9 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
 {
     struct stream *s = h->data;
     (void)suggested;
-    *buf = (uv_buf_t){.base = (char *)loop_scratch(s->loop), .len = LOOP_SCRATCH_BYTES};
+    *buf = (uv_buf_t){0}; /* libuv then reads nothing, and reports UV_ENOBUFS */
+    if (read_budget_admit(&s->reader))
+        *buf = (uv_buf_t){.base = (char *)loop_scratch(s->loop), .len = LOOP_SCRATCH_BYTES};
 }
 
 static void on_end(struct stream *s, ssize_t status)
@@ -706,6 +719,11 @@ static void on_read(uv_stream_t *h, ssize_t n, const uv_buf_t *buf)
     const uint8_t *p = (const uint8_t *)buf->base;
     if (n == 0 || s->state == STREAM_CLOSING)
         return;
+    if (read_budget_is_parked(&s->reader)) {
+        stream_update_reading(s);
+        return;
+    }
+    read_budget_charge(&s->reader, n > 0 ? (size_t)n : 0);
     if (n < 0) {
         on_end(s, n);
     } else if (s->state == STREAM_LINGERING) {
@@ -725,6 +743,7 @@ static void stream_update_reading(struct stream *s)
     bool want = (s->state == STREAM_HANDSHAKING && s->shaking == NULL) ||
                 (s->state == STREAM_OPEN && !s->paused && !s->eof && s->in.len == 0) ||
                 (s->state == STREAM_LINGERING && !s->eof);
+    want = want && !read_budget_is_parked(&s->reader);
     if (s->state == STREAM_CLOSING || want == s->reading)
         return;
     s->reading = want;

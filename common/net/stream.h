@@ -22,9 +22,11 @@
 #include <sys/types.h>
 
 #include "common/err.h"
+#include "common/ip.h"
 
 struct stream;
 struct loop;
+struct read_budget;
 struct tls_ctx;
 struct ucred;
 
@@ -101,6 +103,9 @@ bool stream_is_full(const struct stream *s);        /* above the high mark */
 void stream_pause_read(struct stream *s);
 void stream_resume_read(struct stream *s);
 
+/* From now on the stream reads within `b` (read_budget.h), which it borrows until on_closed(). */
+void stream_set_read_budget(struct stream *s, struct read_budget *b);
+
 /* Gives back bytes that on_data() brought, to come again, before all others, when reading is not
  * paused: for handing the stream over in the middle of what was read. */
 void stream_unread(struct stream *s, const void *p, size_t n);
@@ -119,6 +124,7 @@ void stream_close(struct stream *s);
 
 /* "10.0.0.7:4711", "[fd00::7]:4711", "unix", "fd 7"; while connecting what is dialled. */
 const char *stream_peer_address(const struct stream *s);
+struct ip stream_peer_ip(const struct stream *s); /* none if it is no TCP, or the peer has gone */
 /* Has this host still the address that an open TCP stream speaks from? Without it nothing gets out,
  * and the kernel says so to nobody before the stream times out. True for what is no TCP. */
 bool stream_has_address(const struct stream *s);

@@ -11,6 +11,7 @@
 #include "common/ip.h"
 #include "common/list.h"
 #include "common/loop.h"
+#include "common/net/read_budget.h"
 #include "common/net/stream.h"
 #include "common/tls/tls_session.h"
 
@@ -61,6 +62,7 @@ struct stream {
     /* reading */
     bool open_told, eof, eof_told;
     bool paused, reading;
+    struct budget_reader reader;
     struct buf in; /* to be delivered before anything else */
 
     /* writing: chunks in order, the first of them with libuv while one uv_write() runs */
@@ -91,8 +93,7 @@ struct stream *stream_accept(struct loop *l, uv_stream_t *server, bool is_tcp,
                              void *arg, void (*on_freed)(void *), void *on_freed_arg,
                              struct err *e);
 
-void stream_greet(struct stream *s);              /* nothing, if it is closing */
-struct ip stream_peer_ip(const struct stream *s); /* none if it is no TCP, or the peer has gone */
+void stream_greet(struct stream *s); /* nothing, if it is closing */
 
 /* stream.c */
 struct stream *stream_alloc(struct loop *l, const struct stream_options *opt,

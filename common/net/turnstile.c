@@ -18,7 +18,8 @@ struct party {
 
 void turnstile_init(struct turnstile *t, size_t inside_max, size_t waiting_max, uint64_t seed)
 {
-    *t = (struct turnstile){.inside_max = inside_max, .waiting_max = waiting_max};
+    *t = (struct turnstile){
+        .inside_max = inside_max, .waiting_max = waiting_max, .inside_of_one_max = inside_max};
     map_init(&t->parties, seed);
     list_init(&t->callers);
 }
@@ -48,7 +49,7 @@ static struct party *party_of(struct turnstile *t, struct ip address)
 
 static bool may_go_in(const struct turnstile *t, const struct party *p)
 {
-    return p->inside < t->inside_max - t->inside;
+    return p->inside < t->inside_max - t->inside && p->inside < t->inside_of_one_max;
 }
 
 /* Keeps the party among the callers exactly while somebody of it waits. */
@@ -79,6 +80,13 @@ bool turnstile_enter(struct turnstile *t, struct turnstile_place *place, struct 
     }
     party_settle(t, p);
     return place->inside;
+}
+
+void turnstile_prefer(struct turnstile *t, struct turnstile_place *place)
+{
+    assert(place->party != NULL && !place->inside);
+    list_remove(&place->party->link);
+    list_insert_before(t->callers.next, &place->party->link);
 }
 
 struct turnstile_place *turnstile_excess(struct turnstile *t)

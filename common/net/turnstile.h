@@ -22,6 +22,7 @@ struct party;
 
 struct turnstile {
     size_t inside_max, waiting_max;
+    size_t inside_of_one_max; /* of one address; no limit of its own unless the owner sets one */
     size_t inside, waiting;
     struct map parties;  /* address -> struct party, while anybody of it is here */
     struct list callers; /* parties of whom somebody waits; who was let in last is last */
@@ -41,6 +42,8 @@ void turnstile_done(struct turnstile *t); /* everybody must have left */
 /* True: inside; false: waits. Then somebody else, or the same, may have to go: ask
  * turnstile_excess(). */
 bool turnstile_enter(struct turnstile *t, struct turnstile_place *p, struct ip address);
+/* The address of `p`, which waits, is the next to get a place. */
+void turnstile_prefer(struct turnstile *t, struct turnstile_place *p);
 /* Whom the line has no room for, not here any more; NULL: nobody. */
 struct turnstile_place *turnstile_excess(struct turnstile *t);
 /* From inside or from the line; of what is not here nothing. */
