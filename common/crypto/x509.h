@@ -65,6 +65,7 @@ struct x509_grant {
     uint64_t serial;          /* not 0 */
     int64_t not_before_ns, not_after_ns;
     enum x509_use use;
+    const struct id *key_id;    /* the request's key must make this id (x509_csr_id()); NULL: any */
     const uint8_t *endorsement; /* endorsement.h; none if its length is 0 */
     size_t endorsement_len;
     const char *const *server_names; /* NULL-terminated: each as x509_is_server_name() */

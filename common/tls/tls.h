@@ -26,12 +26,14 @@ enum tls_verify {
 
 struct tls_options {
     bool server;
-    const char *chain_pem; /* our certificates, leaf first; the root last if peers pin it. NULL:
-                              a client without one */
+    const char *chain_pem; /* our certificates, leaf first. NULL: a client without one */
     const char *key_pem;
     const char *roots_pem; /* whom we trust: one or more roots; NULL: nobody, unless root_digest */
     enum tls_verify verify;
     bool also_1_2; /* TLS 1.2 too, with ECDHE and AEAD alone: for programs that are not ours */
+    /* Both ends are nodes of a swarm. We choose the key exchange groups, not the host's
+     * openssl.cnf, and read only ECDSA and RSA keys (common/crypto/libctx.h). */
+    bool internal;
 
     /* Trust on a digest alone, as a joining node has it from the token: the peer's chain must
      * carry a self-signed root whose DER has this SHA-256 (TLS_DIGEST_BYTES), and verify against
@@ -41,6 +43,9 @@ struct tls_options {
     /* NULL-terminated, best first. A server picks the client's first match and refuses a client
      * that offers only others; a client that offers none gets none (see stream_alpn()). */
     const char *const *alpn;
+    /* A server sends roots_pem after its chain to clients of this protocol, which know the root by
+     * its digest alone. NULL: to nobody. */
+    const char *roots_for_alpn;
 
     /* How long after its end a peer's own certificate (not its CA's) still counts; 0: not at all.
      * For peers whose every use is checked elsewhere, so that those who were switched off for long
