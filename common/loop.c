@@ -27,7 +27,7 @@ struct loop {
     /* libuv drives */
     uv_loop_t *uv;
     uv_timer_t uv_timer;
-    uv_idle_t uv_idle;       /* runs while something is deferred: keeps the loop from sleeping */
+    uv_idle_t uv_idle;       /* while something is deferred or due: keeps the loop from sleeping */
     uv_check_t uv_check;     /* after each wait: when it ended */
     uv_prepare_t uv_prepare; /* before the next: how long we took */
     int open_handles;
@@ -81,6 +81,7 @@ uint64_t loop_next_due_ms(const struct loop *l)
 }
 
 static void on_uv_timer(uv_timer_t *t);
+static void on_uv_idle(uv_idle_t *h);
 
 /* Sets libuv's one timer to our earliest. */
 static void rearm(struct loop *l)
@@ -91,9 +92,14 @@ static void rearm(struct loop *l)
         uv_timer_stop(&l->uv_timer);
         return;
     }
-    /* At least 1 ms: libuv would run a timer restarted with 0 again in the same turn, for ever. */
     uint64_t now = loop_now_ms(l), due = l->heap[0]->due_ms;
-    uv_timer_start(&l->uv_timer, on_uv_timer, due > now ? due - now : 1, 0);
+    if (due > now) {
+        uv_timer_start(&l->uv_timer, on_uv_timer, due - now, 0);
+        return;
+    }
+    /* libuv would run a timer that is restarted with 0 again in the same turn, for ever. */
+    uv_timer_stop(&l->uv_timer);
+    uv_idle_start(&l->uv_idle, on_uv_idle);
 }
 
 uint64_t loop_now_ms(const struct loop *l)
@@ -202,8 +208,6 @@ void defer_init(struct defer *d, struct loop *l, void (*cb)(struct defer *d))
     list_init(&d->link);
 }
 
-static void on_uv_idle(uv_idle_t *h);
-
 void defer_call(struct defer *d)
 {
     if (!list_empty(&d->link))
@@ -253,8 +257,10 @@ static void on_uv_idle(uv_idle_t *h)
 {
     struct loop *l = h->data;
     run_deferred(l);
+    run_due(l);
     if (list_empty(&l->deferred))
         uv_idle_stop(&l->uv_idle);
+    rearm(l);
 }
 
 /* libuv keeps the moment at which the last wait ended until it begins its next turn; the callbacks

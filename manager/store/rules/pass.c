@@ -23,10 +23,7 @@ struct flight {
 static void start_soon(struct pass *p)
 {
     uint64_t now_ms = loop_now_ms(p->timer.loop);
-    if (now_ms < p->rests_until_ms)
-        timer_start(&p->timer, p->rests_until_ms - now_ms);
-    else
-        defer_call(&p->turn);
+    timer_start(&p->timer, now_ms < p->rests_until_ms ? p->rests_until_ms - now_ms : 0);
 }
 
 static void on_verdict(void *arg, int rv, const struct err *e)
@@ -44,18 +41,18 @@ static void on_verdict(void *arg, int rv, const struct err *e)
         throttle_log(&p->failures, loop_now_ms(p->timer.loop), LOG_WARN,
                      "%s: change failed: %s -> retrying", p->name, e->msg);
         p->failed(p);
-        defer_cancel(&p->turn);
         timer_start(&p->timer, PASS_RETRY_MS);
     } else if (more) {
-        defer_call(&p->turn);
+        timer_start(&p->timer, 0);
     } else if (p->marked) {
         start_soon(p);
     }
 }
 
-static void run(struct pass *p)
+static void on_timer(struct timer *t)
 {
-    struct loop *loop = p->timer.loop;
+    struct pass *p = CONTAINER_OF(t, struct pass, timer);
+    struct loop *loop = t->loop;
     assert(p->flight == NULL);
     if (store_is_in_grace(p->store)) {
         timer_start(&p->timer, GRACE_LOOK_MS);
@@ -69,11 +66,10 @@ static void run(struct pass *p)
     if (store_visits(p->store) - p->visits_before > QUICK_VISITS)
         p->rests_until_ms = loop_now_ms(loop) + PASS_GATHER_MS;
     timer_stop(&p->timer); /* decide() may have marked */
-    defer_cancel(&p->turn);
     if (change_is_empty(c)) {
         change_free(c);
         if (more)
-            defer_call(&p->turn);
+            timer_start(&p->timer, 0);
         else if (p->marked)
             timer_start(&p->timer, PASS_GATHER_MS);
         return;
@@ -84,28 +80,16 @@ static void run(struct pass *p)
     store_update(p->store, c, on_verdict, p->flight);
 }
 
-static void on_timer(struct timer *t)
-{
-    run(CONTAINER_OF(t, struct pass, timer));
-}
-
-static void on_turn(struct defer *d)
-{
-    run(CONTAINER_OF(d, struct pass, turn));
-}
-
 void pass_init(struct pass *p, struct loop *loop, struct store *store, const char *name,
                bool (*decide)(struct pass *p, Change *c), void (*failed)(struct pass *p))
 {
     *p = (struct pass){.store = store, .name = name, .decide = decide, .failed = failed};
     timer_init(&p->timer, loop, on_timer);
-    defer_init(&p->turn, loop, on_turn);
 }
 
 void pass_done(struct pass *p)
 {
     timer_stop(&p->timer);
-    defer_cancel(&p->turn);
     if (p->flight != NULL)
         p->flight->pass = NULL;
 }
@@ -113,7 +97,7 @@ void pass_done(struct pass *p)
 void pass_mark(struct pass *p)
 {
     p->marked = true;
-    if (p->flight == NULL && !timer_running(&p->timer) && list_empty(&p->turn.link))
+    if (p->flight == NULL && !timer_running(&p->timer))
         start_soon(p);
 }
 

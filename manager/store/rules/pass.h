@@ -41,7 +41,6 @@ struct pass {
 
     struct throttle failures; /* a full disk lasts, and its log is on it */
     struct timer timer;
-    struct defer turn;
     uint64_t visits_before; /* when the present pass began */
     uint64_t rests_until_ms;
     struct flight *flight; /* NULL: no change in flight */
