@@ -22,9 +22,9 @@
 #include <sys/types.h>
 
 #include "common/err.h"
-#include "common/ip.h"
 
 struct stream;
+struct ip;
 struct loop;
 struct read_budget;
 struct tls_ctx;
