@@ -381,6 +381,7 @@ int agent_open(struct agent **ret, struct loop *loop, const struct options *o,
     g->lock_fd = -1;
     g->failed = failed;
     g->failed_arg = arg;
+    startup_trim_init(&g->trim, loop);
     if (roots_check(o->data_root, o->exec_root, e) < 0 || make_dirs(o, e) < 0 ||
         take_lock(g, e) < 0 || netns_lock_take(&g->netns_lock, loop, e) < 0 ||
         describe_host(g, e) < 0 || open_parts(g, e) < 0)
@@ -626,6 +627,7 @@ void agent_close(struct agent *g, void (*closed)(void *arg), void *arg)
     g->closing = true;
     g->closed = closed;
     g->closed_arg = arg;
+    startup_trim_done(&g->trim);
     shutdown_free(STEAL(g->shutdown));
     step_begin(g, close_api);
     CLOSE(g, session, session_close);

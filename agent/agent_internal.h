@@ -7,6 +7,7 @@
 #include "agent/node/node.h"
 #include "agent/session/session.h"
 #include "common/disk/disk_space.h"
+#include "common/linux/startup_trim.h"
 #include "common/loop.h"
 #include "proto/node.pb-c.h"
 
@@ -40,6 +41,7 @@ struct agent {
     const struct options *options;
     int lock_fd;
     struct netns_lock *netns_lock;
+    struct startup_trim trim;
 
     /* In the order in which they are opened; NULL: not open (yet, or any more). */
     struct runtime *runtime;

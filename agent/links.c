@@ -68,6 +68,8 @@ static void on_identity(void *arg, const struct identity *id)
     runner_set_node(g->runner, id->node_id);
     overlay_set_node(g->overlay, id->node_id);
     session_start(g->session);
+    if (!g->closing)
+        startup_trim_restart(&g->trim); /* it has made a key, and perhaps joined a swarm */
 }
 
 static void on_locked(void *arg, struct id node_id)

@@ -4,6 +4,7 @@
  * once. SIGHUP reloads daemon.json. Exit codes: 0 stopped, 1 could not run, 2 wrong flags. */
 #include <assert.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/prctl.h>
@@ -30,6 +31,8 @@
 /* Mounts, disk and volumes block in libuv's pool: its four threads would queue behind one another.
  */
 #define POOL_THREADS "16"
+/* glibc would give each of them a heap of its own, though they seldom run at the same time. */
+#define MALLOC_ARENAS 2
 
 struct program {
     int argc;
@@ -178,6 +181,7 @@ static int run(struct program *p)
         log_set_level(level);
     log_set_json(strcmp(p->options.log_format, "json") == 0);
     log_warnings(&p->options);
+    (void)mallopt(M_ARENA_MAX, MALLOC_ARENAS);     /* cannot fail: it is in range */
     setenv("UV_THREADPOOL_SIZE", POOL_THREADS, 1); /* before the pool's first use */
     signal(SIGPIPE, SIG_IGN);
     umask(0022);

@@ -16,6 +16,7 @@
 #include <uv.h>
 
 #include "common/json.h"
+#include "common/linux/startup_trim.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
@@ -27,12 +28,15 @@
  * size of the largest that was freed, and entries, messages and lists leave holes between the rows
  * of the store: with 100,000 tasks half of a leader's heap. */
 #define MMAP_BYTES (64 * 1024)
+/* glibc would give each thread of the pool a heap of its own, which keeps 50 to 100 KB. */
+#define MALLOC_ARENAS 4
 
 struct program {
     uv_loop_t uv;
     uv_signal_t term, interrupt;
     struct loop *loop;
     struct manager *manager;
+    struct startup_trim trim;
     bool closing;
     int exit_code;
 };
@@ -98,6 +102,7 @@ static void stop(struct program *p, int exit_code)
         return;
     p->closing = true;
     p->exit_code = exit_code;
+    startup_trim_done(&p->trim);
     manager_close(p->manager, on_manager_closed, p);
 }
 
@@ -124,6 +129,7 @@ int main(int argc, char **argv)
 
     log_detect_journal();
     (void)mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);   /* cannot fail: it is in range */
+    (void)mallopt(M_ARENA_MAX, MALLOC_ARENAS);     /* nor can this */
     setenv("UV_THREADPOOL_SIZE", POOL_THREADS, 1); /* before the pool's first use */
     signal(SIGPIPE, SIG_IGN);
     json_wipe_freed();         /* secrets come as JSON */
@@ -141,6 +147,7 @@ int main(int argc, char **argv)
     uv_loop_init(&p.uv);
     p.loop = loop_uv_new(&p.uv);
     p.manager = manager_new(p.loop, control_fd);
+    startup_trim_init(&p.trim, p.loop);
     manager_on_stop(p.manager, on_stop, &p);
     uv_signal_init(&p.uv, &p.term);
     uv_signal_init(&p.uv, &p.interrupt);
