@@ -24,7 +24,7 @@ static void on_beat(struct timer *t)
         p->silent(p->arg);
         return;
     }
-    timer_start(&p->timer, PULSE_BEAT_MS);
+    timer_start_beat(&p->timer, PULSE_BEAT_MS);
     if (p->waits)
         return;
     p->waits = true;
