@@ -6,6 +6,9 @@ foreach(f orchestrator scheduler allocator dispatcher endpoints netkeys ca logbr
   folder(manager_${f} ${D}/${f} LINK manager_store proto common)
 endforeach()
 folder(manager_raft ${D}/raft LINK manager_store Raft::raft proto common)
+foreach(symbol byteCrc32 io_destroy) # see raft/log/overrides.c
+  target_link_options(manager_raft INTERFACE LINKER:--wrap=${symbol},--undefined=__wrap_${symbol})
+endforeach()
 folder(manager ${D} LINK manager_api manager_orchestrator manager_scheduler manager_allocator
        manager_dispatcher manager_endpoints manager_netkeys manager_ca manager_logbroker
        manager_trial manager_recovery manager_volumes manager_raft manager_store proto common)

@@ -7,9 +7,9 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "manager/raft/log/crc.h"
 #include "manager/raft/log/seal.h"
 
-#define POLYNOMIAL         UINT32_C(0x04c11db7)
 #define WORD               ((size_t)8)
 #define PREAMBLE_BYTES     ((size_t)16) /* both CRCs and the count */
 #define ENTRY_HEADER_BYTES ((size_t)16)
@@ -23,7 +23,7 @@ struct reader {
     const uint8_t *p;
     size_t n;
     size_t zeros_at; /* all from here on is zero; set by segment_tail() */
-    uint32_t table[256];
+    struct crc_table table;
 };
 
 struct batch {
@@ -42,25 +42,13 @@ static void reader_init(struct reader *r, const uint8_t *p, size_t n)
 {
     r->p = p;
     r->n = r->zeros_at = n;
-    for (uint32_t i = 0; i < 256; i++) {
-        uint32_t c = i << 24;
-        for (int bit = 0; bit < 8; bit++)
-            c = (c << 1) ^ ((c >> 31) != 0 ? POLYNOMIAL : 0);
-        r->table[i] = c;
-    }
-}
-
-static uint32_t crc_add(const struct reader *r, uint32_t crc, const uint8_t *p, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        crc = (crc << 8) ^ r->table[(crc >> 24) ^ p[i]];
-    return crc;
+    crc_table_init(&r->table);
 }
 
 static uint32_t crc_of(const struct reader *r, size_t from, size_t to)
 {
     assert(from <= to && to <= r->n);
-    return crc_add(r, 0, r->p + from, to - from);
+    return crc_add(&r->table, 0, r->p + from, to - from);
 }
 
 uint32_t raft_file_crc(const void *p, size_t n)
@@ -198,8 +186,8 @@ static bool find_wrong_byte(const struct reader *r, size_t from, size_t to, uint
             return true;
         }
         for (int bit = 0; bit < 8; bit++)
-            error =
-                (error & 1) != 0 ? ((error ^ POLYNOMIAL) >> 1) | (UINT32_C(1) << 31) : error >> 1;
+            error = (error & 1) != 0 ? ((error ^ CRC_POLYNOMIAL) >> 1) | (UINT32_C(1) << 31)
+                                     : error >> 1;
     }
     return false;
 }
@@ -216,8 +204,8 @@ static bool has_changed_count(const struct reader *r, const struct batch *b)
     for (size_t count = 1; count <= COUNTS_TRIED; count++) {
         const uint8_t word[WORD] = {(uint8_t)count};
         size_t bytes = count * ENTRY_HEADER_BYTES;
-        if (entries_at + bytes <= r->n &&
-            crc_add(r, crc_add(r, 0, word, WORD), r->p + entries_at, bytes) == b->header_crc)
+        if (entries_at + bytes <= r->n && crc_add(&r->table, crc_add(&r->table, 0, word, WORD),
+                                                  r->p + entries_at, bytes) == b->header_crc)
             return true;
     }
     return false;

@@ -45,7 +45,7 @@ struct tail segment_tail(const uint8_t *p, size_t n, size_t at);
 /* Identifies a command entry by a part of its envelope's random nonce. 0: too short for one. */
 uint64_t entry_fingerprint(const void *data, size_t n);
 
-/* libraft's CRC-32: polynomial 0x04c11db7, most significant bit first, no inversions. */
+/* libraft's CRC-32 (crc.h). */
 uint32_t raft_file_crc(const void *p, size_t n);
 /* The little-endian word at `at`; what lies beyond `n` reads as zeros. */
 uint64_t raft_file_word(const uint8_t *p, size_t n, size_t at);
