@@ -14,6 +14,12 @@
 #include "manager/store/snapshot.h"
 #include "manager/store/state.h"
 
+/* The tasks of one service. */
+struct group {
+    struct id service_id;
+    size_t first, count; /* in the order of the snapshot */
+};
+
 struct frozen {
     uint64_t index;
     uint32_t feature_level;
@@ -21,6 +27,7 @@ struct frozen {
     struct shared *cluster;
     struct shared **nodes, **services, **resources;
     struct spec_version **specs; /* those that no service has any more, but tasks do */
+    struct group *groups;        /* as `services`: by id */
     struct slab **slabs;
     struct verdict_row *verdicts;
     size_t n_nodes, n_services, n_resources, n_specs, n_slabs, n_verdicts, n_tasks;
@@ -34,9 +41,12 @@ static void freeze_objects(struct frozen *f, const struct store *s)
         f->nodes[f->n_nodes++] = shared_ref(n->shared);
 
     f->services = xcalloc(s->services.n + 1, sizeof(*f->services));
-    size_t cap_specs = 0;
+    f->groups = xcalloc(s->services.n + 1, sizeof(*f->groups));
+    size_t cap_specs = 0, first = 0;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
          svc = store_next_service(s, svc)) {
+        f->groups[f->n_services] = (struct group){svc->id, first, svc->tasks.count};
+        first += svc->tasks.count;
         f->services[f->n_services++] = shared_ref(svc->shared);
         for (const struct spec_version *v = svc->specs; v != NULL; v = v->next) {
             if (v == svc->spec)
@@ -98,11 +108,25 @@ void frozen_unref(struct frozen *f)
     text_pool_unref(f->texts);
     free(f->nodes);
     free(f->services);
+    free(f->groups);
     free(f->resources);
     free(f->specs);
     free(f->slabs);
     free(f->verdicts);
     free(f);
+}
+
+bool frozen_unref_some(struct frozen *f)
+{
+    for (size_t work = 0; f->n_slabs > 0;) {
+        if (work >= SNAPSHOT_FREE_TASKS)
+            return false;
+        struct slab *slab = f->slabs[--f->n_slabs];
+        work += slab->refs == 1 ? SLAB_TASKS : 1;
+        slab_unref(slab, f->texts);
+    }
+    frozen_unref(f);
+    return true;
 }
 
 uint64_t frozen_index(const struct frozen *f)
@@ -182,12 +206,59 @@ static void put_objects(struct writer *w, const struct frozen *f)
     }
 }
 
-static int compare_tasks(const void *a, const void *b)
+/* With the slot beside the pointer, sorting seldom reads a row. */
+struct task_key {
+    uint64_t slot;
+    const struct task *task;
+};
+
+static int compare_keys(const void *a, const void *b)
 {
-    const struct task *x = *(const struct task *const *)a;
-    const struct task *y = *(const struct task *const *)b;
-    int by_service = id_compare(x->spec->service_id, y->spec->service_id);
-    return by_service != 0 ? by_service : task_compare_by_slot(x, y);
+    const struct task_key *x = a, *y = b;
+    if (x->slot != y->slot)
+        return x->slot < y->slot ? -1 : 1;
+    return task_compare_by_slot(x->task, y->task);
+}
+
+static int compare_with_group(const void *id, const void *group)
+{
+    return id_compare(*(const struct id *)id, ((const struct group *)group)->service_id);
+}
+
+/* All tasks, each within the range of its group. */
+static struct task_key *keys_by_service(const struct frozen *f)
+{
+    struct task_key *keys = xcalloc(f->n_tasks + 1, sizeof(*keys));
+    CLEANUP(freep) size_t *filled = xcalloc(f->n_services + 1, sizeof(*filled));
+    const struct spec_version *spec = NULL;
+    const struct group *g = NULL;
+    for (size_t i = 0; i < f->n_slabs; i++) {
+        const struct task *rows = f->slabs[i]->rows;
+        for (const struct task *t = rows; t < rows + SLAB_TASKS; t++) {
+            if (t->handle == 0)
+                continue;
+            if (g == NULL || t->spec != spec) {
+                spec = t->spec;
+                g = bsearch(&spec->service_id, f->groups, f->n_services, sizeof(*g),
+                            compare_with_group);
+            }
+            assert(g != NULL);
+            size_t at = filled[g - f->groups]++;
+            assert(at < g->count);
+            keys[g->first + at] = (struct task_key){t->slot, t};
+        }
+    }
+    return keys;
+}
+
+/* Tasks that were created together are in order already. */
+static void sort_keys(struct task_key *keys, size_t n)
+{
+    for (size_t i = 1; i < n; i++)
+        if (compare_keys(&keys[i - 1], &keys[i]) > 0) {
+            qsort(keys, n, sizeof(*keys), compare_keys);
+            return;
+        }
 }
 
 static void put_columns(struct writer *w, struct columns *c)
@@ -199,33 +270,30 @@ static void put_columns(struct writer *w, struct columns *c)
     task_columns__free_unpacked(chunk.tasks, NULL);
 }
 
-static void put_tasks(struct writer *w, const struct frozen *f)
+static void put_group(struct writer *w, const struct group *g, const struct task_key *keys)
 {
-    CLEANUP(freep)
-    const struct task **sorted = xcalloc(f->n_tasks + 1, sizeof(const struct task *));
-    size_t n = 0;
-    for (size_t i = 0; i < f->n_slabs; i++)
-        for (size_t row = 0; row < SLAB_TASKS; row++)
-            if (f->slabs[i]->rows[row].handle != 0)
-                sorted[n++] = &f->slabs[i]->rows[row];
-    assert(n == f->n_tasks);
-    qsort(sorted, n, sizeof(*sorted), compare_tasks);
-
     struct columns *c = NULL;
-    for (size_t i = 0; i < n; i++) {
-        struct id service_id = sorted[i]->spec->service_id;
-        bool begins = i == 0 || !id_equal(service_id, sorted[i - 1]->spec->service_id);
-        if (c != NULL && (begins || columns_rows(c) == SNAPSHOT_TASKS_MAX ||
-                          columns_bytes(c) > SNAPSHOT_CHUNK_BYTES_GOOD))
+    for (size_t i = 0; i < g->count; i++) {
+        if (c != NULL &&
+            (columns_rows(c) == SNAPSHOT_TASKS_MAX || columns_bytes(c) > SNAPSHOT_CHUNK_BYTES_GOOD))
             put_columns(w, STEAL(c));
         if (c == NULL)
-            c = columns_new(service_id);
+            c = columns_new(g->service_id);
         char container_id[CONTAINER_ID_TEXT_BYTES];
-        struct task_row row = task_row_of(sorted[i], container_id);
+        struct task_row row = task_row_of(keys[i].task, container_id);
         columns_add(c, &row);
     }
     if (c != NULL)
         put_columns(w, c);
+}
+
+static void put_tasks(struct writer *w, const struct frozen *f)
+{
+    CLEANUP(freep) struct task_key *keys = keys_by_service(f);
+    for (const struct group *g = f->groups; g < f->groups + f->n_services; g++) {
+        sort_keys(keys + g->first, g->count);
+        put_group(w, g, keys + g->first);
+    }
 }
 
 static void put_verdicts(struct writer *w, const struct frozen *f)

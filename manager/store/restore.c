@@ -252,7 +252,7 @@ static void give_up(struct store *fresh)
     store_free(fresh);
 }
 
-int store_restore(struct store *s, const void *p, size_t n, struct err *e)
+int store_load(const void *p, size_t n, struct store **ret, struct err *e)
 {
     struct store *fresh = store_new();
     int rv = load(fresh, p, n, e);
@@ -260,8 +260,49 @@ int store_restore(struct store *s, const void *p, size_t n, struct err *e)
         give_up(fresh);
         return rv;
     }
-    store_take_state(s, fresh);
-    store_free(fresh);
-    watching_reset(s->watching);
+    *ret = fresh;
     return 0;
+}
+
+void store_exchange(struct store *s, struct store *loaded)
+{
+    store_take_state(s, loaded);
+    watching_reset(s->watching);
+}
+
+int store_restore(struct store *s, const void *p, size_t n, struct err *e)
+{
+    struct store *loaded = NULL;
+    int rv = store_load(p, n, &loaded, e);
+    if (rv < 0)
+        return rv;
+    store_exchange(s, loaded);
+    store_free(loaded);
+    return 0;
+}
+
+/* Puts one empty slab in the place of full ones, so that store_free() finds nothing in them. */
+bool store_free_some(struct store *s)
+{
+    for (size_t i = 0; i < s->services.n; i++)
+        ((struct service *)s->services.v[i])->tasks = (struct order){0};
+    struct slab *empty = xcalloc(1, sizeof(*empty));
+    empty->refs = 1;
+    size_t freed = 0;
+    for (size_t i = 0; i < s->tasks.n_slabs && freed < SNAPSHOT_FREE_TASKS; i++) {
+        struct slab *slab = s->tasks.slabs[i];
+        if (slab->live == 0)
+            continue;
+        for (const struct task *t = slab->rows; t < slab->rows + SLAB_TASKS; t++)
+            if (t->handle != 0)
+                state_drop_spec(table_get(&s->services, t->spec->service_id), t->spec);
+        freed += slab->live;
+        slab_unref(slab, s->texts);
+        s->tasks.slabs[i] = slab_ref(empty);
+    }
+    slab_unref(empty, s->texts);
+    if (freed >= SNAPSHOT_FREE_TASKS)
+        return false;
+    store_free(s);
+    return true;
 }

@@ -7,6 +7,7 @@
 #include "common/loop.h"
 #include "common/mem.h"
 #include "manager/store/change/change.h"
+#include "manager/store/snapshot.h"
 #include "manager/store/store.h"
 #include "proto/message.h"
 #include "tests/lib/given.h"
@@ -167,6 +168,42 @@ START_TEST(a_frozen_view_does_not_see_what_comes_later)
     frozen_unref(f);
     buf_done(&before);
     buf_done(&after);
+    given_free(g);
+}
+END_TEST
+
+START_TEST(an_old_state_and_its_frozen_view_are_freed_in_steps)
+{
+    struct given *g = given_everything();
+    struct buf bytes = {0};
+    encode(g->store, &bytes);
+    uint64_t digest = store_digest(g->store);
+    struct id many = given_service(g, "many", 1);
+    for (unsigned batch = 0; batch < 3 * SNAPSHOT_FREE_TASKS / 4096; batch++) {
+        Change *c = given_change(g);
+        for (unsigned i = 0; i < 4096; i++)
+            change_create_task(c, &(struct new_task){.id = id_new(g->loop),
+                                                     .service_id = many,
+                                                     .slot = 4096 - i,
+                                                     .state = TASK_STATE__NEW,
+                                                     .desired = TASK_STATE__RUNNING});
+        given_update(g, c);
+    }
+    given_snapshot_is_the_same_state(g->store); /* its slabs are not in the order of slots */
+    struct frozen *f = store_freeze(g->store);
+    struct store *loaded = NULL;
+    ck_assert_int_eq(store_load(bytes.data, bytes.len, &loaded, NULL), 0);
+    store_exchange(g->store, loaded);
+
+    unsigned store_steps = 1, view_steps = 1;
+    while (!store_free_some(loaded))
+        store_steps++;
+    while (!frozen_unref_some(f))
+        view_steps++;
+    ck_assert_uint_ge(store_steps, 3);
+    ck_assert_uint_ge(view_steps, 3);
+    ck_assert_uint_eq(store_digest(g->store), digest);
+    buf_done(&bytes);
     given_free(g);
 }
 END_TEST
@@ -373,6 +410,7 @@ END_TEST
 UNIT_MAIN("manager/store/snapshot", a_snapshot_of_a_newer_manager_is_refused_with_words,
           a_restored_store_is_the_one_it_came_from, a_restored_store_goes_on_as_the_other,
           a_frozen_view_does_not_see_what_comes_later, a_frozen_view_outlives_a_restore,
+          an_old_state_and_its_frozen_view_are_freed_in_steps,
           a_snapshot_is_encoded_while_the_store_goes_on,
           a_snapshot_that_is_cut_anywhere_is_refused_whole, a_snapshot_with_wrong_bytes_never_hurts,
           an_entry_with_wrong_bytes_never_hurts)
