@@ -24,10 +24,10 @@
 
 /* libraft's disk writes run on libuv's pool: its four threads would queue behind snapshots. */
 #define POOL_THREADS "16"
-/* What is larger goes back to the kernel when it is freed. Left to itself glibc raises this to the
- * size of the largest that was freed, and entries, messages and lists leave holes between the rows
- * of the store: with 100,000 tasks half of a leader's heap. */
-#define MMAP_BYTES (64 * 1024)
+/* Larger blocks are mapped, and go back to the kernel when they are freed. The buffers that an
+ * entry passes through are smaller, and reuse the heap without page faults, of whose top as much is
+ * kept. raft/compaction.c returns the holes after a burst. glibc would raise this up to 32 MiB. */
+#define MMAP_BYTES (1024 * 1024)
 /* glibc would give each thread of the pool a heap of its own, which keeps 50 to 100 KB. */
 #define MALLOC_ARENAS 4
 
@@ -128,8 +128,9 @@ int main(int argc, char **argv)
         return rv;
 
     log_detect_journal();
-    (void)mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);   /* cannot fail: it is in range */
-    (void)mallopt(M_ARENA_MAX, MALLOC_ARENAS);     /* nor can this */
+    (void)mallopt(M_MMAP_THRESHOLD, MMAP_BYTES); /* cannot fail: it is in range */
+    (void)mallopt(M_TRIM_THRESHOLD, MMAP_BYTES); /* nor can these */
+    (void)mallopt(M_ARENA_MAX, MALLOC_ARENAS);
     setenv("UV_THREADPOOL_SIZE", POOL_THREADS, 1); /* before the pool's first use */
     signal(SIGPIPE, SIG_IGN);
     json_wipe_freed();         /* secrets come as JSON */
