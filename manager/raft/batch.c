@@ -2,6 +2,8 @@
  *
  * One entry per raft_apply (n = 1: libraft answers after the first of several), sealed and padded
  * to 8 bytes. Bytes in flight stay small, because libraft's write buffer costs the square of them.
+ * Changes keep their order, but when bulk ones have to wait, small ones overtake them in an entry
+ * of their own. Changes with the same callback never overtake each other.
  * Readers that want to be linearizable share one barrier in the same way; an only voter needs none.
  */
 #include <assert.h>
@@ -12,6 +14,8 @@
 #include "manager/raft/raft_node_internal.h"
 #include "manager/store/change/change.h"
 #include "manager/store/versions.h"
+
+#define OVERTAKEN_MAX 16 /* different callbacks */
 
 /* One change on its way. */
 struct proposal {
@@ -31,6 +35,7 @@ struct batch {
     struct raft_apply req;
     struct list proposals;
     raft_index index;
+    size_t count, bytes;
     bool has_verdicts;
 };
 
@@ -140,38 +145,89 @@ static void propose(struct proposer *proposer, Change *change, update_cb cb, voi
     }
 }
 
-/* Moves proposals from the open list, as many as an entry takes. */
-static struct batch *batch_close(struct raft_node *n, size_t *ret_n)
+static bool is_bulk(size_t bytes)
+{
+    return bytes > RAFT_NODE_SMALL_BYTES;
+}
+
+static struct batch *batch_new(struct raft_node *n)
 {
     struct batch *b = xcalloc(1, sizeof(*b));
     b->node = n;
     list_init(&b->proposals);
-    size_t bytes = 0, count = 0;
-    while (!list_empty(&n->open)) {
-        struct proposal *p = LIST_FIRST(&n->open, struct proposal, link);
-        if (count > 0 && bytes + p->bytes > RAFT_NODE_ENTRY_BYTES)
-            break;
-        bytes += p->bytes;
-        count++;
-        n->open_n--;
-        n->open_bytes -= p->bytes;
-        list_remove(&p->link);
-        list_add_tail(&b->proposals, &p->link);
-    }
-    *ret_n = count;
     return b;
 }
 
+static void batch_take(struct batch *b, struct proposal *p)
+{
+    b->bytes += p->bytes;
+    b->count++;
+    b->node->open_n--;
+    b->node->open_bytes -= p->bytes;
+    list_remove(&p->link);
+    list_add_tail(&b->proposals, &p->link);
+}
+
+/* The first open proposals, as many as an entry takes. */
+static struct batch *batch_of_first(struct raft_node *n)
+{
+    struct batch *b = batch_new(n);
+    LIST_FOR_EACH(p, &n->open, struct proposal, link) {
+        if (b->count > 0 && b->bytes + p->bytes > RAFT_NODE_ENTRY_BYTES)
+            break;
+        batch_take(b, p);
+    }
+    return b;
+}
+
+/* A small batch of the proposals that may overtake; NULL if there is none. */
+static struct batch *batch_of_small(struct raft_node *n)
+{
+    struct batch *b = NULL;
+    update_cb overtaken[OVERTAKEN_MAX];
+    size_t n_overtaken = 0;
+    LIST_FOR_EACH(p, &n->open, struct proposal, link) {
+        size_t i = 0;
+        while (i < n_overtaken && overtaken[i] != p->cb)
+            i++;
+        if (i < n_overtaken)
+            continue;
+        if (is_bulk(p->bytes)) {
+            if (n_overtaken == OVERTAKEN_MAX)
+                break;
+            overtaken[n_overtaken++] = p->cb;
+            continue;
+        }
+        if (b == NULL)
+            b = batch_new(n);
+        if (is_bulk(b->bytes + p->bytes))
+            break;
+        batch_take(b, p);
+    }
+    return b;
+}
+
+/* NULL: nothing may be sent now. About snapshots see snapshot.c. */
+static struct batch *next_batch(struct raft_node *n)
+{
+    if (!n->is_leader || list_empty(&n->open))
+        return NULL;
+    bool waits_for_snapshot = n->frozen != NULL || (n->snapshot_waits && n->n_bulk_in_flight > 0);
+    if (n->n_in_flight < RAFT_NODE_IN_FLIGHT && !waits_for_snapshot)
+        return batch_of_first(n);
+    return n->n_in_flight == n->n_bulk_in_flight ? batch_of_small(n) : NULL;
+}
+
 /* The entry of a batch, sealed, on raft's heap. */
-static struct raft_buffer batch_encode(struct raft_node *n, struct batch *b, size_t count)
+static struct raft_buffer batch_encode(struct raft_node *n, struct batch *b)
 {
     Entry entry = ENTRY__INIT;
-    Change **changes = xcalloc(count, sizeof(*changes));
+    Change **changes = xcalloc(b->count, sizeof(*changes));
     size_t i = 0;
     LIST_FOR_EACH(p, &b->proposals, struct proposal, link)
         changes[i++] = p->change;
     entry.feature_level = store_feature_level(n->store);
-    entry.n_changes = count;
+    entry.n_changes = b->count;
     entry.changes = changes;
     size_t len = entry__get_packed_size(&entry);
     uint8_t *plain = xmalloc(len);
@@ -203,6 +259,7 @@ static void batch_finish(struct raft_node *n, struct batch *b, int code)
     }
     list_remove(&b->link);
     n->n_in_flight--;
+    n->n_bulk_in_flight -= is_bulk(b->bytes);
     free(b);
 }
 
@@ -253,7 +310,8 @@ static void on_read_barrier(struct raft_barrier *req, int status)
 {
     struct raft_node *n = req->data;
     n->reading = false;
-    readers_finish(n, &n->readers_in_flight, status == 0 ? 0 : ERR_NOT_LEADER);
+    readers_finish(n, &n->readers_in_flight,
+                   status == 0 && !apply_is_behind(n) ? 0 : ERR_NOT_LEADER);
     defer_call(&n->advance);
 }
 
@@ -263,7 +321,7 @@ static void on_read_barrier(struct raft_barrier *req, int status)
 static bool leads_alone(const struct raft_node *n)
 {
     const struct raft *r = &n->raft;
-    if (!n->is_leader || !raft_shim_may_change(n->shim) || r->last_applied != r->commit_index)
+    if (!n->is_leader || !raft_shim_may_change(n->shim) || raft_node_applied(n) != r->commit_index)
         return false;
     for (unsigned i = 0; i < r->configuration.n; i++)
         if (r->configuration.servers[i].role == RAFT_VOTER &&
@@ -293,12 +351,14 @@ void batches_advance(struct raft_node *n)
 {
     if (n->closing || n->failed)
         return;
-    while (n->is_leader && n->n_in_flight < RAFT_NODE_IN_FLIGHT && !list_empty(&n->open)) {
-        size_t count;
-        struct batch *b = batch_close(n, &count);
-        struct raft_buffer entry = batch_encode(n, b, count);
+    for (struct batch *b; (b = next_batch(n)) != NULL;) {
+        struct raft_buffer entry = batch_encode(n, b);
         list_add_tail(&n->in_flight, &b->link);
         n->n_in_flight++;
+        if (is_bulk(b->bytes)) {
+            n->n_bulk_in_flight++;
+            n->bulk_sent_ms = loop_now_ms(n->loop);
+        }
         b->index = raft_last_index(&n->raft) + 1;
         int rv = raft_apply(&n->raft, &b->req, &entry, 1, on_applied);
         if (rv == RAFT_NOTLEADER) {

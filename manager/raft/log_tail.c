@@ -20,12 +20,6 @@ struct log_tail {
     size_t n;
 };
 
-/* The ring's layout is described in shim_message.c. */
-static const struct raft_entry *entry_at(const struct raft_log *log, raft_index index)
-{
-    return &log->entries[(log->front + (size_t)(index - log->offset - 1)) % log->size];
-}
-
 static int64_t time_of(const struct raft_node *n, const struct raft_entry *sealed)
 {
     uint8_t *plain = NULL;
@@ -47,8 +41,8 @@ struct log_end raft_node_log_end(const struct raft_node *n)
     struct log_end end = {.index = shim_log_last_index(log)};
     end.term = shim_log_term(log, end.index);
     for (raft_index i = end.index; i > log->offset; i--) {
-        if (entry_at(log, i)->type == RAFT_COMMAND) {
-            end.changed_at_ns = time_of(n, entry_at(log, i));
+        if (shim_log_entry(log, i)->type == RAFT_COMMAND) {
+            end.changed_at_ns = time_of(n, shim_log_entry(log, i));
             break;
         }
     }
@@ -70,12 +64,15 @@ struct log_tail *log_tail_new(const struct raft_node *n)
 {
     const struct raft_log *log = &n->raft.log;
     raft_index last = shim_log_last_index(log);
-    raft_index applied = n->raft.last_applied > log->offset ? n->raft.last_applied : log->offset;
+    raft_index applied = raft_node_applied(n);
+    if (applied < log->offset)
+        applied =
+            last; /* a leader's snapshot is not loaded yet: the log does not continue the store */
     struct log_tail *t = xcalloc(1, sizeof(*t));
     t->keys = n->keys;
     t->entries = xcalloc(last > applied ? last - applied : 1, sizeof(*t->entries));
     for (raft_index i = applied + 1; i <= last; i++) {
-        const struct raft_entry *entry = entry_at(log, i);
+        const struct raft_entry *entry = shim_log_entry(log, i);
         if (entry->type == RAFT_COMMAND)
             t->entries[t->n++] =
                 (struct tail_entry){i, xmemdup(entry->buf.base, entry->buf.len), entry->buf.len};

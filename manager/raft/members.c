@@ -5,21 +5,23 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/raft/raft_node_internal.h"
+#include "manager/raft/shim/shim_message.h"
 #include "manager/store/change/change.h"
 #include "proto/message.h"
 
-#define LOOK_AGAIN_MS    200  /* how often the leader compares store and configuration */
-#define LOOK_IDLY_MS     1000 /* when both say the same and nothing has been committed since */
-#define RETRY_MS         1000 /* after a step that failed */
-#define HEALTHY_TIMEOUTS 4    /* election timeouts without a word: unhealthy */
-#define LET_GO_MS        1000 /* see is_handing_over() */
+#define LOOK_AGAIN_MS    200   /* how often the leader compares store and configuration */
+#define LOOK_IDLY_MS     1000  /* when both say the same and nothing has been committed since */
+#define RETRY_MS         1000  /* after a step that failed */
+#define HEALTHY_TIMEOUTS 4     /* election timeouts without a word: unhealthy */
+#define ABSENT_MS        60000 /* so long the log is kept for a silent follower */
+#define LET_GO_MS        1000  /* see is_handing_over() */
 #define CAUGHT_UP_ENTRIES                                                                          \
     256                /* so far behind counts as caught up: the rest comes in one message         \
                         */
 #define PEERS_MAX 1024 /* ids we remember having heard from */
 
 struct peer {
-    uint64_t healthy_until_ms;
+    uint64_t healthy_until_ms, heard_ms;
     raft_index last_index; /* as its last AppendEntries result said */
 };
 
@@ -54,11 +56,31 @@ void members_on_heard(void *arg, raft_id from, const struct raft_message *m)
         p = xcalloc(1, sizeof(*p));
         map_set(&n->peers, &key, sizeof(key), p);
     }
+    p->heard_ms = loop_now_ms(n->loop);
     if (shows_health(n, p, m))
         p->healthy_until_ms =
             loop_now_ms(n->loop) + (uint64_t)HEALTHY_TIMEOUTS * n->election_timeout_ms;
     if (m->type == RAFT_IO_APPEND_ENTRIES_RESULT && m->append_entries_result.rejected == 0)
         p->last_index = m->append_entries_result.last_log_index;
+}
+
+raft_index members_oldest_needed(const struct raft_node *n)
+{
+    const struct raft *r = &n->raft;
+    raft_index oldest = r->last_applied;
+    for (unsigned i = 0; r->state == RAFT_LEADER && i < r->configuration.n; i++) {
+        uint64_t id = r->configuration.servers[i].id;
+        const struct peer *p = map_get(&n->peers, &id, sizeof(id));
+        if (p == NULL || r->configuration.servers[i].role == RAFT_SPARE ||
+            loop_now_ms(n->loop) - p->heard_ms > ABSENT_MS)
+            continue;
+        const struct raft_progress *progress = &r->leader_state.progress[i];
+        raft_index has =
+            progress->state == SHIM_SNAPSHOT ? progress->snapshot_index : progress->match_index;
+        if (has > r->log.offset && has < oldest)
+            oldest = has;
+    }
+    return oldest;
 }
 
 static struct member *find_or_add(struct member *members, size_t *len, uint64_t raft_id)
@@ -94,8 +116,8 @@ static size_t gather(const struct raft_node *n, struct member members[RAFT_NODE_
         if (m != NULL)
             m->role = (enum member_role)s->role;
     }
-    for (const struct node *node = store_next_node(n->store, NULL); node != NULL;
-         node = store_next_node(n->store, node)) {
+    for (const struct node *node = store_next_manager(n->store, NULL); node != NULL;
+         node = store_next_manager(n->store, node)) {
         if (node->o->raft_id == 0 || node->o->spec->role != NODE_SPEC__ROLE__MANAGER)
             continue;
         struct member *m = find_or_add(members, &len, node->o->raft_id);
@@ -153,8 +175,8 @@ static bool tell_store(struct raft_node *n, const struct member *members, size_t
 {
     bool is_settled = true;
     Change *c = NULL;
-    for (const struct node *node = store_next_node(n->store, NULL); node != NULL;
-         node = store_next_node(n->store, node)) {
+    for (const struct node *node = store_next_manager(n->store, NULL); node != NULL;
+         node = store_next_manager(n->store, node)) {
         enum member_role role = MEMBER_ABSENT;
         bool is_new = node->o->membership < NODE__MEMBERSHIP__STANDBY;
         for (size_t i = 0; i < len; i++) {
@@ -247,8 +269,8 @@ static bool is_handing_over(const struct raft_node *n, uint64_t raft_id)
 {
     if (loop_now_ms(n->loop) - n->leads_since_ms >= LET_GO_MS)
         return false;
-    for (const struct node *node = store_next_node(n->store, NULL); node != NULL;
-         node = store_next_node(n->store, node))
+    for (const struct node *node = store_next_manager(n->store, NULL); node != NULL;
+         node = store_next_manager(n->store, node))
         if (node->o->raft_id == raft_id)
             return !node->o->left;
     return false;

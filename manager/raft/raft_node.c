@@ -1,5 +1,5 @@
-/* raft_node.c - raft's state machine over the store, leadership, and the queue of membership
- * changes. Group commit is in batch.c, snapshots in snapshot.c. See raft_node.h. */
+/* raft_node.c - the life of a raft node, and its leadership. See raft_node.h; the other parts are
+ * listed in raft_node_internal.h. */
 #include "manager/raft/raft_node.h"
 
 #include <assert.h>
@@ -38,34 +38,6 @@ int raft_node_error(const struct raft_node *n, int rv, const char *what, struct 
                    n->raft.errmsg[0] != '\0' ? n->raft.errmsg : raft_strerror(rv), rv);
 }
 
-/* ---------------------------------------------------------------- state machine */
-
-/* Called by raft for each committed entry, in order, on every manager. */
-static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
-{
-    struct raft_node *n = fsm->data;
-    struct err e = {0};
-    uint8_t *plain = NULL;
-    size_t len;
-    *result = NULL;
-    if (n->failed)
-        return 0;
-    raft_index index = n->raft.last_applied + 1; /* libraft 0.15 counts up after this call */
-    if (unseal(&n->keys, SEAL_ENTRY, buf->base, buf->len, &plain, &len, &e) < 0) {
-        raft_node_fail(n, "entry %" PRIu64 ": %s", (uint64_t)index, e.msg);
-        return 0; /* a failing apply would only stop raft silently */
-    }
-    struct verdicts verdicts = {0};
-    if (store_apply(n->store, index, plain, len, &verdicts, &e) < 0)
-        raft_node_fail(n, "entry %" PRIu64 ": %s", (uint64_t)index, e.msg);
-    else
-        batches_note_verdicts(n, index, &verdicts);
-    verdicts_done(&verdicts);
-    free(plain);
-    log_size_note(n, buf->len);
-    return 0;
-}
-
 /* ---------------------------------------------------------------- leadership */
 
 struct barrier {
@@ -100,6 +72,12 @@ static void begin_leadership(struct raft_node *n)
         return;
     }
     n->barriers_in_flight++;
+}
+
+void raft_node_append_barrier(struct raft_node *n)
+{
+    n->barrier_term = 0;
+    defer_call(&n->look);
 }
 
 /* Because of the disk. Not again at once: where no other manager can lead, one that refuses changes
@@ -143,7 +121,8 @@ static void on_look(struct defer *d)
     bool leads = n->raft.state == RAFT_LEADER;
     if (leads && n->raft.current_term != n->barrier_term)
         begin_leadership(n);
-    set_leader(n, leads && n->ready_term == n->raft.current_term);
+    apply_resume(n);
+    set_leader(n, leads && n->ready_term == n->raft.current_term && !apply_is_behind(n));
     batches_advance(n);
 }
 
@@ -174,11 +153,6 @@ uint64_t raft_node_leader(const struct raft_node *n)
 uint64_t raft_node_term(const struct raft_node *n)
 {
     return n->raft.current_term;
-}
-
-uint64_t raft_node_applied(const struct raft_node *n)
-{
-    return n->raft.last_applied;
 }
 
 struct raft_node_numbers raft_node_numbers(const struct raft_node *n)
@@ -225,12 +199,16 @@ struct raft_node *raft_node_new(const struct raft_node_options *opt, struct err 
     ticks_init(n);
     defer_init(&n->look, n->loop, on_look);
 
-    n->fsm = (struct raft_fsm){.version = 3, .data = n, .apply = fsm_apply};
+    n->fsm = (struct raft_fsm){.version = 3, .data = n};
+    apply_init(n);
     snapshot_init(n);
+    install_init(n);
+    compaction_init(n);
     struct raft_shim_options shim = {.disabled_rules = opt->disabled_shim_rules,
                                      .on_state = on_shim_state,
                                      .on_heard = members_on_heard,
                                      .check_snapshot = snapshot_check,
+                                     .on_own_snapshot = snapshot_on_encoded,
                                      .on_failure = on_shim_failure,
                                      .owner_ticks = true,
                                      .arg = n};
@@ -255,7 +233,7 @@ struct raft_node *raft_node_new(const struct raft_node_options *opt, struct err 
     raft_set_heartbeat_timeout(&n->raft, n->heartbeat_ms / 3);
     raft_set_max_catch_up_rounds(&n->raft, CATCH_UP_ROUNDS);
     raft_set_max_catch_up_round_duration(&n->raft, CATCH_UP_ROUND_MS);
-    log_size_apply(n);
+    snapshot_set_threshold(n);
     return n;
 }
 
@@ -349,6 +327,7 @@ void raft_node_close(struct raft_node *n, void (*closed)(void *arg), void *arg)
     n->is_leader = false;
     timer_stop(&n->member_timer);
     ticks_done(n);
+    compaction_stop(n);
     defer_cancel(&n->look);
     defer_init(&n->finish_close, n->loop, on_finish_close);
     batches_fail_open(n, ERR_CANCELED);
@@ -360,6 +339,10 @@ void raft_node_free(struct raft_node *n)
     if (n == NULL)
         return;
     batches_done(n);
+    apply_done(n);
+    snapshot_done(n);
+    install_done(n);
+    compaction_stop(n);
     members_done(n);
     ticks_done(n);
     defer_cancel(&n->look);

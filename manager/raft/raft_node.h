@@ -31,9 +31,10 @@ struct raft_node;
 struct store;
 
 #define RAFT_NODE_ENTRY_BYTES (256u * 1024) /* a batch is closed here */
+#define RAFT_NODE_SMALL_BYTES (16u * 1024)  /* a larger change or batch is bulk */
 #define RAFT_NODE_CHANGE_BYTES                                                                     \
-    (1024u * 1024) /* a larger change is refused: it would stall everybody */
-#define RAFT_NODE_IN_FLIGHT     2
+    (1024u * 1024)                     /* a larger change is refused: it would stall everybody */
+#define RAFT_NODE_IN_FLIGHT     2      /* and one more for small changes that overtake bulk ones */
 #define RAFT_NODE_WAITING_MAX   65536u /* changes waiting for a batch; then ERR_LIMIT */
 #define RAFT_NODE_WAITING_BYTES (64u * 1024 * 1024)
 #define RAFT_NODE_SERVERS_MAX   64
@@ -55,7 +56,7 @@ struct raft_node_options {
     const struct keyring *keys;   /* copied; at least one key */
     unsigned election_timeout_ms; /* 0: 500 */
     unsigned heartbeat_ms;        /* 0: three tenths of it */
-    unsigned snapshot_threshold;  /* 0: adapts so that the log stays below 64 MiB */
+    unsigned snapshot_threshold;  /* in entries; 0: by bytes, see compaction.h */
     uint32_t disabled_shim_rules; /* tests only */
     const struct raft_node_ops *ops;
     void *arg;

@@ -1,6 +1,6 @@
-/* raft_node_internal.h - what the files of one raft node share: raft_node.c (state machine,
- * leadership), ticks.c, batch.c (group commit), snapshot.c, members.c (configuration). Nobody else
- * includes it, but the simulator, which watches from inside. */
+/* raft_node_internal.h - what the files of one raft node share: raft_node.c (life and
+ * leadership), ticks.c, batch.c (group commit), apply.c, snapshot.c, install.c, compaction.c,
+ * members.c (configuration). Nobody else includes it, but tests, which watch from inside. */
 #ifndef MANAGER_RAFT_RAFT_NODE_INTERNAL_H
 #define MANAGER_RAFT_RAFT_NODE_INTERNAL_H
 
@@ -9,6 +9,7 @@
 #include "common/list.h"
 #include "common/loop.h"
 #include "common/map.h"
+#include "manager/raft/compaction.h"
 #include "manager/raft/membership.h"
 #include "manager/raft/raft_node.h"
 #include "manager/raft/shim/raft_shim.h"
@@ -16,7 +17,19 @@
 #include "manager/store/store.h"
 
 struct batch;
+struct restore;
 struct snapshot_job;
+
+struct compaction {
+    struct log_size size;
+    raft_index snapshot_index, counted; /* `size` is of that snapshot, and up to that entry */
+    size_t burst_bytes;
+    uint64_t busy_at_ms;
+    bool had_burst;
+    struct timer quiet_timer;
+    struct raft_io_async_work trim;
+    bool is_trimming;
+};
 
 struct raft_node {
     struct raft raft; /* must not move */
@@ -31,8 +44,8 @@ struct raft_node {
     bool started, closing, failed;
     struct timer tick_timer; /* ticks.c */
     uint64_t tick_due_ms;
-    bool tick_hears; /* it came late, and gives what waits in the sockets a moment */
-    int tick_state;  /* for which, and in which term, it was set */
+    unsigned tick_waits; /* times that it has put off a timeout, to read the sockets first */
+    int tick_state;      /* for which, and in which term, it was set */
     raft_term tick_term;
     struct err restore_error;
 
@@ -51,19 +64,34 @@ struct raft_node {
     struct list open; /* proposals that wait */
     size_t open_n, open_bytes;
     struct list in_flight; /* batches */
-    size_t n_in_flight;
-    struct list finished; /* proposals whose callbacks are due */
-    struct list readers;  /* who waits for the next barrier */
+    size_t n_in_flight, n_bulk_in_flight;
+    uint64_t bulk_sent_ms; /* when the last bulk batch was; 0: never */
+    struct list finished;  /* proposals whose callbacks are due */
+    struct list readers;   /* who waits for the next barrier */
     struct list readers_in_flight;
     bool reading;
     struct raft_barrier read_barrier;
     struct defer advance, deliver;
 
-    /* snapshot.c */
+    /* apply.c */
+    raft_index applied, apply_until; /* the backlog lies between them */
+    size_t turn_bytes;
+    struct defer apply_turn;
+    void (*apply_entry)(struct raft_node *n, raft_index index, const struct raft_buffer *buf);
+
+    /* install.c */
+    struct restore *restore; /* a leader's snapshot that is being loaded */
+    struct list discarded;   /* restores that are over, whose old states are being freed */
+    struct defer discard;
+
+    /* snapshot.c, compaction.c */
     struct snapshot_job *job;
+    struct frozen *frozen; /* being encoded or released */
+    struct defer release;
+    struct compaction compaction;
     unsigned fixed_threshold;
-    uint64_t entries_seen;
-    uint64_t mean_entry_bytes;
+    size_t snapshot_bytes;     /* of the last one */
+    bool snapshot_waits;       /* one is due, and waits for the bulk batches in flight */
     bool snapshot_is_damaged;  /* the next one is due at once */
     uint64_t next_snapshot_ms; /* back-off after a failed one */
 
@@ -86,6 +114,8 @@ void raft_node_fail(struct raft_node *n, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 /* libraft's error as ours. */
 int raft_node_error(const struct raft_node *n, int rv, const char *what, struct err *e);
+/* Has the leader append an empty entry soon: libraft takes a snapshot only after an entry. */
+void raft_node_append_barrier(struct raft_node *n);
 
 /* batch.c */
 void batches_init(struct raft_node *n);
@@ -96,11 +126,38 @@ void batches_deliver(struct raft_node *n);
 /* From inside apply: if the entry at `index` is a batch of ours, these are its verdicts. */
 void batches_note_verdicts(struct raft_node *n, raft_index index, const struct verdicts *v);
 
+/* apply.c */
+void apply_init(struct raft_node *n);
+void apply_done(struct raft_node *n);
+/* The store lacks entries that libraft counts as applied. */
+bool apply_is_behind(const struct raft_node *n);
+/* What the backlog waited for may have happened. */
+void apply_resume(struct raft_node *n);
+/* Applies a backlog of a few entries at once. True if there is none afterwards. */
+bool apply_finish_if_short(struct raft_node *n);
+
 /* snapshot.c */
 void snapshot_init(struct raft_node *n);
-bool snapshot_check(void *arg, const struct raft_snapshot *snapshot);
-void log_size_note(struct raft_node *n, size_t entry_bytes);
-void log_size_apply(struct raft_node *n);
+void snapshot_done(struct raft_node *n);
+void snapshot_set_threshold(struct raft_node *n);
+void snapshot_note_size(struct raft_node *n, size_t bytes);
+/* These two are the shim's callbacks. */
+unsigned snapshot_on_encoded(void *arg);
+void snapshot_check(void *arg, const struct raft_snapshot *snapshot, struct raft_shim_read *read);
+
+/* install.c */
+void install_init(struct raft_node *n);
+void install_done(struct raft_node *n);
+
+/* compaction.c */
+void compaction_init(struct raft_node *n);
+void compaction_stop(struct raft_node *n);
+void compaction_note_applied(struct raft_node *n, size_t bytes);
+bool compaction_wants_snapshot(struct raft_node *n);
+/* How many entries up to a snapshot's index stay in memory. */
+unsigned compaction_trailing(const struct raft_node *n, raft_index snapshot_index);
+/* Returns free memory to the kernel, on a pool thread, as soon as the log is quiet. */
+void compaction_trim(struct raft_node *n);
 
 /* members.c */
 void members_init(struct raft_node *n);
@@ -108,6 +165,9 @@ void members_done(struct raft_node *n);
 /* Something was committed: perhaps a node that is to become a manager. */
 void members_look_soon(struct raft_node *n);
 void members_on_heard(void *arg, raft_id from, const struct raft_message *message);
+/* The oldest entry in memory from which a follower that answered in the last minute would go on.
+ * The last applied one if there is none, or if this is not the leader. */
+raft_index members_oldest_needed(const struct raft_node *n);
 void transfer_to(struct raft_node *n, raft_id id);
 
 #endif

@@ -1,42 +1,58 @@
-/* snapshot.c - snapshots of the store, and how long the log may grow before one is taken.
+/* snapshot.c - takes snapshots of the store, and checks them before they are sent.
  *
- * Three steps, as libraft 0.15 calls them: fsm_snapshot() on the loop freezes the store (cheap);
- * fsm_snapshot_async() on a pool thread encodes and seals the frozen view, on data that it owns
- * alone; fsm_snapshot_finalize() on the loop lets everything go, whatever became of it. */
+ *     loop   fsm_snapshot()             snapshot_on_encoded()      fsm_snapshot_finalize()
+ *            freezes the store          releases the frozen view   frees the bytes
+ *     pool           fsm_snapshot_async()            libraft
+ *                    encodes, encrypts               writes the file
+ *
+ * While the store is frozen, changing a task copies its slab of 128. One large entry could copy
+ * half the store in a turn, so those wait until the view is released (batch.c, apply.c). */
 #include <assert.h>
 #include <inttypes.h>
-#include <malloc.h>
-#include <stdio.h>
 
 #include "common/buf.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/raft/raft_node_internal.h"
+#include "manager/store/snapshot.h"
 
-#define LOG_BYTES_MAX        (64u * 1024 * 1024) /* of entries kept behind a snapshot, in memory too */
-#define TRAILING_MIN         256u
-#define TRAILING_MAX         8192u
 #define FAILED_BACKOFF_MS    10000
 #define INSTALL_TIMEOUT_MS   30000u
 #define INSTALL_BYTES_PER_MS 10240u /* 10 MB/s: what a slow network still gives */
 
 struct snapshot_job {
-    struct frozen *frozen;
+    const struct frozen *frozen; /* until it is encoded */
+    uint64_t index;
+    size_t expected_bytes;
     struct keyring keys; /* a copy: the loop may add keys meanwhile */
     uint8_t nonce[SEAL_NONCE_BYTES];
     uint64_t failures_before;
 };
 
+static bool may_begin(struct raft_node *n)
+{
+    if (n->job != NULL || n->frozen != NULL || loop_now_ms(n->loop) < n->next_snapshot_ms)
+        return false;
+    if (!n->snapshot_is_damaged && !compaction_wants_snapshot(n))
+        return false;
+    n->snapshot_waits = n->n_bulk_in_flight > 0;
+    return !n->snapshot_waits && apply_finish_if_short(n);
+}
+
 static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct raft_node *n = fsm->data;
-    if (n->job != NULL || n->failed || loop_now_ms(n->loop) < n->next_snapshot_ms)
+    n->snapshot_waits = false;
+    if (!may_begin(n))
         return RAFT_BUSY; /* raft asks again at the next entry */
     struct raft_buffer *buf = raft_calloc(1, sizeof(*buf));
     if (buf == NULL)
         return RAFT_NOMEM;
     struct snapshot_job *job = xcalloc(1, sizeof(*job));
-    job->frozen = store_freeze(n->store);
+    n->frozen = store_freeze(n->store);
+    job->frozen = n->frozen;
+    job->index = frozen_index(n->frozen);
+    job->expected_bytes = n->compaction.size.state_bytes;
     job->keys = n->keys;
     loop_random(n->loop, job->nonce, sizeof(job->nonce));
     job->failures_before = raft_shim_metrics(n->shim).snapshot_failures;
@@ -46,30 +62,66 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
     return 0;
 }
 
+/* Encodes behind the envelope's header and encrypts in place, so that there is one copy. */
 static int fsm_snapshot_async(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct raft_node *n = fsm->data;
-    struct snapshot_job *job = n->job; /* stays until finalize */
+    const struct snapshot_job *job = n->job; /* stays until finalize */
     assert(*n_bufs == 1);
-    struct buf plain = {0};
-    frozen_encode(job->frozen, &plain);
-    size_t len = seal_size(plain.len);
-    uint8_t *out = raft_malloc(len);
-    if (out != NULL) {
-        seal(&job->keys, SEAL_SNAPSHOT, job->nonce, plain.data, plain.len, out);
-        (*bufs)[0] = (struct raft_buffer){.base = out, .len = len};
-    }
-    mem_wipe(plain.data, plain.len);
-    buf_done(&plain);
-    return out != NULL ? 0 : RAFT_NOMEM;
+    struct buf out = {0};
+    (void)buf_reserve(&out, SEAL_OVERHEAD_BYTES + job->expected_bytes);
+    out.len = SEAL_HEADER_BYTES;
+    frozen_encode(job->frozen, &out);
+    size_t len = out.len - SEAL_HEADER_BYTES;
+    (void)buf_reserve(&out, SEAL_OVERHEAD_BYTES);
+    seal(&job->keys, SEAL_SNAPSHOT, job->nonce, out.data + SEAL_HEADER_BYTES, len, out.data);
+    (*bufs)[0] = (struct raft_buffer){.base = out.data, .len = seal_size(len)};
+    return 0;
 }
 
-static void set_damaged(struct raft_node *n, bool is_damaged)
+static void on_release(struct defer *d)
 {
-    if (n->snapshot_is_damaged == is_damaged)
+    struct raft_node *n = CONTAINER_OF(d, struct raft_node, release);
+    if (!frozen_unref_some(n->frozen)) {
+        defer_call(d);
         return;
-    n->snapshot_is_damaged = is_damaged;
-    log_size_apply(n);
+    }
+    n->frozen = NULL;
+    apply_resume(n);
+    defer_call(&n->advance);
+}
+
+static void release_frozen(struct raft_node *n, struct snapshot_job *job)
+{
+    if (STEAL(job->frozen) != NULL)
+        defer_call(&n->release);
+}
+
+/* The disk keeps all entries since the previous snapshot, which stays usable if this one is ever
+ * damaged. */
+unsigned snapshot_on_encoded(void *arg)
+{
+    struct raft_node *n = arg;
+    raft_index index = n->raft.snapshot.pending.index;
+    release_frozen(n, n->job);
+    unsigned in_memory = compaction_trailing(n, index);
+    raft_set_snapshot_trailing(&n->raft, in_memory);
+    unsigned since_previous = (unsigned)(index - n->raft.log.snapshot.last_index);
+    return n->fixed_threshold == 0 && since_previous > in_memory ? since_previous : in_memory;
+}
+
+/* With 1, libraft offers a snapshot after every entry, and compaction.c decides. */
+void snapshot_set_threshold(struct raft_node *n)
+{
+    bool is_fixed = n->fixed_threshold != 0 && !n->snapshot_is_damaged;
+    raft_set_snapshot_threshold(&n->raft, is_fixed ? n->fixed_threshold : 1);
+}
+
+void snapshot_note_size(struct raft_node *n, size_t bytes)
+{
+    n->snapshot_bytes = bytes;
+    raft_set_install_snapshot_timeout(&n->raft, INSTALL_TIMEOUT_MS +
+                                                    (unsigned)(bytes / INSTALL_BYTES_PER_MS));
 }
 
 static int fsm_snapshot_finalize(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
@@ -79,7 +131,7 @@ static int fsm_snapshot_finalize(struct raft_fsm *fsm, struct raft_buffer *bufs[
     size_t len = 0;
     if (*bufs != NULL) {
         len = (*bufs)[0].len;
-        raft_free((*bufs)[0].base);
+        free((*bufs)[0].base);
         raft_free(*bufs);
         *bufs = NULL;
         *n_bufs = 0;
@@ -89,62 +141,72 @@ static int fsm_snapshot_finalize(struct raft_fsm *fsm, struct raft_buffer *bufs[
     if (len == 0 || raft_shim_metrics(n->shim).snapshot_failures != job->failures_before) {
         n->next_snapshot_ms = loop_now_ms(n->loop) + FAILED_BACKOFF_MS;
     } else {
-        log_info("raft: snapshot at index %" PRIu64 ", %zu bytes", frozen_index(job->frozen), len);
-        set_damaged(n, false);
+        log_info("raft: snapshot at index %" PRIu64 ", %zu bytes", job->index, len);
+        n->snapshot_is_damaged = false;
+        snapshot_set_threshold(n);
+        snapshot_note_size(n, len);
     }
-    raft_set_install_snapshot_timeout(&n->raft,
-                                      INSTALL_TIMEOUT_MS + (unsigned)(len / INSTALL_BYTES_PER_MS));
-    frozen_unref(job->frozen);
+    release_frozen(n, job);
     keyring_done(&job->keys);
     free(job);
-    /* The entries before it are gone, and lie in holes between what stays. One ms. */
-    (void)malloc_trim(0);
+    compaction_trim(n);
     return 0;
 }
 
-/* From raft_start() with our own snapshot, or later with a leader's. */
-static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
-{
-    struct raft_node *n = fsm->data;
-    struct err e = {0};
-    uint8_t *plain = NULL;
-    size_t len = 0;
-    int rv = unseal(&n->keys, SEAL_SNAPSHOT, buf->base, buf->len, &plain, &len, &e);
-    if (rv == 0)
-        rv = store_restore(n->store, plain, len, &e);
-    if (rv < 0) {
-        n->restore_error = e;
-        if (n->started)
-            raft_node_fail(n, "snapshot from the leader: %s", e.msg);
-        free(plain);
-        return RAFT_CORRUPT;
-    }
-    mem_wipe(plain, len);
-    free(plain);
-    raft_free(buf->base);
-    return 0;
-}
+/* ---------------------------------------------------------------- before one is sent */
 
-/* The store in memory is intact, so a new snapshot repairs the damage. libraft takes one only after
- * an entry: another barrier is the cheapest. */
-bool snapshot_check(void *arg, const struct raft_snapshot *snapshot)
+struct check {
+    struct raft_io_async_work work;
+    struct raft_node *node;
+    struct raft_shim_read *read;
+    const struct raft_buffer *sealed;
+    struct keyring keys;
+};
+
+static int run_check(struct raft_io_async_work *work)
 {
-    struct raft_node *n = arg;
+    const struct check *c = CONTAINER_OF(work, struct check, work);
     CLEANUP(freep) uint8_t *plain = NULL;
     size_t len = 0;
-    if (snapshot != NULL && unseal(&n->keys, SEAL_SNAPSHOT, snapshot->bufs[0].base,
-                                   snapshot->bufs[0].len, &plain, &len, NULL) == 0) {
-        mem_wipe(plain, len);
-        return true;
+    if (unseal(&c->keys, SEAL_SNAPSHOT, c->sealed->base, c->sealed->len, &plain, &len, NULL) < 0)
+        return RAFT_CORRUPT;
+    mem_wipe(plain, len);
+    return 0;
+}
+
+/* The store in memory is intact, so a new snapshot repairs the damage. */
+static void note_damage(struct raft_node *n)
+{
+    if (n->snapshot_is_damaged)
+        return;
+    log_error("raft: the newest snapshot on disk is damaged -> not sent, and replaced by a new "
+              "one; check this host's disk");
+    n->snapshot_is_damaged = true;
+    snapshot_set_threshold(n);
+    raft_node_append_barrier(n);
+}
+
+static void on_checked(struct raft_io_async_work *work, int status)
+{
+    CLEANUP(freep) struct check *c = CONTAINER_OF(work, struct check, work);
+    keyring_done(&c->keys);
+    if (status == RAFT_CORRUPT)
+        note_damage(c->node);
+    raft_shim_checked(c->read, status == 0);
+}
+
+void snapshot_check(void *arg, const struct raft_snapshot *snapshot, struct raft_shim_read *read)
+{
+    struct raft_node *n = arg;
+    struct check *c = xmalloc(sizeof(*c));
+    *c = (struct check){.work.work = run_check, .node = n, .read = read, .keys = n->keys};
+    int rv = RAFT_CORRUPT;
+    if (snapshot != NULL) {
+        c->sealed = &snapshot->bufs[0];
+        rv = n->raft.io->async_work(n->raft.io, &c->work, on_checked);
     }
-    if (!n->snapshot_is_damaged) {
-        log_error("raft: the newest snapshot on disk is damaged -> not sent, and replaced by a new "
-                  "one; check this host's disk");
-        set_damaged(n, true);
-        n->barrier_term = 0;
-        defer_call(&n->look);
-    }
-    return false;
+    if (rv != 0)
+        on_checked(&c->work, rv);
 }
 
 void snapshot_init(struct raft_node *n)
@@ -152,30 +214,11 @@ void snapshot_init(struct raft_node *n)
     n->fsm.snapshot = fsm_snapshot;
     n->fsm.snapshot_async = fsm_snapshot_async;
     n->fsm.snapshot_finalize = fsm_snapshot_finalize;
-    n->fsm.restore = fsm_restore;
+    defer_init(&n->release, n->loop, on_release);
 }
 
-/* libraft compacts by number of entries; we bound bytes. Entries of a busy leader are large (group
- * commit), those of an idle one small, so the number follows the mean. */
-void log_size_note(struct raft_node *n, size_t entry_bytes)
+void snapshot_done(struct raft_node *n)
 {
-    if (n->mean_entry_bytes == 0)
-        n->mean_entry_bytes = entry_bytes;
-    n->mean_entry_bytes = (n->mean_entry_bytes * 63 + entry_bytes) / 64 + 1;
-    if (++n->entries_seen % 64 == 0)
-        log_size_apply(n);
-}
-
-void log_size_apply(struct raft_node *n)
-{
-    unsigned keep = TRAILING_MAX;
-    if (n->fixed_threshold != 0)
-        keep = n->fixed_threshold;
-    else if (n->mean_entry_bytes > 0 && LOG_BYTES_MAX / 2 / n->mean_entry_bytes < TRAILING_MAX)
-        keep = (unsigned)(LOG_BYTES_MAX / 2 / n->mean_entry_bytes);
-    if (n->fixed_threshold == 0 && keep < TRAILING_MIN)
-        keep = TRAILING_MIN;
-    raft_set_snapshot_threshold(&n->raft, n->snapshot_is_damaged ? 1 : keep);
-    raft_set_snapshot_trailing(&n->raft,
-                               keep); /* at least as many: the older snapshot stays usable */
+    defer_cancel(&n->release);
+    frozen_unref(STEAL(n->frozen));
 }

@@ -11,6 +11,7 @@
  * own silence for theirs. So it hears them before it looks at the clock. */
 #define STALLED_MS 50
 #define HEAR_MS    10
+#define HEAR_TURNS 3 /* a message takes two to pass TLS and the socket pair */
 
 unsigned ticks_delay_ms(const struct raft *r, unsigned heartbeat_ms, raft_time now)
 {
@@ -51,16 +52,36 @@ void ticks_look(struct raft_node *n)
         rearm(n);
 }
 
+/* A leader steps down if a quorum has not answered within an election timeout. That check waits for
+ * the next tick if we were stalled, and while the followers are busy with bulk entries. Without
+ * answers no more of those are sent, so the wait ends. The heartbeats leave in any case. */
+static void postpone_quorum_check(struct raft_node *n, uint64_t now, bool is_late)
+{
+    struct raft *r = &n->raft;
+    raft_time raft_now = r->io->time(r->io);
+    if (raft_now - r->election_timer_start < r->election_timeout)
+        return;
+    bool is_loaded =
+        n->bulk_sent_ms != 0 && now - n->bulk_sent_ms < 2 * (uint64_t)r->election_timeout;
+    n->tick_waits = is_loaded || (is_late && n->tick_waits == 0);
+    if (n->tick_waits != 0)
+        r->election_timer_start = raft_now - r->election_timeout + n->heartbeat_ms / 2 + 1;
+}
+
 static void on_tick_timer(struct timer *t)
 {
     struct raft_node *n = CONTAINER_OF(t, struct raft_node, tick_timer);
     uint64_t now = loop_now_ms(n->loop);
-    if (now >= n->tick_due_ms + STALLED_MS && !n->tick_hears) {
-        n->tick_hears = true; /* once: whoever is always late must tick nevertheless */
-        timer_start(&n->tick_timer, HEAR_MS);
+    bool is_late = now >= n->tick_due_ms + STALLED_MS;
+    if (n->raft.state == RAFT_LEADER) {
+        postpone_quorum_check(n, now, is_late);
+    } else if (is_late && n->tick_waits < HEAR_TURNS) {
+        /* Bounded: whoever is always late must tick nevertheless. */
+        timer_start(&n->tick_timer, n->tick_waits++ == 0 ? HEAR_MS : 1);
         return;
+    } else {
+        n->tick_waits = 0;
     }
-    n->tick_hears = false;
     raft_shim_tick(n->shim);
     rearm(n);
 }

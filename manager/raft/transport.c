@@ -201,6 +201,10 @@ static struct uv_stream_s *open_pump(struct link *k)
                  (unsigned long long)k->peer);
         return NULL;
     }
+    /* Room for a large entry, which would otherwise take several turns. The kernel may give less.
+     */
+    for (int i = 0; i < 2; i++)
+        (void)setsockopt(fds[i], SOL_SOCKET, SO_SNDBUF, &(int){PUMP_HIGH_BYTES / 2}, sizeof(int));
     uv_pipe_t *pipe = raft_malloc(sizeof(*pipe)); /* libraft frees it with raft_free() */
     assert(pipe != NULL);
     uv_pipe_init(loop_uv(k->t->loop), pipe, 0);

@@ -118,6 +118,8 @@ int bare_boot(struct sim_boot *boot)
     if (!sim->options.plain) {
         struct raft_shim_options o = {
             .disabled_rules = sim->options.disabled_rules, .on_failure = on_failure, .arg = boot};
+        if (!sim->manual && sim->options.seed % 2 == 0)
+            o.window_bytes = 8192; /* a few entries, so that flow control is always at work */
         boot->shim = raft_shim_new(r, io, &o);
         io = raft_shim_io(boot->shim);
     }

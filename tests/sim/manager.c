@@ -35,8 +35,8 @@ struct sim_manager {
     struct volumes *volumes;
     uint64_t leadership; /* the term in which it leads */
     struct keyring keys;
-    int (*apply)(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result);
-    int (*restore)(struct raft_fsm *fsm, struct raft_buffer *buf);
+    void (*apply)(struct raft_node *n, raft_index index, const struct raft_buffer *buf);
+    struct store_watcher watcher;
     void (*propose)(struct proposer *p, Change *change, update_cb cb, void *arg);
     uint64_t wakes_ms; /* the next time that the clock wakes it; 0: never */
 };
@@ -93,15 +93,13 @@ static void look_at_owners(struct sim_manager *m)
         sim_end(m->boot->server->sim, SIM_UNSAFE, "manager %llu: %s", m->boot->server->id, why);
 }
 
-static int on_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result)
+static void on_apply(struct raft_node *n, raft_index index, const struct raft_buffer *buf)
 {
-    struct raft_node *n = fsm->data;
     struct sim_manager *m = n->arg;
     struct sim_server *sv = m->boot->server;
-    uint64_t index = n->raft.last_applied + 1;
 
     tell_requests(m, index, buf);
-    int rv = m->apply(fsm, buf, result);
+    m->apply(n, index, buf);
     if (sv->up) {
         uint64_t digest = index % DIGEST_EVERY == 0 ? store_digest(m->store) | 1 : 0;
         oracle_applied(sv, index, buf->base, buf->len, digest);
@@ -113,17 +111,13 @@ static int on_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **
         if (sv->sim->volumes != NULL)
             sim_volumes_look(sv->sim->volumes, m->store, index);
     }
-    return rv;
 }
 
-static int on_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
+static void on_restored(struct store_watcher *w)
 {
-    struct raft_node *n = fsm->data;
-    struct sim_manager *m = n->arg;
+    struct sim_manager *m = CONTAINER_OF(w, struct sim_manager, watcher);
     m->boot->server->applied = 0; /* whatever comes next is right, if the digest is */
-    int rv = m->restore(fsm, buf);
     look_at_owners(m);
-    return rv;
 }
 
 static void on_propose(struct proposer *p, Change *change, update_cb cb, void *arg)
@@ -225,10 +219,10 @@ int manager_boot(struct sim_boot *boot, bool first)
     if (m->node == NULL)
         sim_end(sim, SIM_GARBAGE, "manager %llu: %s", sv->id, e.msg);
     boot->raft = &m->node->raft;
-    m->apply = m->node->fsm.apply;
-    m->node->fsm.apply = on_apply;
-    m->restore = m->node->fsm.restore;
-    m->node->fsm.restore = on_restore;
+    m->apply = m->node->apply_entry;
+    m->node->apply_entry = on_apply;
+    m->watcher.on_reset = on_restored;
+    store_watch(m->store, &m->watcher);
     m->propose = m->node->proposer.propose;
     m->node->proposer.propose = on_propose;
     if (first && raft_node_bootstrap(m->node, &e) < 0)

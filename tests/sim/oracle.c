@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "common/mem.h"
+#include "manager/raft/raft_node.h"
 #include "tests/sim/sim.h"
 
 void oracle_init(struct sim *sim)
@@ -310,14 +311,19 @@ void oracle_expect_acks_kept(struct sim *sim)
     }
 }
 
+static raft_index applied_by(const struct sim_server *sv)
+{
+    return sv->boot->manager != NULL ? raft_node_applied(manager_node(sv))
+                                     : sv->boot->raft->last_applied;
+}
+
 /* A voter that is not there or behind; NULL if there is none. */
 static const struct sim_server *laggard(struct sim *sim, const struct raft *leader)
 {
     for (unsigned i = 0; i < leader->configuration.n; i++) {
         const struct raft_server *member = &leader->configuration.servers[i];
         const struct sim_server *sv = &sim->servers[member->id];
-        if (member->role == RAFT_VOTER &&
-            (!sv->up || sv->boot->raft->last_applied < leader->commit_index))
+        if (member->role == RAFT_VOTER && (!sv->up || applied_by(sv) < leader->commit_index))
             return sv;
     }
     return NULL;
@@ -340,5 +346,5 @@ void oracle_expect_recovered(struct sim *sim)
     const struct sim_server *sv = laggard(sim, r);
     if (sv != NULL)
         sim_end(sim, SIM_STUCK, "server %llu is %s at %llu, the leader has committed %llu", sv->id,
-                sv->up ? "left behind" : "down", sv->boot->raft->last_applied, r->commit_index);
+                sv->up ? "left behind" : "down", applied_by(sv), r->commit_index);
 }

@@ -2,8 +2,11 @@
  * goes its way as in a random run without faults: clients ask the leader for changes, records are
  * looked at, raft's membership follows. The oracle watches. */
 #include "common/mem.h"
+#include "manager/raft/compaction.h"
 #include "manager/raft/raft_node.h"
+#include "manager/raft/shim/shim_message.h"
 #include "manager/store/store.h"
+#include "tests/lib/bulk.h"
 #include "tests/sim/sim.h"
 
 #define LONG_MS 60000 /* by when anything must have happened */
@@ -288,6 +291,130 @@ static void all_replaced(struct sim *sim)
     end(t);
 }
 
+/* ---- under load ---- */
+
+#define BULK_BYTES ((size_t)200 * 1024)
+
+/* A client that keeps changes of one size waiting at a manager, until it has sent `left` more. */
+struct bulk {
+    struct sim_server *leader;
+    size_t bytes;
+    unsigned left, done;
+};
+
+static void on_bulk_done(void *arg, int rv, const struct err *e);
+
+static void send_bulk(struct bulk *b, unsigned count)
+{
+    for (; count > 0 && b->left > 0; count--, b->left--)
+        store_update(manager_store(b->leader), bulk_change(manager_wall_ns(b->leader), b->bytes),
+                     on_bulk_done, b);
+}
+
+static void on_bulk_done(void *arg, int rv, const struct err *e)
+{
+    struct bulk *b = arg;
+    (void)e;
+    if (rv != 0)
+        return;
+    b->done++;
+    send_bulk(b, 1);
+}
+
+static uint64_t log_bytes(const struct sim_server *sv)
+{
+    const struct raft_log *log = &sv->boot->raft->log;
+    uint64_t bytes = 0;
+    for (raft_index i = log->offset + 1; i <= shim_log_last_index(log); i++)
+        bytes += shim_log_entry(log, i)->buf.len;
+    return bytes;
+}
+
+/* 20 MiB of entries come while a follower is away. The leader keeps them for it; once it is back
+ * and all is quiet, everybody frees them. */
+static void burst(struct sim *sim)
+{
+    sim->snapshot_threshold = 0;
+    struct told *t = begin(sim, 3);
+    struct sim_server *leader = manager_leader(sim), *away = &sim->servers[leader->id % 3 + 1];
+    struct sim_server *other = &sim->servers[away->id % 3 + 1];
+    sim_server_crash(away, "reboot");
+    struct bulk b = {.leader = leader, .bytes = BULK_BYTES, .left = 100};
+    send_bulk(&b, 4);
+    run_ms(t, 20000);
+    expect(t, b.done == 100, "the burst is committed");
+    expect(t, log_bytes(other) <= COMPACTION_TRAILING_BYTES + BULK_BYTES,
+           "a follower frees its log");
+    expect(t, other->disk.first == 1, "its disk keeps what the previous snapshot needs");
+    expect(t, leader->boot->raft->log.offset == 0, "the leader keeps what the absent one needs");
+    sim_server_boot(away);
+    run_ms(t, 10000);
+    for (raft_id id = 1; id <= 3; id++)
+        expect(t, log_bytes(&sim->servers[id]) <= COMPACTION_TRAILING_BYTES + BULK_BYTES,
+               "all free their logs");
+    expect(t, away->disk.first == 1, "the absent one needed no snapshot");
+}
+
+/* Remembers how many bulk changes were done before this one. */
+struct overtaker {
+    const struct bulk *bulk;
+    unsigned behind;
+};
+
+static void on_small_done(void *arg, int rv, const struct err *e)
+{
+    struct overtaker *o = arg;
+    (void)e;
+    if (rv == 0)
+        o->behind = o->bulk->done;
+}
+
+/* A small change waits only for the entries in flight, unless the queue is its proposer's own. */
+static void overtaking(struct sim *sim)
+{
+    struct told *t = begin(sim, 3);
+    struct sim_server *leader = manager_leader(sim);
+    t->over = true;
+    run_ms(t, 1000);
+    struct bulk b = {.leader = leader, .bytes = BULK_BYTES, .left = 20};
+    struct bulk own = {.leader = leader, .bytes = 100, .left = 1};
+    struct overtaker o = {.bulk = &b, .behind = 20};
+    send_bulk(&b, 20);
+    send_bulk(&own, 1);
+    store_update(manager_store(leader), bulk_change(manager_wall_ns(leader), 100), on_small_done,
+                 &o);
+    for (unsigned ms = 0; ms < LONG_MS && own.done == 0; ms++)
+        run_ms(t, 1);
+    expect(t, own.done == 1 && b.done == 20, "one proposer's changes keep their order");
+    expect(t, o.behind <= RAFT_NODE_IN_FLIGHT, "another's small change overtakes them");
+}
+
+static void cut_answers(struct sim *sim, const struct sim_server *leader, bool is_cut)
+{
+    for (raft_id id = 1; id <= sim->n_servers; id++)
+        sim->links[id][leader->id].cut = is_cut;
+}
+
+/* Under load both followers are silent for longer than two election timeouts. */
+static void slow_followers(struct sim *sim)
+{
+    struct told *t = begin(sim, 3);
+    struct sim_server *leader = manager_leader(sim);
+    raft_term term = leader->boot->raft->current_term;
+    struct bulk b = {.leader = leader, .bytes = RAFT_NODE_SMALL_BYTES + 1, .left = UINT32_MAX};
+    send_bulk(&b, 2);
+    run_ms(t, 1000);
+    cut_answers(sim, leader, true);
+    run_ms(t, 1300);
+    cut_answers(sim, leader, false);
+    run_ms(t, 1000);
+    expect(t, manager_leader(sim) == leader && leader->boot->raft->current_term == term,
+           "the leader waits for busy followers");
+    cut_answers(sim, leader, true);
+    run_ms(t, 2000);
+    expect(t, !sim_server_leads(leader), "it steps down if they stay silent");
+}
+
 const struct story stories[] = {
     // clang-format off
     {"low_disk",        "a leader with little room hands over, and comes back", low_disk},
@@ -299,6 +426,9 @@ const struct story stories[] = {
     {"both_demoted",    "two voters are demoted at once, and a third takes over", both_demoted},
     {"forgotten_step_back", "a step back is forgotten by the leader alone", forgotten_step_back},
     {"all_replaced",    "three managers are replaced one by one", all_replaced},
+    {"burst",           "the log is kept for an absent follower, and freed afterwards", burst},
+    {"overtaking",      "a small change does not wait behind bulk ones", overtaking},
+    {"slow_followers",  "a loaded leader waits longer for answers, but not for ever", slow_followers},
     // clang-format on
 };
 const size_t n_stories = ARRAY_SIZE(stories);

@@ -8,7 +8,7 @@
 #include "common/mem.h"
 
 #define MAGIC        0x31535753u /* "SWS1" */
-#define HEADER_BYTES 32
+#define HEADER_BYTES SEAL_HEADER_BYTES
 #define TAG_BYTES    16
 
 struct header {

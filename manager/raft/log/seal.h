@@ -27,6 +27,7 @@
 
 #define SEAL_KEY_BYTES      32
 #define SEAL_NONCE_BYTES    12
+#define SEAL_HEADER_BYTES   32
 #define SEAL_OVERHEAD_BYTES 56 /* header, tag and the most of padding */
 #define SEAL_KEYS_MAX       64 /* rotations remembered; far more than a log spans */
 
@@ -58,7 +59,7 @@ bool keyring_has(const struct keyring *k, uint32_t id);
 size_t seal_size(size_t len);
 
 /* Writes the envelope of p[0..len) into out[0..seal_size(len)). The ring must hold a key; the nonce
- * must be fresh random bytes. */
+ * must be fresh random bytes. To encrypt in place, pass out + SEAL_HEADER_BYTES as `p`. */
 void seal(const struct keyring *k, enum seal_kind kind, const uint8_t nonce[SEAL_NONCE_BYTES],
           const void *p, size_t len, uint8_t *out);
 

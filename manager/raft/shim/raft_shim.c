@@ -235,6 +235,8 @@ static int shim_send(struct raft_io *io, struct raft_io_send *req, const struct 
         shim_s10_tell_real_term(s, &copy.request_vote_result);
     } else if (pass && copy.type == RAFT_IO_APPEND_ENTRIES) {
         shim_s15_send_spare_nothing(s, copy.server_id, &copy.append_entries);
+        if (shim_window_shorten(s, &copy))
+            return RAFT_NOCONNECTION;
     }
     int rv = pass ? s->inner->send(s->inner, req, &copy, cb) : RAFT_NOCONNECTION;
     if (rv == 0)
@@ -385,6 +387,8 @@ static int shim_snapshot_put(struct raft_io *io, unsigned trailing,
     bool own = snapshot == &s->raft->snapshot.pending;
     if (own)
         shim_s9_correct_own_snapshot(s);
+    if (own && s->options.on_own_snapshot != NULL)
+        trailing = s->options.on_own_snapshot(s->options.arg);
     s->put = (struct pending_put){
         .raft_req = req,
         .raft_cb = cb,
@@ -459,30 +463,42 @@ static int shim_recover(struct raft_io *io, const struct raft_configuration *con
 
 /* A snapshot that is read for a follower is checked before it is sent: the follower would replace
  * its log with it, and only then find that it does not decrypt. */
-struct pending_get {
+struct raft_shim_read {
     struct raft_io_snapshot_get req;
     struct raft_shim *shim;
     struct raft_io_snapshot_get *raft_req;
     raft_io_snapshot_get_cb raft_cb;
+    struct raft_snapshot *snapshot;
+    int status;
 };
 
 /* It is the send that fails, not the read: only then does libraft try again before its timeout. */
+void raft_shim_checked(struct raft_shim_read *read, bool is_intact)
+{
+    struct raft_shim *s = read->shim;
+    s->withholds_snapshot = !is_intact;
+    read->raft_cb(read->raft_req, read->snapshot, read->status);
+    s->withholds_snapshot = false;
+    free(read);
+}
+
 static void on_read(struct raft_io_snapshot_get *req, struct raft_snapshot *snapshot, int status)
 {
-    CLEANUP(freep) struct pending_get *get = CONTAINER_OF(req, struct pending_get, req);
-    struct raft_shim *s = get->shim;
-    bool is_checked = s->options.check_snapshot != NULL && !s->closing && status != RAFT_CANCELED;
-    s->withholds_snapshot =
-        is_checked && !s->options.check_snapshot(s->options.arg, status == 0 ? snapshot : NULL);
-    get->raft_cb(get->raft_req, snapshot, status);
-    s->withholds_snapshot = false;
+    struct raft_shim_read *read = CONTAINER_OF(req, struct raft_shim_read, req);
+    struct raft_shim *s = read->shim;
+    read->snapshot = snapshot;
+    read->status = status;
+    if (s->options.check_snapshot != NULL && !s->closing && status != RAFT_CANCELED)
+        s->options.check_snapshot(s->options.arg, status == 0 ? snapshot : NULL, read);
+    else
+        raft_shim_checked(read, true);
 }
 
 static int shim_read_snapshot(struct raft_shim *s, struct raft_io_snapshot_get *req,
                               raft_io_snapshot_get_cb cb)
 {
-    struct pending_get *get = xmalloc(sizeof(*get));
-    *get = (struct pending_get){.shim = s, .raft_req = req, .raft_cb = cb};
+    struct raft_shim_read *get = xmalloc(sizeof(*get));
+    *get = (struct raft_shim_read){.shim = s, .raft_req = req, .raft_cb = cb};
     int rv = s->inner->snapshot_get(s->inner, &get->req, on_read);
     if (rv != 0)
         free(get);

@@ -31,6 +31,7 @@
 #include <stdint.h>
 
 struct raft_shim;
+struct raft_shim_read;
 
 /* The bit of rule S<n> in `disabled_rules`. */
 #define RAFT_SHIM_RULE(n) (1u << (n))
@@ -48,9 +49,17 @@ struct raft_shim_options {
      * and how far its log goes. For the health of members. May be NULL; must only take notes. */
     void (*on_heard)(void *arg, raft_id from, const struct raft_message *message);
 
-    /* A snapshot was read to be sent; `snapshot` is NULL if that failed. With false it is not sent.
-     * May be NULL; must not call raft. */
-    bool (*check_snapshot)(void *arg, const struct raft_snapshot *snapshot);
+    /* A snapshot was read to be sent; `snapshot` is NULL if that failed. It waits for
+     * raft_shim_checked(), which must come before the raft_io has closed. May be NULL. */
+    void (*check_snapshot)(void *arg, const struct raft_snapshot *snapshot,
+                           struct raft_shim_read *read);
+
+    /* Our own snapshot is about to be written. Returns how many entries before it stay on disk.
+     * NULL: as many as in memory. */
+    unsigned (*on_own_snapshot)(void *arg);
+
+    /* Unacknowledged entries that may be on their way to one follower. 0: 1 MiB. */
+    size_t window_bytes;
 
     /* S11: the disk failed or raft gave up; `msg` says how. Must end the process (a supervisor
      * restarts it), for memory and disk may disagree from here on. If it returns, as in the
@@ -91,6 +100,9 @@ void raft_shim_started(struct raft_shim *s);
 
 /* Raft looks at its clock. Only with `owner_ticks`, from the loop, between start and close. */
 void raft_shim_tick(struct raft_shim *s);
+
+/* Ends a check_snapshot(). A snapshot that is not intact is not sent. */
+void raft_shim_checked(struct raft_shim_read *read, bool is_intact);
 
 /* Whether raft_add(), raft_assign() and raft_remove() may be called now: raft leads, the barrier of
  * its term is committed, and no change is under way. Raft's changes of one server at a time are

@@ -2,6 +2,7 @@
  * of entries, the first of which has index offset + 1. */
 #include "manager/raft/shim/shim_message.h"
 
+#include <assert.h>
 #include <string.h>
 
 static size_t entries_in(const struct raft_log *log)
@@ -14,10 +15,17 @@ raft_index shim_log_last_index(const struct raft_log *log)
     return log->offset + entries_in(log);
 }
 
+const struct raft_entry *shim_log_entry(const struct raft_log *log, raft_index index)
+{
+    assert(index > log->offset);
+    assert(index <= shim_log_last_index(log));
+    return &log->entries[(log->front + (size_t)(index - log->offset - 1)) % log->size];
+}
+
 raft_term shim_log_term(const struct raft_log *log, raft_index index)
 {
     if (index > log->offset && index <= shim_log_last_index(log))
-        return log->entries[(log->front + (size_t)(index - log->offset - 1)) % log->size].term;
+        return shim_log_entry(log, index)->term;
     if (index != 0 && index == log->snapshot.last_index)
         return log->snapshot.last_term;
     return 0;

@@ -9,8 +9,14 @@
 #include <raft.h>
 #include <stdbool.h>
 
+/* Values of raft_progress.state, which raft.h does not name. */
+enum { SHIM_PROBE, SHIM_PIPELINE, SHIM_SNAPSHOT };
+
 /* The index of the last entry in memory, or of the snapshot if there are no entries. */
 raft_index shim_log_last_index(const struct raft_log *log);
+
+/* The entry at `index`, which must be in memory. */
+const struct raft_entry *shim_log_entry(const struct raft_log *log, raft_index index);
 
 /* The term of the entry at `index`; 0 if it is not there, or was compacted away. */
 raft_term shim_log_term(const struct raft_log *log, raft_index index);

@@ -1,8 +1,9 @@
-/* shim_state.h - the inside of a raft_shim: what its three files share, and nobody else includes.
+/* shim_state.h - the inside of a raft_shim: what its files share, and nobody else includes.
  *
  *     raft_shim.c     what passes between raft and the inner raft_io, and when a rule is asked
  *     shim_rules.c    the rules S1 to S17, but for
  *     shim_config.c   S9: which configuration is in force
+ *     shim_window.c   how much a leader sends to one follower
  *
  * A rule is a function that looks at raft and at this state and answers, or puts right one thing.
  * The comment at each function names the defect of libraft 0.15 that it cures. */
@@ -98,6 +99,11 @@ int shim_s14_is_asked(struct raft_shim *s);
 void shim_s14_is_asked_no_more(struct raft_shim *s, int role);
 void shim_s15_send_spare_nothing(const struct raft_shim *s, raft_id to,
                                  struct raft_append_entries *m);
+
+/* ---- shim_window.c ---- */
+
+/* True if this AppendEntries is too long and must not be sent; what fits was sent in its place. */
+bool shim_window_shorten(struct raft_shim *s, const struct raft_message *message);
 
 /* ---- shim_config.c ---- */
 

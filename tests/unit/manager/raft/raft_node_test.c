@@ -229,14 +229,8 @@ START_TEST(a_manager_that_lacks_the_key_in_use_ends_in_words_and_goes_on_with_it
 }
 END_TEST
 
-/* Of the leak sanitizer, where there is one: what is allocated from here on is not looked for. */
-void __lsan_disable(void) __attribute__((weak));
-
 START_TEST(so_does_one_that_gets_a_snapshot_under_a_key_it_lacks)
 {
-    if (__lsan_disable != NULL)
-        __lsan_disable(); /* libraft forgets 16 bytes of a refused snapshot; in life all ends there
-                           */
     snapshot_threshold = 8;
     come_back_without_the_key(60, "snapshot from the leader");
 }

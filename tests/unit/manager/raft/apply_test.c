@@ -1,0 +1,137 @@
+/* apply_test.c - tests manager/raft/apply.c, install.c and shim/shim_window.c by counting what a
+ * manager writes and applies in one turn of the loop. */
+#include "manager/raft/raft_node_internal.h"
+#include "tests/lib/bulk.h"
+#include "tests/unit/manager/raft/raft_node_rig.h"
+
+#define BULK_BYTES ((size_t)150 * 1024)
+#define BULK_COUNT 30
+
+static struct {
+    struct store_watcher watcher;
+    unsigned commits, commits_max;
+    size_t writing_max;
+} seen[SERVERS];
+
+static void on_commit(struct store_watcher *w, uint64_t index)
+{
+    (void)index;
+    for (int i = 0; i < SERVERS; i++)
+        seen[i].commits += w == &seen[i].watcher;
+}
+
+static void put_bulk(void)
+{
+    for (int done = 0; done < BULK_COUNT; done += answer_code == 0) {
+        struct store *store = servers[leader()].store;
+        answered = 0;
+        store_update(store, bulk_change(loop_wall_ns(loop), BULK_BYTES), on_answer, NULL);
+        until(is_answered);
+    }
+    while (put_node(9, NODE_SPEC__ROLE__WORKER) != 0) {
+    }
+}
+
+static void reopen(int i)
+{
+    ck_assert_int_eq(server_open(i, false, &(struct err){0}), 0);
+    seen[i].watcher.on_commit = on_commit;
+    store_watch(servers[i].store, &seen[i].watcher);
+}
+
+/* Until all have the last change. Whoever serves meanwhile must have it. */
+static void count_turns(void)
+{
+    for (int turn = 0; turn < 20000 && !all_know_node_9(); turn++) {
+        pump();
+        for (int i = 0; i < SERVERS; i++) {
+            size_t writing = raft_shim_metrics(servers[i].raft->shim).append_bytes_pending;
+            if (writing > seen[i].writing_max)
+                seen[i].writing_max = writing;
+            if (seen[i].commits > seen[i].commits_max)
+                seen[i].commits_max = seen[i].commits;
+            seen[i].commits = 0;
+            if (raft_node_is_leader(servers[i].raft))
+                ck_assert_ptr_nonnull(store_node(servers[i].store, NODE(9)));
+        }
+    }
+    ck_assert(all_know_node_9());
+}
+
+START_TEST(after_a_restart_the_log_is_applied_in_pieces)
+{
+    setup();
+    form_cluster();
+    put_bulk();
+    for (int i = 0; i < SERVERS; i++)
+        server_close(i);
+    for (int i = 0; i < SERVERS; i++)
+        reopen(i);
+    count_turns();
+    for (int i = 0; i < SERVERS; i++) {
+        ck_assert_uint_le(seen[i].commits_max, BULK_COUNT / 2); /* the small ones come together */
+        store_unwatch(servers[i].store, &seen[i].watcher);
+    }
+    end_cluster();
+}
+END_TEST
+
+START_TEST(a_follower_that_was_away_gets_one_window_at_a_time)
+{
+    setup();
+    form_cluster();
+    int away = (leader() + 1) % SERVERS;
+    server_close(away);
+    put_bulk();
+    reopen(away);
+    count_turns();
+    ck_assert_uint_gt(seen[away].writing_max, 0);
+    ck_assert_uint_le(seen[away].writing_max,
+                      (size_t)2 * 1024 * 1024); /* of two leaders at worst */
+    store_unwatch(servers[away].store, &seen[away].watcher);
+    end_cluster();
+}
+END_TEST
+
+static int (*restore)(struct raft_fsm *fsm, struct raft_buffer *buf);
+static bool has_come, was_loaded_at_once;
+
+static int watch_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
+{
+    int rv = restore(fsm, buf);
+    was_loaded_at_once = store_index(servers[1].store) != 0;
+    has_come = true;
+    return rv;
+}
+
+static bool has_snapshot_come(void)
+{
+    return has_come;
+}
+
+START_TEST(a_leaders_snapshot_is_loaded_on_a_thread_and_survives_a_restart)
+{
+    setup();
+    snapshot_threshold = 8;
+    ck_assert_int_eq(server_open(0, true, &(struct err){0}), 0);
+    ck_assert_int_eq(put_node(0, NODE_SPEC__ROLE__MANAGER), 0);
+    put_bulk();
+    ck_assert_int_eq(server_open(1, false, &(struct err){0}), 0);
+    restore = servers[1].raft->fsm.restore;
+    servers[1].raft->fsm.restore = watch_restore;
+    ck_assert_int_eq(put_node(1, NODE_SPEC__ROLE__MANAGER), 0);
+    until(has_snapshot_come);
+    ck_assert(!was_loaded_at_once);
+    server_close(1);
+    ck_assert_int_eq(server_open(1, false, &(struct err){0}), 0);
+    ck_assert_ptr_nonnull(store_node(servers[1].store, NODE(0)));
+    until(all_know_node_9);
+    server_close(1);
+    server_close(0);
+    teardown();
+}
+END_TEST
+
+UNIT_MAIN("manager/raft/apply", after_a_restart_the_log_is_applied_in_pieces,
+          a_follower_that_was_away_gets_one_window_at_a_time,
+          a_leaders_snapshot_is_loaded_on_a_thread_and_survives_a_restart)
