@@ -1,11 +1,12 @@
-/* agents_bench.c - a fleet of nodes without containers, for the rows `agents` and `names`.
+/* agents_bench.c - a fleet of nodes without containers, for benchmarks and tests of scale.
  *
  *     agents_bench MANAGER:PORT TOKEN COUNT DIR
  *
  * Each node joins with a key of its own and holds a session with the leader: agent/node/join.h and
  * agent/session/session.h, as swarmd uses them. It takes its assignments and, instead of running
- * anything, reports each task RUNNING (or ended, when it should end). Of networks it acknowledges
- * what it is told. DIR gets a directory per node and belongs on a tmpfs.
+ * anything, reports each task RUNNING, with a container id (or ended, when it should end). Of
+ * networks it acknowledges what it is told. Node n has the engine label zone=z<n mod 10>. DIR gets
+ * a directory per node and belongs on a tmpfs.
  *
  * It is driven by lines on stdin, and answers each with one line of JSON:
  *
@@ -13,6 +14,7 @@
  *     hold      from now on nothing is reported; what comes is only taken in
  *     report    what was held is reported, all at once; from now on at once
  *     drop      every line is cut at once, and the leader sought anew by all
+ *     lose N    the first N nodes fail without a word, and are not counted any more
  *     start MS  from now on a task takes so long from being told to run to running
  *     time      from now on is measured how long after a task runs every node knows that it serves:
  *               `known_ms`, for each task on a network that all of them have */
@@ -33,14 +35,16 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "proto/node.pb-c.h"
+#include "proto/node/assignment_sums.h"
 
 #define JOINING_MAX     8
 #define UPDATES_MAX     1000 /* in one report */
 #define CALL_TIMEOUT_MS 10000
-#define RETRY_MS        200
+#define RETRY_MS        500 /* from when the call was sent, as in agent/task/reporter.c */
 #define AGENT_MEMORY    (INT64_C(1) << 40)
 #define AGENT_NANO_CPUS (INT64_C(1000000) * 1000000000)
 #define COMMAND_BYTES   64
+#define ZONES           10
 
 struct fleet {
     struct loop *loop;
@@ -51,6 +55,9 @@ struct fleet {
     const char *manager, *token, *dir;
     struct agent *agents;
     size_t count, next_join, joining;
+    size_t lost;           /* the first so many */
+    size_t detached;       /* sessions that have ended */
+    uint64_t last_task_ns; /* when a node last got a new task, by CLOCK_MONOTONIC */
     bool hold;
     bool times;
     uint64_t start_ms;
@@ -66,12 +73,16 @@ struct spread {
     bool has[]; /* by their numbers */
 };
 
-/* What the swarm has been told of a task lives in the value of the map. */
-enum known { KNOWN_NEW = 1, KNOWN_UNDER_WAY, KNOWN_TOLD, KNOWN_STARTING };
+/* What the swarm has been told of a task. */
+enum known { KNOWN_NEW, KNOWN_UNDER_WAY, KNOWN_STARTING, KNOWN_TOLD, KNOWN_KINDS };
 
 struct agent_task {
+    struct list link; /* in agent.lists[known] */
     struct id id;
-    TaskState is; /* what we say of it */
+    TaskState is, desired; /* what we say of it; what we were told */
+    uint32_t renewals;
+    int64_t not_before_ns;
+    bool is_named; /* by the full set at hand */
     enum known known;
     uint64_t runs_at_ms; /* if KNOWN_STARTING */
 };
@@ -82,15 +93,20 @@ struct agent {
     struct join *join;
     struct session *session;
     struct map tasks; /* id -> struct agent_task */
-    size_t untold, told;
+    struct list lists[KNOWN_KINDS];
+    size_t counts[KNOWN_KINDS];
     uint64_t sequence;
     bool whole; /* a full set came since the session began */
     bool reporting;
+    uint64_t reported_ms;
     struct timer report_timer, start_timer;
     char hostname[32];
     NodeDescription description;
     Platform platform;
     Resources resources;
+    EngineDescription engine;
+    char zone[8];
+    KeyValue label, *labels[1];
 };
 
 static void join_some(struct fleet *f);
@@ -99,9 +115,19 @@ static void join_some(struct fleet *f);
 
 static void on_report_timer(struct timer *t);
 
+static void move(struct agent *a, struct agent_task *t, enum known to)
+{
+    a->counts[t->known]--;
+    a->counts[to]++;
+    t->known = to;
+    list_remove(&t->link);
+    list_add_tail(&a->lists[to], &t->link);
+}
+
 static void report_soon(struct agent *a, uint64_t ms)
 {
-    if (!a->fleet->hold && !a->reporting && a->untold > 0 && !timer_running(&a->report_timer))
+    if (!a->fleet->hold && !a->reporting && a->counts[KNOWN_NEW] > 0 &&
+        !timer_running(&a->report_timer))
         timer_start(&a->report_timer, ms);
 }
 
@@ -110,18 +136,11 @@ static void on_reported(void *arg, int rv, const uint8_t *p, size_t n, const str
 {
     struct agent *a = arg;
     (void)p, (void)n, (void)e;
-    size_t it = 0;
     a->reporting = false;
-    for (struct agent_task *t; (t = map_next(&a->tasks, &it, NULL, NULL)) != NULL;) {
-        if (t->known != KNOWN_UNDER_WAY)
-            continue;
-        t->known = rv == 0 ? KNOWN_TOLD : KNOWN_NEW;
-        if (rv == 0)
-            a->told++;
-        else
-            a->untold++;
-    }
-    report_soon(a, rv == 0 ? 0 : RETRY_MS);
+    LIST_FOR_EACH(t, &a->lists[KNOWN_UNDER_WAY], struct agent_task, link)
+        move(a, t, rv == 0 ? KNOWN_TOLD : KNOWN_NEW);
+    uint64_t waited_ms = loop_now_ms(a->fleet->loop) - a->reported_ms;
+    report_soon(a, rv == 0 || waited_ms >= RETRY_MS ? 0 : RETRY_MS - waited_ms);
 }
 
 static void time_spread(struct fleet *f, struct id task)
@@ -133,27 +152,38 @@ static void time_spread(struct fleet *f, struct id task)
     map_set(&f->spreading, task.b, ID_BYTES, s);
 }
 
+struct update {
+    StatusUpdate update;
+    TaskStatus status;
+    char container_id[65];
+};
+
+static void update_init(struct update *u, struct agent_task *t, int64_t now_ns)
+{
+    for (size_t i = 0; i < sizeof(u->container_id) - 1; i++)
+        u->container_id[i] = "0123456789abcdef"[t->id.b[i / 2 % ID_BYTES] >> (i % 2 * 4) & 15];
+    task_status__init(&u->status);
+    u->status.state = t->is;
+    u->status.at_ns = now_ns;
+    u->status.message = (char *)"started";
+    u->status.container_id = u->container_id;
+    u->status.pid = 1000 + t->id.b[0] * 256 + t->id.b[1];
+    status_update__init(&u->update);
+    u->update.task_id = (ProtobufCBinaryData){ID_BYTES, t->id.b};
+    u->update.status = &u->status;
+}
+
 static void report(struct agent *a)
 {
     StatusReport r = STATUS_REPORT__INIT;
-    size_t it = 0, max = a->untold < UPDATES_MAX ? a->untold : UPDATES_MAX;
-    StatusUpdate *updates = xcalloc(max, sizeof(*updates));
-    TaskStatus *statuses = xcalloc(max, sizeof(*statuses));
+    size_t max = a->counts[KNOWN_NEW] < UPDATES_MAX ? a->counts[KNOWN_NEW] : UPDATES_MAX;
+    CLEANUP(freep) struct update *updates = xcalloc(max, sizeof(*updates));
     CLEANUP(freep) StatusUpdate **list = xcalloc(max, sizeof(*list));
-    for (struct agent_task *t; r.n_updates < max && (t = map_next(&a->tasks, &it, NULL, NULL));) {
-        if (t->known != KNOWN_NEW)
-            continue;
-        size_t i = r.n_updates++;
-        task_status__init(&statuses[i]);
-        statuses[i].state = t->is;
-        statuses[i].at_ns = loop_wall_ns(a->fleet->loop);
-        statuses[i].message = (char *)"started";
-        status_update__init(&updates[i]);
-        updates[i].task_id = (ProtobufCBinaryData){ID_BYTES, t->id.b};
-        updates[i].status = &statuses[i];
-        list[i] = &updates[i];
-        t->known = KNOWN_UNDER_WAY;
-        a->untold--;
+    for (; r.n_updates < max; r.n_updates++) {
+        struct agent_task *t = LIST_FIRST(&a->lists[KNOWN_NEW], struct agent_task, link);
+        update_init(&updates[r.n_updates], t, loop_wall_ns(a->fleet->loop));
+        list[r.n_updates] = &updates[r.n_updates].update;
+        move(a, t, KNOWN_UNDER_WAY);
         if (a->fleet->times && t->is == TASK_STATE__RUNNING)
             time_spread(a->fleet, t->id);
     }
@@ -162,9 +192,8 @@ static void report(struct agent *a)
     CLEANUP(freep) uint8_t *p = xmalloc(n + 1);
     status_report__pack(&r, p);
     a->reporting = true;
+    a->reported_ms = loop_now_ms(a->fleet->loop);
     session_call(a->session, METHOD__STATUSES, p, n, CALL_TIMEOUT_MS, on_reported, a);
-    free(updates);
-    free(statuses);
 }
 
 static void on_report_timer(struct timer *t)
@@ -172,7 +201,7 @@ static void on_report_timer(struct timer *t)
     struct agent *a = CONTAINER_OF(t, struct agent, report_timer);
     if (!session_is_attached(a->session))
         return; /* on_attached() comes back to it */
-    if (a->untold > 0 && !a->reporting)
+    if (a->counts[KNOWN_NEW] > 0 && !a->reporting)
         report(a);
 }
 
@@ -180,8 +209,8 @@ static void on_report_timer(struct timer *t)
 
 static void forget(struct agent *a, struct agent_task *t)
 {
-    a->untold -= t->known == KNOWN_NEW;
-    a->told -= t->known == KNOWN_TOLD;
+    a->counts[t->known]--;
+    list_remove(&t->link);
     map_del(&a->tasks, t->id.b, ID_BYTES);
     free(t);
 }
@@ -190,14 +219,11 @@ static void on_start_timer(struct timer *timer)
 {
     struct agent *a = CONTAINER_OF(timer, struct agent, start_timer);
     uint64_t now_ms = loop_now_ms(a->fleet->loop), next_ms = UINT64_MAX;
-    size_t it = 0;
-    for (struct agent_task *t; (t = map_next(&a->tasks, &it, NULL, NULL)) != NULL;) {
-        if (t->known == KNOWN_STARTING && t->runs_at_ms <= now_ms) {
-            t->known = KNOWN_NEW;
-            a->untold++;
-        } else if (t->known == KNOWN_STARTING && t->runs_at_ms < next_ms) {
+    LIST_FOR_EACH(t, &a->lists[KNOWN_STARTING], struct agent_task, link) {
+        if (t->runs_at_ms <= now_ms)
+            move(a, t, KNOWN_NEW);
+        else if (t->runs_at_ms < next_ms)
             next_ms = t->runs_at_ms;
-        }
     }
     if (next_ms != UINT64_MAX)
         timer_start(timer, next_ms - now_ms);
@@ -212,21 +238,51 @@ static void take(struct agent *a, const AssignedTask *x)
         return;
     TaskState is = x->desired <= TASK_STATE__RUNNING ? x->desired : TASK_STATE__SHUTDOWN;
     struct agent_task *t = map_get(&a->tasks, id.b, ID_BYTES);
-    if (t != NULL && t->is == is)
-        return;
-    if (t != NULL)
-        forget(a, t);
-    t = xcalloc(1, sizeof(*t));
-    *t = (struct agent_task){.id = id, .is = is, .known = KNOWN_NEW};
-    map_set(&a->tasks, id.b, ID_BYTES, t);
-    if (is != TASK_STATE__RUNNING || a->fleet->start_ms == 0) {
-        a->untold++;
-        return;
+    if (t == NULL) {
+        t = xcalloc(1, sizeof(*t));
+        *t = (struct agent_task){.id = id, .known = KNOWN_NEW};
+        list_init(&t->link);
+        a->counts[KNOWN_NEW]++;
+        map_set(&a->tasks, id.b, ID_BYTES, t);
     }
-    t->known = KNOWN_STARTING;
+    t->desired = x->desired;
+    t->renewals = x->renewals;
+    t->not_before_ns = x->not_before_ns;
+    t->is_named = true;
+    if (t->is == is)
+        return;
+    t->is = is;
+    move(a, t, is == TASK_STATE__RUNNING && a->fleet->start_ms > 0 ? KNOWN_STARTING : KNOWN_NEW);
+    if (t->known == KNOWN_NEW)
+        return;
     t->runs_at_ms = loop_now_ms(a->fleet->loop) + a->fleet->start_ms;
     if (!timer_running(&a->start_timer))
         timer_start(&a->start_timer, a->fleet->start_ms);
+}
+
+static void sum_assignments(void *arg, struct assignment_sums *sums)
+{
+    struct agent *a = arg;
+    for (size_t i = 0; i < KNOWN_KINDS; i++) {
+        LIST_FOR_EACH(t, &a->lists[i], struct agent_task, link) {
+            AssignedTask x = ASSIGNED_TASK__INIT;
+            x.id = (ProtobufCBinaryData){ID_BYTES, t->id.b};
+            x.desired = t->desired;
+            x.renewals = t->renewals;
+            x.not_before_ns = t->not_before_ns;
+            assignment_sums_add(sums, &x);
+            t->is_named = false; /* a full set follows */
+        }
+    }
+}
+
+static void forget_unnamed(struct agent *a, uint32_t kept_buckets)
+{
+    for (size_t i = 0; i < KNOWN_KINDS && kept_buckets != UINT32_MAX; i++) {
+        LIST_FOR_EACH(t, &a->lists[i], struct agent_task, link)
+            if (!t->is_named && !assignment_is_in(kept_buckets, t->id))
+                forget(a, t);
+    }
 }
 
 static int on_assignments(void *arg, const Assignments *m, struct err *e)
@@ -236,14 +292,19 @@ static int on_assignments(void *arg, const Assignments *m, struct err *e)
         return err_set(e, ERR_CONFLICT, "a difference from another set than ours");
     if (m->full)
         a->whole = true;
+    size_t before = a->tasks.len;
     for (size_t i = 0; i < m->n_tasks; i++)
         take(a, m->tasks[i]);
+    if (a->tasks.len > before)
+        a->fleet->last_task_ns = uv_hrtime();
     for (size_t i = 0; i < m->n_removed; i++) {
         struct agent_task *t =
             m->removed[i].len == ID_BYTES ? map_get(&a->tasks, m->removed[i].data, ID_BYTES) : NULL;
         if (t != NULL)
             forget(a, t);
     }
+    if (m->full)
+        forget_unnamed(a, m->kept_buckets);
     a->sequence = m->sequence;
     report_soon(a, 1);
     return 0;
@@ -301,17 +362,26 @@ static void on_detached(void *arg)
 {
     struct agent *a = arg;
     a->whole = false;
+    a->fleet->detached++;
 }
 
 static const struct session_ops session_ops = {.describe = describe,
+                                               .sum_assignments = sum_assignments,
                                                .on_assignments = on_assignments,
                                                .on_attached = on_attached,
                                                .on_detached = on_detached,
                                                .on_endpoints = on_endpoints};
 
+static void lose(struct fleet *f, size_t count)
+{
+    for (; f->lost < count && f->lost < f->count; f->lost++)
+        if (f->agents[f->lost].session != NULL)
+            session_stop(f->agents[f->lost].session, false);
+}
+
 static void drop(struct fleet *f)
 {
-    for (size_t i = 0; i < f->count; i++) {
+    for (size_t i = f->lost; i < f->count; i++) {
         struct agent *a = &f->agents[i];
         if (a->session == NULL)
             continue;
@@ -386,6 +456,8 @@ static void agent_init(struct agent *a, struct fleet *f, size_t nth)
     a->fleet = f;
     a->nth = nth;
     map_init(&a->tasks, 0);
+    for (size_t i = 0; i < KNOWN_KINDS; i++)
+        list_init(&a->lists[i]);
     timer_init(&a->report_timer, f->loop, on_report_timer);
     timer_init(&a->start_timer, f->loop, on_start_timer);
     snprintf(a->hostname, sizeof(a->hostname), "fleet-%zu", nth);
@@ -399,6 +471,16 @@ static void agent_init(struct agent *a, struct fleet *f, size_t nth)
     a->description.hostname = a->hostname;
     a->description.platform = &a->platform;
     a->description.resources = &a->resources;
+    snprintf(a->zone, sizeof(a->zone), "z%zu", nth % ZONES);
+    key_value__init(&a->label);
+    a->label.key = (char *)"zone";
+    a->label.value = a->zone;
+    a->labels[0] = &a->label;
+    engine_description__init(&a->engine);
+    a->engine.labels = a->labels;
+    a->engine.n_labels = ARRAY_SIZE(a->labels);
+    a->description.engine = &a->engine;
+    a->description.routes_ingress_subnets = true;
 }
 
 /* ---------------------------------------------------------------- commands */
@@ -406,17 +488,17 @@ static void agent_init(struct agent *a, struct fleet *f, size_t nth)
 static void tell(const struct fleet *f)
 {
     size_t joined = 0, attached = 0, whole = 0, tasks = 0, told = 0;
-    for (size_t i = 0; i < f->count; i++) {
+    for (size_t i = f->lost; i < f->count; i++) {
         const struct agent *a = &f->agents[i];
         joined += a->session != NULL;
         attached += a->session != NULL && session_is_attached(a->session);
         whole += a->whole;
         tasks += a->tasks.len;
-        told += a->told;
+        told += a->counts[KNOWN_TOLD];
     }
     printf("{\"joined\": %zu, \"attached\": %zu, \"whole\": %zu, \"tasks\": %zu, \"told\": %zu, "
-           "\"known\": %zu, \"known_ms\": [",
-           joined, attached, whole, tasks, told, f->n_known);
+           "\"detached\": %zu, \"last_task_ns\": %" PRIu64 ", \"known\": %zu, \"known_ms\": [",
+           joined, attached, whole, tasks, told, f->detached, f->last_task_ns, f->n_known);
     for (size_t i = 0; i < f->n_known; i++)
         printf("%s%.2f", i > 0 ? ", " : "", f->known_ms[i]);
     printf("]}\n");
@@ -427,6 +509,8 @@ static void on_command(struct fleet *f, const char *word)
 {
     if (strcmp(word, "drop") == 0)
         drop(f);
+    if (strncmp(word, "lose ", 5) == 0)
+        lose(f, strtoul(word + 5, NULL, 10));
     if (strncmp(word, "start ", 6) == 0)
         f->start_ms = strtoull(word + 6, NULL, 10);
     f->times = f->times || strcmp(word, "time") == 0;

@@ -85,7 +85,7 @@ static void fill(struct given *g, size_t n, const struct id *services, const str
         status.message = (char[]){"started"};
         status.container_id = container;
         status.pid = (int32_t)(i % 30000) + 2;
-        change_report_task(c, ids[i], nodes[i % NODES], &status);
+        change_report_task_row(c, ids[i], nodes[i % NODES], &status);
         c = flush(g, c, false);
     }
     change_free(flush(g, c, true));

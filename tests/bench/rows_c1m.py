@@ -1,0 +1,284 @@
+"""The benchmark `c1m`: three real managers and a fleet of simulated nodes, at several sizes up to
+1,000,000 tasks on 5,000 nodes."""
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import time
+
+from lib.fleet import Fleet, fleet_service, metrics
+from machine import wait_for
+from rows_agents import managers as drained_managers
+from table import Row, Series
+
+SIZES = [int(n) for n in os.environ.get("BENCH_NODES", "500,1000,2500,5000").split(",")]
+TASKS_PER_NODE = 200
+REPLICAS = 1000
+LARGE_SERVICES = 20
+SMALL_SERVICES = 300
+IDLE_S = 10
+BUSY = re.compile(r"loop: was busy for \d+ ms \((\d+) ms of CPU time\)")
+PLACED = ("assigned", "running")
+
+
+class Phase:
+    """How long something took, and what it did to the cluster meanwhile."""
+
+    def __init__(self, seconds, turn_ms, elections, down):
+        self.seconds, self.turn_ms, self.elections, self.down = seconds, turn_ms, elections, down
+
+
+class Cluster:
+    """One size: the managers, the fleet, and the figures so far."""
+
+    def __init__(self, swarm, nodes):
+        self.swarm, self.nodes, self.tasks = swarm, nodes, nodes * TASKS_PER_NODE
+        self.leader = swarm.leader()
+        self.fleet = None
+        self.services = []
+        self.phases, self.figures = {}, {}
+        self.down = 0
+
+    def metrics(self):
+        found = metrics(self.swarm.hosts, self.leader)
+        self.down = max(self.down, self.nodes_down(found))
+        return found
+
+    @staticmethod
+    def nodes_down(found):
+        return int(sum(value for name, value in found.items() if re.match('swarm_nodes{.*"down"', name)))
+
+    def await_tasks(self, states, count):
+        def reached():
+            found = self.metrics()
+            return sum(found.get(f'swarm_tasks{{state="{state}"}}', 0) for state in states) >= count
+        wait_for(reached, 240, f"{count} tasks are {' or '.join(states)}", 0.05)
+
+    def _log(self, host):
+        return f"{self.swarm.hosts.dir}/{host}/daemon.log"
+
+    @contextlib.contextmanager
+    def phase(self, name, elections=0, down=0):
+        """Measures the block. So many elections and lost nodes are its own doing."""
+        offsets = {host: os.path.getsize(self._log(host)) for host in self.swarm.names}
+        term, self.down = self.metrics()["swarm_raft_term"], 0
+        begin = time.monotonic()
+        yield
+        seconds = time.monotonic() - begin
+        time.sleep(0.1)  # for the log line of the last turn
+        term = self.metrics()["swarm_raft_term"] - term
+        with open(self._log(self.leader), encoding="utf-8", errors="replace") as log:
+            log.seek(offsets[self.leader])
+            turn_ms = max([10] + [int(ms) for ms in BUSY.findall(log.read())])  # shorter ones are not logged
+        self.phases[name] = Phase(seconds, turn_ms, int(term) - elections, max(self.down - down, 0))
+        print(f"c1m: {self.nodes} nodes: {name}: {vars(self.phases[name])}", flush=True)
+
+    def note(self, name, value):
+        self.figures[name] = value
+        print(f"c1m: {self.nodes} nodes: {name}: {value}", flush=True)
+
+    def leader_pid(self):
+        return next(pid for pid, name in self.swarm.daemon_pids(self.leader).items()
+                    if "swarm-manager".startswith(name))
+
+    def rss_bytes(self):
+        with open(f"/proc/{self.leader_pid()}/statm", encoding="ascii") as f:
+            return int(f.read().split()[1]) * os.sysconf("SC_PAGESIZE")
+
+    def cpu_s(self):
+        with open(f"/proc/{self.leader_pid()}/stat", encoding="ascii") as f:
+            fields = f.read().rsplit(")", 1)[1].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def create(self, spec):
+        self.services.append(self.swarm.client(self.leader).ok("POST", "/services/create", spec)["ID"])
+
+
+def _load(cluster, name, services):
+    """Nodes report each task as soon as they have it, so statuses compete with placement."""
+    with cluster.phase(name):
+        begin = time.monotonic()
+        for number in range(services):
+            cluster.create(fleet_service(number, cluster.tasks // services))
+        cluster.await_tasks(PLACED, cluster.tasks)
+        cluster.note(name + " placed", time.monotonic() - begin)
+        cluster.await_tasks(["running"], cluster.tasks)
+    cluster.fleet.await_all(told=cluster.tasks)
+    _check_tasks(cluster, cluster.tasks)
+
+
+def _check_tasks(cluster, count):
+    """A node that was wrongly down, however briefly, leaves replacements behind."""
+    stored = cluster.metrics()['swarm_store_objects{kind="task"}']
+    if stored != count:
+        raise RuntimeError(f"the store has {stored:.0f} tasks, and should have {count}")
+
+
+def _remove_services(cluster, name):
+    with cluster.phase(name):
+        while cluster.services:
+            cluster.swarm.client(cluster.leader).ok("DELETE", f"/services/{cluster.services.pop()}")
+        wait_for(lambda: cluster.metrics()['swarm_store_objects{kind="task"}'] == 0, 240, "no tasks", 0.1)
+    wait_for(lambda: cluster.fleet.ask()["tasks"] == 0, 60, "the nodes have no tasks")
+
+
+def _idle(cluster):
+    with cluster.phase("idle"):
+        cpu_s = cluster.cpu_s()
+        time.sleep(IDLE_S)
+        cluster.note("idle CPU", (cluster.cpu_s() - cpu_s) / IDLE_S * 100)
+
+
+def _small_services(cluster):
+    """From before the request until the node has the task."""
+    took_ms = []
+    with cluster.phase("small"):
+        for i in range(SMALL_SERVICES):
+            begin_ns = time.monotonic_ns()
+            cluster.create(fleet_service(cluster.tasks + i, 1))
+            time.sleep(0.015)  # a poll would take CPU time from what is measured
+            cluster.fleet.await_all(0.005, told=cluster.tasks + i + 1)
+            took_ms.append((cluster.fleet.ask()["last_task_ns"] - begin_ns) / 1e6)
+    cluster.figures["small"] = Series(took_ms)
+    print(f"c1m: small: {Series(took_ms)}, p99 {Series(took_ms).percentile(99):.1f}", flush=True)
+    for _ in range(SMALL_SERVICES):
+        cluster.swarm.client(cluster.leader).ok("DELETE", f"/services/{cluster.services.pop()}")
+    wait_for(lambda: cluster.fleet.ask()["tasks"] == cluster.tasks, 60, "the small services are gone")
+
+
+def _list_tasks(cluster):
+    with cluster.phase("list"):
+        size = subprocess.run(["curl", "-sS", "--fail", "-o", "/dev/null", "-w", "%{size_download}", "--unix-socket",
+                               cluster.swarm.hosts.socket(cluster.leader), "http://x/v1.41/tasks"],
+                              capture_output=True, timeout=120, check=True).stdout
+    cluster.note("list MB", int(size) / 1e6)
+
+
+def _reconnect(cluster):
+    with cluster.phase("reconnect"):
+        cpu_s = cluster.cpu_s()
+        cluster.fleet.ask("drop")
+        cluster.fleet.await_all(whole=cluster.nodes)
+        cluster.note("reconnect CPU", (cluster.cpu_s() - cpu_s) / cluster.nodes * 1e3)
+    _check_tasks(cluster, cluster.tasks)
+
+
+def _failover(cluster):
+    swarm, pid = cluster.swarm, cluster.leader_pid()
+    detached = cluster.fleet.ask()["detached"]
+    with cluster.phase("failover", elections=1):
+        os.kill(pid, signal.SIGKILL)
+        cluster.fleet.await_all(detached=detached + cluster.nodes, whole=cluster.nodes)
+        cluster.leader = wait_for(lambda: next((host for host in swarm.names if host != cluster.leader and metrics(
+            swarm.hosts, host).get("swarm_raft_is_leader")), None), 10, "a new leader")
+    _check_tasks(cluster, cluster.tasks)
+
+
+def _await_managers(cluster):
+    """The killed manager is restarted, and loads the store on the same cores."""
+    index = cluster.metrics()["swarm_raft_applied_index"]
+    wait_for(lambda: all(metrics(cluster.swarm.hosts, host).get("swarm_raft_applied_index", 0) >= index
+                         for host in cluster.swarm.names), 120, "all managers are up to date", 0.2)
+
+
+def _lose_nodes(cluster):
+    lost = cluster.nodes // 5
+    with cluster.phase("loss", down=lost):
+        cluster.fleet.ask(f"lose {lost}")
+        wait_for(lambda: cluster.nodes_down(cluster.metrics()) > 0, 120, "a node is down", 0.05)
+        first = time.monotonic()
+        wait_for(lambda: cluster.nodes_down(cluster.metrics()) >= lost, 120, f"{lost} nodes are down", 0.05)
+        last = time.monotonic()
+        cluster.fleet.await_all(tasks=cluster.tasks)
+        cluster.note("replaced after the first", time.monotonic() - first)
+        cluster.note("replaced after the last", time.monotonic() - last)
+        cluster.fleet.await_all(told=cluster.tasks)
+
+
+def _measure(nodes):
+    """The smaller sizes run only what is compared across sizes."""
+    is_largest = nodes == SIZES[-1]
+    with drained_managers() as swarm, contextlib.ExitStack() as stack:
+        cluster = Cluster(swarm, nodes)
+        with cluster.phase("join"):
+            cluster.fleet = stack.enter_context(Fleet(swarm.hosts, "h4", cluster.leader, nodes))
+            cluster.fleet.await_all(whole=nodes)
+        cluster.note("RSS without tasks", cluster.rss_bytes())
+        _load(cluster, "many", cluster.tasks // REPLICAS)
+        cluster.note("RSS", cluster.rss_bytes())
+        if is_largest:
+            _small_services(cluster)
+            _idle(cluster)
+            cluster.note("RSS later", cluster.rss_bytes())
+            _list_tasks(cluster)
+            _reconnect(cluster)
+        _failover(cluster)
+        if is_largest:
+            _await_managers(cluster)
+            _remove_services(cluster, "removal")
+            _load(cluster, "large", LARGE_SERVICES)
+            _lose_nodes(cluster)
+    return cluster
+
+
+def _row(what, unit, value, target=""):
+    return Row(what, unit, Series([value]), None, "", target)
+
+
+def _rows(clusters):
+    least, most = clusters[0], clusters[-1]
+    phases, figures, tasks = most.phases, most.figures, most.tasks
+    rows = [_row(f"{most.nodes} nodes join", "s", phases["join"].seconds, "30")]
+    for name, shape in (("many", f"{tasks // REPLICAS} services"), ("large", f"{LARGE_SERVICES} services")):
+        rows += [_row(f"{tasks} tasks as {shape}: placed and committed", "s", figures[name + " placed"], "15"),
+                 _row("… all reported running", "s", phases[name].seconds, "30")]
+    peer = f"{least.tasks} tasks on {least.nodes} nodes"
+    rows += [
+        Row("time until all run", "s", Series([phases["many"].seconds]), Series([least.phases["many"].seconds]),
+            peer, "12 ×"),
+        Row("RSS of the leader", "MB", Series([figures["RSS"] / 1e6]), Series([least.figures["RSS"] / 1e6]),
+            peer, "12 ×"),
+        _row("RSS of the leader per task", "bytes",
+             (max(figures["RSS"], figures["RSS later"]) - figures["RSS without tasks"]) / tasks, "400"),
+        _row("idle CPU of the leader", "% of a core", figures["idle CPU"], "25"),
+        Row("a small service is created, until its node has the task", "ms", figures["small"], None, "", "20",
+            percent=99),
+        _row(f"GET /tasks, {figures['list MB']:.0f} MB", "s", phases["list"].seconds),
+        _row("all nodes are back after their connections were cut", "s", phases["reconnect"].seconds),
+        _row("… CPU time of the leader per node", "ms", figures["reconnect CPU"])]
+    rows += [_row(f"{c.nodes} nodes are back after kill -9 of the leader", "s", c.phases["failover"].seconds,
+                  {1000: "3", 5000: "12"}.get(c.nodes, "")) for c in clusters]
+    rows += [
+        _row(f"{most.nodes // 5} nodes are lost: their tasks are on other nodes, after the last is down", "s",
+             figures["replaced after the last"], "5"),
+        _row("… after the first is down", "s", figures["replaced after the first"]),
+        _row("… running, after the loss", "s", phases["loss"].seconds),
+        _row("all services are removed", "s", phases["removal"].seconds)]
+    every = [phase for cluster in clusters for phase in cluster.phases.values()]
+    return rows + [
+        _row("elections that no kill caused, in all phases", "number", sum(p.elections for p in every), "0"),
+        _row("nodes wrongly down, in all phases", "number", sum(p.down for p in every), "0"),
+        _row("longest turn of the leader's loop while tasks are placed", "ms of CPU",
+             max(phases[name].turn_ms for name in ("many", "large")), "100"),
+        _row("… in all phases", "ms of CPU", max(p.turn_ms for p in every), "100")]
+
+
+def _plot(clusters, path):
+    data = "\n".join(f"{c.nodes} {c.phases['join'].seconds:.2f} {c.phases['many'].seconds:.2f} "
+                     f"{c.phases['failover'].seconds:.2f} {c.figures['RSS'] / 1e6:.0f} "
+                     f"{c.figures['RSS without tasks'] / 1e6:.0f}" for c in clusters)
+    with open(os.path.join(os.path.dirname(__file__), "c1m.gnuplot"), encoding="utf-8") as f:
+        script = f"$sizes << END\n{data}\nEND\n{f.read()}"
+    with open(path, "wb") as out:
+        subprocess.run(["gnuplot"], input=script.encode(), stdout=out, timeout=60, check=True)
+
+
+def c1m():
+    clusters = [_measure(nodes) for nodes in SIZES]
+    if os.environ.get("BENCH_PLOT"):
+        _plot(clusters, os.environ["BENCH_PLOT"])
+    return _rows(clusters)
+
+
+ROWS = {"c1m": c1m}
