@@ -32,39 +32,20 @@ static void note_node(struct store *s, enum store_event_type type, const struct 
     watching_note(s->watching, s->texts, &e);
 }
 
-/* Numbers follow the index, so that nobody had one a while ago: what is taken just ahead of it was
- * given at this very index, or a moment before. */
-static uint32_t next_esp_number(const struct store *s, uint64_t index)
-{
-    uint32_t first = (uint32_t)index & ESP_NUMBER_MASK, taken = 0;
-    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
-        uint32_t ahead = (esp_number(n->o->esp) - first) & ESP_NUMBER_MASK;
-        if (n->o->esp != 0 && ahead < ESP_NUMBER_MASK / 4 && ahead >= taken)
-            taken = ahead + 1;
-    }
-    return (first + taken) & ESP_NUMBER_MASK;
-}
-
-static bool is_esp_number_free(const struct store *s, uint32_t number)
-{
-    if (number == 0)
-        return false;
-    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
-        if (esp_number(n->o->esp) == number)
-            return false;
-    return true;
-}
-
 /* With another life of its ESP a node gets another number. */
-static void give_esp(const struct store *s, struct moment now, Node *o)
+static uint64_t esp_for(const struct store *s, struct moment now, const Node *o)
 {
     uint32_t life = o->description != NULL ? o->description->esp_life : 0;
     if (life == esp_life(o->esp) || !store_has_level(s, STORE_LEVEL_NETWORKS))
-        return;
-    uint32_t number = life != 0 ? next_esp_number(s, now.index) : 0;
-    while (life != 0 && !is_esp_number_free(s, number))
-        number = (number + 1) & ESP_NUMBER_MASK;
-    o->esp = life != 0 ? esp_make(life, number) : 0;
+        return o->esp;
+    return life != 0 ? esp_make(life, esp_numbers_next(&s->esp_numbers, now.index)) : 0;
+}
+
+static void give_esp(struct store *s, struct moment now, Node *o)
+{
+    uint64_t esp = esp_for(s, now, o);
+    esp_numbers_replace(&s->esp_numbers, o->esp, esp);
+    o->esp = esp;
 }
 
 /* Managers of the first version gave no numbers. */
@@ -101,7 +82,7 @@ static void put_cluster(struct store *s, struct moment now, Cluster *take)
 
 static void create_node(struct store *s, struct moment now, Node *take)
 {
-    give_esp(s, now, take);
+    take->esp = esp_for(s, now, take);
     take->version = now.index;
     take->updated_at_ns = now.at_ns;
     if (take->created_at_ns == 0)
@@ -183,7 +164,7 @@ static unsigned report_state(Node *o, const NodeReport *r)
     return changed;
 }
 
-static unsigned report_description(const struct store *s, struct moment now, Node *o, NodeReport *r)
+static unsigned report_description(struct store *s, struct moment now, Node *o, NodeReport *r)
 {
     if (r->description == NULL)
         return 0;
