@@ -24,7 +24,7 @@ struct columns *columns_new(struct id service_id)
     struct columns *c = xcalloc(1, sizeof(*c));
     c->tc = xmalloc(sizeof(*c->tc));
     task_columns__init(c->tc);
-    field_set_id(&c->tc->service_id, service_id);
+    field_set_bytes(&c->tc->service_id, service_id.b, ID_BYTES); /* statuses have none: zeros */
     map_init(&c->nodes, 0);
     map_init(&c->texts, 0);
     return c;

@@ -96,7 +96,10 @@ static void hang(struct tasks *t, enum order_kind kind, struct order *o, uint32_
         o->last = handle;
         return;
     }
-    uint32_t at = o->root;
+    /* Most others belong near the end, and each row that is compared is a cache miss. */
+    uint32_t at = o->last;
+    for (uint32_t up; (up = tasks_links(t, kind, at)->up) != 0 && compare(t, kind, handle, up) < 0;)
+        at = up;
     for (;;) {
         struct links *a = tasks_links(t, kind, at);
         uint32_t *down = compare(t, kind, handle, at) < 0 ? &a->left : &a->right;
