@@ -1,26 +1,30 @@
 """A swarm of lab hosts, ours or Docker's: the same code drives both, by the Docker API on the hosts'
-sockets."""
+sockets. Cluster is what they share with Nomad."""
 import contextlib
 import glob
 import http.client
 import io
 import json
+import multiprocessing.pool
 import os
 import socket
 import subprocess
 import sys
 import tarfile
+import threading
 import time
 from hashlib import sha256
 
 from lib.lab import LAB, Lab
 from lib.services import quote
 from machine import BUILD, ROOT, wait_for
+from table import Row, Series
 
 PEER = os.path.join(ROOT, "tests", "bench", "peer")
 API = "/v1.41"  # what Debian's Docker Engine speaks
 IMAGE = "bench:1"
 KINDS = ("ours", "docker")
+PEER_NAMES = {"docker": "Docker Swarm", "nomad": "Nomad"}
 
 
 class _UnixConnection(http.client.HTTPConnection):
@@ -38,9 +42,9 @@ class Client:
     """A kept-alive connection to one host's API; an error of transport makes a new one next time.
     All errors, also answers of 400 and above in ok(), are OSError."""
 
-    def __init__(self, path, timeout_s=30):
-        self._connection = _UnixConnection(path, timeout_s)
-        self.api = API
+    def __init__(self, connection, api):
+        self._connection = connection
+        self.api = api
 
     def call(self, method, path, body=None, content_type="application/json"):
         """Status and answer: parsed JSON where it is, else text."""
@@ -73,108 +77,46 @@ class Client:
 
 
 class Hosts(Lab):
-    """A lab whose daemons are ours or Docker's."""
+    """A lab whose daemons are ours or a peer's."""
 
     def __init__(self, kind):
-        assert kind in KINDS
+        assert kind == "ours" or kind in PEER_NAMES
         super().__init__(LAB_BIN=os.path.join(BUILD, "bin"))
         self.kind = kind
+        self._lock = threading.Lock()  # after an interrupt, `down` must not overtake another thread's `up`
 
     def run(self, *args, check=True, timeout_s=120, stdin=None):
-        command = LAB if self.kind == "ours" else PEER
-        done = subprocess.run([command, *map(str, args)], env=self._env, text=True, input=stdin or "",
-                              capture_output=True, timeout=timeout_s, check=False)
+        command = PEER if self.kind == "docker" else LAB
+        with self._lock:
+            done = subprocess.run([command, *map(str, args)], env=self._env, text=True, input=stdin or "",
+                                  capture_output=True, timeout=timeout_s, check=False)
         if check and done.returncode != 0:
             raise RuntimeError(f"{self.kind}: lab {' '.join(map(str, args))}: {done.stdout}{done.stderr}")
         return done
 
 
-class Swarm:
-    """`count` managers that also work, each with the image; `names` are the hosts."""
+class Cluster:
+    """Hosts `names` that all manage and work. A subclass speaks the API of its daemons."""
 
     def __init__(self, kind, count):
         self.kind, self.names = kind, [f"h{i + 1}" for i in range(count)]
         self.hosts = Hosts(kind)
         self.clients = {}
 
-    def start(self):
-        self.hosts.up(len(self.names))
-        archive = image_archive()
-        for name in self.names:
-            self.client(name).ok("POST", "/images/load?quiet=1", archive, content_type="application/x-tar")
-        self._form()
-
-    def _form(self):
-        first = self.names[0]
-        ips = {name: self.hosts.ip(name) for name in self.names}
-        self.client(first).ok("POST", "/swarm/init", {
-            "ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": ips[first], "ForceNewCluster": False, "Spec": {}})
-        self.await_ready(1)
-        token = self.client(first).ok("GET", "/swarm")["JoinTokens"]["Manager"]
-        for i, name in enumerate(self.names[1:]):
-            self.client(name).ok("POST", "/swarm/join", {
-                "ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": ips[name],
-                "RemoteAddrs": [f"{ips[first]}:2377"], "JoinToken": token})
-            self.await_ready(2 + i)
-
     def client(self, name, timeout_s=30):
         """One per host and time out, kept."""
         key = (name, timeout_s)
         if key not in self.clients:
-            self.clients[key] = Client(self.hosts.socket(name), timeout_s)
+            self.clients[key] = self._connect(name, timeout_s)
         return self.clients[key]
 
-    def nodes(self, name=None):
-        return self.client(name or self.names[0], 3).ok("GET", "/nodes")
-
-    def await_ready(self, count, via=None, timeout_s=60):
-        """All nodes ready and all managers reachable, as `via` tells."""
-        def ready():
-            nodes = self.nodes(via)
-            return len(nodes) == count and all(
-                n["Status"]["State"] == "ready" and
-                n.get("ManagerStatus", {}).get("Reachability") == "reachable" for n in nodes)
-        wait_for(ready, timeout_s, f"{self.kind}: {count} nodes ready and reachable", 0.05)
-
-    def leader(self):
-        def ask():
-            for name in self.names:
-                with contextlib.suppress(OSError):
-                    for node in self.nodes(name):
-                        if node.get("ManagerStatus", {}).get("Leader"):
-                            return node["Description"]["Hostname"]
-            return None
-        return wait_for(ask, 60, f"{self.kind}: a leader", 0.1)
-
-    def node_id(self, name):
-        return self.client(name).ok("GET", "/info")["Swarm"]["NodeID"]
-
-    # --- services
-
     def create(self, name, replicas, via=None):
-        return self.client(via or self.names[0]).ok("POST", "/services/create", service_spec(name, replicas))["ID"]
-
-    def scale(self, service, replicas):
-        client = self.client(self.names[0])
-        now = client.ok("GET", f"/services/{service}")
-        now["Spec"]["Mode"]["Replicated"]["Replicas"] = replicas
-        client.ok("POST", f"/services/{service}/update?version={now['Version']['Index']}", now["Spec"])
-
-    def running(self, service, via=None):
-        """The tasks of a service that run and should."""
-        filters = quote({"service": [service], "desired-state": ["running"]})
-        tasks = self.client(via or self.names[0], 3).ok("GET", "/tasks?filters=" + filters)
-        return [t for t in tasks if t["Status"]["State"] == "running"]
+        path, body, _ = self.create_request(name, replicas)
+        self.client(via or self.names[0]).ok("POST", path, body)
 
     def await_running(self, service, count, timeout_s=120, interval_s=0.01):
         wait_for(lambda: len(self.running(service)) == count, timeout_s,
                  f"{self.kind}: {count} tasks of {service}", interval_s)
-
-    def remove(self, service, via=None):
-        """And waits until no container is left of anything, so that rounds do not meet."""
-        self.client(via or self.names[0]).ok("DELETE", f"/services/{service}")
-        wait_for(lambda: not any(self.container_pids(n) for n in self.names), 120,
-                 f"{self.kind}: containers gone", 0.05)
 
     # --- processes
 
@@ -220,21 +162,125 @@ class Swarm:
             return int(f.read())
 
 
+class Swarm(Cluster):
+    """`count` managers that also work, each with the image."""
+
+    def start(self):
+        self.hosts.up(len(self.names))
+        archive = image_archive()
+        for name in self.names:
+            self.client(name).ok("POST", "/images/load?quiet=1", archive, content_type="application/x-tar")
+        self._form()
+
+    def _form(self):
+        first = self.names[0]
+        ips = {name: self.hosts.ip(name) for name in self.names}
+        self.client(first).ok("POST", "/swarm/init", {
+            "ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": ips[first], "ForceNewCluster": False, "Spec": {}})
+        self.await_ready(1)
+        token = self.client(first).ok("GET", "/swarm")["JoinTokens"]["Manager"]
+        for i, name in enumerate(self.names[1:]):
+            self.client(name).ok("POST", "/swarm/join", {
+                "ListenAddr": "0.0.0.0:2377", "AdvertiseAddr": ips[name],
+                "RemoteAddrs": [f"{ips[first]}:2377"], "JoinToken": token})
+            self.await_ready(2 + i)
+
+    def start_daemon(self, name):
+        wait_for(lambda: self.hosts.run("daemon", name, "start", check=False).returncode == 0, 30,
+                 f"{self.kind}: the daemon of {name} again", 0.2)
+
+    def boot(self, name):
+        self.hosts.restart(name)
+
+    def _connect(self, name, timeout_s):
+        return Client(_UnixConnection(self.endpoint(name), timeout_s), API)
+
+    def endpoint(self, name):
+        """Where the host's API listens, as http_load takes it."""
+        return self.hosts.socket(name)
+
+    def nodes(self, name=None):
+        return self.client(name or self.names[0], 3).ok("GET", "/nodes")
+
+    def await_ready(self, count, via=None, timeout_s=60):
+        """All nodes ready and all managers reachable, as `via` tells."""
+        def ready():
+            nodes = self.nodes(via)
+            return len(nodes) == count and all(
+                n["Status"]["State"] == "ready" and
+                n.get("ManagerStatus", {}).get("Reachability") == "reachable" for n in nodes)
+        wait_for(ready, timeout_s, f"{self.kind}: {count} nodes ready and reachable", 0.05)
+
+    def leader(self):
+        def ask():
+            for name in self.names:
+                with contextlib.suppress(OSError):
+                    for node in self.nodes(name):
+                        if node.get("ManagerStatus", {}).get("Leader"):
+                            return node["Description"]["Hostname"]
+            return None
+        return wait_for(ask, 60, f"{self.kind}: a leader", 0.1)
+
+    def node_id(self, name):
+        return self.client(name).ok("GET", "/info")["Swarm"]["NodeID"]
+
+    # --- services
+
+    def create_request(self, name, replicas):
+        """The path and body of the POST that creates a service, and the status that acknowledges it."""
+        return "/services/create", service_spec(name, replicas), 201
+
+    def count_services(self):
+        return len(self.client(self.names[0]).ok("GET", "/services"))
+
+    def scale(self, service, replicas):
+        client = self.client(self.names[0])
+        now = client.ok("GET", f"/services/{service}")
+        now["Spec"]["Mode"]["Replicated"]["Replicas"] = replicas
+        client.ok("POST", f"/services/{service}/update?version={now['Version']['Index']}", now["Spec"])
+
+    def running(self, service, via=None):
+        """The tasks of a service that run and should."""
+        filters = quote({"service": [service], "desired-state": ["running"]})
+        tasks = self.client(via or self.names[0], 3).ok("GET", "/tasks?filters=" + filters)
+        return [t for t in tasks if t["Status"]["State"] == "running"]
+
+    def remove(self, service, via=None):
+        """And waits until no container is left of anything, so that rounds do not meet."""
+        self.client(via or self.names[0]).ok("DELETE", f"/services/{service}")
+        wait_for(lambda: not any(self.container_pids(n) for n in self.names), 120,
+                 f"{self.kind}: containers gone", 0.05)
+
+
+def at_once(action, clusters):
+    """{kind: action(cluster)} for a {kind: Cluster}, each in a thread of its own."""
+    with multiprocessing.pool.ThreadPool(len(clusters)) as pool:
+        return dict(zip(clusters, pool.map(action, clusters.values())))
+
+
 @contextlib.contextmanager
-def swarms(count, kinds=KINDS):
-    """{kind: Swarm}, all up; down at the end whatever happens."""
-    made = {kind: Swarm(kind, count) for kind in kinds}
+def started(clusters):
+    """{kind: Cluster}, all up; down at the end whatever happens."""
+    made = {cluster.kind: cluster for cluster in clusters}
     try:
-        for swarm in made.values():
-            swarm.start()
+        at_once(lambda cluster: cluster.start(), made)
         yield made
     except Exception:
-        for swarm in made.values():
-            print(swarm.hosts.log_tails(12), file=sys.stderr)
+        for cluster in made.values():
+            print(cluster.hosts.log_tails(12), file=sys.stderr)
         raise
     finally:
-        for swarm in made.values():
-            swarm.hosts.down()
+        at_once(lambda cluster: cluster.hosts.down(), made)
+
+
+def swarms(count, kinds=KINDS):
+    return started([Swarm(kind, count) for kind in kinds])
+
+
+def peer_rows(what, unit, samples, target, **kwargs):
+    """A row for each peer in {kind: samples}. The target is set against Docker."""
+    return [Row(what, unit, Series(samples["ours"]), Series(samples[kind]), name, target if kind == "docker" else "",
+                **kwargs) for kind, name in PEER_NAMES.items() if kind in samples]
 
 
 def service_spec(name, replicas):

@@ -1,13 +1,13 @@
-/* http_load.c - many clients of an HTTP API on a unix socket: how many requests it answers a
- * second.
+/* http_load.c - many clients of an HTTP API: how many requests it answers a second.
  *
- *     http_load SOCKET PATH CLIENTS COUNT STATUS < BODY
+ *     http_load SOCKET|IPV4:PORT PATH CLIENTS COUNT STATUS < BODY
  *
  * POSTs COUNT requests to PATH over CLIENTS kept-alive connections, each with the next request as
  * soon as it has an answer. In BODY each '@' becomes the number of the request, padded to eight
  * digits. An answer of another status than STATUS, or a connection that ends, ends the bench.
  * Prints a line of JSON. One thread and one epoll: a client that costs the machine little leaves it
  * to the server. Understands answers with Content-Length or chunks. */
+#include <arpa/inet.h>
 #include <errno.h>
 #include <http_parser.h>
 #include <stdbool.h>
@@ -123,16 +123,40 @@ static void client_read(struct client *c)
         client_send(c);
 }
 
-static void client_connect(struct client *c, struct load *l, const char *socket_path)
+static int connect_to(const void *addr, socklen_t len)
+{
+    const struct sockaddr *to = addr;
+    int fd = socket(to->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || connect(fd, to, len) < 0)
+        die("connect", strerror(errno));
+    return fd;
+}
+
+static int connect_unix(const char *path)
 {
     struct sockaddr_un addr = {.sun_family = AF_UNIX};
-    if (strlen(socket_path) >= sizeof(addr.sun_path))
-        die(socket_path, "too long for a socket's path");
-    memcpy(addr.sun_path, socket_path, strlen(socket_path));
+    if (strlen(path) >= sizeof(addr.sun_path))
+        die(path, "too long for a socket's path");
+    memcpy(addr.sun_path, path, strlen(path));
+    return connect_to(&addr, sizeof(addr));
+}
+
+static int connect_tcp(const char *endpoint)
+{
+    struct sockaddr_in addr = {.sin_family = AF_INET};
+    char ip[INET_ADDRSTRLEN];
+    uint16_t port;
+    if (sscanf(endpoint, "%15[0-9.]:%hu", ip, &port) != 2 ||
+        inet_pton(AF_INET, ip, &addr.sin_addr) != 1)
+        die(endpoint, "neither a socket's path nor IPV4:PORT");
+    addr.sin_port = htons(port);
+    return connect_to(&addr, sizeof(addr));
+}
+
+static void client_connect(struct client *c, struct load *l, const char *endpoint)
+{
     c->load = l;
-    c->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&addr, sizeof(addr)) < 0)
-        die("connect", strerror(errno));
+    c->fd = strchr(endpoint, '/') != NULL ? connect_unix(endpoint) : connect_tcp(endpoint);
     http_parser_init(&c->parser, HTTP_RESPONSE);
     c->parser.data = c;
     struct epoll_event ev = {.events = EPOLLIN, .data.ptr = c};
@@ -168,7 +192,7 @@ int main(int argc, char **argv)
         l.status = (unsigned)strtoul(argv[5], NULL, 10);
     }
     if (l.clients == 0 || l.clients > CLIENTS_MAX || l.count < l.clients || l.status == 0) {
-        fprintf(stderr, "usage: http_load SOCKET PATH CLIENTS COUNT STATUS < BODY\n");
+        fprintf(stderr, "usage: http_load SOCKET|IPV4:PORT PATH CLIENTS COUNT STATUS < BODY\n");
         return 2;
     }
     struct buf body = {0};

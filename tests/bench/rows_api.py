@@ -7,20 +7,14 @@ import tempfile
 import threading
 import time
 
-from daemons import API, IMAGE, KINDS, elapsed, service_spec, swarms
+from daemons import API, IMAGE, KINDS, at_once, elapsed, peer_rows, service_spec, swarms
 from lib.services import quote
-from machine import BUILD, wait_for
-from table import Row, Series
+from machine import BUILD, rounds, wait_for
 
-PEER = "Docker Swarm"
 FEW = 10
-MANY = int(os.environ.get("BENCH_OBJECTS", "5000"))
+MANY = int(os.environ.get("BENCH_OBJECTS", "1000"))
 CONTAINERS_MAX = 4000  # a host of ours has no more: agent/standalone/commands.h
-ROUNDS = int(os.environ.get("BENCH_ROUNDS", "200"))
-
-
-def _row(what, unit, told, asked, **kwargs):
-    return Row(what, unit, Series(told["ours"]), Series(told["docker"]), PEER, asked, **kwargs)
+ROUNDS = rounds(200)
 
 
 def _create_waiting(swarm, name, replicas):
@@ -93,8 +87,8 @@ def _lists(pair, count, hosts=1):
         for client in clients.values():
             client.close()
         among = f", {hosts} managers" if hosts > 1 else ""
-        rows += [_row(f"GET {what}; {count} objects{among}", "ms", told, "0.5 ×"),
-                 _row("… the 99th percentile", "ms", told, "", percent=99)]
+        rows += [*peer_rows(f"GET {what}; {count} objects{among}", "ms", told, "0.5 ×"),
+                 *peer_rows("… the 99th percentile", "ms", told, "", percent=99)]
     return rows
 
 
@@ -112,9 +106,9 @@ def _service_ls(pair, count):
                 samples.append(1e3 * (time.monotonic() - begin))
                 if said.count(b"\n") != 1 + count:
                     raise RuntimeError(f"{kind}: {program} service ls did not show {count} services")
-    return [_row(f"{os.path.basename(program)} service ls; {count} services", "ms",
-                 {"ours": told[program, "ours"], "docker": told["docker", "docker"]}, "")
-            for program in ("docker", ours)]
+    return [row for program in ("docker", ours)
+            for row in peer_rows(f"{os.path.basename(program)} service ls; {count} services", "ms",
+                                 {"ours": told[program, "ours"], "docker": told["docker", "docker"]}, "")]
 
 
 def lists():
@@ -122,8 +116,7 @@ def lists():
     rows, have = [], 0
     with swarms(1) as pair:
         for count in (FEW, max(FEW, MANY)):
-            for swarm in pair.values():
-                _fill(swarm, have, count)
+            at_once(lambda swarm: _fill(swarm, have, count), pair)
             have = count
             rows += _lists(pair, count) + _service_ls(pair, count)
     return rows
@@ -179,14 +172,14 @@ def _events_per_second(swarm, prefix, listeners, count):
     return listeners * count / seconds
 
 
-def events(rounds=3, listeners=100):
+def events(listeners=100, count=500):
     """One client makes configs, one after the other; until every listener has heard of each."""
     told = {kind: [] for kind in KINDS}
     with swarms(1) as pair:
-        for i in range(rounds):
+        for i in range(rounds(3)):
             for kind, swarm in pair.items():
-                told[kind].append(_events_per_second(swarm, f"r{i}", listeners, max(FEW, MANY // 10)))
-    return [_row(f"events delivered, {listeners} listeners", "1/s", told, "")]
+                told[kind].append(_events_per_second(swarm, f"r{i}", listeners, count))
+    return peer_rows(f"events delivered, {listeners} listeners", "1/s", told, "")
 
 
 ROWS = {"lists": lists, "lists3": lists_of_three, "events": events}

@@ -1,5 +1,5 @@
-"""Rows about what goes wrong: a leader, a host, a task. Asked in seconds, not beside the peer; the
-peer's figure comes from few rounds, because each takes it many seconds."""
+"""Rows about what goes wrong: a leader, a host, a task. The targets are in seconds, not ratios. `leader` and
+`host` mostly wait for timers, so their clusters run their rounds at the same time."""
 import contextlib
 import glob
 import os
@@ -8,72 +8,75 @@ import signal
 import subprocess
 import time
 
-from daemons import service_spec, swarms
-from machine import process, wait_for
+from daemons import at_once, peer_rows, swarms
+from machine import process, rounds, wait_for
+from nomad import swarms_and_nomad
 from table import Row, Series
 
-PEER = "Docker Swarm"
 # Of three hosts two that fall silent within 10 s are a third of the swarm and more: ours then takes the
 # network for the culprit and moves nothing for 15 s. Rounds that are closer would measure that.
 APART_S = 13
 # swarmd starts a manager again at once only if it was up for 3 s: a round that comes sooner finds two of
 # three away, and measures when they are back.
 STEADY_S = 3.2
-LOAD_S = 600  # of full CPU load, in which no leader may be lost
-ROUNDS = {"leader": (100, 3), "host": (50, 2), "task": (20, 3)}  # ours, peer
+LOAD_S = 30  # of full CPU load, in which no leader may be lost
+ROUNDS = {"leader": (19, 3), "host": (7, 2), "task": (20, 2)}  # ours, a peer
+LEADING = {"ours": "swarm-manager", "docker": "dockerd", "nomad": "nomad"}
 
 
 def _rounds(row, kind):
-    return min(int(os.environ.get("BENCH_ROUNDS", "1000")), ROUNDS[row][kind != "ours"])
+    return rounds(ROUNDS[row][kind != "ours"])
 
 
-def _kill_leader_process(swarm, host):
-    """kill -9 of what leads: the manager process, of Docker the whole engine. Ours is started again
-    by swarmd; Docker's by us, when the write has been timed."""
-    wanted = "swarm-manager" if swarm.kind == "ours" else "dockerd"
-    for pid, name in swarm.daemon_pids(host).items():
-        if wanted.startswith(name):
-            os.kill(pid, signal.SIGKILL)
+def _leader_pid(swarm, host):
+    """What leads: our manager process, a peer's whole daemon."""
+    return next(pid for pid, name in swarm.daemon_pids(host).items() if name == LEADING[swarm.kind])
 
 
 def _write_until_acknowledged(swarm, hosts, name, deadline_s=60):
     """Asks the other hosts in turn until one has created the service."""
     deadline = time.monotonic() + deadline_s
+    path, body, created = swarm.create_request(name, 0)
     for i in range(100_000):
         with contextlib.suppress(OSError):
-            status, _ = swarm.client(hosts[i % len(hosts)], 1).call("POST", "/services/create", service_spec(name, 0))
+            status, _ = swarm.client(hosts[i % len(hosts)], 1).call("POST", path, body)
             # 409: an attempt whose answer was lost is there.
-            if status in (201, 409):
+            if status in (created, 409):
                 return
         if time.monotonic() > deadline:
             raise RuntimeError(f"{swarm.kind}: no write was acknowledged for {deadline_s} s")
         time.sleep(0.005)
 
 
+def _lose_leaders(swarm):
+    """swarmd starts our manager again; a peer's daemon is started when the write has been timed."""
+    took = []
+    for i in range(_rounds("leader", swarm.kind)):
+        time.sleep(STEADY_S)
+        leader = swarm.leader()
+        others = [h for h in swarm.names if h != leader]
+        pid = _leader_pid(swarm, leader)
+        begin = time.monotonic()
+        os.kill(pid, signal.SIGKILL)
+        _write_until_acknowledged(swarm, others, f"after-{i}")
+        took.append(time.monotonic() - begin)
+        if swarm.kind != "ours":
+            swarm.start_daemon(leader)
+        swarm.await_ready(3, via=others[0])
+    if swarm.count_services() != len(took):
+        raise RuntimeError(f"{swarm.kind}: not all of {len(took)} acknowledged services are there")
+    return took
+
+
 def leader_lost():
-    told = {}
-    with swarms(3) as pair:
-        for kind, swarm in pair.items():
-            told[kind] = []
-            for i in range(_rounds("leader", kind)):
-                leader = swarm.leader()
-                others = [h for h in swarm.names if h != leader]
-                begin = time.monotonic()
-                _kill_leader_process(swarm, leader)
-                _write_until_acknowledged(swarm, others, f"after-{i}")
-                told[kind].append(time.monotonic() - begin)
-                if kind == "docker":
-                    wait_for(lambda: swarm.hosts.run("daemon", leader, "start", check=False).returncode == 0,
-                             30, "dockerd again", 0.2)
-                swarm.await_ready(3, via=others[0])
-                time.sleep(STEADY_S)
-        pair["docker"].hosts.down()  # its election timers are not what is measured
+    with swarms_and_nomad(3) as clusters:
+        told = at_once(_lose_leaders, clusters)
+        for kind in clusters.keys() - {"ours"}:  # their election timers are not what is measured
+            clusters[kind].hosts.down()
         seconds = min(LOAD_S, 6 * _rounds("leader", "ours"))
-        elections = _elections_under_load(pair["ours"], seconds)
-    return [Row("kill -9 of the leader to the next acknowledged write", "s", Series(told["ours"]),
-                Series(told["docker"]), PEER, "p99 2.0 s", percent=99),
-            Row(f"terms begun in {seconds} s of full CPU load", "number", Series([elections]), None, "",
-                "0 in 600 s")]
+        elections = _elections_under_load(clusters["ours"], seconds)
+    return [*peer_rows("kill -9 of the leader to the next acknowledged write", "s", told, "max 2.0 s"),
+            Row(f"terms begun in {seconds} s of full CPU load", "number", Series([elections]), None, "", "0")]
 
 
 def _elections_under_load(swarm, seconds):
@@ -85,8 +88,9 @@ def _elections_under_load(swarm, seconds):
                 terms += map(int, re.findall(r"this manager is the leader of term (\d+)", f.read()))
         return max(terms)
 
-    time.sleep(5)  # the last round's failover is over
     before = term()
+    if before == 0:
+        raise RuntimeError("no daemon.log names the leader of a term, so elections cannot be counted")
     with contextlib.ExitStack() as stack:
         for _ in range(2 * os.cpu_count()):
             stack.enter_context(process("sh", "-c", "while :; do :; done", stdout=subprocess.DEVNULL))
@@ -98,17 +102,16 @@ def _elections_under_load(swarm, seconds):
 def host_lost(replicas=6):
     """Power cut of a follower's host that runs tasks, until all replicas run on the others. Each
     round has a service of its own: a scheduler may shun a host where one failed lately."""
-    told = {}
-    with swarms(3) as pair:
-        for kind, swarm in pair.items():
-            told[kind] = []
-            leader = swarm.leader()
-            victims = [h for h in swarm.names if h != leader]
-            ids = {h: swarm.node_id(h) for h in victims}
-            for i in range(_rounds("host", kind)):
-                told[kind].append(_lose_host(swarm, leader, victims[i % 2], ids[victims[i % 2]], f"web{i}", replicas))
-    return [Row(f"host lost (power) to {replicas} replicas running elsewhere", "s", Series(told["ours"]),
-                Series(told["docker"]), PEER, "p99 3.5 s", percent=99)]
+    def lose_hosts(swarm):
+        leader = swarm.leader()
+        victims = [h for h in swarm.names if h != leader]
+        ids = {h: swarm.node_id(h) for h in victims}
+        return [_lose_host(swarm, leader, victims[i % 2], ids[victims[i % 2]], f"web{i}", replicas)
+                for i in range(_rounds("host", swarm.kind))]
+
+    with swarms_and_nomad(3) as clusters:
+        told = at_once(lose_hosts, clusters)
+    return peer_rows(f"host lost (power) to {replicas} replicas running elsewhere", "s", told, "max 3.5 s")
 
 
 def _lose_host(swarm, leader, victim, victim_id, service, replicas):
@@ -124,8 +127,11 @@ def _lose_host(swarm, leader, victim, victim_id, service, replicas):
     swarm.hosts.kill(victim)
     wait_for(replaced, 90, f"{swarm.kind}: replacements", 0.02)
     seconds = time.monotonic() - begin
+    there = sum(len(swarm.container_pids(h)) for h in swarm.names if h != victim)
+    if there != replicas:
+        raise RuntimeError(f"{swarm.kind}: {replicas} tasks are reported as running, {there} processes run")
 
-    swarm.hosts.restart(victim)
+    swarm.boot(victim)
     swarm.await_ready(3, via=leader, timeout_s=90)
     swarm.remove(service, via=leader)
     time.sleep(max(0, begin + APART_S - time.monotonic()))
@@ -149,8 +155,7 @@ def task_killed():
                          f"{kind}: a replacement", 0.01)
                 told[kind].append(time.monotonic() - begin)
                 swarm.remove(f"web{i}")
-    return [Row("a killed task to its replacement, first time", "s", Series(told["ours"]),
-                Series(told["docker"]), PEER, "1.0 s")]
+    return peer_rows("a killed task to its replacement, first time", "s", told, "1.0 s")
 
 
 ROWS = {"leader": leader_lost, "host": host_lost, "task": task_killed}

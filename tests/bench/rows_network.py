@@ -6,8 +6,8 @@ import re
 import subprocess
 import sys
 
-from daemons import IMAGE, Swarm, service_spec
-from machine import ROOT, process, program, run, wait_for
+from daemons import Swarm, service_spec
+from machine import ROOT, process, program, rounds, run, wait_for
 from rows_agents import AGENTS, Fleet, managers
 from table import Row, Series
 
@@ -52,7 +52,7 @@ def _in(pid):
 
 # --- the wire --------------------------------------------------------------------------------------
 
-WIRE_ROUNDS, WIRE_S, ASKED = 120, 0.08, 200  # short and many: the machine is never the same for long
+WIRE_ROUNDS, WIRE_S, ASKED = rounds(60), 0.08, 200  # short and many: the machine is never the same for long
 
 
 def _bare_container(stack):
@@ -124,7 +124,7 @@ def wire():
 # --- services' addresses, and a large network ------------------------------------------------------
 
 def vip():
-    told = json.loads(run([program("vip_bench"), "2", "5", "32"], 60))
+    told = json.loads(run([program("vip_bench"), "1", str(rounds(5)), "32"], 60))
     return [Row("new connections through a service's address", "1/s", Series(told["vip"]), Series(told["direct"]),
                 "direct", "≥ 0.75 ×")]
 
@@ -141,7 +141,7 @@ def many(services=10_000, tasks=10, containers=100):
 
 # --- how soon names are right ----------------------------------------------------------------------
 
-NAMES_ROUNDS = 100
+NAMES_ROUNDS = rounds(100)
 
 
 def ran_at_ns(task):
@@ -195,7 +195,7 @@ def names_of_many():
 
 # --- a container's start ---------------------------------------------------------------------------
 
-START_ROUNDS = 40
+START_ROUNDS = rounds(40)
 STEP = re.compile(r"T(\d+):(\d+):([0-9.]+)Z \w+ +task (\w+): (?:accepted -> (preparing)|starting -> (running))")
 
 

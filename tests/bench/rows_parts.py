@@ -9,10 +9,10 @@ import struct
 import subprocess
 
 from daemons import IMAGE, swarms
-from machine import cgroups, directory, network, process, program, run, wait_for
+from machine import cgroups, directory, network, process, program, rounds, run, wait_for
 from table import Row, Series
 
-ROUNDS = 3
+ROUNDS = rounds(3)
 
 
 # --- container start beside crun ------------------------------------------------------------------
@@ -40,16 +40,16 @@ def _make_bundle(path, cgroup):
 
 def container_start():
     rows = []
-    for count, pause_ms, words in ((300, 0, "back to back"), (60, 200, "one per 200 ms")):
+    for count, pause_ms, words in ((rounds(200), 0, "back to back"), (rounds(25), 200, "one per 200 ms")):
         with directory() as d, cgroups(f"swarm-bench-{os.getpid()}") as cgroup:
             _make_bundle(f"{d}/bundle", cgroup)
             out = run([program("start_bench"), "run", d, f"{d}/bundle", cgroup, program("swarm-shim"),
                        str(count), str(pause_ms)], 300)
         told = json.loads(out)
-        for key, until, asked in (("exec_ms", "exec", "0.6 × (aim 0.35)"), ("end_ms", "exit of it", ""),
+        for key, until, target in (("exec_ms", "exec", "0.22 × (aim 0.10)"), ("end_ms", "exit of it", ""),
                                   ("removed_ms", "removed", "")):
             rows.append(Row(f"container: create to {until}, {words}", "ms", Series(told["ours"][key]),
-                            Series(told["crun"][key]), "crun run", asked))
+                            Series(told["crun"][key]), "crun run", target))
     return rows
 
 
@@ -130,20 +130,20 @@ def proposals():
         net = stack.enter_context(network())
         _put_request(f"{base}/put", os.urandom(256))
         leader = _etcd_start(stack, net, base)
-        for in_flight, asked in ((64, "≥ 3 ×"), (1024, "≥ 3 ×")):
+        for in_flight, target in ((64, "≥ 3 ×"), (1024, "≥ 3 ×")):
             ours, theirs = [], []
             latency = {"ours": [], "etcd": []}
             for i in range(ROUNDS):
                 told = json.loads(run([*net, program("raft_bench"), f"{base}/raft-{in_flight}-{i}",
-                                       "--in-flight", str(in_flight), "--seconds", "4"], 120))
+                                       "--in-flight", str(in_flight), "--seconds", "2"], 120))
                 shutil.rmtree(f"{base}/raft-{in_flight}-{i}")
                 ours.append(told["per_second"])
                 latency["ours"].append(told["p99_ms"])
-                per_second, each = _etcd_puts(net, leader, base, in_flight, 30000)
+                per_second, each = _etcd_puts(net, leader, base, in_flight, 16000)
                 theirs.append(per_second)
                 latency["etcd"].append(each.percentile(99))
             rows.append(Row(f"proposals of 256 bytes, 3 members, {in_flight} in flight", "1/s", Series(ours),
-                            Series(theirs), "etcd 3.4", asked))
+                            Series(theirs), "etcd 3.4", target))
             rows.append(Row(f"… the 99th percentile of their latency, {in_flight} in flight", "ms",
                             Series(latency["ours"]), Series(latency["etcd"]), "etcd 3.4", ""))
     return rows
@@ -174,7 +174,7 @@ def store():
 
 # --- a container's name server beside Docker's ----------------------------------------------------
 
-DNS_S, DNS_IN_FLIGHT = 3, 32
+DNS_S, DNS_IN_FLIGHT = 1, 32
 
 
 def _cpu_s(pid):

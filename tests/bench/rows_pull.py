@@ -11,10 +11,10 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from daemons import KINDS, Swarm, elapsed
-from machine import wait_for
+from machine import rounds, wait_for
 from table import Row, Series
 
-ROUNDS = int(os.environ.get("BENCH_ROUNDS", "5"))
+ROUNDS = rounds(3)
 MB = 1000 * 1000
 LAYERS_MB = [80, 120, 60, 30, 9, 1]  # unpacked
 FILE_BYTES_MAX = 8 * MB

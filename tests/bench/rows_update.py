@@ -1,18 +1,17 @@
 """Rows about rolling updates: how long they take, and what clients notice."""
 import contextlib
-import os
 import subprocess
 import time
 
-from daemons import KINDS, elapsed, service_spec, swarms
+from daemons import at_once, elapsed, peer_rows, service_spec, swarms
 from lib.load import HEALTH, Load, network_of, server_image
 from lib.services import quote
-from machine import wait_for
+from machine import rounds, wait_for
 from rows_agents import Fleet, managers
 from rows_network import NET, ran_at_ns
 from table import Row, Series
 
-ROUNDS = int(os.environ.get("BENCH_ROUNDS", "5"))
+ROUNDS = rounds(3)
 REPLICAS = 10
 AFTERMATH_S = 0.7  # hosts look for flows to the old tasks half a second after the last: that is part of an update
 MANY, MANY_AGENTS, MANY_AT_ONCE, MANY_START_MS = 1000, 200, 100, 1000
@@ -56,16 +55,16 @@ def _await_completed(swarm):
 
 
 def rolling():
-    took = {kind: [] for kind in KINDS}
+    """Docker gets one round: it takes 40 s, and rounds differ by 2 %."""
+    took = {"ours": []}
     with swarms(3) as pair:
-        for swarm in pair.values():
-            _create(swarm, {**service_spec("web", REPLICAS), "EndpointSpec": {"Mode": "dnsrr"}})
-        for version in range(min(ROUNDS, 3)):
-            for kind, swarm in pair.items():
-                took[kind].append(_update(swarm, version))
-                _await_completed(swarm)
-    return [Row(f"rolling update of {REPLICAS} replicas on an overlay network", "s", Series(took["ours"]),
-                Series(took["docker"]), "Docker Swarm", "0.1 ×")]
+        at_once(lambda swarm: _create(swarm, {**service_spec("web", REPLICAS), "EndpointSpec": {"Mode": "dnsrr"}}), pair)
+        for version in range(ROUNDS):
+            if version > 0:
+                _await_completed(pair["ours"])
+            took["ours"].append(_update(pair["ours"], version))
+        took["docker"] = [_update(pair["docker"], 0)]
+    return peer_rows(f"rolling update of {REPLICAS} replicas on an overlay network", "s", took, "0.1 ×")
 
 
 @contextlib.contextmanager
@@ -131,7 +130,7 @@ def many():
         fleet.await_all(attached=MANY_AGENTS)
         _create(swarm, {**service_spec("web", MANY), "UpdateConfig": {"Parallelism": MANY_AT_ONCE}})
         fleet.ask(f"start {MANY_START_MS}")
-        for version in range(min(ROUNDS, 3)):
+        for version in range(rounds(2)):
             begin_ns = time.time_ns()
             _begin(swarm, version)
             _await_completed(swarm)

@@ -6,10 +6,10 @@ import subprocess
 import time
 
 from daemons import elapsed, swarms
-from machine import wait_for
+from machine import rounds, wait_for
 from table import Row, Series
 
-ROUNDS = int(os.environ.get("BENCH_ROUNDS", "5"))
+ROUNDS = rounds(3)
 MIB = 1 << 20
 FILES = [512 * MIB] + [16 * MIB] * 28 + [16 * 1024] * 4096  # 1 GiB, shaped like a database
 SETTLE_S = 3  # a move compares the files of the last two seconds once more
