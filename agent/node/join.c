@@ -77,7 +77,9 @@ static void failed(struct join *j, const struct err *e, bool is_final)
     log_info("join: %s -> retrying", e->msg);
     if (j->conn != NULL)
         rpc_close(STEAL(j->conn), false);
-    timer_start(&j->pause, j->next < j->n_addrs ? 0 : PAUSE_MS);
+    /* Hosts that were started together must not come back together. */
+    timer_start(&j->pause,
+                j->next < j->n_addrs ? 0 : PAUSE_MS + loop_random_below(j->loop, PAUSE_MS / 2));
 }
 
 /* ---------------------------------------------------------------- one answer */
@@ -348,7 +350,8 @@ int join_new(struct join **ret, struct loop *loop, const struct join_options *op
     j->arg = arg;
     timer_init(&j->pause, loop, on_pause);
     defer_init(&j->finish_close, loop, on_finish_close);
-    struct tls_options tls = {.root_digest = token.root_digest,
+    struct tls_options tls = {.internal = true,
+                              .root_digest = token.root_digest,
                               .alpn = alpn,
                               .ignores_not_before = true,
                               .check_peer = check_manager};

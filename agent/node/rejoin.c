@@ -116,7 +116,8 @@ static int ask_manager(struct node *n, const char *addr, struct err *e)
     uint16_t port = 0;
     if (host_port_parse(addr, SWARM_PORT, host, &port, e) < 0)
         return err_wrap(e, "address of the manager");
-    const struct tls_options tls_options = {.chain_pem = n->id.certificate_pem,
+    const struct tls_options tls_options = {.internal = true,
+                                            .chain_pem = n->id.certificate_pem,
                                             .key_pem = n->id.key_pem,
                                             .roots_pem = n->id.root_pem,
                                             .verify = TLS_VERIFY_REQUIRE,

@@ -63,7 +63,8 @@ static int check_manager(void *arg, X509 *leaf, struct err *e)
 int papers_set(struct papers *p, const char *certificate_pem, const char *key_pem,
                const char *root_pem, struct err *e)
 {
-    struct tls_options opt = {.chain_pem = certificate_pem,
+    struct tls_options opt = {.internal = true,
+                              .chain_pem = certificate_pem,
                               .key_pem = key_pem,
                               .roots_pem = root_pem,
                               .verify = TLS_VERIFY_REQUIRE,

@@ -353,7 +353,8 @@ int transfers_set_certificate(struct transfers *t, struct id node, const char *c
                               const char *key_pem, const char *root_pem, struct err *e)
 {
     static const char *const alpn[] = {CHANNEL_ALPN, NULL};
-    struct tls_options opt = {.chain_pem = certificate_pem,
+    struct tls_options opt = {.internal = true,
+                              .chain_pem = certificate_pem,
                               .key_pem = key_pem,
                               .roots_pem = root_pem,
                               .verify = TLS_VERIFY_REQUIRE,

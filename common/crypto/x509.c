@@ -2,6 +2,7 @@
 #include "common/crypto/x509.h"
 
 #include <openssl/bio.h>
+#include <openssl/decoder.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
@@ -13,6 +14,7 @@
 
 #include "common/buf.h"
 #include "common/crypto/endorsement.h"
+#include "common/crypto/libctx.h"
 #include "common/crypto/x509_internal.h"
 #include "common/ip.h"
 #include "common/mem.h"
@@ -31,6 +33,11 @@ int x509_error(struct err *e, int code, const char *what)
 static void req_freep(X509_REQ **p)
 {
     X509_REQ_free(*p);
+}
+
+static void pubkey_freep(X509_PUBKEY **p)
+{
+    X509_PUBKEY_free(*p);
 }
 
 static char *bio_text(BIO *b)
@@ -58,7 +65,7 @@ int x509_key_to_pem(EVP_PKEY *key, char **ret_pem, struct err *e)
 
 int x509_key_new(char **ret_pem, struct err *e)
 {
-    CLEANUP(pkey_freep) EVP_PKEY *key = EVP_EC_gen("P-256");
+    CLEANUP(pkey_freep) EVP_PKEY *key = EVP_PKEY_Q_keygen(libctx_internal(), NULL, "EC", "P-256");
     return key != NULL ? x509_key_to_pem(key, ret_pem, e)
                        : x509_error(e, ERR_INTERNAL, "generate a key");
 }
@@ -69,22 +76,103 @@ static int no_passphrase(char *buf, int size, int rwflag, void *arg)
     return -1; /* else OpenSSL would ask on the terminal */
 }
 
+/* The loaders try libctx_internal() first. What it cannot decode, such as a key of another type
+ * from a user, goes to the default context. */
+
+static EVP_PKEY *load_internal_key(const char *pem)
+{
+    EVP_PKEY *key = NULL;
+    const uint8_t *p = (const uint8_t *)pem;
+    size_t n = strlen(pem);
+    OSSL_DECODER_CTX *decoder = OSSL_DECODER_CTX_new_for_pkey(
+        &key, "PEM", "PrivateKeyInfo", NULL, EVP_PKEY_KEYPAIR, libctx_internal(), NULL);
+    if (decoder == NULL || OSSL_DECODER_from_data(decoder, &p, &n) != 1)
+        ERR_clear_error();
+    OSSL_DECODER_CTX_free(decoder);
+    return key;
+}
+
 EVP_PKEY *x509_load_key(const char *pem, struct err *e)
 {
+    static const char pkcs8[] = "-----BEGIN PRIVATE KEY-----";
+    EVP_PKEY *key = strncmp(pem, pkcs8, strlen(pkcs8)) == 0 ? load_internal_key(pem) : NULL;
+    if (key != NULL)
+        return key;
     CLEANUP(bio_freep) BIO *b = BIO_new_mem_buf(pem, -1);
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(b, NULL, no_passphrase, NULL);
+    key = PEM_read_bio_PrivateKey(b, NULL, no_passphrase, NULL);
     if (key == NULL)
         x509_error(e, ERR_INVALID, "private key");
     return key;
 }
 
-X509 *x509_load(const char *pem, struct err *e)
+static X509 *load_in(OSSL_LIB_CTX *libctx, const char *pem)
 {
     CLEANUP(bio_freep) BIO *b = BIO_new_mem_buf(pem, -1);
-    X509 *c = PEM_read_bio_X509(b, NULL, no_passphrase, NULL);
+    CLEANUP(x509_freep) X509 *c = X509_new_ex(libctx, NULL);
+    return PEM_read_bio_X509(b, &c, no_passphrase, NULL) != NULL ? STEAL(c) : NULL;
+}
+
+X509 *x509_load(const char *pem, struct err *e)
+{
+    X509 *c = load_in(libctx_internal(), pem);
+    if (c != NULL && X509_get0_pubkey(c) == NULL) {
+        ERR_clear_error();
+        X509_free(c);
+        c = load_in(NULL, pem);
+    }
     if (c == NULL)
         x509_error(e, ERR_INVALID, "certificate");
     return c;
+}
+
+/* NULL unless all of `der` is one such item. */
+static void *decode_in(OSSL_LIB_CTX *libctx, const ASN1_ITEM *item, const uint8_t *der, size_t len)
+{
+    const uint8_t *p = der;
+    ASN1_VALUE *value = ASN1_item_d2i_ex(NULL, &p, (long)len, item, libctx, NULL);
+    if (value != NULL && p != der + len)
+        ASN1_item_free(STEAL(value), item);
+    return value;
+}
+
+static X509_REQ *load_request(const uint8_t *der, size_t len)
+{
+    X509_REQ *req = decode_in(libctx_internal(), ASN1_ITEM_rptr(X509_REQ), der, len);
+    if (req == NULL || X509_REQ_get0_pubkey(req) != NULL)
+        return req;
+    ERR_clear_error();
+    X509_REQ_free(req);
+    return decode_in(NULL, ASN1_ITEM_rptr(X509_REQ), der, len);
+}
+
+/* X509_set_pubkey() and its like encode the key and decode it again, in the default context. */
+static bool copy_public_key(X509_PUBKEY *to, const X509_PUBKEY *from)
+{
+    const uint8_t *bits = NULL;
+    int len = 0;
+    X509_ALGOR *from_algorithm = NULL, *to_algorithm = NULL;
+    if (X509_PUBKEY_get0_param(NULL, &bits, &len, &from_algorithm, from) != 1)
+        return false;
+    uint8_t *copy = OPENSSL_memdup(bits, (size_t)len);
+    if (copy == NULL ||
+        X509_PUBKEY_set0_param(to, OBJ_nid2obj(NID_undef), V_ASN1_UNDEF, NULL, copy, len) != 1) {
+        OPENSSL_free(copy);
+        return false;
+    }
+    return X509_PUBKEY_get0_param(NULL, NULL, NULL, &to_algorithm, to) == 1 &&
+           X509_ALGOR_copy(to_algorithm, from_algorithm) == 1;
+}
+
+static bool set_request_key(X509_REQ *req, const EVP_PKEY *key)
+{
+    uint8_t *der = NULL;
+    int len = i2d_PUBKEY(key, &der);
+    CLEANUP(pubkey_freep)
+    X509_PUBKEY *public =
+        len > 0 ? decode_in(libctx_internal(), ASN1_ITEM_rptr(X509_PUBKEY), der, (size_t)len)
+                : NULL;
+    OPENSSL_free(der);
+    return public != NULL && copy_public_key(X509_REQ_get_X509_PUBKEY(req), public);
 }
 
 int x509_csr_new(const char *key_pem, uint8_t **ret_der, size_t *ret_len, struct err *e)
@@ -92,11 +180,11 @@ int x509_csr_new(const char *key_pem, uint8_t **ret_der, size_t *ret_len, struct
     CLEANUP(pkey_freep) EVP_PKEY *key = x509_load_key(key_pem, e);
     if (key == NULL)
         return ERR_INVALID;
-    CLEANUP(req_freep) X509_REQ *req = X509_REQ_new();
+    CLEANUP(req_freep) X509_REQ *req = X509_REQ_new_ex(libctx_internal(), NULL);
     uint8_t *der = NULL;
     int len;
     if (req == NULL || X509_REQ_set_version(req, X509_REQ_VERSION_1) != 1 ||
-        X509_REQ_set_pubkey(req, key) != 1 || X509_REQ_sign(req, key, EVP_sha256()) <= 0 ||
+        !set_request_key(req, key) || X509_REQ_sign(req, key, EVP_sha256()) <= 0 ||
         (len = i2d_X509_REQ(req, &der)) <= 0)
         return x509_error(e, ERR_INTERNAL, "create a certificate request");
     *ret_der = xmemdup(der, (size_t)len);
@@ -164,7 +252,7 @@ static EVP_PKEY *request_key(X509_REQ *req, struct err *e)
     EVP_PKEY *key = X509_REQ_get0_pubkey(req);
     char curve[32] = "";
     size_t n;
-    if (key == NULL || X509_REQ_verify(req, key) != 1) {
+    if (key == NULL || X509_REQ_verify_ex(req, key, libctx_internal(), NULL) != 1) {
         x509_error(e, ERR_INVALID, "certificate request is not signed by its own key");
         return NULL;
     }
@@ -189,9 +277,8 @@ static int key_digest(const X509_PUBKEY *key, uint8_t ret[32], struct err *e)
 
 int x509_csr_digest(const uint8_t *csr_der, size_t csr_len, uint8_t ret[32], struct err *e)
 {
-    const uint8_t *p = csr_der;
-    CLEANUP(req_freep) X509_REQ *req = d2i_X509_REQ(NULL, &p, (long)csr_len);
-    if (req == NULL || p != csr_der + csr_len)
+    CLEANUP(req_freep) X509_REQ *req = load_request(csr_der, csr_len);
+    if (req == NULL)
         return x509_error(e, ERR_INVALID, "certificate request");
     if (request_key(req, e) == NULL)
         return ERR_INVALID;
@@ -238,15 +325,25 @@ static const char *const key_uses[] = {[X509_FOR_NODE] = "serverAuth,clientAuth"
                                        [X509_FOR_CLIENT] = "clientAuth",
                                        [X509_FOR_SERVER] = "serverAuth"};
 
+static int check_key_id(const X509_PUBKEY *key, struct id id, struct err *e)
+{
+    uint8_t digest[X509_DIGEST_BYTES];
+    int rv = key_digest(key, digest, e);
+    if (rv == 0 && memcmp(digest, id.b, ID_BYTES) != 0)
+        return err_set(e, ERR_INVALID, "certificate request: the key is not that of node %s",
+                       id_text(id).s);
+    return rv;
+}
+
 int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *csr_der,
                size_t csr_len, const struct x509_grant *grant, char **ret_pem, struct err *e)
 {
-    const uint8_t *p = csr_der;
-    CLEANUP(req_freep) X509_REQ *req = d2i_X509_REQ(NULL, &p, (long)csr_len);
-    if (req == NULL || p != csr_der + csr_len)
+    CLEANUP(req_freep) X509_REQ *req = load_request(csr_der, csr_len);
+    if (req == NULL)
         return x509_error(e, ERR_INVALID, "certificate request");
-    EVP_PKEY *key = request_key(req, e);
-    if (key == NULL)
+    const X509_PUBKEY *key = X509_REQ_get_X509_PUBKEY(req);
+    if (request_key(req, e) == NULL ||
+        (grant->key_id != NULL && check_key_id(key, *grant->key_id, e) < 0))
         return ERR_INVALID;
     CLEANUP(x509_freep) X509 *root = x509_load(root_pem, e);
     CLEANUP(pkey_freep) EVP_PKEY *root_key = x509_load_key(root_key_pem, e);
@@ -255,7 +352,7 @@ int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *cs
     CLEANUP(freep) char *san = NULL;
     if (other_names(grant, &san, e) < 0)
         return ERR_INVALID;
-    CLEANUP(x509_freep) X509 *c = X509_new();
+    CLEANUP(x509_freep) X509 *c = X509_new_ex(libctx_internal(), NULL);
     bool ok = c != NULL && X509_set_version(c, X509_VERSION_3) == 1 &&
               ASN1_INTEGER_set_uint64(X509_get_serialNumber(c), grant->serial) == 1 &&
               set_times(c, grant->not_before_ns, grant->not_after_ns) &&
@@ -263,7 +360,7 @@ int x509_issue(const char *root_pem, const char *root_key_pem, const uint8_t *cs
               add_name(X509_get_subject_name(c), "OU", grant->unit) &&
               add_name(X509_get_subject_name(c), "CN", grant->common_name) &&
               X509_set_issuer_name(c, X509_get_subject_name(root)) == 1 &&
-              X509_set_pubkey(c, key) == 1 &&
+              copy_public_key(X509_get_X509_PUBKEY(c), key) &&
               x509_add_extension(c, root, NID_basic_constraints, "critical,CA:FALSE") &&
               x509_add_extension(c, root, NID_key_usage, "critical,digitalSignature") &&
               x509_add_extension(c, root, NID_ext_key_usage, key_uses[grant->use]) &&

@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "common/buf.h"
+#include "common/crypto/libctx.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "common/tls/tls_session.h"
@@ -28,6 +29,9 @@ struct tls_ctx {
     uint8_t root_digest[TLS_DIGEST_BYTES];
     uint8_t *alpn; /* as on the wire: a length byte before each name */
     size_t alpn_len;
+    char *roots_for_alpn;
+    STACK_OF(X509) * roots; /* for clients of that protocol */
+    OSSL_LIB_CTX *libctx;
     int (*check_peer)(void *arg, X509 *leaf, struct err *e);
     void *arg;
 };
@@ -35,9 +39,10 @@ struct tls_ctx {
 static int tls_session_on_verify(X509_STORE_CTX *sc, void *ctx);
 static int tls_err(struct err *e, const char *what);
 static int tls_digest(const X509 *x, uint8_t ret[TLS_DIGEST_BYTES]);
-static int use_chain(SSL_CTX *ssl, const char *pem, struct err *e);
-static int use_key(SSL_CTX *ssl, const char *pem, struct err *e);
-static int use_roots(SSL_CTX *ssl, const char *pem, struct err *e);
+static int use_groups(SSL_CTX *ssl, struct err *e);
+static int use_chain(struct tls_ctx *c, const char *pem, struct err *e);
+static int use_key(struct tls_ctx *c, const char *pem, struct err *e);
+static int use_roots(struct tls_ctx *c, const char *pem, struct err *e);
 static int use_alpn(struct tls_ctx *c, const char *const *names, struct err *e);
 
 int tls_ctx_new(struct tls_ctx **ret, const struct tls_options *opt, struct err *e)
@@ -51,18 +56,26 @@ int tls_ctx_new(struct tls_ctx **ret, const struct tls_options *opt, struct err 
     c->ignores_not_before = opt->ignores_not_before;
     c->check_peer = opt->check_peer;
     c->arg = opt->arg;
+    c->libctx = opt->internal ? libctx_internal() : NULL;
+    if (opt->roots_for_alpn != NULL) {
+        c->roots_for_alpn = xstrdup(opt->roots_for_alpn);
+        c->roots = sk_X509_new_null();
+    }
     if (opt->root_digest != NULL) {
         c->pinned = true;
         memcpy(c->root_digest, opt->root_digest, TLS_DIGEST_BYTES);
     }
 
     ERR_clear_error();
-    c->ssl = SSL_CTX_new(opt->server ? TLS_server_method() : TLS_client_method());
+    c->ssl =
+        SSL_CTX_new_ex(c->libctx, NULL, opt->server ? TLS_server_method() : TLS_client_method());
     if (c->ssl == NULL || SSL_CTX_set_min_proto_version(c->ssl, TLS1_3_VERSION) != 1)
         return tls_err(e, "create a TLS context");
     if (opt->also_1_2 && (SSL_CTX_set_min_proto_version(c->ssl, TLS1_2_VERSION) != 1 ||
                           SSL_CTX_set_cipher_list(c->ssl, "ECDHE+AESGCM:ECDHE+CHACHA20") != 1))
         return tls_err(e, "allow TLS 1.2");
+    if (opt->internal && use_groups(c->ssl, e) < 0)
+        return ERR_IO;
     SSL_CTX_set_mode(c->ssl, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_clear_mode(c->ssl, SSL_MODE_AUTO_RETRY); /* see tls_session_read() */
     /* Plain text is wiped when it was read: it may be a secret. */
@@ -80,11 +93,11 @@ int tls_ctx_new(struct tls_ctx **ret, const struct tls_options *opt, struct err 
 
     if (opt->server && opt->chain_pem == NULL)
         return err_set(e, ERR_INVALID, "a TLS server needs a certificate");
-    if (opt->chain_pem != NULL && use_chain(c->ssl, opt->chain_pem, e) < 0)
+    if (opt->chain_pem != NULL && use_chain(c, opt->chain_pem, e) < 0)
         return err_wrap(e, "certificate");
-    if (opt->chain_pem != NULL && use_key(c->ssl, opt->key_pem, e) < 0)
+    if (opt->chain_pem != NULL && use_key(c, opt->key_pem, e) < 0)
         return err_wrap(e, "private key");
-    if (opt->roots_pem != NULL && use_roots(c->ssl, opt->roots_pem, e) < 0)
+    if (opt->roots_pem != NULL && use_roots(c, opt->roots_pem, e) < 0)
         return err_wrap(e, "trusted roots");
     if (opt->alpn != NULL && use_alpn(c, opt->alpn, e) < 0)
         return e != NULL ? e->code : ERR_INVALID;
@@ -104,6 +117,8 @@ void tls_ctx_unref(struct tls_ctx *c)
     if (c == NULL || atomic_fetch_sub(&c->refs, 1) != 1)
         return;
     SSL_CTX_free(c->ssl);
+    sk_X509_pop_free(c->roots, X509_free);
+    free(c->roots_for_alpn);
     free(c->alpn);
     free(c);
 }
@@ -145,10 +160,40 @@ int tls_pem_digest(const char *pem, uint8_t ret[TLS_DIGEST_BYTES], struct err *e
     return 0;
 }
 
-/* Reads the next certificate; NULL in *ret at the end of the text. */
-static int next_certificate(BIO *b, X509 **ret, struct err *e)
+/* A host's openssl.cnf may prefer P-384, which makes a handshake ten times as expensive, and after
+ * a failover every node needs one. A client sends a key share for its first group, or for those
+ * with a star, and a server takes any that it lists: so the slow groups stay for older nodes, and
+ * only a FIPS server needs a second round trip, with a client that is not one. From 3.5 on OpenSSL
+ * has hybrid post-quantum groups, and a syntax for them (SSL_CTX_set1_groups_list(3)). */
+static int use_groups(SSL_CTX *ssl, struct err *e)
 {
-    *ret = PEM_read_bio_X509(b, NULL, NULL, NULL);
+    static const struct {
+        unsigned long version_min;
+        bool fips_approved;
+        const char *list;
+    } choices[] = {
+        {0x30500000, false, "*X25519MLKEM768:?SecP256r1MLKEM768/*X25519:P-256:P-384:?P-521"},
+        {0x30500000, true, "?*SecP256r1MLKEM768/*P-256:P-384:?P-521"},
+        {0, false, "X25519:P-256:P-384:P-521"},
+        {0, true, "P-256:P-384:P-521"},
+    };
+    bool is_fips = EVP_default_properties_is_fips_enabled(NULL) != 0;
+    for (size_t i = 0; i < ARRAY_SIZE(choices); i++) {
+        if (OpenSSL_version_num() < choices[i].version_min ||
+            (is_fips && !choices[i].fips_approved))
+            continue;
+        ERR_clear_error();
+        if (SSL_CTX_set1_groups_list(ssl, choices[i].list) == 1)
+            return 0;
+    }
+    return tls_err(e, "set the key exchange groups");
+}
+
+/* Reads the next certificate; NULL in *ret at the end of the text. */
+static int next_certificate(OSSL_LIB_CTX *libctx, BIO *b, X509 **ret, struct err *e)
+{
+    CLEANUP(x509_freep) X509 *x = X509_new_ex(libctx, NULL);
+    *ret = PEM_read_bio_X509(b, &x, NULL, NULL) != NULL ? STEAL(x) : NULL;
     if (*ret != NULL)
         return 0;
     if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
@@ -161,31 +206,31 @@ static int next_certificate(BIO *b, X509 **ret, struct err *e)
 
 /* Hands each certificate of `pem` to `add`, which returns 1 as OpenSSL does. At least one must be
  * there. */
-static int each_certificate(SSL_CTX *ssl, const char *pem,
-                            int (*add)(SSL_CTX *ssl, X509 *x, size_t nth), struct err *e)
+static int each_certificate(struct tls_ctx *c, const char *pem,
+                            int (*add)(struct tls_ctx *c, X509 *x, size_t nth), struct err *e)
 {
     CLEANUP(bio_freep) BIO *b = bio_of(pem);
     for (size_t n = 0;; n++) {
         CLEANUP(x509_freep) X509 *x = NULL;
-        int rv = next_certificate(b, &x, e);
+        int rv = next_certificate(c->libctx, b, &x, e);
         if (rv < 0)
             return rv;
         if (x == NULL)
             return n > 0 ? 0 : err_set(e, ERR_INVALID, "no certificate in the PEM text");
-        if (add(ssl, x, n) != 1)
+        if (add(c, x, n) != 1)
             return tls_err(e, "refused by OpenSSL");
     }
 }
 
 /* The first is the leaf, the others are shown with it. */
-static int add_to_chain(SSL_CTX *ssl, X509 *x, size_t nth)
+static int add_to_chain(struct tls_ctx *c, X509 *x, size_t nth)
 {
-    return nth == 0 ? SSL_CTX_use_certificate(ssl, x) : (int)SSL_CTX_add1_chain_cert(ssl, x);
+    return nth == 0 ? SSL_CTX_use_certificate(c->ssl, x) : (int)SSL_CTX_add1_chain_cert(c->ssl, x);
 }
 
-static int use_chain(SSL_CTX *ssl, const char *pem, struct err *e)
+static int use_chain(struct tls_ctx *c, const char *pem, struct err *e)
 {
-    return each_certificate(ssl, pem, add_to_chain, e);
+    return each_certificate(c, pem, add_to_chain, e);
 }
 
 static int no_passphrase(char *buf, int size, int rwflag, void *arg)
@@ -194,14 +239,14 @@ static int no_passphrase(char *buf, int size, int rwflag, void *arg)
     return -1; /* else OpenSSL would ask on the terminal */
 }
 
-static int use_key(SSL_CTX *ssl, const char *pem, struct err *e)
+static int use_key(struct tls_ctx *c, const char *pem, struct err *e)
 {
     if (pem == NULL)
         return err_set(e, ERR_INVALID, "missing");
     CLEANUP(bio_freep) BIO *b = bio_of(pem);
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(b, NULL, no_passphrase, NULL);
-    int ok =
-        key != NULL && SSL_CTX_use_PrivateKey(ssl, key) == 1 && SSL_CTX_check_private_key(ssl) == 1;
+    EVP_PKEY *key = PEM_read_bio_PrivateKey_ex(b, NULL, no_passphrase, NULL, c->libctx, NULL);
+    int ok = key != NULL && SSL_CTX_use_PrivateKey(c->ssl, key) == 1 &&
+             SSL_CTX_check_private_key(c->ssl) == 1;
     EVP_PKEY_free(key);
     if (ok)
         return 0;
@@ -209,27 +254,42 @@ static int use_key(SSL_CTX *ssl, const char *pem, struct err *e)
     return e != NULL ? (e->code = ERR_INVALID) : ERR_INVALID;
 }
 
-static int add_to_roots(SSL_CTX *ssl, X509 *x, size_t nth)
+static int add_to_roots(struct tls_ctx *c, X509 *x, size_t nth)
 {
     (void)nth;
-    return X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), x);
+    if (c->roots_for_alpn != NULL && X509_add_cert(c->roots, x, X509_ADD_FLAG_UP_REF) != 1)
+        return 0;
+    return X509_STORE_add_cert(SSL_CTX_get_cert_store(c->ssl), x);
 }
 
-static int use_roots(SSL_CTX *ssl, const char *pem, struct err *e)
+static int use_roots(struct tls_ctx *c, const char *pem, struct err *e)
 {
-    return each_certificate(ssl, pem, add_to_roots, e);
+    return each_certificate(c, pem, add_to_roots, e);
+}
+
+/* Begins anew from the context's chain: after a HelloRetryRequest the protocol is chosen twice. */
+static int add_roots_to_chain(const struct tls_ctx *c, SSL *ssl)
+{
+    STACK_OF(X509) *chain = NULL;
+    bool ok = SSL_CTX_get0_chain_certs(c->ssl, &chain) == 1 && SSL_set1_chain(ssl, chain) == 1;
+    for (int i = 0; ok && i < sk_X509_num(c->roots); i++)
+        ok = SSL_add1_chain_cert(ssl, sk_X509_value(c->roots, i)) == 1;
+    return ok;
 }
 
 static int on_alpn(SSL *ssl, const unsigned char **out, unsigned char *out_len,
                    const unsigned char *in, unsigned in_len, void *arg)
 {
-    (void)ssl;
     const struct tls_ctx *c = arg;
     unsigned char *chosen = NULL;
     if (SSL_select_next_proto(&chosen, out_len, c->alpn, (unsigned)c->alpn_len, in, in_len) !=
         OPENSSL_NPN_NEGOTIATED)
         return SSL_TLSEXT_ERR_ALERT_FATAL;
     *out = chosen;
+    bool needs_roots = c->roots_for_alpn != NULL && strlen(c->roots_for_alpn) == *out_len &&
+                       memcmp(c->roots_for_alpn, chosen, *out_len) == 0;
+    if (needs_roots && add_roots_to_chain(c, ssl) != 1)
+        return SSL_TLSEXT_ERR_ALERT_FATAL;
     return SSL_TLSEXT_ERR_OK;
 }
 
@@ -440,6 +500,11 @@ int tls_session_handshake(struct tls_session *t, struct err *e)
 
 int tls_session_read(struct tls_session *t, uint8_t *out, size_t cap, size_t *ret_n, struct err *e)
 {
+    /* Every message is followed by such a call, for which OpenSSL would allocate and wipe 16 KiB.
+     */
+    if (!tls_session_was_fed(t) && SSL_has_pending(t->ssl) == 0 && SSL_get_shutdown(t->ssl) == 0 &&
+        SSL_is_init_finished(t->ssl) == 1)
+        return TLS_NEEDS_MORE;
     for (;;) {
         ERR_clear_error();
         int rv = SSL_read_ex(t->ssl, out, cap, ret_n);

@@ -137,20 +137,16 @@ static int sign(const Cluster *cluster, const void *csr_der, size_t csr_len,
 int ca_issue(const Cluster *cluster, struct id node_id, NodeSpec__Role role, const void *csr_der,
              size_t csr_len, uint64_t serial, int64_t now_ns, char **ret_pem, struct err *e)
 {
-    struct id cluster_id, key_id;
+    struct id cluster_id;
     if (cluster->ca == NULL || !id_from_bytes(cluster->id.data, cluster->id.len, &cluster_id))
         return err_set(e, ERR_INTERNAL, "the cluster has no root CA");
-    if (x509_csr_id(csr_der, csr_len, &key_id, e) < 0)
-        return ERR_INVALID;
-    if (!id_equal(key_id, node_id))
-        return err_set(e, ERR_INVALID, "certificate request: the key is not that of node %s",
-                       id_text(node_id).s);
     struct id_text node = id_text(node_id), organization = id_text(cluster_id);
     struct x509_grant grant = {
         .common_name = node.s,
         .organization = organization.s,
         .unit = role == NODE_SPEC__ROLE__MANAGER ? X509_UNIT_MANAGER : X509_UNIT_NODE,
         .serial = serial,
+        .key_id = &node_id,
         .not_before_ns = now_ns - CA_BACKDATE_NS,
         .not_after_ns = now_ns + ca_life_ns(cluster),
     };
@@ -182,9 +178,8 @@ int ca_certify(const Cluster *cluster, struct loop *loop, const void *csr_der, s
 static bool is_revoked(const Cluster *cluster, struct id node_id)
 {
     for (size_t i = 0; i < cluster->n_revoked; i++) {
-        struct id id;
         const ProtobufCBinaryData *b = &cluster->revoked[i]->node_id;
-        if (id_from_bytes(b->data, b->len, &id) && id_equal(id, node_id))
+        if (b->len == ID_BYTES && memcmp(b->data, node_id.b, ID_BYTES) == 0)
             return true;
     }
     return false;
@@ -208,15 +203,22 @@ int ca_identify_of_any_age(const struct store *store, X509 *certificate, const s
             f.organization[0] != '\0' ? f.organization : "(none)", id_text(cluster_id).s);
     if (x509_node_id(certificate, &node_id, e) < 0)
         return ERR_UNAUTHENTICATED;
+    return ca_find_node(store, node_id, ret, e);
+}
+
+int ca_find_node(const struct store *store, struct id node_id, const struct node **ret,
+                 struct err *e)
+{
+    const Cluster *cluster = store_cluster(store);
     const struct node *node = store_node(store, node_id);
-    if (is_revoked(cluster, node_id))
+    if (cluster != NULL && is_revoked(cluster, node_id))
         return err_set(e, ERR_DENIED,
                        "node %s was removed from the swarm and its certificate revoked: leave, and "
                        "join again with a token",
-                       f.common_name);
+                       id_text(node_id).s);
     if (node == NULL)
         return err_set(e, ERR_NOT_FOUND, "node %s is not part of this swarm: leave, and join again",
-                       f.common_name);
+                       id_text(node_id).s);
     *ret = node;
     return 0;
 }

@@ -92,6 +92,11 @@ int ca_identify_manager(const struct store *store, X509 *certificate, int64_t no
 int ca_identify_of_any_age(const struct store *store, X509 *certificate, const struct node **ret,
                            struct err *e);
 
+/* The store alone, for a connection whose certificate has been identified: ERR_DENIED or
+ * ERR_NOT_FOUND, as above. */
+int ca_find_node(const struct store *store, struct id node_id, const struct node **ret,
+                 struct err *e);
+
 /* The calendar alone: 0, or ERR_UNAUTHENTICATED when it has ended. */
 int ca_check_age(X509 *certificate, int64_t now_ns, struct err *e);
 

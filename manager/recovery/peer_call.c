@@ -23,7 +23,8 @@ int peer_tls_new(struct tls_ctx **ret, const char *certificate_pem, const char *
                  const char *root_pem, struct err *e)
 {
     static const char *const alpn[] = {"swarm-join", NULL};
-    const struct tls_options opt = {.chain_pem = certificate_pem,
+    const struct tls_options opt = {.internal = true,
+                                    .chain_pem = certificate_pem,
                                     .key_pem = key_pem,
                                     .roots_pem = root_pem,
                                     .verify = TLS_VERIFY_REQUIRE,
