@@ -15,6 +15,7 @@
 #include "manager/leader/leader.h"
 #include "manager/membership/join.h"
 #include "manager/membership/keys.h"
+#include "manager/membership/leader_wait.h"
 #include "manager/membership/levels.h"
 #include "manager/membership/managers.h"
 #include "manager/parts.h"
@@ -32,8 +33,8 @@
 
 const struct node *manager_node_of(const struct manager *m, uint64_t raft_id)
 {
-    for (const struct node *n = store_next_node(m->store, NULL); n != NULL;
-         n = store_next_node(m->store, n))
+    for (const struct node *n = store_next_manager(m->store, NULL); n != NULL;
+         n = store_next_manager(m->store, n))
         if (n->o->raft_id == raft_id)
             return n;
     return NULL;
@@ -94,12 +95,26 @@ static uint8_t *who_leads(const struct manager *m, size_t *ret_len)
     return p;
 }
 
-static void reply_who_leads(struct manager *m, struct rpc *conn, uint64_t call_id)
+static void reply_who_leads(void *arg, struct rpc *conn, uint64_t call_id)
 {
     size_t len;
-    CLEANUP(freep) uint8_t *p = who_leads(m, &len);
+    CLEANUP(freep) uint8_t *p = who_leads(arg, &len);
     rpc_reply(conn, call_id, p, len);
 }
+
+static const char *current_leader_addr(void *arg)
+{
+    return manager_leader_addr(arg);
+}
+
+static uint64_t current_term(void *arg)
+{
+    const struct manager *m = arg;
+    return raft_node_term(m->raft);
+}
+
+static const struct leader_wait_ops leader_wait_ops = {
+    .leader_addr = current_leader_addr, .term = current_term, .answer = reply_who_leads};
 
 static void note_kept_keys(struct manager *m, struct rpc *conn, struct id node, uint64_t call_id,
                            const uint8_t *p, size_t n)
@@ -118,7 +133,7 @@ static void on_gate_call(void *arg, struct rpc *conn, struct id node, uint16_t m
     if (method == METHOD__JOIN)
         joins_on_join(m->joins, conn, call_id, manager_leader_addr(m), p, n);
     else if (method == METHOD__WHO_LEADS)
-        reply_who_leads(m, conn, call_id);
+        leader_wait_on_call(m->leader_wait, conn, call_id, p, n);
     else if (m->leader == NULL)
         fail_not_leader(m, conn, call_id);
     else if (method == METHOD__RENEW)
@@ -141,6 +156,8 @@ static void on_gate_closed(void *arg, struct rpc *conn, struct id node)
 {
     struct manager *m = arg;
     joins_on_closed(m->joins, conn);
+    if (m->leader_wait != NULL)
+        leader_wait_on_closed(m->leader_wait, conn);
     if (m->leader != NULL && !id_is_none(node))
         leader_on_closed(m->leader, conn, node);
 }
@@ -350,6 +367,7 @@ int manager_open(struct manager *m, struct err *e)
     m->keys = keys_new(m->loop, m->store, &s->keys, &keys_ops, m);
     m->levels = levels_new(m->loop, m->store, s->raft_id);
     m->joins = joins_new(m->loop, m->store, m->keys);
+    m->leader_wait = leader_wait_new(m->loop, &leader_wait_ops, m);
     m->gate = gate_new(m->loop, m->store, &gate_ops, m);
     recovery_open(m);
     if (s->key_pem != NULL &&
@@ -419,6 +437,7 @@ static void close_parts(void *arg)
     }
     leader_free(STEAL(m->leader));
     defer_cancel(&m->check_peers);
+    leader_wait_free(STEAL(m->leader_wait));
     relocate_stop(m);
     recovery_stop(m);
     m->closing_parts = 1;
@@ -457,6 +476,7 @@ void manager_free(struct manager *m)
     recovery_done(m);
     gate_free(m->gate);
     joins_free(m->joins);
+    leader_wait_free(m->leader_wait);
     keys_free(m->keys);
     levels_free(m->levels);
     transport_free(m->transport);

@@ -6,6 +6,7 @@
 #include "common/text/metrics.h"
 #include "common/mem.h"
 #include "manager/dispatcher/dispatcher.h"
+#include "manager/gate/gate.h"
 #include "manager/leader/leader.h"
 #include "manager/parts.h"
 #include "manager/raft/membership.h"
@@ -60,6 +61,22 @@ static void write_store(const struct store *s, struct buf *out)
     metric_single(out, "swarm_store_visits_total", METRIC_COUNTER,
                   "Objects that this manager has looked at: its work, independent of its speed.",
                   store_visits(s));
+}
+
+static void write_gate(const struct gate_numbers *n, struct buf *out)
+{
+    static const struct metric messages = {"swarm_rpc_messages_total", METRIC_COUNTER,
+                                           "Messages on the connections of nodes to this manager."};
+    static const struct metric bytes = {"swarm_rpc_bytes_total", METRIC_COUNTER,
+                                        "Bytes of those messages, without the overhead of TLS."};
+    metric_single(out, "swarm_tls_handshakes_total", METRIC_COUNTER,
+                  "TLS handshakes completed on this manager's cluster port.", n->handshakes);
+    metric_begin(out, &messages);
+    metric_add(out, &messages, LABELS("direction", "in"), n->traffic.messages_in);
+    metric_add(out, &messages, LABELS("direction", "out"), n->traffic.messages_out);
+    metric_begin(out, &bytes);
+    metric_add(out, &bytes, LABELS("direction", "in"), n->traffic.bytes_in);
+    metric_add(out, &bytes, LABELS("direction", "out"), n->traffic.bytes_out);
 }
 
 static void write_voters(const struct raft_node *raft, struct buf *out)
@@ -150,6 +167,7 @@ void manager_write_metrics(void *arg, struct buf *out)
         return;
     write_raft(m, out);
     write_store(m->store, out);
+    write_gate(gate_numbers(m->gate), out);
     recovery_write_metrics(m, out);
     if (m->leader == NULL)
         return;

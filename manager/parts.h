@@ -38,6 +38,7 @@ struct manager {
     struct keys *keys;
     struct levels *levels;
     struct joins *joins;
+    struct leader_wait *leader_wait; /* NULL once closing */
     struct api *api;
     struct leader *leader; /* NULL on followers */
 

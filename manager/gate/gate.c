@@ -5,20 +5,25 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/buf.h"
 #include "common/crypto/x509.h"
+#include "common/ip.h"
 #include "common/list.h"
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
 #include "common/net/listener.h"
+#include "common/net/read_budget.h"
 #include "common/net/rpc.h"
 #include "common/net/throttle.h"
+#include "common/net/turnstile.h"
 #include "common/tls/tls.h"
 #include "manager/ca/ca.h"
 #include "manager/gate/guests.h"
 #include "manager/store/rules/recovery.h"
 #include "manager/store/store.h"
 #include "proto/node.pb-c.h"
+#include "proto/port.h"
 
 #define USER_TIMEOUT_MS 5000
 #define LOOK_AGAIN_MS   (UINT64_C(3600) * 1000) /* at a session's certificate: clocks are set */
@@ -34,7 +39,13 @@ struct gate {
     struct listener *listener;
     struct tls_ctx *server_tls, *raft_tls, *api_tls;
     struct list nodes, strangers; /* struct peer; the refused are among the strangers */
+    struct list leaving;          /* nodes that gate_send_away() has yet to tell */
     size_t n_nodes, n_strangers;
+    struct turnstile stranger_places;
+    struct read_budget reads; /* of nodes and strangers; never raft's */
+    struct buf last_note;     /* for those who are leaving */
+    struct defer send_away;
+    struct gate_numbers numbers;
     struct guests guests;
     uint64_t root_step;                        /* RootCa.step, as last seen */
     unsigned hurry;                            /* 1 but in tests */
@@ -50,9 +61,12 @@ struct gate {
 struct peer {
     struct list link;
     struct gate *gate;
-    struct rpc *conn;
+    struct rpc *conn;       /* NULL: a stranger that waits for a place, ... */
+    struct stream *waiting; /* ... with this stream, paused */
+    struct turnstile_place stranger_place;
     struct id node;                /* none: a stranger, or refused when it came */
     struct guest_connection place; /* of a node */
+    int64_t not_after_ns;          /* of its certificate */
     bool has_session;              /* SESSION was called over it */
     struct err *refusal;           /* why it is refused; NULL: it is not */
     struct timer timer;            /* when it must go, or be looked at again */
@@ -66,6 +80,10 @@ static bool is_node(const struct peer *p)
 /* Ends it when what is queued is sent, for which it has GATE_REFUSED_MS. */
 static void peer_finish(struct peer *p)
 {
+    if (p->conn == NULL) {
+        stream_close(p->waiting);
+        return;
+    }
     rpc_close(p->conn, true);
     timer_start(&p->timer, GATE_REFUSED_MS / p->gate->hurry);
     guests_leave(&p->place);
@@ -94,11 +112,23 @@ static void look_again(struct peer *p)
     timer_start(&p->timer, (uint64_t)left_ms < LOOK_AGAIN_MS ? (uint64_t)left_ms : LOOK_AGAIN_MS);
 }
 
+static void turn_away(struct peer *p)
+{
+    struct gate *g = p->gate;
+    throttle_log(&g->dropped, loop_now_ms(g->loop), LOG_INFO,
+                 "%s: too many connections from unauthenticated peers -> closed",
+                 stream_peer_address(p->waiting));
+    turnstile_leave(&g->stranger_places, &p->stranger_place);
+    stream_close(p->waiting);
+}
+
 static void on_peer_timer(struct timer *t)
 {
     struct peer *p = CONTAINER_OF(t, struct peer, timer);
     if (p->has_session && p->place.guest != NULL)
         look_again(p);
+    else if (p->conn == NULL)
+        turn_away(p);
     else
         rpc_close(p->conn, false); /* has had its time, to call or to take its answer */
 }
@@ -115,10 +145,10 @@ static void on_node_call(struct peer *p, uint16_t method, uint64_t call_id, cons
                          size_t n)
 {
     struct gate *g = p->gate;
-    const struct node *node;
+    const struct node *node = NULL;
     struct err e = {0};
-    X509 *c = certificate_of(p);
-    if (ca_identify_of_any_age(g->store, c, &node, &e) < 0) {
+    int64_t now_ns = loop_wall_ns(g->loop);
+    if (ca_find_node(g->store, p->node, &node, &e) < 0) {
         p->refusal = xmemdup(&e, sizeof(e));
         refuse_call(p, call_id, &e);
         return;
@@ -127,7 +157,8 @@ static void on_node_call(struct peer *p, uint16_t method, uint64_t call_id, cons
     if (method == METHOD__SESSION && store_is_in_grace(g->store))
         max = GATE_STATUSES_BYTES; /* it lists the node's tasks */
     bool is_way_back = method == METHOD__RENEW || method == METHOD__WHO_LEADS;
-    if (!is_way_back && ca_check_age(c, loop_wall_ns(g->loop), &e) < 0) {
+    if (!is_way_back && now_ns > p->not_after_ns &&
+        ca_check_age(certificate_of(p), now_ns, &e) < 0) {
         rpc_fail(p->conn, call_id, e.code, e.msg);
     } else if (method == METHOD__JOIN) {
         rpc_fail(p->conn, call_id, ERR_DENIED, "this node is already part of the swarm");
@@ -188,6 +219,25 @@ static void finish_close_if_done(struct gate *g)
         defer_call(&g->finish_close);
 }
 
+static void admit_strangers(struct gate *g);
+
+static void peer_free(struct peer *p)
+{
+    struct gate *g = p->gate;
+    if (is_node(p))
+        g->n_nodes--;
+    else
+        g->n_strangers--;
+    guests_leave(&p->place);
+    turnstile_leave(&g->stranger_places, &p->stranger_place);
+    timer_stop(&p->timer);
+    list_remove(&p->link);
+    free(p->refusal);
+    free(p);
+    admit_strangers(g);
+    finish_close_if_done(g);
+}
+
 static void on_closed(struct rpc *conn, void *arg, int rv, const struct err *e)
 {
     struct peer *p = arg;
@@ -199,16 +249,7 @@ static void on_closed(struct rpc *conn, void *arg, int rv, const struct err *e)
     /* Also of strangers, and of those refused since they came: their calls may still wait. */
     if (!was_refused)
         g->ops->on_closed(g->arg, conn, p->node);
-    if (is_node(p))
-        g->n_nodes--;
-    else
-        g->n_strangers--;
-    guests_leave(&p->place);
-    timer_stop(&p->timer);
-    list_remove(&p->link);
-    free(p->refusal);
-    free(p);
-    finish_close_if_done(g);
+    peer_free(p);
 }
 
 static const struct rpc_ops rpc_ops = {
@@ -223,25 +264,6 @@ static void drop(struct gate *g, struct stream *s, const char *why)
     stream_close(s);
 }
 
-/* The address without its port. */
-static size_t host_len(const char *address)
-{
-    const char *colon = strrchr(address, ':');
-    return colon != NULL ? (size_t)(colon - address) : strlen(address);
-}
-
-static size_t strangers_of(const struct gate *g, const char *address)
-{
-    size_t n = 0, len = host_len(address);
-    LIST_FOR_EACH(p, &g->strangers, struct peer, link) {
-        if (rpc_stream(p->conn) == NULL)
-            continue;
-        const char *other = stream_peer_address(rpc_stream(p->conn));
-        n += host_len(other) == len && memcmp(other, address, len) == 0;
-    }
-    return n;
-}
-
 static struct peer *peer_new(struct gate *g, struct list *list, uint64_t time_ms)
 {
     struct peer *p = xcalloc(1, sizeof(*p));
@@ -252,8 +274,8 @@ static struct peer *peer_new(struct gate *g, struct list *list, uint64_t time_ms
     return p;
 }
 
-/* `refusal` NULL: it may join. Anybody can come here, so all that it can make us hold is small. */
-static void take_stranger(struct gate *g, struct stream *s, const struct err *refusal)
+/* Anybody can come here, so all that it can make us hold is small. */
+static void serve_stranger(struct peer *p)
 {
     static const struct rpc_options of_strangers = {.max_frame_bytes = GATE_STRANGER_BYTES,
                                                     .max_calls = 1,
@@ -263,19 +285,42 @@ static void take_stranger(struct gate *g, struct stream *s, const struct err *re
                                                   .max_calls = 1,
                                                   .max_queued_bytes = GATE_UNSENT_BYTES,
                                                   .ends_on_error = true};
-    if (g->n_strangers >= GATE_STRANGERS_MAX) {
-        drop(g, s, "too many connections from unauthenticated peers");
-        return;
-    }
-    if (strangers_of(g, stream_peer_address(s)) >= GATE_STRANGERS_OF_ONE) {
-        drop(g, s, "too many connections from unauthenticated peers at one address");
-        return;
-    }
-    struct peer *p =
-        peer_new(g, &g->strangers, refusal != NULL ? GATE_REFUSED_MS : GATE_STRANGER_MS);
+    bool is_refused = p->refusal != NULL;
+    timer_start(&p->timer, (is_refused ? GATE_REFUSED_MS : GATE_STRANGER_MS) / p->gate->hurry);
+    p->conn = rpc_new(STEAL(p->waiting), is_refused ? &of_refused : &of_strangers, &rpc_ops, p);
+}
+
+static void admit_strangers(struct gate *g)
+{
+    struct turnstile_place *next = NULL;
+    while (!g->closing && (next = turnstile_next(&g->stranger_places)) != NULL)
+        serve_stranger(CONTAINER_OF(next, struct peer, stranger_place));
+}
+
+static void on_waiting_closed(struct stream *s, void *arg, int rv, const struct err *e)
+{
+    (void)s, (void)rv, (void)e;
+    peer_free(arg);
+}
+
+/* `refusal` NULL: it may join. Its handshake is paid for, so it may wait a moment for a place: many
+ * hosts behind one address join at once. */
+static void take_stranger(struct gate *g, struct stream *s, const struct err *refusal)
+{
+    static const struct stream_ops waiting_ops = {.on_closed = on_waiting_closed};
+    struct peer *p = peer_new(g, &g->strangers, GATE_STRANGER_WAIT_MS);
     p->refusal = refusal != NULL ? xmemdup(refusal, sizeof(*refusal)) : NULL;
+    p->waiting = s;
     g->n_strangers++;
-    p->conn = rpc_new(s, refusal != NULL ? &of_refused : &of_strangers, &rpc_ops, p);
+    stream_set_ops(s, &waiting_ops, p);
+    stream_set_read_budget(s, &g->reads);
+    if (turnstile_enter(&g->stranger_places, &p->stranger_place, stream_peer_ip(s))) {
+        serve_stranger(p);
+        return;
+    }
+    struct turnstile_place *excess = turnstile_excess(&g->stranger_places);
+    if (excess != NULL)
+        turn_away(CONTAINER_OF(excess, struct peer, stranger_place));
 }
 
 static void take_node(struct gate *g, struct stream *s, struct id node)
@@ -287,8 +332,12 @@ static void take_node(struct gate *g, struct stream *s, struct id node)
     struct peer *p = peer_new(g, &g->nodes, GATE_IDLE_MS);
     p->node = node;
     g->n_nodes++;
-    static const struct rpc_options of_nodes = {.max_in_bytes = GATE_NODE_BYTES,
-                                                .max_calls = GATE_NODE_CALLS};
+    struct x509_facts f;
+    p->not_after_ns = x509_facts(stream_peer_certificate(s), &f, NULL) == 0 ? f.not_after_ns : 0;
+    const struct rpc_options of_nodes = {.max_in_bytes = GATE_NODE_BYTES,
+                                         .max_calls = GATE_NODE_CALLS,
+                                         .traffic = &g->numbers.traffic};
+    stream_set_read_budget(s, &g->reads);
     p->conn = rpc_new(s, &of_nodes, &rpc_ops, p);
     struct guest_connection *oldest = guests_enter(&g->guests, node, &p->place);
     if (oldest != NULL) {
@@ -307,6 +356,7 @@ static void on_accept(struct listener *ln, void *arg, struct stream *s)
     X509 *c = stream_peer_certificate(s);
     const struct node *node;
     struct err e = {0};
+    g->numbers.handshakes++;
     if (strcmp(alpn, "swarm-join") == 0) {
         take_stranger(g, s, NULL);
     } else if (strcmp(alpn, "swarm-raft") == 0) {
@@ -338,10 +388,25 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
     }
     if (ev->kind != OBJECT_KIND__OBJECT_NODE || ev->type != STORE_REMOVED)
         return;
-    LIST_FOR_EACH(p, &g->nodes, struct peer, link)
-        if (id_equal(p->node, ev->id))
-            peer_finish(p); /* the dispatcher may have told it why, a moment ago */
+    /* The dispatcher may have told it why, a moment ago. */
+    for (struct guest_connection *gone; (gone = guests_oldest(&g->guests, ev->id)) != NULL;)
+        peer_finish(CONTAINER_OF(gone, struct peer, place));
     guests_forget(&g->guests, ev->id);
+}
+
+static void on_send_away(struct defer *d)
+{
+    struct gate *g = CONTAINER_OF(d, struct gate, send_away);
+    for (unsigned n = 0; n < GATE_TURN_CLOSES && !list_empty(&g->leaving); n++) {
+        struct peer *p = LIST_FIRST(&g->leaving, struct peer, link);
+        list_remove(&p->link);
+        list_add_tail(&g->nodes, &p->link);
+        /* Without the note, the end says enough. */
+        (void)rpc_note(p->conn, METHOD__WHO_LEADS, g->last_note.data, g->last_note.len);
+        peer_finish(p);
+    }
+    if (!list_empty(&g->leaving))
+        defer_call(&g->send_away);
 }
 
 static void on_finish_close(struct defer *d)
@@ -363,6 +428,11 @@ struct gate *gate_new(struct loop *loop, struct store *store, const struct gate_
     guests_init(&g->guests, seed);
     list_init(&g->nodes);
     list_init(&g->strangers);
+    list_init(&g->leaving);
+    turnstile_init(&g->stranger_places, GATE_STRANGERS_MAX, GATE_STRANGERS_WAITING_MAX, seed);
+    g->stranger_places.inside_of_one_max = GATE_STRANGERS_OF_ONE;
+    read_budget_init(&g->reads, loop);
+    defer_init(&g->send_away, loop, on_send_away);
     defer_init(&g->finish_close, loop, on_finish_close);
     g->watcher.on_event = on_store_event;
     store_watch(store, &g->watcher);
@@ -384,7 +454,8 @@ static int client_tls(struct tls_ctx **ret, const char *alpn, const char *certif
                       struct err *e)
 {
     const char *const offered[] = {alpn, NULL};
-    struct tls_options opt = {.chain_pem = certificate_pem,
+    struct tls_options opt = {.internal = true,
+                              .chain_pem = certificate_pem,
                               .key_pem = key_pem,
                               .roots_pem = root_pem,
                               .verify = TLS_VERIFY_REQUIRE,
@@ -400,17 +471,17 @@ static int client_tls(struct tls_ctx **ret, const char *alpn, const char *certif
 int gate_set_certificate(struct gate *g, const char *certificate_pem, const char *key_pem,
                          const char *root_pem, struct err *e)
 {
-    /* The root comes last in the chain: a joining node has only its digest, from the token. */
-    CLEANUP(freep) char *chain = xasprintf("%s\n%s", certificate_pem, root_pem);
     CLEANUP(tls_ctx_unrefp) struct tls_ctx *server = NULL;
     CLEANUP(tls_ctx_unrefp) struct tls_ctx *raft = NULL;
     CLEANUP(tls_ctx_unrefp) struct tls_ctx *api = NULL;
     struct tls_options opt = {.server = true,
-                              .chain_pem = chain,
+                              .internal = true,
+                              .chain_pem = certificate_pem,
                               .key_pem = key_pem,
                               .roots_pem = root_pem,
                               .verify = TLS_VERIFY_REQUEST,
                               .alpn = protocols,
+                              .roots_for_alpn = "swarm-join",
                               .expired_grace_s = X509_NODE_GRACE_S,
                               .ignores_not_before = true};
     if (tls_ctx_new(&server, &opt, e) < 0 ||
@@ -428,14 +499,33 @@ int gate_set_certificate(struct gate *g, const char *certificate_pem, const char
     return 0;
 }
 
+/* An election must not wait behind the thousands of agents that the lost leader has set off. */
+static bool is_manager_address(void *arg, struct ip peer)
+{
+    const struct gate *g = arg;
+    for (const struct node *n = store_next_manager(g->store, NULL); n != NULL;
+         n = store_next_manager(g->store, n)) {
+        char host[HOST_BYTES];
+        uint16_t port = 0;
+        struct ip ip;
+        if ((ip_parse(n->o->addr, &ip) && ip_equal(ip, peer)) ||
+            (host_port_parse(n->o->manager_addr, SWARM_PORT, host, &port, NULL) == 0 &&
+             ip_parse(host, &ip) && ip_equal(ip, peer)))
+            return true;
+    }
+    return false;
+}
+
 int gate_listen(struct gate *g, const char *host, uint16_t port, struct err *e)
 {
     assert(g->server_tls != NULL);
     struct listener_options opt = {
         .stream = {.tls = g->server_tls, .tcp_user_timeout_ms = USER_TIMEOUT_MS},
-        .max_streams = GATE_NODES_MAX + GATE_STRANGERS_MAX + GATE_WAITING_MAX + 256,
+        .max_streams = GATE_NODES_MAX + GATE_STRANGERS_MAX + GATE_STRANGERS_WAITING_MAX +
+                       GATE_HANDSHAKES_MAX + GATE_WAITING_MAX + 256,
         .max_handshakes = GATE_HANDSHAKES_MAX,
-        .max_waiting = GATE_WAITING_MAX};
+        .max_waiting = GATE_WAITING_MAX,
+        .is_urgent = is_manager_address};
     int rv = listener_new_tcp(&g->listener, g->loop, host, port, &opt, on_accept, g, e);
     return rv < 0 ? err_wrap(e, "listen for the swarm on %s:%u", host, port) : 0;
 }
@@ -452,10 +542,15 @@ struct tls_ctx *gate_client_tls(struct gate *g, const char *alpn)
 
 void gate_send_away(struct gate *g, const void *p, size_t n)
 {
-    LIST_FOR_EACH(peer, &g->nodes, struct peer, link) {
-        (void)rpc_note(peer->conn, METHOD__WHO_LEADS, p, n); /* the end says enough */
-        peer_finish(peer);
-    }
+    buf_done(&g->last_note);
+    buf_add(&g->last_note, p, n);
+    list_splice(&g->leaving, &g->nodes);
+    on_send_away(&g->send_away);
+}
+
+const struct gate_numbers *gate_numbers(const struct gate *g)
+{
+    return &g->numbers;
 }
 
 void gate_hurry(struct gate *g, unsigned times)
@@ -476,6 +571,7 @@ void gate_close(struct gate *g, void (*closed)(void *arg), void *arg)
     g->closing = true;
     g->closed = closed;
     g->closed_arg = arg;
+    list_splice(&g->nodes, &g->leaving);
     LIST_FOR_EACH(p, &g->nodes, struct peer, link)
         peer_finish(p);
     LIST_FOR_EACH(p, &g->strangers, struct peer, link)
@@ -491,6 +587,10 @@ void gate_free(struct gate *g)
         return;
     assert(g->n_nodes + g->n_strangers == 0 && g->listener == NULL);
     guests_done(&g->guests);
+    turnstile_done(&g->stranger_places);
+    read_budget_done(&g->reads);
+    buf_done(&g->last_note);
+    defer_cancel(&g->send_away);
     defer_cancel(&g->finish_close);
     store_unwatch(g->store, &g->watcher);
     tls_ctx_unref(g->server_tls);

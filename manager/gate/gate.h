@@ -22,6 +22,10 @@
  * A connection over which no SESSION is called ends soon. Streams of swarm-api are not counted
  * here: a manager forwards as many requests as it is asked (manager/api limits them).
  *
+ * After a failover all nodes come at once. Their handshakes run off the loop, in the order of their
+ * arrival, and those from a manager's address first. Nodes and strangers share one budget for
+ * reading (common/net/read_budget.h), so that raft's streams and timers never wait for all of them.
+ *
  * Lives as long as the manager, on its loop. */
 #ifndef MANAGER_GATE_H
 #define MANAGER_GATE_H
@@ -32,24 +36,27 @@
 
 #include "common/err.h"
 #include "common/id.h"
+#include "common/net/rpc.h"
 
 struct gate;
 struct loop;
-struct rpc;
 struct store;
 struct stream;
 
-#define GATE_STRANGERS_MAX    128   /* swarm-join connections and refused ones, at once */
-#define GATE_STRANGERS_OF_ONE 16    /* of them from one address: nobody locks the others out */
-#define GATE_STRANGER_MS      10000 /* how long one may take: who joins waits 8 s for its answer */
-#define GATE_REFUSED_MS       5000
-#define GATE_IDLE_MS          30000 /* a node's connection without a session */
-#define GATE_HANDSHAKES_MAX   64    /* at once, half of them from one address */
-#define GATE_WAITING_MAX      4096  /* to shake hands: after a failover all agents come at once */
-#define GATE_NODES_MAX        16384 /* swarm-rpc connections at once */
+#define GATE_STRANGERS_MAX         128  /* swarm-join connections and refused ones, at once */
+#define GATE_STRANGERS_OF_ONE      16   /* of them from one address: nobody locks the others out */
+#define GATE_STRANGERS_WAITING_MAX 256  /* more wait for a place, unread, ... */
+#define GATE_STRANGER_WAIT_MS      1000 /* ... for so long */
+#define GATE_STRANGER_MS           10000 /* how long one may take: who joins waits 8 s for its answer */
+#define GATE_REFUSED_MS            5000
+#define GATE_IDLE_MS               30000 /* a node's connection without a session */
+#define GATE_HANDSHAKES_MAX        256   /* at once, half of them from one address */
+#define GATE_WAITING_MAX           8192 /* to shake hands: after a failover all agents come at once */
+#define GATE_NODES_MAX             16384 /* swarm-rpc connections at once */
+#define GATE_TURN_CLOSES           64    /* by gate_send_away(), in one turn of the loop */
 /* What anybody can make us hold is GATE_STRANGERS_MAX times these: a frame that has not all come,
- * and what waits to be sent. JOIN's answer is the longest frame: certificates, managers and data
- * keys, some 20 KiB where all are many. */
+ * and what waits to be sent; and one read of each that waits for a place. JOIN's answer is the
+ * longest frame: certificates, managers and data keys, some 20 KiB where all are many. */
 #define GATE_STRANGER_BYTES (32 * 1024)
 #define GATE_REFUSED_BYTES  (64 * 1024) /* of a frame, for SESSION tells about the host */
 #define GATE_UNSENT_BYTES   (64 * 1024)
@@ -91,10 +98,18 @@ uint16_t gate_port(const struct gate *g); /* 0 before gate_listen() */
 struct tls_ctx *gate_client_tls(struct gate *g, const char *alpn);
 
 /* This manager leads no more: every node hears so in a last note, WHO_LEADS with these bytes, and
- * loses its connections. It would look for the next leader only when silence has lasted. */
+ * loses its connections, GATE_TURN_CLOSES per turn. It would look for the next leader only when
+ * silence has lasted. */
 void gate_send_away(struct gate *g, const void *p, size_t n);
 
-/* For tests: the three times above pass `times` as fast; before gate_listen(). */
+/* Since gate_new(). */
+struct gate_numbers {
+    uint64_t handshakes;        /* completed, of any protocol */
+    struct rpc_traffic traffic; /* on the swarm-rpc connections of nodes */
+};
+const struct gate_numbers *gate_numbers(const struct gate *g);
+
+/* For tests: the times above pass `times` as fast; before gate_listen(). */
 void gate_hurry(struct gate *g, unsigned times);
 
 /* Closes everything, then calls `closed` once from the loop; then gate_free(). */

@@ -49,6 +49,12 @@ struct guest_connection *guests_enter(struct guests *gs, struct id node, struct 
     return oldest;
 }
 
+struct guest_connection *guests_oldest(const struct guests *gs, struct id node)
+{
+    struct guest *guest = map_get(&gs->by_node, node.b, ID_BYTES);
+    return guest != NULL ? LIST_FIRST(&guest->connections, struct guest_connection, link) : NULL;
+}
+
 void guests_leave(struct guest_connection *c)
 {
     if (c->guest == NULL)

@@ -65,6 +65,7 @@ void guests_done(struct guests *gs);                /* nobody may be connected a
  * it has taken: the node's oldest; NULL: there was room. */
 struct guest_connection *guests_enter(struct guests *gs, struct id node,
                                       struct guest_connection *c);
+struct guest_connection *guests_oldest(const struct guests *gs, struct id node); /* NULL: none */
 /* Gives the place back; harmless if it has none. */
 void guests_leave(struct guest_connection *c);
 /* The node is gone from the store, and will not be back. */

@@ -31,8 +31,11 @@
 struct joins {
     struct loop *loop;
     struct store *store;
-    struct keys *keys; /* may be NULL */
-    struct list pending;
+    struct keys *keys;   /* may be NULL */
+    struct list pending; /* JOINs whose node is being committed */
+    struct list to_sign; /* then they wait here, with the RENEWs */
+    size_t n_to_sign;
+    struct defer sign;
     struct map wrong; /* address -> struct strikes */
     uint64_t wrong_since_ms;
     struct throttle refused;
@@ -42,16 +45,49 @@ struct strikes {
     unsigned n;
 };
 
-/* A JOIN whose node is being committed. */
+/* A call for a certificate. */
 struct pending {
     struct list link;
     struct joins *joins; /* NULL: joins_free() came first */
     struct rpc *conn;    /* NULL: gone */
     uint64_t call_id;
+    bool is_renewal;
+    bool is_new; /* this JOIN has made the node */
+    NodeSpec__Role token_role;
     struct id node;
     uint8_t *csr;
     size_t csr_len;
 };
+
+static void on_sign(struct defer *d);
+
+static struct pending *pending_new(struct joins *j, struct rpc *conn, uint64_t call_id,
+                                   struct id node, ProtobufCBinaryData csr)
+{
+    struct pending *p = xcalloc(1, sizeof(*p));
+    p->joins = j;
+    p->conn = conn;
+    p->call_id = call_id;
+    p->node = node;
+    p->csr = xmemdup(csr.data, csr.len);
+    p->csr_len = csr.len;
+    list_init(&p->link);
+    return p;
+}
+
+static void pending_free(struct pending *p)
+{
+    list_remove(&p->link);
+    free(p->csr);
+    free(p);
+}
+
+static void sign_soon(struct joins *j, struct pending *p)
+{
+    list_add_tail(&j->to_sign, &p->link);
+    j->n_to_sign++;
+    defer_call(&j->sign);
+}
 
 struct joins *joins_new(struct loop *loop, struct store *store, struct keys *keys)
 {
@@ -60,6 +96,8 @@ struct joins *joins_new(struct loop *loop, struct store *store, struct keys *key
     j->store = store;
     j->keys = keys;
     list_init(&j->pending);
+    list_init(&j->to_sign);
+    defer_init(&j->sign, loop, on_sign);
     map_init(&j->wrong, 0);
     return j;
 }
@@ -72,6 +110,9 @@ void joins_free(struct joins *j)
         list_remove(&p->link); /* its callback still comes, and frees it */
         p->joins = NULL;
     }
+    LIST_FOR_EACH(p, &j->to_sign, struct pending, link)
+        pending_free(p);
+    defer_cancel(&j->sign);
     map_done(&j->wrong, free);
     free(j);
 }
@@ -81,26 +122,17 @@ void joins_on_closed(struct joins *j, struct rpc *conn)
     LIST_FOR_EACH(p, &j->pending, struct pending, link)
         if (p->conn == conn)
             p->conn = NULL;
+    LIST_FOR_EACH(p, &j->to_sign, struct pending, link)
+        if (p->conn == conn)
+            p->conn = NULL;
 }
 
-/* ---------------------------------------------------------------- what a newcomer is told */
+/* ---------------------------------------------------------------- certificates */
 
-/* 0, or why there is no certificate. Answers the call when there is one. */
-static int answer(struct joins *j, struct rpc *conn, uint64_t call_id, struct id node_id,
-                  const uint8_t *csr, size_t csr_len, struct err *e)
+static void reply_joined(struct joins *j, const struct pending *call, const struct node *node,
+                         const char *pem)
 {
     const Cluster *cluster = store_cluster(j->store);
-    const struct node *node = store_node(j->store, node_id);
-    if (cluster == NULL || node == NULL)
-        return err_set(e, ERR_UNAVAILABLE, "node %s was removed in the meantime",
-                       id_text(node_id).s);
-    char *pem = NULL;
-    uint64_t serial;
-    loop_random(j->loop, &serial, sizeof(serial));
-    int rv = ca_issue(cluster, node_id, node->o->spec->role, csr, csr_len, serial >> 1 | 1,
-                      loop_wall_ns(j->loop), &pem, e);
-    if (rv < 0)
-        return rv;
     JoinReply r = JOIN_REPLY__INIT;
     r.node_id = node->o->id;
     r.certificate_pem = (ProtobufCBinaryData){strlen(pem), (uint8_t *)pem};
@@ -110,17 +142,74 @@ static int answer(struct joins *j, struct rpc *conn, uint64_t call_id, struct id
     r.cluster_id = cluster->id;
     r.managers = managers_list(j->store, &r.n_managers);
     if (r.role == NODE_SPEC__ROLE__MANAGER)
-        r.manager = managers_material(j->store, j->keys, node_id);
+        r.manager = managers_material(j->store, j->keys, node->id);
     size_t n = join_reply__get_packed_size(&r);
     uint8_t *p = xmalloc(n);
     join_reply__pack(&r, p);
-    rpc_reply(conn, call_id, p, n);
+    rpc_reply(call->conn, call->call_id, p, n);
     mem_wipe(p, n); /* it may hold the data keys */
     free(p);
     managers_free(r.managers, r.n_managers);
     message_wipe_free(r.manager);
-    free(pem);
-    return 0;
+    if (call->is_new)
+        log_info("node %s: joined", id_text(node->id).s);
+}
+
+static void reply_renewed(const struct joins *j, const struct pending *call, const char *pem)
+{
+    RenewReply r = RENEW_REPLY__INIT;
+    r.certificate_pem = (ProtobufCBinaryData){strlen(pem), (uint8_t *)pem};
+    CLEANUP(freep) char *roots = ca_roots(store_cluster(j->store)->ca);
+    r.root_pem = (ProtobufCBinaryData){strlen(roots), (uint8_t *)roots};
+    CLEANUP(freep) uint8_t *out = xmalloc(renew_reply__get_packed_size(&r));
+    rpc_reply(call->conn, call->call_id, out, renew_reply__pack(&r, out));
+    log_info("node %s: certificate renewed", id_text(call->node).s);
+}
+
+/* 0, or why there is no certificate. Answers the call when there is one. The node is judged as it
+ * is now, not as it was when the call came. */
+static int answer(struct joins *j, const struct pending *call, struct err *e)
+{
+    const Cluster *cluster = store_cluster(j->store);
+    const struct node *node = store_node(j->store, call->node);
+    if (cluster == NULL || node == NULL)
+        return err_set(e, ERR_UNAVAILABLE, "node %s was removed in the meantime",
+                       id_text(call->node).s);
+    if (call->is_renewal && node->o->left)
+        return err_set(e, ERR_UNAVAILABLE, "node %s has left in the meantime",
+                       id_text(call->node).s);
+    if (!call->is_renewal && node->o->spec->role == NODE_SPEC__ROLE__MANAGER &&
+        call->token_role != NODE_SPEC__ROLE__MANAGER) /* the answer would hold the data keys */
+        return err_set(e, ERR_DENIED, "node %s is a manager: a worker's token is not enough",
+                       id_text(call->node).s);
+    CLEANUP(freep) char *pem = NULL;
+    uint64_t serial;
+    loop_random(j->loop, &serial, sizeof(serial));
+    int rv = ca_issue(cluster, call->node, node->o->spec->role, call->csr, call->csr_len,
+                      serial >> 1 | 1, loop_wall_ns(j->loop), &pem, e);
+    if (rv == 0 && call->is_renewal)
+        reply_renewed(j, call, pem);
+    else if (rv == 0)
+        reply_joined(j, call, node, pem);
+    return rv;
+}
+
+static void on_sign(struct defer *d)
+{
+    struct joins *j = CONTAINER_OF(d, struct joins, sign);
+    unsigned signatures = 0;
+    LIST_FOR_EACH(p, &j->to_sign, struct pending, link) {
+        struct err e = {0};
+        if (signatures == JOINS_TURN_SIGNATURES) {
+            defer_call(&j->sign);
+            return;
+        }
+        signatures += p->conn != NULL;
+        if (p->conn != NULL && answer(j, p, &e) < 0)
+            rpc_fail(p->conn, p->call_id, e.code, e.msg);
+        j->n_to_sign--;
+        pending_free(p);
+    }
 }
 
 /* ---------------------------------------------------------------- tokens */
@@ -164,17 +253,15 @@ static void on_committed(void *arg, int rv, const struct err *e)
     struct pending *p = arg;
     struct joins *j = p->joins;
     list_remove(&p->link);
-    if (p->conn != NULL && j != NULL) {
-        struct err why = *e;
-        /* Somebody may have put the node first: the same host, asking twice. That is as good. */
-        if ((rv == 0 || store_node(j->store, p->node) != NULL) &&
-            answer(j, p->conn, p->call_id, p->node, p->csr, p->csr_len, &why) == 0)
-            log_info("node %s: joined", id_text(p->node).s);
-        else
-            rpc_fail(p->conn, p->call_id, why.code != 0 ? why.code : ERR_INTERNAL, why.msg);
+    bool is_awaited = p->conn != NULL && j != NULL;
+    /* Somebody may have put the node first: the same host, asking twice. That is as good. */
+    if (is_awaited && (rv == 0 || store_node(j->store, p->node) != NULL)) {
+        sign_soon(j, p);
+        return;
     }
-    free(p->csr);
-    free(p);
+    if (is_awaited)
+        rpc_fail(p->conn, p->call_id, e->code != 0 ? e->code : ERR_INTERNAL, e->msg);
+    pending_free(p);
 }
 
 /* What of a request goes into the store must make sense. Where a worker's manager would be does not
@@ -238,26 +325,19 @@ static int join(struct joins *j, struct rpc *conn, uint64_t call_id, const char 
     }
     if (check_request(q, role, e) < 0 || x509_csr_id(q->csr_der.data, q->csr_der.len, &id, e) < 0)
         return ERR_INVALID;
-    const struct node *known = store_node(j->store, id);
-    if (known != NULL && known->o->spec->role == NODE_SPEC__ROLE__MANAGER &&
-        role != NODE_SPEC__ROLE__MANAGER) /* the answer would hold the data keys */
-        return err_set(e, ERR_DENIED, "node %s is a manager: a worker's token is not enough",
-                       id_text(id).s);
-    if (known != NULL)
-        return answer(j, conn, call_id, id, q->csr_der.data, q->csr_der.len, e);
-    if (check_host_address(j->store, host, e) < 0)
+    bool is_new = store_node(j->store, id) == NULL;
+    if (is_new && check_host_address(j->store, host, e) < 0)
         return e->code;
-
+    struct pending *p = pending_new(j, conn, call_id, id, q->csr_der);
+    p->is_new = is_new;
+    p->token_role = role;
+    if (!is_new) {
+        sign_soon(j, p);
+        return 0;
+    }
     Change *c = change_new(loop_wall_ns(j->loop));
     change_require_absent(c, OBJECT_KIND__OBJECT_NODE, id);
     change_put_node(c, new_node(j, q, id, role, host));
-    struct pending *p = xcalloc(1, sizeof(*p));
-    p->joins = j;
-    p->conn = conn;
-    p->call_id = call_id;
-    p->node = id;
-    p->csr = xmemdup(q->csr_der.data, q->csr_der.len);
-    p->csr_len = q->csr_der.len;
     list_add_tail(&j->pending, &p->link);
     store_update(j->store, c, on_committed, p);
     return 0;
@@ -310,36 +390,19 @@ void joins_on_join(struct joins *j, struct rpc *conn, uint64_t call_id, const ch
 void joins_on_renew(struct joins *j, struct rpc *conn, struct id node, uint64_t call_id,
                     const uint8_t *p, size_t n)
 {
-    struct err e = {0};
-    const Cluster *cluster = store_cluster(j->store);
-    const struct node *known = store_node(j->store, node);
+    if (j->n_to_sign >= JOINS_WAITING_MAX) {
+        rpc_fail(conn, call_id, ERR_UNAVAILABLE,
+                 "too many nodes are waiting for a certificate: try again");
+        return;
+    }
     RenewRequest *q =
         message_unpack_within(&renew_request__descriptor, RENEW_FIELDS_MAX, n, p, NULL);
-    if (q == NULL || cluster == NULL || known == NULL) {
+    if (q == NULL) {
         rpc_fail(conn, call_id, ERR_CORRUPT, "the renewal request cannot be read");
-        if (q != NULL)
-            renew_request__free_unpacked(q, NULL);
         return;
     }
-    char *pem = NULL;
-    uint64_t serial;
-    loop_random(j->loop, &serial, sizeof(serial));
-    int rv = ca_issue(cluster, node, known->o->spec->role, q->csr_der.data, q->csr_der.len,
-                      serial >> 1 | 1, loop_wall_ns(j->loop), &pem, &e);
+    struct pending *call = pending_new(j, conn, call_id, node, q->csr_der);
+    call->is_renewal = true;
+    sign_soon(j, call);
     renew_request__free_unpacked(q, NULL);
-    if (rv < 0) {
-        rpc_fail(conn, call_id, rv, e.msg);
-        return;
-    }
-    RenewReply r = RENEW_REPLY__INIT;
-    r.certificate_pem = (ProtobufCBinaryData){strlen(pem), (uint8_t *)pem};
-    CLEANUP(freep) char *roots = ca_roots(cluster->ca);
-    r.root_pem = (ProtobufCBinaryData){strlen(roots), (uint8_t *)roots};
-    size_t len = renew_reply__get_packed_size(&r);
-    uint8_t *out = xmalloc(len);
-    renew_reply__pack(&r, out);
-    rpc_reply(conn, call_id, out, len);
-    free(out);
-    free(pem);
-    log_info("node %s: certificate renewed", id_text(node).s);
 }

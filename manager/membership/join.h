@@ -7,7 +7,9 @@
  *
  * Both are answered by the leader; others say where the leader is. Wrong tokens are counted per
  * address: after five in a minute an address waits, and nothing that it says is read. Who is
- * refused, or sent elsewhere, loses its connection with the answer. */
+ * refused, or sent elsewhere, loses its connection with the answer.
+ *
+ * Certificates are signed on the loop, from the store as it is then, a few in each turn. */
 #ifndef MANAGER_JOIN_H
 #define MANAGER_JOIN_H
 
@@ -21,6 +23,9 @@ struct keys;
 struct loop;
 struct rpc;
 struct store;
+
+#define JOINS_TURN_SIGNATURES 4   /* 1 ms in all; 25 ms with a root of RSA 4096 */
+#define JOINS_WAITING_MAX     512 /* for their signature; beyond it RENEW is refused */
 
 /* Borrows loop, store and keys. NULL keys: what a manager is given holds none. */
 struct joins *joins_new(struct loop *loop, struct store *store, struct keys *keys);

@@ -76,8 +76,8 @@ static struct key_view look(const struct keys *k)
     const Cluster *c = store_cluster(k->store);
     struct key_view v = {
         .made = k->made != 0, .all_kept = true, .waited_ms = loop_now_ms(k->loop) - k->made_ms};
-    for (const struct node *n = store_next_node(k->store, NULL); n != NULL;
-         n = store_next_node(k->store, n)) {
+    for (const struct node *n = store_next_manager(k->store, NULL); n != NULL;
+         n = store_next_manager(k->store, n)) {
         if (!is_manager(n)) {
             v.leaving |= n->o->membership != NODE__MEMBERSHIP__NO_MEMBER;
             continue;
@@ -149,8 +149,8 @@ static void propose(struct keys *k, uint32_t id)
             add_holder(c, holder);
         }
     }
-    for (const struct node *n = store_next_node(k->store, NULL); n != NULL;
-         n = store_next_node(k->store, n))
+    for (const struct node *n = store_next_manager(k->store, NULL); n != NULL;
+         n = store_next_manager(k->store, n))
         if (is_manager(n))
             add_holder(c, n->id);
     change_require_version(change, OBJECT_KIND__OBJECT_CLUSTER, field_id(now->id), now->version);

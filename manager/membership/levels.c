@@ -27,8 +27,8 @@ struct levels {
 static char *find_missing(const struct levels *l)
 {
     struct buf names = {0};
-    for (const struct node *n = store_next_node(l->store, NULL); n != NULL;
-         n = store_next_node(l->store, n)) {
+    for (const struct node *n = store_next_manager(l->store, NULL); n != NULL;
+         n = store_next_manager(l->store, n)) {
         const uint32_t *level = map_get(&l->heard, &n->o->raft_id, sizeof(n->o->raft_id));
         if (!node_manages(n) || n->o->raft_id == l->raft_id ||
             (level != NULL && *level >= STORE_FEATURE_LEVEL))

@@ -10,8 +10,8 @@ Manager **managers_list(const struct store *store, size_t *ret_n)
 {
     Manager **list = NULL;
     size_t n = 0;
-    for (const struct node *node = store_next_node(store, NULL); node != NULL;
-         node = store_next_node(store, node)) {
+    for (const struct node *node = store_next_manager(store, NULL); node != NULL;
+         node = store_next_manager(store, node)) {
         if (node->o->spec->role != NODE_SPEC__ROLE__MANAGER || node->o->manager_addr[0] == '\0')
             continue;
         Manager m = MANAGER__INIT;

@@ -103,6 +103,9 @@ def test_the_numbers_follow_the_swarm(swarm):
                                      ("swarm_sessions", {}, 3)):
         wait_until(lambda m=metric, l=labels, n=expected: leader(m, **l) == n, 30, f"{metric} {labels} == {expected}")
     assert leader("swarm_raft_commit_index") > committed
+    assert leader("swarm_tls_handshakes_total") >= 3
+    for direction in ("in", "out"):
+        assert 0 < leader("swarm_rpc_messages_total", direction=direction) < leader("swarm_rpc_bytes_total", direction=direction)
     swarm.swarm("h1", "service", "rm", "nowhere")
     wait_until(lambda: leader("swarm_service_tasks_wanted", service="nowhere") is None, 30)
 

@@ -63,5 +63,22 @@ START_TEST(a_work_may_be_freed_by_its_done)
 }
 END_TEST
 
+START_TEST(short_works_need_far_fewer_turns_than_they_are)
+{
+    unsigned busy_turns = 0;
+    net_start();
+    for (size_t i = 0; i < WORKS; i++)
+        work_start_short(xcalloc(1, sizeof(struct work)), loop, run, free_and_count);
+    while (done_count < WORKS) {
+        unsigned before = done_count;
+        uv_run(&uv, UV_RUN_ONCE);
+        busy_turns += done_count > before;
+    }
+    ck_assert_uint_eq(atomic_load(&ran), WORKS);
+    ck_assert_uint_le(busy_turns, WORKS_MAX + WORKS / WORK_BATCH_MAX);
+    net_stop();
+}
+END_TEST
+
 UNIT_MAIN("common/work", works_run_on_other_threads_few_at_a_time_and_end_on_the_loop,
-          a_work_may_be_freed_by_its_done)
+          a_work_may_be_freed_by_its_done, short_works_need_far_fewer_turns_than_they_are)

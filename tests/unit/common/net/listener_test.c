@@ -8,6 +8,8 @@
 #include <sys/un.h>
 
 #include "common/mem.h"
+#include "common/ip.h"
+#include "common/tls/tls_session.h"
 #include "tests/unit/common/net/net_fixture.h"
 
 static struct heard accepted[8], clients[8];
@@ -381,6 +383,82 @@ START_TEST(closing_drops_handshakes_in_progress)
 }
 END_TEST
 
+static void count_and_close(struct listener *from, void *arg, struct stream *s)
+{
+    (void)from;
+    ++*(size_t *)arg;
+    stream_close(s);
+}
+
+static bool is_from_9(void *arg, struct ip peer)
+{
+    (void)arg;
+    return peer.b[3] == 9;
+}
+
+START_TEST(a_crowd_is_accepted_over_several_turns_and_an_urgent_peer_passes_it)
+{
+    static int silent[LISTENER_TURN_ACCEPTS + 20];
+    size_t opened = 0;
+    given_dir();
+    struct cert root = cert_root("ca"), leaf = cert_of("node-1", &root);
+    struct tls_ctx *sctx = ctx_of(true, &leaf, &root), *cctx = ctx_of(false, &leaf, &root);
+    const struct listener_options opt = {.max_handshakes = 1,
+                                         .is_urgent = is_from_9,
+                                         .stream = {.tls = sctx, .handshake_timeout_ms = 60000}};
+    const struct stream_options co = {.tls = cctx};
+    ck_assert_int_eq(
+        listener_new_tcp(&ln, loop, "127.0.0.1", 0, &opt, count_and_close, &opened, NULL), 0);
+    for (unsigned i = 0; i < ARRAY_SIZE(silent); i++)
+        silent[i] = connect_from(10 + i);
+    run_until(listener_streams(ln) > 0);
+    ck_assert_uint_le(listener_streams(ln), LISTENER_TURN_ACCEPTS);
+    clients[0].s = stream_from_fd(loop, connect_from(9), &co, &heard_ops, &clients[0]);
+    run_until(listener_streams(ln) == ARRAY_SIZE(silent) + 1);
+    close(silent[0]); /* it has the only place */
+    run_until(opened == 1);
+    for (unsigned i = 1; i < ARRAY_SIZE(silent); i++)
+        close(silent[i]);
+    net_close_listener(ln);
+    tls_ctx_unref(sctx);
+    tls_ctx_unref(cctx);
+    cert_done(&root);
+    cert_done(&leaf);
+    done();
+}
+END_TEST
+
+START_TEST(a_peer_that_gave_up_while_it_waited_gets_no_handshake)
+{
+    given_dir();
+    struct cert root = cert_root("ca"), leaf = cert_of("node-1", &root);
+    struct tls_ctx *sctx = ctx_of(true, &leaf, &root), *cctx = ctx_of(false, &leaf, &root);
+    const struct listener_options opt = {.max_handshakes = 1,
+                                         .stream = {.tls = sctx, .handshake_timeout_ms = 60000}};
+    struct tls_session *t = NULL;
+    size_t n = 0;
+    ck_assert_int_eq(
+        listener_new_tcp(&ln, loop, "127.0.0.1", 0, &opt, heard_accept, accepted, NULL), 0);
+    int first = connect_from(2), late = connect_from(3);
+    ck_assert_int_eq(tls_session_new(&t, cctx, NULL, NULL), 0);
+    ck_assert_int_eq(tls_session_handshake(t, NULL), TLS_NEEDS_MORE);
+    CLEANUP(freep) uint8_t *hello = tls_session_take_output(t, &n);
+    ck_assert(write(late, hello, n) == (ssize_t)n && shutdown(late, SHUT_WR) == 0);
+    run_until(listener_streams(ln) == 2);
+    close(first);
+    run_until(listener_streams(ln) == 0);
+    ck_assert_int_le(read(late, hello, n), 0); /* no ServerHello */
+    close(late);
+    tls_session_free(t);
+    net_close_listener(ln);
+    tls_ctx_unref(sctx);
+    tls_ctx_unref(cctx);
+    cert_done(&root);
+    cert_done(&leaf);
+    done();
+}
+END_TEST
+
 UNIT_MAIN("common/listener", the_socket_file_has_the_rights_asked_for_and_goes_at_the_end,
           a_socket_left_by_the_dead_is_replaced, a_socket_of_the_living_is_not_replaced,
           a_path_longer_than_an_address_is_listened_on, a_file_that_is_no_socket_is_left_alone,
@@ -390,4 +468,6 @@ UNIT_MAIN("common/listener", the_socket_file_has_the_rights_asked_for_and_goes_a
           silent_crowds_of_four_addresses_keep_no_other_out,
           a_full_line_takes_a_newcomer_for_one_of_a_crowd,
           a_listener_closes_while_peers_shake_hands_and_wait_to,
-          a_renewed_certificate_is_for_new_streams_only, closing_drops_handshakes_in_progress)
+          a_renewed_certificate_is_for_new_streams_only, closing_drops_handshakes_in_progress,
+          a_crowd_is_accepted_over_several_turns_and_an_urgent_peer_passes_it,
+          a_peer_that_gave_up_while_it_waited_gets_no_handshake)

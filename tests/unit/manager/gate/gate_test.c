@@ -418,6 +418,56 @@ START_TEST(a_node_that_attaches_container_after_container_must_wait)
 }
 END_TEST
 
+START_TEST(a_stranger_waits_for_the_place_of_another_at_its_address)
+{
+    setup();
+    struct caller callers[GATE_STRANGERS_OF_ONE], late;
+    for (size_t i = 0; i < ARRAY_SIZE(callers); i++) {
+        dial(&callers[i], "swarm-join", NULL);
+        call(&callers[i], METHOD__JOIN);
+    }
+    dial(&late, "swarm-join", NULL);
+    rpc_call(late.conn, METHOD__JOIN, NULL, 0, 0, on_answer, &late);
+    run_until(gate_numbers(gate)->handshakes == ARRAY_SIZE(callers) + 1);
+    ck_assert_uint_eq(n_calls, ARRAY_SIZE(callers));
+    rpc_close(callers[0].conn, false);
+    run_until(late.answered);
+    ck_assert_int_eq(late.rv, 0);
+    hang_up(&late);
+    for (size_t i = 0; i < ARRAY_SIZE(callers); i++)
+        hang_up(&callers[i]);
+    teardown();
+}
+END_TEST
+
+START_TEST(many_nodes_are_counted_and_sent_away_over_several_turns)
+{
+    enum { NODES = GATE_TURN_CLOSES + 6 };
+    static struct caller callers[NODES];
+    setup();
+    for (size_t i = 0; i < NODES; i++) {
+        CLEANUP(freep) char *name = xasprintf("w%zu", i);
+        struct paper p = given_worker(name);
+        dial(&callers[i], "swarm-rpc", &p);
+        call(&callers[i], METHOD__SESSION);
+        paper_done(&p);
+    }
+    const struct gate_numbers *n = gate_numbers(gate);
+    ck_assert_uint_eq(n->handshakes, NODES);
+    ck_assert_uint_eq(n->traffic.messages_in, NODES);
+    ck_assert_uint_eq(n->traffic.bytes_in, NODES * RPC_HEADER_BYTES);
+    gate_send_away(gate, "x", 1);
+    ck_assert_uint_eq(n->traffic.messages_out, NODES + GATE_TURN_CLOSES);
+    for (size_t i = 0; i < NODES; i++) {
+        run_until(callers[i].conn == NULL);
+        ck_assert_int_eq(callers[i].noted, METHOD__WHO_LEADS);
+        hang_up(&callers[i]);
+    }
+    ck_assert_uint_eq(n->traffic.bytes_out, NODES * (2 * RPC_HEADER_BYTES + 1));
+    teardown();
+}
+END_TEST
+
 UNIT_MAIN("manager/gate/gate", each_protocol_lets_in_whom_it_should,
           wrong_ca_expired_and_unknown_each_hear_their_own_words,
           a_stranger_that_hangs_up_is_heard_of, a_removed_node_loses_its_connection,
@@ -430,4 +480,6 @@ UNIT_MAIN("manager/gate/gate", each_protocol_lets_in_whom_it_should,
           a_node_has_a_few_connections_and_its_latest_counts, who_has_nothing_to_say_must_go,
           a_node_that_renews_again_and_again_must_wait,
           a_node_that_begins_session_after_session_must_wait,
-          a_node_that_attaches_container_after_container_must_wait)
+          a_node_that_attaches_container_after_container_must_wait,
+          a_stranger_waits_for_the_place_of_another_at_its_address,
+          many_nodes_are_counted_and_sent_away_over_several_turns)

@@ -164,7 +164,55 @@ START_TEST(who_could_not_be_reached_for_a_networks_sake_is_told)
 }
 END_TEST
 
+static uint64_t visits_of_a_join(void)
+{
+    char why[ERR_MSG_BYTES];
+    struct paper p = new_paper();
+    uint64_t before = store_visits(g->store);
+    ck_assert_int_eq(join_with(cluster->ca->join_token_worker, p.csr, p.csr_len, why), 0);
+    paper_done(&p);
+    return store_visits(g->store) - before;
+}
+
+START_TEST(a_join_costs_the_same_in_a_swarm_of_any_size)
+{
+    setup();
+    joins = joins_new(loop, g->store, NULL);
+    uint64_t visits = visits_of_a_join();
+    for (int i = 0; i < 100; i++) {
+        CLEANUP(freep) char *name = xasprintf("w%d", i);
+        given_node(g, name);
+    }
+    ck_assert_uint_eq(visits_of_a_join(), visits);
+    joins_free(joins);
+    joins = NULL;
+    teardown();
+}
+END_TEST
+
+START_TEST(managers_are_indexed_as_they_come_and_go)
+{
+    setup();
+    struct paper w = given_worker("w"), m2 = given_manager("m2");
+    const struct node *first = store_next_manager(g->store, NULL);
+    const struct node *second = store_next_manager(g->store, first);
+    ck_assert(id_equal(first->id, m2.id) || id_equal(second->id, m2.id));
+    ck_assert_ptr_null(store_next_manager(g->store, second));
+    remove_node(m2.id);
+    Node *o = node_copy(the_node(g, "m")->o);
+    o->spec->role = NODE_SPEC__ROLE__WORKER;
+    Change *c = given_change(g);
+    change_put_node(c, o);
+    given_update(g, c);
+    ck_assert_ptr_null(store_next_manager(g->store, NULL));
+    paper_done(&w);
+    paper_done(&m2);
+    teardown();
+}
+END_TEST
+
 UNIT_MAIN("manager/membership/join", who_could_not_be_reached_for_a_networks_sake_is_told,
           a_workers_token_does_not_get_a_managers_keys, an_address_that_guesses_tokens_must_wait,
           a_stranger_that_is_refused_must_call_anew, what_a_newcomer_says_must_make_sense,
-          a_newcomer_is_known_by_its_address_without_brackets)
+          a_newcomer_is_known_by_its_address_without_brackets,
+          a_join_costs_the_same_in_a_swarm_of_any_size, managers_are_indexed_as_they_come_and_go)
