@@ -195,6 +195,12 @@ const char *managers_take(struct managers *m)
     return it->addr;
 }
 
+void managers_skip(struct managers *m, size_t n)
+{
+    if (m->len > 0)
+        m->next = (m->next + n) % m->len;
+}
+
 void managers_blame(struct managers *m, const char *addr)
 {
     for (size_t i = 0; i < m->len; i++) {

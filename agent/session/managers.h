@@ -51,6 +51,7 @@ bool managers_trust(const struct managers *m, const char *addr, struct id id, bo
 
 /* Whom to ask now: each in turn. NULL if none is known. Borrowed. */
 const char *managers_take(struct managers *m);
+void managers_skip(struct managers *m, size_t n); /* the next `n` lose their turn */
 /* Asks this one last: it has just failed. */
 void managers_blame(struct managers *m, const char *addr);
 

@@ -10,6 +10,7 @@
 #include "agent/session/own_manager.h"
 #include "agent/session/papers.h"
 #include "agent/session/parts.h"
+#include "agent/session/retry.h"
 #include "agent/session/send.h"
 #include "common/clock.h"
 #include "common/ip.h"
@@ -21,15 +22,15 @@
 #include "proto/node/assignment_sums.h"
 #include "proto/port.h"
 
-#define CONNECT_TIMEOUT_MS 1000
-#define CALL_TIMEOUT_MS    3000
-#define PERIOD_MS_DEFAULT  500
-#define PERIOD_MS_MIN      50
-#define PERIOD_MS_MAX      3600000
-#define LINGER_MS          200 /* after GOODBYE the leader keeps its end open, to watch this host */
-#define USER_TIMEOUT_MS    5000
-#define BACK_WITHIN_NS     (INT64_C(30) * 1000000000)
-#define WRONG_CLOCK_MS     60000 /* until the next try, where even a new certificate has ended */
+#define CONNECT_TIMEOUT_MS    1000
+#define LARGE_SWARM_SPREAD_MS 50
+#define PERIOD_MS_DEFAULT     500
+#define PERIOD_MS_MIN         50
+#define PERIOD_MS_MAX         3600000
+#define LINGER_MS             200 /* after GOODBYE the leader keeps its end open, to watch this host */
+#define USER_TIMEOUT_MS       5000
+#define BACK_WITHIN_NS        (INT64_C(30) * 1000000000)
+#define WRONG_CLOCK_MS        60000 /* until the next try, where even a new certificate has ended */
 
 enum phase {
     IDLE,      /* nobody wants a session, or we have no papers */
@@ -38,6 +39,13 @@ enum phase {
     ATTACHING, /* SESSION is on its way */
     RENEWING,  /* at the leader; the owner is asked to RENEW over the line */
     ATTACHED,
+};
+
+/* What becomes of the last known leader when there is no session. */
+enum last_leader {
+    LEADER_IN_TURN, /* it is asked like any manager */
+    LEADER_TO_TRY,  /* it is asked next */
+    LEADER_FAILED,  /* in turn, and the others are told that we could not reach it */
 };
 
 struct session {
@@ -54,12 +62,16 @@ struct session {
     enum phase phase;
     struct rpc *conn;          /* from ASKING on; NULL otherwise, and while an old one is closing */
     char addr[HOST_BYTES + 8]; /* whom `conn` reaches */
-    uint64_t backoff_ms;
+    struct retry retry;
+    char leader[HOST_BYTES + 8]; /* the last one that we knew of */
+    enum last_leader leader_is;
 
     uint64_t period_ms;
-    uint64_t count;     /* heartbeats sent */
-    struct timer timer; /* backoff, then heartbeats */
-    struct parts parts; /* of a full set whose rest is to come */
+    uint64_t count;      /* heartbeats sent */
+    uint64_t beat_ms;    /* when the last was */
+    unsigned unanswered; /* sent since anything came, before that one */
+    struct timer timer;  /* backoff, then heartbeats */
+    struct parts parts;  /* of a full set whose rest is to come */
 
     struct calls calls; /* of the owner, on the present line */
     size_t n_conns;     /* alive, those that are closing included */
@@ -71,6 +83,7 @@ struct session {
 
 static void advance(struct session *s);
 static void lose(struct session *s, const char *why);
+static void lose_leader(struct session *s, const char *why);
 
 /* ---------------------------------------------------------------- heartbeats */
 
@@ -85,6 +98,7 @@ static void beat(struct session *s)
 {
     Heartbeat h = HEARTBEAT__INIT;
     h.count = ++s->count;
+    s->beat_ms = loop_now_ms(s->loop);
     send_note(s->conn, METHOD__HEARTBEAT, &h.base);
     timer_start(&s->timer, jittered(s, s->period_ms));
 }
@@ -103,6 +117,16 @@ static const char *data_addr(const struct session *s)
     return given[0] == '\0' && own_manager_is_at(&s->own, s->addr) ? s->own.other_host : given;
 }
 
+/* Whatever comes counts: answers may stand behind a table, on a slow line. Time alone proves
+ * nothing: if our own loop was held up, we have asked nothing, or not yet read the answer. */
+static bool is_leader_silent(struct session *s)
+{
+    uint64_t heard_ms = rpc_heard_ms(s->conn);
+    s->unanswered = heard_ms > s->beat_ms ? 0 : s->unanswered + 1;
+    return s->unanswered >= SESSION_SILENT_PERIODS - 1 &&
+           loop_now_ms(s->loop) - heard_ms > SESSION_SILENT_PERIODS * s->period_ms;
+}
+
 static void on_timer(struct timer *t)
 {
     struct session *s = CONTAINER_OF(t, struct session, timer);
@@ -111,9 +135,8 @@ static void on_timer(struct timer *t)
     } else if (s->phase == RENEWING) {
         lose(s, "this node's certificate was not renewed");
     } else if (s->phase == ATTACHED) {
-        /* Whatever comes counts: answers may stand behind a table, on a slow line. */
-        if (loop_now_ms(s->loop) - rpc_heard_ms(s->conn) > SESSION_SILENT_PERIODS * s->period_ms)
-            lose(s, "the leader does not respond");
+        if (is_leader_silent(s))
+            lose_leader(s, "the leader does not respond");
         else if (!stream_has_address(rpc_stream(s->conn)))
             lose(s, "this host no longer has the address that it connected from");
         else if (strcmp(data_addr(s), s->data_addr) != 0)
@@ -133,6 +156,8 @@ static void on_ack(struct session *s, ProtobufCMessage *m)
         return;
     }
     uint64_t before_ms = s->period_ms;
+    s->unanswered = 0;
+    retry_set_spread(&s->retry, a->reconnect_spread_ms);
     set_period(s, a->period_ns);
     if (s->period_ms < before_ms) /* the next one would come too late */
         timer_start(&s->timer, jittered(s, s->period_ms));
@@ -176,7 +201,13 @@ static void on_leader_gone(struct session *s, ProtobufCMessage *m)
     CLEANUP(freep)
     char *why = xasprintf("it is no longer the leader%s%s",
                           w->leader_addr[0] != '\0' ? "; ask " : "", w->leader_addr);
-    lose(s, why);
+    lose_leader(s, why);
+    char host[HOST_BYTES];
+    uint16_t port;
+    if (host_port_parse(w->leader_addr, SWARM_PORT, host, &port, NULL) == 0) {
+        snprintf(s->leader, sizeof(s->leader), "%s", w->leader_addr);
+        s->leader_is = LEADER_TO_TRY;
+    }
 }
 
 /* The session's own; notes.c has those that it hands on. */
@@ -224,12 +255,14 @@ static bool is_answer(const struct session *s)
 
 static void on_conn_closed(struct rpc *conn, void *arg, int rv, const struct err *e)
 {
-    (void)rv;
     struct session *s = arg;
     s->n_conns--;
     if (conn == s->conn) {
         s->conn = NULL; /* freed when we return */
-        lose(s, e->msg);
+        if (rv == ERR_TIMEOUT)
+            lose_leader(s, e->msg);
+        else
+            lose(s, e->msg);
     }
     if (s->closing && s->n_conns == 0)
         defer_call(&s->finish_close);
@@ -246,7 +279,7 @@ static void dial(struct session *s, const char *addr)
     snprintf(s->addr, sizeof(s->addr), "%s", addr);
     const struct stream_options opt = {.tls = s->papers.tls,
                                        .connect_timeout_ms = CONNECT_TIMEOUT_MS,
-                                       .handshake_timeout_ms = CALL_TIMEOUT_MS,
+                                       .handshake_timeout_ms = retry_timeout_ms(&s->retry),
                                        .tcp_user_timeout_ms = USER_TIMEOUT_MS,
                                        .linger_ms = LINGER_MS};
     static const struct stream_ops none; /* rpc_new() brings its own */
@@ -270,7 +303,7 @@ static void hang_up(struct session *s, bool flush)
 }
 
 /* The line has failed, in whatever phase: another try, a little later. */
-static void lose(struct session *s, const char *why)
+static void retry_later(struct session *s, const char *why, enum retry_target target)
 {
     if (s->phase == IDLE || s->phase == WAITING)
         return;
@@ -280,10 +313,27 @@ static void lose(struct session *s, const char *why)
         log_info("session: %s: %s -> asking another manager", s->addr, why);
     hang_up(s, false);
     managers_blame(&s->managers, s->addr);
+    if (target == RETRY_SAME_LEADER) {
+        s->leader_is = LEADER_TO_TRY;
+    } else if (strcmp(s->addr, s->leader) == 0 && s->leader_is != LEADER_FAILED) {
+        s->leader_is = LEADER_FAILED;
+        /* Thousands must not all ask the same follower. */
+        if (s->retry.spread_ms >= LARGE_SWARM_SPREAD_MS && s->managers.len > 1)
+            managers_skip(&s->managers, loop_random_below(s->loop, s->managers.len - 1));
+    }
     s->phase = WAITING;
-    timer_start(&s->timer, loop_random_below(s->loop, s->backoff_ms) + s->backoff_ms / 2);
-    s->backoff_ms =
-        s->backoff_ms * 2 < SESSION_BACKOFF_MS_MAX ? s->backoff_ms * 2 : SESSION_BACKOFF_MS_MAX;
+    timer_start(&s->timer, retry_pause_ms(&s->retry, s->loop, target));
+}
+
+/* A session that merely broke says nothing against its leader. */
+static void lose(struct session *s, const char *why)
+{
+    retry_later(s, why, s->phase == ATTACHED ? RETRY_SAME_LEADER : RETRY_ANY_MANAGER);
+}
+
+static void lose_leader(struct session *s, const char *why)
+{
+    retry_later(s, why, RETRY_ANY_MANAGER);
 }
 
 static void attach(struct session *s);
@@ -297,6 +347,7 @@ static void on_who_leads(void *arg, int rv, const uint8_t *p, size_t n, const st
         removed(s, e->msg);
         return;
     }
+    s->retry.timeouts += rv == ERR_TIMEOUT;
     WhoLeads *w = rv == 0 ? who_leads__unpack(NULL, n, p) : NULL;
     if (w == NULL) {
         lose(s, rv < 0 ? e->msg : "an unreadable response");
@@ -364,6 +415,7 @@ static void on_session(void *arg, int rv, const uint8_t *p, size_t n, const stru
         renew_first(s, e->msg);
         return;
     }
+    s->retry.timeouts += rv == ERR_TIMEOUT;
     SessionReply *r = rv == 0 ? session_reply__unpack(NULL, n, p) : NULL;
     if (r == NULL) {
         lose(s, rv < 0 ? e->msg : "an unreadable response");
@@ -371,7 +423,8 @@ static void on_session(void *arg, int rv, const uint8_t *p, size_t n, const stru
         log_info("session with %s -> attached", s->addr);
         s->phase = ATTACHED;
         (void)id_from_bytes(r->session_id.data, r->session_id.len, &s->last);
-        s->backoff_ms = SESSION_BACKOFF_MS_MIN;
+        retry_reset(&s->retry);
+        s->unanswered = 0;
         s->period_ms = PERIOD_MS_DEFAULT;
         set_period(s, r->heartbeat_period_ns);
         own_manager_take_list(&s->own, &s->managers, r->managers, r->n_managers);
@@ -387,6 +440,8 @@ static void attach(struct session *s)
 {
     static const NodeDescription nobody = NODE_DESCRIPTION__INIT;
     SessionRequest q = SESSION_REQUEST__INIT;
+    memcpy(s->leader, s->addr, sizeof(s->leader));
+    s->leader_is = LEADER_IN_TURN;
     if (papers_have_ended(&s->papers)) {
         renew_first(s, "this node's certificate has expired");
         return;
@@ -414,14 +469,16 @@ static void attach(struct session *s)
     if (q.reports_tasks)
         q.running_tasks = (ProtobufCBinaryData){tasks.len, tasks.data};
     s->phase = ATTACHING;
-    send_call(s->conn, METHOD__SESSION, &q.base, CALL_TIMEOUT_MS, on_session, s);
+    send_call(s->conn, METHOD__SESSION, &q.base, retry_timeout_ms(&s->retry), on_session, s);
 }
 
-/* Begins one try: asks the next manager in turn. */
+/* Begins one try: asks the last leader, or the next manager in turn. */
 static void advance(struct session *s)
 {
     assert(s->phase == WAITING && s->conn == NULL);
-    const char *addr = managers_take(&s->managers);
+    const char *addr = s->leader_is == LEADER_TO_TRY ? s->leader : managers_take(&s->managers);
+    if (s->leader_is == LEADER_TO_TRY)
+        s->leader_is = LEADER_IN_TURN;
     if (addr == NULL || s->papers.tls == NULL) {
         log_warn("session: %s -> waiting",
                  s->papers.tls == NULL ? "no certificate yet" : "no manager is known");
@@ -430,7 +487,12 @@ static void advance(struct session *s)
     }
     dial(s, addr);
     s->phase = ASKING;
-    rpc_call(s->conn, METHOD__WHO_LEADS, NULL, 0, CALL_TIMEOUT_MS, on_who_leads, s);
+    WhoLeadsRequest q = WHO_LEADS_REQUEST__INIT;
+    q.wait_ms = retry_election_ms(&s->retry);
+    if (s->leader_is == LEADER_FAILED)
+        q.unreachable_addr = s->leader;
+    send_call(s->conn, METHOD__WHO_LEADS, &q.base, retry_timeout_ms(&s->retry) + q.wait_ms,
+              on_who_leads, s);
 }
 
 /* ---------------------------------------------------------------- the owner's calls */
@@ -453,7 +515,7 @@ struct session *session_new(struct loop *loop, const char *dir, const struct ses
     s->loop = loop;
     s->ops = ops;
     s->arg = arg;
-    s->backoff_ms = SESSION_BACKOFF_MS_MIN;
+    retry_reset(&s->retry);
     s->period_ms = PERIOD_MS_DEFAULT;
     calls_init(&s->calls, loop);
     managers_init(&s->managers, dir);
@@ -474,6 +536,7 @@ static void come_again(struct session *s)
         pause_ms = WRONG_CLOCK_MS;
     }
     hang_up(s, true);
+    s->leader_is = LEADER_TO_TRY;
     s->phase = WAITING;
     timer_start(&s->timer, pause_ms);
 }
@@ -514,6 +577,7 @@ void session_rejoin(struct session *s, struct id node_id, const char *addr)
     if (addr != NULL && !own_manager_is_at(&s->own, addr))
         managers_keep_trying(&s->managers, addr);
     session_stop(s, false);
+    s->leader_is = LEADER_IN_TURN;
     if (s->papers.tls != NULL)
         session_start(s);
 }
@@ -524,7 +588,7 @@ void session_start(struct session *s)
     if (s->phase != IDLE)
         return;
     s->phase = WAITING;
-    s->backoff_ms = SESSION_BACKOFF_MS_MIN;
+    retry_reset(&s->retry);
     timer_start(&s->timer, 0);
 }
 
@@ -535,6 +599,8 @@ void session_stop(struct session *s, bool will_be_back)
         g.back_within_ns = BACK_WITHIN_NS;
         send_note(s->conn, METHOD__GOODBYE, &g.base);
     }
+    if (s->phase == ATTACHED)
+        s->leader_is = LEADER_TO_TRY;
     hang_up(s, true);
     s->phase = IDLE;
 }
@@ -542,6 +608,8 @@ void session_stop(struct session *s, bool will_be_back)
 void session_forget(struct session *s)
 {
     session_stop(s, false);
+    s->leader_is = LEADER_IN_TURN;
+    retry_set_spread(&s->retry, 0);
     managers_clear(&s->managers);
     papers_done(&s->papers);
 }

@@ -10,6 +10,8 @@
  * While attached it sends a heartbeat per period (± a tenth) and hands on what comes: assignments,
  * endpoints of networks, changes of this node, log subscriptions. When four periods pass without an
  * answer to heartbeats, the line is given up and the leader sought anew, the silent one last.
+ * A line that merely broke is dialled again at the same leader. During an election a manager holds
+ * its answer until there is one. retry.h has the pauses and timeouts.
  * Everything that was not answered is repeated in the next session: all of it is harmless to
  * repeat.
  *
@@ -42,8 +44,6 @@ struct assignment_sums;
 struct loop;
 struct session;
 
-#define SESSION_BACKOFF_MS_MIN 50
-#define SESSION_BACKOFF_MS_MAX 2000
 #define SESSION_SILENT_PERIODS 4
 #define SESSION_MANAGERS_MAX   64
 #define SESSION_RENEW_MS       15000

@@ -28,6 +28,9 @@ struct manager {
     NodeSpec__Role role;
     char data_addr[32]; /* as the last SESSION said */
     uint64_t endpoints_version;
+    size_t n_asked;            /* WHO_LEADS */
+    char unreachable_addr[32]; /* as the last one said */
+    struct manager *other;     /* is in its list of managers too */
 };
 
 static struct cert root, server_cert, node_cert;
@@ -57,12 +60,16 @@ static void on_session_call(struct manager *m, struct rpc *c, uint64_t call_id, 
         return;
     }
     SessionReply r = SESSION_REPLY__INIT;
-    Manager self = MANAGER__INIT, *managers[] = {&self};
+    Manager self = MANAGER__INIT, other = MANAGER__INIT, *managers[] = {&self, &other};
     r.heartbeat_period_ns = (m->first_period_ms != 0 ? m->first_period_ms : 50) * 1000000;
     r.role = m->role;
     self.addr = m->addr;
     r.managers = managers;
     r.n_managers = 1;
+    if (m->other != NULL) {
+        other.addr = m->other->addr;
+        r.n_managers = 2;
+    }
     reply(c, call_id, &r.base);
 }
 
@@ -71,6 +78,11 @@ static void on_call(struct rpc *c, void *arg, uint16_t method, uint64_t call_id,
 {
     struct manager *m = arg;
     if (method == METHOD__WHO_LEADS) {
+        WhoLeadsRequest *q = who_leads_request__unpack(NULL, n, p);
+        ck_assert_uint_gt(q->wait_ms, 0);
+        snprintf(m->unreachable_addr, sizeof(m->unreachable_addr), "%s", q->unreachable_addr);
+        who_leads_request__free_unpacked(q, NULL);
+        m->n_asked++;
         WhoLeads w = WHO_LEADS__INIT;
         w.leader_addr = (char *)(m->leader != NULL ? m->leader : m->addr);
         reply(c, call_id, &w.base);

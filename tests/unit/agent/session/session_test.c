@@ -318,6 +318,46 @@ START_TEST(a_list_of_managers_that_is_junk_is_refused)
 }
 END_TEST
 
+START_TEST(a_cut_leads_back_to_the_leader_and_only_its_death_to_another_manager)
+{
+    struct manager follower = {0},
+                   leader = {.other = &follower, .first_period_ms = 60000, .silent = true};
+    given_session();
+    manager_start(&leader);
+    manager_start(&follower);
+    session_add_manager(session, (struct id){0}, leader.addr);
+    session_start(session);
+    run_until(attached == 1);
+    rpc_close(leader.conn, false);
+    run_until(attached == 2);
+    session_stop(session, false);
+    session_start(session);
+    run_until(attached == 3 && leader.n_conns == 1);
+    ck_assert_uint_eq(follower.n_asked, 0);
+    manager_stop(&leader);
+    run_until(follower.n_asked == 1);
+    ck_assert_str_eq(follower.unreachable_addr, leader.addr);
+    run_until(attached == 4);
+    close_session();
+    manager_stop(&follower);
+    done();
+}
+END_TEST
+
+START_TEST(a_node_whose_own_loop_was_held_up_keeps_its_session)
+{
+    struct manager m = {0};
+    given_attached(&m);
+    run_until(m.n_beats == 2);
+    uv_sleep(50 * (SESSION_SILENT_PERIODS + 1)); /* this is the fault; a longer one does as well */
+    run_until(m.n_beats >= 4);
+    ck_assert_uint_eq(detached, 0);
+    close_session();
+    manager_stop(&m);
+    done();
+}
+END_TEST
+
 UNIT_MAIN("agent/session/session", a_session_attaches_beats_and_says_goodbye,
           a_follower_sends_it_to_the_leader, a_dead_manager_is_passed_over,
           it_waits_until_somebody_leads, a_lost_line_is_made_again, a_shorter_period_counts_at_once,
@@ -329,4 +369,6 @@ UNIT_MAIN("agent/session/session", a_session_attaches_beats_and_says_goodbye,
           a_removed_node_does_not_come_back, calls_go_over_the_session_or_fail_at_once,
           a_call_on_a_lost_line_is_answered_once_and_before_the_next_session,
           a_call_on_a_line_that_we_give_up_is_answered_once,
-          managers_are_remembered_for_the_next_start, a_list_of_managers_that_is_junk_is_refused)
+          managers_are_remembered_for_the_next_start, a_list_of_managers_that_is_junk_is_refused,
+          a_cut_leads_back_to_the_leader_and_only_its_death_to_another_manager,
+          a_node_whose_own_loop_was_held_up_keeps_its_session)
