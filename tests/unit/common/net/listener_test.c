@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
-#include "common/mem.h"
 #include "common/ip.h"
+#include "common/mem.h"
 #include "common/tls/tls_session.h"
 #include "tests/unit/common/net/net_fixture.h"
 
