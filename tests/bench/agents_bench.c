@@ -319,7 +319,7 @@ static void note_serving(const struct agent *a, const TaskRow *t)
     if (!t->serving || s == NULL || s->has[a->nth])
         return;
     s->has[a->nth] = true;
-    if (++s->n < f->count)
+    if (++s->n < f->count - f->lost)
         return;
     f->known_ms = xreallocarray(f->known_ms, f->n_known + 1, sizeof(*f->known_ms));
     f->known_ms[f->n_known++] = (double)(uv_hrtime() - s->since_ns) / 1e6;

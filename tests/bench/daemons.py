@@ -7,6 +7,7 @@ import io
 import json
 import multiprocessing.pool
 import os
+import shutil
 import socket
 import subprocess
 import sys
@@ -275,6 +276,25 @@ def started(clusters):
 
 def swarms(count, kinds=KINDS):
     return started([Swarm(kind, count) for kind in kinds])
+
+
+@contextlib.contextmanager
+def drained_managers():
+    """Three managers that run no tasks, and a host h4 for a fleet of simulated nodes."""
+    os.environ["LAB_SWARMD_ARGS"] = "-l debug"  # logs loop turns of 10 ms and more
+    swarm = Swarm("ours", 3)
+    try:
+        swarm.hosts.up(4)
+        swarm._form()  # pylint: disable=protected-access
+        for node in swarm.nodes():
+            spec = {**node["Spec"], "Availability": "drain"}
+            swarm.client("h1").ok("POST", f"/nodes/{node['ID']}/update?version={node['Version']['Index']}", spec)
+        yield swarm
+    finally:
+        del os.environ["LAB_SWARMD_ARGS"]
+        for name in swarm.names if os.environ.get("BENCH_KEEP_LOG") else []:
+            shutil.copy(f"{swarm.hosts.dir}/{name}/daemon.log", f"{os.environ['BENCH_KEEP_LOG']}/{name}.log")
+        swarm.hosts.down()
 
 
 def peer_rows(what, unit, samples, target, **kwargs):

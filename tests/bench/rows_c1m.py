@@ -7,9 +7,9 @@ import signal
 import subprocess
 import time
 
+from daemons import drained_managers
 from lib.fleet import Fleet, fleet_service, metrics
 from machine import wait_for
-from rows_agents import managers as drained_managers
 from table import Row, Series
 
 SIZES = [int(n) for n in os.environ.get("BENCH_NODES", "500,1000,2500,5000").split(",")]
@@ -18,6 +18,7 @@ REPLICAS = 1000
 LARGE_SERVICES = 20
 SMALL_SERVICES = 300
 IDLE_S = 10
+SETTLE_S = 6  # the snapshot that follows a burst
 BUSY = re.compile(r"loop: was busy for \d+ ms \((\d+) ms of CPU time\)")
 PLACED = ("assigned", "running")
 
@@ -196,6 +197,15 @@ def _lose_nodes(cluster):
         cluster.fleet.await_all(told=cluster.tasks)
 
 
+def _publish(cluster):
+    """The first published port puts every node on the ingress network."""
+    fleet = cluster.fleet
+    with cluster.phase("publish", down=cluster.nodes // 5):
+        fleet.ask("time")
+        cluster.create({**fleet_service(2 * cluster.tasks, 3), "EndpointSpec": {"Ports": [{"TargetPort": 80}]}})
+        fleet.await_all(known=3)
+
+
 def _measure(nodes):
     """The smaller sizes run only what is compared across sizes."""
     is_largest = nodes == SIZES[-1]
@@ -208,9 +218,11 @@ def _measure(nodes):
         _load(cluster, "many", cluster.tasks // REPLICAS)
         cluster.note("RSS", cluster.rss_bytes())
         if is_largest:
-            _small_services(cluster)
+            with cluster.phase("settle"):
+                time.sleep(SETTLE_S)
             _idle(cluster)
             cluster.note("RSS later", cluster.rss_bytes())
+            _small_services(cluster)
             _list_tasks(cluster)
             _reconnect(cluster)
         _failover(cluster)
@@ -219,6 +231,7 @@ def _measure(nodes):
             _remove_services(cluster, "removal")
             _load(cluster, "large", LARGE_SERVICES)
             _lose_nodes(cluster)
+            _publish(cluster)
     return cluster
 
 
@@ -239,8 +252,9 @@ def _rows(clusters):
             peer, "12 ×"),
         Row("RSS of the leader", "MB", Series([figures["RSS"] / 1e6]), Series([least.figures["RSS"] / 1e6]),
             peer, "12 ×"),
-        _row("RSS of the leader per task", "bytes",
-             (max(figures["RSS"], figures["RSS later"]) - figures["RSS without tasks"]) / tasks, "400"),
+        _row("… added per task, when the last one runs", "bytes",
+             (figures["RSS"] - figures["RSS without tasks"]) / tasks, "400"),
+        _row("… after the log is compacted", "bytes", (figures["RSS later"] - figures["RSS without tasks"]) / tasks),
         _row("idle CPU of the leader", "% of a core", figures["idle CPU"], "25"),
         Row("a small service is created, until its node has the task", "ms", figures["small"], None, "", "20",
             percent=99),
@@ -254,6 +268,7 @@ def _rows(clusters):
              figures["replaced after the last"], "5"),
         _row("… after the first is down", "s", figures["replaced after the first"]),
         _row("… running, after the loss", "s", phases["loss"].seconds),
+        _row("the first port is published, until all nodes have its endpoints", "s", phases["publish"].seconds),
         _row("all services are removed", "s", phases["removal"].seconds)]
     every = [phase for cluster in clusters for phase in cluster.phases.values()]
     return rows + [

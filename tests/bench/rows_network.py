@@ -6,9 +6,9 @@ import re
 import subprocess
 import sys
 
-from daemons import Swarm, service_spec
+from daemons import Swarm, drained_managers, service_spec
+from lib.fleet import Fleet
 from machine import ROOT, process, program, rounds, run, wait_for
-from rows_agents import AGENTS, Fleet, managers
 from table import Row, Series
 
 INSIDE = [sys.executable, f"{ROOT}/tests/bench/inside.py"]
@@ -141,6 +141,7 @@ def many(services=10_000, tasks=10, containers=100):
 
 # --- how soon names are right ----------------------------------------------------------------------
 
+AGENTS = 1000
 NAMES_ROUNDS = rounds(100)
 
 
@@ -175,11 +176,7 @@ def names():
 
 def names_of_many():
     """The same for a network that is on every node of a fleet."""
-    with managers() as swarm, contextlib.ExitStack() as stack:
-        leader = swarm.leader()
-        token = swarm.client(leader).ok("GET", "/swarm")["JoinTokens"]["Worker"]
-        fleet = Fleet(swarm, "h4", f"{swarm.hosts.ip(leader)}:2377", token, AGENTS)
-        stack.callback(fleet.close)
+    with drained_managers() as swarm, Fleet(swarm.hosts, "h4", swarm.leader(), AGENTS) as fleet:
         fleet.await_all(attached=AGENTS)
         _create_network(swarm)
         create(swarm, "client", mode={"Global": {}})

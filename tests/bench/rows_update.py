@@ -3,11 +3,11 @@ import contextlib
 import subprocess
 import time
 
-from daemons import at_once, elapsed, peer_rows, service_spec, swarms
+from daemons import at_once, drained_managers, elapsed, peer_rows, service_spec, swarms
+from lib.fleet import Fleet
 from lib.load import HEALTH, Load, network_of, server_image
 from lib.services import quote
 from machine import rounds, wait_for
-from rows_agents import Fleet, managers
 from rows_network import NET, ran_at_ns
 from table import Row, Series
 
@@ -122,11 +122,7 @@ def latency():
 
 def many():
     took = []
-    with managers() as swarm, contextlib.ExitStack() as stack:
-        leader = swarm.leader()
-        token = swarm.client(leader).ok("GET", "/swarm")["JoinTokens"]["Worker"]
-        fleet = Fleet(swarm, "h4", f"{swarm.hosts.ip(leader)}:2377", token, MANY_AGENTS)
-        stack.callback(fleet.close)
+    with drained_managers() as swarm, Fleet(swarm.hosts, "h4", swarm.leader(), MANY_AGENTS) as fleet:
         fleet.await_all(attached=MANY_AGENTS)
         _create(swarm, {**service_spec("web", MANY), "UpdateConfig": {"Parallelism": MANY_AT_ONCE}})
         fleet.ask(f"start {MANY_START_MS}")
