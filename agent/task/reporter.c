@@ -17,6 +17,7 @@ struct reporter {
     struct list sent;    /* in the batch on its way */
     size_t n;            /* in both lists */
     bool in_flight;
+    uint64_t sent_ms;   /* of the last batch */
     struct timer timer; /* gathers, and waits before a repetition */
     void (*send)(void *arg, StatusUpdate **updates, size_t n); /* NULL: no session */
     void *send_arg;
@@ -59,6 +60,7 @@ static void send_batch(struct reporter *r)
         rep->is_sent = true;
     }
     r->in_flight = true;
+    r->sent_ms = loop_now_ms(r->loop);
     r->send(r->send_arg, pointers, n);
 }
 
@@ -153,10 +155,11 @@ void reporter_sent(struct reporter *r, int rv, const struct err *e)
     if (!r->in_flight)
         return; /* of a session that is gone: its statuses wait again already */
     if (rv < 0) {
-        log_debug("statuses: not taken by the leader: %s -> again in %d ms", e->msg,
-                  REPORTER_RETRY_MS);
+        uint64_t waited_ms = rv == ERR_LIMIT ? loop_now_ms(r->loop) - r->sent_ms : 0;
+        uint64_t delay_ms = waited_ms < REPORTER_RETRY_MS ? REPORTER_RETRY_MS - waited_ms : 0;
+        log_debug("statuses: not taken by the leader: %s -> again in %d ms", e->msg, (int)delay_ms);
         unsend(r);
-        timer_start(&r->timer, REPORTER_RETRY_MS);
+        timer_start(&r->timer, delay_ms);
         return;
     }
     LIST_FOR_EACH(rep, &r->sent, struct report, link)

@@ -40,7 +40,8 @@ void reporter_online(struct reporter *r, void (*send)(void *arg, StatusUpdate **
 /* The session is gone. The answer to a batch on its way does not count, and must come before the
  * next reporter_online(). */
 void reporter_offline(struct reporter *r);
-/* 0: the leader has it. Otherwise it is sent again after REPORTER_RETRY_MS. */
+/* 0: the leader has it. Otherwise it is sent again after REPORTER_RETRY_MS. For ERR_LIMIT that
+ * counts from when it was sent: a busy leader refuses only once it has room for the next try. */
 void reporter_sent(struct reporter *r, int rv, const struct err *e);
 
 size_t reporter_waiting(const struct reporter *r); /* statuses not yet acknowledged; for tests */

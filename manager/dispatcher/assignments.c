@@ -2,48 +2,52 @@
 #include "manager/dispatcher/assignments.h"
 
 #include "common/mem.h"
+#include "manager/dispatcher/packed_specs.h"
 #include "manager/store/change/renewal.h"
-#include "manager/store/rules/attachment.h"
 #include "manager/store/rules/job.h"
-#include "manager/store/rules/login.h"
 #include "manager/store/store.h"
-#include "proto/node.pb-c.h"
+#include "proto/node/assignment_sums.h"
 #include "proto/task_state.h"
 
-struct spec_key {
-    struct id service;
-    uint64_t version;
+/* No packed task, removal or head of a message is longer, but for a task's addresses. */
+#define ROW_BYTES_MAX     128
+#define ADDRESS_BYTES_MAX 6
+
+/* A message in the making. Packed messages that are joined read as one with all their rows. */
+struct draft {
+    struct assignments *a;
+    const struct store *store;
+    struct packed_specs *packed_specs;
+    size_t n_rows, rows_max;
+    struct buf rows;
+    struct buf specs; /* of const struct packed_spec *: a buffer that grows leaves copies behind */
+    size_t spec_bytes;
+    struct id_table renewable; /* specs in this message */
+    bool has_removal;
 };
 
-/* A value for sets: anything but NULL. */
-#define YES ((void *)(uintptr_t)1)
-
-void assignments_init(struct assignments *a, struct id node, bool takes_more)
+void assignments_init(struct assignments *a, struct id node, const SessionRequest *q)
 {
-    *a = (struct assignments){.node = node, .takes_more = takes_more};
-    map_init(&a->specs, 0);
+    *a = (struct assignments){.node = node, .takes_more = q->takes_more};
+    if (q->n_assignment_sums != ASSIGNMENT_BUCKETS)
+        return;
+    a->sums = xmalloc(sizeof(*a->sums));
+    memcpy(a->sums->of_bucket, q->assignment_sums, sizeof(a->sums->of_bucket));
 }
 
 void assignments_done(struct assignments *a)
 {
-    id_table_done(&a->sent);
-    map_done(&a->specs, NULL);
+    free(STEAL(a->sums));
+    buf_done(&a->unsent);
     id_table_done(&a->dirty);
-    id_table_done(&a->renewed);
-    id_table_done(&a->unsent);
+    id_table_done(&a->stopping);
+    id_table_done(&a->specs);
 }
 
-void assignments_mark(struct assignments *a, struct id task)
+void assignments_mark(struct assignments *a, struct id task, enum assignment_marks marks)
 {
     if (a->phase != ASSIGNMENTS_NEW) /* all of it is still to come */
-        id_table_set(&a->dirty, task, 1);
-}
-
-void assignments_mark_renewed(struct assignments *a, struct id task)
-{
-    assignments_mark(a, task);
-    if (a->phase != ASSIGNMENTS_NEW)
-        id_table_set(&a->renewed, task, 1);
+        id_table_set(&a->dirty, task, (uint8_t)(id_table_get(&a->dirty, task) | marks));
 }
 
 bool assignments_pending(const struct assignments *a)
@@ -51,66 +55,18 @@ bool assignments_pending(const struct assignments *a)
     return a->phase != ASSIGNMENTS_DIFFERENCES || a->dirty.len > 0;
 }
 
-/* A message in the making; what it points to belongs to the store. */
-struct draft {
-    Assignments msg;
-    size_t max;
-    size_t cap_tasks, cap_specs, cap_removed;
-    size_t spec_bytes;
-};
+/* ---------------------------------------------------------------- one task */
 
-/* A frame takes 4 MiB, and one spec alone at most 1 MiB. */
-static bool has_room(const struct draft *d)
+static bool is_assigned(const struct assignments *a, const struct task *t)
 {
-    return d->msg.n_tasks + d->msg.n_removed < d->max && d->spec_bytes < ASSIGNMENTS_SPEC_BYTES;
+    return t != NULL && id_equal(t->node_id, a->node) && task_state(t) >= TASK_STATE__ASSIGNED;
 }
 
-static void *grow(void *array, size_t n, size_t *cap, size_t item)
+/* It is to be stopped, and its agent must not hear of that yet. */
+static bool is_held(const struct assignments *a, const struct task *t)
 {
-    if (n < *cap)
-        return array;
-    *cap = *cap != 0 ? *cap * 2 : 16;
-    return xreallocarray(array, *cap, item);
-}
-
-static bool has_spec(const struct draft *d, const TaskSpec *spec)
-{
-    for (size_t i = 0; i < d->msg.n_specs; i++)
-        if (d->msg.specs[i]->spec == spec)
-            return true;
-    return false;
-}
-
-/* One that can be renewed is in every message that needs it: its number does not say which it is.
- */
-static void add_spec(struct draft *d, struct assignments *a, const struct store *store,
-                     const struct task *t)
-{
-    struct spec_key key = {t->spec->service_id, t->spec->version};
-    if (renewal_is_asked(t->spec->spec) ? has_spec(d, t->spec->spec)
-                                        : map_get(&a->specs, &key, sizeof(key)) != NULL)
-        return;
-    if (!task_is_attachment(t)) /* has one task, and a node may make them without end */
-        map_set(&a->specs, &key, sizeof(key), YES);
-    const Service *service = store_task_service(store, t)->o;
-    AssignedSpec *s = xmalloc(sizeof(*s));
-    assigned_spec__init(s);
-    s->service_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->spec->service_id.b};
-    s->spec_version = t->spec->version;
-    s->spec = (TaskSpec *)t->spec->spec;
-    s->service_name = service->spec->name;
-    s->n_service_labels = service->spec->n_labels;
-    s->service_labels = service->spec->labels;
-    s->registry_auth = (char *)login_for(service, t->spec->spec);
-    d->msg.specs = grow(d->msg.specs, d->msg.n_specs, &d->cap_specs, sizeof(*d->msg.specs));
-    d->msg.specs[d->msg.n_specs++] = s;
-    d->spec_bytes += assigned_spec__get_packed_size(s);
-}
-
-/* It runs, and its agent has not heard yet that it shall not. */
-static bool is_to_be_stopped(const struct assignments *a, const struct task *t)
-{
-    return task_is_leaving(t) && id_table_get(&a->sent, t->id) <= TASK_STATE__SHUTDOWN;
+    return a->may_stop != NULL && task_is_leaving(t) && id_table_get(&a->stopping, t->id) == 0 &&
+           !a->may_stop(a->may_stop_arg, t->id);
 }
 
 /* What the agent is told. An ended task must not be started by one that has forgotten it. Of
@@ -119,131 +75,229 @@ static bool is_to_be_stopped(const struct assignments *a, const struct task *t)
 static TaskState wanted(const struct assignments *a, const struct task *t)
 {
     TaskState desired = task_desired(t);
-    if (task_state_is_over(task_state(t)) && desired < TASK_STATE__SHUTDOWN)
-        return TASK_STATE__SHUTDOWN;
-    if (a->may_stop != NULL && is_to_be_stopped(a, t) && !a->may_stop(a->may_stop_arg, t->id))
+    if (is_held(a, t))
         return TASK_STATE__RUNNING;
-    return task_is_failing(t) && desired < TASK_STATE__SHUTDOWN ? TASK_STATE__SHUTDOWN : desired;
+    bool must_end = task_state_is_over(task_state(t)) || task_is_failing(t);
+    return must_end && desired < TASK_STATE__SHUTDOWN ? TASK_STATE__SHUTDOWN : desired;
 }
 
-static void add_task(struct draft *d, struct assignments *a, const struct store *store,
-                     const struct task *t)
+/* Borrows from the store. */
+static AssignedTask assigned(const struct assignments *a, const struct task *t)
 {
-    add_spec(d, a, store, t);
-    AssignedTask *x = xmalloc(sizeof(*x));
-    assigned_task__init(x);
-    x->id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->id.b};
-    x->service_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->spec->service_id.b};
-    x->spec_version = t->spec->version;
-    x->slot = task_slot_shown(t);
-    x->desired = wanted(a, t);
-    x->not_before_ns = t->not_before_ns;
-    x->renewals = t->renewals;
-    x->addresses = (uint32_t *)task_addresses(t, &x->n_addresses);
-    d->msg.tasks = grow(d->msg.tasks, d->msg.n_tasks, &d->cap_tasks, sizeof(*d->msg.tasks));
-    d->msg.tasks[d->msg.n_tasks++] = x;
-    id_table_set(&a->sent, t->id, (uint8_t)(x->desired + 1));
+    AssignedTask x = ASSIGNED_TASK__INIT;
+    x.id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->id.b};
+    x.service_id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)t->spec->service_id.b};
+    x.spec_version = t->spec->version;
+    x.slot = task_slot_shown(t);
+    x.desired = wanted(a, t);
+    x.not_before_ns = t->not_before_ns;
+    x.renewals = t->renewals;
+    x.addresses = (uint32_t *)task_addresses(t, &x.n_addresses);
+    return x;
 }
 
-static void add_removed(struct draft *d, struct assignments *a, struct id task)
+/* The agent has that desired state now, or is about to. */
+static void note_told(struct assignments *a, const struct task *t, TaskState desired)
 {
-    d->msg.removed =
-        grow(d->msg.removed, d->msg.n_removed, &d->cap_removed, sizeof(*d->msg.removed));
-    d->msg.removed[d->msg.n_removed++] = (ProtobufCBinaryData){ID_BYTES, xmemdup(task.b, ID_BYTES)};
-    id_table_del(&a->sent, task);
+    if (task_state_is_over(task_state(t)))
+        id_table_del(&a->stopping, t->id);
+    else if (desired >= TASK_STATE__SHUTDOWN)
+        id_table_set(&a->stopping, t->id, (uint8_t)desired);
 }
 
-static bool is_assigned(const struct assignments *a, const struct task *t)
+/* ---------------------------------------------------------------- the message */
+
+/* A frame takes 4 MiB, and one spec alone at most 1 MiB. */
+static bool has_room(const struct draft *d)
 {
-    return t != NULL && id_equal(t->node_id, a->node) && task_state(t) >= TASK_STATE__ASSIGNED;
+    return d->n_rows < d->rows_max && d->spec_bytes < ASSIGNMENTS_SPEC_BYTES;
+}
+
+/* Unique as ids are: those of services are random. */
+static struct id spec_key(const struct spec_version *spec)
+{
+    struct id key = spec->service_id;
+    for (size_t i = 0; i < sizeof(spec->version); i++)
+        key.b[i] ^= (uint8_t)(spec->version >> (8 * i));
+    return key;
+}
+
+/* An agent has the specs of its tasks. One that can be renewed is in every message with a task of
+ * it: its number does not say which it is. */
+static void add_spec(struct draft *d, const struct task *t, bool is_new)
+{
+    bool is_renewable = renewal_is_asked(t->spec->spec);
+    struct id_table *sent = is_renewable ? &d->renewable : &d->a->specs;
+    struct id key = spec_key(t->spec);
+    if ((!is_new && !is_renewable) || id_table_get(sent, key) != 0)
+        return;
+    id_table_set(sent, key, 1);
+    const struct packed_spec *spec = packed_specs_get(d->packed_specs, d->store, t);
+    buf_add(&d->specs, &spec, sizeof(const struct packed_spec *));
+    d->spec_bytes += spec->len;
+}
+
+static void add_row(struct draft *d, const Assignments *row, size_t bytes_max)
+{
+    d->rows.len += assignments__pack(row, buf_reserve(&d->rows, bytes_max));
+    d->n_rows++;
+}
+
+static void add_task(struct draft *d, const struct task *t, AssignedTask *x, bool is_new)
+{
+    add_spec(d, t, is_new);
+    Assignments row = ASSIGNMENTS__INIT;
+    row.tasks = &x;
+    row.n_tasks = 1;
+    add_row(d, &row, ROW_BYTES_MAX + x->n_addresses * ADDRESS_BYTES_MAX);
+}
+
+static void add_removed(struct draft *d, struct id task)
+{
+    ProtobufCBinaryData id = {ID_BYTES, task.b};
+    Assignments row = ASSIGNMENTS__INIT;
+    row.removed = &id;
+    row.n_removed = 1;
+    add_row(d, &row, ROW_BYTES_MAX);
+    id_table_del(&d->a->stopping, task);
+    d->has_removal = true;
+}
+
+static uint8_t *pack(const struct draft *d, const Assignments *head, size_t *ret_len)
+{
+    uint8_t *p = xmalloc(ROW_BYTES_MAX + d->spec_bytes + d->rows.len);
+    size_t len = assignments__pack(head, p);
+    const struct packed_spec *const *specs = (const void *)d->specs.data;
+    for (size_t i = 0; i < d->specs.len / sizeof(const struct packed_spec *); i++) {
+        memcpy(p + len, specs[i]->bytes, specs[i]->len);
+        len += specs[i]->len;
+    }
+    if (d->rows.len > 0)
+        memcpy(p + len, d->rows.data, d->rows.len);
+    *ret_len = len + d->rows.len;
+    return p;
+}
+
+/* ---------------------------------------------------------------- the full set */
+
+/* Takes out of `unsent` what the agent has. */
+static void drop_kept(struct assignments *a)
+{
+    struct id *ids = (struct id *)a->unsent.data;
+    size_t n = 0;
+    for (size_t i = 0; i < a->unsent.len / ID_BYTES; i++)
+        if (!assignment_is_in(a->kept_buckets, ids[i]))
+            ids[n++] = ids[i];
+    a->unsent.len = n * ID_BYTES;
 }
 
 static void begin_full(struct assignments *a, const struct store *store)
 {
+    struct assignment_sums sums = {0};
     for (const struct task *t = store_tasks_on(store, a->node); t != NULL;
-         t = store_next_of_node(store, t))
-        if (is_assigned(a, t))
-            id_table_set(&a->unsent, t->id, 1);
+         t = store_next_of_node(store, t)) {
+        if (!is_assigned(a, t))
+            continue;
+        AssignedTask x = assigned(a, t);
+        assignment_sums_add(&sums, &x);
+        note_told(a, t, x.desired);
+        buf_add(&a->unsent, t->id.b, ID_BYTES);
+    }
+    if (a->sums != NULL)
+        a->kept_buckets = assignment_sums_compare(a->sums, &sums);
+    free(STEAL(a->sums));
+    drop_kept(a);
     a->phase = ASSIGNMENTS_FILLING;
     a->sequence++;
 }
 
+static bool take_unsent(struct assignments *a, struct id *ret)
+{
+    if (a->unsent.len == 0)
+        return false;
+    a->unsent.len -= ID_BYTES;
+    memcpy(ret->b, a->unsent.data + a->unsent.len, ID_BYTES);
+    return true;
+}
+
 /* A part of everything: as it is now, for what has changed since the first part is marked, too. */
-static void draft_full(struct draft *d, struct assignments *a, const struct store *store)
+static void draft_full(struct draft *d, Assignments *head)
 {
+    struct assignments *a = d->a;
     struct id id;
-    d->msg.full = true;
-    d->max = a->takes_more ? ASSIGNMENTS_TASKS_MAX : ASSIGNMENTS_FULL_MAX;
-    while (has_room(d) && id_table_pop(&a->unsent, &id)) {
-        const struct task *t = store_task(store, id);
-        if (is_assigned(a, t))
-            add_task(d, a, store, t);
+    d->rows_max = a->takes_more ? ASSIGNMENTS_TASKS_MAX : ASSIGNMENTS_FULL_MAX;
+    while (has_room(d) && take_unsent(a, &id)) {
+        const struct task *t = store_task(d->store, id);
+        if (!is_assigned(a, t))
+            continue;
+        AssignedTask x = assigned(a, t);
+        note_told(a, t, x.desired);
+        add_task(d, t, &x, true);
     }
-    d->msg.more = a->takes_more && a->unsent.len > 0;
-    while (!a->takes_more && id_table_pop(&a->unsent, &id))
-        assignments_mark(a, id);
-    if (!d->msg.more)
-        a->phase = ASSIGNMENTS_DIFFERENCES;
+    while (!a->takes_more && take_unsent(a, &id))
+        assignments_mark(a, id, ASSIGNMENT_NEW);
+    head->full = true;
+    head->kept_buckets = a->kept_buckets;
+    head->more = a->unsent.len > 0;
+    if (head->more)
+        return;
+    a->phase = ASSIGNMENTS_DIFFERENCES;
+    buf_done(&a->unsent);
+    id_table_done(&a->specs); /* for tasks that it had, an agent keeps the spec that it had */
 }
 
-static void draft_difference(struct draft *d, struct assignments *a, const struct store *store)
+/* ---------------------------------------------------------------- differences */
+
+static bool is_news(const struct assignments *a, const struct task *t, TaskState told,
+                    unsigned marks)
 {
-    struct id id;
-    d->max = ASSIGNMENTS_TASKS_MAX;
-    while (has_room(d) && id_table_pop(&a->dirty, &id)) {
-        const struct task *t = store_task(store, id);
-        uint8_t known = id_table_get(&a->sent, id);
-        bool is_renewed = id_table_get(&a->renewed, id) != 0;
-        if (is_renewed)
-            id_table_del(&a->renewed, id);
+    if ((marks & ASSIGNMENT_NEW) != 0 ||
+        ((marks & ASSIGNMENT_RENEWED) != 0 && renewal_is_pending(t)))
+        return true;
+    bool waits_to_stop = task_is_leaving(t) && told < TASK_STATE__SHUTDOWN;
+    return (marks & ASSIGNMENT_CHANGED) != 0 && !waits_to_stop &&
+           id_table_get(&a->stopping, t->id) != told;
+}
+
+static void draft_difference(struct draft *d)
+{
+    struct assignments *a = d->a;
+    struct id_cell mark;
+    d->rows_max = ASSIGNMENTS_TASKS_MAX;
+    while (has_room(d) && id_table_pop_cell(&a->dirty, &mark)) {
+        const struct task *t = store_task(d->store, mark.id);
         if (!is_assigned(a, t)) {
-            if (known != 0)
-                add_removed(d, a, id);
-        } else if (known != (uint8_t)(wanted(a, t) + 1) || (is_renewed && renewal_is_pending(t))) {
-            add_task(d, a, store, t);
+            add_removed(d, mark.id);
+            continue;
         }
+        AssignedTask x = assigned(a, t);
+        if (is_news(a, t, x.desired, mark.value))
+            add_task(d, t, &x, (mark.value & ASSIGNMENT_NEW) != 0);
+        note_told(a, t, x.desired);
     }
+    if (a->dirty.len == 0 || d->has_removal) /* an agent drops a spec with its last task */
+        id_table_done(&a->specs);
+    if (d->n_rows > 0)
+        a->sequence++;
 }
 
-static void draft_done(struct draft *d)
+uint8_t *assignments_next(struct assignments *a, const struct store *store,
+                          struct packed_specs *specs, size_t *ret_len)
 {
-    for (size_t i = 0; i < d->msg.n_tasks; i++)
-        free(d->msg.tasks[i]);
-    for (size_t i = 0; i < d->msg.n_specs; i++)
-        free(d->msg.specs[i]);
-    for (size_t i = 0; i < d->msg.n_removed; i++)
-        free(d->msg.removed[i].data);
-    free(d->msg.tasks);
-    free(d->msg.specs);
-    free(d->msg.removed);
-}
-
-uint8_t *assignments_next(struct assignments *a, const struct store *store, size_t *ret_len)
-{
-    struct draft d = {.msg = ASSIGNMENTS__INIT};
-    uint8_t *p = NULL;
-    uint64_t base = a->sequence;
+    struct draft d = {.a = a, .store = store, .packed_specs = specs};
+    Assignments head = ASSIGNMENTS__INIT;
+    head.base_sequence = a->sequence;
+    packed_specs_trim(specs);
     if (a->phase == ASSIGNMENTS_NEW)
         begin_full(a, store);
     if (a->phase == ASSIGNMENTS_FILLING)
-        draft_full(&d, a, store);
+        draft_full(&d, &head);
     else
-        draft_difference(&d, a, store);
-    if (d.msg.full || d.msg.n_tasks > 0 || d.msg.n_removed > 0) {
-        if (!d.msg.full)
-            a->sequence++;
-        d.msg.base_sequence = base;
-        d.msg.sequence = a->sequence;
-        *ret_len = assignments__get_packed_size(&d.msg);
-        p = xmalloc(*ret_len);
-        assignments__pack(&d.msg, p);
-    }
-    /* An agent drops a spec with its last task, and the store no longer says which spec a removed
-     * task had. So each is sent once more, with the next task that needs it. */
-    if (d.msg.n_removed > 0) {
-        map_done(&a->specs, NULL);
-        map_init(&a->specs, 0);
-    }
-    draft_done(&d);
+        draft_difference(&d);
+    head.sequence = a->sequence;
+    uint8_t *p = head.full || d.n_rows > 0 ? pack(&d, &head, ret_len) : NULL;
+    buf_done(&d.rows);
+    buf_done(&d.specs);
+    id_table_done(&d.renewable);
     return p;
 }

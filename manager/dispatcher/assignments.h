@@ -1,9 +1,13 @@
-/* assignments.h - what one node must run, as its agent has been told, and the next message to it.
+/* assignments.h - what one node's agent has yet to be told, and the next message to it.
  *
- * The store says what the node should have; `struct assignments` remembers what was sent. Events
- * only mark tasks; when there is room on the wire one message brings the agent up to date: all of
- * it at the start of a session, in as many parts as it takes (`full`, `more`), afterwards the
- * difference. A slow agent gets fewer, larger differences, never a queue of them.
+ * Events only mark tasks; when there is room on the wire one message brings the agent up to date.
+ * A session begins with a full set, in as many parts as it takes (`full`, `more`), without what the
+ * agent's checksums show that it has. Differences follow. A slow agent gets fewer, larger ones,
+ * never a queue of them.
+ *
+ * Nothing is kept for a task that simply runs: the marks say what the agent does not know yet. So a
+ * spec travels with every batch of new tasks that needs it, with its service's present labels and
+ * registry login.
  *
  * A task that runs and shall stop is told so when the others on its networks are no longer led to
  * it: may_stop() knows.
@@ -17,9 +21,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/buf.h"
 #include "common/id.h"
-#include "common/map.h"
 #include "manager/dispatcher/id_table.h"
+#include "proto/node.pb-c.h"
 
 #define ASSIGNMENTS_TASKS_MAX 512 /* in one message; the rest follows in the next */
 /* In a full one to an agent that takes no parts, which says of all it does not name that they are
@@ -27,6 +32,8 @@
 #define ASSIGNMENTS_FULL_MAX   16384
 #define ASSIGNMENTS_SPEC_BYTES (1024 * 1024)
 
+struct assignment_sums;
+struct packed_specs;
 struct store;
 
 struct assignments {
@@ -34,27 +41,32 @@ struct assignments {
     bool takes_more;
     bool (*may_stop)(void *arg, struct id task); /* dispatcher.h; NULL: always */
     void *may_stop_arg;
-    struct id_table sent;    /* task id -> desired state + 1, as the agent knows it */
-    struct map specs;        /* (service id, spec version) sent since the last removal */
-    struct id_table dirty;   /* task ids to look at again */
-    struct id_table renewed; /* of those: to be sent, whatever is desired */
-    struct id_table unsent;  /* of the full set under way */
+    struct assignment_sums *sums; /* the agent's, until the full set begins; NULL: none */
+    uint32_t kept_buckets;
+    struct buf unsent;        /* ids of the full set under way, the next one last */
+    struct id_table dirty;    /* task id -> enum assignment_marks */
+    struct id_table stopping; /* task id -> desired state: told to stop, and not over yet */
+    struct id_table specs;    /* sent, while more tasks wait */
     uint64_t sequence;
     enum { ASSIGNMENTS_NEW, ASSIGNMENTS_FILLING, ASSIGNMENTS_DIFFERENCES } phase;
 };
 
-/* `takes_more`: what the agent said in SESSION. may_stop is the caller's to set. */
-void assignments_init(struct assignments *a, struct id node, bool takes_more);
+enum assignment_marks {
+    ASSIGNMENT_CHANGED = 1 << 0, /* or removed */
+    ASSIGNMENT_NEW = 1 << 1,
+    ASSIGNMENT_RENEWED = 1 << 2, /* its spec has other secrets or configs: store/change/renewal.h */
+};
+
+/* may_stop is the caller's to set. */
+void assignments_init(struct assignments *a, struct id node, const SessionRequest *q);
 void assignments_done(struct assignments *a);
 
-/* This task of the node was created, changed or removed. */
-void assignments_mark(struct assignments *a, struct id task);
-/* The same, and its spec has other secrets or configs now (store/change/renewal.h). */
-void assignments_mark_renewed(struct assignments *a, struct id task);
+void assignments_mark(struct assignments *a, struct id task, enum assignment_marks marks);
 bool assignments_pending(const struct assignments *a);
 
-/* The next message (packed Assignments; the caller's to free), or NULL if there is nothing to say.
- */
-uint8_t *assignments_next(struct assignments *a, const struct store *store, size_t *ret_len);
+/* The next message (packed Assignments; the caller's to wipe and free), or NULL if there is nothing
+ * to say. */
+uint8_t *assignments_next(struct assignments *a, const struct store *store,
+                          struct packed_specs *specs, size_t *ret_len);
 
 #endif

@@ -5,7 +5,6 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
-#include "manager/dispatcher/statuses.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/node_status.h"
 #include "proto/message.h"
@@ -15,7 +14,7 @@
 struct liveness_times dispatcher_times(const struct dispatcher *d)
 {
     const Cluster *c = store_cluster(d->store);
-    return liveness_times(c != NULL ? c->heartbeat_period_ns : 0);
+    return liveness_times(c != NULL ? heartbeat_period_ms(c) : HEARTBEAT_MS_DEFAULT);
 }
 
 struct peer *dispatcher_peer(const struct dispatcher *d, struct id node)
@@ -29,30 +28,9 @@ const char *dispatcher_name_of(const struct dispatcher *d, struct id node)
     return n != NULL && n->o->description != NULL ? n->o->description->hostname : "?";
 }
 
-NodeReport peer_report_of(const struct node *n, Node__State state, const char *message)
+bool dispatcher_is_large(const struct dispatcher *d)
 {
-    NodeReport r = NODE_REPORT__INIT;
-    r.node_id = n->o->id;
-    r.state = state;
-    r.message = (char *)message;
-    r.addr = n->o->addr;
-    r.manager_addr = (char *)"";
-    return r;
-}
-
-NodeReport peer_report_heard(const struct peer *p, const struct node *n)
-{
-    return p->is_shutting_down ? peer_report_of(n, NODE__STATE__SUSPECT, NODE_MESSAGE_SHUTTING_DOWN)
-                               : peer_report_of(n, NODE__STATE__READY, p->complaint);
-}
-
-void peer_report(struct peer *p, const NodeReport *r)
-{
-    struct dispatcher *d = p->dispatcher;
-    Change *c = change_new(loop_wall_ns(d->loop));
-    change_report_node(c, message_copy(&r->base));
-    store_update(d->store, c, NULL, NULL);
-    p->reported_ms = loop_now_ms(d->loop);
+    return d->peers.len > RETURNS_SMALL_SWARM;
 }
 
 /* ---------------------------------------------------------------- nodes come and go */
@@ -66,7 +44,10 @@ struct peer *peer_new(struct dispatcher *d, struct id node)
     timer_init(&p->timer, d->loop, peer_on_timer);
     registration_init(p);
     goodbye_init(p);
+    timer_init(&p->send_timer, d->loop, peer_on_send_timer);
     list_init(&p->to_send);
+    list_init(&p->to_tell);
+    list_init(&p->same_address);
     map_set(&d->peers, node.b, ID_BYTES, p);
     return p;
 }
@@ -76,8 +57,12 @@ static void peer_free(struct peer *p)
     if (p->conn != NULL) {
         assignments_done(&p->assignments);
         files_done(&p->files);
+        status_sender_done(&p->statuses);
     }
-    list_remove(&p->to_send);
+    peer_send_nothing(p);
+    peer_note_gone(p);
+    list_remove(&p->to_tell);
+    data_address_update(p, NULL);
     timer_stop(&p->timer);
     registration_done(p);
     goodbye_end(p);
@@ -94,12 +79,15 @@ static void adopt_node(struct dispatcher *d, const struct node *n)
 {
     struct peer *p = peer_new(d, n->id);
     peer_ensure_raft_id(p, n);
+    data_address_update(p, n);
     if (n->o->state != NODE__STATE__READY && n->o->state != NODE__STATE__SUSPECT)
         return;
-    p->excused_until_ms = p->heard_ms + dispatcher_times(d).down_ms + LIVENESS_NEW_LEADER_MS;
+    p->period_ms = period_former_ms(store_cluster(d->store));
+    p->excused_until_ms = p->heard_ms + peer_times(p).down_ms + LIVENESS_NEW_LEADER_MS;
     p->suspect_told = n->o->state == NODE__STATE__SUSPECT;
     p->is_shutting_down = node_is_shutting_down(n);
     p->suspect_ms = p->heard_ms;
+    peer_note_away(p);
     peer_arm(p);
 }
 
@@ -130,6 +118,8 @@ static void on_node_event(struct dispatcher *d, const struct store_event *ev)
 {
     struct peer *p = dispatcher_peer(d, ev->id);
     const struct node *n = store_node(d->store, ev->id);
+    if (ev->type != STORE_UPDATED)
+        period_on_change(&d->period);
     if (n == NULL) {
         if (p == NULL)
             return;
@@ -148,6 +138,7 @@ static void on_node_event(struct dispatcher *d, const struct store_event *ev)
     else if ((ev->changed & CHANGED_STATE) != 0)
         peer_check_state(p);
     peer_ensure_raft_id(p, n);
+    data_address_update(p, n);
     if (p->is_pending && n->o->state != NODE__STATE__UNKNOWN)
         peer_tell_soon(p);
     if (ev->type != STORE_CREATED && (ev->changed & (CHANGED_SPEC | CHANGED_MEMBERSHIP)) == 0)
@@ -155,20 +146,19 @@ static void on_node_event(struct dispatcher *d, const struct store_event *ev)
     /* All know all managers; what a worker is called concerns the worker. */
     if (dispatcher_role_of(n) == NODE_SPEC__ROLE__MANAGER ||
         (ev->changed & CHANGED_MEMBERSHIP) != 0)
-        d->tell_all = true;
+        dispatcher_tell(d);
     peer_tell_soon(p);
 }
 
-static void look_at(struct dispatcher *d, struct id node, struct id task, unsigned changed)
+static void look_at(struct dispatcher *d, struct id node, struct id task, unsigned marks)
 {
     struct peer *p = dispatcher_peer(d, node);
     if (p == NULL || p->conn == NULL)
         return;
-    if ((changed & CHANGED_TASK_SPEC) != 0)
-        assignments_mark_renewed(&p->assignments, task);
-    else
-        assignments_mark(&p->assignments, task);
+    assignments_mark(&p->assignments, task, marks);
     files_mark(&p->files, store_task(d->store, task));
+    if ((marks & ASSIGNMENT_RENEWED) != 0)
+        files_mark(&p->files, NULL);
     peer_send_soon(p);
 }
 
@@ -176,18 +166,26 @@ void dispatcher_look_at(struct dispatcher *d, struct id task)
 {
     const struct task *t = store_task(d->store, task);
     if (t != NULL)
-        look_at(d, t->node_id, task, 0);
+        look_at(d, t->node_id, task, ASSIGNMENT_CHANGED);
 }
 
-/* Could what the agent was told of the task be different now? That it runs is no news to it. */
-static bool concerns_agent(const struct store_event *ev)
+/* What the event means for the task's agent: enum assignment_marks, or 0. That the task runs is no
+ * news to it, and one that is over counts as shut down already. */
+static unsigned marks_of(const struct store_event *ev)
 {
-    if (ev->type != STORE_UPDATED ||
-        (ev->changed & (CHANGED_NODE | CHANGED_DESIRED | CHANGED_TASK_SPEC | CHANGED_FAILING)) != 0)
-        return true;
-    return (ev->changed & CHANGED_STATE) != 0 &&
-           (task_state_is_over(ev->state) != task_state_is_over(ev->old_state) ||
-            (ev->state >= TASK_STATE__ASSIGNED) != (ev->old_state >= TASK_STATE__ASSIGNED));
+    if (id_is_none(ev->node_id) || ev->state < TASK_STATE__ASSIGNED)
+        return 0;
+    if (ev->type == STORE_REMOVED)
+        return ASSIGNMENT_CHANGED;
+    if (ev->type == STORE_CREATED || (ev->changed & CHANGED_NODE) != 0 ||
+        ev->old_state < TASK_STATE__ASSIGNED)
+        return ASSIGNMENT_NEW;
+    if (task_state_is_over(ev->old_state) && ev->desired <= TASK_STATE__SHUTDOWN)
+        return 0;
+    bool has_changed = (ev->changed & (CHANGED_DESIRED | CHANGED_FAILING)) != 0 ||
+                       task_state_is_over(ev->state) != task_state_is_over(ev->old_state);
+    return (has_changed ? ASSIGNMENT_CHANGED : 0u) |
+           ((ev->changed & CHANGED_TASK_SPEC) != 0 ? ASSIGNMENT_RENEWED : 0u);
 }
 
 /* All nodes renew what is longer than what is issued now. */
@@ -210,18 +208,14 @@ static void look_at_roots(struct dispatcher *d)
         dispatcher_tell(d);
 }
 
+/* What the operator sets takes effect at once; the default's steps, with the next heartbeats. */
 static void look_at_period(struct dispatcher *d)
 {
-    size_t it = 0;
-    for (struct peer *p; (p = map_next(&d->peers, &it, NULL, NULL)) != NULL;)
-        peer_push_period(p);
-}
-
-static void on_network_event(struct dispatcher *d)
-{
-    size_t it = 0;
-    for (struct peer *p; (p = map_next(&d->peers, &it, NULL, NULL)) != NULL;)
-        registration_on_network(p);
+    const Cluster *c = store_cluster(d->store);
+    if (c == NULL || c->heartbeat_period_ns == d->heartbeat_period_ns)
+        return;
+    d->heartbeat_period_ns = c->heartbeat_period_ns;
+    dispatcher_tell_next_turn(d, NEWS_PERIOD);
 }
 
 static void on_store_event(struct store_watcher *w, const struct store_event *ev)
@@ -231,15 +225,18 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
         look_at_certificate_life(d);
         look_at_roots(d);
         look_at_period(d);
+        period_on_change(&d->period);
     }
-    if (ev->kind == OBJECT_KIND__OBJECT_RESOURCE && ev->resource == RESOURCE__KIND__NETWORK)
-        on_network_event(d);
+    if (ev->kind == OBJECT_KIND__OBJECT_RESOURCE && ev->resource == RESOURCE__KIND__NETWORK &&
+        d->complaints > 0)
+        dispatcher_tell_next_turn(d, NEWS_NETWORK);
     if (ev->kind == OBJECT_KIND__OBJECT_NODE) {
         on_node_event(d, ev);
         return;
     }
-    if (ev->kind == OBJECT_KIND__OBJECT_TASK && !id_is_none(ev->node_id) && concerns_agent(ev))
-        look_at(d, ev->node_id, ev->id, ev->changed);
+    unsigned marks = ev->kind == OBJECT_KIND__OBJECT_TASK ? marks_of(ev) : 0;
+    if (marks != 0)
+        look_at(d, ev->node_id, ev->id, marks);
 }
 
 /* ---------------------------------------------------------------- what agents say */
@@ -254,7 +251,7 @@ void dispatcher_on_call(struct dispatcher *d, const struct wire_ops *wire, void 
     else if (peer == NULL || peer->conn != conn)
         wire->fail(conn, call_id, ERR_PRECONDITION, "no session: call SESSION first");
     else if (method == METHOD__STATUSES)
-        statuses_add(d->statuses, wire, conn, node, call_id, p, n);
+        statuses_add(&peer->statuses, call_id, p, n);
     else if (method == METHOD__LEAVE)
         session_on_leave(peer, call_id);
     else
@@ -280,17 +277,13 @@ void dispatcher_on_note(struct dispatcher *d, void *conn, struct id node, uint16
 void dispatcher_on_closed(struct dispatcher *d, void *conn, struct id node)
 {
     struct peer *p = dispatcher_peer(d, node);
-    statuses_on_closed(d->statuses, conn);
     if (p != NULL && p->conn == conn)
         peer_end_session(p, "connection closed");
 }
 
 size_t dispatcher_sessions(const struct dispatcher *d)
 {
-    size_t n = 0, it = 0;
-    for (const struct peer *p; (p = map_next(&d->peers, &it, NULL, NULL)) != NULL;)
-        n += p->conn != NULL;
-    return n;
+    return d->sessions;
 }
 
 bool dispatcher_has_session(const struct dispatcher *d, const void *conn, struct id node)
@@ -324,9 +317,15 @@ struct dispatcher *dispatcher_new(struct loop *loop, struct store *store,
     d->ops = ops;
     d->arg = arg;
     map_init(&d->peers, 0);
+    uint64_t seed;
+    loop_random(loop, &seed, sizeof(seed));
+    map_init(&d->data_addresses, seed); /* agents choose them */
     d->statuses = statuses_new(loop, store, ops->lagged, arg);
     delivery_init(d);
     telling_init(d);
+    node_reports_init(d);
+    period_init(&d->period, loop, store);
+    look_at_period(d);
     look_at_certificate_life(d);
     look_at_roots(d);
     d->watcher.on_event = on_store_event;
@@ -341,11 +340,14 @@ void dispatcher_free(struct dispatcher *d)
 {
     if (d == NULL)
         return;
+    store_unwatch(d->store, &d->watcher);
+    map_done(&d->peers, free_peer);
+    map_done(&d->data_addresses, NULL);
     delivery_stop(d);
     telling_stop(d);
-    store_unwatch(d->store, &d->watcher);
+    node_reports_stop(d);
+    period_done(&d->period);
     statuses_free(d->statuses);
     object_free(d->roots);
-    map_done(&d->peers, free_peer);
     free(d);
 }

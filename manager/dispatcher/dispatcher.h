@@ -2,13 +2,13 @@
  * who is silent is lost.
  *
  *     agent ──SESSION──► hello: description, address  -> node is READY
- *           ──HEARTBEAT─► every 500 ms                -> or SUSPECT, DOWN (liveness.h)
+ *           ──HEARTBEAT─► every 500 ms (period.h)     -> or SUSPECT, DOWN (liveness.h)
  *           ◄ASSIGNMENTS─ full, then differences      (assignments.h); of a task that others are
  *                         led to "stop" only when they are so no longer
  *           ──STATUSES──► gathered over all agents, committed in batches, answered when committed
  *
- * It reads the store and proposes NodeReport and TaskReport, nothing else: replacing the tasks of a
- * node that is DOWN is the orchestrator's. What a node says is believed of that node and its own
+ * It proposes reports of nodes and tasks, and the default heartbeat period: replacing the tasks of
+ * a node that is DOWN is the orchestrator's. What a node says is believed of that node and its own
  * tasks only.
  *
  * Lives on the leader only. The connections belong to the gate; the dispatcher borrows each from

@@ -10,7 +10,7 @@
 
 void files_init(struct files *f, struct id node, const uint8_t *has, size_t n, uint64_t seed)
 {
-    *f = (struct files){.node = node, .has.seed = seed, .dirty = true};
+    *f = (struct files){.node = node, .has.seed = seed, .missing.seed = seed, .dirty = true};
     size_t end = n < FILES_HAD_MAX * ID_BYTES ? n : FILES_HAD_MAX * ID_BYTES;
     for (size_t at = 0; at + ID_BYTES <= end; at += ID_BYTES) {
         struct id id;
@@ -22,6 +22,7 @@ void files_init(struct files *f, struct id node, const uint8_t *has, size_t n, u
 void files_done(struct files *f)
 {
     id_table_done(&f->has);
+    id_table_done(&f->missing);
 }
 
 static const ContainerSpec *container_of(const struct task *t)
@@ -29,19 +30,7 @@ static const ContainerSpec *container_of(const struct task *t)
     return t->spec->spec->container;
 }
 
-void files_mark(struct files *f, const struct task *t)
-{
-    bool has_some = t != NULL && container_of(t)->n_secrets + container_of(t)->n_configs > 0;
-    f->dirty = f->dirty || has_some || f->has.len > 0;
-}
-
 /* ---------------------------------------------------------------- what is needed */
-
-static void add_all(struct id_table *needed, FileReference *const *v, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        id_table_set(needed, field_id(v[i]->id), 1);
-}
 
 static bool is_to_run(const struct task *t)
 {
@@ -49,19 +38,51 @@ static bool is_to_run(const struct task *t)
            task_desired(t) < TASK_STATE__SHUTDOWN;
 }
 
-static struct id_table needed_on(const struct files *f, const struct store *store)
+static void need_all(struct files *f, FileReference *const *v, size_t n)
 {
-    struct id_table needed = {.seed = f->has.seed}; /* whoever writes a spec chooses its ids */
-    const struct spec_version *last = NULL;         /* neighbours are often of one service */
+    for (size_t i = 0; i < n; i++)
+        if (id_table_get(&f->has, field_id(v[i]->id)) == 0)
+            id_table_set(&f->missing, field_id(v[i]->id), 1);
+}
+
+static void need_files_of(struct files *f, const struct task *t)
+{
+    need_all(f, container_of(t)->secrets, container_of(t)->n_secrets);
+    need_all(f, container_of(t)->configs, container_of(t)->n_configs);
+}
+
+void files_mark(struct files *f, const struct task *t)
+{
+    if (t != NULL && is_to_run(t))
+        need_files_of(f, t);
+    else if (t == NULL || container_of(t)->n_secrets + container_of(t)->n_configs > 0)
+        f->dirty = f->dirty || f->has.len + f->missing.len > 0;
+}
+
+/* Finds what is missing among all that is needed, and withdraws what is not needed. */
+static void read_anew(struct files *f, const struct store *store, struct buf *removed)
+{
+    struct id_table had = f->has;
+    f->has = (struct id_table){.seed = had.seed};
+    id_table_done(&f->missing);
+    const struct spec_version *last = NULL; /* neighbours are often of one service */
     for (const struct task *t = store_tasks_on(store, f->node); t != NULL;
          t = store_next_of_node(store, t)) {
         if (t->spec == last || !is_to_run(t))
             continue;
         last = t->spec;
-        add_all(&needed, container_of(t)->secrets, container_of(t)->n_secrets);
-        add_all(&needed, container_of(t)->configs, container_of(t)->n_configs);
+        need_files_of(f, t);
     }
-    return needed;
+    struct id id;
+    while (id_table_pop(&had, &id)) {
+        if (id_table_get(&f->missing, id) == 0) {
+            buf_add(removed, id.b, ID_BYTES);
+            continue;
+        }
+        id_table_del(&f->missing, id);
+        id_table_set(&f->has, id, 1);
+    }
+    f->dirty = false;
 }
 
 /* ---------------------------------------------------------------- the message */
@@ -81,39 +102,22 @@ static File *file_of(const struct store *store, struct id *id)
     return x;
 }
 
-/* Withdraws what is not needed, and takes out of `needed` what the agent has. */
-static void compare(struct files *f, struct id_table *needed, struct buf *removed)
-{
-    struct id_table kept = {.seed = f->has.seed};
-    struct id id;
-    while (id_table_pop(&f->has, &id)) {
-        if (id_table_get(needed, id) == 0) {
-            buf_add(removed, id.b, ID_BYTES);
-            continue;
-        }
-        id_table_del(needed, id);
-        id_table_set(&kept, id, 1);
-    }
-    f->has = kept;
-}
-
 uint8_t *files_next(struct files *f, const struct store *store, size_t *ret_len)
 {
-    if (!f->dirty)
+    if (!f->dirty && f->missing.len == 0)
         return NULL;
     Files msg = FILES__INIT;
     struct buf removed = {0};
-    struct id_table missing = needed_on(f, store);
-    compare(f, &missing, &removed);
-    CLEANUP(freep) struct id *ids = xcalloc(missing.len + 1, sizeof(*ids));
-    msg.files = xcalloc(missing.len + 1, sizeof(*msg.files));
+    if (f->dirty)
+        read_anew(f, store, &removed);
+    CLEANUP(freep) struct id *ids = xcalloc(f->missing.len + 1, sizeof(*ids));
+    msg.files = xcalloc(f->missing.len + 1, sizeof(*msg.files));
     size_t bytes = 0;
-    while (bytes < FILES_MESSAGE_BYTES && id_table_pop(&missing, &ids[msg.n_files])) {
+    while (bytes < FILES_MESSAGE_BYTES && id_table_pop(&f->missing, &ids[msg.n_files])) {
         File *x = msg.files[msg.n_files] = file_of(store, &ids[msg.n_files]);
         id_table_set(&f->has, ids[msg.n_files++], 1);
         bytes += x->data.len + sizeof(*x);
     }
-    f->dirty = missing.len > 0;
     uint8_t *p = NULL;
     msg.removed = (ProtobufCBinaryData){removed.len, removed.data};
     if (msg.n_files > 0 || removed.len > 0) {
@@ -125,6 +129,5 @@ uint8_t *files_next(struct files *f, const struct store *store, size_t *ret_len)
         free(msg.files[i]);
     free(msg.files);
     buf_done(&removed);
-    id_table_done(&missing);
     return p;
 }

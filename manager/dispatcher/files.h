@@ -1,8 +1,8 @@
 /* files.h - which secrets and configs one agent has, and the next message about them.
  *
  * An agent gets those that its tasks are made with, before their assignments, and no others; when
- * no task there needs one any more it is withdrawn. Events only mark; what is needed is read from
- * the store when there is something to send. */
+ * no task there needs one any more it is withdrawn. A new task adds what it needs; only to withdraw
+ * some are all tasks of the node read, when there is something to send. */
 #ifndef MANAGER_DISPATCHER_FILES_H
 #define MANAGER_DISPATCHER_FILES_H
 
@@ -25,15 +25,17 @@ struct task;
 
 struct files {
     struct id node;
-    struct id_table has; /* ids of resources, as the agent knows them */
-    bool dirty;
+    struct id_table has;     /* ids of resources, as the agent knows them */
+    struct id_table missing; /* needed, and not sent yet */
+    bool dirty;              /* what is needed must be read anew */
 };
 
 /* `has`: what the agent said in SESSION, 16 bytes each. `seed`: random, see id_table.h. */
 void files_init(struct files *f, struct id node, const uint8_t *has, size_t n, uint64_t seed);
 void files_done(struct files *f);
 
-/* A task of the node was created, changed or removed (then `t` is NULL). */
+/* A task of the node was created, changed or removed (then `t` is NULL). One that has other files
+ * than before is marked as it is now, and as removed. */
 void files_mark(struct files *f, const struct task *t);
 
 /* The next message (packed Files, with secrets in it: the caller's to wipe and free), or NULL if

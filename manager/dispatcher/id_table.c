@@ -80,12 +80,21 @@ void id_table_del(struct id_table *t, struct id id)
 
 bool id_table_pop(struct id_table *t, struct id *ret)
 {
+    struct id_cell cell;
+    if (!id_table_pop_cell(t, &cell))
+        return false;
+    *ret = cell.id;
+    return true;
+}
+
+bool id_table_pop_cell(struct id_table *t, struct id_cell *ret)
+{
     if (t->len == 0)
         return false;
     while (t->cells[t->popped & (t->cap - 1)].value == 0)
         t->popped++;
     t->popped &= t->cap - 1;
-    *ret = t->cells[t->popped].id;
+    *ret = t->cells[t->popped];
     remove_at(t, t->popped);
     return true;
 }

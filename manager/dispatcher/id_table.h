@@ -1,6 +1,6 @@
 /* id_table.h - a small byte for each of many ids, in 17 bytes a cell.
  *
- * What the dispatcher remembers of every task of every agent adds up: with general maps it took
+ * What the dispatcher marks of every task of every agent adds up: with general maps it would take
  * more than the store's own rows. A table of ids that somebody else chooses (an agent, a client of
  * the API) has a random seed: else 60,000 that collide take seconds. */
 #ifndef MANAGER_DISPATCHER_ID_TABLE_H
@@ -31,5 +31,6 @@ uint8_t id_table_get(const struct id_table *t, struct id id);       /* 0: not th
 void id_table_del(struct id_table *t, struct id id);
 /* Takes any one out; false when none is left. */
 bool id_table_pop(struct id_table *t, struct id *ret);
+bool id_table_pop_cell(struct id_table *t, struct id_cell *ret); /* with its value */
 
 #endif

@@ -1,15 +1,12 @@
 /* liveness.c - see liveness.h. */
 #include "manager/dispatcher/liveness.h"
 
-#include "manager/store/rules/node_status.h"
-
-struct liveness_times liveness_times(int64_t heartbeat_period_ns)
+struct liveness_times liveness_times(uint64_t period_ms)
 {
-    uint64_t period = heartbeat_period_ms(heartbeat_period_ns);
     /* Down: three periods without a network are no loss. To them comes the age of the last
      * heartbeat before, up to 1.1 periods, and what TCP takes to repeat the next one afterwards
      * (some 200 ms, see tune_tcp() in common/net/stream_connect.c). */
-    return (struct liveness_times){period, period * 3, period * 47 / 10};
+    return (struct liveness_times){period_ms, period_ms * 3, period_ms * 47 / 10};
 }
 
 enum liveness liveness_of(uint64_t silent_ms, const struct liveness_times *t)

@@ -2,10 +2,10 @@
  *
  *     heard ──1.5 s──► suspect (out of the load balancers) ──0.85 s─► down (tasks are replaced)
  *
- * with agents that send every 500 ms; all of it scales with the swarm's HeartbeatPeriod where that
- * is set. Two things hold it back: a node that said it would be back (a restart of swarmd) is given
- * its time; and when many fall silent at once the fault is more likely ours or the network's, so
- * nothing is declared down for a while. */
+ * with agents that send every 500 ms; all of it scales with the period (period.h). Beside
+ * returns.h, two things hold it back: a node that said it would be back (a restart of swarmd) is
+ * given its time; and when many fall silent at once the fault is more likely ours or the network's,
+ * so nothing is declared down for a while. */
 #ifndef MANAGER_DISPATCHER_LIVENESS_H
 #define MANAGER_DISPATCHER_LIVENESS_H
 
@@ -24,8 +24,7 @@ struct liveness_times {
     uint64_t down_ms;
 };
 
-/* `heartbeat_period_ns`: of the cluster's spec; 0: our own. */
-struct liveness_times liveness_times(int64_t heartbeat_period_ns);
+struct liveness_times liveness_times(uint64_t period_ms);
 
 enum liveness { LIVENESS_ALIVE, LIVENESS_SUSPECT, LIVENESS_DOWN };
 

@@ -3,6 +3,7 @@
 #ifndef MANAGER_DISPATCHER_PEERS_H
 #define MANAGER_DISPATCHER_PEERS_H
 
+#include "common/ip.h"
 #include "common/loop.h"
 #include "common/map.h"
 #include "common/net/throttle.h"
@@ -10,9 +11,14 @@
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/dispatcher/files.h"
 #include "manager/dispatcher/liveness.h"
+#include "manager/dispatcher/packed_specs.h"
+#include "manager/dispatcher/period.h"
+#include "manager/dispatcher/returns.h"
+#include "manager/dispatcher/statuses.h"
 #include "manager/store/store.h"
 
 #define PEER_REPORT_AGAIN_MS 1000
+#define PEER_MESSAGE_LEFT    "left the swarm"
 
 /* What a node said of itself and the store may not have yet: not proposed, for something else was a
  * moment ago, or proposed a moment ago. */
@@ -27,6 +33,20 @@ struct registration {
 struct goodbye {
     struct timer timer;
     struct host_watch *host; /* NULL: it is not */
+};
+
+/* What has changed that a node may have to be told. */
+enum news {
+    NEWS_NODE = 1 << 0,    /* NODE_CHANGED */
+    NEWS_PERIOD = 1 << 1,  /* the swarm's HeartbeatPeriod */
+    NEWS_NETWORK = 1 << 2, /* its complaint may be void */
+};
+
+struct node_reports {
+    Change *open; /* NULL: none gathered */
+    uint64_t gathers_until_ms;
+    struct defer turn;
+    struct timer timer;
 };
 
 /* One node of the store, whether it has a session or not. */
@@ -45,11 +65,16 @@ struct peer {
     uint64_t held_until_ms; /* dispatcher_hold(): suspect at most */
     bool is_counted; /* in dispatcher.window_suspects, if it turned suspect within the window */
     bool suspect_told, down_told;
+    bool is_away;        /* in dispatcher.returns */
     bool is_stalled;     /* when it was declared down its host answered, and swarmd did not */
     uint64_t suspect_ms; /* when: from suspect to down takes its time even if we were stalled */
     struct registration registration;
     char *complaint; /* what a node that is READY should know of itself; "": all is well */
     struct throttle begins, replaces, copies, goodbyes, leaves; /* lines that the node causes */
+    struct ip data_address;                                     /* data_addresses.c */
+    struct list same_address; /* in dispatcher.data_addresses, unless that is none */
+    struct list to_tell;      /* in dispatcher.to_tell, if it has ... */
+    unsigned news;            /* ... enum news */
 
     /* the session, if it has one */
     const struct wire_ops *wire;
@@ -57,9 +82,11 @@ struct peer {
     struct id session_id;
     struct assignments assignments;
     struct files files;
-    struct list to_send; /* in dispatcher.senders, or in .slow: there is something to say */
-    bool to_tell;        /* NODE_CHANGED */
-    bool is_pending;     /* it was told NodeChanged.is_pending last */
+    struct status_sender statuses;
+    struct list to_send;     /* in dispatcher.senders: there is something to say */
+    struct timer send_timer; /* or it gathers, or must read first */
+    uint64_t gathers_until_ms;
+    bool is_pending; /* it was told NodeChanged.is_pending last */
 };
 
 struct dispatcher {
@@ -70,14 +97,26 @@ struct dispatcher {
     struct store_watcher watcher;
     struct map peers; /* node id -> struct peer */
     struct statuses *statuses;
-    struct list senders;     /* delivery.c: peers with assignments to send, in turn ... */
-    struct list slow;        /* ... those among them that must read first */
-    struct timer send_timer; /* gathers marks */
-    struct timer slow_timer; /* the slow are looked at again */
+    size_t sessions;
+    struct map data_addresses; /* struct ip -> struct list of peers */
+    size_t complaints;         /* peers that have one */
+    struct node_reports reports;
+    struct period period;
+    int64_t heartbeat_period_ns;                      /* the Cluster's, as last seen */
+    struct throttle begins, suspects, resumes, downs; /* lines about nodes, in a large swarm */
+
+    /* delivery.c */
+    struct list senders; /* peers with assignments to send, in turn */
     struct defer send_turn;
-    struct timer tell_timer; /* telling.c: NODE_CHANGED to those who are to_tell */
+    uint64_t gaps_until_us;
+    struct packed_specs packed_specs;
+    struct timer idle_timer;
+
+    /* telling.c */
+    struct list to_tell;
+    unsigned news_for_all; /* enum news */
+    struct timer tell_timer;
     struct defer tell_turn;
-    bool tell_all;
     int64_t certificate_life_ns; /* as nodes are told */
     RootsWanted *roots;          /* likewise; may be NULL */
 
@@ -85,6 +124,7 @@ struct dispatcher {
     uint64_t judged_at_ms;
     size_t judged;
     uint64_t stalled_until_ms; /* this process stood still: no silence counts before */
+    struct returns returns;
 
     /* mass silence: when the last nodes fell silent */
     uint64_t window_began_ms;
@@ -97,14 +137,24 @@ struct liveness_times dispatcher_times(const struct dispatcher *d);
 struct peer *dispatcher_peer(const struct dispatcher *d, struct id node); /* NULL: none */
 const char *dispatcher_name_of(const struct dispatcher *d, struct id node);
 struct peer *peer_new(struct dispatcher *d, struct id node);
+bool dispatcher_is_large(const struct dispatcher *d); /* too large to log a line for each node */
 /* A node that became a manager needs a raft id; one that was never given any gets it here. */
 void peer_ensure_raft_id(struct peer *p, const struct node *n);
+
+/* data_addresses.c */
+void data_address_update(struct peer *p, const struct node *n); /* NULL: it is removed */
+/* Of peer.same_address; NULL: none. */
+struct list *data_address_users(const struct dispatcher *d, struct ip ip);
+
+/* node_reports.c */
+void node_reports_init(struct dispatcher *d);
+void node_reports_stop(struct dispatcher *d);
 /* A report that leaves all but state and message as they are; borrows from the store. */
 NodeReport peer_report_of(const struct node *n, Node__State state, const char *message);
 /* The same with the state of a node that is heard: READY, unless its host is shutting down. */
 NodeReport peer_report_heard(const struct peer *p, const struct node *n);
-/* Proposes it. Raft may refuse (a disk runs full) or lose it: who reports looks at the store again
- * PEER_REPORT_AGAIN_MS later. */
+/* Proposes it soon. Raft may refuse (a disk runs full) or lose it: who reports looks at the store
+ * again PEER_REPORT_AGAIN_MS later. */
 void peer_report(struct peer *p, const NodeReport *r);
 
 /* sessions.c: bytes as they came; junk is refused, or ignored where nobody waits for an answer */
@@ -133,10 +183,10 @@ void registration_on_network(struct peer *p);
 /* delivery.c */
 void delivery_init(struct dispatcher *d);
 void delivery_stop(struct dispatcher *d);
-/* There is something to say to this agent: in a moment, for more may follow; or in the next turn of
- * the loop. It has a session. */
+/* There is something to say to this agent, which has a session. */
 void peer_send_soon(struct peer *p);
-void peer_send_next_turn(struct peer *p);
+void peer_send_nothing(struct peer *p); /* its session ends */
+void peer_on_send_timer(struct timer *t);
 
 /* telling.c */
 void telling_init(struct dispatcher *d);
@@ -145,6 +195,7 @@ void peer_tell_soon(struct peer *p);    /* what concerns the node itself */
 void peer_tell_removed(struct peer *p); /* at once: its session ends. It has one */
 /* A manager on its way out of raft is told when it is out: it must not stop before. */
 NodeSpec__Role dispatcher_role_of(const struct node *n);
+void dispatcher_tell_next_turn(struct dispatcher *d, enum news news); /* to all nodes */
 void dispatcher_managers_free(Manager **list, size_t n); /* what dispatcher_ops.managers() gave */
 
 /* silence.c */
@@ -157,6 +208,9 @@ int64_t peer_tell_period_ns(struct peer *p);
 /* The swarm's period may have changed: tells the node now, if it has a session. */
 void peer_push_period(struct peer *p);
 bool peer_is_silent(const struct peer *p); /* for as long as makes it suspect */
+/* It is expected to reconnect (returns.h); or no longer. Each any number of times. */
+void peer_note_away(struct peer *p);
+void peer_note_gone(struct peer *p);
 /* A word of the node: it lives. */
 void peer_heard(struct peer *p);
 void peer_on_timer(struct timer *timer);

@@ -70,12 +70,11 @@ static const char *data_addr_of(const struct registration *r, const struct node 
 
 /* Has the node said that it has left the data path address that the store has of it? Two that swap
  * theirs would otherwise wait for each other. */
-static bool is_moving(const struct dispatcher *d, const struct node *n, struct ip from)
+static bool is_moving(const struct peer *p, struct ip from)
 {
-    const struct peer *p = dispatcher_peer(d, n->id);
     struct ip to;
-    return p != NULL && p->registration.data_addr != NULL &&
-           ip_parse(p->registration.data_addr, &to) && !ip_equal(to, from);
+    return p->registration.data_addr != NULL && ip_parse(p->registration.data_addr, &to) &&
+           !ip_equal(to, from);
 }
 
 /* Who has that address already, and is there. */
@@ -83,15 +82,15 @@ static const struct node *owner_of(const struct peer *p, const char *data_addr)
 {
     const struct store *s = p->dispatcher->store;
     const struct node *own = store_node(s, p->id);
-    struct ip wanted, ip;
+    struct ip wanted;
     if (own == NULL || strcmp(own->o->data_addr, data_addr) == 0 || !ip_parse(data_addr, &wanted))
         return NULL;
-    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
-        if (n != own &&
-            (n->o->state == NODE__STATE__READY || n->o->state == NODE__STATE__SUSPECT) &&
-            ip_parse(n->o->data_addr[0] != '\0' ? n->o->data_addr : n->o->addr, &ip) &&
-            ip_equal(ip, wanted) && !is_moving(p->dispatcher, n, ip))
-            return n;
+    struct list *users = data_address_users(p->dispatcher, wanted);
+    if (users == NULL)
+        return NULL;
+    LIST_FOR_EACH(user, users, struct peer, same_address)
+        if (user != p && !is_moving(user, wanted))
+            return store_node(s, user->id);
     return NULL;
 }
 
@@ -116,8 +115,10 @@ static void look_at_addresses(struct peer *p, const char *addr, const char *data
                       "this host reports the data path address %s, which belongs to node %s: it is "
                       "ignored while that node is in the swarm",
                       data_addr, dispatcher_name_of(p->dispatcher, owner->id));
+    p->dispatcher->complaints -= p->complaint[0] != '\0';
     free(p->complaint);
     p->complaint = xstrdup(e.msg);
+    p->dispatcher->complaints += p->complaint[0] != '\0';
 }
 
 void registration_on_network(struct peer *p)
@@ -243,5 +244,6 @@ void registration_done(struct peer *p)
 {
     timer_stop(&p->registration.timer);
     forget(&p->registration);
+    p->dispatcher->complaints -= p->complaint[0] != '\0';
     free(p->complaint);
 }

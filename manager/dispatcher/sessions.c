@@ -6,12 +6,14 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
-#include "manager/dispatcher/statuses.h"
 #include "manager/store/change/change.h"
 #include "proto/message.h"
 #include "proto/node/description.h"
+#include "proto/scan.h"
 
-#define SMALL_FIELDS_MAX 16 /* of a note that says a few numbers */
+#define SMALL_FIELDS_MAX      16 /* of a note that says a few numbers */
+#define HEARTBEAT_BYTES_MAX   256
+#define HEARTBEAT_COUNT_FIELD 3
 /* An EndpointsSet has three. */
 #define SESSION_FIELDS_MAX (DESCRIPTION_FIELDS_MAX + 4 * DESCRIPTION_NETWORKS_MAX)
 
@@ -99,8 +101,8 @@ void session_on_begin(struct dispatcher *d, const struct wire_ops *wire, void *c
     }
     if (p->conn != NULL && p->conn != conn) {
         void *old = p->conn;
-        throttle_log(&p->replaces, loop_now_ms(d->loop), LOG_INFO,
-                     "node %s: a second session -> the first is closed",
+        throttle_log(dispatcher_is_large(d) ? &d->begins : &p->replaces, loop_now_ms(d->loop),
+                     LOG_INFO, "node %s: a second session -> the first is closed",
                      dispatcher_name_of(d, node));
         peer_end_session(p, "replaced");
         p->wire->close(old);
@@ -110,7 +112,9 @@ void session_on_begin(struct dispatcher *d, const struct wire_ops *wire, void *c
     p->wire = wire;
     p->conn = conn;
     p->session_id = id_new(d->loop);
-    assignments_init(&p->assignments, node, q->takes_more);
+    d->sessions++;
+    status_sender_init(&p->statuses, d->statuses, wire, conn, node);
+    assignments_init(&p->assignments, node, q);
     p->assignments.may_stop = d->ops->may_stop;
     p->assignments.may_stop_arg = d->arg;
     loop_random(d->loop, &seed, sizeof(seed));
@@ -126,9 +130,9 @@ void session_on_begin(struct dispatcher *d, const struct wire_ops *wire, void *c
     registration_take(p, o, q, addr);
     peer_heard(p);
     reply_session(p, o, call_id);
-    peer_send_next_turn(p);
-    throttle_log(&p->begins, loop_now_ms(d->loop), LOG_INFO, "node %s: session begins",
-                 dispatcher_name_of(d, node));
+    peer_send_soon(p);
+    throttle_log(dispatcher_is_large(d) ? &d->begins : &p->begins, loop_now_ms(d->loop), LOG_INFO,
+                 "node %s: session begins", dispatcher_name_of(d, node));
     if (d->ops->on_session != NULL)
         d->ops->on_session(d->arg, node, true, q->endpoints, q->n_endpoints);
     session_request__free_unpacked(q, NULL);
@@ -140,9 +144,12 @@ void peer_end_session(struct peer *p, const char *why)
     if (p->conn == NULL)
         return;
     log_debug("node %s: session ends: %s", dispatcher_name_of(d, p->id), why);
-    statuses_on_closed(d->statuses, p->conn);
+    status_sender_done(&p->statuses);
     p->conn = NULL;
-    list_remove(&p->to_send);
+    d->sessions--;
+    peer_send_nothing(p);
+    if (p->excused_until_ms == 0) /* else it has said goodbye */
+        peer_note_away(p);
     assignments_done(&p->assignments);
     files_done(&p->files);
     if (d->ops->on_session != NULL)
@@ -154,6 +161,7 @@ void session_send_ack(struct peer *p, uint64_t count)
     HeartbeatAck ack = HEARTBEAT_ACK__INIT;
     ack.count = count;
     ack.period_ns = peer_tell_period_ns(p);
+    ack.reconnect_spread_ms = returns_spread_ms(p->dispatcher->peers.len, p->period_ms);
     uint8_t out[64];
     size_t len = heartbeat_ack__pack(&ack, out);
     (void)p->wire->note(p->conn, METHOD__HEARTBEAT, out, len); /* the next one says it again */
@@ -161,12 +169,11 @@ void session_send_ack(struct peer *p, uint64_t count)
 
 void session_on_heartbeat(struct peer *p, const uint8_t *bytes, size_t n)
 {
-    Heartbeat *h = message_unpack_within(&heartbeat__descriptor, SMALL_FIELDS_MAX, n, bytes, NULL);
-    if (h == NULL)
+    uint64_t count;
+    if (n > HEARTBEAT_BYTES_MAX || !scan_number(bytes, n, HEARTBEAT_COUNT_FIELD, &count))
         return;
-    session_send_ack(p, h->count);
+    session_send_ack(p, count);
     peer_heard(p);
-    heartbeat__free_unpacked(h, NULL);
 }
 
 void session_on_goodbye(struct peer *p, const uint8_t *bytes, size_t n)
@@ -196,7 +203,7 @@ void session_on_leave(struct peer *p, uint64_t call_id)
     o->spec->role = NODE_SPEC__ROLE__WORKER;
     Change *c = change_new(loop_wall_ns(d->loop));
     change_put_node(c, o);
-    NodeReport r = peer_report_of(n, NODE__STATE__DOWN, "left the swarm");
+    NodeReport r = peer_report_of(n, NODE__STATE__DOWN, PEER_MESSAGE_LEFT);
     change_report_node(c, message_copy(&r.base));
-    statuses_commit(d->statuses, p->wire, p->conn, call_id, c);
+    statuses_commit(&p->statuses, call_id, c);
 }

@@ -34,8 +34,7 @@ static void report_heard(struct peer *p)
 
 struct liveness_times peer_times(const struct peer *p)
 {
-    return p->period_ms != 0 ? liveness_times((int64_t)p->period_ms * 1000000)
-                             : dispatcher_times(p->dispatcher);
+    return p->period_ms != 0 ? liveness_times(p->period_ms) : dispatcher_times(p->dispatcher);
 }
 
 int64_t peer_tell_period_ns(struct peer *p)
@@ -74,10 +73,52 @@ void dispatcher_hold(struct dispatcher *d, struct id node, uint64_t hold_ms)
         p->held_until_ms = loop_now_ms(d->loop) + hold_ms;
 }
 
+void peer_note_away(struct peer *p)
+{
+    struct dispatcher *d = p->dispatcher;
+    if (p->is_away || p->down_told || p->is_shutting_down)
+        return;
+    p->is_away = true;
+    returns_note_away(&d->returns, store_node_count(d->store), loop_now_ms(d->loop));
+}
+
+void peer_note_gone(struct peer *p)
+{
+    if (p->is_away)
+        returns_note_gone(&p->dispatcher->returns, store_node_count(p->dispatcher->store));
+    p->is_away = false;
+}
+
+static void note_back(struct peer *p)
+{
+    struct dispatcher *d = p->dispatcher;
+    if (p->is_away)
+        returns_note_back(&d->returns, store_node_count(d->store), loop_now_ms(d->loop));
+    p->is_away = false;
+}
+
+static uint64_t later(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
 static uint64_t excused_until_ms(const struct peer *p)
 {
-    uint64_t stalled_until_ms = p->dispatcher->stalled_until_ms;
-    return p->excused_until_ms > stalled_until_ms ? p->excused_until_ms : stalled_until_ms;
+    const struct dispatcher *d = p->dispatcher;
+    uint64_t until_ms = later(p->excused_until_ms, d->stalled_until_ms);
+    if (p->down_told || p->is_shutting_down)
+        return until_ms;
+    uint64_t down_at_ms = later(p->heard_ms + peer_times(p).down_ms, until_ms);
+    return later(until_ms, returns_wait_until_ms(&d->returns, store_node_count(d->store),
+                                                 p->is_away, down_at_ms));
+}
+
+/* The throttle for a kind of line; in a small swarm it admits all. */
+static struct throttle *lines(struct dispatcher *d, struct throttle *kind)
+{
+    if (!dispatcher_is_large(d))
+        *kind = (struct throttle){0};
+    return kind;
 }
 
 /* If the node's timer is overdue by a period, this process stood still for so long that agents have
@@ -157,10 +198,12 @@ static void turn_suspect(struct peer *p)
     if (p->conn != NULL) /* an empty HeartbeatAck: a host that lives acknowledges its bytes */
         (void)p->wire->note(p->conn, METHOD__HEARTBEAT, "", 0);
     note_suspect(d);
+    peer_note_away(p);
     p->is_counted = true;
     CLEANUP(freep) char *why = d->hold_until_ms > p->suspect_ms ? held_text(d) : NULL;
-    log_info("node %s: no heartbeat for %.1f s -> suspect", dispatcher_name_of(d, p->id),
-             (double)(loop_now_ms(d->loop) - p->heard_ms) / 1000);
+    throttle_log(lines(d, &d->suspects), p->suspect_ms, LOG_INFO,
+                 "node %s: no heartbeat for %.1f s -> suspect", dispatcher_name_of(d, p->id),
+                 (double)(loop_now_ms(d->loop) - p->heard_ms) / 1000);
     report_state(p, NODE__STATE__SUSPECT,
                  why != NULL                        ? why
                  : p->held_until_ms > p->suspect_ms ? HELD_MESSAGE
@@ -169,8 +212,11 @@ static void turn_suspect(struct peer *p)
 
 static void turn_down(struct peer *p, const char *why)
 {
-    log_warn("node %s: %s -> down", dispatcher_name_of(p->dispatcher, p->id), why);
+    struct dispatcher *d = p->dispatcher;
+    throttle_log(lines(d, &d->downs), loop_now_ms(d->loop), LOG_WARN, "node %s: %s -> down",
+                 dispatcher_name_of(d, p->id), why);
     p->down_told = true;
+    peer_note_gone(p);
     void *conn = p->conn;
     const struct wire_ops *wire = p->wire;
     peer_end_session(p, why);
@@ -214,13 +260,32 @@ static bool has_room(struct dispatcher *d)
     return d->judged++ < TURN_NODES;
 }
 
+/* Whatever the node sends is a sign of life, also if it still waits to be read. Asked only when its
+ * heartbeats are overdue: they may stand behind a large message. */
+static bool is_heard_otherwise(struct peer *p)
+{
+    if (p->conn == NULL || p->wire->heard_ms == NULL)
+        return false;
+    uint64_t now = loop_now_ms(p->dispatcher->loop), heard_ms = p->wire->heard_ms(p->conn);
+    if (heard_ms > now)
+        heard_ms = now;
+    if (heard_ms <= p->heard_ms || now - heard_ms >= peer_times(p).suspect_ms)
+        return false;
+    peer_heard(p);
+    p->heard_ms = heard_ms;
+    peer_arm(p);
+    return true;
+}
+
 void peer_on_timer(struct timer *timer)
 {
     struct peer *p = CONTAINER_OF(timer, struct peer, timer);
     struct dispatcher *d = p->dispatcher;
     const struct node *n = store_node(d->store, p->id);
-    if (n == NULL || n->o->state == NODE__STATE__DOWN || n->o->left)
+    if (n == NULL || n->o->state == NODE__STATE__DOWN || n->o->left) {
+        peer_note_gone(p);
         return;
+    }
     uint64_t now = loop_now_ms(d->loop);
     struct liveness_times t = peer_times(p);
     enum liveness l = liveness_of(now - p->heard_ms, &t);
@@ -235,12 +300,14 @@ void peer_on_timer(struct timer *timer)
         return;
     }
     if (!has_room(d)) {
-        timer_start(&p->timer, 1);
+        timer_start(&p->timer, (d->judged - 1) / TURN_NODES);
         return;
     }
+    if (is_heard_otherwise(p))
+        return;
     if (!p->suspect_told)
         turn_suspect(p);
-    if (now >= down_due_ms(p, &t) && now >= d->hold_until_ms)
+    if (now >= down_due_ms(p, &t) && now >= d->hold_until_ms && now >= excused_until_ms(p))
         report_down(p);
     else
         peer_arm(p);
@@ -263,14 +330,16 @@ void peer_heard(struct peer *p)
         notice_own_stall(p);
     goodbye_end(p);
     uncount_suspect(p);
+    note_back(p);
     p->heard_ms = loop_now_ms(d->loop);
     p->excused_until_ms = p->held_until_ms = 0;
     p->down_told = false;
     if (p->suspect_told) {
         p->suspect_told = false;
-        log_info("node %s: heartbeats resumed -> ready", dispatcher_name_of(d, p->id));
+        throttle_log(lines(d, &d->resumes), p->heard_ms, LOG_INFO,
+                     "node %s: heartbeats resumed -> ready", dispatcher_name_of(d, p->id));
         report_heard(p);
-    } else if (p->heard_ms - p->reported_ms >= PEER_REPORT_AGAIN_MS) {
+    } else if (p->heard_ms >= p->reported_ms + PEER_REPORT_AGAIN_MS) {
         check_again(p);
     }
     peer_arm(p); /* cheaper than a turn of the loop for a timer that finds out that all is well */
@@ -279,12 +348,17 @@ void peer_heard(struct peer *p)
 void peer_check_state(struct peer *p)
 {
     const struct node *n = store_node(p->dispatcher->store, p->id);
-    if (n == NULL || n->o->left)
+    if (n == NULL)
         return;
     Node__State is = n->o->state;
-    if (p->suspect_told && is == NODE__STATE__READY)
+    if (n->o->left) {
+        if (is == NODE__STATE__READY ||
+            is == NODE__STATE__SUSPECT) /* its LEAVE overtook a report */
+            report_state(p, NODE__STATE__DOWN, PEER_MESSAGE_LEFT);
+    } else if (p->suspect_told && is == NODE__STATE__READY) {
         report_state(p, NODE__STATE__SUSPECT, "no heartbeat");
-    else if (!p->suspect_told && p->conn != NULL &&
-             (is != NODE__STATE__READY || p->is_shutting_down))
+    } else if (!p->suspect_told && p->conn != NULL &&
+               (is != NODE__STATE__READY || p->is_shutting_down)) {
         report_heard(p);
+    }
 }

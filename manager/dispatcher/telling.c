@@ -1,5 +1,5 @@
-/* telling.c - what nodes are told of themselves and of the managers, when it changes: NODE_CHANGED,
- * soon, and to some of them per turn of the loop. */
+/* telling.c - what nodes are told of themselves, of the managers and of the heartbeat period when
+ * it changes: soon, and to some of them per turn of the loop. */
 #include "common/mem.h"
 #include "manager/dispatcher/peers.h"
 #include "manager/store/change/change.h"
@@ -10,10 +10,11 @@
 
 static void on_tell_turn(struct defer *turn);
 static void on_tell_timer(struct timer *t);
-static void send_node_changed(struct peer *p, bool removed, Manager **managers, size_t n_managers);
+static void send_node_changed(struct peer *p, bool removed);
 
 void telling_init(struct dispatcher *d)
 {
+    list_init(&d->to_tell);
     timer_init(&d->tell_timer, d->loop, on_tell_timer);
     defer_init(&d->tell_turn, d->loop, on_tell_turn);
 }
@@ -24,24 +25,40 @@ void telling_stop(struct dispatcher *d)
     defer_cancel(&d->tell_turn);
 }
 
-void peer_tell_soon(struct peer *p)
+static void add_news(struct peer *p, unsigned news)
 {
-    struct dispatcher *d = p->dispatcher;
-    p->to_tell = true;
+    p->news |= news;
+    if (list_empty(&p->to_tell))
+        list_add_tail(&p->dispatcher->to_tell, &p->to_tell);
+}
+
+static void gather(struct dispatcher *d)
+{
     if (!timer_running(&d->tell_timer))
         timer_start(&d->tell_timer, GATHER_MS);
+}
+
+void peer_tell_soon(struct peer *p)
+{
+    add_news(p, NEWS_NODE);
+    gather(p->dispatcher);
 }
 
 void dispatcher_tell(struct dispatcher *d)
 {
-    d->tell_all = true;
-    if (!timer_running(&d->tell_timer))
-        timer_start(&d->tell_timer, GATHER_MS);
+    d->news_for_all |= NEWS_NODE;
+    gather(d);
+}
+
+void dispatcher_tell_next_turn(struct dispatcher *d, enum news news)
+{
+    d->news_for_all |= news;
+    defer_call(&d->tell_turn);
 }
 
 void peer_tell_removed(struct peer *p)
 {
-    send_node_changed(p, true, NULL, 0);
+    send_node_changed(p, true);
 }
 
 NodeSpec__Role dispatcher_role_of(const struct node *n)
@@ -56,38 +73,40 @@ void dispatcher_managers_free(Manager **list, size_t n)
     free(list);
 }
 
+static void tell(struct peer *p)
+{
+    unsigned news = p->news;
+    p->news = 0;
+    list_remove(&p->to_tell);
+    if ((news & NEWS_NODE) != 0 && p->conn != NULL)
+        send_node_changed(p, false);
+    if ((news & NEWS_PERIOD) != 0)
+        peer_push_period(p);
+    if ((news & NEWS_NETWORK) != 0)
+        registration_on_network(p);
+}
+
 /* Tells some of those who are to be told; the others in the next turns. */
 static void on_tell_turn(struct defer *turn)
 {
     struct dispatcher *d = CONTAINER_OF(turn, struct dispatcher, tell_turn);
-    size_t n_managers, it = 0, told = 0;
-    Manager **managers = d->ops->managers(d->arg, &n_managers);
-    for (struct peer *p; (p = map_next(&d->peers, &it, NULL, NULL)) != NULL;) {
-        if (!p->to_tell)
-            continue;
-        if (told++ == TURN_NODES) {
-            defer_call(&d->tell_turn);
-            break;
-        }
-        p->to_tell = false;
-        if (p->conn != NULL)
-            send_node_changed(p, false, managers, n_managers);
-    }
-    dispatcher_managers_free(managers, n_managers);
+    size_t it = 0;
+    for (struct peer *p;
+         d->news_for_all != 0 && (p = map_next(&d->peers, &it, NULL, NULL)) != NULL;)
+        add_news(p, d->news_for_all);
+    d->news_for_all = 0;
+    for (size_t told = 0; told < TURN_NODES && !list_empty(&d->to_tell); told++)
+        tell(LIST_FIRST(&d->to_tell, struct peer, to_tell));
+    if (!list_empty(&d->to_tell))
+        defer_call(&d->tell_turn);
 }
 
 static void on_tell_timer(struct timer *t)
 {
-    struct dispatcher *d = CONTAINER_OF(t, struct dispatcher, tell_timer);
-    size_t it = 0;
-    for (struct peer *p; d->tell_all && (p = map_next(&d->peers, &it, NULL, NULL)) != NULL;)
-        p->to_tell = true;
-    d->tell_all = false;
-    defer_call(&d->tell_turn);
+    defer_call(&CONTAINER_OF(t, struct dispatcher, tell_timer)->tell_turn);
 }
 
-/* `managers` is borrowed: the same for all. */
-static void send_node_changed(struct peer *p, bool removed, Manager **managers, size_t n_managers)
+static void send_node_changed(struct peer *p, bool removed)
 {
     struct dispatcher *d = p->dispatcher;
     const struct node *n = store_node(d->store, p->id);
@@ -102,8 +121,7 @@ static void send_node_changed(struct peer *p, bool removed, Manager **managers, 
         c.node_labels = n->o->spec->labels;
         if (c.role == NODE_SPEC__ROLE__MANAGER)
             c.manager = d->ops->material(d->arg, p->id);
-        c.managers = managers;
-        c.n_managers = n_managers;
+        c.managers = d->ops->managers(d->arg, &c.n_managers);
     }
     size_t len = node_changed__get_packed_size(&c);
     uint8_t *out = xmalloc(len);
@@ -113,4 +131,5 @@ static void send_node_changed(struct peer *p, bool removed, Manager **managers, 
     mem_wipe(out, len);
     free(out);
     message_wipe_free(c.manager);
+    dispatcher_managers_free(c.managers, c.n_managers);
 }

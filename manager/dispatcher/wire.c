@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
 
 #include "common/ip.h"
 #include "common/net/rpc.h"
@@ -55,5 +57,16 @@ static bool is_delivered(void *conn)
     return rpc_stream(conn) != NULL && stream_peer_has_all(rpc_stream(conn));
 }
 
-const struct wire_ops wire_rpc = {note,    reply,   fail,       close_wire,
-                                  is_full, address, watch_host, is_delivered};
+static uint64_t heard_ms(void *conn)
+{
+    int fd = rpc_stream(conn) != NULL ? stream_dup_fd(rpc_stream(conn)) : -1;
+    int unread = 0;
+    if (fd >= 0) {
+        (void)ioctl(fd, FIONREAD, &unread);
+        close(fd);
+    }
+    return unread > 0 ? UINT64_MAX : rpc_heard_ms(conn);
+}
+
+const struct wire_ops wire_rpc = {note,    reply,      fail,         close_wire, is_full,
+                                  address, watch_host, is_delivered, heard_ms};

@@ -25,6 +25,8 @@ struct wire_ops {
     struct host_watch *(*watch_host)(void *conn);
     /* The agent's kernel has acknowledged all that was sent. May be NULL: not known. */
     bool (*is_delivered)(void *conn);
+    /* When the agent's last bytes came; UINT64_MAX if some wait to be read. May be NULL. */
+    uint64_t (*heard_ms)(void *conn);
 };
 
 /* For `struct rpc *`. */

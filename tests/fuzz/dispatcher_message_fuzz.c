@@ -71,8 +71,8 @@ static void wire_address(void *conn, char *out, size_t size)
     snprintf(out, size, "10.0.0.1");
 }
 
-static const struct wire_ops wire = {wire_note,    wire_reply,   wire_fail, wire_close,
-                                     wire_is_full, wire_address, NULL,      NULL};
+static const struct wire_ops wire = {wire_note,    wire_reply, wire_fail, wire_close, wire_is_full,
+                                     wire_address, NULL,       NULL,      NULL};
 
 static ManagerMaterial *no_material(void *arg, struct id node)
 {

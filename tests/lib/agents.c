@@ -9,6 +9,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "manager/dispatcher/dispatcher.h"
+#include "proto/node/assignment_sums.h"
 #include "proto/task_state.h"
 #include "tests/lib/given.h"
 
@@ -170,11 +171,11 @@ static void take_task(struct agent *a, const AssignedTask *m)
 }
 
 /* What is not wanted here is stopped at once, and forgotten. */
-static void drop_unnamed(struct agent *a)
+static void drop_unnamed(struct agent *a, uint32_t kept_buckets)
 {
     size_t it = 0;
     for (struct sim_task *t; (t = map_next(&a->tasks, &it, NULL, NULL)) != NULL;)
-        if (!t->named)
+        if (!t->named && !assignment_is_in(kept_buckets, t->id))
             free(map_del(&a->tasks, t->id.b, ID_BYTES));
 }
 
@@ -188,7 +189,7 @@ static void take_assignments(struct agent *a, const Assignments *m)
     for (size_t i = 0; i < m->n_tasks; i++)
         take_task(a, m->tasks[i]);
     if (m->full)
-        drop_unnamed(a);
+        drop_unnamed(a, m->kept_buckets);
     for (size_t i = 0; i < m->n_removed; i++)
         free(map_del(&a->tasks, m->removed[i].data, ID_BYTES));
 }
@@ -269,10 +270,24 @@ static void wire_address(void *c, char *out, size_t size)
     snprintf(out, size, "10.0.0.%zu", (size_t)(conn->agent - conn->agent->all->list) + 1);
 }
 
-static const struct wire_ops wire = {wire_note,    wire_reply,   wire_fail, wire_close,
-                                     wire_is_full, wire_address, NULL,      NULL};
+static const struct wire_ops wire = {wire_note,    wire_reply, wire_fail, wire_close, wire_is_full,
+                                     wire_address, NULL,       NULL,      NULL};
 
 /* ---------------------------------------------------------------- what it says */
+
+static struct assignment_sums sums_of(const struct agent *a)
+{
+    struct assignment_sums sums = {0};
+    size_t it = 0;
+    for (struct sim_task *t; (t = map_next(&a->tasks, &it, NULL, NULL)) != NULL;) {
+        AssignedTask x = ASSIGNED_TASK__INIT;
+        x.id = (ProtobufCBinaryData){ID_BYTES, t->id.b};
+        x.desired = t->desired;
+        x.not_before_ns = t->not_before_ns;
+        assignment_sums_add(&sums, &x);
+    }
+    return sums;
+}
 
 static void say_session(struct agent *a)
 {
@@ -288,7 +303,10 @@ static void say_session(struct agent *a)
     a->conn = conn;
     a->beat_ms = now_ms(all) + BEAT_MS;
     SessionRequest q = SESSION_REQUEST__INIT;
-    uint8_t out[64];
+    struct assignment_sums sums = sums_of(a);
+    q.assignment_sums = sums.of_bucket;
+    q.n_assignment_sums = ASSIGNMENT_BUCKETS;
+    uint8_t out[64 + sizeof(sums)];
     size_t n = session_request__pack(&q, out);
     dispatcher_on_call(all->dispatcher, &wire, conn, a->node, METHOD__SESSION, CALL_SESSION, out,
                        n);

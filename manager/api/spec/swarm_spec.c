@@ -47,7 +47,9 @@ static int read_dispatcher(const json_t *j, Cluster *c, struct err *e)
         return err_set(e, ERR_INVALID,
                        "heartbeat time period cannot be shorter than %dms, value received: %gms",
                        HEARTBEAT_MS_MIN, (double)period / MS_NS);
-    c->heartbeat_period_ns = period;
+    /* Clients write back what they were shown: that must not keep the default from growing. */
+    if (c->heartbeat_period_ns != 0 || period != heartbeat_default_ms(c) * MS_NS)
+        c->heartbeat_period_ns = period;
     return 0;
 }
 
@@ -128,9 +130,8 @@ json_t *swarm_spec_json(const Cluster *c)
     fill_zero(raft, "ElectionTick", 10);
     fill_zero(raft, "HeartbeatTick", 1);
     /* Not from the stored text: version 0.1 kept 5s there while the default held. */
-    json_object_set_new(
-        json_inside(j, "Dispatcher"), "HeartbeatPeriod",
-        json_integer((json_int_t)heartbeat_period_ms(c->heartbeat_period_ns) * MS_NS));
+    json_object_set_new(json_inside(j, "Dispatcher"), "HeartbeatPeriod",
+                        json_integer((json_int_t)heartbeat_period_ms(c) * MS_NS));
     fill_zero(json_inside(j, "CAConfig"), "NodeCertExpiry", CERT_EXPIRY_NS);
     json_inside(j, "TaskDefaults");
     json_fill(json_inside(j, "EncryptionConfig"), "AutoLockManagers", json_false());

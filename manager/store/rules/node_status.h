@@ -20,13 +20,18 @@
 #define HEARTBEAT_MS_DEFAULT 500
 #define HEARTBEAT_MS_MIN     50 /* no agent sends them faster */
 
-/* The time between an agent's heartbeats, for a Cluster.heartbeat_period_ns. Version 0.1 stored
- * periods below the minimum. */
-static inline uint64_t heartbeat_period_ms(int64_t stored_ns)
+/* The period of a swarm without a HeartbeatPeriod: it grows with the number of nodes. */
+static inline uint32_t heartbeat_default_ms(const Cluster *c)
 {
-    int64_t ms = stored_ns / 1000000;
+    return c->default_heartbeat_ms != 0 ? c->default_heartbeat_ms : HEARTBEAT_MS_DEFAULT;
+}
+
+/* The time between an agent's heartbeats. Version 0.1 stored periods below the minimum. */
+static inline uint64_t heartbeat_period_ms(const Cluster *c)
+{
+    int64_t ms = c->heartbeat_period_ns / 1000000;
     if (ms <= 0)
-        return HEARTBEAT_MS_DEFAULT;
+        return heartbeat_default_ms(c);
     return ms < HEARTBEAT_MS_MIN ? HEARTBEAT_MS_MIN : (uint64_t)ms;
 }
 

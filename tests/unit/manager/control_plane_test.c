@@ -354,6 +354,7 @@ START_TEST(a_leader_that_ends_in_the_middle_of_a_start_leaves_no_task_behind)
         given_service(g, "web", 30);
         given_wait(g, after_ms);
         leader_ends();
+        given_settle(g); /* a new leader begins when it has applied all earlier entries */
         leader_begins();
         run_until_well();
         ck_assert_uint_eq(store_task_count(g->store), 30);

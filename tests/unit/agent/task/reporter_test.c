@@ -105,6 +105,23 @@ START_TEST(what_was_refused_is_told_again)
 }
 END_TEST
 
+START_TEST(a_refusal_that_the_leader_held_back_is_followed_at_once)
+{
+    given_reporter();
+    note(1, TASK_STATE__RUNNING);
+    online();
+    struct err e = {0};
+    reporter_sent(reporter, err_set(&e, ERR_LIMIT, "no room"), &e);
+    loop_manual_advance(loop, REPORTER_RETRY_MS - 1);
+    ck_assert_uint_eq(batches, 1);
+    loop_manual_advance(loop, 2 * REPORTER_RETRY_MS);
+    reporter_sent(reporter, ERR_LIMIT, &e);
+    loop_manual_advance(loop, 0);
+    ck_assert_uint_eq(batches, 3);
+    done();
+}
+END_TEST
+
 START_TEST(what_was_on_its_way_when_the_line_broke_is_told_in_the_next_session)
 {
     given_reporter();
@@ -194,5 +211,6 @@ END_TEST
 UNIT_MAIN("agent/task/reporter", only_the_latest_is_told_when_a_leader_is_found,
           an_acknowledgement_does_not_swallow_newer_news, what_was_refused_is_told_again,
           what_was_on_its_way_when_the_line_broke_is_told_in_the_next_session,
+          a_refusal_that_the_leader_held_back_is_followed_at_once,
           a_forgotten_task_is_not_mentioned, many_statuses_go_in_several_batches,
           long_statuses_go_in_batches_that_a_leader_takes, one_status_is_sent_however_long_it_is)

@@ -8,6 +8,7 @@
 
 #include "agent/task/reporter.h"
 #include "common/fs.h"
+#include "proto/node/assignment_sums.h"
 #include "proto/task_state.h"
 #include "tests/unit/agent/task/fake_executor.h"
 
@@ -243,6 +244,34 @@ START_TEST(what_a_full_set_does_not_name_is_removed)
     ck_assert_str_eq(state_of(1), "unknown");
     ck_assert_str_eq(state_of(2), "preparing");
     ck_assert_uint_eq(files(".task"), 1);
+    done();
+}
+END_TEST
+
+START_TEST(a_restarted_agent_sums_what_it_was_told_and_keeps_those_buckets)
+{
+    given_node();
+    struct set s;
+    set_init(&s, true, 0, 1);
+    set_task(&s, 1, TASK_STATE__READY);
+    s.tasks[0].not_before_ns = 77;
+    s.tasks[0].renewals = 2;
+    assign(&s);
+    restart(FOUND_NOTHING);
+    struct assignment_sums told = {0}, held = {0};
+    assignment_sums_add(&told, &s.tasks[0]);
+    ck_assert_uint_ne(assignment_sums_compare(&told, &held), UINT32_MAX);
+    tasks_sum(tasks, &held);
+    ck_assert_uint_eq(assignment_sums_compare(&told, &held), UINT32_MAX);
+
+    set_init(&s, true, 0, 1);
+    s.a.kept_buckets = UINT32_MAX;
+    assign(&s);
+    loop_manual_advance(loop, TASKS_SETTLE_MS);
+    held = (struct assignment_sums){0};
+    tasks_sum(tasks, &held);
+    ck_assert_uint_eq(assignment_sums_compare(&told, &held), UINT32_MAX);
+    ck_assert_int_eq(fake.sweeps, 1);
     done();
 }
 END_TEST
@@ -495,6 +524,7 @@ UNIT_MAIN("agent/task/tasks", assigned_tasks_begin_and_lie_on_disk,
           a_difference_on_another_sequence_is_refused_and_changes_nothing,
           a_task_whose_spec_never_came_is_refused, what_a_full_set_does_not_name_is_removed,
           what_no_task_has_asked_for_is_swept_once_all_are_named,
+          a_restarted_agent_sums_what_it_was_told_and_keeps_those_buckets,
           a_full_set_in_several_messages_stops_nothing,
           half_a_full_set_before_the_line_breaks_stops_nothing, removed_tasks_leave_no_file,
           a_restarted_agent_adopts_what_runs, a_task_s_addresses_are_known_after_a_restart,

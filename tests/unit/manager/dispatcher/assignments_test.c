@@ -55,7 +55,7 @@ START_TEST(a_spec_is_sent_again_after_its_last_task_was_removed)
         given_wait(g, 50);
         ck_assert_uint_eq(agents[0].tasks.len, slot);
         ck_assert(!agents[0].broken);
-        ck_assert_uint_eq(agents[0].specs_sent, 2);
+        ck_assert_uint_eq(agents[0].specs_sent, 1 + slot);
     }
     end();
 }
@@ -120,6 +120,28 @@ START_TEST(a_task_of_an_older_spec_is_not_given_the_login_of_another_registry)
 }
 END_TEST
 
+START_TEST(a_new_task_brings_the_present_login_and_a_stop_brings_no_spec)
+{
+    begin(1);
+    given_service(g, "web", 2);
+    given_image("first.lan/a:1", "old");
+    struct id first = given_task(g, "web", 1, TASK_STATE__ASSIGNED, "a");
+    attach(0);
+    given_image("first.lan/a:1", "new"); /* the same spec version */
+    given_task(g, "web", 2, TASK_STATE__ASSIGNED, "a");
+    given_wait(g, 50);
+    ck_assert_str_eq(agents[0].login, "new");
+    given_desired(g, first, TASK_STATE__SHUTDOWN);
+    given_wait(g, 50);
+    given_report(g, first, TASK_STATE__SHUTDOWN);
+    given_wait(g, 50);
+    ck_assert_uint_eq(agents[0].specs_sent, 2);
+    ck_assert_uint_eq(agents[0].tasks_sent, 3);
+    ck_assert(!agents[0].broken);
+    end();
+}
+END_TEST
+
 #define MANY 1300 /* tasks of one node: more than two messages take */
 
 static void given_many_tasks(void)
@@ -138,6 +160,36 @@ START_TEST(a_full_set_comes_in_parts)
     given_wait(g, 50);
     ck_assert_uint_eq(agents[0].parts, (MANY + ASSIGNMENTS_TASKS_MAX - 1) / ASSIGNMENTS_TASKS_MAX);
     ck_assert_uint_eq(agents[0].tasks.len, MANY);
+    ck_assert(!agents[0].filling && !agents[0].broken);
+    end();
+}
+END_TEST
+
+START_TEST(a_new_session_brings_only_the_buckets_that_differ)
+{
+    begin(1);
+    given_many_tasks();
+    agents[0].takes_more = agents[0].sends_sums = true;
+    attach(0);
+    ck_assert_uint_eq(agents[0].tasks_sent, MANY);
+    attach(0);
+    ck_assert_uint_eq(agents[0].tasks_sent, MANY);
+    ck_assert_uint_eq(agents[0].tasks.len, MANY);
+
+    dispatcher_on_closed(d, &agents[0], agents[0].node);
+    const struct task *first = store_service_tasks(g->store, the_service(g, "web"));
+    struct id removed = first->id, stopped = store_next_of_service(g->store, first)->id;
+    Change *c = given_change(g);
+    change_remove_task(c, removed);
+    change_desire(c, stopped, TASK_STATE__SHUTDOWN, NULL);
+    given_update(g, c);
+    struct id added = given_task(g, "web", 1, TASK_STATE__ASSIGNED, "a");
+    attach(0);
+    ck_assert_uint_lt(agents[0].tasks_sent - MANY, 4 * MANY / ASSIGNMENT_BUCKETS);
+    ck_assert_uint_eq(agents[0].tasks.len, MANY);
+    ck_assert_ptr_null(map_get(&agents[0].tasks, removed.b, ID_BYTES));
+    ck_assert_int_eq(told(0, stopped), TASK_STATE__SHUTDOWN);
+    ck_assert_int_eq(told(0, added), TASK_STATE__RUNNING);
     ck_assert(!agents[0].filling && !agents[0].broken);
     end();
 }
@@ -228,6 +280,7 @@ START_TEST(random_changes_leave_the_agent_with_what_the_store_says)
 {
     begin(1);
     given_service(g, "web", 1000);
+    agents[0].sends_sums = true;
     attach(0);
     struct id ids[200];
     int made = 0;
@@ -246,6 +299,8 @@ START_TEST(random_changes_leave_the_agent_with_what_the_store_says)
             change_remove_task(c, ids[loop_random_below(g->loop, (uint64_t)made)]);
         } else if (r < 75) {
             agents[0].full = !agents[0].full;
+        } else if (r < 78) {
+            attach(0);
         } else {
             given_wait(g, r);
         }
@@ -365,6 +420,8 @@ END_TEST
 UNIT_MAIN("manager/dispatcher/assignments", a_failing_task_is_stopped_when_the_others_know,
           an_agent_hears_the_addresses_of_its_tasks, a_running_task_is_stopped_when_the_others_know,
           a_task_of_an_older_spec_is_not_given_the_login_of_another_registry,
+          a_new_session_brings_only_the_buckets_that_differ,
+          a_new_task_brings_the_present_login_and_a_stop_brings_no_spec,
           an_agent_hears_what_to_run_what_to_stop_and_what_to_forget,
           a_spec_is_sent_again_after_its_last_task_was_removed,
           a_slow_agent_gets_one_difference_when_it_has_room_again, a_full_set_comes_in_parts,

@@ -199,6 +199,8 @@ START_TEST(who_leaves_is_told_when_the_store_has_it)
     ck_assert_uint_eq(agents[0].replies, replies + 1);
     ck_assert(store_node(g->store, agents[0].node)->o->left);
     then_node(0, NODE__STATE__DOWN);
+    given_node_state(g, "a", NODE__STATE__READY); /* an earlier report that was still on its way */
+    then_node(0, NODE__STATE__DOWN);
     end();
 }
 END_TEST

@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/dispatcher/host_watch.h"
+#include "proto/node/assignment_sums.h"
 #include "tests/lib/given.h"
 #include "tests/lib/unit.h"
 
@@ -18,7 +19,9 @@ struct agent {
     struct id node;
     struct map tasks; /* id -> desired + 1 */
     struct map specs; /* task id -> spec_mark(): an agent keeps only the specs of its tasks */
-    size_t specs_sent;
+    size_t specs_sent, tasks_sent, messages; /* of assignments */
+    bool sends_sums;
+    uint64_t heard_ms; /* what its wire says */
     uint64_t sequence;
     size_t replies, fails, notes;
     int last_code;
@@ -60,6 +63,16 @@ static inline bool knows_spec(const struct agent *a, const Assignments *m, const
     return false;
 }
 
+static inline void keep_buckets(struct map *by_task, uint32_t buckets)
+{
+    const void *key;
+    for (size_t it = 0; map_next(by_task, &it, &key, NULL) != NULL;) {
+        struct id task = *(const struct id *)key;
+        if (!assignment_is_in(buckets, task))
+            map_del(by_task, task.b, ID_BYTES);
+    }
+}
+
 static inline int wire_note(void *conn, uint16_t method, const void *p, size_t n)
 {
     struct agent *a = conn;
@@ -80,10 +93,8 @@ static inline int wire_note(void *conn, uint16_t method, const void *p, size_t n
     Assignments *m = assignments__unpack(NULL, n, p);
     ck_assert_ptr_nonnull(m);
     if (m->full && !a->filling) {
-        map_done(&a->tasks, NULL);
-        map_init(&a->tasks, 0);
-        map_done(&a->specs, NULL);
-        map_init(&a->specs, 0);
+        keep_buckets(&a->tasks, m->kept_buckets);
+        keep_buckets(&a->specs, m->kept_buckets);
         a->parts = 0;
     } else if (m->full) {
         a->broken |= m->sequence != a->sequence;
@@ -96,6 +107,8 @@ static inline int wire_note(void *conn, uint16_t method, const void *p, size_t n
     a->parts += m->full ? 1 : 0;
     a->sequence = m->sequence;
     a->specs_sent += m->n_specs;
+    a->tasks_sent += m->n_tasks;
+    a->messages++;
     if (m->n_specs > 0)
         snprintf(a->login, sizeof(a->login), "%s", m->specs[m->n_specs - 1]->registry_auth);
     for (size_t i = 0; i < m->n_tasks; i++) {
@@ -166,9 +179,14 @@ static inline bool wire_is_delivered(void *conn)
     return ((struct agent *)conn)->host_answers;
 }
 
-static const struct wire_ops wire = {wire_note,       wire_reply,       wire_fail,
-                                     wire_close,      wire_is_full,     wire_address,
-                                     wire_watch_host, wire_is_delivered};
+static inline uint64_t wire_heard_ms(void *conn)
+{
+    return ((struct agent *)conn)->heard_ms;
+}
+
+static const struct wire_ops wire = {wire_note,       wire_reply,        wire_fail,
+                                     wire_close,      wire_is_full,      wire_address,
+                                     wire_watch_host, wire_is_delivered, wire_heard_ms};
 
 static inline ManagerMaterial *material(void *arg, struct id node)
 {
@@ -216,24 +234,53 @@ static inline void end(void)
     given_free(g);
 }
 
-static inline void attach(int i)
+static inline void say_session(struct agent *a)
 {
     SessionRequest q = SESSION_REQUEST__INIT;
-    uint8_t out[64];
-    q.takes_more = agents[i].takes_more;
-    q.shutting_down = agents[i].shutting_down;
-    q.last_session = (ProtobufCBinaryData){ID_BYTES, agents[i].session.b};
+    struct assignment_sums sums = {0};
+    const void *key, *desired;
+    for (size_t it = 0; (desired = map_next(&a->tasks, &it, &key, NULL)) != NULL;) {
+        AssignedTask t = ASSIGNED_TASK__INIT;
+        t.id = (ProtobufCBinaryData){ID_BYTES, (uint8_t *)key};
+        t.desired = (TaskState)((uintptr_t)desired - 1);
+        assignment_sums_add(&sums, &t);
+    }
+    q.assignment_sums = sums.of_bucket;
+    q.n_assignment_sums = a->sends_sums ? ASSIGNMENT_BUCKETS : 0;
+    q.takes_more = a->takes_more;
+    q.shutting_down = a->shutting_down;
+    q.last_session = (ProtobufCBinaryData){ID_BYTES, a->session.b};
+    uint8_t out[64 + sizeof(sums)];
     size_t n = session_request__pack(&q, out);
-    dispatcher_on_call(d, &wire, &agents[i], agents[i].node, METHOD__SESSION, 1, out, n);
+    dispatcher_on_call(d, &wire, a, a->node, METHOD__SESSION, 1, out, n);
+}
+
+static inline void attach(int i)
+{
+    say_session(&agents[i]);
     given_settle(g);
 }
 
-static inline void beat(int i)
+static inline void say_heartbeat(struct agent *a)
 {
     Heartbeat h = HEARTBEAT__INIT;
     uint8_t out[64];
     size_t n = heartbeat__pack(&h, out);
-    dispatcher_on_note(d, &agents[i], agents[i].node, METHOD__HEARTBEAT, out, n);
+    dispatcher_on_note(d, a, a->node, METHOD__HEARTBEAT, out, n);
+}
+
+static inline void beat(int i)
+{
+    say_heartbeat(&agents[i]);
+}
+
+static inline void given_period_ms(int64_t ms)
+{
+    Cluster *cluster = cluster_copy(store_cluster(g->store));
+    cluster->heartbeat_period_ns = ms * 1000000;
+    Change *c = given_change(g);
+    change_put_cluster(c, cluster);
+    given_update(g, c);
 }
 
 /* Time passes, with heartbeats of the agents in `alive` every half second. */

@@ -57,14 +57,23 @@ START_TEST(a_node_that_cannot_find_the_managers_is_held_until_it_is_heard_or_the
 }
 END_TEST
 
-static void given_period_ms(int64_t ms)
+START_TEST(other_messages_and_unread_ones_are_signs_of_life)
 {
-    Cluster *cluster = cluster_copy(store_cluster(g->store));
-    cluster->heartbeat_period_ns = ms * 1000000;
-    Change *c = given_change(g);
-    change_put_cluster(c, cluster);
-    given_update(g, c);
+    begin(1);
+    attach(0);
+    agents[0].heard_ms = UINT64_MAX;
+    pass_ms(10000, "");
+    then_node(0, NODE__STATE__READY);
+    for (int i = 0; i < 10; i++) {
+        agents[0].heard_ms = loop_now_ms(g->loop);
+        pass_ms(1400, "");
+        then_node(0, NODE__STATE__READY);
+    }
+    pass_ms(1000, "");
+    then_node(0, NODE__STATE__DOWN);
+    end();
 }
+END_TEST
 
 START_TEST(a_new_period_is_sent_at_once_and_counts_from_then)
 {
@@ -362,7 +371,7 @@ START_TEST(a_thousand_that_fall_silent_at_once_do_not_hold_up_the_loop)
 }
 END_TEST
 
-UNIT_MAIN("manager/dispatcher/silence",
+UNIT_MAIN("manager/dispatcher/silence", other_messages_and_unread_ones_are_signs_of_life,
           a_node_that_cannot_find_the_managers_is_held_until_it_is_heard_or_the_time_is_over,
           a_silent_node_is_suspect_after_three_periods_and_down_after_the_fifth,
           a_new_period_is_sent_at_once_and_counts_from_then,
