@@ -137,6 +137,7 @@ static NodeDescription *description_of(const char *hostname)
 {
     NodeDescription *d = xmalloc(sizeof(*d));
     node_description__init(d);
+    d->routes_ingress_subnets = true;
     d->defers_host_ports = true;
     d->hostname = text(hostname);
     d->platform = xmalloc(sizeof(*d->platform));
