@@ -344,7 +344,9 @@ static void become_large(struct wire *w)
 
 static void take_home(struct wire *w, uint32_t number)
 {
-    w->home = (struct device_home){.v4 = network_address(w->network, number, AF_INET)};
+    w->home = (struct device_home){.v4 = network_address(w->network, number, AF_INET),
+                                   .subnets = w->subnets,
+                                   .n_subnets = w->network->n_subnets};
     if (wire_has_ipv6(w))
         w->home.v6 = network_address(w->network, number, AF_INET6);
     way_back_mac(w->home.v4.ip, w->home.mac);
@@ -365,11 +367,11 @@ static void take_head(struct wire *w, const struct fabric_change *c)
                                    .bridge = bridge_options_of(w->network)->name,
                                    .has_ipv6 = n->ipv6_base.len > 0,
                                    .isolates_ports = bridge_options_of(n)->no_icc};
-    take_home(w, c->home);
     w->subnets = xreallocarray(w->subnets, n->n_subnets, sizeof(*w->subnets));
     for (size_t i = 0; i < n->n_subnets; i++)
         w->subnets[i] =
             (struct cidr){ip_from_v4(n->subnets[i]->address), (uint8_t)n->subnets[i]->prefix};
+    take_home(w, c->home);
     LIST_FOR_EACH(seat, &w->seats, struct seat, link) {
         seat->member.subnets = w->subnets;
         seat->member.n_subnets = n->n_subnets;

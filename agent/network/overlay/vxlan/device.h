@@ -48,6 +48,8 @@ struct nft;
 struct device_home {
     struct cidr v4, v6; /* v6.ip may be none, and is left out where the MTU is too small for it */
     uint8_t mac[6];
+    const struct cidr *subnets; /* all of the network's: tasks may be in any */
+    size_t n_subnets;
 };
 
 struct device_spec {

@@ -42,6 +42,8 @@ int home_ensure(struct rtnl *r, const struct rtnl_link *bridge, const struct dev
     int rv = delete_others(r, bridge, home, e);
     if (rv == 0)
         rv = rtnl_address_add(r, bridge->index, home->v4, e);
+    for (size_t i = 0; rv == 0 && i < home->n_subnets; i++)
+        rv = rtnl_link_route_add(r, bridge->index, home->subnets[i], e);
     if (rv == 0 && has_ipv6)
         rv = rtnl_address_add(r, bridge->index, home->v6, e);
     if (rv == 0 && has_ipv6)

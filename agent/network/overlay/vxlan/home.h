@@ -11,8 +11,9 @@ struct device_home;
 struct rtnl;
 struct rtnl_link;
 
-/* Gives the bridge these addresses, and takes others from it. Its MAC comes first, for it costs it
- * its neighbours: see ensure_bridge(). Blocks for round trips to the kernel. */
+/* Gives the bridge these addresses and a route to each subnet, and takes other addresses from it.
+ * Its MAC comes first, for it costs it its neighbours: see ensure_bridge(). Blocks for round trips
+ * to the kernel. */
 int home_ensure(struct rtnl *r, const struct rtnl_link *bridge, const struct device_home *home,
                 bool has_ipv6, struct err *e);
 
