@@ -3,6 +3,7 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "manager/allocator/backlog.h"
 #include "manager/allocator/calls.h"
 #include "manager/allocator/ingress.h"
 #include "manager/allocator/networks.h"
@@ -18,9 +19,8 @@
 #define MESSAGE       "pending task scheduling" /* as Docker says in this state */
 #define MESSAGE_WAITS "waiting for network resources"
 
-/* So many are looked at in a turn: some ms. */
-#define TASKS_A_TURN    10000u
-#define SERVICES_A_TURN 2000u
+#define SERVICE_CHANGES_MAX 8 /* in a row; then nodes and tasks get one */
+#define SERVICE_VISITS      9 /* what checking one costs, beside reading it */
 
 #define EXPIRE_MS 1000 /* addresses whose hold time ends within this share a change */
 
@@ -30,14 +30,19 @@ struct allocator {
     struct store_watcher watcher;
     struct pass pass;
     struct networks networks;
-    struct map services;    /* id -> itself: those to look at */
-    struct port_set ports;  /* in use, once that was asked; for as long as services are looked at */
-    struct ids tasks;       /* in NEW, to look at */
-    bool nodes;             /* there may be some without an address */
-    struct map refused;     /* service id -> why it does not get what it needs */
-    struct waiting waiting; /* tasks */
-    bool nodes_wait;        /* the ingress network is full */
-    bool retry;             /* something changed that may help those who wait */
+    struct map services;   /* id -> itself: those to look at */
+    struct port_set ports; /* in use, once that was asked; for as long as services are looked at */
+    unsigned service_changes; /* since nodes and tasks had their turn */
+    struct backlog tasks;
+    struct map nodes;          /* ids of those that may lack an ingress address */
+    bool all_nodes;            /* any may */
+    bool nodes_wait;           /* the ingress network is full */
+    bool is_growth_blocked;    /* the ingress network cannot grow ... */
+    struct id outdated;        /* ... because of this node, if any */
+    uint32_t level;            /* the cluster's feature level at the last mark_all() */
+    struct map refused;        /* service id -> why it does not get what it needs */
+    struct waiting waiting;    /* tasks */
+    bool retry;                /* something changed that may help those who wait */
     struct timer expire_timer; /* runs while services hold addresses of ended tasks */
     bool expire;               /* it has fired */
     struct calls calls;
@@ -54,33 +59,20 @@ static void mark_service(struct allocator *a, struct id id)
     pass_mark(&a->pass);
 }
 
-static void mark_task(struct allocator *a, struct id id)
-{
-    ids_add(&a->tasks, id);
-    pass_mark(&a->pass);
-}
-
-static void mark_nodes(struct allocator *a)
-{
-    a->nodes = true;
-    pass_mark(&a->pass);
-}
-
 static void mark_all(struct allocator *a)
 {
-    a->tasks.n = 0;
+    backlog_done(&a->tasks);
     waiting_done(&a->waiting);
-    mark_nodes(a);
+    a->all_nodes = true;
+    a->is_growth_blocked = false;
+    a->level = store_feature_level(a->store);
     for (const struct service *svc = store_next_service(a->store, NULL); svc != NULL;
          svc = store_next_service(a->store, svc)) {
         mark_service(a, svc->id);
-        if (svc->tasks_in_state[TASK_STATE__NEW] == 0)
-            continue;
-        for (const struct task *t = store_service_tasks(a->store, svc); t != NULL;
-             t = store_next_of_service(a->store, t))
-            if (t->state == TASK_STATE__NEW)
-                mark_task(a, t->id);
+        if (svc->tasks_in_state[TASK_STATE__NEW] > 0)
+            backlog_add_service(&a->tasks, svc->id);
     }
+    pass_mark(&a->pass);
 }
 
 /* Something is free again, or may be. */
@@ -113,8 +105,39 @@ static void on_service_event(struct allocator *a, const struct store_event *e)
 static void on_network_event(struct allocator *a, const struct store_event *e)
 {
     waiting_wake(&a->waiting, e->id, SIZE_MAX, &a->tasks);
-    mark_nodes(a);
+    bool is_ingress = id_equal(e->id, a->networks.ingress);
+    a->all_nodes |= is_ingress;
+    if (is_ingress || e->type == STORE_REMOVED)
+        a->is_growth_blocked = false;
+    pass_mark(&a->pass);
     mark_waiting(a);
+}
+
+static bool lacks_address(const struct network_view *ingress, const struct node *n)
+{
+    return ingress != NULL && n != NULL && !n->o->left &&
+           !network_address_is_usable(ingress->addresses.network, n->o->ingress_address);
+}
+
+static void on_node_event(struct allocator *a, const struct store_event *e)
+{
+    const struct node *n = store_node(a->store, e->id);
+    if (lacks_address(networks_get(&a->networks, a->networks.ingress), n)) {
+        (void)map_set(&a->nodes, e->id.b, ID_BYTES, a);
+        pass_mark(&a->pass);
+    }
+    if (a->is_growth_blocked && id_equal(e->id, a->outdated)) {
+        a->is_growth_blocked = false;
+        pass_mark(&a->pass);
+    }
+}
+
+static void on_task_event(struct allocator *a, const struct store_event *e)
+{
+    if (e->type != STORE_CREATED || e->state != TASK_STATE__NEW)
+        return;
+    backlog_add(&a->tasks, e->service_id, e->slot, e->id);
+    pass_mark(&a->pass);
 }
 
 static void on_freed(struct store_watcher *w, struct id network, uint32_t number)
@@ -148,18 +171,19 @@ static void on_withdrawn(struct store_watcher *w, struct id service)
 static void on_event(struct store_watcher *w, const struct store_event *e)
 {
     struct allocator *a = CONTAINER_OF(w, struct allocator, watcher);
+    if (e->kind == OBJECT_KIND__OBJECT_TASK) {
+        on_task_event(a, e);
+        return;
+    }
     networks_on_event(&a->networks, e);
     if (e->kind == OBJECT_KIND__OBJECT_SERVICE)
         on_service_event(a, e);
     else if (e->kind == OBJECT_KIND__OBJECT_RESOURCE && e->resource == RESOURCE__KIND__NETWORK)
         on_network_event(a, e);
-    else if (e->kind == OBJECT_KIND__OBJECT_NODE && e->type == STORE_CREATED)
-        mark_nodes(a);
-    else if (e->kind == OBJECT_KIND__OBJECT_CLUSTER)
-        mark_all(a); /* it may have another feature level */
-    else if (e->kind == OBJECT_KIND__OBJECT_TASK && e->type == STORE_CREATED &&
-             e->state == TASK_STATE__NEW)
-        mark_task(a, e->id);
+    else if (e->kind == OBJECT_KIND__OBJECT_NODE)
+        on_node_event(a, e);
+    else if (e->kind == OBJECT_KIND__OBJECT_CLUSTER && store_feature_level(a->store) != a->level)
+        mark_all(a);
 }
 
 static void on_reset(struct store_watcher *w)
@@ -178,7 +202,7 @@ static void retry(struct allocator *a)
     if (!a->retry)
         return;
     a->retry = false;
-    a->nodes = a->nodes || a->nodes_wait;
+    a->nodes_wait = false;
     while (map_next(&a->refused, &it, &key, NULL) != NULL)
         (void)map_set(&a->services, key, ID_BYTES, a);
     it = 0;
@@ -315,13 +339,14 @@ static bool allocate_service(struct allocator *a, Change *c, const struct servic
  * does not hold up the others. True: there are more. */
 static bool allocate_services(struct allocator *a, Change *c)
 {
-    size_t it = 0, looked = 0;
+    size_t it = 0;
     const void *key;
-    while (change_is_empty(c) && looked++ < SERVICES_A_TURN &&
+    while (change_is_empty(c) && !pass_is_full(&a->pass, c) &&
            map_next(&a->services, &it, &key, NULL) != NULL) {
         struct id id;
         memcpy(id.b, key, ID_BYTES);
         const struct service *svc = store_service(a->store, id);
+        store_add_visits(a->store, SERVICE_VISITS);
         if (svc == NULL || allocate_service(a, c, svc))
             (void)map_del(&a->services, id.b, ID_BYTES);
     }
@@ -340,28 +365,61 @@ static void report_address(Change *c, const struct node *n, uint32_t number)
     change_report_node(c, message_copy(&r.base));
 }
 
-/* Every node that is there has an address on the ingress network. */
-static void allocate_nodes(struct allocator *a, Change *c)
+/* Nothing more is given out before it has grown, so that nobody finds it full. */
+static bool must_grow(const struct allocator *a, const struct network_view *ingress)
 {
-    const struct network_view *v = networks_get(&a->networks, a->networks.ingress);
-    if (!a->nodes)
-        return;
-    a->nodes = a->nodes_wait = false;
-    for (const struct node *n = v != NULL ? store_next_node(a->store, NULL) : NULL; n != NULL;
-         n = store_next_node(a->store, n)) {
-        if (n->o->left || network_address_is_usable(v->addresses.network, n->o->ingress_address))
-            continue;
-        a->nodes = change_bytes(c) >= CHANGE_BYTES_GOOD;
-        if (a->nodes)
-            return;
-        uint32_t number = networks_take(&a->networks, v->id, n->id);
-        if (number == 0) {
-            a->nodes_wait = true;
-            free(networks_why_none(&a->networks, v->id));
-            return;
+    return ingress != NULL && !a->is_growth_blocked && ingress_needs_growth(&ingress->addresses);
+}
+
+/* True: the change adds a subnet. */
+static bool grow_ingress(struct allocator *a, const struct network_view *ingress, Change *c)
+{
+    struct err e = {0};
+    if (!must_grow(a, ingress))
+        return false;
+    const struct resource *r = store_resource(a->store, ingress->id);
+    a->is_growth_blocked = ingress_grow(a->store, r, c, &a->outdated, &e) < 0;
+    if (a->is_growth_blocked)
+        log_warn("network %s: %u of %u addresses are in use, and it cannot grow: %s", r->o->name,
+                 ingress->addresses.used, ingress->addresses.usable, e.msg);
+    return !a->is_growth_blocked;
+}
+
+static void find_nodes(struct allocator *a, const struct network_view *ingress)
+{
+    map_done(&a->nodes, NULL);
+    a->all_nodes = a->nodes_wait = false;
+    for (const struct node *n = store_next_node(a->store, NULL); n != NULL;
+         n = store_next_node(a->store, n))
+        if (lacks_address(ingress, n))
+            (void)map_set(&a->nodes, n->id.b, ID_BYTES, a);
+}
+
+/* Every node that is there has an address on the ingress network. */
+static void allocate_nodes(struct allocator *a, const struct network_view *ingress, Change *c)
+{
+    size_t it = 0;
+    const void *key = NULL;
+    if (a->all_nodes)
+        find_nodes(a, ingress);
+    while (!a->nodes_wait && !pass_is_full(&a->pass, c) && !must_grow(a, ingress) &&
+           map_next(&a->nodes, &it, &key, NULL) != NULL) {
+        struct id id;
+        memcpy(id.b, key, ID_BYTES);
+        const struct node *n = store_node(a->store, id);
+        if (lacks_address(ingress, n)) {
+            uint32_t number = networks_take(&a->networks, ingress->id, id);
+            a->nodes_wait = number == 0;
+            if (a->nodes_wait) {
+                free(networks_why_none(&a->networks, ingress->id));
+                return;
+            }
+            report_address(c, n, number);
         }
-        report_address(c, n, number);
+        (void)map_del(&a->nodes, id.b, ID_BYTES);
     }
+    if (a->nodes.len == 0) /* the next walk shall not pass the room of a whole fleet */
+        map_done(&a->nodes, NULL);
 }
 
 /* `why` may be NULL: what the service lacks is on its way. */
@@ -406,13 +464,12 @@ static void allocate_task(struct allocator *a, Change *c, const struct task *t)
         change_advance_task(c, t->id, TASK_STATE__PENDING, MESSAGE, "");
 }
 
-static void allocate_tasks(struct allocator *a, Change *c)
+static void allocate_tasks(struct allocator *a, const struct network_view *ingress, Change *c)
 {
     const struct service *svc = NULL; /* of the task before: they follow each other */
     bool is_ready = false;
-    size_t at = 0;
-    for (; at < a->tasks.n && at < TASKS_A_TURN && change_bytes(c) < CHANGE_BYTES_GOOD; at++) {
-        const struct task *t = store_task(a->store, a->tasks.v[at]);
+    while (!backlog_is_empty(&a->tasks) && !pass_is_full(&a->pass, c) && !must_grow(a, ingress)) {
+        const struct task *t = backlog_next(&a->tasks);
         if (!waiting_is_wanted(t))
             continue;
         if (svc == NULL || !id_equal(svc->id, t->spec->service_id)) {
@@ -426,7 +483,6 @@ static void allocate_tasks(struct allocator *a, Change *c)
         wait_for(a, c, t, svc->id, map_get(&a->refused, svc->id.b, ID_BYTES));
         pass_on(a, t);
     }
-    ids_drop(&a->tasks, at);
 }
 
 /* ---------------------------------------------------------------- the whole */
@@ -444,12 +500,20 @@ static bool allocate_calls(struct allocator *a, Change *c)
 /* Services first, in a change of their own: what their tasks need is then there. */
 static bool allocate(struct allocator *a, Change *c)
 {
+    const struct network_view *ingress = networks_get(&a->networks, a->networks.ingress);
     retry(a);
-    if (allocate_calls(a, c) || allocate_services(a, c))
+    if (grow_ingress(a, ingress, c) || allocate_calls(a, c))
         return true;
-    allocate_nodes(a, c);
-    allocate_tasks(a, c);
-    return a->nodes || a->tasks.n > 0 || a->retry || calls_wait(&a->calls);
+    if (a->service_changes < SERVICE_CHANGES_MAX && allocate_services(a, c)) {
+        a->service_changes++;
+        return true;
+    }
+    a->service_changes = 0;
+    allocate_nodes(a, ingress, c);
+    allocate_tasks(a, ingress, c);
+    return a->services.len > 0 || (a->nodes.len > 0 && !a->nodes_wait) ||
+           !backlog_is_empty(&a->tasks) || must_grow(a, ingress) || a->retry ||
+           calls_wait(&a->calls);
 }
 
 /* Releases have a change of their own, so that nothing else in it counts on a held address. */
@@ -488,6 +552,8 @@ struct allocator *allocator_new(struct loop *loop, struct store *store)
     networks_init(&a->networks, store, loop_wall_ns(loop));
     timer_init(&a->expire_timer, loop, on_expire_timer);
     waiting_init(&a->waiting, store);
+    backlog_init(&a->tasks, store);
+    map_init(&a->nodes, 0);
     map_init(&a->services, 0);
     map_init(&a->refused, 0);
     pass_init(&a->pass, loop, store, "allocator", decide, failed);
@@ -532,7 +598,8 @@ void allocator_free(struct allocator *a)
     waiting_done(&a->waiting);
     map_done(&a->services, NULL);
     map_done(&a->refused, free);
-    free(a->tasks.v);
+    map_done(&a->nodes, NULL);
+    backlog_done(&a->tasks);
     free(a);
 }
 

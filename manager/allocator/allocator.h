@@ -3,7 +3,7 @@
  *     service   a published ingress port that was left to us, from 30000-32767: Service.ports
  *               an address on each network of its tasks that leads to them all: Service.vips
  *     task      an address on each of its networks: NEW -> PENDING; then the scheduler takes it
- *     node      an address on the ingress network
+ *     node      an address on the ingress network, which gets more subnets before it is full
  *     container of a node that calls ATTACH: an address on each network, at once or not at all
  *
  * Nothing is given twice. A task waits in NEW until its service has all it needs and none of its

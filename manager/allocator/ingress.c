@@ -1,8 +1,13 @@
 /* ingress.c - see ingress.h. */
 #include "manager/allocator/ingress.h"
 
+#include "common/log.h"
 #include "common/mem.h"
+#include "manager/allocator/address_set.h"
+#include "manager/allocator/subnets.h"
 #include "manager/store/change/change.h"
+#include "manager/store/store.h"
+#include "proto/message.h"
 #include "proto/network/network_address.h"
 
 Network *ingress_network(void)
@@ -65,4 +70,42 @@ void ingress_attach(Service *svc, struct id ingress)
     a->implied = true;
     t->networks = xreallocarray(t->networks, t->n_networks + 1, sizeof(*t->networks));
     t->networks[t->n_networks++] = a;
+}
+
+bool ingress_needs_growth(const struct address_set *addresses)
+{
+    return UINT64_C(4) * addresses->used >= UINT64_C(3) * addresses->usable;
+}
+
+/* Version 0.1 gives its host a route to its own subnet only. A node that is down may come back. */
+static const struct node *find_outdated_node(const struct store *s)
+{
+    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+        if (!n->o->left && n->o->description != NULL && !n->o->description->routes_ingress_subnets)
+            return n;
+    return NULL;
+}
+
+int ingress_grow(const struct store *s, const struct resource *ingress, Change *c,
+                 struct id *ret_outdated, struct err *e)
+{
+    const struct node *outdated = find_outdated_node(s);
+    *ret_outdated = outdated != NULL ? outdated->id : (struct id){0};
+    if (outdated != NULL)
+        return err_set(e, ERR_PRECONDITION,
+                       "node %s runs an older version, which would not reach tasks in another "
+                       "subnet; upgrade or remove it",
+                       outdated->o->description->hostname);
+    Resource *o = message_copy(&ingress->o->base);
+    int rv = subnets_grow(s, o->network, e);
+    if (rv < 0) {
+        object_free(o);
+        return rv;
+    }
+    log_info("network %s: three quarters of its addresses are in use -> adding the subnet %s",
+             o->name, cidr_text(network_subnet(o->network, o->network->n_subnets - 1)).s);
+    change_require_version(c, OBJECT_KIND__OBJECT_RESOURCE, ingress->id, ingress->o->version);
+    change_require_network_free(c, ingress->id, o->network);
+    change_put_resource(c, o);
+    return 0;
 }

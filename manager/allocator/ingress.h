@@ -3,14 +3,21 @@
  *
  * A swarm begins with it. People may remove it while nothing is published, and make another
  * (network create --ingress). Where there is none when a service needs one, the allocator makes it:
- * in a swarm that is older than overlay networks, for one, when a service is updated. */
+ * in a swarm that is older than overlay networks, for one, when a service is updated.
+ *
+ * It grows by itself: when three quarters of its addresses are in use, a subnet is added. */
 #ifndef MANAGER_ALLOCATOR_INGRESS_H
 #define MANAGER_ALLOCATOR_INGRESS_H
 
 #include <stdbool.h>
 
+#include "common/err.h"
 #include "common/id.h"
-#include "proto/objects.pb-c.h"
+#include "proto/change.pb-c.h"
+
+struct address_set;
+struct resource;
+struct store;
 
 #define INGRESS_NAME "ingress"
 
@@ -24,5 +31,11 @@ Resource *ingress_resource(struct id id, Network *n);
 bool ingress_is_missing(const Service *svc, struct id ingress);
 /* Puts them there: another TaskSpec, for which the service's tasks are replaced. */
 void ingress_attach(Service *svc, struct id ingress);
+
+bool ingress_needs_growth(const struct address_set *addresses);
+/* Puts a further subnet of `ingress` into the change. If it fails because a node's agent would not
+ * route to that subnet, `ret_outdated` is that node; otherwise none. */
+int ingress_grow(const struct store *s, const struct resource *ingress, Change *c,
+                 struct id *ret_outdated, struct err *e);
 
 #endif

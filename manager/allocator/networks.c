@@ -11,8 +11,6 @@
 #include "proto/network/network_address.h"
 #include "proto/task_state.h"
 
-#define TASKS_A_TURN 10000 /* 1 to 2 ms */
-
 static void free_view(void *view)
 {
     struct network_view *v = view;
@@ -194,8 +192,10 @@ static void remove_network(struct networks *n, struct id id)
 
 void networks_on_withdrawn(struct networks *n, struct id service)
 {
-    const struct service *svc = store_service(n->store, service);
     holds_note(&n->holds, service);
+    if (n->is_read) /* the addresses have been in use since their tasks got them */
+        return;
+    const struct service *svc = store_service(n->store, service);
     for (size_t i = 0; svc != NULL && i < svc->o->n_withdrawn; i++)
         hold(n, field_id(svc->o->withdrawn[i]->network_id), svc->o->withdrawn[i]->address);
 }
@@ -218,8 +218,9 @@ static void read_all_but_tasks(struct networks *n)
 
 /* The next address to be given is the one behind that of the newest task, as if this allocator had
  * given it itself: ended tasks count, too. */
-static void read_task(struct networks *n, const struct task *t)
+static void read_task(void *networks, const struct task *t)
 {
+    struct networks *n = networks;
     size_t n_numbers;
     const uint32_t *numbers = task_addresses(t, &n_numbers);
     for (size_t i = 0; i < n_numbers; i++) {
@@ -236,30 +237,28 @@ static void read_task(struct networks *n, const struct task *t)
     }
 }
 
+static bool has_addresses(void *networks, const struct service *svc)
+{
+    (void)networks;
+    return service_uses_networks(svc);
+}
+
 bool networks_read(struct networks *n)
 {
+    const struct task_visitor v = {.wants = has_addresses, .visit = read_task, .arg = n};
     if (n->is_read)
         return true;
-    /* NULL: this is the first turn, or the task has gone since the last. From the beginning. */
-    const struct task *t = id_is_none(n->read_to) ? NULL : store_task(n->store, n->read_to);
-    if (t == NULL)
+    if (!n->is_reading)
         read_all_but_tasks(n);
-    for (size_t i = 0; i < TASKS_A_TURN; i++) {
-        t = store_next_task(n->store, t);
-        if (t == NULL) {
-            n->is_read = true;
-            return true;
-        }
-        read_task(n, t);
-        n->read_to = t->id;
-    }
-    return false;
+    n->is_reading = task_walk_all(&n->read_to, n->store, TASK_WALK_VISITS, &v);
+    n->is_read = !n->is_reading;
+    return n->is_read;
 }
 
 void networks_forget(struct networks *n)
 {
-    n->is_read = false;
-    n->read_to = (struct id){0};
+    n->is_read = n->is_reading = false;
+    n->read_to = (struct task_walk){0};
 }
 
 static void on_node_event(struct networks *n, const struct store_event *e)

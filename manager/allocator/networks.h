@@ -19,10 +19,8 @@
 #include "common/map.h"
 #include "manager/allocator/address_set.h"
 #include "manager/allocator/holds.h"
+#include "manager/store/rules/task_walk.h"
 #include "proto/network/endpoint_settings.h"
-
-struct store;
-struct store_event;
 
 /* A standalone container's MAC, IPv6 and link-local addresses of its own choice. The first two may
  * be those that follow from other numbers, which then count as in use until its own is released. */
@@ -63,7 +61,8 @@ struct networks {
     struct grant *grants;
     size_t n_grants, cap_grants;
     bool is_read;
-    struct id read_to; /* the last task that was looked at; none: not begun */
+    bool is_reading; /* all but the tasks is known */
+    struct task_walk read_to;
 };
 
 void networks_init(struct networks *n, const struct store *store, int64_t now_ns);

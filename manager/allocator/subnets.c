@@ -18,6 +18,7 @@
 #define NEIGHBOURHOOD_BITS 16u
 #define INGRESS_BITS       4u /* the ingress network's subnet is larger by so many, ... */
 #define INGRESS_SHARE      8u /* ... in pools that hold 2 to the so many ordinary ones */
+#define GROWTH_PREFIX_MIN  16u
 
 /* What a new network must leave alone. */
 struct taken {
@@ -49,6 +50,9 @@ static void add(struct taken_list *t, struct cidr cidr, uint32_t vni, const char
 {
     if (ip_is_none(cidr.ip))
         return;
+    const struct taken *last = t->n > 0 ? &t->v[t->n - 1] : NULL;
+    if (last != NULL && last->name == name && cidr_compare(last->cidr, cidr) == 0)
+        return; /* a node's addresses are mostly one and the same */
     t->v = xreallocarray(t->v, t->n + 1, sizeof(*t->v));
     t->v[t->n++] = (struct taken){cidr_network(cidr), vni, name};
 }
@@ -225,6 +229,53 @@ static int choose(const struct ground *g, bool is_ingress, Subnet *s, struct err
     return rv;
 }
 
+static bool is_in_pools(const struct pools *pools, struct cidr c)
+{
+    for (size_t i = 0; i < pools->n; i++)
+        if (pools->v[i].bits <= c.bits && cidr_contains(pools->v[i], c.ip))
+            return true;
+    return false;
+}
+
+/* The largest free subnet with a prefix of `bits` or longer, as near above `near` as it can be. */
+static bool choose_near(const struct taken_list *t, const struct pools *pools, uint32_t near,
+                        uint32_t bits, Subnet *s)
+{
+    for (bits = bits < pools->prefix ? bits : pools->prefix; bits <= pools->prefix; bits++)
+        for (size_t i = 0; i < pools->n; i++) {
+            struct cidr pool = pools->v[i];
+            uint32_t offset = cidr_contains(pool, ip_from_v4(near)) ? near - ip_to_v4(pool.ip) : 0;
+            if (choose_in(t, offset >> (32 - bits), pool, bits, s))
+                return true;
+        }
+    return false;
+}
+
+/* Chooses the last subnet of `n`. */
+static int choose_growth(const struct ground *g, Network *n, uint32_t bits, struct err *e)
+{
+    struct pools pools = {0};
+    if (read_pools(g->cluster, &pools, e) < 0)
+        return ERR_INVALID;
+    struct taken_list far = without_neighbourhoods(&g->taken);
+    Subnet *s = n->subnets[n->n_subnets - 1];
+    uint32_t near = n->subnets[0]->address;
+    int rv = 0;
+    if (!is_in_pools(&pools, network_subnet(n, 0)))
+        rv = err_set(e, ERR_PRECONDITION,
+                     "its subnet %s is outside the cluster's address pools; add one that is free "
+                     "in your network (swarm network extend --subnet)",
+                     cidr_text(network_subnet(n, 0)).s);
+    else if (!choose_near(&far, &pools, near, bits, s) &&
+             !choose_near(&g->taken, &pools, near, bits, s))
+        rv = err_set(e, ERR_LIMIT,
+                     "no subnet is free in the cluster's address pools; add one from elsewhere "
+                     "(swarm network extend --subnet), or remove an unused network");
+    free(far.v);
+    free(pools.v);
+    return rv;
+}
+
 static void choose_vni(const struct ground *g, Network *n)
 {
     uint32_t range = NETWORK_VNI_MAX - VNI_MIN + 1;
@@ -379,29 +430,55 @@ static size_t count_had(const Network *n, const Network *old)
     return old->n_subnets;
 }
 
-int subnets_allocate(const struct store *s, Network *n, bool wants_ipv6, struct err *e)
+/* All that is taken, but for the subnets that `n` has already, which `ret_had` counts. */
+static struct ground read_ground(const struct store *s, const Network *n, size_t *ret_had)
 {
     static const Cluster none = CLUSTER__INIT;
     const Cluster *cluster = store_cluster(s);
     struct ground g = {.cluster = cluster != NULL ? cluster : &none, .at = store_index(s)};
-    size_t had = 0;
-    if ((n->n_aux_addresses > 0 || n->ipv6_range_base.len > 0) &&
-        !store_has_level(s, STORE_LEVEL_ENDPOINTS))
-        return err_set(e, ERR_UNIMPLEMENTED,
-                       "not every manager of this swarm supports auxiliary addresses and IPv6 "
-                       "ranges yet: upgrade all nodes");
+    *ret_had = 0;
     for (const struct resource *r = store_next_resource(s, NULL); r != NULL;
          r = store_next_resource(s, r)) {
         size_t common = r->o->network != NULL ? count_had(n, r->o->network) : 0;
         if (common > 0)
-            had = common;
+            *ret_had = common;
         else if (r->o->network != NULL)
             add_network(&g.taken, r->o->network, r->o->name);
     }
     for (const struct node *node = store_next_node(s, NULL); node != NULL;
          node = store_next_node(s, node))
         add_node(&g.taken, node->o);
+    return g;
+}
+
+int subnets_allocate(const struct store *s, Network *n, bool wants_ipv6, struct err *e)
+{
+    size_t had = 0;
+    if ((n->n_aux_addresses > 0 || n->ipv6_range_base.len > 0) &&
+        !store_has_level(s, STORE_LEVEL_ENDPOINTS))
+        return err_set(e, ERR_UNIMPLEMENTED,
+                       "not every manager of this swarm supports auxiliary addresses and IPv6 "
+                       "ranges yet: upgrade all nodes");
+    struct ground g = read_ground(s, n, &had);
     return allocate(&g, n, had, wants_ipv6, e);
+}
+
+int subnets_grow(const struct store *s, Network *n, struct err *e)
+{
+    size_t had = 0;
+    uint32_t bits = 32;
+    while (bits > GROWTH_PREFIX_MIN && (UINT32_C(1) << (32 - bits)) < network_address_count(n))
+        bits--;
+    struct ground g = read_ground(s, n, &had); /* it is no extension yet: its subnets are taken */
+    sort(&g.taken);
+    n->subnets = xreallocarray(n->subnets, n->n_subnets + 1, sizeof(Subnet *));
+    n->subnets[n->n_subnets] = xmalloc(sizeof(Subnet));
+    subnet__init(n->subnets[n->n_subnets++]);
+    int rv = choose_growth(&g, n, bits, e);
+    if (rv == 0)
+        return allocate(&g, n, n->n_subnets - 1, false, e);
+    free(g.taken.v);
+    return rv;
 }
 
 int subnets_allocate_first(const Cluster *cluster, const Node *node, Network *n, bool wants_ipv6,

@@ -30,7 +30,13 @@ struct store;
  * its VNI and them): only the new ones are looked at. */
 int subnets_allocate(const struct store *s, Network *n, bool wants_ipv6, struct err *e);
 
-/* The same for the first network of a swarm that is about to begin, with this one node. */
+/* Appends a subnet with about as many addresses as `n` has, at most 65,536: the first free one
+ * above its first subnet, or a smaller one if the pools have no such. ERR_PRECONDITION: its first
+ * subnet is outside the pools, so whoever chose it may have had a reason to avoid them. */
+int subnets_grow(const struct store *s, Network *n, struct err *e);
+
+/* The same as subnets_allocate() for the first network of a swarm that is about to begin, with
+ * this one node. */
 int subnets_allocate_first(const Cluster *cluster, const Node *node, Network *n, bool wants_ipv6,
                            struct err *e);
 

@@ -2,34 +2,21 @@
 #include "manager/allocator/waiting.h"
 
 #include "common/mem.h"
+#include "manager/allocator/backlog.h"
 #include "manager/store/store.h"
 
-static void grow(struct ids *ids)
-{
-    ids->cap = ids->cap == 0 ? 64 : 2 * ids->cap;
-    ids->v = xreallocarray(ids->v, ids->cap, sizeof(*ids->v));
-}
+struct waiters {
+    struct id_queue tasks;
+    size_t kept; /* by the last forget_unwanted() */
+};
 
-void ids_add(struct ids *ids, struct id id)
-{
-    if (ids->n == ids->cap)
-        grow(ids);
-    ids->v[ids->n++] = id;
-}
+#define WAITERS_MIN 32u /* fewer are not worth a search for those that are gone */
 
-void ids_drop(struct ids *ids, size_t n)
+static void waiters_free(void *waiters)
 {
-    if (n == 0)
-        return;
-    memmove(ids->v, ids->v + n, (ids->n - n) * sizeof(*ids->v));
-    ids->n -= n;
-}
-
-static void free_ids(void *list)
-{
-    struct ids *ids = list;
-    free(ids->v);
-    free(ids);
+    struct waiters *l = waiters;
+    id_queue_done(&l->tasks);
+    free(l);
 }
 
 void waiting_init(struct waiting *w, const struct store *store)
@@ -40,7 +27,7 @@ void waiting_init(struct waiting *w, const struct store *store)
 
 void waiting_done(struct waiting *w)
 {
-    map_done(&w->lists, free_ids);
+    map_done(&w->lists, waiters_free);
 }
 
 bool waiting_is_wanted(const struct task *t)
@@ -49,42 +36,43 @@ bool waiting_is_wanted(const struct task *t)
 }
 
 /* A list grows only with those who still wait: services that come and go leave nothing behind. */
-static void forget_unwanted(const struct waiting *w, struct ids *ids)
+static void forget_unwanted(const struct waiting *w, struct waiters *l)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < ids->n; i++)
-        if (waiting_is_wanted(store_task(w->store, ids->v[i])))
-            ids->v[kept++] = ids->v[i];
-    ids->n = kept;
+    for (size_t left = id_queue_len(&l->tasks); left > 0; left--) {
+        struct id id = id_queue_pop(&l->tasks);
+        if (waiting_is_wanted(store_task(w->store, id)))
+            id_queue_push(&l->tasks, id);
+    }
+    l->kept = id_queue_len(&l->tasks);
 }
 
 void waiting_add(struct waiting *w, struct id what, struct id task)
 {
-    struct ids *ids = map_get(&w->lists, what.b, ID_BYTES);
-    if (ids == NULL) {
-        ids = xcalloc(1, sizeof(*ids));
-        (void)map_set(&w->lists, what.b, ID_BYTES, ids);
+    struct waiters *l = map_get(&w->lists, what.b, ID_BYTES);
+    if (l == NULL) {
+        l = xcalloc(1, sizeof(*l));
+        (void)map_set(&w->lists, what.b, ID_BYTES, l);
     }
-    if (ids->n == ids->cap) {
-        forget_unwanted(w, ids);
-        if (ids->n >= ids->cap / 2)
-            grow(ids);
-    }
-    ids_add(ids, task);
+    if (id_queue_len(&l->tasks) >= 2 * (l->kept + WAITERS_MIN))
+        forget_unwanted(w, l);
+    id_queue_push(&l->tasks, task);
 }
 
-void waiting_wake(struct waiting *w, struct id what, size_t max, struct ids *to)
+void waiting_wake(struct waiting *w, struct id what, size_t max, struct backlog *to)
 {
-    struct ids *ids = map_get(&w->lists, what.b, ID_BYTES);
-    size_t at = 0;
-    if (ids == NULL)
+    struct waiters *l = map_get(&w->lists, what.b, ID_BYTES);
+    if (l == NULL || max == 0)
         return;
-    for (size_t woken = 0; at < ids->n && woken < max; at++)
-        if (waiting_is_wanted(store_task(w->store, ids->v[at]))) {
-            ids_add(to, ids->v[at]);
-            woken++;
-        }
-    ids_drop(ids, at);
-    if (ids->n == 0)
-        free_ids(map_del(&w->lists, what.b, ID_BYTES));
+    struct id_queue *woken = backlog_queue(to, what);
+    if (max >= id_queue_len(&l->tasks))
+        id_queue_move(woken, &l->tasks);
+    while (max > 0 && id_queue_len(&l->tasks) > 0) {
+        struct id id = id_queue_pop(&l->tasks);
+        if (!waiting_is_wanted(store_task(w->store, id)))
+            continue;
+        id_queue_push(woken, id);
+        max--;
+    }
+    if (id_queue_len(&l->tasks) == 0)
+        waiters_free(map_del(&w->lists, what.b, ID_BYTES));
 }

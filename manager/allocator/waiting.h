@@ -9,21 +9,13 @@
 #include "common/id.h"
 #include "common/map.h"
 
+struct backlog;
 struct store;
 struct task;
 
-/* Ids, in the order in which they came. */
-struct ids {
-    struct id *v;
-    size_t n, cap;
-};
-
-void ids_add(struct ids *ids, struct id id);
-void ids_drop(struct ids *ids, size_t n); /* the first `n` */
-
 struct waiting {
     const struct store *store;
-    struct map lists; /* struct ids, by what they wait for */
+    struct map lists; /* by what they wait for */
 };
 
 void waiting_init(struct waiting *w, const struct store *store);
@@ -34,6 +26,6 @@ bool waiting_is_wanted(const struct task *t);
 
 void waiting_add(struct waiting *w, struct id what, struct id task);
 /* Moves those who have waited longest for `what`, at most `max`, to `to`. */
-void waiting_wake(struct waiting *w, struct id what, size_t max, struct ids *to);
+void waiting_wake(struct waiting *w, struct id what, size_t max, struct backlog *to);
 
 #endif

@@ -1,5 +1,6 @@
 """A port that is published answers on every node, and the service sees who is calling."""
 import contextlib
+import ipaddress
 import re
 
 import pytest
@@ -11,6 +12,8 @@ from lib.wait import wait_until
 NODES = ("h1", "h2", "h3")
 CLIENT = "h4"  # no node of the swarm
 PORT = 8080
+# Room for the nodes, a virtual IP and one task: all other tasks are in a subnet that the swarm adds.
+FIRST_SUBNET = ipaddress.ip_network("10.200.0.0/29")
 
 # Says by whom it was called, and which task it is.
 SERVE = ("mkdir -p /tmp/w/cgi-bin && cd /tmp/w && printf '%s\\n' '#!/bin/sh' 'echo; echo $REMOTE_ADDR $(hostname)'"
@@ -89,10 +92,21 @@ def story(lab):
     lab.run("registry", "start")
     lab.up(4)
     lab.form_cluster()
+    api = lab.api("h1")
+    assert api.delete("/v1.47/networks/ingress").status == 204
+    small = {"Name": "ingress", "Driver": "overlay", "Ingress": True, "EnableIPv6": True,
+             "IPAM": {"Config": [{"Subnet": str(FIRST_SUBNET)}]}}
+    assert api.post("/v1.47/networks/create", small).status == 201
     made = Story(lab, lab.image("box:v1"))
     made.create("web", PORT, replicas=2)
     wait_until(lambda: all(made.ask(CLIENT, lab.ip(node)) for node in NODES), 10, "web answers by every node")
     return made
+
+
+def test_the_ingress_network_has_grown_by_itself(story):
+    addresses = [ipaddress.ip_interface(t["NetworksAttachments"][0]["Addresses"][0])
+                 for t in tasks_of(story.lab, "h1", "web")]
+    assert any(address.ip not in FIRST_SUBNET for address in addresses)
 
 
 def test_the_service_sees_the_client_s_own_address_through_every_node(story):

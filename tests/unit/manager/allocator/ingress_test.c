@@ -1,4 +1,6 @@
 /* ingress_test.c - tests manager/allocator/ingress.c, through the allocator. */
+#include "proto/network/network_address.h"
+#include "tests/lib/many.h"
 #include "tests/unit/manager/allocator/on_networks.h"
 
 static ServiceSpec *publishing(ServiceSpec *spec)
@@ -76,5 +78,114 @@ START_TEST(nodes_keep_their_addresses_when_the_ingress_network_is_another)
 }
 END_TEST
 
+static void then_subnets(struct given *g, struct id network, const char *expected)
+{
+    const Network *n = store_resource(g->store, network)->o->network;
+    CLEANUP(buf_done) struct buf text = {0};
+    for (size_t i = 0; i < n->n_subnets; i++)
+        buf_addf(&text, "%s%s", i > 0 ? " " : "", cidr_text(network_subnet(n, i)).s);
+    ck_assert_str_eq(buf_str(&text), expected);
+}
+
+static void on_task_event(struct store_watcher *w, const struct store_event *e)
+{
+    (void)w;
+    bool is_update = e->kind == OBJECT_KIND__OBJECT_TASK && e->type == STORE_UPDATED;
+    ck_assert_msg(!is_update || e->state != TASK_STATE__NEW, "a task was told to wait");
+}
+
+START_TEST(it_grows_before_anybody_waits_and_avoids_other_networks)
+{
+    struct given *g = given_new();
+    struct id ingress = given_ingress_at(g, "10.16.0.0/28");
+    given_network(g, "neighbour", "10.16.1.0/24");
+    struct store_watcher watcher = {.on_event = on_task_event};
+    store_watch(g->store, &watcher);
+    struct allocator *a = allocator_new(g->loop, g->store);
+    free(given_many_nodes(g, 9));
+    given_wait(g, 50);
+    then_subnets(g, ingress, "10.16.0.0/28");
+    free(given_many_nodes(g, 11));
+    given_wait(g, 50);
+    then_subnets(g, ingress, "10.16.0.0/28 10.16.2.0/24");
+
+    given_many_tasks(g, given_service_of(g, publishing(on(given_spec("web", 0), ingress))), 1000,
+                     NULL, 0);
+    given_wait(g, 50);
+    then_subnets(g, ingress, "10.16.0.0/28 10.16.2.0/24 10.16.4.0/23 10.16.8.0/22");
+    then_in_state(g, "web", TASK_STATE__PENDING, 1000);
+    then_used(a, ingress, 20 + 1 + 1000, 13 + 253 + 509 + 1021);
+    then_nothing_is_owned_twice(g);
+    store_unwatch(g->store, &watcher);
+    allocator_free(a);
+    given_free(g);
+}
+END_TEST
+
+START_TEST(it_grows_away_from_the_addresses_of_nodes)
+{
+    struct given *g = given_new();
+    struct id ingress = given_ingress_at(g, "10.0.8.0/29"); /* nodes are in 10.0.0.0/24 */
+    struct allocator *a = allocator_new(g->loop, g->store);
+    free(given_many_nodes(g, 6));
+    given_wait(g, 50);
+    then_subnets(g, ingress, "10.0.8.0/29 10.1.0.0/24");
+    allocator_free(a);
+    given_free(g);
+}
+END_TEST
+
+static void given_routes(struct given *g, const char *hostname, bool to_all_subnets)
+{
+    const Node *o = the_node(g, hostname)->o;
+    NodeReport r = NODE_REPORT__INIT;
+    NodeDescription description = *o->description;
+    description.routes_ingress_subnets = to_all_subnets;
+    r.node_id = o->id;
+    r.keep_state = true;
+    r.description = &description;
+    Change *c = given_change(g);
+    change_report_node(c, message_copy(&r.base));
+    given_update(g, c);
+}
+
+START_TEST(it_grows_only_when_the_last_older_agent_is_upgraded)
+{
+    struct given *g = given_new();
+    struct id ingress = given_ingress_at(g, "10.16.0.0/29");
+    given_node(g, "old");
+    given_routes(g, "old", false);
+    free(given_many_nodes(g, 7));
+    struct allocator *a = allocator_new(g->loop, g->store);
+    given_wait(g, 50);
+    then_used(a, ingress, 5, 5);
+    given_routes(g, "old", true);
+    given_wait(g, 50);
+    then_used(a, ingress, 8, 5 + 253);
+    allocator_free(a);
+    given_free(g);
+}
+END_TEST
+
+START_TEST(one_outside_the_address_pools_does_not_grow)
+{
+    struct given *g = given_new();
+    struct id ingress = given_ingress_at(g, "192.168.7.0/29");
+    struct allocator *a = allocator_new(g->loop, g->store);
+    free(given_many_nodes(g, 8));
+    given_wait(g, 50);
+    then_used(a, ingress, 5, 5);
+    extend(g, "ingress", 0xc0a80800, 24);
+    given_wait(g, 50);
+    then_used(a, ingress, 8, 5 + 253);
+    allocator_free(a);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/allocator/ingress", who_publishes_a_port_first_brings_the_ingress_network,
-          nodes_keep_their_addresses_when_the_ingress_network_is_another)
+          nodes_keep_their_addresses_when_the_ingress_network_is_another,
+          it_grows_before_anybody_waits_and_avoids_other_networks,
+          it_grows_away_from_the_addresses_of_nodes,
+          it_grows_only_when_the_last_older_agent_is_upgraded,
+          one_outside_the_address_pools_does_not_grow)
