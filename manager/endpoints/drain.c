@@ -20,8 +20,8 @@
 #include "common/mem.h"
 #include "manager/endpoints/readers.h"
 
-#define NAMES_MAX   5    /* of those who lagged, in one line */
-#define TURN_DRAINS 1024 /* looked at in one turn of the loop */
+#define NAMES_MAX   (NET_TABLE_PASSED_OVER_MAX - 1) /* of those who lagged, in one line */
+#define TURN_DRAINS 1024                            /* looked at in one turn of the loop */
 
 /* Stays until the task does not run any more: its agent may have to be told again. */
 struct drain {
@@ -144,6 +144,25 @@ static bool is_passed_over(const struct endpoints *e, const struct reader *rd)
            (h->is_connected || h->is_there || h->missed_until_ms > loop_now_ms(e->loop));
 }
 
+/* Keeps those that are furthest behind, whose places are in `sets`: if any node that is passed over
+ * still leads to a task, these do. */
+static void note_passed_over(struct net_table *t, const struct reader *rd,
+                             uint64_t sets[NET_TABLE_PASSED_OVER_MAX])
+{
+    size_t at = t->n_passed_over;
+    if (at < NET_TABLE_PASSED_OVER_MAX) {
+        t->n_passed_over++;
+    } else {
+        at = 0;
+        for (size_t i = 1; i < NET_TABLE_PASSED_OVER_MAX; i++)
+            at = sets[i] > sets[at] ? i : at;
+        if (rd->set >= sets[at])
+            return;
+    }
+    t->passed_over[at] = rd->host->id;
+    sets[at] = rd->set;
+}
+
 /* All changes up to this place are in every kernel that matters. Found out once for all drains. */
 static uint64_t lowest(const struct endpoints *e, struct net_table *t)
 {
@@ -152,9 +171,11 @@ static uint64_t lowest(const struct endpoints *e, struct net_table *t)
     t->look = e->looks;
     t->lowest = t->lowest_disconnected = UINT64_MAX;
     t->n_lowest = 0;
-    t->passes_over = false;
+    t->n_passed_over = 0;
+    uint64_t sets[NET_TABLE_PASSED_OVER_MAX];
     LIST_FOR_EACH(rd, &t->readers, struct reader, of_table) {
-        t->passes_over = t->passes_over || is_passed_over(e, rd);
+        if (is_passed_over(e, rd))
+            note_passed_over(t, rd, sets);
         if (!is_waited_for(e, rd))
             continue;
         if (!rd->host->is_connected && rd->set < t->lowest_disconnected)
@@ -189,9 +210,19 @@ void drains_on_set(struct endpoints *e, struct reader *rd, uint64_t before)
         drains_look_soon(e);
 }
 
+/* The rows of a task, that in a short table last. `after` NULL: the first. */
+static const struct row *next_row(const struct endpoints *e, struct id task,
+                                  const struct row *after)
+{
+    const struct row *r = after != NULL ? after->next_of_id : row_index_find(&e->rows, task);
+    if (r != NULL || (after != NULL && after->table->index == &e->short_rows))
+        return r;
+    return row_index_find(&e->short_rows, task);
+}
+
 static bool is_drained(const struct endpoints *e, struct id task)
 {
-    for (const struct row *r = row_index_find(&e->rows, task); r != NULL; r = r->next_of_id)
+    for (const struct row *r = next_row(e, task, NULL); r != NULL; r = next_row(e, task, r))
         if (r->kind == ROW_TASK && (r->is_serving || lowest(e, r->table) < net_table_place(r)))
             return false;
     return true;
@@ -202,11 +233,12 @@ static char *who_lags(const struct endpoints *e, struct id task)
 {
     const struct host *named[NAMES_MAX + 1];
     size_t n = 0;
-    for (const struct row *r = row_index_find(&e->rows, task); r != NULL; r = r->next_of_id) {
-        if (r->kind != ROW_TASK || !r->table->passes_over)
-            continue;
-        LIST_FOR_EACH(rd, &r->table->readers, struct reader, of_table) {
-            bool is_new = n <= NAMES_MAX && rd->set < net_table_place(r) && is_passed_over(e, rd);
+    for (const struct row *r = next_row(e, task, NULL); r != NULL; r = next_row(e, task, r)) {
+        for (size_t k = 0; r->kind == ROW_TASK && k < r->table->n_passed_over; k++) {
+            const struct host *h = host_find(e, r->table->passed_over[k]);
+            const struct reader *rd = h != NULL ? reader_find(r->table, h) : NULL;
+            bool is_new = rd != NULL && n <= NAMES_MAX && rd->set < net_table_place(r) &&
+                          is_passed_over(e, rd);
             for (size_t i = 0; i < n && is_new; i++)
                 is_new = named[i] != rd->host;
             if (is_new)
@@ -272,7 +304,7 @@ enum laggards { DISCONNECTED_AGENTS, ALL_AGENTS };
 static bool give_up_on(struct endpoints *e, const struct drain *d, enum laggards which)
 {
     bool waits = false;
-    for (const struct row *r = row_index_find(&e->rows, d->task); r != NULL; r = r->next_of_id) {
+    for (const struct row *r = next_row(e, d->task, NULL); r != NULL; r = next_row(e, d->task, r)) {
         if (r->kind != ROW_TASK || lowest(e, r->table) >= net_table_place(r))
             continue;
         if (which == ALL_AGENTS || r->table->lowest_disconnected < net_table_place(r)) {

@@ -40,8 +40,10 @@ static bool is_task_of_interest(const struct endpoints *e, const struct store_ev
     if (ev->type == STORE_UPDATED && (ev->changed & (CHANGED_NODE | CHANGED_FAILING)) == 0 &&
         is == standing_of(ev->old_state, ev->old_desired))
         return false;
-    const struct task *t = store_task(e->store, ev->id);
-    return t != NULL ? t->spec->n_networks > 0 : row_index_find(&e->rows, ev->id) != NULL;
+    if (ev->type == STORE_REMOVED)
+        return row_index_find(&e->rows, ev->id) != NULL;
+    const struct service *svc = store_service(e->store, ev->service_id); /* likelier in the cache */
+    return svc != NULL && service_uses_networks(svc);
 }
 
 /* The keys of encrypted networks may be others. */
@@ -123,7 +125,10 @@ static bool refresh_some(struct endpoints *e)
         free(STEAL(e->marks));
         e->cap_marks = 0;
     }
-    return true;
+    if (e->has_read_tasks)
+        return !entry_nodes_review(e);
+    e->has_read_tasks = !refresh_next_tasks(e, TURN_ROWS);
+    return false;
 }
 
 /* No mark is left: the tables are what the store says at its present index. */
@@ -131,14 +136,14 @@ static void publish(struct endpoints *e)
 {
     size_t it = 0, told = 0;
     uint64_t index = store_index(e->store);
-    refresh_ingress(e);
-    for (struct net_table *t; (t = map_next(&e->tables, &it, NULL, NULL)) != NULL;) {
-        net_table_put_in_order(t);
-        if (!t->is_changed && e->is_made)
-            continue;
-        net_table_publish(t, index);
-        told += readers_queue(e, t);
-    }
+    for (struct net_table *t; (t = map_next(&e->tables, &it, NULL, NULL)) != NULL;)
+        for (; t != NULL; t = t->short_table) {
+            net_table_put_in_order(t);
+            if (!t->is_changed && e->is_made)
+                continue;
+            net_table_publish(t, index);
+            told += readers_queue(e, t);
+        }
     e->published = index;
     e->is_made = true;
     e->is_refreshing = false;
@@ -168,20 +173,20 @@ void endpoints_each_node(const struct endpoints *e, struct id network,
     const struct net_table *t = endpoints_table(e, network);
     if (t == NULL || !e->is_made)
         return;
-    LIST_FOR_EACH(rd, &t->readers, struct reader, of_table) {
+    for (const struct reader *rd = reader_next(t, NULL); rd != NULL; rd = reader_next(t, rd)) {
         struct endpoints_node n = {.node = rd->host->id,
                                    .connected = rd->host->is_connected,
-                                   .version = t->version,
+                                   .version = rd->table->version,
                                    .set_version = rd->set_version,
-                                   .checksum = t->checksum,
+                                   .checksum = reader_checksum(rd),
                                    .set_checksum = rd->set_checksum};
         each(arg, &n);
     }
 }
 
-static bool has_keys(const struct net_table *t, const struct reader *rd)
+static bool has_keys(const struct reader *rd)
 {
-    return !rd->host->is_known || rd->host->is_down || rd->set >= net_table_place(t->head);
+    return !rd->host->is_known || rd->host->is_down || rd->set >= net_table_place(rd->table->head);
 }
 
 bool endpoints_keys_are_set(const struct endpoints *e)
@@ -192,8 +197,8 @@ bool endpoints_keys_are_set(const struct endpoints *e)
     for (size_t it = 0; (t = map_next(&e->tables, &it, NULL, NULL)) != NULL;) {
         if (!t->is_encrypted)
             continue;
-        LIST_FOR_EACH(rd, &t->readers, struct reader, of_table)
-            if (!has_keys(t, rd))
+        for (const struct reader *rd = reader_next(t, NULL); rd != NULL; rd = reader_next(t, rd))
+            if (!has_keys(rd))
                 return false;
     }
     return true;
@@ -201,7 +206,7 @@ bool endpoints_keys_are_set(const struct endpoints *e)
 
 /* ---------------------------------------------------------------- life */
 
-/* Services bring their tasks along, each in its turn: refresh.c. */
+/* Tasks follow when these are done: refresh_next_tasks(). */
 static void mark_all(struct endpoints *e)
 {
     for (const struct resource *r = store_next_resource(e->store, NULL); r != NULL;
@@ -252,6 +257,7 @@ void endpoints_free(struct endpoints *e)
     drains_done(e);
     readers_done(e);
     row_index_done(&e->rows);
+    row_index_done(&e->short_rows);
     map_done(&e->last_resorts, free);
     free(e->marks);
     free(e);

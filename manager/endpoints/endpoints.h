@@ -32,6 +32,9 @@
 #define ENDPOINTS_DRAIN_MS      5000  /* the timeout for an agent without a session */
 #define ENDPOINTS_DRAIN_BUSY_MS 30000 /* and for a connected one */
 
+/* With more nodes, only those that run tasks on the ingress network hear of all other nodes. */
+#define ENDPOINTS_FULL_INGRESS_NODES 256
+
 struct endpoints;
 struct loop;
 struct store;

@@ -22,6 +22,8 @@ static bool is_out_of_service(const struct store *s, const struct task *t)
 
 static bool has_serving_task(const struct store *s, const struct service *svc)
 {
+    if (svc->tasks_running == 0)
+        return false;
     for (const struct task *t = store_service_tasks(s, svc); t != NULL;
          t = store_next_of_service(s, t))
         if (t->state == TASK_STATE__RUNNING && !task_is_leaving(t) && !is_out_of_service(s, t))

@@ -27,6 +27,8 @@ struct net_table *net_table_new(struct id network, struct row_index *index)
 void net_table_free(struct net_table *t)
 {
     assert(list_empty(&t->readers));
+    if (t->short_table != NULL)
+        net_table_free(t->short_table);
     for (size_t i = 0; i < t->n; i++) {
         struct row *r = t->log[i].row;
         if (r != NULL && r->kind != ROW_HEAD)
@@ -163,6 +165,8 @@ static struct row *find_any(const struct net_table *t, struct id id)
 
 void net_table_set_head(struct net_table *t, const Endpoints *head, uint64_t index)
 {
+    if (t->short_table != NULL)
+        net_table_set_head(t->short_table, head, index);
     struct row *r = row_new_head(head);
     if (t->head != NULL && row_says_the_same(t->head, r)) {
         free(r);
@@ -177,6 +181,8 @@ void net_table_set_head(struct net_table *t, const Endpoints *head, uint64_t ind
 struct row *net_table_set(struct net_table *t, enum row_kind kind, ProtobufCMessage *m,
                           uint64_t index)
 {
+    if (t->short_table != NULL && kind != ROW_NODE)
+        (void)net_table_set(t->short_table, kind, m, index);
     struct row *r = row_new(kind, m), *old = find_any(t, row_id(r));
     if (old != NULL && row_says_the_same(old, r)) {
         free(r);
@@ -195,6 +201,8 @@ void net_table_remove(struct net_table *t, struct id id, uint64_t index)
     struct row *old = find_any(t, id);
     if (old != NULL && old->kind == ROW_REMOVED)
         return;
+    if (t->short_table != NULL && (old == NULL || old->kind != ROW_NODE))
+        net_table_remove(t->short_table, id, index);
     if (old != NULL)
         drop(t, old);
     add(t, row_new_removed(id), index);
@@ -241,7 +249,7 @@ static void finish(struct net_table *t, struct progress r, bool more, const stru
     struct message *m = &t->message;
     Endpoints e = ENDPOINTS__INIT;
     e.network_id = (ProtobufCBinaryData){ID_BYTES, t->network.b};
-    e.full = r.began != 0;
+    e.full = m->is_full = r.began != 0;
     e.more = more;
     e.version = e.full ? r.began >> PLACE_BITS : t->version;
     e.checksum = t->checksum;

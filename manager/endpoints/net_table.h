@@ -19,6 +19,8 @@
 /* Of a message, about, unless one row alone is larger. */
 #define NET_TABLE_MESSAGE_BYTES (64u * 1024)
 
+#define NET_TABLE_PASSED_OVER_MAX 6
+
 /* How far somebody is who is being told. Zeroed: knows nothing. */
 struct progress {
     uint64_t told;  /* the place up to which it knows all changes */
@@ -28,6 +30,7 @@ struct progress {
 /* Brings everybody who is at `before` to `after`. */
 struct message {
     struct progress before, after;
+    bool is_full;     /* it is a part of all rows, not a difference */
     struct buf bytes; /* a packed Endpoints */
 };
 
@@ -41,10 +44,14 @@ struct net_table {
     size_t n_services; /* how many rows are services' */
     bool is_doomed;    /* the store has no such network any more */
     bool is_encrypted;
-    struct list readers;          /* readers.c: who is told */
-    uint64_t lowest;              /* drain.c: the place that all of them have reached ... */
-    uint64_t n_lowest;            /* ... and how many are there */
-    bool passes_over;             /* ... but for some who are not waited for */
+    /* Of the ingress network; else NULL. It gets every change of this one, but for NodeRows
+     * (entry_nodes.c). Its rows are in another index. */
+    struct net_table *short_table;
+    struct list readers; /* readers.c: who is told */
+    uint64_t lowest;     /* drain.c: the place that all of them have reached ... */
+    uint64_t n_lowest;   /* ... and how many are there */
+    struct id passed_over[NET_TABLE_PASSED_OVER_MAX]; /* ... but for these nodes, which are ... */
+    size_t n_passed_over;         /* ... furthest behind among those not waited for */
     uint64_t lowest_disconnected; /* the same place, among those without a session */
     uint64_t look;                /* which look at the drains found this out */
 
@@ -63,7 +70,7 @@ struct net_table {
 /* Borrows `index`. While a table is made from what the store has, rows come in any order, each with
  * the index at which its object changed: until net_table_put_in_order(). */
 struct net_table *net_table_new(struct id network, struct row_index *index);
-void net_table_free(struct net_table *t); /* with its rows */
+void net_table_free(struct net_table *t); /* with its rows, and its short table */
 void net_table_put_in_order(struct net_table *t);
 
 /* The row of something; NULL if there is none. */

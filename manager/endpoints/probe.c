@@ -70,8 +70,9 @@ void probe_done(struct endpoints *e)
 
 /* ---------------------------------------------------------------- asking */
 
-static void add(struct probe *p, const struct host *h)
+static void add(struct probe *p, struct host *h)
 {
+    h->probe_index = p->n;
     p->nodes = xreallocarray(p->nodes, p->n + 1, sizeof(*p->nodes));
     p->nodes[p->n++] = (struct probe_node){.id = h->id, .host = h->ip};
 }
@@ -81,12 +82,12 @@ static void choose_nodes(struct probe *p)
     const struct endpoints *e = p->endpoints;
     const struct net_table *t = endpoints_table(e, p->network);
     if (t != NULL) {
-        LIST_FOR_EACH(rd, &t->readers, struct reader, of_table)
+        for (const struct reader *rd = reader_next(t, NULL); rd != NULL; rd = reader_next(t, rd))
             if (rd->held > 0)
                 add(p, rd->host);
         return;
     }
-    const struct host *h;
+    struct host *h;
     for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
         if (h->is_known)
             add(p, h);
@@ -281,15 +282,15 @@ struct probe *endpoints_probe(struct endpoints *e, struct id network, size_t pee
 struct probe *endpoints_probe_briefly(struct endpoints *e, struct id node,
                                       struct endpoints_probe_ops ops, void *arg)
 {
-    const struct host *h = host_find(e, node);
+    struct host *h = host_find(e, node);
     if (e->probe != NULL || h == NULL)
         return NULL;
     struct probe *p = probe_new(e, ops, arg);
     p->is_brief = true;
     add(p, h);
-    for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
-        if (p->n <= ENDPOINTS_PROBE_BRIEF_PEERS && h->is_known && h->is_connected &&
-            !id_equal(h->id, node))
+    for (size_t it = 0;
+         p->n <= ENDPOINTS_PROBE_BRIEF_PEERS && (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
+        if (h->is_known && h->is_connected && !id_equal(h->id, node))
             add(p, h);
     p->n_peers = p->n - 1;
     return p;
@@ -300,18 +301,18 @@ struct probe *endpoints_probe_briefly(struct endpoints *e, struct id node,
 void endpoints_on_probed(struct endpoints *e, struct id node, const uint8_t *p, size_t n)
 {
     struct probe *probe = e->probe;
-    if (probe == NULL)
+    const struct host *h = host_find(e, node);
+    if (probe == NULL || h == NULL || h->probe_index >= probe->asked)
+        return;
+    struct probe_node *of = &probe->nodes[h->probe_index];
+    if (!id_equal(of->id, node) || of->said != NULL || of->error != NULL)
         return;
     size_t fields_max = 16 + FINDING_FIELDS * probe->n;
     NetworkProbed *m = message_unpack_within(&network_probed__descriptor, fields_max, n, p, NULL);
-    for (size_t i = 0; m != NULL && m->number == probe->number && i < probe->asked; i++) {
-        struct probe_node *of = &probe->nodes[i];
-        if (!id_equal(of->id, node) || of->said != NULL || of->error != NULL)
-            continue;
+    if (m != NULL && m->number == probe->number) {
         of->said = m;
         of->error = m->error[0] != '\0' ? m->error : NULL;
-        return;
-    }
-    if (m != NULL)
+    } else if (m != NULL) {
         network_probed__free_unpacked(m, NULL);
+    }
 }

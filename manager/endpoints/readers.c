@@ -35,6 +35,7 @@ static void reader_free(struct reader *rd)
     list_remove(&rd->of_host);
     list_remove(&rd->leaving);
     list_remove(&rd->to_send);
+    free(rd->own);
     free(rd);
 }
 
@@ -55,7 +56,7 @@ static void host_free(void *arg)
 static void end_table(void *arg)
 {
     struct net_table *t = arg;
-    LIST_FOR_EACH(rd, &t->readers, struct reader, of_table)
+    for (struct reader *rd; (rd = reader_next(t, NULL)) != NULL;)
         reader_free(rd);
     net_table_free(t);
 }
@@ -101,9 +102,23 @@ void host_drop_if_gone(struct endpoints *e, struct host *h)
 struct reader *reader_find(const struct net_table *t, const struct host *h)
 {
     LIST_FOR_EACH(rd, &h->readers, struct reader, of_host)
-        if (rd->table == t)
+        if (rd->table == t || rd->table == t->short_table)
             return rd;
     return NULL;
+}
+
+struct reader *reader_next(const struct net_table *t, const struct reader *after)
+{
+    const struct net_table *in = after != NULL ? after->table : t;
+    struct list *next = after != NULL ? after->of_table.next : t->readers.next;
+    if (next != &in->readers)
+        return LIST_ENTRY(next, struct reader, of_table);
+    return in->short_table != NULL ? reader_next(in->short_table, NULL) : NULL;
+}
+
+uint64_t reader_checksum(const struct reader *rd)
+{
+    return rd->table->checksum + (rd->own != NULL ? rd->own->hash : 0);
 }
 
 bool reader_is_told(const struct reader *rd)
@@ -137,11 +152,27 @@ struct reader *reader_hold(struct endpoints *e, struct net_table *t, struct host
     return rd;
 }
 
+void reader_switch(struct endpoints *e, struct reader *rd, struct net_table *t, struct row *own)
+{
+    bool has_same_row =
+        own != NULL && rd->own != NULL ? row_says_the_same(own, rd->own) : own == rd->own;
+    free(rd->own);
+    rd->own = own;
+    if (rd->table == t && has_same_row)
+        return;
+    rd->table = t;
+    list_remove(&rd->of_table);
+    list_add_tail(&t->readers, &rd->of_table);
+    rd->progress = (struct progress){0};
+    rd->is_doubted = e->is_made; /* an older version that it claims is of the other table */
+    queue(e, rd);
+}
+
 void reader_release(struct endpoints *e, struct reader *rd)
 {
     if (--rd->held > 0)
         return;
-    if (rd->table->is_doomed)
+    if (endpoints_table(e, rd->table->network)->is_doomed)
         endpoints_mark(e, OBJECT_KIND__OBJECT_RESOURCE, rd->table->network);
     rd->leave_ms = loop_now_ms(e->loop) + ENDPOINTS_LINGER_MS;
     list_add_tail(&e->leaving, &rd->leaving);
@@ -189,7 +220,7 @@ static void on_leave_timer(struct timer *t)
 
 bool readers_are_held(const struct net_table *t)
 {
-    LIST_FOR_EACH(rd, &t->readers, struct reader, of_table)
+    for (const struct reader *rd = reader_next(t, NULL); rd != NULL; rd = reader_next(t, rd))
         if (rd->held > 0)
             return true;
     return false;
@@ -198,7 +229,7 @@ bool readers_are_held(const struct net_table *t)
 void readers_end_table(struct endpoints *e, struct net_table *t)
 {
     map_del(&e->tables, t->network.b, ID_BYTES);
-    LIST_FOR_EACH(rd, &t->readers, struct reader, of_table)
+    for (struct reader *rd; (rd = reader_next(t, NULL)) != NULL;)
         reader_end(e, rd);
     net_table_free(t);
 }
@@ -248,7 +279,7 @@ static void take_claim(struct reader *rd, const struct claim *c)
     if (c == NULL)
         return;
     uint64_t place = net_table_place_after(c->version);
-    bool is_same = c->checksum == t->checksum && (place >= t->last || t->last == t->made);
+    bool is_same = c->checksum == reader_checksum(rd) && (place >= t->last || t->last == t->made);
     bool is_older = c->version != 0 && place < t->last; /* else it is what never was */
     if (is_same) {
         rd->set_version = t->version;
@@ -297,7 +328,7 @@ void endpoints_on_set(struct endpoints *e, struct id node, const uint8_t *p, siz
     struct reader *rd = h != NULL && t != NULL ? reader_find(t, h) : NULL;
     if (rd != NULL && s->version <= t->version) {
         /* Everything in parts ends later than at its version. */
-        uint64_t version = s->checksum == t->checksum ? t->version : s->version;
+        uint64_t version = s->checksum == reader_checksum(rd) ? rd->table->version : s->version;
         uint64_t before = rd->set, place = net_table_place_after(version);
         rd->set_version = version;
         rd->set_checksum = s->checksum;
@@ -322,13 +353,29 @@ size_t readers_queue(struct endpoints *e, struct net_table *t)
     return n;
 }
 
+/* Of a field that occurs twice the last one counts: row.h. */
+static int send_with_own_row(struct endpoints *e, const struct reader *rd,
+                             const struct message *msg)
+{
+    CLEANUP(buf_done) struct buf out = {0};
+    Endpoints tail = ENDPOINTS__INIT;
+    tail.checksum = reader_checksum(rd);
+    buf_add(&out, msg->bytes.data, msg->bytes.len);
+    if (msg->is_full)
+        buf_add(&out, rd->own->bytes, rd->own->len);
+    out.len += endpoints__pack(&tail, buf_reserve(&out, endpoints__get_packed_size(&tail)));
+    return e->ops->send(e->arg, rd->host->id, METHOD__ENDPOINTS, out.data, out.len);
+}
+
 /* Returns what it cost. */
 static size_t send_one(struct endpoints *e, struct reader *rd)
 {
     const struct message *msg = net_table_message(rd->table, rd->progress);
     if (msg == NULL)
         return 0;
-    int rv = e->ops->send(e->arg, rd->host->id, METHOD__ENDPOINTS, msg->bytes.data, msg->bytes.len);
+    int rv = rd->own != NULL ? send_with_own_row(e, rd, msg)
+                             : e->ops->send(e->arg, rd->host->id, METHOD__ENDPOINTS,
+                                            msg->bytes.data, msg->bytes.len);
     if (rv < 0) { /* it knows what it knew: later, or in its next session */
         list_add_tail(&e->slow, &rd->to_send);
         return MESSAGE_COSTS;
@@ -347,7 +394,8 @@ static void drop_messages(struct endpoints *e)
 {
     size_t it = 0;
     for (struct net_table *t; (t = map_next(&e->tables, &it, NULL, NULL)) != NULL;)
-        net_table_drop_message(t);
+        for (; t != NULL; t = t->short_table)
+            net_table_drop_message(t);
 }
 
 bool readers_send(struct endpoints *e)

@@ -9,6 +9,7 @@
 #include "common/net/throttle.h"
 #include "manager/endpoints/endpoints.h"
 #include "manager/endpoints/net_table.h"
+#include "manager/store/rules/task_walk.h"
 #include "manager/store/store.h"
 
 /* A task that starts again where the last one ended shall find its network still there. */
@@ -45,6 +46,7 @@ struct host {
     struct list arrived; /* in endpoints.arrived: its claims are still to be looked at */
     struct claim *claims;
     size_t n_claims;
+    size_t probe_index; /* in the nodes of the last probe that it was part of */
 };
 
 /* An agent that has a table, or is to get it. */
@@ -52,8 +54,9 @@ struct reader {
     struct list of_table, of_host;
     struct net_table *table;
     struct host *host;
-    uint32_t held;  /* by how many tasks there, and by the node itself if that is a way in */
-    bool is_way_in; /* of the ingress network */
+    uint32_t held;   /* by how many tasks there, and by the node itself if that is a way in */
+    bool is_way_in;  /* of the ingress network */
+    struct row *own; /* with a short table: its own NodeRow, which is in no table; may be NULL */
     struct list leaving;
     uint64_t leave_ms; /* nothing has held it since; then it goes */
 
@@ -81,20 +84,24 @@ struct endpoints {
     const struct endpoints_ops *ops;
     void *arg;
     struct store_watcher watcher;
-    struct row_index rows;     /* of all tables */
-    struct map tables;         /* network id -> struct net_table */
-    struct map hosts;          /* node id -> struct host */
-    struct map last_resorts;   /* last_resort.c's, by service id */
-    struct net_table *ingress; /* the one that published ports use; NULL: there is none */
-    bool is_open;              /* something is published */
+    struct row_index rows;       /* of all tables ... */
+    struct row_index short_rows; /* ... but the short one */
+    struct map tables;           /* network id -> struct net_table */
+    struct map hosts;            /* node id -> struct host */
+    struct map last_resorts;     /* last_resort.c's, by service id */
+    struct net_table *ingress;   /* the one that published ports use; NULL: there is none */
+    bool is_open;                /* something is published */
+    bool has_many_nodes;         /* more than ENDPOINTS_FULL_INGRESS_NODES */
 
     /* endpoints.c: from the store's news to tables that are published */
     struct mark *marks; /* in order; those before `marks_done` are */
     size_t n_marks, marks_done, cap_marks;
     struct timer gather_timer;
     struct defer turn;
-    bool is_refreshing; /* tables are between two versions: nothing of them is told */
-    bool is_made;       /* all that was in the store when we began is in them */
+    bool is_refreshing;       /* tables are between two versions: nothing of them is told */
+    bool is_made;             /* all that was in the store when we began is in them */
+    bool has_read_tasks;      /* that were there when we began ... */
+    struct task_walk read_to; /* ... or how far */
     uint64_t rest_until_ms;
 
     /* readers.c */
@@ -130,8 +137,18 @@ void endpoints_turn_soon(struct endpoints *e);
 /* refresh.c: makes the rows of an object what the store says now; returns how much work that was,
  * in rows. */
 size_t refresh(struct endpoints *e, const struct mark *m);
-/* After all of them: every node is a way in while something is published, and only then. */
-void refresh_ingress(struct endpoints *e);
+/* For tables in the making: the rows of a slice of all tasks. True: there are more. */
+bool refresh_next_tasks(struct endpoints *e, size_t rows_max);
+
+/* entry_nodes.c */
+/* A node's place on the ingress network, which must exist: it reads a table while anything is
+ * published, and has a row once it has an address. */
+void entry_node_refresh(struct endpoints *e, struct host *h);
+/* A task has begun or ceased to hold this reader, of any network. */
+void entry_node_on_tasks(struct endpoints *e, const struct reader *rd);
+void entry_nodes_mark_all(struct endpoints *e);
+/* When no mark is left. True: what all nodes read has changed, and they are marked. */
+bool entry_nodes_review(struct endpoints *e);
 
 /* last_resort.c */
 /* Do the service's tasks on nodes that are out of service get connections, for lack of others? */
@@ -146,7 +163,14 @@ struct host *host_get(struct endpoints *e, struct id node); /* made if there is 
 struct host *host_find(const struct endpoints *e, struct id node);
 /* It ends when the store has no such node, and nothing of it is left here. */
 void host_drop_if_gone(struct endpoints *e, struct host *h);
-struct reader *reader_find(const struct net_table *t, const struct host *h); /* NULL: none */
+/* These two cover the table's short table as well. NULL: none; `after` NULL: the first. */
+struct reader *reader_find(const struct net_table *t, const struct host *h);
+struct reader *reader_next(const struct net_table *t, const struct reader *after);
+/* Of the table as this reader shall have it. */
+uint64_t reader_checksum(const struct reader *rd);
+/* From now on it reads `t`, with the row `own` (taken; may be NULL). If either is new to it, it is
+ * sent all rows. */
+void reader_switch(struct endpoints *e, struct reader *rd, struct net_table *t, struct row *own);
 /* Something on this host needs the table; and no longer. */
 struct reader *reader_hold(struct endpoints *e, struct net_table *t, struct host *h);
 void reader_release(struct endpoints *e, struct reader *rd);

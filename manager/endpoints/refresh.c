@@ -1,7 +1,7 @@
 /* refresh.c - what the tables say of an object of the store: a pure function of what the store says
  * now, put into the place of what stood there.
  *
- *     resource   a network's head; the ingress network has all nodes
+ *     resource   a network's head; the ingress network has all nodes (entry_nodes.c)
  *     node       its NodeRow; where it is, and whether it is lost, is in the rows of its tasks
  *     service    its ServiceRow on each network of its spec, and on those where it still has tasks
  *     task       its TaskRow on each network that it is on, from its assignment until it is over */
@@ -22,7 +22,9 @@
 
 /* A new leader tells agents that ended tasks are gone if that was so short a while ago: they may
  * not have heard it from the leader before. */
-#define RECENT_NS INT64_C(60000000000)
+#define RECENT_NS         INT64_C(60000000000)
+#define ADDRESSES_PER_ROW 64 /* so many held addresses are as much work as one row */
+#define VISITS_PER_ROW    4  /* what making a task's row reads from the store */
 
 /* While tables are made their rows keep the age that they have; later they change now. */
 static uint64_t index_of(const struct endpoints *e, uint64_t changed_at)
@@ -162,28 +164,12 @@ static void refresh_service_rows(struct endpoints *e, struct id id, const struct
     }
 }
 
-static bool is_recent(const struct endpoints *e, const struct task *t)
-{
-    return !task_state_is_over(task_state(t)) ||
-           t->updated_at_ns > loop_wall_ns(e->loop) - RECENT_NS;
-}
-
-/* For a table in the making. */
-static size_t mark_tasks(struct endpoints *e, const struct service *svc)
-{
-    for (const struct task *t = store_service_tasks(e->store, svc); t != NULL;
-         t = store_next_of_service(e->store, t))
-        if (t->spec->n_networks > 0 && !id_is_none(t->node_id) && is_recent(e, t))
-            endpoints_mark(e, OBJECT_KIND__OBJECT_TASK, t->id);
-    return service_task_count(svc) / 8;
-}
-
 static size_t refresh_service(struct endpoints *e, struct id id)
 {
     const struct service *svc = store_service(e->store, id);
     last_resort_refresh(e, id);
     refresh_service_rows(e, id, svc != NULL && !service_is_deleted(svc) ? svc : NULL);
-    return 1 + (!e->is_made && svc != NULL ? mark_tasks(e, svc) : 0);
+    return 1 + (svc != NULL ? svc->o->n_withdrawn / ADDRESSES_PER_ROW : 0);
 }
 
 /* ---------------------------------------------------------------- tasks */
@@ -212,6 +198,7 @@ static void remove_task(struct endpoints *e, struct row *r)
     struct id service = row_service(r);
     net_table_remove(t, row_id(r), store_index(e->store));
     reader_release(e, rd);
+    entry_node_on_tasks(e, rd);
     count_out(e, t, service);
     last_resort_refresh(e, service);
 }
@@ -263,6 +250,7 @@ static void put_task(struct endpoints *e, struct net_table *t, const struct task
     if (!is_new)
         return;
     row->reader = reader_hold(e, t, h);
+    entry_node_on_tasks(e, row->reader);
     count_in(e, t, store_task_service(e->store, task));
 }
 
@@ -305,6 +293,27 @@ static void refresh_task(struct endpoints *e, struct id id)
     hostnames_done(&hostnames);
 }
 
+static bool has_rows(void *endpoints, const struct service *svc)
+{
+    (void)endpoints;
+    return service_uses_networks(svc);
+}
+
+static void refresh_if_recent(void *endpoints, const struct task *t)
+{
+    struct endpoints *e = endpoints;
+    bool is_recent =
+        !task_state_is_over(task_state(t)) || t->updated_at_ns > loop_wall_ns(e->loop) - RECENT_NS;
+    if (t->spec->n_networks > 0 && !id_is_none(t->node_id) && is_recent)
+        refresh_task(e, t->id);
+}
+
+bool refresh_next_tasks(struct endpoints *e, size_t rows_max)
+{
+    const struct task_visitor v = {.wants = has_rows, .visit = refresh_if_recent, .arg = e};
+    return task_walk_all(&e->read_to, e->store, rows_max * VISITS_PER_ROW, &v);
+}
+
 /* ---------------------------------------------------------------- nodes */
 
 static bool can_be_sent_to(struct ip ip)
@@ -335,48 +344,6 @@ static struct ip ip_of(const Node *o)
     return last;
 }
 
-/* A node's place on the ingress network: it is told the table while anything is published, and has
- * a row once it has an address. */
-static void refresh_way_in(struct endpoints *e, struct host *h)
-{
-    struct net_table *t = e->ingress;
-    struct reader *rd = reader_find(t, h);
-    bool is_one = e->is_open && h->is_known, was_one = rd != NULL && rd->is_way_in;
-    if (is_one && !was_one) {
-        reader_hold(e, t, h)->is_way_in = true;
-    } else if (!is_one && was_one) {
-        rd->is_way_in = false;
-        reader_release(e, rd);
-    }
-    if (h->ingress_address != 0 && !ip_is_none(h->ip)) {
-        NodeRow r = NODE_ROW__INIT;
-        r.id = bytes_of(&h->id);
-        r.address = h->ingress_address;
-        r.host = bytes_of_ip(&h->ip);
-        r.lost = h->is_lost;
-        r.esp = t->is_encrypted ? h->esp : 0;
-        (void)net_table_set(t, ROW_NODE, &r.base, index_of(e, h->changed_at));
-    } else if (net_table_find(t, h->id) != NULL) {
-        net_table_remove(t, h->id, store_index(e->store));
-    }
-}
-
-static size_t refresh_ways_in(struct endpoints *e)
-{
-    size_t it = 0;
-    for (struct host *h; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL;)
-        refresh_way_in(e, h);
-    return e->hosts.len;
-}
-
-void refresh_ingress(struct endpoints *e)
-{
-    if (e->ingress == NULL || e->is_open == (e->ingress->n_services > 0))
-        return;
-    e->is_open = !e->is_open;
-    (void)refresh_ways_in(e);
-}
-
 static size_t refresh_node(struct endpoints *e, struct id id)
 {
     const struct node *n = store_node(e->store, id);
@@ -399,7 +366,7 @@ static size_t refresh_node(struct endpoints *e, struct id id)
         n != NULL && (n->o->state == NODE__STATE__READY || n->o->state == NODE__STATE__SUSPECT);
     h->ingress_address = n != NULL && !n->o->left ? n->o->ingress_address : 0;
     if (e->ingress != NULL)
-        refresh_way_in(e, h);
+        entry_node_refresh(e, h);
     size_t work = 1;
     if (moved && !is_new)
         for (const struct task *t = store_tasks_on(e->store, id); t != NULL;
@@ -420,7 +387,9 @@ static size_t refresh_removed_network(struct endpoints *e, struct net_table *t)
     t->is_doomed = true;
     if (e->ingress == t) {
         e->is_open = false;
-        work += refresh_ways_in(e);
+        struct host *h = NULL;
+        for (size_t it = 0; (h = map_next(&e->hosts, &it, NULL, NULL)) != NULL; work++)
+            entry_node_refresh(e, h);
         e->ingress = NULL;
     }
     if (!readers_are_held(t))
@@ -459,12 +428,15 @@ static size_t refresh_network(struct endpoints *e, struct id id)
         t = net_table_new(id, &e->rows);
         map_set(&e->tables, id.b, ID_BYTES, t);
     }
+    if (n->ingress && t->short_table == NULL)
+        t->short_table = net_table_new(id, &e->short_rows);
     t->is_doomed = false;
     put_head(e, t, r->o);
     if (!n->ingress || e->ingress != NULL)
         return 1;
     e->ingress = t;
-    return 1 + refresh_ways_in(e);
+    entry_nodes_mark_all(e);
+    return 1;
 }
 
 size_t refresh(struct endpoints *e, const struct mark *m)

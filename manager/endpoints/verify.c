@@ -76,7 +76,7 @@ static void add(struct verify *v, struct id node, struct id network)
 
 static void add_table(struct verify *v, const struct net_table *t)
 {
-    LIST_FOR_EACH(rd, &t->readers, struct reader, of_table)
+    for (const struct reader *rd = reader_next(t, NULL); rd != NULL; rd = reader_next(t, rd))
         if (rd->held > 0)
             add(v, rd->host->id, t->network);
 }
@@ -155,7 +155,7 @@ static bool ask(struct verify *v, struct question *q)
         return false;
     q->state = ASKED;
     q->session = h->sessions;
-    q->checksum = is_of_table ? t->checksum : 0;
+    q->checksum = is_of_table ? reader_checksum(rd) : 0;
     return true;
 }
 
