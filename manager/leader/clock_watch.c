@@ -9,14 +9,16 @@
 #include "manager/store/future_times.h"
 #include "manager/store/store.h"
 
-#define LOOK_MS 1000
+#define LOOK_MS  1000
+#define SLICE_MS 20 /* between two slices of a look: a new leader has more urgent work */
 
 struct clock_watch {
     struct loop *loop;
     struct store *store;
     struct timer timer;
-    bool must_look;  /* until a look finds nothing */
-    int64_t last_ns; /* the clock at the last tick */
+    bool must_look;        /* until a look finds nothing */
+    int64_t last_ns;       /* the clock at the last tick */
+    struct task_walk look; /* how far the present one is */
 };
 
 static void on_timer(struct timer *t)
@@ -24,12 +26,21 @@ static void on_timer(struct timer *t)
     struct clock_watch *w = CONTAINER_OF(t, struct clock_watch, timer);
     int64_t now_ns = loop_wall_ns(w->loop);
     timer_start_beat(t, LOOK_MS);
-    w->must_look |= now_ns < w->last_ns;
+    if (now_ns < w->last_ns) {
+        w->must_look = true;
+        w->look = (struct task_walk){0};
+    }
     w->last_ns = now_ns;
     if (!w->must_look || now_ns < FUTURE_TIMES_CLOCK_MIN_NS ||
         !store_has_level(w->store, STORE_LEVEL_REWIND))
         return;
-    w->must_look = future_times_exist(w->store, now_ns);
+    enum future_times found = future_times_search(w->store, now_ns, &w->look);
+    if (found == FUTURE_TIMES_NOT_YET) {
+        timer_start(t, SLICE_MS);
+        return;
+    }
+    w->look = (struct task_walk){0};
+    w->must_look = found == FUTURE_TIMES_FOUND;
     if (!w->must_look)
         return;
     log_warn("the state has timestamps far ahead of this host's clock (%s) -> they are moved back, "

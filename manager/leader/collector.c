@@ -53,6 +53,20 @@ static void spare_for_specs(struct map *unneeded, const struct store *s)
     }
 }
 
+static bool needs_any(const struct map *unneeded, const struct service *svc)
+{
+    static const Resource__Kind kinds[] = {RESOURCE__KIND__SECRET, RESOURCE__KIND__CONFIG};
+    for (const struct spec_version *v = svc->specs; v != NULL; v = v->next)
+        for (size_t k = 0; k < ARRAY_SIZE(kinds); k++) {
+            size_t n;
+            FileReference *const *refs = versions_references(v->spec, kinds[k], &n);
+            for (size_t i = 0; i < n; i++)
+                if (map_get(unneeded, field_id(refs[i]->id).b, ID_BYTES) != NULL)
+                    return true;
+        }
+    return false;
+}
+
 static bool spare_for_tasks(struct map *unneeded, const struct store *s)
 {
     const struct spec_version *last = NULL; /* neighbours are often of one spec */
@@ -61,13 +75,17 @@ static bool spare_for_tasks(struct map *unneeded, const struct store *s)
          svc = store_next_service(s, svc)) {
         if (unneeded->len == 0 || svc->specs->next == NULL) /* all have the present spec */
             continue;
-        for (const struct task *t = store_service_tasks(s, svc); t != NULL;
+        bool is_open = needs_any(unneeded, svc);
+        for (const struct task *t = store_service_tasks(s, svc); t != NULL && is_open;
              t = store_next_of_service(s, t)) {
             if (t->spec == last || task_state_is_over(task_state(t)) ||
                 task_desired(t) >= TASK_STATE__SHUTDOWN)
                 continue;
             last = t->spec;
-            any |= spare(unneeded, t->spec->spec);
+            if (!spare(unneeded, t->spec->spec))
+                continue;
+            any = true;
+            is_open = needs_any(unneeded, svc);
         }
     }
     return any;

@@ -176,6 +176,17 @@ static bool refuses(const struct host_ports *h, const struct taken *t)
            n->o->spec->availability != NODE_SPEC__AVAILABILITY__DRAIN;
 }
 
+/* True if the search is over: `t` is reason enough to refuse. */
+static bool consider(const struct host_ports *h, const struct taken *t, const PortConfig *port,
+                     const struct taken **first)
+{
+    if (!meets(t->port, port))
+        return false;
+    bool is_reason = refuses(h, t);
+    *first = *first == NULL || is_reason ? t : *first;
+    return is_reason;
+}
+
 char *host_ports_user(const struct host_ports *h, struct id node, const PortConfig *port,
                       bool *ret_refuses)
 {
@@ -185,12 +196,15 @@ char *host_ports_user(const struct host_ports *h, struct id node, const PortConf
     *ret_refuses = false;
     if (same == NULL)
         return NULL;
-    LIST_FOR_EACH(t, same, struct taken, link)
-        if (!*ret_refuses && (id_is_none(node) || id_equal(node, t->node)) &&
-            meets(t->port, port)) {
-            *ret_refuses = refuses(h, t);
-            first = first == NULL || *ret_refuses ? t : first;
-        }
+    if (id_is_none(node)) {
+        for (struct list *l = same->next; l != same && !*ret_refuses; l = l->next)
+            *ret_refuses = consider(h, LIST_ENTRY(l, struct taken, link), port, &first);
+    } else { /* every node may have the port, as they have sshd's */
+        const struct node_ports *o = map_get(&h->nodes, node.b, ID_BYTES);
+        for (size_t i = 0; o != NULL && i < o->n && !*ret_refuses; i++)
+            if (key_of(o->v[i].port->protocol, o->v[i].port->port) == key)
+                *ret_refuses = consider(h, &o->v[i], port, &first);
+    }
     return first != NULL ? say(h, first) : NULL;
 }
 
@@ -198,8 +212,9 @@ void host_ports_each(const struct host_ports *h,
                      void (*each)(void *arg, PortConfig__Protocol protocol, uint32_t port),
                      void *arg)
 {
-    const struct node_ports *o;
-    for (size_t it = 0; (o = map_next(&h->nodes, &it, NULL, NULL)) != NULL;)
-        for (size_t i = 0; i < o->n; i++)
-            each(arg, o->v[i].port->protocol, o->v[i].port->port);
+    const struct list *same;
+    for (size_t it = 0; (same = map_next(&h->by_port, &it, NULL, NULL)) != NULL;) {
+        const HostPort *p = LIST_ENTRY(same->next, struct taken, link)->port;
+        each(arg, p->protocol, p->port);
+    }
 }

@@ -34,7 +34,7 @@ void host_ports_forget(struct host_ports *h, struct id node);
 char *host_ports_user(const struct host_ports *h, struct id node, const PortConfig *port,
                       bool *ret_refuses);
 
-/* Every port that a program of some node has; one may be shown several times. */
+/* Every port that a program of some node has, once. */
 void host_ports_each(const struct host_ports *h,
                      void (*each)(void *arg, PortConfig__Protocol protocol, uint32_t port),
                      void *arg);

@@ -21,8 +21,10 @@ struct rotator {
     struct store_watcher watcher;
     struct pass pass;
     struct timer tell;
-    uint64_t step;   /* that `kept` is of */
-    struct map kept; /* ids of nodes that have said so; the values mean nothing */
+    uint64_t step; /* that `kept` is of */
+    struct map
+        kept; /* ids of nodes that have said so, until the store knows; values mean nothing */
+    struct id awaited; /* the node that the last pass found the store waiting for */
 };
 
 static const RootCa *root_of(const struct store *s)
@@ -73,24 +75,42 @@ int rotator_on_kept(struct rotator *r, struct id node, const uint8_t *p, size_t 
     return 0;
 }
 
-/* Puts into the change what nodes have said. True if the store, as it is, waits for any. */
-static bool report_nodes(struct rotator *r, const RootCa *ca, Change *change)
+/* Puts into the change what nodes have said. */
+static void report_nodes(struct rotator *r, const RootCa *ca, Change *change)
 {
-    bool waits = false;
-    for (const struct node *n = store_next_node(r->store, NULL);
-         n != NULL && change_bytes(change) < CHANGE_BYTES_GOOD; n = store_next_node(r->store, n)) {
-        if (!roots_wait_for(ca, n->o))
+    const void *key;
+    for (size_t it = 0;
+         !pass_is_full(&r->pass, change) && map_next(&r->kept, &it, &key, NULL) != NULL;) {
+        struct id id;
+        memcpy(id.b, key, ID_BYTES);
+        const struct node *n = store_node(r->store, id);
+        if (n == NULL || !roots_wait_for(ca, n->o)) {
+            (void)map_del(&r->kept, id.b, ID_BYTES);
             continue;
-        waits = true;
-        if (map_get(&r->kept, n->id.b, ID_BYTES) == NULL)
-            continue;
+        }
         NodeReport report = NODE_REPORT__INIT;
         report.node_id = n->o->id;
         report.keep_state = true;
         report.root_step = ca->step;
         change_report_node(change, message_copy(&report.base));
     }
-    return waits;
+}
+
+static bool find_awaited(struct rotator *r, const RootCa *ca, const struct node *from)
+{
+    const struct node *n = from;
+    while (n != NULL && !roots_wait_for(ca, n->o))
+        n = store_next_node(r->store, n);
+    if (n != NULL)
+        r->awaited = n->id;
+    return n != NULL;
+}
+
+/* The search goes on where the last one ended, so a step walks the nodes about twice in all. */
+static bool waits_for_a_node(struct rotator *r, const RootCa *ca)
+{
+    return find_awaited(r, ca, store_node(r->store, r->awaited)) ||
+           find_awaited(r, ca, store_next_node(r->store, NULL));
 }
 
 static bool decide(struct pass *p, Change *change)
@@ -100,8 +120,9 @@ static bool decide(struct pass *p, Change *change)
     if (roots_phase(ca) == ROOTS_SETTLED)
         return false;
     follow_step(r, ca);
-    if (report_nodes(r, ca, change))
-        return false; /* their events bring us back */
+    report_nodes(r, ca, change);
+    if (waits_for_a_node(r, ca))
+        return pass_is_full(p, change); /* else their events bring us back */
     const Cluster *now = store_cluster(r->store);
     if (roots_phase(ca) == ROOTS_BRINGING)
         log_info("root: all nodes have certificates from the new root -> it is now the swarm's "

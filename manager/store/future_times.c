@@ -44,8 +44,13 @@ static int compare_times(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Sorted, each once. */
-static struct times collect(const struct store *s, int64_t now_ns)
+static void add_of_task(void *all, const struct task *t)
+{
+    add(all, t->created_at_ns);
+    add(all, t->status_at_ns);
+}
+
+static struct times collect_but_tasks(const struct store *s, int64_t now_ns)
 {
     struct times all = {.now_ns = now_ns};
     if (store_cluster(s) != NULL)
@@ -61,10 +66,15 @@ static struct times collect(const struct store *s, int64_t now_ns)
         for (size_t i = 0; i < UPDATE_TIMES; i++)
             add(&all, *times[i]);
     }
-    for (const struct task *t = store_next_task(s, NULL); t != NULL; t = store_next_task(s, t)) {
-        add(&all, t->created_at_ns);
-        add(&all, t->status_at_ns);
-    }
+    return all;
+}
+
+/* Sorted, each once. */
+static struct times collect(const struct store *s, int64_t now_ns)
+{
+    struct times all = collect_but_tasks(s, now_ns);
+    for (const struct task *t = store_next_task(s, NULL); t != NULL; t = store_next_task(s, t))
+        add_of_task(&all, t);
     if (all.n == 0)
         return all;
     qsort(all.v, all.n, sizeof(*all.v), compare_times);
@@ -76,12 +86,20 @@ static struct times collect(const struct store *s, int64_t now_ns)
     return all;
 }
 
-bool future_times_exist(const struct store *s, int64_t now_ns)
+enum future_times future_times_search(const struct store *s, int64_t now_ns, struct task_walk *walk)
 {
-    struct times all = collect(s, now_ns);
-    bool exist = all.n > 0 && time_is_far_ahead(all.v[all.n - 1], now_ns);
+    struct times all = {.now_ns = now_ns};
+    if (id_is_none(walk->service))
+        all = collect_but_tasks(s, now_ns);
+    const struct task_visitor v = {.visit = add_of_task, .arg = &all};
+    bool has_more = task_walk_all(walk, s, TASK_WALK_VISITS, &v);
+    bool is_found = false;
+    for (size_t i = 0; i < all.n; i++)
+        is_found |= time_is_far_ahead(all.v[i], now_ns);
     free(all.v);
-    return exist;
+    if (is_found)
+        return FUTURE_TIMES_FOUND;
+    return has_more ? FUTURE_TIMES_NOT_YET : FUTURE_TIMES_NONE;
 }
 
 /* The n-th future time becomes now plus n nanoseconds. */

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct store;
+#include "manager/store/rules/task_walk.h"
 
 #define FUTURE_TIMES_TOLERANCE_NS (INT64_C(600) * 1000000000)
 /* 2025-01-01. A clock that shows less has not been set, and proves nothing about other times. */
@@ -23,7 +23,10 @@ static inline bool time_is_far_ahead(int64_t time_ns, int64_t now_ns)
            time_ns - now_ns > FUTURE_TIMES_TOLERANCE_NS;
 }
 
-/* Is any such time far ahead of `now_ns`? Reads all tasks. change_rewind_times() corrects them. */
-bool future_times_exist(const struct store *s, int64_t now_ns);
+/* Is any such time far ahead of `now_ns`? Reads a slice of the tasks, from `walk` on; NOT_YET: call
+ * again. change_rewind_times() corrects them. */
+enum future_times { FUTURE_TIMES_NONE, FUTURE_TIMES_FOUND, FUTURE_TIMES_NOT_YET };
+enum future_times future_times_search(const struct store *s, int64_t now_ns,
+                                      struct task_walk *walk);
 
 #endif

@@ -4,6 +4,7 @@
 #include "common/loop.h"
 #include "manager/store/future_times.h"
 #include "tests/lib/given.h"
+#include "tests/lib/many.h"
 #include "tests/lib/unit.h"
 
 #define SECOND_NS INT64_C(1000000000)
@@ -42,6 +43,15 @@ static void when_a_leader_looks(void)
     struct clock_watch *w = clock_watch_new(g->loop, g->store);
     given_wait(g, 10);
     clock_watch_free(w);
+}
+
+static bool future_times_exist(const struct store *s, int64_t now_ns)
+{
+    struct task_walk walk = {0};
+    enum future_times found = FUTURE_TIMES_NOT_YET;
+    while (found == FUTURE_TIMES_NOT_YET)
+        found = future_times_search(s, now_ns, &walk);
+    return found == FUTURE_TIMES_FOUND;
 }
 
 START_TEST(times_of_a_clock_that_was_ahead_come_back_in_their_order)
@@ -123,7 +133,22 @@ START_TEST(a_worker_whose_clock_is_ahead_puts_no_such_time_into_the_store)
 }
 END_TEST
 
+START_TEST(many_tasks_are_searched_in_slices)
+{
+    g = given_new();
+    given_many_tasks(g, given_service(g, "web", 1), 3 * TASK_WALK_VISITS, NULL, 0);
+    struct clock_watch *w = clock_watch_new(g->loop, g->store);
+    struct counted_work work = given_counted_wait(g, 5000);
+    ck_assert_uint_ge(work.total, 3 * TASK_WALK_VISITS);
+    ck_assert_uint_lt(work.total, 4 * TASK_WALK_VISITS);
+    ck_assert_uint_le(work.most_in_a_turn, TASK_WALK_VISITS + 10);
+    clock_watch_free(w);
+    given_free(g);
+}
+END_TEST
+
 UNIT_MAIN("manager/leader/clock_watch", times_of_a_clock_that_was_ahead_come_back_in_their_order,
           clocks_that_differ_a_little_and_long_delays_change_nothing,
           nothing_is_written_that_an_older_manager_does_not_know,
-          a_worker_whose_clock_is_ahead_puts_no_such_time_into_the_store)
+          a_worker_whose_clock_is_ahead_puts_no_such_time_into_the_store,
+          many_tasks_are_searched_in_slices)

@@ -173,7 +173,7 @@ START_TEST(all_ports_are_shown)
     say(&s, s.a, ports, 2);
     say(&s, s.b, ports, 1);
     host_ports_each(s.h, add_up, &sum);
-    ck_assert_uint_eq(sum, 53000 + 22 + 22);
+    ck_assert_uint_eq(sum, 53000 + 22);
     done(&s);
 }
 END_TEST

@@ -7,6 +7,7 @@
 #include "manager/ca/rotation.h"
 #include "manager/store/rules/roots.h"
 #include "tests/lib/given.h"
+#include "tests/lib/many.h"
 #include "tests/lib/unit.h"
 
 static struct given *g;
@@ -138,7 +139,30 @@ START_TEST(older_managers_are_not_given_a_rotation)
 }
 END_TEST
 
+START_TEST(the_answer_of_one_node_does_not_cost_a_walk_over_all)
+{
+    const size_t nodes = 300;
+    begin();
+    free(given_many_nodes(g, nodes));
+    uint64_t step = ca()->step;
+    uint64_t visits = 0;
+    for (const struct node *n = NULL; (n = store_next_node(g->store, n)) != NULL;) {
+        RootsKept q = ROOTS_KEPT__INIT;
+        uint8_t buf[16];
+        struct id id = n->id;
+        q.step = step;
+        ck_assert_int_eq(rotator_on_kept(rotator, id, buf, roots_kept__pack(&q, buf), NULL), 0);
+        visits += given_counted_wait(g, 10).total;
+        n = store_node(g->store, id);
+    }
+    ck_assert_uint_ne(ca()->step, step);
+    ck_assert_uint_lt(visits, 20 * nodes);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("manager/leader/rotator", each_phase_waits_for_every_node_also_under_another_leader,
           what_was_said_of_a_dropped_root_does_not_count_for_the_next,
           a_node_that_is_down_is_waited_for_until_it_is_removed,
-          a_node_that_has_left_is_not_waited_for, older_managers_are_not_given_a_rotation)
+          a_node_that_has_left_is_not_waited_for, older_managers_are_not_given_a_rotation,
+          the_answer_of_one_node_does_not_cost_a_walk_over_all)
