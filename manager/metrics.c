@@ -13,7 +13,7 @@
 #include "manager/raft/raft_node.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/rules/attachment.h"
-#include "manager/store/rules/node_status.h"
+#include "manager/store/rules/service_counter.h"
 #include "proto/task_state.h"
 
 #define SERVICES_NAMED_MAX 2000 /* so many have series of their own */
@@ -125,6 +125,7 @@ static void write_services(const struct store *s, struct buf *out)
                                           "Running tasks of a service."};
     CLEANUP(buf_done) struct buf of_running = {0};
     uint64_t counts[TASK_STATES] = {0}, services = 0;
+    struct service_counter *counter = service_counter_new(s);
     metric_begin(out, &wanted);
     metric_begin(&of_running, &running);
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;
@@ -135,11 +136,12 @@ static void write_services(const struct store *s, struct buf *out)
             counts[i] += svc->tasks_in_state[i];
         if (service_is_deleted(svc) || ++services > SERVICES_NAMED_MAX)
             continue;
-        struct service_counts of_service = service_counts(s, svc);
+        struct service_counts of_service = service_counter_get(counter, svc);
         metric_add(out, &wanted, LABELS("service", svc->o->spec->name), of_service.wanted);
         metric_add(&of_running, &running, LABELS("service", svc->o->spec->name),
                    of_service.running);
     }
+    service_counter_free(counter);
     buf_add(out, of_running.data, of_running.len);
     metric_single(out, "swarm_services", METRIC_GAUGE,
                   "Services; the first 2,000 by ID have their own series.", services);

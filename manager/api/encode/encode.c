@@ -163,10 +163,10 @@ void encode_service_open(struct json_writer *w, const struct store *s, const str
     encode_job_status(w, svc->spec->spec->job);
 }
 
-void encode_service_status(struct json_writer *w, const struct store *s, const struct service *svc)
+void encode_service_status(struct json_writer *w, const struct store *s,
+                           struct service_counts counts, const struct service *svc)
 {
     const ServiceSpec *spec = svc->o->spec;
-    struct service_counts counts = service_counts(s, svc);
     uint64_t running = counts.running, completed = 0;
     uint64_t desired = spec_is_global(spec) ? counts.wanted : spec->replicas;
     if (spec_is_job(spec)) { /* of a global one, clients take desired + completed for the whole */

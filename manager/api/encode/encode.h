@@ -7,6 +7,7 @@
 
 #include "common/mem.h"
 #include "manager/api/json/json_write.h"
+#include "manager/store/rules/node_status.h"
 #include "manager/store/store.h"
 
 /* A TaskTemplate as far as a TaskSpec tells it: for tasks of older versions of their service. */
@@ -21,7 +22,8 @@ void encode_base64(struct json_writer *w, const char *key, ProtobufCBinaryData d
  * the networks that it has virtual addresses on. */
 void encode_service_open(struct json_writer *w, const struct store *s, const struct service *svc,
                          bool insert_defaults);
-void encode_service_status(struct json_writer *w, const struct store *s, const struct service *svc);
+void encode_service_status(struct json_writer *w, const struct store *s,
+                           struct service_counts counts, const struct service *svc);
 
 /* A task from '{' up to its last '}', without its networks. `spec_json`: what it was made from.
  * `trouble`: shown instead of its error, or NULL. */

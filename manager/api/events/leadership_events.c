@@ -26,8 +26,8 @@ static void look_at_managers(struct leadership_events *l)
     struct api *a = l->api;
     struct map unreachable;
     map_init(&unreachable, 0);
-    for (const struct node *n = store_next_node(a->store, NULL); n != NULL;
-         n = store_next_node(a->store, n)) {
+    for (const struct node *n = store_next_manager(a->store, NULL); n != NULL;
+         n = store_next_manager(a->store, n)) {
         if (n->o->spec->role != NODE_SPEC__ROLE__MANAGER || n->o->manager_addr[0] == '\0')
             continue;
         bool was = map_get(&l->unreachable, n->id.b, ID_BYTES) == NULL;

@@ -3,11 +3,13 @@
 
 #include "common/ip.h"
 #include "common/json.h"
+#include "common/map.h"
 #include "common/mem.h"
 #include "manager/api/encode/encode.h"
 #include "manager/api/spec/attachments.h"
 #include "manager/store/change/change.h"
 #include "manager/store/rules/attachment.h"
+#include "manager/store/rules/task_walk.h"
 #include "proto/network/endpoint_settings.h"
 #include "proto/network/ipam_status.h"
 #include "proto/network/network_address.h"
@@ -25,23 +27,30 @@ static uint32_t address_on(const struct task *t, struct id network)
     return 0;
 }
 
-static bool is_peer(const struct store *s, const struct node *n, const struct resource *r)
+static bool uses_network(void *network, const struct service *svc)
 {
-    if (n->o->state == NODE__STATE__DOWN)
-        return false;
-    if (r->o->network->ingress)
-        return true;
-    for (const struct task *t = store_node_tasks(s, n); t != NULL; t = store_next_of_node(s, t))
-        if (address_on(t, r->id) != 0)
-            return true;
-    return false;
+    return service_uses_network(svc, *(const struct id *)network);
+}
+
+/* The task after `t` (NULL: the first) among those of services that use the network. */
+static const struct task *next_task_on(const struct store *s, const struct task *t,
+                                       struct id network)
+{
+    return task_walk_next(s, t, &(struct task_visitor){.wants = uses_network, .arg = &network});
 }
 
 void network_members_peers(struct json_writer *w, const struct store *s, const struct resource *r)
 {
     size_t count = 0;
+    bool is_ingress = r->o->network->ingress;
+    struct map with_tasks; /* a set of node ids */
+    map_init(&with_tasks, 0);
+    for (const struct task *t = NULL; !is_ingress && (t = next_task_on(s, t, r->id)) != NULL;)
+        if (address_on(t, r->id) != 0)
+            (void)map_set(&with_tasks, t->node_id.b, ID_BYTES, w);
     for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
-        if (!is_peer(s, n, r))
+        if (n->o->state == NODE__STATE__DOWN ||
+            (!is_ingress && map_get(&with_tasks, n->id.b, ID_BYTES) == NULL))
             continue;
         if (count++ == 0)
             jw_key_array(w, "Peers");
@@ -52,6 +61,7 @@ void network_members_peers(struct json_writer *w, const struct store *s, const s
     }
     if (count > 0)
         jw_end(w, ']');
+    map_done(&with_tasks, NULL);
 }
 
 static struct ip_text address_text(const struct resource *r, uint32_t number)
@@ -137,7 +147,7 @@ void network_members_status(struct json_writer *w, const struct store *s, const 
 {
     struct ipam_status status;
     ipam_status_init(&status, r->o->network);
-    for (const struct task *t = store_next_task(s, NULL); t != NULL; t = store_next_task(s, t)) {
+    for (const struct task *t = NULL; (t = next_task_on(s, t, r->id)) != NULL;) {
         size_t n;
         const uint32_t *numbers = task_addresses(t, &n);
         for (size_t i = 0; i < n && !task_state_is_over(task_state(t)); i++)

@@ -134,7 +134,8 @@ static int read_spec(const json_t *j, NodeSpec *o, struct err *e)
 static size_t count_managers(const struct store *s)
 {
     size_t count = 0;
-    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n))
+    for (const struct node *n = store_next_manager(s, NULL); n != NULL;
+         n = store_next_manager(s, n))
         count += n->o->spec->role == NODE_SPEC__ROLE__MANAGER;
     return count;
 }

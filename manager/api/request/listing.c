@@ -6,6 +6,8 @@
 #include "common/mem.h"
 #include "manager/api/request/request.h"
 
+#define VISITS_PER_COST 32 /* so many objects are read in the time that one task is rendered */
+
 struct listing {
     struct list link; /* listings.ready; alone while the client is slow */
     struct request *q;
@@ -13,6 +15,7 @@ struct listing {
     void *wanted;
     struct id *ids;
     size_t n, cap, next;
+    bool is_gathered;
     struct json_writer w;
     bool begun;         /* in chunks */
     struct timer stall; /* runs while the client does not read */
@@ -45,6 +48,7 @@ struct listing *listing_new(struct request *q, const struct listing_kind *kind, 
     l->q = q;
     l->kind = kind;
     l->wanted = wanted;
+    l->is_gathered = kind->gather == NULL;
     timer_init(&l->stall, q->api->loop, on_stall);
     return l;
 }
@@ -110,12 +114,25 @@ static void on_stall(struct timer *t)
     drop(CONTAINER_OF(t, struct listing, stall));
 }
 
+static bool is_rendered(const struct listing *l)
+{
+    return l->is_gathered && l->next == l->n;
+}
+
 /* Renders for at most `cost`; returns what is left of it. */
 static unsigned render(struct listing *l, unsigned cost)
 {
-    while (l->next < l->n && cost > 0) {
-        l->kind->add(l->q, l->wanted, l->ids[l->next++], &l->w);
-        cost = cost > l->kind->cost ? cost - l->kind->cost : 0;
+    const struct store *s = l->q->api->store;
+    while (!is_rendered(l) && cost > 0) {
+        uint64_t visits = store_visits(s);
+        if (l->next < l->n) {
+            l->kind->add(l->q, l->wanted, l->ids[l->next++], &l->w);
+        } else {
+            l->n = l->next = 0;
+            l->is_gathered = !l->kind->gather(l, l->wanted);
+        }
+        uint64_t spent = l->kind->cost + ((store_visits(s) - visits) / VISITS_PER_COST);
+        cost = cost > spent ? cost - (unsigned)spent : 0;
     }
     return cost;
 }
@@ -155,7 +172,7 @@ static void on_turn(struct defer *d)
         struct listing *l = LIST_FIRST(&all->ready, struct listing, link);
         list_remove(&l->link);
         cost = render(l, cost);
-        if (l->next == l->n) {
+        if (is_rendered(l)) {
             finish(l);
             cost = cost > 0 ? cost - 1 : 0; /* an empty one costs too */
         } else if (flush(l)) {

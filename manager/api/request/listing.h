@@ -13,10 +13,13 @@
  *
  * A list has the objects that there were when it was asked for, each as it is when its turn comes:
  * what was removed meanwhile is left out. (Docker's lists come from one moment. Ours do too as long
- * as they fit one slice, some hundred tasks.) */
+ * as they fit one slice, some hundred tasks.) A list of many thousand tasks is also gathered in
+ * slices: it has each task that exists throughout, and may have some that were created meanwhile.
+ */
 #ifndef MANAGER_API_LISTING_H
 #define MANAGER_API_LISTING_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/id.h"
@@ -24,6 +27,7 @@
 #include "common/loop.h"
 
 struct json_writer;
+struct listing;
 struct request;
 
 /* What one turn may cost, in tasks: about a millisecond. */
@@ -36,6 +40,9 @@ struct listing_kind {
     unsigned cost; /* of rendering one, in tasks */
     /* Writes the object, if it is still there and wanted. */
     void (*add)(struct request *q, const void *wanted, struct id id, struct json_writer *w);
+    /* May be NULL. Called whenever all ids are rendered, to listing_add() a further slice; false:
+     * that was the last. */
+    bool (*gather)(struct listing *l, void *wanted);
     void (*free_wanted)(void *wanted);
 };
 
@@ -48,8 +55,6 @@ struct listings {
 
 void listings_init(struct listings *l, struct loop *loop);
 void listings_done(struct listings *l); /* every request must have ended */
-
-struct listing;
 
 /* Three steps: new, then listing_add() for each object, then listing_send(), which answers the
  * request and ends it, also when the client goes. Takes `wanted`. */

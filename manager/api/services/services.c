@@ -24,6 +24,7 @@
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/job.h"
 #include "manager/store/rules/rollout.h"
+#include "manager/store/rules/service_counter.h"
 #include "proto/filters.h"
 
 #define REGISTRY_AUTH_BYTES_MAX (64 * 1024)
@@ -44,7 +45,7 @@ static bool is_wanted(const struct service *svc, const struct filters *f)
 /* What a list was asked for. */
 struct wanted {
     struct filters f;
-    bool with_status;
+    struct service_counter *counter; /* NULL: no status is asked for */
 };
 
 static void add_service(struct request *q, const void *wanted, struct id id, struct json_writer *w)
@@ -54,8 +55,8 @@ static void add_service(struct request *q, const void *wanted, struct id id, str
     if (svc == NULL || !is_wanted(svc, &what->f))
         return;
     jw_raw(w, json_cache_service(q->api->cache, svc));
-    if (what->with_status)
-        encode_service_status(w, q->api->store, svc);
+    if (what->counter != NULL)
+        encode_service_status(w, q->api->store, service_counter_get(what->counter, svc), svc);
     jw_end(w, '}');
 }
 
@@ -63,6 +64,7 @@ static void free_wanted(void *wanted)
 {
     struct wanted *w = wanted;
     filters_done(&w->f);
+    service_counter_free(w->counter);
     free(w);
 }
 
@@ -79,7 +81,8 @@ void services_list(struct request *q)
         reply_error(q, &e);
         return;
     }
-    w->with_status = q->minor >= 41 && request_flag(q, "status");
+    if (q->minor >= 41 && request_flag(q, "status"))
+        w->counter = service_counter_new(q->api->store);
     struct listing *l = listing_new(q, &services_kind, w);
     const struct store *s = q->api->store;
     for (const struct service *svc = store_next_service(s, NULL); svc != NULL;

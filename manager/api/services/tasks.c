@@ -12,10 +12,18 @@
 #include "manager/api/volumes/volumes.h"
 #include "manager/store/rules/attachment.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/task_walk.h"
 #include "manager/store/volumes/volume_wait.h"
 #include "proto/filters.h"
 #include "proto/network/network_address.h"
 #include "proto/task_state.h"
+
+#define GATHER_VISITS 4096 /* tasks in a slice of a list */
+
+struct named {
+    struct id *ids; /* in the filter's order */
+    size_t n;
+};
 
 /* What `filters` asks for, with its names looked up once. */
 struct wanted {
@@ -23,6 +31,12 @@ struct wanted {
     struct filters f;
     unsigned desired; /* 1 << TaskState, 0: any */
     bool up_to_date;  /* made from the present spec of its service */
+    struct named services, nodes;
+
+    /* how far they are gathered */
+    struct listing *listing;
+    size_t next; /* of `services`, or else of `nodes` */
+    struct task_walk walk;
 };
 
 static int read_desired(const struct filters *f, unsigned *ret, struct err *e)
@@ -37,18 +51,28 @@ static int read_desired(const struct filters *f, unsigned *ret, struct err *e)
     return 0;
 }
 
+static void add_named(struct named *named, struct id id)
+{
+    named->ids = xreallocarray(named->ids, named->n + 1, sizeof(*named->ids));
+    named->ids[named->n++] = id;
+}
+
 /* Docker refuses a filter that names a service or a node that is not there. */
-static int check_named(const struct wanted *w, struct err *e)
+static int read_named(struct wanted *w, struct err *e)
 {
     const struct service *svc;
     const struct node *n;
     const char *v;
-    for (size_t i = 0; (v = filters_next(&w->f, "service", &i)) != NULL;)
+    for (size_t i = 0; (v = filters_next(&w->f, "service", &i)) != NULL;) {
         if (store_find_service(w->store, v, &svc, e) < 0)
             return e->code;
-    for (size_t i = 0; (v = filters_next(&w->f, "node", &i)) != NULL;)
+        add_named(&w->services, svc->id);
+    }
+    for (size_t i = 0; (v = filters_next(&w->f, "node", &i)) != NULL;) {
         if (store_find_node(w->store, v, &n, e) < 0)
             return e->code;
+        add_named(&w->nodes, n->id);
+    }
     return 0;
 }
 
@@ -58,7 +82,7 @@ static int read_wanted(struct request *q, struct wanted *w, struct err *e)
         "id", "name", "service", "node", "label", "desired-state", "runtime", "_up-to-date", NULL};
     w->store = q->api->store;
     if (filters_parse(request_param(q, "filters"), known, &w->f, e) < 0 ||
-        read_desired(&w->f, &w->desired, e) < 0 || check_named(w, e) < 0)
+        read_desired(&w->f, &w->desired, e) < 0 || read_named(w, e) < 0)
         return e->code;
     const char *v = filters_first(&w->f, "_up-to-date");
     w->up_to_date = v != NULL && strcmp(v, "true") == 0;
@@ -90,12 +114,10 @@ static bool is_wanted(const struct wanted *w, const struct task *t)
 
 static bool is_on_wanted_node(const struct wanted *w, const struct task *t)
 {
-    const char *v;
-    const struct node *n;
-    for (size_t i = 0; (v = filters_next(&w->f, "node", &i)) != NULL;)
-        if (store_find_node(w->store, v, &n, NULL) == 0 && id_equal(n->id, t->node_id))
+    for (size_t i = 0; i < w->nodes.n; i++)
+        if (id_equal(w->nodes.ids[i], t->node_id))
             return true;
-    return !filters_has(&w->f, "node");
+    return w->nodes.n == 0;
 }
 
 static void add_address(struct json_writer *w, const Network *n, uint32_t number, int family)
@@ -159,7 +181,7 @@ static void add_task(struct request *q, const void *wanted, struct id id, struct
 {
     const struct wanted *w = wanted;
     const struct task *t = store_task(w->store, id);
-    if (t != NULL && is_wanted(w, t) && is_on_wanted_node(w, t))
+    if (t != NULL && is_on_wanted_node(w, t) && is_wanted(w, t))
         show_task(q, t, out);
 }
 
@@ -167,40 +189,48 @@ static void free_wanted(void *wanted)
 {
     struct wanted *w = wanted;
     filters_done(&w->f);
+    free(w->services.ids);
+    free(w->nodes.ids);
     free(w);
 }
 
-static const struct listing_kind tasks_kind = {
-    .cost = 1, .add = add_task, .free_wanted = free_wanted};
+static bool has_wanted_labels(void *wanted, const struct service *svc)
+{
+    const struct wanted *w = wanted;
+    return filters_match_labels(&w->f, "label", svc->o->spec->labels, svc->o->spec->n_labels);
+}
+
+static void gather_task(void *wanted, const struct task *t)
+{
+    const struct wanted *w = wanted;
+    if (is_on_wanted_node(w, t))
+        listing_add(w->listing, t->id);
+}
 
 /* Walks no more tasks than the filter's services or nodes have. */
-static void gather(struct listing *l, const struct wanted *w)
+static bool gather(struct listing *l, void *wanted)
 {
+    struct wanted *w = wanted;
     const struct store *s = w->store;
-    const struct service *svc;
-    const struct node *n;
-    const char *v;
-    if (filters_has(&w->f, "service")) {
-        for (size_t i = 0; (v = filters_next(&w->f, "service", &i)) != NULL;) {
-            if (store_find_service(s, v, &svc, NULL) < 0)
-                continue;
-            for (const struct task *t = store_service_tasks(s, svc); t != NULL;
-                 t = store_next_of_service(s, t))
-                listing_add(l, t->id);
-        }
-    } else if (filters_has(&w->f, "node")) {
-        for (size_t i = 0; (v = filters_next(&w->f, "node", &i)) != NULL;) {
-            if (store_find_node(s, v, &n, NULL) < 0)
-                continue;
-            for (const struct task *t = store_node_tasks(s, n); t != NULL;
-                 t = store_next_of_node(s, t))
-                listing_add(l, t->id);
-        }
-    } else {
-        for (const struct task *t = store_next_task(s, NULL); t != NULL; t = store_next_task(s, t))
-            listing_add(l, t->id);
+    const struct task_visitor v = {.wants = has_wanted_labels, .visit = gather_task, .arg = w};
+    w->listing = l;
+    if (w->services.n > 0) {
+        w->walk.service = w->services.ids[w->next];
+        if (task_walk_service(&w->walk, s, GATHER_VISITS, &v))
+            return true;
+        w->walk.slot = 0;
+        return ++w->next < w->services.n;
     }
+    if (w->nodes.n == 0)
+        return task_walk_all(&w->walk, s, GATHER_VISITS, &v);
+    for (const struct task *t = store_tasks_on(s, w->nodes.ids[w->next]); t != NULL;
+         t = store_next_of_node(s, t))
+        listing_add(l, t->id);
+    return ++w->next < w->nodes.n;
 }
+
+static const struct listing_kind tasks_kind = {
+    .cost = 1, .add = add_task, .gather = gather, .free_wanted = free_wanted};
 
 void tasks_list(struct request *q)
 {
@@ -211,9 +241,7 @@ void tasks_list(struct request *q)
         reply_error(q, &e);
         return;
     }
-    struct listing *l = listing_new(q, &tasks_kind, w);
-    gather(l, w);
-    listing_send(l);
+    listing_send(listing_new(q, &tasks_kind, w));
 }
 
 /* By the name that its container has, which ends with its id. */

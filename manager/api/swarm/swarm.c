@@ -106,7 +106,8 @@ static uint64_t encode_managers(struct json_writer *w, const struct store *s)
 {
     uint64_t count = 0;
     jw_key_array(w, "RemoteManagers");
-    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
+    for (const struct node *n = store_next_manager(s, NULL); n != NULL;
+         n = store_next_manager(s, n)) {
         if (n->o->spec->role != NODE_SPEC__ROLE__MANAGER)
             continue;
         count++;

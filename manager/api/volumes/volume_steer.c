@@ -7,6 +7,7 @@
 #include "manager/api/volumes/volumes.h"
 #include "manager/store/rules/explained.h"
 #include "manager/store/rules/job.h"
+#include "manager/store/rules/task_walk.h"
 #include "manager/store/volumes/volume_group.h"
 
 /* One request. */
@@ -210,10 +211,20 @@ static struct id home_of(const struct steering *st, const struct task *t, const 
                        t->slot, name);
 }
 
+static bool has_mounts(void *arg, const struct service *svc)
+{
+    (void)arg;
+    for (const struct spec_version *v = svc->specs; v != NULL; v = v->next)
+        if (v->spec->container != NULL && v->spec->container->n_mounts > 0)
+            return true;
+    return false;
+}
+
 /* The wanted task after `t` (NULL: the first) that uses the volume, on the node `from` if given. */
 static const struct task *next_user(const struct steering *st, const struct task *t)
 {
-    while ((t = store_next_task(st->store, t)) != NULL)
+    const struct task_visitor with_mounts = {.wants = has_mounts};
+    while ((t = task_walk_next(st->store, t, &with_mounts)) != NULL)
         if (t->desired <= TASK_STATE__COMPLETE && !task_state_is_over(task_state(t)) &&
             t->spec->spec->container != NULL && t->spec->spec->container->n_mounts > 0 &&
             task_uses_volume(st->store, t, st->name) &&

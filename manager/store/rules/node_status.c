@@ -18,6 +18,14 @@ static bool has_successor(const struct store *s, const struct task *t)
     return false;
 }
 
+struct service_counts task_deduction(const struct store *s, const struct task *t)
+{
+    if (t->desired > TASK_STATE__COMPLETE)
+        return (struct service_counts){0};
+    return (struct service_counts){.wanted = t->slot == 0 || has_successor(s, t) ? 1 : 0,
+                                   .running = task_runs_well(t) ? 1 : 0};
+}
+
 struct service_counts service_counts(const struct store *s, const struct service *svc)
 {
     struct service_counts counts = {.wanted = svc->tasks_wanted, .running = svc->tasks_running};
@@ -27,8 +35,9 @@ struct service_counts service_counts(const struct store *s, const struct service
          t = store_next_of_service(s, t)) {
         if (t->desired > TASK_STATE__COMPLETE || !task_is_on_down_node(s, t))
             continue;
-        counts.wanted -= t->slot == 0 || has_successor(s, t) ? 1 : 0;
-        counts.running -= task_runs_well(t) ? 1 : 0;
+        struct service_counts less = task_deduction(s, t);
+        counts.wanted -= less.wanted;
+        counts.running -= less.running;
     }
     return counts;
 }

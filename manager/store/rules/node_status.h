@@ -68,5 +68,7 @@ struct service_counts {
     uint32_t wanted, running;
 };
 struct service_counts service_counts(const struct store *s, const struct service *svc);
+/* What a task on a node that is down takes off these counts. */
+struct service_counts task_deduction(const struct store *s, const struct task *t);
 
 #endif

@@ -105,6 +105,7 @@ static void given(size_t length, unsigned cost_of_one)
     list_init(&api.requests);
     listings_init(&api.listings, loop);
     api.loop = loop;
+    api.store = store_new();
     defer_init(&other, loop, on_other);
     server = http_server_new(loop, NULL, &server_ops, NULL);
     ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, fd), 0);
@@ -132,6 +133,7 @@ static void end(void)
     ck_assert(list_empty(&api.requests));
     ck_assert_uint_eq(n_freed, 1);
     listings_done(&api.listings);
+    store_free(api.store);
     buf_done(&answer.body);
     net_stop();
 }

@@ -1,0 +1,79 @@
+/* service_counter.c - see service_counter.h. */
+#include "manager/store/rules/service_counter.h"
+
+#include "common/map.h"
+#include "common/mem.h"
+
+struct service_counter {
+    const struct store *store;
+    size_t walked; /* tasks of the services that were asked about */
+    bool has_counted_nodes;
+    size_t on_down_nodes; /* tasks */
+    bool has_sums;
+    struct map deductions; /* service id -> struct service_counts */
+};
+
+struct service_counter *service_counter_new(const struct store *s)
+{
+    struct service_counter *c = xcalloc(1, sizeof(*c));
+    c->store = s;
+    map_init(&c->deductions, 0);
+    return c;
+}
+
+void service_counter_free(struct service_counter *c)
+{
+    if (c == NULL)
+        return;
+    map_done(&c->deductions, free);
+    free(c);
+}
+
+static bool is_walk_cheaper(struct service_counter *c)
+{
+    const struct store *s = c->store;
+    if (c->walked <= store_node_count(s))
+        return true;
+    for (const struct node *n = NULL; !c->has_counted_nodes && (n = store_next_node(s, n)) != NULL;)
+        c->on_down_nodes += n->o->state == NODE__STATE__DOWN ? node_task_count(n) : 0;
+    c->has_counted_nodes = true;
+    return c->walked <= c->on_down_nodes;
+}
+
+static void add_node(struct service_counter *c, const struct node *n)
+{
+    const struct store *s = c->store;
+    for (const struct task *t = store_node_tasks(s, n); t != NULL; t = store_next_of_node(s, t)) {
+        struct service_counts less = task_deduction(s, t);
+        if (less.wanted == 0 && less.running == 0)
+            continue;
+        struct service_counts *sum = map_get(&c->deductions, t->spec->service_id.b, ID_BYTES);
+        if (sum == NULL) {
+            sum = xcalloc(1, sizeof(*sum));
+            (void)map_set(&c->deductions, t->spec->service_id.b, ID_BYTES, sum);
+        }
+        sum->wanted += less.wanted;
+        sum->running += less.running;
+    }
+}
+
+/* The store may have changed since the sums were made. */
+static uint32_t deduct(uint32_t count, uint32_t less)
+{
+    return count > less ? count - less : 0;
+}
+
+struct service_counts service_counter_get(struct service_counter *c, const struct service *svc)
+{
+    c->walked += service_task_count(svc);
+    if (!c->has_sums && is_walk_cheaper(c))
+        return service_counts(c->store, svc);
+    for (const struct node *n = NULL; !c->has_sums && (n = store_next_node(c->store, n)) != NULL;)
+        if (n->o->state == NODE__STATE__DOWN)
+            add_node(c, n);
+    c->has_sums = true;
+    const struct service_counts *less = map_get(&c->deductions, svc->id.b, ID_BYTES);
+    return (struct service_counts){
+        .wanted = deduct(svc->tasks_wanted, less != NULL ? less->wanted : 0),
+        .running = deduct(svc->tasks_running, less != NULL ? less->running : 0)};
+}
