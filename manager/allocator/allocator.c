@@ -3,12 +3,12 @@
 
 #include "common/log.h"
 #include "common/mem.h"
-#include "manager/allocator/backlog.h"
 #include "manager/allocator/calls.h"
 #include "manager/allocator/ingress.h"
 #include "manager/allocator/networks.h"
 #include "manager/allocator/ports.h"
 #include "manager/allocator/subnets.h"
+#include "manager/allocator/task_queues.h"
 #include "manager/allocator/vips.h"
 #include "manager/allocator/waiting.h"
 #include "manager/store/rules/pass.h"
@@ -33,7 +33,7 @@ struct allocator {
     struct map services;   /* id -> itself: those to look at */
     struct port_set ports; /* in use, once that was asked; for as long as services are looked at */
     unsigned service_changes; /* since nodes and tasks had their turn */
-    struct backlog tasks;
+    struct task_queues tasks;
     struct map nodes;          /* ids of those that may lack an ingress address */
     bool all_nodes;            /* any may */
     bool nodes_wait;           /* the ingress network is full */
@@ -61,7 +61,7 @@ static void mark_service(struct allocator *a, struct id id)
 
 static void mark_all(struct allocator *a)
 {
-    backlog_done(&a->tasks);
+    task_queues_done(&a->tasks);
     waiting_done(&a->waiting);
     a->all_nodes = true;
     a->is_growth_blocked = false;
@@ -70,7 +70,7 @@ static void mark_all(struct allocator *a)
          svc = store_next_service(a->store, svc)) {
         mark_service(a, svc->id);
         if (svc->tasks_in_state[TASK_STATE__NEW] > 0)
-            backlog_add_service(&a->tasks, svc->id);
+            task_queues_add_service(&a->tasks, svc->id);
     }
     pass_mark(&a->pass);
 }
@@ -136,7 +136,7 @@ static void on_task_event(struct allocator *a, const struct store_event *e)
 {
     if (e->type != STORE_CREATED || e->state != TASK_STATE__NEW)
         return;
-    backlog_add(&a->tasks, e->service_id, e->slot, e->id);
+    task_queues_add(&a->tasks, e->service_id, e->slot, e->id);
     pass_mark(&a->pass);
 }
 
@@ -468,8 +468,9 @@ static void allocate_tasks(struct allocator *a, const struct network_view *ingre
 {
     const struct service *svc = NULL; /* of the task before: they follow each other */
     bool is_ready = false;
-    while (!backlog_is_empty(&a->tasks) && !pass_is_full(&a->pass, c) && !must_grow(a, ingress)) {
-        const struct task *t = backlog_next(&a->tasks);
+    while (!task_queues_is_empty(&a->tasks) && !pass_is_full(&a->pass, c) &&
+           !must_grow(a, ingress)) {
+        const struct task *t = task_queues_next(&a->tasks);
         if (!waiting_is_wanted(t))
             continue;
         if (svc == NULL || !id_equal(svc->id, t->spec->service_id)) {
@@ -512,7 +513,7 @@ static bool allocate(struct allocator *a, Change *c)
     allocate_nodes(a, ingress, c);
     allocate_tasks(a, ingress, c);
     return a->services.len > 0 || (a->nodes.len > 0 && !a->nodes_wait) ||
-           !backlog_is_empty(&a->tasks) || must_grow(a, ingress) || a->retry ||
+           !task_queues_is_empty(&a->tasks) || must_grow(a, ingress) || a->retry ||
            calls_wait(&a->calls);
 }
 
@@ -552,7 +553,7 @@ struct allocator *allocator_new(struct loop *loop, struct store *store)
     networks_init(&a->networks, store, loop_wall_ns(loop));
     timer_init(&a->expire_timer, loop, on_expire_timer);
     waiting_init(&a->waiting, store);
-    backlog_init(&a->tasks, store);
+    task_queues_init(&a->tasks, store);
     map_init(&a->nodes, 0);
     map_init(&a->services, 0);
     map_init(&a->refused, 0);
@@ -599,7 +600,7 @@ void allocator_free(struct allocator *a)
     map_done(&a->services, NULL);
     map_done(&a->refused, free);
     map_done(&a->nodes, NULL);
-    backlog_done(&a->tasks);
+    task_queues_done(&a->tasks);
     free(a);
 }
 

@@ -83,8 +83,9 @@ void holds_expire(struct holds *h, int64_t now_ns, Change *c)
         int64_t hold_ns = withdrawn_hold_ns(svc);
         for (size_t i = 0; i < svc->o->n_withdrawn && change_bytes(c) < CHANGE_BYTES_GOOD; i++) {
             const WithdrawnAddress *w = svc->o->withdrawn[i];
-            if (is_over(h, w->since_ns, hold_ns, now_ns))
-                change_release_address(c, id, field_id(w->network_id), w->address);
+            if (!is_over(h, w->since_ns, hold_ns, now_ns))
+                break; /* the oldest come first */
+            change_release_address(c, id, field_id(w->network_id), w->address);
         }
     }
 }

@@ -2,7 +2,7 @@
 #include "manager/allocator/waiting.h"
 
 #include "common/mem.h"
-#include "manager/allocator/backlog.h"
+#include "manager/allocator/task_queues.h"
 #include "manager/store/store.h"
 
 struct waiters {
@@ -58,12 +58,12 @@ void waiting_add(struct waiting *w, struct id what, struct id task)
     id_queue_push(&l->tasks, task);
 }
 
-void waiting_wake(struct waiting *w, struct id what, size_t max, struct backlog *to)
+void waiting_wake(struct waiting *w, struct id what, size_t max, struct task_queues *to)
 {
     struct waiters *l = map_get(&w->lists, what.b, ID_BYTES);
     if (l == NULL || max == 0)
         return;
-    struct id_queue *woken = backlog_queue(to, what);
+    struct id_queue *woken = task_queues_queue(to, what);
     if (max >= id_queue_len(&l->tasks))
         id_queue_move(woken, &l->tasks);
     while (max > 0 && id_queue_len(&l->tasks) > 0) {

@@ -9,7 +9,7 @@
 #include "common/id.h"
 #include "common/map.h"
 
-struct backlog;
+struct task_queues;
 struct store;
 struct task;
 
@@ -26,6 +26,6 @@ bool waiting_is_wanted(const struct task *t);
 
 void waiting_add(struct waiting *w, struct id what, struct id task);
 /* Moves those who have waited longest for `what`, at most `max`, to `to`. */
-void waiting_wake(struct waiting *w, struct id what, size_t max, struct backlog *to);
+void waiting_wake(struct waiting *w, struct id what, size_t max, struct task_queues *to);
 
 #endif

@@ -1,5 +1,5 @@
-/* backlog_test.c - tests manager/allocator/backlog.c through the allocator, by counted work.
- * SCALE_TASKS sets the size, for profiling. */
+/* task_queues_test.c - tests manager/allocator/task_queues.c through the allocator, by counted
+ * work. SCALE_TASKS sets the size, for profiling. */
 #include "manager/store/rules/pass.h"
 #include "tests/lib/many.h"
 #include "tests/unit/manager/allocator/on_networks.h"
@@ -42,7 +42,7 @@ START_TEST(a_small_service_does_not_wait_behind_large_ones)
 }
 END_TEST
 
-START_TEST(a_new_leader_takes_a_large_backlog_in_bounded_turns)
+START_TEST(a_new_leader_takes_a_large_task_queues_in_bounded_turns)
 {
     struct given *g = given_new();
     given_large_services(g);
@@ -99,7 +99,7 @@ START_TEST(a_join_and_a_change_of_the_cluster_cost_the_same_in_a_large_swarm)
 }
 END_TEST
 
-UNIT_MAIN("manager/allocator/backlog", a_small_service_does_not_wait_behind_large_ones,
-          a_new_leader_takes_a_large_backlog_in_bounded_turns,
+UNIT_MAIN("manager/allocator/task_queues", a_small_service_does_not_wait_behind_large_ones,
+          a_new_leader_takes_a_large_task_queues_in_bounded_turns,
           a_task_that_is_created_during_the_search_gets_one_address,
           a_join_and_a_change_of_the_cluster_cost_the_same_in_a_large_swarm)

@@ -1,5 +1,5 @@
-/* backlog.c - see backlog.h. */
-#include "manager/allocator/backlog.h"
+/* task_queues.c - see task_queues.h. */
+#include "manager/allocator/task_queues.h"
 
 #include "common/mem.h"
 #include "manager/store/rules/task_walk.h"
@@ -8,19 +8,19 @@
 #define TURN_TASKS       512U
 
 struct queue {
-    struct list link; /* in backlog.fresh or .served */
+    struct list link; /* in task_queues.fresh or .served */
     struct id_queue tasks;
     struct task_walk search; /* its `service` is the queue's key */
     bool is_searching;
     uint32_t taken; /* in this turn */
 };
 
-void backlog_init(struct backlog *b, const struct store *store)
+void task_queues_init(struct task_queues *all, const struct store *store)
 {
-    b->store = store;
-    map_init(&b->queues, 0);
-    list_init(&b->fresh);
-    list_init(&b->served);
+    all->store = store;
+    map_init(&all->queues, 0);
+    list_init(&all->fresh);
+    list_init(&all->served);
 }
 
 static void queue_free(void *queue)
@@ -31,40 +31,40 @@ static void queue_free(void *queue)
     free(q);
 }
 
-void backlog_done(struct backlog *b)
+void task_queues_done(struct task_queues *all)
 {
-    map_done(&b->queues, queue_free);
+    map_done(&all->queues, queue_free);
 }
 
-static struct queue *queue_of(struct backlog *b, struct id owner)
+static struct queue *queue_of(struct task_queues *all, struct id owner)
 {
-    struct queue *q = map_get(&b->queues, owner.b, ID_BYTES);
+    struct queue *q = map_get(&all->queues, owner.b, ID_BYTES);
     if (q != NULL)
         return q;
     q = xcalloc(1, sizeof(*q));
     q->search.service = owner;
-    (void)map_set(&b->queues, owner.b, ID_BYTES, q);
-    list_add_tail(&b->fresh, &q->link);
+    (void)map_set(&all->queues, owner.b, ID_BYTES, q);
+    list_add_tail(&all->fresh, &q->link);
     return q;
 }
 
-void backlog_add(struct backlog *b, struct id service, uint64_t slot, struct id task)
+void task_queues_add(struct task_queues *all, struct id service, uint64_t slot, struct id task)
 {
-    struct queue *q = queue_of(b, service);
+    struct queue *q = queue_of(all, service);
     if (!q->is_searching || slot < q->search.slot) /* else the search will find it */
         id_queue_push(&q->tasks, task);
 }
 
-void backlog_add_service(struct backlog *b, struct id service)
+void task_queues_add_service(struct task_queues *all, struct id service)
 {
-    struct queue *q = queue_of(b, service);
+    struct queue *q = queue_of(all, service);
     q->is_searching = true;
     q->search.slot = 0;
 }
 
-struct id_queue *backlog_queue(struct backlog *b, struct id owner)
+struct id_queue *task_queues_queue(struct task_queues *all, struct id owner)
 {
-    return &queue_of(b, owner)->tasks;
+    return &queue_of(all, owner)->tasks;
 }
 
 static bool has_new_tasks(void *queue, const struct service *svc)
@@ -80,25 +80,25 @@ static void push_if_new(void *queue, const struct task *t)
         id_queue_push(&q->tasks, t->id);
 }
 
-const struct task *backlog_next(struct backlog *b)
+const struct task *task_queues_next(struct task_queues *all)
 {
-    struct list *first = list_empty(&b->fresh) ? &b->served : &b->fresh;
+    struct list *first = list_empty(&all->fresh) ? &all->served : &all->fresh;
     struct queue *q = LIST_FIRST(first, struct queue, link);
     if (q == NULL)
         return NULL;
-    uint32_t turn = first == &b->fresh ? FIRST_TURN_TASKS : TURN_TASKS;
+    uint32_t turn = first == &all->fresh ? FIRST_TURN_TASKS : TURN_TASKS;
     if (q->is_searching && id_queue_len(&q->tasks) == 0) {
         const struct task_visitor v = {.wants = has_new_tasks, .visit = push_if_new, .arg = q};
-        q->is_searching = task_walk_service(&q->search, b->store, turn, &v);
+        q->is_searching = task_walk_service(&q->search, all->store, turn, &v);
     }
     bool has_found = id_queue_len(&q->tasks) > 0;
-    const struct task *t = has_found ? store_task(b->store, id_queue_pop(&q->tasks)) : NULL;
+    const struct task *t = has_found ? store_task(all->store, id_queue_pop(&q->tasks)) : NULL;
     if (id_queue_len(&q->tasks) == 0 && !q->is_searching) {
-        queue_free(map_del(&b->queues, q->search.service.b, ID_BYTES));
+        queue_free(map_del(&all->queues, q->search.service.b, ID_BYTES));
     } else if (!has_found || ++q->taken >= turn) {
         q->taken = 0;
         list_remove(&q->link);
-        list_add_tail(&b->served, &q->link);
+        list_add_tail(&all->served, &q->link);
     }
     return t;
 }
