@@ -72,10 +72,12 @@ static void on_store_event(struct store_watcher *w, const struct store_event *ev
     endpoints_mark(e, ev->kind, ev->id);
 }
 
+/* It may be called for each task that ends, and the service's row has all its held addresses. */
 static void on_withdrawn(struct store_watcher *w, struct id service)
 {
-    endpoints_mark(CONTAINER_OF(w, struct endpoints, watcher), OBJECT_KIND__OBJECT_SERVICE,
-                   service);
+    struct endpoints *e = CONTAINER_OF(w, struct endpoints, watcher);
+    if (map_set(&e->withdrawals, service.b, ID_BYTES, e) == NULL)
+        endpoints_mark(e, OBJECT_KIND__OBJECT_SERVICE, service);
 }
 
 void endpoints_mark(struct endpoints *e, ObjectKind kind, struct id id)
@@ -231,6 +233,7 @@ struct endpoints *endpoints_new(struct loop *loop, struct store *store,
     e->arg = arg;
     map_init(&e->tables, 0);
     map_init(&e->hosts, 0);
+    map_init(&e->withdrawals, 0);
     map_init(&e->last_resorts, 0);
     timer_init(&e->gather_timer, loop, on_gather_timer);
     defer_init(&e->turn, loop, on_turn);
@@ -259,6 +262,7 @@ void endpoints_free(struct endpoints *e)
     row_index_done(&e->rows);
     row_index_done(&e->short_rows);
     map_done(&e->last_resorts, free);
+    map_done(&e->withdrawals, NULL);
     free(e->marks);
     free(e);
 }

@@ -96,6 +96,7 @@ struct endpoints {
     /* endpoints.c: from the store's news to tables that are published */
     struct mark *marks; /* in order; those before `marks_done` are */
     size_t n_marks, marks_done, cap_marks;
+    struct map withdrawals; /* ids of services that are marked for their held addresses */
     struct timer gather_timer;
     struct defer turn;
     bool is_refreshing;       /* tables are between two versions: nothing of them is told */

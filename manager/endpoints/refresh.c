@@ -167,6 +167,7 @@ static void refresh_service_rows(struct endpoints *e, struct id id, const struct
 static size_t refresh_service(struct endpoints *e, struct id id)
 {
     const struct service *svc = store_service(e->store, id);
+    (void)map_del(&e->withdrawals, id.b, ID_BYTES);
     last_resort_refresh(e, id);
     refresh_service_rows(e, id, svc != NULL && !service_is_deleted(svc) ? svc : NULL);
     return 1 + (svc != NULL ? svc->o->n_withdrawn / ADDRESSES_PER_ROW : 0);
