@@ -1,5 +1,5 @@
 /* id_queue.c - see id_queue.h. */
-#include "manager/allocator/id_queue.h"
+#include "manager/store/rules/id_queue.h"
 
 #include <assert.h>
 

@@ -1,6 +1,6 @@
 /* id_queue.h - ids in the order in which they were added. Zeroed is empty. */
-#ifndef MANAGER_ALLOCATOR_ID_QUEUE_H
-#define MANAGER_ALLOCATOR_ID_QUEUE_H
+#ifndef MANAGER_STORE_RULES_ID_QUEUE_H
+#define MANAGER_STORE_RULES_ID_QUEUE_H
 
 #include <stdbool.h>
 #include <stddef.h>
