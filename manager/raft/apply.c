@@ -7,17 +7,20 @@
  *     log.offset           applied         apply_until
  *         |---- in the store ----|-- backlog --|
  *
- * While there is a backlog no snapshot is taken, so its entries stay in the log, and a leader does
- * not serve. A serving leader has none: it applies its own few entries at once. */
+ * While there is a backlog no snapshot is taken, so its entries stay in the log, and a new leader
+ * does not begin to serve. A serving leader's backlog is at most its batches in flight. */
 #include <inttypes.h>
 
 #include "common/mem.h"
 #include "manager/raft/raft_node_internal.h"
 #include "manager/raft/shim/shim_message.h"
 
-#define TURN_BYTES    RAFT_NODE_ENTRY_BYTES /* the last entry may go beyond it */
-#define ENTRY_BYTES   1024u                 /* added to each entry's length */
-#define SHORT_BACKLOG 4                     /* entries */
+/* The last entry may go beyond these. A leader's watchers make its entries dearer, and a follower
+ * must apply at least as fast as it receives. */
+#define LEADER_TURN_BYTES   ((size_t)64 * 1024)
+#define FOLLOWER_TURN_BYTES ((size_t)RAFT_NODE_ENTRY_BYTES)
+#define ENTRY_BYTES         1024u /* added to each entry's length */
+#define SHORT_BACKLOG       8     /* entries */
 
 static void apply_entry(struct raft_node *n, raft_index index, const struct raft_buffer *buf)
 {
@@ -73,7 +76,8 @@ static bool waits_for_encoder(const struct raft_node *n)
 
 static void apply_some(struct raft_node *n)
 {
-    while (can_apply(n) && n->turn_bytes < TURN_BYTES && !waits_for_encoder(n))
+    size_t bytes_max = n->is_leader ? LEADER_TURN_BYTES : FOLLOWER_TURN_BYTES;
+    while (can_apply(n) && n->turn_bytes < bytes_max && !waits_for_encoder(n))
         apply_next(n);
 }
 
@@ -86,22 +90,25 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
     if (!apply_is_behind(n))
         n->applied = n->raft.last_applied;
     n->apply_until = n->raft.last_applied + 1; /* libraft 0.15 counts up after this call */
-    if (!n->started || n->n_in_flight > 0)
-        apply_all(n); /* a batch needs its verdicts before libraft's callback */
-    else
+    if (n->started)
         apply_some(n);
+    else
+        apply_all(n);
     return 0;
 }
 
+/* Deferred calls are the last of a turn: what was applied when messages came counts too. */
 static void on_turn(struct defer *d)
 {
     struct raft_node *n = CONTAINER_OF(d, struct raft_node, apply_turn);
+    if (!n->closing && apply_is_behind(n)) {
+        apply_some(n);
+        if (!apply_is_behind(n))
+            defer_call(&n->look);
+        else if (can_apply(n) && !waits_for_encoder(n))
+            defer_call(d);
+    }
     n->turn_bytes = 0;
-    if (n->closing || !apply_is_behind(n))
-        return;
-    apply_some(n);
-    if (!apply_is_behind(n))
-        defer_call(&n->look);
 }
 
 void apply_resume(struct raft_node *n)

@@ -36,7 +36,7 @@ struct batch {
     struct list proposals;
     raft_index index;
     size_t count, bytes;
-    bool has_verdicts;
+    bool has_verdicts, is_committed; /* in either order: see apply.c */
 };
 
 struct reader {
@@ -260,6 +260,7 @@ static void batch_finish(struct raft_node *n, struct batch *b, int code)
     list_remove(&b->link);
     n->n_in_flight--;
     n->n_bulk_in_flight -= is_bulk(b->bytes);
+    defer_call(&n->advance);
     free(b);
 }
 
@@ -276,6 +277,8 @@ void batches_note_verdicts(struct raft_node *n, raft_index index, const struct v
             i++;
         }
         b->has_verdicts = true;
+        if (b->is_committed)
+            batch_finish(n, b, 0);
         return;
     }
 }
@@ -285,11 +288,11 @@ static void on_applied(struct raft_apply *req, int status, void *result)
     (void)result;
     struct batch *b = CONTAINER_OF(req, struct batch, req);
     struct raft_node *n = b->node;
-    int code = status == 0 && b->has_verdicts ? 0 : ERR_UNKNOWN_OUTCOME;
-    if (n->closing && code != 0)
-        code = ERR_CANCELED;
-    batch_finish(n, b, code);
-    defer_call(&n->advance);
+    b->is_committed = status == 0;
+    if (b->is_committed && b->has_verdicts)
+        batch_finish(n, b, 0);
+    else if (!b->is_committed || n->failed)
+        batch_finish(n, b, n->closing ? ERR_CANCELED : ERR_UNKNOWN_OUTCOME);
 }
 
 static void readers_finish(struct raft_node *n, struct list *readers, int code)
@@ -311,7 +314,7 @@ static void on_read_barrier(struct raft_barrier *req, int status)
     struct raft_node *n = req->data;
     n->reading = false;
     readers_finish(n, &n->readers_in_flight,
-                   status == 0 && !apply_is_behind(n) ? 0 : ERR_NOT_LEADER);
+                   status == 0 && apply_finish_if_short(n) ? 0 : ERR_NOT_LEADER);
     defer_call(&n->advance);
 }
 
@@ -390,6 +393,9 @@ void batches_fail_open(struct raft_node *n, int code)
     while (!list_empty(&n->open))
         finish(n, LIST_FIRST(&n->open, struct proposal, link), code, NULL);
     n->open_n = n->open_bytes = 0;
+    LIST_FOR_EACH(b, &n->in_flight, struct batch, link)
+        if (b->is_committed) /* libraft ends the others */
+            batch_finish(n, b, n->closing ? ERR_CANCELED : ERR_UNKNOWN_OUTCOME);
     readers_finish(n, &n->readers, code);
 }
 

@@ -122,7 +122,8 @@ static void on_look(struct defer *d)
     if (leads && n->raft.current_term != n->barrier_term)
         begin_leadership(n);
     apply_resume(n);
-    set_leader(n, leads && n->ready_term == n->raft.current_term && !apply_is_behind(n));
+    bool is_ready = n->ready_term == n->raft.current_term && (n->is_leader || !apply_is_behind(n));
+    set_leader(n, leads && is_ready);
     batches_advance(n);
 }
 

@@ -35,8 +35,10 @@ static bool may_begin(struct raft_node *n)
         return false;
     if (!n->snapshot_is_damaged && !compaction_wants_snapshot(n))
         return false;
+    if (!apply_finish_if_short(n))
+        return false;
     n->snapshot_waits = n->n_bulk_in_flight > 0;
-    return !n->snapshot_waits && apply_finish_if_short(n);
+    return !n->snapshot_waits;
 }
 
 static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)

@@ -3,7 +3,7 @@
  * looked at, raft's membership follows. The oracle watches. */
 #include "common/mem.h"
 #include "manager/raft/compaction.h"
-#include "manager/raft/raft_node.h"
+#include "manager/raft/raft_node_internal.h"
 #include "manager/raft/shim/shim_message.h"
 #include "manager/store/store.h"
 #include "tests/lib/bulk.h"
@@ -355,6 +355,25 @@ static void burst(struct sim *sim)
     expect(t, away->disk.first == 1, "the absent one needed no snapshot");
 }
 
+/* Snapshots come every few entries while the load never pauses. */
+static void snapshots_under_load(struct sim *sim)
+{
+    sim->snapshot_threshold = 16;
+    struct told *t = begin(sim, 3);
+    struct sim_server *leader = manager_leader(sim);
+    const struct raft_node *n = manager_node(leader);
+    struct bulk b = {.leader = leader, .bytes = BULK_BYTES / 2, .left = 200};
+    send_bulk(&b, 8);
+    for (unsigned ms = 0; ms < LONG_MS && b.done < 200; ms++) {
+        run_ms(t, 1);
+        expect(t, n->frozen == NULL || n->n_bulk_in_flight == 0, "bulk waits for the encoder");
+        expect(t, n->raft.last_applied - n->raft.log.snapshot.last_index < 64,
+               "the load does not hold off snapshots");
+    }
+    expect(t, b.done == 200, "snapshots do not hold off the load");
+    end(t);
+}
+
 /* Remembers how many bulk changes were done before this one. */
 struct overtaker {
     const struct bulk *bulk;
@@ -427,6 +446,7 @@ const struct story stories[] = {
     {"forgotten_step_back", "a step back is forgotten by the leader alone", forgotten_step_back},
     {"all_replaced",    "three managers are replaced one by one", all_replaced},
     {"burst",           "the log is kept for an absent follower, and freed afterwards", burst},
+    {"snapshots_under_load", "snapshots and a steady load take turns", snapshots_under_load},
     {"overtaking",      "a small change does not wait behind bulk ones", overtaking},
     {"slow_followers",  "a loaded leader waits longer for answers, but not for ever", slow_followers},
     // clang-format on

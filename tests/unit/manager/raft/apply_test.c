@@ -13,11 +13,38 @@ static struct {
     size_t writing_max;
 } seen[SERVERS];
 
+static uv_prepare_t turn_end;
+
 static void on_commit(struct store_watcher *w, uint64_t index)
 {
     (void)index;
     for (int i = 0; i < SERVERS; i++)
-        seen[i].commits += w == &seen[i].watcher;
+        if (w == &seen[i].watcher && ++seen[i].commits > seen[i].commits_max)
+            seen[i].commits_max = seen[i].commits;
+}
+
+static void on_turn_end(uv_prepare_t *h)
+{
+    (void)h;
+    for (int i = 0; i < SERVERS; i++)
+        seen[i].commits = 0;
+}
+
+static void watch(int i)
+{
+    seen[i].watcher.on_commit = on_commit;
+    store_watch(servers[i].store, &seen[i].watcher);
+    if (turn_end.loop != NULL)
+        return;
+    uv_prepare_init(&uv, &turn_end);
+    uv_prepare_start(&turn_end, on_turn_end);
+}
+
+static void unwatch(int i)
+{
+    store_unwatch(servers[i].store, &seen[i].watcher);
+    if (!uv_is_closing((uv_handle_t *)&turn_end))
+        uv_close((uv_handle_t *)&turn_end, NULL);
 }
 
 static void put_bulk(void)
@@ -35,8 +62,7 @@ static void put_bulk(void)
 static void reopen(int i)
 {
     ck_assert_int_eq(server_open(i, false, &(struct err){0}), 0);
-    seen[i].watcher.on_commit = on_commit;
-    store_watch(servers[i].store, &seen[i].watcher);
+    watch(i);
 }
 
 /* Until all have the last change. Whoever serves meanwhile must have it. */
@@ -48,9 +74,6 @@ static void count_turns(void)
             size_t writing = raft_shim_metrics(servers[i].raft->shim).append_bytes_pending;
             if (writing > seen[i].writing_max)
                 seen[i].writing_max = writing;
-            if (seen[i].commits > seen[i].commits_max)
-                seen[i].commits_max = seen[i].commits;
-            seen[i].commits = 0;
             if (raft_node_is_leader(servers[i].raft))
                 ck_assert_ptr_nonnull(store_node(servers[i].store, NODE(9)));
         }
@@ -70,7 +93,7 @@ START_TEST(after_a_restart_the_log_is_applied_in_pieces)
     count_turns();
     for (int i = 0; i < SERVERS; i++) {
         ck_assert_uint_le(seen[i].commits_max, BULK_COUNT / 2); /* the small ones come together */
-        store_unwatch(servers[i].store, &seen[i].watcher);
+        unwatch(i);
     }
     end_cluster();
 }
@@ -88,8 +111,28 @@ START_TEST(a_follower_that_was_away_gets_one_window_at_a_time)
     ck_assert_uint_gt(seen[away].writing_max, 0);
     ck_assert_uint_le(seen[away].writing_max,
                       (size_t)2 * 1024 * 1024); /* of two leaders at worst */
-    store_unwatch(servers[away].store, &seen[away].watcher);
+    unwatch(away);
     end_cluster();
+}
+END_TEST
+
+START_TEST(a_leader_applies_one_large_entry_per_turn)
+{
+    setup();
+    ck_assert_int_eq(server_open(0, true, &(struct err){0}), 0);
+    watch(0);
+    struct store *store = servers[leader()].store;
+    for (int i = 0; i < BULK_COUNT; i++)
+        store_update(store, bulk_change(loop_wall_ns(loop), BULK_BYTES), on_answer, NULL);
+    for (int turn = 0; turn < 20000 && answered < BULK_COUNT; turn++) {
+        pump();
+        ck_assert_int_eq(answer_code, 0);
+    }
+    ck_assert_int_eq(answered, BULK_COUNT);
+    ck_assert_uint_eq(seen[0].commits_max, 1);
+    unwatch(0);
+    server_close(0);
+    teardown();
 }
 END_TEST
 
@@ -133,5 +176,6 @@ START_TEST(a_leaders_snapshot_is_loaded_on_a_thread_and_survives_a_restart)
 END_TEST
 
 UNIT_MAIN("manager/raft/apply", after_a_restart_the_log_is_applied_in_pieces,
+          a_leader_applies_one_large_entry_per_turn,
           a_follower_that_was_away_gets_one_window_at_a_time,
           a_leaders_snapshot_is_loaded_on_a_thread_and_survives_a_restart)
