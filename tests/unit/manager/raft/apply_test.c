@@ -9,30 +9,29 @@
 
 static struct {
     struct store_watcher watcher;
-    unsigned commits, commits_max;
+    unsigned bulk, bulk_max; /* changes applied in one turn */
     size_t writing_max;
 } seen[SERVERS];
 
 static uv_prepare_t turn_end;
 
-static void on_commit(struct store_watcher *w, uint64_t index)
+static void on_event(struct store_watcher *w, const struct store_event *e)
 {
-    (void)index;
-    for (int i = 0; i < SERVERS; i++)
-        if (w == &seen[i].watcher && ++seen[i].commits > seen[i].commits_max)
-            seen[i].commits_max = seen[i].commits;
+    for (int i = 0; i < SERVERS && e->kind == OBJECT_KIND__OBJECT_RESOURCE; i++)
+        if (w == &seen[i].watcher && ++seen[i].bulk > seen[i].bulk_max)
+            seen[i].bulk_max = seen[i].bulk;
 }
 
 static void on_turn_end(uv_prepare_t *h)
 {
     (void)h;
     for (int i = 0; i < SERVERS; i++)
-        seen[i].commits = 0;
+        seen[i].bulk = 0;
 }
 
 static void watch(int i)
 {
-    seen[i].watcher.on_commit = on_commit;
+    seen[i].watcher.on_event = on_event;
     store_watch(servers[i].store, &seen[i].watcher);
     if (turn_end.loop != NULL)
         return;
@@ -92,7 +91,8 @@ START_TEST(after_a_restart_the_log_is_applied_in_pieces)
         reopen(i);
     count_turns();
     for (int i = 0; i < SERVERS; i++) {
-        ck_assert_uint_le(seen[i].commits_max, BULK_COUNT / 2); /* the small ones come together */
+        ck_assert_uint_ge(seen[i].bulk_max, 1);
+        ck_assert_uint_le(seen[i].bulk_max, 2);
         unwatch(i);
     }
     end_cluster();
@@ -106,6 +106,12 @@ START_TEST(a_follower_that_was_away_gets_one_window_at_a_time)
     int away = (leader() + 1) % SERVERS;
     server_close(away);
     put_bulk();
+    for (int i = 0; i < SERVERS; i++)
+        if (i != away) { /* or libraft's queue for it would bring the entries in pieces anyway */
+            server_close(i);
+            ck_assert_int_eq(server_open(i, false, &(struct err){0}), 0);
+        }
+    until(somebody_leads);
     reopen(away);
     count_turns();
     ck_assert_uint_gt(seen[away].writing_max, 0);
@@ -119,9 +125,12 @@ END_TEST
 START_TEST(a_leader_applies_one_large_entry_per_turn)
 {
     setup();
-    ck_assert_int_eq(server_open(0, true, &(struct err){0}), 0);
+    election_timeout_ms = 3000; /* a busy machine alone ends no leadership here */
+    form_cluster();
+    ck_assert_int_eq(put_node(9, NODE_SPEC__ROLE__WORKER), 0);
+    struct store *store = servers[0].store;
     watch(0);
-    struct store *store = servers[leader()].store;
+    answered = 0;
     for (int i = 0; i < BULK_COUNT; i++)
         store_update(store, bulk_change(loop_wall_ns(loop), BULK_BYTES), on_answer, NULL);
     for (int turn = 0; turn < 20000 && answered < BULK_COUNT; turn++) {
@@ -129,10 +138,9 @@ START_TEST(a_leader_applies_one_large_entry_per_turn)
         ck_assert_int_eq(answer_code, 0);
     }
     ck_assert_int_eq(answered, BULK_COUNT);
-    ck_assert_uint_eq(seen[0].commits_max, 1);
+    ck_assert_uint_eq(seen[0].bulk_max, 1);
     unwatch(0);
-    server_close(0);
-    teardown();
+    end_cluster();
 }
 END_TEST
 
