@@ -86,12 +86,12 @@ static void release_overdue(struct review *r, const char *name, const VolumeReco
 static const struct node *rejoined_host(const struct review *r, const char *name,
                                         const VolumeRecord *record, const VolumeCopy *copy)
 {
-    for (const struct node *n = store_next_node(r->store, NULL); n != NULL;
-         n = store_next_node(r->store, n)) {
-        const NodeVolume *v =
-            volume_reports_find(r->reports, n->id, name, NODE_VOLUME__STATE__CURRENT);
-        const VolumeCopy *known = v != NULL ? volume_copy_on(record, n->id) : NULL;
-        if (v != NULL && !volume_node_is_lost(n) && !volume_is_arriving_at(record, n->id) &&
+    size_t n_holders;
+    const struct id *holders = volume_reports_holders(r->reports, name, &n_holders);
+    for (size_t i = 0; i < n_holders; i++) {
+        const struct node *n = store_node(r->store, holders[i]);
+        const VolumeCopy *known = volume_copy_on(record, holders[i]);
+        if (n != NULL && !volume_node_is_lost(n) && !volume_is_arriving_at(record, n->id) &&
             (known == NULL ||
              (known->state == VOLUME_COPY__STATE__CURRENT && known->move == NULL)) &&
             strcmp(volume_node_name(r->store, NULL, n->id), copy->hostname) == 0)

@@ -16,16 +16,28 @@ static void buf_free(void *p)
 void volume_orders_init(struct volume_orders *o)
 {
     map_init(&o->sent, 0);
+    map_init(&o->told, 0);
+    map_init(&o->due, 0);
 }
 
 void volume_orders_done(struct volume_orders *o)
 {
     map_done(&o->sent, buf_free);
+    map_done(&o->told, NULL);
+    map_done(&o->due, NULL);
 }
 
 void volume_orders_forget(struct volume_orders *o, struct id node)
 {
     buf_free(map_del(&o->sent, node.b, ID_BYTES));
+    (void)map_del(&o->told, node.b, ID_BYTES);
+    (void)map_del(&o->due, node.b, ID_BYTES);
+}
+
+void volume_orders_expect(struct volume_orders *o, struct id node)
+{
+    if (map_get(&o->told, node.b, ID_BYTES) == NULL)
+        (void)map_set(&o->due, node.b, ID_BYTES, o);
 }
 
 /* Packed messages that follow each other are one message with all their orders. */
@@ -80,11 +92,41 @@ static bool are_equal(const struct buf *a, const struct buf *b)
     return a->len == b->len && (a->len == 0 || memcmp(a->data, b->data, a->len) == 0);
 }
 
+static void add_keys(struct buf *ids, const struct map *m)
+{
+    const void *key;
+    for (size_t it = 0; map_next(m, &it, &key, NULL) != NULL;)
+        buf_add(ids, key, ID_BYTES);
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return id_compare(*(const struct id *)a, *(const struct id *)b);
+}
+
+/* Sends the node's entry of `wanted`, if that is news. False: it could not be sent. */
+static bool send_to(struct volume_orders *o, struct id node, struct map *wanted,
+                    const struct volumes_ops *ops, void *arg)
+{
+    const struct buf none = {0};
+    const struct buf *sent = map_get(&o->sent, node.b, ID_BYTES);
+    const struct buf *now = map_get(wanted, node.b, ID_BYTES);
+    now = now != NULL ? now : &none;
+    if (map_get(&o->told, node.b, ID_BYTES) != NULL && are_equal(sent != NULL ? sent : &none, now))
+        return true;
+    if (ops->send(arg, node, METHOD__VOLUME_ORDERS, now->data, now->len) < 0)
+        return false;
+    volume_orders_forget(o, node);
+    (void)map_set(&o->told, node.b, ID_BYTES, o);
+    if (now != &none)
+        (void)map_set(&o->sent, node.b, ID_BYTES, map_del(wanted, node.b, ID_BYTES));
+    return true;
+}
+
 bool volume_orders_send(struct volume_orders *o, const struct store *s,
                         const struct volume_reports *reports, const struct volumes_ops *ops,
                         void *arg)
 {
-    const struct buf none = {0};
     struct map wanted;
     map_init(&wanted, 0);
     for (const struct resource *r = volume_next_record(s, NULL); r != NULL;
@@ -92,20 +134,22 @@ bool volume_orders_send(struct volume_orders *o, const struct store *s,
         for (size_t i = 0; i < r->o->volume->n_copies; i++)
             if (r->o->volume->copies[i]->move != NULL)
                 add_move(&wanted, s, r, r->o->volume->copies[i]);
+    CLEANUP(buf_done) struct buf ids = {0};
+    add_keys(&ids, &wanted);
+    add_keys(&ids, &o->sent);
+    add_keys(&ids, &o->due);
+    struct id *nodes = (struct id *)ids.data;
+    size_t n = ids.len / ID_BYTES;
+    if (n > 0)
+        qsort(nodes, n, sizeof(*nodes), compare_ids);
     bool is_sent = true;
-    for (const struct node *n = store_next_node(s, NULL); n != NULL; n = store_next_node(s, n)) {
-        const struct buf *sent = map_get(&o->sent, n->id.b, ID_BYTES);
-        const struct buf *now = map_get(&wanted, n->id.b, ID_BYTES);
-        now = now != NULL ? now : &none;
-        if (!volume_reports_are_fresh(reports, n->id) || (sent != NULL && are_equal(sent, now)))
+    for (size_t i = 0; i < n; i++) {
+        if (i > 0 && id_equal(nodes[i], nodes[i - 1]))
             continue;
-        if (ops->send(arg, n->id, METHOD__VOLUME_ORDERS, now->data, now->len) < 0) {
-            is_sent = false;
-            continue;
-        }
-        struct buf *kept = map_del(&wanted, n->id.b, ID_BYTES);
-        buf_free(
-            map_set(&o->sent, n->id.b, ID_BYTES, kept != NULL ? kept : xcalloc(1, sizeof(*kept))));
+        if (store_node(s, nodes[i]) == NULL)
+            volume_orders_forget(o, nodes[i]);
+        else if (volume_reports_are_fresh(reports, nodes[i]))
+            is_sent = send_to(o, nodes[i], &wanted, ops, arg) && is_sent;
     }
     map_done(&wanted, buf_free);
     return is_sent;

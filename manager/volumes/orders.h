@@ -8,13 +8,19 @@
 #include "manager/volumes/volumes.h"
 
 struct volume_orders {
-    struct map sent; /* node id -> struct buf: the packed VolumeOrders of this session */
+    /* Node id -> struct buf: the packed VolumeOrders of this session, unless they were empty. */
+    struct map sent;
+    struct map told; /* ids of the nodes that have got any orders in this session, empty or not */
+    struct map due;  /* ids of those that have reported their volumes, and got none yet */
 };
 
 void volume_orders_init(struct volume_orders *o);
 void volume_orders_done(struct volume_orders *o);
 /* The node gets its orders again, also if there are none. */
 void volume_orders_forget(struct volume_orders *o, struct id node);
+
+/* The node has reported its volumes. */
+void volume_orders_expect(struct volume_orders *o, struct id node);
 
 /* To the nodes that have reported their volumes in their present session. False: a note could not
  * be sent, and this is to be called again. */

@@ -17,6 +17,15 @@ struct slot_key {
     uint64_t slot;
 };
 
+/* One look at all records. It may take several passes. */
+struct round {
+    bool is_open;
+    struct id next;      /* the record to go on with */
+    struct map was_seen; /* review.h */
+    uint64_t wake_ms;
+    bool depends_on_tasks;
+};
+
 struct removal {
     struct id request, node;
     char *answer; /* NULL: none yet */
@@ -32,8 +41,11 @@ struct volumes {
     struct timer wake;
     struct volume_reports *reports;
     struct volume_orders orders;
-    struct map slots; /* struct slot_key -> anything */
-    struct map seen;  /* review.h */
+    struct map slots;       /* struct slot_key -> anything */
+    struct slot_key resume; /* how far a whole service has been adopted */
+    struct buf ready;       /* struct id of nodes that are back: their slots are to be marked */
+    struct map seen;        /* review.h */
+    struct round round;
     bool must_review, depends_on_tasks;
     struct removal removals[REMOVALS_KEPT]; /* a ring */
     size_t next_removal;
@@ -49,6 +61,8 @@ static void mark_slot(struct volumes *v, struct id service, uint64_t slot)
 {
     const struct slot_key key = {service, slot};
     (void)map_set(&v->slots, &key, sizeof(key), v);
+    if (slot == 0 && id_equal(v->resume.service, service))
+        v->resume.slot = 0;
     pass_mark(&v->pass);
 }
 
@@ -74,8 +88,9 @@ static void on_task_event(struct volumes *v, const struct store_event *e)
     bool is_adopted = e->type == STORE_CREATED && e->state > TASK_STATE__PENDING;
     if (has_ended || is_adopted || (e->changed & CHANGED_DESIRED) != 0)
         mark_task(v, store_task(v->store, e->id));
-    if (v->depends_on_tasks && (has_ended || e->type == STORE_CREATED ||
-                                (e->changed & (CHANGED_DESIRED | CHANGED_NODE)) != 0))
+    if ((v->depends_on_tasks || v->round.depends_on_tasks) &&
+        (has_ended || e->type == STORE_CREATED ||
+         (e->changed & (CHANGED_DESIRED | CHANGED_NODE)) != 0))
         mark_review(v);
 }
 
@@ -87,9 +102,8 @@ static void on_node_event(struct volumes *v, const struct store_event *e)
         volume_orders_forget(&v->orders, e->id);
     } else if ((e->changed & CHANGED_STATE) != 0 && n->o->state == NODE__STATE__READY) {
         free(map_del(&v->seen, e->id.b, ID_BYTES)); /* if it goes down again, time begins anew */
-        for (const struct task *t = store_node_tasks(v->store, n); t != NULL;
-             t = store_next_of_node(v->store, t))
-            mark_task(v, t);
+        free(map_del(&v->round.was_seen, e->id.b, ID_BYTES));
+        buf_add(&v->ready, &e->id, sizeof(e->id));
     }
     mark_review(v);
 }
@@ -119,72 +133,130 @@ static void on_reset(struct store_watcher *w)
     mark_all(CONTAINER_OF(w, struct volumes, watcher));
 }
 
-/* False: the change is full. */
-static bool adopt(struct volume_edits *edits, const struct slot_key *key)
+static bool is_full(const struct volumes *v, const struct volume_edits *edits, const Change *c)
 {
-    const struct service *svc = store_service(edits->store, key->service);
-    if (svc == NULL || service_is_deleted(svc))
-        return true;
-    if (key->slot != 0) {
-        claims_adopt_slot(edits, svc, key->slot);
-        return true;
+    return volume_edits_are_full(edits) || pass_is_full(&v->pass, c);
+}
+
+static void mark_slots_of_ready_nodes(struct volumes *v, const Change *c)
+{
+    while (v->ready.len > 0 && !pass_is_full(&v->pass, c)) {
+        struct id node;
+        v->ready.len -= sizeof(node);
+        memcpy(&node, v->ready.data + v->ready.len, sizeof(node));
+        for (const struct task *t = store_tasks_on(v->store, node); t != NULL;
+             t = store_next_of_node(v->store, t))
+            mark_task(v, t);
     }
-    uint64_t last = 0;
-    for (const struct task *t = store_service_tasks(edits->store, svc); t != NULL;
-         t = store_next_of_service(edits->store, t)) {
-        if (volume_edits_are_full(edits))
+}
+
+/* Adopts the slots of v->resume's service from its slot on. False: the pass is full. */
+static bool adopt_service(struct volumes *v, struct volume_edits *edits, const Change *c)
+{
+    const struct service *svc = store_service(v->store, v->resume.service);
+    while (svc != NULL && !service_is_deleted(svc)) {
+        const struct task *t = store_service_tasks_from(v->store, svc, v->resume.slot + 1);
+        if (t == NULL)
+            break;
+        if (is_full(v, edits, c))
             return false;
-        if (t->slot != last)
-            claims_adopt_slot(edits, svc, t->slot);
-        last = t->slot;
+        claims_adopt_slot(edits, svc, t->slot);
+        v->resume.slot = t->slot;
     }
+    (void)map_del(&v->slots, &(struct slot_key){v->resume.service, 0}, sizeof(struct slot_key));
+    v->resume = (struct slot_key){0};
     return true;
 }
 
-static void adopt_marked(struct volumes *v, struct volume_edits *edits)
+static void adopt_marked(struct volumes *v, struct volume_edits *edits, const Change *c)
 {
+    if (!store_has_level(v->store, STORE_LEVEL_VOLUMES)) {
+        map_done(&v->slots, NULL);
+        v->resume = (struct slot_key){0};
+    }
+    if (!id_is_none(v->resume.service) && !adopt_service(v, edits, c))
+        return;
     const void *p;
-    for (size_t it = 0;
-         !volume_edits_are_full(edits) && map_next(&v->slots, &it, &p, NULL) != NULL;) {
+    for (size_t it = 0; !is_full(v, edits, c) && map_next(&v->slots, &it, &p, NULL) != NULL;) {
         struct slot_key key;
         memcpy(&key, p, sizeof(key));
-        if (!store_has_level(v->store, STORE_LEVEL_VOLUMES) || adopt(edits, &key))
-            (void)map_del(&v->slots, &key, sizeof(key));
+        if (key.slot == 0) {
+            v->resume = key;
+            (void)adopt_service(v, edits, c);
+            continue;
+        }
+        const struct service *svc = store_service(v->store, key.service);
+        if (svc != NULL && !service_is_deleted(svc))
+            claims_adopt_slot(edits, svc, key.slot);
+        (void)map_del(&v->slots, &key, sizeof(key));
     }
+    if (v->slots.len == 0)
+        map_done(&v->slots, NULL); /* or every pass would walk its largest size */
 }
 
-static void review(struct volumes *v, struct volume_edits *edits)
+/* `is_whole`: every record was looked at, so what was not seen again is over. */
+static void end_round(struct volumes *v, bool is_whole)
 {
-    struct map was_seen = v->seen;
-    map_init(&v->seen, 0);
+    struct round *round = &v->round;
+    const void *key;
+    uint64_t *since_ms;
+    for (size_t it = 0;
+         !is_whole && (since_ms = map_next(&round->was_seen, &it, &key, NULL)) != NULL;)
+        free(map_set(&v->seen, key, ID_BYTES, xmemdup(since_ms, sizeof(*since_ms))));
+    map_done(&round->was_seen, free);
+    v->depends_on_tasks = round->depends_on_tasks;
+    v->must_review = v->must_review || !is_whole;
+    uint64_t now_ms = loop_now_ms(v->loop);
+    if (!volume_orders_send(&v->orders, v->store, v->reports, v->ops, v->arg))
+        timer_start(&v->wake, RESEND_MS);
+    else if (round->wake_ms != 0)
+        timer_start(&v->wake, round->wake_ms > now_ms ? round->wake_ms - now_ms : 0);
+    round->is_open = round->depends_on_tasks = false;
+}
+
+/* Returns the record that is left for the next pass; NULL: none. Looks at one at least. */
+static const struct resource *review_claims(struct volumes *v, struct review *r, const Change *c,
+                                            const struct resource *record)
+{
+    while (record != NULL) {
+        claims_review(r, record);
+        record = volume_next_record(v->store, record);
+        if (is_full(v, r->edits, c))
+            break;
+    }
+    return record;
+}
+
+static void review(struct volumes *v, struct volume_edits *edits, const Change *c)
+{
+    struct round *round = &v->round;
+    bool begins = !round->is_open;
+    if (begins) {
+        *round = (struct round){.is_open = true, .was_seen = v->seen};
+        map_init(&v->seen, 0);
+        v->must_review = false;
+    }
     struct review r = {.store = v->store,
                        .reports = v->reports,
                        .edits = edits,
                        .now_ms = loop_now_ms(v->loop),
-                       .was_seen = &was_seen,
-                       .is_seen = &v->seen};
-    moves_review(&r);
+                       .was_seen = &round->was_seen,
+                       .is_seen = &v->seen,
+                       .wake_ms = round->wake_ms,
+                       .depends_on_tasks = round->depends_on_tasks};
+    if (begins)
+        moves_review(&r);
+    const struct resource *record =
+        begins ? volume_next_record(v->store, NULL) : store_resource(v->store, round->next);
     /* A record that has just been edited is looked at when that is committed. */
-    bool is_whole = edits->n == 0;
-    for (const struct resource *record = volume_next_record(v->store, NULL);
-         record != NULL && is_whole; record = volume_next_record(v->store, record)) {
-        claims_review(&r, record);
-        is_whole = !volume_edits_are_full(edits);
-    }
-    const void *key;
-    uint64_t *since_ms;
-    for (size_t it = 0; !is_whole && (since_ms = map_next(&was_seen, &it, &key, NULL)) != NULL;) {
-        struct id subject;
-        memcpy(subject.b, key, ID_BYTES);
-        free(map_set(&v->seen, subject.b, ID_BYTES, xmemdup(since_ms, sizeof(*since_ms))));
-    }
-    map_done(&was_seen, free);
-    v->depends_on_tasks = r.depends_on_tasks;
-    v->must_review = !is_whole;
-    if (!volume_orders_send(&v->orders, v->store, v->reports, v->ops, v->arg))
-        timer_start(&v->wake, RESEND_MS);
-    else if (r.wake_ms != 0)
-        timer_start(&v->wake, r.wake_ms - r.now_ms);
+    bool is_cut = edits->n > 0 || (!begins && record == NULL);
+    record = is_cut ? NULL : review_claims(v, &r, c, record);
+    round->wake_ms = r.wake_ms;
+    round->depends_on_tasks = r.depends_on_tasks;
+    if (record != NULL)
+        round->next = record->id;
+    else
+        end_round(v, !is_cut);
 }
 
 /* Claims come first: a move must know all users of its volume. */
@@ -193,12 +265,14 @@ static bool decide(struct pass *p, Change *c)
     struct volumes *v = CONTAINER_OF(p, struct volumes, pass);
     struct volume_edits edits;
     volume_edits_init(&edits, v->store, v->loop);
-    adopt_marked(v, &edits);
-    if (edits.n == 0 && v->must_review)
-        review(v, &edits);
+    mark_slots_of_ready_nodes(v, c);
+    adopt_marked(v, &edits, c);
+    bool is_adopted = edits.n == 0 && v->slots.len == 0 && v->ready.len == 0;
+    if (is_adopted && (v->must_review || v->round.is_open))
+        review(v, &edits, c);
     volume_edits_commit(&edits, c);
     volume_edits_done(&edits);
-    return v->slots.len > 0 || v->must_review;
+    return v->slots.len > 0 || v->ready.len > 0 || v->must_review || v->round.is_open;
 }
 
 static void failed(struct pass *p)
@@ -240,6 +314,8 @@ void volumes_free(struct volumes *v)
     timer_stop(&v->wake);
     map_done(&v->slots, NULL);
     map_done(&v->seen, free);
+    map_done(&v->round.was_seen, free);
+    buf_done(&v->ready);
     volume_orders_done(&v->orders);
     volume_reports_free(v->reports);
     for (size_t i = 0; i < REMOVALS_KEPT; i++)
@@ -272,6 +348,7 @@ void volumes_on_note(struct volumes *v, struct id node, uint16_t method, const u
                volume_reports_take_moves(v->reports, node, p, n)) {
         mark_review(v);
     } else if (method == METHOD__VOLUMES && volume_reports_take_volumes(v->reports, node, p, n)) {
+        volume_orders_expect(&v->orders, node);
         mark_review(v);
         v->ops->on_report(v->arg);
     }

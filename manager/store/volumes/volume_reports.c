@@ -20,14 +20,21 @@ struct node_report {
     bool is_fresh;
 };
 
+struct holders {
+    struct id *v; /* sorted */
+    size_t n;
+};
+
 struct volume_reports {
-    struct map nodes; /* struct node_report, by id */
+    struct map nodes;   /* struct node_report, by id */
+    struct map holders; /* struct holders, by the name of a current volume */
 };
 
 struct volume_reports *volume_reports_new(void)
 {
     struct volume_reports *r = xcalloc(1, sizeof(*r));
     map_init(&r->nodes, 0);
+    map_init(&r->holders, 0x701d);
     return r;
 }
 
@@ -41,11 +48,19 @@ static void node_report_free(void *p)
     free(o);
 }
 
+static void holders_free(void *p)
+{
+    struct holders *h = p;
+    free(h->v);
+    free(h);
+}
+
 void volume_reports_free(struct volume_reports *r)
 {
     if (r == NULL)
         return;
     map_done(&r->nodes, node_report_free);
+    map_done(&r->holders, holders_free);
     free(r);
 }
 
@@ -62,6 +77,56 @@ static struct node_report *find_or_add(struct volume_reports *r, struct id node)
         (void)map_set(&r->nodes, node.b, ID_BYTES, o);
     }
     return o;
+}
+
+static size_t holder_position(const struct holders *h, struct id node)
+{
+    size_t low = 0, high = h->n;
+    while (low < high) {
+        size_t mid = (low + high) / 2;
+        if (id_compare(h->v[mid], node) < 0)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+static void add_holder(struct volume_reports *r, const char *name, struct id node)
+{
+    struct holders *h = map_gets(&r->holders, name);
+    if (h == NULL) {
+        h = xcalloc(1, sizeof(*h));
+        (void)map_sets(&r->holders, name, h);
+    }
+    size_t at = holder_position(h, node);
+    if (at < h->n && id_equal(h->v[at], node))
+        return;
+    h->v = xreallocarray(h->v, h->n + 1, sizeof(*h->v));
+    memmove(h->v + at + 1, h->v + at, (h->n++ - at) * sizeof(*h->v));
+    h->v[at] = node;
+}
+
+static void remove_holder(struct volume_reports *r, const char *name, struct id node)
+{
+    struct holders *h = map_gets(&r->holders, name);
+    size_t at = h != NULL ? holder_position(h, node) : 0;
+    if (h == NULL || at == h->n || !id_equal(h->v[at], node))
+        return;
+    memmove(h->v + at, h->v + at + 1, (--h->n - at) * sizeof(*h->v));
+    if (h->n == 0)
+        holders_free(map_dels(&r->holders, name));
+}
+
+/* Calls `change` with each current volume of the node's report. */
+static void for_volumes_of(struct volume_reports *r, struct id node,
+                           void (*change)(struct volume_reports *r, const char *name,
+                                          struct id node))
+{
+    const VolumeReport *said = volume_reports_of(r, node);
+    for (size_t i = 0; said != NULL && i < said->n_volumes; i++)
+        if (said->volumes[i]->state == NODE_VOLUME__STATE__CURRENT)
+            change(r, said->volumes[i]->name, node);
 }
 
 /* A node writes it and people read it. */
@@ -97,8 +162,10 @@ bool volume_reports_take_volumes(struct volume_reports *r, struct id node, const
     if (said->n_volumes > 0)
         qsort(said->volumes, said->n_volumes, sizeof(NodeVolume *), compare_volumes);
     struct node_report *o = find_or_add(r, node);
+    for_volumes_of(r, node, remove_holder);
     object_free(o->volumes);
     o->volumes = said;
+    for_volumes_of(r, node, add_holder);
     o->is_fresh = true;
     return true;
 }
@@ -128,6 +195,7 @@ void volume_reports_end_session(struct volume_reports *r, struct id node)
 
 void volume_reports_forget(struct volume_reports *r, struct id node)
 {
+    for_volumes_of(r, node, remove_holder);
     node_report_free(map_del(&r->nodes, node.b, ID_BYTES));
 }
 
@@ -162,6 +230,14 @@ const NodeVolume *volume_reports_find(const struct volume_reports *r, struct id 
     NodeVolume **found =
         bsearch(&key, said->volumes, said->n_volumes, sizeof(NodeVolume *), compare_volumes);
     return found != NULL ? *found : NULL;
+}
+
+const struct id *volume_reports_holders(const struct volume_reports *r, const char *name,
+                                        size_t *ret_n)
+{
+    const struct holders *h = r != NULL ? map_gets(&r->holders, name) : NULL;
+    *ret_n = h != NULL ? h->n : 0;
+    return h != NULL ? h->v : NULL;
 }
 
 bool volume_reports_rule_out(const struct volume_reports *r, struct id node, const char *name)

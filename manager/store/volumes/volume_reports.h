@@ -33,6 +33,9 @@ bool volume_reports_are_complete(const struct volume_reports *r, const struct st
 /* The node's volume of that name and state; NULL: none is known. */
 const NodeVolume *volume_reports_find(const struct volume_reports *r, struct id node,
                                       const char *name, NodeVolume__State state);
+/* The nodes that have reported a current volume of that name, by id; good until the next note. */
+const struct id *volume_reports_holders(const struct volume_reports *r, const char *name,
+                                        size_t *ret_n);
 /* Is it certain that the node has no such volume, neither current nor incoming? */
 bool volume_reports_rule_out(const struct volume_reports *r, struct id node, const char *name);
 /* Is the record's current copy missing on its node, with no task there that is about to create it?
